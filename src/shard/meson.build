@@ -18,6 +18,7 @@ shard_lib = static_library(
         'shard_level.c',
         'shard_locks.c',
         'shard_place.c',
+        'shard_proposals.c',
         'shard_readers.c',
         'shard_reads.c',
         'shard_space.c',

@@ -10,12 +10,11 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "format/script_message.h"
-#include "shard/shard_turn.h"
 #include "shard/txn/internal.h"
 
 struct ahead_fetch {
     struct store_fetch fetch;
-    struct list link; /* in shard.ahead */
+    struct list link; /* in read_ahead.buckets */
     struct shard *shard;
     /* This hash identifies the row. A row that collides is read when its entry is applied. */
     uint32_t hash;
@@ -25,13 +24,13 @@ struct ahead_fetch {
 void shard_ahead_init(struct shard *s)
 {
     for (unsigned i = 0; i < SHARD_AHEAD_BUCKETS; i++) {
-        list_init(&s->ahead[i]);
+        list_init(&s->ahead.buckets[i]);
     }
 }
 
 void shard_ahead_begin(struct shard *s)
 {
-    s->ahead_commands = SHARD_AHEAD_COMMANDS;
+    s->ahead.commands = SHARD_AHEAD_COMMANDS;
 }
 
 static void forget(struct ahead_fetch *a)
@@ -46,8 +45,9 @@ static void on_fetched(struct store_fetch *fetch)
     struct ahead_fetch *a = container_of(fetch, struct ahead_fetch, fetch);
     struct shard *s = a->shard;
     bool is_awaited = a->is_awaited;
-    s->ahead_count--;
-    s->ahead_awaited -= is_awaited ? 1 : 0;
+    s->ahead.count--;
+    s->ahead.awaited -= is_awaited ? 1 : 0;
+    ensure(s->ahead.awaited <= s->ahead.count);
     forget(a);
     if (is_awaited) {
         shard_resume_apply(s);
@@ -56,7 +56,7 @@ static void on_fetched(struct store_fetch *fetch)
 
 static struct ahead_fetch *find(struct shard *s, uint32_t hash)
 {
-    list_each(link, &s->ahead[hash % SHARD_AHEAD_BUCKETS]) {
+    list_each(link, &s->ahead.buckets[hash % SHARD_AHEAD_BUCKETS]) {
         struct ahead_fetch *a = container_of(link, struct ahead_fetch, link);
         if (a->hash == hash) {
             return a;
@@ -70,7 +70,7 @@ static struct ahead_fetch *start(struct shard *s, struct bytes row_key)
 {
     uint32_t hash = row_key_hash(row_key);
     struct ahead_fetch *a = find(s, hash);
-    if (a != NULL || s->ahead_count >= SHARD_AHEAD_MAX) {
+    if (a != NULL || s->ahead.count >= SHARD_AHEAD_MAX) {
         return a;
     }
     a = mem_alloc_zero(sizeof *a);
@@ -78,8 +78,8 @@ static struct ahead_fetch *start(struct shard *s, struct bytes row_key)
     a->fetch.haste = STORE_HASTE_AHEAD;
     a->shard = s;
     a->hash = hash;
-    list_append(&s->ahead[hash % SHARD_AHEAD_BUCKETS], &a->link);
-    s->ahead_count++;
+    list_append(&s->ahead.buckets[hash % SHARD_AHEAD_BUCKETS], &a->link);
+    s->ahead.count++;
     store_fetch_add(&a->fetch, row_key);
     store_fetch_start(s->store, &a->fetch);
     return a;
@@ -90,7 +90,7 @@ bool shard_ahead_await(struct shard *s, struct bytes row_key)
     struct ahead_fetch *a = start(s, row_key);
     if (a != NULL && !a->is_awaited) {
         a->is_awaited = true;
-        s->ahead_awaited++;
+        s->ahead.awaited++;
     }
     return a != NULL;
 }
@@ -137,15 +137,15 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
     if (entry_read(entry, &reader) != STATUS_OK) {
         return;
     }
-    for (uint32_t i = 0; i < reader.header.count && s->ahead_commands > 0; i++) {
+    for (uint32_t i = 0; i < reader.header.count && s->ahead.commands > 0; i++) {
         struct entry_command c;
         const struct command *command = NULL;
         const uint8_t *at = reader.at;
-        if (s->ahead_count >= SHARD_AHEAD_MAX ||
+        if (s->ahead.count >= SHARD_AHEAD_MAX ||
             shard_read_command(s, &s->args, &reader, &c, &command) != STATUS_OK) {
             return; /* An invalid command is reported when the entry is applied. */
         }
-        s->ahead_commands--;
+        s->ahead.commands--;
         (void)shard_each_key(s, command, &c, read_ahead, s);
         if (command->argument == ARGUMENT_WORK || command->argument == ARGUMENT_OUTCOMES) {
             rehearse_inside(s, command, s->args.list[1]);
@@ -158,7 +158,7 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
 void shard_entry_arrived(void *owner, struct bytes entry)
 {
     struct shard *s = owner;
-    if (s->ahead_commands > 0 && store_may_miss(s->store) && s->turn->ahead_us < SHARD_AHEAD_US) {
+    if (s->ahead.commands > 0 && store_may_miss(s->store) && s->turn->ahead_us < SHARD_AHEAD_US) {
         uint64_t since_us = env_now_us(s->env);
         read_entry_ahead(s, entry);
         s->turn->ahead_us += env_now_us(s->env) - since_us;
@@ -168,8 +168,8 @@ void shard_entry_arrived(void *owner, struct bytes entry)
 void shard_ahead_deinit(struct shard *s)
 {
     for (unsigned i = 0; i < SHARD_AHEAD_BUCKETS; i++) {
-        while (!list_is_empty(&s->ahead[i])) {
-            forget(container_of(s->ahead[i].next, struct ahead_fetch, link));
+        while (!list_is_empty(&s->ahead.buckets[i])) {
+            forget(container_of(s->ahead.buckets[i].next, struct ahead_fetch, link));
         }
     }
 }

@@ -1,13 +1,31 @@
 /* This file applies committed entries, with the same result on every replica and every replay. */
 #include "base/assert.h"
 #include "base/level.h"
-#include "base/mem.h"
 #include "protocol/resp_writer.h"
-#include "shard/shard_turn.h"
 #include "shard/task.h"
 #include "shard/txn/internal.h"
 
 #define SCRATCH_BYTES_KEPT 4096u
+
+void shard_apply_init(struct shard *s)
+{
+    shard_view_init(s, &s->apply.view, s->state.databases);
+    s->apply.view.operations = &s->state.operations;
+    s->apply.view.page_changes = shard_page_changes;
+    write_set_init(&s->apply.write_set, &s->apply.view.base);
+}
+
+void shard_apply_deinit(struct shard *s)
+{
+    write_set_deinit(&s->apply.write_set);
+    view_local_deinit(&s->apply.view);
+}
+
+void shard_apply_restart(struct shard *s, bool is_inside, uint32_t commands)
+{
+    shard_apply_cancel(s);
+    s->progress = (struct progress){.is_inside = is_inside, .commands = commands};
+}
 
 /* ---- one command ----------------------------------------------------------------------------- */
 
@@ -24,12 +42,12 @@ static struct shard_request *find_waiting(struct proposal *p, const struct reque
 
 enum status shard_apply_stopped(const struct shard *s)
 {
-    const struct view_local *v = &s->apply_view;
+    const struct view_local *v = &s->apply.view;
     if (!v->is_outdated && s->env->is_halted) {
         return STATUS_CORRUPT; /* The store has already reported the cause. */
     }
     /* Without pages, shard_prefetch_entry has cached all rows. */
-    ensure(v->damage != STATUS_OK || s->level >= LEVEL_PAGES);
+    ensure(v->damage != STATUS_OK || s->state.level >= LEVEL_PAGES);
     return v->damage != STATUS_OK ? v->damage : STATUS_NOT_CACHED;
 }
 
@@ -38,12 +56,12 @@ static enum status run(struct shard *s,
                        const struct entry_command *c,
                        struct buf *reply)
 {
-    struct view_local *v = &s->apply_view;
+    struct view_local *v = &s->apply.view;
     /* The commands of an entry share its seed, and each takes a range of its own from there. */
     uint64_t own = (uint64_t)s->progress.commands << 32;
     shard_view_begin(s, v, c->database);
     v->execution.extent_next.serial = own;
-    s->write_set.says_created = s->level >= LEVEL_LOCKS;
+    s->apply.write_set.says_created = s->state.level >= LEVEL_LOCKS;
     shard_changes_begin(s, command);
     struct command_call call = shard_call(s, command, c, &v->base, reply);
     call.seed = s->progress.seed + own;
@@ -59,7 +77,7 @@ static bool is_blocked(struct shard *s,
                        const struct command *command,
                        const struct entry_command *c)
 {
-    if (participant_prepared_count(s->participant) == 0 || !shard_txn_blocks(s, command, c)) {
+    if (participant_prepared_count(s->state.participant) == 0 || !shard_txn_blocks(s, command, c)) {
         return false;
     }
     reached("shard: an entry meets a locked key");
@@ -79,7 +97,8 @@ static enum status execute(struct shard *s,
     struct bytes remembered;
     size_t before = reply->size;
     enum status status = STATUS_OK;
-    switch (client_sessions_judge(s->client_sessions, &c->request, c->watermark, &remembered)) {
+    switch (
+        client_sessions_judge(s->state.client_sessions, &c->request, c->watermark, &remembered)) {
     case REQUEST_NEW:
         *out_is_blocked = is_blocked(s, command, c);
         if (*out_is_blocked) {
@@ -89,7 +108,7 @@ static enum status execute(struct shard *s,
         if (status == STATUS_OK) {
             /* A chore has no reply, so the buffer may have no memory. */
             const uint8_t *start = before > 0 ? reply->data + before : reply->data;
-            client_sessions_remember(s->client_sessions,
+            client_sessions_remember(s->state.client_sessions,
                                      &c->request,
                                      bytes_of(start, reply->size - before));
         }
@@ -116,7 +135,7 @@ static enum status check_logged(struct shard *s,
 {
     bool has_place = shard_has_place(command, c);
     if ((command->flags & COMMAND_WRITE) == 0 &&
-        (!has_place || !shard_can_have_place(command) || s->level < LEVEL_READS)) {
+        (!has_place || !shard_can_have_place(command) || s->state.level < LEVEL_READS)) {
         return STATUS_CORRUPT; /* The only reads in a log are placed reads. */
     }
     if ((command->flags & COMMAND_SCRIPT) != 0 || command->id == COMMAND_ID_SCRIPTRUN) {
@@ -158,7 +177,7 @@ static enum status conclude(struct shard *s,
 static void run_task(struct task *t, const struct command *command, const struct entry_command *c)
 {
     struct shard *s = t->shard;
-    shard_view_begin(s, &s->apply_view, c->database);
+    shard_view_begin(s, &s->apply.view, c->database);
     s->progress.status = task_keep_keys(t, command, c)
                              ? execute(s, command, c, &t->reply, &s->progress.is_blocked)
                              : shard_apply_stopped(s);
@@ -173,8 +192,8 @@ static void start_task(struct shard *s, struct bytes command)
 {
     struct task_options options = {
         .command = command,
-        .memory = s->apply_view.memory,
-        .view = &s->apply_view,
+        .memory = s->apply.view.memory,
+        .view = &s->apply.view,
         .haste = STORE_HASTE_APPLY,
         .run = run_task,
         .wake = wake_task,
@@ -200,7 +219,7 @@ static enum status step_task(struct shard *s, struct proposal *p)
 {
     struct task *t = s->progress.task;
     bool has_ended = task_resume(t, shard_work(s, WORK_STEP));
-    s->turn->apply_work += s->apply_view.execution.work;
+    s->turn->apply_work += s->apply.view.execution.work;
     if (!has_ended) {
         if (t->is_fetching) {
             shard_ahead_begin(s);
@@ -245,7 +264,7 @@ static enum status apply_command(struct shard *s,
                                  struct proposal *p,
                                  bool is_prefetched)
 {
-    struct execution *e = &s->apply_view.execution;
+    struct execution *e = &s->apply.view.execution;
     struct entry_command c;
     const struct command *command = NULL;
     const uint8_t *start = reader->at;
@@ -262,7 +281,7 @@ static enum status apply_command(struct shard *s,
     s->progress.has_place = shard_has_place(command, &c);
     s->progress.is_blocked = false;
     s->lookups = (struct command_lookups){0};
-    e->has_pages = s->level >= LEVEL_PAGES;
+    e->has_pages = s->state.level >= LEVEL_PAGES;
     e->work = 0;
     e->work_max = shard_may_pause(s) ? shard_work(s, WORK_STEP) : UINT64_MAX;
     /* An earlier COMMIT of this entry may have changed which piece is next. */
@@ -270,7 +289,7 @@ static enum status apply_command(struct shard *s,
     struct txn_id piece;
     if (command->id == COMMAND_ID_TXNCOMMIT &&
         txn_order_read(s->args.list[1], &order) == STATUS_OK &&
-        participant_next_piece(s->participant, &order.id, 0, &piece)) {
+        participant_next_piece(s->state.participant, &order.id, 0, &piece)) {
         is_prefetched = false;
     }
     status = is_prefetched || shard_each_key(s, command, &c, is_cached, s)
@@ -289,32 +308,11 @@ static enum status apply_command(struct shard *s,
 
 void shard_advance_time(struct shard *s, uint64_t stamp_ms)
 {
-    if (stamp_ms > s->time_ms) {
-        s->time_ms = stamp_ms;
-    } else if (stamp_ms < s->time_ms) {
+    if (stamp_ms > s->state.time_ms) {
+        s->state.time_ms = stamp_ms;
+    } else if (stamp_ms < s->state.time_ms) {
         reached("shard: stamp behind group time");
     }
-}
-
-/* Finds our proposal for this index. Returns NULL if the entry is from another leadership. */
-static struct proposal *find_proposal(struct shard *s, uint64_t index)
-{
-    if (list_is_empty(&s->proposed)) {
-        return NULL;
-    }
-    struct proposal *p = container_of(s->proposed.next, struct proposal, link);
-    ensure(p->index >= index);
-    return p->index == index ? p : NULL;
-}
-
-static void finish_proposal(struct shard *s, struct proposal *p)
-{
-    ensure(list_is_empty(&p->writes));
-    list_remove(&p->link);
-    stat_stage_add(&s->stats->stage_commit, env_now_us(s->env) - p->since_us);
-    s->proposal_applied = p->number;
-    lock_queue_settle(s, p);
-    mem_free(p);
 }
 
 /* Places the reader behind the commands that have run, here or before the state was restored. */
@@ -353,7 +351,7 @@ static enum status apply_commands(struct shard *s,
     while (s->progress.commands < reader->header.count && status == STATUS_OK) {
         status = shard_may_pause(s) ? shard_await_turn(s) : STATUS_OK;
         if (status == STATUS_OK) {
-            s->apply_steps++;
+            s->apply.steps++;
             status = s->progress.task != NULL ? step_task(s, p)
                                               : apply_command(s, reader, p, is_prefetched);
             charge_time(s, inout_us);
@@ -364,10 +362,11 @@ static enum status apply_commands(struct shard *s,
 
 static void finish_entry(struct shard *s, struct proposal *p)
 {
+    ensure(s->progress.task == NULL && s->apply.write_set.rows.count == 0);
     s->progress = (struct progress){0};
     shard_walk_end(s);
     if (p != NULL) {
-        finish_proposal(s, p);
+        shard_finish_proposal(s, p);
     }
     shard_watch_expiry(s);
     shard_watch_chores(s);
@@ -384,9 +383,10 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
         return STATUS_NOT_CACHED;
     }
     /* An entry whose rows have just been fetched must begin now, or they may be evicted again. */
-    enum status status = s->admitted_index == index ? shard_await_room(s) : shard_await_turn(s);
+    enum status status =
+        s->apply.admitted_index == index ? shard_await_room(s) : shard_await_turn(s);
     if (status == STATUS_OK && s->progress.offset == 0) {
-        s->admitted_index = index;
+        s->apply.admitted_index = index;
         status = shard_prefetch_entry(s, index, entry);
         charge_time(s, &charged_us);
     }
@@ -398,17 +398,17 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     }
     s->progress.seed = reader.header.seed;
     s->progress.term = replica_entry_term(s->replica, index);
-    s->changes.direct.index = index;
-    s->stamp_ms = reader.header.stamp_ms;
-    shard_advance_time(s, s->stamp_ms);
+    s->progress.index = index;
+    s->progress.stamp_ms = reader.header.stamp_ms;
+    shard_advance_time(s, s->progress.stamp_ms);
     shard_count_from_stamp(s);
-    struct proposal *p = find_proposal(s, index);
-    view_local_begin_entry(&s->apply_view);
-    s->apply_view.execution.extent_next.origin =
+    struct proposal *p = shard_find_proposal(s, index);
+    view_local_begin_entry(&s->apply.view);
+    s->apply.view.execution.extent_next.origin =
         (uint64_t)s->options.group << EXTENT_ORIGIN_GROUP_SHIFT | index;
-    s->apply_view.memory = replica_entry_memory(s->replica, index);
+    s->apply.view.memory = replica_entry_memory(s->replica, index);
     status = apply_commands(s, &reader, p, &charged_us);
-    s->apply_view.memory = NULL;
+    s->apply.view.memory = NULL;
     shard_save_deletions(s);
     if (status == STATUS_OK) {
         finish_entry(s, p);
@@ -429,5 +429,5 @@ bool shard_is_inside_entry(const struct shard *s)
 
 uint64_t shard_apply_steps(const struct shard *s)
 {
-    return s->apply_steps;
+    return s->apply.steps;
 }

@@ -24,7 +24,7 @@ static bool each_row(struct audit *a, bool (*check)(struct audit *a, const struc
     struct buf from;
     omap_init(&a->owned);
     buf_init(&from, SIZE_MAX / 2);
-    row_key_append_head_end(&from, s->options.group, s->generation);
+    row_key_append_head_end(&from, s->options.group, s->saved.generation);
     s->store->is_starting = true; /* In this mode the store may block, and returns damage. */
     while (is_sound &&
            (a->status = store_seek(s->store, buf_bytes(&from), ROW_GENERATION_BYTES, &row)) ==
@@ -94,9 +94,9 @@ bool shard_audit_pages(const struct shard *s)
 /* Counts an object and claims its index row. Returns false if that lies before its front. */
 static bool claim_band(struct audit *a, const struct keyspace *space, struct bytes key, uint64_t ms)
 {
-    const struct fronts *fronts = a->shard->apply_view.fronts[space->database];
+    const struct fronts *fronts = a->shard->apply.view.fronts[space->database];
     struct expiry_point at = {.ms = ms, .place = place_of_key(key)};
-    unsigned band = database_band(&a->shard->databases[space->database], at.place);
+    unsigned band = database_band(&a->shard->state.databases[space->database], at.place);
     struct front front = fronts != NULL ? fronts->bands[band] : (struct front){0};
     struct buf row_key;
     a->bands[space->database][band].keys++;
@@ -135,7 +135,8 @@ bool shard_audit_bands(const struct shard *s)
     struct audit a = {.shard = s};
     bool is_sound = each_row(&a, check_bands);
     for (unsigned i = 0; i < DATABASES_STORED; i++) {
-        is_sound = is_sound && memcmp(a.bands[i], s->databases[i].bands, sizeof a.bands[i]) == 0;
+        is_sound =
+            is_sound && memcmp(a.bands[i], s->state.databases[i].bands, sizeof a.bands[i]) == 0;
     }
     return is_sound;
 }
@@ -175,19 +176,19 @@ static bool hash_row(struct audit *a, const struct omap_item *row)
 
 uint64_t shard_hash(const struct shard *s)
 {
-    uint64_t hash = mix(mix(mix(s->level, s->time_ms), s->operations),
-                        client_sessions_hash(s->client_sessions));
-    hash = mix(hash, participant_hash(s->participant));
-    hash = mix(hash, lock_table_hash(s->locks));
+    uint64_t hash = mix(mix(mix(s->state.level, s->state.time_ms), s->state.operations),
+                        client_sessions_hash(s->state.client_sessions));
+    hash = mix(hash, participant_hash(s->state.participant));
+    hash = mix(hash, lock_table_hash(s->state.locks));
     for (unsigned i = 0; i < DATABASES_STORED; i++) {
-        const struct database *d = &s->databases[i];
+        const struct database *d = &s->state.databases[i];
         hash = mix(mix(mix(hash, d->epoch), d->keys), d->expiring);
-        hash = s->level >= LEVEL_DELETIONS ? mix(hash, d->flushed_at) : hash;
+        hash = s->state.level >= LEVEL_DELETIONS ? mix(hash, d->flushed_at) : hash;
         hash = mix(mix(mix(mix(hash, d->pages), d->garbage), d->chore_first), d->chore_end);
         hash = mix(hash, d->sorted_to);
         hash = d->keys > 0 ? mix_bytes(hash, bytes_of(d->bands, sizeof d->bands)) : hash;
     }
-    hash = s->level >= LEVEL_DELETIONS ? mix(hash, deletions_hash(s->deletions)) : hash;
+    hash = s->state.level >= LEVEL_DELETIONS ? mix(hash, deletions_hash(s->state.deletions)) : hash;
     struct audit a = {.shard = s, .hash = hash};
     return each_row(&a, hash_row) && a.status == STATUS_NOT_FOUND ? a.hash : 0;
 }

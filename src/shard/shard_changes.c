@@ -36,7 +36,7 @@ void shard_changes_init(struct shard *s)
     event_namer_init(&c->direct, NULL);
     event_namer_init(&c->deferred, &c->pending);
     c->direct.observer.touched = on_applied;
-    s->apply_view.base.observer = &c->direct.observer;
+    s->apply.view.base.observer = &c->direct.observer;
 }
 
 void shard_changes_deinit(struct shard *s)
@@ -72,7 +72,8 @@ void shard_changes_begin(struct shard *s, const struct command *command)
     struct shard_changes *c = &s->changes;
     bool is_observed = c->out != NULL || command->id == COMMAND_ID_TXNPREPARE;
     c->direct.out = c->out;
-    s->write_set.base.observer = is_observed ? &c->deferred.observer : NULL;
+    c->direct.index = s->progress.index;
+    s->apply.write_set.base.observer = is_observed ? &c->deferred.observer : NULL;
     if (is_observed) {
         changes_clear(&c->pending);
         shard_changes_origin(s, &s->progress.request);
@@ -95,7 +96,7 @@ static void report(struct shard_changes *c, struct bytes records)
 void shard_changes_commit(struct shard *s)
 {
     struct shard_changes *c = &s->changes;
-    if (c->out == NULL || s->write_set.base.observer == NULL) {
+    if (c->out == NULL || s->apply.write_set.base.observer == NULL) {
         return; /* This entry was committed before anybody listened. */
     }
     if (c->pending.has_gap) {

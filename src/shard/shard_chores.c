@@ -23,14 +23,15 @@
 
 static bool is_unsorted(const struct shard *s, const struct database *d)
 {
-    return d->keys > 0 && database_unsorted(d) > 0 && s->level >= LEVEL_PAGES;
+    return d->keys > 0 && database_unsorted(d) > 0 && s->state.level >= LEVEL_PAGES;
 }
 
 static uint64_t count_chores(const struct shard *s)
 {
     uint64_t count = 0;
     for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
-        count += database_chores(&s->databases[i]) + (is_unsorted(s, &s->databases[i]) ? 1 : 0);
+        count += database_chores(&s->state.databases[i]) +
+                 (is_unsorted(s, &s->state.databases[i]) ? 1 : 0);
     }
     return count;
 }
@@ -52,7 +53,7 @@ static void propose(struct shard *s)
     uint8_t may_move = shard_space(s) == SHARD_SPACE_ENOUGH ? 1 : 0;
     struct bytes argument = bytes_of(&may_move, 1);
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        const struct database *d = &s->databases[i];
+        const struct database *d = &s->state.databases[i];
         bool has_work = database_chores(d) > 0 && (may_move == 1 || d->garbage > 0);
         for (uint64_t rounds = has_work ? rounds_for(d) : 0; rounds > 0; rounds--) {
             s->chores.proposal = shard_gather_own(s, COMMAND_ID_CHORE, i, &argument, 1);
@@ -64,9 +65,9 @@ static void propose(struct shard *s)
 static bool find_unsorted(struct shard *s, uint8_t *out_database)
 {
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        if (is_unsorted(s, &s->databases[i]) && shard_space(s) == SHARD_SPACE_ENOUGH) {
+        if (is_unsorted(s, &s->state.databases[i]) && shard_space(s) == SHARD_SPACE_ENOUGH) {
             struct keyspace space = shard_keyspace(s, i);
-            uint64_t from = s->databases[i].sorted_to;
+            uint64_t from = s->state.databases[i].sorted_to;
             buf_clear(&s->row_key, SIZE_MAX);
             row_key_append_prefix(&s->row_key, &space, place_slot(from), (uint32_t)from);
             *out_database = i;
@@ -106,6 +107,7 @@ static void propose_band(struct shard *s, uint8_t database)
 static void end_tick(struct shard *s)
 {
     uint8_t database = 0;
+    ensure(s->chores.is_watched);
     s->chores.is_watched = false;
     s->chores.has_advanced = false;
     if (!s->is_stopped && replica_is_leader(s->replica) && !shard_is_out_of_space(s)) {
@@ -144,13 +146,18 @@ static void on_tick(struct env_timer *timer)
 void shard_watch_chores(struct shard *s)
 {
     struct chores *c = &s->chores;
-    if (c->is_watched || c->proposal > s->proposal_applied || s->is_stopped ||
+    if (c->is_watched || c->proposal > s->proposals.applied || s->is_stopped ||
         !replica_is_leader(s->replica) || count_chores(s) == 0) {
         return;
     }
     c->is_watched = true;
     c->timer.cb = on_tick;
     env_timer_start(s->env, &c->timer, c->has_advanced ? TICK_MS : SLOW_TICK_MS);
+}
+
+void shard_chores_deinit(struct shard *s)
+{
+    store_fetch_deinit(&s->chores.fetch);
 }
 
 enum status shard_chore_check(struct bytes argument)
@@ -160,7 +167,7 @@ enum status shard_chore_check(struct bytes argument)
 
 enum status shard_chore_apply(struct shard *s, const struct command_call *call)
 {
-    enum status status = chores_run(&s->apply_view, call->args[1].data[0] == 1);
+    enum status status = chores_run(&s->apply.view, call->args[1].data[0] == 1);
     s->chores.has_advanced = s->chores.has_advanced || status == STATUS_OK;
     return status == STATUS_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
 }
@@ -168,13 +175,13 @@ enum status shard_chore_apply(struct shard *s, const struct command_call *call)
 enum status shard_band_check(const struct shard *s, struct bytes argument)
 {
     uint32_t keys = argument.size == BAND_ARGUMENT_BYTES ? get_u32_le(argument.data) : 0;
-    bool is_good = keys > 0 && keys <= BANDS_SORT_KEYS && s->level >= LEVEL_PAGES;
+    bool is_good = keys > 0 && keys <= BANDS_SORT_KEYS && s->state.level >= LEVEL_PAGES;
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 
 enum status shard_band_apply(struct shard *s, const struct command_call *call)
 {
-    if (bands_sort(&s->apply_view, get_u32_le(call->args[1].data)) != STATUS_OK) {
+    if (bands_sort(&s->apply.view, get_u32_le(call->args[1].data)) != STATUS_OK) {
         return shard_apply_stopped(s);
     }
     s->chores.has_advanced = true;
@@ -188,8 +195,8 @@ struct shard_page_counts shard_page_counts(const struct shard *s)
 {
     struct shard_page_counts counts = {.chores = count_chores(s)};
     for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
-        counts.pages += s->databases[i].pages;
-        counts.garbage += s->databases[i].garbage;
+        counts.pages += s->state.databases[i].pages;
+        counts.garbage += s->state.databases[i].garbage;
     }
     return counts;
 }

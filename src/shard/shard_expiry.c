@@ -87,7 +87,7 @@ static bool is_full(const struct shard *s, const struct scan *scan)
  */
 static enum status scan_band(struct shard *s, struct scan *scan, unsigned band, struct front *front)
 {
-    uint64_t rows = s->databases[scan->space.database].bands[band].expiring;
+    uint64_t rows = s->state.databases[scan->space.database].bands[band].expiring;
     if (rows == 0 || front->first.ms > scan->now_ms) {
         return STATUS_OK;
     }
@@ -121,7 +121,7 @@ static enum status scan_band(struct shard *s, struct scan *scan, unsigned band, 
 /* The bands take turns at being first, so that a busy one starves no other. */
 static enum status scan_bands(struct shard *s, struct scan *scan)
 {
-    struct fronts *fronts = bands_fronts(&s->apply_view, scan->space.database);
+    struct fronts *fronts = bands_fronts(&s->apply.view, scan->space.database);
     enum status status = STATUS_OK;
     for (unsigned i = 0; i < BAND_END && status == STATUS_OK; i++) {
         unsigned band = (fronts->turn + i) % BAND_END;
@@ -131,7 +131,7 @@ static enum status scan_bands(struct shard *s, struct scan *scan)
             status = STATUS_OK;
         } else if (status == STATUS_BUSY) {
             reached("shard: more keys due than one look takes");
-            s->is_expiry_behind = true;
+            s->expiry.is_behind = true;
             fronts->turn = i > 0 ? band : band + 1;
             return STATUS_OK;
         }
@@ -147,9 +147,10 @@ static void propose_due(struct shard *s, const struct scan *scan)
         keys[i] = bytes_of(scan->keys.data + at, scan->ends[i] - at);
     }
     reached("shard: keys due that nobody asked for");
-    s->expiry_proposal =
+    ensure(s->expiry.proposal <= s->proposals.applied);
+    s->expiry.proposal =
         shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, scan->space.database, keys, scan->count);
-    s->is_expiry_behind = s->is_expiry_behind || scan->missed.size > 0; /* Those may be due too. */
+    s->expiry.is_behind = s->expiry.is_behind || scan->missed.size > 0; /* Those may be due too. */
     mem_free(keys);
 }
 
@@ -160,7 +161,7 @@ static void expire_database(struct shard *s, uint8_t database, bool may_fetch)
     uint64_t wall_ms = env_wall_ms(s->env);
     struct scan *scan = mem_alloc_zero(sizeof *scan);
     scan->space = shard_keyspace(s, database);
-    scan->now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
+    scan->now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
     scan->since_us = env_now_us(s->env);
     buf_init(&scan->from, ROW_KEY_BYTES_MAX + 1);
     buf_init(&scan->missed, SIZE_MAX / 2);
@@ -172,7 +173,7 @@ static void expire_database(struct shard *s, uint8_t database, bool may_fetch)
     } else if (scan->count > 0) {
         propose_due(s, scan);
     } else if (scan->missed.size > 0 && may_fetch && !s->env->is_halted) {
-        s->is_expiry_fetching = true;
+        s->expiry.is_fetching = true;
         shard_fetch_expiry(s, buf_bytes(&scan->missed));
     }
     buf_deinit(&scan->from);
@@ -186,7 +187,7 @@ static void expire_database(struct shard *s, uint8_t database, bool may_fetch)
 static bool has_expiring(const struct shard *s)
 {
     for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
-        if (s->databases[i].expiring > 0) {
+        if (s->state.databases[i].expiring > 0) {
             return true;
         }
     }
@@ -196,7 +197,7 @@ static bool has_expiring(const struct shard *s)
 static bool may_expire(const struct shard *s)
 {
     return *s->options.is_expiring && replica_is_leader(s->replica) && !s->env->is_halted &&
-           !s->is_expiry_fetching && s->expiry_proposal <= s->proposal_applied &&
+           !s->expiry.is_fetching && s->expiry.proposal <= s->proposals.applied &&
            !shard_is_out_of_space(s);
 }
 
@@ -204,55 +205,56 @@ static bool may_expire(const struct shard *s)
 static void expire(struct shard *s, bool may_fetch)
 {
     uint64_t since_us = env_now_us(s->env);
-    s->is_expiry_behind = false;
+    s->expiry.is_behind = false;
     for (unsigned i = 0; i < LIMIT_DATABASES && may_expire(s); i++) {
-        uint8_t database = (uint8_t)((s->expiry_database + i) % LIMIT_DATABASES);
-        if (s->databases[database].expiring > 0) {
+        uint8_t database = (uint8_t)((s->expiry.database + i) % LIMIT_DATABASES);
+        if (s->state.databases[database].expiring > 0) {
             expire_database(s, database, may_fetch);
         }
     }
-    s->expiry_took_us = env_now_us(s->env) - since_us;
+    s->expiry.took_us = env_now_us(s->env) - since_us;
 }
 
 static void start_timer(struct shard *s)
 {
-    uint64_t rest_ms = 1 + SHARD_EXPIRY_REST * s->expiry_took_us / 1000;
-    bool is_hurried = s->is_expiry_behind && rest_ms < SHARD_EXPIRY_TICK_MS;
-    env_timer_start(s->env, &s->expiry_timer, is_hurried ? rest_ms : SHARD_EXPIRY_TICK_MS);
+    uint64_t rest_ms = 1 + SHARD_EXPIRY_REST * s->expiry.took_us / 1000;
+    bool is_hurried = s->expiry.is_behind && rest_ms < SHARD_EXPIRY_TICK_MS;
+    env_timer_start(s->env, &s->expiry.timer, is_hurried ? rest_ms : SHARD_EXPIRY_TICK_MS);
 }
 
 void shard_expiry_fetched(struct shard *s)
 {
-    s->is_expiry_fetching = false;
+    ensure(s->expiry.is_fetching);
+    s->expiry.is_fetching = false;
     if (may_expire(s)) {
         expire(s, false); /* Any further fetch waits for the next tick. */
     }
-    if (s->is_expiry_watched && s->is_expiry_behind) {
+    if (s->expiry.is_watched && s->expiry.is_behind) {
         start_timer(s);
     }
 }
 
 static void on_tick(struct env_timer *timer)
 {
-    struct shard *s = container_of(timer, struct shard, expiry_timer);
-    s->is_expiry_watched = false;
+    struct shard *s = container_of(timer, struct shard, expiry.timer);
+    s->expiry.is_watched = false;
     if (!*s->options.is_expiring || shard_is_out_of_space(s)) {
-        s->is_expiry_behind = false; /* Expiry cannot run, so fast ticks are useless. */
+        s->expiry.is_behind = false; /* Expiry cannot run, so fast ticks are useless. */
     }
     if (has_expiring(s) && !s->is_stopped && may_expire(s)) {
         expire(s, true);
-        s->expiry_database = (uint8_t)((s->expiry_database + 1) % LIMIT_DATABASES);
+        s->expiry.database = (uint8_t)((s->expiry.database + 1) % LIMIT_DATABASES);
     }
     shard_watch_expiry(s);
 }
 
 void shard_watch_expiry(struct shard *s)
 {
-    if (s->is_expiry_watched || s->is_stopped || s->options.is_expiring == NULL ||
+    if (s->expiry.is_watched || s->is_stopped || s->options.is_expiring == NULL ||
         !replica_is_leader(s->replica) || !has_expiring(s)) {
         return;
     }
-    s->is_expiry_watched = true;
-    s->expiry_timer.cb = on_tick;
+    s->expiry.is_watched = true;
+    s->expiry.timer.cb = on_tick;
     start_timer(s);
 }

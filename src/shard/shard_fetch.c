@@ -12,6 +12,16 @@
 
 #define ROW_KEYS_BYTES_KEPT (64u * KIB)
 
+/* Describes a running fetch of rows that a read needs. */
+struct read_fetch {
+    struct store_fetch fetch;
+    struct list link; /* in fetches.running */
+    struct shard *shard;
+    struct shard_request *request; /* NULL if already answered, or if no request waits */
+    bool is_of_script;
+    bool is_expiry; /* reads the expiry index; ends in shard_expiry_fetched */
+};
+
 /* ---- prefetching ----------------------------------------------------------------------------- */
 
 static bool is_lacking_row(struct shard *s, struct bytes row_key, enum status *out_damage)
@@ -32,7 +42,7 @@ bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum s
 
 /* Collects row keys for one call of store_warm_cpu_cache. */
 struct gathered_keys {
-    struct shard *shard; /* The keys are in shard->row_keys. */
+    struct shard *shard; /* The keys are in shard->fetches.row_keys. */
     unsigned count;
     size_t ends[STORE_PREFETCH_MAX];
 };
@@ -41,7 +51,7 @@ static void gather_start(struct gathered_keys *g, struct shard *s)
 {
     g->shard = s;
     g->count = 0;
-    buf_clear(&s->row_keys, ROW_KEYS_BYTES_KEPT);
+    buf_clear(&s->fetches.row_keys, ROW_KEYS_BYTES_KEPT);
 }
 
 /* Adds a key. Returns false if the collection is now full. */
@@ -51,8 +61,8 @@ static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
     struct keyspace space = shard_keyspace(g->shard, database);
     (void)is_written;
     if (database < DATABASES_STORED) {
-        row_key_append(&g->shard->row_keys, &space, key);
-        g->ends[g->count++] = g->shard->row_keys.size;
+        row_key_append(&g->shard->fetches.row_keys, &space, key);
+        g->ends[g->count++] = g->shard->fetches.row_keys.size;
     }
     return g->count < STORE_PREFETCH_MAX;
 }
@@ -61,7 +71,7 @@ static void gather_end(const struct gathered_keys *g, struct bytes out_keys[STOR
 {
     size_t at = 0;
     for (unsigned i = 0; i < g->count; i++) {
-        out_keys[i] = bytes_of(g->shard->row_keys.data + at, g->ends[i] - at);
+        out_keys[i] = bytes_of(g->shard->fetches.row_keys.data + at, g->ends[i] - at);
         at = g->ends[i];
     }
     store_warm_cpu_cache(g->shard->store, out_keys, g->count);
@@ -146,16 +156,16 @@ static enum status prefetch_commands(struct shard *s,
 
 void shard_resume_apply(struct shard *s)
 {
-    if (!s->is_apply_fetching && s->ahead_awaited == 0) {
+    if (!s->fetches.is_entry_running && s->ahead.awaited == 0) {
         replica_resume(s->replica);
     }
 }
 
 static void on_apply_fetched(struct store_fetch *fetch)
 {
-    struct shard *s = container_of(fetch, struct shard, apply_fetch);
-    ensure(s->is_apply_fetching);
-    s->is_apply_fetching = false;
+    struct shard *s = container_of(fetch, struct shard, fetches.entry);
+    ensure(s->fetches.is_entry_running);
+    s->fetches.is_entry_running = false;
     store_fetch_deinit(fetch);
     shard_resume_apply(s);
 }
@@ -163,12 +173,12 @@ static void on_apply_fetched(struct store_fetch *fetch)
 /* Returns true if the entry needs rows from its own fetch or from read-ahead fetches. */
 static bool is_lacking(const struct shard *s)
 {
-    return store_fetch_count(&s->apply_fetch) > 0 || s->ahead_awaited > 0;
+    return store_fetch_count(&s->fetches.entry) > 0 || s->ahead.awaited > 0;
 }
 
 /*
  * Keys for a walk are fetched first, because they stay once collected, whereas other rows may be
- * evicted at the end of the turn. Returns true if apply_fetch is now set up for the walk.
+ * evicted at the end of the turn. Returns true if fetches.entry is now set up for the walk.
  */
 static bool prefetch_walk(struct shard *s,
                           uint64_t index,
@@ -183,8 +193,8 @@ static bool prefetch_walk(struct shard *s,
     if (*inout_status != STATUS_NOT_CACHED) {
         return false;
     }
-    store_fetch_deinit(&s->apply_fetch);
-    shard_walk_fetch(s, &s->apply_fetch);
+    store_fetch_deinit(&s->fetches.entry);
+    shard_walk_fetch(s, &s->fetches.entry);
     *inout_status = STATUS_OK;
     return true;
 }
@@ -195,33 +205,33 @@ enum status shard_prefetch_entry(struct shard *s, uint64_t index, struct bytes e
     if (!store_may_miss(s->store)) {
         return STATUS_OK;
     }
-    if (s->is_apply_fetching || s->ahead_awaited > 0) {
+    if (s->fetches.is_entry_running || s->ahead.awaited > 0) {
         reached("shard: entry behind a fetch of an older one");
         return STATUS_NOT_CACHED;
     }
-    s->apply_fetch = (struct store_fetch){
+    s->fetches.entry = (struct store_fetch){
         .done = on_apply_fetched,
         .haste = STORE_HASTE_APPLY,
     };
-    bool is_again = s->missed_index == index;
+    bool is_again = s->fetches.missed_index == index;
     enum prefetch_mode mode = is_again ? PREFETCH_MISSING : PREFETCH_BESIDE;
-    enum status status = prefetch_commands(s, entry, mode, &s->apply_fetch, &walked);
+    enum status status = prefetch_commands(s, entry, mode, &s->fetches.entry, &walked);
     bool is_of_walk = prefetch_walk(s, index, entry, walked, &status);
     if (status == STATUS_OK && !is_of_walk && is_lacking(s)) {
         if (is_again) {
             reached("shard: rows of an entry left before it applied");
-            store_fetch_deinit(&s->apply_fetch);
-            status = prefetch_commands(s, entry, PREFETCH_ALL, &s->apply_fetch, &walked);
+            store_fetch_deinit(&s->fetches.entry);
+            status = prefetch_commands(s, entry, PREFETCH_ALL, &s->fetches.entry, &walked);
         }
-        s->missed_index = index;
+        s->fetches.missed_index = index;
         shard_ahead_begin(s);
     }
-    if (status != STATUS_OK || store_fetch_count(&s->apply_fetch) == 0) {
-        store_fetch_deinit(&s->apply_fetch);
-        return status == STATUS_OK && s->ahead_awaited > 0 ? STATUS_NOT_CACHED : status;
+    if (status != STATUS_OK || store_fetch_count(&s->fetches.entry) == 0) {
+        store_fetch_deinit(&s->fetches.entry);
+        return status == STATUS_OK && s->ahead.awaited > 0 ? STATUS_NOT_CACHED : status;
     }
-    s->is_apply_fetching = true;
-    store_fetch_start(s->store, &s->apply_fetch);
+    s->fetches.is_entry_running = true;
+    store_fetch_start(s->store, &s->fetches.entry);
     return STATUS_NOT_CACHED;
 }
 
@@ -240,7 +250,9 @@ static void on_read_fetched(struct store_fetch *fetch)
     struct shard *s = f->shard;
     struct shard_request *r = f->request;
     bool is_expiry = f->is_expiry;
-    s->script_queue.has_changed = s->script_queue.has_changed || f->is_of_script;
+    if (f->is_of_script) {
+        script_queue_wake(&s->script_queue);
+    }
     if (r != NULL) {
         r->fetch = NULL;
     }
@@ -259,7 +271,7 @@ static struct read_fetch *fetch_create(struct shard *s, struct shard_request *r)
     f->fetch.done = on_read_fetched;
     f->shard = s;
     f->request = r;
-    list_append(&s->fetches, &f->link);
+    list_append(&s->fetches.running, &f->link);
     return f;
 }
 
@@ -298,7 +310,7 @@ unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_
         }
     }
     gather_end(&g, keys);
-    buf_clear(&s->row_keys, ROW_KEYS_BYTES_KEPT);
+    buf_clear(&s->fetches.row_keys, ROW_KEYS_BYTES_KEPT);
     return count;
 }
 
@@ -320,6 +332,10 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
         }
     } else {
         bool has_run = view != NULL;
+        if (!has_run) {
+            ensure(s->fetches.early_reads > 0);
+            s->fetches.early_reads--;
+        }
         status =
             add_keys(s, r, has_run && r->has_missed ? PREFETCH_ALL : PREFETCH_MISSING, &f->fetch);
         if (status == STATUS_OK && has_run && store_fetch_count(&f->fetch) == 0) {
@@ -336,7 +352,7 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
     }
     r->has_missed = true;
     r->fetch = f;
-    s->ahead_reads = f->fetch.is_seek ? s->ahead_reads : SHARD_AHEAD_COMMANDS;
+    s->fetches.early_reads = f->fetch.is_seek ? s->fetches.early_reads : SHARD_AHEAD_COMMANDS;
     store_fetch_start(s->store, &f->fetch);
 }
 
@@ -369,7 +385,7 @@ void shard_forget_fetch(struct shard_request *r)
 
 void shard_fetch_row(struct shard *s, struct bytes row_key)
 {
-    if (!list_is_empty(&s->fetches)) {
+    if (!list_is_empty(&s->fetches.running)) {
         return; /* At most one background fetch runs at a time. */
     }
     struct read_fetch *f = fetch_create(s, NULL);
@@ -396,13 +412,29 @@ void shard_fetch_expiry(struct shard *s, struct bytes keys)
     store_fetch_start(s->store, &f->fetch);
 }
 
+void shard_fetch_init(struct shard *s)
+{
+    list_init(&s->fetches.running);
+    shard_ahead_init(s);
+    buf_init(&s->fetches.row_keys, (size_t)STORE_PREFETCH_MAX * ROW_KEY_BYTES_MAX);
+    buf_init(&s->walk.from, ROW_KEY_BYTES_MAX + 1);
+}
+
+void shard_fetch_forget_entry(struct shard *s)
+{
+    shard_walk_end(s);
+    s->fetches.missed_index = 0;
+}
+
 void shard_fetch_deinit(struct shard *s)
 {
-    while (!list_is_empty(&s->fetches)) {
-        fetch_destroy(container_of(s->fetches.next, struct read_fetch, link));
+    while (!list_is_empty(&s->fetches.running)) {
+        fetch_destroy(container_of(s->fetches.running.next, struct read_fetch, link));
     }
-    store_fetch_deinit(&s->chores.fetch);
-    if (s->is_apply_fetching) {
-        store_fetch_deinit(&s->apply_fetch);
+    shard_ahead_deinit(s);
+    buf_deinit(&s->fetches.row_keys);
+    buf_deinit(&s->walk.from);
+    if (s->fetches.is_entry_running) {
+        store_fetch_deinit(&s->fetches.entry);
     }
 }

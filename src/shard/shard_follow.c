@@ -169,7 +169,7 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
         pass_on(reads, r);
         list_remove(&r->link);
         r->done(r, is_full ? SHARD_FULL : SHARD_DONE);
-    } else if (step == READ_WAITS_FOR_WORKER && s->read_view.damage == STATUS_OK) {
+    } else if (step == READ_WAITS_FOR_WORKER && s->reads.view.damage == STATUS_OK) {
         r->since_us = env_now_us(s->env);
         take_reads_with_token(reads, r, &f->blocked);
         watch_time(s);
@@ -218,6 +218,7 @@ void shard_follow_told(void *owner, uint64_t question, uint64_t index, uint64_t 
     struct shard *s = owner;
     struct follow *f = &s->follow;
     uint64_t now_us = env_now_us(s->env);
+    ensure_slow(list_is_empty(&f->asking) || f->is_timed || s->is_stopped);
     while (!list_is_empty(&f->asking) && request_of(f->asking.next)->round <= question) {
         struct shard_request *r = request_of(f->asking.next);
         list_remove(&r->link);

@@ -36,7 +36,7 @@ static uint64_t growth_bytes(const struct shard *s,
                              size_t arg_count)
 {
     uint64_t bytes = command->growth_of != NULL ? command->growth_of(args, arg_count) : 0;
-    bool is_sparse = s->level >= LEVEL_PAGES && (command->flags & COMMAND_REWRITES) != 0 &&
+    bool is_sparse = s->state.level >= LEVEL_PAGES && (command->flags & COMMAND_REWRITES) != 0 &&
                      bytes > STRING_EDITED_FLAT_BYTES;
     return is_sparse ? STRING_EDITED_FLAT_BYTES + bytes / STRING_PAGE_BYTES * EMPTY_PAGE_BYTES
                      : bytes;

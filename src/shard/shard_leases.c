@@ -54,7 +54,9 @@ static void on_gathered(struct shard_request *r, enum shard_verdict verdict)
 {
     struct ending *e = container_of(r, struct ending, request);
     if (verdict != SHARD_DONE) {
-        lock_table_put_off(e->shard->locks, e->number, shard_lease_clock_us(e->shard) + AGAIN_US);
+        lock_table_put_off(e->shard->state.locks,
+                           e->number,
+                           shard_lease_clock_us(e->shard) + AGAIN_US);
     }
     ending_destroy(e);
 }
@@ -70,7 +72,7 @@ static void end_lease(struct shard *s, const struct lock_stub *stub)
     };
     struct ending *e = mem_alloc_zero(sizeof *e);
     struct buf argument;
-    struct lock_request end = {LOCK_END, .number = lock_table_term(s->locks)};
+    struct lock_request end = {LOCK_END, .number = lock_table_term(s->state.locks)};
     shard_lease_argument(&argument, end, stub);
     buf_init(&e->command, SIZE_MAX / 2);
     entry_append(&e->command, &c, &(struct bytes){argument.data, argument.size});
@@ -110,6 +112,7 @@ static void on_tick(struct env_timer *timer)
      */
     bool waits = stuck_us > 0 || (late_us > 0 && !w->was_late);
     w->stood_us += stuck_us > late_us ? stuck_us : late_us;
+    ensure_slow(w->due_us != 0);
     w->was_late = late_us > 0;
     w->ticked_us = now_us;
     w->due_us = 0;
@@ -117,9 +120,10 @@ static void on_tick(struct env_timer *timer)
     if (waits) {
         reached("shard: the clock of the leases stands still");
     }
-    for (unsigned i = 0; !waits && i < TICK_LEASES_MAX && lock_table_next_due(s->locks) <= clock_us;
+    for (unsigned i = 0;
+         !waits && i < TICK_LEASES_MAX && lock_table_next_due(s->state.locks) <= clock_us;
          i++) {
-        if (lock_table_take_due(s->locks, clock_us, &stub)) {
+        if (lock_table_take_due(s->state.locks, clock_us, &stub)) {
             end_lease(s, &stub);
         }
     }
@@ -136,16 +140,17 @@ static void stop_timer(struct shard *s)
 void shard_watch_leases(struct shard *s)
 {
     struct lease_watch *w = &s->leases;
-    if (lock_table_term(s->locks) == 0 && replica_is_settled(s->replica)) {
-        lock_table_lead(s->locks, replica_term(s->replica), shard_lease_clock_us(s));
+    if (lock_table_term(s->state.locks) == 0 && replica_is_settled(s->replica)) {
+        lock_table_lead(s->state.locks, replica_term(s->replica), shard_lease_clock_us(s));
     }
-    if (lock_table_term(s->locks) == 0 || lock_table_rows(s->locks) == 0 || s->is_stopped) {
+    if (lock_table_term(s->state.locks) == 0 || lock_table_rows(s->state.locks) == 0 ||
+        s->is_stopped) {
         w->had_pending = w->had_pending && w->due_us != 0;
         return;
     }
     uint64_t now_us = env_now_us(s->env);
     uint64_t clock_us = shard_lease_clock_us(s);
-    uint64_t next_us = lock_table_next_due(s->locks);
+    uint64_t next_us = lock_table_next_due(s->state.locks);
     uint64_t least_us = w->stuck_us > STALL_US ? STALL_US : MS_US;
     uint64_t wait_us = next_us > clock_us + least_us ? next_us - clock_us : least_us;
     uint64_t wait_ms = ((wait_us < TICK_US ? wait_us : TICK_US) + MS_US - 1) / MS_US;
@@ -163,24 +168,29 @@ static void pass_times_on(struct shard *s)
 {
     struct buf stubs;
     buf_init(&stubs, SIZE_MAX / 2);
-    lock_table_times(s->locks, shard_lease_clock_us(s), &stubs);
+    lock_table_times(s->state.locks, shard_lease_clock_us(s), &stubs);
     s->options.leases_passed(s->options.owner,
                              s->options.group,
-                             lock_table_term(s->locks),
+                             lock_table_term(s->state.locks),
                              buf_bytes(&stubs));
     buf_deinit(&stubs);
 }
 
 void shard_leases_resign(struct shard *s)
 {
-    if (lock_table_term(s->locks) == 0) {
+    if (lock_table_term(s->state.locks) == 0) {
         return;
     }
     if (replica_is_transferring(s->replica) && s->options.leases_passed != NULL) {
         pass_times_on(s);
     }
-    lock_table_lead(s->locks, 0, 0);
+    lock_table_lead(s->state.locks, 0, 0);
     stop_timer(s);
+}
+
+void shard_leases_init(struct shard *s)
+{
+    list_init(&s->leases.endings);
 }
 
 void shard_leases_deinit(struct shard *s)

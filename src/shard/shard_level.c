@@ -21,14 +21,14 @@
 
 unsigned shard_level(const struct shard *s)
 {
-    return s->level;
+    return s->state.level;
 }
 
 /* Returns the level at which a command that this leader gathers now will at least be applied. */
 static unsigned level_ahead(const struct shard *s)
 {
-    bool is_rising = s->level_proposal > s->proposal_applied && s->level_proposed > s->level;
-    return is_rising ? s->level_proposed : s->level;
+    bool is_rising = s->raise.proposal > s->proposals.applied && s->raise.level > s->state.level;
+    return is_rising ? s->raise.level : s->state.level;
 }
 
 void shard_raise_level(struct shard *s, unsigned level)
@@ -40,8 +40,8 @@ void shard_raise_level(struct shard *s, unsigned level)
     uint8_t bytes[LEVEL_BYTES];
     put_u32_le(bytes, level);
     struct bytes argument = bytes_of(bytes, sizeof bytes);
-    s->level_proposed = level;
-    s->level_proposal = shard_gather_own(s, COMMAND_ID_LEVEL, 0, &argument, 1);
+    s->raise.level = level;
+    s->raise.proposal = shard_gather_own(s, COMMAND_ID_LEVEL, 0, &argument, 1);
 }
 
 bool shard_awaits_level(const struct shard *s)
@@ -54,7 +54,7 @@ bool shard_awaits_level(const struct shard *s)
         reached("shard: a write waits for the level that raises the counter");
         return true;
     }
-    return s->operations == 0 && s->level_proposed < LEVEL_LOCKS && o->expects_level != NULL &&
+    return s->state.operations == 0 && s->raise.level < LEVEL_LOCKS && o->expects_level != NULL &&
            o->expects_level(o->owner) && env_now_us(s->env) - s->led_since_us < LEVEL_WAIT_US;
 }
 
@@ -69,16 +69,16 @@ enum status shard_level_check(const struct shard *s, struct bytes argument)
 
 void shard_take_deletions(struct shard *s, struct deletions *deletions)
 {
-    deletions_destroy(s->deletions);
-    s->deletions = s->apply_view.deletions = s->read_view.deletions = deletions;
+    deletions_destroy(s->state.deletions);
+    s->state.deletions = s->apply.view.deletions = s->reads.view.deletions = deletions;
 }
 
 /* Replaces each replica's local history of deletions with a table that all replicas share. */
 static void begin_deletions(struct shard *s)
 {
-    shard_take_deletions(s, deletions_create(s->operations));
+    shard_take_deletions(s, deletions_create(s->state.operations));
     for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
-        s->databases[i].flushed_at = 0;
+        s->state.databases[i].flushed_at = 0;
     }
 }
 
@@ -86,7 +86,7 @@ static void begin_deletions(struct shard *s)
 static void count_from(struct shard *s, uint64_t time_ms)
 {
     uint64_t least = (time_ms < COUNTED_MS_MAX ? time_ms : COUNTED_MS_MAX) * OPERATIONS_PER_MS;
-    s->operations = s->operations > least ? s->operations : least;
+    s->state.operations = s->state.operations > least ? s->state.operations : least;
 }
 
 /*
@@ -96,8 +96,8 @@ static void count_from(struct shard *s, uint64_t time_ms)
  */
 void shard_count_from_stamp(struct shard *s)
 {
-    if (s->level >= LEVEL_TERM_FLOOR) {
-        count_from(s, s->stamp_ms);
+    if (s->state.level >= LEVEL_TERM_FLOOR) {
+        count_from(s, s->progress.stamp_ms);
     }
 }
 
@@ -105,18 +105,18 @@ enum status shard_level_apply(struct shard *s, const struct command_call *call)
 {
     unsigned level = get_u32_le(call->args[1].data);
     resp_write_simple(call->reply, "OK");
-    if (level <= s->level) {
+    if (level <= s->state.level) {
         reached("shard: a level that was reached before");
         return STATUS_OK;
     }
     reached("shard: the level rises");
-    if (s->level < LEVEL_DELETIONS) {
+    if (s->state.level < LEVEL_DELETIONS) {
         begin_deletions(s);
     }
-    if (s->level < LEVEL_LOCKS && level >= LEVEL_LOCKS) {
-        count_from(s, s->time_ms);
+    if (s->state.level < LEVEL_LOCKS && level >= LEVEL_LOCKS) {
+        count_from(s, s->state.time_ms);
     }
-    s->level = level;
+    s->state.level = level;
     /* A replica that resumes the entry after this command does so too. */
     shard_count_from_stamp(s);
     return STATUS_OK;
@@ -179,14 +179,14 @@ static void find_highest_inside(struct bytes command, struct need *highest)
 
 bool shard_level_permits(struct shard *s, struct shard_request *r, const struct command *command)
 {
-    if (s->level >= s->options.level_newest) {
+    if (s->state.level >= s->options.level_newest) {
         return true; /* The group allows everything that this build knows. */
     }
     struct need highest = {.command = command, .level = command->level};
     if (command->argument == ARGUMENT_WORK) {
         find_highest_inside(r->bytes, &highest);
     }
-    if (highest.level <= s->level) {
+    if (highest.level <= s->state.level) {
         return true;
     }
     if (highest.level >= LEVEL_PAGES && highest.level <= s->options.level_newest) {
@@ -200,7 +200,7 @@ bool shard_level_permits(struct shard *s, struct shard_request *r, const struct 
         return false;
     }
     reached("shard: a command needs a higher level");
-    command_refuse_level(highest.command, highest.level, s->level, r->reply);
+    command_refuse_level(highest.command, highest.level, s->state.level, r->reply);
     r->done(r, SHARD_DONE);
     return false;
 }

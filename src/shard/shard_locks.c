@@ -13,10 +13,10 @@ static void put_row(void *owner, uint64_t number, const struct bytes *value)
 {
     struct shard *s = owner;
     buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append_lease(&s->row_key, s->options.group, s->generation, number);
+    row_key_append_lease(&s->row_key, s->options.group, s->saved.generation, number);
     if (value != NULL) {
         store_put(s->store, buf_bytes(&s->row_key), blob_copy(*value));
-    } else if (number > s->saved_operations) {
+    } else if (number > s->saved.operations) {
         store_retract(s->store, buf_bytes(&s->row_key));
     } else {
         store_delete(s->store, buf_bytes(&s->row_key));
@@ -43,7 +43,7 @@ static void on_notice(void *owner, const struct lock_notice *notice)
 struct lock_table *shard_locks_create(struct shard *s)
 {
     struct lock_table_options options = {
-        .operations = &s->operations,
+        .operations = &s->state.operations,
         .hash_seed = s->options.hash_seed,
         .put_row = put_row,
         .notice = on_notice,
@@ -54,17 +54,17 @@ struct lock_table *shard_locks_create(struct shard *s)
 
 struct blob *shard_holders(void *shard, struct bytes name)
 {
-    return lock_table_holders(((struct shard *)shard)->locks, name);
+    return lock_table_holders(((struct shard *)shard)->state.locks, name);
 }
 
 bool shard_has_waited(const struct shard *s, uint64_t number)
 {
-    return lock_table_has_waited(s->locks, number);
+    return lock_table_has_waited(s->state.locks, number);
 }
 
 uint64_t shard_lease_count(const struct shard *s)
 {
-    return lock_table_rows(s->locks);
+    return lock_table_rows(s->state.locks);
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -94,7 +94,7 @@ bool shard_locks_each_key(struct shard *s, struct bytes argument, command_key_fn
 {
     struct lock_request request;
     return lock_request_read(argument, &request) != STATUS_OK ||
-           lock_table_each_name(s->locks, &request, name_as_key, &(struct naming){fn, ctx});
+           lock_table_each_name(s->state.locks, &request, name_as_key, &(struct naming){fn, ctx});
 }
 
 static struct lock_request request_in(const struct shard *s)
@@ -111,7 +111,7 @@ static struct lock_call call_of(const struct shard *s,
                                 struct buf *reply)
 {
     return (struct lock_call){
-        .time_ms = s->time_ms,
+        .time_ms = s->state.time_ms,
         .clock_us = shard_lease_clock_us(s),
         .term = s->progress.term,
         .node = id->node,
@@ -126,7 +126,7 @@ enum status shard_locks_apply(struct shard *s, const struct command_call *call)
 {
     struct lock_request request = request_in(s);
     struct lock_call lock_call = call_of(s, &s->progress.request, call->resp, call->reply);
-    lock_table_apply(s->locks, &request, &lock_call);
+    lock_table_apply(s->state.locks, &request, &lock_call);
     return STATUS_OK;
 }
 
@@ -148,8 +148,8 @@ uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct
     shard_watch_leases(s);
     struct lock_call call = call_of(s, &c->request, c->resp, reply);
     uint64_t wall_ms = env_wall_ms(s->env);
-    call.time_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
-    switch (lock_table_read(s->locks, &request, &call, &stub)) {
+    call.time_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
+    switch (lock_table_read(s->state.locks, &request, &call, &stub)) {
     case LOCK_IS_ANSWERED:
         shard_watch_leases(s);
         return 0;
@@ -158,7 +158,7 @@ uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct
     case LOCK_AWAITS_END:
         reached("shard: a keepalive meets the END of its lease");
         /* An END in the lock queue has no proposal yet, so the read looks again after the next. */
-        return s->proposal_last > s->proposal_applied ? s->proposal_last : s->proposal_last + 1;
+        return s->proposals.last > s->proposals.applied ? s->proposals.last : s->proposals.last + 1;
     }
     unreachable("every reading means something");
 }

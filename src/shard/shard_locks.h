@@ -36,6 +36,7 @@ uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct
 
 /* ---- shard_leases.c -------------------------------------------------------------------------- */
 
+void shard_leases_init(struct shard *s);
 uint64_t shard_lease_clock_us(const struct shard *s);
 /* Initializes `out` with a request of the leader's own that has one stub. */
 void shard_lease_argument(struct buf *out,

@@ -49,7 +49,7 @@ static bool add_row(void *ctx, uint8_t database, struct bytes key, bool is_writt
 bool shard_gives_place(struct shard *s, struct bytes encoded)
 {
     struct entry_command c;
-    if (s->level < LEVEL_READS) {
+    if (s->state.level < LEVEL_READS) {
         return false;
     }
     const struct command *command = shard_decode(s, encoded, &c);
@@ -69,12 +69,12 @@ void shard_write_lost(struct buf *reply, const struct command *command, const ch
 void shard_bound_placed(struct shard *s, struct buf *reply, size_t before)
 {
     size_t size = reply->size - before;
-    if (size > CLIENT_SESSION_REPLY_BYTES_MAX && s->reply_bytes > SHARD_TURN_REPLY_BYTES) {
+    if (size > CLIENT_SESSION_REPLY_BYTES_MAX && s->reads.reply_bytes > SHARD_TURN_REPLY_BYTES) {
         reached("shard: values that grew behind reads with a place");
         reply->size = before;
         resp_write_errorf(reply,
                           "%s the value has just grown, and this pipeline reads too much at once",
                           status_prefix(STATUS_BUSY));
     }
-    s->reply_bytes += reply->size - before;
+    s->reads.reply_bytes += reply->size - before;
 }

@@ -14,7 +14,7 @@
 #define SHORT_WORK (64u * KIB)
 
 struct reader {
-    struct list link; /* in shard.readers, oldest first */
+    struct list link; /* in readers.running, oldest first */
     struct task *task;
     struct shard_request *request; /* NULL for a rehearsal */
     struct view_local view;
@@ -35,7 +35,7 @@ static void on_wake(struct task *t);
 static struct reader *reader_create(struct shard *s, struct task_options options)
 {
     struct reader *reader = mem_alloc_zero(sizeof *reader);
-    memcpy(reader->databases, s->databases, sizeof reader->databases);
+    memcpy(reader->databases, s->state.databases, sizeof reader->databases);
     shard_view_init(s, &reader->view, reader->databases);
     reader->view.has_lock = NULL; /* Locks that are taken later do not concern this read. */
     shard_view_begin(s, &reader->view, 0);
@@ -43,7 +43,7 @@ static struct reader *reader_create(struct shard *s, struct task_options options
     options.wake = on_wake;
     options.owner = reader;
     reader->task = task_create(s, &options);
-    list_append(&s->readers, &reader->link);
+    list_append(&s->readers.running, &reader->link);
     return reader;
 }
 
@@ -59,8 +59,10 @@ void shard_forget_reader(struct shard_request *r)
 {
     if (r->reader != NULL) {
         struct shard *s = r->reader->task->shard;
-        s->reader_count--;
-        s->holding_count -= r->was_outdated ? 1 : 0;
+        s->readers.read_count--;
+        s->readers.holding_count -= r->was_outdated ? 1 : 0;
+        ensure(s->readers.holding_count <= s->readers.read_count &&
+               s->readers.read_count < SHARD_READERS_MAX);
         reader_destroy(r->reader);
         r->reader = NULL;
     }
@@ -68,15 +70,15 @@ void shard_forget_reader(struct shard_request *r)
 
 void shard_readers_deinit(struct shard *s)
 {
-    while (!list_is_empty(&s->readers)) {
-        reader_destroy(reader_of(s->readers.next));
+    while (!list_is_empty(&s->readers.running)) {
+        reader_destroy(reader_of(s->readers.running.next));
     }
 }
 
 void shard_page_changes(void *shard, const struct page_name *name, struct bytes row_key)
 {
     struct shard *s = shard;
-    list_each(link, &s->readers) {
+    list_each(link, &s->readers.running) {
         view_local_keep_page(&reader_of(link)->view, name, row_key);
     }
     script_page_changes(s, name, row_key);
@@ -89,7 +91,7 @@ static bool step(struct reader *reader, uint64_t work_max)
     uint64_t step_work = shard_work(reader->task->shard, WORK_STEP);
     bool has_ended = task_resume(reader->task, work_max < step_work ? work_max : step_work);
     reader->work += reader->view.execution.work;
-    reader->task->shard->read_work += reader->view.execution.work;
+    reader->task->shard->reads.work += reader->view.execution.work;
     return has_ended;
 }
 
@@ -106,11 +108,11 @@ static bool has_lost_rows(const struct shard *s, const struct reader *reader)
 {
     for (unsigned i = 0; i < DATABASE_COUNT; i++) {
         if ((reader->view.needed & 1u << i) != 0 &&
-            reader->databases[i].epoch != s->databases[i].epoch) {
+            reader->databases[i].epoch != s->state.databases[i].epoch) {
             return true;
         }
     }
-    return reader->view.space.generation != s->generation;
+    return reader->view.space.generation != s->saved.generation;
 }
 
 /* A long read yields to older ones once the turn's work is done or they hold much memory. */
@@ -119,13 +121,13 @@ static bool must_yield(struct shard *s, const struct reader *reader)
     uint64_t bytes = 0;
     bool is_oldest = true;
     bool is_older = true;
-    list_each(link, &s->readers) {
+    list_each(link, &s->readers.running) {
         const struct reader *other = reader_of(link);
         is_older = is_older && other != reader;
         is_oldest = is_oldest && !(is_older && other->work >= SHORT_WORK);
         bytes += other->task->reply.size + other->view.execution.memory;
     }
-    return !is_oldest && (s->read_work > SHARD_TURN_WORK || bytes > SHARD_COPY_BYTES);
+    return !is_oldest && (s->reads.work > SHARD_TURN_WORK || bytes > SHARD_COPY_BYTES);
 }
 
 static void finish(struct shard *s, struct reader *reader, bool is_answered)
@@ -133,14 +135,15 @@ static void finish(struct shard *s, struct reader *reader, bool is_answered)
     struct shard_request *r = reader->request;
     struct task *t = reader->task;
     if (r == NULL) {
-        s->rehearsal_count--;
+        s->readers.rehearsal_count--;
         reader_destroy(reader);
         return;
     }
     if (is_answered) {
         s->lookups = t->lookups;
         shard_count_read(s, t->reply.size);
-        for (struct list *link = reader->link.next; link != &s->readers; link = link->next) {
+        for (struct list *link = reader->link.next; link != &s->readers.running;
+             link = link->next) {
             reader_of(link)->older_bytes += t->reply.size;
         }
         buf_take(r->reply, &t->reply);
@@ -186,16 +189,16 @@ static void run_read(struct task *t, const struct command *command, const struct
 
 bool shard_start_reader(struct shard *s, struct shard_request *r)
 {
-    if (s->reader_count >= SHARD_READERS_MAX) {
+    if (s->readers.read_count >= SHARD_READERS_MAX) {
         return false;
     }
     reached("shard: a read goes on in steps");
     s->stats->commands_paused++;
-    s->reader_count++;
-    s->holding_count += r->was_outdated ? 1 : 0;
+    s->readers.read_count++;
+    s->readers.holding_count += r->was_outdated ? 1 : 0;
     r->reader = reader_create(s, (struct task_options){.command = r->bytes, .run = run_read});
     r->reader->request = r;
-    r->reader->wall_ms = s->read_view.wall_ms;
+    r->reader->wall_ms = s->reads.view.wall_ms;
     start(r->reader);
     return true;
 }
@@ -247,14 +250,14 @@ void shard_rehearse(struct shard *s,
 {
     bool edits = (command->flags & COMMAND_WRITE) != 0 && command->keys.first != 0 &&
                  (command->level >= LEVEL_PAGES || (command->flags & COMMAND_REWRITES) != 0);
-    if (!edits || s->databases[c->database].pages == 0 || encoded.size > SHORT_WORK ||
-        s->rehearsal_count >= SHARD_REHEARSALS_MAX || s->read_work > SHARD_TURN_WORK) {
+    if (!edits || s->state.databases[c->database].pages == 0 || encoded.size > SHORT_WORK ||
+        s->readers.rehearsal_count >= SHARD_REHEARSALS_MAX || s->reads.work > SHARD_TURN_WORK) {
         return;
     }
-    shard_view_begin(s, &s->read_view, c->database);
-    s->read_view.execution = (struct execution){.work_max = SHORT_WORK};
-    bool is_cached = rehearse_on(s, &s->read_view, command, c, args);
-    s->read_work += s->read_view.execution.work;
+    shard_view_begin(s, &s->reads.view, c->database);
+    s->reads.view.execution = (struct execution){.work_max = SHORT_WORK};
+    bool is_cached = rehearse_on(s, &s->reads.view, command, c, args);
+    s->reads.work += s->reads.view.execution.work;
     if (!is_cached) {
         struct task_options options = {
             .command = encoded,
@@ -263,7 +266,7 @@ void shard_rehearse(struct shard *s,
         };
         reached("shard: pages are read ahead of their entry");
         shard_ahead_begin(s);
-        s->rehearsal_count++;
+        s->readers.rehearsal_count++;
         start(reader_create(s, options));
     }
 }

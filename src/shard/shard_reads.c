@@ -11,6 +11,18 @@
 #include "protocol/resp_writer.h"
 #include "shard/shard_internal.h"
 
+/*
+ * A line holds reads with the same order token that have reached their read index. The first waits
+ * for a worker or an expiry, and the others wait for the first.
+ */
+struct read_line {
+    struct list link;   /* in reads.lines, by what the first read waits for */
+    struct list bucket; /* in reads.buckets, if order_token is not 0 */
+    uint64_t order_token;
+    uint64_t copied_bytes; /* total size of the large replies given to these reads */
+    struct list reads;     /* struct shard_request; never empty between two calls */
+};
+
 static struct read_line *line_of(struct list *link)
 {
     return container_of(link, struct read_line, link);
@@ -18,12 +30,16 @@ static struct read_line *line_of(struct list *link)
 
 void shard_reads_init(struct shard *s)
 {
-    list_init(&s->reads);
+    list_init(&s->reads.queue);
+    list_init(&s->copies.running);
+    list_init(&s->readers.running);
+    shard_follow_init(s);
+    shard_view_init(s, &s->reads.view, s->state.databases);
     for (unsigned i = 0; i < READ_WAITS_COUNT; i++) {
-        list_init(&s->lines[i]);
+        list_init(&s->reads.lines[i]);
     }
     for (unsigned i = 0; i < SHARD_READ_BUCKETS; i++) {
-        list_init(&s->read_buckets[i]);
+        list_init(&s->reads.buckets[i]);
     }
 }
 
@@ -43,6 +59,39 @@ static void refuse_due(struct shard_request *r)
         status_prefix(STATUS_NO_SPACE));
 }
 
+uint64_t shard_read_seed(struct shard *s)
+{
+    s->reads.seed += LIMIT_MULTI_COMMANDS;
+    return s->reads.seed + s->state.time_ms;
+}
+
+enum command_result shard_read_on(struct shard *s,
+                                  struct view_local *v,
+                                  const struct command *command,
+                                  const struct entry_command *c,
+                                  uint64_t wall_ms,
+                                  struct buf *reply)
+{
+    struct keyspace space = shard_keyspace(s, c->database);
+    view_local_begin(v, &space, s->state.time_ms, wall_ms);
+    struct command_call call = shard_call(s, command, c, &v->base, reply);
+    call.gaps = v == &s->reads.view ? &s->reads.gaps : NULL;
+    call.now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
+    call.seed = shard_read_seed(s);
+    s->lookups = (struct command_lookups){0};
+    size_t reply_before = reply->size;
+    enum command_result result = COMMAND_DONE;
+    if (command->handler != NULL) {
+        result = command->handler(&call);
+    } else if (shard_handlers[command->id].run(s, &call) != STATUS_OK) {
+        result = COMMAND_NOT_CACHED;
+    }
+    if (result == COMMAND_NOT_CACHED) {
+        reply->size = reply_before;
+    }
+    return result;
+}
+
 static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct object object;
@@ -52,8 +101,8 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
 }
 
 /*
- * Runs the read on s->read_view, which explains a NOT_CACHED. If that has execution.must_pause set,
- * all the read's keys are cached, and none is due.
+ * Runs the read on s->reads.view, which explains a NOT_CACHED. If that has execution.must_pause
+ * set, all the read's keys are cached, and none is due.
  */
 static enum command_result run_on_view(struct shard *s,
                                        const struct command *command,
@@ -61,12 +110,12 @@ static enum command_result run_on_view(struct shard *s,
                                        uint64_t wall_ms,
                                        struct buf *reply)
 {
-    struct view_local *v = &s->read_view;
+    struct view_local *v = &s->reads.view;
     v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
     v->has_lock = command->id == COMMAND_ID_TXNREAD ? NULL : shard_has_lock;
-    s->gaps.count = 0;
+    s->reads.gaps.count = 0;
     enum command_result result = shard_read_on(s, v, command, c, wall_ms, reply);
-    s->read_work += v->execution.work;
+    s->reads.work += v->execution.work;
     if (v->execution.must_pause) {
         ensure(result == COMMAND_NOT_CACHED);
         v->execution.must_pause =
@@ -79,7 +128,7 @@ static enum command_result run_on_view(struct shard *s,
 /* Completes a read whose handler has finished. Large values may still have to be copied. */
 static enum read_step finish(struct shard *s, struct shard_request *r, size_t reply_before)
 {
-    if (s->gaps.count == 0) {
+    if (s->reads.gaps.count == 0) {
         shard_count_read(s, r->reply->size - reply_before);
         return READ_IS_ANSWERED;
     }
@@ -97,7 +146,7 @@ enum read_step shard_try_read(struct shard *s,
                               const struct entry_command *c,
                               uint64_t wall_ms)
 {
-    const struct view_local *v = &s->read_view;
+    const struct view_local *v = &s->reads.view;
     size_t reply_before = r->reply->size;
     ensure_slow(!shard_read_is_busy(r));
     if (run_on_view(s, command, c, wall_ms, r->reply) != COMMAND_NOT_CACHED) {
@@ -120,7 +169,7 @@ enum read_step shard_try_read(struct shard *s,
 /* The log decides about the due key that the read has met (ORD-5). */
 static enum read_step wait_for_expiry(struct shard *s, struct shard_request *r)
 {
-    const struct view_local *v = &s->read_view;
+    const struct view_local *v = &s->reads.view;
     if (shard_is_out_of_space(s)) {
         refuse_due(r);
         return READ_IS_ANSWERED;
@@ -138,7 +187,7 @@ static enum read_step read_named_locks(struct shard *s,
 {
     size_t reply_before = r->reply->size;
     r->proposal = shard_locks_read(s, c, r->reply);
-    s->reply_bytes += r->reply->size - reply_before;
+    s->reads.reply_bytes += r->reply->size - reply_before;
     if (r->proposal != 0 && shard_is_out_of_space(s)) {
         refuse_due(r);
         return READ_IS_ANSWERED;
@@ -161,7 +210,7 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
     if (step != READ_NEEDS_LEADER) {
         return step;
     }
-    if (s->read_view.is_locked && lock_queue_read(s, r, command, &c, true)) {
+    if (s->reads.view.is_locked && lock_queue_read(s, r, command, &c, true)) {
         return READ_IS_QUEUED;
     }
     return wait_for_expiry(s, r);
@@ -186,7 +235,7 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
     if (shard_read_is_busy(r)) {
         return READ_WAITS_FOR_WORKER;
     }
-    if (r->proposal > s->proposal_applied) {
+    if (r->proposal > s->proposals.applied) {
         if (!shard_is_out_of_space(s)) {
             return READ_WAITS_FOR_EXPIRY;
         }
@@ -216,13 +265,13 @@ static enum read_step take_read(struct shard *s, struct shard_request *r)
 
 static struct list *bucket_of(struct shard *s, uint64_t order_token)
 {
-    return &s->read_buckets[order_token % SHARD_READ_BUCKETS];
+    return &s->reads.buckets[order_token % SHARD_READ_BUCKETS];
 }
 
 /* Returns the line of this order token, or NULL. */
 static struct read_line *find_line(struct shard *s, uint64_t order_token)
 {
-    if (s->line_count == 0 || order_token == 0) {
+    if (s->reads.line_count == 0 || order_token == 0) {
         return NULL;
     }
     list_each(link, bucket_of(s, order_token)) {
@@ -250,8 +299,8 @@ static void line_start(struct shard *s, struct shard_request *r, enum read_step 
     if (r->order_token != 0) {
         list_append(bucket_of(s, r->order_token), &line->bucket);
     }
-    list_append(&s->lines[wait], &line->link);
-    s->line_count++;
+    list_append(&s->reads.lines[wait], &line->link);
+    s->reads.line_count++;
     stand_behind(line, r);
 }
 
@@ -260,7 +309,7 @@ static void line_end(struct shard *s, struct read_line *line)
     ensure(list_is_empty(&line->reads));
     list_remove(&line->link);
     list_remove(&line->bucket);
-    s->line_count--;
+    s->reads.line_count--;
     mem_free(line);
 }
 
@@ -289,7 +338,7 @@ static void run_line(struct shard *s, struct read_line *line)
             r->line = line;
             list_insert_before(line->reads.next, &r->link);
             list_remove(&line->link);
-            list_append(&s->lines[step], &line->link);
+            list_append(&s->reads.lines[step], &line->link);
             return;
         }
     }
@@ -307,10 +356,10 @@ void shard_resume_read(struct shard *s, struct shard_request *r)
 /* Proposal numbers only grow, so the line that waits for the oldest proposal comes first. */
 static void run_expired(struct shard *s)
 {
-    struct list *lines = &s->lines[READ_WAITS_FOR_EXPIRY];
+    struct list *lines = &s->reads.lines[READ_WAITS_FOR_EXPIRY];
     while (!list_is_empty(lines)) {
         struct read_line *line = line_of(lines->next);
-        if (request_of(line->reads.next)->proposal > s->proposal_applied &&
+        if (request_of(line->reads.next)->proposal > s->proposals.applied &&
             !shard_is_out_of_space(s)) {
             return;
         }
@@ -329,8 +378,7 @@ static bool is_at_read_point(const struct shard *s, const struct shard_request *
 /* After recent cache misses, this fetches a read's rows while it is still waiting to run. */
 static void fetch_early(struct shard *s, struct shard_request *r)
 {
-    if (s->ahead_reads > 0 && r->fetch == NULL && !r->has_missed) {
-        s->ahead_reads--;
+    if (s->fetches.early_reads > 0 && r->fetch == NULL && !r->has_missed) {
         shard_fetch_read(s, r, NULL);
     }
 }
@@ -339,13 +387,13 @@ void shard_run_reads(struct shard *s)
 {
     unsigned prefetched = 0;
     run_expired(s);
-    while (!list_is_empty(&s->reads) && is_at_read_point(s, request_of(s->reads.next)) &&
-           !s->env->is_halted) {
+    while (!list_is_empty(&s->reads.queue) &&
+           is_at_read_point(s, request_of(s->reads.queue.next)) && !s->env->is_halted) {
         prefetched = prefetched > 0
                          ? prefetched
-                         : shard_prefetch_reads(s, &s->reads, replica_confirmed(s->replica));
+                         : shard_prefetch_reads(s, &s->reads.queue, replica_confirmed(s->replica));
         prefetched--;
-        struct shard_request *r = request_of(s->reads.next);
+        struct shard_request *r = request_of(s->reads.queue.next);
         list_remove(&r->link);
         struct read_line *line = find_line(s, r->order_token);
         if (line != NULL) {
@@ -378,7 +426,7 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
         }
         return;
     }
-    bool is_next = list_is_empty(&s->reads) && is_at_read_point(s, r);
+    bool is_next = list_is_empty(&s->reads.queue) && is_at_read_point(s, r);
     struct read_line *line = is_next ? find_line(s, r->order_token) : NULL;
     if (is_next && line == NULL) {
         enum read_step step = take_read(s, r);
@@ -392,16 +440,22 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
     if (line != NULL) {
         stand_behind(line, r);
     } else {
-        list_append(&s->reads, &r->link);
+        list_append(&s->reads.queue, &r->link);
     }
     fetch_early(s, r);
 }
 
+void shard_requeue_reads(struct shard *s, struct list *reads)
+{
+    list_move_all(reads, &s->reads.queue);
+    list_move_all(&s->reads.queue, reads);
+}
+
 void shard_end_turn(struct shard *s)
 {
-    s->reply_bytes = 0;
-    s->read_work = 0;
-    shard_turn_end(&s->own_turn);
+    s->reads.reply_bytes = 0;
+    s->reads.work = 0;
+    shard_turn_end(&s->turn_share.own);
     run_expired(s); /* If space has run out, reads would wait for an expiry in vain. */
 }
 
@@ -423,20 +477,23 @@ void shard_refuse_each(struct list *reads)
 void shard_refuse_reads(struct shard *s)
 {
     for (unsigned i = 0; i < READ_WAITS_COUNT; i++) {
-        while (!list_is_empty(&s->lines[i])) {
-            struct read_line *line = line_of(s->lines[i].next);
+        while (!list_is_empty(&s->reads.lines[i])) {
+            struct read_line *line = line_of(s->reads.lines[i].next);
             shard_refuse_each(&line->reads);
             line_end(s, line);
         }
     }
-    shard_refuse_each(&s->reads);
+    ensure(s->reads.line_count == 0);
+    shard_refuse_each(&s->reads.queue);
 }
 
 void shard_reads_deinit(struct shard *s)
 {
+    shard_copy_deinit(s);
+    view_local_deinit(&s->reads.view);
     for (unsigned i = 0; i < READ_WAITS_COUNT; i++) {
-        while (!list_is_empty(&s->lines[i])) {
-            struct read_line *line = line_of(s->lines[i].next);
+        while (!list_is_empty(&s->reads.lines[i])) {
+            struct read_line *line = line_of(s->reads.lines[i].next);
             list_init(&line->reads);
             line_end(s, line);
         }

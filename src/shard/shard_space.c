@@ -34,7 +34,7 @@ static bool only_frees(struct shard *s,
         .args = args,
         .arg_count = (size_t)c->arg_count + 1,
         .reply = &s->scratch_reply,
-        .now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms,
+        .now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms,
     };
     bool frees = command->frees_with(&call);
     buf_clear(&s->scratch_reply, 0);

@@ -15,6 +15,23 @@
 /* This is enough for the key of any head row, and so for a generation's prefix. */
 #define HEAD_KEY_BYTES_MAX 64u
 
+void shard_state_init(struct shard *s)
+{
+    s->state.client_sessions = client_sessions_create();
+    s->state.participant = participant_create();
+    s->state.participant_empty_bytes = participant_memory(s->state.participant);
+    s->state.locks = shard_locks_create(s);
+    s->state.deletions = deletions_create(0);
+}
+
+void shard_state_deinit(struct shard *s)
+{
+    client_sessions_destroy(s->state.client_sessions);
+    participant_destroy(s->state.participant);
+    lock_table_destroy(s->state.locks);
+    deletions_destroy(s->state.deletions);
+}
+
 /* ---- write-backs ----------------------------------------------------------------------------- */
 
 static void put_row(struct shard *s, const struct bytes *value)
@@ -33,7 +50,11 @@ static void put_client_sessions_row(void *ctx,
 {
     struct shard *s = ctx;
     buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append_client_sessions(&s->row_key, s->options.group, s->generation, node, sequence);
+    row_key_append_client_sessions(&s->row_key,
+                                   s->options.group,
+                                   s->saved.generation,
+                                   node,
+                                   sequence);
     put_row(s, value);
 }
 
@@ -43,7 +64,7 @@ static void put_txn_row(void *ctx, const struct txn_id *id, struct blob *value)
     buf_clear(&s->row_key, SIZE_MAX);
     row_key_append_txn(&s->row_key,
                        s->options.group,
-                       s->generation,
+                       s->saved.generation,
                        id->node,
                        id->start_number,
                        id->sequence);
@@ -58,14 +79,14 @@ static void put_deletions_row(void *ctx, uint32_t block, const struct bytes *val
 {
     struct shard *s = ctx;
     buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append_deletions(&s->row_key, s->options.group, s->generation, block);
+    row_key_append_deletions(&s->row_key, s->options.group, s->saved.generation, block);
     put_row(s, value);
 }
 
 void shard_save_deletions(struct shard *s)
 {
-    if (s->level >= LEVEL_DELETIONS) {
-        deletions_save(s->deletions, put_deletions_row, s);
+    if (s->state.level >= LEVEL_DELETIONS) {
+        deletions_save(s->state.deletions, put_deletions_row, s);
     }
 }
 
@@ -75,24 +96,24 @@ static void put_group_row(struct shard *s, const struct replica_base *base)
     buf_init(&row, SIZE_MAX / 2);
     struct state_row state = {
         .base = *base,
-        .level = s->level,
-        .time_ms = s->time_ms,
-        .operations = s->operations,
+        .level = s->state.level,
+        .time_ms = s->state.time_ms,
+        .operations = s->state.operations,
         .is_inside = s->progress.is_inside,
         .commands = s->progress.commands,
-        .deletions_floor = deletions_floor(s->deletions),
+        .deletions_floor = deletions_floor(s->state.deletions),
         .heads =
             {
-                .client_sessions = client_sessions_rows(s->client_sessions),
-                .txn = participant_rows(s->participant),
-                .deletions = deletions_rows(s->deletions),
-                .leases = lock_table_rows(s->locks),
+                .client_sessions = client_sessions_rows(s->state.client_sessions),
+                .txn = participant_rows(s->state.participant),
+                .deletions = deletions_rows(s->state.deletions),
+                .leases = lock_table_rows(s->state.locks),
             },
     };
-    memcpy(state.databases, s->databases, sizeof state.databases);
+    memcpy(state.databases, s->state.databases, sizeof state.databases);
     state_row_encode(&row, &state);
     buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append_group(&s->row_key, s->options.group, s->generation);
+    row_key_append_group(&s->row_key, s->options.group, s->saved.generation);
     struct bytes value = buf_bytes(&row);
     put_row(s, &value);
     buf_deinit(&row);
@@ -101,35 +122,37 @@ static void put_group_row(struct shard *s, const struct replica_base *base)
 void shard_write_back_starts(struct shard *s, bool is_sync)
 {
     struct replica_base base;
-    if (!s->is_restored) {
+    if (!s->saved.is_restored) {
         return; /* Replay has not reached this group's first record yet. */
     }
     replica_base(s->replica, &base);
-    ensure(base.index >= s->saved_index);
-    if (base.index > s->saved_index || s->progress.is_inside) {
-        client_sessions_save(s->client_sessions, put_client_sessions_row, s);
-        participant_save(s->participant, put_txn_row, s);
+    ensure(base.index >= s->saved.index);
+    if (base.index > s->saved.index || s->progress.is_inside) {
+        client_sessions_save(s->state.client_sessions, put_client_sessions_row, s);
+        participant_save(s->state.participant, put_txn_row, s);
         put_group_row(s, &base);
-        s->saved_index = base.index;
+        s->saved.index = base.index;
     }
-    s->saved_operations = s->operations;
-    s->write_back_index = base.index;
+    s->saved.operations = s->state.operations;
+    s->saved.write_back_index = base.index;
     if (is_sync) {
-        s->sync_index = base.index;
+        s->saved.sync_index = base.index;
     }
 }
 
 void shard_written_back(struct shard *s)
 {
-    if (s->write_back_index > 0) {
-        replica_written_back(s->replica, s->write_back_index);
+    if (s->saved.write_back_index > 0) {
+        replica_written_back(s->replica, s->saved.write_back_index);
     }
 }
 
 void shard_synced(struct shard *s)
 {
-    if (s->sync_index > 0) {
-        replica_synced(s->replica, s->sync_index);
+    ensure(s->saved.sync_index <= s->saved.write_back_index &&
+           s->saved.write_back_index <= s->saved.index);
+    if (s->saved.sync_index > 0) {
+        replica_synced(s->replica, s->saved.sync_index);
     }
 }
 
@@ -365,9 +388,9 @@ static void drop_generations(struct shard *s, uint32_t first, uint32_t last)
  */
 static void check_idle(const struct shard *s)
 {
-    ensure(list_is_empty(&s->gathered));
-    ensure(list_is_empty(&s->proposed));
-    ensure(list_is_empty(&s->reads) && s->line_count == 0);
+    ensure(list_is_empty(&s->proposals.gathered));
+    ensure(list_is_empty(&s->proposals.proposed));
+    ensure(list_is_empty(&s->reads.queue) && s->reads.line_count == 0);
     ensure(list_is_empty(&s->lock_queue.writes) && list_is_empty(&s->lock_queue.reads));
 }
 
@@ -407,44 +430,43 @@ enum status shard_restore(void *owner,
         lock_table_destroy(to.locks);
         return refuse_rows(s, generation, status, error);
     }
-    if ((s->is_restored || to.is_install) && generation > s->generation) {
+    if ((s->saved.is_restored || to.is_install) && generation > s->saved.generation) {
         reached("shard: another generation takes over");
-        drop_generations(s, s->generation, s->generation);
+        drop_generations(s, s->saved.generation, s->saved.generation);
     }
-    shard_apply_cancel(s);
-    shard_walk_end(s);
+    shard_apply_restart(s, to.row.is_inside, to.row.commands);
+    shard_fetch_forget_entry(s);
     shard_changes_lose(s);
-    s->progress = (struct progress){.is_inside = to.row.is_inside, .commands = to.row.commands};
-    client_sessions_destroy(s->client_sessions);
-    s->client_sessions = to.client_sessions;
-    participant_destroy(s->participant);
-    s->participant = to.participant;
-    lock_table_destroy(s->locks);
-    s->locks = to.locks;
-    omap_deinit(&s->prepared_since);
+    client_sessions_destroy(s->state.client_sessions);
+    s->state.client_sessions = to.client_sessions;
+    participant_destroy(s->state.participant);
+    s->state.participant = to.participant;
+    lock_table_destroy(s->state.locks);
+    s->state.locks = to.locks;
+    shard_prepared_deinit(s);
     lock_queue_update(s);
-    s->level = to.row.level;
-    s->time_ms = to.row.time_ms;
-    s->operations = to.row.operations;
+    s->state.level = to.row.level;
+    s->state.time_ms = to.row.time_ms;
+    s->state.operations = to.row.operations;
     shard_take_deletions(s, to.deletions);
-    memcpy(s->databases, to.row.databases, sizeof s->databases);
-    bands_forget_fronts(&s->apply_view);
-    s->generation = generation;
-    s->is_restored = true;
-    s->saved_index = to.row.base.index;
-    s->saved_operations = to.row.operations;
-    s->write_back_index = 0; /* A running write-back or sync covers the previous generation. */
-    s->sync_index = 0;
-    s->missed_index = 0;
+    memcpy(s->state.databases, to.row.databases, sizeof s->state.databases);
+    bands_forget_fronts(&s->apply.view);
+    s->saved.generation = generation;
+    s->saved.is_restored = true;
+    s->saved.index = to.row.base.index;
+    s->saved.operations = to.row.operations;
+    s->saved.write_back_index =
+        0; /* A running write-back or sync covers the previous generation. */
+    s->saved.sync_index = 0;
     *out_base = to.row.base;
     return STATUS_OK;
 }
 
 void shard_begin(struct shard *s, uint32_t generation)
 {
-    ensure(!s->is_restored);
-    s->generation = generation;
-    s->is_restored = true;
+    ensure(!s->saved.is_restored);
+    s->saved.generation = generation;
+    s->saved.is_restored = true;
 }
 
 /* ---- leftovers ------------------------------------------------------------------------------- */
@@ -455,18 +477,18 @@ void shard_begin(struct shard *s, uint32_t generation)
  */
 void shard_drop_leftovers(struct shard *s)
 {
-    if (s->generation > 0) {
-        drop_generations(s, 0, s->generation - 1);
+    if (s->saved.generation > 0) {
+        drop_generations(s, 0, s->saved.generation - 1);
     }
-    if (s->generation < UINT32_MAX) {
-        drop_generations(s, s->generation + 1, UINT32_MAX);
+    if (s->saved.generation < UINT32_MAX) {
+        drop_generations(s, s->saved.generation + 1, UINT32_MAX);
     }
     store_write_back_soon(s->store); /* Until then, every read checks the dropped ranges. */
 }
 
 void shard_drop_state(struct shard *s)
 {
-    drop_generations(s, s->generation, s->generation);
+    drop_generations(s, s->saved.generation, s->saved.generation);
     store_write_back_soon(s->store);
 }
 
@@ -481,13 +503,13 @@ void shard_drop_groups(struct store *store, uint32_t first, uint32_t end)
 struct view_counts shard_counts(const struct shard *s, uint8_t database)
 {
     ensure(database < LIMIT_DATABASES);
-    const struct database *d = &s->databases[database];
+    const struct database *d = &s->state.databases[database];
     return (struct view_counts){.keys = d->keys, .expiring = d->expiring};
 }
 
 bool shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value)
 {
-    struct view_local *v = &s->read_view;
+    struct view_local *v = &s->reads.view;
     shard_view_begin(s, v, database);
     struct object object;
     enum status status = view_get(&v->base, key, &object);

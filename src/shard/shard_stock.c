@@ -22,6 +22,7 @@ static void on_fetched(struct store_fetch *fetch)
     struct shard *s = container_of(fetch, struct shard, stock.fetch);
     const struct omap_node *at = NULL;
     struct omap_item item;
+    ensure(s->stock.fetching.count > 0);
     store_fetch_deinit(fetch);
     while (omap_next(&s->stock.fetching, &at, &item)) {
         for (enum object_type type = OBJECT_TYPE_STRING; type < OBJECT_TYPE_END; type++) {
@@ -78,7 +79,7 @@ static uint64_t count_elements(struct view *view, struct bytes key, const struct
 
 struct shard_stock shard_stock(struct shard *s, uint8_t database, struct bytes key)
 {
-    struct view_local *v = &s->read_view;
+    struct view_local *v = &s->reads.view;
     struct shard_stock stock = {.is_locked = shard_has_lock(s, database, key)};
     struct object object;
     shard_view_begin(s, v, database);

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/level.h"
+#include "shard/shard_internal.h"
 
 /*
  * Work is only an estimate. A row that is not in the processor's cache, or a busy machine, makes a
@@ -27,9 +28,22 @@ void shard_turn_end(struct shard_turn *turn)
     turn->ahead_us = 0;
 }
 
+void shard_turn_join(struct shard *s)
+{
+    s->turn = s->options.turn != NULL ? s->options.turn : &s->turn_share.own;
+    shard_turn_init(&s->turn_share.own);
+    list_init(&s->turn_share.link);
+}
+
+void shard_turn_leave(struct shard *s)
+{
+    ensure(s->is_stopped);
+    list_remove(&s->turn_share.link);
+}
+
 bool shard_may_pause(const struct shard *s)
 {
-    return s->level >= LEVEL_PAGES && !s->store->is_starting &&
+    return s->state.level >= LEVEL_PAGES && !s->store->is_starting &&
            replica_applied(s->replica) >= ENGINE_SNAPSHOT_INDEX_MIN;
 }
 
@@ -41,21 +55,21 @@ static bool is_spent(const struct shard *s)
 /* Returns true if the store must write back first, or if a reader must end. */
 static bool is_held(const struct shard *s)
 {
-    return store_is_pressed(s->store) || (shard_may_pause(s) && s->holding_count > 0);
+    return store_is_pressed(s->store) || (shard_may_pause(s) && s->readers.holding_count > 0);
 }
 
 /* The timer of any waiting shard serves the whole queue, so the order of timers does not matter. */
 static void on_resume(struct env_timer *timer)
 {
-    struct shard *s = container_of(timer, struct shard, resume_timer);
+    struct shard *s = container_of(timer, struct shard, turn_share.resume_timer);
     struct shard_turn *turn = s->turn;
-    if (list_is_empty(&s->turn_link) && !is_held(s)) {
-        list_append(&turn->waiting, &s->turn_link);
+    if (list_is_empty(&s->turn_share.link) && !is_held(s)) {
+        list_append(&turn->waiting, &s->turn_share.link);
     }
     env_timer_start(s->env, timer, SHARD_RESUME_MS);
     while (!list_is_empty(&turn->waiting) && !is_spent(s) && !s->env->is_halted) {
-        turn->served = container_of(list_take_first(&turn->waiting), struct shard, turn_link);
-        env_timer_stop(s->env, &turn->served->resume_timer);
+        turn->served = container_of(list_take_first(&turn->waiting), struct shard, turn_share.link);
+        env_timer_stop(s->env, &turn->served->turn_share.resume_timer);
         replica_resume(turn->served->replica);
     }
     turn->served = NULL;
@@ -64,8 +78,8 @@ static void on_resume(struct env_timer *timer)
 static enum status resume_later(struct shard *s)
 {
     if (!s->is_stopped) {
-        s->resume_timer.cb = on_resume;
-        env_timer_start(s->env, &s->resume_timer, SHARD_RESUME_MS);
+        s->turn_share.resume_timer.cb = on_resume;
+        env_timer_start(s->env, &s->turn_share.resume_timer, SHARD_RESUME_MS);
     }
     return STATUS_NOT_CACHED;
 }
@@ -87,8 +101,8 @@ enum status shard_await_turn(struct shard *s)
         return shard_await_room(s);
     }
     reached("shard: apply waits for a later turn");
-    if (!s->is_stopped && list_is_empty(&s->turn_link)) {
-        list_append(&turn->waiting, &s->turn_link);
+    if (!s->is_stopped && list_is_empty(&s->turn_share.link)) {
+        list_append(&turn->waiting, &s->turn_share.link);
     }
     return resume_later(s);
 }

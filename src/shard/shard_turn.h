@@ -2,7 +2,7 @@
 #ifndef SHARD_SHARD_TURN_H
 #define SHARD_SHARD_TURN_H
 
-#include "shard/shard_internal.h"
+#include "shard/shard.h"
 
 /* The shards of a node read no further ahead in a turn after this time. */
 #define SHARD_AHEAD_US 3000u
@@ -11,6 +11,19 @@
  * are looked up in one step.
  */
 #define SHARD_ENTRY_WORDS 4096u
+/* Apply and reads each start nothing more in a turn after this much work (keyspace/view.h). */
+#define SHARD_TURN_WORK (3u * WORK_STEP)
+/* Work that was put off goes on after this time. */
+#define SHARD_RESUME_MS 1u
+
+struct turn_share {
+    struct shard_turn own;         /* serves a shard that has the loop to itself */
+    struct list link;              /* in turn->waiting, but never after shard_stop */
+    struct env_timer resume_timer; /* runs while apply waits for room or for a turn */
+};
+
+void shard_turn_join(struct shard *s);
+void shard_turn_leave(struct shard *s);
 
 /*
  * Returns true if apply may stop inside an entry. Only a group row can say that one is half done.

@@ -39,7 +39,7 @@ static enum client_sessions_verdict judge(struct shard *s,
                                           const struct script_outcome *o,
                                           struct bytes *out_reply)
 {
-    return client_sessions_judge(s->client_sessions, &o->request, o->watermark, out_reply);
+    return client_sessions_judge(s->state.client_sessions, &o->request, o->watermark, out_reply);
 }
 
 /*
@@ -55,7 +55,7 @@ static bool settle(struct applying *a)
         shard_advance_time(s, a->items[i].outcome.work.time_ms);
         (void)judge(s, &a->items[i].outcome, &reply);
     }
-    shard_view_begin(s, &s->apply_view, 0);
+    shard_view_begin(s, &s->apply.view, 0);
     for (size_t i = 0; i < a->count; i++) {
         struct txn_work reads = {.compares = a->items[i].outcome.work.compares};
         if (!shard_txn_settle_keys(s, &reads, &is_heavy)) {
@@ -96,9 +96,9 @@ static bool spoil(void *ctx, uint8_t database, struct bytes key, bool is_written
 static bool repeat_writes(struct shard *s, const struct script_outcome *o)
 {
     struct exec e;
-    exec_init(&e, &s->write_set.base, o->work.time_ms, o->seed);
-    s->write_set.now_ms = o->work.time_ms;
-    s->write_set.says_due = true;
+    exec_init(&e, &s->apply.write_set.base, o->work.time_ms, o->seed);
+    s->apply.write_set.now_ms = o->work.time_ms;
+    s->apply.write_set.says_due = true;
     shard_changes_origin(s, &o->request);
     bool is_done = exec_run(s, &e, &o->work);
     exec_deinit(&e);
@@ -117,7 +117,7 @@ static bool try_outcome(struct applying *a, struct applied *item)
     item->is_good = judge(s, o, &reply) == REQUEST_NEW &&
                     !has_name(a, request_name(a, &o->request)) &&
                     shard_each_work_key(s, &reads, is_sound, a);
-    if (item->is_good && !exec_compare(s, &s->apply_view, &o->work, &differs, &is_watched)) {
+    if (item->is_good && !exec_compare(s, &s->apply.view, &o->work, &differs, &is_watched)) {
         return false;
     }
     item->is_good = item->is_good && !differs;
@@ -136,7 +136,7 @@ static void conclude(struct shard *s, const struct applied *item)
     if (judge(s, o, &remembered) != REQUEST_NEW) {
         script_queue_answer(s, &o->request, &remembered);
     } else if (item->is_good) {
-        client_sessions_remember(s->client_sessions, &o->request, o->reply);
+        client_sessions_remember(s->state.client_sessions, &o->request, o->reply);
         script_queue_answer(s, &o->request, NULL);
     } else {
         script_queue_run_again(s, &o->request);
@@ -154,7 +154,7 @@ enum status script_apply(struct shard *s, const struct command_call *call)
         is_done = try_outcome(&a, &a.items[i]);
     }
     enum status status = is_done ? shard_txn_do_effects(s, NULL) : shard_apply_stopped(s);
-    write_set_clear(&s->write_set);
+    write_set_clear(&s->apply.write_set);
     for (size_t i = 0; i < a.count && status == STATUS_OK; i++) {
         conclude(s, &a.items[i]);
     }

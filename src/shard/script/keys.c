@@ -25,7 +25,7 @@ void script_keys_follow_writes(struct shard *s)
     if (q->flights == NULL) {
         q->flights = mem_alloc_zero(FLIGHTS * sizeof q->flights[0]);
     }
-    q->followed_until = s->proposal_last + FOLLOWED_PROPOSALS;
+    q->followed_until = s->proposals.last + FOLLOWED_PROPOSALS;
 }
 
 struct noting {
@@ -71,7 +71,7 @@ static bool is_in_flight(const struct shard *s, uint8_t database, struct bytes k
     const struct flight *flights = s->script_queue.flights;
     uint64_t hash = omap_hash(key, database);
     return flights != NULL && flights[hash % FLIGHTS].hash == hash &&
-           flights[hash % FLIGHTS].proposal > s->proposal_applied;
+           flights[hash % FLIGHTS].proposal > s->proposals.applied;
 }
 
 /* ---- holds ----------------------------------------------------------------------------------- */

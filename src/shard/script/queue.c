@@ -207,7 +207,7 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
     ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     struct script_job *job = request.is_repeated ? find_job(&s->script_queue, &c->request) : NULL;
     struct bytes remembered;
-    if (job == NULL && client_sessions_find(s->client_sessions, &c->request, &remembered)) {
+    if (job == NULL && client_sessions_find(s->state.client_sessions, &c->request, &remembered)) {
         write_remembered(r->reply, remembered);
         r->done(r, SHARD_DONE);
         return;
@@ -310,6 +310,7 @@ void script_queue_ran(struct script_batch *b, struct script_job *job, enum scrip
 {
     struct script_queue *q = &b->shard->script_queue;
     list_remove(&job->link);
+    ensure(q->alone_count > 0);
     q->alone_count--;
     follow_verdict(b, job, verdict);
     gather(b);
@@ -320,11 +321,11 @@ void script_queue_ran(struct script_batch *b, struct script_job *job, enum scrip
 static struct script_job *take_logged(struct shard *s, const struct request_id *id)
 {
     struct script_queue *q = &s->script_queue;
-    if (list_is_empty(&q->logged) || list_is_empty(&s->proposed)) {
+    if (list_is_empty(&q->logged) || list_is_empty(&s->proposals.proposed)) {
         return NULL;
     }
     struct script_job *job = job_of(q->logged.next);
-    if (job->proposal != container_of(s->proposed.next, struct proposal, link)->number) {
+    if (job->proposal != container_of(s->proposals.proposed.next, struct proposal, link)->number) {
         return NULL;
     }
     ensure(is_same_request(&job->id, id)); /* The entry must be the one we proposed. */
@@ -384,7 +385,7 @@ void script_queue_deliver(struct shard *s)
 /* Commands must be applied at the level at which they have run. */
 static bool is_ready(struct shard *s, const struct script_job *job)
 {
-    return s->level >= LEVEL_SCRIPTS && s->level_proposal <= s->proposal_applied &&
+    return s->state.level >= LEVEL_SCRIPTS && s->raise.proposal <= s->proposals.applied &&
            job->index <= replica_applied(s->replica) && job->request->fetch == NULL &&
            script_keys_are_free(s, job);
 }
@@ -501,7 +502,7 @@ void script_queue_flush(struct shard *s)
         start_solos(s);
     }
     if (has_changed) {
-        s->lock_queue.has_changed = true;
+        lock_queue_wake(&s->lock_queue);
         lock_queue_release(s);
         shard_run_reads(s);
     }

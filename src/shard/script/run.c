@@ -52,7 +52,7 @@ struct run {
 void script_batch_init(struct script_batch *b, struct shard *s)
 {
     *b = (struct script_batch){.shard = s};
-    shard_view_init(s, &b->view, s->databases);
+    shard_view_init(s, &b->view, s->state.databases);
     b->view.has_lock = NULL; /* A run checks the lock of a key when it first uses it. */
     b->view.execution.has_pages = true;
     /* No node has the number 0, so no stored extent has such an id. */
@@ -89,11 +89,11 @@ void script_batch_begin(struct script_batch *b)
 {
     const struct shard *s = b->shard;
     uint64_t wall_ms = env_wall_ms(s->env);
-    b->now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
-    b->operations = s->operations;
+    b->now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
+    b->operations = s->state.operations;
     b->work = 0;
     b->write_set.now_ms = b->now_ms;
-    b->view.deletions = s->deletions;
+    b->view.deletions = s->state.deletions;
 }
 
 void script_batch_clear(struct script_batch *b)
@@ -159,7 +159,7 @@ static struct script_key_use *load(struct script_batch *b,
 /* Returns true if an entry has changed something since the batch began. */
 static bool is_late(const struct script_batch *b)
 {
-    return b->shard->operations != b->operations;
+    return b->shard->state.operations != b->operations;
 }
 
 /* Makes a key part of what the run has read. Its use is NULL if it could not be loaded. */
@@ -274,7 +274,8 @@ static bool admit_key(void *ctx, uint8_t database, struct bytes key, bool is_wri
         return true;
     }
     uint16_t slot = slot_of_key(key);
-    uint32_t keys_max = r->batch->shard->level >= LEVEL_LARGE ? FOUND_KEYS_MAX : LIMIT_OLD_KEYS;
+    uint32_t keys_max =
+        r->batch->shard->state.level >= LEVEL_LARGE ? FOUND_KEYS_MAX : LIMIT_OLD_KEYS;
     if (slot < o->slot_first || slot >= o->slot_end || r->job->key_count >= keys_max ||
         r->job->keys.size > SCRIPT_LOGGED_BYTES) {
         return stop(r, STOP_GATEWAY);

@@ -19,7 +19,7 @@ static uint64_t count_flushes(const struct shard *s)
 {
     uint64_t count = 0;
     for (unsigned i = 0; i < DATABASE_COUNT; i++) {
-        count += s->databases[i].epoch;
+        count += s->state.databases[i].epoch;
     }
     return count;
 }
@@ -62,8 +62,8 @@ void script_solo_cancel(struct script_job *job)
 /* A flush drops rows without handing them over, and a new level may change what commands do. */
 static bool is_outdated(const struct shard *s, const struct script_solo *solo)
 {
-    return solo->flushes != count_flushes(s) || solo->level != s->level ||
-           s->level_proposal > s->proposal_applied;
+    return solo->flushes != count_flushes(s) || solo->level != s->state.level ||
+           s->raise.proposal > s->proposals.applied;
 }
 
 static void step(struct task *t)
@@ -96,7 +96,7 @@ void script_solo_start(struct shard *s, struct script_job *job)
     script_batch_begin(&solo->batch);
     solo->job = job;
     solo->flushes = count_flushes(s);
-    solo->level = s->level;
+    solo->level = s->state.level;
     solo->task = task_create(s, &options);
     job->solo = solo;
     script_keys_hold(s, job);

@@ -86,7 +86,7 @@ bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
  */
 static uint64_t absent_version(const struct shard *s, struct view_local *view, struct bytes key)
 {
-    uint64_t agreed = s->level >= LEVEL_DELETIONS ? TXN_VERSION_AGREED : 0;
+    uint64_t agreed = s->state.level >= LEVEL_DELETIONS ? TXN_VERSION_AGREED : 0;
     return TXN_VERSION_ABSENT | agreed | view_local_last_version(view, key);
 }
 
@@ -118,7 +118,8 @@ static bool differs(const struct shard *s, const struct txn_compare *c, uint64_t
     if (c->version != 0) {
         return txn_version(version) != c->version;
     }
-    return (version & TXN_VERSION_ABSENT) == 0 || (c->is_watched && s->level >= LEVEL_DELETIONS);
+    return (version & TXN_VERSION_ABSENT) == 0 ||
+           (c->is_watched && s->state.level >= LEVEL_DELETIONS);
 }
 
 bool exec_compare(struct shard *s,
@@ -165,13 +166,6 @@ struct txn_answer exec_outcome(const struct exec *e, const struct txn_work *work
 }
 
 /* ---- reads ----------------------------------------------------------------------------------- */
-
-/* The seed of a read only has to differ from those of other reads. */
-static uint64_t next_seed(struct shard *s)
-{
-    s->read_seed += LIMIT_MULTI_COMMANDS;
-    return s->read_seed + s->time_ms;
-}
 
 struct versions {
     struct shard *shard;
@@ -235,7 +229,7 @@ enum status shard_read_exec(struct shard *s, const struct command_call *call)
     }
     struct versions versions = versions_of(s, call);
     work.compares = (struct bytes){0}; /* They already carry their versions. */
-    exec_init(&e, call->view, call->now_ms, next_seed(s));
+    exec_init(&e, call->view, call->now_ms, shard_read_seed(s));
     bool is_done = shard_each_work_key(s, &work, add_version, &versions) &&
                    exec_run(s, &e, &work) &&
                    answer_exec(&e, &work, buf_bytes(&versions.out), call->reply);
@@ -381,7 +375,7 @@ enum status shard_read_locked(struct shard *s, const struct command_call *call)
     struct txn_record lock;
     enum status status = txn_look_read(call->args[1], &look);
     ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-    if (!participant_find(s->participant, &look.lock, &lock) || lock.state != TXN_STATE_YES) {
+    if (!participant_find(s->state.participant, &look.lock, &lock) || lock.state != TXN_STATE_YES) {
         reached("shard: a transaction has lost the lock on its database");
         exec_answer(call->reply, &(struct txn_answer){.state = TXN_STATE_NO_VOTE});
         return STATUS_OK;
@@ -390,31 +384,4 @@ enum status shard_read_locked(struct shard *s, const struct command_call *call)
     v->wall_ms = 0;
     return look.is_scan ? read_scan(s, &look, &v->base, call->reply)
                         : read_rows(s, call, look.body);
-}
-
-enum command_result shard_read_on(struct shard *s,
-                                  struct view_local *v,
-                                  const struct command *command,
-                                  const struct entry_command *c,
-                                  uint64_t wall_ms,
-                                  struct buf *reply)
-{
-    struct keyspace space = shard_keyspace(s, c->database);
-    view_local_begin(v, &space, s->time_ms, wall_ms);
-    struct command_call call = shard_call(s, command, c, &v->base, reply);
-    call.gaps = v == &s->read_view ? &s->gaps : NULL;
-    call.now_ms = wall_ms > s->time_ms ? wall_ms : s->time_ms;
-    call.seed = next_seed(s);
-    s->lookups = (struct command_lookups){0};
-    size_t reply_before = reply->size;
-    enum command_result result = COMMAND_DONE;
-    if (command->handler != NULL) {
-        result = command->handler(&call);
-    } else if (shard_handlers[command->id].run(s, &call) != STATUS_OK) {
-        result = COMMAND_NOT_CACHED;
-    }
-    if (result == COMMAND_NOT_CACHED) {
-        reply->size = reply_before;
-    }
-    return result;
 }

@@ -86,12 +86,6 @@ MUST_CHECK enum status shard_read_scan(struct shard *s,
                                        const struct txn_look *look,
                                        struct entry_command *out_decoded);
 
-/* ---- prepared.c ------------------------------------------------------------------------------ */
-
-/* These note that a yes vote, or its outcome, has been applied just now. */
-void shard_prepared_add(struct shard *s, const struct txn_id *id);
-void shard_prepared_remove(struct shard *s, const struct txn_id *id);
-
 /* ---- votes.c --------------------------------------------------------------------------------- */
 
 /* These apply EXEC and the writes whose names begin with TXN. */
@@ -183,20 +177,5 @@ static inline struct bytes exec_error(const struct exec *e)
 struct txn_answer exec_outcome(const struct exec *e, const struct txn_work *work);
 /* Writes the answer as one RESP bulk. */
 void exec_answer(struct buf *reply, const struct txn_answer *answer);
-
-/* ---- shard_changes.c ------------------------------------------------------------------------- */
-
-/* Call this before each run of a logged command. */
-void shard_changes_begin(struct shard *s, const struct command *command);
-/* Says which request makes the following changes, if not that of the command. */
-void shard_changes_origin(struct shard *s, const struct request_id *id);
-/* Names no more changes of the apply view until the next command. */
-void shard_changes_mute(struct shard *s);
-/* Reports the changes of the write set, which has been committed. */
-void shard_changes_commit(struct shard *s);
-/* These keep the changes of a yes vote, report them at COMMIT, and free them at either outcome. */
-void shard_changes_prepare(struct shard *s, const struct txn_work *work);
-void shard_changes_release(struct shard *s, const struct txn_id *id, struct bytes effects);
-void shard_changes_forget(struct shard *s, const struct txn_id *id);
 
 #endif

@@ -71,9 +71,12 @@ void lock_queue_deinit(struct shard *s)
 void lock_queue_update(struct shard *s)
 {
     struct lock_queue *h = &s->lock_queue;
+    ensure_slow((h->write_count == 0) == list_is_empty(&h->writes));
+    ensure_slow((h->read_count == 0) == list_is_empty(&h->reads));
+    ensure(h->tail_count > 0 || h->tail.count == 0);
     h->is_needed = h->is_inheriting || h->tail_count > 0 || h->write_count > 0 ||
                    h->reserved.names.count > 0 || s->script_queue.held.count > 0 ||
-                   participant_prepared_count(s->participant) > 0;
+                   participant_prepared_count(s->state.participant) > 0;
 }
 
 bool shard_may_queue(const struct shard *s)
@@ -92,7 +95,7 @@ static void on_lapse_tick(struct env_timer *timer)
     if (reservations_lapse(&s->lock_queue.reserved, env_now_us(s->env))) {
         reached("shard: a reservation lapses");
         s->lock_queue.has_changed = true;
-        s->script_queue.has_changed = true;
+        script_queue_wake(&s->script_queue);
         lock_queue_release(s);
         shard_run_reads(s);
     }
@@ -289,7 +292,7 @@ static bool may_wait(struct shard *s, const struct command *command)
     struct txn_work work = shard_work_in(s->args.list[1]);
     /* A repeated PREPARE must not wait for its own locks. */
     return (work.flags & TXN_WAITS_FOR_LOCKS) != 0 &&
-           participant_state(s->participant, &work.id) == TXN_STATE_NONE;
+           participant_state(s->state.participant, &work.id) == TXN_STATE_NONE;
 }
 
 bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key)
@@ -323,7 +326,7 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
 static bool are_databases_free(struct shard *s, uint32_t databases)
 {
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        if ((databases & 1u << i) != 0 && (participant_has_locks(s->participant, i) ||
+        if ((databases & 1u << i) != 0 && (participant_has_locks(s->state.participant, i) ||
                                            has_any_of(&s->lock_queue, &s->lock_queue.tail, i))) {
             return false;
         }
@@ -491,7 +494,7 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
     struct txn_id holder;
     bool is_exclusive = false;
     (void)is_written;
-    return !participant_find_lock(s->participant, database, key, &holder, &is_exclusive) ||
+    return !participant_find_lock(s->state.participant, database, key, &holder, &is_exclusive) ||
            !is_exclusive;
 }
 
@@ -504,13 +507,13 @@ static bool are_databases_readable(struct shard *s, struct shard_request *r, uin
 {
     bool has_locks = false;
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        has_locks =
-            has_locks || ((databases & 1u << i) != 0 && participant_has_locks(s->participant, i));
+        has_locks = has_locks ||
+                    ((databases & 1u << i) != 0 && participant_has_locks(s->state.participant, i));
     }
     if (!has_locks) {
         return true;
     }
-    r->vote = r->vote == 0 ? s->vote_last : r->vote;
+    r->vote = r->vote == 0 ? s->votes.last : r->vote;
     return shard_txn_oldest_vote(s) > r->vote && !shard_txn_is_between_pieces(s);
 }
 
@@ -518,7 +521,7 @@ bool lock_queue_permits(struct shard *s,
                         const struct command *command,
                         const struct entry_command *c)
 {
-    return participant_prepared_count(s->participant) == 0 ||
+    return participant_prepared_count(s->state.participant) == 0 ||
            shard_each_key(s, command, c, is_readable, s);
 }
 
@@ -546,7 +549,7 @@ bool lock_queue_read(struct shard *s,
 {
     struct lock_queue *h = &s->lock_queue;
     bool is_behind = lock_queue_has_order_token(s, r->order_token);
-    bool is_looked_at = participant_prepared_count(s->participant) > 0;
+    bool is_looked_at = participant_prepared_count(s->state.participant) > 0;
     if (!is_locked && !is_behind && (!is_looked_at || is_read_free(s, r, command, c))) {
         return false;
     }
@@ -565,15 +568,10 @@ bool lock_queue_read(struct shard *s,
     return true;
 }
 
-/* Moves the queued reads to the front of s->reads, because they arrived before the others. */
 static void release_reads(struct shard *s)
 {
     struct lock_queue *h = &s->lock_queue;
-    struct list rest;
-    list_init(&rest);
-    list_move_all(&rest, &s->reads);
-    list_move_all(&s->reads, &h->reads);
-    list_move_all(&s->reads, &rest);
+    shard_requeue_reads(s, &h->reads);
     omap_deinit(&h->order_tokens);
     h->read_count = 0;
 }
@@ -617,6 +615,5 @@ void lock_queue_refuse(struct shard *s)
 void lock_queue_inherit(struct shard *s)
 {
     s->lock_queue.is_inheriting = replica_is_leader(s->replica) && !replica_is_settled(s->replica);
-    s->led_since_us = env_now_us(s->env);
     lock_queue_update(s);
 }

@@ -14,19 +14,30 @@ static struct bytes since_key(const struct txn_id *id, uint8_t out_key[SINCE_KEY
     return bytes_of(out_key, SINCE_KEY_BYTES);
 }
 
+void shard_prepared_init(struct shard *s)
+{
+    omap_init(&s->votes.since);
+    s->votes.last = 1;
+}
+
+void shard_prepared_deinit(struct shard *s)
+{
+    omap_deinit(&s->votes.since);
+}
+
 void shard_prepared_add(struct shard *s, const struct txn_id *id)
 {
     uint8_t key[SINCE_KEY_BYTES];
     struct blob *value = blob_create(SINCE_BYTES);
     put_u64_le(value->data, env_now_us(s->env));
-    put_u64_le(value->data + SINCE_NUMBER, ++s->vote_last);
-    omap_put(&s->prepared_since, since_key(id, key), value);
+    put_u64_le(value->data + SINCE_NUMBER, ++s->votes.last);
+    omap_put(&s->votes.since, since_key(id, key), value);
 }
 
 void shard_prepared_remove(struct shard *s, const struct txn_id *id)
 {
     uint8_t key[SINCE_KEY_BYTES];
-    omap_remove(&s->prepared_since, since_key(id, key));
+    omap_remove(&s->votes.since, since_key(id, key));
 }
 
 uint64_t shard_txn_oldest_vote(const struct shard *s)
@@ -34,10 +45,11 @@ uint64_t shard_txn_oldest_vote(const struct shard *s)
     const struct omap_node *at = NULL;
     struct omap_item item;
     uint64_t oldest = UINT64_MAX;
-    if (s->prepared_since.count < participant_prepared_count(s->participant)) {
+    ensure_slow(s->votes.since.count <= participant_prepared_count(s->state.participant));
+    if (s->votes.since.count < participant_prepared_count(s->state.participant)) {
         return 0;
     }
-    while (omap_next(&s->prepared_since, &at, &item)) {
+    while (omap_next(&s->votes.since, &at, &item)) {
         uint64_t number = get_u64_le(item.value->data + SINCE_NUMBER);
         oldest = number < oldest ? number : oldest;
     }
@@ -61,7 +73,7 @@ static bool find_committed_head(void *ctx, const struct txn_id *id, const struct
 bool shard_txn_is_between_pieces(const struct shard *s)
 {
     struct piece_search search = {.shard = s};
-    participant_each_prepared(s->participant, find_committed_head, &search);
+    participant_each_prepared(s->state.participant, find_committed_head, &search);
     return search.is_found;
 }
 
@@ -84,11 +96,11 @@ static bool tell_prepared(void *ctx, const struct txn_id *id, const struct txn_r
     struct txn_id later;
     uint64_t since_us = e->shard->led_since_us;
     if (record->piece > 0 &&
-        (participant_next_piece(e->shard->participant, &head, id->sequence, &later) ||
+        (participant_next_piece(e->shard->state.participant, &head, id->sequence, &later) ||
          shard_txn_state(e->shard, &head) == TXN_STATE_YES)) {
         return true;
     }
-    if (omap_get(&e->shard->prepared_since, since_key(id, key), &item)) {
+    if (omap_get(&e->shard->votes.since, since_key(id, key), &item)) {
         uint64_t voted_us = get_u64_le(item.value->data);
         since_us = voted_us > since_us ? voted_us : since_us;
     }
@@ -105,19 +117,19 @@ void shard_each_prepared(struct shard *s,
 {
     struct each_prepared e = {.shard = s, .fn = fn, .ctx = ctx};
     if (replica_is_leader(s->replica)) {
-        participant_each_prepared(s->participant, tell_prepared, &e);
+        participant_each_prepared(s->state.participant, tell_prepared, &e);
     }
 }
 
 struct shard_txn_counts shard_txn_counts(const struct shard *s)
 {
     return (struct shard_txn_counts){
-        .prepared = participant_prepared_count(s->participant),
-        .records = participant_record_count(s->participant),
+        .prepared = participant_prepared_count(s->state.participant),
+        .records = participant_record_count(s->state.participant),
     };
 }
 
 enum txn_state shard_txn_state(const struct shard *s, const struct txn_id *id)
 {
-    return participant_state(s->participant, id);
+    return participant_state(s->state.participant, id);
 }

@@ -47,9 +47,9 @@ static void answer_count(uint64_t prepared, struct buf *reply)
 /* Answers with the recorded state and replies, or with NONE or FINISHED if there is no record. */
 static void answer_recorded(struct shard *s, const struct txn_id *id, struct buf *reply)
 {
-    struct txn_answer answer = {.state = participant_state(s->participant, id)};
+    struct txn_answer answer = {.state = participant_state(s->state.participant, id)};
     struct txn_record record;
-    if (participant_find(s->participant, id, &record)) {
+    if (participant_find(s->state.participant, id, &record)) {
         if (record.state == TXN_STATE_NO_COMPARE) {
             answer.is_watched = record.reply.size > 0;
         } else {
@@ -87,7 +87,7 @@ static enum status violated(struct shard *s, const struct txn_id *id, const char
 
 static enum status raise_watermark(struct shard *s, const struct txn_id *id, uint64_t watermark)
 {
-    if (participant_raise(s->participant, id->node, id->start_number, watermark)) {
+    if (participant_raise(s->state.participant, id->node, id->start_number, watermark)) {
         return STATUS_OK;
     }
     return violated(s, id, "its coordinator's mark passed one that is prepared (TXN-10)");
@@ -100,7 +100,7 @@ static enum status raise_watermark(struct shard *s, const struct txn_id *id, uin
  */
 static bool take_time(struct shard *s, uint64_t time_ms, struct buf *reply)
 {
-    if (time_ms > s->time_ms && time_ms > s->stamp_ms + SHARD_CLOCK_AHEAD_MS) {
+    if (time_ms > s->state.time_ms && time_ms > s->progress.stamp_ms + SHARD_CLOCK_AHEAD_MS) {
         reached("shard: a gateway's clock is ahead");
         resp_write_error(reply,
                          "ERR the clock of the node this client talks to is ahead of the others'");
@@ -132,21 +132,21 @@ static bool settle_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
 bool shard_txn_settle_keys(struct shard *s, const struct txn_work *work, bool *out_is_heavy)
 {
     struct settling keys = {
-        .view = &s->apply_view.base,
+        .view = &s->apply.view.base,
         .is_heavy = work->command_count > LIGHT_COMMANDS || work->body.size > LIMIT_ENTRY_BYTES,
     };
-    bool is_done = s->level < LEVEL_PAGES || shard_each_work_key(s, work, settle_key, &keys);
-    *out_is_heavy = s->level >= LEVEL_PAGES && keys.is_heavy;
+    bool is_done = s->state.level < LEVEL_PAGES || shard_each_work_key(s, work, settle_key, &keys);
+    *out_is_heavy = s->state.level >= LEVEL_PAGES && keys.is_heavy;
     return is_done;
 }
 
 enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects)
 {
-    s->apply_view.notes_absent = s->level >= LEVEL_DELETIONS;
+    s->apply.view.notes_absent = s->state.level >= LEVEL_DELETIONS;
     shard_changes_mute(s); /* The commands have named these changes already. */
-    enum status status = effects != NULL ? effects_apply(*effects, &s->apply_view.base)
-                                         : write_set_commit(&s->write_set);
-    s->apply_view.notes_absent = false;
+    enum status status = effects != NULL ? effects_apply(*effects, &s->apply.view.base)
+                                         : write_set_commit(&s->apply.write_set);
+    s->apply.view.notes_absent = false;
     if (status == STATUS_BUSY) {
         reached("shard: effects are applied in steps");
         return shard_apply_stopped(s);
@@ -168,16 +168,16 @@ enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects)
 static enum status run_on_write_set(struct shard *s, struct exec *e, const struct txn_work *work)
 {
     enum status status = STATUS_OK;
-    e->view = &s->write_set.base;
-    e->write_set = &s->write_set;
-    s->write_set.now_ms = e->now_ms;
-    s->write_set.says_due = s->level >= LEVEL_DELETIONS;
+    e->view = &s->apply.write_set.base;
+    e->write_set = &s->apply.write_set;
+    s->apply.write_set.now_ms = e->now_ms;
+    s->apply.write_set.says_due = s->state.level >= LEVEL_DELETIONS;
     if (!exec_run(s, e, work)) {
         status = shard_apply_stopped(s);
     } else if (!e->writes_too_much && !exec_is_undone(e, work)) {
         status = shard_txn_do_effects(s, NULL);
     }
-    write_set_clear(&s->write_set);
+    write_set_clear(&s->apply.write_set);
     return status;
 }
 
@@ -190,11 +190,11 @@ static enum status run_exec(struct shard *s,
     struct exec e;
     bool is_strict = (work->flags & TXN_STRICT) != 0;
     enum status status = STATUS_OK;
-    exec_init(&e, &s->apply_view.base, s->time_ms, seed);
+    exec_init(&e, &s->apply.view.base, s->state.time_ms, seed);
     if (is_strict || is_heavy || shard_work_grows(s, work)) {
         status = run_on_write_set(s, &e, work);
     } else {
-        s->apply_view.execution.work_max = UINT64_MAX;
+        s->apply.view.execution.work_max = UINT64_MAX;
         status = exec_run(s, &e, work) ? STATUS_OK : shard_apply_stopped(s);
         ensure(status != STATUS_NOT_CACHED); /* Its keys are cached and have no pages. */
     }
@@ -217,9 +217,9 @@ enum status shard_exec_apply(struct shard *s, const struct command_call *call)
     if (!take_time(s, work.time_ms, call->reply)) {
         return STATUS_OK;
     }
-    shard_view_begin(s, &s->apply_view, 0);
+    shard_view_begin(s, &s->apply.view, 0);
     if (!shard_txn_settle_keys(s, &work, &is_heavy) ||
-        !exec_compare(s, &s->apply_view, &work, &differs, &is_watched)) {
+        !exec_compare(s, &s->apply.view, &work, &differs, &is_watched)) {
         return shard_apply_stopped(s);
     }
     if (differs) {
@@ -306,8 +306,8 @@ bool shard_has_lock(const void *shard, uint8_t database, struct bytes key)
     const struct shard *s = shard;
     struct txn_id holder;
     bool is_exclusive = false;
-    return participant_prepared_count(s->participant) > 0 &&
-           participant_find_lock(s->participant, database, key, &holder, &is_exclusive);
+    return participant_prepared_count(s->state.participant) > 0 &&
+           participant_find_lock(s->state.participant, database, key, &holder, &is_exclusive);
 }
 
 /*
@@ -328,8 +328,8 @@ static enum status meets_locked_expiry(struct shard *s,
             !shard_has_lock(s, lock.database, lock.key)) {
             continue; /* A database lock conflicts with any other lock in it anyway. */
         }
-        view_select(&s->apply_view.base, lock.database);
-        status = view_local_has_expired(&s->apply_view, lock.key, out_meets);
+        view_select(&s->apply.view.base, lock.database);
+        status = view_local_has_expired(&s->apply.view, lock.key, out_meets);
         if (status != STATUS_OK) {
             return shard_apply_stopped(s);
         }
@@ -362,7 +362,7 @@ static struct txn_record record_of(const struct vote *v, enum txn_state state, s
 static void give(struct shard *s, struct vote *v, enum txn_state state, struct bytes reply)
 {
     struct txn_record record = record_of(v, state, reply);
-    participant_vote(s->participant, &v->work->id, &record);
+    participant_vote(s->state.participant, &v->work->id, &record);
 }
 
 static enum status record_yes(struct shard *s,
@@ -371,24 +371,24 @@ static enum status record_yes(struct shard *s,
                               struct bytes reply)
 {
     /* Hashing a large body takes a step by itself, and should not happen twice. */
-    if (!view_spend(&s->apply_view.base, v->work->body.size)) {
+    if (!view_spend(&s->apply.view.base, v->work->body.size)) {
         return shard_apply_stopped(s);
     }
     struct txn_record record = record_of(v, TXN_STATE_YES, reply);
     record.piece = v->work->piece;
-    record.time_ms = record.piece > 0 ? s->time_ms : record.time_ms; /* for TXNREAD */
+    record.time_ms = record.piece > 0 ? s->state.time_ms : record.time_ms; /* for TXNREAD */
     record.participant_count = v->work->participant_count;
     record.participants = v->work->participants;
     record.lock_count = v->lock_count;
     record.locks = buf_bytes(&v->locks);
     record.effects = effects;
-    struct blob *row = txn_record_row(&s->apply_view.base, &record);
+    struct blob *row = txn_record_row(&s->apply.view.base, &record);
     if (row == NULL) {
         return shard_apply_stopped(s);
     }
     shard_prepared_add(s, &v->work->id);
     shard_changes_prepare(s, v->work);
-    participant_vote_row(s->participant, &v->work->id, row);
+    participant_vote_row(s->state.participant, &v->work->id, row);
     s->turn->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
     return STATUS_OK;
 }
@@ -399,7 +399,7 @@ static enum status give_yes(struct shard *s, struct vote *v, const struct exec *
     bool is_effects = (v->work->flags & TXN_IS_EFFECTS) != 0;
     struct bytes effects = is_effects ? v->work->body : buf_bytes(&v->effects);
     uint64_t size = effects.size + e->replies.size + v->locks.size;
-    uint64_t prepared = participant_prepared_bytes(s->participant);
+    uint64_t prepared = participant_prepared_bytes(s->state.participant);
     bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
     uint64_t prepared_max = is_large ? SHARD_TXN_PIECES_BYTES : SHARD_TXN_PREPARED_BYTES;
     if (e->is_too_large || size > SHARD_TXN_RECORD_BYTES) {
@@ -418,10 +418,10 @@ static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t see
 {
     struct exec e;
     enum status status = STATUS_OK;
-    exec_init(&e, &s->write_set.base, s->time_ms, seed);
-    e.write_set = &s->write_set;
-    s->write_set.now_ms = s->time_ms;
-    s->write_set.says_due = s->level >= LEVEL_DELETIONS;
+    exec_init(&e, &s->apply.write_set.base, s->state.time_ms, seed);
+    e.write_set = &s->apply.write_set;
+    s->apply.write_set.now_ms = s->state.time_ms;
+    s->apply.write_set.says_due = s->state.level >= LEVEL_DELETIONS;
     if (!exec_run(s, &e, v->work)) {
         status = shard_apply_stopped(s);
     } else if (e.writes_too_much) {
@@ -429,10 +429,10 @@ static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t see
     } else if (exec_is_undone(&e, v->work)) {
         give(s, v, TXN_STATE_NO_ERROR, exec_error(&e));
     } else {
-        status = write_set_effects(&s->write_set, &v->effects) ? give_yes(s, v, &e)
-                                                               : shard_apply_stopped(s);
+        status = write_set_effects(&s->apply.write_set, &v->effects) ? give_yes(s, v, &e)
+                                                                     : shard_apply_stopped(s);
     }
-    write_set_clear(&s->write_set);
+    write_set_clear(&s->apply.write_set);
     exec_deinit(&e);
     return status;
 }
@@ -450,31 +450,33 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         return STATUS_OK;
     }
     struct txn_id head = txn_head_of(&v->work->id, v->work->piece);
-    if (v->work->piece > 0 && participant_state(s->participant, &head) != TXN_STATE_NONE) {
+    if (v->work->piece > 0 && participant_state(s->state.participant, &head) != TXN_STATE_NONE) {
         reached("shard: a piece comes after its head");
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* PIECE-2 */
         return STATUS_OK;
     }
     bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
-    uint32_t own = is_large ? participant_own_databases(s->participant, &head) : 0;
+    uint32_t own = is_large ? participant_own_databases(s->state.participant, &head) : 0;
     v->lock_count = collect_locks(s, v->work, &v->locks);
     if (v->lock_count > SHARD_TXN_LOCKS) {
         v->is_too_large = true;
         return STATUS_OK;
     }
-    shard_view_begin(s, &s->apply_view, 0);
+    shard_view_begin(s, &s->apply.view, 0);
     enum status status = meets_locked_expiry(s, buf_bytes(&v->locks), own, &meets);
     if (status != STATUS_OK) {
         return status;
     }
     /* Conflicts come first, because a compare on a locked key is not conclusive (TXN-17). */
-    if (meets ||
-        participant_conflicts_beside(s->participant, buf_bytes(&v->locks), v->lock_count, own)) {
+    if (meets || participant_conflicts_beside(s->state.participant,
+                                              buf_bytes(&v->locks),
+                                              v->lock_count,
+                                              own)) {
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
         return STATUS_OK;
     }
     if (!shard_txn_settle_keys(s, v->work, &is_heavy) ||
-        !exec_compare(s, &s->apply_view, v->work, &differs, &is_watched)) {
+        !exec_compare(s, &s->apply.view, v->work, &differs, &is_watched)) {
         return shard_apply_stopped(s);
     }
     if (differs) {
@@ -493,9 +495,9 @@ static enum status vote(struct shard *s,
     if (!take_time(s, work->time_ms, reply)) {
         return STATUS_OK;
     }
-    if (participant_is_closed(s->participant, &work->id)) {
+    if (participant_is_closed(s->state.participant, &work->id)) {
         reached("shard: PREPARE of a dead coordinator");
-        (void)participant_check_or_abort(s->participant, &work->id); /* TXN-12 */
+        (void)participant_check_or_abort(s->state.participant, &work->id); /* TXN-12 */
         answer_recorded(s, &work->id, reply);
         return STATUS_OK;
     }
@@ -521,10 +523,10 @@ enum status shard_prepare_apply(struct shard *s, const struct command_call *call
     if (status != STATUS_OK) {
         return status;
     }
-    if (participant_state(s->participant, &work.id) == TXN_STATE_NONE) {
+    if (participant_state(s->state.participant, &work.id) == TXN_STATE_NONE) {
         return vote(s, &work, call->seed, call->reply);
     }
-    bool is_other = participant_find(s->participant, &work.id, &record) &&
+    bool is_other = participant_find(s->state.participant, &work.id, &record) &&
                     record.content_hash != 0 && record.content_hash != txn_work_hash(&work);
     if (is_other) {
         reached("shard: an id is used for two transactions");
@@ -540,12 +542,12 @@ enum status shard_prepare_apply(struct shard *s, const struct command_call *call
 static enum status apply_effects(struct shard *s, const struct txn_id *id)
 {
     struct txn_record record;
-    bool is_there = participant_find(s->participant, id, &record);
+    bool is_there = participant_find(s->state.participant, id, &record);
     ensure(is_there && record.state == TXN_STATE_YES);
-    shard_view_begin(s, &s->apply_view, 0);
-    s->apply_view.has_lock = NULL; /* The transaction holds these locks itself. */
+    shard_view_begin(s, &s->apply.view, 0);
+    s->apply.view.has_lock = NULL; /* The transaction holds these locks itself. */
     enum status status = shard_txn_do_effects(s, &record.effects);
-    s->apply_view.has_lock = shard_has_lock;
+    s->apply.view.has_lock = shard_has_lock;
     if (status == STATUS_OK) {
         shard_changes_release(s, id, record.effects);
     }
@@ -554,10 +556,10 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
 
 static void settle(struct shard *s, const struct txn_id *id, bool is_commit)
 {
-    participant_settle(s->participant, id, is_commit);
+    participant_settle(s->state.participant, id, is_commit);
     shard_prepared_remove(s, id);
     shard_changes_forget(s, id);
-    s->lock_queue.has_changed = true;
+    lock_queue_wake(&s->lock_queue);
 }
 
 struct bytes shard_commit_effects(const struct shard *s, struct bytes argument)
@@ -568,9 +570,10 @@ struct bytes shard_commit_effects(const struct shard *s, struct bytes argument)
     if (txn_order_read(argument, &order) != STATUS_OK || order.id.sequence == 0) {
         return (struct bytes){0};
     }
-    bool is_of_piece = participant_state(s->participant, &order.id) != TXN_STATE_YES &&
-                       participant_next_piece(s->participant, &order.id, 0, &piece);
-    bool is_there = participant_find(s->participant, is_of_piece ? &piece : &order.id, &record);
+    bool is_of_piece = participant_state(s->state.participant, &order.id) != TXN_STATE_YES &&
+                       participant_next_piece(s->state.participant, &order.id, 0, &piece);
+    bool is_there =
+        participant_find(s->state.participant, is_of_piece ? &piece : &order.id, &record);
     return is_there ? record.effects : (struct bytes){0};
 }
 
@@ -585,8 +588,8 @@ static enum status settle_pieces(struct shard *s,
 {
     struct txn_id id;
     struct txn_record record;
-    while (participant_next_piece(s->participant, head, 0, &id) &&
-           participant_find(s->participant, &id, &record) &&
+    while (participant_next_piece(s->state.participant, head, 0, &id) &&
+           participant_find(s->state.participant, &id, &record) &&
            (is_first || (record.effects.size == 0 && record.lock_count <= LIMIT_DATABASES))) {
         bool writes = is_commit && record.effects.size > 0;
         enum status status = writes ? apply_effects(s, &id) : STATUS_OK;
@@ -606,7 +609,7 @@ static enum status apply_outcome(struct shard *s,
                                  struct buf *reply)
 {
     enum status status = STATUS_OK;
-    enum participant_outcome outcome = participant_judge(s->participant, id, is_commit);
+    enum participant_outcome outcome = participant_judge(s->state.participant, id, is_commit);
     struct txn_id piece;
     switch (outcome) {
     case PARTICIPANT_APPLIES:
@@ -630,8 +633,8 @@ static enum status apply_outcome(struct shard *s,
     status = status == STATUS_OK ? settle_pieces(s, id, is_commit, outcome != PARTICIPANT_APPLIES)
                                  : status;
     if (status == STATUS_OK) {
-        bool has_more = participant_next_piece(s->participant, id, 0, &piece);
-        answer_state(has_more ? TXN_STATE_YES : participant_state(s->participant, id), reply);
+        bool has_more = participant_next_piece(s->state.participant, id, 0, &piece);
+        answer_state(has_more ? TXN_STATE_YES : participant_state(s->state.participant, id), reply);
     }
     return status;
 }
@@ -651,7 +654,7 @@ enum status shard_check_apply(struct shard *s, const struct command_call *call)
     struct txn_order order;
     enum status status = take_order(s, call, &order);
     if (status == STATUS_OK) {
-        (void)participant_check_or_abort(s->participant, &order.id);
+        (void)participant_check_or_abort(s->state.participant, &order.id);
         answer_recorded(s, &order.id, call->reply);
     }
     return status;
@@ -664,7 +667,7 @@ enum status shard_commit_apply(struct shard *s, const struct command_call *call)
     status = status == STATUS_OK ? apply_outcome(s, &order.id, true, call->reply) : status;
     if (status == STATUS_OK && order.watermark > 0) {
         /* Only the coordinator sends a watermark, and it already has the replies. */
-        participant_drop_reply(s->participant, &order.id);
+        participant_drop_reply(s->state.participant, &order.id);
     }
     return status;
 }
@@ -694,9 +697,10 @@ enum status shard_close_apply(struct shard *s, const struct command_call *call)
     if (status == STATUS_OK) {
         /* A node that closes its own earlier starts has done this with the request's id. */
         if (id->node != s->progress.request.node) {
-            client_sessions_close(s->client_sessions, id->node, id->start_number);
+            client_sessions_close(s->state.client_sessions, id->node, id->start_number);
         }
-        answer_count(participant_close(s->participant, id->node, id->start_number), call->reply);
+        answer_count(participant_close(s->state.participant, id->node, id->start_number),
+                     call->reply);
     }
     return status;
 }
@@ -709,7 +713,7 @@ enum status shard_end_apply(struct shard *s, const struct command_call *call)
     if (status != STATUS_OK) {
         return status;
     }
-    if (!participant_end(s->participant, id->node, id->start_number)) {
+    if (!participant_end(s->state.participant, id->node, id->start_number)) {
         return violated(s, id, "its coordinator was ended, and it is not over here (TXN-12)");
     }
     answer_count(0, call->reply);
@@ -740,7 +744,7 @@ bool shard_txn_blocks(struct shard *s, const struct command *command, const stru
     }
     uint32_t databases = shard_any_database(shard_databases(s, command, c));
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        if ((databases & 1u << i) != 0 && participant_has_locks(s->participant, i)) {
+        if ((databases & 1u << i) != 0 && participant_has_locks(s->state.participant, i)) {
             return true;
         }
     }

@@ -50,7 +50,7 @@ static size_t key_bytes(struct shard *s, struct bytes row_key)
     struct keyspace space;
     buf_clear(&s->row_key, SIZE_MAX);
     bool is_exact =
-        s->level >= LEVEL_PAGES && row_key_decode(row_key, &space, &s->row_key) == STATUS_OK;
+        s->state.level >= LEVEL_PAGES && row_key_decode(row_key, &space, &s->row_key) == STATUS_OK;
     return is_exact ? s->row_key.size : row_key.size - ROW_KEY_PREFIX_BYTES;
 }
 
@@ -60,9 +60,9 @@ static size_t key_bytes(struct shard *s, struct bytes row_key)
  */
 static enum status collect(struct shard *s, uint8_t database, const struct named *spare)
 {
-    struct view_local *v = &s->apply_view;
+    struct view_local *v = &s->apply.view;
     struct walk *w = &s->walk;
-    uint64_t keys = s->databases[database].keys;
+    uint64_t keys = s->state.databases[database].keys;
     if (keys > LIMIT_MULTI_WALK_KEYS + spare->keys) {
         return STATUS_OK;
     }
@@ -96,7 +96,7 @@ static void begin_database(struct shard *s, uint8_t database)
 
 static void begin(struct shard *s, uint64_t index)
 {
-    view_local_begin_walk(&s->apply_view);
+    view_local_begin_walk(&s->apply.view);
     s->walk.index = index;
     s->walk.database = 0;
     begin_database(s, 0);
@@ -130,14 +130,14 @@ void shard_walk_fetch(const struct shard *s, struct store_fetch *fetch)
     reached("shard: an entry waits for the keys of a database");
     fetch->is_seek = true;
     fetch->same_bytes = ROW_KEY_SPACE_BYTES;
-    fetch->rows_wanted = s->databases[s->walk.database].keys;
+    fetch->rows_wanted = s->state.databases[s->walk.database].keys;
     store_fetch_add(fetch, buf_bytes(&s->walk.from));
 }
 
 void shard_walk_end(struct shard *s)
 {
-    if (s->apply_view.is_walking) {
-        view_local_end_walk(&s->apply_view);
+    if (s->apply.view.is_walking) {
+        view_local_end_walk(&s->apply.view);
         buf_clear(&s->walk.from, 0);
         s->walk.index = 0;
     }

@@ -98,7 +98,7 @@ static inline void open_session(struct shard_world *w)
 
 static inline bool is_held(struct shard_world *w, const char *name)
 {
-    return lock_table_holders(w->shard->locks, bytes_of_text(name)) != NULL;
+    return lock_table_holders(w->shard->state.locks, bytes_of_text(name)) != NULL;
 }
 
 /* Lets time pass in steps that are too small to count as a stall. */

@@ -45,7 +45,7 @@ static inline void tally_row(struct shard_world *w, struct omap_item row, struct
         CHECK_EQ(expiry_of(w, &space, buf_bytes(&key)), expires_ms);
         tally->index[space.database]++;
     }
-    CHECK_EQ(space.epoch, w->shard->databases[space.database].epoch);
+    CHECK_EQ(space.epoch, w->shard->state.databases[space.database].epoch);
     buf_deinit(&key);
 }
 
@@ -61,7 +61,7 @@ static inline void check_databases(struct shard_world *w)
     bool was_starting = w->store.is_starting;
     w->store.is_starting = true; /* it may block */
     buf_init(&from, ROW_KEY_BYTES_MAX + 1);
-    row_key_append_head_end(&from, GROUP, w->shard->generation);
+    row_key_append_head_end(&from, GROUP, w->shard->saved.generation);
     while (store_seek(&w->store, buf_bytes(&from), 0, &row) == STATUS_OK) {
         buf_clear(&from, SIZE_MAX);
         buf_append_bytes(&from, row.key);

@@ -164,8 +164,8 @@ static inline void world_push_out(struct shard_world *w)
 static inline bool world_is_busy(const struct shard_world *w)
 {
     const struct shard *s = w->shard;
-    return !list_is_empty(&s->gathered) || !list_is_empty(&s->proposed) ||
-           !list_is_empty(&s->reads) || s->line_count > 0 || w->replica.is_held;
+    return !list_is_empty(&s->proposals.gathered) || !list_is_empty(&s->proposals.proposed) ||
+           !list_is_empty(&s->reads.queue) || s->reads.line_count > 0 || w->replica.is_held;
 }
 
 /* Turns until nothing waits. */
@@ -303,7 +303,7 @@ static inline void world_stage(struct shard_world *to,
     struct buf key;
     struct omap_item item;
     buf_init(&key, SIZE_MAX / 2);
-    row_key_append_generation(&key, GROUP, from->shard->generation);
+    row_key_append_generation(&key, GROUP, from->shard->saved.generation);
     while (store_seek(&from->store, buf_bytes(&key), 0, &item) == STATUS_OK &&
            get_u16_be(item.key.data) == GROUP) {
         struct buf staged;

@@ -484,10 +484,10 @@ TEST(entry_on_a_locked_key_has_no_effect)
     w.shard->lock_queue.is_needed = false; /* forgets to look */
     ask(&w, &a, "INCR k");
     struct request_id id = a.id;
-    uint64_t operations = w.shard->operations;
+    uint64_t operations = w.shard->state.operations;
     world_settle(&w);
     check_verdict(&a, SHARD_REFUSED);
-    CHECK_EQ(w.shard->operations, operations);
+    CHECK_EQ(w.shard->state.operations, operations);
     w.shard->lock_queue.is_needed = false;
     ask(&w, &a, "FLUSHALL");
     world_settle(&w);

@@ -32,7 +32,7 @@ static void change(struct shard_world *w, const char *verb, unsigned key, const 
 
 static uint64_t unsorted(const struct shard_world *w)
 {
-    return database_unsorted(&w->shard->databases[0]);
+    return database_unsorted(&w->shard->state.databases[0]);
 }
 
 /* Every second key has an expiry. All are written before the level rises. */

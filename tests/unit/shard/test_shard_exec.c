@@ -17,7 +17,7 @@ TEST(exec_is_one_entry)
     CHECK_EQ(w.replica.index_last, 1u);
     check_command(&w, "GET a", "$1\r\n2\r\n");
     check_exec(&w, 0, "", TXN_STATE_COMMITTED, "");
-    CHECK_EQ(participant_prepared_count(w.shard->participant), 0u);
+    CHECK_EQ(participant_prepared_count(w.shard->state.participant), 0u);
     world_stop(&w);
 }
 
@@ -114,18 +114,18 @@ TEST(exec_takes_the_gateways_time)
     world_start(&w);
     check_command(&w, "SET k v PX 100", OK);
     work_init(&k);
-    uint64_t start_ms = w.shard->time_ms;
+    uint64_t start_ms = w.shard->state.time_ms;
     k.work.time_ms = start_ms + 100;
     work_add_all(&k, "GET k;SET n v PX 10");
     ask_work(&w, &a, COMMAND_ID_EXEC, &k, 0);
     world_settle(&w);
     check_answer(&a, TXN_STATE_COMMITTED, NIL OK);
-    CHECK_EQ(w.shard->time_ms, k.work.time_ms);
+    CHECK_EQ(w.shard->state.time_ms, k.work.time_ms);
     k.work.time_ms = start_ms + SHARD_CLOCK_AHEAD_MS + 1;
     ask_work(&w, &a, COMMAND_ID_EXEC, &k, 0);
     world_settle(&w);
     check_reply(&a, "-ERR the clock of the node this client talks to is ahead of the others'\r\n");
-    CHECK(w.shard->time_ms < k.work.time_ms);
+    CHECK(w.shard->state.time_ms < k.work.time_ms);
     k.work.time_ms--;
     ask_work(&w, &a, COMMAND_ID_EXEC, &k, 0);
     world_settle(&w);
@@ -365,7 +365,7 @@ TEST(rows_are_objects)
     CHECK_EQ(object_decode(row, &object), STATUS_OK);
     CHECK_BYTES(object.value, bytes_of_text("v"));
     CHECK_EQ(object.version, version_at(&w, "a"));
-    CHECK_EQ(object.expires_ms, w.shard->time_ms + 5000);
+    CHECK_EQ(object.expires_ms, w.shard->state.time_ms + 5000);
     CHECK_EQ(txn_row_take(&rows, &row), STATUS_OK);
     CHECK_EQ(row.size, 0u);
     CHECK_EQ(rows.size, 0u);

@@ -100,7 +100,7 @@ TEST(due_key_is_the_leaders)
     shard_replica_events()->read_index(w.shard, 2, w.replica.index_applied, now_ms + 999);
     check_reply(&a[0], VALUE("v"));
     check_reply(&a[1], ":1\r\n");
-    CHECK(list_is_empty(&w.shard->gathered)); /* a follower proposes nothing */
+    CHECK(list_is_empty(&w.shard->proposals.gathered)); /* a follower proposes nothing */
     world_stop(&w);
 }
 
@@ -212,7 +212,7 @@ TEST(replies_of_a_turn_are_limited)
     struct shard_world w;
     struct ask a;
     world_follow(&w);
-    w.shard->reply_bytes = SHARD_TURN_REPLY_BYTES + 1;
+    w.shard->reads.reply_bytes = SHARD_TURN_REPLY_BYTES + 1;
     ask(&w, &a, "GET k");
     told(&w, w.replica.index_applied);
     check_verdict(&a, SHARD_FULL);

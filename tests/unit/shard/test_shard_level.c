@@ -136,8 +136,8 @@ TEST(the_counter_never_goes_back)
 {
     struct shard_world w;
     start_at_level(&w, LEVEL_TERM_FLOOR);
-    w.shard->operations += 5 * PER_MS; /* That many changes came within a millisecond. */
-    uint64_t counted = w.shard->operations;
+    w.shard->state.operations += 5 * PER_MS; /* That many changes came within a millisecond. */
+    uint64_t counted = w.shard->state.operations;
     fake_env_advance(&w.env, 1);
     check_command(&w, "SET k 2", OK);
     CHECK_EQ(version_at(&w, "k"), counted + 1);

@@ -45,7 +45,7 @@ static void check_filled(struct shard_world *w, uint64_t token)
     CHECK(take(w, "a", "you", 0).token > token);
     CHECK(is_held(w, "b"));
     pass(w, TTL_MS + STEP_MS);
-    CHECK_EQ(lock_table_rows(w->shard->locks), 0);
+    CHECK_EQ(lock_table_rows(w->shard->state.locks), 0);
 }
 
 /* ---- the level ------------------------------------------------------------------------------- */
@@ -60,7 +60,7 @@ TEST(the_level_raises_the_counter_to_the_time)
         w.env.wall_ms = times[i][0];
         shard_raise_level(w.shard, LEVEL_MAP);
         check_command(&w, "SET k 1", OK);
-        CHECK_EQ(w.shard->operations, 1);
+        CHECK_EQ(w.shard->state.operations, 1);
         /* The first request raises the level itself, and counts a number, a version and a token. */
         CHECK_EQ(take(&w, "a", "me", 0).token, times[i][1] * 1024 + 3);
         world_stop(&w);

@@ -184,8 +184,8 @@ TEST(restart_keeps_flushes)
     check_command(&w, "SET gone v PX 100000", OK);
     write_back(&w);
     struct keyspace space = shard_keyspace(w.shard, 0);
-    view_local_begin(&w.shard->apply_view, &space, w.shard->time_ms, 0);
-    view_flush(&w.shard->apply_view.base);
+    view_local_begin(&w.shard->apply.view, &space, w.shard->state.time_ms, 0);
+    view_flush(&w.shard->apply.view.base);
     check_command(&w, "SET k v PX 100000", OK);
     check_command(&w, "SET n v", OK);
     uint64_t hash = shard_hash(w.shard);
@@ -229,7 +229,7 @@ static void change_lock(struct shard_world *w, enum lock_verb verb)
     entry_append(&a.bytes, &c, &(struct bytes){argument.data, argument.size});
     submit(&a);
     world_settle(w);
-    CHECK_EQ(lock_table_rows(w->shard->locks), verb == LOCK_ACQUIRE ? 1u : 0u);
+    CHECK_EQ(lock_table_rows(w->shard->state.locks), verb == LOCK_ACQUIRE ? 1u : 0u);
     buf_deinit(&a.reply);
     buf_deinit(&argument);
 }
@@ -267,7 +267,7 @@ TEST(restart_has_no_ended_lease)
     uint64_t applied = w.replica.index_applied;
     crash(&w, 0);
     CHECK_EQ(restore(&w, 0, &base), STATUS_OK);
-    CHECK_EQ(lock_table_rows(w.shard->locks), 1u);
+    CHECK_EQ(lock_table_rows(w.shard->state.locks), 1u);
     replay(&w, base.index, applied); /* The lease ends before any write-back of this process. */
     restart_as_leader(&w);
     struct store_medium *medium = w.medium;

@@ -27,7 +27,7 @@ TEST(prepare_then_commit)
     check_command(&w, "SET a 1", OK);
     uint64_t version = version_at(&w, "a");
     check_prepare(&w, 1, "INCR a;SET b x;GET c", TXN_STATE_YES, ":2\r\n" OK NIL);
-    CHECK_EQ(w.shard->operations, version);
+    CHECK_EQ(w.shard->state.operations, version);
     CHECK(shard_memory(w.shard) > 0);
     ask(&w, &read, "GET a");
     world_confirm(&w);
@@ -46,10 +46,10 @@ TEST(prepare_then_abort)
     struct shard_world w;
     world_start(&w);
     check_command(&w, "SET a 1", OK);
-    uint64_t operations = w.shard->operations;
+    uint64_t operations = w.shard->state.operations;
     check_prepare(&w, 1, "INCR a;DEL a", TXN_STATE_YES, ":2\r\n:1\r\n");
     check_order(&w, ABORT, 1, 0, TXN_STATE_ABORTED);
-    CHECK_EQ(w.shard->operations, operations);
+    CHECK_EQ(w.shard->state.operations, operations);
     check_command(&w, "GET a", "$1\r\n1\r\n");
     check_order(&w, ABORT, 1, 0, TXN_STATE_ABORTED);
     check_prepare(&w, 1, "INCR a;DEL a", TXN_STATE_ABORTED, ""); /* a late copy */
@@ -251,20 +251,20 @@ TEST(prepare_takes_the_gateways_time)
     struct ask a;
     world_start(&w);
     check_command(&w, "SET k v PX 100", OK);
-    uint64_t start_ms = w.shard->time_ms;
+    uint64_t start_ms = w.shard->state.time_ms;
     work_init(&k);
     k.work.time_ms = start_ms + SHARD_CLOCK_AHEAD_MS + 1;
     work_add_all(&k, "GET k");
     ask_work(&w, &a, COMMAND_ID_TXNPREPARE, &k, 1);
     world_settle(&w);
     check_reply(&a, "-ERR the clock of the node this client talks to is ahead of the others'\r\n");
-    CHECK_EQ(w.shard->time_ms, start_ms);
-    CHECK_EQ(participant_state(w.shard->participant, &k.work.id), TXN_STATE_NONE);
+    CHECK_EQ(w.shard->state.time_ms, start_ms);
+    CHECK_EQ(participant_state(w.shard->state.participant, &k.work.id), TXN_STATE_NONE);
     k.work.time_ms--;
     ask_work(&w, &a, COMMAND_ID_TXNPREPARE, &k, 1);
     world_settle(&w);
     check_answer(&a, TXN_STATE_YES, NIL);
-    CHECK_EQ(w.shard->time_ms, k.work.time_ms);
+    CHECK_EQ(w.shard->state.time_ms, k.work.time_ms);
     work_deinit(&k);
     world_stop(&w);
 }
@@ -296,12 +296,12 @@ TEST(gateways_do_not_pull_time_along)
     struct shard_world w;
     world_start(&w);
     check_command(&w, "SET unrelated v", OK);
-    uint64_t wall_ms = w.shard->time_ms;
+    uint64_t wall_ms = w.shard->state.time_ms;
     check_prepare_at(&w, 1, wall_ms + SHARD_CLOCK_AHEAD_MS, true);
     check_prepare_at(&w, 2, wall_ms + SHARD_CLOCK_AHEAD_MS + 1, false);
     check_prepare_at(&w, 3, wall_ms + 2u * SHARD_CLOCK_AHEAD_MS, false);
     check_prepare_at(&w, 4, wall_ms + SHARD_CLOCK_AHEAD_MS, true); /* it is there already */
-    CHECK_EQ(w.shard->time_ms, wall_ms + SHARD_CLOCK_AHEAD_MS);
+    CHECK_EQ(w.shard->state.time_ms, wall_ms + SHARD_CLOCK_AHEAD_MS);
     world_stop(&w);
 }
 
@@ -338,7 +338,7 @@ TEST(expiry_waits_for_locks)
     world_settle(&w);
     CHECK_EQ(shard_counts(w.shard, 0).keys, 2u);
     check_prepare(&w, 2, "GET k", TXN_STATE_NO_CONFLICT, "");
-    CHECK_EQ(w.shard->operations, version + 1); /* nothing but SET other */
+    CHECK_EQ(w.shard->state.operations, version + 1); /* nothing but SET other */
     check_order(&w, COMMIT, 1, 0, TXN_STATE_COMMITTED);
     world_settle(&w);
     check_reply(&set, OK);
@@ -394,7 +394,7 @@ TEST(large_replies_are_not_kept)
     buf_deinit(&a.reply);
     check_order(&w, COMMIT, 1, 0, TXN_STATE_COMMITTED);
     check_prepare(&w, 1, "GET k", TXN_STATE_COMMITTED, "");
-    CHECK(participant_memory(w.shard->participant) < 16384);
+    CHECK(participant_memory(w.shard->state.participant) < 16384);
     world_stop(&w);
 }
 
@@ -426,14 +426,14 @@ TEST(mark_ends_them)
     check_order(&w, COMMIT, 1, 0, TXN_STATE_COMMITTED);
     check_order(&w, CHECK_VOTE, 2, 0, TXN_STATE_NO_VOTE);
     check_order(&w, MARK, 0, 2, TXN_STATE_NONE);
-    uint64_t hash = participant_hash(w.shard->participant);
+    uint64_t hash = participant_hash(w.shard->state.participant);
     check_prepare(&w, 1, "INCR a", TXN_STATE_FINISHED, "");
     check_order(&w, CHECK_VOTE, 2, 0, TXN_STATE_FINISHED);
     check_order(&w, COMMIT, 2, 0, TXN_STATE_FINISHED);
     check_order(&w, ABORT, 1, 0, TXN_STATE_FINISHED);
     check_order(&w, MARK, 0, 1, TXN_STATE_NONE); /* never back */
     check_prepare(&w, 2, "INCR a", TXN_STATE_FINISHED, "");
-    CHECK_EQ(participant_hash(w.shard->participant), hash);
+    CHECK_EQ(participant_hash(w.shard->state.participant), hash);
     check_command(&w, "GET a", "$1\r\n1\r\n");
     world_stop(&w);
 }

@@ -259,11 +259,11 @@ static void finish(struct bout *b)
         world_apply_all(&b->w);
         world_confirm(&b->w);
         take_answers(b);
-        is_busy = participant_prepared_count(b->w.shard->participant) > 0 || is_open(b) ||
+        is_busy = participant_prepared_count(b->w.shard->state.participant) > 0 || is_open(b) ||
                   world_is_busy(&b->w);
     }
     CHECK(!shard_may_queue(b->w.shard));
-    CHECK_EQ(participant_prepared_count(b->w.shard->participant), 0u);
+    CHECK_EQ(participant_prepared_count(b->w.shard->state.participant), 0u);
     CHECK_EQ(b->w.shard->lock_queue.tail.count, 0u);
     check_databases(&b->w);
 }

@@ -46,8 +46,8 @@ TEST(keys_and_a_walk_that_are_not_at_hand)
                TXN_STATE_COMMITTED,
                "$1\r\n1\r\n*3\r\n:2\r\n$1\r\nb\r\n$1\r\na\r\n:1\r\n*2\r\n:1\r\n$1\r\nb\r\n" OK
                "*2\r\n:2\r\n$1\r\nc\r\n");
-    CHECK(!w.shard->apply_view.is_walking);
-    CHECK_EQ(w.shard->apply_view.walked_rows.count, 0u);
+    CHECK(!w.shard->apply.view.is_walking);
+    CHECK_EQ(w.shard->apply.view.walked_rows.count, 0u);
     push_out(&w);
     check_prepare(&w,
                   1,

@@ -9,7 +9,7 @@
 /* A view as at apply, on the shard's own databases. */
 static struct view *writer(struct shard_world *w, uint64_t now_ms)
 {
-    struct view_local *v = &w->shard->apply_view;
+    struct view_local *v = &w->shard->apply.view;
     struct keyspace space = shard_keyspace(w->shard, 0);
     view_local_begin_entry(v);
     view_local_begin(v, &space, now_ms, 0);
@@ -18,7 +18,7 @@ static struct view *writer(struct shard_world *w, uint64_t now_ms)
 
 static struct view *reader(struct shard_world *w, uint64_t now_ms, uint64_t wall_ms)
 {
-    struct view_local *v = &w->shard->read_view;
+    struct view_local *v = &w->shard->reads.view;
     struct keyspace space = shard_keyspace(w->shard, 0);
     view_local_begin(v, &space, now_ms, wall_ms);
     return &v->base;
@@ -58,7 +58,7 @@ TEST(the_pages_of_one_command_wait_for_the_disk_as_one_value)
     struct shard_world w;
     memset(value, 'v', sizeof value);
     world_start(&w);
-    w.shard->apply_view.execution = (struct execution){.has_pages = true, .work_max = UINT64_MAX};
+    w.shard->apply.view.execution = (struct execution){.has_pages = true, .work_max = UINT64_MAX};
     for (size_t i = 0; i < 2; i++) {
         CHECK(string_store(writer(&w, NOW_MS), bytes_of_text(keys[i]), &object));
         CHECK_EQ(store_waiting_bytes(w.shard->store) / sizeof value, i);
@@ -149,11 +149,11 @@ TEST(flush_empties_one_database)
     view_select(v, 1);
     put(v, "k", 5000);
     view_select(v, 0);
-    uint64_t operations = w.shard->operations;
+    uint64_t operations = w.shard->state.operations;
     CHECK_EQ(get(v, "k"), STATUS_OK);
     view_flush(v);
-    CHECK_EQ(w.shard->operations, operations + 1);
-    CHECK_EQ(w.shard->databases[0].epoch, 1u);
+    CHECK_EQ(w.shard->state.operations, operations + 1);
+    CHECK_EQ(w.shard->state.databases[0].epoch, 1u);
     CHECK_EQ(get(v, "k"), STATUS_NOT_FOUND);
     check_counts(&w, 0, 0, 0);
     check_counts(&w, 1, 1, 1);
@@ -251,9 +251,9 @@ TEST(range_over_keys_that_end)
     CHECK_EQ(seen, 2u);
     struct view *r = reader(&w, NOW_MS, 2000);
     CHECK_EQ(view_range(r, 0, 0, count_one, &seen), STATUS_NOT_CACHED);
-    CHECK(w.shard->read_view.is_due);
-    CHECK(!w.shard->read_view.is_range);
-    CHECK_BYTES(buf_bytes(&w.shard->read_view.due_key), bytes_of_text("k"));
+    CHECK(w.shard->reads.view.is_due);
+    CHECK(!w.shard->reads.view.is_range);
+    CHECK_BYTES(buf_bytes(&w.shard->reads.view.due_key), bytes_of_text("k"));
     seen = 0;
     CHECK_EQ(view_range(reader(&w, 2000, 2000), 0, 0, count_one, &seen), STATUS_OK);
     CHECK_EQ(seen, HIDDEN + 1u); /* passed, without being shown */
@@ -284,13 +284,13 @@ TEST(range_over_many_deleted_keys)
         if (i == 0) {
             CHECK_EQ(view_range(reader(&w, NOW_MS, NOW_MS), 0, 0, count_one, &seen), STATUS_OK);
             CHECK_EQ(seen, VIEW_LOCAL_PASSED_MAX + 2);
-            CHECK(!w.shard->read_view.base.is_range_long);
+            CHECK(!w.shard->reads.view.base.is_range_long);
             v = writer(&w, NOW_MS);
         }
     }
     seen = 0;
     CHECK_EQ(view_range(reader(&w, NOW_MS, NOW_MS), 0, 0, count_one, &seen), STATUS_OK);
-    CHECK(w.shard->read_view.base.is_range_long);
+    CHECK(w.shard->reads.view.base.is_range_long);
     CHECK_EQ(seen, 2 * HIDDEN + 1); /* behind the limit each deleted key is one to stop at */
     seen = 0;
     CHECK_EQ(view_range(writer(&w, NOW_MS), 0, 0, count_one, &seen), STATUS_OK);

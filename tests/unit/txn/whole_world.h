@@ -420,8 +420,8 @@ static inline void group_propose(struct group *g)
 static inline bool group_is_busy(const struct group *g)
 {
     const struct shard *s = g->shard;
-    return !list_is_empty(&s->gathered) || !list_is_empty(&s->proposed) ||
-           !list_is_empty(&s->reads) || s->line_count > 0;
+    return !list_is_empty(&s->proposals.gathered) || !list_is_empty(&s->proposals.proposed) ||
+           !list_is_empty(&s->reads.queue) || s->reads.line_count > 0;
 }
 
 /* The log is committed and applied, a quorum has confirmed the leader; what that lets go on, too.
@@ -522,7 +522,7 @@ static inline void group_open(struct group *g)
     shard_attach(g->shard, &g->replica);
     CHECK_EQ(shard_replica_events()->restore(g->shard, 0, &base, &error), STATUS_OK);
     /* This is as if its log had begun with the last level at which versions count from 1. */
-    g->shard->level = LEVEL_TERM_FLOOR - 1;
+    g->shard->state.level = LEVEL_TERM_FLOOR - 1;
     g->replica.index_applied = base.index;
     g->replica.apply_to = g->replica.index_commit;
     g->replica.pending_bytes = 0;

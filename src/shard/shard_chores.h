@@ -1,0 +1,26 @@
+/* The leader paces its CHORE and BAND entries. */
+#ifndef SHARD_SHARD_CHORES_H
+#define SHARD_SHARD_CHORES_H
+
+#include "shard/shard.h"
+
+struct chores {
+    struct env_timer timer;
+    struct store_fetch fetch; /* reads the rows of the next BAND */
+    bool is_watched;          /* The timer or that fetch runs. */
+    bool has_advanced;        /* The last entry got some work done. */
+    uint64_t proposal;        /* the last such entry; only one is in flight */
+    uint64_t band_rounds;     /* BANDs that this process has applied */
+};
+
+void shard_chores_deinit(struct shard *s);
+/* Starts the timer for the next CHORE entry if this node leads and there are chores. */
+void shard_watch_chores(struct shard *s);
+/* Validates the argument of CHORE. */
+MUST_CHECK enum status shard_chore_check(struct bytes argument);
+MUST_CHECK enum status shard_chore_apply(struct shard *s, const struct command_call *call);
+/* These do the same for BAND. */
+MUST_CHECK enum status shard_band_check(const struct shard *s, struct bytes argument);
+MUST_CHECK enum status shard_band_apply(struct shard *s, const struct command_call *call);
+
+#endif

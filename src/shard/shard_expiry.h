@@ -1,0 +1,27 @@
+/* The leader looks for due keys that no client asks for. */
+#ifndef SHARD_SHARD_EXPIRY_H
+#define SHARD_SHARD_EXPIRY_H
+
+#include "shard/shard.h"
+
+/* The leader scans for due keys at this interval. */
+#define SHARD_EXPIRY_TICK_MS 100u
+/* One entry expires at most this many keys of one database, and about this many bytes of keys. */
+#define SHARD_EXPIRY_KEYS 1000u
+#define SHARD_EXPIRY_BYTES (256u * KIB)
+
+struct active_expiry {
+    struct env_timer timer;
+    uint64_t proposal; /* the last one; only one is in flight */
+    uint64_t took_us;  /* duration of the last scan */
+    uint8_t database;  /* where the next scan starts */
+    bool is_watched;   /* The timer runs: this node leads and some key has an expiry. */
+    bool is_fetching;  /* One fetch of the index runs, and no scan starts. */
+    bool is_behind;    /* The last scan did not reach all due keys. */
+};
+
+/* Starts the active expiry timer if this node leads and some key has an expiry. */
+void shard_watch_expiry(struct shard *s);
+void shard_expiry_fetched(struct shard *s);
+
+#endif

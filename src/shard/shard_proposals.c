@@ -1,0 +1,270 @@
+/* This file gathers writes into entries, proposes them, and keeps them until they are applied. */
+#include "base/mem.h"
+#include "shard/txn/internal.h"
+
+static struct proposal *proposal_of(struct list *link)
+{
+    return container_of(link, struct proposal, link);
+}
+
+/* Releases the entry's bytes once the replica has them or the proposal has failed. */
+static void forget_bytes(struct proposal *p)
+{
+    buf_deinit(&p->bytes);
+    shared_unref(p->memory);
+    p->memory = NULL;
+}
+
+void shard_proposals_init(struct shard *s)
+{
+    list_init(&s->proposals.gathered);
+    list_init(&s->proposals.proposed);
+}
+
+static void proposals_destroy(struct list *proposals)
+{
+    struct list *link = NULL;
+    while ((link = list_take_first(proposals)) != NULL) {
+        forget_bytes(proposal_of(link));
+        buf_deinit(&proposal_of(link)->lock_names);
+        mem_free(proposal_of(link));
+    }
+}
+
+void shard_proposals_deinit(struct shard *s)
+{
+    proposals_destroy(&s->proposals.gathered);
+    proposals_destroy(&s->proposals.proposed);
+}
+
+/* ---- gathering ------------------------------------------------------------------------------- */
+
+static struct proposal *start_proposal(struct shard *s)
+{
+    struct proposal *p = mem_alloc_zero(sizeof *p);
+    p->number = ++s->proposals.last;
+    p->since_us = env_now_us(s->env);
+    buf_init(&p->bytes, SHARD_ENTRY_BYTES_MAX);
+    entry_start(&p->bytes);
+    list_init(&p->writes);
+    list_append(&s->proposals.gathered, &p->link);
+    return p;
+}
+
+/* Returns the proposal for a command of `size` bytes that may write rows_bytes beyond that. */
+static struct proposal *filling(struct shard *s, size_t size, uint64_t rows_bytes)
+{
+    struct proposal *p = proposal_of(s->proposals.gathered.prev);
+    if (list_is_empty(&s->proposals.gathered) || p->memory != NULL) {
+        return start_proposal(s);
+    }
+    if (rows_bytes > 0 && p->rows_bytes + rows_bytes > LIMIT_ENTRY_ROWS_BYTES) {
+        reached("shard: entry full of large rows");
+        return start_proposal(s);
+    }
+    if (p->bytes.size + size > LIMIT_ENTRY_BYTES || p->count + p->arg_count >= SHARD_ENTRY_WORDS) {
+        reached("shard: entry full within a turn");
+        return start_proposal(s);
+    }
+    return p;
+}
+
+/*
+ * A large write becomes an entry in place if its memory has space for the header in front. This
+ * works only once, because the bytes of a proposed entry must never change.
+ */
+static bool becomes_entry(const struct shard_request *r)
+{
+    return r->memory != NULL && !r->memory->is_sealed &&
+           r->bytes.data - r->memory->buf.data >= (ptrdiff_t)ENTRY_HEADER_BYTES;
+}
+
+static void share_bytes(struct proposal *p, const struct shard_request *r)
+{
+    reached("shard: large write becomes an entry where it is");
+    p->memory = shared_ref(r->memory);
+    p->memory->is_sealed = true;
+    p->entry_at = (size_t)(r->bytes.data - r->memory->buf.data) - ENTRY_HEADER_BYTES;
+    p->entry_size = r->bytes.size + ENTRY_HEADER_BYTES;
+}
+
+void shard_gather_write(struct shard *s,
+                        struct shard_request *r,
+                        const struct command *command,
+                        const struct entry_command *c)
+{
+    uint64_t rows_bytes = shard_rows_bytes(s, r->bytes);
+    bool is_shared = becomes_entry(r);
+    struct proposal *p = is_shared ? start_proposal(s) : filling(s, r->bytes.size, rows_bytes);
+    p->rows_bytes += rows_bytes;
+    bool must_yield = command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, command, c);
+    /* The flag that is set below must not reach the sender's bytes. */
+    if (is_shared && !must_yield) {
+        share_bytes(p, r);
+    } else {
+        buf_append_bytes(&p->bytes, r->bytes);
+    }
+    p->count++;
+    p->arg_count += c->arg_count;
+    s->proposals.gathered_bytes += r->bytes.size;
+    if (!r->is_own) {
+        list_append(&p->writes, &r->link);
+    }
+    if (command->id == COMMAND_ID_TXNRESERVE) {
+        lock_queue_reserve(s, command, c);
+    }
+    if (must_yield) {
+        size_t argument_bytes = s->args.list[1].size; /* The argument ends the command. */
+        txn_work_forbid_overtaking(p->bytes.data + p->bytes.size - argument_bytes);
+    }
+    if (s->script_queue.flights != NULL) {
+        script_keys_note_write(s, r->bytes, p->number);
+    }
+    if (r->is_own) {
+        r->done(r, SHARD_DONE);
+    }
+}
+
+/* The command needs no request id, because no client waits for it. */
+static uint64_t gather_own(struct shard *s,
+                           struct entry_command c,
+                           const struct bytes *args,
+                           uint64_t rows_bytes)
+{
+    size_t size = entry_command_size(args, c.arg_count);
+    struct proposal *p = filling(s, size, rows_bytes);
+    c.semantics = command_by_id(c.id)->semantics;
+    c.resp = 2;
+    entry_append(&p->bytes, &c, args);
+    p->count++;
+    p->arg_count += c.arg_count;
+    p->rows_bytes += rows_bytes;
+    s->proposals.gathered_bytes += size;
+    return p->number;
+}
+
+uint64_t shard_gather_own(struct shard *s,
+                          enum command_id id,
+                          uint8_t database,
+                          const struct bytes *args,
+                          size_t count)
+{
+    struct entry_command c = {.id = (uint16_t)id,
+                              .database = database,
+                              .arg_count = (uint32_t)count};
+    return gather_own(s, c, args, 0);
+}
+
+uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t rows_bytes)
+{
+    struct entry_command c = {.id = COMMAND_ID_SCRIPTED, .arg_count = 1};
+    return gather_own(s, c, &outcomes, rows_bytes);
+}
+
+/* ---- proposing ------------------------------------------------------------------------------- */
+
+void shard_fail_writes(struct list *writes, enum shard_verdict verdict)
+{
+    struct list *link = NULL;
+    while ((link = list_take_first(writes)) != NULL) {
+        struct shard_request *r = request_of(link);
+        r->done(r, verdict);
+    }
+}
+
+static void fail_proposals(struct shard *s, struct list *proposals, enum shard_verdict verdict)
+{
+    struct list failed;
+    list_init(&failed);
+    list_move_all(&failed, proposals);
+    struct list *link = NULL;
+    while ((link = list_take_first(&failed)) != NULL) {
+        struct proposal *p = proposal_of(link);
+        s->proposals.applied = p->number; /* No read may keep waiting for this proposal. */
+        shard_fail_writes(&p->writes, verdict);
+        lock_queue_settle(s, p);
+        forget_bytes(p);
+        mem_free(p);
+    }
+}
+
+static void refuse_gathered(struct shard *s)
+{
+    s->proposals.gathered_bytes = 0;
+    fail_proposals(s, &s->proposals.gathered, SHARD_REFUSED);
+}
+
+static size_t size_of(const struct proposal *p)
+{
+    return p->memory != NULL ? p->entry_size : p->bytes.size;
+}
+
+/* Returns false if this node is not the leader. */
+static bool propose(struct shard *s, struct proposal *p)
+{
+    uint64_t now_us = env_now_us(s->env);
+    struct entry_header header = {
+        .count = p->count,
+        .stamp_ms = env_wall_ms(s->env),
+        .seed = env_random(s->env),
+    };
+    struct buf *holder = p->memory != NULL ? &p->memory->buf : &p->bytes;
+    size_t size = size_of(p);
+    uint8_t *entry = holder->data + p->entry_at;
+    entry_finish(entry, &header);
+    p->index = replica_propose(s->replica, bytes_of(entry, size), p->memory);
+    if (p->index == 0) {
+        return false;
+    }
+    stat_stage_add(&s->stats->stage_queue, now_us - p->since_us);
+    s->stats->entries_proposed++;
+    p->since_us = now_us;
+    s->proposals.gathered_bytes -= size - ENTRY_HEADER_BYTES;
+    forget_bytes(p);
+    list_remove(&p->link);
+    list_append(&s->proposals.proposed, &p->link);
+    return true;
+}
+
+bool shard_propose(struct shard *s)
+{
+    while (!list_is_empty(&s->proposals.gathered)) {
+        struct proposal *p = proposal_of(s->proposals.gathered.next);
+        if (!replica_has_room(s->replica, size_of(p))) {
+            reached("shard: entry waits for the window");
+            return true;
+        }
+        if (!propose(s, p)) {
+            refuse_gathered(s);
+            return false;
+        }
+    }
+    ensure(s->proposals.gathered_bytes == 0 && s->proposals.applied <= s->proposals.last);
+    return true;
+}
+
+void shard_proposals_lose(struct shard *s)
+{
+    fail_proposals(s, &s->proposals.proposed, SHARD_LOST);
+    refuse_gathered(s);
+}
+
+struct proposal *shard_find_proposal(struct shard *s, uint64_t index)
+{
+    if (list_is_empty(&s->proposals.proposed)) {
+        return NULL;
+    }
+    struct proposal *p = container_of(s->proposals.proposed.next, struct proposal, link);
+    ensure(p->index >= index);
+    return p->index == index ? p : NULL;
+}
+
+void shard_finish_proposal(struct shard *s, struct proposal *p)
+{
+    ensure(list_is_empty(&p->writes));
+    list_remove(&p->link);
+    stat_stage_add(&s->stats->stage_commit, env_now_us(s->env) - p->since_us);
+    s->proposals.applied = p->number;
+    lock_queue_settle(s, p);
+    mem_free(p);
+}

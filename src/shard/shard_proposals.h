@@ -1,0 +1,62 @@
+/* The leader gathers writes into entries, and keeps those until they are applied. */
+#ifndef SHARD_SHARD_PROPOSALS_H
+#define SHARD_SHARD_PROPOSALS_H
+
+#include "shard/shard.h"
+
+/* A proposal is a log entry that is being filled, is full, or is proposed but not yet applied. */
+struct proposal {
+    struct list link;    /* in proposals.gathered or proposals.proposed */
+    uint64_t number;     /* increases with each proposal of this shard */
+    uint64_t index;      /* log index, once proposed */
+    uint32_t count;      /* number of commands */
+    uint32_t arg_count;  /* of all commands */
+    uint64_t rows_bytes; /* estimate of what the commands write beyond their own size */
+    uint64_t since_us;
+    struct buf bytes;      /* the entry until it is proposed, unless `memory` is set */
+    struct shared *memory; /* holds the entry of a single large write, at entry_at */
+    size_t entry_at;
+    size_t entry_size;
+    struct list writes; /* struct shard_request, in entry order */
+    /* The lock queue keeps these: the entry's PREPAREs, and the keys that they may lock. */
+    uint32_t prepare_count;
+    struct buf lock_names;
+};
+
+struct proposals {
+    struct list gathered;    /* struct proposal; the last one is still filling */
+    struct list proposed;    /* struct proposal, in index order */
+    uint64_t gathered_bytes; /* of the commands in `gathered`, and so 0 without any */
+    uint64_t last;           /* the highest number given out */
+    uint64_t applied;        /* at most `last`; all proposals up to it are applied or lost */
+};
+
+void shard_proposals_init(struct shard *s);
+void shard_proposals_deinit(struct shard *s);
+/* Adds a write that need not wait to the next entry. A PREPARE must be decoded in s->args. */
+void shard_gather_write(struct shard *s,
+                        struct shard_request *r,
+                        const struct command *command,
+                        const struct entry_command *c);
+/*
+ * Adds a command of the shard's own to the next entry and returns the proposal's number. The
+ * command must be harmless if it runs twice.
+ */
+uint64_t shard_gather_own(struct shard *s,
+                          enum command_id id,
+                          uint8_t database,
+                          const struct bytes *args,
+                          size_t count);
+/* Does the same for a SCRIPTED, whose commands write about rows_bytes. */
+uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t rows_bytes);
+/* Ends all writes of a list without a reply. */
+void shard_fail_writes(struct list *writes, enum shard_verdict verdict);
+/* Proposes what the window has room for. A node that does not lead refuses, and returns false. */
+MUST_CHECK bool shard_propose(struct shard *s);
+/* Ends all writes, because leadership has changed. */
+void shard_proposals_lose(struct shard *s);
+/* Finds our proposal for this index. Returns NULL if the entry is from another leadership. */
+struct proposal *shard_find_proposal(struct shard *s, uint64_t index);
+void shard_finish_proposal(struct shard *s, struct proposal *p);
+
+#endif

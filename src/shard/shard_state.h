@@ -1,0 +1,49 @@
+/* The group's state, and how much of it the store has. */
+#ifndef SHARD_SHARD_STATE_H
+#define SHARD_SHARD_STATE_H
+
+#include "shard/shard.h"
+#include "shard/txn/participant.h"
+
+/* This is equal on all replicas at the same index. Only apply and shard_restore change it. */
+struct group_state {
+    unsigned level;      /* limits what the log and the rows may contain (base/level.h) */
+    uint64_t time_ms;    /* group time; never goes back (ORD-4) */
+    uint64_t operations; /* operation counter; never goes back (ORD-3) */
+                         /*
+                          * This table is replicated from LEVEL_DELETIONS on. Below that level it is local: votes do not
+                          * depend on it, and a read-only transaction retries if another replica knows less (TXN-14).
+                          */
+    struct deletions *deletions;
+    struct client_sessions *client_sessions;
+    struct participant *participant;
+    struct lock_table *locks;
+    uint64_t participant_empty_bytes; /* memory use of an empty participant table */
+    struct database databases[DATABASE_COUNT];
+};
+
+/* Tracks the group's rows in the store. Invariant: sync_index <= write_back_index <= index. */
+struct saved_state {
+    uint32_t generation;
+    bool is_restored;          /* The generation has been set. */
+    uint64_t index;            /* index in the group row, or 0 without one */
+    uint64_t operations;       /* No lease with a higher number has been written back. */
+    uint64_t write_back_index; /* applied index when the running write-back began, or 0 */
+    uint64_t sync_index;       /* applied index when the running sync began, or 0 */
+};
+
+void shard_state_init(struct shard *s);
+void shard_state_deinit(struct shard *s);
+/* Implements replica_events.restore. */
+MUST_CHECK enum status shard_restore(void *owner,
+                                     uint32_t generation,
+                                     struct replica_base *out_base,
+                                     struct error *error);
+/*
+ * Puts the rows of the deletions table that the entry changed. Leaving this to the next write-back
+ * would stall the loop after many deletions.
+ */
+void shard_save_deletions(struct shard *s);
+void shard_drop_state(struct shard *s);
+
+#endif
