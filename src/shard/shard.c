@@ -33,7 +33,7 @@ struct shard *shard_create(struct env *env,
     s->stats = stats;
     s->options = *options;
     list_init(&s->tasks);
-    shard_state_init(s);
+    group_state_init(&s->state, s);
     shard_turn_join(s);
     shard_proposals_init(s);
     shard_reads_init(s);
@@ -89,7 +89,7 @@ void shard_destroy(struct shard *s)
     shard_leases_deinit(s);
     shard_prepared_deinit(s);
     shard_apply_deinit(s);
-    shard_state_deinit(s);
+    group_state_deinit(&s->state);
     buf_deinit(&s->row_key);
     buf_deinit(&s->scratch_reply);
     mem_free(s->args.list);
@@ -150,16 +150,13 @@ void shard_flush_reads(struct shard *s)
 /* ---- submitting ------------------------------------------------------------------------------ */
 
 /* Keys are decoded only for an internal command or while the lock queue is needed. */
-static void submit_write(struct shard *s,
-                         struct shard_request *r,
-                         const struct command *command,
-                         struct entry_command *c)
+static void submit_write(struct shard *s, struct shard_request *r, struct shard_command *c)
 {
-    if (s->lock_queue.is_needed || command->handler == NULL) {
-        (void)shard_decode(s, r->bytes, c);
+    if (s->lock_queue.is_needed || c->command->handler == NULL) {
+        shard_decode(s, r->bytes, c);
     }
-    if (!s->lock_queue.is_needed || !lock_queue_write(s, r, command, c)) {
-        shard_gather_write(s, r, command, c);
+    if (!s->lock_queue.is_needed || !lock_queue_write(s, r, c)) {
+        shard_gather_write(s, r, c);
     }
 }
 
@@ -170,12 +167,11 @@ static void submit_write(struct shard *s,
 static bool is_transact_good(struct shard *s, struct shard_request *r)
 {
     struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command = NULL;
+    struct shard_command c;
     entry_reader_of(r->bytes, &reader);
-    enum status status = shard_read_command(s, &s->args, &reader, &c, &command);
+    enum status status = shard_read_command(s, &s->args, &reader, &c);
     if (status == STATUS_OK) {
-        status = shard_txn_check(s, command, s->args.list[1]);
+        status = shard_txn_check(s, c.command, s->args.list[1]);
     }
     if (status == STATUS_OK && r->bytes.size > SHARD_TXN_REQUEST_BYTES) {
         resp_write_error(r->reply, "ERR the transaction is too large");
@@ -197,20 +193,20 @@ static bool is_transact_good(struct shard *s, struct shard_request *r)
 void shard_submit(struct shard *s, struct shard_request *r)
 {
     struct entry_reader reader;
-    struct entry_command c;
+    struct shard_command c;
     list_init(&r->link);
     entry_reader_of(r->bytes, &reader);
-    enum status status = entry_next(&reader, &c);
+    enum status status = entry_next(&reader, &c.head);
     ensure(status == STATUS_OK);
-    const struct command *command = command_by_id(c.id);
-    if (!shard_level_permits(s, r, command)) {
+    c.command = command_by_id(c.head.id);
+    if (!shard_level_permits(s, r, c.command)) {
         return;
     }
-    if (command->handler == NULL && !is_transact_good(s, r)) {
+    if (c.command->handler == NULL && !is_transact_good(s, r)) {
         return;
     }
-    bool has_place = shard_has_place(command, &c);
-    if ((command->flags & COMMAND_WRITE) == 0 && !has_place) {
+    bool has_place = shard_has_place(&c);
+    if ((c.command->flags & COMMAND_WRITE) == 0 && !has_place) {
         shard_submit_read(s, r);
         return;
     }
@@ -220,17 +216,17 @@ void shard_submit(struct shard *s, struct shard_request *r)
         r->done(r, SHARD_REFUSED);
         return;
     }
-    if (command->id == COMMAND_ID_SCRIPTRUN) {
-        script_queue_submit(s, r, &c);
+    if (c.command->id == COMMAND_ID_SCRIPTRUN) {
+        script_queue_submit(s, r, &c.head);
         return;
     }
     if (!shard_has_space_for(s, r)) {
         r->done(r, shard_no_space_verdict(s));
         return;
     }
-    r->id = c.request;
+    r->id = c.head.request;
     r->ticket = s->script_queue.ticket_last;
-    submit_write(s, r, command, &c);
+    submit_write(s, r, &c);
 }
 
 /* ---- from the replica ------------------------------------------------------------------------ */

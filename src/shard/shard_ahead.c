@@ -111,7 +111,7 @@ static bool read_ahead(void *ctx, uint8_t database, struct bytes key, bool is_wr
 static void rehearse_body(struct shard *s, const struct txn_work *work)
 {
     for (struct body b = body_of(work); body_try_next(s, &b);) {
-        shard_rehearse(s, b.encoded, b.command, &b.c, s->body_args.list);
+        shard_rehearse(s, b.encoded, &b.c, s->body_args.list);
     }
 }
 
@@ -138,19 +138,18 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
         return;
     }
     for (uint32_t i = 0; i < reader.header.count && s->ahead.commands > 0; i++) {
-        struct entry_command c;
-        const struct command *command = NULL;
+        struct shard_command c;
         const uint8_t *at = reader.at;
         if (s->ahead.count >= SHARD_AHEAD_MAX ||
-            shard_read_command(s, &s->args, &reader, &c, &command) != STATUS_OK) {
+            shard_read_command(s, &s->args, &reader, &c) != STATUS_OK) {
             return; /* An invalid command is reported when the entry is applied. */
         }
         s->ahead.commands--;
-        (void)shard_each_key(s, command, &c, read_ahead, s);
-        if (command->argument == ARGUMENT_WORK || command->argument == ARGUMENT_OUTCOMES) {
-            rehearse_inside(s, command, s->args.list[1]);
+        (void)shard_each_key(s, &c, read_ahead, s);
+        if (c.command->argument == ARGUMENT_WORK || c.command->argument == ARGUMENT_OUTCOMES) {
+            rehearse_inside(s, c.command, s->args.list[1]);
         } else {
-            shard_rehearse(s, bytes_of(at, (size_t)(reader.at - at)), command, &c, s->args.list);
+            shard_rehearse(s, bytes_of(at, (size_t)(reader.at - at)), &c, s->args.list);
         }
     }
 }

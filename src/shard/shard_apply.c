@@ -51,33 +51,28 @@ enum status shard_apply_stopped(const struct shard *s)
     return v->damage != STATUS_OK ? v->damage : STATUS_NOT_CACHED;
 }
 
-static enum status run(struct shard *s,
-                       const struct command *command,
-                       const struct entry_command *c,
-                       struct buf *reply)
+static enum status run(struct shard *s, const struct shard_command *c, struct buf *reply)
 {
     struct view_local *v = &s->apply.view;
     /* The commands of an entry share its seed, and each takes a range of its own from there. */
     uint64_t own = (uint64_t)s->progress.commands << 32;
-    shard_view_begin(s, v, c->database);
+    shard_view_begin(s, v, c->head.database);
     v->execution.extent_next.serial = own;
     s->apply.write_set.says_created = s->state.level >= LEVEL_LOCKS;
-    shard_changes_begin(s, command);
-    struct command_call call = shard_call(s, command, c, &v->base, reply);
+    shard_changes_begin(s, c->command);
+    struct command_call call = shard_call(s, c, &v->base, reply);
     call.seed = s->progress.seed + own;
-    if (command->handler == NULL) {
-        return shard_handlers[command->id].run(s, &call);
+    if (c->command->handler == NULL) {
+        return shard_handlers[c->command->id].run(s, &call);
     }
     enum command_result result = command_run_named(&call);
     return result == COMMAND_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
 }
 
 /* Returns true if the command meets a locked key (TXN-3). No correct leader proposes that. */
-static bool is_blocked(struct shard *s,
-                       const struct command *command,
-                       const struct entry_command *c)
+static bool is_blocked(struct shard *s, const struct shard_command *c)
 {
-    if (participant_prepared_count(s->state.participant) == 0 || !shard_txn_blocks(s, command, c)) {
+    if (participant_prepared_count(s->state.participant) == 0 || !shard_txn_blocks(s, c)) {
         return false;
     }
     reached("shard: an entry meets a locked key");
@@ -89,27 +84,28 @@ static bool is_blocked(struct shard *s,
  * by a lock has no effect and leaves no record (DUP-5).
  */
 static enum status execute(struct shard *s,
-                           const struct command *command,
-                           const struct entry_command *c,
+                           const struct shard_command *c,
                            struct buf *reply,
                            bool *out_is_blocked)
 {
     struct bytes remembered;
     size_t before = reply->size;
     enum status status = STATUS_OK;
-    switch (
-        client_sessions_judge(s->state.client_sessions, &c->request, c->watermark, &remembered)) {
+    switch (client_sessions_judge(s->state.client_sessions,
+                                  &c->head.request,
+                                  c->head.watermark,
+                                  &remembered)) {
     case REQUEST_NEW:
-        *out_is_blocked = is_blocked(s, command, c);
+        *out_is_blocked = is_blocked(s, c);
         if (*out_is_blocked) {
             break;
         }
-        status = run(s, command, c, reply);
+        status = run(s, c, reply);
         if (status == STATUS_OK) {
             /* A chore has no reply, so the buffer may have no memory. */
             const uint8_t *start = before > 0 ? reply->data + before : reply->data;
             client_sessions_remember(s->state.client_sessions,
-                                     &c->request,
+                                     &c->head.request,
                                      bytes_of(start, reply->size - before));
         }
         break;
@@ -118,30 +114,29 @@ static enum status execute(struct shard *s,
         if (remembered.size > 0) {
             buf_append_bytes(reply, remembered);
         } else {
-            shard_write_lost(reply, command, "was executed; its reply was too large to keep");
+            shard_write_lost(reply, c->command, "was executed; its reply was too large to keep");
         }
         break;
     case REQUEST_FINISHED:
         reached("shard: a request below its watermark");
-        shard_write_lost(reply, command, "came too late to say whether it was executed before");
+        shard_write_lost(reply, c->command, "came too late to say whether it was executed before");
         break;
     }
     return status;
 }
 
-static enum status check_logged(struct shard *s,
-                                const struct command *command,
-                                const struct entry_command *c)
+static enum status check_logged(struct shard *s, const struct shard_command *c)
 {
-    bool has_place = shard_has_place(command, c);
-    if ((command->flags & COMMAND_WRITE) == 0 &&
-        (!has_place || !shard_can_have_place(command) || s->state.level < LEVEL_READS)) {
+    bool has_place = shard_has_place(c);
+    if ((c->command->flags & COMMAND_WRITE) == 0 &&
+        (!has_place || !shard_can_have_place(c->command) || s->state.level < LEVEL_READS)) {
         return STATUS_CORRUPT; /* The only reads in a log are placed reads. */
     }
-    if ((command->flags & COMMAND_SCRIPT) != 0 || command->id == COMMAND_ID_SCRIPTRUN) {
+    if ((c->command->flags & COMMAND_SCRIPT) != 0 || c->command->id == COMMAND_ID_SCRIPTRUN) {
         return STATUS_CORRUPT; /* No replica runs Lua (SCRIPT-1). */
     }
-    return command->handler == NULL ? shard_txn_check(s, command, s->args.list[1]) : STATUS_OK;
+    return c->command->handler == NULL ? shard_txn_check(s, c->command, s->args.list[1])
+                                       : STATUS_OK;
 }
 
 /* Ends a command. Its reply starts at `before` in that of r, if a request waits here. */
@@ -174,13 +169,12 @@ static enum status conclude(struct shard *s,
 
 /* ---- a command in steps ---------------------------------------------------------------------- */
 
-static void run_task(struct task *t, const struct command *command, const struct entry_command *c)
+static void run_task(struct task *t, const struct shard_command *c)
 {
     struct shard *s = t->shard;
-    shard_view_begin(s, &s->apply.view, c->database);
-    s->progress.status = task_keep_keys(t, command, c)
-                             ? execute(s, command, c, &t->reply, &s->progress.is_blocked)
-                             : shard_apply_stopped(s);
+    shard_view_begin(s, &s->apply.view, c->head.database);
+    s->progress.status = task_keep_keys(t, c) ? execute(s, c, &t->reply, &s->progress.is_blocked)
+                                              : shard_apply_stopped(s);
 }
 
 static void wake_task(struct task *t)
@@ -265,20 +259,19 @@ static enum status apply_command(struct shard *s,
                                  bool is_prefetched)
 {
     struct execution *e = &s->apply.view.execution;
-    struct entry_command c;
-    const struct command *command = NULL;
+    struct shard_command c;
     const uint8_t *start = reader->at;
-    enum status status = shard_read_command(s, &s->args, reader, &c, &command);
-    status = status == STATUS_OK ? check_logged(s, command, &c) : status;
+    enum status status = shard_read_command(s, &s->args, reader, &c);
+    status = status == STATUS_OK ? check_logged(s, &c) : status;
     if (status != STATUS_OK) {
         return status;
     }
-    struct shard_request *r = find_waiting(p, &c.request);
+    struct shard_request *r = find_waiting(p, &c.head.request);
     struct buf *reply = r != NULL ? r->reply : &s->scratch_reply;
     size_t before = reply->size;
-    s->progress.request = c.request;
-    s->progress.load = r != NULL ? load_of(s, command) : 0;
-    s->progress.has_place = shard_has_place(command, &c);
+    s->progress.request = c.head.request;
+    s->progress.load = r != NULL ? load_of(s, c.command) : 0;
+    s->progress.has_place = shard_has_place(&c);
     s->progress.is_blocked = false;
     s->lookups = (struct command_lookups){0};
     e->has_pages = s->state.level >= LEVEL_PAGES;
@@ -287,13 +280,13 @@ static enum status apply_command(struct shard *s,
     /* An earlier COMMIT of this entry may have changed which piece is next. */
     struct txn_order order;
     struct txn_id piece;
-    if (command->id == COMMAND_ID_TXNCOMMIT &&
+    if (c.command->id == COMMAND_ID_TXNCOMMIT &&
         txn_order_read(s->args.list[1], &order) == STATUS_OK &&
         participant_next_piece(s->state.participant, &order.id, 0, &piece)) {
         is_prefetched = false;
     }
-    status = is_prefetched || shard_each_key(s, command, &c, is_cached, s)
-                 ? execute(s, command, &c, reply, &s->progress.is_blocked)
+    status = is_prefetched || shard_each_key(s, &c, is_cached, s)
+                 ? execute(s, &c, reply, &s->progress.is_blocked)
                  : STATUS_NOT_CACHED;
     s->turn->apply_work += e->work;
     if (status != STATUS_NOT_CACHED) {
@@ -324,10 +317,9 @@ static enum status open_entry(struct shard *s, struct bytes entry, struct entry_
         return STATUS_OK;
     }
     for (uint32_t i = 0; i < s->progress.commands && status == STATUS_OK; i++) {
-        struct entry_command c;
-        const struct command *command = NULL;
+        struct shard_command c;
         reached("shard: a restored state contains part of an entry");
-        status = shard_read_command(s, &s->args, out_reader, &c, &command);
+        status = shard_read_command(s, &s->args, out_reader, &c);
     }
     return status;
 }

@@ -108,12 +108,6 @@ void shard_changes_commit(struct shard *s)
 
 /* ---- votes ----------------------------------------------------------------------------------- */
 
-static struct bytes key_of(const struct txn_id *id)
-{
-    _Static_assert(sizeof *id == 2 * sizeof(uint64_t), "an id has no padding");
-    return bytes_of(id, sizeof *id);
-}
-
 /* Where a transaction has run at its gateway, the events come with the effects. */
 static void take_events(struct shard_changes *c, struct bytes effects)
 {
@@ -137,7 +131,7 @@ void shard_changes_prepare(struct shard *s, const struct txn_work *work)
         c->prepared.bytes + records.size <= LIMIT_CHANGES_BYTES) {
         struct blob *blob = blob_create(records.size);
         memcpy(blob->data, records.data, records.size);
-        omap_put(&c->prepared, key_of(&work->id), blob);
+        omap_put(&c->prepared, txn_id_name(&work->id), blob);
     }
     changes_clear(&c->pending);
 }
@@ -159,7 +153,7 @@ void shard_changes_release(struct shard *s, const struct txn_id *id, struct byte
     if (c->out == NULL) {
         return;
     }
-    if (omap_get(&c->prepared, key_of(id), &item)) {
+    if (omap_get(&c->prepared, txn_id_name(id), &item)) {
         report(c, blob_bytes(item.value));
     } else if (changes_keys(effects)) {
         changes_lose(c->out); /* The vote was restored from rows, or had too many events. */
@@ -168,5 +162,5 @@ void shard_changes_release(struct shard *s, const struct txn_id *id, struct byte
 
 void shard_changes_forget(struct shard *s, const struct txn_id *id)
 {
-    omap_remove(&s->changes.prepared, key_of(id));
+    omap_remove(&s->changes.prepared, txn_id_name(id));
 }

@@ -142,14 +142,13 @@ static enum status prefetch_commands(struct shard *s,
     enum status status = entry_read(entry, &reader);
     prefetch_start(&p, s, mode, fetch);
     for (uint32_t i = 0; status == STATUS_OK && i < reader.header.count; i++) {
-        struct entry_command c;
-        const struct command *command = NULL;
-        if (shard_read_command(s, &s->args, &reader, &c, &command) != STATUS_OK) {
+        struct shard_command c;
+        if (shard_read_command(s, &s->args, &reader, &c) != STATUS_OK) {
             break; /* shard_apply reports the error when it reaches this command. */
         }
-        (void)shard_each_key(s, command, &c, prefetch_one, &p);
+        (void)shard_each_key(s, &c, prefetch_one, &p);
         status = p.damage;
-        *out_walked |= shard_databases(s, command, &c).walked;
+        *out_walked |= shard_databases(s, &c).walked;
     }
     return status == STATUS_OK ? prefetch_gathered(&p) : status;
 }
@@ -280,11 +279,11 @@ static enum status add_keys(struct shard *s,
                             enum prefetch_mode mode,
                             struct store_fetch *fetch)
 {
-    struct entry_command c;
-    const struct command *command = shard_decode(s, r->bytes, &c);
+    struct shard_command c;
+    shard_decode(s, r->bytes, &c);
     struct prefetch p;
     prefetch_start(&p, s, mode, fetch);
-    (void)shard_each_key(s, command, &c, prefetch_one, &p);
+    (void)shard_each_key(s, &c, prefetch_one, &p);
     return p.damage == STATUS_OK ? prefetch_gathered(&p) : p.damage;
 }
 
@@ -299,13 +298,13 @@ unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_
     gather_start(&g, s);
     list_each(link, reads) {
         const struct shard_request *r = container_of(link, struct shard_request, link);
-        struct entry_command c;
+        struct shard_command c;
         if (r->round > round || r->index > replica_applied(s->replica)) {
             break;
         }
-        const struct command *command = shard_decode(s, r->bytes, &c);
+        shard_decode(s, r->bytes, &c);
         count++;
-        if (!shard_each_key(s, command, &c, gather_key, &g) || count == STORE_PREFETCH_MAX) {
+        if (!shard_each_key(s, &c, gather_key, &g) || count == STORE_PREFETCH_MAX) {
             break;
         }
     }

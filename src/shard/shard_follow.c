@@ -95,13 +95,13 @@ bool shard_follow(struct shard *s, struct shard_request *r)
 /* Locks and values are checked at the same instant (READ-4). */
 static enum read_step run(struct shard *s, struct shard_request *r)
 {
-    struct entry_command c;
-    const struct command *command = shard_decode(s, r->bytes, &c);
-    if (!lock_queue_permits(s, command, &c)) {
+    struct shard_command c;
+    shard_decode(s, r->bytes, &c);
+    if (!lock_queue_permits(s, &c)) {
         reached("shard: a follower's read meets a lock");
         return READ_NEEDS_LEADER;
     }
-    enum read_step step = shard_try_read(s, r, command, &c, r->clock_ms);
+    enum read_step step = shard_try_read(s, r, &c, r->clock_ms);
     if (r->fetch != NULL) {
         reached("shard: a follower's read waits for rows");
     }

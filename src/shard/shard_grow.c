@@ -49,15 +49,14 @@ static bool is_growing(const struct command *command)
 
 /* Estimates the bytes written by one command for which is_growing holds. */
 static uint64_t command_rows_bytes(struct shard *s,
-                                   const struct command *command,
-                                   const struct entry_command *c,
+                                   const struct shard_command *c,
                                    const struct bytes *args)
 {
-    size_t arg_count = (size_t)c->arg_count + 1;
-    uint64_t total = growth_bytes(s, command, args, arg_count);
-    for (size_t i = 0; i < command_key_count(command, args, arg_count); i++) {
-        struct bytes key = args[command_key_at(command, args, arg_count, i)];
-        total += row_bytes(s, command, shard_row_key(s, c->database, key));
+    size_t arg_count = (size_t)c->head.arg_count + 1;
+    uint64_t total = growth_bytes(s, c->command, args, arg_count);
+    for (size_t i = 0; i < command_key_count(c->command, args, arg_count); i++) {
+        struct bytes key = args[command_key_at(c->command, args, arg_count, i)];
+        total += row_bytes(s, c->command, shard_row_key(s, c->head.database, key));
     }
     return total;
 }
@@ -72,8 +71,8 @@ static uint64_t work_rows_bytes(struct shard *s, const struct txn_work *work)
     uint64_t count = 0;
     for (struct body b = body_of(work); body_next(s, &b);) {
         largest = b.encoded.size > largest ? b.encoded.size : largest;
-        if (is_growing(b.command)) {
-            uint64_t bytes = command_rows_bytes(s, b.command, &b.c, s->body_args.list);
+        if (is_growing(b.c.command)) {
+            uint64_t bytes = command_rows_bytes(s, &b.c, s->body_args.list);
             largest = bytes > largest ? bytes : largest;
             count++;
         }
@@ -85,8 +84,9 @@ bool shard_work_grows(struct shard *s, const struct txn_work *work)
 {
     for (struct body b = body_of(work); body_next(s, &b);) {
         /* Only without a write set can OBJECT VERSION see a key that its transaction creates. */
-        bool is_light = b.command->level < LEVEL_PAGES || b.c.id == COMMAND_ID_OBJECT_VERSION;
-        if (is_growing(b.command) || !is_light) {
+        bool is_light =
+            b.c.command->level < LEVEL_PAGES || b.c.head.id == COMMAND_ID_OBJECT_VERSION;
+        if (is_growing(b.c.command) || !is_light) {
             return true;
         }
     }
@@ -103,20 +103,17 @@ static uint64_t transact_rows_bytes(struct shard *s, const struct command *comma
     return command->id == COMMAND_ID_TXNCOMMIT ? shard_commit_effects(s, s->args.list[1]).size : 0;
 }
 
-uint64_t shard_rows_bytes(struct shard *s, struct bytes write)
+uint64_t shard_rows_bytes(struct shard *s, const struct command *command, struct bytes write)
 {
-    struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command = NULL;
-    entry_reader_of(write, &reader);
-    enum status status = entry_next(&reader, &c);
-    ensure(status == STATUS_OK); /* Our router encoded or validated it. */
-    command = command_by_id(c.id);
     if (command->handler != NULL && !is_growing(command)) {
         return 0;
     }
-    status = shard_read_args(&s->args, &reader, command, &c);
-    ensure(status == STATUS_OK);
+    struct entry_reader reader;
+    struct shard_command c = {.command = command};
+    entry_reader_of(write, &reader);
+    bool is_read = entry_next(&reader, &c.head) == STATUS_OK &&
+                   shard_read_args(&s->args, &reader, &c) == STATUS_OK;
+    ensure(is_read); /* Our router encoded or validated it. */
     return command->handler == NULL ? transact_rows_bytes(s, command)
-                                    : command_rows_bytes(s, command, &c, s->args.list);
+                                    : command_rows_bytes(s, &c, s->args.list);
 }

@@ -129,31 +129,26 @@ static inline void shard_view_begin(const struct shard *s, struct view_local *v,
 }
 
 /* Decodes into s->args a command that our router has encoded or validated. */
-static inline const struct command *shard_decode(struct shard *s,
-                                                 struct bytes encoded,
-                                                 struct entry_command *out_decoded)
+static inline void shard_decode(struct shard *s, struct bytes encoded, struct shard_command *out)
 {
     struct entry_reader reader;
-    const struct command *command = NULL;
     entry_reader_of(encoded, &reader);
-    enum status status = shard_read_command(s, &s->args, &reader, out_decoded, &command);
+    enum status status = shard_read_command(s, &s->args, &reader, out);
     ensure(status == STATUS_OK);
-    return command;
 }
 
 /* Describes the command in s->args to its handler, at group time. */
 static inline struct command_call shard_call(struct shard *s,
-                                             const struct command *command,
-                                             const struct entry_command *c,
+                                             const struct shard_command *c,
                                              struct view *view,
                                              struct buf *reply)
 {
     return (struct command_call){
-        .command = command,
+        .command = c->command,
         .args = s->args.list,
-        .arg_count = (size_t)c->arg_count + 1,
-        .resp = c->resp,
-        .database = c->database,
+        .arg_count = (size_t)c->head.arg_count + 1,
+        .resp = c->head.resp,
+        .database = c->head.database,
         .reply = reply,
         .view = view,
         .now_ms = s->state.time_ms,
@@ -212,14 +207,12 @@ static inline void shard_count_read(struct shard *s, size_t reply_bytes)
  * Estimates how many bytes of rows a write may produce beyond its own size, which limits what
  * shares an entry. It may overwrite s->args with the write's arguments.
  */
-uint64_t shard_rows_bytes(struct shard *s, struct bytes write);
+uint64_t shard_rows_bytes(struct shard *s, const struct command *command, struct bytes write);
 
 /* ---- txn/votes.c ----------------------------------------------------------------------------- */
 /* Returns true if a prepared transaction has locked the key. It then does not expire. */
 bool shard_has_lock(const void *shard, uint8_t database, struct bytes key);
 /* Returns true if an ordinary command or EXEC meets a lock and so must have no effect (TXN-3). */
-bool shard_txn_blocks(struct shard *s,
-                      const struct command *command,
-                      const struct entry_command *c);
+bool shard_txn_blocks(struct shard *s, const struct shard_command *c);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * This file finds the keys that a command names: in its arguments or, for internal transaction
- * commands, in bodies, compares and effects. It also validates the arguments of internal commands.
+ * This file decodes a command and finds the keys that it names: in its arguments or, for internal
+ * commands, in bodies, compares and effects. It validates internal commands, and lists their code.
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -12,57 +12,62 @@
 /* ---- decoding -------------------------------------------------------------------------------- */
 
 /* Repeats the gateway's checks, because the command now comes from a disk or a peer. */
-static enum status check_command(const struct command *command,
-                                 const struct entry_command *c,
-                                 const struct bytes *args)
+static enum status check_command(const struct shard_command *c, const struct bytes *args)
 {
-    size_t arg_count = (size_t)c->arg_count + 1;
-    bool is_good = c->database < LIMIT_DATABASES && (c->resp == 2 || c->resp == 3) &&
-                   command_arity_fits(command, arg_count) &&
-                   command_judge_keys(command, args, arg_count) == COMMAND_KEYS_FIT;
+    size_t arg_count = (size_t)c->head.arg_count + 1;
+    bool is_good = c->head.database < LIMIT_DATABASES && (c->head.resp == 2 || c->head.resp == 3) &&
+                   command_arity_fits(c->command, arg_count) &&
+                   command_judge_keys(c->command, args, arg_count) == COMMAND_KEYS_FIT;
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 
 enum status shard_read_args(struct shard_args *args,
                             struct entry_reader *reader,
-                            const struct command *command,
-                            const struct entry_command *c)
+                            const struct shard_command *c)
 {
-    size_t needed = (size_t)c->arg_count + 1;
+    size_t needed = (size_t)c->head.arg_count + 1;
     if (needed > args->capacity) {
         args->list = mem_realloc(args->list, needed * sizeof args->list[0]);
         args->capacity = needed;
     }
-    args->list[0] = bytes_of_text(command->name);
+    args->list[0] = bytes_of_text(c->command->name);
     for (size_t i = 1; i < needed; i++) {
         enum status status = entry_next_arg(reader, &args->list[i]);
         if (status != STATUS_OK) {
             return status;
         }
     }
-    return check_command(command, c, args->list);
+    return check_command(c, args->list);
 }
 
 enum status shard_read_command(const struct shard *s,
                                struct shard_args *args,
                                struct entry_reader *reader,
-                               struct entry_command *out_decoded,
-                               const struct command **out_command)
+                               struct shard_command *out)
 {
-    enum status status = entry_next(reader, out_decoded);
+    enum status status = entry_next(reader, &out->head);
     if (status != STATUS_OK) {
         return status;
     }
-    const struct command *command = command_by_id(out_decoded->id);
-    if (command == NULL || out_decoded->semantics > command->semantics ||
+    const struct command *command = command_by_id(out->head.id);
+    if (command == NULL || out->head.semantics > command->semantics ||
         command->level > s->options.level_newest) {
         return STATUS_UNSUPPORTED; /* A newer build wrote it. */
     }
-    *out_command = command;
-    return shard_read_args(args, reader, command, out_decoded);
+    out->command = command;
+    return shard_read_args(args, reader, out);
 }
 
 /* ---- commands of a body ---------------------------------------------------------------------- */
+
+static bool may_be_in(const struct body *b, const struct command *command)
+{
+    if (!b->has_scripts) {
+        return command_is_of_body(command);
+    }
+    return (command->flags & COMMAND_SCRIPT) != 0 ||
+           (command_is_of_body(command) && command->keys.first != 0);
+}
 
 bool body_try_next(struct shard *s, struct body *b)
 {
@@ -71,8 +76,8 @@ bool body_try_next(struct shard *s, struct body *b)
         return false;
     }
     b->left--;
-    b->status = shard_read_command(s, &s->body_args, &b->reader, &b->c, &b->command);
-    if (b->status == STATUS_OK && !command_is_of_body(b->command)) {
+    b->status = shard_read_command(s, &s->body_args, &b->reader, &b->c);
+    if (b->status == STATUS_OK && !may_be_in(b, b->c.command)) {
         b->status = STATUS_CORRUPT;
     }
     b->encoded = bytes_of(start, (size_t)(b->reader.at - start));
@@ -85,11 +90,10 @@ static bool needs_entry(const struct command *command)
     return (command->flags & COMMAND_WRITE) != 0 || command->id == COMMAND_ID_WALK;
 }
 
-static enum status check_body(struct shard *s, const struct txn_work *work, bool has_entry)
+static enum status check_body(struct shard *s, struct body b, bool has_entry)
 {
-    struct body b = body_of(work);
     while (body_try_next(s, &b)) {
-        if (!has_entry && needs_entry(b.command)) {
+        if (!has_entry && needs_entry(b.c.command)) {
             return STATUS_CORRUPT;
         }
     }
@@ -114,16 +118,15 @@ static enum status check_effects(const struct txn_work *work)
                                                                           : STATUS_CORRUPT;
 }
 
-enum status shard_read_scan(struct shard *s,
-                            const struct txn_look *look,
-                            struct entry_command *out_decoded)
+enum status shard_read_scan(struct shard *s, const struct txn_look *look, struct shard_command *out)
 {
     struct entry_reader reader;
     entry_reader_of(look->body, &reader);
-    if (entry_next(&reader, out_decoded) != STATUS_OK || out_decoded->id != COMMAND_ID_SCAN) {
+    if (entry_next(&reader, &out->head) != STATUS_OK || out->head.id != COMMAND_ID_SCAN) {
         return STATUS_CORRUPT;
     }
-    return shard_read_args(&s->body_args, &reader, scan_command(), out_decoded);
+    out->command = scan_command();
+    return shard_read_args(&s->body_args, &reader, out);
 }
 
 /* ---- arguments ------------------------------------------------------------------------------- */
@@ -156,24 +159,17 @@ static enum status check_work(struct shard *s, const struct command *command, st
     if ((w.flags & TXN_IS_EFFECTS) != 0) {
         return is_prepare ? check_effects(&w) : STATUS_CORRUPT;
     }
-    return check_body(s, &w, command->id != COMMAND_ID_EXECREAD);
+    return check_body(s, body_of(&w), command->id != COMMAND_ID_EXECREAD);
 }
 
 static enum status check_script_request(struct shard *s, struct bytes argument)
 {
     struct script_request request;
-    struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command = NULL;
     enum status status = script_request_read(argument, &request);
     if (status != STATUS_OK) {
         return status == STATUS_UNSUPPORTED ? status : STATUS_CORRUPT;
     }
-    entry_reader_of(request.work.body, &reader);
-    for (uint32_t i = 0; i < request.work.command_count && status == STATUS_OK; i++) {
-        status = script_read_command(s, &reader, &c, &command);
-    }
-    return status;
+    return check_body(s, body_of_scripts(&request.work), true);
 }
 
 static enum status check_outcomes(struct shard *s, struct bytes outcomes)
@@ -182,7 +178,7 @@ static enum status check_outcomes(struct shard *s, struct bytes outcomes)
     while (outcomes.size > 0 && status == STATUS_OK) {
         struct script_outcome o;
         status = script_outcome_take(&outcomes, &o);
-        status = status == STATUS_OK ? check_body(s, &o.work, true) : status;
+        status = status == STATUS_OK ? check_body(s, body_of(&o.work), true) : status;
         if (status == STATUS_OK && shard_any_database(shard_work_databases(s, &o.work)) != 0) {
             status = STATUS_CORRUPT;
         }
@@ -204,7 +200,7 @@ static enum status check_keys(struct bytes keys)
 static enum status check_look(struct shard *s, struct bytes argument)
 {
     struct txn_look look;
-    struct entry_command c;
+    struct shard_command c;
     if (txn_look_read(argument, &look) != STATUS_OK) {
         return STATUS_CORRUPT;
     }
@@ -252,15 +248,6 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-static bool each_argument(const struct command *command,
-                          const struct entry_command *c,
-                          const struct bytes *args,
-                          command_key_fn fn,
-                          void *ctx)
-{
-    return command_each_key(command, args, (size_t)c->arg_count + 1, c->database, fn, ctx);
-}
-
 static bool each_effect(struct bytes effects, command_key_fn fn, void *ctx)
 {
     struct effect e;
@@ -285,7 +272,7 @@ bool shard_each_work_key(struct shard *s, const struct txn_work *work, command_k
         return each_effect(work->body, fn, ctx);
     }
     for (struct body b = body_of(work); body_try_next(s, &b);) {
-        if (!each_argument(b.command, &b.c, s->body_args.list, fn, ctx)) {
+        if (!shard_each_argument(&b.c, s->body_args.list, fn, ctx)) {
             return false;
         }
     }
@@ -358,16 +345,12 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_LOCKFREE] = {shard_locks_apply, shard_locks_each_key},
 };
 
-bool shard_each_key(struct shard *s,
-                    const struct command *command,
-                    const struct entry_command *c,
-                    command_key_fn fn,
-                    void *ctx)
+bool shard_each_key(struct shard *s, const struct shard_command *c, command_key_fn fn, void *ctx)
 {
-    if (command->handler != NULL) {
-        return each_argument(command, c, s->args.list, fn, ctx);
+    if (c->command->handler != NULL) {
+        return shard_each_argument(c, s->args.list, fn, ctx);
     }
-    const struct shard_handler *h = &shard_handlers[command->id];
+    const struct shard_handler *h = &shard_handlers[c->command->id];
     return h->each_key == NULL || h->each_key(s, s->args.list[1], fn, ctx);
 }
 
@@ -397,19 +380,17 @@ struct shard_databases shard_work_databases(struct shard *s, const struct txn_wo
         databases.written = flushed_by(work->body);
     }
     for (struct body b = body_of(work); body_try_next(s, &b);) {
-        add_databases(b.command, b.c.database, &databases);
+        add_databases(b.c.command, b.c.head.database, &databases);
     }
     return databases;
 }
 
-struct shard_databases shard_databases(struct shard *s,
-                                       const struct command *command,
-                                       const struct entry_command *c)
+struct shard_databases shard_databases(struct shard *s, const struct shard_command *c)
 {
     struct shard_databases databases = {0};
     struct txn_work work;
-    if (command->argument != ARGUMENT_WORK) {
-        add_databases(command, c->database, &databases);
+    if (c->command->argument != ARGUMENT_WORK) {
+        add_databases(c->command, c->head.database, &databases);
     } else if (txn_work_read(s->args.list[1], &work) == STATUS_OK) {
         databases = shard_work_databases(s, &work);
     }

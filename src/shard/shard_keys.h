@@ -4,23 +4,27 @@
 
 #include "shard/shard.h"
 
+/* Describes a decoded command. Its arguments are in a struct shard_args. */
+struct shard_command {
+    struct entry_command head;
+    const struct command *command; /* the row for head.id */
+};
+
 /* Holds the arguments of one command, borrowed from its encoded bytes. */
 struct shard_args {
     struct bytes *list; /* [0] is the name */
     size_t capacity;
 };
 
-/* Decodes one command into `args` and *out_command, repeating the gateway's checks. */
+/* Decodes one command with its arguments, repeating the gateway's checks. */
 MUST_CHECK enum status shard_read_command(const struct shard *s,
                                           struct shard_args *args,
                                           struct entry_reader *reader,
-                                          struct entry_command *out_decoded,
-                                          const struct command **out_command);
+                                          struct shard_command *out);
 /* Decodes the arguments of the reader's current command, repeating the gateway's checks. */
 MUST_CHECK enum status shard_read_args(struct shard_args *args,
                                        struct entry_reader *reader,
-                                       const struct command *command,
-                                       const struct entry_command *c);
+                                       const struct shard_command *c);
 
 /*
  * Runs a validated internal command on call->view, which is a local view. A write returns the
@@ -40,11 +44,21 @@ extern const struct shard_handler shard_handlers[COMMAND_ID_COUNT];
  * Calls fn for each key that the command in s->args names. Returns false if fn stopped the
  * iteration. A key may come several times. The keys of TXNCOMMIT are those of the prepared effects.
  */
-bool shard_each_key(struct shard *s,
-                    const struct command *command,
-                    const struct entry_command *c,
-                    command_key_fn fn,
-                    void *ctx);
+bool shard_each_key(struct shard *s, const struct shard_command *c, command_key_fn fn, void *ctx);
+
+/* Does the same for a command that has a handler, with these arguments. */
+static inline bool shard_each_argument(const struct shard_command *c,
+                                       const struct bytes *args,
+                                       command_key_fn fn,
+                                       void *ctx)
+{
+    return command_each_key(c->command,
+                            args,
+                            (size_t)c->head.arg_count + 1,
+                            c->head.database,
+                            fn,
+                            ctx);
+}
 
 /* These bit masks name the databases that a command uses as a whole. */
 struct shard_databases {
@@ -53,9 +67,7 @@ struct shard_databases {
     uint32_t written; /* flushed */
 };
 /* Returns the databases that the command in s->args, including its body, uses as a whole. */
-struct shard_databases shard_databases(struct shard *s,
-                                       const struct command *command,
-                                       const struct entry_command *c);
+struct shard_databases shard_databases(struct shard *s, const struct shard_command *c);
 static inline uint32_t shard_any_database(struct shard_databases databases)
 {
     return databases.read | databases.written;

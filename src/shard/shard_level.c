@@ -67,16 +67,16 @@ enum status shard_level_check(const struct shard *s, struct bytes argument)
     return is_known ? STATUS_OK : STATUS_UNSUPPORTED;
 }
 
-void shard_take_deletions(struct shard *s, struct deletions *deletions)
+void shard_use_deletions(struct shard *s, struct deletions *deletions)
 {
-    deletions_destroy(s->state.deletions);
     s->state.deletions = s->apply.view.deletions = s->reads.view.deletions = deletions;
 }
 
 /* Replaces each replica's local history of deletions with a table that all replicas share. */
 static void begin_deletions(struct shard *s)
 {
-    shard_take_deletions(s, deletions_create(s->state.operations));
+    deletions_destroy(s->state.deletions);
+    shard_use_deletions(s, deletions_create(s->state.operations));
     for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
         s->state.databases[i].flushed_at = 0;
     }

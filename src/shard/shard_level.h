@@ -22,8 +22,8 @@ bool shard_awaits_level(const struct shard *s);
 void shard_count_from_stamp(struct shard *s);
 /* Validates the argument of LEVEL. Returns CORRUPT if invalid, UNSUPPORTED if too high. */
 MUST_CHECK enum status shard_level_check(const struct shard *s, struct bytes argument);
-/* Replaces the shard's deletions table and takes ownership of the new one. */
-void shard_take_deletions(struct shard *s, struct deletions *deletions);
+/* Gives the state and its views another deletions table. The caller has freed the old one. */
+void shard_use_deletions(struct shard *s, struct deletions *deletions);
 MUST_CHECK enum status shard_level_apply(struct shard *s, const struct command_call *call);
 
 #endif

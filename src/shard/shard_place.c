@@ -22,9 +22,9 @@ bool shard_can_have_place(const struct command *command)
            command->handler != NULL && command->keys.first != 0;
 }
 
-bool shard_has_place(const struct command *command, const struct entry_command *c)
+bool shard_has_place(const struct shard_command *c)
 {
-    return (command->flags & COMMAND_WRITE) == 0 && c->request.sequence != 0;
+    return (c->command->flags & COMMAND_WRITE) == 0 && c->head.request.sequence != 0;
 }
 
 struct sum {
@@ -48,13 +48,13 @@ static bool add_row(void *ctx, uint8_t database, struct bytes key, bool is_writt
 
 bool shard_gives_place(struct shard *s, struct bytes encoded)
 {
-    struct entry_command c;
+    struct shard_command c;
     if (s->state.level < LEVEL_READS) {
         return false;
     }
-    const struct command *command = shard_decode(s, encoded, &c);
+    shard_decode(s, encoded, &c);
     struct sum sum = {.shard = s};
-    return shard_can_have_place(command) && shard_each_key(s, command, &c, add_row, &sum);
+    return shard_can_have_place(c.command) && shard_each_key(s, &c, add_row, &sum);
 }
 
 void shard_write_lost(struct buf *reply, const struct command *command, const char *why)

@@ -88,16 +88,13 @@ static void share_bytes(struct proposal *p, const struct shard_request *r)
     p->entry_size = r->bytes.size + ENTRY_HEADER_BYTES;
 }
 
-void shard_gather_write(struct shard *s,
-                        struct shard_request *r,
-                        const struct command *command,
-                        const struct entry_command *c)
+void shard_gather_write(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
-    uint64_t rows_bytes = shard_rows_bytes(s, r->bytes);
+    uint64_t rows_bytes = shard_rows_bytes(s, c->command, r->bytes);
     bool is_shared = becomes_entry(r);
     struct proposal *p = is_shared ? start_proposal(s) : filling(s, r->bytes.size, rows_bytes);
     p->rows_bytes += rows_bytes;
-    bool must_yield = command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, command, c);
+    bool must_yield = c->command->id == COMMAND_ID_TXNPREPARE && !lock_queue_expect(s, p, c);
     /* The flag that is set below must not reach the sender's bytes. */
     if (is_shared && !must_yield) {
         share_bytes(p, r);
@@ -105,13 +102,13 @@ void shard_gather_write(struct shard *s,
         buf_append_bytes(&p->bytes, r->bytes);
     }
     p->count++;
-    p->arg_count += c->arg_count;
+    p->arg_count += c->head.arg_count;
     s->proposals.gathered_bytes += r->bytes.size;
     if (!r->is_own) {
         list_append(&p->writes, &r->link);
     }
-    if (command->id == COMMAND_ID_TXNRESERVE) {
-        lock_queue_reserve(s, command, c);
+    if (c->command->id == COMMAND_ID_TXNRESERVE) {
+        lock_queue_reserve(s, c);
     }
     if (must_yield) {
         size_t argument_bytes = s->args.list[1].size; /* The argument ends the command. */

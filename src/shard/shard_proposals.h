@@ -2,7 +2,7 @@
 #ifndef SHARD_SHARD_PROPOSALS_H
 #define SHARD_SHARD_PROPOSALS_H
 
-#include "shard/shard.h"
+#include "shard/shard_keys.h"
 
 /* A proposal is a log entry that is being filled, is full, or is proposed but not yet applied. */
 struct proposal {
@@ -34,10 +34,7 @@ struct proposals {
 void shard_proposals_init(struct shard *s);
 void shard_proposals_deinit(struct shard *s);
 /* Adds a write that need not wait to the next entry. A PREPARE must be decoded in s->args. */
-void shard_gather_write(struct shard *s,
-                        struct shard_request *r,
-                        const struct command *command,
-                        const struct entry_command *c);
+void shard_gather_write(struct shard *s, struct shard_request *r, const struct shard_command *c);
 /*
  * Adds a command of the shard's own to the next entry and returns the proposal's number. The
  * command must be harmless if it runs twice.

@@ -179,12 +179,12 @@ static void on_wake(struct task *t)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-static void run_read(struct task *t, const struct command *command, const struct entry_command *c)
+static void run_read(struct task *t, const struct shard_command *c)
 {
     struct reader *reader = t->options.owner;
-    bool is_kept = task_keep_keys(t, command, c);
+    bool is_kept = task_keep_keys(t, c);
     ensure(is_kept && reader->work == 0); /* shard_try_read has just found all these rows. */
-    reader->result = shard_read_on(t->shard, &reader->view, command, c, reader->wall_ms, &t->reply);
+    reader->result = shard_read_on(t->shard, &reader->view, c, reader->wall_ms, &t->reply);
 }
 
 bool shard_start_reader(struct shard *s, struct shard_request *r)
@@ -208,55 +208,51 @@ bool shard_start_reader(struct shard *s, struct shard_request *r)
 /* Runs a write whose first key has pages. Returns false if it lacked a row. */
 static bool rehearse_on(struct shard *s,
                         struct view_local *v,
-                        const struct command *command,
-                        const struct entry_command *c,
+                        const struct shard_command *c,
                         const struct bytes *args)
 {
     struct object object;
     struct write_set discarded;
     struct buf reply;
-    view_select(&v->base, c->database);
-    enum status status = view_get(&v->base, args[command->keys.first], &object);
+    view_select(&v->base, c->head.database);
+    enum status status = view_get(&v->base, args[c->command->keys.first], &object);
     if (status != STATUS_OK || !object_has_pages(&object)) {
         return status != STATUS_NOT_CACHED;
     }
     v->execution.has_pages = true;
     write_set_init(&discarded, &v->base);
-    view_select(&discarded.base, c->database);
+    view_select(&discarded.base, c->head.database);
     buf_init(&reply, SIZE_MAX / 2);
-    struct command_call call = shard_call(s, command, c, &discarded.base, &reply);
+    struct command_call call = shard_call(s, c, &discarded.base, &reply);
     call.args = args;
     call.lookups = NULL;
-    enum command_result result = command->handler(&call);
+    enum command_result result = c->command->handler(&call);
     buf_deinit(&reply);
     write_set_deinit(&discarded);
     return result != COMMAND_NOT_CACHED || v->execution.work > v->execution.work_max;
 }
 
-static void run_rehearsal(struct task *t,
-                          const struct command *command,
-                          const struct entry_command *c)
+static void run_rehearsal(struct task *t, const struct shard_command *c)
 {
-    if (task_keep_keys(t, command, c)) {
-        (void)rehearse_on(t->shard, t->options.view, command, c, t->shard->args.list);
+    if (task_keep_keys(t, c)) {
+        (void)rehearse_on(t->shard, t->options.view, c, t->shard->args.list);
     }
 }
 
 void shard_rehearse(struct shard *s,
                     struct bytes encoded,
-                    const struct command *command,
-                    const struct entry_command *c,
+                    const struct shard_command *c,
                     const struct bytes *args)
 {
-    bool edits = (command->flags & COMMAND_WRITE) != 0 && command->keys.first != 0 &&
-                 (command->level >= LEVEL_PAGES || (command->flags & COMMAND_REWRITES) != 0);
-    if (!edits || s->state.databases[c->database].pages == 0 || encoded.size > SHORT_WORK ||
+    bool edits = (c->command->flags & COMMAND_WRITE) != 0 && c->command->keys.first != 0 &&
+                 (c->command->level >= LEVEL_PAGES || (c->command->flags & COMMAND_REWRITES) != 0);
+    if (!edits || s->state.databases[c->head.database].pages == 0 || encoded.size > SHORT_WORK ||
         s->readers.rehearsal_count >= SHARD_REHEARSALS_MAX || s->reads.work > SHARD_TURN_WORK) {
         return;
     }
-    shard_view_begin(s, &s->reads.view, c->database);
+    shard_view_begin(s, &s->reads.view, c->head.database);
     s->reads.view.execution = (struct execution){.work_max = SHORT_WORK};
-    bool is_cached = rehearse_on(s, &s->reads.view, command, c, args);
+    bool is_cached = rehearse_on(s, &s->reads.view, c, args);
     s->reads.work += s->reads.view.execution.work;
     if (!is_cached) {
         struct task_options options = {

@@ -67,23 +67,22 @@ uint64_t shard_read_seed(struct shard *s)
 
 enum command_result shard_read_on(struct shard *s,
                                   struct view_local *v,
-                                  const struct command *command,
-                                  const struct entry_command *c,
+                                  const struct shard_command *c,
                                   uint64_t wall_ms,
                                   struct buf *reply)
 {
-    struct keyspace space = shard_keyspace(s, c->database);
+    struct keyspace space = shard_keyspace(s, c->head.database);
     view_local_begin(v, &space, s->state.time_ms, wall_ms);
-    struct command_call call = shard_call(s, command, c, &v->base, reply);
+    struct command_call call = shard_call(s, c, &v->base, reply);
     call.gaps = v == &s->reads.view ? &s->reads.gaps : NULL;
     call.now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
     call.seed = shard_read_seed(s);
     s->lookups = (struct command_lookups){0};
     size_t reply_before = reply->size;
     enum command_result result = COMMAND_DONE;
-    if (command->handler != NULL) {
-        result = command->handler(&call);
-    } else if (shard_handlers[command->id].run(s, &call) != STATUS_OK) {
+    if (c->command->handler != NULL) {
+        result = c->command->handler(&call);
+    } else if (shard_handlers[c->command->id].run(s, &call) != STATUS_OK) {
         result = COMMAND_NOT_CACHED;
     }
     if (result == COMMAND_NOT_CACHED) {
@@ -105,21 +104,20 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
  * set, all the read's keys are cached, and none is due.
  */
 static enum command_result run_on_view(struct shard *s,
-                                       const struct command *command,
-                                       const struct entry_command *c,
+                                       const struct shard_command *c,
                                        uint64_t wall_ms,
                                        struct buf *reply)
 {
     struct view_local *v = &s->reads.view;
     v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
-    v->has_lock = command->id == COMMAND_ID_TXNREAD ? NULL : shard_has_lock;
+    v->has_lock = c->command->id == COMMAND_ID_TXNREAD ? NULL : shard_has_lock;
     s->reads.gaps.count = 0;
-    enum command_result result = shard_read_on(s, v, command, c, wall_ms, reply);
+    enum command_result result = shard_read_on(s, v, c, wall_ms, reply);
     s->reads.work += v->execution.work;
     if (v->execution.must_pause) {
         ensure(result == COMMAND_NOT_CACHED);
         v->execution.must_pause =
-            v->damage == STATUS_OK && shard_each_key(s, command, c, is_readable, &v->base);
+            v->damage == STATUS_OK && shard_each_key(s, c, is_readable, &v->base);
     }
     v->has_lock = shard_has_lock;
     return result;
@@ -142,14 +140,13 @@ static enum read_step finish(struct shard *s, struct shard_request *r, size_t re
 
 enum read_step shard_try_read(struct shard *s,
                               struct shard_request *r,
-                              const struct command *command,
-                              const struct entry_command *c,
+                              const struct shard_command *c,
                               uint64_t wall_ms)
 {
     const struct view_local *v = &s->reads.view;
     size_t reply_before = r->reply->size;
     ensure_slow(!shard_read_is_busy(r));
-    if (run_on_view(s, command, c, wall_ms, r->reply) != COMMAND_NOT_CACHED) {
+    if (run_on_view(s, c, wall_ms, r->reply) != COMMAND_NOT_CACHED) {
         return finish(s, r, reply_before);
     }
     if (v->is_due || v->is_locked) {
@@ -198,19 +195,19 @@ static enum read_step read_named_locks(struct shard *s,
 /* Locks and values are checked at the same instant, at or after the read index (READ-4). */
 static enum read_step run_read(struct shard *s, struct shard_request *r)
 {
-    struct entry_command c;
-    const struct command *command = shard_decode(s, r->bytes, &c);
-    if (lock_queue_read(s, r, command, &c, false)) {
+    struct shard_command c;
+    shard_decode(s, r->bytes, &c);
+    if (lock_queue_read(s, r, &c, false)) {
         return READ_IS_QUEUED;
     }
-    if (command->id == COMMAND_ID_LOCKREAD) {
-        return read_named_locks(s, r, &c);
+    if (c.command->id == COMMAND_ID_LOCKREAD) {
+        return read_named_locks(s, r, &c.head);
     }
-    enum read_step step = shard_try_read(s, r, command, &c, env_wall_ms(s->env));
+    enum read_step step = shard_try_read(s, r, &c, env_wall_ms(s->env));
     if (step != READ_NEEDS_LEADER) {
         return step;
     }
-    if (s->reads.view.is_locked && lock_queue_read(s, r, command, &c, true)) {
+    if (s->reads.view.is_locked && lock_queue_read(s, r, &c, true)) {
         return READ_IS_QUEUED;
     }
     return wait_for_expiry(s, r);

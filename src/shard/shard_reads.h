@@ -2,7 +2,7 @@
 #ifndef SHARD_SHARD_READS_H
 #define SHARD_SHARD_READS_H
 
-#include "shard/shard.h"
+#include "shard/shard_keys.h"
 
 /* At most this many reads, and this many rehearsals, run as tasks (shard_readers.c). */
 #define SHARD_READERS_MAX 128u
@@ -83,8 +83,7 @@ void shard_resume_read(struct shard *s, struct shard_request *r);
  */
 enum read_step shard_try_read(struct shard *s,
                               struct shard_request *r,
-                              const struct command *command,
-                              const struct entry_command *c,
+                              const struct shard_command *c,
                               uint64_t wall_ms);
 /* Refuses all reads of a list, and detaches them from their workers. */
 void shard_refuse_each(struct list *reads);
@@ -93,8 +92,7 @@ void shard_refuse_reads(struct shard *s);
 /* Runs the read in s->args on a view. wall_ms is the leader's clock. */
 enum command_result shard_read_on(struct shard *s,
                                   struct view_local *v,
-                                  const struct command *command,
-                                  const struct entry_command *c,
+                                  const struct shard_command *c,
                                   uint64_t wall_ms,
                                   struct buf *reply);
 /* The seed of a read only has to differ from those of other reads. */
@@ -132,8 +130,7 @@ void shard_forget_reader(struct shard_request *r);
 /* Has the pages fetched that a command will probably need when it is applied. */
 void shard_rehearse(struct shard *s,
                     struct bytes encoded,
-                    const struct command *command,
-                    const struct entry_command *c,
+                    const struct shard_command *c,
                     const struct bytes *args);
 /* Implements view_local.page_changes. */
 void shard_page_changes(void *shard, const struct page_name *name, struct bytes row_key);
@@ -143,7 +140,7 @@ void shard_readers_deinit(struct shard *s);
 /* ---- shard_place.c --------------------------------------------------------------------------- */
 
 /* Returns true for a placed read, which has a sequence like a write. */
-bool shard_has_place(const struct command *command, const struct entry_command *c);
+bool shard_has_place(const struct shard_command *c);
 /* Writes the error for a lost reply: UNKNOWNRESULT for a write, a retryable error for a read. */
 void shard_write_lost(struct buf *reply, const struct command *command, const char *why);
 /*

@@ -20,23 +20,20 @@ bool shard_is_out_of_space(const struct shard *s)
 }
 
 /* Returns true if the command, judged by its arguments, cannot grow the state. Reads qualify. */
-static bool only_frees(struct shard *s,
-                       const struct command *command,
-                       const struct entry_command *c,
-                       const struct bytes *args)
+static bool only_frees(struct shard *s, const struct shard_command *c, const struct bytes *args)
 {
-    if (command->frees_with == NULL) {
-        return (command->flags & (COMMAND_FREES | COMMAND_READ)) != 0;
+    if (c->command->frees_with == NULL) {
+        return (c->command->flags & (COMMAND_FREES | COMMAND_READ)) != 0;
     }
     uint64_t wall_ms = env_wall_ms(s->env);
     struct command_call call = {
-        .command = command,
+        .command = c->command,
         .args = args,
-        .arg_count = (size_t)c->arg_count + 1,
+        .arg_count = (size_t)c->head.arg_count + 1,
         .reply = &s->scratch_reply,
         .now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms,
     };
-    bool frees = command->frees_with(&call);
+    bool frees = c->command->frees_with(&call);
     buf_clear(&s->scratch_reply, 0);
     return frees;
 }
@@ -61,7 +58,7 @@ static bool work_only_frees(struct shard *s, const struct txn_work *work)
         return (work->flags & TXN_IS_LARGE) != 0 && effects_only_free(work->body);
     }
     for (struct body b = body_of(work); body_next(s, &b);) {
-        if (!only_frees(s, b.command, &b.c, s->body_args.list)) {
+        if (!only_frees(s, &b.c, s->body_args.list)) {
             return false;
         }
     }
@@ -81,16 +78,16 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r)
     if (space == SHARD_SPACE_ENOUGH) {
         return true; /* This is the fast path, as every write comes through here. */
     }
-    struct entry_command c;
-    const struct command *command = shard_decode(s, r->bytes, &c);
-    if (!command_has_trait(command, TRAIT_NEEDS_SPACE)) {
+    struct shard_command c;
+    shard_decode(s, r->bytes, &c);
+    if (!command_has_trait(c.command, TRAIT_NEEDS_SPACE)) {
         return true;
     }
-    if (command->argument == ARGUMENT_WORK) {
+    if (c.command->argument == ARGUMENT_WORK) {
         struct txn_work work = shard_work_in(s->args.list[1]);
         return shard_has_space_for_work(s, &work);
     }
-    return space == SHARD_SPACE_TO_FREE && only_frees(s, command, &c, s->args.list);
+    return space == SHARD_SPACE_TO_FREE && only_frees(s, &c, s->args.list);
 }
 
 enum shard_verdict shard_no_space_verdict(const struct shard *s)

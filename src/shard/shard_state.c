@@ -15,21 +15,23 @@
 /* This is enough for the key of any head row, and so for a generation's prefix. */
 #define HEAD_KEY_BYTES_MAX 64u
 
-void shard_state_init(struct shard *s)
+void group_state_init(struct group_state *state, struct shard *s)
 {
-    s->state.client_sessions = client_sessions_create();
-    s->state.participant = participant_create();
-    s->state.participant_empty_bytes = participant_memory(s->state.participant);
-    s->state.locks = shard_locks_create(s);
-    s->state.deletions = deletions_create(0);
+    *state = (struct group_state){
+        .client_sessions = client_sessions_create(),
+        .participant = participant_create(),
+        .deletions = deletions_create(0),
+        .locks = shard_locks_create(s),
+    };
+    state->participant_empty_bytes = participant_memory(state->participant);
 }
 
-void shard_state_deinit(struct shard *s)
+void group_state_deinit(struct group_state *state)
 {
-    client_sessions_destroy(s->state.client_sessions);
-    participant_destroy(s->state.participant);
-    lock_table_destroy(s->state.locks);
-    deletions_destroy(s->state.deletions);
+    client_sessions_destroy(state->client_sessions);
+    participant_destroy(state->participant);
+    deletions_destroy(state->deletions);
+    lock_table_destroy(state->locks);
 }
 
 /* ---- write-backs ----------------------------------------------------------------------------- */
@@ -161,13 +163,10 @@ void shard_synced(struct shard *s)
 /* Collects the state that is loaded from the rows of one generation. */
 struct restoring {
     struct shard *shard;
-    bool is_install;        /* The rows come from a snapshot, not from the store at startup. */
-    struct head_rows heads; /* head rows found */
-    struct state_row row;   /* the group row; base.index is 0 if there is none */
-    struct client_sessions *client_sessions;
-    struct participant *participant;
-    struct deletions *deletions;
-    struct lock_table *locks;
+    bool is_install;          /* The rows come from a snapshot, not from the store at startup. */
+    struct head_rows heads;   /* head rows found */
+    struct state_row row;     /* the group row; base.index is 0 if there is none */
+    struct group_state state; /* Only its tables are loaded here. */
 };
 
 static bool is_groups(struct bytes row_key)
@@ -186,8 +185,9 @@ static enum status load_group_row(struct restoring *to, struct bytes value)
     if (status == STATUS_OK) {
         /* Below LEVEL_DELETIONS the history of deletions is not stored. */
         bool is_state = to->row.level >= LEVEL_DELETIONS;
-        deletions_destroy(to->deletions);
-        to->deletions = deletions_create(is_state ? to->row.deletions_floor : to->row.operations);
+        deletions_destroy(to->state.deletions);
+        to->state.deletions =
+            deletions_create(is_state ? to->row.deletions_floor : to->row.operations);
     }
     return status;
 }
@@ -200,8 +200,9 @@ static enum status load_client_sessions_row(struct restoring *to,
     uint64_t sequence = 0;
     enum status status = row_key_decode_client_sessions(row_key, &node, &sequence);
     to->heads.client_sessions++;
-    return status == STATUS_OK ? client_sessions_load(to->client_sessions, node, sequence, value)
-                               : STATUS_CORRUPT;
+    return status == STATUS_OK
+               ? client_sessions_load(to->state.client_sessions, node, sequence, value)
+               : STATUS_CORRUPT;
 }
 
 static enum status load_txn_row(struct restoring *to, struct bytes row_key, struct bytes value)
@@ -209,7 +210,8 @@ static enum status load_txn_row(struct restoring *to, struct bytes row_key, stru
     struct txn_id id;
     enum status status = row_key_decode_txn(row_key, &id.node, &id.start_number, &id.sequence);
     to->heads.txn++;
-    return status == STATUS_OK ? participant_load(to->participant, &id, value) : STATUS_CORRUPT;
+    return status == STATUS_OK ? participant_load(to->state.participant, &id, value)
+                               : STATUS_CORRUPT;
 }
 
 static enum status load_deletions_row(struct restoring *to,
@@ -219,7 +221,7 @@ static enum status load_deletions_row(struct restoring *to,
     uint32_t block = 0;
     enum status status = row_key_decode_deletions(row_key, &block);
     to->heads.deletions++;
-    return status == STATUS_OK ? deletions_load(to->deletions, block, value) : STATUS_CORRUPT;
+    return status == STATUS_OK ? deletions_load(to->state.deletions, block, value) : STATUS_CORRUPT;
 }
 
 static enum status load_lease_row(struct restoring *to, struct bytes row_key, struct bytes value)
@@ -227,7 +229,7 @@ static enum status load_lease_row(struct restoring *to, struct bytes row_key, st
     uint64_t number = 0;
     enum status status = row_key_decode_lease(row_key, &number);
     to->heads.leases++;
-    return status == STATUS_OK ? lock_table_load(to->locks, number, value) : STATUS_CORRUPT;
+    return status == STATUS_OK ? lock_table_load(to->state.locks, number, value) : STATUS_CORRUPT;
 }
 
 /* Loads any other head row. Rows must come in key order. */
@@ -349,7 +351,7 @@ static enum status find_rows(struct restoring *to, uint32_t generation)
         return status == STATUS_OK && (is_any || to->is_install) ? STATUS_CORRUPT : status;
     }
     if (status == STATUS_OK) {
-        status = client_sessions_loaded(to->client_sessions);
+        status = client_sessions_loaded(to->state.client_sessions);
     }
     return status == STATUS_OK && !is_whole(to) ? STATUS_CORRUPT : status;
 }
@@ -415,19 +417,11 @@ enum status shard_restore(void *owner,
 {
     struct shard *s = owner;
     check_idle(s);
-    struct restoring to = {
-        .shard = s,
-        .client_sessions = client_sessions_create(),
-        .participant = participant_create(),
-        .deletions = deletions_create(0),
-        .locks = shard_locks_create(s),
-    };
+    struct restoring to = {.shard = s};
+    group_state_init(&to.state, s);
     enum status status = find_rows(&to, generation);
     if (status != STATUS_OK) {
-        client_sessions_destroy(to.client_sessions);
-        participant_destroy(to.participant);
-        deletions_destroy(to.deletions);
-        lock_table_destroy(to.locks);
+        group_state_deinit(&to.state);
         return refuse_rows(s, generation, status, error);
     }
     if ((s->saved.is_restored || to.is_install) && generation > s->saved.generation) {
@@ -437,26 +431,22 @@ enum status shard_restore(void *owner,
     shard_apply_restart(s, to.row.is_inside, to.row.commands);
     shard_fetch_forget_entry(s);
     shard_changes_lose(s);
-    client_sessions_destroy(s->state.client_sessions);
-    s->state.client_sessions = to.client_sessions;
-    participant_destroy(s->state.participant);
-    s->state.participant = to.participant;
-    lock_table_destroy(s->state.locks);
-    s->state.locks = to.locks;
+    group_state_deinit(&s->state);
+    s->state = to.state;
     shard_prepared_deinit(s);
     lock_queue_update(s);
     s->state.level = to.row.level;
     s->state.time_ms = to.row.time_ms;
     s->state.operations = to.row.operations;
-    shard_take_deletions(s, to.deletions);
+    shard_use_deletions(s, to.state.deletions);
     memcpy(s->state.databases, to.row.databases, sizeof s->state.databases);
     bands_forget_fronts(&s->apply.view);
     s->saved.generation = generation;
     s->saved.is_restored = true;
     s->saved.index = to.row.base.index;
     s->saved.operations = to.row.operations;
-    s->saved.write_back_index =
-        0; /* A running write-back or sync covers the previous generation. */
+    /* A running write-back or sync covers the previous generation. */
+    s->saved.write_back_index = 0;
     s->saved.sync_index = 0;
     *out_base = to.row.base;
     return STATUS_OK;

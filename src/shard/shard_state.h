@@ -10,10 +10,11 @@ struct group_state {
     unsigned level;      /* limits what the log and the rows may contain (base/level.h) */
     uint64_t time_ms;    /* group time; never goes back (ORD-4) */
     uint64_t operations; /* operation counter; never goes back (ORD-3) */
-                         /*
-                          * This table is replicated from LEVEL_DELETIONS on. Below that level it is local: votes do not
-                          * depend on it, and a read-only transaction retries if another replica knows less (TXN-14).
-                          */
+
+    /*
+     * This table is replicated from LEVEL_DELETIONS on. Below that level it is local: votes do not
+     * depend on it, and a read-only transaction retries if another replica knows less (TXN-14).
+     */
     struct deletions *deletions;
     struct client_sessions *client_sessions;
     struct participant *participant;
@@ -32,8 +33,8 @@ struct saved_state {
     uint64_t sync_index;       /* applied index when the running sync began, or 0 */
 };
 
-void shard_state_init(struct shard *s);
-void shard_state_deinit(struct shard *s);
+void group_state_init(struct group_state *state, struct shard *s);
+void group_state_deinit(struct group_state *state);
 /* Implements replica_events.restore. */
 MUST_CHECK enum status shard_restore(void *owner,
                                      uint32_t generation,

@@ -46,9 +46,9 @@ static bool on_pause(struct execution *e)
 static void run(void *ctx)
 {
     struct task *t = ctx;
-    struct entry_command c;
-    const struct command *command = shard_decode(t->shard, t->options.command, &c);
-    t->options.run(t, command, &c);
+    struct shard_command c;
+    shard_decode(t->shard, t->options.command, &c);
+    t->options.run(t, &c);
 }
 
 struct keeping {
@@ -69,12 +69,12 @@ void task_limit_fetches(struct task *t)
     t->fetch.bytes_max = TASK_FETCH_BYTES;
 }
 
-bool task_keep_keys(struct task *t, const struct command *command, const struct entry_command *c)
+bool task_keep_keys(struct task *t, const struct shard_command *c)
 {
     struct keeping k = {.view = t->options.view};
     do {
         k.is_complete = true;
-        (void)shard_each_key(t->shard, command, c, keep_key, &k);
+        (void)shard_each_key(t->shard, c, keep_key, &k);
     } while (!k.is_complete && view_pause(&k.view->base));
     if (k.is_complete) {
         task_limit_fetches(t); /* Unlike these rows, pages are not needed at once. */

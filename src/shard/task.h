@@ -19,7 +19,7 @@ struct task_options {
     enum store_priority haste;
     bool is_deep; /* The command may run a script. */
     /* Runs the command, which is decoded in shard->args, on the fiber. */
-    void (*run)(struct task *t, const struct command *command, const struct entry_command *c);
+    void (*run)(struct task *t, const struct shard_command *c);
     /* Says from the loop that the task can go on. The owner resumes it then, or later. */
     void (*wake)(struct task *t);
     void *owner;
@@ -53,9 +53,7 @@ void task_sleep(struct task *t);
 /* For run(): makes each further fetch bring about TASK_FETCH_BYTES at most. */
 void task_limit_fetches(struct task *t);
 /* For run(): waits until the rows of all the command's keys are kept. False is as in view_pause. */
-MUST_CHECK bool task_keep_keys(struct task *t,
-                               const struct command *command,
-                               const struct entry_command *c);
+MUST_CHECK bool task_keep_keys(struct task *t, const struct shard_command *c);
 
 /* Stops the timers of all tasks of the shard for good. */
 void tasks_stop(struct shard *s);

@@ -76,11 +76,6 @@ void script_batch_clear(struct script_batch *b);
 enum script_verdict script_run(struct script_batch *b,
                                struct script_job *job,
                                const struct txn_work *work);
-/* Decodes the next command of a SCRIPTRUN, with its arguments into s->body_args. */
-MUST_CHECK enum status script_read_command(struct shard *s,
-                                           struct entry_reader *reader,
-                                           struct entry_command *out_decoded,
-                                           const struct command **out_command);
 void script_job_add_key(struct script_job *job, uint8_t database, struct bytes key);
 
 /* ---- keys.c ---------------------------------------------------------------------------------- */

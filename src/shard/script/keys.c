@@ -46,14 +46,14 @@ static bool note_key(void *ctx, uint8_t database, struct bytes key, bool is_writ
 void script_keys_note_write(struct shard *s, struct bytes write, uint64_t proposal)
 {
     struct script_queue *q = &s->script_queue;
-    struct entry_command c;
+    struct shard_command c;
     if (proposal > q->followed_until) {
         mem_free(q->flights);
         q->flights = NULL;
         return;
     }
-    const struct command *command = shard_decode(s, write, &c);
-    (void)shard_each_key(s, command, &c, note_key, &(struct noting){q->flights, proposal});
+    shard_decode(s, write, &c);
+    (void)shard_each_key(s, &c, note_key, &(struct noting){q->flights, proposal});
 }
 
 void script_keys_note_outcomes(struct shard *s, struct bytes outcomes, uint64_t proposal)

@@ -158,22 +158,11 @@ static bool declare_key(void *ctx, uint8_t database, struct bytes key, bool is_w
 static void declare_keys(struct shard *s, struct script_job *job)
 {
     struct txn_work watches = {.compares = job->work.compares};
-    struct entry_reader reader;
     (void)shard_each_work_key(s, &watches, declare_key, job);
     job->is_reading = true;
-    entry_reader_of(job->work.body, &reader);
-    for (uint32_t i = 0; i < job->work.command_count; i++) {
-        struct entry_command c;
-        const struct command *command = NULL;
-        enum status status = script_read_command(s, &reader, &c, &command);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-        job->is_reading = job->is_reading && (command->flags & COMMAND_WRITE) == 0;
-        (void)command_each_key(command,
-                               s->body_args.list,
-                               (size_t)c.arg_count + 1,
-                               c.database,
-                               declare_key,
-                               job);
+    for (struct body b = body_of_scripts(&job->work); body_next(s, &b);) {
+        job->is_reading = job->is_reading && (b.c.command->flags & COMMAND_WRITE) == 0;
+        (void)shard_each_argument(&b.c, s->body_args.list, declare_key, job);
     }
 }
 

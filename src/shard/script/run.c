@@ -312,21 +312,6 @@ static void drop_writes(struct run *r)
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-enum status script_read_command(struct shard *s,
-                                struct entry_reader *reader,
-                                struct entry_command *out_decoded,
-                                const struct command **out_command)
-{
-    enum status status = shard_read_command(s, &s->body_args, reader, out_decoded, out_command);
-    if (status != STATUS_OK) {
-        return status;
-    }
-    const struct command *command = *out_command;
-    bool is_allowed = (command->flags & COMMAND_SCRIPT) != 0 ||
-                      (command_is_of_body(command) && command->keys.first != 0);
-    return is_allowed ? STATUS_OK : STATUS_CORRUPT;
-}
-
 static bool can_log(const struct run *r, const struct command_call *call)
 {
     if (command_needs_gateway(call->command, call->args, call->arg_count) ||
@@ -388,15 +373,11 @@ static enum command_result run_command(struct script_runner *runner, struct comm
     return fits ? result : COMMAND_NOT_CACHED;
 }
 
-static enum command_result run_next(struct run *r, struct entry_reader *reader, uint32_t position)
+static enum command_result run_next(struct run *r, const struct shard_command *c, uint32_t position)
 {
     struct script_batch *b = r->batch;
     struct shard *s = b->shard;
-    struct entry_command c;
-    const struct command *command = NULL;
-    enum status status = script_read_command(s, reader, &c, &command);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
-    struct command_call call = shard_call(s, command, &c, &b->write_set.base, &b->replies);
+    struct command_call call = shard_call(s, c, &b->write_set.base, &b->replies);
     call.args = s->body_args.list;
     call.now_ms = b->now_ms;
     call.seed = prng_mix(r->seed + position);
@@ -405,10 +386,10 @@ static enum command_result run_next(struct run *r, struct entry_reader *reader, 
     if (!view_spend(call.view, WORK_PAGE)) {
         return COMMAND_NOT_CACHED;
     }
-    enum command_result result = (command->flags & COMMAND_SCRIPT) != 0
-                                     ? command->handler(&call)
+    enum command_result result = (c->command->flags & COMMAND_SCRIPT) != 0
+                                     ? c->command->handler(&call)
                                      : run_command(&r->runner, &call);
-    script_runner_mind_guard(&r->runner, command, result);
+    script_runner_mind_guard(&r->runner, c->command, result);
     return result;
 }
 
@@ -446,17 +427,16 @@ static bool refuse(struct run *r, size_t from)
 static bool run_body(struct run *r, const struct txn_work *work)
 {
     struct buf *replies = &r->batch->replies;
-    struct entry_reader reader;
-    entry_reader_of(work->body, &reader);
+    struct body body = body_of_scripts(work);
     r->runner.is_strict = (work->flags & TXN_STRICT) != 0;
     /* The request has the gateway's limit. Only there can a script outlast a request. */
     uint32_t own_ms = r->runner.scripts->time_limit_ms;
     r->runner.time_limit_ms =
         work->time_ms > 0 && work->time_ms < own_ms ? (uint32_t)work->time_ms : own_ms;
-    for (uint32_t i = 0; i < work->command_count; i++) {
+    for (uint32_t i = 0; body_next(r->batch->shard, &body); i++) {
         size_t before = replies->size;
         r->runner.published_steps = r->job->is_joined ? 0 : r->runner.published_steps;
-        enum command_result result = run_next(r, &reader, i);
+        enum command_result result = run_next(r, &body.c, i);
         if (result == COMMAND_NOT_CACHED) {
             return false;
         }

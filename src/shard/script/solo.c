@@ -25,11 +25,10 @@ static uint64_t count_flushes(const struct shard *s)
 }
 
 /* The task has its own copy of the request, because the job's may be replaced during a pause. */
-static void run(struct task *t, const struct command *command, const struct entry_command *c)
+static void run(struct task *t, const struct shard_command *c)
 {
     struct script_solo *solo = t->options.owner;
     struct script_request request;
-    (void)command;
     (void)c;
     enum status status = script_request_read(t->shard->args.list[1], &request);
     ensure(status == STATUS_OK); /* shard_txn_check has validated it. */

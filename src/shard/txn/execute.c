@@ -2,7 +2,6 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/level.h"
-#include "command/keys/scan.h"
 #include "keyspace/pages.h"
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
@@ -40,12 +39,9 @@ static void take_reply(struct exec *e, size_t before, bool is_error)
     }
 }
 
-static enum command_result run_one(struct shard *s,
-                                   struct exec *e,
-                                   const struct command *command,
-                                   const struct entry_command *c)
+static enum command_result run_one(struct shard *s, struct exec *e, const struct shard_command *c)
 {
-    struct command_call call = shard_call(s, command, c, e->view, &e->replies);
+    struct command_call call = shard_call(s, c, e->view, &e->replies);
     call.args = s->body_args.list;
     call.now_ms = e->now_ms;
     call.seed = e->seed + e->reply_count;
@@ -53,7 +49,7 @@ static enum command_result run_one(struct shard *s,
     if (!view_spend(e->view, WORK_PAGE)) {
         return COMMAND_NOT_CACHED;
     }
-    view_select(e->view, c->database);
+    view_select(e->view, c->head.database);
     return command_run_named(&call);
 }
 
@@ -61,12 +57,12 @@ bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
 {
     for (struct body b = body_of(work); !e->is_fenced && body_next(s, &b);) {
         size_t before = e->replies.size;
-        enum command_result result = run_one(s, e, b.command, &b.c);
+        enum command_result result = run_one(s, e, &b.c);
         if (result == COMMAND_NOT_CACHED) {
             return false;
         }
         ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
-        e->is_fenced = result == COMMAND_ERROR && (b.command->flags & COMMAND_GUARDS) != 0;
+        e->is_fenced = result == COMMAND_ERROR && (b.c.command->flags & COMMAND_GUARDS) != 0;
         take_reply(e, before, result == COMMAND_ERROR);
         if (e->write_set != NULL && e->write_set->written_bytes > LIMIT_TRANSACTION_ROWS_BYTES) {
             reached("shard: a transaction writes too much");
@@ -347,14 +343,14 @@ static enum status read_scan(struct shard *s,
                              struct view *view,
                              struct buf *reply)
 {
-    struct entry_command c;
+    struct shard_command c;
     struct buf keys;
     enum status status = shard_read_scan(s, look, &c);
     ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     buf_init(&keys, SIZE_MAX / 2);
-    struct command_call call = shard_call(s, scan_command(), &c, view, &keys);
+    struct command_call call = shard_call(s, &c, view, &keys);
     call.args = s->body_args.list;
-    view_select(view, c.database);
+    view_select(view, c.head.database);
     bool is_done = call.command->handler(&call) != COMMAND_NOT_CACHED;
     if (is_done) {
         exec_answer(reply,

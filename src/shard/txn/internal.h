@@ -26,6 +26,13 @@
 /* Limits the number of keys that one PREPARE locks. */
 #define SHARD_TXN_LOCKS LIMIT_OLD_KEYS
 
+/* Returns a key for maps in memory whose order does not matter. */
+static inline struct bytes txn_id_name(const struct txn_id *id)
+{
+    _Static_assert(sizeof *id == 2 * sizeof(uint64_t), "an id has no padding");
+    return bytes_of(id, sizeof *id);
+}
+
 /* ---- shard_keys.c ---------------------------------------------------------------------------- */
 
 /*
@@ -48,17 +55,24 @@ static inline struct txn_work shard_work_in(struct bytes argument)
 /* Iterates over the commands of a transaction. The current one's arguments are in s->body_args. */
 struct body {
     struct entry_reader reader;
-    struct entry_command c;
-    const struct command *command;
+    struct shard_command c;
     struct bytes encoded;
     uint32_t left;
     enum status status; /* says why the iteration has ended early */
+    bool has_scripts;   /* It is that of a SCRIPTRUN. */
 };
 
 static inline struct body body_of(const struct txn_work *work)
 {
     struct body b = {.left = work->command_count};
     entry_reader_of(work->body, &b.reader);
+    return b;
+}
+
+static inline struct body body_of_scripts(const struct txn_work *work)
+{
+    struct body b = body_of(work);
+    b.has_scripts = true;
     return b;
 }
 
@@ -84,7 +98,7 @@ struct shard_databases shard_work_databases(struct shard *s, const struct txn_wo
 /* Decodes the SCAN in a TXNREAD, with its arguments into s->body_args. */
 MUST_CHECK enum status shard_read_scan(struct shard *s,
                                        const struct txn_look *look,
-                                       struct entry_command *out_decoded);
+                                       struct shard_command *out);
 
 /* ---- votes.c --------------------------------------------------------------------------------- */
 

@@ -130,12 +130,10 @@ static bool reserve_key(void *ctx, uint8_t database, struct bytes key, bool is_w
     return true;
 }
 
-void lock_queue_reserve(struct shard *s,
-                        const struct command *command,
-                        const struct entry_command *c)
+void lock_queue_reserve(struct shard *s, const struct shard_command *c)
 {
-    struct reserving r = {.shard = s, .node = c->request.node};
-    (void)shard_each_key(s, command, c, reserve_key, &r);
+    struct reserving r = {.shard = s, .node = c->head.request.node};
+    (void)shard_each_key(s, c, reserve_key, &r);
     s->lock_queue.is_needed = true;
     watch_lapses(s);
 }
@@ -217,10 +215,7 @@ static unsigned flags_of(const struct shard *s, const struct command *command)
     return is_prepare ? work.flags : 0;
 }
 
-static bool would_overtake(struct shard *s,
-                           const struct command *command,
-                           const struct entry_command *c,
-                           uint32_t databases)
+static bool would_overtake(struct shard *s, const struct shard_command *c, uint32_t databases)
 {
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if ((databases & 1u << i) != 0 && has_any_of(&s->lock_queue, &s->lock_queue.names, i)) {
@@ -230,21 +225,17 @@ static bool would_overtake(struct shard *s,
     }
     bool is_contended = s->lock_queue.write_count > 0 || s->lock_queue.reserved.names.count > 0 ||
                         s->script_queue.held.count > 0;
-    return is_contended && !take_reservation(s, c) &&
-           !shard_each_key(s, command, c, is_unwanted, s);
+    return is_contended && !take_reservation(s, &c->head) && !shard_each_key(s, c, is_unwanted, s);
 }
 
-bool lock_queue_expect(struct shard *s,
-                       struct proposal *p,
-                       const struct command *command,
-                       const struct entry_command *c)
+bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_command *c)
 {
     struct expecting e = {.shard = s, .proposal = p};
-    uint32_t databases = shard_any_database(shard_databases(s, command, c));
+    uint32_t databases = shard_any_database(shard_databases(s, c));
     /* The writes that a piece would give way to may be waiting for its own transaction (PIECE-2).
      */
-    if (would_overtake(s, command, c, databases) &&
-        (flags_of(s, command) & (TXN_IS_LARGE | TXN_WAITS_FOR_LOCKS)) != TXN_IS_LARGE) {
+    if (would_overtake(s, c, databases) &&
+        (flags_of(s, c->command) & (TXN_IS_LARGE | TXN_WAITS_FOR_LOCKS)) != TXN_IS_LARGE) {
         return false;
     }
     if (p->prepare_count++ == 0) {
@@ -252,7 +243,7 @@ bool lock_queue_expect(struct shard *s,
     }
     s->lock_queue.tail_count++;
     s->lock_queue.is_needed = true;
-    (void)shard_each_key(s, command, c, expect_key, &e);
+    (void)shard_each_key(s, c, expect_key, &e);
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if ((databases & 1u << i) != 0) {
             expect_name(&e, database_name(&s->lock_queue, i));
@@ -350,24 +341,21 @@ static bool are_databases_wanted(struct shard *s, uint32_t databases)
     return false;
 }
 
-static bool must_wait(struct shard *s,
-                      const struct shard_request *r,
-                      const struct command *command,
-                      const struct entry_command *c)
+static bool must_wait(struct shard *s, const struct shard_request *r, const struct shard_command *c)
 {
     struct lock_queue *h = &s->lock_queue;
     h->ticket = r->ticket;
-    if (!h->is_needed || !may_wait(s, command)) {
+    if (!h->is_needed || !may_wait(s, c->command)) {
         return false;
     }
     if (h->is_inheriting ||
         (r->order_token != 0 && has(&h->names, order_token_name(h, r->order_token)))) {
         return true;
     }
-    uint32_t databases = shard_any_database(shard_databases(s, command, c));
+    uint32_t databases = shard_any_database(shard_databases(s, c));
     return !are_databases_free(s, databases) ||
-           (are_databases_wanted(s, databases) && (flags_of(s, command) & TXN_IS_LARGE) != 0) ||
-           !shard_each_key(s, command, c, is_free, s);
+           (are_databases_wanted(s, databases) && (flags_of(s, c->command) & TXN_IS_LARGE) != 0) ||
+           !shard_each_key(s, c, is_free, s);
 }
 
 static bool add_name(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -408,35 +396,29 @@ static void stand_in_line(struct lock_queue *h, struct shard_request *r)
     list_insert_before(at, &r->link);
 }
 
-static void enqueue_write(struct shard *s,
-                          struct shard_request *r,
-                          const struct command *command,
-                          const struct entry_command *c)
+static void enqueue_write(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
     struct lock_queue *h = &s->lock_queue;
     if (r->order_token != 0) {
         omap_put(&h->names, order_token_name(h, r->order_token), NULL);
     }
-    uint32_t databases = shard_any_database(shard_databases(s, command, c));
+    uint32_t databases = shard_any_database(shard_databases(s, c));
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if ((databases & 1u << i) != 0) {
             omap_put(&h->names, database_name(h, i), NULL);
         }
     }
-    r->age_ms = age_of(s, command);
-    (void)shard_each_key(s, command, c, add_name, s);
+    r->age_ms = age_of(s, c->command);
+    (void)shard_each_key(s, c, add_name, s);
     stand_in_line(h, r);
     h->write_count++;
     h->write_bytes += r->bytes.size;
 }
 
-bool lock_queue_write(struct shard *s,
-                      struct shard_request *r,
-                      const struct command *command,
-                      const struct entry_command *c)
+bool lock_queue_write(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
     struct lock_queue *h = &s->lock_queue;
-    if (!must_wait(s, r, command, c)) {
+    if (!must_wait(s, r, c)) {
         return false;
     }
     s->stats->lock_waits++;
@@ -448,7 +430,7 @@ bool lock_queue_write(struct shard *s,
         return true;
     }
     reached("shard: a write waits for a lock");
-    enqueue_write(s, r, command, c);
+    enqueue_write(s, r, c);
     return true;
 }
 
@@ -466,8 +448,8 @@ static void release_writes(struct shard *s)
     bool is_refusing = false;
     while ((link = list_take_first(&waiting)) != NULL) {
         struct shard_request *r = request_of(link);
-        struct entry_command c;
-        const struct command *command = shard_decode(s, r->bytes, &c);
+        struct shard_command c;
+        shard_decode(s, r->bytes, &c);
         h->is_needed = true; /* This is conservative; lock_queue_update corrects it later. */
         bool has_room = shard_has_space_for(s, r);
         is_refusing = is_refusing || !has_room;
@@ -478,10 +460,10 @@ static void release_writes(struct shard *s)
              */
             reached("shard: queued write refused, disks are full");
             r->done(r, has_room ? SHARD_REFUSED : shard_no_space_verdict(s));
-        } else if (must_wait(s, r, command, &c)) {
-            enqueue_write(s, r, command, &c);
+        } else if (must_wait(s, r, &c)) {
+            enqueue_write(s, r, &c);
         } else {
-            shard_gather_write(s, r, command, &c);
+            shard_gather_write(s, r, &c);
         }
     }
 }
@@ -517,21 +499,16 @@ static bool are_databases_readable(struct shard *s, struct shard_request *r, uin
     return shard_txn_oldest_vote(s) > r->vote && !shard_txn_is_between_pieces(s);
 }
 
-bool lock_queue_permits(struct shard *s,
-                        const struct command *command,
-                        const struct entry_command *c)
+bool lock_queue_permits(struct shard *s, const struct shard_command *c)
 {
     return participant_prepared_count(s->state.participant) == 0 ||
-           shard_each_key(s, command, c, is_readable, s);
+           shard_each_key(s, c, is_readable, s);
 }
 
-static bool is_read_free(struct shard *s,
-                         struct shard_request *r,
-                         const struct command *command,
-                         const struct entry_command *c)
+static bool is_read_free(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
-    return are_databases_readable(s, r, shard_databases(s, command, c).read) &&
-           shard_each_key(s, command, c, is_readable, s);
+    return are_databases_readable(s, r, shard_databases(s, c).read) &&
+           shard_each_key(s, c, is_readable, s);
 }
 
 bool lock_queue_has_order_token(struct shard *s, uint64_t order_token)
@@ -543,14 +520,13 @@ bool lock_queue_has_order_token(struct shard *s, uint64_t order_token)
 
 bool lock_queue_read(struct shard *s,
                      struct shard_request *r,
-                     const struct command *command,
-                     const struct entry_command *c,
+                     const struct shard_command *c,
                      bool is_locked)
 {
     struct lock_queue *h = &s->lock_queue;
     bool is_behind = lock_queue_has_order_token(s, r->order_token);
     bool is_looked_at = participant_prepared_count(s->state.participant) > 0;
-    if (!is_locked && !is_behind && (!is_looked_at || is_read_free(s, r, command, c))) {
+    if (!is_locked && !is_behind && (!is_looked_at || is_read_free(s, r, c))) {
         return false;
     }
     s->stats->lock_waits++;

@@ -37,34 +37,25 @@ void lock_queue_init(struct shard *s);
 /* Frees memory only; no request is answered. */
 void lock_queue_deinit(struct shard *s);
 /* Returns true if the write, decoded in s->args, was queued or refused; false if it may go on. */
-bool lock_queue_write(struct shard *s,
-                      struct shard_request *r,
-                      const struct command *command,
-                      const struct entry_command *c);
+bool lock_queue_write(struct shard *s, struct shard_request *r, const struct shard_command *c);
 /* Returns true if a read with this order token is in the lock queue. */
 bool lock_queue_has_order_token(struct shard *s, uint64_t order_token);
 /* Returns true if the read was queued or refused. It must be in s->args and in no list. */
 bool lock_queue_read(struct shard *s,
                      struct shard_request *r,
-                     const struct command *command,
-                     const struct entry_command *c,
+                     const struct shard_command *c,
                      bool is_locked);
 /* Returns true if no key of the read in s->args is exclusively locked (READ-4). */
-bool lock_queue_permits(struct shard *s,
-                        const struct command *command,
-                        const struct entry_command *c);
+bool lock_queue_permits(struct shard *s, const struct shard_command *c);
 /*
  * Notes the keys that the PREPARE in s->args may lock, as it joins the proposal. Returns false if
  * queued writes wait for one of them; the PREPARE must then vote no (TXN-16).
  */
 MUST_CHECK bool lock_queue_expect(struct shard *s,
                                   struct proposal *p,
-                                  const struct command *command,
-                                  const struct entry_command *c);
+                                  const struct shard_command *c);
 /* Reserves the keys of the TXNRESERVE in s->args, as it joins a proposal. */
-void lock_queue_reserve(struct shard *s,
-                        const struct command *command,
-                        const struct entry_command *c);
+void lock_queue_reserve(struct shard *s, const struct shard_command *c);
 /* Forgets the expected locks of a proposal that has been applied or lost. */
 void lock_queue_settle(struct shard *s, struct proposal *p);
 /* Returns true if a transaction has locked the key, may be about to, or has reserved it. */

@@ -8,7 +8,7 @@
 #include <xxhash.h>
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/mem.h"
 #include "base/omap.h"
 #include "keyspace/effects.h"
@@ -23,9 +23,9 @@
 /* A lock holder is stored as the key of its row and one byte that is 1 for an exclusive lock. */
 #define HOLDER_BYTES (ROW_KEY_BYTES + 1u)
 
-enum node_field {
-    NODE_CLOSED = 0, /* Start numbers up to this one get no new yes vote. */
-    NODE_ENDED = 4,  /* Start numbers up to this one are finished. */
+struct node_row {
+    uint32_t closed; /* Start numbers up to this one get no new yes vote. */
+    uint32_t ended;  /* Start numbers up to this one are finished. It is at most `closed`. */
 };
 
 struct participant {
@@ -140,23 +140,27 @@ static uint64_t watermark_of(const struct participant *p, uint32_t node, uint32_
     return row_get(p, &id, &value) ? get_u64_le(value.data) : 0;
 }
 
-static void node_get(const struct participant *p,
-                     uint32_t node,
-                     uint32_t *out_closed,
-                     uint32_t *out_ended)
+static struct node_row node_row_of(struct bytes value)
+{
+    struct decoder d = decoder_of(value);
+    uint32_t closed = decode_u32(&d);
+    return (struct node_row){.closed = closed, .ended = decode_u32(&d)};
+}
+
+static struct node_row node_get(const struct participant *p, uint32_t node)
 {
     struct bytes value;
     struct txn_id id = {.node = node};
-    bool is_there = row_get(p, &id, &value);
-    *out_closed = is_there ? get_u32_le(value.data + NODE_CLOSED) : 0;
-    *out_ended = is_there ? get_u32_le(value.data + NODE_ENDED) : 0;
+    return row_get(p, &id, &value) ? node_row_of(value) : (struct node_row){0};
 }
 
 static void node_put(struct participant *p, uint32_t node, uint32_t closed, uint32_t ended)
 {
     struct blob *value = blob_create(NODE_ROW_BYTES);
-    put_u32_le(value->data + NODE_CLOSED, closed);
-    put_u32_le(value->data + NODE_ENDED, ended);
+    struct encoder e = encoder_of(value->data, NODE_ROW_BYTES);
+    ensure(ended <= closed);
+    encode_u32(&e, closed);
+    encode_u32(&e, ended);
     row_put(p, &(struct txn_id){.node = node}, value);
 }
 
@@ -291,15 +295,10 @@ static bool conflicts(const struct participant *p, const struct txn_lock *l, boo
            (holders.size > 0 && (l->is_exclusive || is_exclusive(holders)));
 }
 
-bool participant_conflicts(const struct participant *p, struct bytes locks, uint32_t lock_count)
-{
-    return participant_conflicts_beside(p, locks, lock_count, 0);
-}
-
-bool participant_conflicts_beside(const struct participant *p,
-                                  struct bytes locks,
-                                  uint32_t lock_count,
-                                  uint32_t own_databases)
+bool participant_conflicts(const struct participant *p,
+                           struct bytes locks,
+                           uint32_t lock_count,
+                           uint32_t own_databases)
 {
     for (uint32_t i = 0; i < lock_count; i++) {
         struct txn_lock l;
@@ -342,15 +341,12 @@ bool participant_has_locks(const struct participant *p, uint8_t database)
 enum txn_state participant_state(const struct participant *p, const struct txn_id *id)
 {
     struct bytes value;
-    uint32_t closed = 0;
-    uint32_t ended = 0;
     ensure(is_record(id) && id->sequence <= TXN_SEQUENCE_MAX && id->start_number > 0);
     if (row_get(p, id, &value)) {
         return record_of(value).state;
     }
-    node_get(p, id->node, &closed, &ended);
-    bool is_over =
-        id->start_number <= ended || id->sequence <= watermark_of(p, id->node, id->start_number);
+    bool is_over = id->start_number <= node_get(p, id->node).ended ||
+                   id->sequence <= watermark_of(p, id->node, id->start_number);
     return is_over ? TXN_STATE_FINISHED : TXN_STATE_NONE;
 }
 
@@ -368,10 +364,7 @@ bool participant_find(const struct participant *p,
 
 bool participant_is_closed(const struct participant *p, const struct txn_id *id)
 {
-    uint32_t closed = 0;
-    uint32_t ended = 0;
-    node_get(p, id->node, &closed, &ended);
-    return id->start_number <= closed;
+    return id->start_number <= node_get(p, id->node).closed;
 }
 
 static struct blob *row_of(const struct txn_record *record)
@@ -554,12 +547,9 @@ bool participant_raise(struct participant *p,
                        uint32_t start_number,
                        uint64_t watermark)
 {
-    uint32_t closed = 0;
-    uint32_t ended = 0;
     ensure(start_number > 0 && watermark <= TXN_SEQUENCE_MAX);
-    node_get(p, node, &closed, &ended);
     uint64_t before = watermark_of(p, node, start_number);
-    if (start_number <= ended || watermark <= before) {
+    if (start_number <= node_get(p, node).ended || watermark <= before) {
         return true;
     }
     struct txn_id first = {.node = node, .start_number = start_number, .sequence = before + 1};
@@ -585,30 +575,26 @@ static uint64_t count_prepared_until(const struct participant *p,
 
 uint64_t participant_close(struct participant *p, uint32_t node, uint32_t start_number)
 {
-    uint32_t closed = 0;
-    uint32_t ended = 0;
-    node_get(p, node, &closed, &ended);
-    if (start_number > closed) {
-        node_put(p, node, start_number, ended);
+    struct node_row starts = node_get(p, node);
+    if (start_number > starts.closed) {
+        node_put(p, node, start_number, starts.ended);
     }
     return count_prepared_until(p, node, start_number);
 }
 
 bool participant_end(struct participant *p, uint32_t node, uint32_t start_number)
 {
-    uint32_t closed = 0;
-    uint32_t ended = 0;
-    node_get(p, node, &closed, &ended);
-    if (start_number <= ended) {
+    struct node_row starts = node_get(p, node);
+    if (start_number <= starts.ended) {
         return true;
     }
-    if (start_number > closed || count_prepared_until(p, node, start_number) > 0) {
+    if (start_number > starts.closed || count_prepared_until(p, node, start_number) > 0) {
         return false;
     }
     struct txn_id first = {.node = node, .start_number = 1};
     struct txn_id last = {.node = node, .start_number = start_number, .sequence = UINT64_MAX};
     rows_drop(p, &first, &last);
-    node_put(p, node, closed, start_number);
+    node_put(p, node, starts.closed, start_number);
     return true;
 }
 
@@ -680,10 +666,10 @@ void participant_save(struct participant *p,
 static bool can_lock(const struct participant *p, const struct txn_record *record)
 {
     return record->state != TXN_STATE_YES ||
-           !participant_conflicts_beside(p,
-                                         record->locks,
-                                         record->lock_count,
-                                         record->piece > 0 ? UINT32_MAX : 0);
+           !participant_conflicts(p,
+                                  record->locks,
+                                  record->lock_count,
+                                  record->piece > 0 ? UINT32_MAX : 0);
 }
 
 static enum status check_row(const struct participant *p,
@@ -691,15 +677,12 @@ static enum status check_row(const struct participant *p,
                              struct bytes value,
                              struct txn_record *out_record)
 {
-    uint32_t closed = 0;
-    uint32_t ended = 0;
     if (id->start_number == 0) {
-        bool is_good = id->sequence == 0 && value.size == NODE_ROW_BYTES &&
-                       get_u32_le(value.data + NODE_ENDED) <= get_u32_le(value.data + NODE_CLOSED);
+        struct node_row row = node_row_of(value);
+        bool is_good = id->sequence == 0 && value.size == NODE_ROW_BYTES && row.ended <= row.closed;
         return is_good ? STATUS_OK : STATUS_CORRUPT;
     }
-    node_get(p, id->node, &closed, &ended);
-    if (id->start_number <= ended) {
+    if (id->start_number <= node_get(p, id->node).ended) {
         return STATUS_CORRUPT;
     }
     if (id->sequence > TXN_SEQUENCE_MAX) {
@@ -730,9 +713,7 @@ enum status participant_load(struct participant *p, const struct txn_id *id, str
     if (status != STATUS_OK) {
         return status;
     }
-    struct blob *copy = blob_create(value.size);
-    memcpy(copy->data, value.data, value.size);
-    omap_put(&p->rows, row_key(id, key), copy);
+    omap_put(&p->rows, row_key(id, key), blob_copy(value));
     if (record.state == TXN_STATE_YES) {
         take_locks(p, id, &record);
     }

@@ -27,13 +27,14 @@ bool participant_find(const struct participant *p,
                       struct txn_record *out_record);
 /* Returns true if the coordinator's process is dead and may get no new yes vote (TXN-12). */
 bool participant_is_closed(const struct participant *p, const struct txn_id *id);
-/* Returns true if any of these locks, encoded as in a record, conflicts with a granted lock. */
-bool participant_conflicts(const struct participant *p, struct bytes locks, uint32_t lock_count);
-/* Does the same, but ignores the locks on these whole databases, which the asker holds itself. */
-bool participant_conflicts_beside(const struct participant *p,
-                                  struct bytes locks,
-                                  uint32_t lock_count,
-                                  uint32_t own_databases);
+/*
+ * Returns true if any of these locks, encoded as in a record, conflicts with a granted lock. Locks
+ * on the whole databases that the asker holds itself are ignored.
+ */
+bool participant_conflicts(const struct participant *p,
+                           struct bytes locks,
+                           uint32_t lock_count,
+                           uint32_t own_databases);
 /*
  * Records the vote on a transaction whose state is NONE. A yes takes its locks; it requires that
  * none of them conflicts, no key appears twice, and the coordinator is not closed.

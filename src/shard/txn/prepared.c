@@ -2,17 +2,8 @@
 #include "base/endian.h"
 #include "shard/txn/internal.h"
 
-#define SINCE_KEY_BYTES 16u
 #define SINCE_BYTES 16u /* time of the vote in microseconds, then its number */
 #define SINCE_NUMBER 8u
-
-static struct bytes since_key(const struct txn_id *id, uint8_t out_key[SINCE_KEY_BYTES])
-{
-    put_u32_be(out_key, id->node);
-    put_u32_be(out_key + 4, id->start_number);
-    put_u64_be(out_key + 8, id->sequence);
-    return bytes_of(out_key, SINCE_KEY_BYTES);
-}
 
 void shard_prepared_init(struct shard *s)
 {
@@ -27,17 +18,15 @@ void shard_prepared_deinit(struct shard *s)
 
 void shard_prepared_add(struct shard *s, const struct txn_id *id)
 {
-    uint8_t key[SINCE_KEY_BYTES];
     struct blob *value = blob_create(SINCE_BYTES);
     put_u64_le(value->data, env_now_us(s->env));
     put_u64_le(value->data + SINCE_NUMBER, ++s->votes.last);
-    omap_put(&s->votes.since, since_key(id, key), value);
+    omap_put(&s->votes.since, txn_id_name(id), value);
 }
 
 void shard_prepared_remove(struct shard *s, const struct txn_id *id)
 {
-    uint8_t key[SINCE_KEY_BYTES];
-    omap_remove(&s->votes.since, since_key(id, key));
+    omap_remove(&s->votes.since, txn_id_name(id));
 }
 
 uint64_t shard_txn_oldest_vote(const struct shard *s)
@@ -90,7 +79,6 @@ struct each_prepared {
 static bool tell_prepared(void *ctx, const struct txn_id *id, const struct txn_record *record)
 {
     struct each_prepared *e = ctx;
-    uint8_t key[SINCE_KEY_BYTES];
     struct omap_item item;
     struct txn_id head = txn_head_of(id, record->piece);
     struct txn_id later;
@@ -100,7 +88,7 @@ static bool tell_prepared(void *ctx, const struct txn_id *id, const struct txn_r
          shard_txn_state(e->shard, &head) == TXN_STATE_YES)) {
         return true;
     }
-    if (omap_get(&e->shard->votes.since, since_key(id, key), &item)) {
+    if (omap_get(&e->shard->votes.since, txn_id_name(id), &item)) {
         uint64_t voted_us = get_u64_le(item.value->data);
         since_us = voted_us > since_us ? voted_us : since_us;
     }

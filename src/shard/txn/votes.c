@@ -468,10 +468,8 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         return status;
     }
     /* Conflicts come first, because a compare on a locked key is not conclusive (TXN-17). */
-    if (meets || participant_conflicts_beside(s->state.participant,
-                                              buf_bytes(&v->locks),
-                                              v->lock_count,
-                                              own)) {
+    if (meets ||
+        participant_conflicts(s->state.participant, buf_bytes(&v->locks), v->lock_count, own)) {
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
         return STATUS_OK;
     }
@@ -736,17 +734,17 @@ static bool key_is_free(void *ctx, uint8_t database, struct bytes key, bool is_w
     return !shard_has_lock(ctx, database, key);
 }
 
-bool shard_txn_blocks(struct shard *s, const struct command *command, const struct entry_command *c)
+bool shard_txn_blocks(struct shard *s, const struct shard_command *c)
 {
-    if (!command_has_trait(command, TRAIT_NEEDS_FREE_KEYS) ||
-        command->id == COMMAND_ID_EXPIRE_DUE) {
+    if (!command_has_trait(c->command, TRAIT_NEEDS_FREE_KEYS) ||
+        c->command->id == COMMAND_ID_EXPIRE_DUE) {
         return false;
     }
-    uint32_t databases = shard_any_database(shard_databases(s, command, c));
+    uint32_t databases = shard_any_database(shard_databases(s, c));
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if ((databases & 1u << i) != 0 && participant_has_locks(s->state.participant, i)) {
             return true;
         }
     }
-    return !shard_each_key(s, command, c, key_is_free, s);
+    return !shard_each_key(s, c, key_is_free, s);
 }

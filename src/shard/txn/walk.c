@@ -31,11 +31,10 @@ static struct named count_named(struct shard *s, struct bytes entry)
     struct entry_reader reader;
     enum status status = entry_read(entry, &reader);
     for (uint32_t i = 0; status == STATUS_OK && i < reader.header.count; i++) {
-        struct entry_command c;
-        const struct command *command = NULL;
-        status = shard_read_command(s, &s->args, &reader, &c, &command);
+        struct shard_command c;
+        status = shard_read_command(s, &s->args, &reader, &c);
         if (status == STATUS_OK) {
-            (void)shard_each_key(s, command, &c, add_named, &named);
+            (void)shard_each_key(s, &c, add_named, &named);
         }
     }
     return named;

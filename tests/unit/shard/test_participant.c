@@ -49,7 +49,7 @@ static bool conflicts(const struct participant *p, const char *key, bool is_excl
     buf_init(&locks, 1024);
     txn_lock_append(&locks,
                     &(struct txn_lock){.is_exclusive = is_exclusive, .key = bytes_of_text(key)});
-    bool result = participant_conflicts(p, buf_bytes(&locks), 1);
+    bool result = participant_conflicts(p, buf_bytes(&locks), 1, 0);
     buf_deinit(&locks);
     return result;
 }
@@ -105,7 +105,7 @@ static bool conflicts_with_database(const struct participant *p, uint8_t databas
     struct txn_lock lock = database_lock(database, false);
     buf_init(&locks, 1024);
     txn_lock_append(&locks, &lock);
-    bool result = participant_conflicts(p, buf_bytes(&locks), 1);
+    bool result = participant_conflicts(p, buf_bytes(&locks), 1, 0);
     buf_deinit(&locks);
     return result;
 }

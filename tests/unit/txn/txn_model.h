@@ -301,7 +301,7 @@ static void vote(struct group *g, const struct txn_work *work)
     buf_init(&replies, SIZE_MAX / 2);
     buf_init(&effects, SIZE_MAX / 2);
     write_set_init(&write_set, &g->view);
-    if (participant_conflicts(g->participant, buf_bytes(&locks), lock_count)) {
+    if (participant_conflicts(g->participant, buf_bytes(&locks), lock_count, 0)) {
         record.state = TXN_STATE_NO_CONFLICT;
     } else if (compare_differs(g, work, &is_watched)) {
         record.state = TXN_STATE_NO_COMPARE;
