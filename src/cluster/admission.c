@@ -9,17 +9,17 @@ static const char *objection(struct cluster *c, const struct peer_hello *hello)
 {
     const struct map *map = c->map;
     if (hello->number == 0) {
-        return map->epoch > 0 ? NULL : NODE_TOO_EARLY;
+        return map->epoch > 0 ? NULL : refusal_text(REFUSAL_TOO_EARLY);
     }
     if (!identity_id_is_set(hello->cluster_id)) {
-        return BOOTSTRAP_TOO_LATE;
+        return refusal_text(REFUSAL_FINAL);
     }
     if (memcmp(hello->cluster_id, map->cluster, MAP_ID_BYTES) != 0) {
-        return "this is another cluster: the cluster ids differ";
+        return refusal_text(REFUSAL_OTHER_CLUSTER);
     }
     bool is_member =
         map_has_node(map, hello->number) && map_find_id(map, hello->node_id) == hello->number;
-    return is_member || hello->map_epoch > map->epoch ? NULL : "this node " NODE_REMOVED;
+    return is_member || hello->map_epoch > map->epoch ? NULL : refusal_text(REFUSAL_REMOVED);
 }
 
 static bool is_welcome(struct cluster *c, const struct peer_hello *hello, const char **out_reason)
@@ -48,12 +48,16 @@ enum peer_verdict cluster_judge(void *owner,
 void cluster_refused(void *owner, uint32_t number, const char *reason)
 {
     struct cluster *c = owner;
+    enum refusal refusal = refusal_of(reason);
     if (c->state == NODE_STATE_JOINING) {
-        cluster_join_refused(c, reason);
-    } else if (strcmp(reason, "this node " NODE_REMOVED) == 0) {
+        cluster_join_refused(
+            c,
+            false,
+            bytes_of_text(refusal == REFUSAL_TOO_EARLY ? refusal_text(refusal) : reason));
+    } else if (refusal == REFUSAL_REMOVED) {
         env_halt(c->env, "%s", reason);
     } else {
-        bootstrap_refused(&c->bootstrap, number, reason);
+        bootstrap_refused(&c->bootstrap, number, refusal, reason);
     }
 }
 

@@ -240,7 +240,7 @@ static void receive_formed(struct bootstrap *f, uint32_t number, const struct me
     if (!is_same_id(id_at(m->members, own->number), own->node)) {
         say(f,
             "founder %" PRIu32 " says that the cluster is formed, and this directory is not part "
-            "of it: " BOOTSTRAP_ADVICE,
+            "of it: " REFUSAL_ADVICE,
             number);
         stop(f);
         return;
@@ -250,7 +250,7 @@ static void receive_formed(struct bootstrap *f, uint32_t number, const struct me
         !is_same_id(m->cluster, id)) {
         say(f,
             "founder %" PRIu32 " formed the cluster with what this directory no longer knows: it "
-            "was restored from an older copy; " BOOTSTRAP_ADVICE,
+            "was restored from an older copy; " REFUSAL_ADVICE,
             number);
         stop(f);
         return;
@@ -307,7 +307,7 @@ static uint32_t find_contradiction(struct bootstrap *f, const struct message *m)
 
 #define START_OVER                                                                                 \
     "was emptied; before the cluster is formed empty those of all founders, "                      \
-    "else " BOOTSTRAP_ADVICE
+    "else " REFUSAL_ADVICE
 
 /* Handles a message from a member that is not formed (rules 1 and 2). */
 static void receive_new(struct bootstrap *f, uint32_t number, const struct message *m)
@@ -389,12 +389,12 @@ static bool judge_formed(struct bootstrap *f, const struct peer_hello *hello)
     if (!identity_id_is_set(hello->cluster_id)) {
         /* A member that crashed before forming is admitted: it can form only this cluster. */
         if (!is_member) {
-            say(f, BOOTSTRAP_TOO_LATE);
+            say(f, "%s", refusal_text(REFUSAL_FINAL));
         }
         return is_member;
     }
     if (!is_same_id(hello->cluster_id, f->identity->cluster)) {
-        say(f, "this is another cluster: the cluster ids differ");
+        say(f, "%s", refusal_text(REFUSAL_OTHER_CLUSTER));
         return false;
     }
     if (!is_member) {
@@ -434,25 +434,16 @@ bool bootstrap_judge(struct bootstrap *f, const struct peer_hello *hello, const 
     return is_good;
 }
 
-static bool ends_with(const char *text, const char *end)
-{
-    size_t size = strlen(text);
-    return size >= strlen(end) && strcmp(text + size - strlen(end), end) == 0;
-}
-
-/* Older builds end their final refusals with advice that names an option they do not have. */
-static bool is_final(const char *reason)
-{
-    return ends_with(reason, BOOTSTRAP_ADVICE) || ends_with(reason, "use --join");
-}
-
-void bootstrap_refused(struct bootstrap *f, uint32_t number, const char *reason)
+void bootstrap_refused(struct bootstrap *f,
+                       uint32_t number,
+                       enum refusal refusal,
+                       const char *reason)
 {
     if (f->state != BOOTSTRAP_STATE_RECORDING) {
         return;
     }
     say(f, "founder %" PRIu32 " refuses this node: %s", number, reason);
-    if (is_final(reason)) {
+    if (refusal == REFUSAL_FINAL) {
         stop(f);
     } else {
         warn(f, number);

@@ -47,6 +47,7 @@
 #include "base/bytes.h"
 #include "base/status.h"
 #include "cluster/identity.h"
+#include "cluster/refusal.h"
 #include "peer/peers.h"
 
 /*
@@ -56,11 +57,6 @@
  */
 #define BOOTSTRAP_TICK_MS 200u
 #define BOOTSTRAP_TEXT_BYTES 256u
-/* Every final refusal ends with this text. A node that receives one can never become a member. */
-#define BOOTSTRAP_ADVICE "use the directory it had"
-#define BOOTSTRAP_TOO_LATE                                                                         \
-    "the cluster is formed; this directory is new: empty it and start it with --join instead of "  \
-    "--cluster, or " BOOTSTRAP_ADVICE
 
 /*
  * With up to this many initial members, every node holds every key, so extra groups would gain
@@ -160,11 +156,13 @@ void bootstrap_connected(struct bootstrap *f, uint32_t number);
 /* Handles a message of kind MESSAGE_BOOTSTRAP. */
 void bootstrap_received(struct bootstrap *f, uint32_t number, struct bytes message);
 /*
- * Reports that this initial member refused us. Only a reason ending in BOOTSTRAP_ADVICE stops the
- * state machine. Other reasons may come from a misconfigured node, which must not take the correct
- * ones down.
+ * Reports that this initial member refused us. Only REFUSAL_FINAL stops the state machine. Other
+ * refusals may come from a misconfigured node, which must not take the correct ones down.
  */
-void bootstrap_refused(struct bootstrap *f, uint32_t number, const char *reason);
+void bootstrap_refused(struct bootstrap *f,
+                       uint32_t number,
+                       enum refusal refusal,
+                       const char *reason);
 /* Resends our state. Call it every BOOTSTRAP_TICK_MS until formed; later calls do nothing. */
 void bootstrap_tick(struct bootstrap *f);
 

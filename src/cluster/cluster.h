@@ -16,9 +16,6 @@
 #define NODE_HINT_BYTES (NODE_PATH_BYTES + 64u)
 #define NODE_REASON_BYTES 128u
 #define NODE_GROUP_METADATA 0u
-/* A node that reads this at the end of a refusal stops, because it is no member any more. */
-#define NODE_REMOVED "was removed from the cluster; to join again, empty its directory"
-#define NODE_TOO_EARLY "all nodes must be up and upgraded first"
 
 /* The settings have the meaning of those in node_options, and their strings are borrowed. */
 struct cluster_options {

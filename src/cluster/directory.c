@@ -101,7 +101,10 @@ enum status cluster_open_identity(struct cluster *c, struct error *error)
         return s == STATUS_NOT_FOUND ? create_identity(c, error) : s;
     }
     if (identity->map != NULL && cluster_is_dismissed(identity->map, identity->number)) {
-        return error_set(error, STATUS_INVALID, "node %" PRIu32 " " NODE_REMOVED, identity->number);
+        return error_set(error,
+                         STATUS_INVALID,
+                         "node %" PRIu32 " " REFUSAL_WAS_REMOVED,
+                         identity->number);
     }
     if (identity->ban != IDENTITY_BAN_NONE) {
         cluster_set_damage_hint(c);

@@ -116,7 +116,8 @@ struct map *cluster_spread(struct cluster *c);
 MUST_CHECK enum status cluster_spread_receive(struct cluster *c, struct bytes body);
 
 /* join.c */
-void cluster_join_refused(struct cluster *c, const char *reason);
+/* Logs why the node cannot join yet, or halts if it never can. */
+void cluster_join_refused(struct cluster *c, bool is_final, struct bytes text);
 
 /* status_exchange.c */
 /* Lets the leaders on this node take the next step towards the map. */

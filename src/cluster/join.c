@@ -144,7 +144,7 @@ static void take_salt(struct cluster *c, struct bytes body)
     }
 }
 
-static void take_reason(struct cluster *c, bool is_final, struct bytes text)
+void cluster_join_refused(struct cluster *c, bool is_final, struct bytes text)
 {
     char reason[sizeof c->joining.notice] = "";
     for (size_t i = 0; i < text.size && i + 1 < sizeof reason; i++) {
@@ -156,13 +156,6 @@ static void take_reason(struct cluster *c, bool is_final, struct bytes text)
         memcpy(c->joining.notice, reason, sizeof reason);
         env_log(c->env, ENV_LEVEL_WARNING, "this node cannot join yet: %s", reason);
     }
-}
-
-/* Builds below LEVEL_MAP know no guests, and take one for a node with a wrong number. */
-void cluster_join_refused(struct cluster *c, const char *reason)
-{
-    bool is_old = strcmp(reason, "node number out of range") == 0;
-    take_reason(c, false, bytes_of_text(is_old ? NODE_TOO_EARLY : reason));
 }
 
 void cluster_join_receive(struct cluster *c, struct bytes message)
@@ -179,7 +172,7 @@ void cluster_join_receive(struct cluster *c, struct bytes message)
     } else if (type == MAP_MESSAGE_SALT) {
         take_salt(c, body);
     } else if (type == MAP_MESSAGE_WAIT || type == MAP_MESSAGE_NEVER) {
-        take_reason(c, type == MAP_MESSAGE_NEVER, body);
+        cluster_join_refused(c, type == MAP_MESSAGE_NEVER, body);
     }
 }
 
@@ -260,7 +253,7 @@ void cluster_join_answer(void *owner,
         cluster_map_message_start(out_answer, MAP_MESSAGE_MAP);
         map_print(c->map, out_answer);
     } else if (number != 0) {
-        refuse(out_answer, MAP_MESSAGE_NEVER, "it " NODE_REMOVED);
+        refuse(out_answer, MAP_MESSAGE_NEVER, "it " REFUSAL_WAS_REMOVED);
     } else if (r.is_volatile && !c->disk->options.is_store_volatile) {
         refuse(out_answer, MAP_MESSAGE_NEVER, "with --store mem it could not take a copy");
     } else if (map_free_number(c->map) == 0) {

@@ -309,6 +309,6 @@ void cluster_keeper_tick(struct cluster *c)
     run(c);
     if (durable != NULL && cluster_is_dismissed(durable, c->identity.number) &&
         c->options.want_stop(c->options.owner)) {
-        env_log(c->env, ENV_LEVEL_INFO, "this node " NODE_REMOVED);
+        env_log(c->env, ENV_LEVEL_INFO, "this node " REFUSAL_WAS_REMOVED);
     }
 }

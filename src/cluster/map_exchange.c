@@ -124,7 +124,7 @@ void cluster_map_adopt(struct cluster *c, struct map *map)
     }
     if (!map_has_node(map, self) || map_find_id(map, c->identity.node) != self) {
         map_destroy(map);
-        env_halt(c->env, "this node " NODE_REMOVED);
+        env_halt(c->env, "this node " REFUSAL_WAS_REMOVED);
         return;
     }
     c->map = map;

@@ -217,6 +217,7 @@ unit_tests = {
         'lineage',
         'load_report',
         'members',
+        'refusal',
         'stalls',
         'status_message',
     ],

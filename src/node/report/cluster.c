@@ -283,7 +283,7 @@ static void write_moves(struct node *node, int resp, struct buf *reply)
 static void write_map(const struct node *node, struct buf *reply)
 {
     if (node->cluster.map->epoch == 0) {
-        resp_write_error(reply, "ERR there is no map yet; " NODE_TOO_EARLY);
+        resp_write_error(reply, "ERR there is no map yet; " REFUSAL_UPGRADE_FIRST);
         return;
     }
     struct buf text;

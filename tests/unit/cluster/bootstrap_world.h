@@ -311,7 +311,7 @@ static void deliver_judged(const struct letter *letter, uint32_t to)
     } else if (sender->is_up &&
                memcmp(sender->disk.node, letter->hello.node_id, IDENTITY_ID_BYTES) == 0) {
         CHECK(reason[0] != '\0');
-        bootstrap_refused(&sender->bootstrap, to, reason);
+        bootstrap_refused(&sender->bootstrap, to, refusal_of(reason), reason);
     }
 }
 

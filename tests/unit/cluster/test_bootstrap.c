@@ -279,23 +279,28 @@ TEST(restored_copy)
     check_refusal("restored from an older copy");
 }
 
+static void refuse_first(uint32_t from, const char *reason)
+{
+    bootstrap_refused(&site_of(1)->bootstrap, from, refusal_of(reason), reason);
+}
+
 /* A node that is refused because of another member's mistake keeps running. */
 TEST(only_final_refusals_stop)
 {
     world_init(3);
     start(1);
-    bootstrap_refused(&site_of(1)->bootstrap, 2, "another number of nodes");
+    refuse_first(2, "another number of nodes");
     CHECK(site_of(1)->is_up);
     CHECK_TEXT(world.warning, "founder 2 refuses this node: another number of nodes");
-    bootstrap_refused(&site_of(1)->bootstrap, 3, "use --join, said nobody");
+    refuse_first(3, "use --join, said nobody");
     CHECK_EQ(world.warnings, 2u);
-    bootstrap_refused(&site_of(1)->bootstrap, 3, "this directory is new: use --join");
+    refuse_first(3, "this directory is new: use --join");
     CHECK(!site_of(1)->is_up);
     CHECK_EQ(world.refused, 1u);
     struct peer_hello hello = {.number = 2, .node_id = {1}};
     const char *reason = NULL;
     CHECK(!bootstrap_judge(&site_of(1)->bootstrap, &hello, &reason));
-    CHECK(strstr(reason, BOOTSTRAP_ADVICE) == NULL);
+    CHECK(strstr(reason, REFUSAL_ADVICE) == NULL);
     bootstrap_received(&site_of(1)->bootstrap, 2, bytes_of_text("6"));
     bootstrap_tick(&site_of(1)->bootstrap);
     CHECK_EQ(world.letter_count, 0u);
@@ -327,7 +332,7 @@ TEST(judge_of_a_formed_founder)
     settle();
     CHECK(judge(2, 2, 1, ""));
     CHECK(judge(2, 2, 0, ""));
-    CHECK(!judge(2, 77, 0, "with --join instead of --cluster, or " BOOTSTRAP_ADVICE));
+    CHECK(!judge(2, 77, 0, "with --join instead of --cluster, or " REFUSAL_ADVICE));
     CHECK(!judge(2, 77, 1, "another identity"));
     CHECK(!judge(2, 3, 1, "another identity"));
     CHECK(!judge(2, 2, 9, "another cluster"));

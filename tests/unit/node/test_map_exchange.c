@@ -269,7 +269,7 @@ TEST(a_removed_node_is_cut_off_and_stays_out)
     say_map(w, map);
     CHECK(!peers_is_connected(w->other, 1));
     CHECK(!call(w, 2, 7, 1));
-    CHECK_TEXT(w->refusal, "this node " NODE_REMOVED);
+    CHECK_TEXT(w->refusal, "this node " REFUSAL_WAS_REMOVED);
     CHECK(call(w, 0, 7, 0));
     CHECK_EQ(SAY(w, JOIN), MAP_MESSAGE_NEVER);
     world_stop(w);
