@@ -198,10 +198,8 @@ void cluster_deinit(struct cluster *c)
         buf_deinit(&c->presences[n].progress);
     }
     buf_deinit(&c->sightings.scratch);
-    buf_deinit(&c->announcement.reply);
-    buf_deinit(&c->announcement.key);
-    buf_deinit(&c->announcement.value);
-    buf_deinit(&c->keeper.reply);
+    call_deinit(&c->announcement.call);
+    call_deinit(&c->keeper.call);
     map_destroy(c->keeper.draft);
     mem_free(c->seats);
     cluster_load_destroy(c);

@@ -8,6 +8,7 @@
 #include "cluster/stalls.h"
 #include "cluster/status_message.h"
 #include "disk/disk.h"
+#include "gateway/call/call.h"
 #include "gateway/session/server.h"
 #include "gateway/txn/txn.h"
 #include "peer/peer_frame.h"
@@ -53,13 +54,8 @@ enum node_state {
 
 /* This is the request that publishes the node's client address below LEVEL_MAP. */
 struct announcement {
-    struct router_request request;
-    struct router_stream stream;
-    struct buf reply;
-    struct buf key;
-    struct buf value;
+    struct call call;
     struct env_timer timer;
-    bool is_under_way;
 };
 
 /* This job writes a new level or map to DIR/node. A worker owns it while is_under_way is set. */
@@ -125,12 +121,9 @@ struct ban {
 
 /* This is the state of map_changes.c. */
 struct keeper {
-    struct router_request request;
-    struct router_stream stream;
-    struct buf reply;
-    struct map *draft; /* the map being built or proposed, or NULL */
-    bool is_under_way;
-    uint64_t applied_read;  /* the metadata group's entry as of which its map was last read */
+    struct call call;
+    struct map *draft;     /* being built or proposed; between turns NULL unless the call is busy */
+    uint64_t applied_read; /* the metadata group's entry as of which its map was last read */
     uint32_t epoch_planned; /* the last map on which this node has run the planner */
     uint32_t losses;        /* proposals in a row that came too late */
     uint32_t pause_ticks;

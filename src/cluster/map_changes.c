@@ -15,19 +15,12 @@
 #include "cluster/members.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
-#include "protocol/resp_reply.h"
 
 /* A proposer that has lost more often in a row waits, up to twice as long each time. */
 #define LOSSES_FREE 3u
 #define LOSSES_COUNTED_MAX (LOSSES_FREE + 6u)
 
 static void run(struct cluster *c);
-
-void cluster_keeper_init(struct cluster *c)
-{
-    router_stream_init(&c->keeper.stream);
-    buf_init(&c->keeper.reply, SIZE_MAX / 2);
-}
 
 /* Most of the time nothing changes, so the map is copied only for the first change. */
 static struct map *draft(struct cluster *c)
@@ -211,24 +204,21 @@ static void note_loss(struct cluster *c)
     }
 }
 
-static void on_done(struct router_request *request)
+static void on_done(struct call *call)
 {
-    struct cluster *c = container_of(request, struct cluster, keeper.request);
+    struct cluster *c = container_of(call, struct cluster, keeper.call);
     struct keeper *k = &c->keeper;
     struct map *proposed = k->draft;
-    struct bytes reply = buf_bytes(&k->reply);
-    struct resp_value value = {.type = RESP_TYPE_ERROR};
     uint32_t epoch = c->map->epoch;
     k->draft = NULL;
-    k->is_under_way = false;
-    if (resp_value_read(&reply, &value) != STATUS_OK || value.type == RESP_TYPE_ERROR) {
+    if (call->value.type == RESP_TYPE_ERROR) {
         k->applied_read = 0;
-    } else if (value.type == RESP_TYPE_SIMPLE && proposed != NULL) {
+    } else if (call->value.type == RESP_TYPE_SIMPLE && proposed != NULL) {
         cluster_map_adopt(c, proposed);
         proposed = NULL;
         k->losses = 0;
     } else {
-        cluster_map_stored(c, value.text);
+        cluster_map_stored(c, call->value.text);
         if (proposed != NULL) {
             note_loss(c);
         }
@@ -239,31 +229,27 @@ static void on_done(struct router_request *request)
     }
 }
 
+void cluster_keeper_init(struct cluster *c)
+{
+    call_init(&c->keeper.call, on_done);
+}
+
 /* Proposes the draft, or without one reads the stored map. */
 static void submit(struct cluster *c)
 {
     struct keeper *k = &c->keeper;
-    const struct command *command =
-        command_by_id(k->draft != NULL ? COMMAND_ID_MAPSWAP : COMMAND_ID_GET);
     struct buf text;
     buf_init(&text, MAP_TEXT_BYTES_MAX);
     if (k->draft != NULL) {
         (void)planner_run(k->draft);
         map_print(k->draft, &text);
     }
-    struct bytes args[] = {bytes_of_text(command->name), bytes_of_text(MAP_KEY), buf_bytes(&text)};
-    buf_clear(&k->reply, KIB);
-    k->is_under_way = true;
-    k->request = (struct router_request){
-        .command = command,
-        .args = args,
-        .arg_count = command_arity_min(command),
-        .resp = 2,
-        .stream = &k->stream,
-        .reply = &k->reply,
-        .done = on_done,
+    struct call_request request = {
+        .group = NODE_GROUP_METADATA,
+        .id = k->draft != NULL ? COMMAND_ID_MAPSWAP : COMMAND_ID_GET,
+        .args = {bytes_of_text(MAP_KEY), buf_bytes(&text)},
     };
-    router_submit_to_group(c->router, NODE_GROUP_METADATA, &k->request);
+    call_start(&k->call, c->router, &request);
     buf_deinit(&text);
 }
 
@@ -271,7 +257,7 @@ static void submit(struct cluster *c)
 static void run(struct cluster *c)
 {
     struct keeper *k = &c->keeper;
-    if (k->is_under_way || c->level < LEVEL_MAP || c->state != NODE_STATE_RUNNING ||
+    if (k->call.is_busy || c->level < LEVEL_MAP || c->state != NODE_STATE_RUNNING ||
         c->env->is_halted) {
         return;
     }
@@ -280,6 +266,7 @@ static void run(struct cluster *c)
     if (k->pause_ticks > 0 && !leads) {
         return;
     }
+    ensure(k->draft == NULL);
     report_nodes(c);
     for (uint32_t g = 0; g < c->group_count; g++) {
         report_group(c, g);

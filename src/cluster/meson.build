@@ -31,10 +31,10 @@ cluster_lib = static_library(
         'status_message.c',
     ),
     include_directories: root_inc,
-    dependencies: [disk_dep, session_dep],
+    dependencies: [call_dep, disk_dep, session_dep],
 )
 cluster_dep = declare_dependency(
     link_with: cluster_lib,
     include_directories: root_inc,
-    dependencies: [disk_dep, session_dep],
+    dependencies: [call_dep, disk_dep, session_dep],
 )

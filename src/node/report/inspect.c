@@ -15,7 +15,7 @@ uint32_t node_number(const struct node *node)
 
 bool node_is_proposing(const struct node *node)
 {
-    return node->cluster.keeper.is_under_way && node->cluster.keeper.draft != NULL;
+    return node->cluster.keeper.call.is_busy && node->cluster.keeper.draft != NULL;
 }
 
 bool node_is_connected(const struct node *node, uint32_t number)
