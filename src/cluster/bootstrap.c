@@ -8,21 +8,11 @@
 #include <xxhash.h>
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "peer/message_kind.h"
 
-/* These are the byte offsets in a bootstrap message; see docs/protocol.md. */
-enum {
-    AT_KIND = 0,
-    AT_IS_FORMED = 1,
-    AT_COUNT = 2,
-    AT_ZERO = 3,
-    AT_GROUPS = 4,
-    AT_LIST = 8,
-    AT_CLUSTER = AT_LIST + IDENTITY_ID_BYTES,
-    AT_MEMBERS = AT_CLUSTER + IDENTITY_ID_BYTES,
-};
-#define MESSAGE_BYTES_MAX (AT_MEMBERS + IDENTITY_INITIAL_MEMBERS_MAX * IDENTITY_ID_BYTES)
+/* The members follow this much of a bootstrap message; see docs/protocol.md. */
+#define HEAD_BYTES (8u + 2u * IDENTITY_ID_BYTES)
 #define MEMBERS_BYTES(count) ((size_t)(count)*IDENTITY_ID_BYTES)
 
 struct message {
@@ -57,12 +47,10 @@ static void digest(struct bytes bytes, uint8_t out_id[IDENTITY_ID_BYTES])
 static void cluster_id(const struct bootstrap *f, uint8_t out_id[IDENTITY_ID_BYTES])
 {
     struct buf all;
-    uint8_t groups[4];
-    put_u32_le(groups, f->identity->groups);
-    buf_init(&all, MEMBERS_BYTES(f->count) + IDENTITY_LIST_BYTES_MAX + sizeof(groups));
+    buf_init(&all, MEMBERS_BYTES(f->count) + IDENTITY_LIST_BYTES_MAX + sizeof(uint32_t));
     buf_append(&all, f->identity->members, MEMBERS_BYTES(f->count));
     buf_append_text(&all, f->identity->initial_members);
-    buf_append(&all, groups, sizeof(groups));
+    buf_append_u32(&all, f->identity->groups);
     digest(buf_bytes(&all), out_id);
     buf_deinit(&all);
 }
@@ -100,16 +88,16 @@ static bool is_complete(const struct bootstrap *f)
 /* A message holds only durable state, because only keep() changes the identity. */
 static void send_to(struct bootstrap *f, uint32_t number)
 {
-    const struct identity *identity = f->identity;
-    uint8_t message[MESSAGE_BYTES_MAX] = {0};
-    message[AT_KIND] = MESSAGE_BOOTSTRAP;
-    message[AT_IS_FORMED] = identity->is_formed ? 1 : 0;
-    message[AT_COUNT] = (uint8_t)f->count;
-    put_u32_le(message + AT_GROUPS, identity->groups);
-    memcpy(message + AT_LIST, f->list_digest, IDENTITY_ID_BYTES);
-    memcpy(message + AT_CLUSTER, identity->cluster, IDENTITY_ID_BYTES);
-    memcpy(message + AT_MEMBERS, identity->members, MEMBERS_BYTES(f->count));
-    f->callbacks->send(f->owner, number, bytes_of(message, AT_MEMBERS + MEMBERS_BYTES(f->count)));
+    uint8_t message[HEAD_BYTES + sizeof f->identity->members];
+    struct encoder e = encoder_of(message, sizeof message);
+    encode_u8(&e, MESSAGE_BOOTSTRAP);
+    encode_u8(&e, f->identity->is_formed);
+    encode_u16(&e, (uint16_t)f->count);
+    encode_u32(&e, f->identity->groups);
+    encode_bytes(&e, bytes_of(f->list_digest, IDENTITY_ID_BYTES));
+    encode_bytes(&e, bytes_of(f->identity->cluster, IDENTITY_ID_BYTES));
+    encode_bytes(&e, bytes_of(f->identity->members, MEMBERS_BYTES(f->count)));
+    f->callbacks->send(f->owner, number, bytes_of(message, sizeof message - e.room));
 }
 
 static void send_to_all(struct bootstrap *f)
@@ -123,20 +111,15 @@ static void send_to_all(struct bootstrap *f)
 
 static bool decode(struct bytes bytes, uint32_t sender, struct message *out)
 {
-    if (bytes.size < AT_MEMBERS || bytes.data[AT_KIND] != MESSAGE_BOOTSTRAP ||
-        bytes.data[AT_IS_FORMED] > 1 || bytes.data[AT_ZERO] != 0) {
-        return false;
-    }
-    *out = (struct message){
-        .is_formed = bytes.data[AT_IS_FORMED] == 1,
-        .count = bytes.data[AT_COUNT],
-        .groups = get_u32_le(bytes.data + AT_GROUPS),
-        .list_digest = bytes.data + AT_LIST,
-        .cluster = bytes.data + AT_CLUSTER,
-        .members = bytes.data + AT_MEMBERS,
-    };
-    if (out->count > IDENTITY_INITIAL_MEMBERS_MAX ||
-        bytes.size != AT_MEMBERS + MEMBERS_BYTES(out->count) ||
+    struct decoder d = decoder_of(bytes);
+    decoder_require(&d, decode_u8(&d) == MESSAGE_BOOTSTRAP);
+    out->is_formed = decode_bool(&d);
+    out->count = decode_u16(&d);
+    out->groups = decode_u32(&d);
+    out->list_digest = decode_bytes(&d, IDENTITY_ID_BYTES).data;
+    out->cluster = decode_bytes(&d, IDENTITY_ID_BYTES).data;
+    out->members = decode_bytes(&d, MEMBERS_BYTES(out->count)).data;
+    if (!decoder_is_done(&d) || out->count > IDENTITY_INITIAL_MEMBERS_MAX ||
         identity_id_is_set(out->cluster) != out->is_formed ||
         (out->is_formed && !are_all_set(out->members, out->count))) {
         return false;

@@ -92,6 +92,13 @@ enum map_message {
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void cluster_map_message_start(struct buf *out, enum map_message type);
+/* Returns false if the message is lost. Timers repeat all of these, so that does no harm. */
+bool cluster_map_send(struct cluster *c, uint32_t number, enum map_message type, struct bytes body);
+/* Sends to all connected nodes that understand this level. */
+void cluster_map_send_all(struct cluster *c,
+                          uint32_t level,
+                          enum map_message type,
+                          struct bytes body);
 /* Sets the map from the identity. Call it again when the cluster has formed. */
 void cluster_map_load(struct cluster *c);
 /* Takes over a stored map, and adopts it if it is newer than this node's. */

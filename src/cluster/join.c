@@ -14,14 +14,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/assert.h"
+#include "base/codec.h"
 #include "cluster/internal.h"
 #include "placement/map_edit.h"
 
 #define ASK_MS 100u
 /* The guest says so once if no seed has answered within this time. */
 #define SILENCE_MS 3000u
-#define SALT_MESSAGE_BYTES (1u + SALT_BYTES)
 
 /* This is a decoded JOIN or JOIN_HASHED. */
 struct request {
@@ -38,10 +37,10 @@ static void append_salt(struct buf *out, const struct salt *salt)
     buf_append(out, salt->bytes, SALT_BYTES);
 }
 
-static struct salt salt_at(const uint8_t *at)
+static struct salt decode_salt(struct decoder *d)
 {
-    struct salt salt = {.cost = at[0]};
-    memcpy(salt.bytes, at + 1, SALT_BYTES);
+    struct salt salt = {.cost = decode_u8(d)};
+    decode_into(d, salt.bytes, SALT_BYTES);
     return salt;
 }
 
@@ -55,19 +54,17 @@ static bool has_password(const struct cluster *c)
 void cluster_join_ask(struct cluster *c, uint32_t number)
 {
     struct buf message;
+    enum map_message type = MAP_MESSAGE_JOIN;
     uint8_t is_volatile = c->disk->options.is_store_volatile ? 1 : 0;
     buf_init(&message, MAP_TEXT_BYTES_MAX);
     if (has_password(c) && peers_level(c->peers, number) >= LEVEL_JOIN_PASSWORD) {
-        cluster_map_message_start(&message, MAP_MESSAGE_JOIN_HASHED);
         append_salt(&message, &c->joining.salt);
         buf_append(&message, c->joining.hash.bytes, DIGEST_BYTES);
-    } else {
-        cluster_map_message_start(&message, MAP_MESSAGE_JOIN);
+        type = MAP_MESSAGE_JOIN_HASHED;
     }
     buf_append(&message, &is_volatile, 1);
     map_profile_print(&c->profile, &message);
-    struct bytes part = buf_bytes(&message);
-    c->joining.was_answered |= peers_send(c->peers, number, PEER_URGENT, &part, 1);
+    c->joining.was_answered |= cluster_map_send(c, number, type, buf_bytes(&message));
     buf_deinit(&message);
 }
 
@@ -131,13 +128,11 @@ static void take_map(struct cluster *c, struct bytes text)
 }
 
 /* This blocks the loop for one run of scrypt, which is harmless because no client is served yet. */
-static void take_salt(struct cluster *c, struct bytes body)
+static void take_salt(struct cluster *c, struct decoder *d)
 {
-    if (body.size != SALT_MESSAGE_BYTES || !has_password(c)) {
-        return;
-    }
-    struct salt salt = salt_at(body.data);
-    if (salt.cost > 0 && salt.cost <= PASSWORD_COST_MAX && !salt_equal(&salt, &c->joining.salt)) {
+    struct salt salt = decode_salt(d);
+    if (decoder_is_done(d) && has_password(c) && salt.cost > 0 && salt.cost <= PASSWORD_COST_MAX &&
+        !salt_equal(&salt, &c->joining.salt)) {
         struct digest digest = password_digest(bytes_of_text(c->options.requirepass));
         c->joining.salt = salt;
         c->joining.hash = password_hash(&salt, &digest);
@@ -160,19 +155,18 @@ void cluster_join_refused(struct cluster *c, bool is_final, struct bytes text)
 
 void cluster_join_receive(struct cluster *c, struct bytes message)
 {
-    if (message.size < MAP_MESSAGE_HEAD_BYTES || message.data[0] != MESSAGE_MAP ||
-        c->identity.map != NULL) {
+    struct decoder d = decoder_of(message);
+    decoder_require(&d, decode_u8(&d) == MESSAGE_MAP);
+    uint8_t type = decode_u8(&d);
+    if (c->identity.map != NULL) {
         return;
     }
-    uint8_t type = message.data[1];
-    struct bytes body =
-        bytes_of(message.data + MAP_MESSAGE_HEAD_BYTES, message.size - MAP_MESSAGE_HEAD_BYTES);
     if (type == MAP_MESSAGE_MAP) {
-        take_map(c, body);
+        take_map(c, d.rest);
     } else if (type == MAP_MESSAGE_SALT) {
-        take_salt(c, body);
+        take_salt(c, &d);
     } else if (type == MAP_MESSAGE_WAIT || type == MAP_MESSAGE_NEVER) {
-        cluster_join_refused(c, type == MAP_MESSAGE_NEVER, body);
+        cluster_join_refused(c, type == MAP_MESSAGE_NEVER, d.rest);
     }
 }
 
@@ -197,22 +191,17 @@ static void refuse(struct buf *out_answer, enum map_message type, const char *re
 
 static bool decode_request(struct bytes message, struct request *out)
 {
-    if (message.size < MAP_MESSAGE_HEAD_BYTES || message.data[0] != MESSAGE_MAP) {
-        return false;
-    }
-    const uint8_t *body = message.data + MAP_MESSAGE_HEAD_BYTES;
-    size_t size = message.size - MAP_MESSAGE_HEAD_BYTES;
-    out->has_password = message.data[1] == MAP_MESSAGE_JOIN_HASHED;
-    size_t at = out->has_password ? SALT_MESSAGE_BYTES + DIGEST_BYTES : 0;
-    if ((!out->has_password && message.data[1] != MAP_MESSAGE_JOIN) || size <= at + 1) {
-        return false;
-    }
+    struct decoder d = decoder_of(message);
+    decoder_require(&d, decode_u8(&d) == MESSAGE_MAP);
+    uint8_t type = decode_u8(&d);
+    out->has_password = type == MAP_MESSAGE_JOIN_HASHED;
+    decoder_require(&d, out->has_password || type == MAP_MESSAGE_JOIN);
     if (out->has_password) {
-        out->salt = salt_at(body);
-        memcpy(out->hash.bytes, body + SALT_MESSAGE_BYTES, DIGEST_BYTES);
+        out->salt = decode_salt(&d);
+        decode_into(&d, out->hash.bytes, DIGEST_BYTES);
     }
-    out->is_volatile = body[at] != 0;
-    return map_profile_parse(bytes_of(body + at + 1, size - at - 1), &out->profile);
+    out->is_volatile = decode_u8(&d) != 0;
+    return d.rest.size > 0 && map_profile_parse(d.rest, &out->profile);
 }
 
 /* Without current users there is no answer, and the guest asks again. */

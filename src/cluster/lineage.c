@@ -1,9 +1,7 @@
 #include "cluster/lineage.h"
 
-#include <assert.h>
-
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "placement/map.h"
 
 /* A stamp stays below 2^63, so that the sequences which start from it cannot overflow. */
@@ -95,119 +93,86 @@ bool sighting_is_later(const struct sighting *a, const struct sighting *b)
 
 /* ---- bytes ----------------------------------------------------------------------------------- */
 
-enum sighting_field {
-    SIGHTING_NODE = 0,
-    SIGHTING_EPOCH = 4,
-    SIGHTING_START = 8,
-};
-
-enum start_field {
-    START_NUMBER = 0,
-    START_STAMP = 4,
-    START_BATCH = 12,
-    START_BYTES = 20,
-};
-
-enum note_field {
-    NOTE_EPOCH = 0,
-    NOTE_WAIVED = 4,
-    NOTE_COUNT = 8,
-    NOTE_HAS_LEADER = 9,
-    NOTE_FIRST_HAND = 12,
-    NOTE_HEARSAY = 36,
-    NOTE_TWIN_STAMP = 60,
-    NOTE_ORIGINAL_STAMP = 68,
-    NOTE_FORGOTTEN = 76,
-    NOTE_STARTS = NOTE_FORGOTTEN + START_BYTES,
-};
-
-static_assert(SIGHTING_START + START_BYTES == SIGHTING_BYTES, "a sighting ends with a start");
-static_assert(NOTE_STARTS + START_BYTES * LINEAGE_STARTS_MAX == LINEAGE_NOTE_BYTES_MAX,
-              "a note ends with its starts");
-
-static void put_start(uint8_t *at, struct lineage_start start)
+static void encode_start(struct encoder *e, struct lineage_start start)
 {
-    put_u32_le(at + START_NUMBER, start.number);
-    put_u64_le(at + START_STAMP, start.stamp);
-    put_u64_le(at + START_BATCH, start.batch);
+    encode_u32(e, start.number);
+    encode_u64(e, start.stamp);
+    encode_u64(e, start.batch);
 }
 
-static struct lineage_start get_start(const uint8_t *at)
+static struct lineage_start decode_start(struct decoder *d)
 {
-    return (struct lineage_start){
-        .number = get_u32_le(at + START_NUMBER),
-        .stamp = get_u64_le(at + START_STAMP),
-        .batch = get_u64_le(at + START_BATCH),
-    };
+    struct lineage_start start = {.number = decode_u32(d)};
+    start.stamp = decode_u64(d);
+    start.batch = decode_u64(d);
+    return start;
 }
 
-/* The start follows the replica epoch, in a list of sightings as in a note. */
-static void put_sighting(uint8_t *at, const struct sighting *s)
+static void encode_sighting(struct encoder *e, const struct sighting *s)
 {
-    put_u32_le(at, s->replica_epoch);
-    put_start(at + sizeof(uint32_t), (struct lineage_start){s->start_number, s->stamp, s->batch});
+    encode_u32(e, s->replica_epoch);
+    encode_start(e, (struct lineage_start){s->start_number, s->stamp, s->batch});
 }
 
-static struct sighting get_sighting(const uint8_t *at)
+static struct sighting decode_sighting(struct decoder *d)
 {
-    struct lineage_start start = get_start(at + sizeof(uint32_t));
-    return (struct sighting){get_u32_le(at), start.number, start.stamp, start.batch};
+    uint32_t replica_epoch = decode_u32(d);
+    struct lineage_start start = decode_start(d);
+    return (struct sighting){replica_epoch, start.number, start.stamp, start.batch};
 }
 
 void sighting_append(struct buf *out, uint32_t number, const struct sighting *s)
 {
-    uint8_t *at = buf_reserve(out, SIGHTING_BYTES);
-    put_u32_le(at + SIGHTING_NODE, number);
-    put_sighting(at + SIGHTING_EPOCH, s);
-    buf_extend(out, SIGHTING_BYTES);
+    struct encoder e = encoder_append(out, SIGHTING_BYTES);
+    encode_u32(&e, number);
+    encode_sighting(&e, s);
 }
 
 uint32_t sighting_decode(const uint8_t bytes[SIGHTING_BYTES], struct sighting *out_sighting)
 {
-    *out_sighting = get_sighting(bytes + SIGHTING_EPOCH);
-    return get_u32_le(bytes + SIGHTING_NODE);
+    struct decoder d = decoder_of(bytes_of(bytes, SIGHTING_BYTES));
+    uint32_t number = decode_u32(&d);
+    *out_sighting = decode_sighting(&d);
+    return number;
 }
 
 uint32_t lineage_note_encode(const struct lineage_note *note, uint8_t out[LINEAGE_NOTE_BYTES_MAX])
 {
     const struct lineage *l = &note->lineage;
     ensure(l->count > 0 && lineage_is_valid(l));
-    memset(out, 0, NOTE_STARTS);
-    put_u32_le(out + NOTE_EPOCH, note->replica_epoch);
-    put_u32_le(out + NOTE_WAIVED, l->waived);
-    out[NOTE_COUNT] = (uint8_t)l->count;
-    out[NOTE_HAS_LEADER] = note->has_leader ? 1 : 0;
-    put_sighting(out + NOTE_FIRST_HAND, &note->of_receiver[SIGHTING_FIRST_HAND]);
-    put_sighting(out + NOTE_HEARSAY, &note->of_receiver[SIGHTING_HEARSAY]);
-    put_u64_le(out + NOTE_TWIN_STAMP, note->twin_stamp);
-    put_u64_le(out + NOTE_ORIGINAL_STAMP, note->original_stamp);
-    put_start(out + NOTE_FORGOTTEN, l->forgotten);
+    struct encoder e = encoder_of(out, LINEAGE_NOTE_BYTES_MAX);
+    encode_u32(&e, note->replica_epoch);
+    encode_u32(&e, l->waived);
+    encode_u8(&e, (uint8_t)l->count);
+    encode_u8(&e, note->has_leader);
+    encode_zeros(&e, 2);
+    encode_sighting(&e, &note->of_receiver[SIGHTING_FIRST_HAND]);
+    encode_sighting(&e, &note->of_receiver[SIGHTING_HEARSAY]);
+    encode_u64(&e, note->twin_stamp);
+    encode_u64(&e, note->original_stamp);
+    encode_start(&e, l->forgotten);
     for (size_t i = 0; i < l->count; i++) {
-        put_start(out + NOTE_STARTS + i * START_BYTES, l->starts[i]);
+        encode_start(&e, l->starts[i]);
     }
-    return NOTE_STARTS + l->count * START_BYTES;
+    return (uint32_t)(e.at - out);
 }
 
 bool lineage_note_decode(struct bytes bytes, struct lineage_note *out_note)
 {
-    const uint8_t *at = bytes.data;
-    uint32_t count = bytes.size >= NOTE_STARTS ? at[NOTE_COUNT] : 0;
-    if (count == 0 || count > LINEAGE_STARTS_MAX ||
-        bytes.size < NOTE_STARTS + (size_t)count * START_BYTES) {
-        return false;
+    struct decoder d = decoder_of(bytes);
+    struct lineage *l = &out_note->lineage;
+    *out_note = (struct lineage_note){.replica_epoch = decode_u32(&d)};
+    l->waived = decode_u32(&d);
+    l->count = decode_u8(&d);
+    out_note->has_leader = decode_u8(&d) != 0;
+    (void)decode_zeros(&d, 2);
+    out_note->of_receiver[SIGHTING_FIRST_HAND] = decode_sighting(&d);
+    out_note->of_receiver[SIGHTING_HEARSAY] = decode_sighting(&d);
+    out_note->twin_stamp = decode_u64(&d);
+    out_note->original_stamp = decode_u64(&d);
+    l->forgotten = decode_start(&d);
+    for (size_t i = 0; i < l->count && i < LINEAGE_STARTS_MAX; i++) {
+        l->starts[i] = decode_start(&d);
     }
-    *out_note = (struct lineage_note){
-        .replica_epoch = get_u32_le(at + NOTE_EPOCH),
-        .lineage.waived = get_u32_le(at + NOTE_WAIVED),
-        .lineage.forgotten = get_start(at + NOTE_FORGOTTEN),
-        .lineage.count = count,
-        .has_leader = at[NOTE_HAS_LEADER] != 0,
-        .of_receiver = {get_sighting(at + NOTE_FIRST_HAND), get_sighting(at + NOTE_HEARSAY)},
-        .twin_stamp = get_u64_le(at + NOTE_TWIN_STAMP),
-        .original_stamp = get_u64_le(at + NOTE_ORIGINAL_STAMP),
-    };
-    for (size_t i = 0; i < count; i++) {
-        out_note->lineage.starts[i] = get_start(at + NOTE_STARTS + i * START_BYTES);
-    }
-    return lineage_is_valid(&out_note->lineage);
+    return !d.has_failed && l->count > 0 && lineage_is_valid(l);
 }

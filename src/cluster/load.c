@@ -179,18 +179,6 @@ static void add_keys(struct cluster *c, struct buf *report)
     }
 }
 
-/* An empty report is sent too, so one that finds no room is made up for by the next. */
-static void tell(struct cluster *c, struct bytes report)
-{
-    static const uint8_t head[MAP_MESSAGE_HEAD_BYTES] = {MESSAGE_MAP, MAP_MESSAGE_LOAD};
-    const struct bytes parts[] = {bytes_of(head, sizeof head), report};
-    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
-        if (peers_is_connected(c->peers, n)) {
-            (void)peers_send(c->peers, n, PEER_URGENT, parts, 2);
-        }
-    }
-}
-
 void cluster_load_tick(struct cluster *c)
 {
     struct buf report;
@@ -202,7 +190,8 @@ void cluster_load_tick(struct cluster *c)
     ensure(s == STATUS_OK);
     /* Without a map, other nodes may be of builds that do not know the message. */
     if (c->map->epoch > 0) {
-        tell(c, buf_bytes(&report));
+        /* An empty report is sent too, so one that finds no room is made up for by the next. */
+        cluster_map_send_all(c, LEVEL_FIRST, MAP_MESSAGE_LOAD, buf_bytes(&report));
     }
     buf_deinit(&report);
 }

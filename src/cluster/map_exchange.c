@@ -6,30 +6,14 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "base/endian.h"
-#include "base/mem.h"
+#include "base/codec.h"
 #include "cluster/internal.h"
 
 /* A node asks for a map at most this often, so that it does not get one from every other. */
 #define ASK_AGAIN_US (100u * 1000u)
 /* The figures of a snapshot stay below this, so that computing with them cannot overflow. */
 #define FIGURE_MASK (((uint64_t)1 << 48) - 1)
-
-/* These are followed by the numbers of the groups, two bytes each, and then by the progress. */
-enum epoch_field {
-    AT_EPOCH = 0,
-    AT_LED_COUNT = 4,
-    EPOCH_BYTES = 6,
-};
-
-enum progress_field {
-    AT_GROUP = 0,
-    AT_BYTES = 2,
-    AT_ROWS = 10,
-    AT_ROWS_TOTAL = 18,
-    AT_ELAPSED_MS = 26,
-    PROGRESS_BYTES = 34,
-};
+#define PROGRESS_BYTES 34u
 
 /* ---- adopting -------------------------------------------------------------------------------- */
 
@@ -167,20 +151,38 @@ void cluster_map_message_start(struct buf *out, enum map_message type)
     buf_append(out, head, sizeof head);
 }
 
-static void append_epoch(const struct cluster *c, struct buf *out)
+bool cluster_map_send(struct cluster *c, uint32_t number, enum map_message type, struct bytes body)
 {
-    size_t at = out->size;
-    uint16_t count = 0;
-    put_u32_le(buf_reserve(out, EPOCH_BYTES) + AT_EPOCH, c->map->epoch);
-    buf_extend(out, EPOCH_BYTES);
-    for (uint32_t g = 0; g < c->group_count; g++) {
-        if (c->groups[g].replica != NULL && replica_is_leader(c->groups[g].replica)) {
-            put_u16_le(buf_reserve(out, sizeof count), (uint16_t)g);
-            buf_extend(out, sizeof count);
-            count++;
+    const uint8_t head[MAP_MESSAGE_HEAD_BYTES] = {MESSAGE_MAP, (uint8_t)type};
+    const struct bytes parts[] = {bytes_of(head, sizeof head), body};
+    return peers_send(c->peers, number, PEER_URGENT, parts, body.size > 0 ? 2 : 1);
+}
+
+void cluster_map_send_all(struct cluster *c,
+                          uint32_t level,
+                          enum map_message type,
+                          struct bytes body)
+{
+    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
+        if (peers_level(c->peers, n) >= level) {
+            (void)cluster_map_send(c, n, type, body);
         }
     }
-    put_u16_le(out->data + at + AT_LED_COUNT, count);
+}
+
+static void append_epoch(const struct cluster *c, struct buf *out)
+{
+    uint8_t led[(LIMIT_GROUPS + 1) * sizeof(uint16_t)];
+    struct encoder e = encoder_of(led, sizeof led);
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        if (c->groups[g].replica != NULL && replica_is_leader(c->groups[g].replica)) {
+            encode_u16(&e, (uint16_t)g);
+        }
+    }
+    size_t size = sizeof led - e.room;
+    buf_append_u32(out, c->map->epoch);
+    put_u16_le(encoder_append(out, sizeof(uint16_t)).at, (uint16_t)(size / sizeof(uint16_t)));
+    buf_append(out, led, size);
 }
 
 static void append_progress(const struct cluster *c, struct buf *out)
@@ -188,31 +190,27 @@ static void append_progress(const struct cluster *c, struct buf *out)
     for (uint32_t g = 0; c->snapshots != NULL && g < c->group_count; g++) {
         struct snapshot_progress progress;
         if (snapshots_progress(c->snapshots, (uint16_t)g, &progress)) {
-            uint8_t *at = buf_reserve(out, PROGRESS_BYTES);
-            put_u16_le(at + AT_GROUP, (uint16_t)g);
-            put_u64_le(at + AT_BYTES, progress.bytes);
-            put_u64_le(at + AT_ROWS, progress.rows);
-            put_u64_le(at + AT_ROWS_TOTAL, progress.rows_total);
-            put_u64_le(at + AT_ELAPSED_MS, progress.elapsed_ms);
-            buf_extend(out, PROGRESS_BYTES);
+            struct encoder e = encoder_append(out, PROGRESS_BYTES);
+            encode_u16(&e, (uint16_t)g);
+            encode_u64(&e, progress.bytes);
+            encode_u64(&e, progress.rows);
+            encode_u64(&e, progress.rows_total);
+            encode_u64(&e, progress.elapsed_ms);
         }
     }
 }
 
-/* Each of these is repeated by a timer, so one that finds no room is simply lost. */
 static void send_to(struct cluster *c, uint32_t number, enum map_message type)
 {
     struct buf message;
-    buf_init(&message, MAP_MESSAGE_HEAD_BYTES + MAP_TEXT_BYTES_MAX);
-    cluster_map_message_start(&message, type);
+    buf_init(&message, MAP_TEXT_BYTES_MAX);
     if (type == MAP_MESSAGE_EPOCH) {
         append_epoch(c, &message);
         append_progress(c, &message);
     } else if (type == MAP_MESSAGE_MAP) {
         map_print(c->map, &message);
     }
-    struct bytes part = buf_bytes(&message);
-    (void)peers_send(c->peers, number, PEER_URGENT, &part, 1);
+    (void)cluster_map_send(c, number, type, buf_bytes(&message));
     buf_deinit(&message);
 }
 
@@ -255,29 +253,28 @@ static void note_leaders(struct cluster *c, uint32_t from, struct bytes led)
 static enum status receive_epoch(struct cluster *c, uint32_t from, struct bytes body)
 {
     struct presence *presence = &c->presences[from - 1];
-    size_t led_bytes =
-        body.size >= EPOCH_BYTES ? get_u16_le(body.data + AT_LED_COUNT) * sizeof(uint16_t) : 0;
-    size_t head = EPOCH_BYTES + led_bytes;
-    if (body.size < head || (body.size - head) % PROGRESS_BYTES != 0 ||
-        body.size - head > (size_t)c->group_count * PROGRESS_BYTES) {
+    struct decoder d = decoder_of(body);
+    uint32_t epoch = decode_u32(&d);
+    struct bytes led = decode_bytes(&d, decode_u16(&d) * sizeof(uint16_t));
+    if (d.has_failed || d.rest.size % PROGRESS_BYTES != 0 ||
+        d.rest.size > (size_t)c->group_count * PROGRESS_BYTES) {
         return STATUS_MALFORMED;
     }
-    presence->map_epoch = get_u32_le(body.data + AT_EPOCH);
-    note_leaders(c, from, bytes_of(body.data + EPOCH_BYTES, led_bytes));
+    presence->map_epoch = epoch;
+    note_leaders(c, from, led);
     buf_clear(&presence->progress, KIB);
-    buf_append(&presence->progress, body.data + head, body.size - head);
+    buf_append_bytes(&presence->progress, d.rest);
     (void)cluster_map_is_stale(c);
     return STATUS_OK;
 }
 
 enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes message)
 {
-    if (message.size < MAP_MESSAGE_HEAD_BYTES) {
-        return STATUS_MALFORMED;
-    }
-    struct bytes body =
-        bytes_of(message.data + MAP_MESSAGE_HEAD_BYTES, message.size - MAP_MESSAGE_HEAD_BYTES);
-    switch (message.data[1]) {
+    struct decoder d = decoder_of(message);
+    decoder_require(&d, decode_u8(&d) == MESSAGE_MAP);
+    uint8_t type = decode_u8(&d);
+    struct bytes body = decode_rest(&d);
+    switch (type) {
     case MAP_MESSAGE_EPOCH:
         return receive_epoch(c, from, body);
     case MAP_MESSAGE_ASK:
@@ -309,15 +306,15 @@ bool cluster_map_progress(const struct cluster *c,
     if (number == c->identity.number) {
         return c->snapshots != NULL && snapshots_progress(c->snapshots, (uint16_t)group, out);
     }
-    const struct buf *told = &c->presences[number - 1].progress;
-    for (size_t i = 0; i < told->size; i += PROGRESS_BYTES) {
-        const uint8_t *at = told->data + i;
-        if (get_u16_le(at + AT_GROUP) == group) {
-            out->bytes = get_u64_le(at + AT_BYTES) & FIGURE_MASK;
-            out->rows_total = get_u64_le(at + AT_ROWS_TOTAL);
-            out->rows = get_u64_le(at + AT_ROWS) < out->rows_total ? get_u64_le(at + AT_ROWS)
-                                                                   : out->rows_total;
-            out->elapsed_ms = get_u64_le(at + AT_ELAPSED_MS) & FIGURE_MASK;
+    struct decoder told = decoder_of(buf_bytes(&c->presences[number - 1].progress));
+    while (told.rest.size > 0) {
+        struct decoder d = decoder_of(decode_bytes(&told, PROGRESS_BYTES));
+        if (decode_u16(&d) == group) {
+            out->bytes = decode_u64(&d) & FIGURE_MASK;
+            uint64_t rows = decode_u64(&d);
+            out->rows_total = decode_u64(&d);
+            out->rows = rows < out->rows_total ? rows : out->rows_total;
+            out->elapsed_ms = decode_u64(&d) & FIGURE_MASK;
             return true;
         }
     }

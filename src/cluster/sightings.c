@@ -11,6 +11,7 @@
  * sightings, and so a node that has caught up knows as much as the one that has filled it.
  */
 #include "base/assert.h"
+#include "base/codec.h"
 #include "cluster/internal.h"
 
 static struct sighting own_sighting(const struct cluster *c)
@@ -197,13 +198,12 @@ static bool is_list(struct bytes list)
 
 enum status cluster_sightings_receive(struct cluster *c, uint32_t from, struct bytes message)
 {
-    if (message.size <= LINEAGE_MESSAGE_HEAD_BYTES) {
-        return STATUS_MALFORMED;
-    }
-    uint8_t type = message.data[1];
-    struct bytes list = bytes_of(message.data + LINEAGE_MESSAGE_HEAD_BYTES,
-                                 message.size - LINEAGE_MESSAGE_HEAD_BYTES);
-    if (!is_list(list) || type < LINEAGE_MESSAGE_SIGHTINGS || type > LINEAGE_MESSAGE_ALIVE) {
+    struct decoder d = decoder_of(message);
+    decoder_require(&d, decode_u8(&d) == MESSAGE_LINEAGE);
+    uint8_t type = decode_u8(&d);
+    struct bytes list = decode_rest(&d);
+    if (list.size == 0 || !is_list(list) || type < LINEAGE_MESSAGE_SIGHTINGS ||
+        type > LINEAGE_MESSAGE_ALIVE) {
         return STATUS_MALFORMED;
     }
     for (size_t at = 0; at < list.size; at += SIGHTING_BYTES) {

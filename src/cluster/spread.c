@@ -9,7 +9,7 @@
  *   a node holds too much load          HOT_HOLDER_ROUNDS    two nodes exchange copies
  */
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "cluster/internal.h"
 #include "placement/leaders.h"
 #include "placement/moves.h"
@@ -20,33 +20,30 @@
 /* Below so many commands a second in the whole cluster, no node counts as hot. */
 #define LOAD_MIN 200u
 
-enum lead_field {
-    AT_GROUP = 0,
-    AT_HEIR = 2,
-    LEAD_BYTES = 4,
-};
-
 /* ---- handing over ---------------------------------------------------------------------------- */
 
 static void ask_to_hand_over(struct cluster *c, uint32_t group, uint32_t leader, uint32_t heir)
 {
-    uint8_t message[MAP_MESSAGE_HEAD_BYTES + LEAD_BYTES] = {MESSAGE_MAP, MAP_MESSAGE_LEAD};
-    struct bytes part = bytes_of(message, sizeof message);
-    put_u16_le(message + MAP_MESSAGE_HEAD_BYTES + AT_GROUP, (uint16_t)group);
-    put_u16_le(message + MAP_MESSAGE_HEAD_BYTES + AT_HEIR, (uint16_t)heir);
+    uint8_t body[2 * sizeof(uint16_t)];
+    struct encoder e = encoder_of(body, sizeof body);
+    encode_u16(&e, (uint16_t)group);
+    encode_u16(&e, (uint16_t)heir);
     if (leader == c->identity.number) {
         cluster_lead_pass(c, group, heir);
-    } else if (peers_is_connected(c->peers, leader)) {
-        (void)peers_send(c->peers, leader, PEER_URGENT, &part, 1);
+    } else {
+        (void)cluster_map_send(c, leader, MAP_MESSAGE_LEAD, bytes_of(body, sizeof body));
     }
 }
 
 enum status cluster_spread_receive(struct cluster *c, struct bytes body)
 {
-    if (body.size != LEAD_BYTES) {
+    struct decoder d = decoder_of(body);
+    uint32_t group = decode_u16(&d);
+    uint32_t heir = decode_u16(&d);
+    if (!decoder_is_done(&d)) {
         return STATUS_MALFORMED;
     }
-    cluster_lead_pass(c, get_u16_le(body.data + AT_GROUP), get_u16_le(body.data + AT_HEIR));
+    cluster_lead_pass(c, group, heir);
     return STATUS_OK;
 }
 

@@ -1,5 +1,4 @@
-/* This file shows the replicas to cluster/stalls.c, and sends its report to the other nodes
- * (NODE-22). */
+/* This file shows the replicas to stalls.c, and sends its report to the other nodes (NODE-22). */
 #include "base/assert.h"
 #include "cluster/internal.h"
 
@@ -27,17 +26,6 @@ static void watch_group(struct cluster *c, uint32_t group, struct buf *report)
     stalls_watch(c->stalls, group, samples, count, report);
 }
 
-static void tell(struct cluster *c, struct bytes report)
-{
-    static const uint8_t head[MAP_MESSAGE_HEAD_BYTES] = {MESSAGE_MAP, MAP_MESSAGE_STALLS};
-    const struct bytes parts[] = {bytes_of(head, sizeof head), report};
-    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
-        if (peers_is_connected(c->peers, n) && peers_level(c->peers, n) >= LEVEL_STALLS) {
-            (void)peers_send(c->peers, n, PEER_URGENT, parts, report.size > 0 ? 2 : 1);
-        }
-    }
-}
-
 /* An empty report is sent only to withdraw another, so a healthy cluster sends nothing. */
 void cluster_stalls_tick(struct cluster *c)
 {
@@ -51,7 +39,7 @@ void cluster_stalls_tick(struct cluster *c)
         reached("node: a stalled voter is reported");
         enum status s = stalls_receive(c->stalls, c->identity.number, buf_bytes(&report));
         ensure(s == STATUS_OK);
-        tell(c, buf_bytes(&report));
+        cluster_map_send_all(c, LEVEL_STALLS, MAP_MESSAGE_STALLS, buf_bytes(&report));
     }
     buf_deinit(&report);
 }

@@ -1,16 +1,12 @@
 #include "cluster/stalls.h"
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
-/* A report has one such record for each stalled voter (docs/protocol.md). */
-enum record_field {
-    AT_GROUP = 0,
-    AT_NODE = 2,
-    RECORD_BYTES = 4,
-};
+/* A report has a record of group and node for each stalled voter (docs/protocol.md). */
+#define RECORD_BYTES 4u
 
 struct watch {
     uint64_t id;
@@ -96,10 +92,9 @@ void stalls_watch(struct stalls *s,
         const struct replica_lag *lag = &samples[i].lag;
         now.watches[i] = next_watch(&s->groups[group], &samples[i]);
         if (now.watches[i].ticks >= STALL_TICKS + lag->next_bytes / STALL_BYTES_PER_TICK) {
-            uint8_t *at = buf_reserve(report, RECORD_BYTES);
-            put_u16_le(at + AT_GROUP, (uint16_t)group);
-            put_u16_le(at + AT_NODE, (uint16_t)replica_node(lag->id));
-            buf_extend(report, RECORD_BYTES);
+            struct encoder e = encoder_append(report, RECORD_BYTES);
+            encode_u16(&e, (uint16_t)group);
+            encode_u16(&e, (uint16_t)replica_node(lag->id));
         }
     }
     s->groups[group] = now;
@@ -115,7 +110,7 @@ enum status stalls_receive(struct stalls *s, uint32_t from, struct bytes report)
         return STATUS_MALFORMED;
     }
     for (size_t at = 0; at < report.size; at += RECORD_BYTES) {
-        if (get_u16_le(report.data + at + AT_GROUP) >= s->group_count) {
+        if (get_u16_le(report.data + at) >= s->group_count) {
             return STATUS_MALFORMED;
         }
     }
@@ -140,10 +135,9 @@ uint32_t stalls_count(const struct stalls *s, uint32_t node)
     bool is_counted[LIMIT_GROUPS + 1] = {false};
     uint32_t count = 0;
     for (uint32_t n = 0; n < LIMIT_NODES; n++) {
-        const struct buf *records = &s->reports[n].records;
-        for (size_t at = 0; at < records->size; at += RECORD_BYTES) {
-            uint32_t group = get_u16_le(records->data + at + AT_GROUP);
-            if (get_u16_le(records->data + at + AT_NODE) == node && !is_counted[group]) {
+        for (struct decoder d = decoder_of(buf_bytes(&s->reports[n].records)); d.rest.size > 0;) {
+            uint32_t group = decode_u16(&d);
+            if (decode_u16(&d) == node && !is_counted[group]) {
                 is_counted[group] = true;
                 count++;
             }

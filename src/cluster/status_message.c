@@ -93,14 +93,9 @@ void node_fact_connect(struct node_fact *f, uint32_t level_newest)
 
 void node_fact_disconnect(struct node_fact *f)
 {
-    f->is_full = false;
-    f->is_spent = false;
-    f->is_slow = false;
-    f->pace_us = 0;
-    f->heard_since_us = 0;
-    f->is_stopping = false;
-    f->asks_to_close = false;
-    f->permits_to_close = false;
-    f->is_permitted = false;
-    f->level_newest = 0;
+    *f = (struct node_fact){
+        .is_heard = f->is_heard,
+        .replica_epoch = f->replica_epoch,
+        .level = f->level,
+    };
 }
