@@ -1,6 +1,5 @@
 #include "cluster/identity.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,11 +7,11 @@
 #include "base/assert.h"
 #include "base/crc.h"
 #include "base/level.h"
+#include "disk/space.h"
+#include "placement/words.h"
 
-#define PATH_BYTES 512u
 #define READ_BYTES 8192u /* enough for the longest list and all other fields but the map */
 #define FILE_BYTES_MAX (READ_BYTES + MAP_TEXT_BYTES_MAX)
-#define HEX_BYTES (2u * IDENTITY_ID_BYTES + 1u)
 #define NO_LIST "-"
 #define JOINED "joined"
 
@@ -43,30 +42,11 @@ uint32_t identity_initial_member_count(const struct identity *identity)
     return count;
 }
 
-static void path_of(char out_path[PATH_BYTES], const char *dir, const char *name)
+static void print_id(const char *name, const uint8_t id[IDENTITY_ID_BYTES], struct buf *out)
 {
-    int size = snprintf(out_path, PATH_BYTES, "%s/%s", dir, name);
-    ensure(size > 0 && (unsigned)size < PATH_BYTES);
-}
-
-static void to_hex(const uint8_t id[IDENTITY_ID_BYTES], char out_text[HEX_BYTES])
-{
-    for (unsigned i = 0; i < IDENTITY_ID_BYTES; i++) {
-        (void)snprintf(out_text + 2 * i, 3, "%02x", (unsigned)id[i]);
-    }
-}
-
-static bool from_hex(const char *text, uint8_t out_id[IDENTITY_ID_BYTES])
-{
-    for (unsigned i = 0; i < IDENTITY_ID_BYTES; i++) {
-        char pair[3] = {text[2 * i], text[2 * i + 1], '\0'};
-        char *end = NULL;
-        out_id[i] = (uint8_t)strtoul(pair, &end, 16);
-        if (*end != '\0') {
-            return false;
-        }
-    }
-    return true;
+    buf_printf(out, "%s ", name);
+    words_print_id(id, out);
+    buf_append_text(out, "\n");
 }
 
 static const char *const ban_names[IDENTITY_BAN_COUNT] = {"none", "outdated", "twin", "emptied"};
@@ -97,22 +77,16 @@ static void print_lineage(const struct identity *identity, struct buf *out)
 
 static void print(const struct identity *identity, unsigned format, struct buf *out)
 {
-    char id[HEX_BYTES];
-    to_hex(identity->node, id);
-    buf_printf(out, "dougong %u\nnode %s\n", format, id);
     const char *list = identity->initial_members[0] != '\0' ? identity->initial_members : NO_LIST;
-    to_hex(identity->cluster, id);
-    buf_printf(out,
-               "number %" PRIu32 "\nfounders %s\ngroups %" PRIu32 "\nformed %u\ncluster %s\n",
-               identity->number,
-               identity->has_joined ? JOINED : list,
-               identity->groups,
-               identity->is_formed ? 1u : 0u,
-               id);
-    uint32_t count = identity_initial_member_count(identity);
-    for (uint32_t i = 0; i < count; i++) {
-        to_hex(identity->members[i], id);
-        buf_printf(out, "member %s\n", id);
+    buf_printf(out, "dougong %u\n", format);
+    print_id("node", identity->node, out);
+    buf_printf(out, "number %" PRIu32 "\n", identity->number);
+    buf_printf(out, "founders %s\n", identity->has_joined ? JOINED : list);
+    buf_printf(out, "groups %" PRIu32 "\n", identity->groups);
+    buf_printf(out, "formed %u\n", identity->is_formed ? 1u : 0u);
+    print_id("cluster", identity->cluster, out);
+    for (uint32_t i = 0; i < identity_initial_member_count(identity); i++) {
+        print_id("member", identity->members[i], out);
     }
     buf_printf(out, "incarnation %" PRIu32 "\n", identity->start_number);
     if (format > IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH) {
@@ -148,123 +122,77 @@ static bool is_exact(const struct identity *identity, unsigned format, const cha
     return is_same;
 }
 
-/* Parses the lines before the members. *out_size is the offset of the first member line. */
-static bool parse_head(const char *text, struct identity *out, int *out_size)
-{
-    char node[HEX_BYTES] = "";
-    char cluster[HEX_BYTES] = "";
-    unsigned is_formed = 0;
-    static_assert(IDENTITY_LIST_BYTES_MAX == 4095, "the width of founders below");
-    /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
-    int fields = sscanf(text,
-                        "dougong %*u\nnode %32s\nnumber %" SCNu32 "\nfounders %4095s\n"
-                        "groups %" SCNu32 "\nformed %u\ncluster %32s\n%n",
-                        node,
-                        &out->number,
-                        out->initial_members,
-                        &out->groups,
-                        &is_formed,
-                        cluster,
-                        out_size);
-    out->is_formed = is_formed == 1;
-    out->has_joined = strcmp(out->initial_members, JOINED) == 0;
-    if (out->has_joined || strcmp(out->initial_members, NO_LIST) == 0) {
-        out->initial_members[0] = '\0';
-    }
-    return fields == 6 && *out_size > 0 && from_hex(node, out->node) &&
-           from_hex(cluster, out->cluster);
-}
-
 /* Format 2 predates levels and counts as LEVEL_FIRST. */
 static uint32_t level_of(unsigned format)
 {
     return format > IDENTITY_FORMAT ? format - IDENTITY_FORMAT : LEVEL_FIRST;
 }
 
-/* Returns the text after the line, or NULL if it does not begin with that name. */
-static const char *parse_start(const char *text, const char *name, struct lineage_start *out)
+/* Takes the name of a line if it is this one. Returns `rest`, for taking the values. */
+static struct bytes *after(const char *name, struct bytes *rest)
 {
-    int size = 0;
-    if (strncmp(text, name, strlen(name)) != 0) {
-        return NULL;
+    struct bytes values = *rest;
+    if (bytes_equal_text(words_take(&values), name)) {
+        *rest = values;
     }
-    text += strlen(name);
-    /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
-    int fields = sscanf(text,
-                        " %" SCNu32 " %" SCNu64 " %" SCNu64 "\n%n",
-                        &out->number,
-                        &out->stamp,
-                        &out->batch,
-                        &size);
-    return fields == 3 ? text + size : NULL;
+    return rest;
 }
 
-/* Whatever this does not understand is missing from the text that is_exact prints. */
-static void parse_lineage(const char *text, struct identity *out)
+/* The text ends with a NUL, so strtoull stays inside it. */
+static void take_start(struct bytes *rest, struct lineage_start *out)
+{
+    out->number = words_take_number(rest, 0, UINT32_MAX);
+    out->stamp = strtoull((const char *)words_take(rest).data, NULL, 10);
+    out->batch = strtoull((const char *)words_take(rest).data, NULL, 10);
+}
+
+static void take_lineage(struct bytes *rest, struct identity *out)
 {
     struct lineage *l = &out->lineage;
-    char ban[sizeof "outdated"] = "";
-    int size = 0;
-    /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
-    (void)sscanf(text,
-                 "\nban %8s %" SCNu32 "\nwaived %" SCNu32 "\n%n",
-                 ban,
-                 &out->replica_epoch_seen,
-                 &l->waived,
-                 &size);
-    for (enum identity_ban b = IDENTITY_BAN_NONE; b < IDENTITY_BAN_COUNT; b++) {
-        out->ban = strcmp(ban, ban_names[b]) == 0 ? b : out->ban;
-    }
-    text = parse_start(text + size, "forgotten", &l->forgotten);
-    while (text != NULL && l->count < LINEAGE_STARTS_MAX) {
-        text = parse_start(text, "start", &l->starts[l->count]);
-        l->count += text != NULL ? 1 : 0;
+    out->ban =
+        (enum identity_ban)words_take_name(after("ban", rest), ban_names, IDENTITY_BAN_COUNT);
+    out->replica_epoch_seen = words_take_number(rest, 0, UINT32_MAX);
+    l->waived = words_take_number(after("waived", rest), 0, UINT32_MAX);
+    take_start(after("forgotten", rest), &l->forgotten);
+    struct bytes line = *rest;
+    while (l->count < LINEAGE_STARTS_MAX && bytes_equal_text(words_take(&line), "start")) {
+        take_start(&line, &l->starts[l->count++]);
+        *rest = line;
     }
 }
 
-/* Parses the lines after the members. */
-static bool parse_tail(const char *text, unsigned format, struct identity *out)
+/* Returns false for too many members. Any other fault is left for is_exact to find. */
+static bool take_identity(struct bytes rest, unsigned format, struct identity *out)
 {
-    unsigned has_log = 0;
-    int fields = 0;
-    if (format == IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH) {
-        fields = /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
-            sscanf(text, "incarnation %" SCNu32 "\nlog %u\n", &out->start_number, &has_log) + 1;
-    } else {
-        /* NOLINTNEXTLINE(cert-err34-c): is_exact finds a number that did not convert */
-        fields = sscanf(text,
-                        "incarnation %" SCNu32 "\nlife %" SCNu32 "\nlog %u\n",
-                        &out->start_number,
-                        &out->replica_epoch,
-                        &has_log);
+    (void)words_take(after("dougong", &rest));
+    words_take_id(after("node", &rest), out->node);
+    out->number = words_take_number(after("number", &rest), 0, UINT32_MAX);
+    struct bytes list = words_take(after("founders", &rest));
+    list.size = strcspn((const char *)list.data, " \t\n\v\f\r");
+    out->has_joined = bytes_equal_text(list, JOINED);
+    if (!out->has_joined && !bytes_equal_text(list, NO_LIST) &&
+        list.size <= IDENTITY_LIST_BYTES_MAX) {
+        bytes_copy(out->initial_members, list);
     }
-    out->has_log = has_log == 1;
-    const char *lineage = strstr(text, "\nban ");
-    if (lineage != NULL && out->level >= LEVEL_LINEAGE) {
-        parse_lineage(lineage, out);
-    }
-    const char *map = strstr(text, "\nmap ");
-    const char *end = map != NULL ? strstr(map, "\nchecksum ") : NULL;
-    out->map = end != NULL ? map_parse(bytes_of(map + 1, (size_t)(end - map))) : NULL;
-    return fields == 3;
-}
-
-static bool parse_rest(const char *text, unsigned format, struct identity *out)
-{
+    out->groups = words_take_number(after("groups", &rest), 0, UINT32_MAX);
+    out->is_formed = words_take_number(after("formed", &rest), 0, 1) == 1;
+    words_take_id(after("cluster", &rest), out->cluster);
     uint32_t count = identity_initial_member_count(out);
-    if (count > IDENTITY_INITIAL_MEMBERS_MAX) {
-        return false;
+    for (uint32_t i = 0; i < count && i < IDENTITY_INITIAL_MEMBERS_MAX; i++) {
+        words_take_id(after("member", &rest), out->members[i]);
     }
-    for (uint32_t i = 0; i < count; i++) {
-        char member[HEX_BYTES] = "";
-        int size = 0;
-        if (sscanf(text, "member %32s\n%n", member, &size) != 1 || size == 0 ||
-            !from_hex(member, out->members[i])) {
-            return false;
-        }
-        text += size;
+    out->start_number = words_take_number(after("incarnation", &rest), 0, UINT32_MAX);
+    if (format > IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH) {
+        out->replica_epoch = words_take_number(after("life", &rest), 0, UINT32_MAX);
     }
-    return parse_tail(text, format, out);
+    out->has_log = words_take_number(after("log", &rest), 0, 1) == 1;
+    if (out->level >= LEVEL_LINEAGE) {
+        take_lineage(&rest, out);
+    }
+    const char *map = (const char *)rest.data;
+    const char *end = strstr(map, "\nchecksum ");
+    out->map = end != NULL ? map_parse(bytes_of(map, (size_t)(end + 1 - map))) : NULL;
+    return count <= IDENTITY_INITIAL_MEMBERS_MAX;
 }
 
 static bool fits_map(const struct identity *identity)
@@ -328,10 +256,8 @@ static enum status parse(const char *text,
                          format);
     }
     struct identity identity = {.level = level_of(format)};
-    int head_size = 0;
-    if (!parse_head(text, &identity, &head_size) ||
-        !parse_rest(text + head_size, format, &identity) || !is_exact(&identity, format, text) ||
-        !is_consistent(&identity)) {
+    if (!take_identity(bytes_of_text(text), format, &identity) ||
+        !is_exact(&identity, format, text) || !is_consistent(&identity)) {
         identity_deinit(&identity);
         return damaged(path, error);
     }
@@ -345,8 +271,8 @@ enum status identity_load(struct env *env,
                           struct identity *out_identity,
                           struct error *error)
 {
-    char path[PATH_BYTES];
-    path_of(path, dir, IDENTITY_FILE);
+    char path[DISK_PATH_BYTES];
+    disk_path(path, dir, IDENTITY_FILE);
     struct env_file *file = NULL;
     enum status s = env_file_open(env, path, ENV_OPEN_READ, &file);
     if (s == STATUS_NOT_FOUND) {
@@ -376,10 +302,10 @@ enum status identity_load(struct env *env,
  */
 static enum status replace(struct env *env, const char *dir, struct bytes bytes)
 {
-    char fresh[PATH_BYTES];
-    char path[PATH_BYTES];
-    path_of(fresh, dir, "node.new");
-    path_of(path, dir, IDENTITY_FILE);
+    char fresh[DISK_PATH_BYTES];
+    char path[DISK_PATH_BYTES];
+    disk_path(fresh, dir, "node.new");
+    disk_path(path, dir, IDENTITY_FILE);
     enum status s = env_file_remove(env, fresh);
     if (s != STATUS_OK && s != STATUS_NOT_FOUND) {
         return s;

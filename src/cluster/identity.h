@@ -12,7 +12,7 @@
 
 #define IDENTITY_FILE "node"
 
-#define IDENTITY_ID_BYTES 16u
+#define IDENTITY_ID_BYTES MAP_ID_BYTES
 /* This is the format at LEVEL_FIRST. Each level adds one, so older builds refuse the directory. */
 #define IDENTITY_FORMAT 3u
 /* This older format can still be read. The next identity_store replaces it. */

@@ -109,9 +109,9 @@ static uint64_t file_bytes_of(uint64_t reserve)
 
 /* ---- the file -------------------------------------------------------------------------------- */
 
-static void path_of(const struct disk_watch *w, char out_path[DISK_PATH_BYTES])
+void disk_path(char out_path[DISK_PATH_BYTES], const char *dir, const char *name)
 {
-    int size = snprintf(out_path, DISK_PATH_BYTES, "%s/%s", w->dir, FILE_NAME);
+    int size = snprintf(out_path, DISK_PATH_BYTES, "%s/%s", dir, name);
     ensure(size > 0 && (unsigned)size < DISK_PATH_BYTES);
 }
 
@@ -134,7 +134,7 @@ static enum status fill(struct disk_watch *w, struct env_file *file)
 static enum status release_file(struct disk_watch *w)
 {
     char path[DISK_PATH_BYTES];
-    path_of(w, path);
+    disk_path(path, w->dir, FILE_NAME);
     enum status s = env_file_remove(w->env, path);
     if (s == STATUS_OK || s == STATUS_NOT_FOUND) {
         w->look.has_file = false;
@@ -146,7 +146,7 @@ static enum status release_file(struct disk_watch *w)
 static enum status make_file(struct disk_watch *w)
 {
     char path[DISK_PATH_BYTES];
-    path_of(w, path);
+    disk_path(path, w->dir, FILE_NAME);
     struct env_file *file = NULL;
     enum status s = env_file_open(w->env, path, ENV_OPEN_CREATE, &file);
     if (s == STATUS_EXISTS) {
@@ -168,7 +168,7 @@ static enum status make_file(struct disk_watch *w)
 static enum status find_file(struct disk_watch *w)
 {
     char path[DISK_PATH_BYTES];
-    path_of(w, path);
+    disk_path(path, w->dir, FILE_NAME);
     struct env_file *file = NULL;
     uint64_t size = 0;
     enum status s = env_file_open(w->env, path, ENV_OPEN_READ, &file);

@@ -68,6 +68,9 @@ uint64_t disk_reserve(uint64_t asked, uint64_t total);
 /* Returns the free space that a node needs in order to start. */
 uint64_t disk_start_bytes(uint64_t reserve, uint64_t total);
 
+/* Writes "dir/name", which must fit. */
+void disk_path(char out_path[DISK_PATH_BYTES], const char *dir, const char *name);
+
 /* This follows the report of a write that has failed although the disk shows free space. */
 #define DISK_QUOTA_HINT "; if the disk shows free space, check its quota"
 

@@ -2,17 +2,11 @@
  * The empty file DIR/users says that the cluster may have users. A node that starts with it serves
  * nobody before it has read them (ACL-3).
  */
-#include <stdio.h>
-
 #include "base/level.h"
 #include "node/node_internal.h"
 
+#define USERS_FILE "users"
 #define RETRY_US 1000000u
-
-static void write_path(const char *dir, char path[DISK_PATH_BYTES])
-{
-    (void)snprintf(path, DISK_PATH_BYTES, "%s/users", dir);
-}
 
 static enum acl_seeding seeding_of(const struct node *node)
 {
@@ -35,7 +29,7 @@ struct acl_options node_users_options(struct node *node)
         .cost = node->options.password_cost,
         .seeding = seeding_of(node),
     };
-    write_path(node->options.data_dir, path);
+    disk_path(path, node->options.data_dir, USERS_FILE);
     enum status s = env_file_open(node->env, path, ENV_OPEN_READ, &file);
     env_file_close(node->env, s == STATUS_OK ? file : NULL);
     node->users_mark.is_written = s == STATUS_OK;
@@ -52,7 +46,7 @@ static void write_run(struct env_work *work)
     struct users_mark *m = container_of(work, struct users_mark, work);
     char path[DISK_PATH_BYTES];
     struct env_file *file = NULL;
-    write_path(m->dir, path);
+    disk_path(path, m->dir, USERS_FILE);
     m->status = env_file_open(m->env, path, ENV_OPEN_CREATE, &file);
     if (m->status == STATUS_OK) {
         m->status = env_file_sync(m->env, file);

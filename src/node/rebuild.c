@@ -18,24 +18,17 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/assert.h"
 #include "base/level.h"
 #include "cluster/identity.h"
 #include "consensus/replica.h"
+#include "disk/space.h"
 #include "node/node.h"
 
-#define PATH_BYTES 512u
 #define DAMAGED_MAX 1000u
 /* With two nodes, the other one alone is no majority and could never add the new replicas. */
 #define NODES_MIN 3u
 /* A restored directory does not know how often its node has started since, so it skips so many. */
 #define STARTS_SKIPPED 4096u
-
-static void join(char out_path[PATH_BYTES], const char *dir, const char *name)
-{
-    int size = snprintf(out_path, PATH_BYTES, "%s/%s", dir, name);
-    ensure(size > 0 && (unsigned)size < PATH_BYTES);
-}
 
 static uint32_t replica_epoch_last(const struct identity *identity)
 {
@@ -79,7 +72,7 @@ static enum status open_identity(struct env *env,
                                  struct identity *out_identity,
                                  struct error *error)
 {
-    if (strlen(dir) + strlen("/damaged.1000/store") >= PATH_BYTES) {
+    if (strlen(dir) + strlen("/damaged.1000/store") >= DISK_PATH_BYTES) {
         return error_set(error, STATUS_INVALID, "the path of the data directory is too long");
     }
     /* Load before locking, so that nothing is created in a directory that belongs to no node. */
@@ -106,14 +99,14 @@ static enum status open_identity(struct env *env,
 /* Each rebuild gets its own directory, so that nothing is ever overwritten. */
 static enum status make_aside(struct env *env,
                               const char *dir,
-                              char out_aside[PATH_BYTES],
+                              char out_aside[DISK_PATH_BYTES],
                               struct error *error)
 {
     enum status s = STATUS_EXISTS;
     for (unsigned n = 1; n <= DAMAGED_MAX && s == STATUS_EXISTS; n++) {
         char name[sizeof "damaged.1000"];
         (void)snprintf(name, sizeof name, "damaged.%u", n);
-        join(out_aside, dir, name);
+        disk_path(out_aside, dir, name);
         s = env_dir_create(env, out_aside);
     }
     if (s == STATUS_OK) {
@@ -129,10 +122,10 @@ static enum status move_aside(struct env *env,
                               const char *name,
                               struct error *error)
 {
-    char from[PATH_BYTES];
-    char to[PATH_BYTES];
-    join(from, dir, name);
-    join(to, aside, name);
+    char from[DISK_PATH_BYTES];
+    char to[DISK_PATH_BYTES];
+    disk_path(from, dir, name);
+    disk_path(to, aside, name);
     enum status s = env_file_rename(env, from, to);
     if (s == STATUS_NOT_FOUND) {
         return STATUS_OK;
@@ -149,7 +142,7 @@ static enum status move_aside(struct env *env,
 enum status node_rebuild(struct env *env, const char *data_dir, struct error *error)
 {
     struct identity identity = {0};
-    char aside[PATH_BYTES];
+    char aside[DISK_PATH_BYTES];
     enum status s = open_identity(env, data_dir, &identity, error);
     if (s == STATUS_OK) {
         s = check(&identity, data_dir, error);

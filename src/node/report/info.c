@@ -8,6 +8,7 @@
 #include "command/version.h"
 #include "node/report/info_commands.h"
 #include "node/version.h"
+#include "placement/words.h"
 
 #define DAY_SECONDS 86400u
 #define ARCH_BITS (8u * (unsigned)sizeof(void *))
@@ -31,9 +32,7 @@ static struct node_process process_of(const struct node *node)
 static void write_id(struct buf *out, const char *name, const uint8_t *id)
 {
     buf_printf(out, "%s:", name);
-    for (unsigned i = 0; i < IDENTITY_ID_BYTES; i++) {
-        buf_printf(out, "%02x", (unsigned)id[i]);
-    }
+    words_print_id(id, out);
     buf_printf(out, "%0*d\r\n", (int)(ID_DIGITS - 2 * IDENTITY_ID_BYTES), 0);
 }
 

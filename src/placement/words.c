@@ -1,0 +1,50 @@
+#include "placement/words.h"
+
+static const char hex_digits[] = "0123456789abcdef";
+
+void words_print_id(const uint8_t id[MAP_ID_BYTES], struct buf *out)
+{
+    for (unsigned i = 0; i < MAP_ID_BYTES; i++) {
+        buf_append(out, &hex_digits[id[i] >> 4], 1);
+        buf_append(out, &hex_digits[id[i] & 15], 1);
+    }
+}
+
+struct bytes words_take(struct bytes *rest)
+{
+    size_t size = 0;
+    while (size < rest->size && rest->data[size] != ' ' && rest->data[size] != '\n') {
+        size++;
+    }
+    struct bytes word = bytes_of(rest->data, size);
+    size += size < rest->size ? 1 : 0;
+    *rest = size > 0 ? bytes_of(rest->data + size, rest->size - size) : *rest;
+    return word;
+}
+
+uint32_t words_take_number(struct bytes *rest, uint32_t least, uint32_t most)
+{
+    int64_t number = 0;
+    bool is_good = bytes_to_i64(words_take(rest), &number) && number >= least && number <= most;
+    return is_good ? (uint32_t)number : least;
+}
+
+unsigned words_take_name(struct bytes *rest, const char *const *names, unsigned count)
+{
+    struct bytes word = words_take(rest);
+    unsigned i = count - 1;
+    while (i > 0 && !bytes_equal_text(word, names[i])) {
+        i--;
+    }
+    return i;
+}
+
+void words_take_id(struct bytes *rest, uint8_t out_id[MAP_ID_BYTES])
+{
+    struct bytes word = words_take(rest);
+    memset(out_id, 0, MAP_ID_BYTES);
+    for (size_t i = 0; i < word.size && i / 2 < MAP_ID_BYTES; i++) {
+        const char *digit = memchr(hex_digits, word.data[i], sizeof hex_digits - 1);
+        out_id[i / 2] = (uint8_t)(out_id[i / 2] << 4 | (digit != NULL ? digit - hex_digits : 0));
+    }
+}
