@@ -111,6 +111,7 @@ void cluster_map_adopt(struct cluster *c, struct map *map)
         env_halt(c->env, "this node " REFUSAL_WAS_REMOVED);
         return;
     }
+    ensure_slow(map_is_valid(map));
     c->map = map;
     for (uint32_t n = 1; n <= map->node_count; n++) {
         note_node(c, old, n);

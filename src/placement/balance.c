@@ -46,11 +46,18 @@ void balance_init(struct balance *b, const struct map *map, const struct balance
 
 void balance_deinit(struct balance *b)
 {
+    for (uint32_t g = 0; g < b->map->group_count; g++) {
+        balance_unseat(b, g);
+    }
+    for (uint32_t n = 1; n <= b->map->node_count; n++) {
+        ensure(b->held[n] == 0);
+    }
     mem_free(b->seats);
 }
 
 void balance_move(struct balance *b, uint32_t group, uint32_t from, uint32_t to)
 {
+    ensure(group < b->map->group_count && to >= 1 && to <= b->map->node_count);
     if (from == 0) {
         seats_add(&b->seats[group], to);
     } else {

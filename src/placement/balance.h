@@ -33,7 +33,7 @@ struct balance {
     const struct balance_rules *rules;
     struct seats *seats;            /* at [group] */
     double shares[LIMIT_NODES + 1]; /* at [node], as are the others */
-    uint32_t held[LIMIT_NODES + 1];
+    uint32_t held[LIMIT_NODES + 1]; /* Invariant: the number of its seats in data groups. */
     uint64_t hashes[LIMIT_NODES + 1];
     uint32_t chains_left;
 };

@@ -14,7 +14,7 @@ enum domain_level {
     DOMAIN_LEVEL_COUNT
 };
 
-/* These are some nodes of one group. */
+/* These are some nodes of one group. Invariant: none is there twice. */
 struct seats {
     uint32_t count;
     uint16_t nodes[MAP_REPLICAS_MAX];
@@ -73,11 +73,14 @@ static inline bool seats_have(const struct seats *seats, uint32_t node)
 
 static inline void seats_add(struct seats *seats, uint32_t node)
 {
+    ensure(seats->count < MAP_REPLICAS_MAX);
+    ensure_slow(!seats_have(seats, node));
     seats->nodes[seats->count++] = (uint16_t)node;
 }
 
 static inline void seats_replace(struct seats *seats, uint32_t from, uint32_t to)
 {
+    ensure(seats_have(seats, from) && !seats_have(seats, to));
     for (uint32_t i = 0; i < seats->count; i++) {
         seats->nodes[i] = seats->nodes[i] == from ? (uint16_t)to : seats->nodes[i];
     }

@@ -84,6 +84,7 @@ static bool end(struct election *e, uint32_t *leaders)
     for (uint32_t g = 1; g < e->balance.map->group_count; g++) {
         const struct seats *seats = &e->balance.seats[g];
         if (seats->count > 0 && seats->nodes[0] != leaders[g]) {
+            ensure(seats->count == 1 && may_lead(e, g, seats->nodes[0]));
             leaders[g] = seats->nodes[0];
             has_changed = true;
         }

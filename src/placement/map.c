@@ -64,6 +64,19 @@ void map_destroy(struct map *map)
     }
 }
 
+bool map_is_valid(const struct map *map)
+{
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        const struct map_group *row = &map->groups[g];
+        for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+            if (!map_has_node(map, r->node) || map_replica(map, g, r->node) != r) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 uint32_t map_count_nodes(const struct map *map)
 {
     uint32_t count = 0;
@@ -85,6 +98,7 @@ uint32_t map_find_id(const struct map *map, const uint8_t id[MAP_ID_BYTES])
 
 struct map_replica *map_replica(const struct map *map, uint32_t group, uint32_t number)
 {
+    ensure_slow(group < map->group_count);
     struct map_group *g = &map->groups[group];
     for (uint32_t i = 0; i < g->count; i++) {
         if (g->replicas[i].node == number) {

@@ -6,6 +6,7 @@
 #ifndef PLACEMENT_MAP_H
 #define PLACEMENT_MAP_H
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/status.h"
@@ -59,7 +60,7 @@ struct map_profile {
 
 struct map_node {
     struct map_profile profile;
-    uint32_t tenancy; /* how many nodes have had this number before */
+    uint32_t tenancy; /* how many nodes have had this number before; at most MAP_TENANCY_MAX */
     enum map_state state;
     enum map_health health;
     bool is_forced; /* Its replicas go even if that leaves a group with two. */
@@ -67,7 +68,7 @@ struct map_node {
 };
 
 struct map_replica {
-    uint32_t node;
+    uint32_t node;      /* Invariant: map_has_node holds for it. */
     uint32_t placed;    /* epoch of the map that first had it; part of its id (MOVE-1) */
     enum map_role wish; /* With NONE it leaves the map once its group has let it go. */
     enum map_role role; /* as the group's leader last reported; NONE until it has caught up */
@@ -75,7 +76,7 @@ struct map_replica {
 
 struct map_group {
     uint32_t count;
-    struct map_replica replicas[MAP_REPLICAS_MAX]; /* at most one for each node */
+    struct map_replica replicas[MAP_REPLICAS_MAX]; /* Invariant: at most one for each node. */
 };
 
 struct map {
@@ -102,6 +103,7 @@ void map_destroy(struct map *map);
 
 static inline struct map_node *map_node(const struct map *map, uint32_t number)
 {
+    ensure_slow(number >= 1 && number <= map->node_count);
     return &map->nodes[number - 1];
 }
 
@@ -117,6 +119,8 @@ static inline bool map_is_wanted(const struct map_node *node)
     return node->state == MAP_MEMBER && node->health != MAP_OUT;
 }
 
+/* Returns true if the invariants on the fields hold. */
+bool map_is_valid(const struct map *map);
 /* Counts the nodes for which map_has_node holds. */
 uint32_t map_count_nodes(const struct map *map);
 /* Returns the number of the node with this id, in any state, or 0. */

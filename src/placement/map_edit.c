@@ -35,6 +35,7 @@ uint32_t map_join(struct map *map, const struct map_profile *profile)
         map->nodes = mem_realloc(map->nodes, number * sizeof map->nodes[0]);
     } else {
         tenancy = map_node(map, number)->tenancy + 1;
+        ensure(map_node(map, number)->state == MAP_GONE && tenancy <= MAP_TENANCY_MAX);
     }
     *map_node(map, number) = (struct map_node){.tenancy = tenancy};
     for (uint32_t n = 1; n <= map->node_count; n++) {
@@ -48,6 +49,7 @@ uint32_t map_join(struct map *map, const struct map_profile *profile)
 
 void map_forget_replica(struct map_group *group, struct map_replica *replica)
 {
+    ensure(replica >= group->replicas && replica < group->replicas + group->count);
     group->count--;
     memmove(replica,
             replica + 1,

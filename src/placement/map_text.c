@@ -135,24 +135,17 @@ static void take_node(struct bytes *rest, struct map_node *out)
     take_profile(rest, &out->profile);
 }
 
-/* Returns false if a replica is on a node that is gone, or on the same node as another. */
-static bool take_group(struct bytes *rest, struct map *map, uint32_t number)
+static void take_group(struct bytes *rest, const struct map *map, struct map_group *out)
 {
-    struct map_group *group = &map->groups[number];
     (void)words_take(rest);
     (void)words_take(rest);
-    uint32_t count = words_take_number(rest, 1, MAP_REPLICAS_MAX);
-    for (group->count = 0; group->count < count; group->count++) {
-        struct map_replica *r = &group->replicas[group->count];
+    out->count = words_take_number(rest, 1, MAP_REPLICAS_MAX);
+    for (struct map_replica *r = out->replicas; r < out->replicas + out->count; r++) {
         r->node = words_take_number(rest, 1, map->node_count);
         r->placed = words_take_number(rest, 0, map->epoch);
         r->role = (enum map_role)words_take_name(rest, roles, MAP_ROLE_COUNT);
         r->wish = (enum map_role)words_take_name(rest, roles, MAP_ROLE_COUNT);
-        if (!map_has_node(map, r->node) || map_replica(map, number, r->node) != NULL) {
-            return false;
-        }
     }
-    return true;
 }
 
 uint32_t map_epoch_of(struct bytes text)
@@ -181,14 +174,13 @@ struct map *map_parse(struct bytes text)
     for (uint32_t n = 1; n <= node_count; n++) {
         take_node(&rest, map_node(map, n));
     }
-    bool is_good = true;
-    for (uint32_t g = 0; g < map->group_count && is_good; g++) {
-        is_good = take_group(&rest, map, g);
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        take_group(&rest, map, &map->groups[g]);
     }
     struct buf printed;
     buf_init(&printed, MAP_TEXT_BYTES_MAX);
     map_print(map, &printed);
-    if (!is_exact(&printed, text) || !is_good) {
+    if (!is_exact(&printed, text) || !map_is_valid(map)) {
         map_destroy(map);
         return NULL;
     }

@@ -28,8 +28,10 @@ static void add_replicas(struct planner *p, uint32_t number)
 {
     const struct seats *holders = &p->holders.balance.seats[number];
     struct map_group *group = &p->map->groups[number];
+    ensure(holders->count <= planner_copies(p->map, number));
     for (uint32_t i = 0; i < holders->count && group->count < MAP_REPLICAS_MAX; i++) {
         if (map_replica(p->map, number, holders->nodes[i]) == NULL) {
+            ensure(p->holders.is_able[holders->nodes[i]]);
             group->replicas[group->count++] = (struct map_replica){
                 .node = holders->nodes[i],
                 .placed = p->map->epoch,
@@ -139,6 +141,7 @@ static bool plan(struct map *map, const uint64_t *loads)
         has_changed = has_changed || !map_is_same_group(&before, &map->groups[g]);
     }
     holders_deinit(&p.holders);
+    ensure_slow(map_is_valid(map));
     return has_changed;
 }
 
