@@ -72,6 +72,7 @@ void cluster_connected(struct cluster *c, const struct peer_hello *hello)
 
 void cluster_greet(struct cluster *c, const struct peer_hello *hello)
 {
+    c->has_met_older_build |= hello->level_newest < LEVEL_TERM_FLOOR;
     node_fact_connect(&c->facts[hello->number - 1], hello->level_newest);
     if (c->has_started_groups) {
         cluster_status_send(c, hello->number);

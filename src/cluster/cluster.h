@@ -198,12 +198,14 @@ struct cluster {
     struct stalls *stalls;
     struct announcement announcement;
     uint64_t pace_told_us; /* cluster_lead_pace_us at the last status broadcast */
+    uint64_t floor_due_us; /* when writes stop waiting for LEVEL_TERM_FLOOR; 0 until one waits */
     char damage_hint[NODE_HINT_BYTES];
-    uint32_t group_count;    /* identity.groups + 1, as in every map; 0 before cluster_open */
-    uint32_t level;          /* highest known to be confirmed by all nodes; it never falls */
-    enum node_state state;   /* Only the owner changes it. */
-    bool has_started_groups; /* Invariant: the cluster is formed before this is set. */
-    bool has_company;        /* There are or were other nodes, so their timers run. */
+    uint32_t group_count;     /* identity.groups + 1, as in every map; 0 before cluster_open */
+    uint32_t level;           /* highest known to be confirmed by all nodes; it never falls */
+    enum node_state state;    /* Only the owner changes it. */
+    bool has_started_groups;  /* Invariant: the cluster is formed before this is set. */
+    bool has_company;         /* There are or were other nodes, so their timers run. */
+    bool has_met_older_build; /* A peer since this start did not understand LEVEL_TERM_FLOOR. */
     bool is_members_warned;
     bool is_bootstrap_warned;
     bool has_lost_majority; /* The log says so of some group. */
@@ -341,6 +343,8 @@ uint32_t cluster_groups_lost(const struct cluster *c);
 uint32_t cluster_level_possible(const struct cluster *c);
 /* Returns true if all nodes understand a higher level than the cluster has, so it will rise. */
 bool cluster_level_rises(const struct cluster *c);
+/* Returns true while writes should wait for LEVEL_TERM_FLOOR. */
+bool cluster_awaits_floor(struct cluster *c);
 /* Lists the nodes that keep the cluster below this build's newest level; returns their count. */
 uint32_t cluster_level_holders(const struct cluster *c, uint32_t out_nodes[LIMIT_NODES]);
 /* Returns the level that all nodes have confirmed and all local groups have reached. */

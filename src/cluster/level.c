@@ -14,6 +14,9 @@
 #include "cluster/internal.h"
 #include "cluster/levels.h"
 
+/* Writes wait so long for LEVEL_TERM_FLOOR, which is less than the default request timeout. */
+#define FLOOR_WAIT_US (3000u * 1000u)
+
 void cluster_all_facts(const struct cluster *c, struct node_fact out_facts[LIMIT_NODES])
 {
     memcpy(out_facts, c->facts, c->map->node_count * sizeof c->facts[0]);
@@ -217,4 +220,26 @@ uint32_t cluster_level_holders(const struct cluster *c, uint32_t out_nodes[LIMIT
         }
     }
     return count;
+}
+
+/*
+ * A node that starts below LEVEL_TERM_FLOOR may have been restored from a backup, and would repeat
+ * its tokens until the level has risen. That needs all nodes, and one may never come, so the wait
+ * ends, once for all groups. A rolling upgrade must not pause, and a full disk takes no level.
+ */
+bool cluster_awaits_floor(struct cluster *c)
+{
+    if (c->options.level_newest < LEVEL_TERM_FLOOR || c->has_met_older_build) {
+        return false;
+    }
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (cluster_is_disk_full(c, n)) {
+            return false;
+        }
+    }
+    uint64_t now_us = env_now_us(c->env);
+    if (c->floor_due_us == 0) {
+        c->floor_due_us = now_us + FLOOR_WAIT_US;
+    }
+    return now_us < c->floor_due_us;
 }

@@ -154,7 +154,7 @@ static bool has_no_room(const struct cluster *c, uint32_t number)
     bool is_held_up = map_node(c->map, number)->is_full;
     for (uint32_t g = 0; g < c->group_count && !is_held_up; g++) {
         const struct map_replica *r = map_replica(c->map, g, number);
-        is_held_up = r != NULL && r->role == MAP_NONE && r->wish != MAP_NONE;
+        is_held_up = r != NULL && map_is_filling(r);
     }
     return is_held_up;
 }

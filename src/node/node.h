@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "base/status.h"
+#include "cluster/rebuild.h"
 #include "env/env.h"
 #include "gateway/txn/txn.h"
 
@@ -205,19 +206,6 @@ bool node_is_spent(const struct node *node);
 uint64_t node_reads_followed(const struct node *node);
 /* Returns the node's waiters and queues (wait/waits.h). */
 const struct waits *node_waits(const struct node *node);
-/*
- * Repairs a stopped node whose log or store is damaged. Moves both to DIR/damaged.N and raises the
- * replica epoch, so that the node restarts with new replicas, which the other nodes fill (LOG-7,
- * MOVE-1). The call blocks. It returns INVALID with fewer than three nodes, because the remaining
- * nodes are then no majority. It may be repeated after an error or a crash; until it has completed,
- * the node is either unchanged or refuses to start.
- */
-MUST_CHECK enum status node_rebuild(struct env *env, const char *data_dir, struct error *error);
-/*
- * Has the other nodes accept a stopped node's directory as it is, although it has gone back in
- * time. What the node has acknowledged since may be lost (COPY-7). The call blocks.
- */
-MUST_CHECK enum status node_waive(struct env *env, const char *data_dir, struct error *error);
 
 /* Hashes a local shard's rows, client session table and clocks at applied_index. It is slow. */
 uint64_t node_group_hash(const struct node *node, uint32_t group);

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "data/slot.h"
 #include "node/node_internal.h"
-#include "placement/planner.h"
+#include "placement/moves.h"
 
 /* ---- creating -------------------------------------------------------------------------------- */
 
@@ -239,52 +239,25 @@ static void begin(struct node *node, uint32_t number, uint32_t placed)
     env_log(node->env, ENV_LEVEL_INFO, "replica created group=%" PRIu32, number);
 }
 
-static uint32_t count_sound_voters(const struct map *map, uint32_t group)
-{
-    const struct map_group *row = &map->groups[group];
-    uint32_t sound = 0;
-    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
-        sound += r->role == MAP_VOTER && map_node(map, r->node)->health == MAP_UP ? 1 : 0;
-    }
-    return sound;
-}
-
-/*
- * A replica of a group without a majority cannot be filled, so it takes nobody's turn. The map
- * decides that, because no leader is known just after a start or during an election.
- */
-static bool is_arriving(const struct node *node, uint32_t group)
-{
-    const struct map *map = node->cluster.map;
-    const struct map_replica *own = map_replica(map, group, node->cluster.identity.number);
-    return group != NODE_GROUP_METADATA && own != NULL && own->role == MAP_NONE &&
-           own->wish != MAP_NONE &&
-           count_sound_voters(map, group) > map_count_voters(&map->groups[group]) / 2;
-}
-
-/* Returns true if the group would lose its majority with one more node. */
-static bool is_needy(const struct map *map, uint32_t group)
-{
-    return count_sound_voters(map, group) < PLANNER_COPIES;
-}
-
 /* Repairs go before other moves. */
 static void begin_missing(struct node *node, const struct map *durable)
 {
+    const struct map *map = node->cluster.map;
+    uint32_t self = node->cluster.identity.number;
     uint32_t arriving = 0;
     for (uint32_t g = 0; g < node_groups(node); g++) {
-        arriving += node->groups[g].replica != NULL && is_arriving(node, g) ? 1 : 0;
+        arriving += node->groups[g].replica != NULL && moves_is_arriving(map, g, self) ? 1 : 0;
     }
     for (unsigned pass = 0; pass < 2; pass++) {
         for (uint32_t g = 0; g < node_groups(node) && !node->env->is_halted; g++) {
             if (node->groups[g].replica != NULL || node->retired[g].shard != NULL) {
                 continue;
             }
-            const struct map_replica *own = map_replica(durable, g, node->cluster.identity.number);
-            if (own == NULL || is_needy(node->cluster.map, g) != (pass == 0)) {
+            const struct map_replica *own = map_replica(durable, g, self);
+            if (own == NULL || moves_is_urgent(map, g) != (pass == 0)) {
                 continue;
             }
-            if (is_arriving(node, g) && arriving++ >= NODE_ARRIVALS_MAX) {
+            if (moves_is_arriving(map, g, self) && arriving++ >= NODE_ARRIVALS_MAX) {
                 reached("node: a new replica waits for its turn");
                 continue;
             }

@@ -106,8 +106,6 @@ struct node {
     struct waits *waits;
     struct buf filled_name; /* scratch */
     struct locker *locker;
-    bool has_met_older_build; /* A peer since this start did not understand LEVEL_TERM_FLOOR. */
-    uint64_t floor_due_us;    /* when writes stop waiting for that level; 0 until one has waited */
     struct notify *notify;
     struct server server;
     struct front front;
@@ -195,7 +193,6 @@ uint64_t node_applied_entries(const struct node *node);
 /* node_locks.c */
 void node_locks_create(struct node *node);
 MUST_CHECK enum status node_locks_receive(struct node *node, struct bytes message);
-void node_locks_connected(struct node *node, const struct peer_hello *hello);
 /* These implement the shard's callbacks lock_notice, leases_passed, expects_level, awaits_floor. */
 void node_lock_notice(void *owner, uint32_t group, const struct lock_notice *notice);
 void node_leases_passed(void *owner, uint32_t group, uint64_t term, struct bytes stubs);

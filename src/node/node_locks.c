@@ -2,9 +2,6 @@
  */
 #include "node/node_internal.h"
 
-/* Writes wait so long for LEVEL_TERM_FLOOR, which is less than the default request timeout. */
-#define FLOOR_WAIT_US (3000u * 1000u)
-
 void node_locks_create(struct node *node)
 {
     struct locker_options options = {
@@ -112,32 +109,8 @@ bool node_expects_locks(void *owner)
     return cluster_level_possible(&node->cluster) >= LEVEL_LOCKS;
 }
 
-void node_locks_connected(struct node *node, const struct peer_hello *hello)
-{
-    if (hello->level_newest < LEVEL_TERM_FLOOR) {
-        node->has_met_older_build = true;
-    }
-}
-
-/*
- * A node that starts below LEVEL_TERM_FLOOR may have been restored from a backup, and would repeat
- * its tokens until the level has risen. That needs all nodes, and one may never come, so the wait
- * ends, once for all groups. A rolling upgrade must not pause, and a full disk takes no level.
- */
 bool node_awaits_floor(void *owner)
 {
     struct node *node = owner;
-    if (node->cluster.options.level_newest < LEVEL_TERM_FLOOR || node->has_met_older_build) {
-        return false;
-    }
-    for (uint32_t n = 1; n <= node->cluster.map->node_count; n++) {
-        if (cluster_is_disk_full(&node->cluster, n)) {
-            return false;
-        }
-    }
-    uint64_t now_us = env_now_us(node->env);
-    if (node->floor_due_us == 0) {
-        node->floor_due_us = now_us + FLOOR_WAIT_US;
-    }
-    return now_us < node->floor_due_us;
+    return cluster_awaits_floor(&node->cluster);
 }

@@ -170,7 +170,6 @@ static void on_connected(void *owner, const struct peer_hello *hello)
     uint32_t own = node->cluster.options.level_newest;
     uint32_t level = hello->level_newest < own ? hello->level_newest : own;
     channels_connected(&node->channels, hello->number, level);
-    node_locks_connected(node, hello);
     cluster_greet(&node->cluster, hello);
 }
 

@@ -15,6 +15,8 @@
  * An operator may instead keep the data of a directory that has gone back in time. That is a single
  * write of the identity.
  */
+#include "cluster/rebuild.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -22,7 +24,6 @@
 #include "cluster/identity.h"
 #include "consensus/replica.h"
 #include "disk/space.h"
-#include "node/node.h"
 
 #define DAMAGED_MAX 1000u
 /* With two nodes, the other one alone is no majority and could never add the new replicas. */

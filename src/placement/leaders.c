@@ -23,7 +23,7 @@ static bool may_lead(const struct election *e, uint32_t group, uint32_t node)
 static bool is_filling(const struct map_group *row)
 {
     for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
-        if (r->role == MAP_NONE && r->wish != MAP_NONE) {
+        if (map_is_filling(r)) {
             return true;
         }
     }

@@ -119,6 +119,11 @@ static inline bool map_is_wanted(const struct map_node *node)
     return node->state == MAP_MEMBER && node->health != MAP_OUT;
 }
 
+static inline bool map_is_filling(const struct map_replica *r)
+{
+    return r->role == MAP_NONE && r->wish != MAP_NONE;
+}
+
 /* Returns true if the invariants on the fields hold. */
 bool map_is_valid(const struct map *map);
 /* Counts the nodes for which map_has_node holds. */

@@ -185,3 +185,29 @@ void moves_describe(const struct map *map, struct buf *out)
         buf_printf(out, "%sno spare: there are two voters, and both are needed", gap);
     }
 }
+
+static uint32_t count_sound_voters(const struct map *map, uint32_t group)
+{
+    const struct map_group *row = &map->groups[group];
+    uint32_t sound = 0;
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        sound += r->role == MAP_VOTER && map_node(map, r->node)->health == MAP_UP ? 1 : 0;
+    }
+    return sound;
+}
+
+/*
+ * A replica of a group without a majority cannot be filled, so it takes nobody's turn. The map
+ * decides that, because no leader is known just after a start or during an election.
+ */
+bool moves_is_arriving(const struct map *map, uint32_t group, uint32_t number)
+{
+    const struct map_replica *own = map_replica(map, group, number);
+    return group != 0 && own != NULL && map_is_filling(own) &&
+           count_sound_voters(map, group) > map_count_voters(&map->groups[group]) / 2;
+}
+
+bool moves_is_urgent(const struct map *map, uint32_t group)
+{
+    return count_sound_voters(map, group) < PLANNER_COPIES;
+}

@@ -1,4 +1,4 @@
-/* These functions tell an operator what the map is about to change, and why. */
+/* These functions say what the map is about to change, and why. */
 #ifndef PLACEMENT_MOVES_H
 #define PLACEMENT_MOVES_H
 
@@ -27,6 +27,10 @@ const char *move_action_name(enum move_action action);
 uint32_t moves_each(const struct map *map, void (*fn)(void *ctx, const struct move *m), void *ctx);
 /* Returns true if no replica is changing and no node is being removed. Stuck ones do not count. */
 bool moves_are_done(const struct map *map);
+/* Returns true if the node's replica of this data group is new, and can be filled. */
+bool moves_is_arriving(const struct map *map, uint32_t group, uint32_t number);
+/* Returns true if the group would lose its majority with one more node. */
+bool moves_is_urgent(const struct map *map, uint32_t group);
 /* Changes a copy of the map to what it will be when all moves have ended. */
 void moves_foresee(struct map *map);
 /* Appends what is being healed, in words. It appends nothing if all is well. */
