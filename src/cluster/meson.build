@@ -22,6 +22,7 @@ cluster_lib = static_library(
         'map_exchange.c',
         'members.c',
         'outages.c',
+        'rebuild.c',
         'refusal.c',
         'sightings.c',
         'spread.c',

@@ -14,7 +14,6 @@ node_lib = static_library(
         'node_tls.c',
         'node_users.c',
         'node_waits.c',
-        'rebuild.c',
         'report/cluster.c',
         'report/info.c',
         'report/info_commands.c',
