@@ -1,4 +1,7 @@
 /* This file decides which nodes may connect, and notes those that come and go. */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "cluster/internal.h"
 
 /*
@@ -22,15 +25,32 @@ static const char *objection(struct cluster *c, const struct peer_hello *hello)
     return is_member || hello->map_epoch > map->epoch ? NULL : refusal_text(REFUSAL_REMOVED);
 }
 
+static bool understands_level(struct cluster *c,
+                              const struct peer_hello *hello,
+                              const char **out_reason)
+{
+    if (hello->level_newest >= c->level) {
+        return true;
+    }
+    (void)snprintf(c->level_reason,
+                   sizeof c->level_reason,
+                   "the cluster is at level %" PRIu32 " and this build understands %" PRIu32
+                   ": upgrade this node",
+                   c->level,
+                   hello->level_newest);
+    *out_reason = c->level_reason;
+    return false;
+}
+
 static bool is_welcome(struct cluster *c, const struct peer_hello *hello, const char **out_reason)
 {
     bool has_map = c->identity.is_formed && (c->map->epoch > 0 || hello->map_epoch > 0);
     if (has_map || hello->number == 0) {
         *out_reason = objection(c, hello);
-        return *out_reason == NULL && cluster_level_judge(c, hello, out_reason);
+        return *out_reason == NULL && understands_level(c, hello, out_reason);
     }
     return bootstrap_judge(&c->bootstrap, hello, out_reason) &&
-           cluster_level_judge(c, hello, out_reason);
+           understands_level(c, hello, out_reason);
 }
 
 enum peer_verdict cluster_judge(void *owner,
@@ -82,11 +102,14 @@ void cluster_greet(struct cluster *c, const struct peer_hello *hello)
 
 void cluster_disconnected(struct cluster *c, uint32_t number)
 {
-    c->presences[number - 1].map_epoch = 0;
-    c->presences[number - 1].start_number = 0;
-    c->presences[number - 1].has_stopped = c->facts[number - 1].is_stopping;
-    buf_clear(&c->presences[number - 1].progress, 0);
+    struct presence *p = &c->presences[number - 1];
+    p->map_epoch = 0;
+    p->start_number = 0;
+    p->has_stopped = c->facts[number - 1].is_stopping;
+    /* Without its original, a twin is judged by its data like any other copy. */
+    p->asked_stamp = 0;
+    p->twin_stamp = 0;
+    buf_clear(&p->progress, 0);
     cluster_load_forget(c, number);
-    cluster_copies_disconnected(c, number);
     cluster_sightings_disconnected(c, number);
 }

@@ -61,17 +61,6 @@ static void start_groups(struct cluster *c)
 
 /* ---- bootstrap ------------------------------------------------------------------------------- */
 
-static void warn_bootstrap_waits(struct cluster *c, const char *text)
-{
-    if (!c->is_bootstrap_warned) {
-        c->is_bootstrap_warned = true;
-        env_log(c->env,
-                ENV_LEVEL_WARNING,
-                "%s: the cluster is formed when there is space again",
-                text);
-    }
-}
-
 /*
  * This blocks the loop, which is harmless because no client is served yet. On a full disk the old
  * identity stays; the other members resend their messages, and by then there may be space.
@@ -81,9 +70,13 @@ static enum status bootstrap_store(void *owner, const struct identity *identity)
     struct cluster *c = owner;
     struct error error;
     enum status s = identity_store(c->env, c->options.data_dir, identity, &error);
-    if (s == STATUS_NO_SPACE) {
-        warn_bootstrap_waits(c, error.text);
-    } else if (s != STATUS_OK) {
+    if (s == STATUS_NO_SPACE && !c->is_bootstrap_warned) {
+        c->is_bootstrap_warned = true;
+        env_log(c->env,
+                ENV_LEVEL_WARNING,
+                "%s: the cluster is formed when there is space again",
+                error.text);
+    } else if (s != STATUS_OK && s != STATUS_NO_SPACE) {
         env_halt(c->env, "%s", error.text);
     }
     return s;
@@ -139,15 +132,6 @@ static void bootstrap_due(struct env_timer *timer)
 void cluster_init(struct cluster *c, const struct cluster_options *options)
 {
     c->options = *options;
-    if (c->options.down_ms == 0) {
-        c->options.down_ms = NODE_DOWN_MS_DEFAULT;
-    }
-    if (c->options.spread_after_ms == 0) {
-        c->options.spread_after_ms = NODE_SPREAD_AFTER_MS_DEFAULT;
-    }
-    if (c->options.down_out_ms == 0) {
-        c->options.down_out_ms = NODE_DOWN_OUT_MS_DEFAULT;
-    }
     c->status_timer.cb = status_due;
     c->members_timer.cb = members_due;
     c->bootstrap_timer.cb = bootstrap_due;

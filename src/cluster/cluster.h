@@ -18,7 +18,8 @@
 #define NODE_REASON_BYTES 128u
 #define NODE_GROUP_METADATA 0u
 
-/* The settings have the meaning of those in node_options, and their strings are borrowed. */
+/* The settings are those of node_options, with the default times filled in. Strings are borrowed.
+ */
 struct cluster_options {
     const char *data_dir;
     const char *listen;
@@ -214,6 +215,11 @@ struct cluster {
 static inline uint64_t cluster_stamp(const struct cluster *c)
 {
     return lineage_newest(&c->identity.lineage)->stamp;
+}
+
+static inline bool cluster_reaches(const struct cluster *c, uint32_t number)
+{
+    return number == c->identity.number || peers_is_connected(c->peers, number);
 }
 
 /* cluster.c: life cycle and timers. */

@@ -344,13 +344,6 @@ void cluster_copies_connected(struct cluster *c, const struct peer_hello *hello)
     p->stamp = stamp_of(hello);
 }
 
-/* Without its original, a twin is judged by its data like any other copy. */
-void cluster_copies_disconnected(struct cluster *c, uint32_t number)
-{
-    c->presences[number - 1].asked_stamp = 0;
-    c->presences[number - 1].twin_stamp = 0;
-}
-
 /* ---- an emptied member ----------------------------------------------------------------------- */
 
 void cluster_copies_mistaken(void *owner, const struct peer_hello *hello, uint32_t target)

@@ -12,11 +12,6 @@ static void new_id(struct env *env, uint8_t out_id[IDENTITY_ID_BYTES])
     }
 }
 
-enum status cluster_store_identity(struct cluster *c, struct error *error)
-{
-    return identity_store(c->env, c->options.data_dir, &c->identity, error);
-}
-
 static enum status read_flags(struct cluster *c, struct bootstrap_flags *out, struct error *error)
 {
     const struct cluster_options *o = &c->options;
@@ -89,7 +84,7 @@ static enum status create_identity(struct cluster *c, struct error *error)
     } else {
         bootstrap_identity(&c->identity, &flags, node_id, cluster_id);
     }
-    return cluster_store_identity(c, error);
+    return identity_store(c->env, c->options.data_dir, &c->identity, error);
 }
 
 enum status cluster_open_identity(struct cluster *c, struct error *error)
@@ -137,5 +132,5 @@ enum status cluster_raise_start_number(struct cluster *c, struct error *error)
                 lineage_stamp(env_wall_ms(c->env), env_random(c->env)),
                 log_batch_reached(c->log));
     c->identity.has_log = true;
-    return cluster_store_identity(c, error);
+    return identity_store(c->env, c->options.data_dir, &c->identity, error);
 }

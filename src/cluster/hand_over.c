@@ -7,31 +7,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "base/assert.h"
 #include "cluster/internal.h"
 #include "cluster/leadership.h"
-
-static bool is_leaving(const struct cluster *c, uint32_t number)
-{
-    return map_node(c->map, number)->state != MAP_MEMBER;
-}
-
-static enum disk_health own_health(const struct cluster *c)
-{
-    if (cluster_is_stopping(c)) {
-        return DISK_HEALTH_STOPPING;
-    }
-    if (disk_is_spent(c->disk)) {
-        return DISK_HEALTH_SPENT;
-    }
-    if (disk_is_full(c->disk)) {
-        return DISK_HEALTH_FULL;
-    }
-    if (is_leaving(c, c->identity.number)) {
-        return DISK_HEALTH_LEAVING;
-    }
-    return c->disk->pace.is_slow ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
-}
 
 /* A follower does not detect that its disk is slow, so its pace is compared with ours instead. */
 static bool is_as_slow(const struct cluster *c, const struct node_fact *f)
@@ -39,9 +16,10 @@ static bool is_as_slow(const struct cluster *c, const struct node_fact *f)
     return c->disk->pace.is_slow && f->pace_us * DISK_PACE_SOUND > c->pace_told_us;
 }
 
-static enum disk_health health_of(const struct cluster *c, uint32_t number)
+static enum disk_health health_of(const struct cluster *c,
+                                  uint32_t number,
+                                  const struct node_fact *f)
 {
-    const struct node_fact *f = &c->facts[number - 1];
     if (f->is_stopping) {
         return DISK_HEALTH_STOPPING;
     }
@@ -51,10 +29,21 @@ static enum disk_health health_of(const struct cluster *c, uint32_t number)
     if (f->is_full) {
         return DISK_HEALTH_FULL;
     }
-    if (is_leaving(c, number)) {
+    if (map_node(c->map, number)->state != MAP_MEMBER) {
         return DISK_HEALTH_LEAVING;
     }
     return f->is_slow || is_as_slow(c, f) ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
+}
+
+static enum disk_health own_health(const struct cluster *c)
+{
+    struct node_fact own = {
+        .is_stopping = cluster_is_stopping(c),
+        .is_spent = disk_is_spent(c->disk),
+        .is_full = disk_is_full(c->disk),
+        .is_slow = c->disk->pace.is_slow,
+    };
+    return health_of(c, c->identity.number, &own);
 }
 
 /* An older build that is cut off while taking over disrupts leaders forever (guard G13). */
@@ -103,7 +92,7 @@ static unsigned other_voters(const struct cluster *c,
         const struct node_fact *f = &c->facts[number - 1];
         out_others[count++] = (struct leadership_voter){
             .id = id,
-            .health = health_of(c, number),
+            .health = health_of(c, number, f),
             .is_able = is_able(c, number) &&
                        id == replica_id_placed(number, f->replica_epoch, row->placed),
             .behind = replica_last_index(r) - replica_match(r, id),
@@ -229,8 +218,7 @@ bool cluster_reaches_majority(const struct cluster *c, uint32_t group)
     const struct map_group *row = &c->map->groups[group];
     uint32_t reached_count = 0;
     for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
-        bool is_here = r->node == c->identity.number;
-        if (r->role == MAP_VOTER && (is_here || peers_is_connected(c->peers, r->node))) {
+        if (r->role == MAP_VOTER && cluster_reaches(c, r->node)) {
             reached_count++;
         }
     }
@@ -333,7 +321,7 @@ bool cluster_lead_is_fit(const struct cluster *c, uint32_t number)
     const struct node_fact *f = &c->facts[number - 1];
     uint64_t pace_us = is_self ? cluster_lead_pace_us(c) : f->pace_us;
     if (is_self ? own_health(c) != DISK_HEALTH_SOUND
-                : !has_known_disk(c, number) || health_of(c, number) != DISK_HEALTH_SOUND) {
+                : !has_known_disk(c, number) || health_of(c, number, f) != DISK_HEALTH_SOUND) {
         return false;
     }
     return map_node(c->map, number)->health == MAP_UP &&

@@ -8,10 +8,6 @@
 #define NODE_MEMBERS_MS 200u
 /* A node is present if it was heard within this time, in which it sends two statuses. */
 #define NODE_PRESENT_MS (2u * NODE_MESSAGE_EVERY_MS + 500u)
-/* After so long an absence a node is down, and others vote in its place. */
-#define NODE_DOWN_MS_DEFAULT 10000u
-#define NODE_DOWN_OUT_MS_DEFAULT (5u * 60u * 1000u)
-#define NODE_SPREAD_AFTER_MS_DEFAULT 5000u
 /* A removed node that is empty and has not stopped after this time is cut off. */
 #define NODE_FAREWELL_MS 30000u
 /* A leader waits this long after its election, or a failed handover, before it hands over. */
@@ -32,9 +28,6 @@ static inline uint32_t cluster_started_groups(const struct cluster *c)
 /* cluster.c */
 /* Starts what a cluster of one does not need, once the map has another node. */
 void cluster_start_peer_timers(struct cluster *c);
-
-/* directory.c */
-MUST_CHECK enum status cluster_store_identity(struct cluster *c, struct error *error);
 
 /* leave.c */
 /* Adds the stop to a status for that node. Returns how many bytes of it that node understands. */
@@ -66,7 +59,6 @@ enum peer_verdict cluster_copies_judge(struct cluster *c,
                                        const struct peer_hello *hello,
                                        const char **out_reason);
 void cluster_copies_connected(struct cluster *c, const struct peer_hello *hello);
-void cluster_copies_disconnected(struct cluster *c, uint32_t number);
 /* These take a LINEAGE_MESSAGE_CLAIMED and a LINEAGE_MESSAGE_ALIVE. */
 void cluster_copies_claimed(struct cluster *c, uint32_t from, const struct sighting *claimant);
 void cluster_copies_alive(struct cluster *c, uint32_t from, const struct sighting *claimant);
@@ -170,10 +162,6 @@ void cluster_all_facts(const struct cluster *c, struct node_fact out_facts[LIMIT
  * Call it when a status or the map changes.
  */
 void cluster_level_update(struct cluster *c);
-/* Returns false, with a reason, if the peer's build does not understand the cluster's level. */
-bool cluster_level_judge(struct cluster *c,
-                         const struct peer_hello *hello,
-                         const char **out_reason);
 
 /* announce.c */
 void cluster_announce_init(struct cluster *c);

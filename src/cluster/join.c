@@ -12,7 +12,6 @@
  * member answers SALT if the hash has another salt than the default user, as the first one does.
  */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/codec.h"
 #include "cluster/internal.h"
@@ -81,7 +80,7 @@ static void become_member(struct cluster *c)
     cluster_set_damage_hint(c);
     peers_set_self(c->peers, identity->number, identity->start_number + 1);
     env_log(c->env, ENV_LEVEL_INFO, "joined node=%" PRIu32, identity->number);
-    if (cluster_store_identity(c, &error) != STATUS_OK ||
+    if (identity_store(c->env, c->options.data_dir, &c->identity, &error) != STATUS_OK ||
         c->options.open_member(c->options.owner, &error) != STATUS_OK) {
         env_halt(c->env, "%s", error.text);
     }
@@ -175,8 +174,7 @@ void cluster_join_receive(struct cluster *c, struct bytes message)
 static bool is_address_in_use(const struct cluster *c, const char *address)
 {
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
-        if ((n == c->identity.number || peers_is_connected(c->peers, n)) &&
-            strcmp(map_node(c->map, n)->profile.peer, address) == 0) {
+        if (cluster_reaches(c, n) && strcmp(map_node(c->map, n)->profile.peer, address) == 0) {
             return true;
         }
     }

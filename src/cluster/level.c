@@ -8,7 +8,6 @@
  * continue where another one stopped.
  */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/assert.h"
 #include "cluster/internal.h"
@@ -192,21 +191,6 @@ void cluster_level_update(struct cluster *c)
     server_set_level(c->server, c->level, cluster_level_possible(c));
     raise_groups(c);
     update_identity(c, levels_understood(facts, c->map->node_count));
-}
-
-bool cluster_level_judge(struct cluster *c, const struct peer_hello *hello, const char **out_reason)
-{
-    if (hello->level_newest >= c->level) {
-        return true;
-    }
-    (void)snprintf(c->level_reason,
-                   sizeof c->level_reason,
-                   "the cluster is at level %" PRIu32 " and this build understands %" PRIu32
-                   ": upgrade this node",
-                   c->level,
-                   hello->level_newest);
-    *out_reason = c->level_reason;
-    return false;
 }
 
 uint32_t cluster_level_holders(const struct cluster *c, uint32_t out_nodes[LIMIT_NODES])

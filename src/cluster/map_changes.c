@@ -8,8 +8,6 @@
  *   a group's leader           the roles of its replicas, and those that have left
  *   the metadata's leader      which nodes are down, how far a removal has got, and what is hot
  */
-#include <inttypes.h>
-
 #include "base/assert.h"
 #include "cluster/internal.h"
 #include "cluster/members.h"

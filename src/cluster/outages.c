@@ -83,8 +83,7 @@ uint32_t cluster_groups_lost(const struct cluster *c)
 
 static bool is_missing(const struct cluster *c, uint32_t number)
 {
-    return is_silent(c, number) || (map_has_node(c->map, number) && number != c->identity.number &&
-                                    !peers_is_connected(c->peers, number));
+    return is_silent(c, number) || (map_has_node(c->map, number) && !cluster_reaches(c, number));
 }
 
 static void list_missing(const struct cluster *c, char out_list[NODE_REASON_BYTES])

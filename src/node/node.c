@@ -1,7 +1,6 @@
 #include "node/node.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -125,11 +124,6 @@ static void turn_of_guest(void *owner)
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-static void write_info(void *owner, const struct bytes *sections, size_t count, struct buf *out)
-{
-    info_write(owner, sections, count, out);
-}
-
 static void write_hot_keys(void *owner, uint64_t count, uint8_t resp, struct buf *reply)
 {
     const struct node *node = owner;
@@ -147,9 +141,10 @@ static void init_cluster(struct node *node)
         .requirepass = o->requirepass,
         .groups = o->groups,
         .election_timeout_ms = o->election_timeout_ms,
-        .spread_after_ms = o->spread_after_ms,
-        .down_ms = o->down_ms,
-        .down_out_ms = o->down_out_ms,
+        .spread_after_ms =
+            o->spread_after_ms > 0 ? o->spread_after_ms : NODE_SPREAD_AFTER_MS_DEFAULT,
+        .down_ms = o->down_ms > 0 ? o->down_ms : NODE_DOWN_MS_DEFAULT,
+        .down_out_ms = o->down_out_ms > 0 ? o->down_out_ms : NODE_DOWN_OUT_MS_DEFAULT,
         .initial_members = o->cluster,
         .version = DOUGONG_VERSION,
         .level_newest = LEVEL_NEWEST - o->levels_unknown,
@@ -177,9 +172,6 @@ struct node *node_create(struct env *env, const struct node_options *options)
     node->options = *options;
     node->settings = (struct settings)SETTINGS_DEFAULT;
     node->settings.is_expiring = !options->is_expiry_off;
-    if (node->options.log_segment_bytes == 0) {
-        node->options.log_segment_bytes = LOG_SEGMENT_BYTES_DEFAULT;
-    }
     if (node->options.election_timeout_ms == 0) {
         node->options.election_timeout_ms = NODE_ELECTION_TIMEOUT_MS_DEFAULT;
     }
@@ -205,7 +197,7 @@ static void create_peers(struct node *node)
         .level_newest = node->cluster.options.level_newest,
     };
     memcpy(options.node_id, node->cluster.identity.node, PEER_ID_BYTES);
-    node->peers = peers_create(node->env, &options, node_peer_events(), &node->cluster);
+    node->peers = peers_create(node->env, &options, &node_peer_events, &node->cluster);
     node_channels_init(node);
     node->cluster.peers = node->peers;
     memcpy(node->cluster.profile.id, node->cluster.identity.node, MAP_ID_BYTES);
@@ -334,7 +326,7 @@ static enum status start_server(struct node *node, struct error *error)
         .acl = node_users_options(node),
     };
     struct command_server facts = {
-        .info = write_info,
+        .info = info_write,
         .cluster = node_write_cluster,
         .hot_keys = write_hot_keys,
         .owner = node,

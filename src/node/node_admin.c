@@ -20,8 +20,9 @@ static uint32_t acknowledged_replicas(void *owner)
     return fewest / 2;
 }
 
-uint64_t node_applied_entries(const struct node *node)
+uint64_t node_applied_entries(void *owner)
 {
+    const struct node *node = owner;
     uint64_t applied = 0;
     for (uint32_t g = 0; g < node_group_count(node); g++) {
         struct node_group group;
@@ -39,11 +40,6 @@ void node_note_rates(struct node *node)
         [RATE_OUTPUT_BYTES] = node->stats.output_bytes,
     };
     rates_note(&node->rates, env_now_us(node->env), totals);
-}
-
-static uint64_t applied_entries(void *owner)
-{
-    return node_applied_entries(owner);
 }
 
 static void reset_stats(void *owner)
@@ -74,7 +70,7 @@ void node_admin_init(struct node *node)
         .data_dir = node->options.data_dir,
         .wall_us = wall_us,
         .acknowledged_replicas = acknowledged_replicas,
-        .applied_entries = applied_entries,
+        .applied_entries = node_applied_entries,
         .reset_stats = reset_stats,
         .stop = node_want_stop,
         .owner = node,

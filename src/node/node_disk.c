@@ -100,7 +100,8 @@ enum status node_open_disk(struct node *node, struct error *error)
         .rocks_dir = o->open_engine == NULL ? node->store_dir : NULL,
         .reserve = o->disk_reserve,
         .entries_memory = o->buffer_memory / NODE_ENTRIES_PART,
-        .log_segment_bytes = o->log_segment_bytes,
+        .log_segment_bytes =
+            o->log_segment_bytes > 0 ? o->log_segment_bytes : LOG_SEGMENT_BYTES_DEFAULT,
         .log_segments = o->log_segments,
         .is_store_volatile = o->is_store_volatile,
         .changed = on_changed,

@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "base/endian.h"
-#include "base/level.h"
 #include "base/mem.h"
 #include "data/slot.h"
 #include "node/node_internal.h"

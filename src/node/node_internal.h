@@ -46,6 +46,10 @@
 #define NODE_PINNED_PART 2u
 /* Half of cache_memory is for the row cache and half for the engine. */
 #define NODE_CACHE_MEMORY_DEFAULT (2u * STORE_CACHE_BYTES_DEFAULT)
+/* After so long an absence a node is down, and others vote in its place. */
+#define NODE_DOWN_MS_DEFAULT 10000u
+#define NODE_DOWN_OUT_MS_DEFAULT (5u * 60u * 1000u)
+#define NODE_SPREAD_AFTER_MS_DEFAULT 5000u
 /* A node fills at most so many new replicas at a time. The others are created when it is done. */
 #define NODE_ARRIVALS_MAX 8u
 /* A description of damage is truncated to this length, so that the hint still fits after it. */
@@ -129,7 +133,7 @@ void node_stop_end(struct node *node);
 
 /* node_peers.c: connections to other nodes, and their messages. */
 /* The owner of these events is node->cluster. */
-const struct peer_events *node_peer_events(void);
+extern const struct peer_events node_peer_events;
 void node_channels_init(struct node *node);
 
 /* node_groups.c: the replicas on this node. */
@@ -188,7 +192,7 @@ void node_admin_flush(struct node *node);
 /* Updates the rates. Call it at the end of each turn and before reading them. */
 void node_note_rates(struct node *node);
 /* Returns the sum of the applied indexes of all local replicas. */
-uint64_t node_applied_entries(const struct node *node);
+uint64_t node_applied_entries(void *owner);
 
 /* node_locks.c */
 void node_locks_create(struct node *node);

@@ -189,17 +189,13 @@ static void on_disconnected(void *owner, uint32_t number)
     }
 }
 
-const struct peer_events *node_peer_events(void)
-{
-    static const struct peer_events events = {
-        .judge = cluster_judge,
-        .introduce = cluster_copies_introduce,
-        .mistaken = cluster_copies_mistaken,
-        .refused = cluster_refused,
-        .connected = on_connected,
-        .disconnected = on_disconnected,
-        .received = on_received,
-        .guest = cluster_join_answer,
-    };
-    return &events;
-}
+const struct peer_events node_peer_events = {
+    .judge = cluster_judge,
+    .introduce = cluster_copies_introduce,
+    .mistaken = cluster_copies_mistaken,
+    .refused = cluster_refused,
+    .connected = on_connected,
+    .disconnected = on_disconnected,
+    .received = on_received,
+    .guest = cluster_join_answer,
+};

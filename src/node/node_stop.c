@@ -17,7 +17,6 @@
  */
 #include <inttypes.h>
 
-#include "base/assert.h"
 #include "node/node_internal.h"
 
 /* ---- closing --------------------------------------------------------------------------------- */

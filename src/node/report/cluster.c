@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/assert.h"
 #include "base/units.h"
 #include "data/slot.h"
 #include "node/node_internal.h"
@@ -20,16 +19,11 @@ static struct cluster_node_list replicas_of(const struct node *node, uint32_t gr
     };
 }
 
-static bool is_connected(const struct node *node, uint32_t number)
-{
-    return number == node->cluster.identity.number || peers_is_connected(node->peers, number);
-}
-
 static bool is_well(const struct node *node, uint32_t number)
 {
     const struct map_node *row = map_node(node->cluster.map, number);
     bool is_announced = node->cluster.level < LEVEL_MAP || row->profile.client[0] != '\0';
-    return is_connected(node, number) && row->health == MAP_UP && is_announced &&
+    return cluster_reaches(&node->cluster, number) && row->health == MAP_UP && is_announced &&
            stalls_count(node->cluster.stalls, number) == 0;
 }
 
@@ -38,7 +32,7 @@ static void describe_node(const struct node *node, uint32_t number, struct buf *
 {
     const char *gap = out->size > 0 ? "; " : "";
     uint32_t stalled = stalls_count(node->cluster.stalls, number);
-    if (!is_connected(node, number)) {
+    if (!cluster_reaches(&node->cluster, number)) {
         buf_printf(out, "%snode %" PRIu32 " is not connected", gap, number);
     } else if (stalled > 0) {
         buf_printf(out,
@@ -146,7 +140,7 @@ static void write_nodes(struct node *node, int resp, struct buf *reply)
             .weight = mapped->profile.weight,
             .client = (const char *)client.data,
             .is_self = n == node->cluster.identity.number,
-            .is_connected = is_connected(node, n),
+            .is_connected = cluster_reaches(&node->cluster, n),
             .is_disk_full = cluster_is_disk_full(&node->cluster, n),
         };
         count_groups(node, &row);
@@ -223,7 +217,7 @@ static const char *gateway_of(const struct node *node, const struct txn_id *id)
     if (id->start_number <= map_start_closed(node->cluster.map, id->node)) {
         return "gone";
     }
-    return is_connected(node, id->node) ? "connected" : "absent";
+    return cluster_reaches(&node->cluster, id->node) ? "connected" : "absent";
 }
 
 static void write_transaction(void *ctx, const struct txn_shown *shown)

@@ -410,24 +410,16 @@ static void write_cluster(struct node *node, struct buf *out)
 static void write_transactions(struct node *node, struct buf *out)
 {
     struct txn_counts counts = txn_counts(node->txn);
-    const struct {
-        const char *name;
-        uint64_t value;
-    } fields[] = {
-        {"open", counts.open},
-        {"committed", counts.committed},
-        {"watch_failed", counts.changed},
-        {"strict_failed", counts.failed},
-        {"unknown", counts.unknown},
-        {"conflicts", counts.conflicts},
-        {"ordered", counts.pessimistic},
-        {"recovered", counts.recovered},
-        {"read_again", counts.read_again},
-        {"lock_waits", node->stats.lock_waits},
-    };
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
-        buf_printf(out, "transactions_%s:%" PRIu64 "\r\n", fields[i].name, fields[i].value);
-    }
+    write_counter(out, "transactions_open", counts.open);
+    write_counter(out, "transactions_committed", counts.committed);
+    write_counter(out, "transactions_watch_failed", counts.changed);
+    write_counter(out, "transactions_strict_failed", counts.failed);
+    write_counter(out, "transactions_unknown", counts.unknown);
+    write_counter(out, "transactions_conflicts", counts.conflicts);
+    write_counter(out, "transactions_ordered", counts.pessimistic);
+    write_counter(out, "transactions_recovered", counts.recovered);
+    write_counter(out, "transactions_read_again", counts.read_again);
+    write_counter(out, "transactions_lock_waits", node->stats.lock_waits);
 }
 
 /* Counts only the groups with a replica here. With one group, that is all or nothing. */
@@ -489,12 +481,12 @@ static bool is_wanted(const char *section, bool is_extra, const struct bytes *na
     return count == 0 && !is_extra;
 }
 
-void info_write(struct node *node, const struct bytes *names, size_t count, struct buf *out)
+void info_write(void *owner, const struct bytes *names, size_t count, struct buf *out)
 {
     for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
         if (is_wanted(sections[i].name, sections[i].is_extra, names, count)) {
             buf_printf(out, "%s# %s\r\n", out->size > 0 ? "\r\n" : "", sections[i].title);
-            sections[i].write(node, out);
+            sections[i].write(owner, out);
         }
     }
 }

@@ -11,6 +11,6 @@ void info_start(struct node *node);
  * Appends the named sections, each once, in a fixed order; "default" (also if none is named), "all"
  * and "everything" stand for several. Unknown names add nothing.
  */
-void info_write(struct node *node, const struct bytes *names, size_t count, struct buf *out);
+void info_write(void *owner, const struct bytes *names, size_t count, struct buf *out);
 
 #endif

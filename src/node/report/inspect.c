@@ -68,15 +68,13 @@ void node_group(const struct node *node, uint32_t number, struct node_group *out
     out_group->is_settled =
         config.index <= out_group->commit_index &&
         node_members_are_placed(&config, &node->cluster.map->groups[number], replica_id(r));
-    if (node->groups[number].shard != NULL) {
-        struct shard_txn_counts counts = shard_txn_counts(node->groups[number].shard);
-        out_group->prepared = counts.prepared;
-        out_group->txn_records = counts.records;
-        out_group->level = shard_level(node->groups[number].shard);
-        out_group->is_inside_entry = shard_is_inside_entry(node->groups[number].shard);
-        out_group->leases = shard_lease_count(node->groups[number].shard);
-        out_group->pages = shard_page_counts(node->groups[number].shard);
-    }
+    struct shard_txn_counts counts = shard_txn_counts(node->groups[number].shard);
+    out_group->prepared = counts.prepared;
+    out_group->txn_records = counts.records;
+    out_group->level = shard_level(node->groups[number].shard);
+    out_group->is_inside_entry = shard_is_inside_entry(node->groups[number].shard);
+    out_group->leases = shard_lease_count(node->groups[number].shard);
+    out_group->pages = shard_page_counts(node->groups[number].shard);
 }
 
 unsigned node_group_members(const struct node *node,
