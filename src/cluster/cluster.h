@@ -18,8 +18,7 @@
 #define NODE_REASON_BYTES 128u
 #define NODE_GROUP_METADATA 0u
 
-/* The settings are those of node_options, with the default times filled in. Strings are borrowed.
- */
+/* The settings are as in node_options, but no time is 0. The strings are borrowed. */
 struct cluster_options {
     const char *data_dir;
     const char *listen;

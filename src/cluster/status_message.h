@@ -27,7 +27,7 @@ struct node_message {
     uint32_t level;         /* level in the sender's DIR/node, which rules out older builds */
     /* All nodes have confirmed that level. Only peers from LEVEL_PAGES on are told. */
     bool is_confirmed;
-    /* The last byte has these steps of a clean stop (node_stop.c). */
+    /* The last byte has these steps of a clean stop (leave.c). */
     bool is_stopping;
     bool asks_to_close;    /* The sender has nothing left to do before it closes. */
     bool permits_to_close; /* The receiver has asked that, and the sender can do without it. */
