@@ -19,15 +19,16 @@ enum option_type {
     OPTION_TLS,          /* one setting of a struct tls_settings */
 };
 
+/* A row gives the first four members in this order, and the others by name. */
 struct option {
     const char *name;
-    const char *value; /* the value's placeholder in --help */
+    const char *value; /* the value's placeholder in --help; NULL for a flag */
     enum option_type type;
+    uint32_t offset;          /* of the field in the verb's options */
     uint32_t min;             /* for numbers, sizes and times */
     uint32_t max;             /* for numbers and times */
     enum tls_setting setting; /* for TLS */
     const char *fallback;     /* the default as typed; NULL if none, or if `help` describes it */
-    size_t offset;
     const char *help;
 };
 
