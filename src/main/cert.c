@@ -321,8 +321,5 @@ int cert_run(int arg_count, char **args)
         mem_free(c.items[i]);
     }
     mem_free(c.items);
-    if (s != STATUS_OK) {
-        (void)fprintf(stderr, "dougong: %s\n", c.error.text);
-    }
-    return s == STATUS_OK ? EXIT_SUCCESS : EXIT_FAILURE;
+    return usage_exit_status(s, &c.error);
 }

@@ -72,9 +72,9 @@ struct local {
     sigset_t signals;        /* the signals that the loop waits for */
     sigset_t signals_before; /* our original signal mask with SIGHUP, for the children */
     bool has_terminal;       /* The output went to one at the start. */
-    struct buf reply;
-    uint64_t majority_ms; /* last time a majority was running */
-    bool has_failed;      /* a node exited unexpectedly or uncleanly */
+    struct asker asker;      /* without TLS and password */
+    uint64_t majority_ms;    /* last time a majority was running */
+    bool has_failed;         /* a node exited unexpectedly or uncleanly */
     bool is_ready;
 };
 
@@ -215,7 +215,7 @@ static bool lay_out(struct local *l)
         n->number = i + 1;
         (void)snprintf(n->client, sizeof n->client, HOST ":%" PRIu32, port);
         (void)
-            snprintf(n->peer, sizeof n->peer, HOST ":%" PRIu32, port + OPTIONS_PEER_PORT_DISTANCE);
+            snprintf(n->peer, sizeof n->peer, HOST ":%" PRIu32, port + ADDRESS_PEER_PORT_DISTANCE);
         (void)snprintf(n->data, sizeof n->data, "%s/%" PRIu32, l->options.data, n->number);
         int size =
             snprintf(n->log, sizeof n->log, "%s/%" PRIu32 ".log", l->options.data, n->number);
@@ -362,7 +362,7 @@ static void signal_all(const struct local *l, int signal_number)
 }
 
 /*
- * Returns true if the STATUS reply in l->reply shows that the level is about to rise. Even when all
+ * Returns true if the last reply to STATUS shows that the level is about to rise. Even when all
  * nodes run this build, the cluster briefly has an older level and refuses newer commands. With a
  * full disk or a missing node the level may never rise, so that does not count.
  */
@@ -370,51 +370,48 @@ static bool is_level_rising(const struct local *l)
 {
     struct resp_value level = {0};
     struct resp_value disks_full = {0};
-    struct bytes reply = buf_bytes(&l->reply);
+    struct bytes reply = buf_bytes(&l->asker.reply);
     return child_count(l) == l->options.nodes && show_field(reply, "level", &level) == STATUS_OK &&
            level.integer < LEVEL_NEWEST &&
            show_field(reply, "disks_full", &disks_full) == STATUS_OK && disks_full.integer == 0;
 }
 
 /*
- * Returns true if every child reports that the cluster is formed, each group has a leader, and the
- * level has settled.
+ * Returns OK if the node reports that the cluster is formed, each group has a leader, and the level
+ * has settled.
  */
-static bool is_cluster_ready(struct local *l, struct error *out_why)
+static enum status probe(struct local *l, const char *address)
 {
-    const struct bytes words[] = {bytes_of_text("DOUGONG"), bytes_of_text("STATUS")};
+    struct asker *a = &l->asker;
+    struct question q = {.words = {"DOUGONG", "STATUS"}, .timeout_ms = PROBE_TIMEOUT_MS};
+    enum status s = ask_node(a, address, &q);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct resp_value formed = {0};
+    struct resp_value leaderless = {0};
+    if (show_field(buf_bytes(&a->reply), "formed", &formed) != STATUS_OK ||
+        show_field(buf_bytes(&a->reply), "groups_without_leader", &leaderless) != STATUS_OK) {
+        return error_set(&a->error, STATUS_IO, "%s: it does not tell its status", address);
+    }
+    if (formed.integer == 0 || leaderless.integer != 0) {
+        return error_set(&a->error,
+                         STATUS_BUSY,
+                         "%s: %" PRId64 " groups without a leader",
+                         address,
+                         leaderless.integer);
+    }
+    if (formed.integer == 1 && is_level_rising(l)) {
+        return error_set(&a->error, STATUS_BUSY, "%s: the cluster's level rises", address);
+    }
+    return STATUS_OK;
+}
+
+/* Probes every child. If one is not ready, the asker's error says why. */
+static bool is_cluster_ready(struct local *l)
+{
     for (uint32_t i = 0; i < l->options.nodes; i++) {
-        const struct local_node *n = &l->nodes[i];
-        if (n->pid == 0) {
-            continue;
-        }
-        if (ask_node(n->client,
-                     &(struct ask_access){0},
-                     words,
-                     2,
-                     PROBE_TIMEOUT_MS,
-                     &l->reply,
-                     out_why) != STATUS_OK) {
-            return false;
-        }
-        struct resp_value formed = {0};
-        struct resp_value leaderless = {0};
-        struct bytes reply = buf_bytes(&l->reply);
-        if (show_field(reply, "formed", &formed) != STATUS_OK ||
-            show_field(reply, "groups_without_leader", &leaderless) != STATUS_OK) {
-            (void)error_set(out_why, STATUS_IO, "%s: it does not tell its status", n->client);
-            return false;
-        }
-        if (formed.integer == 1 && leaderless.integer == 0 && is_level_rising(l)) {
-            (void)error_set(out_why, STATUS_BUSY, "%s: the cluster's level rises", n->client);
-            return false;
-        }
-        if (formed.integer == 0 || leaderless.integer != 0) {
-            (void)error_set(out_why,
-                            STATUS_BUSY,
-                            "%s: %" PRId64 " groups without a leader",
-                            n->client,
-                            leaderless.integer);
+        if (l->nodes[i].pid != 0 && probe(l, l->nodes[i].client) != STATUS_OK) {
             return false;
         }
     }
@@ -471,13 +468,12 @@ static void watch(struct local *l)
                           l->options.nodes);
         }
         uint64_t took_ms = ask_now_ms() - started_ms;
-        struct error why = {0};
-        if (!l->is_ready && is_cluster_ready(l, &why)) {
+        if (!l->is_ready && is_cluster_ready(l)) {
             l->is_ready = true;
             print_ready(l, ask_now_ms() - started_ms);
         } else if (!l->is_ready && !has_noted && took_ms > NOT_READY_NOTE_MS) {
             has_noted = true;
-            (void)fprintf(stderr, "dougong: not ready yet: %s\n", why.text);
+            (void)fprintf(stderr, "dougong: not ready yet: %s\n", l->asker.error.text);
         }
     }
 }
@@ -598,7 +594,7 @@ int local_run(int arg_count, char **args)
     usage_note_repeated(options.repeated);
     struct local *l = mem_alloc_zero(sizeof *l);
     l->options = options;
-    buf_init(&l->reply, ASK_REPLY_BYTES_MAX);
+    buf_init(&l->asker.reply, ASK_REPLY_BYTES_MAX);
     int exit_status = EXIT_FAILURE;
     if (!lay_out(l)) {
         (void)fprintf(stderr, "dougong: --data: the path is too long\n");
@@ -607,7 +603,7 @@ int local_run(int arg_count, char **args)
         take_signals(l);
         exit_status = run_cluster(l);
     }
-    buf_deinit(&l->reply);
+    asker_deinit(&l->asker);
     mem_free(l);
     return exit_status;
 }

@@ -35,7 +35,7 @@
 
 struct lock {
     struct options_lock options;
-    struct ask_access access;
+    struct asker asker;
     char owner[OWNER_BYTES];
     char token[NUMBER_BYTES];
     uint64_t since_ms; /* The lease counts from here. */
@@ -43,8 +43,6 @@ struct lock {
     bool has_worked;  /* The node was seen to work during the last wait. */
     bool may_recover; /* Some node has answered, so --connect is not simply wrong. */
     bool is_lost;     /* The cluster has said that the token does not hold the lock. */
-    struct buf reply;
-    struct error error;
 };
 
 static struct guard_deadline deadline_of(const struct lock *l)
@@ -61,11 +59,20 @@ static uint64_t left_until(uint64_t end_ms)
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-/* Takes the head of a reply. Returns BUSY for an error that another try may mend, else INVALID. */
-static enum status read_head(struct lock *l, struct bytes *reply, struct resp_value *out_head)
+/*
+ * Asks the current node, and takes the head off its reply. An error reply gives BUSY if another try
+ * may mend it, else INVALID.
+ */
+static enum status ask(struct lock *l,
+                       const struct question *q,
+                       struct resp_value *out_head,
+                       struct bytes *out_rest)
 {
     static const char *const transient[] = {"CLUSTERDOWN", "TRYAGAIN", "UNKNOWNRESULT", "LOADING"};
-    enum status s = resp_value_read(reply, out_head);
+    const char *address = ask_current(&l->asker);
+    enum status s = ask_node(&l->asker, address, q);
+    *out_rest = buf_bytes(&l->asker.reply);
+    s = s == STATUS_OK ? resp_value_read(out_rest, out_head) : s;
     if (s != STATUS_OK ||
         (out_head->type != RESP_TYPE_ERROR && out_head->type != RESP_TYPE_BULK_ERROR)) {
         return s;
@@ -76,17 +83,7 @@ static enum status read_head(struct lock *l, struct bytes *reply, struct resp_va
     }
     char text[ASK_PRINTABLE_BYTES];
     ask_printable(out_head->text, text);
-    const char *hint = ask_hint(text);
-    const char *address = ask_current(&l->access);
-    return error_set(&l->error, s, "%s: %s%s", address, text, hint != NULL ? hint : "");
-}
-
-static enum status refuse_reply(struct lock *l)
-{
-    return error_set(&l->error,
-                     STATUS_MALFORMED,
-                     "%s does not answer like a dougong node",
-                     ask_current(&l->access));
+    return error_set(&l->asker.error, s, "%s: %s%s", address, text, ask_hint(text));
 }
 
 /* Sends LOCK.EXTEND or LOCK.RELEASE to the current node, and gives the number that it answers. */
@@ -95,22 +92,15 @@ static enum status ask_as_holder(struct lock *l,
                                  uint64_t timeout_ms,
                                  uint64_t *out_number)
 {
-    const struct bytes words[] = {bytes_of_text(command),
-                                  bytes_of_text(l->options.name),
-                                  bytes_of_text(l->owner),
-                                  bytes_of_text(l->token)};
-    struct buf reply;
-    struct resp_value v = {0};
-    buf_init(&reply, ASK_REPLY_BYTES_MAX);
     unsigned ms = timeout_ms < ASK_TIMEOUT_MS ? (unsigned)timeout_ms : ASK_TIMEOUT_MS;
-    enum status s = ask_node(ask_current(&l->access), &l->access, words, 4, ms, &reply, &l->error);
-    struct bytes rest = buf_bytes(&reply);
-    s = s == STATUS_OK ? read_head(l, &rest, &v) : s;
+    struct question q = {.words = {command, l->options.name, l->owner, l->token}, .timeout_ms = ms};
+    struct resp_value v = {0};
+    struct bytes rest;
+    enum status s = ask(l, &q, &v, &rest);
     if (s == STATUS_OK && (v.type != RESP_TYPE_INTEGER || v.integer < 0)) {
-        s = refuse_reply(l);
+        s = ask_refuse_reply(&l->asker, ask_current(&l->asker));
     }
     *out_number = (uint64_t)v.integer;
-    buf_deinit(&reply);
     return s;
 }
 
@@ -126,7 +116,7 @@ static bool is_node_of_use(void *owner)
     uint64_t none = 0;
     enum status s = ask_as_holder(l, "LOCK.EXTEND", ASK_TIMEOUT_MS, &none);
     l->has_worked = l->has_worked || s == STATUS_OK;
-    return s != STATUS_IO && (s != STATUS_BUSY || l->access.nodes->count == 1);
+    return s != STATUS_IO && (s != STATUS_BUSY || l->asker.nodes->count == 1);
 }
 
 static enum status take_grant(struct lock *l, struct bytes rest, uint64_t sent_ms)
@@ -139,7 +129,7 @@ static enum status take_grant(struct lock *l, struct bytes rest, uint64_t sent_m
         resp_value_read(&rest, &lease) != STATUS_OK || lease.integer < 0 ||
         lease.integer > LIMIT_LEASE_MS || resp_value_read(&rest, &waited) != STATUS_OK ||
         waited.integer < 0) {
-        return refuse_reply(l);
+        return ask_refuse_reply(&l->asker, ask_current(&l->asker));
     }
     (void)snprintf(l->token, sizeof l->token, "%" PRId64, number);
     uint64_t granted_ms = sent_ms + (uint64_t)waited.integer;
@@ -157,32 +147,22 @@ static enum status ask_for_lock(struct lock *l, uint64_t wait_ms)
     wait_ms = wait_ms < LIMIT_LEASE_MS ? wait_ms : LIMIT_LEASE_MS;
     (void)snprintf(ttl, sizeof ttl, "%" PRIu32, l->options.ttl_ms);
     (void)snprintf(wait, sizeof wait, "%" PRIu64, wait_ms);
-    const struct bytes words[] = {bytes_of_text("LOCK.ACQUIRE"),
-                                  bytes_of_text(l->options.name),
-                                  bytes_of_text(l->owner),
-                                  bytes_of_text("TTL"),
-                                  bytes_of_text(ttl),
-                                  bytes_of_text("WAIT"),
-                                  bytes_of_text(wait),
-                                  bytes_of_text("SHARED")};
-    struct ask_access waiting = l->access;
-    waiting.keeps_waiting = is_node_of_use;
-    waiting.owner = l;
-    uint64_t sent_ms = guard_now_ms();
-    enum status s = ask_node(ask_current(&waiting),
-                             &waiting,
-                             words,
-                             l->options.is_shared ? 8 : 7,
-                             (unsigned)wait_ms + ANSWER_MS,
-                             &l->reply,
-                             &l->error);
-    struct bytes rest = buf_bytes(&l->reply);
+    const char *mode = l->options.is_shared ? "SHARED" : NULL;
+    struct question q = {
+        .words = {"LOCK.ACQUIRE", l->options.name, l->owner, "TTL", ttl, "WAIT", wait, mode},
+        .timeout_ms = (unsigned)wait_ms + ANSWER_MS,
+        .keeps_waiting = is_node_of_use,
+        .owner = l,
+    };
     struct resp_value head = {0};
-    s = s == STATUS_OK ? read_head(l, &rest, &head) : s;
+    struct bytes rest;
+    uint64_t sent_ms = guard_now_ms();
+    enum status s = ask(l, &q, &head, &rest);
     if (s != STATUS_OK || resp_value_is_null(&head)) {
         return s == STATUS_OK ? STATUS_INCOMPLETE : s;
     }
-    return head.type == RESP_TYPE_ARRAY ? take_grant(l, rest, sent_ms) : refuse_reply(l);
+    return head.type == RESP_TYPE_ARRAY ? take_grant(l, rest, sent_ms)
+                                        : ask_refuse_reply(&l->asker, ask_current(&l->asker));
 }
 
 /* Asks the nodes in turn, and again while the wait lasts. It is safe to repeat the request. */
@@ -207,10 +187,10 @@ static enum status acquire(struct lock *l, uint64_t end_ms)
         failures++;
         bool is_hopeful = l->may_recover && (s == STATUS_IO || s == STATUS_BUSY) &&
                           left_until(end_ms) > 0 && left_until(give_up_ms) > 0;
-        if (failures >= l->access.nodes->count && !is_hopeful) {
+        if (failures >= l->asker.nodes->count && !is_hopeful) {
             return s;
         }
-        ask_turn_to_next(&l->access);
+        ask_turn_to_next(&l->asker);
         (void)poll(NULL, 0, RETRY_MS);
     }
 }
@@ -226,7 +206,7 @@ static enum status take(struct lock *l)
             return s;
         }
     }
-    return error_set(&l->error, STATUS_BUSY, "the cluster answers too slowly; raise --ttl");
+    return error_set(&l->asker.error, STATUS_BUSY, "the cluster answers too slowly; raise --ttl");
 }
 
 /* ---- holding it ------------------------------------------------------------------------------ */
@@ -240,10 +220,10 @@ static uint64_t renew(struct lock *l)
         return UINT64_MAX;
     }
     /* A node that hangs must leave time for the others. */
-    uint64_t timeout_ms = l->access.nodes->count > 1 ? left_ms / 2 + 1 : left_ms;
+    uint64_t timeout_ms = l->asker.nodes->count > 1 ? left_ms / 2 + 1 : left_ms;
     uint64_t lease_ms = 0;
     if (ask_as_holder(l, "LOCK.EXTEND", timeout_ms, &lease_ms) != STATUS_OK) {
-        ask_turn_to_next(&l->access);
+        ask_turn_to_next(&l->asker);
         return guard_now_ms() + (left_ms / 8 < RETRY_MS ? left_ms / 8 : RETRY_MS);
     }
     if (lease_ms == 0) {
@@ -252,7 +232,7 @@ static uint64_t renew(struct lock *l)
         guard_set_deadline((struct guard_deadline){0});
         return UINT64_MAX;
     }
-    l->error = (struct error){0};
+    l->asker.error = (struct error){0};
     l->since_ms = sent_ms;
     l->lease_ms = lease_ms < l->options.ttl_ms ? lease_ms : l->options.ttl_ms;
     guard_set_deadline(deadline_of(l));
@@ -262,14 +242,14 @@ static uint64_t renew(struct lock *l)
 /* Returns false if no node has confirmed it. The lease then ends by itself. */
 static bool release(struct lock *l)
 {
-    for (uint32_t i = 0; i < l->access.nodes->count; i++) {
+    for (uint32_t i = 0; i < l->asker.nodes->count; i++) {
         uint64_t count = 0;
         if (ask_as_holder(l, "LOCK.RELEASE", l->options.ttl_ms, &count) == STATUS_OK) {
             /* An earlier try may have released it. */
             l->is_lost = count == 0 && i == 0 && left_until(deadline_of(l).kill_ms) > 0;
             return true;
         }
-        ask_turn_to_next(&l->access);
+        ask_turn_to_next(&l->asker);
     }
     return false;
 }
@@ -286,11 +266,11 @@ static int hold(struct lock *l)
 {
     int exit_status = EXIT_CANNOT_RUN;
     enum guard_end end = GUARD_RUNS;
-    l->error = (struct error){0};
+    l->asker.error = (struct error){0};
     if (setenv("DOUGONG_TOKEN", l->token, 1) != 0 ||
         setenv("DOUGONG_LOCK", l->options.name, 1) != 0 ||
-        guard_start(l->options.command, deadline_of(l), &l->error) != STATUS_OK) {
-        say(l, "the command cannot be started", l->error.text);
+        guard_start(l->options.command, deadline_of(l), &l->asker.error) != STATUS_OK) {
+        say(l, "the command cannot be started", l->asker.error.text);
         (void)release(l);
         return exit_status;
     }
@@ -303,10 +283,12 @@ static int hold(struct lock *l)
     } else if (end == GUARD_CUT && l->is_lost) {
         say(l, "the command was ended, because the lock was lost", "");
     } else if (end == GUARD_CUT) {
-        say(l, "the command was ended, because the lease was not renewed in time", l->error.text);
+        say(l,
+            "the command was ended, because the lease was not renewed in time",
+            l->asker.error.text);
     }
     if (!l->is_lost && !release(l)) {
-        say(l, "it may stay held until its lease ends", l->error.text);
+        say(l, "it may stay held until its lease ends", l->asker.error.text);
     } else if (end == GUARD_DONE && l->is_lost) {
         say(l, "it was lost before it could be released", "");
     }
@@ -319,7 +301,7 @@ static enum status name_owner(struct lock *l)
     char host[HOST_NAME_MAX + 1] = "";
     uint64_t chance = 0;
     if (gethostname(host, HOST_NAME_MAX) != 0 || getentropy(&chance, sizeof chance) != 0) {
-        return error_set(&l->error, STATUS_IO, "no name for its owner: %s", strerror(errno));
+        return error_set(&l->asker.error, STATUS_IO, "no name for its owner: %s", strerror(errno));
     }
     (void)snprintf(l->owner, sizeof l->owner, "%s:%ld:%016" PRIx64, host, (long)getpid(), chance);
     return STATUS_OK;
@@ -328,12 +310,11 @@ static enum status name_owner(struct lock *l)
 int lock_run(int arg_count, char **args)
 {
     struct lock l = {.token = "1"};
-    if (options_parse_lock(arg_count, args, &l.options, &l.error) != STATUS_OK ||
-        ask_access_init(&l.access, &l.options.access, arg_count, args, &l.error) != STATUS_OK) {
-        return usage_refuse(&l.error);
+    if (options_parse_lock(arg_count, args, &l.options, &l.asker.error) != STATUS_OK ||
+        asker_init(&l.asker, &l.options.access, arg_count, args) != STATUS_OK) {
+        return usage_refuse(&l.asker.error);
     }
     usage_note_repeated(l.options.repeated);
-    buf_init(&l.reply, ASK_REPLY_BYTES_MAX);
     enum status s = name_owner(&l);
     s = s == STATUS_OK ? take(&l) : s;
     int exit_status = EXIT_UNAVAILABLE;
@@ -343,9 +324,8 @@ int lock_run(int arg_count, char **args)
         say(&l, "not granted within --wait", "");
         exit_status = EXIT_FAILURE;
     } else {
-        say(&l, "the command was not run", l.error.text);
+        say(&l, "the command was not run", l.asker.error.text);
     }
-    buf_deinit(&l.reply);
-    ask_access_deinit(&l.access);
+    asker_deinit(&l.asker);
     return exit_status;
 }

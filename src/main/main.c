@@ -34,14 +34,14 @@ struct program {
 };
 
 static const struct query queries[] = {
-    {.verb = "status", .subcommand = "STATUS"},
-    {.verb = "nodes", .subcommand = "NODES"},
-    {.verb = "groups", .subcommand = "GROUPS"},
-    {.verb = "transactions", .subcommand = "TRANSACTIONS"},
-    {.verb = "moves", .subcommand = "MOVES"},
-    {.verb = "locks", .subcommand = "LOCKS"},
+    {.verb = "status", .command = "DOUGONG", .subcommand = "STATUS"},
+    {.verb = "nodes", .command = "DOUGONG", .subcommand = "NODES"},
+    {.verb = "groups", .command = "DOUGONG", .subcommand = "GROUPS"},
+    {.verb = "transactions", .command = "DOUGONG", .subcommand = "TRANSACTIONS"},
+    {.verb = "moves", .command = "DOUGONG", .subcommand = "MOVES"},
+    {.verb = "locks", .command = "DOUGONG", .subcommand = "LOCKS"},
     {.verb = "hotkeys", .command = "HOTKEYS"},
-    {.verb = "locate", .subcommand = "LOCATE", .needs_key = true},
+    {.verb = "locate", .command = "DOUGONG", .subcommand = "LOCATE", .needs_key = true},
 };
 
 #define QUERY_COUNT (sizeof queries / sizeof queries[0])
@@ -175,15 +175,13 @@ static int run(const struct options *options)
     node_options.stop_wanted_owner = &program;
     program.node = node_create(uv_env_port(program.env), &node_options);
     struct error error;
-    int exit_status = EXIT_SUCCESS;
-    if (node_start(program.node, &error) == STATUS_OK) {
+    enum status s = node_start(program.node, &error);
+    if (s == STATUS_OK) {
         uv_env_on_signal(program.env, on_signal, &program);
         uv_env_catch_sighup(program.env);
         uv_env_run(program.env);
-    } else {
-        (void)fprintf(stderr, "dougong: %s\n", error.text);
-        exit_status = EXIT_FAILURE;
     }
+    int exit_status = usage_exit_status(s, &error);
     uv_env_destroy(program.env);
     node_destroy(program.node);
     return exit_status;
@@ -242,13 +240,22 @@ static int serve(int arg_count, char **args)
     }
     usage_note_repeated(options.repeated);
     usage_note_small_sizes(&options.small_sizes);
-    if (options.join.count > 0 && !has_identity(options.data) &&
-        try_listening(&options, &error) != STATUS_OK) {
-        (void)fprintf(stderr, "dougong: %s\n", error.text);
-        return EXIT_FAILURE;
-    }
-    return run(&options);
+    bool is_joining = options.join.count > 0 && !has_identity(options.data);
+    enum status s = is_joining ? try_listening(&options, &error) : STATUS_OK;
+    return s == STATUS_OK ? run(&options) : usage_exit_status(s, &error);
 }
+
+static const struct {
+    const char *name;
+    int (*run)(int arg_count, char **args);
+} verbs[] = {
+    {"server", serve},
+    {"rebuild", rebuild_run},
+    {"cert", cert_run},
+    {"local", local_run},
+    {"lock", lock_run},
+    {"ring", ring_run},
+};
 
 static bool is_one_of(const char *word, const char *a, const char *b, const char *c)
 {
@@ -274,23 +281,10 @@ int main(int argc, char **argv)
     if (manual_check_verb(verb, &error) != STATUS_OK) {
         return usage_refuse(&error);
     }
-    if (strcmp(verb, "server") == 0) {
-        return serve(arg_count, args);
-    }
-    if (strcmp(verb, "rebuild") == 0) {
-        return rebuild_run(arg_count, args);
-    }
-    if (strcmp(verb, "cert") == 0) {
-        return cert_run(arg_count, args);
-    }
-    if (strcmp(verb, "local") == 0) {
-        return local_run(arg_count, args);
-    }
-    if (strcmp(verb, "lock") == 0) {
-        return lock_run(arg_count, args);
-    }
-    if (strcmp(verb, "ring") == 0) {
-        return ring_run(arg_count, args);
+    for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
+        if (strcmp(verb, verbs[i].name) == 0) {
+            return verbs[i].run(arg_count, args);
+        }
     }
     if (strcmp(verb, "drain") == 0 || strcmp(verb, "remove") == 0) {
         return order_run(strcmp(verb, "remove") == 0, arg_count, args);

@@ -21,14 +21,12 @@
 
 struct order {
     struct options_order options;
-    struct ask_access access;
+    struct asker asker;
     bool is_removal;
     int64_t number;
     char watched[ADDRESS_BYTES]; /* the node that is asked how it goes; empty until one answers */
-    struct buf reply;
-    struct error error;
-    bool has_begun;     /* The watched node has heard of the order. */
-    uint64_t moving_ms; /* when a copy was last seen to move */
+    bool has_begun;              /* The watched node has heard of the order. */
+    uint64_t moving_ms;          /* when a copy was last seen to move */
     uint64_t said_ms;
     char said[LINE_BYTES];
 };
@@ -49,22 +47,19 @@ struct sight {
 /* Sends DOUGONG with this subcommand, and returns the rows of the reply. */
 static enum status ask_rows(struct order *o, const char *what, struct bytes *out_rows)
 {
-    struct bytes words[] = {bytes_of_text("DOUGONG"), bytes_of_text(what)};
+    struct question q = {.words = {"DOUGONG", what}, .timeout_ms = ASK_TIMEOUT_MS};
     struct resp_value head = {0};
     enum status s = STATUS_OK;
     if (o->watched[0] == '\0') {
-        s = query_ask_any(&o->access, words, 2, &o->reply, &o->error);
-        (void)snprintf(o->watched, sizeof o->watched, "%s", ask_current(&o->access));
+        s = query_ask_any(&o->asker, &q);
+        (void)snprintf(o->watched, sizeof o->watched, "%s", ask_current(&o->asker));
     } else {
-        s = query_ask(o->watched, &o->access, words, 2, ASK_TIMEOUT_MS, &o->reply, &o->error);
+        s = query_ask(&o->asker, o->watched, &q);
     }
-    *out_rows = buf_bytes(&o->reply);
+    *out_rows = buf_bytes(&o->asker.reply);
     if (s == STATUS_OK &&
         (resp_value_read(out_rows, &head) != STATUS_OK || head.type != RESP_TYPE_ARRAY)) {
-        return error_set(&o->error,
-                         STATUS_MALFORMED,
-                         "%s does not answer like a dougong node",
-                         o->watched);
+        return ask_refuse_reply(&o->asker, o->watched);
     }
     return s;
 }
@@ -77,7 +72,7 @@ static void choose_watched(struct order *o, struct bytes rows)
     struct bytes row;
     struct bytes other = {0};
     bool is_self = false;
-    while (show_take_row(&rows, &row)) {
+    while (resp_reply_take(&rows, &row)) {
         if (show_number(row, "node") == o->number) {
             is_self = show_number(row, "self") == 1;
         } else if (show_number(row, "connected") == 1 &&
@@ -94,16 +89,16 @@ static enum status give(struct order *o)
 {
     struct bytes rows;
     enum status s = ask_rows(o, "NODES", &rows);
-    s = s == STATUS_OK ? query_find_node(rows, o->options.node, &o->number, &o->error) : s;
+    s = s == STATUS_OK ? query_find_node(rows, o->options.node, &o->number, &o->asker.error) : s;
     if (s != STATUS_OK) {
         return s;
     }
     choose_watched(o, rows);
     /* A node that has a plain port announces that one, which --tls cannot use. */
-    if (o->access.tls != NULL && !o->options.is_detached &&
-        strcmp(o->watched, ask_current(&o->access)) != 0 &&
+    if (o->asker.tls != NULL && !o->options.is_detached &&
+        strcmp(o->watched, ask_current(&o->asker)) != 0 &&
         ask_rows(o, "NODES", &rows) != STATUS_OK) {
-        return error_set(&o->error,
+        return error_set(&o->asker.error,
                          STATUS_INVALID,
                          "the removal could not be watched at %s; --connect to a node that stays, "
                          "or give --no-wait",
@@ -111,20 +106,10 @@ static enum status give(struct order *o)
     }
     char number[sizeof "-9223372036854775808"];
     (void)snprintf(number, sizeof number, "%" PRId64, o->number);
-    struct bytes words[] = {
-        bytes_of_text("DOUGONG"),
-        bytes_of_text(o->is_removal ? "REMOVE" : "DRAIN"),
-        bytes_of_text(number),
-        bytes_of_text(o->options.is_undone ? "UNDO" : "FORCE"),
-    };
-    size_t count = o->options.is_undone || o->options.is_forced ? 4 : 3;
-    return query_ask(ask_current(&o->access),
-                     &o->access,
-                     words,
-                     count,
-                     ORDER_TIMEOUT_MS,
-                     &o->reply,
-                     &o->error);
+    const char *how = o->options.is_undone ? "UNDO" : o->options.is_forced ? "FORCE" : NULL;
+    struct question q = {.words = {"DOUGONG", o->is_removal ? "REMOVE" : "DRAIN", number, how},
+                         .timeout_ms = ORDER_TIMEOUT_MS};
+    return query_ask(&o->asker, ask_current(&o->asker), &q);
 }
 
 /* ---- watching -------------------------------------------------------------------------------- */
@@ -146,7 +131,7 @@ static enum status look(struct order *o, struct sight *out)
     struct bytes row;
     *out = (struct sight){.percent = -1, .seconds_left = -1};
     enum status s = ask_rows(o, "NODES", &rows);
-    while (s == STATUS_OK && show_take_row(&rows, &row)) {
+    while (s == STATUS_OK && resp_reply_take(&rows, &row)) {
         if (show_number(row, "node") == o->number) {
             ask_printable(show_text(row, "state"), out->state);
             out->replicas = show_number(row, "replicas");
@@ -154,7 +139,7 @@ static enum status look(struct order *o, struct sight *out)
         }
     }
     s = s == STATUS_OK ? ask_rows(o, "MOVES", &rows) : s;
-    while (s == STATUS_OK && show_take_row(&rows, &row)) {
+    while (s == STATUS_OK && resp_reply_take(&rows, &row)) {
         count_move(row, out);
     }
     return s;
@@ -190,7 +175,7 @@ static enum status end_stuck(struct order *o, const struct sight *seen)
 {
     if (o->is_removal) {
         return error_set(
-            &o->error,
+            &o->asker.error,
             STATUS_BUSY,
             "the copies of node %" PRId64
             " have nowhere to go; it leaves as soon as another node joins or comes back",
@@ -209,7 +194,7 @@ static enum status judge(struct order *o, const struct sight *seen)
 {
     bool is_member = strcmp(seen->state, "member") == 0;
     if (is_member && o->has_begun) {
-        return error_set(&o->error,
+        return error_set(&o->asker.error,
                          STATUS_INVALID,
                          "node %" PRId64 " is not drained any more",
                          o->number);
@@ -240,7 +225,7 @@ static enum status watch(struct order *o)
         (void)usleep(LOOK_US);
         s = look(o, &seen);
         if (s != STATUS_OK) {
-            return error_wrap(&o->error, s, "the order stands, but cannot be watched");
+            return error_wrap(&o->asker.error, s, "the order stands, but cannot be watched");
         }
         s = judge(o, &seen);
     }
@@ -250,12 +235,11 @@ static enum status watch(struct order *o)
 int order_run(bool is_removal, int arg_count, char **args)
 {
     struct order o = {.is_removal = is_removal};
-    if (options_parse_order(arg_count, args, is_removal, &o.options, &o.error) != STATUS_OK ||
-        ask_access_init(&o.access, &o.options.access, arg_count, args, &o.error) != STATUS_OK) {
-        return usage_refuse(&o.error);
+    if (options_parse_order(arg_count, args, is_removal, &o.options, &o.asker.error) != STATUS_OK ||
+        asker_init(&o.asker, &o.options.access, arg_count, args) != STATUS_OK) {
+        return usage_refuse(&o.asker.error);
     }
     usage_note_repeated(o.options.repeated);
-    buf_init(&o.reply, ASK_REPLY_BYTES_MAX);
     enum status s = give(&o);
     if (s == STATUS_OK && o.options.is_undone) {
         (void)printf("node %" PRId64 " may hold copies and lead again\n", o.number);
@@ -266,10 +250,6 @@ int order_run(bool is_removal, int arg_count, char **args)
     } else if (s == STATUS_OK) {
         s = watch(&o);
     }
-    buf_deinit(&o.reply);
-    ask_access_deinit(&o.access);
-    if (s != STATUS_OK) {
-        (void)fprintf(stderr, "dougong: %s\n", o.error.text);
-    }
-    return s == STATUS_OK ? EXIT_SUCCESS : EXIT_FAILURE;
+    asker_deinit(&o.asker);
+    return usage_exit_status(s, &o.asker.error);
 }

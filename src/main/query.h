@@ -14,36 +14,23 @@
 
 struct query {
     const char *verb;
-    const char *subcommand; /* the DOUGONG subcommand to send */
-    const char *command;    /* is sent instead, if it is not NULL */
-    bool needs_key;
+    const char *command;
+    const char *subcommand; /* NULL if there is none */
+    bool needs_key;         /* The key follows the subcommand. */
 };
 
 /* Takes the arguments after the verb, and returns the exit status. */
 int query_run(const struct query *query, int arg_count, char **args);
 
 /* Works like ask_node, but an error reply is an error too, and errors come with advice. */
-MUST_CHECK enum status query_ask(const char *address,
-                                 const struct ask_access *access,
-                                 const struct bytes *words,
-                                 size_t word_count,
-                                 unsigned timeout_ms,
-                                 struct buf *out_reply,
-                                 struct error *error);
+MUST_CHECK enum status query_ask(struct asker *a, const char *address, const struct question *q);
 /*
  * Asks the nodes of --connect in turn until one answers without an error. That one is the current
  * node from then on. The command must be safe to repeat.
  */
-MUST_CHECK enum status query_ask_any(struct ask_access *access,
-                                     const struct bytes *words,
-                                     size_t word_count,
-                                     struct buf *out_reply,
-                                     struct error *error);
-/* Prints the reply from this address as a table or as JSON. */
-MUST_CHECK enum status query_show(const struct options_query *options,
-                                  const char *address,
-                                  struct bytes reply,
-                                  struct error *error);
+MUST_CHECK enum status query_ask_any(struct asker *a, const struct question *q);
+/* Prints a->reply, which is from the current node, as a table or as JSON. */
+MUST_CHECK enum status query_show(struct asker *a, bool is_json, bool is_watching);
 /* Finds a node by its number or an address, in the rows of DOUGONG NODES. A number is not checked.
  */
 MUST_CHECK enum status query_find_node(struct bytes rows,

@@ -66,8 +66,7 @@ int rebuild_run(int arg_count, char **args)
                                        : node_rebuild(uv_env_port(env), data_dir, &error);
     uv_env_destroy(env);
     if (s != STATUS_OK) {
-        (void)fprintf(stderr, "dougong: %s\n", error.text);
-        return EXIT_FAILURE;
+        return usage_exit_status(s, &error);
     }
     if (options.keeps_data) {
         (void)printf("The data is kept, and the node may start again. Writes that it has "

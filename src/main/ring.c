@@ -21,13 +21,11 @@
 
 struct ring {
     struct options_ring options;
-    struct ask_access access;
+    struct asker asker;
     struct map *map;
     struct ring_view view;
-    struct buf reply;
     struct buf rows; /* what is to be shown, as RESP3 maps */
     size_t row_count;
-    struct error error;
 };
 
 /* ---- asking ---------------------------------------------------------------------------------- */
@@ -37,9 +35,9 @@ static enum status ask(struct ring *r,
                        struct resp_value *out_head,
                        struct bytes *out_rest)
 {
-    struct bytes words[] = {bytes_of_text("DOUGONG"), bytes_of_text(what)};
-    enum status s = query_ask_any(&r->access, words, 2, &r->reply, &r->error);
-    *out_rest = buf_bytes(&r->reply);
+    struct question q = {.words = {"DOUGONG", what}, .timeout_ms = ASK_TIMEOUT_MS};
+    enum status s = query_ask_any(&r->asker, &q);
+    *out_rest = buf_bytes(&r->asker.reply);
     return s == STATUS_OK ? resp_value_read(out_rest, out_head) : s;
 }
 
@@ -54,13 +52,13 @@ static enum status fetch(struct ring *r)
     }
     r->map = map_parse(v.text);
     if (r->map == NULL) {
-        return error_set(&r->error,
+        return error_set(&r->asker.error,
                          STATUS_MALFORMED,
                          "%s: this map cannot be read; is it a dougong node of this version?",
-                         ask_current(&r->access));
+                         ask_current(&r->asker));
     }
     s = ask(r, "GROUPS", &v, &rows);
-    for (uint32_t g = 0; s == STATUS_OK && g < r->map->group_count && show_take_row(&rows, &row);
+    for (uint32_t g = 0; s == STATUS_OK && g < r->map->group_count && resp_reply_take(&rows, &row);
          g++) {
         int64_t leader = show_number(row, "leader");
         r->view.leaders[g] = leader > 0 && leader <= r->map->node_count ? (uint32_t)leader : 0;
@@ -133,7 +131,10 @@ static enum status add(struct ring *r)
     map_set_word(profile.zone, r->options.zone);
     map_set_word(profile.host, r->options.host_name);
     if (map_join(r->map, &profile) == 0) {
-        return error_set(&r->error, STATUS_INVALID, "a cluster has at most %u nodes", LIMIT_NODES);
+        return error_set(&r->asker.error,
+                         STATUS_INVALID,
+                         "a cluster has at most %u nodes",
+                         LIMIT_NODES);
     }
     return STATUS_OK;
 }
@@ -144,11 +145,11 @@ static enum status remove_node(struct ring *r)
     struct bytes rows;
     int64_t number = 0;
     enum status s = ask(r, "NODES", &head, &rows);
-    s = s == STATUS_OK ? query_find_node(rows, r->options.remove, &number, &r->error) : s;
+    s = s == STATUS_OK ? query_find_node(rows, r->options.remove, &number, &r->asker.error) : s;
     if (s == STATUS_OK && (number < 1 || number > LIMIT_NODES)) {
-        return error_set(&r->error, STATUS_INVALID, "there is no node %" PRId64, number);
+        return error_set(&r->asker.error, STATUS_INVALID, "there is no node %" PRId64, number);
     }
-    return s == STATUS_OK ? map_remove(r->map, (uint32_t)number, false, &r->error) : s;
+    return s == STATUS_OK ? map_remove(r->map, (uint32_t)number, false, &r->asker.error) : s;
 }
 
 struct forecast {
@@ -237,21 +238,21 @@ static enum status draw(struct ring *r)
     is_written = file != NULL && fclose(file) == 0 && is_written;
     int why = errno;
     buf_deinit(&svg);
-    return is_written ? STATUS_OK
-                      : error_set(&r->error, STATUS_IO, "%s: %s", r->options.svg, strerror(why));
+    return is_written
+               ? STATUS_OK
+               : error_set(&r->asker.error, STATUS_IO, "%s: %s", r->options.svg, strerror(why));
 }
 
 static enum status print(struct ring *r)
 {
-    struct options_query as = {.is_json = r->options.is_json};
-    if (r->row_count == 0 && !as.is_json) {
+    if (r->row_count == 0 && !r->options.is_json) {
         (void)puts("nothing would move");
         return STATUS_OK;
     }
-    buf_clear(&r->reply, ASK_REPLY_BYTES_MAX);
-    resp_write_array(&r->reply, r->row_count);
-    buf_append(&r->reply, r->rows.data, r->rows.size);
-    return query_show(&as, ask_current(&r->access), buf_bytes(&r->reply), &r->error);
+    buf_clear(&r->asker.reply, ASK_REPLY_BYTES_MAX);
+    resp_write_array(&r->asker.reply, r->row_count);
+    buf_append(&r->asker.reply, r->rows.data, r->rows.size);
+    return query_show(&r->asker, r->options.is_json, false);
 }
 
 static enum status run(struct ring *r)
@@ -275,20 +276,15 @@ static enum status run(struct ring *r)
 int ring_run(int arg_count, char **args)
 {
     struct ring r = {0};
-    if (options_parse_ring(arg_count, args, &r.options, &r.error) != STATUS_OK ||
-        ask_access_init(&r.access, &r.options.access, arg_count, args, &r.error) != STATUS_OK) {
-        return usage_refuse(&r.error);
+    if (options_parse_ring(arg_count, args, &r.options, &r.asker.error) != STATUS_OK ||
+        asker_init(&r.asker, &r.options.access, arg_count, args) != STATUS_OK) {
+        return usage_refuse(&r.asker.error);
     }
     usage_note_repeated(r.options.repeated);
-    buf_init(&r.reply, ASK_REPLY_BYTES_MAX);
     buf_init(&r.rows, ASK_REPLY_BYTES_MAX);
     enum status s = run(&r);
-    buf_deinit(&r.reply);
     buf_deinit(&r.rows);
-    ask_access_deinit(&r.access);
+    asker_deinit(&r.asker);
     map_destroy(r.map);
-    if (s != STATUS_OK) {
-        (void)fprintf(stderr, "dougong: %s\n", r.error.text);
-    }
-    return s == STATUS_OK ? EXIT_SUCCESS : EXIT_FAILURE;
+    return usage_exit_status(s, &r.asker.error);
 }

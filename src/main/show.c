@@ -306,12 +306,11 @@ static enum status add_row(struct table *t, struct bytes *inout_rest)
         struct bytes ahead = *inout_rest;
         for (size_t i = 0; i < count; i++) {
             struct resp_value name = {0};
-            size_t value_size = 0;
+            struct bytes value;
             if (resp_value_read(&ahead, &name) != STATUS_OK || !is_text(&name) ||
-                resp_reply_size(ahead, &value_size) != STATUS_OK) {
+                !resp_reply_take(&ahead, &value)) {
                 return STATUS_MALFORMED;
             }
-            ahead = bytes_of(ahead.data + value_size, ahead.size - value_size);
             add_column(t, name.text);
         }
     }
@@ -415,30 +414,18 @@ enum status show_field(struct bytes reply, const char *name, struct resp_value *
     }
     for (int64_t i = 0; i < map.count; i += 2) {
         struct resp_value key = {0};
-        size_t size = 0;
+        struct bytes value;
         if (resp_value_read(&rest, &key) != STATUS_OK || !is_text(&key) ||
-            resp_reply_size(rest, &size) != STATUS_OK) {
+            !resp_reply_take(&rest, &value)) {
             return STATUS_NOT_FOUND;
         }
         if (bytes_equal_text(key.text, name)) {
-            return resp_value_read(&rest, out) == STATUS_OK && !is_list(out) && !is_map(out)
+            return resp_value_read(&value, out) == STATUS_OK && !is_list(out) && !is_map(out)
                        ? STATUS_OK
                        : STATUS_NOT_FOUND;
         }
-        rest = bytes_of(rest.data + size, rest.size - size);
     }
     return STATUS_NOT_FOUND;
-}
-
-bool show_take_row(struct bytes *rows, struct bytes *out_row)
-{
-    size_t size = 0;
-    if (resp_reply_size(*rows, &size) != STATUS_OK) {
-        return false;
-    }
-    *out_row = bytes_of(rows->data, size);
-    *rows = bytes_of(rows->data + size, rows->size - size);
-    return true;
 }
 
 int64_t show_number(struct bytes row, const char *name)

@@ -31,7 +31,5 @@ MUST_CHECK enum status show_field(struct bytes reply, const char *name, struct r
 /* These return -1 or no bytes for a field that is null or missing. */
 int64_t show_number(struct bytes row, const char *name);
 struct bytes show_text(struct bytes row, const char *name);
-/* Takes the next element of an array, whose head has been read. Returns false at the end. */
-bool show_take_row(struct bytes *rows, struct bytes *out_row);
 
 #endif

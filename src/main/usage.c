@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "main/exit.h"
 
@@ -9,6 +10,14 @@ int usage_refuse(const struct error *error)
 {
     (void)fprintf(stderr, "dougong: %s\n", error->text);
     return EXIT_USAGE;
+}
+
+int usage_exit_status(enum status s, const struct error *error)
+{
+    if (s != STATUS_OK) {
+        (void)fprintf(stderr, "dougong: %s\n", error->text);
+    }
+    return s == STATUS_OK ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
 void usage_note_repeated(const char *option)

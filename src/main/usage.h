@@ -1,4 +1,4 @@
-/* Messages about bad command-line arguments, shared by all verbs. */
+/* Messages about bad command-line arguments and about failures, shared by all verbs. */
 #ifndef MAIN_USAGE_H
 #define MAIN_USAGE_H
 
@@ -7,6 +7,8 @@
 
 /* Prints the error and returns EXIT_USAGE. */
 int usage_refuse(const struct error *error);
+/* Returns EXIT_SUCCESS for OK. Otherwise it prints the error and returns EXIT_FAILURE. */
+int usage_exit_status(enum status s, const struct error *error);
 
 /* Warns that only the last value of a repeated option counts. Does nothing if option is NULL. */
 void usage_note_repeated(const char *option);
