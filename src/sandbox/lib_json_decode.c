@@ -29,7 +29,7 @@ enum token {
 
 static const char punctuation[] = "{}[]:,";
 
-struct decoder {
+struct json_decoder {
     lua_State *L;
     struct json_settings settings;
     const char *text;
@@ -42,7 +42,7 @@ struct decoder {
     struct lib_builder unescaped;
 };
 
-static _Noreturn void expected(const struct decoder *d, const char *what)
+static _Noreturn void expected(const struct json_decoder *d, const char *what)
 {
     static const char *const names[] = {
         [TOKEN_OBJECT] = "T_OBJ_BEGIN",
@@ -64,7 +64,7 @@ static _Noreturn void expected(const struct decoder *d, const char *what)
              (int)(d->token_start - d->text) + 1);
 }
 
-static enum token invalid(struct decoder *d, const char *problem)
+static enum token invalid(struct json_decoder *d, const char *problem)
 {
     d->problem = problem;
     d->token_start = d->at;
@@ -72,7 +72,7 @@ static enum token invalid(struct decoder *d, const char *problem)
 }
 
 /* Returns how many bytes of a kind come next. The zero byte must not be of that kind. */
-static inline size_t span(const struct decoder *d, bool (*is_of_kind)(char c))
+static inline size_t span(const struct json_decoder *d, bool (*is_of_kind)(char c))
 {
     size_t size = 0;
     while (is_of_kind(d->at[size])) {
@@ -118,7 +118,7 @@ static bool is_among(int32_t unit, int32_t surrogates)
     return unit >= surrogates && unit < surrogates + SURROGATES;
 }
 
-static bool take_unicode_escape(struct decoder *d)
+static bool take_unicode_escape(struct json_decoder *d)
 {
     int32_t code = read_code_unit(d->at);
     if (code < 0 || is_among(code, LOW_SURROGATES)) {
@@ -137,7 +137,7 @@ static bool take_unicode_escape(struct decoder *d)
     return true;
 }
 
-static bool take_short_escape(struct decoder *d)
+static bool take_short_escape(struct json_decoder *d)
 {
     static const char letters[] = "\"\\/bfnrt";
     static const uint8_t meanings[] = "\"\\/\b\f\n\r\t";
@@ -155,7 +155,7 @@ static bool is_literal(char c)
     return c != '"' && c != '\\' && c != '\0';
 }
 
-static enum token take_string(struct decoder *d)
+static enum token take_string(struct json_decoder *d)
 {
     for (d->at++;;) {
         struct bytes literal = bytes_of(d->at, span(d, is_literal));
@@ -199,7 +199,7 @@ static bool may_be_in_number(char c)
     return isalnum((uint8_t)c) || c == '.' || c == '-' || c == '+' || c == '(' || c == '_';
 }
 
-static enum token take_number(struct decoder *d)
+static enum token take_number(struct json_decoder *d)
 {
     char *end;
     size_t size = span(d, may_be_in_number);
@@ -216,14 +216,14 @@ static enum token take_number(struct decoder *d)
     return TOKEN_NUMBER;
 }
 
-static bool take_word(struct decoder *d, const char *word)
+static bool take_word(struct json_decoder *d, const char *word)
 {
     bool is_next = strncmp(d->at, word, strlen(word)) == 0;
     d->at += is_next ? strlen(word) : 0;
     return is_next;
 }
 
-static enum token take_token(struct decoder *d)
+static enum token take_token(struct json_decoder *d)
 {
     char c = *d->at;
     bool is_lenient = d->settings.decode_invalid_numbers == JSON_ON;
@@ -256,7 +256,7 @@ static bool is_blank(char c)
 }
 
 /* This is kept out of the recursion, whose frames must stay small. */
-__attribute__((noinline)) static enum token next_token(struct decoder *d)
+__attribute__((noinline)) static enum token next_token(struct json_decoder *d)
 {
     d->at += span(d, is_blank);
     d->token_start = d->at;
@@ -267,7 +267,7 @@ __attribute__((noinline)) static enum token next_token(struct decoder *d)
 /* ---- values ---------------------------------------------------------------------------------- */
 
 /* Leaves the key on the stack, and reads the first token of its value. */
-static void take_key(struct decoder *d)
+static void take_key(struct json_decoder *d)
 {
     if (d->token != TOKEN_STRING) {
         expected(d, "object key string");
@@ -279,7 +279,7 @@ static void take_key(struct decoder *d)
 }
 
 /* Reads what follows an element, and returns whether the latest token begins another one. */
-static bool has_more(struct decoder *d, enum token closer)
+static bool has_more(struct json_decoder *d, enum token closer)
 {
     if (next_token(d) == closer) {
         return false;
@@ -293,7 +293,7 @@ static bool has_more(struct decoder *d, enum token closer)
 
 /* Leaves the value that begins with the latest token on the stack. */
 /* NOLINTNEXTLINE(misc-no-recursion): the depth is at most LIMIT_SCRIPT_JSON_LEVELS */
-static void take_value(struct decoder *d)
+static void take_value(struct json_decoder *d)
 {
     lua_State *L = d->L;
     if (d->token >= TOKEN_STRING && d->token <= TOKEN_NULL) {
@@ -326,7 +326,7 @@ static void take_value(struct decoder *d)
 
 int json_decode(lua_State *L)
 {
-    struct decoder d;
+    struct json_decoder d;
     luaL_argcheck(L, lua_gettop(L) == 1, 1, "expected 1 argument");
     struct bytes text = lib_check_bytes(L, 1);
     if (text.size >= 2 && (text.data[0] == 0 || text.data[1] == 0)) {

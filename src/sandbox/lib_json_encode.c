@@ -9,19 +9,19 @@
 #define NUMBER_BYTES (sizeof "-1.2345678901234e-308")
 #define DELETE 0x7f
 
-struct encoder {
+struct json_encoder {
     lua_State *L;
     struct json_settings settings;
     int depth;
     struct lib_builder out;
 };
 
-static _Noreturn void refuse(struct encoder *e, int index, const char *why)
+static _Noreturn void refuse(struct json_encoder *e, int index, const char *why)
 {
     lib_fail(e->L, "Cannot serialise %s: %s", luaL_typename(e->L, index), why);
 }
 
-static void add_text(struct encoder *e, const char *text)
+static void add_text(struct json_encoder *e, const char *text)
 {
     lib_builder_add(&e->out, bytes_of_text(text));
 }
@@ -33,7 +33,7 @@ static bool needs_escape(uint8_t c)
     return c < ' ' || c == '"' || c == '\\' || c == '/' || c == DELETE;
 }
 
-static void add_escape(struct encoder *e, uint8_t c)
+static void add_escape(struct json_encoder *e, uint8_t c)
 {
     static const char letters[DELETE + 1] = {
         ['"'] = '"',
@@ -56,7 +56,7 @@ static void add_escape(struct encoder *e, uint8_t c)
     }
 }
 
-static void add_escaped(struct encoder *e, struct bytes text)
+static void add_escaped(struct json_encoder *e, struct bytes text)
 {
     size_t copied = 0;
     for (size_t i = 0; i < text.size; i++) {
@@ -70,7 +70,7 @@ static void add_escaped(struct encoder *e, struct bytes text)
 }
 
 /* Like add_number, this is kept out of the recursion, whose frames must stay small. */
-__attribute__((noinline)) static void add_string(struct encoder *e, int index)
+__attribute__((noinline)) static void add_string(struct json_encoder *e, int index)
 {
     struct bytes text = lib_check_bytes(e->L, index);
     lib_builder_grow(&e->out, text.size);
@@ -83,7 +83,7 @@ __attribute__((noinline)) static void add_string(struct encoder *e, int index)
     lib_builder_add_byte(&e->out, '"');
 }
 
-__attribute__((noinline)) static void add_number(struct encoder *e, int index)
+__attribute__((noinline)) static void add_number(struct json_encoder *e, int index)
 {
     lua_Number n = lua_tonumber(e->L, index);
     if (!isfinite(n) && e->settings.encode_invalid_numbers == JSON_OFF) {
@@ -105,7 +105,7 @@ __attribute__((noinline)) static void add_number(struct encoder *e, int index)
 /* ---- tables ---------------------------------------------------------------------------------- */
 
 /* Returns the largest key of the table on top of the stack, or 0 if it is to be an object. */
-static int array_length(struct encoder *e)
+static int array_length(struct json_encoder *e)
 {
     lua_State *L = e->L;
     int64_t count = 0;
@@ -132,7 +132,7 @@ static int array_length(struct encoder *e)
 }
 
 /* The key is below its value on the stack. */
-static void add_key(struct encoder *e)
+static void add_key(struct json_encoder *e)
 {
     if (lua_type(e->L, -2) == LUA_TSTRING) {
         add_string(e, -2);
@@ -146,7 +146,7 @@ static void add_key(struct encoder *e)
     lib_builder_add_byte(&e->out, ':');
 }
 
-static void add_scalar(struct encoder *e)
+static void add_scalar(struct json_encoder *e)
 {
     int type = lua_type(e->L, -1);
     if (type == LUA_TSTRING) {
@@ -165,7 +165,7 @@ static void add_scalar(struct encoder *e)
 
 /* Encodes the value on top of the stack, and pops it. */
 /* NOLINTNEXTLINE(misc-no-recursion): the depth is at most LIMIT_SCRIPT_JSON_LEVELS */
-static void add_value(struct encoder *e)
+static void add_value(struct json_encoder *e)
 {
     lua_State *L = e->L;
     sandbox_spend(L, LIB_WORK_VALUE);
@@ -201,7 +201,7 @@ static void add_value(struct encoder *e)
 
 int json_encode(lua_State *L)
 {
-    struct encoder e;
+    struct json_encoder e;
     luaL_argcheck(L, lua_gettop(L) == 1, 1, "expected 1 argument");
     e.L = L;
     e.settings = *json_settings_of(L);
