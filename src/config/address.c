@@ -47,6 +47,13 @@ bool address_split(struct bytes address, struct bytes *out_host, uint16_t *out_p
     return true;
 }
 
+struct bytes address_host(struct bytes address)
+{
+    struct bytes host = {0};
+    uint16_t port = 0;
+    return address_split(address, &host, &port) ? host : bytes_of_text("");
+}
+
 /* A name such as 127.example.com is resolved like any other, and may stand for any machine. */
 static bool is_numeric_loopback(struct bytes host)
 {

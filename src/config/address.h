@@ -13,6 +13,7 @@
 
 /* This is enough for a 253-byte name, brackets, a port and the terminating NUL. */
 #define ADDRESS_BYTES 272u
+/* By default, the peer port is the client port plus this number. */
 #define ADDRESS_PEER_PORT_DISTANCE 10000u
 
 /*
@@ -32,6 +33,8 @@ struct address_list {
  * or the address does not fit into ADDRESS_BYTES.
  */
 bool address_split(struct bytes address, struct bytes *out_host, uint16_t *out_port);
+/* Returns the host as address_split gives it. It is empty only if the address is wrong. */
+struct bytes address_host(struct bytes address);
 
 /*
  * Writes the default peer address that belongs to a client address: the same host, and a port that

@@ -28,7 +28,7 @@ static enum status derive_peer(struct options *o, struct error *error)
     uint16_t port = 0;
     bool is_address = address_split(bytes_of_text(listen), &host, &port);
     ensure(is_address);
-    uint32_t peer_port = port + OPTIONS_PEER_PORT_DISTANCE;
+    uint32_t peer_port = port + ADDRESS_PEER_PORT_DISTANCE;
     if (peer_port > UINT16_MAX) {
         return error_set(error,
                          STATUS_INVALID,
@@ -72,9 +72,8 @@ static enum status check_initial_member(struct bytes initial_member,
 {
     int size = initial_member.size < ADDRESS_BYTES ? (int)initial_member.size : (int)ADDRESS_BYTES;
     const char *text = (const char *)initial_member.data;
-    struct bytes host = {0};
-    uint16_t port = 0;
-    if (!address_split(initial_member, &host, &port)) {
+    struct bytes host = address_host(initial_member);
+    if (host.size == 0) {
         return error_set(error,
                          STATUS_INVALID,
                          "--cluster: '%.*s' is no address; write H:P,H:P,… without blanks",
@@ -125,6 +124,21 @@ static enum status check_cluster(const struct options *o, struct error *error)
     }
 }
 
+/* Returns the last place where --cluster names this node's peer address, or NULL. */
+static const char *find_in_cluster(const struct options *o,
+                                   int (*compare)(const char *, const char *, size_t))
+{
+    const char *found = NULL;
+    for (const char *at = o->cluster; at != NULL; at = at[0] != '\0' ? at + 1 : NULL) {
+        size_t size = strcspn(at, ",");
+        if (size == strlen(o->peer_listen) && compare(at, o->peer_listen, size) == 0) {
+            found = at;
+        }
+        at += size;
+    }
+    return found;
+}
+
 enum status options_check_founder(const struct options *o, struct error *error)
 {
     if (o->join.count > 0 && (o->cluster != NULL || o->groups != 0)) {
@@ -132,14 +146,7 @@ enum status options_check_founder(const struct options *o, struct error *error)
                          STATUS_INVALID,
                          "a node that joins founds nothing; leave out --cluster and --groups");
     }
-    for (const char *at = o->cluster; at != NULL; at = at[0] != '\0' ? at + 1 : NULL) {
-        size_t size = strcspn(at, ",");
-        if (bytes_equal_text(bytes_of(at, size), o->peer_listen)) {
-            return STATUS_OK;
-        }
-        at += size;
-    }
-    if (o->cluster == NULL) {
+    if (o->cluster == NULL || find_in_cluster(o, strncmp) != NULL) {
         return STATUS_OK;
     }
     return error_set(error,
@@ -149,18 +156,13 @@ enum status options_check_founder(const struct options *o, struct error *error)
                      o->peer_listen);
 }
 
-static enum status check_address(const char *name, const char *address, struct error *error)
+static enum status refuse_address(const char *name, const char *address, struct error *error)
 {
-    struct bytes host = {0};
-    uint16_t port = 0;
-    if (!address_split(bytes_of_text(address), &host, &port)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: write it as HOST:PORT, IPv6 in brackets",
-                         name,
-                         address);
-    }
-    return STATUS_OK;
+    return error_set(error,
+                     STATUS_INVALID,
+                     "%s %s: write it as HOST:PORT, IPv6 in brackets",
+                     name,
+                     address);
 }
 
 static enum status check_store(const struct options *o, struct error *error)
@@ -192,29 +194,12 @@ static enum status cut_log(struct options *o, struct error *error)
     return STATUS_OK;
 }
 
-static struct bytes host_of(const char *address)
-{
-    struct bytes host = {0};
-    uint16_t port = 0;
-    return address_split(bytes_of_text(address), &host, &port) ? host : bytes_of_text("");
-}
-
 /* Nodes compare the founders' addresses as they are spelled, while host names have no case. */
 static void spell_as_in_cluster(struct options *o)
 {
-    size_t size = strlen(o->peer_listen);
-    const char *found = NULL;
-    for (const char *at = o->cluster; at != NULL; at = at[0] != '\0' ? at + 1 : NULL) {
-        if (strcspn(at, ",") == size && strncmp(at, o->peer_listen, size) == 0) {
-            return;
-        }
-        if (strcspn(at, ",") == size && strncasecmp(at, o->peer_listen, size) == 0) {
-            found = at;
-        }
-        at += strcspn(at, ",");
-    }
-    if (found != NULL) {
-        memcpy(o->peer_listen, found, size);
+    const char *found = find_in_cluster(o, strncasecmp);
+    if (found != NULL && find_in_cluster(o, strncmp) == NULL) {
+        memcpy(o->peer_listen, found, strlen(o->peer_listen));
     }
 }
 
@@ -223,10 +208,11 @@ static enum status check_peer(struct options *o, struct error *error)
 {
     bool is_needed = o->cluster != NULL || o->join.count > 0 || o->peer != NULL;
     enum status s = find_peer(o, error);
-    if (s == STATUS_OK) {
-        s = check_address("--peer", o->peer_listen, error);
+    struct bytes host = address_host(bytes_of_text(o->peer_listen));
+    if (s == STATUS_OK && host.size == 0) {
+        s = refuse_address("--peer", o->peer_listen, error);
     }
-    if (s == STATUS_OK && o->cluster == NULL && address_host_is_any(host_of(o->peer_listen))) {
+    if (s == STATUS_OK && o->cluster == NULL && address_host_is_any(host)) {
         s = error_set(error,
                       STATUS_INVALID,
                       "other nodes cannot call %s; give --peer with one address of this machine",
@@ -264,7 +250,7 @@ static enum status check_place(const char *zone,
             is_zone_good ? "--host" : "--zone",
             OPTIONS_NAME_BYTES_MAX);
     }
-    struct bytes name = host != NULL ? bytes_of_text(host) : host_of(address);
+    struct bytes name = host != NULL ? bytes_of_text(host) : address_host(bytes_of_text(address));
     if (host == NULL && bytes_equal_nocase(name, "localhost")) {
         name = bytes_of_text("localhost"); /* Two spellings must not count as two machines. */
     }
@@ -360,7 +346,7 @@ enum status options_parse_local(int arg_count,
     if (!is_given(o.data)) {
         return error_set(error, STATUS_INVALID, "--data DIR is required");
     }
-    uint32_t peer_port_last = o.port + o.nodes - 1 + OPTIONS_PEER_PORT_DISTANCE;
+    uint32_t peer_port_last = o.port + o.nodes - 1 + ADDRESS_PEER_PORT_DISTANCE;
     if (peer_port_last > UINT16_MAX) {
         return error_set(error,
                          STATUS_INVALID,
@@ -402,11 +388,10 @@ enum status options_parse_query(int arg_count,
                                 struct error *error)
 {
     struct options_query o = {0};
-    const char *key = NULL;
     struct parser p = {
         .table = options_query_table,
         .to = &o,
-        .out_word = needs_key ? &key : NULL,
+        .out_word = needs_key ? &o.key : NULL,
         .one_only = "one key only; quote it if it has blanks",
     };
     enum status s = parser_run(&p, arg_count, args, error);
@@ -414,12 +399,11 @@ enum status options_parse_query(int arg_count,
     if (s != STATUS_OK) {
         return s;
     }
-    if (needs_key && key == NULL) {
+    if (needs_key && o.key == NULL) {
         return error_set(error, STATUS_INVALID, "a KEY is required: `dougong locate KEY`");
     }
     s = options_settle_access(o.connect, &o.access, error);
     if (s == STATUS_OK) {
-        o.key = key;
         *out_options = o;
     }
     return s;
@@ -466,11 +450,8 @@ static enum status check_newcomer(struct options_ring *o, struct error *error)
     if (o->remove != NULL) {
         return error_set(error, STATUS_INVALID, "give --add or --remove, not both");
     }
-    if (!is_name(o->add) || host_of(o->add).size == 0) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--add %s: write it as HOST:PORT, IPv6 in brackets",
-                         o->add);
+    if (!is_name(o->add) || address_host(bytes_of_text(o->add)).size == 0) {
+        return refuse_address("--add", o->add, error);
     }
     return check_place(o->zone, o->host, o->add, o->host_name, error);
 }

@@ -14,8 +14,6 @@
 #include "config/tls_settings.h"
 
 #define OPTIONS_INITIAL_MEMBERS_MAX 16u
-/* By default, the peer port is the client port plus this number. */
-#define OPTIONS_PEER_PORT_DISTANCE ADDRESS_PEER_PORT_DISTANCE
 
 /* This limits --zone and --host. */
 #define OPTIONS_NAME_BYTES_MAX 255u

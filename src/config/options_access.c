@@ -137,8 +137,7 @@ static enum status take_url_host(struct bytes text, struct address_list *nodes, 
                    (int)host.size,
                    (const char *)host.data,
                    has_port ? "" : URL_PORT);
-    uint16_t port = 0;
-    if (!address_split(bytes_of_text(address), &host, &port) ||
+    if (address_host(bytes_of_text(address)).size == 0 ||
         (path.size > 0 && !bytes_to_i64(path, &database))) {
         return refuse("write a URL as " SCHEME_PLAIN "USER:PASSWORD@HOST:PORT, IPv6 in brackets",
                       error);

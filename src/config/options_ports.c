@@ -76,9 +76,8 @@ enum status options_settle_ports(struct options *o, struct error *error)
 
 static bool is_exposed(const char *address)
 {
-    struct bytes host = {0};
-    uint16_t port = 0;
-    return address_split(bytes_of_text(address), &host, &port) && !address_host_is_loopback(host);
+    struct bytes host = address_host(bytes_of_text(address));
+    return host.size > 0 && !address_host_is_loopback(host);
 }
 
 enum status options_check_exposure(const struct options *o, struct error *error)

@@ -137,9 +137,7 @@ enum status parser_add_address(const char *name,
 {
     int size = address.size < ADDRESS_BYTES ? (int)address.size : (int)ADDRESS_BYTES;
     const char *text = (const char *)address.data;
-    struct bytes host = {0};
-    uint16_t port = 0;
-    if (!address_split(address, &host, &port)) {
+    if (address_host(address).size == 0) {
         return error_set(error,
                          STATUS_INVALID,
                          "%s %.*s: write it as HOST:PORT, IPv6 in brackets",

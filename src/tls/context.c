@@ -85,10 +85,9 @@ static enum status add_authorities(struct making *m, enum tls_setting which)
 
 bool tls_certificate_fits(X509 *certificate, const char *address)
 {
-    struct bytes host = {0};
-    uint16_t port = 0;
+    struct bytes host = address_host(bytes_of_text(address));
     char text[ADDRESS_BYTES] = "";
-    if (!address_split(bytes_of_text(address), &host, &port)) {
+    if (host.size == 0) {
         return false;
     }
     (void)bytes_copy(text, host);

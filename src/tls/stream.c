@@ -163,10 +163,9 @@ const char *tls_stream_reason(const struct tls_stream *s)
 
 static void expect_host(struct tls_stream *s, const char *address)
 {
-    struct bytes host = {0};
-    uint16_t port = 0;
+    struct bytes host = address_host(bytes_of_text(address));
     char text[ADDRESS_BYTES] = "";
-    bool is_set = address_split(bytes_of_text(address), &host, &port);
+    bool is_set = host.size > 0;
     (void)bytes_copy(text, host);
     X509_VERIFY_PARAM *param = SSL_get0_param(s->ssl);
     X509_VERIFY_PARAM_set_hostflags(param,
