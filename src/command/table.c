@@ -682,7 +682,8 @@ static void check_row(const struct command *c)
     ensure(strlen(c->name) < COMMAND_WORD_BYTES);
     ensure(c->arity != 0 && (c->arity_max == 0 || (c->arity < 0 && c->arity_max > -c->arity)));
     ensure((c->handler != NULL) || (c->subcommands != NULL));
-    ensure(c->summary != NULL && c->section != 0 && c->since != NULL);
+    /* COMMAND DOCS shows these of every command that is not refused. */
+    ensure(c->hint != NULL || (c->summary != NULL && c->section != 0 && c->since != NULL));
     ensure(((c->flags & COMMAND_REFUSED) != 0) == (c->hint != NULL));
     ensure(c->type < OBJECT_TYPE_END && (c->also_in & c->not_in) == 0);
     check_policy(c);
