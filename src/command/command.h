@@ -494,14 +494,20 @@ struct command {
     /* ACL categories follow from the flags and the section, but for these (enum category). */
     unsigned also_in;
     unsigned not_in;
-    const char *tips; /* for COMMAND INFO, space separated, or NULL */
-    const char *hint; /* the error reply of a refused command */
+    const char *tips;        /* for COMMAND INFO, space separated, or NULL */
+    const char *hint;        /* the error reply of a refused command */
+    const char *const *help; /* the lines of a HELP reply, up to a NULL (help.h) */
     const struct command *subcommands;
 };
 
 /* Most commands on keys share these facts. */
 #define ONE_SHARD_COMMAND(section_)                                                                \
     .semantics = 1, .policy = COMMAND_ONE_SHARD, .section = (section_)
+#define FAN_OUT_COMMAND(section_, merge_)                                                          \
+    .semantics = 1, .policy = COMMAND_FAN_OUT_BY_KEY, .merge = (merge_), .section = (section_)
+/* A pure container has no handler, so it needs a subcommand. */
+#define CONTAINER_COMMAND(subcommands_)                                                            \
+    .subcommands = (subcommands_), .arity = -2, .complexity = "Depends on subcommand."
 
 static inline bool command_has_trait(const struct command *command, enum internal_trait trait)
 {

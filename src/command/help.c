@@ -1,36 +1,43 @@
 #include "command/help.h"
 
 #include <ctype.h>
-#include <stdio.h>
 
-#include "base/assert.h"
 #include "protocol/resp_writer.h"
 
-#define TITLE_BYTES 128u
+#define SHOWN_BYTES 128u
 
-static void write_title(struct buf *out, const struct command *c)
+/* Returns the name of the command's container in upper case. DEBUG is its own container. */
+static struct command_name title_of(const struct command *c)
 {
-    char text[TITLE_BYTES];
+    struct command_name title = {0};
     const char *name = c->container != NULL ? c->container : c->name;
-    int size = snprintf(text,
-                        sizeof text,
-                        "%s <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-                        name);
-    ensure(size > 0 && (size_t)size < sizeof text);
     for (size_t i = 0; name[i] != '\0'; i++) {
-        text[i] = (char)toupper((unsigned char)text[i]);
+        title.text[i] = (char)toupper((unsigned char)name[i]);
     }
-    resp_write_simple(out, text);
+    return title;
 }
 
-enum command_result command_help(struct command_call *call, const char *const *lines)
+enum command_result command_refuse_subcommand(struct command_call *call)
 {
+    return command_failf(
+        call,
+        "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP.",
+        (int)(call->args[1].size < SHOWN_BYTES ? call->args[1].size : SHOWN_BYTES),
+        (const char *)call->args[1].data,
+        title_of(call->command).text);
+}
+
+enum command_result command_help(struct command_call *call)
+{
+    const char *const *lines = call->command->help;
     size_t count = 0;
     while (lines[count] != NULL) {
         count++;
     }
     resp_write_array(call->reply, count + 3);
-    write_title(call->reply, call->command);
+    buf_printf(call->reply,
+               "+%s <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n",
+               title_of(call->command).text);
     for (size_t i = 0; i < count; i++) {
         resp_write_simple(call->reply, lines[i]);
     }

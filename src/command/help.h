@@ -4,10 +4,19 @@
 
 #include "command/command.h"
 
+/* These are the facts of every HELP subcommand. Most have the same summary, too. */
+#define HELP_COMMAND(lines)                                                                        \
+    .name = "help", .handler = command_help, .help = (lines), .arity = 2,                          \
+    .flags = COMMAND_STALE_OK, .complexity = "O(1)"
+#define HELP_SUMMARY "Show helpful text about the different subcommands"
+
 /*
- * Writes the whole reply in Redis' layout: a title with the container's name, the NULL-terminated
- * lines, and two lines about HELP itself.
+ * Writes the whole reply in Redis' layout: a title with the container's name, the lines in
+ * the command's row, and two lines about HELP itself.
  */
-enum command_result command_help(struct command_call *call, const char *const *lines);
+enum command_result command_help(struct command_call *call);
+
+/* Writes the error that points to HELP, for a subcommand whose arguments fit none of its forms. */
+enum command_result command_refuse_subcommand(struct command_call *call);
 
 #endif

@@ -18,7 +18,6 @@ static enum command_result publish_run(struct command_call *call);
 static enum command_result channels_run(struct command_call *call);
 static enum command_result numsub_run(struct command_call *call);
 static enum command_result numpat_run(struct command_call *call);
-static enum command_result help_run(struct command_call *call);
 
 #define ROW(name_, run, arity_, flags_, since_)                                                    \
     .name = (name_), .handler = (run), .level = LEVEL_PUBSUB, .arity = (arity_),                   \
@@ -33,6 +32,20 @@ static enum command_result help_run(struct command_call *call);
 #define QUESTION(name, run, arity, since) ROW(name, run, arity, 0, since), .container = "pubsub"
 /* A client of Redis Cluster finds the node for a shard channel as for a key. */
 #define SHARD_CHANNELS(last_) .keys = {.first = 1, .last = (last_), .step = 1, .access = "not_key"}
+
+static const char *const help_lines[] = {
+    "CHANNELS [<pattern>]",
+    "    List the channels that have subscribers on any node.",
+    "NUMPAT",
+    "    Count the different patterns that have subscribers.",
+    "NUMSUB [<channel> ...]",
+    "    Count the subscribers of each channel, without those of patterns.",
+    "SHARDCHANNELS [<pattern>]",
+    "    Like CHANNELS, for shard channels.",
+    "SHARDNUMSUB [<shardchannel> ...]",
+    "    Like NUMSUB, for shard channels.",
+    NULL,
+};
 
 static const struct command pubsub_subcommands[] = {
     {
@@ -65,15 +78,11 @@ static const struct command pubsub_subcommands[] = {
         .summary = "Get the count of subscribers for shard channels",
     },
     {
-        .name = "help",
+        HELP_COMMAND(help_lines),
         .container = "pubsub",
-        .handler = help_run,
-        .arity = 2,
-        .flags = COMMAND_STALE_OK,
         .section = SECTION_PUBSUB,
         .since = "6.2.0",
-        .complexity = "O(1)",
-        .summary = "Show helpful text about the different subcommands",
+        .summary = HELP_SUMMARY,
         .not_in = CATEGORY_PUBSUB,
     },
     {.name = NULL},
@@ -133,12 +142,10 @@ const struct command command_table_pubsub[] = {
     },
     {
         .name = "pubsub",
-        .arity = -2,
+        CONTAINER_COMMAND(pubsub_subcommands),
         .section = SECTION_PUBSUB,
         .since = "2.8.0",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for Pub/Sub commands",
-        .subcommands = pubsub_subcommands,
     },
     {.name = NULL},
 };
@@ -388,11 +395,7 @@ static enum command_result channels_run(struct command_call *call)
     enum topic_kind kind = command_topic_kind(call->command);
     const struct bytes *pattern = call->arg_count > 2 ? &call->args[2] : NULL;
     if (call->arg_count > 3) {
-        return command_failf(call,
-                             "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
-                             "PUBSUB HELP.",
-                             (int)call->args[1].size,
-                             (const char *)call->args[1].data);
+        return command_refuse_subcommand(call);
     }
     if (pattern != NULL && !name_fits(call, (struct topic_name){TOPIC_PATTERN, *pattern})) {
         return COMMAND_ERROR;
@@ -428,22 +431,4 @@ static enum command_result numpat_run(struct command_call *call)
     resp_write_integer(call->reply,
                        (int64_t)pubsub_topic_count(call->server->pubsub, TOPIC_PATTERN));
     return COMMAND_DONE;
-}
-
-static enum command_result help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "CHANNELS [<pattern>]",
-        "    List the channels that have subscribers on any node.",
-        "NUMPAT",
-        "    Count the different patterns that have subscribers.",
-        "NUMSUB [<channel> ...]",
-        "    Count the subscribers of each channel, without those of patterns.",
-        "SHARDCHANNELS [<pattern>]",
-        "    Like CHANNELS, for shard channels.",
-        "SHARDNUMSUB [<shardchannel> ...]",
-        "    Like NUMSUB, for shard channels.",
-        NULL,
-    };
-    return command_help(call, lines);
 }

@@ -15,7 +15,6 @@ static enum command_result cat_run(struct command_call *call);
 static enum command_result dryrun_run(struct command_call *call);
 static enum command_result genpass_run(struct command_call *call);
 static enum command_result getuser_run(struct command_call *call);
-static enum command_result help_run(struct command_call *call);
 static enum command_result list_run(struct command_call *call);
 static enum command_result file_run(struct command_call *call);
 static enum command_result log_run(struct command_call *call);
@@ -28,6 +27,30 @@ static enum command_result whoami_run(struct command_call *call);
 #define FOR_ALL .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK
 #define FOR_ADMINS(more) .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK | (more)
 #define PER_USER "O(N). Where N is the number of configured users."
+
+static const char *const help_lines[] = {
+    "CAT [<category>]",
+    "    List the categories, or the commands of one.",
+    "DELUSER <username> [<username> ...]",
+    "    Delete users, and close their connections on all nodes.",
+    "DRYRUN <username> <command> [<arg> ...]",
+    "    Tell whether the user may run the command.",
+    "GETUSER <username>",
+    "    Show a user's flags and rules.",
+    "GENPASS [<bits>]",
+    "    Make a random password, by default of 256 bits.",
+    "LIST",
+    "    Show all users with their rules, but without their passwords.",
+    "LOG [<count> | RESET]",
+    "    Show or forget what this node has refused lately.",
+    "SETUSER <username> [<rule> ...]",
+    "    Create or change a user on all nodes.",
+    "USERS",
+    "    List the names of all users.",
+    "WHOAMI",
+    "    Show the user of this connection.",
+    NULL,
+};
 
 static const struct command acl_subcommands[] = {
     {
@@ -64,10 +87,11 @@ static const struct command acl_subcommands[] = {
         .summary = "Get the rules for a specific ACL user",
     },
     {
-        ROW("help", help_run, 2, "6.0.0"),
-        .flags = COMMAND_STALE_OK,
-        .complexity = "O(1)",
-        .summary = "Show helpful text about the different subcommands",
+        HELP_COMMAND(help_lines),
+        .container = "acl",
+        .section = SECTION_SERVER,
+        .since = "6.0.0",
+        .summary = HELP_SUMMARY,
     },
     {
         ROW("list", list_run, 2, "6.0.0"),
@@ -118,12 +142,10 @@ static const struct command acl_subcommands[] = {
 const struct command command_table_acl[] = {
     {
         .name = "acl",
-        .arity = -2,
+        CONTAINER_COMMAND(acl_subcommands),
         .section = SECTION_SERVER,
         .since = "6.0.0",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for Access List Control commands ",
-        .subcommands = acl_subcommands,
     },
     {.name = NULL},
 };
@@ -156,14 +178,6 @@ static enum command_result fail_naming(struct command_call *call,
 {
     int size = (int)(name.size < SHOWN_BYTES ? name.size : SHOWN_BYTES);
     return command_failf(call, "ERR %s '%.*s'%s", before, size, (const char *)name.data, after);
-}
-
-static enum command_result refuse_more(struct command_call *call)
-{
-    return fail_naming(call,
-                       "unknown subcommand or wrong number of arguments for",
-                       call->args[1],
-                       ". Try ACL HELP.");
 }
 
 /* ---- users ----------------------------------------------------------------------------------- */
@@ -270,7 +284,7 @@ static enum command_result cat_run(struct command_call *call)
 {
     const char *category = call->arg_count > 2 ? rights_find_category(call->args[2]) : "";
     if (call->arg_count > 3) {
-        return refuse_more(call);
+        return command_refuse_subcommand(call);
     }
     if (category == NULL) {
         return fail_naming(call, "Unknown category", call->args[2], "");
@@ -289,7 +303,7 @@ static enum command_result cat_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* ---- GENPASS, LOG, HELP ---------------------------------------------------------------------- */
+/* ---- GENPASS, LOG ---------------------------------------------------------------------------- */
 
 static enum command_result genpass_run(struct command_call *call)
 {
@@ -297,7 +311,7 @@ static enum command_result genpass_run(struct command_call *call)
     int64_t bits = GENPASS_BITS_DEFAULT;
     uint64_t random = 0;
     if (call->arg_count > 3) {
-        return refuse_more(call);
+        return command_refuse_subcommand(call);
     }
     if (call->arg_count == 3 && !bytes_to_i64(call->args[2], &bits)) {
         return command_fail(call, NOT_AN_INTEGER);
@@ -321,7 +335,7 @@ static enum command_result log_run(struct command_call *call)
     struct denials *denials = &call->server->acl->denials;
     int64_t count = LOG_COUNT_DEFAULT;
     if (call->arg_count > 3) {
-        return refuse_more(call);
+        return command_refuse_subcommand(call);
     }
     if (call->arg_count == 3 && bytes_equal_nocase(call->args[2], "reset")) {
         denials_trim(denials, 0);
@@ -336,32 +350,4 @@ static enum command_result log_run(struct command_call *call)
                         call->resp,
                         call->reply);
     return COMMAND_DONE;
-}
-
-static enum command_result help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "CAT [<category>]",
-        "    List the categories, or the commands of one.",
-        "DELUSER <username> [<username> ...]",
-        "    Delete users, and close their connections on all nodes.",
-        "DRYRUN <username> <command> [<arg> ...]",
-        "    Tell whether the user may run the command.",
-        "GETUSER <username>",
-        "    Show a user's flags and rules.",
-        "GENPASS [<bits>]",
-        "    Make a random password, by default of 256 bits.",
-        "LIST",
-        "    Show all users with their rules, but without their passwords.",
-        "LOG [<count> | RESET]",
-        "    Show or forget what this node has refused lately.",
-        "SETUSER <username> [<rule> ...]",
-        "    Create or change a user on all nodes.",
-        "USERS",
-        "    List the names of all users.",
-        "WHOAMI",
-        "    Show the user of this connection.",
-        NULL,
-    };
-    return command_help(call, lines);
 }

@@ -13,7 +13,6 @@
 #include "protocol/resp_writer.h"
 
 static enum command_result client_getname_run(struct command_call *call);
-static enum command_result client_help_run(struct command_call *call);
 static enum command_result client_id_run(struct command_call *call);
 static enum command_result client_info_run(struct command_call *call);
 static enum command_result client_kill_run(struct command_call *call);
@@ -27,69 +26,108 @@ static enum command_result client_unpause_run(struct command_call *call);
 static enum command_result monitor_run(struct command_call *call);
 static enum command_result client_setinfo_run(struct command_call *call);
 
+#define CLIENT_COMMAND(more)                                                                       \
+    .container = "client", .section = SECTION_CONNECTION,                                          \
+    .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK | (more)
+
+static const char *const help_lines[] = {
+    "CACHING (YES|NO)",
+    "    Enable/disable tracking of the keys for next command in OPTIN/OPTOUT modes.",
+    "GETREDIR",
+    "    Return the client ID we are redirecting to when tracking is enabled.",
+    "GETNAME",
+    "    Return the name of the current connection.",
+    "ID",
+    "    Return the ID of the current connection.",
+    "INFO",
+    "    Return information about the current client connection.",
+    "KILL <ip:port>",
+    "    Kill connection made from <ip:port>.",
+    "KILL <option> <value> [<option> <value> [...]]",
+    "    Kill connections. Options are:",
+    "    * ADDR (<ip:port>|<unixsocket>:0)",
+    "      Kill connections made from the specified address",
+    "    * LADDR (<ip:port>|<unixsocket>:0)",
+    "      Kill connections made to specified local address",
+    "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
+    "      Kill connections by type.",
+    "    * USER <username>",
+    "      Kill connections authenticated by <username>.",
+    "    * SKIPME (YES|NO)",
+    "      Skip killing current connection (default: yes).",
+    "LIST [options ...]",
+    "    Return information about client connections. Options:",
+    "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
+    "      Return clients of specified type.",
+    "UNPAUSE",
+    "    Stop the current client pause, resuming traffic.",
+    "PAUSE <timeout> [WRITE|ALL]",
+    "    Suspend all, or just write, clients for <timeout> milliseconds.",
+    "REPLY (ON|OFF|SKIP)",
+    "    Control the replies sent to the current connection.",
+    "SETNAME <name>",
+    "    Assign the name <name> to the current connection.",
+    "UNBLOCK <clientid> [TIMEOUT|ERROR]",
+    "    Unblock the specified blocked client.",
+    "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]",
+    "         [OPTIN] [OPTOUT] [NOLOOP]",
+    "    Control server assisted client side caching.",
+    "TRACKINGINFO",
+    "    Report tracking status for the current connection.",
+    "NO-EVICT (ON|OFF)",
+    "    Protect current client connection from eviction.",
+    NULL,
+};
+
 static const struct command client_subcommands[] = {
     {
         .name = "caching",
-        .container = "client",
+        CLIENT_COMMAND(0),
         .handler = client_caching_run,
         .arity = 3,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "6.0.0",
         .complexity = "O(1)",
         .summary = "Instruct the server about tracking or not keys in the next request",
     },
     {
         .name = "getname",
-        .container = "client",
+        CLIENT_COMMAND(0),
         .handler = client_getname_run,
         .arity = 2,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "2.6.9",
         .complexity = "O(1)",
         .summary = "Get the current connection name",
     },
     {
         .name = "getredir",
-        .container = "client",
+        CLIENT_COMMAND(0),
         .handler = client_getredir_run,
         .arity = 2,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "6.0.0",
         .complexity = "O(1)",
         .summary = "Get tracking notifications redirection client ID if any",
     },
     {
-        .name = "help",
+        HELP_COMMAND(help_lines),
         .container = "client",
-        .handler = client_help_run,
-        .arity = 2,
-        .flags = COMMAND_STALE_OK,
         .section = SECTION_CONNECTION,
         .since = "5.0.0",
-        .complexity = "O(1)",
-        .summary = "Show helpful text about the different subcommands",
+        .summary = HELP_SUMMARY,
     },
     {
         .name = "id",
-        .container = "client",
+        CLIENT_COMMAND(0),
         .handler = client_id_run,
         .arity = 2,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "5.0.0",
         .complexity = "O(1)",
         .summary = "Returns the client ID for the current connection",
     },
     {
         .name = "info",
-        .container = "client",
+        CLIENT_COMMAND(0),
         .handler = client_info_run,
         .arity = 2,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "6.2.0",
         .complexity = "O(1)",
         .summary = "Returns information about the current client connection.",
@@ -97,22 +135,18 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "kill",
-        .container = "client",
+        CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_kill_run,
         .arity = -3,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "2.4.0",
         .complexity = "O(N) where N is the number of client connections",
         .summary = "Kill the connection of a client",
     },
     {
         .name = "list",
-        .container = "client",
+        CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_list_run,
         .arity = -2,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "2.4.0",
         .complexity = "O(N) where N is the number of client connections",
         .summary = "Get the list of client connections",
@@ -120,67 +154,55 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "no-evict",
-        .container = "client",
+        CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_no_evict_run,
         .arity = 3,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "7.0.0",
         .complexity = "O(1)",
         .summary = "Set client eviction mode for the current connection",
     },
     {
         .name = "pause",
-        .container = "client",
+        CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_pause_run,
         .arity = -3,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "2.9.50",
         .complexity = "O(1)",
         .summary = "Stop processing commands from clients for some time",
     },
     {
         .name = "reply",
-        .container = "client",
+        CLIENT_COMMAND(0),
         .handler = client_reply_run,
         .arity = 3,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "3.2.0",
         .complexity = "O(1)",
         .summary = "Instruct the server whether to reply to commands",
     },
     {
         .name = "setname",
-        .container = "client",
+        CLIENT_COMMAND(0),
         .handler = client_setname_run,
         .arity = 3,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "2.6.9",
         .complexity = "O(1)",
         .summary = "Set the current connection name",
     },
     {
         .name = "tracking",
-        .container = "client",
+        CLIENT_COMMAND(0),
         .handler = client_tracking_run,
         .level = LEVEL_CHANGES,
         .arity = -3,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "6.0.0",
         .complexity = "O(1). Some options may introduce additional complexity.",
         .summary = "Enable or disable server assisted client side caching support",
     },
     {
         .name = "trackinginfo",
-        .container = "client",
+        CLIENT_COMMAND(0),
         .handler = client_trackinginfo_run,
         .arity = 2,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "6.2.0",
         .complexity = "O(1)",
         .summary = "Return information about server assisted client side caching for the current "
@@ -188,33 +210,27 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "unblock",
-        .container = "client",
+        CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_unblock_run,
         .arity = -3,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "5.0.0",
         .complexity = "O(log N) where N is the number of client connections",
         .summary = "Unblock a client blocked in a blocking command from a different connection",
     },
     {
         .name = "unpause",
-        .container = "client",
+        CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_unpause_run,
         .arity = 2,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "6.2.0",
         .complexity = "O(N) Where N is the number of paused clients",
         .summary = "Resume processing of clients that were paused",
     },
     {
         .name = "setinfo",
-        .container = "client",
+        CLIENT_COMMAND(0),
         .handler = client_setinfo_run,
         .arity = 4,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_CONNECTION,
         .since = "7.2.0",
         .complexity = "O(1)",
         .summary = "Set client or connection specific info",
@@ -225,12 +241,10 @@ static const struct command client_subcommands[] = {
 const struct command command_table_client[] = {
     {
         .name = "client",
-        .arity = -2,
+        CONTAINER_COMMAND(client_subcommands),
         .section = SECTION_CONNECTION,
         .since = "2.4.0",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for client connection commands",
-        .subcommands = client_subcommands,
     },
     {
         .name = "monitor",
@@ -253,17 +267,6 @@ const struct command command_table_client[] = {
 static enum command_result syntax_error(struct command_call *call)
 {
     return command_fail(call, "ERR syntax error");
-}
-
-/* Rejects a variadic subcommand that has too many arguments. */
-static enum command_result wrong_count(struct command_call *call)
-{
-    return command_failf(
-        call,
-        "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try CLIENT "
-        "HELP.",
-        (int)call->args[1].size,
-        (const char *)call->args[1].data);
 }
 
 static enum command_result client_id_run(struct command_call *call)
@@ -487,7 +490,7 @@ static enum command_result client_kill_run(struct command_call *call)
 static enum command_result client_pause_run(struct command_call *call)
 {
     if (call->arg_count > 4) {
-        return wrong_count(call);
+        return command_refuse_subcommand(call);
     }
     bool is_all = call->arg_count == 3 || bytes_equal_nocase(call->args[3], "all");
     if (!is_all && !bytes_equal_nocase(call->args[3], "write")) {
@@ -532,7 +535,7 @@ static bool unblock_one(void *ctx, struct client *client)
 static enum command_result client_unblock_run(struct command_call *call)
 {
     if (call->arg_count > 4) {
-        return wrong_count(call);
+        return command_refuse_subcommand(call);
     }
     if (call->arg_count == 4 && !bytes_equal_nocase(call->args[3], "timeout") &&
         !bytes_equal_nocase(call->args[3], "error")) {
@@ -548,59 +551,4 @@ static enum command_result client_unblock_run(struct command_call *call)
     u.clients->each(u.clients->owner, unblock_one, &u);
     resp_write_integer(call->reply, u.was_blocked ? 1 : 0);
     return COMMAND_DONE;
-}
-
-/* ---- HELP ------------------------------------------------------------------------------------ */
-
-static enum command_result client_help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "CACHING (YES|NO)",
-        "    Enable/disable tracking of the keys for next command in OPTIN/OPTOUT modes.",
-        "GETREDIR",
-        "    Return the client ID we are redirecting to when tracking is enabled.",
-        "GETNAME",
-        "    Return the name of the current connection.",
-        "ID",
-        "    Return the ID of the current connection.",
-        "INFO",
-        "    Return information about the current client connection.",
-        "KILL <ip:port>",
-        "    Kill connection made from <ip:port>.",
-        "KILL <option> <value> [<option> <value> [...]]",
-        "    Kill connections. Options are:",
-        "    * ADDR (<ip:port>|<unixsocket>:0)",
-        "      Kill connections made from the specified address",
-        "    * LADDR (<ip:port>|<unixsocket>:0)",
-        "      Kill connections made to specified local address",
-        "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
-        "      Kill connections by type.",
-        "    * USER <username>",
-        "      Kill connections authenticated by <username>.",
-        "    * SKIPME (YES|NO)",
-        "      Skip killing current connection (default: yes).",
-        "LIST [options ...]",
-        "    Return information about client connections. Options:",
-        "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
-        "      Return clients of specified type.",
-        "UNPAUSE",
-        "    Stop the current client pause, resuming traffic.",
-        "PAUSE <timeout> [WRITE|ALL]",
-        "    Suspend all, or just write, clients for <timeout> milliseconds.",
-        "REPLY (ON|OFF|SKIP)",
-        "    Control the replies sent to the current connection.",
-        "SETNAME <name>",
-        "    Assign the name <name> to the current connection.",
-        "UNBLOCK <clientid> [TIMEOUT|ERROR]",
-        "    Unblock the specified blocked client.",
-        "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]",
-        "         [OPTIN] [OPTOUT] [NOLOOP]",
-        "    Control server assisted client side caching.",
-        "TRACKINGINFO",
-        "    Report tracking status for the current connection.",
-        "NO-EVICT (ON|OFF)",
-        "    Protect current client connection from eviction.",
-        NULL,
-    };
-    return command_help(call, lines);
 }

@@ -23,7 +23,6 @@ static enum command_result locate_run(struct command_call *call);
 static enum command_result transactions_run(struct command_call *call);
 static enum command_result moves_run(struct command_call *call);
 static enum command_result map_run(struct command_call *call);
-static enum command_result help_run(struct command_call *call);
 static enum command_result map_swap_run(struct command_call *call);
 
 #define DOUGONG_ROW(name_, run, arity_, complexity_, summary_)                                     \
@@ -42,6 +41,30 @@ static enum command_result map_swap_run(struct command_call *call);
         .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
     }
+
+static const char *const help_lines[] = {
+    "STATUS",
+    "    Return who this node is, and whether the cluster is healthy.",
+    "NODES",
+    "    Return the nodes, their addresses, and how many groups each leads.",
+    "GROUPS",
+    "    Return the groups, their slots, leaders and replicas.",
+    "LOCATE <key>",
+    "    Return the group and the nodes that hold <key>.",
+    "TRANSACTIONS",
+    "    Return the transactions over groups that are open, as far as this node knows.",
+    "MOVES",
+    "    Return the replicas that are being copied, changed or dropped.",
+    "LOCKS",
+    "    Return the named locks that are in use, each with its oldest holder.",
+    "MAP",
+    "    Return the table of nodes and replicas as text.",
+    "DRAIN <node> [FORCE|UNDO]",
+    "    Move the node's replicas and leaderships away. FORCE accepts two copies.",
+    "REMOVE <node> [FORCE]",
+    "    Drain the node, and then take it out of the cluster for good.",
+    NULL,
+};
 
 static const struct command dougong_subcommands[] = {
     DOUGONG_ROW("status",
@@ -91,19 +114,23 @@ static const struct command dougong_subcommands[] = {
     },
     DOUGONG_ORDER("drain", "Moves a node's replicas and leaderships to other nodes"),
     DOUGONG_ORDER("remove", "Drains a node, and then takes it out of the cluster for good"),
-    DOUGONG_ROW("help", help_run, 2, "O(1)", "Show helpful text about the subcommands"),
+    {
+        HELP_COMMAND(help_lines),
+        .container = "dougong",
+        .section = SECTION_CLUSTER,
+        .since = "7.0.0",
+        .summary = "Show helpful text about the subcommands",
+    },
     {.name = NULL},
 };
 
 const struct command command_table_cluster[] = {
     {
         .name = "dougong",
-        .arity = -2,
+        CONTAINER_COMMAND(dougong_subcommands),
         .section = SECTION_CLUSTER,
         .since = "7.0.0",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for commands about this cluster",
-        .subcommands = dougong_subcommands,
     },
     {
         /* A node must be able to join when the disks are full, so this counts as freeing space. */
@@ -191,34 +218,6 @@ static enum command_result map_swap_run(struct command_call *call)
     }
     resp_write_simple(call->reply, "OK");
     return string_put(call, call->args[1], &next);
-}
-
-static enum command_result help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "STATUS",
-        "    Return who this node is, and whether the cluster is healthy.",
-        "NODES",
-        "    Return the nodes, their addresses, and how many groups each leads.",
-        "GROUPS",
-        "    Return the groups, their slots, leaders and replicas.",
-        "LOCATE <key>",
-        "    Return the group and the nodes that hold <key>.",
-        "TRANSACTIONS",
-        "    Return the transactions over groups that are open, as far as this node knows.",
-        "MOVES",
-        "    Return the replicas that are being copied, changed or dropped.",
-        "LOCKS",
-        "    Return the named locks that are in use, each with its oldest holder.",
-        "MAP",
-        "    Return the table of nodes and replicas as text.",
-        "DRAIN <node> [FORCE|UNDO]",
-        "    Move the node's replicas and leaderships away. FORCE accepts two copies.",
-        "REMOVE <node> [FORCE]",
-        "    Drain the node, and then take it out of the cluster for good.",
-        NULL,
-    };
-    return command_help(call, lines);
 }
 
 /* ---- writers --------------------------------------------------------------------------------- */

@@ -18,56 +18,53 @@ static enum command_result get_run(struct command_call *call);
 static enum command_result set_run(struct command_call *call);
 static enum command_result resetstat_run(struct command_call *call);
 static enum command_result rewrite_run(struct command_call *call);
-static enum command_result help_run(struct command_call *call);
 
 #define PER_PARAMETER "O(N) when N is the number of configuration parameters provided"
-#define ADMIN_FLAGS (COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK)
 
-#define ROW(name_, run, arity_, since_, complexity_, summary_)                                     \
+#define ROW(name_, run, arity_, since_)                                                            \
     .name = (name_), .container = "config", .handler = (run), .arity = (arity_),                   \
-    .section = SECTION_SERVER, .since = (since_), .complexity = (complexity_),                     \
-    .summary = (summary_)
+    .section = SECTION_SERVER, .since = (since_),                                                  \
+    .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK
+
+static const char *const help_lines[] = {
+    "GET <pattern>",
+    "    Return parameters matching the glob-like <pattern> and their values.",
+    "SET <directive> <value>",
+    "    Set the configuration <directive> to <value>.",
+    "RESETSTAT",
+    "    Reset statistics reported by the INFO command.",
+    "REWRITE",
+    "    Rewrite the configuration file.",
+    NULL,
+};
 
 static const struct command config_subcommands[] = {
     {
-        ROW("get",
-            get_run,
-            -3,
-            "2.0.0",
-            PER_PARAMETER,
-            "Get the values of configuration parameters"),
-        .flags = ADMIN_FLAGS,
+        ROW("get", get_run, -3, "2.0.0"),
+        .complexity = PER_PARAMETER,
+        .summary = "Get the values of configuration parameters",
     },
     {
-        ROW("help",
-            help_run,
-            2,
-            "5.0.0",
-            "O(1)",
-            "Show helpful text about the different subcommands"),
-        .flags = COMMAND_STALE_OK,
+        HELP_COMMAND(help_lines),
+        .container = "config",
+        .section = SECTION_SERVER,
+        .since = "5.0.0",
+        .summary = HELP_SUMMARY,
     },
     {
-        ROW("resetstat", resetstat_run, 2, "2.0.0", "O(1)", "Reset the stats returned by INFO"),
-        .flags = ADMIN_FLAGS,
+        ROW("resetstat", resetstat_run, 2, "2.0.0"),
+        .complexity = "O(1)",
+        .summary = "Reset the stats returned by INFO",
     },
     {
-        ROW("rewrite",
-            rewrite_run,
-            2,
-            "2.8.0",
-            "O(1)",
-            "Rewrite the configuration file with the in memory configuration"),
-        .flags = ADMIN_FLAGS,
+        ROW("rewrite", rewrite_run, 2, "2.8.0"),
+        .complexity = "O(1)",
+        .summary = "Rewrite the configuration file with the in memory configuration",
     },
     {
-        ROW("set",
-            set_run,
-            -4,
-            "2.0.0",
-            PER_PARAMETER,
-            "Set configuration parameters to the given values"),
-        .flags = ADMIN_FLAGS,
+        ROW("set", set_run, -4, "2.0.0"),
+        .complexity = PER_PARAMETER,
+        .summary = "Set configuration parameters to the given values",
         .tips = "request_policy:all_nodes response_policy:all_succeeded",
     },
     {.name = NULL},
@@ -76,12 +73,10 @@ static const struct command config_subcommands[] = {
 const struct command command_table_config[] = {
     {
         .name = "config",
-        .arity = -2,
+        CONTAINER_COMMAND(config_subcommands),
         .section = SECTION_SERVER,
         .since = "2.0.0",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for server configuration commands",
-        .subcommands = config_subcommands,
     },
     {.name = NULL},
 };
@@ -308,7 +303,7 @@ static enum command_result set_run(struct command_call *call)
     return command_ok(call);
 }
 
-/* ---- RESETSTAT, REWRITE, HELP ---------------------------------------------------------------- */
+/* ---- RESETSTAT, REWRITE ---------------------------------------------------------------------- */
 
 static enum command_result resetstat_run(struct command_call *call)
 {
@@ -321,20 +316,4 @@ static enum command_result resetstat_run(struct command_call *call)
 static enum command_result rewrite_run(struct command_call *call)
 {
     return command_fail(call, "ERR The server is running without a config file");
-}
-
-static enum command_result help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "GET <pattern>",
-        "    Return parameters matching the glob-like <pattern> and their values.",
-        "SET <directive> <value>",
-        "    Set the configuration <directive> to <value>.",
-        "RESETSTAT",
-        "    Reset statistics reported by the INFO command.",
-        "REWRITE",
-        "    Rewrite the configuration file.",
-        NULL,
-    };
-    return command_help(call, lines);
 }

@@ -10,9 +10,19 @@
 
 #define SLEEP_SECONDS_MAX 86400.0
 #define NUMBER_BYTES 64u
-#define SHOWN_BYTES 128
 
 static enum command_result debug_run(struct command_call *call);
+
+static const char *const help_lines[] = {
+    "JMAP",
+    "    Do nothing.",
+    "SET-ACTIVE-EXPIRE <0|1>",
+    "    Setting it to 0 disables the deletion of expired keys that nobody asks for,",
+    "    in the groups that this node leads.",
+    "SLEEP <seconds>",
+    "    Stop this connection for <seconds>. Decimals allowed.",
+    NULL,
+};
 
 const struct command command_table_debug[] = {
     {
@@ -24,6 +34,7 @@ const struct command command_table_debug[] = {
         .since = "1.0.0",
         .complexity = "Depends on subcommand.",
         .summary = "A container for debugging commands",
+        .help = help_lines,
     },
     {.name = NULL},
 };
@@ -68,26 +79,11 @@ static const struct {
     {"set-active-expire", 3, set_active_expire},
 };
 
-static enum command_result debug_help(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "JMAP",
-        "    Do nothing.",
-        "SET-ACTIVE-EXPIRE <0|1>",
-        "    Setting it to 0 disables the deletion of expired keys that nobody asks for,",
-        "    in the groups that this node leads.",
-        "SLEEP <seconds>",
-        "    Stop this connection for <seconds>. Decimals allowed.",
-        NULL,
-    };
-    return command_help(call, lines);
-}
-
 static enum command_result debug_run(struct command_call *call)
 {
     struct bytes name = call->args[1];
     if (call->arg_count == 2 && bytes_equal_nocase(name, "help")) {
-        return debug_help(call);
+        return command_help(call);
     }
     for (size_t i = 0; i < sizeof subcommands / sizeof subcommands[0]; i++) {
         if (call->arg_count == subcommands[i].arg_count &&
@@ -96,9 +92,5 @@ static enum command_result debug_run(struct command_call *call)
             return command_ok(call);
         }
     }
-    return command_failf(call,
-                         "ERR unknown subcommand or wrong number of arguments for '%.*s'. "
-                         "Try DEBUG HELP.",
-                         (int)(name.size < SHOWN_BYTES ? name.size : SHOWN_BYTES),
-                         (const char *)name.data);
+    return command_refuse_subcommand(call);
 }

@@ -16,7 +16,6 @@ static enum command_result count_run(struct command_call *call);
 static enum command_result info_run(struct command_call *call);
 static enum command_result docs_run(struct command_call *call);
 static enum command_result list_run(struct command_call *call);
-static enum command_result help_run(struct command_call *call);
 
 #define ROW(name_, run, arity_, since_, complexity_, summary_, tips_)                              \
     {                                                                                              \
@@ -30,6 +29,28 @@ static enum command_result help_run(struct command_call *call);
 #define PER_NAME "O(N) where N is the number of commands to look up"
 #define PER_ARGUMENT "O(N) where N is the number of arguments to the command"
 #define PER_COMMAND "O(N) where N is the total number of Redis commands"
+
+static const char *const help_lines[] = {
+    "(no subcommand)",
+    "    Return details about all Redis commands.",
+    "COUNT",
+    "    Return the total number of commands in this Redis server.",
+    "LIST",
+    "    Return a list of all commands in this Redis server.",
+    "INFO [<command-name> ...]",
+    "    Return details about multiple Redis commands.",
+    "    If no command names are given, documentation details for all",
+    "    commands are returned.",
+    "DOCS [<command-name> ...]",
+    "    Return documentation details about multiple Redis commands.",
+    "    If no command names are given, documentation details for all",
+    "    commands are returned.",
+    "GETKEYS <full-command>",
+    "    Return the keys from a full Redis command.",
+    "GETKEYSANDFLAGS <full-command>",
+    "    Return the keys and the access flags from a full Redis command.",
+    NULL,
+};
 
 static const struct command command_subcommands[] = {
     ROW("count", count_run, 2, "2.8.13", "O(1)", "Get total number of Redis commands", NULL),
@@ -54,13 +75,14 @@ static const struct command command_subcommands[] = {
         PER_ARGUMENT,
         "Extract keys and access flags given a full Redis command",
         NULL),
-    ROW("help",
-        help_run,
-        2,
-        "5.0.0",
-        "O(1)",
-        "Show helpful text about the different subcommands",
-        NULL),
+    {
+        HELP_COMMAND(help_lines),
+        .container = "command",
+        .section = SECTION_SERVER,
+        .since = "5.0.0",
+        .summary = HELP_SUMMARY,
+        .also_in = CATEGORY_CONNECTION,
+    },
     ROW("info",
         info_run,
         -2,
@@ -536,32 +558,4 @@ static enum command_result list_run(struct command_call *call)
     resp_write_array(call->reply, filter.count);
     command_each(list_with_subcommands, &filter);
     return COMMAND_DONE;
-}
-
-/* ---- HELP ------------------------------------------------------------------------------------ */
-
-static enum command_result help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "(no subcommand)",
-        "    Return details about all Redis commands.",
-        "COUNT",
-        "    Return the total number of commands in this Redis server.",
-        "LIST",
-        "    Return a list of all commands in this Redis server.",
-        "INFO [<command-name> ...]",
-        "    Return details about multiple Redis commands.",
-        "    If no command names are given, documentation details for all",
-        "    commands are returned.",
-        "DOCS [<command-name> ...]",
-        "    Return documentation details about multiple Redis commands.",
-        "    If no command names are given, documentation details for all",
-        "    commands are returned.",
-        "GETKEYS <full-command>",
-        "    Return the keys from a full Redis command.",
-        "GETKEYSANDFLAGS <full-command>",
-        "    Return the keys and the access flags from a full Redis command.",
-        NULL,
-    };
-    return command_help(call, lines);
 }

@@ -12,48 +12,57 @@
 #include "protocol/resp_writer.h"
 
 static enum command_result slowlog_get_run(struct command_call *call);
-static enum command_result slowlog_help_run(struct command_call *call);
 static enum command_result slowlog_len_run(struct command_call *call);
 static enum command_result slowlog_reset_run(struct command_call *call);
 static enum command_result latency_doctor_run(struct command_call *call);
 static enum command_result latency_graph_run(struct command_call *call);
-static enum command_result latency_help_run(struct command_call *call);
 static enum command_result latency_histogram_run(struct command_call *call);
 static enum command_result latency_history_run(struct command_call *call);
 static enum command_result latency_latest_run(struct command_call *call);
 static enum command_result latency_reset_run(struct command_call *call);
 
+#define SLOWLOG_COMMAND                                                                            \
+    .container = "slowlog", .section = SECTION_SERVER, .flags = COMMAND_ADMIN | COMMAND_STALE_OK
+#define LATENCY_COMMAND                                                                            \
+    .container = "latency", .section = SECTION_SERVER,                                             \
+    .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK
+
+static const char *const slowlog_help[] = {
+    "GET [<count>]",
+    "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
+    "    Entries are made of:",
+    "    id, timestamp, time in microseconds, arguments array, client IP and port,",
+    "    client name",
+    "LEN",
+    "    Return the length of the slowlog.",
+    "RESET",
+    "    Reset the slowlog.",
+    NULL,
+};
+
 static const struct command slowlog_subcommands[] = {
     {
         .name = "get",
-        .container = "slowlog",
+        SLOWLOG_COMMAND,
         .handler = slowlog_get_run,
         .arity = -2,
-        .flags = COMMAND_ADMIN | COMMAND_STALE_OK,
-        .section = SECTION_SERVER,
         .since = "2.2.12",
         .complexity = "O(N) where N is the number of entries returned",
         .summary = "Get the slow log's entries",
         .tips = "request_policy:all_nodes nondeterministic_output",
     },
     {
-        .name = "help",
+        HELP_COMMAND(slowlog_help),
         .container = "slowlog",
-        .handler = slowlog_help_run,
-        .arity = 2,
-        .flags = COMMAND_STALE_OK,
         .section = SECTION_SERVER,
         .since = "6.2.0",
-        .complexity = "O(1)",
-        .summary = "Show helpful text about the different subcommands",
+        .summary = HELP_SUMMARY,
     },
     {
         .name = "len",
-        .container = "slowlog",
+        SLOWLOG_COMMAND,
         .handler = slowlog_len_run,
         .arity = 2,
-        .flags = COMMAND_ADMIN | COMMAND_STALE_OK,
-        .section = SECTION_SERVER,
         .since = "2.2.12",
         .complexity = "O(1)",
         .summary = "Get the slow log's length",
@@ -61,11 +70,9 @@ static const struct command slowlog_subcommands[] = {
     },
     {
         .name = "reset",
-        .container = "slowlog",
+        SLOWLOG_COMMAND,
         .handler = slowlog_reset_run,
         .arity = 2,
-        .flags = COMMAND_ADMIN | COMMAND_STALE_OK,
-        .section = SECTION_SERVER,
         .since = "2.2.12",
         .complexity = "O(N) where N is the number of entries in the slowlog",
         .summary = "Clear all entries from the slow log",
@@ -74,14 +81,31 @@ static const struct command slowlog_subcommands[] = {
     {.name = NULL},
 };
 
+static const char *const latency_help[] = {
+    "DOCTOR",
+    "    Return a human readable latency analysis report.",
+    "GRAPH <event>",
+    "    Return an ASCII latency graph for the <event> class.",
+    "HISTORY <event>",
+    "    Return time-latency samples for the <event> class.",
+    "LATEST",
+    "    Return the latest latency samples for all events.",
+    "RESET [<event> ...]",
+    "    Reset latency data of one or more <event> classes.",
+    "    (default: reset all data for all event classes)",
+    "HISTOGRAM [COMMAND ...]",
+    ("    Return a cumulative distribution of latencies in the format of a histogram for the "
+     "specified command names."),
+    "    If no commands are specified then all histograms are replied.",
+    NULL,
+};
+
 static const struct command latency_subcommands[] = {
     {
         .name = "doctor",
-        .container = "latency",
+        LATENCY_COMMAND,
         .handler = latency_doctor_run,
         .arity = 2,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_SERVER,
         .since = "2.8.13",
         .complexity = "O(1)",
         .summary = "Return a human readable latency analysis report.",
@@ -89,34 +113,26 @@ static const struct command latency_subcommands[] = {
     },
     {
         .name = "graph",
-        .container = "latency",
+        LATENCY_COMMAND,
         .handler = latency_graph_run,
         .arity = 3,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_SERVER,
         .since = "2.8.13",
         .complexity = "O(1)",
         .summary = "Return a latency graph for the event.",
         .tips = "nondeterministic_output request_policy:all_nodes response_policy:special",
     },
     {
-        .name = "help",
+        HELP_COMMAND(latency_help),
         .container = "latency",
-        .handler = latency_help_run,
-        .arity = 2,
-        .flags = COMMAND_STALE_OK,
         .section = SECTION_SERVER,
         .since = "2.8.13",
-        .complexity = "O(1)",
-        .summary = "Show helpful text about the different subcommands.",
+        .summary = HELP_SUMMARY ".",
     },
     {
         .name = "histogram",
-        .container = "latency",
+        LATENCY_COMMAND,
         .handler = latency_histogram_run,
         .arity = -2,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_SERVER,
         .since = "7.0.0",
         .complexity =
             "O(N) where N is the number of commands with latency information being retrieved.",
@@ -126,11 +142,9 @@ static const struct command latency_subcommands[] = {
     },
     {
         .name = "history",
-        .container = "latency",
+        LATENCY_COMMAND,
         .handler = latency_history_run,
         .arity = 3,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_SERVER,
         .since = "2.8.13",
         .complexity = "O(1)",
         .summary = "Return timestamp-latency samples for the event.",
@@ -138,11 +152,9 @@ static const struct command latency_subcommands[] = {
     },
     {
         .name = "latest",
-        .container = "latency",
+        LATENCY_COMMAND,
         .handler = latency_latest_run,
         .arity = 2,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_SERVER,
         .since = "2.8.13",
         .complexity = "O(1)",
         .summary = "Return the latest latency samples for all events.",
@@ -150,11 +162,9 @@ static const struct command latency_subcommands[] = {
     },
     {
         .name = "reset",
-        .container = "latency",
+        LATENCY_COMMAND,
         .handler = latency_reset_run,
         .arity = -2,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
-        .section = SECTION_SERVER,
         .since = "2.8.13",
         .complexity = "O(1)",
         .summary = "Reset latency data for one or more events.",
@@ -166,21 +176,17 @@ static const struct command latency_subcommands[] = {
 const struct command command_table_diagnose[] = {
     {
         .name = "slowlog",
-        .arity = -2,
+        CONTAINER_COMMAND(slowlog_subcommands),
         .section = SECTION_SERVER,
         .since = "2.2.12",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for slow log commands",
-        .subcommands = slowlog_subcommands,
     },
     {
         .name = "latency",
-        .arity = -2,
+        CONTAINER_COMMAND(latency_subcommands),
         .section = SECTION_SERVER,
         .since = "2.8.13",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for latency diagnostics commands",
-        .subcommands = latency_subcommands,
     },
     {.name = NULL},
 };
@@ -202,11 +208,7 @@ static enum command_result slowlog_get_run(struct command_call *call)
 {
     int64_t count = SLOWLOG_COUNT_DEFAULT;
     if (call->arg_count > 3) {
-        return command_failf(call,
-                             "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
-                             "SLOWLOG HELP.",
-                             (int)call->args[1].size,
-                             (const char *)call->args[1].data);
+        return command_refuse_subcommand(call);
     }
     if (call->arg_count == 3 && (!bytes_to_i64(call->args[2], &count) || count < -1)) {
         return command_fail(call, "ERR count should be greater than or equal to -1");
@@ -225,23 +227,6 @@ static enum command_result slowlog_reset_run(struct command_call *call)
 {
     slowlog_clear(slowlog_of(call));
     return command_ok(call);
-}
-
-static enum command_result slowlog_help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "GET [<count>]",
-        "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
-        "    Entries are made of:",
-        "    id, timestamp, time in microseconds, arguments array, client IP and port,",
-        "    client name",
-        "LEN",
-        "    Return the length of the slowlog.",
-        "RESET",
-        "    Reset the slowlog.",
-        NULL,
-    };
-    return command_help(call, lines);
 }
 
 /* ---- LATENCY --------------------------------------------------------------------------------- */
@@ -487,27 +472,4 @@ static enum command_result latency_histogram_run(struct command_call *call)
     buf_append_bytes(call->reply, buf_bytes(&h.text));
     buf_deinit(&h.text);
     return COMMAND_DONE;
-}
-
-static enum command_result latency_help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "DOCTOR",
-        "    Return a human readable latency analysis report.",
-        "GRAPH <event>",
-        "    Return an ASCII latency graph for the <event> class.",
-        "HISTORY <event>",
-        "    Return time-latency samples for the <event> class.",
-        "LATEST",
-        "    Return the latest latency samples for all events.",
-        "RESET [<event> ...]",
-        "    Reset latency data of one or more <event> classes.",
-        "    (default: reset all data for all event classes)",
-        "HISTOGRAM [COMMAND ...]",
-        ("    Return a cumulative distribution of latencies in the format of a histogram for the "
-         "specified command names."),
-        "    If no commands are specified then all histograms are replied.",
-        NULL,
-    };
-    return command_help(call, lines);
 }

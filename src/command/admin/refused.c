@@ -9,7 +9,6 @@
 
 static enum command_result refuse_run(struct command_call *call);
 static enum command_result module_list_run(struct command_call *call);
-static enum command_result module_help_run(struct command_call *call);
 
 #define ROW(container_, name_, arity_, flags_, hint_)                                              \
     {                                                                                              \
@@ -32,17 +31,26 @@ static enum command_result module_help_run(struct command_call *call);
 #define MODULE_ROW(name, arity) ROW("module", name, arity, COMMAND_NO_MULTI, HINT_MODULES)
 #define CLUSTER_ROW(name, arity) ROW("cluster", name, arity, 0, HINT_CLUSTER)
 
+static const char *const help_lines[] = {
+    "LIST",
+    "    Return a list of loaded modules.",
+    "LOAD <path> [<arg> ...]",
+    "    Load a module library from <path>, passing to it any optional arguments.",
+    "LOADEX <path> [[CONFIG NAME VALUE] [CONFIG NAME VALUE]] [ARGS ...]",
+    ("    Load a module library from <path>, while passing it module "
+     "configurations and optional arguments."),
+    "UNLOAD <name>",
+    "    Unload a module.",
+    NULL,
+};
+
 static const struct command module_subcommands[] = {
     {
-        .name = "help",
+        HELP_COMMAND(help_lines),
         .container = "module",
-        .handler = module_help_run,
-        .arity = 2,
-        .flags = COMMAND_STALE_OK,
         .section = SECTION_SERVER,
         .since = "5.0.0",
-        .complexity = "O(1)",
-        .summary = "Show helpful text about the different subcommands",
+        .summary = HELP_SUMMARY,
     },
     {
         .name = "list",
@@ -123,12 +131,10 @@ const struct command command_table_refused[] = {
     REFUSED("readwrite", 1, HINT_CLUSTER),
     {
         .name = "module",
-        .arity = -2,
+        CONTAINER_COMMAND(module_subcommands),
         .section = SECTION_SERVER,
         .since = "4.0.0",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for module commands",
-        .subcommands = module_subcommands,
     },
     {
         .name = "cluster",
@@ -149,22 +155,4 @@ static enum command_result module_list_run(struct command_call *call)
 {
     resp_write_array(call->reply, 0);
     return COMMAND_DONE;
-}
-
-static enum command_result module_help_run(struct command_call *call)
-{
-    static const char loadex[] = "    Load a module library from <path>, while passing it module "
-                                 "configurations and optional arguments.";
-    static const char *const lines[] = {
-        "LIST",
-        "    Return a list of loaded modules.",
-        "LOAD <path> [<arg> ...]",
-        "    Load a module library from <path>, passing to it any optional arguments.",
-        "LOADEX <path> [[CONFIG NAME VALUE] [CONFIG NAME VALUE]] [ARGS ...]",
-        loadex,
-        "UNLOAD <name>",
-        "    Unload a module.",
-        NULL,
-    };
-    return command_help(call, lines);
 }

@@ -11,39 +11,52 @@ static enum command_result doctor_run(struct command_call *call);
 static enum command_result malloc_stats_run(struct command_call *call);
 static enum command_result purge_run(struct command_call *call);
 static enum command_result stats_run(struct command_call *call);
-static enum command_result help_run(struct command_call *call);
 
 #define EVERY_SHARD "nondeterministic_output request_policy:all_shards response_policy:special"
 #define MALLOC_COST "Depends on how much memory is allocated, could be slow"
 
-#define MEMORY_ROW(name_, run, flags_, complexity_, summary_, tips_)                               \
+#define MEMORY_ROW(name_, run, complexity_, summary_, tips_)                                       \
     {                                                                                              \
-        .name = (name_), .container = "memory", .handler = (run), .arity = 2, .flags = (flags_),   \
+        .name = (name_), .container = "memory", .handler = (run), .arity = 2,                      \
         .policy = COMMAND_LOCAL, .section = SECTION_SERVER, .since = "4.0.0",                      \
         .complexity = (complexity_), .summary = (summary_), .tips = (tips_),                       \
     }
 
+static const char *const help_lines[] = {
+    "DOCTOR",
+    "    Return memory problems reports.",
+    "MALLOC-STATS",
+    "    Return internal statistics report from the memory allocator.",
+    "PURGE",
+    "    Attempt to purge dirty pages for reclamation by the allocator.",
+    "STATS",
+    "    Return information about the memory usage of the server.",
+    "USAGE <key> [SAMPLES <count>]",
+    "    Return memory in bytes used by <key> and its value. Nested values are",
+    "    sampled up to <count> times (default: 5, 0 means sample all).",
+    NULL,
+};
+
 static const struct command memory_subcommands[] = {
-    MEMORY_ROW("doctor", doctor_run, 0, "O(1)", "Outputs memory problems report", EVERY_SHARD),
+    MEMORY_ROW("doctor", doctor_run, "O(1)", "Outputs memory problems report", EVERY_SHARD),
     MEMORY_ROW("malloc-stats",
                malloc_stats_run,
-               0,
                MALLOC_COST,
                "Show allocator internal stats",
                EVERY_SHARD),
-    MEMORY_ROW("help",
-               help_run,
-               COMMAND_STALE_OK,
-               "O(1)",
-               "Show helpful text about the different subcommands",
-               NULL),
+    {
+        HELP_COMMAND(help_lines),
+        .container = "memory",
+        .section = SECTION_SERVER,
+        .since = "4.0.0",
+        .summary = HELP_SUMMARY,
+    },
     MEMORY_ROW("purge",
                purge_run,
-               0,
                MALLOC_COST,
                "Ask the allocator to release memory",
                "request_policy:all_shards response_policy:all_succeeded"),
-    MEMORY_ROW("stats", stats_run, 0, "O(1)", "Show memory usage details", EVERY_SHARD),
+    MEMORY_ROW("stats", stats_run, "O(1)", "Show memory usage details", EVERY_SHARD),
     {
         .name = "usage",
         .container = "memory",
@@ -63,13 +76,10 @@ static const struct command memory_subcommands[] = {
 const struct command command_table_memory[] = {
     {
         .name = "memory",
-        .arity = -2,
-        .policy = COMMAND_LOCAL,
+        CONTAINER_COMMAND(memory_subcommands),
         .section = SECTION_SERVER,
         .since = "4.0.0",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for memory diagnostics commands",
-        .subcommands = memory_subcommands,
     },
     {.name = NULL},
 };
@@ -271,23 +281,4 @@ static enum command_result malloc_stats_run(struct command_call *call)
 static enum command_result purge_run(struct command_call *call)
 {
     return command_ok(call);
-}
-
-static enum command_result help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "DOCTOR",
-        "    Return memory problems reports.",
-        "MALLOC-STATS",
-        "    Return internal statistics report from the memory allocator.",
-        "PURGE",
-        "    Attempt to purge dirty pages for reclamation by the allocator.",
-        "STATS",
-        "    Return information about the memory usage of the server.",
-        "USAGE <key> [SAMPLES <count>]",
-        "    Return memory in bytes used by <key> and its value. Nested values are",
-        "    sampled up to <count> times (default: 5, 0 means sample all).",
-        NULL,
-    };
-    return command_help(call, lines);
 }

@@ -14,7 +14,6 @@ static enum command_result freq_run(struct command_call *call);
 static enum command_result idletime_run(struct command_call *call);
 static enum command_result refcount_run(struct command_call *call);
 static enum command_result version_run(struct command_call *call);
-static enum command_result help_run(struct command_call *call);
 
 #define OBJECT_ROW(name_, run, id_, since_, summary_)                                              \
     {                                                                                              \
@@ -24,6 +23,24 @@ static enum command_result help_run(struct command_call *call);
         .since = (since_), .complexity = "O(1)", .summary = (summary_),                            \
         .tips = "nondeterministic_output",                                                         \
     }
+
+static const char *const help_lines[] = {
+    "ENCODING <key>",
+    "    Return the kind of internal representation used in order to store the value",
+    "    associated with a <key>.",
+    "FREQ <key>",
+    "    Return the access frequency index of the <key>. The returned integer is",
+    "    proportional to the logarithm of the recent access frequency of the key.",
+    "IDLETIME <key>",
+    "    Return the idle time of the <key>, that is the approximated number of",
+    "    seconds elapsed since the last access to the key.",
+    "REFCOUNT <key>",
+    "    Return the number of references of the value associated with the specified",
+    "    <key>.",
+    "VERSION <key>",
+    "    Return a number that rises each time the <key> is created, as a fencing token.",
+    NULL,
+};
 
 static const struct command object_subcommands[] = {
     OBJECT_ROW("encoding",
@@ -62,16 +79,11 @@ static const struct command object_subcommands[] = {
         .tips = "nondeterministic_output",
     },
     {
-        .name = "help",
+        HELP_COMMAND(help_lines),
         .container = "object",
-        .handler = help_run,
-        .arity = 2,
-        .flags = COMMAND_STALE_OK,
-        .policy = COMMAND_LOCAL,
         .section = SECTION_GENERIC,
         .since = "6.2.0",
-        .complexity = "O(1)",
-        .summary = "Show helpful text about the different subcommands",
+        .summary = HELP_SUMMARY,
     },
     {.name = NULL},
 };
@@ -79,13 +91,10 @@ static const struct command object_subcommands[] = {
 const struct command command_table_object[] = {
     {
         .name = "object",
-        .arity = -2,
-        .policy = COMMAND_LOCAL,
+        CONTAINER_COMMAND(object_subcommands),
         .section = SECTION_GENERIC,
         .since = "2.2.3",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for object introspection commands",
-        .subcommands = object_subcommands,
     },
     {.name = NULL},
 };
@@ -210,26 +219,4 @@ static enum command_result version_run(struct command_call *call)
     }
     lock_write_token(call->reply, object.created_version);
     return COMMAND_DONE;
-}
-
-static enum command_result help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "ENCODING <key>",
-        "    Return the kind of internal representation used in order to store the value",
-        "    associated with a <key>.",
-        "FREQ <key>",
-        "    Return the access frequency index of the <key>. The returned integer is",
-        "    proportional to the logarithm of the recent access frequency of the key.",
-        "IDLETIME <key>",
-        "    Return the idle time of the <key>, that is the approximated number of",
-        "    seconds elapsed since the last access to the key.",
-        "REFCOUNT <key>",
-        "    Return the number of references of the value associated with the specified",
-        "    <key>.",
-        "VERSION <key>",
-        "    Return a number that rises each time the <key> is created, as a fencing token.",
-        NULL,
-    };
-    return command_help(call, lines);
 }

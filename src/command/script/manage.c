@@ -5,12 +5,23 @@
 #include "base/level.h"
 #include "command/help.h"
 
-static enum command_result script_help_run(struct command_call *call);
-static enum command_result function_help_run(struct command_call *call);
-
 #define PREPARED(parent, more)                                                                     \
     .container = (parent), .handler = command_reply_prepared, .level = LEVEL_SCRIPTS,              \
     .flags = COMMAND_PREPARED | COMMAND_NO_SCRIPT | (more), .section = SECTION_SCRIPTING
+
+static const char *const script_help[] = {
+    "DEBUG NO",
+    "    Does nothing, because there is no debugger.",
+    "EXISTS <sha1> [<sha1> ...]",
+    "    Tell for each digest whether EVALSHA would find its script.",
+    "FLUSH [ASYNC|SYNC]",
+    "    Forget all scripts, on all nodes.",
+    "KILL",
+    "    End the scripts that are running on any node. They change nothing.",
+    "LOAD <script>",
+    "    Store a script in the cluster without running it, and return its digest.",
+    NULL,
+};
 
 static const struct command script_subcommands[] = {
     {
@@ -41,15 +52,11 @@ static const struct command script_subcommands[] = {
         .tips = "request_policy:all_nodes response_policy:all_succeeded",
     },
     {
-        .name = "help",
+        HELP_COMMAND(script_help),
         .container = "script",
-        .handler = script_help_run,
-        .flags = COMMAND_STALE_OK,
         .section = SECTION_SCRIPTING,
-        .arity = 2,
         .since = "5.0.0",
-        .complexity = "O(1)",
-        .summary = "Show helpful text about the different subcommands",
+        .summary = HELP_SUMMARY,
     },
     {
         .name = "kill",
@@ -70,6 +77,27 @@ static const struct command script_subcommands[] = {
         .tips = "request_policy:all_nodes response_policy:all_succeeded",
     },
     {.name = NULL},
+};
+
+static const char *const function_help[] = {
+    "LOAD [REPLACE] <code>",
+    "    Store a library in the cluster, and return its name.",
+    "DELETE <library>",
+    "    Delete a library with its functions.",
+    "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
+    "    Describe the libraries and their functions.",
+    "STATS",
+    "    Count libraries and functions, and show one that is running on this node.",
+    "KILL",
+    "    End the functions that are running on any node. They change nothing.",
+    "FLUSH [ASYNC|SYNC]",
+    "    Delete all libraries.",
+    "DUMP",
+    "    Return all libraries as a payload for RESTORE.",
+    "RESTORE <payload> [FLUSH|APPEND|REPLACE]",
+    "    Load the libraries of a payload: instead of all others, beside them (the default),",
+    "    or instead of those with the same names.",
+    NULL,
 };
 
 static const struct command function_subcommands[] = {
@@ -100,15 +128,11 @@ static const struct command function_subcommands[] = {
         .tips = "request_policy:all_shards response_policy:all_succeeded",
     },
     {
-        .name = "help",
+        HELP_COMMAND(function_help),
         .container = "function",
-        .handler = function_help_run,
-        .flags = COMMAND_STALE_OK,
         .section = SECTION_SCRIPTING,
-        .arity = 2,
         .since = "7.0.0",
-        .complexity = "O(1)",
-        .summary = "Show helpful text about the different subcommands",
+        .summary = HELP_SUMMARY,
     },
     {
         .name = "kill",
@@ -162,20 +186,16 @@ static const struct command function_subcommands[] = {
 const struct command command_table_script_admin[] = {
     {
         .name = "script",
-        .subcommands = script_subcommands,
-        .arity = -2,
+        CONTAINER_COMMAND(script_subcommands),
         .section = SECTION_SCRIPTING,
         .since = "2.6.0",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for Lua scripts management commands",
     },
     {
         .name = "function",
-        .subcommands = function_subcommands,
-        .arity = -2,
+        CONTAINER_COMMAND(function_subcommands),
         .section = SECTION_SCRIPTING,
         .since = "7.0.0",
-        .complexity = "Depends on subcommand.",
         .summary = "A container for function commands",
     },
     {.name = NULL},
@@ -185,47 +205,4 @@ enum command_result command_reply_prepared(struct command_call *call)
 {
     buf_append_bytes(call->reply, call->args[call->arg_count - 1]);
     return COMMAND_DONE;
-}
-
-static enum command_result script_help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "DEBUG NO",
-        "    Does nothing, because there is no debugger.",
-        "EXISTS <sha1> [<sha1> ...]",
-        "    Tell for each digest whether EVALSHA would find its script.",
-        "FLUSH [ASYNC|SYNC]",
-        "    Forget all scripts, on all nodes.",
-        "KILL",
-        "    End the scripts that are running on any node. They change nothing.",
-        "LOAD <script>",
-        "    Store a script in the cluster without running it, and return its digest.",
-        NULL,
-    };
-    return command_help(call, lines);
-}
-
-static enum command_result function_help_run(struct command_call *call)
-{
-    static const char *const lines[] = {
-        "LOAD [REPLACE] <code>",
-        "    Store a library in the cluster, and return its name.",
-        "DELETE <library>",
-        "    Delete a library with its functions.",
-        "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
-        "    Describe the libraries and their functions.",
-        "STATS",
-        "    Count libraries and functions, and show one that is running on this node.",
-        "KILL",
-        "    End the functions that are running on any node. They change nothing.",
-        "FLUSH [ASYNC|SYNC]",
-        "    Delete all libraries.",
-        "DUMP",
-        "    Return all libraries as a payload for RESTORE.",
-        "RESTORE <payload> [FLUSH|APPEND|REPLACE]",
-        "    Load the libraries of a payload: instead of all others, beside them (the default),",
-        "    or instead of those with the same names.",
-        NULL,
-    };
-    return command_help(call, lines);
 }
