@@ -1,12 +1,7 @@
 #include "command/getkeys.h"
 
-#include <stdio.h>
-
-#include "base/assert.h"
 #include "command/words.h"
 #include "protocol/resp_writer.h"
-
-#define WORD_BYTES 64u
 
 bool getkeys_access(const char *access, struct bytes *out_first, struct bytes *out_rest)
 {
@@ -16,18 +11,12 @@ bool getkeys_access(const char *access, struct bytes *out_first, struct bytes *o
     return bar != NULL;
 }
 
-static void write_word(void *ctx, struct bytes word)
-{
-    char text[WORD_BYTES];
-    int size = snprintf(text, sizeof text, "%.*s", (int)word.size, (const char *)word.data);
-    ensure(size > 0 && (size_t)size < sizeof text);
-    resp_write_simple(ctx, text);
-}
-
 void getkeys_write_words(struct command_call *call, struct bytes words)
 {
     resp_write_set(call->reply, call->resp, words_count(words));
-    words_each(words, write_word, call->reply);
+    for (struct bytes word; words_next(&words, &word);) {
+        buf_printf(call->reply, "+%.*s\r\n", (int)word.size, (const char *)word.data);
+    }
 }
 
 /* ---- flags that depend on the arguments ------------------------------------------------------ */

@@ -35,11 +35,3 @@ bool words_have(struct bytes words, const char *word)
     }
     return false;
 }
-
-void words_each(struct bytes words, void (*fn)(void *ctx, struct bytes word), void *ctx)
-{
-    struct bytes word;
-    while (words_next(&words, &word)) {
-        fn(ctx, word);
-    }
-}

@@ -4,15 +4,9 @@
 
 #include "base/bytes.h"
 
-static inline struct bytes words_of(const char *text)
-{
-    return bytes_of_text(text);
-}
-
 /* Removes the first word from *inout_rest. Returns false if there is none. */
 bool words_next(struct bytes *inout_rest, struct bytes *out_word);
 size_t words_count(struct bytes words);
 bool words_have(struct bytes words, const char *word);
-void words_each(struct bytes words, void (*fn)(void *ctx, struct bytes word), void *ctx);
 
 #endif

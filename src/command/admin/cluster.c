@@ -16,20 +16,14 @@
 #define SLOTS_TEXT_BYTES 16u     /* "16383-16383" */
 #define TRANSACTION_ID_BYTES 48u /* two u32, a u64, two dashes */
 
-static enum command_result status_run(struct command_call *call);
-static enum command_result nodes_run(struct command_call *call);
-static enum command_result groups_run(struct command_call *call);
-static enum command_result locate_run(struct command_call *call);
-static enum command_result transactions_run(struct command_call *call);
-static enum command_result moves_run(struct command_call *call);
-static enum command_result map_run(struct command_call *call);
+static enum command_result report_run(struct command_call *call);
 static enum command_result map_swap_run(struct command_call *call);
 
-#define DOUGONG_ROW(name_, run, arity_, complexity_, summary_)                                     \
+#define DOUGONG_ROW(name_, what, arity_, complexity_, summary_)                                    \
     {                                                                                              \
-        .name = (name_), .container = "dougong", .handler = (run), .arity = (arity_),              \
-        .flags = COMMAND_STALE_OK, .section = SECTION_CLUSTER, .since = "7.0.0",                   \
-        .complexity = (complexity_), .summary = (summary_),                                        \
+        .name = (name_), .container = "dougong", .handler = report_run, .form = (what),            \
+        .arity = (arity_), .flags = COMMAND_STALE_OK, .section = SECTION_CLUSTER,                  \
+        .since = "7.0.0", .complexity = (complexity_), .summary = (summary_),                      \
     }
 
 /* The catalog carries these out, because they wait for the metadata group. */
@@ -68,33 +62,37 @@ static const char *const help_lines[] = {
 
 static const struct command dougong_subcommands[] = {
     DOUGONG_ROW("status",
-                status_run,
+                COMMAND_CLUSTER_STATUS,
                 2,
                 "O(N) where N is the number of groups",
                 "Tells who this node is, and whether the cluster is healthy"),
     DOUGONG_ROW("nodes",
-                nodes_run,
+                COMMAND_CLUSTER_NODES,
                 2,
                 "O(N) where N is the number of groups",
                 "Lists the nodes, their addresses, and how many groups each leads"),
     DOUGONG_ROW("groups",
-                groups_run,
+                COMMAND_CLUSTER_GROUPS,
                 2,
                 "O(N) where N is the number of groups",
                 "Lists the groups, their slots, leaders and replicas"),
-    DOUGONG_ROW("locate", locate_run, 3, "O(1)", "Tells which group and which nodes hold a key"),
+    DOUGONG_ROW("locate",
+                COMMAND_CLUSTER_LOCATE,
+                3,
+                "O(1)",
+                "Tells which group and which nodes hold a key"),
     DOUGONG_ROW("transactions",
-                transactions_run,
+                COMMAND_CLUSTER_TRANSACTIONS,
                 2,
                 "O(N) where N is the number of open transactions",
                 "Lists the transactions that this node coordinates or whose outcome it waits for"),
     DOUGONG_ROW("moves",
-                moves_run,
+                COMMAND_CLUSTER_MOVES,
                 2,
                 "O(N) where N is the number of groups",
                 "Lists the replicas that are being copied, changed or dropped"),
     DOUGONG_ROW("map",
-                map_run,
+                COMMAND_CLUSTER_MAP,
                 2,
                 "O(N) where N is the number of groups",
                 "Returns the table of nodes and replicas as text"),
@@ -150,56 +148,20 @@ const struct command command_table_cluster[] = {
 
 /* ---- handlers -------------------------------------------------------------------------------- */
 
-static enum command_result ask(struct command_call *call,
-                               enum command_cluster what,
-                               struct bytes key)
+/* The command table declares no key for LOCATE, so any node answers it without routing. */
+static enum command_result report_run(struct command_call *call)
 {
+    enum command_cluster what = call->command->form;
+    struct bytes key = what == COMMAND_CLUSTER_LOCATE ? call->args[2] : (struct bytes){0};
+    if (key.size > LIMIT_KEY_BYTES) {
+        return command_failf(call, "ERR key is longer than %u bytes", LIMIT_KEY_BYTES);
+    }
     const struct command_server *server = call->server;
     ensure(server->cluster != NULL);
     size_t before = call->reply->size;
     server->cluster(server->owner, what, key, call->resp, call->reply);
     ensure(call->reply->size > before);
     return COMMAND_DONE;
-}
-
-static enum command_result status_run(struct command_call *call)
-{
-    return ask(call, COMMAND_CLUSTER_STATUS, (struct bytes){0});
-}
-
-static enum command_result nodes_run(struct command_call *call)
-{
-    return ask(call, COMMAND_CLUSTER_NODES, (struct bytes){0});
-}
-
-static enum command_result groups_run(struct command_call *call)
-{
-    return ask(call, COMMAND_CLUSTER_GROUPS, (struct bytes){0});
-}
-
-/* The command table declares no key for LOCATE, so any node answers it without routing. */
-static enum command_result locate_run(struct command_call *call)
-{
-    struct bytes key = call->args[2];
-    if (key.size > LIMIT_KEY_BYTES) {
-        return command_failf(call, "ERR key is longer than %u bytes", LIMIT_KEY_BYTES);
-    }
-    return ask(call, COMMAND_CLUSTER_LOCATE, key);
-}
-
-static enum command_result transactions_run(struct command_call *call)
-{
-    return ask(call, COMMAND_CLUSTER_TRANSACTIONS, (struct bytes){0});
-}
-
-static enum command_result moves_run(struct command_call *call)
-{
-    return ask(call, COMMAND_CLUSTER_MOVES, (struct bytes){0});
-}
-
-static enum command_result map_run(struct command_call *call)
-{
-    return ask(call, COMMAND_CLUSTER_MAP, (struct bytes){0});
 }
 
 static enum command_result map_swap_run(struct command_call *call)

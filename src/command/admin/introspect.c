@@ -213,16 +213,13 @@ static void write_categories(struct command_call *call, unsigned categories)
     }
 }
 
-static void write_bulk_word(void *ctx, struct bytes word)
-{
-    resp_write_bulk(ctx, word);
-}
-
 static void write_tips(struct command_call *call, const char *tips)
 {
-    struct bytes words = words_of(tips != NULL ? tips : "");
+    struct bytes words = bytes_of_text(tips != NULL ? tips : "");
     resp_write_set(call->reply, call->resp, words_count(words));
-    words_each(words, write_bulk_word, call->reply);
+    for (struct bytes word; words_next(&words, &word);) {
+        resp_write_bulk(call->reply, word);
+    }
 }
 
 /* Writes name and {"type": type, "spec": …} for a key spec. The caller writes the last value. */

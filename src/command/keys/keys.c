@@ -10,7 +10,6 @@ static enum command_result del_run(struct command_call *call);
 static enum command_result exists_run(struct command_call *call);
 static enum command_result type_run(struct command_call *call);
 static enum command_result rename_run(struct command_call *call);
-static enum command_result renamenx_run(struct command_call *call);
 static enum command_result copy_run(struct command_call *call);
 static enum command_result move_run(struct command_call *call);
 static enum command_result expire_due_run(struct command_call *call);
@@ -113,7 +112,7 @@ const struct command command_table_keys[] = {
     },
     {
         .name = "renamenx",
-        .handler = renamenx_run,
+        .handler = rename_run,
         .id = COMMAND_ID_RENAMENX,
         ONE_SHARD_COMMAND(SECTION_GENERIC),
         .arity = 3,
@@ -258,6 +257,17 @@ struct passage {
     bool has_to;
 };
 
+/* Returns the passage from args[1] to a key of the same database. */
+static struct passage passage_to(const struct command_call *call, struct bytes key)
+{
+    return (struct passage){
+        .route.from_key = call->args[1],
+        .route.to_key = key,
+        .route.from_database = call->database,
+        .route.to_database = call->database,
+    };
+}
+
 /* Reads the source and the destination. Returns false if a row is not cached. */
 static bool passage_read(struct command_call *call, struct passage *p)
 {
@@ -294,25 +304,17 @@ static enum command_result passage_end(struct command_call *call,
     return COMMAND_DONE;
 }
 
-static bool read_renaming(struct command_call *call, struct passage *out_passage)
-{
-    *out_passage = (struct passage){
-        .route.from_key = call->args[1],
-        .route.to_key = call->args[2],
-        .route.from_database = call->database,
-        .route.to_database = call->database,
-    };
-    return passage_read(call, out_passage);
-}
-
 static enum command_result rename_run(struct command_call *call)
 {
-    struct passage p;
-    if (!read_renaming(call, &p)) {
+    struct passage p = passage_to(call, call->args[2]);
+    if (!passage_read(call, &p)) {
         return COMMAND_NOT_CACHED;
     }
     if (!p.has_from) {
         return command_fail(call, "ERR no such key");
+    }
+    if (call->command->id == COMMAND_ID_RENAMENX) {
+        return passage_end(call, &p, !p.has_to);
     }
     enum status s =
         passage_is_to_itself(&p) ? STATUS_OK : copy_object(call->view, &p.route, &p.object);
@@ -320,18 +322,6 @@ static enum command_result rename_run(struct command_call *call)
         return command_stop(call, s, call->reply->size);
     }
     return command_ok(call);
-}
-
-static enum command_result renamenx_run(struct command_call *call)
-{
-    struct passage p;
-    if (!read_renaming(call, &p)) {
-        return COMMAND_NOT_CACHED;
-    }
-    if (!p.has_from) {
-        return command_fail(call, "ERR no such key");
-    }
-    return passage_end(call, &p, !p.has_to);
 }
 
 /* ---- COPY, MOVE ------------------------------------------------------------------------------ */
@@ -389,13 +379,8 @@ static uint8_t copy_database_of(const struct bytes *args,
 
 static enum command_result copy_run(struct command_call *call)
 {
-    struct passage p = {
-        .route.from_key = call->args[1],
-        .route.to_key = call->args[2],
-        .route.from_database = call->database,
-        .route.to_database = call->database,
-        .route.stays = true,
-    };
+    struct passage p = passage_to(call, call->args[2]);
+    p.route.stays = true;
     bool is_replacing = false;
     const char *error =
         copy_parse(call->args, call->arg_count, &p.route.to_database, &is_replacing);
@@ -423,11 +408,7 @@ static uint8_t move_database_of(const struct bytes *args,
 
 static enum command_result move_run(struct command_call *call)
 {
-    struct passage p = {
-        .route.from_key = call->args[1],
-        .route.to_key = call->args[1],
-        .route.from_database = call->database,
-    };
+    struct passage p = passage_to(call, call->args[1]);
     const char *error = parse_database(call->args[2], &p.route.to_database);
     if (error == NULL && passage_is_to_itself(&p)) {
         error = SAME_OBJECT;

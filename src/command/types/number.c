@@ -101,11 +101,6 @@ size_t number_integer_text(int64_t value, uint8_t out_text[NUMBER_INTEGER_TEXT_B
     return size;
 }
 
-static bool would_overflow(int64_t value, int64_t increment)
-{
-    return increment < 0 ? value < INT64_MIN - increment : value > INT64_MAX - increment;
-}
-
 /* Adds increment to the key's integer value. An absent key counts as 0. */
 static enum command_result add(struct command_call *call, int64_t increment)
 {
@@ -118,10 +113,9 @@ static enum command_result add(struct command_call *call, int64_t increment)
     if (string.is_there && !string_integer(call, number_text(&string), &value)) {
         return COMMAND_ERROR;
     }
-    if (would_overflow(value, increment)) {
+    if (__builtin_add_overflow(value, increment, &value)) {
         return command_fail(call, NUMBER_OVERFLOW);
     }
-    value += increment;
     uint8_t text[NUMBER_INTEGER_TEXT_BYTES];
     string.object.value = bytes_of(text, number_integer_text(value, text));
     resp_write_integer(call->reply, value);

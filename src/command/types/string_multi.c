@@ -9,7 +9,6 @@
 
 static enum command_result mget_run(struct command_call *call);
 static enum command_result mset_run(struct command_call *call);
-static enum command_result msetnx_run(struct command_call *call);
 
 const struct command command_table_string_multi[] = {
     {
@@ -40,7 +39,7 @@ const struct command command_table_string_multi[] = {
     },
     {
         .name = "msetnx",
-        .handler = msetnx_run,
+        .handler = mset_run,
         .id = COMMAND_ID_MSETNX,
         ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = -3,
@@ -100,18 +99,6 @@ static enum command_result mget_run(struct command_call *call)
 }
 
 /* ---- MSET, MSETNX ---------------------------------------------------------------------------- */
-
-/* Checks that every key has a value. On error, writes the reply and returns false. */
-static bool has_pairs(struct command_call *call)
-{
-    if (call->arg_count % 2 == 0) {
-        resp_write_errorf(call->reply,
-                          "ERR wrong number of arguments for '%s' command",
-                          call->command->name);
-        return false;
-    }
-    return true;
-}
 
 /*
  * Reads all keys, because a handler must not meet an uncached row after its first write (DATA-3).
@@ -191,25 +178,16 @@ static enum command_result put_pairs(struct command_call *call)
 static enum command_result mset_run(struct command_call *call)
 {
     bool is_any_there = false;
-    if (!has_pairs(call)) {
-        return COMMAND_ERROR;
+    if (call->arg_count % 2 == 0) {
+        return command_refuse_arity(call->command, call->reply);
     }
     if (!read_keys(call, &is_any_there)) {
         return COMMAND_NOT_CACHED;
+    }
+    if (call->command->id == COMMAND_ID_MSETNX) {
+        resp_write_integer(call->reply, is_any_there ? 0 : 1);
+        return is_any_there ? COMMAND_DONE : put_pairs(call);
     }
     resp_write_simple(call->reply, "OK");
     return put_pairs(call);
-}
-
-static enum command_result msetnx_run(struct command_call *call)
-{
-    bool is_any_there = false;
-    if (!has_pairs(call)) {
-        return COMMAND_ERROR;
-    }
-    if (!read_keys(call, &is_any_there)) {
-        return COMMAND_NOT_CACHED;
-    }
-    resp_write_integer(call->reply, is_any_there ? 0 : 1);
-    return is_any_there ? COMMAND_DONE : put_pairs(call);
 }

@@ -6,7 +6,6 @@
 
 static enum command_result set_run(struct command_call *call);
 static enum command_result setex_run(struct command_call *call);
-static enum command_result psetex_run(struct command_call *call);
 static enum command_result setnx_run(struct command_call *call);
 
 const struct command command_table_string_set[] = {
@@ -29,6 +28,7 @@ const struct command command_table_string_set[] = {
     {
         .name = "setex",
         .handler = setex_run,
+        .form = EXPIRY_EX,
         .id = COMMAND_ID_SETEX,
         ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 4,
@@ -40,7 +40,8 @@ const struct command command_table_string_set[] = {
     },
     {
         .name = "psetex",
-        .handler = psetex_run,
+        .handler = setex_run,
+        .form = EXPIRY_PX,
         .id = COMMAND_ID_PSETEX,
         ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 4,
@@ -205,10 +206,10 @@ static enum command_result set_run(struct command_call *call)
 
 /* ---- SETEX, PSETEX, SETNX -------------------------------------------------------------------- */
 
-static enum command_result set_with_expiry(struct command_call *call, enum expiry_form form)
+static enum command_result setex_run(struct command_call *call)
 {
     int64_t expires_ms = 0;
-    if (!expiry_parse_positive(call, call->args[2], form, &expires_ms)) {
+    if (!expiry_parse_positive(call, call->args[2], call->command->form, &expires_ms)) {
         return COMMAND_ERROR;
     }
     struct string old;
@@ -218,16 +219,6 @@ static enum command_result set_with_expiry(struct command_call *call, enum expir
     }
     resp_write_simple(call->reply, "OK");
     return put_new(call, call->args[3], expires_ms);
-}
-
-static enum command_result setex_run(struct command_call *call)
-{
-    return set_with_expiry(call, EXPIRY_EX);
-}
-
-static enum command_result psetex_run(struct command_call *call)
-{
-    return set_with_expiry(call, EXPIRY_PX);
 }
 
 static enum command_result setnx_run(struct command_call *call)
