@@ -2,12 +2,10 @@
 
 #include <ctype.h>
 
+#include "command/argument.h"
 #include "protocol/resp_writer.h"
 
-#define SHOWN_BYTES 128u
-
-/* Returns the name of the command's container in upper case. DEBUG is its own container. */
-static struct command_name title_of(const struct command *c)
+struct command_name help_title(const struct command *c)
 {
     struct command_name title = {0};
     const char *name = c->container != NULL ? c->container : c->name;
@@ -21,10 +19,9 @@ enum command_result command_refuse_subcommand(struct command_call *call)
 {
     return command_failf(
         call,
-        "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP.",
-        (int)(call->args[1].size < SHOWN_BYTES ? call->args[1].size : SHOWN_BYTES),
-        (const char *)call->args[1].data,
-        title_of(call->command).text);
+        "ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
+        argument_shown(call->args[1]).text,
+        help_title(call->command).text);
 }
 
 enum command_result command_help(struct command_call *call)
@@ -37,7 +34,7 @@ enum command_result command_help(struct command_call *call)
     resp_write_array(call->reply, count + 3);
     buf_printf(call->reply,
                "+%s <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n",
-               title_of(call->command).text);
+               help_title(call->command).text);
     for (size_t i = 0; i < count; i++) {
         resp_write_simple(call->reply, lines[i]);
     }

@@ -16,6 +16,8 @@
  */
 enum command_result command_help(struct command_call *call);
 
+/* Returns in upper case the name of the command's container, or its own if it has none. */
+struct command_name help_title(const struct command *c);
 /* Writes the error that points to HELP, for a subcommand whose arguments fit none of its forms. */
 enum command_result command_refuse_subcommand(struct command_call *call);
 

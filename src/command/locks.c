@@ -1,6 +1,7 @@
 #include "command/locks.h"
 
 #include "base/level.h"
+#include "command/argument.h"
 #include "command/fence.h"
 #include "command/keys/scan.h"
 #include "protocol/resp_writer.h"
@@ -202,7 +203,7 @@ static enum command_result take_options(struct command_call *call, size_t at, un
         }
         at += option == OPTION_SHARED ? 1 : 2;
         if ((allowed & BIT(option)) == 0 || at > call->arg_count) {
-            return command_fail(call, "ERR syntax error");
+            return command_fail(call, ERROR_SYNTAX);
         }
         allowed &= ~BIT(option);
         if (option == OPTION_SHARED) {

@@ -12,6 +12,7 @@ command_needs = [
 command_lib = static_library(
     'room_command',
     files(
+        'argument.c',
         'client.c',
         'events.c',
         'fence.c',

@@ -4,10 +4,10 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/argument.h"
 #include "command/command.h"
+#include "command/help.h"
 #include "protocol/resp_writer.h"
-
-#define SHOWN_NAME_BYTES 128u
 
 static const struct command *const families[] = {
     command_table_string,
@@ -185,54 +185,20 @@ const struct command *command_by_id(uint16_t id)
 
 /* ---- the checks ------------------------------------------------------------------------------ */
 
-/* Redis prints names as C strings, so the text ends at a NUL or after `most` bytes. */
-static void append_shown(struct buf *out, struct bytes text, size_t most)
-{
-    size_t size = text.size < most ? text.size : most;
-    const uint8_t *zero = size > 0 ? memchr(text.data, '\0', size) : NULL;
-    buf_append(out, text.data, zero != NULL ? (size_t)(zero - text.data) : size);
-}
-
-static void write_text(struct buf *text, struct buf *reply)
-{
-    buf_append(text, "", 1);
-    resp_write_error(reply, (const char *)text->data);
-    buf_deinit(text);
-}
-
 static void unknown_command(const struct bytes *args, size_t arg_count, struct buf *reply)
 {
-    struct buf text;
     struct buf shown;
-    buf_init(&text, 4 * KIB);
     buf_init(&shown, 4 * KIB);
-    for (size_t i = 1; i < arg_count && shown.size < SHOWN_NAME_BYTES; i++) {
-        buf_append_text(&shown, "'");
-        append_shown(&shown, args[i], SHOWN_NAME_BYTES - (shown.size - 1));
-        buf_append_text(&shown, "' ");
+    for (size_t i = 1; i < arg_count && shown.size < ARGUMENT_SHOWN_BYTES; i++) {
+        int room = (int)(ARGUMENT_SHOWN_BYTES - shown.size);
+        buf_printf(&shown, "'%.*s' ", room, argument_shown(args[i]).text);
     }
-    buf_append_text(&text, "ERR unknown command '");
-    append_shown(&text, args[0], SHOWN_NAME_BYTES);
-    buf_append_text(&text, "', with args beginning with: ");
-    buf_append_bytes(&text, buf_bytes(&shown));
+    buf_append(&shown, "", 1);
+    resp_write_errorf(reply,
+                      "ERR unknown command '%s', with args beginning with: %s",
+                      argument_shown(args[0]).text,
+                      (const char *)shown.data);
     buf_deinit(&shown);
-    write_text(&text, reply);
-}
-
-static void unknown_subcommand(const struct command *c, struct bytes name, struct buf *reply)
-{
-    struct buf text;
-    buf_init(&text, 4 * KIB);
-    buf_append_text(&text, "ERR unknown subcommand '");
-    append_shown(&text, name, SHOWN_NAME_BYTES);
-    buf_append_text(&text, "'. Try ");
-    for (size_t i = 0; c->name[i] != '\0'; i++) {
-        bool is_lower = c->name[i] >= 'a' && c->name[i] <= 'z';
-        char upper = (char)(c->name[i] - (is_lower ? 'a' - 'A' : 0));
-        buf_append(&text, &upper, 1);
-    }
-    buf_append_text(&text, " HELP.");
-    write_text(&text, reply);
 }
 
 bool command_arity_fits(const struct command *c, size_t arg_count)
@@ -317,7 +283,10 @@ const struct command *command_resolve(const struct bytes *args, size_t arg_count
         return NULL;
     }
     if (c->subcommands != NULL && arg_count > 1) {
-        unknown_subcommand(c, args[1], reply);
+        resp_write_errorf(reply,
+                          "ERR unknown subcommand '%s'. Try %s HELP.",
+                          argument_shown(args[1]).text,
+                          help_title(c).text);
         return NULL;
     }
     if (!command_arity_fits(c, arg_count) || c->handler == NULL) {

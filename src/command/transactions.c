@@ -82,7 +82,7 @@ static enum command_result multi_run(struct command_call *call)
     bool is_strict = call->arg_count == 2;
     if (is_strict && !bytes_equal_nocase(call->args[1], "strict")) {
         c->is_aborted = c->is_multi;
-        return command_fail(call, "ERR wrong number of arguments for 'multi' command");
+        return command_refuse_arity(call->command, call->reply);
     }
     if (c->is_multi) {
         return command_fail(call, "ERR MULTI calls can not be nested");

@@ -1,15 +1,14 @@
 /* The ACL command. The catalog carries out SETUSER and DELUSER; the others need only this node. */
 #include "acl/rights.h"
 #include "base/level.h"
+#include "command/argument.h"
 #include "command/help.h"
 #include "command/rights.h"
 #include "protocol/resp_writer.h"
 
-#define SHOWN_BYTES 128u
 #define GENPASS_BITS_DEFAULT 256
 #define GENPASS_BITS_MAX 4096
 #define LOG_COUNT_DEFAULT 10
-#define NOT_AN_INTEGER "ERR value is not an integer or out of range"
 
 static enum command_result cat_run(struct command_call *call);
 static enum command_result dryrun_run(struct command_call *call);
@@ -171,15 +170,6 @@ bool command_sets_password(const struct command *command,
            !bytes_equal_text(args[3], acl_shown_password(acl));
 }
 
-static enum command_result fail_naming(struct command_call *call,
-                                       const char *before,
-                                       struct bytes name,
-                                       const char *after)
-{
-    int size = (int)(name.size < SHOWN_BYTES ? name.size : SHOWN_BYTES);
-    return command_failf(call, "ERR %s '%.*s'%s", before, size, (const char *)name.data, after);
-}
-
 /* ---- users ----------------------------------------------------------------------------------- */
 
 static enum command_result whoami_run(struct command_call *call)
@@ -231,10 +221,10 @@ static enum command_result dryrun_run(struct command_call *call)
     size_t arg_count = call->arg_count - 3;
     const struct command *command = command_find(args, arg_count);
     if (user == NULL) {
-        return fail_naming(call, "User", call->args[2], " not found");
+        return command_failf(call, "ERR User '%s' not found", argument_shown(call->args[2]).text);
     }
     if (command == NULL || (command->subcommands != NULL && arg_count > 1)) {
-        return fail_naming(call, "Command", args[0], " not found");
+        return command_failf(call, "ERR Command '%s' not found", argument_shown(args[0]).text);
     }
     if (command_resolve(args, arg_count, call->reply) == NULL) {
         return COMMAND_ERROR;
@@ -287,7 +277,7 @@ static enum command_result cat_run(struct command_call *call)
         return command_refuse_subcommand(call);
     }
     if (category == NULL) {
-        return fail_naming(call, "Unknown category", call->args[2], "");
+        return command_failf(call, "ERR Unknown category '%s'", argument_shown(call->args[2]).text);
     }
     struct members m = {.category = bytes_of_text(category)};
     buf_init(&m.replies, SIZE_MAX / 2);
@@ -314,7 +304,7 @@ static enum command_result genpass_run(struct command_call *call)
         return command_refuse_subcommand(call);
     }
     if (call->arg_count == 3 && !bytes_to_i64(call->args[2], &bits)) {
-        return command_fail(call, NOT_AN_INTEGER);
+        return command_fail(call, ERROR_NOT_AN_INTEGER);
     }
     if (bits <= 0 || bits > GENPASS_BITS_MAX) {
         return command_fail(call,
@@ -342,7 +332,7 @@ static enum command_result log_run(struct command_call *call)
         return command_ok(call);
     }
     if (call->arg_count == 3 && !bytes_to_i64(call->args[2], &count)) {
-        return command_fail(call, NOT_AN_INTEGER);
+        return command_fail(call, ERROR_NOT_AN_INTEGER);
     }
     denials_write_reply(denials,
                         count > 0 ? (uint64_t)count : 0,

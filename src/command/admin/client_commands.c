@@ -8,6 +8,7 @@
 #include "command/admin/client_name.h"
 #include "command/admin/client_tracking.h"
 #include "command/admin/clients.h"
+#include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
 #include "protocol/resp_writer.h"
@@ -264,11 +265,6 @@ const struct command command_table_client[] = {
 
 /* ---- the caller's connection ----------------------------------------------------------------- */
 
-static enum command_result syntax_error(struct command_call *call)
-{
-    return command_fail(call, "ERR syntax error");
-}
-
 static enum command_result client_id_run(struct command_call *call)
 {
     resp_write_integer(call->reply, (int64_t)call->client->id);
@@ -303,10 +299,8 @@ static enum command_result client_setinfo_run(struct command_call *call)
         what = "lib-ver";
     } else {
         return command_failf(call,
-                             "ERR Unrecognized option '%.*s'",
-                             (int)(call->args[2].size < OPTION_BYTES_SHOWN ? call->args[2].size
-                                                                           : OPTION_BYTES_SHOWN),
-                             (const char *)call->args[2].data);
+                             "ERR Unrecognized option '%s'",
+                             argument_shown(call->args[2]).text);
     }
     return client_text_check(call, call->args[3], what) ? command_ok(call) : COMMAND_ERROR;
 }
@@ -327,14 +321,14 @@ static enum command_result client_reply_run(struct command_call *call)
         c->will_skip = !c->is_silent;
         return COMMAND_DONE;
     }
-    return syntax_error(call);
+    return command_fail(call, ERROR_SYNTAX);
 }
 
 static enum command_result client_no_evict_run(struct command_call *call)
 {
     bool is_on = bytes_equal_nocase(call->args[2], "on");
     if (!is_on && !bytes_equal_nocase(call->args[2], "off")) {
-        return syntax_error(call);
+        return command_fail(call, ERROR_SYNTAX);
     }
     call->client->is_protected = is_on;
     return command_ok(call);
@@ -397,8 +391,7 @@ static bool list_ids(struct command_call *call, struct listing *l)
     for (size_t i = 3; i < call->arg_count; i++) {
         int64_t id = 0;
         if (!bytes_to_i64(call->args[i], &id)) {
-            resp_write_error(call->reply, "ERR Invalid client ID");
-            return false;
+            return argument_refuse(call, "ERR Invalid client ID");
         }
         uint64_t key = (uint64_t)id;
         struct client **found =
@@ -421,8 +414,7 @@ static bool list_wanted(struct command_call *call, struct listing *l)
             return false;
         }
     } else if (call->arg_count != 2) {
-        (void)syntax_error(call);
-        return false;
+        return argument_refuse(call, ERROR_SYNTAX);
     }
     for (size_t i = 0; i < l->count; i++) {
         if (client_has_type(l->clients[i], type)) {
@@ -497,11 +489,8 @@ static enum command_result client_pause_run(struct command_call *call)
         return command_fail(call, "ERR CLIENT PAUSE mode must be WRITE or ALL");
     }
     int64_t timeout_ms = 0;
-    if (!bytes_to_i64(call->args[2], &timeout_ms)) {
-        return command_fail(call, "ERR timeout is not an integer or out of range");
-    }
-    if (timeout_ms < 0) {
-        return command_fail(call, "ERR timeout is negative");
+    if (!argument_timeout(call, call->args[2], &timeout_ms)) {
+        return COMMAND_ERROR;
     }
     const struct command_clients *clients = clients_of(call);
     clients->pause(clients->owner, (uint64_t)timeout_ms, is_all);
@@ -543,7 +532,7 @@ static enum command_result client_unblock_run(struct command_call *call)
     }
     struct unblocking u = {.clients = clients_of(call)};
     if (!bytes_to_i64(call->args[2], &u.id)) {
-        return command_fail(call, "ERR value is not an integer or out of range");
+        return command_fail(call, ERROR_NOT_AN_INTEGER);
     }
     if (call->arg_count == 4 && bytes_equal_nocase(call->args[3], "error")) {
         u.error = "UNBLOCKED client unblocked via CLIENT UNBLOCK";

@@ -1,22 +1,12 @@
 #include "command/admin/client_filter.h"
 
 #include "acl/acl.h"
-#include "command/admin/client_name.h"
+#include "command/argument.h"
 #include "protocol/resp_writer.h"
 
 static bool fail_shown(struct command_call *call, const char *format, struct bytes word)
 {
-    char text[OPTION_BYTES_SHOWN + 1];
-    size_t size = word.size < OPTION_BYTES_SHOWN ? word.size : OPTION_BYTES_SHOWN;
-    memcpy(text, word.data, size);
-    text[size] = '\0';
-    resp_write_errorf(call->reply, "ERR %s '%s'", format, text);
-    return false;
-}
-
-static bool fail(struct command_call *call, const char *text)
-{
-    resp_write_error(call->reply, text);
+    resp_write_errorf(call->reply, "ERR %s '%s'", format, argument_shown(word).text);
     return false;
 }
 
@@ -48,18 +38,6 @@ bool client_has_type(const struct client *client, enum client_type type)
            type == (is_subscriber ? CLIENT_TYPE_PUBSUB : CLIENT_TYPE_NORMAL);
 }
 
-static bool read_skipme(struct command_call *call, struct bytes word, struct client_filter *f)
-{
-    if (bytes_equal_nocase(word, "yes")) {
-        f->skips_me = true;
-    } else if (bytes_equal_nocase(word, "no")) {
-        f->skips_me = false;
-    } else {
-        return fail(call, "ERR syntax error");
-    }
-    return true;
-}
-
 static bool read_option(struct command_call *call,
                         struct bytes option,
                         struct bytes word,
@@ -67,7 +45,7 @@ static bool read_option(struct command_call *call,
 {
     if (bytes_equal_nocase(option, "id")) {
         return (bytes_to_i64(word, &f->id) && f->id > 0) ||
-               fail(call, "ERR client-id should be greater than 0");
+               argument_refuse(call, "ERR client-id should be greater than 0");
     }
     if (bytes_equal_nocase(option, "type")) {
         return client_type_read(call, word, &f->type);
@@ -87,9 +65,10 @@ static bool read_option(struct command_call *call,
         return f->user != NULL || fail_shown(call, "No such user", word);
     }
     if (bytes_equal_nocase(option, "skipme")) {
-        return read_skipme(call, word, f);
+        f->skips_me = bytes_equal_nocase(word, "yes");
+        return f->skips_me || bytes_equal_nocase(word, "no") || argument_refuse(call, ERROR_SYNTAX);
     }
-    return fail(call, "ERR syntax error");
+    return argument_refuse(call, ERROR_SYNTAX);
 }
 
 bool client_filter_read(struct command_call *call, struct client_filter *out)
@@ -104,7 +83,7 @@ bool client_filter_read(struct command_call *call, struct client_filter *out)
     f.skips_me = true;
     for (size_t i = 2; i < call->arg_count; i += 2) {
         if (i + 1 == call->arg_count) {
-            return fail(call, "ERR syntax error");
+            return argument_refuse(call, ERROR_SYNTAX);
         }
         if (!read_option(call, call->args[i], call->args[i + 1], &f)) {
             return false;

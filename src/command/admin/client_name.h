@@ -4,9 +4,6 @@
 
 #include "command/command.h"
 
-/* An error message quotes at most this much of an unknown word. */
-#define OPTION_BYTES_SHOWN 128u
-
 /*
  * Checks that text is printable and has no spaces, as Redis requires, and that it is not too long.
  * Otherwise writes an error reply that names `what` and returns false.

@@ -1,7 +1,7 @@
 #include "command/admin/client_tracking.h"
 
 #include "command/admin/clients.h"
-#include "command/types/string_access.h"
+#include "command/argument.h"
 #include "protocol/resp_writer.h"
 
 #define SWITCH_HINT                                                                                \
@@ -57,7 +57,7 @@ static const char *read_target(struct command_call *call, struct bytes text, str
         return "ERR A client can only redirect to a single other client";
     }
     if (!bytes_to_i64(text, &id)) {
-        return STRING_NOT_AN_INTEGER;
+        return ERROR_NOT_AN_INTEGER;
     }
     struct search search = {.id = (uint64_t)id};
     clients->each(clients->owner, is_other, &search);
@@ -86,7 +86,7 @@ static const char *read_options(struct command_call *call, struct options *o)
             o->has_long_prefix = o->has_long_prefix || call->args[i].size > LIMIT_PREFIX_BYTES;
         } else {
             o->mode |= mode_of(word);
-            error = mode_of(word) != 0 ? NULL : STRING_SYNTAX_ERROR;
+            error = mode_of(word) != 0 ? NULL : ERROR_SYNTAX;
         }
     }
     return error;
@@ -206,7 +206,7 @@ enum command_result client_tracking_run(struct command_call *call)
         return turn_on(call, &o);
     }
     if (!bytes_equal_nocase(call->args[2], "off")) {
-        return command_fail(call, STRING_SYNTAX_ERROR);
+        return command_fail(call, ERROR_SYNTAX);
     }
     tracker_stop(call->client->tracker);
     return command_ok(call);
@@ -222,7 +222,7 @@ enum command_result client_caching_run(struct command_call *call)
                             "mode with OPTIN or OPTOUT mode enabled");
     }
     if (!is_yes && !bytes_equal_nocase(call->args[2], "no")) {
-        return command_fail(call, STRING_SYNTAX_ERROR);
+        return command_fail(call, ERROR_SYNTAX);
     }
     if (!tracker_has(t, is_yes ? TRACKING_OPTIN : TRACKING_OPTOUT)) {
         return command_failf(

@@ -3,6 +3,7 @@
 #include "base/glob.h"
 #include "command/admin/admin.h"
 #include "command/admin/settings_table.h"
+#include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
 #include "protocol/resp_writer.h"
@@ -10,7 +11,6 @@
 #define VALUE_BYTES_MAX (64u * KIB)
 /* This exceeds the number of settings, so a longer CONFIG SET cannot be valid. */
 #define PAIRS_MAX 256u
-#define SHOWN_BYTES 128u
 /* Limits the total size of the patterns, because each is matched against every setting's name. */
 #define PATTERN_BYTES_MAX (16u * KIB)
 
@@ -166,9 +166,8 @@ struct pair {
 static bool set_fail(struct command_call *call, struct bytes name, const char *problem)
 {
     resp_write_errorf(call->reply,
-                      "ERR CONFIG SET failed (possibly related to argument '%.*s') - %s",
-                      (int)(name.size < SHOWN_BYTES ? name.size : SHOWN_BYTES),
-                      (const char *)name.data,
+                      "ERR CONFIG SET failed (possibly related to argument '%s') - %s",
+                      argument_shown(name).text,
                       problem);
     return false;
 }
@@ -191,9 +190,8 @@ static bool find_settings(struct command_call *call, struct pair *pairs, size_t 
         const struct setting *s = setting_find(name);
         if (s == NULL) {
             resp_write_errorf(call->reply,
-                              "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
-                              (int)(name.size < SHOWN_BYTES ? name.size : SHOWN_BYTES),
-                              (const char *)name.data);
+                              "ERR Unknown option or number of arguments for CONFIG SET - '%s'",
+                              argument_shown(name).text);
             return false;
         }
         if (s->change == SETTING_IMMUTABLE) {
@@ -277,7 +275,7 @@ static bool set_tls(struct command_call *call, const struct pair *pairs, size_t 
 static enum command_result set_run(struct command_call *call)
 {
     if (call->arg_count % 2 != 0) {
-        return command_fail(call, "ERR syntax error");
+        return command_fail(call, ERROR_SYNTAX);
     }
     struct pair pairs[PAIRS_MAX];
     size_t count = (call->arg_count - 2) / 2;

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "command/admin/client_name.h"
 #include "command/admin/login.h"
+#include "command/argument.h"
 #include "command/command.h"
 #include "command/version.h"
 #include "protocol/resp_writer.h"
@@ -97,7 +98,7 @@ const struct command command_table_connection[] = {
 static enum command_result ping_run(struct command_call *call)
 {
     if (call->arg_count > 2) {
-        return command_fail(call, "ERR wrong number of arguments for 'ping' command");
+        return command_refuse_arity(call->command, call->reply);
     }
     if (client_only_listens(call->client)) {
         resp_write_array(call->reply, 2);
@@ -119,20 +120,8 @@ static enum command_result echo_run(struct command_call *call)
 
 static enum command_result select_run(struct command_call *call)
 {
-    int64_t database = 0;
-    if (!bytes_to_i64(call->args[1], &database)) {
-        return command_fail(call, "ERR value is not an integer or out of range");
-    }
-    if (database < INT32_MIN || database > INT32_MAX) {
-        return command_fail(
-            call,
-            "ERR value is out of range, value must between -2147483648 and 2147483647");
-    }
-    if (database < 0 || database >= (int64_t)LIMIT_DATABASES) {
-        return command_fail(call, "ERR DB index is out of range");
-    }
-    call->client->database = (uint8_t)database;
-    return command_ok(call);
+    const char *error = argument_database(call->args[1], &call->client->database);
+    return error == NULL ? command_ok(call) : command_fail(call, error);
 }
 
 static enum command_result quit_run(struct command_call *call)
@@ -169,7 +158,7 @@ static enum command_result auth_run(struct command_call *call)
     struct credentials credentials;
     if (call->arg_count > 3 ||
         !command_credentials(call->command, call->args, call->arg_count, &credentials)) {
-        return command_fail(call, "ERR syntax error");
+        return command_fail(call, ERROR_SYNTAX);
     }
     if (call->arg_count == 2 &&
         (users_default(&call->server->acl->users)->flags & USER_NOPASS) != 0) {
@@ -220,10 +209,8 @@ static bool hello_options(struct command_call *call)
             }
         } else {
             resp_write_errorf(call->reply,
-                              "ERR Syntax error in HELLO option '%.*s'",
-                              (int)(call->args[i].size < OPTION_BYTES_SHOWN ? call->args[i].size
-                                                                            : OPTION_BYTES_SHOWN),
-                              (const char *)call->args[i].data);
+                              "ERR Syntax error in HELLO option '%s'",
+                              argument_shown(call->args[i]).text);
             return false;
         }
     }

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/glob.h"
+#include "command/argument.h"
 #include "command/command.h"
 #include "command/getkeys.h"
 #include "command/help.h"
@@ -545,7 +546,7 @@ static enum command_result list_run(struct command_call *call)
 {
     struct list_filter filter = {.call = call, .is_counting = true};
     if (!list_parse(call, &filter)) {
-        return command_fail(call, "ERR syntax error");
+        return command_fail(call, ERROR_SYNTAX);
     }
     if (filter.wanted.size > PATTERN_BYTES_MAX) {
         return command_fail(call, "ERR pattern is too long");

@@ -6,6 +6,7 @@
 #include "command/admin/clients.h"
 #include "command/admin/command_stats.h"
 #include "command/admin/slowlog.h"
+#include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
 #include "metrics/latency.h"
@@ -327,9 +328,8 @@ static enum command_result latency_graph_run(struct command_call *call)
     const struct latency_event *e = event_find(call, call->args[2]);
     if (e == NULL) {
         return command_failf(call,
-                             "ERR No samples available for event '%.*s'",
-                             (int)(call->args[2].size < 128 ? call->args[2].size : 128),
-                             (const char *)call->args[2].data);
+                             "ERR No samples available for event '%s'",
+                             argument_shown(call->args[2]).text);
     }
     struct range_ms range = event_range(e);
     struct buf text;

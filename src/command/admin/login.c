@@ -1,7 +1,7 @@
 #include "command/admin/login.h"
 
+#include "command/argument.h"
 #include "command/rights.h"
-#include "protocol/resp_writer.h"
 
 bool command_credentials(const struct command *command,
                          const struct bytes *args,
@@ -53,9 +53,8 @@ bool client_log_in(struct command_call *call, const struct credentials *credenti
                     c,
                     c->is_executing ? "multi" : "toplevel",
                     &credentials->user);
-        resp_write_error(call->reply,
-                         "WRONGPASS invalid username-password pair or user is disabled.");
-        return false;
+        return argument_refuse(call,
+                               "WRONGPASS invalid username-password pair or user is disabled.");
     }
     c->user = user;
     c->login = CLIENT_LOGIN_PROVED;

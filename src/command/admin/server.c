@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
+#include "command/argument.h"
 #include "command/command.h"
 #include "command/version.h"
 #include "protocol/resp_writer.h"
@@ -145,7 +146,7 @@ static enum command_result lolwut_run(struct command_call *call)
     int64_t version = 0;
     bool has_version = call->arg_count >= 3 && bytes_equal_nocase(call->args[1], "version");
     if (has_version && !bytes_to_i64(call->args[2], &version)) {
-        return command_fail(call, "ERR value is not an integer or out of range");
+        return command_fail(call, ERROR_NOT_AN_INTEGER);
     }
     struct buf text;
     buf_init(&text, 4 * KIB);
@@ -211,14 +212,9 @@ static enum command_result wait_run(struct command_call *call)
 {
     int64_t wanted = 0;
     int64_t timeout_ms = 0;
-    if (!bytes_to_i64(call->args[1], &wanted)) {
-        return command_fail(call, "ERR value is not an integer or out of range");
-    }
-    if (!bytes_to_i64(call->args[2], &timeout_ms)) {
-        return command_fail(call, "ERR timeout is not an integer or out of range");
-    }
-    if (timeout_ms < 0) {
-        return command_fail(call, "ERR timeout is negative");
+    if (!argument_integer(call, call->args[1], &wanted) ||
+        !argument_timeout(call, call->args[2], &timeout_ms)) {
+        return COMMAND_ERROR;
     }
     const struct command_admin *admin = admin_of(call);
     resp_write_integer(call->reply, admin->acknowledged_replicas(admin->owner));
@@ -266,7 +262,7 @@ static enum command_result shutdown_run(struct command_call *call)
 {
     struct shutdown_words words = {0};
     if (!shutdown_parse(call, &words)) {
-        return command_fail(call, "ERR syntax error");
+        return command_fail(call, ERROR_SYNTAX);
     }
     if (words.has_abort) {
         return command_fail(call, "ERR No shutdown in progress.");

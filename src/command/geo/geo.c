@@ -4,9 +4,9 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "command/argument.h"
 #include "command/geo/area.h"
 #include "command/types/number.h"
-#include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result geoadd_run(struct command_call *call);
@@ -188,7 +188,7 @@ static enum command_result geodist_run(struct command_call *call)
         UNIT_AT = 4
     };
     double unit = 1;
-    const char *error = call->arg_count > UNIT_AT + 1 ? STRING_SYNTAX_ERROR : NULL;
+    const char *error = call->arg_count > UNIT_AT + 1 ? ERROR_SYNTAX : NULL;
     if (call->arg_count == UNIT_AT + 1) {
         error = geo_read_unit(call->args[UNIT_AT], &unit);
     }
@@ -272,7 +272,7 @@ static enum command_result geoadd_run(struct command_call *call)
 {
     struct additions additions;
     struct geo_error room;
-    const char *error = read_additions(call, &additions) ? NULL : STRING_SYNTAX_ERROR;
+    const char *error = read_additions(call, &additions) ? NULL : ERROR_SYNTAX;
     for (size_t i = additions.first; i < call->arg_count && error == NULL; i += ARGS_PER_MEMBER) {
         struct geo_point point;
         if (!view_spend(call->view, point_work(call->args + i))) {

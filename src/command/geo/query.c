@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
+#include "command/argument.h"
 #include "command/types/number.h"
-#include "command/types/string_access.h"
 
 #define ORDERS (GEO_ASCENDING | GEO_DESCENDING)
 #define CENTERS (GEO_FROM_MEMBER | GEO_FROM_POINT)
@@ -119,7 +119,7 @@ static const char *read_count(struct bytes text, uint64_t *out_count)
 {
     int64_t count = 0;
     if (!bytes_to_i64(text, &count)) {
-        return STRING_NOT_AN_INTEGER;
+        return ERROR_NOT_AN_INTEGER;
     }
     *out_count = (uint64_t)count;
     return count > 0 ? NULL : "ERR COUNT must be > 0";
@@ -173,7 +173,7 @@ static const char *read_options(struct collection *source,
     while (at < call->arg_count && error == NULL) {
         const struct word *w = word_of(call->args + at, call->arg_count - at, allowed);
         if (w == NULL || (q->options & w->excludes) != 0) {
-            return STRING_SYNTAX_ERROR;
+            return ERROR_SYNTAX;
         }
         if (!spend_on(source, call->args + at + 1, w->operands)) {
             return NULL;

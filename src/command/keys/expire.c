@@ -1,6 +1,7 @@
 /* Commands about key expiry: the EXPIRE family, the TTL family and PERSIST. */
 #include "base/assert.h"
 #include "base/units.h"
+#include "command/argument.h"
 #include "command/command.h"
 #include "command/keys/expiry.h"
 #include "keyspace/string.h"
@@ -137,13 +138,12 @@ static bool parse_condition(struct command_call *call, struct expire_condition *
         }
     }
     if (c.is_nx && (c.is_xx || c.is_gt || c.is_lt)) {
-        resp_write_error(call->reply,
-                         "ERR NX and XX, GT or LT options at the same time are not compatible");
-        return false;
+        return argument_refuse(
+            call,
+            "ERR NX and XX, GT or LT options at the same time are not compatible");
     }
     if (c.is_gt && c.is_lt) {
-        resp_write_error(call->reply, "ERR GT and LT options at the same time are not compatible");
-        return false;
+        return argument_refuse(call, "ERR GT and LT options at the same time are not compatible");
     }
     *out_condition = c;
     return true;

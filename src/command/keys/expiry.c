@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/units.h"
-#include "command/types/string_access.h"
+#include "command/argument.h"
 #include "protocol/resp_writer.h"
 
 bool expiry_option(struct bytes word, enum expiry_form *out_form)
@@ -59,7 +59,7 @@ bool expiry_parse(struct command_call *call,
                   int64_t *out_expires_ms)
 {
     int64_t value = 0;
-    return string_integer(call, text, &value) && to_absolute(call, value, form, out_expires_ms);
+    return argument_integer(call, text, &value) && to_absolute(call, value, form, out_expires_ms);
 }
 
 bool expiry_parse_positive(struct command_call *call,
@@ -68,7 +68,7 @@ bool expiry_parse_positive(struct command_call *call,
                            int64_t *out_expires_ms)
 {
     int64_t value = 0;
-    if (!string_integer(call, text, &value)) {
+    if (!argument_integer(call, text, &value)) {
         return false;
     }
     return value > 0 ? to_absolute(call, value, form, out_expires_ms) : fail_time(call);

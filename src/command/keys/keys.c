@@ -1,7 +1,7 @@
 /* Commands on keys of any type, and the internal command that deletes expired keys. */
 #include "base/assert.h"
+#include "command/argument.h"
 #include "command/command.h"
-#include "command/types/string_access.h"
 #include "keyspace/copy.h"
 #include "keyspace/type.h"
 #include "protocol/resp_writer.h"
@@ -328,23 +328,6 @@ static enum command_result rename_run(struct command_call *call)
 
 #define SAME_OBJECT "ERR source and destination objects are the same"
 
-/* Parses a database number. Returns an error text, or NULL on success. */
-static const char *parse_database(struct bytes text, uint8_t *out_database)
-{
-    int64_t number = 0;
-    if (!bytes_to_i64(text, &number)) {
-        return STRING_NOT_AN_INTEGER;
-    }
-    if (number < INT32_MIN || number > INT32_MAX) {
-        return "ERR value is out of range, value must between -2147483648 and 2147483647";
-    }
-    if (number < 0 || number >= (int64_t)LIMIT_DATABASES) {
-        return "ERR DB index is out of range";
-    }
-    *out_database = (uint8_t)number;
-    return NULL;
-}
-
 /* Parses the options of COPY. Returns the error text for the first bad one, or NULL. */
 static const char *copy_parse(const struct bytes *args,
                               size_t arg_count,
@@ -355,12 +338,12 @@ static const char *copy_parse(const struct bytes *args,
         if (bytes_equal_nocase(args[i], "replace")) {
             *out_is_replacing = true;
         } else if (bytes_equal_nocase(args[i], "db") && i + 1 < arg_count) {
-            const char *error = parse_database(args[++i], out_database);
+            const char *error = argument_database(args[++i], out_database);
             if (error != NULL) {
                 return error;
             }
         } else {
-            return "ERR syntax error";
+            return ERROR_SYNTAX;
         }
     }
     return NULL;
@@ -402,14 +385,14 @@ static uint8_t move_database_of(const struct bytes *args,
                                 uint8_t selected)
 {
     uint8_t database = selected;
-    bool is_known = arg == 1 && arg_count > 2 && parse_database(args[2], &database) == NULL;
+    bool is_known = arg == 1 && arg_count > 2 && argument_database(args[2], &database) == NULL;
     return is_known ? database : selected;
 }
 
 static enum command_result move_run(struct command_call *call)
 {
     struct passage p = passage_to(call, call->args[1]);
-    const char *error = parse_database(call->args[2], &p.route.to_database);
+    const char *error = argument_database(call->args[2], &p.route.to_database);
     if (error == NULL && passage_is_to_itself(&p)) {
         error = SAME_OBJECT;
     }

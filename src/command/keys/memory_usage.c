@@ -1,8 +1,8 @@
 /* The MEMORY command: the memory usage of a key and of this node. */
 #include "base/assert.h"
+#include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
-#include "command/types/string_access.h"
 #include "keyspace/pages.h"
 #include "protocol/resp_writer.h"
 
@@ -97,12 +97,11 @@ static bool read_samples(struct command_call *call, uint64_t *out_samples)
     int64_t samples = SAMPLED_PAGES_MIN;
     for (size_t i = 3; i < call->arg_count; i += 2) {
         bool is_known = bytes_equal_nocase(call->args[i], "samples") && i + 1 < call->arg_count;
-        if (is_known && !string_integer(call, call->args[i + 1], &samples)) {
+        if (is_known && !argument_integer(call, call->args[i + 1], &samples)) {
             return false;
         }
         if (!is_known || samples < 0) {
-            resp_write_error(call->reply, "ERR syntax error");
-            return false;
+            return argument_refuse(call, ERROR_SYNTAX);
         }
     }
     *out_samples = samples > SAMPLED_PAGES_MIN ? (uint64_t)samples : SAMPLED_PAGES_MIN;

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/glob.h"
 #include "base/level.h"
+#include "command/argument.h"
 #include "data/slot.h"
 #include "keyspace/type.h"
 #include "protocol/resp_writer.h"
@@ -198,15 +199,15 @@ const char *scan_options_read(const struct command_call *call, struct scan_optio
     }
     for (size_t i = cursor_at + 1; i < call->arg_count; i += 2) {
         if (i + 1 == call->arg_count) {
-            return "ERR syntax error";
+            return ERROR_SYNTAX;
         }
         struct bytes value = call->args[i + 1];
         if (bytes_equal_nocase(call->args[i], "count")) {
             if (!bytes_to_i64(value, &out->count)) {
-                return "ERR value is not an integer or out of range";
+                return ERROR_NOT_AN_INTEGER;
             }
             if (out->count < 1) {
-                return "ERR syntax error";
+                return ERROR_SYNTAX;
             }
         } else if (bytes_equal_nocase(call->args[i], "match")) {
             if (value.size > LIMIT_PATTERN_BYTES) {
@@ -219,7 +220,7 @@ const char *scan_options_read(const struct command_call *call, struct scan_optio
             out->type = value;
             out->has_type = true;
         } else {
-            return "ERR syntax error";
+            return ERROR_SYNTAX;
         }
     }
     return NULL;
@@ -439,7 +440,7 @@ static bool is_flush_mode(const struct command_call *call)
 static enum command_result flushdb_run(struct command_call *call)
 {
     if (!is_flush_mode(call)) {
-        return command_fail(call, "ERR syntax error");
+        return command_fail(call, ERROR_SYNTAX);
     }
     view_flush(call->view);
     return command_ok(call);
@@ -448,7 +449,7 @@ static enum command_result flushdb_run(struct command_call *call)
 static enum command_result flushall_run(struct command_call *call)
 {
     if (!is_flush_mode(call)) {
-        return command_fail(call, "ERR syntax error");
+        return command_fail(call, ERROR_SYNTAX);
     }
     for (unsigned database = 0; database < LIMIT_DATABASES; database++) {
         view_select(call->view, (uint8_t)database);

@@ -1,6 +1,7 @@
 /* DUMP and RESTORE, which serialize values in a format that Redis shares. */
 #include "base/assert.h"
 #include "base/level.h"
+#include "command/argument.h"
 #include "command/rdb/collection.h"
 #include "command/types/collection.h"
 #include "command/types/string_access.h"
@@ -133,12 +134,11 @@ struct restore_options {
 static bool take_idle_time(struct command_call *call, struct bytes text, struct restore_options *o)
 {
     int64_t value = 0;
-    if (!string_integer(call, text, &value)) {
+    if (!argument_integer(call, text, &value)) {
         return false;
     }
     if (value < 0) {
-        resp_write_error(call->reply, "ERR Invalid IDLETIME value, must be >= 0");
-        return false;
+        return argument_refuse(call, "ERR Invalid IDLETIME value, must be >= 0");
     }
     o->has_idle_time = true;
     return true;
@@ -147,12 +147,11 @@ static bool take_idle_time(struct command_call *call, struct bytes text, struct 
 static bool take_frequency(struct command_call *call, struct bytes text, struct restore_options *o)
 {
     int64_t value = 0;
-    if (!string_integer(call, text, &value)) {
+    if (!argument_integer(call, text, &value)) {
         return false;
     }
     if (value < 0 || value > FREQUENCY_MAX) {
-        resp_write_error(call->reply, "ERR Invalid FREQ value, must be >= 0 and <= 255");
-        return false;
+        return argument_refuse(call, "ERR Invalid FREQ value, must be >= 0 and <= 255");
     }
     o->has_frequency = true;
     return true;
@@ -174,7 +173,7 @@ static bool restore_parse(struct command_call *call, struct restore_options *out
         } else if (bytes_equal_nocase(word, "freq") && has_value && !o.has_idle_time) {
             is_good = take_frequency(call, call->args[++i], &o);
         } else {
-            resp_write_error(call->reply, "ERR syntax error");
+            resp_write_error(call->reply, ERROR_SYNTAX);
             is_good = false;
         }
         if (!is_good) {
@@ -187,12 +186,11 @@ static bool restore_parse(struct command_call *call, struct restore_options *out
 
 static bool restore_ttl(struct command_call *call, struct restore_options *o)
 {
-    if (!string_integer(call, call->args[2], &o->ttl_ms)) {
+    if (!argument_integer(call, call->args[2], &o->ttl_ms)) {
         return false;
     }
     if (o->ttl_ms < 0) {
-        resp_write_error(call->reply, "ERR Invalid TTL value, must be >= 0");
-        return false;
+        return argument_refuse(call, "ERR Invalid TTL value, must be >= 0");
     }
     return true;
 }

@@ -1,4 +1,5 @@
 /* BITFIELD and BITFIELD_RO treat a string as an array of small integers. */
+#include "command/argument.h"
 #include "command/types/bits.h"
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
@@ -146,10 +147,10 @@ static bool parse_verb(struct bytes word, size_t args_left, enum field_verb *out
 static bool parse_op(struct command_call *call, size_t at, struct field_op *op)
 {
     if (!parse_type(call->args[at], &op->type)) {
-        resp_write_error(call->reply,
-                         "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is "
-                         "not supported but i64 is.");
-        return false;
+        return argument_refuse(
+            call,
+            "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is "
+            "not supported but i64 is.");
     }
     unsigned width = op->type.width_bits;
     if (!bits_parse_field_offset(call, call->args[at + 1], width, &op->offset)) {
@@ -159,10 +160,9 @@ static bool parse_op(struct command_call *call, size_t at, struct field_op *op)
         return true;
     }
     if (op->offset + width > BITS_MAX) {
-        resp_write_error(call->reply, BITS_OFFSET_ERROR);
-        return false;
+        return argument_refuse(call, BITS_OFFSET_ERROR);
     }
-    return string_integer(call, call->args[at + 2], &op->operand);
+    return argument_integer(call, call->args[at + 2], &op->operand);
 }
 
 static enum field_step next_op(struct command_call *call,
@@ -182,7 +182,7 @@ static enum field_step next_op(struct command_call *call,
             return STEP_OP;
         }
         if (!bytes_equal_nocase(word, "overflow") || args_left == 0) {
-            return step_fail(call, STRING_SYNTAX_ERROR);
+            return step_fail(call, ERROR_SYNTAX);
         }
         if (!parse_overflow(call->args[cursor->at++], &cursor->overflow)) {
             return step_fail(call, "ERR Invalid OVERFLOW type specified");

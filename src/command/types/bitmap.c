@@ -1,6 +1,7 @@
 /* Commands that treat a string as an array of bits: SETBIT, GETBIT, BITCOUNT, BITPOS and BITOP. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/argument.h"
 #include "command/types/bits.h"
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
@@ -132,8 +133,7 @@ static bool parse_unit(struct command_call *call, struct bytes word, bool *out_i
 {
     *out_is_bits = bytes_equal_nocase(word, "bit");
     if (!*out_is_bits && !bytes_equal_nocase(word, "byte")) {
-        resp_write_error(call->reply, STRING_SYNTAX_ERROR);
-        return false;
+        return argument_refuse(call, ERROR_SYNTAX);
     }
     return true;
 }
@@ -197,10 +197,10 @@ static enum command_result bitcount_run(struct command_call *call)
     bool has_range = string.is_there && call->arg_count > 2;
     if (has_range && call->arg_count != BITCOUNT_ARGS_WITH_RANGE &&
         call->arg_count != BITCOUNT_ARGS_WITH_UNIT) {
-        return command_fail(call, STRING_SYNTAX_ERROR);
+        return command_fail(call, ERROR_SYNTAX);
     }
-    if (has_range && (!string_integer(call, call->args[2], &range.first) ||
-                      !string_integer(call, call->args[3], &range.last))) {
+    if (has_range && (!argument_integer(call, call->args[2], &range.first) ||
+                      !argument_integer(call, call->args[3], &range.last))) {
         return COMMAND_ERROR;
     }
     bool is_reversed = string_range_is_reversed(&range);
@@ -253,18 +253,17 @@ static int64_t find_bit(struct string *string, uint64_t bit, const struct string
 static bool bitpos_parse(struct command_call *call, struct string_range *range, bool *out_is_bits)
 {
     if (call->arg_count > BITPOS_ARGS_WITH_UNIT) {
-        resp_write_error(call->reply, STRING_SYNTAX_ERROR);
-        return false;
+        return argument_refuse(call, ERROR_SYNTAX);
     }
     if (call->arg_count >= BITPOS_ARGS_WITH_START &&
-        !string_integer(call, call->args[3], &range->first)) {
+        !argument_integer(call, call->args[3], &range->first)) {
         return false;
     }
     if (call->arg_count == BITPOS_ARGS_WITH_UNIT && !parse_unit(call, call->args[5], out_is_bits)) {
         return false;
     }
     return call->arg_count < BITPOS_ARGS_WITH_END ||
-           string_integer(call, call->args[4], &range->last);
+           argument_integer(call, call->args[4], &range->last);
 }
 
 /*
@@ -290,7 +289,7 @@ static int64_t bitpos_find(const struct command_call *call,
 static enum command_result bitpos_run(struct command_call *call)
 {
     int64_t bit = 0;
-    if (!string_integer(call, call->args[2], &bit)) {
+    if (!argument_integer(call, call->args[2], &bit)) {
         return COMMAND_ERROR;
     }
     if (bit != 0 && bit != 1) {
@@ -454,7 +453,7 @@ static enum command_result bitop_run(struct command_call *call)
 {
     enum bitop op;
     if (!bitop_parse(call->args[1], &op)) {
-        return command_fail(call, STRING_SYNTAX_ERROR);
+        return command_fail(call, ERROR_SYNTAX);
     }
     if (op == BITOP_NOT && call->arg_count != BITOP_SOURCES_FROM + 1) {
         return command_fail(call, "ERR BITOP NOT must be called with a single source key.");

@@ -1,7 +1,7 @@
 #include "command/types/bits.h"
 
 #include "base/assert.h"
-#include "protocol/resp_writer.h"
+#include "command/argument.h"
 
 static bool is_a_place(int64_t offset)
 {
@@ -12,8 +12,7 @@ bool bits_parse_offset(struct command_call *call, struct bytes text, uint64_t *o
 {
     int64_t offset = 0;
     if (!bytes_to_i64(text, &offset) || !is_a_place(offset)) {
-        resp_write_error(call->reply, BITS_OFFSET_ERROR);
-        return false;
+        return argument_refuse(call, BITS_OFFSET_ERROR);
     }
     *out_offset = (uint64_t)offset;
     return true;
@@ -31,8 +30,7 @@ bool bits_parse_field_offset(struct command_call *call,
     struct bytes number = bytes_of(text.data + 1, text.size - 1);
     /* Checking `field` first keeps the product from overflowing. */
     if (!bytes_to_i64(number, &field) || !is_a_place(field) || !is_a_place(field * width_bits)) {
-        resp_write_error(call->reply, BITS_OFFSET_ERROR);
-        return false;
+        return argument_refuse(call, BITS_OFFSET_ERROR);
     }
     *out_offset = (uint64_t)field * width_bits;
     return true;

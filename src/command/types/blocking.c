@@ -5,10 +5,10 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
+#include "command/argument.h"
 #include "command/events.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
-#include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
 #define BLOCKING_COMMAND(section, type)                                                            \
@@ -200,7 +200,7 @@ static const char *read_shape(const struct command *command,
         .most = 1,
     };
     if (command->id == COMMAND_ID_BLMOVE && !(is_end(args[3]) && is_end(args[4]))) {
-        return STRING_SYNTAX_ERROR;
+        return ERROR_SYNTAX;
     }
     return plain->shape == SHAPE_COUNTED ? read_counted(args, arg_count, out_pop) : NULL;
 }

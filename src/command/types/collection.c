@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "command/argument.h"
 #include "command/types/number.h"
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
@@ -279,7 +280,7 @@ const char *collection_read_pop(const struct bytes *args,
     uint64_t at = 2 + out->key_count;
     out->is_last = at < arg_count && bytes_equal_nocase(args[at], last);
     if (at >= arg_count || (!out->is_last && !bytes_equal_nocase(args[at], first))) {
-        return STRING_SYNTAX_ERROR;
+        return ERROR_SYNTAX;
     }
     if (at + 2 < arg_count && bytes_equal_nocase(args[at + 1], "count")) {
         at += 2;
@@ -287,7 +288,7 @@ const char *collection_read_pop(const struct bytes *args,
             return "ERR count should be greater than 0";
         }
     }
-    return at + 1 < arg_count ? STRING_SYNTAX_ERROR : NULL;
+    return at + 1 < arg_count ? ERROR_SYNTAX : NULL;
 }
 
 enum command_result collection_pop_any(struct command_call *call, collection_pop_fn pop)
@@ -321,7 +322,7 @@ enum command_result collection_pop_any(struct command_call *call, collection_pop
 const char *collection_read_signed(struct bytes text, int64_t *out_value)
 {
     if (!bytes_to_i64(text, out_value)) {
-        return STRING_NOT_AN_INTEGER;
+        return ERROR_NOT_AN_INTEGER;
     }
     if (*out_value == INT64_MIN) {
         return "ERR value is out of range, value must between -9223372036854775807 and "

@@ -1,7 +1,7 @@
 /* Commands that choose elements of a hash, a set or a sorted set at random. */
 #include "base/prng.h"
+#include "command/argument.h"
 #include "command/types/collection.h"
-#include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result choose_run(struct command_call *call);
@@ -110,14 +110,14 @@ static const char *read_random_count(const struct command_call *call, int64_t *o
     const struct type_ops *ops = type_ops(call->command->type);
     const char *with = ops->has_scores ? "withscores" : "withvalues";
     if (!ops->has_scores && !ops->has_values && call->arg_count > 3) {
-        return STRING_SYNTAX_ERROR;
+        return ERROR_SYNTAX;
     }
     const char *error = collection_read_signed(call->args[2], out_count);
     if (error != NULL || call->arg_count == 3) {
         return error;
     }
     if (call->arg_count > 4 || !bytes_equal_nocase(call->args[3], with)) {
-        return STRING_SYNTAX_ERROR;
+        return ERROR_SYNTAX;
     }
     return collection_magnitude(*out_count) > INT64_MAX / 2 ? "ERR value is out of range" : NULL;
 }

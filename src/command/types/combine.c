@@ -1,5 +1,6 @@
 /* Commands that combine several sets or sorted sets: unions, intersections and differences. */
 #include "base/mem.h"
+#include "command/argument.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
 #include "command/types/string_access.h"
@@ -274,7 +275,7 @@ static enum command_result read_key_count(struct request *r)
         return command_fail(call, COLLECTION_NO_KEYS);
     }
     if (!is_number) {
-        return command_fail(call, STRING_NOT_AN_INTEGER);
+        return command_fail(call, ERROR_NOT_AN_INTEGER);
     }
     if (stated < 1) {
         return command_failf(call,
@@ -284,7 +285,7 @@ static enum command_result read_key_count(struct request *r)
     if ((uint64_t)stated > left) {
         return command_fail(call,
                             is_set ? "ERR Number of keys can't be greater than number of args"
-                                   : STRING_SYNTAX_ERROR);
+                                   : ERROR_SYNTAX);
     }
     r->algebra.operand_count = (size_t)stated;
     return COMMAND_DONE;
@@ -313,7 +314,7 @@ static enum command_result read_aggregate(struct request *r, struct bytes word)
             return COMMAND_DONE;
         }
     }
-    return command_fail(r->call, STRING_SYNTAX_ERROR);
+    return command_fail(r->call, ERROR_SYNTAX);
 }
 
 static enum command_result read_options(struct request *r)
@@ -334,7 +335,7 @@ static enum command_result read_options(struct request *r)
         } else if (outcome == TOLD && bytes_equal_nocase(word, "withscores")) {
             r->has_scores = true;
         } else if (outcome != COUNTED || left == 0 || !bytes_equal_nocase(word, "limit")) {
-            result = command_fail(call, STRING_SYNTAX_ERROR);
+            result = command_fail(call, ERROR_SYNTAX);
         } else if (!collection_read_count(call->args[++i], 0, &r->limit)) {
             result = command_fail(call, "ERR LIMIT can't be negative");
         }

@@ -3,9 +3,9 @@
 
 #include <math.h>
 
+#include "command/argument.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
-#include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result hget_run(struct command_call *call);
@@ -227,7 +227,7 @@ static enum command_result hsetnx_run(struct command_call *call)
 static enum command_result hincrby_run(struct command_call *call)
 {
     int64_t increment = 0;
-    if (!string_integer(call, call->args[3], &increment)) {
+    if (!argument_integer(call, call->args[3], &increment)) {
         return COMMAND_ERROR;
     }
     struct collection c;

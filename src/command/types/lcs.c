@@ -1,6 +1,7 @@
 /* LCS: the longest common subsequence of two strings. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/argument.h"
 #include "command/types/bits.h"
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
@@ -45,18 +46,16 @@ static bool parse(struct command_call *call, struct lcs_options *out_options)
         } else if (bytes_equal_nocase(word, "withmatchlen")) {
             o.with_match_lengths = true;
         } else if (bytes_equal_nocase(word, "minmatchlen") && i + 1 < call->arg_count) {
-            if (!string_integer(call, call->args[++i], &o.match_length_min)) {
+            if (!argument_integer(call, call->args[++i], &o.match_length_min)) {
                 return false;
             }
         } else {
-            resp_write_error(call->reply, STRING_SYNTAX_ERROR);
-            return false;
+            return argument_refuse(call, ERROR_SYNTAX);
         }
     }
     if (o.wants_matches && o.wants_length) {
-        resp_write_error(call->reply,
-                         "ERR If you want both the length and indexes, please just use IDX.");
-        return false;
+        return argument_refuse(call,
+                               "ERR If you want both the length and indexes, please just use IDX.");
     }
     *out_options = o;
     return true;

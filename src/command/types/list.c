@@ -1,8 +1,8 @@
 /* Commands that find the elements of a list by index or by value. */
 #include "keyspace/list.h"
 
+#include "command/argument.h"
 #include "command/types/collection.h"
-#include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result lindex_run(struct command_call *call);
@@ -142,7 +142,7 @@ static enum command_result lindex_run(struct command_call *call)
     int64_t index = 0;
     uint64_t rank = 0;
     if (c.tree.count > 0 && !bytes_to_i64(call->args[2], &index)) {
-        return collection_refuse(&c, STRING_NOT_AN_INTEGER);
+        return collection_refuse(&c, ERROR_NOT_AN_INTEGER);
     }
     if (rank_of(&c.tree, index, &rank)) {
         collection_write_at(&c, rank, COLLECTION_VALUES);
@@ -164,7 +164,7 @@ static enum command_result lset_run(struct command_call *call)
         return collection_refuse(&c, "ERR no such key");
     }
     if (!bytes_to_i64(call->args[2], &index)) {
-        return collection_refuse(&c, STRING_NOT_AN_INTEGER);
+        return collection_refuse(&c, ERROR_NOT_AN_INTEGER);
     }
     if (!rank_of(&c.tree, index, &rank)) {
         return collection_refuse(&c, "ERR index out of range");
@@ -182,8 +182,8 @@ static bool open_span(struct collection *c,
     int64_t start = 0;
     int64_t stop = 0;
     c->stop = COMMAND_ERROR;
-    if (!string_integer(call, call->args[2], &start) ||
-        !string_integer(call, call->args[3], &stop) || !collection_open(c, call, call->args[1])) {
+    if (!argument_integer(call, call->args[2], &start) ||
+        !argument_integer(call, call->args[3], &stop) || !collection_open(c, call, call->args[1])) {
         return false;
     }
     *out_span = collection_span(c, start, stop);
@@ -225,7 +225,7 @@ static enum command_result linsert_run(struct command_call *call)
 {
     bool is_after = bytes_equal_nocase(call->args[2], "after");
     if (!is_after && !bytes_equal_nocase(call->args[2], "before")) {
-        return command_fail(call, STRING_SYNTAX_ERROR);
+        return command_fail(call, ERROR_SYNTAX);
     }
     struct collection c;
     if (!collection_open(&c, call, call->args[1])) {
@@ -256,7 +256,7 @@ static uint64_t at_most(const struct tree *t, uint64_t limit)
 static enum command_result lrem_run(struct command_call *call)
 {
     int64_t count = 0;
-    if (!string_integer(call, call->args[2], &count)) {
+    if (!argument_integer(call, call->args[2], &count)) {
         return COMMAND_ERROR;
     }
     struct collection c;
@@ -288,7 +288,7 @@ static const char *read_lpos_option(struct bytes name, struct bytes value, struc
                                                                  : "ERR MAXLEN can't be negative";
     }
     if (!bytes_equal_nocase(name, "rank")) {
-        return STRING_SYNTAX_ERROR;
+        return ERROR_SYNTAX;
     }
     if (bytes_equal_text(value, "0")) {
         return "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... "
@@ -326,7 +326,7 @@ static enum command_result lpos_run(struct command_call *call)
     for (size_t i = 3; i < call->arg_count; i += 2) {
         const char *error = i + 1 < call->arg_count
                                 ? read_lpos_option(call->args[i], call->args[i + 1], &options)
-                                : STRING_SYNTAX_ERROR;
+                                : ERROR_SYNTAX;
         if (error != NULL) {
             return command_fail(call, error);
         }

@@ -1,6 +1,6 @@
 /* Commands that push, pop and move elements at the ends of lists. */
+#include "command/argument.h"
 #include "command/types/collection.h"
-#include "command/types/string_access.h"
 #include "keyspace/list.h"
 #include "protocol/resp_writer.h"
 
@@ -244,7 +244,7 @@ static enum command_result lmove_run(struct command_call *call)
     enum list_end from_end;
     enum list_end to_end;
     if (!read_end(call->args[3], &from_end) || !read_end(call->args[4], &to_end)) {
-        return command_fail(call, STRING_SYNTAX_ERROR);
+        return command_fail(call, ERROR_SYNTAX);
     }
     return move(call, from_end, to_end);
 }

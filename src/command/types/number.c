@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "command/argument.h"
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
@@ -110,7 +111,7 @@ static enum command_result add(struct command_call *call, int64_t increment)
         return stop;
     }
     int64_t value = 0;
-    if (string.is_there && !string_integer(call, number_text(&string), &value)) {
+    if (string.is_there && !argument_integer(call, number_text(&string), &value)) {
         return COMMAND_ERROR;
     }
     if (__builtin_add_overflow(value, increment, &value)) {
@@ -135,7 +136,7 @@ static enum command_result decr_run(struct command_call *call)
 static enum command_result incrby_run(struct command_call *call)
 {
     int64_t increment = 0;
-    if (!string_integer(call, call->args[2], &increment)) {
+    if (!argument_integer(call, call->args[2], &increment)) {
         return COMMAND_ERROR;
     }
     return add(call, increment);
@@ -144,7 +145,7 @@ static enum command_result incrby_run(struct command_call *call)
 static enum command_result decrby_run(struct command_call *call)
 {
     int64_t decrement = 0;
-    if (!string_integer(call, call->args[2], &decrement)) {
+    if (!argument_integer(call, call->args[2], &decrement)) {
         return COMMAND_ERROR;
     }
     if (decrement == INT64_MIN) { /* cannot be negated */

@@ -2,8 +2,8 @@
 #include "keyspace/set.h"
 
 #include "base/prng.h"
+#include "command/argument.h"
 #include "command/types/collection.h"
-#include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result sismember_run(struct command_call *call);
@@ -184,7 +184,7 @@ static enum command_result spop_run(struct command_call *call)
     bool has_count = call->arg_count == 3;
     uint64_t count = 1;
     if (call->arg_count > 3) {
-        return command_fail(call, STRING_SYNTAX_ERROR);
+        return command_fail(call, ERROR_SYNTAX);
     }
     if (has_count && !collection_read_count(call->args[2], 0, &count)) {
         return command_fail(call, COLLECTION_NOT_POSITIVE);

@@ -2,6 +2,7 @@
  * SORT and SORT_RO. With BY or GET they read keys that follow from the elements, and so run at the
  * gateway, which fetches what a run has missed and starts another.
  */
+#include "command/argument.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
 #include "command/types/sort_pattern.h"
@@ -126,7 +127,7 @@ static const char *read_option(const struct bytes *args,
     } else if (bytes_equal_nocase(word, "limit")) {
         bool is_good =
             bytes_to_i64(args[at + 1], &o->offset) && bytes_to_i64(args[at + 2], &o->most);
-        return is_good ? NULL : STRING_NOT_AN_INTEGER;
+        return is_good ? NULL : ERROR_NOT_AN_INTEGER;
     } else if (may_store && bytes_equal_nocase(word, "store")) {
         o->store_at = at + 1;
     } else if (bytes_equal_nocase(word, "by")) {
@@ -136,7 +137,7 @@ static const char *read_option(const struct bytes *args,
         o->gets++;
         o->has_patterns = o->has_patterns || sort_pattern_names_keys(args[at + 1]);
     } else {
-        return STRING_SYNTAX_ERROR;
+        return ERROR_SYNTAX;
     }
     return NULL;
 }
@@ -151,7 +152,7 @@ static const char *read_options(const struct bytes *args,
     *out = (struct options){.most = -1};
     for (size_t i = 2; i < arg_count && error == NULL; i += 1 + operands_of(args[i])) {
         error = i + operands_of(args[i]) < arg_count ? read_option(args, i, may_store, out)
-                                                     : STRING_SYNTAX_ERROR;
+                                                     : ERROR_SYNTAX;
     }
     out->by_at = out->keeps_order ? 0 : out->by_at;
     out->has_patterns = out->has_patterns || out->by_at > 0;

@@ -1,4 +1,5 @@
 /* GET, and the commands that return a key's value while changing or deleting it. */
+#include "command/argument.h"
 #include "command/keys/expiry.h"
 #include "command/types/string_access.h"
 
@@ -157,7 +158,7 @@ static enum command_result getex_run(struct command_call *call)
 {
     struct getex_options o;
     if (!getex_parse(call, &o)) {
-        return command_fail(call, STRING_SYNTAX_ERROR);
+        return command_fail(call, ERROR_SYNTAX);
     }
     struct string string;
     enum command_result stop;

@@ -103,15 +103,6 @@ bool string_write(struct command_call *call, struct string *string)
     return true;
 }
 
-bool string_integer(struct command_call *call, struct bytes text, int64_t *out_value)
-{
-    if (!bytes_to_i64(text, out_value)) {
-        resp_write_error(call->reply, STRING_NOT_AN_INTEGER);
-        return false;
-    }
-    return true;
-}
-
 bool string_range_is_reversed(const struct string_range *range)
 {
     return range->first < 0 && range->last < 0 && range->first > range->last;

@@ -1,4 +1,4 @@
-/* Helpers shared by the string handlers: reading and writing a string, and parsing arguments. */
+/* Helpers shared by the string handlers: reading and writing a string, and its ranges. */
 #ifndef COMMAND_TYPES_STRING_ACCESS_H
 #define COMMAND_TYPES_STRING_ACCESS_H
 
@@ -11,8 +11,6 @@
 #include "keyspace/string.h"
 
 #define STRING_WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
-#define STRING_SYNTAX_ERROR "ERR syntax error"
-#define STRING_NOT_AN_INTEGER "ERR value is not an integer or out of range"
 #define STRING_TOO_LONG "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 
 /*
@@ -64,8 +62,5 @@ struct string_range {
 bool string_range_is_reversed(const struct string_range *range);
 /* Resolves negative positions and clamps the range to size. Returns false if it is empty. */
 bool string_range_clamp(struct string_range *range, size_t size);
-
-/* Parses an integer like bytes_to_i64. On error, writes the reply and returns false. */
-bool string_integer(struct command_call *call, struct bytes text, int64_t *out_value);
 
 #endif

@@ -1,4 +1,5 @@
 /* Commands on parts of strings: APPEND, GETRANGE, SUBSTR, SETRANGE and STRLEN. */
+#include "command/argument.h"
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
@@ -124,8 +125,8 @@ static enum command_result strlen_run(struct command_call *call)
 static enum command_result getrange_run(struct command_call *call)
 {
     struct string_range range;
-    if (!string_integer(call, call->args[2], &range.first) ||
-        !string_integer(call, call->args[3], &range.last)) {
+    if (!argument_integer(call, call->args[2], &range.first) ||
+        !argument_integer(call, call->args[3], &range.last)) {
         return COMMAND_ERROR;
     }
     struct string string;
@@ -144,7 +145,7 @@ static enum command_result getrange_run(struct command_call *call)
 static enum command_result setrange_run(struct command_call *call)
 {
     int64_t offset = 0;
-    if (!string_integer(call, call->args[2], &offset)) {
+    if (!argument_integer(call, call->args[2], &offset)) {
         return COMMAND_ERROR;
     }
     if (offset < 0) {

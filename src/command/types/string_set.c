@@ -1,5 +1,6 @@
 /* SET, and the older commands that each equal SET with certain options. */
 #include "base/assert.h"
+#include "command/argument.h"
 #include "command/keys/expiry.h"
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
@@ -175,7 +176,7 @@ static enum command_result set_run(struct command_call *call)
 {
     struct set_options o;
     if (!set_parse(call, &o)) {
-        return command_fail(call, STRING_SYNTAX_ERROR);
+        return command_fail(call, ERROR_SYNTAX);
     }
     int64_t expires_ms = 0;
     if (o.expiry == SET_HAS_EXPIRY &&

@@ -1,7 +1,7 @@
 /* Commands on the members of a sorted set that a client names. */
+#include "command/argument.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
-#include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result zscore_run(struct command_call *call);
@@ -183,7 +183,7 @@ static unsigned flag_of(struct bytes word)
 static const char *problem_of(unsigned flags, size_t left)
 {
     if (left == 0 || left % 2 != 0) {
-        return STRING_SYNTAX_ERROR;
+        return ERROR_SYNTAX;
     }
     if ((flags & ZSET_IF_ABSENT) != 0 && (flags & ZSET_IF_PRESENT) != 0) {
         return "ERR XX and NX options at the same time are not compatible";

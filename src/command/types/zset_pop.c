@@ -1,6 +1,6 @@
 /* Commands that pop the members with the lowest or the highest scores. */
+#include "command/argument.h"
 #include "command/types/collection.h"
-#include "command/types/string_access.h"
 
 static enum command_result zpop_run(struct command_call *call);
 static enum command_result zmpop_run(struct command_call *call);
@@ -70,7 +70,7 @@ static enum command_result zpop_run(struct command_call *call)
     bool has_count = call->arg_count == 3;
     uint64_t most = 1;
     if (call->arg_count > 3) {
-        return command_fail(call, STRING_SYNTAX_ERROR);
+        return command_fail(call, ERROR_SYNTAX);
     }
     if (has_count && !collection_read_count(call->args[2], 0, &most)) {
         return command_fail(call, COLLECTION_NOT_POSITIVE);

@@ -1,7 +1,7 @@
 /* Commands on a range of a sorted set. Whatever its ends are given by, it becomes one of ranks. */
+#include "command/argument.h"
 #include "command/types/collection.h"
 #include "command/types/number.h"
-#include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result zrange_run(struct command_call *call);
@@ -238,7 +238,7 @@ static const char *read_bound(enum range_kind kind, struct bytes text, struct bo
     out->is_excluded = first == '(';
     switch (kind) {
     case BY_RANK:
-        return bytes_to_i64(text, &out->index) ? NULL : STRING_NOT_AN_INTEGER;
+        return bytes_to_i64(text, &out->index) ? NULL : ERROR_NOT_AN_INTEGER;
     case BY_SCORE:
         return number_loose_parse(out->is_excluded ? rest : text, &out->score) != NUMBER_LOOSE_BAD
                    ? NULL
@@ -264,7 +264,7 @@ static const char *read_options(const struct command_call *call, size_t first, s
         } else if (i + 2 < call->arg_count && bytes_equal_nocase(word, "limit")) {
             if (!bytes_to_i64(call->args[i + 1], &r->offset) ||
                 !bytes_to_i64(call->args[i + 2], &r->most)) {
-                return STRING_NOT_AN_INTEGER;
+                return ERROR_NOT_AN_INTEGER;
             }
             i += 2;
         } else if (may_choose && !r->is_reversed && bytes_equal_nocase(word, "rev")) {
@@ -274,7 +274,7 @@ static const char *read_options(const struct command_call *call, size_t first, s
         } else if (may_choose && r->kind == BY_RANK && bytes_equal_nocase(word, "bylex")) {
             r->kind = BY_NAME;
         } else {
-            return STRING_SYNTAX_ERROR;
+            return ERROR_SYNTAX;
         }
     }
     if (r->most != -1 && r->kind == BY_RANK) {
