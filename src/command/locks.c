@@ -10,15 +10,11 @@
 
 static enum command_result acquire_run(struct command_call *call);
 static enum command_result acquire_all_run(struct command_call *call);
-static enum command_result extend_run(struct command_call *call);
-static enum command_result release_run(struct command_call *call);
-static enum command_result info_run(struct command_call *call);
+static enum command_result on_holder_run(struct command_call *call);
+static enum command_result on_lock_run(struct command_call *call);
 static enum command_result list_run(struct command_call *call);
-static enum command_result break_run(struct command_call *call);
 static enum command_result open_run(struct command_call *call);
-static enum command_result keepalive_run(struct command_call *call);
-static enum command_result close_run(struct command_call *call);
-static enum command_result session_info_run(struct command_call *call);
+static enum command_result on_session_run(struct command_call *call);
 static enum command_result session_list_run(struct command_call *call);
 
 #define LOCKER_ROW(name_, run, arity_, flags_)                                                     \
@@ -43,7 +39,8 @@ const struct command command_table_locks[] = {
         .also_in = CATEGORY_BLOCKING,
     },
     {
-        LOCKER_ROW("lock.extend", extend_run, -4, COMMAND_READ | COMMAND_FAST),
+        LOCKER_ROW("lock.extend", on_holder_run, -4, COMMAND_READ | COMMAND_FAST),
+        .form = LOCK_EXTEND,
         .arity_max = 6,
         ONE_NAME("RW update"),
         .complexity = "O(1)",
@@ -52,13 +49,15 @@ const struct command command_table_locks[] = {
         .not_in = CATEGORY_READ,
     },
     {
-        LOCKER_ROW("lock.release", release_run, 4, COMMAND_WRITE),
+        LOCKER_ROW("lock.release", on_holder_run, 4, COMMAND_WRITE),
+        .form = LOCK_RELEASE,
         ONE_NAME("RW update"),
         .complexity = "O(M log N) where M is the number of waiters that are granted the lock",
         .summary = "Release a lock, and pass it on to those who wait",
     },
     {
-        LOCKER_ROW("lock.info", info_run, 2, COMMAND_READ),
+        LOCKER_ROW("lock.info", on_lock_run, 2, COMMAND_READ),
+        .form = LOCK_INFO,
         ONE_NAME("RO access"),
         .complexity = "O(M) where M is the number of holders and waiters",
         .summary = "Show who holds a lock, with what data, and who waits for it",
@@ -69,7 +68,8 @@ const struct command command_table_locks[] = {
         .summary = "Incrementally iterate the names of the locks that are in use",
     },
     {
-        LOCKER_ROW("lock.break", break_run, 2, COMMAND_WRITE),
+        LOCKER_ROW("lock.break", on_lock_run, 2, COMMAND_WRITE),
+        .form = LOCK_BREAK,
         ONE_NAME("RW update"),
         .complexity = "O(M log N) where M is the number of holders",
         .summary = "Take a lock away from its holders",
@@ -82,19 +82,22 @@ const struct command command_table_locks[] = {
         .summary = "Open a session, whose one lease keeps all its locks",
     },
     {
-        LOCKER_ROW("session.keepalive", keepalive_run, 2, COMMAND_READ | COMMAND_FAST),
+        LOCKER_ROW("session.keepalive", on_session_run, 2, COMMAND_READ | COMMAND_FAST),
+        .form = LOCK_KEEPALIVE,
         .complexity = "O(G) where G is the number of groups in which the session has had locks",
         .summary = "Renew the lease of a session",
         .also_in = CATEGORY_WRITE,
         .not_in = CATEGORY_READ,
     },
     {
-        LOCKER_ROW("session.close", close_run, 2, COMMAND_WRITE),
+        LOCKER_ROW("session.close", on_session_run, 2, COMMAND_WRITE),
+        .form = LOCK_CLOSE,
         .complexity = "O(M log N) where M is the number of the session's locks",
         .summary = "End a session and release its locks",
     },
     {
-        LOCKER_ROW("session.info", session_info_run, 2, COMMAND_READ),
+        LOCKER_ROW("session.info", on_session_run, 2, COMMAND_READ),
+        .form = LOCK_SESSION_INFO,
         .complexity = "O(M) where M is the number of the session's locks",
         .summary = "Show the lease of a session, and the locks that it holds and awaits",
     },
@@ -275,8 +278,9 @@ static enum command_result acquire_all_run(struct command_call *call)
     return acquire(call, 2, count);
 }
 
-static enum command_result of_holder(struct command_call *call, enum lock_verb verb)
+static enum command_result on_holder_run(struct command_call *call)
 {
+    enum lock_verb verb = call->command->form;
     if (!take_names(call, verb, 1, 1) || !take_owner(call)) {
         return COMMAND_ERROR;
     }
@@ -286,24 +290,9 @@ static enum command_result of_holder(struct command_call *call, enum lock_verb v
     return take_options(call, 4, BIT(OPTION_TTL));
 }
 
-static enum command_result extend_run(struct command_call *call)
+static enum command_result on_lock_run(struct command_call *call)
 {
-    return of_holder(call, LOCK_EXTEND);
-}
-
-static enum command_result release_run(struct command_call *call)
-{
-    return of_holder(call, LOCK_RELEASE);
-}
-
-static enum command_result info_run(struct command_call *call)
-{
-    return take_names(call, LOCK_INFO, 1, 1) ? COMMAND_DONE : COMMAND_ERROR;
-}
-
-static enum command_result break_run(struct command_call *call)
-{
-    return take_names(call, LOCK_BREAK, 1, 1) ? COMMAND_DONE : COMMAND_ERROR;
+    return take_names(call, call->command->form, 1, 1) ? COMMAND_DONE : COMMAND_ERROR;
 }
 
 /* The options come in pairs, so an argument more is the cursor. */
@@ -337,28 +326,14 @@ static enum command_result open_run(struct command_call *call)
     return take_options(call, 1, BIT(OPTION_TTL) | BIT(OPTION_NAME));
 }
 
-static enum command_result of_session(struct command_call *call, enum lock_verb verb)
+static enum command_result on_session_run(struct command_call *call)
 {
+    enum lock_verb verb = call->command->form;
     *call->order = (struct lock_order){.request = {.verb = verb, .owner = call->args[1]}};
     if (lock_session_ttl(call->args[1]) == 0) {
         return command_fail(call, "NOSESSION this is not an id that SESSION.OPEN has returned");
     }
     return COMMAND_DONE;
-}
-
-static enum command_result keepalive_run(struct command_call *call)
-{
-    return of_session(call, LOCK_KEEPALIVE);
-}
-
-static enum command_result close_run(struct command_call *call)
-{
-    return of_session(call, LOCK_CLOSE);
-}
-
-static enum command_result session_info_run(struct command_call *call)
-{
-    return of_session(call, LOCK_SESSION_INFO);
 }
 
 static enum command_result session_list_run(struct command_call *call)

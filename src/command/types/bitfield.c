@@ -5,7 +5,6 @@
 #include "protocol/resp_writer.h"
 
 static enum command_result bitfield_run(struct command_call *call);
-static enum command_result bitfield_ro_run(struct command_call *call);
 
 static uint64_t bitfield_growth(const struct bytes *args, size_t arg_count);
 
@@ -29,7 +28,7 @@ const struct command command_table_bitfield[] = {
     },
     {
         .name = "bitfield_ro",
-        .handler = bitfield_ro_run,
+        .handler = bitfield_run,
         .id = COMMAND_ID_BITFIELD_RO,
         ONE_SHARD_COMMAND(SECTION_BITMAP),
         .arity = -2,
@@ -325,13 +324,13 @@ static void execute(struct command_call *call, struct string *string)
     }
 }
 
-static enum command_result run(struct command_call *call, bool may_write)
+static enum command_result bitfield_run(struct command_call *call)
 {
     struct field_plan p;
     if (!plan(call, &p)) {
         return COMMAND_ERROR;
     }
-    if (p.size_min > 0 && !may_write) {
+    if (p.size_min > 0 && call->command->id == COMMAND_ID_BITFIELD_RO) {
         return command_fail(call, "ERR BITFIELD_RO only supports the GET subcommand");
     }
     struct string string;
@@ -356,16 +355,6 @@ static enum command_result run(struct command_call *call, bool may_write)
         string.is_changed = !bytes_equal(string.object.value, before);
     }
     return string_end(call, &string);
-}
-
-static enum command_result bitfield_run(struct command_call *call)
-{
-    return run(call, true);
-}
-
-static enum command_result bitfield_ro_run(struct command_call *call)
-{
-    return run(call, false);
 }
 
 static uint64_t bitfield_growth(const struct bytes *args, size_t arg_count)
