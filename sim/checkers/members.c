@@ -253,13 +253,12 @@ static void audit_group(const struct roster *r,
     omap_init(&rows);
     row_key_append_generation(&from, group, 0);
     row_key_append_generation(&to, group + 1, 0);
-    enum status s = e->rows->ops->read_range(e->rows,
-                                             NULL,
-                                             buf_bytes(&from),
-                                             buf_bytes(&to),
-                                             UINT64_MAX,
-                                             &rows,
-                                             &is_end);
+    struct store_scan scan = {
+        .from = buf_bytes(&from),
+        .to = buf_bytes(&to),
+        .bytes_max = UINT64_MAX,
+    };
+    enum status s = e->rows->ops->read_range(e->rows, &scan, &rows, &is_end);
     ensure(s == STATUS_OK);
     omap_order(&rows, bytes_of(NULL, 0));
     const struct omap_node *at = NULL;

@@ -116,38 +116,19 @@ static void lose_rows(struct sim_engine *s, struct omap *rows, bool is_end)
 }
 
 static enum status sim_engine_read_range(struct store_engine *e,
-                                         struct store_engine_snapshot *snapshot,
-                                         struct bytes from,
-                                         struct bytes to,
-                                         uint64_t bytes_max,
+                                         const struct store_scan *scan,
                                          struct omap *out_rows,
                                          bool *out_is_end)
 {
     struct sim_engine *s = engine_of(e);
-    if (!may_read(s, "store range")) {
+    if (!may_read(s, scan->heads_max > 0 ? "store heads" : "store range")) {
         return STATUS_IO;
     }
-    enum status status =
-        s->inner->ops->read_range(s->inner, snapshot, from, to, bytes_max, out_rows, out_is_end);
-    if (status == STATUS_OK && snapshot != NULL && s->machine->loses_rows) {
+    enum status status = s->inner->ops->read_range(s->inner, scan, out_rows, out_is_end);
+    if (status == STATUS_OK && scan->snapshot != NULL && s->machine->loses_rows) {
         lose_rows(s, out_rows, *out_is_end);
     }
     return status;
-}
-
-static enum status sim_engine_read_heads(struct store_engine *e,
-                                         struct bytes from,
-                                         struct bytes to,
-                                         struct bytes hidden,
-                                         uint64_t rows_max,
-                                         struct omap *out_rows,
-                                         bool *out_is_end)
-{
-    struct sim_engine *s = engine_of(e);
-    return may_read(s, "store heads")
-               ? s->inner->ops
-                     ->read_heads(s->inner, from, to, hidden, rows_max, out_rows, out_is_end)
-               : STATUS_IO;
 }
 
 /* ---- writes ---------------------------------------------------------------------------------- */
@@ -264,8 +245,7 @@ static void sim_engine_destroy(struct store_engine *e)
 #define SIM_ENGINE_OPS(needs)                                                                      \
     {                                                                                              \
         .may_miss = (needs), .get = sim_engine_get, .seek = sim_engine_seek,                       \
-        .read = sim_engine_read, .read_range = sim_engine_read_range,                              \
-        .read_heads = sim_engine_read_heads, .write = sim_engine_write,                            \
+        .read = sim_engine_read, .read_range = sim_engine_read_range, .write = sim_engine_write,   \
         .written = sim_engine_written, .sync = sim_engine_sync, .failure = sim_engine_failure,     \
         .snapshot_open = sim_engine_snapshot_open, .snapshot_close = sim_engine_snapshot_close,    \
         .disk_bytes = sim_engine_disk_bytes, .memory = sim_engine_memory,                          \

@@ -29,10 +29,22 @@ struct store_batch {
 
 /* A scan over many rows may see only this many bytes of each value, the value's head. */
 #define STORE_HEAD_BYTES 64u
-/* read_heads stops after this many bytes. Whole values count, as they are read in full. */
+/* A scan of heads stops after this many bytes. Whole values count, as they are read in full. */
 #define STORE_HEADS_READ_BYTES (4u * MIB)
 /* A larger value that the engine would have to copy counts as not cached, so a worker copies it. */
 #define STORE_GET_BYTES_MAX (2u * MIB)
+
+/* A scan reads the rows of [from, to) until it reaches a limit, but at least one row. */
+struct store_scan {
+    struct store_engine_snapshot *snapshot; /* NULL: the current rows */
+    struct bytes from;
+    struct bytes to; /* empty: no upper bound */
+    uint64_t bytes_max;
+    /* Unless this is 0, it limits the rows, and their values may be cut to STORE_HEAD_BYTES. */
+    uint64_t heads_max;
+    /* The keys in this sorted list (store_keys_append) are skipped until bytes_max is reached. */
+    struct bytes hidden;
+};
 
 struct store_engine_ops {
     /* If set, get and seek may return NOT_CACHED, and the store keeps a row cache. */
@@ -51,28 +63,9 @@ struct store_engine_ops {
     enum status (*read)(struct store_engine *e, struct bytes key, struct blob **out_value);
     /* Worker: works like read, but caches nothing. An engine without a cache leaves it NULL. */
     enum status (*read_once)(struct store_engine *e, struct bytes key, struct blob **out_value);
-    /*
-     * Worker: reads rows of [from, to) into out_rows until their size reaches bytes_max, but at
-     * least one row. snapshot may be NULL. An empty `to` means no upper bound.
-     */
+    /* Worker: runs a scan. One of heads that stops at a limit may not notice the end there. */
     enum status (*read_range)(struct store_engine *e,
-                              struct store_engine_snapshot *snapshot,
-                              struct bytes from,
-                              struct bytes to,
-                              uint64_t bytes_max,
-                              struct omap *out_rows,
-                              bool *out_is_end);
-    /*
-     * Worker: reads the current rows of [from, to), each with at least the first STORE_HEAD_BYTES
-     * of its value. Stops after rows_max rows or STORE_HEADS_READ_BYTES, but not before the first
-     * row. Keys in the sorted list `hidden` (store_keys_append) are skipped until that byte limit
-     * is reached.
-     */
-    enum status (*read_heads)(struct store_engine *e,
-                              struct bytes from,
-                              struct bytes to,
-                              struct bytes hidden,
-                              uint64_t rows_max,
+                              const struct store_scan *scan,
                               struct omap *out_rows,
                               bool *out_is_end);
     /* Worker: writes the batch without modifying it. */
@@ -132,6 +125,8 @@ bool store_keys_have(struct store_keys_cursor *c, struct bytes key);
 void store_drops_append(struct buf *drops, struct bytes from, struct bytes to);
 /* Reads the next range of store_batch.drops; *at starts at 0. Returns false at the end. */
 bool store_drops_next(struct bytes drops, size_t *at, struct bytes *out_from, struct bytes *out_to);
+/* True if the key lies in one of the ranges; *out_to is the end of that range. */
+bool store_is_dropped(const struct buf *drops, struct bytes key, struct bytes *out_to);
 
 /*
  * A medium is the simulated disk of a mem engine and outlives the engine. It holds the rows of

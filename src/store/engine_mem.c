@@ -45,9 +45,7 @@ static void batch_destroy(struct store_medium *m, struct medium_batch *b)
 
 void store_medium_wipe(struct store_medium *m)
 {
-    while (!list_is_empty(&m->pending)) {
-        batch_destroy(m, container_of(m->pending.next, struct medium_batch, link));
-    }
+    store_medium_crash(m, 0);
     omap_deinit(&m->rows);
     omap_deinit(&m->rotten);
 }
@@ -169,15 +167,9 @@ static bool is_rewritten(const struct store_medium *m, struct bytes key)
     list_each(link, &m->pending) {
         const struct medium_batch *b = container_of(link, struct medium_batch, link);
         struct omap_item item;
-        struct bytes from;
         struct bytes to;
-        if (omap_get(&b->rows, key, &item)) {
+        if (omap_get(&b->rows, key, &item) || store_is_dropped(&b->drops, key, &to)) {
             return true;
-        }
-        for (size_t at = 0; store_drops_next(buf_bytes(&b->drops), &at, &from, &to);) {
-            if (bytes_compare(from, key) <= 0 && bytes_compare(key, to) < 0) {
-                return true;
-            }
         }
     }
     return false;
@@ -282,28 +274,25 @@ static bool frozen_next(const struct engine_mem *e,
     }
 }
 
-static enum status read_rows(struct engine_mem *e,
-                             struct store_engine_snapshot *snapshot,
-                             struct bytes from,
-                             struct bytes to,
-                             struct bytes hidden,
-                             uint64_t rows_max,
-                             uint64_t bytes_max,
-                             struct omap *out_rows,
-                             bool *out_is_end)
+/* Returns whole values even as heads, because sharing them costs nothing in this engine. */
+static enum status mem_read_range(struct store_engine *base,
+                                  const struct store_scan *scan,
+                                  struct omap *out_rows,
+                                  bool *out_is_end)
 {
+    struct engine_mem *e = mem_of(base);
     struct buf next;
     struct omap_item item;
-    struct store_keys_cursor cursor = {.keys = hidden};
+    struct store_keys_cursor cursor = {.keys = scan->hidden};
     uint64_t hidden_bytes = 0;
     enum status status = STATUS_OK;
     buf_init(&next, SIZE_MAX / 2);
-    buf_append_bytes(&next, from);
+    buf_append_bytes(&next, scan->from);
     *out_is_end = true;
-    while (frozen_next(e, snapshot, &next, &item) &&
-           (to.size == 0 || bytes_compare(item.key, to) < 0)) {
-        if (out_rows->count > 0 &&
-            (out_rows->count >= rows_max || out_rows->bytes + hidden_bytes >= bytes_max)) {
+    while (frozen_next(e, scan->snapshot, &next, &item) &&
+           (scan->to.size == 0 || bytes_compare(item.key, scan->to) < 0)) {
+        bool is_full = out_rows->bytes + hidden_bytes >= scan->bytes_max;
+        if (out_rows->count > 0 && (is_full || out_rows->count == scan->heads_max)) {
             *out_is_end = false;
             break;
         }
@@ -311,7 +300,7 @@ static enum status read_rows(struct engine_mem *e,
             status = STATUS_CORRUPT;
             break;
         }
-        if (out_rows->bytes + hidden_bytes < bytes_max && store_keys_have(&cursor, item.key)) {
+        if (!is_full && store_keys_have(&cursor, item.key)) {
             hidden_bytes += item.key.size + item.value->size;
         } else {
             omap_put(out_rows, item.key, blob_flat(item.value));
@@ -319,45 +308,6 @@ static enum status read_rows(struct engine_mem *e,
     }
     buf_deinit(&next);
     return status;
-}
-
-static enum status mem_read_range(struct store_engine *base,
-                                  struct store_engine_snapshot *snapshot,
-                                  struct bytes from,
-                                  struct bytes to,
-                                  uint64_t bytes_max,
-                                  struct omap *out_rows,
-                                  bool *out_is_end)
-{
-    return read_rows(mem_of(base),
-                     snapshot,
-                     from,
-                     to,
-                     bytes_of(NULL, 0),
-                     UINT64_MAX,
-                     bytes_max,
-                     out_rows,
-                     out_is_end);
-}
-
-/* Returns whole values, because sharing them costs nothing in this engine. */
-static enum status mem_read_heads(struct store_engine *base,
-                                  struct bytes from,
-                                  struct bytes to,
-                                  struct bytes hidden,
-                                  uint64_t rows_max,
-                                  struct omap *out_rows,
-                                  bool *out_is_end)
-{
-    return read_rows(mem_of(base),
-                     NULL,
-                     from,
-                     to,
-                     hidden,
-                     rows_max,
-                     STORE_HEADS_READ_BYTES,
-                     out_rows,
-                     out_is_end);
 }
 
 static enum status mem_write(struct store_engine *base, const struct store_batch *batch)
@@ -489,7 +439,7 @@ static void mem_destroy(struct store_engine *base)
 
 #define MEM_OPS                                                                                    \
     .get = mem_get, .seek = mem_seek, .read = mem_read, .read_range = mem_read_range,              \
-    .read_heads = mem_read_heads, .write = mem_write, .written = mem_written, .sync = mem_sync,    \
+    .write = mem_write, .written = mem_written, .sync = mem_sync,                                  \
     .snapshot_open = mem_snapshot_open, .snapshot_close = mem_snapshot_close,                      \
     .disk_bytes = mem_disk_bytes, .memory = mem_memory, .failure = mem_failure,                    \
     .destroy = mem_destroy

@@ -103,15 +103,6 @@ static const char *rocks_failure(struct store_engine *base)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-static struct blob *blob_of(const char *data, size_t size)
-{
-    struct blob *b = blob_create(size);
-    if (size > 0) {
-        memcpy(b->data, data, size);
-    }
-    return b;
-}
-
 static enum status get(struct engine_rocks *e,
                        const rocksdb_readoptions_t *options,
                        struct bytes key,
@@ -131,7 +122,7 @@ static enum status get(struct engine_rocks *e,
     const char *data = rocksdb_pinnableslice_value(slice, &size);
     bool is_taken = options != e->read_memory || size <= STORE_GET_BYTES_MAX;
     if (is_taken) {
-        *out_value = blob_of(data, size);
+        *out_value = blob_copy(bytes_of(data, size));
     }
     rocksdb_pinnableslice_destroy(slice);
     return is_taken ? STATUS_OK : STATUS_NOT_CACHED;
@@ -188,7 +179,7 @@ static struct blob *iterator_value(const rocksdb_iterator_t *it, size_t size_max
 {
     size_t size = 0;
     const char *data = rocksdb_iter_value(it, &size);
-    return blob_of(data, size < size_max ? size : size_max);
+    return blob_copy(bytes_of(data, size < size_max ? size : size_max));
 }
 
 /*
@@ -234,15 +225,14 @@ struct range_reader {
 };
 
 static rocksdb_readoptions_t *range_options(const rocksdb_snapshot_t *snapshot,
-                                            struct bytes to,
-                                            bool fills_cache)
+                                            const struct store_scan *scan)
 {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(options, 1);
-    rocksdb_readoptions_set_fill_cache(options, fills_cache ? 1 : 0);
+    rocksdb_readoptions_set_fill_cache(options, scan->snapshot == NULL ? 1 : 0);
     rocksdb_readoptions_set_snapshot(options, snapshot);
-    if (to.size > 0) {
-        rocksdb_readoptions_set_iterate_upper_bound(options, chars(to), to.size);
+    if (scan->to.size > 0) {
+        rocksdb_readoptions_set_iterate_upper_bound(options, chars(scan->to), scan->to.size);
     }
     return options;
 }
@@ -250,18 +240,16 @@ static rocksdb_readoptions_t *range_options(const rocksdb_snapshot_t *snapshot,
 static void reader_init(struct range_reader *r,
                         struct engine_rocks *e,
                         const rocksdb_snapshot_t *snapshot,
-                        struct bytes from,
-                        struct bytes to,
-                        bool fills_cache)
+                        const struct store_scan *scan)
 {
-    r->options = range_options(snapshot, to, fills_cache);
-    r->options_all = range_options(snapshot, to, fills_cache);
+    *r =
+        (struct range_reader){.value_bytes_max = scan->heads_max > 0 ? STORE_HEAD_BYTES : SIZE_MAX};
+    r->options = range_options(snapshot, scan);
+    r->options_all = range_options(snapshot, scan);
     rocksdb_readoptions_set_ignore_range_deletions(r->options_all, 1);
-    r->it = NULL;
-    r->is_taken = false;
-    r->is_behind = false;
     r->all = rocksdb_create_iterator(e->db, r->options_all);
-    from = from.size > 0 ? from : bytes_of("\0", 1); /* This skips the row of the tiny table. */
+    /* This skips the row of the tiny table. */
+    struct bytes from = scan->from.size > 0 ? scan->from : bytes_of("\0", 1);
     rocksdb_iter_seek(r->all, chars(from), from.size);
 }
 
@@ -302,15 +290,6 @@ static enum status reader_take(struct range_reader *r,
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
-/* These limits end a range read, but never before its first row. */
-struct reach {
-    uint64_t rows;
-    uint64_t bytes;
-    size_t value_bytes;  /* length at which values are truncated */
-    struct bytes hidden; /* keys of the rows to skip */
-    bool tells_end; /* If set, the read peeks past the limit to see whether the range has ended. */
-};
-
 /*
  * Turns off RocksDB's performance counters, a per-thread setting. We never read them, and counting
  * a key comparison takes as long as the comparison.
@@ -320,33 +299,31 @@ static void count_nothing(void)
     rocksdb_set_perf_level(rocksdb_disable);
 }
 
-static enum status read_rows(struct engine_rocks *e,
-                             struct store_engine_snapshot *snapshot,
-                             struct bytes from,
-                             struct bytes to,
-                             const struct reach *reach,
-                             struct omap *out_rows,
-                             bool *out_is_end)
+static enum status rocks_read_range(struct store_engine *base,
+                                    const struct store_scan *scan,
+                                    struct omap *out_rows,
+                                    bool *out_is_end)
 {
-    const rocksdb_snapshot_t *now = snapshot == NULL ? rocksdb_create_snapshot(e->db) : NULL;
+    struct engine_rocks *e = rocks_of(base);
+    const rocksdb_snapshot_t *now = scan->snapshot == NULL ? rocksdb_create_snapshot(e->db) : NULL;
     struct range_reader r;
     enum status status = STATUS_OK;
     count_nothing();
-    reader_init(&r, e, now != NULL ? now : snapshot_of(snapshot), from, to, snapshot == NULL);
-    struct store_keys_cursor hidden = {.keys = reach->hidden};
-    r.value_bytes_max = reach->value_bytes;
-    r.bytes = 0;
+    reader_init(&r, e, now != NULL ? now : snapshot_of(scan->snapshot), scan);
+    struct store_keys_cursor hidden = {.keys = scan->hidden};
     bool is_far = false;
     while (status == STATUS_OK && !is_far && rocksdb_iter_valid(r.all) != 0) {
         size_t value_size = 0;
         struct bytes key = iterator_key(r.all);
-        bool is_hidden = r.bytes < reach->bytes && store_keys_have(&hidden, key);
+        bool is_hidden = r.bytes < scan->bytes_max && store_keys_have(&hidden, key);
         (void)rocksdb_iter_value(r.all, &value_size);
         r.bytes += key.size + value_size;
         r.is_behind = r.is_behind || is_hidden;
         status = is_hidden ? STATUS_OK : reader_take(&r, e, out_rows);
-        is_far = out_rows->count > 0 && (out_rows->count >= reach->rows || r.bytes >= reach->bytes);
-        if (!is_far || reach->tells_end) {
+        is_far = out_rows->count > 0 &&
+                 (out_rows->count == scan->heads_max || r.bytes >= scan->bytes_max);
+        /* A scan of whole values peeks past its limit to see whether the range has ended. */
+        if (!is_far || scan->heads_max == 0) {
             rocksdb_iter_next(r.all);
         }
     }
@@ -359,40 +336,6 @@ static enum status read_rows(struct engine_rocks *e,
         rocksdb_release_snapshot(e->db, now);
     }
     return status;
-}
-
-static enum status rocks_read_range(struct store_engine *base,
-                                    struct store_engine_snapshot *snapshot,
-                                    struct bytes from,
-                                    struct bytes to,
-                                    uint64_t bytes_max,
-                                    struct omap *out_rows,
-                                    bool *out_is_end)
-{
-    struct reach reach = {
-        .rows = UINT64_MAX,
-        .bytes = bytes_max,
-        .value_bytes = SIZE_MAX,
-        .tells_end = true,
-    };
-    return read_rows(rocks_of(base), snapshot, from, to, &reach, out_rows, out_is_end);
-}
-
-static enum status rocks_read_heads(struct store_engine *base,
-                                    struct bytes from,
-                                    struct bytes to,
-                                    struct bytes hidden,
-                                    uint64_t rows_max,
-                                    struct omap *out_rows,
-                                    bool *out_is_end)
-{
-    struct reach reach = {
-        .rows = rows_max,
-        .bytes = STORE_HEADS_READ_BYTES,
-        .value_bytes = STORE_HEAD_BYTES,
-        .hidden = hidden,
-    };
-    return read_rows(rocks_of(base), NULL, from, to, &reach, out_rows, out_is_end);
 }
 
 /* ---- writes ---------------------------------------------------------------------------------- */
@@ -627,7 +570,6 @@ static const struct store_engine_ops rocks_ops = {
     .read = rocks_read,
     .read_once = rocks_read_once,
     .read_range = rocks_read_range,
-    .read_heads = rocks_read_heads,
     .write = rocks_write,
     .sync = rocks_sync,
     .compact = rocks_compact,

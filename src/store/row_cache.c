@@ -189,9 +189,7 @@ static void entry_create(struct row_cache *c, struct bytes key, uint64_t hash, s
     e->hash = hash;
     e->value = value;
     e->key_size = (uint32_t)key.size;
-    if (key.size > 0) {
-        memcpy(e->key, key.data, key.size);
-    }
+    bytes_copy(e->key, key);
     e->chain = *bucket;
     *bucket = e;
     place_first(c, e);

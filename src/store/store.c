@@ -167,18 +167,6 @@ void store_drop(struct store *s, struct bytes from, struct bytes to)
     omap_remove_range(&s->active, from, to);
 }
 
-bool store_is_dropped(const struct buf *drops, struct bytes key, struct bytes *out_to)
-{
-    struct bytes from;
-    size_t at = 0;
-    while (store_drops_next(buf_bytes(drops), &at, &from, out_to)) {
-        if (bytes_compare(from, key) <= 0 && bytes_compare(key, *out_to) < 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* ---- reads ----------------------------------------------------------------------------------- */
 
 bool store_may_miss(const struct store *s)

@@ -72,13 +72,14 @@ static enum status read_ahead(struct store_fetch *f, struct bytes from)
     list_append(&f->found, &seen->link);
     buf_init(&to, SIZE_MAX / 2);
     store_append_end(&to, bytes_of(from.data, f->same_bytes));
-    enum status status = engine->ops->read_heads(engine,
-                                                 from,
-                                                 buf_bytes(&to),
-                                                 buf_bytes(&f->hidden),
-                                                 f->rows_ahead,
-                                                 &seen->rows,
-                                                 &seen->is_end);
+    struct store_scan scan = {
+        .from = from,
+        .to = buf_bytes(&to),
+        .bytes_max = STORE_HEADS_READ_BYTES,
+        .heads_max = f->rows_ahead,
+        .hidden = buf_bytes(&f->hidden),
+    };
+    enum status status = engine->ops->read_range(engine, &scan, &seen->rows, &seen->is_end);
     buf_deinit(&to);
     return status;
 }

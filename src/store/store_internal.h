@@ -34,8 +34,6 @@ void store_append_hidden(struct store *s,
 
 /* Halts the node with the engine's error text. */
 void store_fail(struct store *s, const char *what);
-/* True if the key lies in one of the ranges; *out_to is the end of that range. */
-bool store_is_dropped(const struct buf *drops, struct bytes key, struct bytes *out_to);
 /* Tells running fetches that the rows in `writing_back` supersede what their workers read. */
 void store_fetches_written_back(struct store *s);
 /* Destroys all remaining snapshots, including those whose range read never completed. */

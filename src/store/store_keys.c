@@ -1,15 +1,11 @@
 /* A key list packs keys into one buffer for a worker: a little-endian u32 size, then the bytes. */
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 #include "store/engine.h"
 
 void store_keys_append(struct buf *keys, struct bytes key)
 {
-    uint8_t size[4];
-    ensure(key.size <= UINT32_MAX);
-    put_u32_le(size, (uint32_t)key.size);
-    buf_append(keys, size, sizeof size);
-    buf_append_bytes(keys, key);
+    buf_append_sized(keys, key);
 }
 
 bool store_keys_next(struct bytes keys, size_t *at, struct bytes *out_key)
@@ -17,12 +13,10 @@ bool store_keys_next(struct bytes keys, size_t *at, struct bytes *out_key)
     if (*at == keys.size) {
         return false;
     }
-    ensure(keys.size - *at >= 4);
-    uint32_t size = get_u32_le(keys.data + *at);
-    *at += 4;
-    ensure(keys.size - *at >= size);
-    *out_key = bytes_of(keys.data + *at, size);
-    *at += size;
+    struct decoder d = decoder_of(bytes_of(keys.data + *at, keys.size - *at));
+    *out_key = decode_sized(&d);
+    ensure(!d.has_failed);
+    *at = keys.size - d.rest.size;
     return true;
 }
 
@@ -49,4 +43,15 @@ bool store_drops_next(struct bytes drops, size_t *at, struct bytes *out_from, st
     bool has_to = has_from && store_keys_next(drops, at, out_to);
     ensure(has_from == has_to);
     return has_to;
+}
+
+bool store_is_dropped(const struct buf *drops, struct bytes key, struct bytes *out_to)
+{
+    struct bytes from;
+    for (size_t at = 0; store_drops_next(buf_bytes(drops), &at, &from, out_to);) {
+        if (bytes_compare(from, key) <= 0 && bytes_compare(key, *out_to) < 0) {
+            return true;
+        }
+    }
+    return false;
 }

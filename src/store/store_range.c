@@ -65,13 +65,13 @@ static void range_run(struct env_work *w)
 {
     struct store_range *r = container_of(w, struct store_range, work);
     struct store_engine *engine = r->store->engine;
-    r->status = engine->ops->read_range(engine,
-                                        r->snapshot != NULL ? r->snapshot->frozen : NULL,
-                                        buf_bytes(&r->from),
-                                        buf_bytes(&r->to),
-                                        r->bytes_max,
-                                        &r->rows,
-                                        &r->is_end);
+    struct store_scan scan = {
+        .snapshot = r->snapshot != NULL ? r->snapshot->frozen : NULL,
+        .from = buf_bytes(&r->from),
+        .to = buf_bytes(&r->to),
+        .bytes_max = r->bytes_max,
+    };
+    r->status = engine->ops->read_range(engine, &scan, &r->rows, &r->is_end);
     struct omap_item last;
     if (r->status == STATUS_OK && omap_last(&r->rows, &last)) {
         buf_clear(&r->from, SIZE_MAX);

@@ -94,9 +94,8 @@ static enum status seek_blocking(struct store *s,
     omap_init(&rows);
     buf_init(&to, SIZE_MAX / 2);
     store_append_end(&to, name);
-    enum status status =
-        s->engine->ops
-            ->read_range(s->engine, NULL /* now */, from, buf_bytes(&to), 1, &rows, &is_end);
+    struct store_scan scan = {.from = from, .to = buf_bytes(&to), .bytes_max = 1};
+    enum status status = s->engine->ops->read_range(s->engine, &scan, &rows, &is_end);
     buf_deinit(&to);
     if (status == STATUS_OK) {
         if (omap_seek(&rows, from, &item)) {
@@ -147,12 +146,6 @@ static void pass_dropped(struct store *s, struct bytes name, struct behind *b)
             b->status = STATUS_NOT_FOUND;
         }
     }
-}
-
-static void seek_behind(struct store *s, struct bytes from, struct bytes name, struct behind *b)
-{
-    seek_engine(s, from, name, b);
-    pass_dropped(s, name, b);
 }
 
 static void next_behind(struct store *s, struct bytes name, struct behind *b)
@@ -255,7 +248,8 @@ enum status store_step(struct store *s,
     struct write_buffer write_buffer;
     struct behind behind = {0};
     ensure(same_bytes <= from.size);
-    seek_behind(s, from, name, &behind);
+    seek_engine(s, from, name, &behind);
+    pass_dropped(s, name, &behind);
     if (behind.status == STATUS_NOT_CACHED) {
         return behind.status; /* The fetch orders the write buffer, in steps. */
     }

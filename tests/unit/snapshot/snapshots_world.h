@@ -371,8 +371,12 @@ static inline uint32_t engine_digest(struct machine *m, uint32_t generation, uin
     row_key_append_generation(&from, GROUP, generation);
     row_key_append_generation(&to, GROUP, generation + 1);
     struct store_engine *e = m->store.engine;
-    enum status status =
-        e->ops->read_range(e, NULL, buf_bytes(&from), buf_bytes(&to), UINT64_MAX, &rows, &is_end);
+    struct store_scan scan = {
+        .from = buf_bytes(&from),
+        .to = buf_bytes(&to),
+        .bytes_max = UINT64_MAX,
+    };
+    enum status status = e->ops->read_range(e, &scan, &rows, &is_end);
     CHECK_EQ(status, STATUS_OK);
     CHECK(is_end);
     uint32_t digest = rows_digest(&rows);
@@ -486,8 +490,12 @@ static inline void check_head(struct machine *m, const struct omap *head, uint32
     row_key_append_generation(&from, GROUP, generation);
     row_key_append_head_end(&to, GROUP, generation);
     struct store_engine *e = m->store.engine;
-    enum status status =
-        e->ops->read_range(e, NULL, buf_bytes(&from), buf_bytes(&to), UINT64_MAX, &rows, &is_end);
+    struct store_scan scan = {
+        .from = buf_bytes(&from),
+        .to = buf_bytes(&to),
+        .bytes_max = UINT64_MAX,
+    };
+    enum status status = e->ops->read_range(e, &scan, &rows, &is_end);
     CHECK_EQ(status, STATUS_OK);
     CHECK(rows.count >= 1);
     CHECK_EQ(head->count, rows.count);

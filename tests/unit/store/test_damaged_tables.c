@@ -148,13 +148,12 @@ static enum status read_rows(struct store_engine *engine,
         struct omap piece;
         struct omap_item last;
         omap_init(&piece);
-        status = engine->ops->read_range(engine,
-                                         NULL,
-                                         buf_bytes(&from),
-                                         bytes_of_text(""),
-                                         piece_bytes,
-                                         &piece,
-                                         &is_end);
+        struct store_scan scan = {
+            .from = buf_bytes(&from),
+            .to = bytes_of_text(""),
+            .bytes_max = piece_bytes,
+        };
+        status = engine->ops->read_range(engine, &scan, &piece, &is_end);
         if (status == STATUS_OK && omap_last(&piece, &last)) {
             buf_clear(&from, SIZE_MAX);
             buf_append_bytes(&from, last.key);

@@ -105,14 +105,13 @@ static void check_range(struct bench *b,
     bool is_end = false;
     omap_init(&found);
     buf_init(&text, 10000);
-    CHECK_EQ(b->engine->ops->read_range(b->engine,
-                                        snapshot,
-                                        bytes_of_text(from),
-                                        bytes_of_text(to),
-                                        bytes_max,
-                                        &found,
-                                        &is_end),
-             STATUS_OK);
+    struct store_scan scan = {
+        .snapshot = snapshot,
+        .from = bytes_of_text(from),
+        .to = bytes_of_text(to),
+        .bytes_max = bytes_max,
+    };
+    CHECK_EQ(b->engine->ops->read_range(b->engine, &scan, &found, &is_end), STATUS_OK);
     const struct omap_node *at = NULL;
     struct omap_item item;
     while (omap_next(&found, &at, &item)) {
@@ -143,14 +142,14 @@ static void check_heads(struct bench *b,
     struct omap found;
     bool is_end = false;
     omap_init(&found);
-    CHECK_EQ(b->engine->ops->read_heads(b->engine,
-                                        bytes_of_text("h"),
-                                        bytes_of_text("i"),
-                                        buf_bytes(&hidden),
-                                        rows_max,
-                                        &found,
-                                        &is_end),
-             STATUS_OK);
+    struct store_scan scan = {
+        .from = bytes_of_text("h"),
+        .to = bytes_of_text("i"),
+        .bytes_max = STORE_HEADS_READ_BYTES,
+        .heads_max = rows_max,
+        .hidden = buf_bytes(&hidden),
+    };
+    CHECK_EQ(b->engine->ops->read_range(b->engine, &scan, &found, &is_end), STATUS_OK);
     CHECK_EQ(found.count, count);
     CHECK(is_end || !is_all);
     const struct omap_node *at = NULL;
@@ -455,14 +454,12 @@ TEST(medium_rots_until_the_row_is_written_anew)
     omap_init(&rows);
     check_read(&b, "a", "1");
     CHECK_EQ(b.engine->ops->get(b.engine, bytes_of_text("b"), &value), STATUS_CORRUPT);
-    CHECK_EQ(b.engine->ops->read_range(b.engine,
-                                       NULL,
-                                       bytes_of_text(""),
-                                       bytes_of_text(""),
-                                       1000,
-                                       &rows,
-                                       &is_end),
-             STATUS_CORRUPT);
+    struct store_scan scan = {
+        .from = bytes_of_text(""),
+        .to = bytes_of_text(""),
+        .bytes_max = 1000,
+    };
+    CHECK_EQ(b.engine->ops->read_range(b.engine, &scan, &rows, &is_end), STATUS_CORRUPT);
     omap_deinit(&rows);
     put(&b, "b", "2");
     write_batch(&b);

@@ -245,7 +245,8 @@ TEST(seeks_are_for_a_worker)
     struct bytes from = bytes_of_text("k");
     struct bytes to = bytes_of_text("");
     CHECK_EQ(engine->ops->seek(engine, from, &key, &found), STATUS_NOT_CACHED);
-    CHECK_EQ(engine->ops->read_range(engine, NULL, from, to, 1, &rows, &is_end), STATUS_OK);
+    struct store_scan scan = {.from = from, .to = to, .bytes_max = 1};
+    CHECK_EQ(engine->ops->read_range(engine, &scan, &rows, &is_end), STATUS_OK);
     CHECK_EQ(rows.count, 1u);
     omap_deinit(&rows);
     buf_deinit(&key);
