@@ -458,6 +458,12 @@ static void detach(struct omap *m, struct omap_node *n)
     }
 }
 
+static void remove_node(struct omap *m, struct omap_node *n)
+{
+    detach(m, n);
+    node_destroy(n);
+}
+
 void omap_init(struct omap *m)
 {
     *m = (struct omap){0};
@@ -475,8 +481,7 @@ void omap_deinit(struct omap *m)
     m->buckets = NULL;
     m->bucket_count = 0;
     for (struct omap_node *n = any(m); n != NULL; n = any(m)) {
-        detach(m, n);
-        node_destroy(n);
+        remove_node(m, n);
     }
     ensure(m->count == 0 && m->bytes == 0);
     mem_free(m->lanes);
@@ -519,9 +524,7 @@ static void put(struct omap *m, struct bytes key, struct blob *value, bool may_w
     n->value = value;
     n->hash = hash;
     n->key_size = (uint32_t)key.size;
-    if (key.size > 0) {
-        memcpy(n->key, key.data, key.size);
-    }
+    bytes_copy(n->key, key);
     add_node(m, n, may_wait);
 }
 
@@ -539,8 +542,7 @@ void omap_remove(struct omap *m, struct bytes key)
 {
     struct omap_node *n = find(m, key);
     if (n != NULL) {
-        detach(m, n);
-        node_destroy(n);
+        remove_node(m, n);
     }
 }
 
@@ -549,16 +551,20 @@ static struct omap_item item_of(const struct omap_node *n)
     return (struct omap_item){.key = key_of(n), .value = n->value};
 }
 
+static bool answer(const struct omap_node *n, struct omap_item *out_item)
+{
+    if (n != NULL) {
+        *out_item = item_of(n);
+    }
+    return n != NULL;
+}
+
 bool omap_get_hashed(const struct omap *m,
                      struct bytes key,
                      uint64_t hash,
                      struct omap_item *out_item)
 {
-    const struct omap_node *n = m->count > 0 ? find_hashed(m, key, hash) : NULL;
-    if (n != NULL) {
-        *out_item = item_of(n);
-    }
-    return n != NULL;
+    return answer(m->count > 0 ? find_hashed(m, key, hash) : NULL, out_item);
 }
 
 void omap_prefetch(const struct omap *m, uint64_t hash, unsigned step)
@@ -587,11 +593,7 @@ void omap_prefetch(const struct omap *m, uint64_t hash, unsigned step)
 
 bool omap_get(const struct omap *m, struct bytes key, struct omap_item *out_item)
 {
-    const struct omap_node *n = find(m, key);
-    if (n != NULL) {
-        *out_item = item_of(n);
-    }
-    return n != NULL;
+    return answer(find(m, key), out_item);
 }
 
 bool omap_seek_at(const struct omap *m,
@@ -603,9 +605,8 @@ bool omap_seek_at(const struct omap *m,
     const struct omap_node *n = seek(m, from);
     if (n != NULL) {
         *at = n;
-        *out_item = item_of(n);
     }
-    return n != NULL;
+    return answer(n, out_item);
 }
 
 bool omap_seek(const struct omap *m, struct bytes from, struct omap_item *out_item)
@@ -624,11 +625,7 @@ bool omap_last(const struct omap *m, struct omap_item *out_item)
 {
     ensure(m->waiting_count == 0);
     struct tree tree = {.rbh_root = m->root};
-    const struct omap_node *n = RB_MAX(tree, &tree);
-    if (n != NULL) {
-        *out_item = item_of(n);
-    }
-    return n != NULL;
+    return answer(RB_MAX(tree, &tree), out_item);
 }
 
 bool omap_next(const struct omap *m, const struct omap_node **at, struct omap_item *out_item)
@@ -687,12 +684,6 @@ bool omap_take(struct omap *m, struct buf *out_key, struct blob **out_value)
     *out_value = n->value;
     mem_free(n);
     return true;
-}
-
-static void remove_node(struct omap *m, struct omap_node *n)
-{
-    detach(m, n);
-    node_destroy(n);
 }
 
 /* Waiting rows are checked one by one, which is cheaper than inserting them into the tree. */
