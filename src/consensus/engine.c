@@ -140,19 +140,29 @@ static bool start_config(const struct engine_start *start, struct engine_config 
     return start->snapshot_index > 0;
 }
 
+/* libraft takes ownership of the configuration in the result. */
+static struct raft_snapshot_metadata metadata_of(uint64_t index,
+                                                 uint64_t term,
+                                                 const struct engine_config *config)
+{
+    ensure(engine_config_is_valid(config));
+    ensure(config->index > 0 && config->index <= index);
+    struct raft_snapshot_metadata metadata = {.index = index, .term = term};
+    metadata.configuration_index = config->index;
+    engine_config_to_raft(config, &metadata.configuration);
+    return metadata;
+}
+
 static int step_start(struct engine *e, const struct engine_start *start)
 {
-    struct raft_snapshot_metadata metadata = {
-        .index = start->snapshot_index,
-        .term = start->snapshot_term,
-        .configuration_index = start->snapshot_config.index,
-    };
+    struct raft_snapshot_metadata metadata;
     struct raft_event event = {.type = RAFT_START};
     event.start.term = e->raft.current_term;
     event.start.voted_for = e->raft.voted_for;
     if (start->snapshot_index > 0) {
-        engine_config_to_raft(&start->snapshot_config, &metadata.configuration);
-        event.start.metadata = &metadata; /* libraft takes ownership of the configuration. */
+        metadata =
+            metadata_of(start->snapshot_index, start->snapshot_term, &start->snapshot_config);
+        event.start.metadata = &metadata;
     }
     event.start.start_index = start->first_index;
     event.start.n_entries = (unsigned)start->count;
@@ -314,14 +324,9 @@ enum status engine_compacted(struct engine *e,
     ensure(index <= e->commit);
     ensure(index <= r->last_stored); /* A restart must not find a log shorter than the state. */
     ensure(guard_term_of(r, index) == term);
-    ensure(engine_config_is_valid(config));
-    ensure(config->index > 0 && config->index <= index);
     ensure(config->index <= r->configuration_committed_index);
     struct raft_event event = {.type = RAFT_SNAPSHOT};
-    event.snapshot.metadata.index = index;
-    event.snapshot.metadata.term = term;
-    event.snapshot.metadata.configuration_index = config->index;
-    engine_config_to_raft(config, &event.snapshot.metadata.configuration);
+    event.snapshot.metadata = metadata_of(index, term, config);
     event.snapshot.trailing = guard_g3_trailing(trailing, e->max_inflight);
     return engine_tell(e, engine_step(e, &event));
 }
@@ -339,13 +344,8 @@ enum status engine_installed(struct engine *e,
     ensure(e->raft.snapshot.installing);
     ensure(index == e->raft.trail.snapshot.index);
     ensure(term == e->raft.trail.snapshot.term);
-    ensure(engine_config_is_valid(config));
-    ensure(config->index > 0 && config->index <= index);
     struct raft_event event = {.type = RAFT_PERSISTED_SNAPSHOT};
-    event.persisted_snapshot.metadata.index = index;
-    event.persisted_snapshot.metadata.term = term;
-    event.persisted_snapshot.metadata.configuration_index = config->index;
-    engine_config_to_raft(config, &event.persisted_snapshot.metadata.configuration);
+    event.persisted_snapshot.metadata = metadata_of(index, term, config);
     event.persisted_snapshot.last = true;
     return engine_tell(e, engine_step(e, &event));
 }

@@ -274,4 +274,7 @@ uint64_t engine_dropped(const struct engine *e);
 void engine_config_encode(const struct engine_config *config, struct buf *out);
 MUST_CHECK enum status engine_config_decode(struct bytes payload, struct engine_config *out_config);
 
+unsigned engine_config_voters(const struct engine_config *config);
+bool engine_config_is_voter(const struct engine_config *config, uint64_t id);
+
 #endif

@@ -11,12 +11,30 @@
 #define CONFIG_HEADER_BYTES 2u
 #define CONFIG_MEMBER_BYTES 9u
 
+unsigned engine_config_voters(const struct engine_config *config)
+{
+    unsigned voters = 0;
+    for (unsigned i = 0; i < config->count; i++) {
+        voters += config->members[i].is_voter;
+    }
+    return voters;
+}
+
+bool engine_config_is_voter(const struct engine_config *config, uint64_t id)
+{
+    for (unsigned i = 0; i < config->count; i++) {
+        if (config->members[i].id == id) {
+            return config->members[i].is_voter;
+        }
+    }
+    return false;
+}
+
 bool engine_config_is_valid(const struct engine_config *config)
 {
     if (config->count == 0 || config->count > ENGINE_MEMBERS_MAX) {
         return false;
     }
-    bool has_voter = false;
     for (unsigned i = 0; i < config->count; i++) {
         if (config->members[i].id == 0) {
             return false;
@@ -26,9 +44,8 @@ bool engine_config_is_valid(const struct engine_config *config)
                 return false;
             }
         }
-        has_voter = has_voter || config->members[i].is_voter;
     }
-    return has_voter;
+    return engine_config_voters(config) > 0;
 }
 
 bool engine_config_is_one_change(const struct engine_config *from, const struct engine_config *to)

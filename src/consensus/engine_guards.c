@@ -78,32 +78,19 @@ uint32_t guard_g3_trailing(uint32_t trailing, uint32_t max_inflight)
     return trailing > at_least ? trailing : at_least;
 }
 
-static unsigned voter_count(const struct engine_config *config)
-{
-    unsigned voters = 0;
-    for (unsigned i = 0; i < config->count; i++) {
-        voters += config->members[i].is_voter;
-    }
-    return voters;
-}
-
 /*
  * G4: libraft lets a sole voter lead without a new term. After a crash that lost its newest
  * entries, it would reuse an index and term under which a learner already holds other content.
  */
 bool guard_g4_is_sole_voter(const struct engine_config *config, uint64_t id)
 {
-    bool is_voter = false;
-    for (unsigned i = 0; i < config->count; i++) {
-        is_voter = is_voter || (config->members[i].id == id && config->members[i].is_voter);
-    }
-    return is_voter && voter_count(config) == 1;
+    return engine_config_is_voter(config, id) && engine_config_voters(config) == 1;
 }
 
 /* G4: after a change from two voters to one, both could lead in the same term. */
 bool guard_g4_leaves_voters(const struct engine_config *from, const struct engine_config *to)
 {
-    return voter_count(to) >= 2 || voter_count(from) < 2;
+    return engine_config_voters(to) >= 2 || engine_config_voters(from) < 2;
 }
 
 /*

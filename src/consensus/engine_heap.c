@@ -39,10 +39,8 @@ static void *heap_realloc(void *data, void *memory, size_t size)
 
 static void *heap_aligned_alloc(void *data, size_t alignment, size_t size)
 {
-    ensure(data == NULL);
     ensure(alignment <= alignof(max_align_t));
-    block_count++;
-    return mem_alloc(size);
+    return heap_malloc(data, size);
 }
 
 static void heap_aligned_free(void *data, size_t alignment, void *memory)

@@ -172,10 +172,12 @@ enum members_step members_next(const struct engine_config *now,
     if (!is_valid_wish(wish) || now->count == 0) {
         return MEMBERS_BLOCKED;
     }
-    struct change c = {.now = now, .wish = wish, .next = out_next};
+    struct change c = {.now = now,
+                       .wish = wish,
+                       .voters = engine_config_voters(now),
+                       .next = out_next};
     for (unsigned i = 0; i < now->count; i++) {
         c.conditions[i] = condition_of(ctx, now->members[i].id);
-        c.voters += now->members[i].is_voter ? 1 : 0;
     }
     *out_next = *now;
     enum members_step step = MEMBERS_DONE;

@@ -179,16 +179,10 @@ static bool is_proof(const struct read_index_group *g, uint64_t sender)
 {
     struct engine_config config;
     replica_config(g->replica, &config);
-    unsigned voters = 0;
-    unsigned agreeing = 0;
-    for (unsigned i = 0; i < config.count; i++) {
-        const struct engine_member *m = &config.members[i];
-        if (m->is_voter) {
-            voters++;
-            agreeing += m->id == sender || m->id == replica_id(g->replica) ? 1 : 0;
-        }
-    }
-    return agreeing > voters / 2;
+    uint64_t self = replica_id(g->replica);
+    unsigned agreeing = engine_config_is_voter(&config, self) ? 1 : 0;
+    agreeing += sender != self && engine_config_is_voter(&config, sender) ? 1 : 0;
+    return agreeing > engine_config_voters(&config) / 2;
 }
 
 static void keep(struct read_index_group *g,

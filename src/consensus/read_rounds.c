@@ -13,9 +13,8 @@ struct read_rounds {
     struct round_group *by_number[LIMIT_GROUPS + 1];
     struct list wanted; /* groups with reads since their last round was sent */
     uint64_t next;      /* the round that is sent next */
-    struct env_timer again;
     /* Later rounds do not restart the timer, as they may be for other groups. */
-    bool is_again_started;
+    struct env_timer again;
     uint64_t again_round;                  /* newest round that the retry timer covers */
     struct message_read_round_item *items; /* scratch */
     size_t item_count;
@@ -62,8 +61,7 @@ static bool ask_again(struct read_rounds *r, uint64_t round)
 
 static void start_again(struct read_rounds *r)
 {
-    if (!r->is_again_started) {
-        r->is_again_started = true;
+    if (!r->again.deadline.is_set) {
         r->again_round = r->next - 1;
         env_timer_start(r->env, &r->again, READ_ROUNDS_AGAIN_MS);
     }
@@ -72,7 +70,6 @@ static void start_again(struct read_rounds *r)
 static void again_due(struct env_timer *timer)
 {
     struct read_rounds *r = container_of(timer, struct read_rounds, again);
-    r->is_again_started = false;
     if (ask_again(r, r->again_round)) {
         start_again(r);
     }
@@ -172,14 +169,8 @@ static unsigned count_newer(const struct round_group *g,
 /* Returns how many answers from other voters complete a majority. */
 static unsigned count_needed(const struct round_group *g, const struct engine_config *config)
 {
-    unsigned voters = 0;
-    unsigned selves = 0;
-    for (unsigned i = 0; i < config->count; i++) {
-        bool is_self = config->members[i].id == replica_id(g->replica);
-        voters += config->members[i].is_voter ? 1 : 0;
-        selves += config->members[i].is_voter && is_self ? 1 : 0;
-    }
-    return voters / 2 + 1 - selves;
+    unsigned selves = engine_config_is_voter(config, replica_id(g->replica)) ? 1 : 0;
+    return engine_config_voters(config) / 2 + 1 - selves;
 }
 
 /*
@@ -262,13 +253,11 @@ void read_rounds_flush(struct read_rounds *r)
         add_voters(r, g, g->sent == 0);
         g->sent = r->next;
     }
-    if (!is_any) {
-        start_again(r); /* The answers to the rounds in flight may be lost. */
-        return;
+    if (is_any) {
+        send_by_node(r);
+        r->next++;
     }
-    send_by_node(r);
-    r->next++;
-    start_again(r);
+    start_again(r); /* The answers to earlier rounds in flight may be lost, too. */
 }
 
 void read_rounds_connected(struct read_rounds *r, uint32_t number)

@@ -207,7 +207,7 @@ void replica_begin(struct replica *r, uint32_t generation)
     ensure(r->engine == NULL && !r->replay.is_restored);
     r->generation = generation;
     replica_state_begin(r, &(struct replica_base){0});
-    r->state_batch = replica_log_summary(r, LOG_KIND_BEGIN);
+    r->state_batch = replica_log_summary(r, LOG_KIND_BEGIN, r->term, r->vote);
     r->state_since_ms = replica_now_ms(r);
     enum status s = start_engine(r, &error);
     ensure(s == STATUS_OK);

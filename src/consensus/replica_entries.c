@@ -44,6 +44,7 @@ static void make_room(struct replica *r, uint64_t first, uint64_t last)
 
 void replica_keep(struct replica *r, uint64_t term, uint8_t kind, struct bytes payload)
 {
+    ensure(kind >= ENGINE_ENTRY_COMMAND && kind <= ENGINE_ENTRY_CHANGE);
     make_room(r, r->entry_first, r->entry_last + 1);
     uint64_t index = ++r->entry_last;
     struct kept_entry *e = slot(r, index);
@@ -131,9 +132,7 @@ void replica_drop_payloads(struct replica *r, uint64_t index)
     ensure(index <= r->index_applied + 1);
     uint64_t i = r->payload_first > r->entry_first ? r->payload_first : r->entry_first;
     for (; i < index && i <= r->entry_last; i++) {
-        struct kept_entry *e = slot(r, i);
-        r->kept_bytes -= e->size;
-        replica_free_payload(e);
+        let_go(r, i);
     }
     r->payload_first = index > r->payload_first ? index : r->payload_first;
 }

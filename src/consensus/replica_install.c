@@ -39,21 +39,14 @@ bool replica_is_installing(const struct replica *r)
  * The whole log is discarded, so writes in flight find no entry to make durable (LOG-14). An entry
  * that was waiting for rows no longer needs to be applied.
  */
-void replica_install_begin(struct replica *r,
+void replica_install_begin(void *owner,
                            uint64_t index,
                            uint64_t term,
                            const struct engine_config *config)
 {
+    struct replica *r = owner;
     ensure(!r->is_installing);
-    if (index <= r->index_applied) {
-        /*
-         * A peer has lost committed entries. The engine may not notice, because after a restart its
-         * commit index can be below the applied index.
-         */
-        env_halt(r->env,
-                 "group %u: entry %" PRIu64 " is applied here, and a snapshot replaces it",
-                 (unsigned)r->options.group,
-                 index);
+    if (replica_halt_if_applied(r, index, "a snapshot")) {
         return;
     }
     if (r->is_waiting) {
@@ -65,16 +58,7 @@ void replica_install_begin(struct replica *r,
     r->install = (struct replica_base){.index = index, .term = term, .config = *config};
     replica_void(r, index + 1);
     r->index_durable = index;
-    struct group_record g = {
-        .generation = r->install_generation,
-        .replica_id = r->options.id,
-        .base = r->install,
-    };
-    struct buf payload;
-    buf_init(&payload, KIB);
-    group_record_encode(&g, &payload);
-    r->install_batch = replica_log_record(r, LOG_KIND_INSTALL, term, index, buf_bytes(&payload));
-    buf_deinit(&payload);
+    r->install_batch = replica_log_summary(r, LOG_KIND_INSTALL, term, index);
 }
 
 enum status replica_install_end(struct replica *r, struct error *error)

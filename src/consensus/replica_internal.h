@@ -249,8 +249,8 @@ MUST_CHECK enum status replica_state_advance(struct replica *r,
                                              const struct kept_entry *e);
 /* Gets the base at `index`, which must lie between the durable and the applied index. */
 void replica_state_at(const struct replica *r, uint64_t index, struct replica_base *out_base);
-/* Appends a GROUP or BEGIN record, and returns its batch. */
-uint64_t replica_log_summary(struct replica *r, enum log_kind kind);
+/* Appends a GROUP, BEGIN or INSTALL record, and returns its batch. */
+uint64_t replica_log_summary(struct replica *r, enum log_kind kind, uint64_t term, uint64_t index);
 /* Compaction reports a write-back to the engine and drops the entries that it no longer needs. */
 bool replica_can_compact(const struct replica *r);
 MUST_CHECK enum status replica_compact(struct replica *r);
@@ -259,7 +259,8 @@ void replica_drop_trailing(struct replica *r, uint64_t index);
 
 /* ---- replica_install.c: snapshot installs ---------------------------------------------------- */
 
-void replica_install_begin(struct replica *r,
+/* This is the engine's install event, so the owner is the replica. */
+void replica_install_begin(void *owner,
                            uint64_t index,
                            uint64_t term,
                            const struct engine_config *config);
@@ -332,6 +333,7 @@ void replica_settle(struct replica *r, enum status status);
 bool replica_send(struct replica *r, const struct engine_message *m);
 void replica_send_deferred(struct replica *r);
 void replica_deferred_destroy(struct deferred_message *h);
+bool replica_halt_if_applied(struct replica *r, uint64_t index, const char *replacer);
 void replica_timer_fired(struct env_timer *timer);
 bool replica_has_one_voter(const struct replica *r);
 

@@ -42,18 +42,15 @@ void replica_log_commit(struct replica *r)
 
 /* ---- entries --------------------------------------------------------------------------------- */
 
-static enum log_kind log_kind_of(uint8_t kind)
-{
-    switch ((enum engine_entry_kind)kind) {
-    case ENGINE_ENTRY_COMMAND:
-        return LOG_KIND_ENTRY;
-    case ENGINE_ENTRY_BARRIER:
-        return LOG_KIND_BARRIER;
-    case ENGINE_ENTRY_CHANGE:
-        return LOG_KIND_CHANGE;
-    }
-    unreachable("an entry of no kind");
-}
+/* Each kind of entry has these kinds of records. */
+static const struct {
+    enum log_kind original;
+    enum log_kind copy;
+} log_kinds[] = {
+    [ENGINE_ENTRY_COMMAND] = {LOG_KIND_ENTRY, LOG_KIND_RELOCATED_ENTRY},
+    [ENGINE_ENTRY_BARRIER] = {LOG_KIND_BARRIER, LOG_KIND_RELOCATED_BARRIER},
+    [ENGINE_ENTRY_CHANGE] = {LOG_KIND_CHANGE, LOG_KIND_RELOCATED_CHANGE},
+};
 
 /*
  * Returns how many bytes this group may still add to the gathering batch. Every group gets a small
@@ -99,7 +96,7 @@ static void log_next(struct replica *r, struct kept_entry *e, uint64_t room)
     }
     if (!is_cut && r->logged_bytes == 0) {
         struct bytes payload = bytes_of(e->payload, e->size);
-        e->batch = replica_log_record(r, log_kind_of(e->kind), e->term, index, payload);
+        e->batch = replica_log_record(r, log_kinds[e->kind].original, e->term, index, payload);
     } else {
         uint64_t size = is_cut ? room : left;
         struct bytes piece = bytes_of(e->payload + r->logged_bytes, size);
@@ -168,24 +165,11 @@ void replica_forget_unlogged(struct replica *r, uint64_t index)
 
 /* ---- copies ---------------------------------------------------------------------------------- */
 
-static enum log_kind copy_kind_of(uint8_t kind)
-{
-    switch ((enum engine_entry_kind)kind) {
-    case ENGINE_ENTRY_COMMAND:
-        return LOG_KIND_RELOCATED_ENTRY;
-    case ENGINE_ENTRY_BARRIER:
-        return LOG_KIND_RELOCATED_BARRIER;
-    case ENGINE_ENTRY_CHANGE:
-        return LOG_KIND_RELOCATED_CHANGE;
-    }
-    unreachable("an entry of no kind");
-}
-
 void replica_log_copy(struct replica *r, uint64_t index)
 {
     struct kept_entry *e = replica_entry(r, index);
     ensure(index <= r->index_durable);
     struct bytes payload = bytes_of(e->payload, e->size);
-    e->batch = replica_log_record(r, copy_kind_of(e->kind), e->term, index, payload);
+    e->batch = replica_log_record(r, log_kinds[e->kind].copy, e->term, index, payload);
     e->batch_first = e->batch;
 }

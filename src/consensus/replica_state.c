@@ -274,7 +274,7 @@ void replica_synced(struct replica *r, uint64_t index)
  * During an install the record describes the new state, although the INSTALL record is not durable
  * yet. That is safe because any replay that reaches this record has passed the INSTALL record.
  */
-uint64_t replica_log_summary(struct replica *r, enum log_kind kind)
+uint64_t replica_log_summary(struct replica *r, enum log_kind kind, uint64_t term, uint64_t index)
 {
     struct group_record g = {
         .generation = r->is_installing ? r->install_generation : r->generation,
@@ -284,14 +284,14 @@ uint64_t replica_log_summary(struct replica *r, enum log_kind kind)
     struct buf payload;
     buf_init(&payload, KIB);
     group_record_encode(&g, &payload);
-    uint64_t batch = replica_log_record(r, kind, r->term, r->vote, buf_bytes(&payload));
+    uint64_t batch = replica_log_record(r, kind, term, index, buf_bytes(&payload));
     buf_deinit(&payload);
     return batch;
 }
 
 void replica_log_group(struct replica *r)
 {
-    (void)replica_log_summary(r, LOG_KIND_GROUP);
+    (void)replica_log_summary(r, LOG_KIND_GROUP, r->term, r->vote);
 }
 
 bool replica_relocate(struct replica *r, uint64_t batch_last)

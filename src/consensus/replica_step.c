@@ -20,6 +20,22 @@ static void on_hard_state(void *owner, uint64_t term, uint64_t vote)
     replica_log_state(r, term, vote);
 }
 
+/*
+ * A peer has lost committed entries if it replaces one that is applied here. The engine may not
+ * notice, because after a restart its commit index can be below the applied index.
+ */
+bool replica_halt_if_applied(struct replica *r, uint64_t index, const char *replacer)
+{
+    if (index <= r->index_applied) {
+        env_halt(r->env,
+                 "group %u: entry %" PRIu64 " is applied here, and %s replaces it",
+                 (unsigned)r->options.group,
+                 index,
+                 replacer);
+    }
+    return index <= r->index_applied;
+}
+
 static void on_append(void *owner,
                       uint64_t index,
                       const struct engine_entry *entries,
@@ -27,15 +43,7 @@ static void on_append(void *owner,
 {
     struct replica *r = owner;
     ensure(index > 0 && index <= r->entry_last + 1);
-    if (index <= r->index_applied) {
-        /*
-         * A peer has lost committed entries. The engine may not notice, because after a restart its
-         * commit index can be below the applied index.
-         */
-        env_halt(r->env,
-                 "group %u: entry %" PRIu64 " is applied here, and a leader replaces it",
-                 (unsigned)r->options.group,
-                 index);
+    if (replica_halt_if_applied(r, index, "a leader")) {
         return;
     }
     if (r->index_durable == r->entry_last) {
@@ -210,32 +218,20 @@ static void on_role(void *owner, enum engine_role role)
     }
 }
 
-static void on_install(void *owner,
-                       uint64_t last_index,
-                       uint64_t last_term,
-                       const struct engine_config *config)
-{
-    replica_install_begin(owner, last_index, last_term, config);
-}
-
 const struct engine_events replica_engine_events = {
     .hard_state = on_hard_state,
     .append = on_append,
     .send = on_send,
     .commit = on_commit,
     .role = on_role,
-    .install = on_install,
+    .install = replica_install_begin,
 };
 
 bool replica_has_one_voter(const struct replica *r)
 {
     struct engine_config config;
     engine_config(r->engine, &config);
-    unsigned voters = 0;
-    for (unsigned i = 0; i < config.count; i++) {
-        voters += config.members[i].is_voter ? 1 : 0;
-    }
-    return voters == 1;
+    return engine_config_voters(&config) == 1;
 }
 
 /* ---- time ------------------------------------------------------------------------------------ */

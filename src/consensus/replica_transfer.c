@@ -12,22 +12,13 @@
 #include "base/assert.h"
 #include "consensus/replica_internal.h"
 
-static bool is_voter(const struct replica *r, uint64_t id)
-{
-    struct engine_config config;
-    engine_config(r->engine, &config);
-    for (unsigned i = 0; i < config.count; i++) {
-        if (config.members[i].id == id) {
-            return config.members[i].is_voter;
-        }
-    }
-    return false;
-}
-
 bool replica_transfer(struct replica *r, uint64_t replica_id)
 {
     ensure(replica_id != r->options.id);
-    if (!replica_is_leader(r) || replica_is_transferring(r) || !is_voter(r, replica_id)) {
+    struct engine_config config;
+    replica_config(r, &config);
+    if (!replica_is_leader(r) || replica_is_transferring(r) ||
+        !engine_config_is_voter(&config, replica_id)) {
         return false;
     }
     r->transfer = (struct transfer){
