@@ -44,9 +44,7 @@ static void log_init(struct log *log, struct env *env, const struct log_options 
 {
     ensure(options->segment_bytes >= LOG_SEGMENT_BYTES_MIN);
     *log = (struct log){.env = env, .options = *options};
-    log->write =
-        (struct log_job){.work = {.run = write_run, .done = write_done, .crew = ENV_CREW_LOG},
-                         .log = log};
+    log->write.work = (struct env_work){.run = write_run, .done = write_done, .crew = ENV_CREW_LOG};
     log_files_init(log);
     log_segments_init(&log->segments, options->group_count);
     log->gathering_tops = mem_alloc(options->group_count * sizeof log->gathering_tops[0]);
@@ -263,10 +261,9 @@ static enum status write_batch(struct log *log,
 
 static void write_run(struct env_work *w)
 {
-    struct log_job *job = container_of(w, struct log_job, work);
-    struct log *log = job->log;
+    struct log *log = container_of(w, struct log, write.work);
     if (!log->is_rotating) {
-        job->status = write_batch(log, log->file, &log->segment, log->offset);
+        log->write.status = write_batch(log, log->file, &log->segment, log->offset);
         return;
     }
     enum status s = log_files_publish(log, &log->rotated);
@@ -276,7 +273,7 @@ static void write_run(struct env_work *w)
     if (s == STATUS_OK) {
         s = write_batch(log, log->prepared, &log->rotated, LOG_SEGMENT_HEADER_BYTES);
     }
-    job->status = s;
+    log->write.status = s;
 }
 
 /* ---- back on the loop ------------------------------------------------------------------------ */
@@ -350,13 +347,12 @@ static void count_batch(struct log *log)
 
 static void write_done(struct env_work *w)
 {
-    struct log_job *job = container_of(w, struct log_job, work);
-    struct log *log = job->log;
-    job->is_running = false;
-    if (job->status != STATUS_OK) {
+    struct log *log = container_of(w, struct log, write.work);
+    log->write.is_running = false;
+    if (log->write.status != STATUS_OK) {
         env_halt(log->env,
                  "the log could not be written or synced: nothing more is answered (%s)",
-                 status_text(job->status));
+                 status_text(log->write.status));
         return;
     }
     if (log->is_rotating) {

@@ -41,7 +41,6 @@ struct log_events {
 /* A job writes a batch, or prepares or removes segments. The worker owns it while is_running. */
 struct log_job {
     struct env_work work;
-    struct log *log;
     bool is_running;
     enum status status;
 };

@@ -156,21 +156,19 @@ bool log_is_short(struct log *log)
 
 static void prepare_run(struct env_work *w)
 {
-    struct log_job *job = container_of(w, struct log_job, work);
-    struct log *log = job->log;
-    job->status = make(log, log->segment.id + 1, log->prepare_from, log->prepared_bytes);
+    struct log *log = container_of(w, struct log, prepare.work);
+    log->prepare.status = make(log, log->segment.id + 1, log->prepare_from, log->prepared_bytes);
 }
 
 static void prepare_done(struct env_work *w)
 {
-    struct log_job *job = container_of(w, struct log_job, work);
-    struct log *log = job->log;
-    job->is_running = false;
-    if (job->status != STATUS_OK && job->status != STATUS_NO_SPACE) {
+    struct log *log = container_of(w, struct log, prepare.work);
+    log->prepare.is_running = false;
+    if (log->prepare.status != STATUS_OK && log->prepare.status != STATUS_NO_SPACE) {
         env_halt(log->env, "the next segment of the log could not be created");
         return;
     }
-    log->is_full = job->status == STATUS_NO_SPACE;
+    log->is_full = log->prepare.status == STATUS_NO_SPACE;
     if (log->is_full) {
         reached("log: no room for the next segment");
         log->prepared_bytes = 0;
@@ -259,8 +257,7 @@ void log_release(struct log *log, uint64_t segment)
 /* Each removal is synced before the next, so that a crash never leaves a gap. */
 static void release_run(struct env_work *w)
 {
-    struct log_job *job = container_of(w, struct log_job, work);
-    struct log *log = job->log;
+    struct log *log = container_of(w, struct log, release.work);
     enum status s = STATUS_OK;
     for (uint64_t id = log->release_from; id <= log->release_last && s == STATUS_OK; id++) {
         char path[LOG_PATH_BYTES];
@@ -270,15 +267,14 @@ static void release_run(struct env_work *w)
             s = env_dir_sync(log->env, log->options.dir);
         }
     }
-    job->status = s;
+    log->release.status = s;
 }
 
 static void release_done(struct env_work *w)
 {
-    struct log_job *job = container_of(w, struct log_job, work);
-    struct log *log = job->log;
-    job->is_running = false;
-    if (job->status != STATUS_OK) {
+    struct log *log = container_of(w, struct log, release.work);
+    log->release.is_running = false;
+    if (log->release.status != STATUS_OK) {
         env_halt(log->env, "a segment of the log could not be removed");
         return;
     }
@@ -293,11 +289,9 @@ static void release_done(struct env_work *w)
 
 void log_files_init(struct log *log)
 {
-    log->prepare =
-        (struct log_job){.work = {.run = prepare_run, .done = prepare_done, .crew = ENV_CREW_LOG},
-                         .log = log};
-    log->release =
-        (struct log_job){.work = {.run = release_run, .done = release_done, .crew = ENV_CREW_LOG},
-                         .log = log};
+    log->prepare.work =
+        (struct env_work){.run = prepare_run, .done = prepare_done, .crew = ENV_CREW_LOG};
+    log->release.work =
+        (struct env_work){.run = release_run, .done = release_done, .crew = ENV_CREW_LOG};
     log->full_timer.cb = full_due;
 }

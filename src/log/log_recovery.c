@@ -118,22 +118,25 @@ static enum status list_segments(struct recovery *r)
 
 /* ---- one segment ----------------------------------------------------------------------------- */
 
-static enum status read_segment(struct recovery *r, uint64_t id, struct segment *out_segment)
+static enum status open_segment(struct recovery *r, uint64_t id, struct env_file **out_file)
 {
     char path[LOG_PATH_BYTES];
     log_segment_path(path, r->dir, id, "");
+    return env_file_open(r->env, path, ENV_OPEN_WRITE, out_file);
+}
+
+static enum status read_segment(struct recovery *r, uint64_t id, struct segment *seg)
+{
     struct env_file *file = NULL;
-    enum status s = env_file_open(r->env, path, ENV_OPEN_WRITE, &file);
-    if (s != STATUS_OK) {
+    if (open_segment(r, id, &file) != STATUS_OK) {
         return io_failed(r, id, "open");
     }
-    struct segment seg = {0};
-    s = env_file_size(r->env, file, &seg.size);
+    enum status s = env_file_size(r->env, file, &seg->size);
     if (s == STATUS_OK) {
         size_t got = 0;
-        seg.bytes = mem_alloc((size_t)seg.size);
-        s = env_file_read(r->env, file, 0, seg.bytes, (size_t)seg.size, &got);
-        if (s == STATUS_OK && got != seg.size) {
+        seg->bytes = mem_alloc((size_t)seg->size);
+        s = env_file_read(r->env, file, 0, seg->bytes, (size_t)seg->size, &got);
+        if (s == STATUS_OK && got != seg->size) {
             s = STATUS_IO;
         }
     }
@@ -142,12 +145,7 @@ static enum status read_segment(struct recovery *r, uint64_t id, struct segment 
         s = env_file_sync(r->env, file);
     }
     env_file_close(r->env, file);
-    if (s != STATUS_OK) {
-        mem_free(seg.bytes);
-        return io_failed(r, id, "read");
-    }
-    *out_segment = seg;
-    return STATUS_OK;
+    return s == STATUS_OK ? STATUS_OK : io_failed(r, id, "read");
 }
 
 static enum status check_header(struct recovery *r, uint64_t id, struct segment *seg)
@@ -205,23 +203,6 @@ static bool batch_is_whole(const struct segment *seg,
     return at == end;
 }
 
-static enum status check_record(struct recovery *r,
-                                uint64_t id,
-                                uint64_t offset,
-                                const struct log_record *record,
-                                struct bytes payload)
-{
-    enum status s = log_record_check(record, payload.size);
-    if (s == STATUS_UNSUPPORTED) {
-        return error_set(r->error,
-                         s,
-                         "segment %016" PRIx64 ": record kind %u is unknown; upgrade this node",
-                         id,
-                         (unsigned)record->kind);
-    }
-    return s == STATUS_OK ? STATUS_OK : damaged(r, id, offset, "a record contradicts its kind");
-}
-
 typedef enum status (*visit_fn)(struct recovery *r,
                                 const struct segment *seg,
                                 uint64_t offset,
@@ -235,16 +216,24 @@ static enum status note_record(struct recovery *r,
                                const struct log_record *record,
                                struct bytes payload)
 {
-    enum status s = check_record(r, seg->header.id, offset, record, payload);
-    if (s == STATUS_OK) {
-        struct log_segment *about = log_segments_newest(r->segments);
-        log_tops_note(about->tops, r->segments->group_count, record);
-        about->has_start = about->has_start || record->kind == LOG_KIND_GROUP;
-        if (record->kind != LOG_KIND_SIGHTINGS) {
-            r->batch_reached = r->batch_expected;
-        }
+    enum status s = log_record_check(record, payload.size);
+    if (s == STATUS_UNSUPPORTED) {
+        return error_set(r->error,
+                         s,
+                         "segment %016" PRIx64 ": record kind %u is unknown; upgrade this node",
+                         seg->header.id,
+                         (unsigned)record->kind);
     }
-    return s;
+    if (s != STATUS_OK) {
+        return damaged(r, seg->header.id, offset, "a record contradicts its kind");
+    }
+    struct log_segment *about = log_segments_newest(r->segments);
+    log_tops_note(about->tops, r->segments->group_count, record);
+    about->has_start = about->has_start || record->kind == LOG_KIND_GROUP;
+    if (record->kind != LOG_KIND_SIGHTINGS) {
+        r->batch_reached = r->batch_expected;
+    }
+    return STATUS_OK;
 }
 
 static enum status deliver_record(struct recovery *r,
@@ -350,15 +339,6 @@ static bool has_later_piece(const struct segment *seg, uint64_t number)
     return false;
 }
 
-static enum status open_for_writing(struct recovery *r,
-                                    const struct segment *seg,
-                                    struct env_file **out_file)
-{
-    char path[LOG_PATH_BYTES];
-    log_segment_path(path, r->dir, seg->header.id, "");
-    return env_file_open(r->env, path, ENV_OPEN_WRITE, out_file);
-}
-
 /*
  * The sync of the newest batch may have failed. The batch is then in the page cache but not on
  * disk, and the kernel considers its pages clean, so only writing it again makes it durable. No
@@ -367,7 +347,7 @@ static enum status open_for_writing(struct recovery *r,
 static enum status rewrite_last_batch(struct recovery *r, const struct segment *seg)
 {
     struct env_file *file = NULL;
-    enum status s = open_for_writing(r, seg, &file);
+    enum status s = open_segment(r, seg->header.id, &file);
     if (s == STATUS_OK) {
         struct bytes batch = bytes_of(seg->bytes + seg->last, (size_t)(seg->end - seg->last));
         s = env_file_write(r->env, file, seg->last, batch);
@@ -383,7 +363,7 @@ static enum status rewrite_last_batch(struct recovery *r, const struct segment *
 static enum status clean_tail(struct recovery *r, const struct segment *seg, bool with_seal)
 {
     struct env_file *file = NULL;
-    if (open_for_writing(r, seg, &file) != STATUS_OK) {
+    if (open_segment(r, seg->header.id, &file) != STATUS_OK) {
         return io_failed(r, seg->header.id, "open");
     }
     uint8_t *zeros = mem_alloc_zero(ZERO_BYTES);
@@ -480,56 +460,34 @@ static enum status settle_inner(struct recovery *r,
 
 /* ---- the whole log --------------------------------------------------------------------------- */
 
-static enum status load(struct recovery *r, size_t i, struct segment *out_segment)
+/* The caller frees the segment's bytes, even after a failure. */
+static enum status load(struct recovery *r, uint64_t id, struct segment *out_segment)
 {
-    struct segment seg = {0};
-    enum status s = read_segment(r, r->ids[i], &seg);
-    if (s == STATUS_OK) {
-        s = check_header(r, r->ids[i], &seg);
-        if (s != STATUS_OK) {
-            mem_free(seg.bytes);
-        }
-    }
-    if (s == STATUS_OK) {
-        if (i == 0) {
-            r->batch_expected = seg.header.batch_first;
-        }
-        seg.end = LOG_SEGMENT_HEADER_BYTES;
-        *out_segment = seg;
-    }
-    return s;
+    *out_segment = (struct segment){.end = LOG_SEGMENT_HEADER_BYTES};
+    enum status s = read_segment(r, id, out_segment);
+    return s == STATUS_OK ? check_header(r, id, out_segment) : s;
 }
 
 static enum status recover_segments(struct recovery *r, struct log_tail *out_tail)
 {
     struct segment seg;
-    enum status s = load(r, 0, &seg);
-    if (s != STATUS_OK) {
-        return s;
-    }
-    for (size_t i = 0; i + 1 < r->id_count && s == STATUS_OK; i++) {
+    enum status s = load(r, r->ids[0], &seg);
+    r->batch_expected = seg.header.batch_first;
+    for (size_t i = 0; i < r->id_count && s == STATUS_OK; i++) {
+        bool is_last = i + 1 == r->id_count;
+        struct segment next = {0};
         s = scan_segment(r, &seg);
-        struct segment next;
-        if (s == STATUS_OK) {
-            s = load(r, i + 1, &next);
+        if (s == STATUS_OK && !is_last) {
+            s = load(r, r->ids[i + 1], &next);
         }
         if (s == STATUS_OK) {
-            s = settle_inner(r, &seg, &next);
-            if (s == STATUS_OK) {
-                s = deliver_segment(r, &seg);
-            }
-            mem_free(seg.bytes);
-            seg = next;
+            s = is_last ? settle_last(r, &seg, out_tail) : settle_inner(r, &seg, &next);
         }
-    }
-    if (s == STATUS_OK) {
-        s = scan_segment(r, &seg);
-    }
-    if (s == STATUS_OK) {
-        s = settle_last(r, &seg, out_tail);
-    }
-    if (s == STATUS_OK) {
-        s = deliver_segment(r, &seg);
+        if (s == STATUS_OK) {
+            s = deliver_segment(r, &seg);
+        }
+        mem_free(seg.bytes);
+        seg = next;
     }
     mem_free(seg.bytes);
     return s;
