@@ -231,11 +231,7 @@ static bool take_row(struct receiving *t,
     buf_clear(full_key, LIMIT_KEY_BYTES);
     row_key_append_generation(full_key, t->group, t->generation);
     buf_append_bytes(full_key, key);
-    struct blob *blob = blob_create(value.size);
-    if (value.size > 0) {
-        memcpy(blob->data, value.data, value.size);
-    }
-    omap_put(&t->write.rows, buf_bytes(full_key), blob);
+    omap_put(&t->write.rows, buf_bytes(full_key), blob_copy(value));
     return true;
 }
 

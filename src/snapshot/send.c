@@ -89,17 +89,13 @@ void sending_start(struct snapshots *s, uint16_t group, struct replica *r, uint6
 static void close_snapshot(struct sending *x)
 {
     ensure(!x->is_reading);
-    if (x->snapshot != NULL) {
-        store_snapshot_close(x->snapshots->store, x->snapshot);
-        x->snapshot = NULL;
-    }
+    store_snapshot_close(x->snapshots->store, x->snapshot);
+    x->snapshot = NULL;
 }
 
 void sending_destroy(struct sending *x)
 {
-    if (x->snapshot != NULL) {
-        store_snapshot_close(x->snapshots->store, x->snapshot);
-    }
+    store_snapshot_close(x->snapshots->store, x->snapshot);
     store_range_deinit(&x->range);
     mem_free(x);
 }
@@ -307,7 +303,6 @@ static bool go_on(struct sending *x)
         x->state = SENDING_WAITS;
         close_snapshot(x);
         omap_deinit(&x->range.rows);
-        omap_init(&x->range.rows);
     } else {
         read_on(x);
     }

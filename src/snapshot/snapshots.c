@@ -17,9 +17,7 @@ static void on_rate(struct env_timer *timer)
 static void on_tick(struct env_timer *timer)
 {
     struct snapshots *s = container_of(timer, struct snapshots, tick);
-    s->is_ticking = false;
     omap_deinit(&s->taken);
-    omap_init(&s->taken);
     struct list *next;
     for (struct list *item = s->sendings.next; item != &s->sendings; item = next) {
         next = item->next;
@@ -37,9 +35,8 @@ static void on_tick(struct env_timer *timer)
 
 void snapshots_watch(struct snapshots *s)
 {
-    if (!s->is_ticking && !s->is_stopped) {
-        s->is_ticking = true;
-        env_timer_start(s->env, &s->tick, SNAPSHOTS_TICK_MS);
+    if (!s->is_stopped) {
+        env_timer_start_if_idle(s->env, &s->tick, SNAPSHOTS_TICK_MS);
     }
 }
 

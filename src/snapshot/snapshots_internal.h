@@ -109,7 +109,6 @@ struct snapshots {
     uint64_t paid_until_us; /* The bytes sent so far use up the rate limit until this time. */
     struct env_timer tick;
     struct env_timer rate;
-    bool is_ticking;
     bool is_stopped;
     bool is_full;
     /*
