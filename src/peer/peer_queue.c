@@ -83,10 +83,7 @@ bool peer_queue_add(struct peer_queue *q,
     struct message *m = add(q, class, size, bytes_of(NULL, 0));
     size_t at = 0;
     for (size_t i = 0; m != NULL && i < part_count; i++) {
-        if (parts[i].size > 0) {
-            memcpy(m->data + at, parts[i].data, parts[i].size);
-            at += parts[i].size;
-        }
+        at += bytes_copy(m->data + at, parts[i]).size;
     }
     return m != NULL;
 }

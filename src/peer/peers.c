@@ -56,7 +56,7 @@ static void each_peer(struct peers *p, void (*fn)(struct peer *peer))
     each_of(p->guests, PEER_GUESTS_MAX, fn);
 }
 
-void peer_set_address(struct peer *peer, const char *address)
+static void peer_set_address(struct peer *peer, const char *address)
 {
     size_t size = strlen(address) + 1;
     mem_free(peer->address);
@@ -315,15 +315,14 @@ enum status peers_start(struct peers *p, struct error *error)
 
 static void on_drain_limit(struct env_timer *timer)
 {
-    end_all(container_of(timer, struct peers, drain.limit));
+    end_all(container_of(timer, struct peers, drain_limit));
 }
 
-static void on_all_closed(void *owner)
+void peers_end_closing(struct peers *p)
 {
-    struct peers *p = owner;
     env_timer_stop(p->env, &p->more);
-    env_timer_stop(p->env, &p->drain.limit);
-    p->drain.done(p->drain.owner);
+    env_timer_stop(p->env, &p->drain_limit);
+    p->closed(p->closed_owner);
 }
 
 static void end_unless_draining(struct peer *peer)
@@ -340,10 +339,8 @@ void peers_close(struct peers *p, void (*closed)(void *owner), void *owner)
 {
     ensure(!peers_are_closing(p));
     ensure(closed != NULL);
-    p->closed = on_all_closed;
-    p->closed_owner = p;
-    p->drain.done = closed;
-    p->drain.owner = owner;
+    p->closed = closed;
+    p->closed_owner = owner;
     env_timer_stop(p->env, &p->judge_timer);
     list_each(item, &p->conns) {
         struct peer_conn *c = container_of(item, struct peer_conn, link);
@@ -353,10 +350,10 @@ void peers_close(struct peers *p, void (*closed)(void *owner), void *owner)
     }
     each_peer(p, end_unless_draining);
     if (list_is_empty(&p->conns)) {
-        on_all_closed(p);
+        peers_end_closing(p);
         return;
     }
-    p->drain.limit.cb = on_drain_limit;
-    env_timer_start(p->env, &p->drain.limit, PEER_DRAIN_MS);
+    p->drain_limit.cb = on_drain_limit;
+    env_timer_start(p->env, &p->drain_limit, PEER_DRAIN_MS);
     peers_flush(p);
 }

@@ -530,7 +530,7 @@ static void on_closed(struct peer_conn *c)
     struct peers *p = c->owner;
     peer_conn_destroy(c);
     if (peers_are_closing(p) && list_is_empty(&p->conns)) {
-        p->closed(p->closed_owner); /* This comes last because it may destroy p. */
+        peers_end_closing(p); /* This comes last because it may destroy p. */
     }
 }
 

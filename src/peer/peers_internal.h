@@ -58,11 +58,7 @@ struct peers {
     uint64_t strangers_count;    /* incidents since the last log line */
     void (*closed)(void *owner); /* not NULL: closing; called when the last connection is gone */
     void *closed_owner;
-    struct {
-        struct env_timer limit;
-        void (*done)(void *owner); /* the callback that peers_close was given */
-        void *owner;
-    } drain;
+    struct env_timer drain_limit;
     struct peer *nodes[PEER_NODES_MAX + 1]; /* at [number]; NULL until it is first needed */
     struct peer *seeds[PEER_SEEDS_MAX];
     struct peer *guests[PEER_GUESTS_MAX];
@@ -77,7 +73,8 @@ static inline bool peers_are_closing(const struct peers *p)
 struct peer *peer_create(struct peers *p, enum peer_kind kind);
 /* Returns the peer for a valid node number, and creates it at the first call. */
 struct peer *peers_node(struct peers *p, uint32_t number);
-void peer_set_address(struct peer *peer, const char *address);
+/* Ends peers_close once no connection is left. It may destroy p. */
+void peers_end_closing(struct peers *p);
 
 /* peers_connect.c */
 void peer_timer_due(struct env_timer *timer);
