@@ -162,8 +162,11 @@ uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t 
 
 void shard_fail_writes(struct list *writes, enum shard_verdict verdict)
 {
+    struct list failed;
+    list_init(&failed);
+    list_move_all(&failed, writes);
     struct list *link = NULL;
-    while ((link = list_take_first(writes)) != NULL) {
+    while ((link = list_take_first(&failed)) != NULL) {
         struct shard_request *r = request_of(link);
         r->done(r, verdict);
     }
