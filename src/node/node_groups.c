@@ -178,6 +178,10 @@ void node_destroy_groups(struct node *node)
     }
     mem_free(node->groups);
     node->groups = NULL;
+    node->cluster.groups = NULL;
+    node->cluster.group_count = 0;
+    node->disk.groups = NULL;
+    node->disk.group_count = 0;
     mem_free(node->retired);
     node->retired = NULL;
 }
