@@ -32,7 +32,6 @@ static void done(struct env_work *work)
 {
     struct hasher *h = container_of(work, struct hasher, work);
     struct list answered;
-    struct list *link = NULL;
     list_init(&answered);
     for (struct list *next = h->waiting.next; next != &h->waiting;) {
         struct hashing *other = hashing_of(next);
@@ -46,7 +45,7 @@ static void done(struct env_work *work)
     }
     h->running.digest = (struct digest){0};
     start_next(h);
-    while ((link = list_take_first(&answered)) != NULL) {
+    list_drain(link, &answered) {
         hashing_of(link)->done(hashing_of(link));
     }
 }

@@ -19,6 +19,9 @@ struct list {
 #define list_each(item, head)                                                                      \
     for (struct list *item = (head)->next; item != (head); item = item->next)
 
+/* Unlinks each link before the body runs for it, so the body may free it or change the list. */
+#define list_drain(item, head) for (struct list * item; (item = list_take_first(head)) != NULL;)
+
 static inline void list_init(struct list *l)
 {
     l->next = l;
@@ -73,6 +76,13 @@ static inline void list_move_all(struct list *to, struct list *from)
     from->prev->next = to;
     to->prev = from->prev;
     list_init(from);
+}
+
+/* Does the same for a `to` that is not yet a list. Callbacks may then append to `from` again. */
+static inline void list_take_all(struct list *to, struct list *from)
+{
+    list_init(to);
+    list_move_all(to, from);
 }
 
 #endif

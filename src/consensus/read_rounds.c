@@ -240,10 +240,8 @@ void read_rounds_flush(struct read_rounds *r)
     bool is_any = false;
     r->item_count = 0;
     struct list turn;
-    struct list *link = NULL;
-    list_init(&turn);
-    list_move_all(&turn, &r->wanted);
-    while ((link = list_take_first(&turn)) != NULL) {
+    list_take_all(&turn, &r->wanted);
+    list_drain(link, &turn) {
         struct round_group *g = container_of(link, struct round_group, wanted);
         if (g->sent > g->confirmed) {
             list_append(&r->wanted, link);

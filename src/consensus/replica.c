@@ -82,8 +82,7 @@ void replica_destroy(struct replica *r)
     if (r == NULL) {
         return;
     }
-    struct list *link = NULL;
-    while ((link = list_take_first(&r->deferred)) != NULL) {
+    list_drain(link, &r->deferred) {
         replica_deferred_destroy(container_of(link, struct deferred_message, link));
     }
     for (uint64_t i = r->entry_first; i <= r->entry_last; i++) {

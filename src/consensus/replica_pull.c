@@ -149,8 +149,7 @@ static void serve(struct replica *r, uint64_t receiver, const struct message_pie
 
 static void drop_waiting(struct list *waiting)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(waiting)) != NULL) {
+    list_drain(link, waiting) {
         struct waiting_append *w = container_of(link, struct waiting_append, link);
         buf_deinit(&w->bytes);
         mem_free(w);
@@ -290,8 +289,7 @@ static void finish(struct replica *r)
     }
     struct list waiting;
     struct message_entries entries = {0};
-    list_init(&waiting);
-    list_move_all(&waiting, &r->pull.waiting);
+    list_take_all(&waiting, &r->pull.waiting);
     struct shared *payload = shared_create(&r->pull.bytes);
     replica_pull_init(r);
     struct list *link = NULL;

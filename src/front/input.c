@@ -29,8 +29,7 @@ void input_init(struct input *in)
 
 void input_clear(struct input *in)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(&in->ahead)) != NULL) {
+    list_drain(link, &in->ahead) {
         buf_deinit(&block_of(link)->bytes);
         mem_free(block_of(link));
     }

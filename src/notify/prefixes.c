@@ -39,8 +39,7 @@ void tracker_add_prefix(struct tracker *t, struct bytes name)
 
 void prefixes_forget(struct tracker *t)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(&t->prefixes)) != NULL) {
+    list_drain(link, &t->prefixes) {
         struct prefix *p = container_of(link, struct prefix, link);
         list_remove(&p->all_link);
         list_remove(&p->due_link);

@@ -149,8 +149,7 @@ bool pubsub_has_reached(const struct pubsub *p, uint64_t ticket)
 
 void backlog_deinit(struct pubsub *p)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(&p->backlog.jobs)) != NULL) {
+    list_drain(link, &p->backlog.jobs) {
         struct job *job = job_of(link);
         while (job->type == JOB_LEAVE && step(p, job)) {
         }

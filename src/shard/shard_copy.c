@@ -80,8 +80,7 @@ void shard_forget_copy(struct shard_request *r)
 
 void shard_copy_deinit(struct shard *s)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(&s->copies.running)) != NULL) {
+    list_drain(link, &s->copies.running) {
         struct read_copy *c = container_of(link, struct read_copy, link);
         store_copy_deinit(&c->copy);
         mem_free(c);

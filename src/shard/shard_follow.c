@@ -183,8 +183,7 @@ static void run_blocked(struct shard *s)
 {
     struct follow *f = &s->follow;
     struct list blocked;
-    list_init(&blocked);
-    list_move_all(&blocked, &f->blocked);
+    list_take_all(&blocked, &f->blocked);
     while (!list_is_empty(&blocked)) {
         struct shard_request *r = request_of(blocked.next);
         if (shard_read_is_busy(r)) {

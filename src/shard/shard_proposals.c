@@ -23,8 +23,7 @@ void shard_proposals_init(struct shard *s)
 
 static void proposals_destroy(struct list *proposals)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(proposals)) != NULL) {
+    list_drain(link, proposals) {
         forget_bytes(proposal_of(link));
         buf_deinit(&proposal_of(link)->lock_names);
         mem_free(proposal_of(link));
@@ -163,10 +162,8 @@ uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t 
 void shard_fail_writes(struct list *writes, enum shard_verdict verdict)
 {
     struct list failed;
-    list_init(&failed);
-    list_move_all(&failed, writes);
-    struct list *link = NULL;
-    while ((link = list_take_first(&failed)) != NULL) {
+    list_take_all(&failed, writes);
+    list_drain(link, &failed) {
         struct shard_request *r = request_of(link);
         r->done(r, verdict);
     }
@@ -175,10 +172,8 @@ void shard_fail_writes(struct list *writes, enum shard_verdict verdict)
 static void fail_proposals(struct shard *s, struct list *proposals, enum shard_verdict verdict)
 {
     struct list failed;
-    list_init(&failed);
-    list_move_all(&failed, proposals);
-    struct list *link = NULL;
-    while ((link = list_take_first(&failed)) != NULL) {
+    list_take_all(&failed, proposals);
+    list_drain(link, &failed) {
         struct proposal *p = proposal_of(link);
         s->proposals.applied = p->number; /* No read may keep waiting for this proposal. */
         shard_fail_writes(&p->writes, verdict);

@@ -459,10 +459,8 @@ void shard_end_turn(struct shard *s)
 void shard_refuse_each(struct list *reads)
 {
     struct list refused;
-    struct list *link = NULL;
-    list_init(&refused);
-    list_move_all(&refused, reads);
-    while ((link = list_take_first(&refused)) != NULL) {
+    list_take_all(&refused, reads);
+    list_drain(link, &refused) {
         struct shard_request *r = request_of(link);
         shard_forget_fetch(r);
         shard_forget_copy(r);

@@ -71,11 +71,10 @@ void snapshots_destroy(struct snapshots *s)
     if (s == NULL) {
         return;
     }
-    struct list *item;
-    while ((item = list_take_first(&s->sendings)) != NULL) {
+    list_drain(item, &s->sendings) {
         sending_destroy(container_of(item, struct sending, link));
     }
-    while ((item = list_take_first(&s->takings)) != NULL) {
+    list_drain(item, &s->takings) {
         receiving_destroy(container_of(item, struct receiving, link));
     }
     omap_deinit(&s->taken);

@@ -156,8 +156,7 @@ static bool keep_seen(struct store_fetch *f)
 {
     struct store *s = f->store;
     struct list others;
-    list_init(&others);
-    list_move_all(&others, &s->seen);
+    list_take_all(&others, &s->seen);
     list_move_all(&s->seen, &f->found);
     size_t size = f->keys.size;
     size_t count = f->count;

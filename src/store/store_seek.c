@@ -13,8 +13,7 @@
 
 void store_seen_destroy_all(struct list *seen)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(seen)) != NULL) {
+    list_drain(link, seen) {
         struct store_seen *one = container_of(link, struct store_seen, link);
         buf_deinit(&one->from);
         omap_deinit(&one->rows);

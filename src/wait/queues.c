@@ -254,8 +254,7 @@ static void promise_stock(struct waits *w, struct wait_queue *q, uint64_t count)
 /* A new waiter for the wrong thing gets a notice, so that its command can report the error. */
 static void answer_fresh(struct waits *w, struct wait_queue *q, bool is_wrong)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(&q->fresh)) != NULL) {
+    list_drain(link, &q->fresh) {
         if (is_wrong) {
             promise(w, registration_of(link));
         } else {
@@ -294,8 +293,7 @@ static void serve(struct waits *w, struct wait_queue *q)
 
 void queues_serve(struct waits *w)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(&w->changed)) != NULL) {
+    list_drain(link, &w->changed) {
         struct wait_queue *q = container_of(link, struct wait_queue, link);
         if (q->queued.count > 0 && w->offices[q->group].opens_us == 0) {
             serve(w, q);

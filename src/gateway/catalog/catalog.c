@@ -109,9 +109,8 @@ void catalog_destroy(struct catalog *c)
     if (c == NULL) {
         return;
     }
-    struct list *link = NULL;
     c->is_stopped = true;
-    while ((link = list_take_first(&c->jobs)) != NULL) {
+    list_drain(link, &c->jobs) {
         job_destroy(job_of(link));
     }
     ensure(c->job_count == 0);

@@ -392,10 +392,8 @@ void acquisitions_tick(struct env_timer *timer)
 {
     struct locker *l = container_of(timer, struct locker, timer);
     struct list due;
-    struct list *link = NULL;
-    list_init(&due);
-    list_move_all(&due, &l->ticking);
-    while ((link = list_take_first(&due)) != NULL) {
+    list_take_all(&due, &l->ticking);
+    list_drain(link, &due) {
         list_append(&l->ticking, link);
         on_noticed(&container_of(link, struct acquisition, tick_link)->waiter);
     }

@@ -32,8 +32,7 @@ void locker_destroy(struct locker *l)
     if (l == NULL) {
         return;
     }
-    struct list *link = NULL;
-    while ((link = list_take_first(&l->errands)) != NULL) {
+    list_drain(link, &l->errands) {
         errand_destroy(container_of(link, struct errand, link));
     }
     buf_deinit(&l->items);

@@ -123,8 +123,7 @@ static void wait_for_leader(struct router *r, struct router_batch *b)
 
 void router_take_back(struct router *r)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(&r->turned_away)) != NULL) {
+    list_drain(link, &r->turned_away) {
         append_waiting(r, batch_of(link));
     }
 }
@@ -434,8 +433,7 @@ static void send_requests(struct router *r, struct router_peer *peer)
     buf_clear(&peer->requests, REQUESTS_BYTES_KEPT);
     list_remove(&peer->staged_link);
     uint64_t now_us = env_now_us(r->env);
-    struct list *link = NULL;
-    while ((link = list_take_first(&peer->staged)) != NULL) {
+    list_drain(link, &peer->staged) {
         struct router_batch *b = batch_of(link);
         if (is_sent) {
             fly(r, b, now_us);
@@ -545,8 +543,7 @@ void router_dispatch_waiting(struct router *r)
 {
     uint64_t now_us = env_now_us(r->env);
     struct list routes;
-    list_init(&routes);
-    list_move_all(&routes, &r->waiting_routes);
+    list_take_all(&routes, &r->waiting_routes);
     struct list *link = NULL;
     while ((link = list_take_first(&routes)) != NULL) {
         struct route *route = container_of(link, struct route, waiting_link);
@@ -555,8 +552,7 @@ void router_dispatch_waiting(struct router *r)
             continue;
         }
         struct list batches;
-        list_init(&batches);
-        list_move_all(&batches, &route->waiting);
+        list_take_all(&batches, &route->waiting);
         while ((link = list_take_first(&batches)) != NULL) {
             router_batch_dispatch(r, batch_of(link));
         }

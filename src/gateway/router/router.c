@@ -122,8 +122,7 @@ void router_destroy(struct router *r)
     while (!list_is_empty(&r->all_tasks)) {
         task_destroy(container_of(r->all_tasks.next, struct router_task, all_link));
     }
-    struct list *link = NULL;
-    while ((link = list_take_first(&r->all_batches)) != NULL) {
+    list_drain(link, &r->all_batches) {
         mem_free(container_of(link, struct router_batch, all_link));
     }
     router_serve_destroy(r);
@@ -440,8 +439,7 @@ void router_leave(struct router *r)
 {
     ensure(r->depth > 0);
     if (r->depth == 1) {
-        struct list *link = NULL;
-        while ((link = list_take_first(&r->finished)) != NULL) {
+        list_drain(link, &r->finished) {
             struct router_request *request = container_of(link, struct router_request, link);
             request->done(request);
         }
@@ -458,8 +456,7 @@ bool router_is_ready(const struct router *r)
 
 static void start_streams(struct router *r)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(&r->dirty)) != NULL) {
+    list_drain(link, &r->dirty) {
         router_stream_start(r, container_of(link, struct router_stream, dirty_link));
     }
     router_send_staged(r);

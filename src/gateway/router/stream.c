@@ -285,8 +285,7 @@ static void start_run(struct router *r, struct router_stream *stream)
     if (!is_writing && stream->reads_max <= ROUTER_RUN_READS_MAX / 2) {
         stream->reads_max *= 2;
     }
-    struct list *link = NULL;
-    while ((link = list_take_first(&run)) != NULL) {
+    list_drain(link, &run) {
         router_batch_dispatch(r, container_of(link, struct router_batch, link));
     }
 }

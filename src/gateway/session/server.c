@@ -91,8 +91,7 @@ void server_deinit(struct server *s)
         s->front->destroy(session_of(s->sessions.next));
     }
     omap_deinit(&s->claimants);
-    struct list *link = NULL;
-    while ((link = list_take_first(&s->free_requests)) != NULL) {
+    list_drain(link, &s->free_requests) {
         session_request_destroy(session_request_of(link));
     }
     buf_deinit(&s->monitor_line);
@@ -130,8 +129,7 @@ static void resume_deferred(struct server *s, void (*resume)(struct session *ses
     struct list passed;
     struct list *link = NULL;
     list_init(&passed);
-    list_init(&turn);
-    list_move_all(&turn, &s->deferred);
+    list_take_all(&turn, &s->deferred);
     while (s->steps < SERVER_TURN_STEPS && (link = list_take_first(&turn)) != NULL) {
         struct session *session = session_of_queue(link);
         if (tracker_must_wait(session->client.tracker)) {
@@ -153,10 +151,8 @@ void server_resume(struct server *s, void (*resume)(struct session *session))
     server_mind_links(s);
     server_mind_backlog(s);
     resume_deferred(s, resume);
-    list_init(&turn);
-    list_move_all(&turn, &s->dirty);
-    struct list *link = NULL;
-    while ((link = list_take_first(&turn)) != NULL) {
+    list_take_all(&turn, &s->dirty);
+    list_drain(link, &turn) {
         resume(container_of(link, struct session, dirty_link));
     }
 }

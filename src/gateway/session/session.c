@@ -24,8 +24,7 @@ void session_init(struct session *session, struct server *s, const char *peer, c
 void session_deinit(struct session *session)
 {
     struct server *s = session->server;
-    struct list *link = NULL;
-    while ((link = list_take_first(&session->requests)) != NULL) {
+    list_drain(link, &session->requests) {
         session_request_destroy(session_request_of(link));
     }
     s->memory -= session->memory;

@@ -47,12 +47,11 @@ uint32_t txn_join(struct txn *t, struct buf *body)
 
 void txn_split(struct txn *t)
 {
-    struct list *link = NULL;
     reached("txn: joined scripts are split");
     while (JOINED_MAX >> t->splits > t->joined_count) {
         t->splits++;
     }
-    while ((link = list_take_first(&t->joined)) != NULL) {
+    list_drain(link, &t->joined) {
         joined_of(link)->splits = t->splits;
     }
     t->joined_count = 0;
@@ -78,8 +77,7 @@ void txn_finish_joined(struct txn *t, enum txn_outcome outcome, struct bytes rep
     }
     /* They finish in their order, which is then that of the messages that they have published. */
     struct list later;
-    list_init(&later);
-    list_move_all(&later, &t->joined);
+    list_take_all(&later, &t->joined);
     txn_finish(t, outcome);
     struct list *link = NULL;
     while ((link = list_take_first(&later)) != NULL) {

@@ -396,9 +396,8 @@ static void end(struct txn_attempt *attempt)
 
 void txn_commit_all(struct txn_manager *m)
 {
-    struct list *link = NULL;
     txn_due_clear(&m->commit_due);
-    while ((link = list_take_first(&m->commits)) != NULL) {
+    list_drain(link, &m->commits) {
         tell_parts(container_of(link, struct txn_attempt, commit_link));
     }
 }

@@ -98,8 +98,7 @@ static void look_through(struct txn_due *due)
             shard_each_prepared(shard, on_prepared, &s);
         }
     }
-    struct list *link = NULL;
-    while ((link = list_take_first(&s.found)) != NULL) {
+    list_drain(link, &s.found) {
         list_append(&m->recoveries, link);
         txn_attempt_recover(container_of(link, struct txn_attempt, link));
     }

@@ -97,8 +97,7 @@ static void finish(struct script_job *job, enum shard_verdict verdict)
 
 static void finish_all(struct list *jobs, enum shard_verdict verdict)
 {
-    struct list *link = NULL;
-    while ((link = list_take_first(jobs)) != NULL) {
+    list_drain(link, jobs) {
         finish(job_of(link), verdict);
     }
 }
@@ -123,8 +122,7 @@ void script_queue_deinit(struct shard *s)
     struct list *lists[] =
         {&q->arrived, &q->failed, &q->waiting, &q->alone, &q->logged, &q->answered};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
-        struct list *link = NULL;
-        while ((link = list_take_first(lists[i])) != NULL) {
+        list_drain(link, lists[i]) {
             job_destroy(job_of(link));
         }
     }
@@ -405,9 +403,8 @@ static bool run_batch(struct script_batch *b, struct list *jobs)
     struct shard *s = b->shard;
     uint64_t now_us = env_now_us(s->env);
     bool has_solo = false;
-    struct list *link = NULL;
     script_batch_begin(b);
-    while ((link = list_take_first(jobs)) != NULL) {
+    list_drain(link, jobs) {
         struct script_job *job = job_of(link);
         if (now_us > job->deadline_us) {
             reached("shard: a script has waited too long");

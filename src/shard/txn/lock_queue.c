@@ -439,14 +439,12 @@ static void release_writes(struct shard *s)
 {
     struct lock_queue *h = &s->lock_queue;
     struct list waiting;
-    struct list *link = NULL;
-    list_init(&waiting);
-    list_move_all(&waiting, &h->writes);
+    list_take_all(&waiting, &h->writes);
     omap_deinit(&h->names);
     h->write_count = 0;
     h->write_bytes = 0;
     bool is_refusing = false;
-    while ((link = list_take_first(&waiting)) != NULL) {
+    list_drain(link, &waiting) {
         struct shard_request *r = request_of(link);
         struct shard_command c;
         shard_decode(s, r->bytes, &c);
