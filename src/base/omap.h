@@ -97,6 +97,12 @@ void omap_remove_range(struct omap *m, struct bytes from, struct bytes to);
 /* Moves all items of `from` into m; NULL values remove the key from m. */
 void omap_merge(struct omap *m, struct omap *from);
 
+static inline bool omap_has(const struct omap *m, struct bytes key)
+{
+    struct omap_item item;
+    return omap_get(m, key, &item);
+}
+
 /* These let an omap hold pointers to things that it does not own. */
 static inline void omap_put_pointer(struct omap *m, struct bytes key, const void *pointer)
 {

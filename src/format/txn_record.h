@@ -17,6 +17,13 @@ struct txn_id {
     uint64_t sequence;     /* starts at 1 and has no gaps */
 };
 
+/* Returns a key for maps in memory whose order does not matter. */
+static inline struct bytes txn_id_name(const struct txn_id *id)
+{
+    _Static_assert(sizeof *id == 2 * sizeof(uint64_t), "an id has no padding");
+    return bytes_of(id, sizeof *id);
+}
+
 /* No real sequence ever reaches this limit. */
 #define TXN_SEQUENCE_MAX (UINT64_MAX - 1)
 

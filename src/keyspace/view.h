@@ -242,4 +242,13 @@ MUST_CHECK bool view_append_object(struct view *v, struct buf *out, const struct
 /* Returns a blob with a copy of the bytes, or NULL where view_copy returns false. */
 struct blob *view_copy_blob(struct view *v, struct bytes from);
 
+/* Replaces the contents of `out` with a name that tells a key from those of all databases. */
+static inline struct bytes key_name(struct buf *out, uint8_t database, struct bytes key)
+{
+    buf_clear(out, SIZE_MAX);
+    buf_append(out, &database, 1);
+    buf_append_bytes(out, key);
+    return buf_bytes(out);
+}
+
 #endif

@@ -42,10 +42,9 @@ void local_put_page(struct view *view, const struct page_name *name, struct blob
 
 void view_local_keep_page(struct view_local *v, const struct page_name *name, struct bytes row_key)
 {
-    struct omap_item item;
     struct blob *old = NULL;
-    if (!omap_get(&v->kept_extents, extent_id_bytes(&name->extent), &item) ||
-        omap_get(&v->kept, row_key, &item)) {
+    if (!omap_has(&v->kept_extents, extent_id_bytes(&name->extent)) ||
+        omap_has(&v->kept, row_key)) {
         return;
     }
     bool is_kept = store_get(v->store, row_key, &old) == STATUS_OK &&
@@ -70,13 +69,12 @@ void local_change_extent(struct view_local *v,
                          const struct extent *new)
 {
     struct database *d = local_database(v);
-    struct omap_item item;
     ensure(d->pages >= old->count);
     d->pages = d->pages - old->count + new->count;
     if (extent_is_same(old, new)) {
         return;
     }
-    if (old->count > 0 && !omap_get(&v->spared, extent_id_bytes(&old->id), &item)) {
+    if (old->count > 0 && !omap_has(&v->spared, extent_id_bytes(&old->id))) {
         chores_remove(v, old);
     }
     if (!extent_is_settled(new, key)) {

@@ -22,21 +22,13 @@ static struct view_recorded *recorded_of(struct view *v)
     return container_of(v, struct view_recorded, base);
 }
 
-static struct bytes name_of(struct view_recorded *v, uint8_t database, struct bytes key)
-{
-    buf_clear(&v->name, SIZE_MAX);
-    buf_append(&v->name, &database, 1);
-    buf_append_bytes(&v->name, key);
-    return buf_bytes(&v->name);
-}
-
 enum status view_recorded_find(struct view_recorded *v,
                                uint8_t database,
                                struct bytes key,
                                struct object *out_object)
 {
     struct omap_item item;
-    if (!omap_get(&v->rows, name_of(v, database, key), &item)) {
+    if (!omap_get(&v->rows, key_name(&v->name, database, key), &item)) {
         return STATUS_NOT_CACHED;
     }
     if (item.value == NULL) {
@@ -69,7 +61,7 @@ static enum status recorded_get(struct view *view, struct bytes key, struct obje
         v->has_missed = true;
         if (v->missed_keys.count <= LIMIT_COMMAND_KEYS &&
             v->missed_keys.bytes <= LIMIT_COMMAND_BYTES) {
-            omap_put(&v->missed_keys, name_of(v, v->database, key), NULL);
+            omap_put(&v->missed_keys, key_name(&v->name, v->database, key), NULL);
         }
     }
     if (status != STATUS_NOT_CACHED || !v->guesses) {
@@ -101,8 +93,7 @@ static struct bytes page_key(struct view_recorded *v, const struct page_name *na
 
 bool view_recorded_has_page(struct view_recorded *v, const struct page_name *name)
 {
-    struct omap_item item;
-    return omap_get(&v->pages, page_key(v, name), &item);
+    return omap_has(&v->pages, page_key(v, name));
 }
 
 static enum status recorded_get_page(struct view *view,
@@ -247,7 +238,7 @@ bool view_recorded_add(struct view_recorded *v,
     if (!view_spend(&v->base, WORK_PAGE)) {
         return false;
     }
-    bool is_known = omap_get(&v->rows, name_of(v, database, key), &before);
+    bool is_known = omap_get(&v->rows, key_name(&v->name, database, key), &before);
     bool is_other =
         is_known &&
         !bytes_equal(before.value != NULL ? blob_bytes(before.value) : (struct bytes){0}, row);
@@ -262,7 +253,7 @@ bool view_recorded_add(struct view_recorded *v,
         v->is_unsettled = v->is_unsettled || !extent_is_settled(&object.extent, key);
     }
     struct blob *copy = row.size > 0 ? view_copy_blob(&v->base, row) : NULL;
-    omap_put(&v->rows, name_of(v, database, key), copy);
+    omap_put(&v->rows, key_name(&v->name, database, key), copy);
     v->databases |= 1u << database;
     if (copy != NULL && is_object && v->source != NULL && object_has_pages(&object)) {
         omap_put(&v->owners, extent_id_bytes(&object.extent.id), blob_copy(buf_bytes(&v->name)));

@@ -10,10 +10,7 @@ static struct write_set *write_set_of(struct view *v)
 
 static struct bytes row_key(struct write_set *v, struct bytes key)
 {
-    buf_clear(&v->row_key, SIZE_MAX);
-    buf_append(&v->row_key, &v->database, 1);
-    buf_append_bytes(&v->row_key, key);
-    return buf_bytes(&v->row_key);
+    return key_name(&v->row_key, v->database, key);
 }
 
 static bool is_flushed(const struct write_set *v)
@@ -114,8 +111,7 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     struct object row = *object;
     row.version = WRITE_SET_UNASSIGNED;
     row.created_version = status == STATUS_OK ? before.created_version : WRITE_SET_UNASSIGNED;
-    struct omap_item deleted;
-    if (status != STATUS_OK && v->says_created && omap_get(&v->rows, row_key(v, key), &deleted)) {
+    if (status != STATUS_OK && v->says_created && omap_has(&v->rows, row_key(v, key))) {
         omap_put(&v->recreated, row_key(v, key), NULL);
     }
     struct blob *blob = blob_create(object_size(&row));
@@ -233,7 +229,6 @@ static void each_live_page(const struct write_set *v, page_fn fn, void *ctx)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
-    struct omap_item found;
     struct omap live;
     omap_init(&live);
     while (v->pages.count > 0 && omap_next(&v->rows, &at, &item)) {
@@ -244,7 +239,7 @@ static void each_live_page(const struct write_set *v, page_fn fn, void *ctx)
     }
     for (at = NULL; omap_next(&v->pages, &at, &item);) {
         struct page_name name = page_name_decode(item.key.data + 1);
-        if (omap_get(&live, extent_id_bytes(&name.extent), &found)) {
+        if (omap_has(&live, extent_id_bytes(&name.extent))) {
             fn(ctx, item.key.data[0], &name, item.value);
         }
     }
@@ -263,8 +258,7 @@ struct walk {
 
 bool write_set_has(struct write_set *v, struct bytes key)
 {
-    struct omap_item item;
-    return omap_get(&v->rows, row_key(v, key), &item);
+    return omap_has(&v->rows, row_key(v, key));
 }
 
 void write_set_each_key(struct write_set *v, view_range_fn fn, void *ctx)
@@ -407,8 +401,7 @@ static void visit_keys(const struct write_set *v, struct visit *to)
             .database = item.key.data[0],
             .key = bytes_of(item.key.data + 1, item.key.size - 1),
         };
-        struct omap_item again;
-        if (item.value != NULL && omap_get(&v->recreated, item.key, &again)) {
+        if (item.value != NULL && omap_has(&v->recreated, item.key)) {
             visit(to, &(struct effect){EFFECT_DELETE, e.database, .key = e.key});
         }
         if (item.value != NULL) {

@@ -43,9 +43,8 @@ static bool each_row(struct audit *a, bool (*check)(struct audit *a, const struc
 
 static bool is_owned(struct audit *a, struct bytes row_key)
 {
-    struct omap_item item;
     a->found++;
-    return omap_get(&a->owned, row_key, &item);
+    return omap_has(&a->owned, row_key);
 }
 
 /* ---- pages ----------------------------------------------------------------------------------- */
@@ -62,10 +61,9 @@ static bool claim_pages(const struct omap_item *row, struct omap *owned)
                     extent_is_settled(&object.extent, buf_bytes(&key));
     for (uint32_t i = 0; is_sound && i < object.extent.count; i++) {
         struct page_name name = extent_page(&object.extent, i);
-        struct omap_item item;
         buf_clear(&key, SIZE_MAX);
         row_key_append_page(&key, &space, &name);
-        is_sound = !omap_get(owned, buf_bytes(&key), &item);
+        is_sound = !omap_has(owned, buf_bytes(&key));
         omap_put(owned, buf_bytes(&key), NULL);
     }
     buf_deinit(&key);

@@ -103,15 +103,6 @@ static inline bool is_same_request(const struct request_id *a, const struct requ
     return a->node == b->node && a->start_number == b->start_number && a->sequence == b->sequence;
 }
 
-/* Replaces the contents of out with the name of a key, as the lock queue has it. */
-static inline struct bytes shard_key_name(struct buf *out, uint8_t database, struct bytes key)
-{
-    buf_clear(out, SIZE_MAX);
-    buf_append(out, &database, 1);
-    buf_append_bytes(out, key);
-    return buf_bytes(out);
-}
-
 /* Builds the key of an object's row in s->row_key. */
 static inline struct bytes shard_row_key(struct shard *s, uint8_t database, struct bytes key)
 {

@@ -52,7 +52,7 @@ static void fetch_missed(struct shard *s)
 static void note_missed(struct shard *s, uint8_t database, struct bytes key)
 {
     reached("shard: the row of an awaited key is not cached");
-    omap_put(&s->stock.missed, shard_key_name(&s->row_key, database, key), NULL);
+    omap_put(&s->stock.missed, key_name(&s->row_key, database, key), NULL);
     fetch_missed(s);
 }
 

@@ -166,9 +166,8 @@ static bool is_rewritten(const struct store_medium *m, struct bytes key)
 {
     list_each(link, &m->pending) {
         const struct medium_batch *b = container_of(link, struct medium_batch, link);
-        struct omap_item item;
         struct bytes to;
-        if (omap_get(&b->rows, key, &item) || store_is_dropped(&b->drops, key, &to)) {
+        if (omap_has(&b->rows, key) || store_is_dropped(&b->drops, key, &to)) {
             return true;
         }
     }
@@ -203,9 +202,8 @@ static bool is_missed(struct engine_mem *e)
 
 static bool is_rotten(const struct engine_mem *e, struct bytes key)
 {
-    struct omap_item item;
-    return e->medium != NULL && e->medium->rotten.count > 0 &&
-           omap_get(&e->medium->rotten, key, &item) && !is_rewritten(e->medium, key);
+    return e->medium != NULL && e->medium->rotten.count > 0 && omap_has(&e->medium->rotten, key) &&
+           !is_rewritten(e->medium, key);
 }
 
 static enum status mem_read(struct store_engine *base, struct bytes key, struct blob **out_value)
@@ -322,8 +320,7 @@ static void keep_older(struct engine_mem *e, struct bytes key, struct blob *valu
     list_each(link, &e->snapshots) {
         struct store_engine_snapshot *snapshot =
             container_of(link, struct store_engine_snapshot, link);
-        struct omap_item item;
-        if (!omap_get(&snapshot->older, key, &item)) {
+        if (!omap_has(&snapshot->older, key)) {
             omap_put(&snapshot->older, key, value != NULL ? blob_ref(value) : NULL);
         }
     }

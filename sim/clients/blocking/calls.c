@@ -10,7 +10,7 @@
 #define PUSH_SCRIPT "return redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))"
 #define COUNT_MAX 3u
 
-struct bytes key_name(uint32_t key, char out_name[CALL_NAME_BYTES])
+struct bytes call_key_name(uint32_t key, char out_name[CALL_NAME_BYTES])
 {
     (void)snprintf(out_name, CALL_NAME_BYTES, "%" PRIu32 ":awaited", key);
     return bytes_of_text(out_name);
@@ -19,7 +19,7 @@ struct bytes key_name(uint32_t key, char out_name[CALL_NAME_BYTES])
 uint32_t key_group(uint32_t key, uint32_t groups)
 {
     char name[CALL_NAME_BYTES];
-    return 1 + (uint32_t)slot_of_key(key_name(key, name)) * groups / SLOT_COUNT;
+    return 1 + (uint32_t)slot_of_key(call_key_name(key, name)) * groups / SLOT_COUNT;
 }
 
 bool call_has_key(const struct call *c, uint32_t key)
@@ -76,7 +76,7 @@ static void put_keys(struct words *w, const uint32_t *keys, unsigned count)
 {
     char name[CALL_NAME_BYTES];
     for (unsigned i = 0; i < count; i++) {
-        (void)key_name(keys[i], name);
+        (void)call_key_name(keys[i], name);
         put(w, name);
     }
 }
@@ -190,7 +190,7 @@ static bool take_key(const struct call *c, struct bytes *rest, struct haul *haul
     struct resp_value v;
     bool is_text = take(rest, RESP_TYPE_BULK, &v);
     for (unsigned i = 0; is_text && i < c->key_count; i++) {
-        if (bytes_equal(v.text, key_name(c->keys[i], name))) {
+        if (bytes_equal(v.text, call_key_name(c->keys[i], name))) {
             haul->key = c->keys[i];
             return true;
         }

@@ -62,7 +62,7 @@ static inline bool call_is_move(const struct call *c)
 }
 
 /* The text is borrowed from out_name. */
-struct bytes key_name(uint32_t key, char out_name[CALL_NAME_BYTES]);
+struct bytes call_key_name(uint32_t key, char out_name[CALL_NAME_BYTES]);
 uint32_t key_group(uint32_t key, uint32_t groups);
 bool call_has_key(const struct call *c, uint32_t key);
 /* Picks any blocking pop that fits the key, without a timeout. */

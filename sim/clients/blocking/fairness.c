@@ -86,7 +86,7 @@ static uint32_t count_known(const struct lines *l, unsigned gateway, unsigned le
     char text[CALL_NAME_BYTES];
     struct awaited_key awaited = {
         .type = key_is_sorted_set(l->key) ? OBJECT_TYPE_ZSET : OBJECT_TYPE_LIST,
-        .key = key_name(l->key, text),
+        .key = call_key_name(l->key, text),
     };
     uint32_t number = l->network->machines[gateway]->number;
     if (!is_running(e) || number == 0) {

@@ -88,10 +88,9 @@ static void note_line(struct script_trace *t, const struct command_call *call)
 static bool note_read(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct script_trace *t = ctx;
-    struct omap_item item;
     (void)database;
     (void)is_written;
-    if (omap_get(&t->reads, key, &item)) {
+    if (omap_has(&t->reads, key)) {
         return true;
     }
     t->budget->read_bytes += key.size;

@@ -195,21 +195,19 @@ static bool is_in_time(const struct catalog_job *job)
 bool job_claim(struct catalog_job *job, struct bytes name)
 {
     struct omap *fetching = &job->catalog->fetching;
-    struct omap_item item;
-    if (!omap_get(fetching, name, &item)) {
+    if (!omap_has(fetching, name)) {
         omap_put(fetching, name, NULL);
         job->claims++;
         return true;
     }
-    while (job_sleep(job, CLAIM_PAUSE_MS) && is_in_time(job) && omap_get(fetching, name, &item)) {
+    while (job_sleep(job, CLAIM_PAUSE_MS) && is_in_time(job) && omap_has(fetching, name)) {
     }
     return false;
 }
 
 void job_release(struct catalog_job *job, struct bytes name)
 {
-    struct omap_item item;
-    ensure(job->claims > 0 && omap_get(&job->catalog->fetching, name, &item));
+    ensure(job->claims > 0 && omap_has(&job->catalog->fetching, name));
     job->claims--;
     omap_remove(&job->catalog->fetching, name);
 }

@@ -73,8 +73,7 @@ void libraries_deinit(struct libraries *set)
 
 bool libraries_have(const struct libraries *set, struct bytes name)
 {
-    struct omap_item item;
-    return omap_get(&set->names, name, &item);
+    return omap_has(&set->names, name);
 }
 
 static struct blob *lower_case(struct bytes name)

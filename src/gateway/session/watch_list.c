@@ -32,12 +32,9 @@ size_t watch_list_bytes(const struct watch_list *w)
 
 void watch_list_add(struct watch_list *w, const struct txn_key *key, uint64_t version)
 {
-    struct omap_item item;
     struct buf name;
     buf_init(&name, 1 + LIMIT_KEY_BYTES);
-    buf_append(&name, &key->database, 1);
-    buf_append_bytes(&name, key->key);
-    if (omap_get(&w->versions, buf_bytes(&name), &item)) {
+    if (omap_has(&w->versions, key_name(&name, key->database, key->key))) {
         reached("server: watched a second time");
     } else {
         struct blob *value = blob_create(sizeof version);

@@ -428,7 +428,7 @@ void plan_make_watch(struct txn_plan *plan,
                      struct txn_manager *m,
                      const struct txn_watch_request *r);
 /*
- * Adds keys, named as by plan_key_name, to what a GATEWAY plan fetches. That may add groups, and so
+ * Adds keys, named as by key_name, to what a GATEWAY plan fetches. That may add groups, and so
  * change their places. Returns false if the transaction now exceeds a limit.
  */
 MUST_CHECK bool plan_add_keys(struct txn_plan *plan,
@@ -442,8 +442,6 @@ void plan_deinit(struct txn_plan *plan);
 uint64_t plan_bytes(const struct txn_plan *plan);
 /* Returns the index of a group in plan->groups. The group must be in the plan. */
 uint32_t plan_place(const struct txn_plan *plan, uint32_t group);
-/* Replaces the contents of out with a name that identifies the key across databases. */
-void plan_key_name(struct buf *out, uint8_t database, struct bytes key);
 
 /* merge.c */
 /*

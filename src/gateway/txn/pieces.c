@@ -31,20 +31,17 @@ static bool has_name(struct division *d,
                      uint8_t database,
                      struct bytes key)
 {
-    struct omap_item item;
-    plan_key_name(&d->name, database, key);
-    return omap_get(names, buf_bytes(&d->name), &item);
+    key_name(&d->name, database, key);
+    return omap_has(names, buf_bytes(&d->name));
 }
 
 /* Returns true if the key had an extent that it, or another key, still has afterwards. */
 static bool had_live_extent(struct division *d, uint8_t database, struct bytes key)
 {
     struct object object;
-    struct omap_item item;
     return d->extents.count > 0 &&
            view_recorded_find(&d->t->recorded, database, key, &object) == STATUS_OK &&
-           object_has_pages(&object) &&
-           omap_get(&d->extents, extent_id_bytes(&object.extent.id), &item);
+           object_has_pages(&object) && omap_has(&d->extents, extent_id_bytes(&object.extent.id));
 }
 
 static struct plan_group *share_of(struct division *d, uint8_t database, struct bytes key)
@@ -67,7 +64,7 @@ static bool measure_effect(void *ctx, const struct effect *e)
         g->bytes += e->key.size + (e->kind == EFFECT_PUT ? object_size(&e->object) : 0);
     }
     if (e->kind == EFFECT_PUT && object_has_pages(&e->object)) {
-        plan_key_name(&d->name, e->database, e->key);
+        key_name(&d->name, e->database, e->key);
         omap_put(&d->paged, buf_bytes(&d->name), NULL);
         omap_put(&d->extents, extent_id_bytes(&e->object.extent.id), NULL);
     }

@@ -82,13 +82,6 @@ static size_t key_count(const struct txn_command *c)
     return command_key_count(c->command, c->args, c->arg_count);
 }
 
-void plan_key_name(struct buf *out, uint8_t database, struct bytes key)
-{
-    buf_clear(out, SIZE_MAX);
-    buf_append(out, &database, 1);
-    buf_append_bytes(out, key);
-}
-
 static int compare_groups(const void *a, const void *b)
 {
     const struct plan_group *left = a;
@@ -277,9 +270,8 @@ static void add_once(struct txn_plan *plan,
                      struct omap *seen,
                      const struct txn_key *key)
 {
-    struct omap_item item;
-    plan_key_name(&m->scratch, key->database, key->key);
-    if (!omap_get(seen, buf_bytes(&m->scratch), &item)) {
+    key_name(&m->scratch, key->database, key->key);
+    if (!omap_has(seen, buf_bytes(&m->scratch))) {
         omap_put(seen, buf_bytes(&m->scratch), NULL);
         add_key(&plan->groups[plan_place(plan, group_of(m, key->key))], key);
     }

@@ -14,8 +14,6 @@ void txn_recover_init(struct txn_manager *m)
     txn_due_set(m, &m->recovery_due, look_through, TXN_RECOVERY_TICK_MS);
 }
 
-#define ID_BYTES 16u
-
 struct search {
     struct txn_manager *m;
     uint32_t group;
@@ -24,25 +22,14 @@ struct search {
     struct list found; /* struct txn_attempt: recoveries to start */
 };
 
-static struct bytes id_name(const struct txn_id *id, uint8_t out_name[ID_BYTES])
-{
-    put_u32_be(out_name, id->node);
-    put_u32_be(out_name + 4, id->start_number);
-    put_u64_be(out_name + 8, id->sequence);
-    return bytes_of(out_name, ID_BYTES);
-}
-
 static bool is_known(const struct txn_manager *m, const struct txn_id *id)
 {
-    uint8_t name[ID_BYTES];
-    struct omap_item item;
-    return omap_get(&m->recovering, id_name(id, name), &item);
+    return omap_has(&m->recovering, txn_id_name(id));
 }
 
 void txn_recover_forget(struct txn_manager *m, const struct txn_id *id)
 {
-    uint8_t name[ID_BYTES];
-    omap_remove(&m->recovering, id_name(id, name));
+    omap_remove(&m->recovering, txn_id_name(id));
 }
 
 static void begin(struct search *s, const struct txn_id *id, const struct txn_record *record)
@@ -56,8 +43,7 @@ static void begin(struct search *s, const struct txn_id *id, const struct txn_re
         attempt->parts[i].group = get_u16_le(record->participants.data + 2u * i);
     }
     list_append(&s->found, &attempt->link);
-    uint8_t name[ID_BYTES];
-    omap_put(&s->m->recovering, id_name(id, name), NULL);
+    omap_put(&s->m->recovering, txn_id_name(id), NULL);
     s->count++;
 }
 

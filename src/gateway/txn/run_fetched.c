@@ -216,7 +216,7 @@ void txn_gateway_watched(struct txn *t, struct omap *out_watched)
             struct txn_key key;
             enum status status = txn_key_take(&rest, &key);
             ensure(status == STATUS_OK);
-            plan_key_name(&t->m->scratch, key.database, key.key);
+            key_name(&t->m->scratch, key.database, key.key);
             omap_put(out_watched, buf_bytes(&t->m->scratch), NULL);
         }
     }
@@ -229,7 +229,6 @@ static void add_compares(struct txn *t, uint32_t place, const struct omap *watch
     struct bytes rest = buf_bytes(&group->keys);
     while (rest.size > 0) {
         struct txn_key key;
-        struct omap_item item;
         enum status status = txn_key_take(&rest, &key);
         ensure(status == STATUS_OK);
         struct txn_compare compare = {
@@ -237,8 +236,8 @@ static void add_compares(struct txn *t, uint32_t place, const struct omap *watch
             .version = view_recorded_version(&t->recorded, key.database, key.key),
             .key = key.key,
         };
-        plan_key_name(&t->m->scratch, key.database, key.key);
-        if (!omap_get(watched, buf_bytes(&t->m->scratch), &item)) {
+        key_name(&t->m->scratch, key.database, key.key);
+        if (!omap_has(watched, buf_bytes(&t->m->scratch))) {
             txn_compare_append(&group->compares, &compare);
             group->compare_count++;
         }

@@ -67,13 +67,12 @@ static bool settle(struct applying *a)
 
 static bool has_name(const struct applying *a, struct bytes name)
 {
-    struct omap_item item;
-    return omap_get(&a->names, name, &item);
+    return omap_has(&a->names, name);
 }
 
 static struct bytes request_name(struct applying *a, const struct request_id *id)
 {
-    return shard_key_name(&a->name, NAME_REQUEST, bytes_of(id, sizeof *id));
+    return key_name(&a->name, NAME_REQUEST, bytes_of(id, sizeof *id));
 }
 
 static bool is_sound(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -81,14 +80,14 @@ static bool is_sound(void *ctx, uint8_t database, struct bytes key, bool is_writ
     struct applying *a = ctx;
     (void)is_written;
     return !shard_has_lock(a->shard, database, key) &&
-           !has_name(a, shard_key_name(&a->name, database, key));
+           !has_name(a, key_name(&a->name, database, key));
 }
 
 static bool spoil(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct applying *a = ctx;
     if (is_written) {
-        omap_put(&a->names, shard_key_name(&a->name, database, key), NULL);
+        omap_put(&a->names, key_name(&a->name, database, key), NULL);
     }
     return true;
 }

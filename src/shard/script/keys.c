@@ -80,8 +80,7 @@ bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uin
 {
     struct script_queue *q = &s->script_queue;
     struct omap_item item;
-    return q->held.count > 0 &&
-           omap_get(&q->held, shard_key_name(&q->name, database, key), &item) &&
+    return q->held.count > 0 && omap_get(&q->held, key_name(&q->name, database, key), &item) &&
            get_u64_le(item.value->data) <= ticket;
 }
 
@@ -109,7 +108,7 @@ void script_keys_hold(struct shard *s, const struct script_job *job)
         if (!script_key_is_held(s, k.database, k.key, ticket)) {
             struct blob *holder = blob_create(sizeof ticket);
             put_u64_le(holder->data, ticket);
-            omap_put(&q->held, shard_key_name(&q->name, k.database, k.key), holder);
+            omap_put(&q->held, key_name(&q->name, k.database, k.key), holder);
         }
     }
     lock_queue_update(s);

@@ -121,7 +121,7 @@ static bool stop(struct run *r, enum stop why)
 static struct script_key_use *find_use(struct script_batch *b, uint8_t database, struct bytes key)
 {
     struct omap_item item;
-    bool is_there = omap_get(&b->keys, shard_key_name(&b->name, database, key), &item);
+    bool is_there = omap_get(&b->keys, key_name(&b->name, database, key), &item);
     return is_there ? (struct script_key_use *)(void *)item.value->data : NULL;
 }
 
@@ -131,7 +131,7 @@ static struct script_key_use *add_use(struct script_batch *b,
                                       struct script_key_use use)
 {
     struct blob *blob = blob_copy(bytes_of(&use, sizeof use));
-    omap_put(&b->keys, shard_key_name(&b->name, database, key), blob);
+    omap_put(&b->keys, key_name(&b->name, database, key), blob);
     return (struct script_key_use *)(void *)blob->data;
 }
 

@@ -26,13 +26,6 @@
 /* Limits the number of keys that one PREPARE locks. */
 #define SHARD_TXN_LOCKS LIMIT_OLD_KEYS
 
-/* Returns a key for maps in memory whose order does not matter. */
-static inline struct bytes txn_id_name(const struct txn_id *id)
-{
-    _Static_assert(sizeof *id == 2 * sizeof(uint64_t), "an id has no padding");
-    return bytes_of(id, sizeof *id);
-}
-
 /* ---- shard_keys.c ---------------------------------------------------------------------------- */
 
 /*

@@ -32,18 +32,12 @@
 
 static struct bytes order_token_name(struct lock_queue *h, uint64_t order_token)
 {
-    return shard_key_name(&h->name, NAME_ORDER_TOKEN, bytes_of(&order_token, sizeof order_token));
+    return key_name(&h->name, NAME_ORDER_TOKEN, bytes_of(&order_token, sizeof order_token));
 }
 
 static struct bytes database_name(struct lock_queue *h, uint8_t database)
 {
-    return shard_key_name(&h->name, NAME_DATABASE, bytes_of(&database, 1));
-}
-
-static bool has(const struct omap *names, struct bytes name)
-{
-    struct omap_item item;
-    return omap_get(names, name, &item);
+    return key_name(&h->name, NAME_DATABASE, bytes_of(&database, 1));
 }
 
 void lock_queue_init(struct shard *s)
@@ -124,7 +118,7 @@ static bool reserve_key(void *ctx, uint8_t database, struct bytes key, bool is_w
     struct lock_queue *h = &r->shard->lock_queue;
     (void)is_written;
     reservations_add(&h->reserved,
-                     shard_key_name(&h->name, database, key),
+                     key_name(&h->name, database, key),
                      r->node,
                      env_now_us(r->shard->env));
     return true;
@@ -143,9 +137,8 @@ static bool release_key(void *ctx, uint8_t database, struct bytes key, bool is_w
     struct reserving *r = ctx;
     struct lock_queue *h = &r->shard->lock_queue;
     (void)is_written;
-    r->had_any =
-        reservations_release(&h->reserved, shard_key_name(&h->name, database, key), r->node) ||
-        r->had_any;
+    r->had_any = reservations_release(&h->reserved, key_name(&h->name, database, key), r->node) ||
+                 r->had_any;
     return true;
 }
 
@@ -183,7 +176,7 @@ static bool expect_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
 {
     const struct expecting *e = ctx;
     (void)is_written;
-    expect_name(e, shard_key_name(&e->shard->lock_queue.name, database, key));
+    expect_name(e, key_name(&e->shard->lock_queue.name, database, key));
     return true;
 }
 
@@ -191,7 +184,7 @@ static bool expect_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
 static bool has_any_of(struct lock_queue *h, const struct omap *names, uint8_t database)
 {
     struct omap_item item;
-    return has(names, database_name(h, database)) ||
+    return omap_has(names, database_name(h, database)) ||
            (omap_seek(names, bytes_of(&database, 1), &item) && item.key.data[0] == database);
 }
 
@@ -200,9 +193,9 @@ static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_w
 {
     struct lock_queue *h = &((struct shard *)ctx)->lock_queue;
     (void)is_written;
-    return !has(&h->names, database_name(h, database)) &&
-           !has(&h->names, shard_key_name(&h->name, database, key)) &&
-           !has(&h->reserved.names, shard_key_name(&h->name, database, key)) &&
+    return !omap_has(&h->names, database_name(h, database)) &&
+           !omap_has(&h->names, key_name(&h->name, database, key)) &&
+           !omap_has(&h->reserved.names, key_name(&h->name, database, key)) &&
            !script_key_is_held(ctx, database, key, h->ticket);
 }
 
@@ -292,10 +285,10 @@ bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key)
     if (shard_has_lock(s, database, key)) {
         return true;
     }
-    return (h->tail_count > 0 && (has(&h->tail, database_name(h, database)) ||
-                                  has(&h->tail, shard_key_name(&h->name, database, key)))) ||
+    return (h->tail_count > 0 && (omap_has(&h->tail, database_name(h, database)) ||
+                                  omap_has(&h->tail, key_name(&h->name, database, key)))) ||
            (h->reserved.names.count > 0 &&
-            has(&h->reserved.names, shard_key_name(&h->name, database, key)));
+            omap_has(&h->reserved.names, key_name(&h->name, database, key)));
 }
 
 static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -306,8 +299,8 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
     if (lock_queue_is_taken(s, database, key) || script_key_is_held(s, database, key, h->ticket)) {
         return false;
     }
-    return h->write_count == 0 || (!has(&h->names, database_name(h, database)) &&
-                                   !has(&h->names, shard_key_name(&h->name, database, key)));
+    return h->write_count == 0 || (!omap_has(&h->names, database_name(h, database)) &&
+                                   !omap_has(&h->names, key_name(&h->name, database, key)));
 }
 
 /*
@@ -349,7 +342,7 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
         return false;
     }
     if (h->is_inheriting ||
-        (r->order_token != 0 && has(&h->names, order_token_name(h, r->order_token)))) {
+        (r->order_token != 0 && omap_has(&h->names, order_token_name(h, r->order_token)))) {
         return true;
     }
     uint32_t databases = shard_any_database(shard_databases(s, c));
@@ -362,7 +355,7 @@ static bool add_name(void *ctx, uint8_t database, struct bytes key, bool is_writ
 {
     struct shard *s = ctx;
     (void)is_written;
-    omap_put(&s->lock_queue.names, shard_key_name(&s->lock_queue.name, database, key), NULL);
+    omap_put(&s->lock_queue.names, key_name(&s->lock_queue.name, database, key), NULL);
     return true;
 }
 
@@ -513,7 +506,7 @@ bool lock_queue_has_order_token(struct shard *s, uint64_t order_token)
 {
     struct lock_queue *h = &s->lock_queue;
     return h->read_count > 0 && order_token != 0 &&
-           has(&h->order_tokens, order_token_name(h, order_token));
+           omap_has(&h->order_tokens, order_token_name(h, order_token));
 }
 
 bool lock_queue_read(struct shard *s,

@@ -85,9 +85,8 @@ static void row_put(struct participant *p, const struct txn_id *id, struct blob 
 {
     uint8_t key[ROW_KEY_BYTES];
     struct bytes name = row_key(id, key);
-    struct omap_item item;
-    if (!omap_get(&p->unsaved, name, &item)) {
-        bool is_saved = omap_get(&p->rows, name, &item);
+    if (!omap_has(&p->unsaved, name)) {
+        bool is_saved = omap_has(&p->rows, name);
         omap_put(&p->unsaved, name, is_saved ? NULL : blob_ref(p->fresh));
     }
     omap_put(&p->rows, name, value);
@@ -508,13 +507,12 @@ uint32_t participant_own_databases(const struct participant *p, const struct txn
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         struct bytes holders = holder_of_database(p, i);
         uint8_t key[PIECE_KEY_BYTES];
-        struct omap_item item;
         if (holders.size == 0) {
             continue;
         }
         struct txn_id id = row_id(bytes_of(holders.data, ROW_KEY_BYTES));
         bool is_own = id.node == head->node && id.start_number == head->start_number &&
-                      omap_get(&p->pieces, piece_key(head, id.sequence, key), &item);
+                      omap_has(&p->pieces, piece_key(head, id.sequence, key));
         databases |= is_own ? 1u << i : 0;
     }
     return databases;

@@ -248,7 +248,7 @@ static bool add_lock(void *ctx, uint8_t database, struct bytes key, bool is_writ
         l->exclusive |= is_written ? 1u << database : 0;
         return true;
     }
-    struct bytes name = shard_key_name(&l->name, database, key);
+    struct bytes name = key_name(&l->name, database, key);
     bool is_there = omap_get(&l->map, name, &item);
     if (!is_there || (is_written && item.value == NULL)) {
         omap_put(&l->map, name, is_written ? blob_create(0) : NULL);
