@@ -106,8 +106,7 @@ void denials_write_reply(const struct denials *d,
         const struct entry *e = entry_of(link);
         uint64_t age_ms = (now_us - e->at_us) / MS_US;
         resp_write_map(reply, resp, 7);
-        resp_write_bulk_text(reply, "count");
-        resp_write_integer(reply, (int64_t)e->count);
+        resp_field_integer(reply, "count", (int64_t)e->count);
         write_field(reply, "reason", bytes_of_text(reasons[e->denial.reason]));
         write_field(reply, "context", bytes_of_text(e->denial.context));
         write_field(reply, "object", e->denial.object);

@@ -75,12 +75,9 @@ static void write_selector(const struct selector *s, struct buf *reply)
     struct buf keys;
     buf_init(&keys, SIZE_MAX / 2);
     append_keys(s->keys, &keys);
-    resp_write_bulk_text(reply, "commands");
-    resp_write_bulk(reply, s->commands);
-    resp_write_bulk_text(reply, "keys");
-    resp_write_bulk(reply, buf_bytes(&keys));
-    resp_write_bulk_text(reply, "channels");
-    resp_write_bulk(reply, shown_channels(s->channels));
+    resp_field_bulk(reply, "commands", s->commands);
+    resp_field_bulk(reply, "keys", buf_bytes(&keys));
+    resp_field_bulk(reply, "channels", shown_channels(s->channels));
     buf_deinit(&keys);
 }
 

@@ -11,18 +11,6 @@
 #define LIST_BYTES_MAX (1u * MIB)
 #define CURSOR_SLOT_SHIFT 32u
 
-static void write_number(struct buf *out, const char *field, uint64_t number)
-{
-    resp_write_bulk_text(out, field);
-    resp_write_integer(out, (int64_t)number);
-}
-
-static void write_text(struct buf *out, const char *field, struct bytes text)
-{
-    resp_write_bulk_text(out, field);
-    resp_write_bulk(out, text);
-}
-
 /* ---- one lock -------------------------------------------------------------------------------- */
 
 static struct bytes mode_of_claim(const struct claim *c)
@@ -59,15 +47,15 @@ static void write_holder(const struct lock_table *t,
                          const struct lock_call *call,
                          struct buf *out)
 {
-    write_text(out, "owner", c != NULL ? c->owner : (struct bytes){0});
+    resp_field_bulk(out, "owner", c != NULL ? c->owner : (struct bytes){0});
     resp_write_bulk_text(out, "token");
     if (c != NULL) {
         lock_write_token(out, c->token);
     } else {
         resp_write_null(out, call->resp);
     }
-    write_number(out, "lease_ms", c != NULL ? lease_left_ms(t, claim_term_lease(c)) : 0);
-    write_number(out, "held_ms", c != NULL ? age_ms(c, call) : 0);
+    resp_field_count(out, "lease_ms", c != NULL ? lease_left_ms(t, claim_term_lease(c)) : 0);
+    resp_field_count(out, "held_ms", c != NULL ? age_ms(c, call) : 0);
 }
 
 static void write_holders(const struct lock_table *t,
@@ -96,9 +84,9 @@ static void write_waiters(const struct lock *l, const struct lock_call *call)
     list_each(link, &l->waiters) {
         const struct claim *c = claim_of(link);
         resp_write_map(call->reply, call->resp, 3);
-        write_text(call->reply, "owner", c->owner);
-        write_text(call->reply, "mode", mode_of_claim(c));
-        write_number(call->reply, "waited_ms", age_ms(c, call));
+        resp_field_bulk(call->reply, "owner", c->owner);
+        resp_field_bulk(call->reply, "mode", mode_of_claim(c));
+        resp_field_count(call->reply, "waited_ms", age_ms(c, call));
     }
 }
 
@@ -110,10 +98,10 @@ void lock_show(struct lock_table *t, const struct lock_request *r, const struct 
         return;
     }
     resp_write_map(call->reply, call->resp, 6);
-    write_text(call->reply, "name", l->name);
-    write_text(call->reply, "mode", mode_of(l));
-    write_number(call->reply, "permits", l->permits);
-    write_number(call->reply, "delay_ms", delay_ms(t, l));
+    resp_field_bulk(call->reply, "name", l->name);
+    resp_field_bulk(call->reply, "mode", mode_of(l));
+    resp_field_count(call->reply, "permits", l->permits);
+    resp_field_count(call->reply, "delay_ms", delay_ms(t, l));
     write_holders(t, l, call);
     write_waiters(l, call);
 }
@@ -125,13 +113,13 @@ static void write_summary(const struct lock_table *t,
                           struct buf *out)
 {
     resp_write_map(out, call->resp, 10);
-    write_text(out, "name", l->name);
-    write_text(out, "mode", mode_of(l));
+    resp_field_bulk(out, "name", l->name);
+    resp_field_bulk(out, "mode", mode_of(l));
     write_holder(t, l->holder_count > 0 ? claim_of(l->holders.next) : NULL, call, out);
-    write_number(out, "holders", l->holder_count);
-    write_number(out, "permits", l->permits);
-    write_number(out, "waiters", l->waiter_count);
-    write_number(out, "delay_ms", delay_ms(t, l));
+    resp_field_count(out, "holders", l->holder_count);
+    resp_field_count(out, "permits", l->permits);
+    resp_field_count(out, "waiters", l->waiter_count);
+    resp_field_count(out, "delay_ms", delay_ms(t, l));
 }
 
 /* ---- one session ----------------------------------------------------------------------------- */

@@ -83,18 +83,6 @@ static void look(struct ring_view *view, const struct map *map)
     }
 }
 
-static void write_text(struct buf *out, const char *name, const char *text)
-{
-    resp_write_bulk_text(out, name);
-    resp_write_bulk_text(out, text);
-}
-
-static void write_number(struct buf *out, const char *name, uint32_t number)
-{
-    resp_write_bulk_text(out, name);
-    resp_write_integer(out, number);
-}
-
 static void write_holder(struct ring *r, uint32_t n)
 {
     const struct map_profile *profile = &map_node(r->map, n)->profile;
@@ -103,15 +91,15 @@ static void write_holder(struct ring *r, uint32_t n)
     (void)snprintf(share, sizeof share, "%.1f", r->view.shares[n]);
     r->row_count++;
     resp_write_map(out, RESP3, 9);
-    write_number(out, "node", n);
-    write_text(out, "client", profile->client);
-    write_text(out, "zone", profile->zone);
-    write_text(out, "host", profile->host);
-    write_number(out, "weight", profile->weight);
+    resp_field_count(out, "node", n);
+    resp_field_text(out, "client", profile->client);
+    resp_field_text(out, "zone", profile->zone);
+    resp_field_text(out, "host", profile->host);
+    resp_field_count(out, "weight", profile->weight);
     resp_write_bulk_text(out, "share");
     resp_write_double_text(out, RESP3, bytes_of_text(share));
-    write_number(out, "copies", r->view.copies[n]);
-    write_number(out, "leads", r->view.leads[n]);
+    resp_field_count(out, "copies", r->view.copies[n]);
+    resp_field_count(out, "leads", r->view.leads[n]);
     resp_write_bulk_text(out, "groups");
     resp_write_array(out, r->view.copies[n]);
     for (uint32_t g = 1; g < r->map->group_count; g++) {
@@ -184,15 +172,15 @@ static void write_move(void *ctx, const struct move *m)
     uint32_t from = next_giver(f, m->group);
     f->ring->row_count++;
     resp_write_map(out, RESP3, 4);
-    write_number(out, "group", m->group);
+    resp_field_count(out, "group", m->group);
     resp_write_bulk_text(out, "from");
     if (from != 0) {
         resp_write_integer(out, from);
     } else {
         resp_write_null(out, RESP3);
     }
-    write_number(out, "to", m->node);
-    write_text(out, "reason", m->reason);
+    resp_field_count(out, "to", m->node);
+    resp_field_text(out, "reason", m->reason);
 }
 
 static void note_absent(const struct map *map)

@@ -235,3 +235,26 @@ void resp_write_verbatim(struct buf *out, int version, const char *format, struc
     char prefix[4] = {format[0], format[1], format[2], ':'};
     write_framed(out, '=', bytes_of(prefix, sizeof(prefix)), bytes);
 }
+
+void resp_field_integer(struct buf *out, const char *name, int64_t value)
+{
+    resp_write_bulk_text(out, name);
+    resp_write_integer(out, value);
+}
+
+void resp_field_bulk(struct buf *out, const char *name, struct bytes value)
+{
+    resp_write_bulk_text(out, name);
+    resp_write_bulk(out, value);
+}
+
+void resp_field_text(struct buf *out, const char *name, const char *value)
+{
+    resp_write_bulk_text(out, name);
+    resp_write_bulk_text(out, value);
+}
+
+void resp_field_count(struct buf *out, const char *name, uint64_t value)
+{
+    resp_field_integer(out, name, (int64_t)value);
+}

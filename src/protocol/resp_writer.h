@@ -51,4 +51,10 @@ void resp_write_bool(struct buf *out, int version, bool value);
 /* format has three letters, "txt" or "mkd". In RESP2 the text becomes a bulk string. */
 void resp_write_verbatim(struct buf *out, int version, const char *format, struct bytes bytes);
 
+/* These write a name and its value, as one pair of a map. */
+void resp_field_integer(struct buf *out, const char *name, int64_t value);
+void resp_field_bulk(struct buf *out, const char *name, struct bytes value);
+void resp_field_text(struct buf *out, const char *name, const char *value);
+void resp_field_count(struct buf *out, const char *name, uint64_t value);
+
 #endif

@@ -273,8 +273,7 @@ enum command_result client_trackinginfo_run(struct command_call *call)
     resp_write_map(call->reply, call->resp, 3);
     resp_write_bulk_text(call->reply, "flags");
     write_flags(call, t);
-    resp_write_bulk_text(call->reply, "redirect");
-    resp_write_integer(call->reply, client_redirect(call->client));
+    resp_field_integer(call->reply, "redirect", client_redirect(call->client));
     resp_write_bulk_text(call->reply, "prefixes");
     resp_write_array(call->reply, t != NULL ? t->prefix_count : 0);
     if (t != NULL) {

@@ -184,19 +184,6 @@ static enum command_result map_swap_run(struct command_call *call)
 
 /* ---- writers --------------------------------------------------------------------------------- */
 
-static void write_text(struct buf *reply, const char *name, const char *text)
-{
-    resp_write_bulk_text(reply, name);
-    resp_write_bulk_text(reply, text);
-}
-
-static void write_number(struct buf *reply, const char *name, uint64_t value)
-{
-    ensure(value <= INT64_MAX);
-    resp_write_bulk_text(reply, name);
-    resp_write_integer(reply, (int64_t)value);
-}
-
 static void write_flag(struct buf *reply, int resp, const char *name, bool value)
 {
     resp_write_bulk_text(reply, name);
@@ -211,7 +198,7 @@ static void write_known(struct buf *reply,
                         uint64_t value)
 {
     if (is_known) {
-        write_number(reply, name, value);
+        resp_field_count(reply, name, value);
         return;
     }
     resp_write_bulk_text(reply, name);
@@ -230,22 +217,22 @@ static void write_nodes(struct buf *reply, const char *name, const struct cluste
 void cluster_write_status(struct buf *reply, int resp, const struct cluster_status *status)
 {
     resp_write_map(reply, resp, 16);
-    write_text(reply, "cluster_id", status->cluster_id);
-    write_number(reply, "node", status->node);
-    write_number(reply, "nodes", status->node_count);
-    write_number(reply, "groups", status->group_count);
+    resp_field_text(reply, "cluster_id", status->cluster_id);
+    resp_field_count(reply, "node", status->node);
+    resp_field_count(reply, "nodes", status->node_count);
+    resp_field_count(reply, "groups", status->group_count);
     write_flag(reply, resp, "formed", status->is_formed);
-    write_number(reply, "leaders", status->groups_led);
-    write_number(reply, "groups_without_leader", status->groups_without_leader);
-    write_number(reply, "disks_full", status->disks_full);
+    resp_field_count(reply, "leaders", status->groups_led);
+    resp_field_count(reply, "groups_without_leader", status->groups_without_leader);
+    resp_field_count(reply, "disks_full", status->disks_full);
     write_flag(reply, resp, "healthy", status->is_healthy);
-    write_text(reply, "version", status->version);
-    write_number(reply, "uptime_seconds", status->uptime_s);
-    write_number(reply, "level", status->level);
+    resp_field_text(reply, "version", status->version);
+    resp_field_count(reply, "uptime_seconds", status->uptime_s);
+    resp_field_count(reply, "level", status->level);
     write_nodes(reply, "upgrades_awaited", &status->upgrades_awaited);
-    write_number(reply, "map_epoch", status->map_epoch);
-    write_number(reply, "moves", status->moves);
-    write_text(reply, "healing", status->healing);
+    resp_field_count(reply, "map_epoch", status->map_epoch);
+    resp_field_count(reply, "moves", status->moves);
+    resp_field_text(reply, "healing", status->healing);
 }
 
 void cluster_write_count(struct buf *reply, size_t count)
@@ -256,19 +243,19 @@ void cluster_write_count(struct buf *reply, size_t count)
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node)
 {
     resp_write_map(reply, resp, 13);
-    write_number(reply, "node", node->node);
-    write_text(reply, "peer", node->peer);
-    write_text(reply, "client", node->client);
+    resp_field_count(reply, "node", node->node);
+    resp_field_text(reply, "peer", node->peer);
+    resp_field_text(reply, "client", node->client);
     write_flag(reply, resp, "self", node->is_self);
     write_flag(reply, resp, "connected", node->is_connected);
-    write_number(reply, "leads", node->groups_led);
-    write_number(reply, "replicas", node->replicas);
+    resp_field_count(reply, "leads", node->groups_led);
+    resp_field_count(reply, "replicas", node->replicas);
     write_flag(reply, resp, "disk_full", node->is_disk_full);
-    write_text(reply, "state", node->state);
-    write_text(reply, "health", node->health);
-    write_text(reply, "zone", node->zone);
-    write_text(reply, "host", node->host);
-    write_number(reply, "weight", node->weight);
+    resp_field_text(reply, "state", node->state);
+    resp_field_text(reply, "health", node->health);
+    resp_field_text(reply, "zone", node->zone);
+    resp_field_text(reply, "host", node->host);
+    resp_field_count(reply, "weight", node->weight);
 }
 
 void cluster_write_group(struct buf *reply, int resp, const struct cluster_group *group)
@@ -283,8 +270,8 @@ void cluster_write_group(struct buf *reply, int resp, const struct cluster_group
     }
     bool is_here = group->is_here;
     resp_write_map(reply, resp, 14);
-    write_number(reply, "group", group->group);
-    write_text(reply, "slots", slots);
+    resp_field_count(reply, "group", group->group);
+    resp_field_text(reply, "slots", slots);
     write_known(reply, resp, "leader", group->leader != CLUSTER_NODE_NONE, group->leader);
     write_known(reply, resp, "term", is_here, group->term);
     write_nodes(reply, "replicas", &group->replicas);
@@ -294,9 +281,9 @@ void cluster_write_group(struct buf *reply, int resp, const struct cluster_group
     write_known(reply, resp, "learners", is_here, group->learners);
     write_flag(reply, resp, "here", is_here);
     write_nodes(reply, "voting", &group->voting);
-    write_number(reply, "reads_per_second", group->reads_per_second);
-    write_number(reply, "writes_per_second", group->writes_per_second);
-    write_number(reply, "bytes_per_second", group->bytes_per_second);
+    resp_field_count(reply, "reads_per_second", group->reads_per_second);
+    resp_field_count(reply, "writes_per_second", group->writes_per_second);
+    resp_field_count(reply, "bytes_per_second", group->bytes_per_second);
 }
 
 void cluster_write_transaction(struct buf *reply, int resp, const struct cluster_transaction *t)
@@ -310,17 +297,17 @@ void cluster_write_transaction(struct buf *reply, int resp, const struct cluster
                         t->sequence);
     ensure(size > 0 && (size_t)size < sizeof id);
     resp_write_map(reply, resp, 7);
-    write_text(reply, "id", id);
-    write_text(reply, "role", t->is_coordinator ? "coordinator" : "participant");
+    resp_field_text(reply, "id", id);
+    resp_field_text(reply, "role", t->is_coordinator ? "coordinator" : "participant");
     write_known(reply, resp, "group", !t->is_coordinator, t->group);
-    write_text(reply, "state", t->state);
-    write_number(reply, "age_ms", t->age_ms);
+    resp_field_text(reply, "state", t->state);
+    resp_field_count(reply, "age_ms", t->age_ms);
     resp_write_bulk_text(reply, "participants");
     resp_write_array(reply, t->participant_count);
     for (size_t i = 0; i < t->participant_count; i++) {
         resp_write_integer(reply, t->participants[i]);
     }
-    write_text(reply, "gateway", t->gateway);
+    resp_field_text(reply, "gateway", t->gateway);
 }
 
 void cluster_write_move(struct buf *reply, int resp, const struct cluster_move *move)
@@ -330,9 +317,9 @@ void cluster_write_move(struct buf *reply, int resp, const struct cluster_move *
     double part = is_known ? (double)move->rows / (double)move->rows_total : 0;
     double left_ms = part > 0 ? (double)elapsed_ms * (1 - part) / part : 0;
     resp_write_map(reply, resp, 8);
-    write_number(reply, "group", move->group);
-    write_number(reply, "node", move->node);
-    write_text(reply, "action", move->action);
+    resp_field_count(reply, "group", move->group);
+    resp_field_count(reply, "node", move->node);
+    resp_field_text(reply, "action", move->action);
     write_known(reply, resp, "percent", is_known, (uint64_t)(100 * part));
     write_known(reply, resp, "bytes", is_known, move->bytes);
     write_known(reply, resp, "bytes_per_second", is_known, move->bytes * 1000 / elapsed_ms);
@@ -341,16 +328,15 @@ void cluster_write_move(struct buf *reply, int resp, const struct cluster_move *
                 "seconds_left",
                 part > 0 && left_ms < INT32_MAX,
                 left_ms < INT32_MAX ? (uint64_t)(left_ms + 999) / 1000 : 0);
-    write_text(reply, "reason", move->reason);
+    resp_field_text(reply, "reason", move->reason);
 }
 
 void cluster_write_place(struct buf *reply, int resp, const struct cluster_place *place)
 {
     resp_write_map(reply, resp, 5);
-    resp_write_bulk_text(reply, "key");
-    resp_write_bulk(reply, place->key);
-    write_number(reply, "slot", place->slot);
-    write_number(reply, "group", place->group);
+    resp_field_bulk(reply, "key", place->key);
+    resp_field_count(reply, "slot", place->slot);
+    resp_field_count(reply, "group", place->group);
     write_known(reply, resp, "leader", place->leader != CLUSTER_NODE_NONE, place->leader);
     write_nodes(reply, "replicas", &place->replicas);
 }

@@ -102,8 +102,9 @@ static enum command_result ping_run(struct command_call *call)
     }
     if (client_only_listens(call->client)) {
         resp_write_array(call->reply, 2);
-        resp_write_bulk_text(call->reply, "pong");
-        resp_write_bulk(call->reply, call->arg_count == 2 ? call->args[1] : bytes_of_text(""));
+        resp_field_bulk(call->reply,
+                        "pong",
+                        call->arg_count == 2 ? call->args[1] : bytes_of_text(""));
     } else if (call->arg_count == 2) {
         resp_write_bulk(call->reply, call->args[1]);
     } else {
@@ -174,18 +175,12 @@ static void hello_reply(struct command_call *call)
     struct buf *out = call->reply;
     uint8_t resp = call->client->resp;
     resp_write_map(out, resp, 7);
-    resp_write_bulk_text(out, "server");
-    resp_write_bulk_text(out, "redis");
-    resp_write_bulk_text(out, "version");
-    resp_write_bulk_text(out, COMMAND_REDIS_VERSION);
-    resp_write_bulk_text(out, "proto");
-    resp_write_integer(out, resp);
-    resp_write_bulk_text(out, "id");
-    resp_write_integer(out, (int64_t)call->client->id);
-    resp_write_bulk_text(out, "mode");
-    resp_write_bulk_text(out, "standalone");
-    resp_write_bulk_text(out, "role");
-    resp_write_bulk_text(out, "master");
+    resp_field_text(out, "server", "redis");
+    resp_field_text(out, "version", COMMAND_REDIS_VERSION);
+    resp_field_integer(out, "proto", resp);
+    resp_field_integer(out, "id", (int64_t)call->client->id);
+    resp_field_text(out, "mode", "standalone");
+    resp_field_text(out, "role", "master");
     resp_write_bulk_text(out, "modules");
     resp_write_array(out, 0);
 }

@@ -210,21 +210,14 @@ size_t hot_keys_merge(struct hot_key *keys, size_t count)
     return kept;
 }
 
-static void write_number(struct buf *reply, const char *name, uint64_t value)
-{
-    resp_write_bulk_text(reply, name);
-    resp_write_integer(reply, (int64_t)value);
-}
-
 void hot_keys_write(struct buf *reply, int resp, const struct hot_key *key, uint32_t group)
 {
     resp_write_map(reply, resp, 6);
-    resp_write_bulk_text(reply, "key");
-    resp_write_bulk(reply, key->start);
-    write_number(reply, "database", key->database);
-    write_number(reply, "group", group);
-    write_number(reply, "reads_per_second", rounded(key->reads));
-    write_number(reply, "writes_per_second", rounded(key->writes));
+    resp_field_bulk(reply, "key", key->start);
+    resp_field_count(reply, "database", key->database);
+    resp_field_count(reply, "group", group);
+    resp_field_count(reply, "reads_per_second", rounded(key->reads));
+    resp_field_count(reply, "writes_per_second", rounded(key->writes));
     resp_write_bulk_text(reply, "truncated");
     resp_write_bool(reply, resp, key->size > key->start.size);
 }

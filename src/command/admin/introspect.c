@@ -228,23 +228,15 @@ static void write_search(struct command_call *call, const char *name, const char
 {
     resp_write_bulk_text(call->reply, name);
     resp_write_map(call->reply, call->resp, 2);
-    resp_write_bulk_text(call->reply, "type");
-    resp_write_bulk_text(call->reply, type);
+    resp_field_text(call->reply, "type", type);
     resp_write_bulk_text(call->reply, "spec");
-}
-
-static void write_number(struct buf *out, const char *name, int64_t value)
-{
-    resp_write_bulk_text(out, name);
-    resp_write_integer(out, value);
 }
 
 static void begin_key_spec(struct command_call *call, struct bytes access, const char *note)
 {
     resp_write_map(call->reply, call->resp, note != NULL ? 4 : 3);
     if (note != NULL) {
-        resp_write_bulk_text(call->reply, "notes");
-        resp_write_bulk_text(call->reply, note);
+        resp_field_text(call->reply, "notes", note);
     }
     resp_write_bulk_text(call->reply, "flags");
     getkeys_write_words(call, access);
@@ -254,9 +246,9 @@ static void write_range(struct command_call *call, int last, int step)
 {
     write_search(call, "find_keys", "range");
     resp_write_map(call->reply, call->resp, 3);
-    write_number(call->reply, "lastkey", last);
-    write_number(call->reply, "keystep", step);
-    write_number(call->reply, "limit", 0);
+    resp_field_integer(call->reply, "lastkey", last);
+    resp_field_integer(call->reply, "keystep", step);
+    resp_field_integer(call->reply, "limit", 0);
 }
 
 static void write_key_spec(struct command_call *call,
@@ -267,16 +259,16 @@ static void write_key_spec(struct command_call *call,
     begin_key_spec(call, access, keys->note);
     write_search(call, "begin_search", "index");
     resp_write_map(out, call->resp, 1);
-    write_number(out, "index", keys->is_counted ? keys->first - 1 : keys->first);
+    resp_field_integer(out, "index", keys->is_counted ? keys->first - 1 : keys->first);
     if (!keys->is_counted) {
         write_range(call, keys->last < 0 ? keys->last : keys->last - keys->first, keys->step);
         return;
     }
     write_search(call, "find_keys", "keynum");
     resp_write_map(out, call->resp, 3);
-    write_number(out, "keynumidx", 0);
-    write_number(out, "firstkey", 1);
-    write_number(out, "keystep", keys->step);
+    resp_field_integer(out, "keynumidx", 0);
+    resp_field_integer(out, "firstkey", 1);
+    resp_field_integer(out, "keystep", keys->step);
 }
 
 static void write_option_spec(struct command_call *call, const struct command_option_key *option)
@@ -292,9 +284,8 @@ static void write_option_spec(struct command_call *call, const struct command_op
     }
     write_search(call, "begin_search", "keyword");
     resp_write_map(out, call->resp, 2);
-    resp_write_bulk_text(out, "keyword");
-    resp_write_bulk_text(out, option->keyword);
-    write_number(out, "startfrom", option->start_from);
+    resp_field_text(out, "keyword", option->keyword);
+    resp_field_integer(out, "startfrom", option->start_from);
     write_range(call, 0, 1);
 }
 

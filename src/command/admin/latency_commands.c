@@ -410,8 +410,7 @@ static void write_histogram(const struct stat_stage *time, uint8_t resp, struct 
         steps += time->buckets[i] > 0 ? 1 : 0;
     }
     resp_write_map(out, resp, 2);
-    resp_write_bulk_text(out, "calls");
-    resp_write_integer(out, (int64_t)time->count);
+    resp_field_integer(out, "calls", (int64_t)time->count);
     resp_write_bulk_text(out, "histogram_usec");
     resp_write_map(out, resp, steps);
     uint64_t calls = 0;

@@ -236,8 +236,7 @@ static void write_matches(struct command_call *call,
             }
         }
     }
-    resp_write_bulk_text(call->reply, "len");
-    resp_write_integer(call->reply, (int64_t)lcs_length(l));
+    resp_field_integer(call->reply, "len", (int64_t)lcs_length(l));
 }
 
 /* ---- LCS ------------------------------------------------------------------------------------- */

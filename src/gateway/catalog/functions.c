@@ -58,8 +58,7 @@ static void write_functions(struct catalog_job *job, struct bytes functions)
     resp_write_array(out, count);
     while (library_function_take(&functions, &f)) {
         resp_write_map(out, job->resp, 3);
-        resp_write_bulk_text(out, "name");
-        resp_write_bulk(out, f.name);
+        resp_field_bulk(out, "name", f.name);
         resp_write_bulk_text(out, "description");
         if (f.has_description) {
             resp_write_bulk(out, f.description);
@@ -75,15 +74,12 @@ static void write_library(struct catalog_job *job, const struct library *library
 {
     struct buf *out = &job->out;
     resp_write_map(out, job->resp, has_code ? 4 : 3);
-    resp_write_bulk_text(out, "library_name");
-    resp_write_bulk(out, library->name);
-    resp_write_bulk_text(out, "engine");
-    resp_write_bulk_text(out, "LUA");
+    resp_field_bulk(out, "library_name", library->name);
+    resp_field_text(out, "engine", "LUA");
     resp_write_bulk_text(out, "functions");
     write_functions(job, library->functions);
     if (has_code) {
-        resp_write_bulk_text(out, "library_code");
-        resp_write_bulk(out, library->text);
+        resp_field_bulk(out, "library_code", library->text);
     }
 }
 
@@ -187,16 +183,16 @@ static void write_running(struct catalog_job *job)
     }
     size_t count = script->arg_count < SHOWN_ARGS ? script->arg_count : SHOWN_ARGS;
     resp_write_map(out, job->resp, 3);
-    resp_write_bulk_text(out, "name");
-    resp_write_bulk(out, script->function);
+    resp_field_bulk(out, "name", script->function);
     resp_write_bulk_text(out, "command");
     resp_write_array(out, count);
     for (size_t i = 0; i < count; i++) {
         struct bytes arg = script->args[i];
         resp_write_bulk(out, bytes_of(arg.data, arg.size < SHOWN_BYTES ? arg.size : SHOWN_BYTES));
     }
-    resp_write_bulk_text(out, "duration_ms");
-    resp_write_integer(out, (int64_t)((env_now_us(o->env) - script->started_us) / MS_US));
+    resp_field_integer(out,
+                       "duration_ms",
+                       (int64_t)((env_now_us(o->env) - script->started_us) / MS_US));
 }
 
 void catalog_function_stats(struct catalog_job *job)
@@ -213,8 +209,6 @@ void catalog_function_stats(struct catalog_job *job)
     resp_write_map(out, job->resp, 1);
     resp_write_bulk_text(out, "LUA");
     resp_write_map(out, job->resp, 2);
-    resp_write_bulk_text(out, "libraries_count");
-    resp_write_integer(out, (int64_t)set->names.count);
-    resp_write_bulk_text(out, "functions_count");
-    resp_write_integer(out, (int64_t)set->functions.count);
+    resp_field_integer(out, "libraries_count", (int64_t)set->names.count);
+    resp_field_integer(out, "functions_count", (int64_t)set->functions.count);
 }

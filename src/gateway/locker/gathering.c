@@ -109,14 +109,10 @@ static bool take_session(struct gathering *g, const struct call *c, struct bytes
 static void write_info(const struct gathering *g, struct buf *out)
 {
     resp_write_map(out, g->errand.resp, 6);
-    resp_write_bulk_text(out, "id");
-    resp_write_bulk(out, g->errand.asked.owner);
-    resp_write_bulk_text(out, "name");
-    resp_write_bulk(out, buf_bytes(&g->name));
-    resp_write_bulk_text(out, "ttl_ms");
-    resp_write_integer(out, lock_session_ttl(g->errand.asked.owner));
-    resp_write_bulk_text(out, "lease_ms");
-    resp_write_integer(out, g->left_ms);
+    resp_field_bulk(out, "id", g->errand.asked.owner);
+    resp_field_bulk(out, "name", buf_bytes(&g->name));
+    resp_field_integer(out, "ttl_ms", lock_session_ttl(g->errand.asked.owner));
+    resp_field_integer(out, "lease_ms", g->left_ms);
     resp_write_bulk_text(out, "holds");
     write_values(out, &g->listed);
     resp_write_bulk_text(out, "awaits");
