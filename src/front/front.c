@@ -7,12 +7,6 @@ static struct connection *dirty_of(struct list *link)
     return container_of(link, struct connection, session.dirty_link);
 }
 
-/* This timer exists only to cause another turn. */
-static void again_due(struct env_timer *timer)
-{
-    (void)timer;
-}
-
 enum status front_start(struct front *f,
                         struct server *server,
                         const struct front_options *options,
@@ -20,7 +14,7 @@ enum status front_start(struct front *f,
 {
     *f = (struct front){.env = server->env, .server = server, .options = *options};
     list_init(&f->unflushed);
-    f->again.cb = again_due;
+    f->again.cb = env_timer_do_nothing;
     server->front = &connection_front;
     return front_listen(f, error);
 }

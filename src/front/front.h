@@ -45,8 +45,6 @@ struct front {
     struct env_timer idle_timer;
     struct env_timer stuck_timer;
     struct env_timer again; /* forces a turn when there is work that no event will announce */
-    bool is_watching_idle;  /* idle_timer runs */
-    bool is_watching_stuck; /* stuck_timer runs */
     bool is_out_of_time;    /* stopping has taken SERVER_STOP_LIMIT_MS */
     bool is_over_budget;    /* over the memory budget: no socket is read */
     bool is_above_max;      /* over server_memory_max(): no read command starts */

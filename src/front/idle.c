@@ -41,7 +41,6 @@ static void idle_due(struct env_timer *timer)
     struct front *f = container_of(timer, struct front, idle_timer);
     uint64_t timeout_us = server_settings(f->server)->client_timeout_s * SECOND_US;
     uint64_t now_us = env_now_us(f->env);
-    f->is_watching_idle = false;
     list_each(link, &f->server->sessions) {
         struct connection *c = connection_of(link);
         note_progress(c, now_us);
@@ -55,10 +54,8 @@ static void idle_due(struct env_timer *timer)
 
 void front_mind_idle(struct front *f)
 {
-    if (!f->is_watching_idle && !f->server->is_stopping &&
-        server_settings(f->server)->client_timeout_s > 0) {
-        f->is_watching_idle = true;
+    if (!f->server->is_stopping && server_settings(f->server)->client_timeout_s > 0) {
         f->idle_timer.cb = idle_due;
-        env_timer_start(f->env, &f->idle_timer, IDLE_CHECK_MS);
+        env_timer_start_if_idle(f->env, &f->idle_timer, IDLE_CHECK_MS);
     }
 }

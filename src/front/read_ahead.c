@@ -52,7 +52,6 @@ static void stuck_due(struct env_timer *timer)
 {
     struct front *f = container_of(timer, struct front, stuck_timer);
     uint64_t now_us = env_now_us(f->env);
-    f->is_watching_stuck = false;
     list_each(link, &f->server->sessions) {
         struct connection *c = connection_of(link);
         if (!c->session.is_closing && c->is_sending) {
@@ -68,9 +67,8 @@ static void stuck_due(struct env_timer *timer)
 
 void front_mind_stuck(struct front *f)
 {
-    if (!f->is_watching_stuck && !f->server->is_stopping) {
-        f->is_watching_stuck = true;
+    if (!f->server->is_stopping) {
         f->stuck_timer.cb = stuck_due;
-        env_timer_start(f->env, &f->stuck_timer, STUCK_MS);
+        env_timer_start_if_idle(f->env, &f->stuck_timer, STUCK_MS);
     }
 }
