@@ -1,7 +1,6 @@
 /* SUBSCRIBE, PUBLISH, PUBSUB and their kind. They run on the gateway, with its src/pubsub. */
 #include "command/pubsub.h"
 
-#include "base/assert.h"
 #include "base/level.h"
 #include "command/help.h"
 #include "protocol/resp_reply.h"

@@ -3,7 +3,6 @@
 
 #include "base/assert.h"
 #include "base/codec.h"
-#include "base/mem.h"
 #include "consensus/engine_internal.h"
 
 /* A version byte and a count byte come first, and per member an 8-byte id and 1 if it votes. */

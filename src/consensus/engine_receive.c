@@ -1,5 +1,4 @@
 /* This file decides whether a received message is dropped, halts the member or reaches libraft. */
-#include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/engine_guards.h"
 #include "consensus/engine_internal.h"

@@ -7,7 +7,6 @@
 
 #include "adapters/uv/uv_env.h"
 #include "base/assert.h"
-#include "base/mem.h"
 #include "cluster/identity.h"
 #include "config/manual.h"
 #include "config/options.h"

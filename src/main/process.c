@@ -7,8 +7,6 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "base/limits.h"
-
 #define LINE_BYTES 256u
 
 static uint64_t micros(const struct timeval *time)

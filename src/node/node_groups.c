@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/mem.h"
-#include "data/slot.h"
 #include "node/node_internal.h"
 #include "placement/moves.h"
 

@@ -2,7 +2,6 @@
  * This file gets the changes of each group: from the replica here, or from those on other nodes,
  * the sources. It also is a source for other nodes, and finds the gaps of both (NOTIFY-3).
  */
-#include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
 #include "notify/notify_internal.h"

@@ -1,6 +1,5 @@
 /* This file keeps the trackers, and sends their invalidations in order with their replies. */
 #include "base/assert.h"
-#include "base/endian.h"
 #include "base/mem.h"
 #include "notify/notify_internal.h"
 #include "protocol/resp_writer.h"

@@ -1,7 +1,6 @@
 /* This file applies committed entries, with the same result on every replica and every replay. */
 #include "base/assert.h"
 #include "base/level.h"
-#include "protocol/resp_writer.h"
 #include "shard/task.h"
 #include "shard/txn/internal.h"
 

@@ -4,7 +4,6 @@
  */
 #include "base/assert.h"
 #include "base/level.h"
-#include "base/mem.h"
 #include "format/state_row.h"
 #include "keyspace/bands.h"
 #include "shard/shard_internal.h"

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "store/engine_rocks_internal.h"
 

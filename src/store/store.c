@@ -2,7 +2,6 @@
 #include "store/store.h"
 
 #include "base/assert.h"
-#include "base/endian.h"
 #include "store/store_internal.h"
 
 #define BUF_MAX (SIZE_MAX / 2)

@@ -1,6 +1,5 @@
 /* Workers read the rows that are not cached, so that the loop never waits for the disk. */
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "store/store_internal.h"
 

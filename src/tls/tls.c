@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
 #include "tls/tls_internal.h"
 

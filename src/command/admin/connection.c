@@ -1,5 +1,4 @@
 /* Commands about the connection itself. They run on the gateway. */
-#include "base/assert.h"
 #include "command/admin/client_name.h"
 #include "command/admin/login.h"
 #include "command/argument.h"

@@ -1,6 +1,5 @@
 /* COMMAND and its subcommands, answered entirely from the command table. */
 
-#include "base/assert.h"
 #include "base/glob.h"
 #include "command/argument.h"
 #include "command/command.h"

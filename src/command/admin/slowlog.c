@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <stdio.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
 #include "base/units.h"
 #include "command/secret.h"

@@ -1,5 +1,4 @@
 /* The MEMORY command: the memory usage of a key and of this node. */
-#include "base/assert.h"
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"

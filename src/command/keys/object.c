@@ -1,5 +1,4 @@
 /* The OBJECT command, which imitates what Redis reports about how it stores a value. */
-#include "base/assert.h"
 #include "base/level.h"
 #include "command/command.h"
 #include "command/help.h"

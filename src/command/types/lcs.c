@@ -3,7 +3,6 @@
 #include "base/mem.h"
 #include "command/argument.h"
 #include "command/types/bits.h"
-#include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result lcs_run(struct command_call *call);

@@ -14,7 +14,6 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/mem.h"
 #include "gateway/locker/internal.h"
 #include "lock/notice.h"
 #include "protocol/resp_writer.h"

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/assert.h"
 #include "base/mem.h"
 #include "data/slot.h"
 #include "gateway/router/internal.h"

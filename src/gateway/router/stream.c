@@ -1,8 +1,6 @@
 /* This file keeps a connection's commands in order with runs and sequences (ORD-7, DUP-3). */
 #include "base/assert.h"
-#include "base/mem.h"
 #include "gateway/router/internal.h"
-#include "protocol/resp_writer.h"
 
 /* Replies above this size are moved instead of copied. */
 #define REPLY_COPY_BYTES_MAX 4096u

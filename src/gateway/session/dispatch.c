@@ -5,7 +5,6 @@
 #include "base/units.h"
 #include "command/admin/admin.h"
 #include "command/admin/client_tracking.h"
-#include "command/admin/login.h"
 #include "command/pubsub.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"

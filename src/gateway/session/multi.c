@@ -6,7 +6,6 @@
 #include "gateway/session/multi.h"
 
 #include "base/assert.h"
-#include "base/mem.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
 

@@ -1,7 +1,6 @@
 /* This file gives the trace of a script to the statistics, the monitors and the client's tracker.
  */
 #include "base/level.h"
-#include "command/script/script.h"
 #include "gateway/session/internal.h"
 
 unsigned session_trace_parts(const struct session *session)

@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "format/script_message.h"
 #include "gateway/txn/internal.h"
-#include "protocol/resp_writer.h"
 
 static void on_read(struct call *c);
 

@@ -8,9 +8,7 @@
  * is discarded, and all rows are fetched again together with those, so that they are of one moment.
  */
 #include "base/assert.h"
-#include "base/endian.h"
 #include "base/level.h"
-#include "base/mem.h"
 #include "command/events.h"
 #include "gateway/txn/large.h"
 #include "protocol/resp_writer.h"

@@ -4,7 +4,6 @@
  * commands. Records under this node's earlier start numbers, and those of removed nodes, are
  * retired with CLOSE and END (TXN-12).
  */
-#include "base/assert.h"
 #include "base/mem.h"
 #include "gateway/txn/internal.h"
 

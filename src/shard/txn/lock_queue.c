@@ -10,7 +10,6 @@
  */
 #include "base/assert.h"
 #include "base/codec.h"
-#include "base/mem.h"
 #include "shard/txn/internal.h"
 
 /* Requests beyond these limits are refused, except that a single write may have any size. */

@@ -3,9 +3,7 @@
  * (TXN-1 to TXN-12, docs/transactions.md). The table of votes and locks is in participant.c.
  */
 #include "base/assert.h"
-#include "base/endian.h"
 #include "base/level.h"
-#include "base/mem.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
