@@ -76,7 +76,7 @@ struct session {
     struct session_deadline deadline;
     bool is_cut;       /* a final error was queued; all further replies are dropped */
     bool has_ended;    /* the client has ended its input */
-    bool is_gone;      /* closing or evicted, so no more commands start */
+    bool is_gone;      /* closing, evicted or ended while blocked; no more commands start */
     bool is_closing;   /* session_close was called; implies is_gone */
     bool is_released;  /* session_release was called; implies is_closing */
     bool has_claimed;  /* the connection is in server.claimants */
