@@ -44,11 +44,12 @@ static inline bool decoder_is_done(const struct decoder *d)
 static inline struct bytes decode_bytes(struct decoder *d, uint64_t size)
 {
     const uint8_t *front = d->rest.data;
-    decoder_require(d, size <= d->rest.size);
-    if (d->rest.size == 0) {
+    if (__builtin_expect(size > d->rest.size, 0)) {
+        decoder_require(d, false);
         return bytes_of(front, 0);
     }
-    d->rest = bytes_of(front + size, d->rest.size - (size_t)size);
+    /* Empty input may be NULL, to which not even 0 may be added. */
+    d->rest = bytes_of(size > 0 ? front + size : front, d->rest.size - (size_t)size);
     return bytes_of(front, (size_t)size);
 }
 
@@ -89,13 +90,15 @@ static inline bool decode_bool(struct decoder *d)
     return value == 1;
 }
 
-/* Skips up to eight reserved bytes. Returns false if one of them is set, as by a newer build. */
+/* Skips reserved bytes. Returns false if one of them is set, as by a newer build. */
 static inline bool decode_zeros(struct decoder *d, size_t size)
 {
-    uint64_t value = 0;
-    ensure(size <= sizeof value);
-    bytes_copy(&value, decode_bytes(d, size));
-    return value == 0;
+    struct bytes field = decode_bytes(d, size);
+    unsigned bits = 0;
+    for (size_t i = 0; i < field.size; i++) {
+        bits |= field.data[i];
+    }
+    return bits == 0;
 }
 
 /* Decodes what buf_append_sized has written. */
