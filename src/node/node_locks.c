@@ -1,5 +1,4 @@
-/* This file connects src/gateway/locker to the node, and sends the notices of the lock tables on.
- */
+/* This file connects the locker to the node, and sends the notices of the lock tables on. */
 #include "node/node_internal.h"
 
 void node_locks_create(struct node *node)

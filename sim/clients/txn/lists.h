@@ -1,5 +1,4 @@
-/* The commands that append to a dealer's list and read it, in each of its shapes (transactions.h).
- */
+/* These commands append to a dealer's list and read it, in each of its shapes (transactions.h). */
 #ifndef SIM_CLIENTS_TXN_LISTS_H
 #define SIM_CLIENTS_TXN_LISTS_H
 

@@ -1,5 +1,4 @@
-/* The interface through which handlers reach this node's connections. src/gateway/session
- * implements it. */
+/* Handlers reach this node's connections through this. src/gateway/session implements it. */
 #ifndef COMMAND_ADMIN_CLIENTS_H
 #define COMMAND_ADMIN_CLIENTS_H
 

@@ -1,5 +1,4 @@
-/* The files of src/gateway/catalog share these definitions. Other rooms must not include this
- * header. */
+/* The files of the catalog share these definitions. Other rooms must not include this header. */
 #ifndef GATEWAY_CATALOG_INTERNAL_H
 #define GATEWAY_CATALOG_INTERNAL_H
 

@@ -1,5 +1,4 @@
-/* The files of src/gateway/locker share these definitions. Other rooms must not include this
- * header. */
+/* The files of the locker share these definitions. Other rooms must not include this header. */
 #ifndef GATEWAY_LOCKER_INTERNAL_H
 #define GATEWAY_LOCKER_INTERNAL_H
 

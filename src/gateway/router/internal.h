@@ -1,5 +1,4 @@
-/* The files of src/gateway/router share these types and functions. Other rooms must not include
- * them. */
+/* The files of the router share these definitions. Other rooms must not include this header. */
 #ifndef GATEWAY_ROUTER_INTERNAL_H
 #define GATEWAY_ROUTER_INTERNAL_H
 
