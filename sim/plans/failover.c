@@ -288,6 +288,24 @@ static void fire_probers(void *owner, void *item, uint64_t tag)
     }
 }
 
+/* While another voter waits for a snapshot, every majority has the slow disk, whoever leads. */
+static void fire_harm(void *owner, void *item, uint64_t tag)
+{
+    struct failover *p = owner;
+    if (p->harm == HARM_SLOW_DISK && !watch_can_spare(p->watch, p->victim->index)) {
+        world_schedule(p->world, RETRY_US, fire_harm, p, item, tag);
+        return;
+    }
+    p->harmed_us = p->world->now_us;
+    harm_victim(p);
+    for (unsigned i = 0; i < p->prober_count; i++) {
+        p->probers[i].is_done = false;
+    }
+    uint64_t grace_us = p->harm == HARM_DEATH ? 0 : DISK_GRACE_US;
+    world_schedule(p->world, grace_us, fire_probers, p, NULL, 0);
+    world_schedule(p->world, limit_us(p), fire_limit, p, NULL, 0);
+}
+
 static void fire_round(void *owner, void *item, uint64_t tag)
 {
     struct failover *p = owner;
@@ -304,15 +322,8 @@ static void fire_round(void *owner, void *item, uint64_t tag)
     }
     p->is_round = true;
     p->victim = p->network->machines[leader];
-    p->harmed_us = p->world->now_us;
     p->harm = (enum harm)prng_below(&p->prng, HARM_COUNT);
-    harm_victim(p);
-    for (unsigned i = 0; i < p->prober_count; i++) {
-        p->probers[i].is_done = false;
-    }
-    uint64_t grace_us = p->harm == HARM_DEATH ? 0 : DISK_GRACE_US;
-    world_schedule(p->world, grace_us, fire_probers, p, NULL, 0);
-    world_schedule(p->world, limit_us(p), fire_limit, p, NULL, 0);
+    fire_harm(p, NULL, 0);
 }
 
 void failover_start(struct failover *p)
