@@ -190,6 +190,12 @@ static void write_flag(struct buf *reply, int resp, const char *name, bool value
     resp_write_bool(reply, resp, value);
 }
 
+static void write_number(struct buf *reply, const char *name, uint64_t value)
+{
+    ensure(value <= INT64_MAX);
+    resp_field_count(reply, name, value);
+}
+
 /* Writes a numeric field, or null if it is unknown. */
 static void write_known(struct buf *reply,
                         int resp,
@@ -198,7 +204,7 @@ static void write_known(struct buf *reply,
                         uint64_t value)
 {
     if (is_known) {
-        resp_field_count(reply, name, value);
+        write_number(reply, name, value);
         return;
     }
     resp_write_bulk_text(reply, name);
@@ -218,20 +224,20 @@ void cluster_write_status(struct buf *reply, int resp, const struct cluster_stat
 {
     resp_write_map(reply, resp, 16);
     resp_field_text(reply, "cluster_id", status->cluster_id);
-    resp_field_count(reply, "node", status->node);
-    resp_field_count(reply, "nodes", status->node_count);
-    resp_field_count(reply, "groups", status->group_count);
+    write_number(reply, "node", status->node);
+    write_number(reply, "nodes", status->node_count);
+    write_number(reply, "groups", status->group_count);
     write_flag(reply, resp, "formed", status->is_formed);
-    resp_field_count(reply, "leaders", status->groups_led);
-    resp_field_count(reply, "groups_without_leader", status->groups_without_leader);
-    resp_field_count(reply, "disks_full", status->disks_full);
+    write_number(reply, "leaders", status->groups_led);
+    write_number(reply, "groups_without_leader", status->groups_without_leader);
+    write_number(reply, "disks_full", status->disks_full);
     write_flag(reply, resp, "healthy", status->is_healthy);
     resp_field_text(reply, "version", status->version);
-    resp_field_count(reply, "uptime_seconds", status->uptime_s);
-    resp_field_count(reply, "level", status->level);
+    write_number(reply, "uptime_seconds", status->uptime_s);
+    write_number(reply, "level", status->level);
     write_nodes(reply, "upgrades_awaited", &status->upgrades_awaited);
-    resp_field_count(reply, "map_epoch", status->map_epoch);
-    resp_field_count(reply, "moves", status->moves);
+    write_number(reply, "map_epoch", status->map_epoch);
+    write_number(reply, "moves", status->moves);
     resp_field_text(reply, "healing", status->healing);
 }
 
@@ -243,19 +249,19 @@ void cluster_write_count(struct buf *reply, size_t count)
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node)
 {
     resp_write_map(reply, resp, 13);
-    resp_field_count(reply, "node", node->node);
+    write_number(reply, "node", node->node);
     resp_field_text(reply, "peer", node->peer);
     resp_field_text(reply, "client", node->client);
     write_flag(reply, resp, "self", node->is_self);
     write_flag(reply, resp, "connected", node->is_connected);
-    resp_field_count(reply, "leads", node->groups_led);
-    resp_field_count(reply, "replicas", node->replicas);
+    write_number(reply, "leads", node->groups_led);
+    write_number(reply, "replicas", node->replicas);
     write_flag(reply, resp, "disk_full", node->is_disk_full);
     resp_field_text(reply, "state", node->state);
     resp_field_text(reply, "health", node->health);
     resp_field_text(reply, "zone", node->zone);
     resp_field_text(reply, "host", node->host);
-    resp_field_count(reply, "weight", node->weight);
+    write_number(reply, "weight", node->weight);
 }
 
 void cluster_write_group(struct buf *reply, int resp, const struct cluster_group *group)
@@ -270,7 +276,7 @@ void cluster_write_group(struct buf *reply, int resp, const struct cluster_group
     }
     bool is_here = group->is_here;
     resp_write_map(reply, resp, 14);
-    resp_field_count(reply, "group", group->group);
+    write_number(reply, "group", group->group);
     resp_field_text(reply, "slots", slots);
     write_known(reply, resp, "leader", group->leader != CLUSTER_NODE_NONE, group->leader);
     write_known(reply, resp, "term", is_here, group->term);
@@ -281,9 +287,9 @@ void cluster_write_group(struct buf *reply, int resp, const struct cluster_group
     write_known(reply, resp, "learners", is_here, group->learners);
     write_flag(reply, resp, "here", is_here);
     write_nodes(reply, "voting", &group->voting);
-    resp_field_count(reply, "reads_per_second", group->reads_per_second);
-    resp_field_count(reply, "writes_per_second", group->writes_per_second);
-    resp_field_count(reply, "bytes_per_second", group->bytes_per_second);
+    write_number(reply, "reads_per_second", group->reads_per_second);
+    write_number(reply, "writes_per_second", group->writes_per_second);
+    write_number(reply, "bytes_per_second", group->bytes_per_second);
 }
 
 void cluster_write_transaction(struct buf *reply, int resp, const struct cluster_transaction *t)
@@ -301,7 +307,7 @@ void cluster_write_transaction(struct buf *reply, int resp, const struct cluster
     resp_field_text(reply, "role", t->is_coordinator ? "coordinator" : "participant");
     write_known(reply, resp, "group", !t->is_coordinator, t->group);
     resp_field_text(reply, "state", t->state);
-    resp_field_count(reply, "age_ms", t->age_ms);
+    write_number(reply, "age_ms", t->age_ms);
     resp_write_bulk_text(reply, "participants");
     resp_write_array(reply, t->participant_count);
     for (size_t i = 0; i < t->participant_count; i++) {
@@ -317,8 +323,8 @@ void cluster_write_move(struct buf *reply, int resp, const struct cluster_move *
     double part = is_known ? (double)move->rows / (double)move->rows_total : 0;
     double left_ms = part > 0 ? (double)elapsed_ms * (1 - part) / part : 0;
     resp_write_map(reply, resp, 8);
-    resp_field_count(reply, "group", move->group);
-    resp_field_count(reply, "node", move->node);
+    write_number(reply, "group", move->group);
+    write_number(reply, "node", move->node);
     resp_field_text(reply, "action", move->action);
     write_known(reply, resp, "percent", is_known, (uint64_t)(100 * part));
     write_known(reply, resp, "bytes", is_known, move->bytes);
@@ -335,8 +341,8 @@ void cluster_write_place(struct buf *reply, int resp, const struct cluster_place
 {
     resp_write_map(reply, resp, 5);
     resp_field_bulk(reply, "key", place->key);
-    resp_field_count(reply, "slot", place->slot);
-    resp_field_count(reply, "group", place->group);
+    write_number(reply, "slot", place->slot);
+    write_number(reply, "group", place->group);
     write_known(reply, resp, "leader", place->leader != CLUSTER_NODE_NONE, place->leader);
     write_nodes(reply, "replicas", &place->replicas);
 }
