@@ -68,7 +68,9 @@ enum level {
     LEVEL_TRACES = 10,
     LEVEL_JOIN_PASSWORD = 10, /* A member checks the password of a node that asks to join. */
     LEVEL_USER_PATCHES = 10,  /* A version of the users may hold only what has changed. */
-    LEVEL_NEWEST = LEVEL_LARGE,
+    /* Work over many groups shares its rounds and its messages. */
+    LEVEL_MANY_GROUPS = 11,
+    LEVEL_NEWEST = LEVEL_MANY_GROUPS,
 };
 
 #endif

@@ -13,6 +13,8 @@
 #include "format/txn_record.h"
 #include "keyspace/view.h"
 
+#define TXN_COMBINED_REPLIES_BYTES (1u * MIB)
+
 enum txn_flags {
     TXN_STRICT = 1u << 0, /* An error in any command makes the vote no. */
     /* The PREPARE is pessimistic: it waits for locked keys instead of voting no. */
@@ -27,6 +29,11 @@ enum txn_flags {
     TXN_HAS_RESERVED = 1u << 4,
     /* The PREPARE is the head of a large transaction, or one of its pieces (LEVEL_LARGE). */
     TXN_IS_LARGE = 1u << 5,
+    /*
+     * The commands of this PREPARE or EXECREAD could also run one by one, so it is refused if their
+     * replies exceed TXN_COMBINED_REPLIES_BYTES (LEVEL_MANY_GROUPS).
+     */
+    TXN_IS_COMBINED = 1u << 6,
 };
 
 /* ---- EXEC, EXECREAD, PREPARE ----------------------------------------------------------------- */

@@ -168,7 +168,9 @@ static void find_highest_inside(struct bytes command, struct need *highest)
         txn_work_read(argument, &work) != STATUS_OK) {
         return;
     }
-    if ((work.flags & TXN_IS_LARGE) != 0) {
+    if ((work.flags & TXN_IS_COMBINED) != 0) {
+        highest->level = LEVEL_MANY_GROUPS;
+    } else if ((work.flags & TXN_IS_LARGE) != 0) {
         highest->level = LEVEL_LARGE;
     } else if ((work.flags & TXN_IS_EFFECTS) == 0) {
         find_highest(work.body, highest);
