@@ -286,6 +286,7 @@ static void create_txn(struct node *node)
         .piece_keys = node->options.piece_keys,
     };
     node->txn = txn_create(node->env, node->router, &node->stats, &options);
+    node->combiner = combiner_create(node->txn);
 }
 
 static void create_catalog(struct node *node)
@@ -433,6 +434,7 @@ void node_destroy(struct node *node)
     node_destroy_groups(node);
     router_destroy(node->router);
     txn_destroy(node->txn);
+    combiner_destroy(node->combiner);
     locker_destroy(node->locker);
     if (node->server.env != NULL) {
         server_deinit(&node->server);

@@ -11,7 +11,7 @@
 #include "disk/disk.h"
 #include "front/front.h"
 #include "gateway/router/router.h"
-#include "gateway/txn/txn.h"
+#include "gateway/txn/combine.h"
 #include "log/log.h"
 #include "metrics/rates.h"
 #include "node/node.h"
@@ -103,6 +103,7 @@ struct node {
     struct message_entries entries; /* scratch */
     struct router *router;
     struct txn_manager *txn;
+    struct combiner *combiner;
     struct scripts scripts;
     struct shard_turn shard_turn;
     struct catalog *catalog;

@@ -173,11 +173,13 @@ static bool is_of_peer(const struct router_peer *peer, const struct txn_id *id)
 static bool is_work_good(struct router *r,
                          const struct router_peer *peer,
                          uint32_t group,
-                         bool is_prepare,
+                         enum command_id id,
                          struct bytes argument)
 {
     struct txn_work work;
-    if (txn_work_read(argument, &work) != STATUS_OK) {
+    bool is_prepare = id == COMMAND_ID_TXNPREPARE;
+    if (txn_work_read(argument, &work) != STATUS_OK ||
+        (id == COMMAND_ID_EXEC && (work.flags & TXN_IS_COMBINED) != 0)) {
         return false;
     }
     bool is_good =
@@ -268,7 +270,7 @@ static bool is_transact_good(struct router *r,
 {
     switch (command->argument) {
     case ARGUMENT_WORK:
-        return is_work_good(r, peer, group, command->id == COMMAND_ID_TXNPREPARE, argument);
+        return is_work_good(r, peer, group, command->id, argument);
     case ARGUMENT_SCRIPTS:
         return is_script_request_good(r, group, argument);
     case ARGUMENT_KEYS:

@@ -191,6 +191,8 @@ struct router {
     struct router_options options;
     struct route *routes;           /* [0 … group_count] */
     struct router_peer *peer_table; /* [0 … PEER_NODES_MAX] */
+    router_offer_fn offer;          /* may be NULL */
+    void *offer_owner;
 
     struct list dirty;          /* struct router_stream: may start their next run */
     struct list resting;        /* streams whose reads were put back; dirty from the next turn on */

@@ -9,6 +9,7 @@ router_lib = static_library(
         'forward_message.c',
         'give_up.c',
         'leader.c',
+        'lend.c',
         'reply_kind.c',
         'router.c',
         'serve_forwarded.c',

@@ -58,13 +58,14 @@ struct router_options {
 /* A stream keeps one connection's commands in order. The caller owns it. */
 struct router_stream {
     /* private */
-    struct list queue;      /* struct router_request: not sent yet, in order */
-    struct list dirty_link; /* in a router list only while `queue` is not empty */
-    uint32_t outstanding;   /* requests of the current run, or parts of the current command */
-    uint32_t reads_max;     /* most reads in the next run */
-    bool is_paused;         /* no run of reads starts */
-    bool is_dropped;        /* nothing starts any more; other rooms may read this field */
-    uint32_t writer;        /* The owner may set this; see router_options.wrote. */
+    struct list queue;         /* struct router_request: not sent yet, in order */
+    struct list dirty_link;    /* in a router list only while `queue` is not empty */
+    uint32_t outstanding;      /* requests of the current run, or parts of the current command */
+    uint32_t reads_max;        /* most reads in the next run */
+    bool is_paused;            /* no run of reads starts */
+    bool is_dropped;           /* nothing starts any more; other rooms may read this field */
+    uint32_t writer;           /* The owner may set this; see router_options.wrote. */
+    uint64_t combines_from_us; /* The combiner leaves its pipelines alone until then. */
 };
 void router_stream_init(struct router_stream *stream);
 
@@ -166,16 +167,18 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
 void router_submit_barrier(struct router *r, struct router_request *request);
 void router_end_barrier(struct router *r, struct router_request *request);
 
-/* Returns the request behind an active or queued barrier if that is a barrier too, or else NULL. */
-static inline struct router_request *router_next_barrier(const struct router_request *request)
+static inline struct router_request *router_request_of(struct list *link)
 {
-    const struct list *queue = &request->stream->queue;
-    struct list *next = request->is_queued ? request->link.next : queue->next;
-    if (next == queue) {
-        return NULL;
-    }
-    struct router_request *other = container_of(next, struct router_request, link);
-    return other->is_barrier ? other : NULL;
+    return container_of(link, struct router_request, link);
+}
+
+/* Returns the queued request that follows `after`, or the first for NULL. Returns NULL at the end.
+ */
+static inline struct router_request *router_next_queued(const struct router_stream *stream,
+                                                        const struct router_request *after)
+{
+    struct list *next = after != NULL && after->is_queued ? after->link.next : stream->queue.next;
+    return next != &stream->queue ? router_request_of(next) : NULL;
 }
 
 /* Removes a barrier that waits behind an active one. Its done() is not called. */
@@ -184,6 +187,24 @@ static inline void router_withdraw_barrier(struct router_request *request)
     list_remove(&request->link);
     request->is_queued = false;
 }
+
+/*
+ * The router offers each stream before it starts the next run or barrier. If the function borrows
+ * requests, it returns true, and the stream waits until all are returned or ended. It may submit
+ * requests, but must not end any.
+ */
+typedef bool (*router_offer_fn)(void *owner, struct router_stream *stream);
+void router_offer_to(struct router *r, router_offer_fn fn, void *owner);
+/* Moves the first request of an offered stream to the end of a list. */
+void router_lend(struct router_stream *stream, struct list *lent);
+/* Puts all lent requests back, unexecuted. If the stream was dropped, they end as that says. */
+void router_return_lent(struct router *r, struct router_stream *stream, struct list *lent);
+/* Forgets a lent request. The borrower gives it its reply and outcome, and calls done(). */
+void router_end_lent(struct router *r, struct router_request *request);
+/* Returns the only group of a queued or lent request, and its encoded command; or else 0. */
+uint32_t router_request_group(const struct router_request *request, struct bytes *out_command);
+/* Returns true if the group's leader is known and can be reached. */
+bool router_is_steady(const struct router *r, uint32_t group);
 
 /*
  * Pauses or resumes a stream whose client is not reading replies. While it is paused, no run of

@@ -14,6 +14,7 @@ void router_stream_init(struct router_stream *stream)
     stream->is_paused = false;
     stream->is_dropped = false;
     stream->writer = 0;
+    stream->combines_from_us = 0;
 }
 
 static struct router_request *first_of(const struct router_stream *stream)
@@ -299,6 +300,9 @@ static void start_barrier(struct router *r, struct router_request *request)
 void router_stream_start(struct router *r, struct router_stream *stream)
 {
     ensure(stream->outstanding == 0 && !list_is_empty(&stream->queue));
+    if (r->offer != NULL && r->offer(r->offer_owner, stream)) {
+        return;
+    }
     if (first_of(stream)->is_barrier) {
         start_barrier(r, first_of(stream));
         return;

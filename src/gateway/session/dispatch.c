@@ -414,7 +414,8 @@ bool session_run(struct session *session, const struct bytes *args, size_t arg_c
     }
     struct session_request *r = session_request_create(session);
     const struct command *command = command_resolve(args, arg_count, &r->reply);
-    session->current = (struct txn_command){command, args, arg_count, session->client.database};
+    session->current =
+        (struct txn_command){command, args, arg_count, .database = session->client.database};
     if (admit_and_start(r, &session->current)) {
         return true;
     }

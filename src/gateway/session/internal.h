@@ -88,7 +88,7 @@ static inline struct txn_command session_blocked_command(const struct session *s
 {
     const struct session_wait *w = &session->wait;
     uint8_t database = session->client.database;
-    return (struct txn_command){w->request->command, w->args, w->arg_count, database};
+    return (struct txn_command){w->request->command, w->args, w->arg_count, .database = database};
 }
 void session_block_interrupt(struct session *session, const char *error);
 /* Lets a pop go on that has had its notice while the users were not current. */

@@ -126,7 +126,7 @@ static void mind_select(struct session_multi *multi,
 void session_multi_add(struct session *session, const struct txn_command *c, struct buf *reply)
 {
     struct session_multi *multi = &session->multi;
-    struct txn_command queued = {c->command, c->args, c->arg_count, multi->database};
+    struct txn_command queued = {c->command, c->args, c->arg_count, .database = multi->database};
     const char *why = refuse(session, c->command, c->args);
     if (why != NULL) {
         command_stats_reject(&session->server->command_stats, c->command);

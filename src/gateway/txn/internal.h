@@ -64,6 +64,8 @@
     "TRYAGAIN too many transactions of this node wait for groups without a leader; the "           \
     "transaction was not executed"
 #define TXN_SCRATCH_BYTES_KEPT (64u * KIB)
+/* A larger command or transaction is not combined with others. */
+#define TXN_COMBINABLE_BYTES (64u * KIB)
 
 /* ---- time ------------------------------------------------------------------------------------ */
 
@@ -120,8 +122,9 @@ struct txn_plan {
     bool has_whole;  /* some command works on whole databases */
     bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
     bool has_script;
-    bool is_large; /* GATEWAY over all groups, with rows that are fetched as they are needed */
-    bool is_bulk;  /* It is large only because of a bulk write. */
+    bool is_large;    /* GATEWAY over all groups, with rows that are fetched as they are needed */
+    bool is_bulk;     /* It is large only because of a bulk write. */
+    bool may_combine; /* It would do the same as a part of another transaction (COMBINE-2). */
     uint8_t resp;
     uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */
     uint32_t group_count;
@@ -131,7 +134,7 @@ struct txn_plan {
     size_t key_count;    /* keys of the commands plus watched keys */
     uint64_t named_keys; /* what plan_make has counted, if it has made the plan large; else 0 */
     uint64_t key_bytes;  /* encoded size of those keys */
-    struct buf flat;     /* for GATEWAY and SCRIPT: all commands, concatenated */
+    struct buf flat;     /* for GATEWAY and SCRIPT, or to be combined: all commands */
     struct buf error;    /* for ERROR: the reply */
     uint32_t *place_of;  /* for WATCH: each key's index into `groups` */
 };
@@ -221,6 +224,14 @@ enum txn_phase {
     TXN_PHASE_ANSWERED,   /* the client has its answer, but reads are still in the router */
 };
 
+/* The combiner follows a transaction through these callbacks. */
+struct txn_observer {
+    /* A carrier asks this whenever it could still end without an effect. */
+    bool (*must_end)(struct txn_observer *observer, const struct txn *t);
+    /* This comes just before done() of the request. */
+    void (*ends)(struct txn_observer *observer, struct txn *t, enum txn_outcome outcome);
+};
+
 /* A txn is one client's transaction or WATCH, across all its attempts. */
 struct txn {
     struct list link;       /* in manager.txns */
@@ -228,12 +239,15 @@ struct txn {
     struct txn_manager *m;
     struct txn_request *request;     /* NULL for a WATCH, and once answered */
     struct txn_watch_request *watch; /* NULL for a transaction, and once answered */
+    struct txn_observer *observer;   /* may be NULL, except for a carrier */
     struct txn_plan plan;
     enum txn_phase phase;
     bool is_barrier_up;
     bool is_strict;
+    bool is_carrier;
     uint8_t resp;
-    uint32_t writer; /* of the client's stream */
+    uint32_t writer;     /* of the client's stream */
+    uint32_t command_at; /* for GATEWAY: the index of the command that has run last */
     struct router_request barrier;
     struct list joined;    /* for SCRIPT: the later txns that its request in flight includes */
     struct list join_link; /* in that list of an earlier txn */
@@ -335,6 +349,17 @@ static inline bool txn_has_level(const struct txn_manager *m, enum level level)
     return m->options.level != NULL && *m->options.level >= (uint32_t)level;
 }
 
+static inline bool txn_combines(const struct txn_manager *m)
+{
+    return m->options.group_count > 1 && txn_has_level(m, LEVEL_MANY_GROUPS);
+}
+
+/* Returns the flags that all EXECs, EXECREADs and PREPAREs of a transaction have. */
+static inline unsigned txn_flags_of(const struct txn *t)
+{
+    return (t->is_strict ? TXN_STRICT : 0u) | (t->is_carrier ? TXN_IS_COMBINED : 0u);
+}
+
 static inline uint32_t txn_piece_keys(const struct txn_manager *m)
 {
     return m->options.piece_keys > 0 ? m->options.piece_keys : TXN_PIECE_KEYS;
@@ -392,14 +417,18 @@ void txn_release(struct txn *t);
 /* Starts or restarts the transaction as plan.way says. */
 void txn_begin(struct txn *t);
 /*
- * If the client is gone, ends the transaction as not executed and returns true; t may then be
- * freed. Nothing of the transaction may be in flight.
+ * If the client is gone, or the combiner wants it, ends the transaction as not executed and returns
+ * true; t may then be freed. Nothing of the transaction may be in flight.
  */
 bool txn_is_dropped(struct txn *t);
 /* Gives a transaction that is making progress the whole request timeout anew. */
 void txn_extend_deadline(struct txn *t);
 /* Returns the time that the scripts of a transaction may take. */
 uint32_t txn_script_time_ms(const struct txn_manager *m);
+/* Ends a carrier as not executed, or else makes its attempt leave the lock queues. May free t. */
+void txn_stop_waiting(struct txn *t);
+/* Returns the txn for which a request stands in a client's stream, or NULL. */
+struct txn *txn_of_request(const struct router_request *request);
 /* Restarts the transaction after a back-off. */
 void txn_again(struct txn *t);
 
@@ -411,6 +440,8 @@ void txn_again(struct txn *t);
 bool txn_fall_back(struct txn *t);
 
 /* plan.c */
+/* Returns true if the command does the same in a transaction as outside, whatever precedes it. */
+bool plan_may_combine(const struct command *command);
 void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
 /* Works like plan_make, but the plan is never large. */
 void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);

@@ -28,7 +28,7 @@ uint32_t txn_join(struct txn *t, struct buf *body)
     const struct router_request *last = &t->barrier;
     struct router_request *next = NULL;
     buf_append_bytes(body, buf_bytes(&t->plan.flat));
-    while (count < count_max && (next = router_next_barrier(last)) != NULL &&
+    while (count < count_max && (next = router_next_queued(last->stream, last)) != NULL &&
            next->done == t->barrier.done) {
         struct txn *other = container_of(next, struct txn, barrier);
         if (!is_lone_script(other) || other->plan.groups[0].group != t->plan.groups[0].group ||

@@ -1,11 +1,13 @@
 txn_lib = static_library(
     'room_txn',
     files(
+        'combine.c',
         'direct.c',
         'fetch.c',
         'join_scripts.c',
         'large.c',
         'listing.c',
+        'member.c',
         'merge.c',
         'pieces.c',
         'plan.c',

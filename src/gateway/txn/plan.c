@@ -29,6 +29,13 @@ bool txn_allows(const struct command *command, unsigned level, const char **out_
     return false;
 }
 
+/* A guard would undo the others too, and a key gets its version only with the commit. */
+bool plan_may_combine(const struct command *command)
+{
+    return is_keyed(command) && command->id != COMMAND_ID_OBJECT_VERSION &&
+           (command->flags & (COMMAND_GUARDS | COMMAND_INEXACT | COMMAND_INTERNAL)) == 0;
+}
+
 static bool spans_groups(const struct router *router,
                          const struct command *command,
                          const struct bytes *args,
@@ -196,7 +203,8 @@ static void append_command(struct buf *out,
                            const struct bytes *args,
                            size_t arg_count)
 {
-    struct entry_command header = header_of(c->command, c->database, resp, arg_count);
+    struct entry_command header =
+        header_of(c->command, c->database, c->resp != 0 ? c->resp : resp, arg_count);
     entry_append(out, &header, args);
 }
 
@@ -336,7 +344,7 @@ bool plan_read_command(struct entry_reader *flat, struct view *view, struct txn_
         }
     }
     command = command != NULL ? command : command_find(args, count);
-    *out = (struct txn_command){command, args, count, c.database};
+    *out = (struct txn_command){command, args, count, c.database, c.resp};
     return true;
 }
 
@@ -597,6 +605,20 @@ void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct
     divide(plan, m, r);
 }
 
+/* Decides whether a divided plan may be combined, and keeps its commands whole for that. */
+static void ready_to_combine(struct txn_plan *plan, const struct txn_request *r)
+{
+    plan->may_combine = !r->is_strict && r->watch_count == 0 && plan->way != TXN_WAY_ERROR &&
+                        plan->group_count > 0 && request_bytes(r) <= TXN_COMBINABLE_BYTES;
+    for (size_t i = 0; plan->may_combine && i < r->command_count; i++) {
+        const struct txn_command *c = &r->commands[i];
+        plan->may_combine = plan_may_combine(c->command);
+        if (plan->may_combine && (plan->way == TXN_WAY_VOTE || plan->way == TXN_WAY_READ)) {
+            append_command(&plan->flat, c, r->resp, c->args + 1, c->arg_count - 1);
+        }
+    }
+}
+
 void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
 {
     plan_init(plan, m, r);
@@ -604,6 +626,9 @@ void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_re
     plan->is_bulk = !must_be_large && is_bulk(plan, m, r);
     if (!must_be_large && !plan->is_bulk) {
         divide(plan, m, r);
+        if (txn_combines(m)) {
+            ready_to_combine(plan, r);
+        }
         return;
     }
     plan_make_large(plan, m);

@@ -652,10 +652,10 @@ void txn_vote(struct txn *t)
         t->conflicts >= TXN_CONFLICTS_MAX && t->reserved == 0 && !t->plan.is_large;
     m->counts.pessimistic += t->conflicts == TXN_CONFLICTS_MAX ? 1 : 0;
     attempt->time_ms = is_gateway ? t->recorded.now_ms : env_wall_ms(m->env);
-    attempt->flags =
-        (t->is_strict ? TXN_STRICT : 0u) | (attempt->is_pessimistic ? TXN_WAITS_FOR_LOCKS : 0u) |
-        (is_gateway ? TXN_IS_EFFECTS : 0u) | (t->reserved > 0 ? TXN_HAS_RESERVED : 0u) |
-        (t->plan.is_large ? TXN_IS_LARGE : 0u);
+    attempt->flags = txn_flags_of(t) | (attempt->is_pessimistic ? TXN_WAITS_FOR_LOCKS : 0u) |
+                     (is_gateway ? TXN_IS_EFFECTS : 0u) |
+                     (t->reserved > 0 ? TXN_HAS_RESERVED : 0u) |
+                     (t->plan.is_large ? TXN_IS_LARGE : 0u);
     t->phase = TXN_PHASE_VOTING;
     ask_parts(attempt);
 }

@@ -61,7 +61,7 @@ static void append_work(struct txn *t,
 {
     struct txn_work work = {
         .time_ms = 0, /* no shared timestamp is needed, so the leader's clock is used */
-        .flags = t->is_strict ? TXN_STRICT : 0u,
+        .flags = txn_flags_of(t),
         .compare_count = is_alone ? group->compare_count : 0,
         .command_count = group->command_count,
         .compares = is_alone ? buf_bytes(&group->compares) : (struct bytes){0},
@@ -461,6 +461,7 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
         .stream = stream,
     };
     t->readings[0].call.done = t->plan.way == TXN_WAY_WATCH ? on_read : on_one;
+    t->readings[0].call.owner = stream != NULL ? t : NULL; /* See txn_of_request. */
     t->reads_busy = 1;
     txn_call(t->m, &t->readings[0].call, &request, argument);
 }

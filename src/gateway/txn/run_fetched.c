@@ -86,6 +86,14 @@ static bool writes_fit(const struct view *view)
            LIMIT_TRANSACTION_ROWS_BYTES;
 }
 
+/* No member of a combination may meet a limit that the others have used up (COMBINE-2). */
+static bool replies_fit(const struct txn *t)
+{
+    return t->is_carrier ? t->replies.size <= TXN_COMBINED_REPLIES_BYTES &&
+                               t->runner.published_steps <= LIMIT_PUBLISH_STEPS
+                         : t->replies.size <= LIMIT_TRANSACTION_REPLIES_BYTES;
+}
+
 static enum command_result run_command(struct txn *t, struct command_call *call)
 {
     return command_is_of_databases(call->command) ? txn_listing_run(t, call)
@@ -95,6 +103,9 @@ static enum command_result run_command(struct txn *t, struct command_call *call)
 static enum command_result run_for_script(struct script_runner *runner, struct command_call *call)
 {
     struct txn *t = container_of(runner, struct txn, runner);
+    if (t->is_carrier && call->command->id == COMMAND_ID_OBJECT_VERSION) {
+        return COMMAND_NOT_CACHED; /* Another member may have created the key (COMBINE-2). */
+    }
     enum command_result result = run_command(t, call);
     return writes_fit(call->view) && !txn_large_is_stopped(t) ? result : COMMAND_NOT_CACHED;
 }
@@ -106,7 +117,7 @@ static bool run_one(struct txn *t, struct view *view, const struct txn_command *
         .command = c->command,
         .args = c->args,
         .arg_count = c->arg_count,
-        .resp = t->plan.resp,
+        .resp = c->resp,
         .reply = &t->replies,
         .view = view,
         .database = c->database,
@@ -142,10 +153,11 @@ static bool run_commands(struct txn *t, struct write_set *write_set)
             return false;
         }
         size_t before = t->replies.size;
+        t->command_at = (uint32_t)(seed - t->plan.seed);
         bool has_failed = run_one(t, &write_set->base, &c, seed++);
         plan_free_command(&c);
         if (t->runner.end == SCRIPT_STOPPED || txn_large_is_stopped(t) ||
-            !writes_fit(&write_set->base) || t->replies.size > LIMIT_TRANSACTION_REPLIES_BYTES) {
+            !writes_fit(&write_set->base) || !replies_fit(t)) {
             reached("txn: a run at the gateway becomes too large");
             return false;
         }

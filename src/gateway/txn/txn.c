@@ -257,7 +257,10 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     t->watch = NULL;
     txn_due_clear(&t->pause);
     txn_due_clear(&t->timeout);
-    m->counts.open--;
+    m->counts.open -= t->is_carrier ? 0 : 1;
+    if (t->observer != NULL) {
+        t->observer->ends(t->observer, t, outcome);
+    }
     if (outcome == TXN_COMMITTED) {
         m->stats->keyspace_hits += t->lookups.hits;
         m->stats->keyspace_misses += t->lookups.misses;
@@ -270,7 +273,9 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     if (watch != NULL) {
         watch->done(watch, outcome == TXN_COMMITTED);
     } else {
-        count_outcome(&m->counts, outcome);
+        if (!request->is_carrier) {
+            count_outcome(&m->counts, outcome);
+        }
         request->done(request, outcome);
     }
 }
@@ -332,6 +337,35 @@ static void deadline_passed(struct txn_due *due)
     }
 }
 
+static void on_checked(struct call *c)
+{
+    struct txn *t = container_of(c, struct txn_reading, call)->t;
+    t->reads_busy--;
+    txn_release(t);
+}
+
+/* A CHECK makes a group vote no on a PREPARE that is still in its lock queue (TXN-6). */
+void txn_stop_waiting(struct txn *t)
+{
+    const struct txn_attempt *attempt = t->attempt;
+    ensure(t->is_carrier);
+    if (attempt == NULL && t->is_barrier_up) {
+        txn_finish(t, TXN_NOT_EXECUTED);
+        return;
+    }
+    for (uint32_t i = 0; attempt != NULL && i < attempt->part_count; i++) {
+        if (attempt->parts[i].phase == PART_PREPARE && attempt->is_pessimistic) {
+            struct call_request request = {attempt->parts[i].group, .id = COMMAND_ID_TXNCHECK};
+            struct buf *argument = txn_scratch(t->m);
+            txn_order_append(argument, &(struct txn_order){.id = attempt->id});
+            txn_create_reads(t);
+            t->readings[i].call.done = on_checked;
+            t->reads_busy++;
+            txn_call(t->m, &t->readings[i].call, &request, argument);
+        }
+    }
+}
+
 /* ---- submitting ------------------------------------------------------------------------------ */
 
 static void set_deadline(struct txn *t)
@@ -369,6 +403,16 @@ static void on_barrier(struct router_request *request)
     txn_begin(t);
 }
 
+struct txn *txn_of_request(const struct router_request *request)
+{
+    if (request->is_barrier) {
+        return request->done == on_barrier ? container_of(request, struct txn, barrier) : NULL;
+    }
+    bool is_exec =
+        request->command->id == COMMAND_ID_EXEC || request->command->id == COMMAND_ID_EXECREAD;
+    return is_exec ? container_of(request, struct call, route)->owner : NULL;
+}
+
 /* The first pessimistic attempt needs no back-off, because it waits in the lock queues. */
 static bool goes_in_line(const struct txn *t)
 {
@@ -388,7 +432,7 @@ void txn_again(struct txn *t)
 
 bool txn_is_dropped(struct txn *t)
 {
-    if (!t->barrier.stream->is_dropped) {
+    if (t->is_carrier ? !t->observer->must_end(t->observer, t) : !t->barrier.stream->is_dropped) {
         return false;
     }
     reached("txn: dropped between two steps");
@@ -496,7 +540,9 @@ void txn_submit(struct txn_manager *m, struct txn_request *r)
     t->is_strict = r->is_strict;
     t->resp = r->resp;
     r->txn = t;
-    plan_make(&t->plan, m, r);
+    t->is_carrier = r->is_carrier;
+    m->counts.open -= r->is_carrier ? 1 : 0; /* It is no client's. */
+    (r->is_carrier ? plan_make_direct : plan_make)(&t->plan, m, r);
     start(t, r->stream);
 }
 

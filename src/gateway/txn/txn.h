@@ -64,6 +64,7 @@ struct txn_command {
     const struct bytes *args; /* args[0] is the name; borrowed until txn_submit returns */
     size_t arg_count;
     uint8_t database;
+    uint8_t resp; /* 0 selects that of the request */
 };
 
 enum txn_outcome {
@@ -96,6 +97,7 @@ struct txn_request {
     bool (*next_portion)(struct txn_request *r);
     /* private */
     struct txn *txn;
+    bool is_carrier; /* The commands are those of a combination (combine.h). */
 };
 
 /*
@@ -159,6 +161,8 @@ struct txn_counts {
     uint64_t pessimistic; /* attempts that prepared group by group after the first conflict */
     uint64_t recovered;   /* transactions of other coordinators that this node resolved */
     uint64_t read_again;  /* read-only validations that found a different version */
+    uint64_t combined;  /* commands and transactions that have committed as part of a combination */
+    uint64_t dissolved; /* combinations whose members had to run by themselves */
 };
 struct txn_counts txn_counts(const struct txn_manager *m);
 

@@ -420,6 +420,8 @@ static void write_transactions(struct node *node, struct buf *out)
     write_counter(out, "transactions_recovered", counts.recovered);
     write_counter(out, "transactions_read_again", counts.read_again);
     write_counter(out, "transactions_lock_waits", node->stats.lock_waits);
+    write_counter(out, "transactions_combined", counts.combined);
+    write_counter(out, "transactions_dissolved", counts.dissolved);
 }
 
 /* Counts only the groups with a replica here. With one group, that is all or nothing. */

@@ -12,7 +12,7 @@ static enum status add(struct multi_queue *q, uint8_t database, size_t count, ..
         args[i] = bytes_of_text(va_arg(list, const char *));
     }
     va_end(list);
-    struct txn_command c = {command_find(args, count), args, count, database};
+    struct txn_command c = {command_find(args, count), args, count, .database = database};
     return multi_queue_add(q, &c);
 }
 
@@ -65,7 +65,7 @@ TEST(has_room_for_so_many_bytes)
     size_t size = LIMIT_MULTI_BYTES - 64;
     uint8_t *value = mem_alloc_zero(size);
     struct bytes args[3] = {bytes_of_text("SET"), bytes_of_text("k"), bytes_of(value, size)};
-    struct txn_command c = {command_find(args, 3), args, 3, 0};
+    struct txn_command c = {command_find(args, 3), args, 3, .database = 0};
     CHECK_EQ(multi_queue_add(&q, &c), STATUS_OK);
     CHECK_EQ(multi_queue_add(&q, &c), STATUS_TOO_LARGE);
     CHECK_EQ(q.count, 1u);

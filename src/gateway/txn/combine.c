@@ -1,0 +1,531 @@
+/*
+ * This file decides which members form a combination, and when that runs.
+ *
+ *   gathering ─(no earlier one has its keys)─► running ─┬─ committed, or unknown ─► all are
+ * answered └─────────────(overdue)─────────────────────────┴─ not executed ──────────► dissolved
+ *
+ * A combination runs as an ordinary transaction, its carrier. Nothing here is needed for isolation,
+ * which comes from the locks in the groups, so keys are told apart only by a hash.
+ */
+#include "gateway/txn/combine.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "data/row.h"
+#include "gateway/txn/member.h"
+
+#define BUCKETS 16384u
+/* Later combinations wait at most so long for a running one, which may be stuck on another key. */
+#define HOLD_MS 200u
+/* A combination is overdue after this fraction of the request timeout. */
+#define OVERDUE_DIVISOR 4u
+/* After a conflict so many combinations on the same keys wait for their locks from the start. */
+#define CONTENDED_TURNS 8u
+/* A dissolved pipeline goes by runs for a multiple of the time that it has lost. */
+#define REST_FACTOR 8u
+#define REST_MS_MIN 50u
+
+/* This is what the combiner knows about the keys with one hash. */
+struct bucket {
+    struct combination *gathering; /* the newest that wants them and has not started, or NULL */
+    uint32_t holders;              /* running combinations */
+    uint16_t wanted_in;            /* the last pass in which a combination had to wait */
+    uint8_t contended_turns;
+};
+
+struct combination {
+    struct list link; /* in combiner.gathering or combiner.running */
+    struct combiner *combiner;
+    struct list members;
+    struct work_size size;
+    uint32_t request_count;
+    uint32_t rounds; /* of the member that has most */
+    uint32_t writer;
+    bool is_holding;
+    bool is_overdue;
+    bool has_departed;     /* The carrier has ended because a client is gone. */
+    bool expects_conflict; /* The carrier has begun as if after a failed attempt. */
+    struct buf buckets;    /* struct bucket *, for the keys of its commands */
+    uint64_t since_us;
+    struct txn_due overdue;
+    struct txn_due hold_end;
+    struct txn_observer observer;
+    struct txn_request request;
+    struct router_stream stream;
+    struct buf replies;
+};
+
+struct combiner {
+    struct txn_manager *m;
+    struct list gathering; /* oldest first */
+    struct list running;
+    struct combination *pipelines; /* the gathering one that any pipeline may join, or NULL */
+    struct bucket *buckets;        /* [BUCKETS], or NULL until the first member comes */
+    uint16_t pass;
+    bool is_pass_due;
+    /* The router reaches this barrier after it has offered all streams that are ready. */
+    struct router_request barrier;
+    struct router_stream stream;
+    struct buf flat;   /* scratch: encoded commands */
+    struct buf wanted; /* scratch: struct bucket * */
+};
+
+static struct combination *combination_of(struct list *link)
+{
+    return container_of(link, struct combination, link);
+}
+
+static struct member *member_of(struct list *link)
+{
+    return container_of(link, struct member, link);
+}
+
+static size_t bucket_count(const struct buf *buckets)
+{
+    return buckets->size / sizeof(void *);
+}
+
+static struct bucket *bucket_at(const struct buf *buckets, size_t i)
+{
+    void *bucket = NULL;
+    memcpy(&bucket, buckets->data + i * sizeof bucket, sizeof bucket);
+    return bucket;
+}
+
+static void bucket_append(struct buf *buckets, const void *bucket)
+{
+    buf_append(buckets, &bucket, sizeof bucket);
+}
+
+static void ask_for_pass(struct combiner *k)
+{
+    if (!k->is_pass_due && !list_is_empty(&k->gathering)) {
+        k->is_pass_due = true;
+        router_submit_barrier(k->m->router, &k->barrier);
+    }
+}
+
+/* ---- ending ---------------------------------------------------------------------------------- */
+
+static void release_keys(struct combination *c)
+{
+    for (size_t i = 0; c->is_holding && i < bucket_count(&c->buckets); i++) {
+        bucket_at(&c->buckets, i)->holders--;
+    }
+    c->is_holding = false;
+    ask_for_pass(c->combiner);
+}
+
+static void on_hold_end(struct txn_due *due)
+{
+    reached("combine: others stop waiting for a slow combination");
+    release_keys(container_of(due, struct combination, hold_end));
+}
+
+static void combination_free(struct combination *c)
+{
+    list_drain(link, &c->members) {
+        mem_free(member_of(link));
+    }
+    buf_deinit(&c->buckets);
+    buf_deinit(&c->replies);
+    mem_free(c);
+}
+
+static void end(struct combination *c)
+{
+    ensure(list_is_empty(&c->members));
+    list_remove(&c->link);
+    txn_due_clear(&c->overdue);
+    txn_due_clear(&c->hold_end);
+    release_keys(c);
+    combination_free(c);
+}
+
+/* Returns the requests to their streams, which offer them again. None may have been executed. */
+static void return_members(struct combination *c)
+{
+    list_drain(link, &c->members) {
+        member_return(c->combiner->m, member_of(link));
+    }
+}
+
+/* Lets each request get its own outcome, whichever of them was in the way (COMBINE-3). */
+static void dissolve(struct combination *c)
+{
+    struct txn_manager *m = c->combiner->m;
+    uint64_t now_us = env_now_us(m->env);
+    uint64_t rest_us = (uint64_t)REST_MS_MIN * MS_US + REST_FACTOR * (now_us - c->since_us);
+    uint64_t most_us = (uint64_t)m->options.request_timeout_ms * MS_US;
+    reached("combine: a combination is dissolved");
+    m->counts.dissolved++;
+    list_each(link, &c->members) {
+        struct txn *first = member_txn_at(member_of(link), 0);
+        member_of(link)->stream->combines_from_us =
+            now_us + (rest_us < most_us ? rest_us : most_us);
+        if (first != NULL) {
+            first->plan.may_combine = false;
+        }
+    }
+    return_members(c);
+}
+
+static void on_carried(struct txn_request *request, enum txn_outcome outcome)
+{
+    struct combination *c = container_of(request, struct combination, request);
+    struct bytes replies = buf_bytes(&c->replies);
+    if (outcome == TXN_COMMITTED) {
+        list_drain(link, &c->members) {
+            member_answer(c->combiner->m, member_of(link), &replies);
+        }
+    } else if (outcome == TXN_UNKNOWN) {
+        reached("combine: the outcome is unknown");
+        list_drain(link, &c->members) {
+            member_give_up(c->combiner->m, member_of(link), replies);
+        }
+    } else if (c->has_departed && !c->is_overdue) {
+        return_members(c);
+    } else {
+        dissolve(c);
+    }
+    end(c);
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+/* Waiting for locks takes a round for each group, which short pipelines do not need by runs. */
+static bool is_worth_waiting(const struct combination *c, const struct txn *t)
+{
+    return c->rounds == 1 || c->rounds >= t->plan.group_count;
+}
+
+static bool has_departed(const struct combination *c)
+{
+    list_each(link, &c->members) {
+        if (member_of(link)->stream->is_dropped) {
+            reached("combine: the client of a member is gone");
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool must_end(struct txn_observer *observer, const struct txn *t)
+{
+    struct combination *c = container_of(observer, struct combination, observer);
+    c->has_departed = has_departed(c);
+    return c->has_departed || c->is_overdue || t->plan.is_large ||
+           t->failed_validations >= TXN_READS_MAX || (t->attempts > 0 && !is_worth_waiting(c, t));
+}
+
+/* Lets a transaction that has not run answer with the carrier's error when its turn comes. */
+static void pass_error_on(const struct combination *c, struct txn *t)
+{
+    if (t != NULL && t->plan.way != TXN_WAY_ONE && t->plan.may_combine) {
+        t->plan.way = TXN_WAY_ERROR;
+        t->plan.may_combine = false;
+        buf_append_bytes(&t->plan.error, buf_bytes(&c->replies));
+    }
+}
+
+/* A script that was killed must not run again, and no transaction waits for two timeouts. */
+static void mind_error(const struct combination *c, const struct txn *t)
+{
+    bool is_killed = t->runner.end == SCRIPT_KILLED && !t->runner.is_out_of_time;
+    uint64_t age_ms = (env_now_us(t->m->env) - c->since_us) / MS_US;
+    bool is_late = age_ms >= t->m->options.request_timeout_ms &&
+                   reply_kind_of(buf_bytes(&c->replies)) == REPLY_TRANSIENT;
+    uint32_t first = 0;
+    list_each(link, &c->members) {
+        const struct member *member = member_of(link);
+        if (is_late) {
+            pass_error_on(c, member_txn_at(member, 0));
+        } else if (is_killed && t->command_at >= first &&
+                   t->command_at < first + member->size.commands) {
+            pass_error_on(c, member_txn_at(member, t->command_at - first));
+        }
+        first += member->size.commands;
+    }
+}
+
+static void on_carrier_ends(struct txn_observer *observer, struct txn *t, enum txn_outcome outcome)
+{
+    struct combination *c = container_of(observer, struct combination, observer);
+    bool has_failed = t->attempts > (c->expects_conflict ? 1 : 0);
+    for (size_t i = 0; has_failed && i < bucket_count(&c->buckets); i++) {
+        bucket_at(&c->buckets, i)->contended_turns = CONTENDED_TURNS;
+    }
+    if (outcome == TXN_NOT_EXECUTED && c->replies.size > 0) {
+        mind_error(c, t);
+    }
+}
+
+static void on_lone_ends(struct txn_observer *observer, struct txn *t, enum txn_outcome outcome)
+{
+    (void)t;
+    (void)outcome;
+    end(container_of(observer, struct combination, observer));
+}
+
+/* A single transaction needs no carrier. It only makes later ones gather while it runs. */
+static void run_alone(struct combination *c)
+{
+    struct txn *t = member_txn_at(member_of(c->members.next), 0);
+    ensure(t != NULL);
+    c->observer.ends = on_lone_ends;
+    t->observer = &c->observer;
+    t->plan.may_combine = false;
+    txn_due_clear(&c->overdue);
+    return_members(c);
+}
+
+static void carry(struct combination *c, bool is_contended)
+{
+    struct combiner *k = c->combiner;
+    struct txn_command *commands = mem_alloc(c->size.commands * sizeof commands[0]);
+    struct entry_reader reader;
+    buf_clear(&k->flat, SIZE_MAX);
+    list_each(link, &c->members) {
+        member_append_commands(member_of(link), &k->flat);
+    }
+    entry_reader_of(buf_bytes(&k->flat), &reader);
+    for (uint32_t i = 0; i < c->size.commands; i++) {
+        bool is_read = plan_read_command(&reader, NULL, &commands[i]);
+        ensure(is_read);
+    }
+    router_stream_init(&c->stream);
+    c->stream.writer = c->writer;
+    c->observer = (struct txn_observer){.must_end = must_end, .ends = on_carrier_ends};
+    c->request = (struct txn_request){
+        .commands = commands,
+        .command_count = c->size.commands,
+        .resp = 2,
+        .stream = &c->stream,
+        .replies = &c->replies,
+        .done = on_carried,
+        .is_carrier = true,
+    };
+    txn_submit(k->m, &c->request);
+    struct txn *t = c->request.txn;
+    ensure(t->plan.group_count > 1); /* Each member has several, so the carrier is a barrier. */
+    t->observer = &c->observer;
+    c->expects_conflict = is_contended && is_worth_waiting(c, t);
+    t->attempts = t->conflicts = c->expects_conflict ? TXN_CONFLICTS_MAX : 0;
+    for (uint32_t i = 0; i < c->size.commands; i++) {
+        plan_free_command(&commands[i]);
+    }
+    mem_free(commands);
+}
+
+static void stop_gathering(struct combination *c)
+{
+    struct combiner *k = c->combiner;
+    for (size_t i = 0; i < bucket_count(&c->buckets); i++) {
+        struct bucket *b = bucket_at(&c->buckets, i);
+        b->gathering = b->gathering == c ? NULL : b->gathering;
+    }
+    k->pipelines = k->pipelines == c ? NULL : k->pipelines;
+    list_remove(&c->link);
+    list_append(&k->running, &c->link);
+}
+
+static void run(struct combination *c)
+{
+    struct txn_manager *m = c->combiner->m;
+    size_t contended = 0;
+    stop_gathering(c);
+    if (has_departed(c)) {
+        return_members(c);
+        end(c);
+        return;
+    }
+    for (size_t i = 0; i < bucket_count(&c->buckets); i++) {
+        struct bucket *b = bucket_at(&c->buckets, i);
+        b->holders++;
+        contended += b->contended_turns > 0 ? 1 : 0;
+        b->contended_turns -= b->contended_turns > 0 ? 1 : 0;
+    }
+    c->is_holding = true;
+    txn_due_set(m, &c->hold_end, on_hold_end, HOLD_MS);
+    /* The COMMITs that free its keys go first, so that they share an entry with its PREPAREs. */
+    txn_commit_all(m);
+    if (c->request_count == 1) {
+        run_alone(c);
+    } else {
+        carry(c, 2 * contended > bucket_count(&c->buckets));
+    }
+}
+
+/* The other members must not share the fate of one whose key stays locked (COMBINE-5). */
+static void on_overdue(struct txn_due *due)
+{
+    struct combination *c = container_of(due, struct combination, overdue);
+    reached("combine: a combination is overdue");
+    c->is_overdue = true;
+    if (c->request.txn != NULL) {
+        txn_stop_waiting(c->request.txn);
+        return;
+    }
+    stop_gathering(c);
+    dissolve(c);
+    end(c);
+}
+
+/* A combination that has to wait also keeps later ones from its keys, so that it cannot starve. */
+static bool must_wait(const struct combination *c)
+{
+    uint16_t pass = c->combiner->pass;
+    bool waits = false;
+    for (size_t i = 0; !waits && i < bucket_count(&c->buckets); i++) {
+        const struct bucket *b = bucket_at(&c->buckets, i);
+        waits = b->holders > 0 || b->wanted_in == pass;
+    }
+    for (size_t i = 0; waits && i < bucket_count(&c->buckets); i++) {
+        bucket_at(&c->buckets, i)->wanted_in = pass;
+    }
+    return waits;
+}
+
+static void on_pass(struct router_request *barrier)
+{
+    struct combiner *k = container_of(barrier, struct combiner, barrier);
+    router_end_barrier(k->m->router, barrier);
+    k->is_pass_due = false;
+    if (++k->pass == 0) {
+        for (uint32_t i = 0; i < BUCKETS; i++) {
+            k->buckets[i].wanted_in = 0;
+        }
+        k->pass = 1;
+    }
+    /* The router calls no other done() meanwhile, so only the current one can leave the list. */
+    struct list *next = NULL;
+    for (struct list *link = k->gathering.next; link != &k->gathering; link = next) {
+        next = link->next;
+        if (!must_wait(combination_of(link))) {
+            run(combination_of(link));
+        }
+    }
+}
+
+/* ---- gathering ------------------------------------------------------------------------------- */
+
+static bool want_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct combiner *k = ctx;
+    (void)is_written;
+    bucket_append(&k->wanted, &k->buckets[(row_key_hash(key) + database) % BUCKETS]);
+    return true;
+}
+
+/* Fills k->wanted. A member that only reads takes no locks, so it wants nothing. */
+static void find_buckets(struct combiner *k, const struct member *member)
+{
+    struct entry_reader reader;
+    struct txn_command c;
+    k->buckets = k->buckets != NULL ? k->buckets : mem_alloc_zero(BUCKETS * sizeof k->buckets[0]);
+    buf_clear(&k->wanted, SIZE_MAX);
+    buf_clear(&k->flat, SIZE_MAX);
+    member_append_commands(member, &k->flat);
+    entry_reader_of(buf_bytes(&k->flat), &reader);
+    while (member->size.writes && !entry_is_read(&reader) && plan_read_command(&reader, NULL, &c)) {
+        (void)command_each_key(c.command, c.args, c.arg_count, c.database, want_key, k);
+        plan_free_command(&c);
+    }
+}
+
+/* Returns true if there is such a combination, and its size now includes the member. */
+static bool admits(struct combination *c, const struct member *member)
+{
+    return c != NULL && c->writer == member->stream->writer &&
+           work_size_add(&c->size, &member->size);
+}
+
+static struct combination *combination_create(struct combiner *k, const struct member *member)
+{
+    struct combination *c = mem_alloc_zero(sizeof *c);
+    c->combiner = k;
+    c->size = member->size;
+    c->writer = member->stream->writer;
+    c->since_us = env_now_us(k->m->env);
+    list_init(&c->members);
+    list_append(&k->gathering, &c->link);
+    buf_init(&c->buckets, SIZE_MAX / 2);
+    buf_init(&c->replies, SIZE_MAX / 2);
+    txn_due_set(k->m, &c->overdue, on_overdue, k->m->options.request_timeout_ms / OVERDUE_DIVISOR);
+    ask_for_pass(k);
+    return c;
+}
+
+/* Pipelines go together even without a common key, as each has only a few commands for a group. */
+static struct combination *combination_for(struct combiner *k, const struct member *member)
+{
+    bool is_pipeline = member->rounds > 1 && member->size.writes && !member->size.runs_here;
+    if (is_pipeline) {
+        if (!admits(k->pipelines, member)) {
+            k->pipelines = combination_create(k, member);
+        }
+        return k->pipelines;
+    }
+    for (size_t i = 0; i < bucket_count(&k->wanted); i++) {
+        struct combination *c = bucket_at(&k->wanted, i)->gathering;
+        /* One script must not make the gateway fetch the keys of all pipelines. */
+        if ((c != k->pipelines || !member->size.runs_here) && admits(c, member)) {
+            reached("combine: transactions want the same key");
+            return c;
+        }
+    }
+    return combination_create(k, member);
+}
+
+static bool on_offer(void *owner, struct router_stream *stream)
+{
+    struct combiner *k = owner;
+    struct member *member = txn_combines(k->m) ? member_take(k->m, stream) : NULL;
+    if (member == NULL) {
+        return false;
+    }
+    find_buckets(k, member);
+    struct combination *c = combination_for(k, member);
+    list_append(&c->members, &member->link);
+    c->request_count += member->request_count;
+    c->rounds = member->rounds > c->rounds ? member->rounds : c->rounds;
+    for (size_t i = 0; i < bucket_count(&k->wanted); i++) {
+        struct bucket *b = bucket_at(&k->wanted, i);
+        if (b->gathering != c) {
+            b->gathering = c;
+            bucket_append(&c->buckets, b);
+        }
+    }
+    return true;
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct combiner *combiner_create(struct txn_manager *m)
+{
+    struct combiner *k = mem_alloc_zero(sizeof *k);
+    k->m = m;
+    list_init(&k->gathering);
+    list_init(&k->running);
+    router_stream_init(&k->stream);
+    k->barrier = (struct router_request){.stream = &k->stream, .done = on_pass};
+    buf_init(&k->flat, SIZE_MAX / 2); /* The size of a combination bounds both. */
+    buf_init(&k->wanted, SIZE_MAX / 2);
+    router_offer_to(m->router, on_offer, k);
+    return k;
+}
+
+void combiner_destroy(struct combiner *k)
+{
+    if (k == NULL) {
+        return;
+    }
+    list_move_all(&k->running, &k->gathering);
+    list_drain(link, &k->running) {
+        combination_free(combination_of(link));
+    }
+    buf_deinit(&k->flat);
+    buf_deinit(&k->wanted);
+    mem_free(k->buckets);
+    mem_free(k);
+}

@@ -1,0 +1,266 @@
+/* This file decides which requests of a stream are combined, and gives them their answers. */
+#include "gateway/txn/member.h"
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+
+/* A vote takes two entries in each group, so it pays only if it replaces this many rounds. */
+#define ROUNDS_MIN 3u
+/* From this length on a run is cheaper by itself, and so are reads, which all replicas would run.
+ */
+#define LONG_RUN_REQUESTS 64u
+#define LONG_READS 32u
+/* Applying a combination takes some milliseconds. Running one at the gateway costs more. */
+#define COMBINED_KEYS 2048u
+#define COMBINED_BYTES (1u * MIB)
+#define COMBINED_COMMANDS_HERE 256u
+#define COMBINED_KEYS_HERE 1024u
+
+bool work_size_add(struct work_size *sum, const struct work_size *more)
+{
+    struct work_size both = {
+        .commands = sum->commands + more->commands,
+        .keys = sum->keys + more->keys,
+        .bytes = sum->bytes + more->bytes,
+        .runs_here = sum->runs_here || more->runs_here,
+        .writes = sum->writes || more->writes,
+    };
+    bool fits = both.bytes <= COMBINED_BYTES && both.keys <= COMBINED_KEYS &&
+                (!both.runs_here ||
+                 (both.commands <= COMBINED_COMMANDS_HERE && both.keys <= COMBINED_KEYS_HERE));
+    *sum = fits ? both : *sum;
+    return fits;
+}
+
+/* ---- one request ----------------------------------------------------------------------------- */
+
+struct candidate {
+    struct work_size size;
+    struct txn *txn;
+    uint32_t group;     /* the lowest of its groups */
+    bool spans_groups;  /* It has further ones. */
+    bool is_plain_read; /* The router sends such reads to several groups at once. */
+};
+
+static struct bytes commands_of(const struct router_request *request)
+{
+    const struct txn *t = txn_of_request(request);
+    struct bytes command = {0};
+    if (t != NULL) {
+        return buf_bytes(t->plan.way == TXN_WAY_ONE ? &t->plan.groups[0].body : &t->plan.flat);
+    }
+    (void)router_request_group(request, &command);
+    return command;
+}
+
+static bool examine_txn(const struct txn_manager *m, struct candidate *c)
+{
+    const struct txn_plan *plan = &c->txn->plan;
+    if (!plan->may_combine) {
+        return false;
+    }
+    for (uint32_t i = 0; i < plan->group_count; i++) {
+        if (!router_is_steady(m->router, plan->groups[i].group)) {
+            return false;
+        }
+    }
+    c->size.commands = (uint32_t)plan->command_count;
+    c->size.keys = (uint32_t)plan->key_count;
+    c->size.runs_here = plan->way == TXN_WAY_GATEWAY || plan->way == TXN_WAY_SCRIPT;
+    c->size.writes = !plan->is_reading;
+    c->group = plan->groups[0].group;
+    c->spans_groups = plan->group_count > 1;
+    return true;
+}
+
+/* The arguments are gone, so all count as keys unless the command has only one. */
+static bool examine_command(const struct txn_manager *m,
+                            const struct router_request *request,
+                            struct candidate *c)
+{
+    struct bytes encoded;
+    c->group = router_request_group(request, &encoded);
+    if (c->group == 0 || !plan_may_combine(request->command) ||
+        encoded.size > TXN_COMBINABLE_BYTES || !router_is_steady(m->router, c->group)) {
+        return false;
+    }
+    const struct command *command = request->command;
+    c->size.commands = 1;
+    c->size.keys = command->keys.last == 1 ? 1 : (uint32_t)request->arg_count - 1;
+    c->size.writes = (command->flags & COMMAND_WRITE) != 0;
+    c->is_plain_read = !c->size.writes;
+    return true;
+}
+
+/* Returns false if the request must run by itself (COMBINE-2, COMBINE-5). */
+static bool examine(const struct txn_manager *m,
+                    const struct router_request *request,
+                    struct candidate *out)
+{
+    *out = (struct candidate){.txn = txn_of_request(request)};
+    if (out->txn != NULL ? !examine_txn(m, out) : !examine_command(m, request, out)) {
+        return false;
+    }
+    out->size.bytes = (uint32_t)commands_of(request).size;
+    return out->size.writes || !request->stream->is_paused;
+}
+
+/* ---- choosing -------------------------------------------------------------------------------- */
+
+/* Returns true if the two would share a round anyway. On one node, all writes do (ROUTER-13). */
+static bool share_a_round(const struct txn_manager *m,
+                          const struct candidate *a,
+                          const struct candidate *b)
+{
+    if (a->spans_groups || b->spans_groups) {
+        return false;
+    }
+    bool are_writes = a->size.writes && b->size.writes && !a->size.runs_here && !b->size.runs_here;
+    return a->group == b->group || (a->is_plain_read && b->is_plain_read) ||
+           (are_writes && m->options.groups[a->group].node_count == 1);
+}
+
+/* Extends a member of one request, which is `last`, by those that follow it. */
+static void extend(const struct txn_manager *m, struct member *member, struct candidate last)
+{
+    const struct router_request *request = router_next_queued(member->stream, NULL);
+    uint32_t in_round = 1;
+    uint32_t reads = 0;
+    uint32_t fetched_in_vain = 0;
+    struct candidate c;
+    while ((request = router_next_queued(member->stream, request)) != NULL &&
+           examine(m, request, &c)) {
+        in_round = share_a_round(m, &last, &c) ? in_round + 1 : 1;
+        reads = c.is_plain_read ? reads + 1 : 0;
+        /* Commands that their groups can run are not dragged to the gateway in numbers. */
+        fetched_in_vain = c.size.runs_here && member->size.runs_here ? 0 : fetched_in_vain + 1;
+        bool is_dragging =
+            (c.size.runs_here || member->size.runs_here) && fetched_in_vain > LONG_READS;
+        if (in_round > LONG_RUN_REQUESTS || reads > LONG_READS || is_dragging ||
+            !work_size_add(&member->size, &c.size)) {
+            return;
+        }
+        member->request_count++;
+        member->rounds += in_round == 1 ? 1 : 0;
+        last = c;
+    }
+}
+
+struct member *member_take(struct txn_manager *m, struct router_stream *stream)
+{
+    const struct router_request *request = router_next_queued(stream, NULL);
+    bool has_more = router_next_queued(stream, request) != NULL;
+    struct member lone = {.stream = stream, .request_count = 1, .rounds = 1};
+    struct candidate first;
+    if ((!request->is_barrier && !has_more) || !examine(m, request, &first) ||
+        !work_size_add(&lone.size, &first.size)) {
+        return NULL;
+    }
+    struct member pipeline = lone;
+    if (has_more && env_now_us(m->env) >= stream->combines_from_us) {
+        extend(m, &pipeline, first);
+    }
+    bool votes_anyway = first.spans_groups && first.size.writes;
+    if (pipeline.rounds < ROUNDS_MIN && !votes_anyway) {
+        return NULL;
+    }
+    struct member *member = mem_alloc(sizeof *member);
+    *member = pipeline;
+    list_init(&member->link);
+    list_init(&member->requests);
+    for (uint32_t i = 0; i < member->request_count; i++) {
+        router_lend(stream, &member->requests);
+    }
+    return member;
+}
+
+void member_append_commands(const struct member *member, struct buf *out)
+{
+    list_each(link, &member->requests) {
+        buf_append_bytes(out, commands_of(router_request_of(link)));
+    }
+}
+
+static size_t reply_count(const struct txn *t)
+{
+    return t != NULL ? t->plan.command_count : 1;
+}
+
+struct txn *member_txn_at(const struct member *member, uint32_t command)
+{
+    size_t end = 0;
+    list_each(link, &member->requests) {
+        struct txn *t = txn_of_request(router_request_of(link));
+        end += reply_count(t);
+        if (command < end) {
+            return t;
+        }
+    }
+    unreachable("the member has that command");
+}
+
+/* ---- answering ------------------------------------------------------------------------------- */
+
+void member_return(struct txn_manager *m, struct member *member)
+{
+    router_return_lent(m->router, member->stream, &member->requests);
+    mem_free(member);
+}
+
+static void finish(struct txn_manager *m,
+                   struct router_request *request,
+                   enum txn_outcome outcome,
+                   struct bytes reply)
+{
+    static const enum router_outcome routed[] = {
+        [TXN_COMMITTED] = ROUTER_DONE,
+        [TXN_NOT_EXECUTED] = ROUTER_REFUSED,
+        [TXN_UNKNOWN] = ROUTER_UNKNOWN,
+    };
+    struct txn *t = txn_of_request(request);
+    router_end_lent(m->router, request);
+    buf_append_bytes(t != NULL ? t->request->replies : request->reply, reply);
+    if (t != NULL) {
+        t->reads_busy = 0; /* The EXEC of a single group will not come back from the router. */
+        txn_finish(t, outcome);
+    } else {
+        request->outcome = routed[outcome];
+        request->done(request);
+    }
+}
+
+void member_answer(struct txn_manager *m, struct member *member, struct bytes *replies)
+{
+    m->counts.combined += member->request_count;
+    list_drain(link, &member->requests) {
+        struct router_request *request = router_request_of(link);
+        struct bytes own = *replies;
+        for (size_t i = reply_count(txn_of_request(request)); i > 0; i--) {
+            struct bytes reply;
+            bool is_there = resp_reply_take(replies, &reply);
+            ensure(is_there); /* A committed transaction has a reply for each command. */
+        }
+        own.size -= replies->size;
+        finish(m, request, TXN_COMMITTED, own);
+    }
+    mem_free(member);
+}
+
+/* A read has no effect, so its client may repeat it (ROUTER-6). */
+void member_give_up(struct txn_manager *m, struct member *member, struct bytes error)
+{
+    struct bytes no_answer =
+        bytes_of_text("-CLUSTERDOWN a group has not answered; the command was not executed\r\n");
+    list_drain(link, &member->requests) {
+        struct router_request *request = router_request_of(link);
+        const struct txn *t = txn_of_request(request);
+        if (t != NULL ? t->plan.is_reading : (request->command->flags & COMMAND_WRITE) == 0) {
+            finish(m, request, TXN_NOT_EXECUTED, no_answer);
+        } else {
+            finish(m, request, TXN_UNKNOWN, error);
+        }
+    }
+    mem_free(member);
+}

@@ -1,0 +1,45 @@
+/*
+ * A member is what one stream adds to a combination: its first requests, which are plain commands
+ * or transactions. Only the files of src/gateway/txn include this header.
+ */
+#ifndef GATEWAY_TXN_MEMBER_H
+#define GATEWAY_TXN_MEMBER_H
+
+#include "gateway/txn/internal.h"
+
+/* This measures a request, a member or a combination. */
+struct work_size {
+    uint32_t commands;
+    uint32_t keys;
+    uint32_t bytes;
+    bool runs_here; /* Some command needs the way GATEWAY, so all take it. */
+    bool writes;
+};
+
+struct member {
+    struct list link; /* in combination.members */
+    struct router_stream *stream;
+    struct list requests; /* struct router_request, lent by the router */
+    uint32_t request_count;
+    uint32_t rounds; /* that the requests would take one after the other */
+    struct work_size size;
+};
+
+/* Adds to the sum and returns true, unless that would be too much for one combination. */
+MUST_CHECK bool work_size_add(struct work_size *sum, const struct work_size *more);
+
+/* Borrows the requests that are worth combining from an offered stream. Returns NULL for none. */
+struct member *member_take(struct txn_manager *m, struct router_stream *stream);
+/* Appends the member's commands, as entry_append encodes them. */
+void member_append_commands(const struct member *member, struct buf *out);
+/* Returns the transaction that has the command with this index, or NULL for a plain command. */
+struct txn *member_txn_at(const struct member *member, uint32_t command);
+
+/* These three free the member. They may call done() of its requests, and so free the stream. */
+void member_return(struct txn_manager *m, struct member *member);
+/* Takes one reply for each command off the front of *replies. */
+void member_answer(struct txn_manager *m, struct member *member, struct bytes *replies);
+/* Answers all writes with this UNKNOWNRESULT. */
+void member_give_up(struct txn_manager *m, struct member *member, struct bytes error);
+
+#endif
