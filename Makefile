@@ -128,6 +128,7 @@ fuzz:
 bench: setup-bench build
 	@bench/run
 	@bench/run transactions
+	@bench/run groups
 	@bench/run goals
 	@bench/run collections
 	@bench/run scripts

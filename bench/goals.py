@@ -24,6 +24,7 @@ from typing import Callable, NamedTuple, Optional, Union
 
 from lib import FOLDER, KEYS, RESULTS, ROOT, VALUE_BYTES, Cell, Dougong, Figures, RespSystem
 from lib import System, add_run_options, calibrate, machine_lines, measured, now_text
+from lib import run_together, together
 from run import NODES, Etcd, Redis
 
 RESULT = RESULTS / "goals.md"
@@ -68,6 +69,11 @@ def contended() -> tuple[bytes, int]:
     return request("MSET", one, VALUE, other, VALUE), 1
 
 
+def transfer() -> tuple[bytes, int]:
+    script = "redis.call('DECR', KEYS[1]) return redis.call('INCR', KEYS[2])"
+    return request("EVAL", script, 2, *random.sample(["{a}n", "{b}n", "{c}n"], 2)), 1
+
+
 UNIT_OF: dict[str, Callable[[], tuple[bytes, int]]] = {
     "single": lambda: (request("SET", key(), VALUE), 1),
     "incr": lambda: (request("INCR", f"counter:{random.randrange(KEYS):012d}"), 1),
@@ -77,6 +83,7 @@ UNIT_OF: dict[str, Callable[[], tuple[bytes, int]]] = {
     "mset-10": lambda: (request("MSET", *pairs(10)), 1),
     "transaction": transaction,
     "contended": contended,
+    "transfer": transfer,
 }
 
 
@@ -197,7 +204,13 @@ class Client:
         if load.test == "pipe":
             return self.pipe(str(system.servers[0].port))
         units = max(load.clients * load.pipeline, requests // load.each)
-        return self.send(system, load, units, str(write_units(load.test)))
+        source = str(write_units(load.test))
+        if not load.is_spread:
+            return self.send(system, load, units, source)
+        each = units // system.count
+        counts = [str(load.clients // system.count), str(load.pipeline), str(each)]
+        argvs = [[str(self.program), str(s.port), *counts, source] for s in system.servers]
+        return together([Figures(*map(float, text.split())) for text in run_together(argvs)], each)
 
     def send(self, system: System, load: Load, units: int, *source: str) -> Figures:
         """The source is the last arguments of bench/load.c."""

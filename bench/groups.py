@@ -1,0 +1,76 @@
+#!/usr/bin/env python3
+"""What 16 groups cost beside one, on three nodes: pipelines and contended work."""
+
+import argparse
+import time
+from contextlib import ExitStack
+from typing import Optional
+
+from goals import CONTENDED, GET_16, MIXED, MSET_2, PIPE, SET_16, SET_50, SHARED_GET, SHARED_INCR
+from goals import AnyCell, Client, Goal, Load, Loaded, report, run_all
+from lib import Dougong, run_bench
+from run import NODES
+
+GOAL = 0.8
+SPREAD_SECONDS = 30
+TRANSFER = Load("a script on two of the same three keys, 100 clients", "transfer", 100, 1)
+
+
+def on_all_nodes(cell: AnyCell) -> AnyCell:
+    return cell._replace(name=f"{cell.name}, on all nodes", is_spread=True)
+
+
+REQUIRED: dict[AnyCell, Optional[float]] = {
+    SET_16: 0.6,
+    GET_16: 0.6,
+    SHARED_INCR: 0.5,
+    SHARED_GET: 0.5,
+    CONTENDED: 0.4,
+    TRANSFER: 0.4,
+    PIPE: None,
+    MIXED: None,
+    SET_50: None,
+    MSET_2: None,
+    on_all_nodes(SET_16): None,
+    on_all_nodes(CONTENDED): None,
+    on_all_nodes(TRANSFER): None,
+}
+
+
+class OneGroup(Dougong):
+    name = "one group"
+
+
+class ManyGroups(Dougong):
+    more = ("--groups", "16")
+
+    def wait_ready(self) -> None:
+        """Also waits until each node leads its share, so that no hand-over falls into a run."""
+        super().wait_ready()
+        end = time.monotonic() + SPREAD_SECONDS
+        while time.monotonic() < end:
+            leaders = self.values("GROUPS", ["leader"])[0][1:]
+            if max(map(leaders.count, leaders)) <= len(leaders) // NODES + 1:
+                return
+            time.sleep(0.2)
+
+
+def measure(options: argparse.Namespace) -> list[str]:
+    goals = [
+        Goal(cell, OneGroup.name, "rate", required, GOAL if required else None)
+        for cell, required in REQUIRED.items()
+        if options.only in cell.name
+    ]
+    client = Client(options.seconds)
+    with ExitStack() as stack:
+        systems = [OneGroup(NODES), ManyGroups(NODES)]
+        for system in systems:
+            stack.callback(system.stop)
+            system.start()
+            system.wait_ready()
+        lines, missed = report(goals, run_all([Loaded(s, client) for s in systems], goals, options))
+    return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
+
+
+if __name__ == "__main__":
+    run_bench("16 groups", "groups", __doc__, measure)
