@@ -19,8 +19,10 @@
 #define HOLD_MS 200u
 /* A combination is overdue after this fraction of the request timeout. */
 #define OVERDUE_DIVISOR 4u
-/* After a conflict so many combinations on the same keys wait for their locks from the start. */
-#define CONTENDED_TURNS 8u
+/* For so long after a conflict, combinations on the same keys wait for locks from the start. */
+#define CONTENDED_MS 250u
+/* While another gateway has its turn, the clients that were just answered can join the next one. */
+#define LINGER_MS 1u
 /* A dissolved pipeline goes by runs for a multiple of the time that it has lost. */
 #define REST_FACTOR 8u
 #define REST_MS_MIN 50u
@@ -29,8 +31,8 @@
 struct bucket {
     struct combination *gathering; /* the newest that wants them and has not started, or NULL */
     uint32_t holders;              /* running combinations */
-    uint16_t wanted_in;            /* the last pass in which a combination had to wait */
-    uint8_t contended_turns;
+    uint32_t wanted_in;            /* the last pass in which a combination had to wait */
+    uint64_t contended_until_us;
 };
 
 struct combination {
@@ -39,11 +41,14 @@ struct combination {
     struct list members;
     struct work_size size;
     uint32_t request_count;
+    uint32_t vote_count;
     uint32_t rounds; /* of the member that has most */
     uint32_t writer;
     bool is_holding;
     bool is_overdue;
-    bool has_departed;     /* The carrier has ended because a client is gone. */
+    bool is_of_pipelines;  /* Its members need not have a key in common. */
+    bool has_gate;         /* The carrier ends with a command that locks the gate. */
+    bool gathers_again;    /* The carrier has ended for a reason that the next will not have. */
     bool expects_conflict; /* The carrier has begun as if after a failed attempt. */
     struct buf buckets;    /* struct bucket *, for the keys of its commands */
     uint64_t since_us;
@@ -60,8 +65,9 @@ struct combiner {
     struct list gathering; /* oldest first */
     struct list running;
     struct combination *pipelines; /* the gathering one that any pipeline may join, or NULL */
-    struct bucket *buckets;        /* [BUCKETS], or NULL until the first member comes */
-    uint16_t pass;
+    struct bucket *buckets;        /* BUCKETS, and one that all pipelines want; NULL until needed */
+    uint64_t gated_until_us;       /* Pipelines have met a conflict, and so lock the gate. */
+    uint32_t pass;
     bool is_pass_due;
     /* The router reaches this barrier after it has offered all streams that are ready. */
     struct router_request barrier;
@@ -170,6 +176,11 @@ static void dissolve(struct combination *c)
     return_members(c);
 }
 
+static void on_lingered(struct txn_due *due)
+{
+    end(container_of(due, struct combination, hold_end));
+}
+
 static void on_carried(struct txn_request *request, enum txn_outcome outcome)
 {
     struct combination *c = container_of(request, struct combination, request);
@@ -183,20 +194,53 @@ static void on_carried(struct txn_request *request, enum txn_outcome outcome)
         list_drain(link, &c->members) {
             member_give_up(c->combiner->m, member_of(link), replies);
         }
-    } else if (c->has_departed && !c->is_overdue) {
+    } else if (c->gathers_again && !c->is_overdue) {
         return_members(c);
     } else {
         dissolve(c);
     }
-    end(c);
+    if (outcome == TXN_COMMITTED && c->expects_conflict) {
+        txn_due_clear(&c->overdue);
+        txn_due_set(c->combiner->m, &c->hold_end, on_lingered, LINGER_MS);
+    } else {
+        end(c);
+    }
 }
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-/* Waiting for locks takes a round for each group, which short pipelines do not need by runs. */
+/*
+ * Waiting for other gateways takes some rounds for each, and a cluster has some groups for each.
+ * Short pipelines are faster by runs then, unless they consist of votes anyway.
+ */
 static bool is_worth_waiting(const struct combination *c, const struct txn *t)
 {
-    return c->rounds == 1 || c->rounds >= t->plan.group_count;
+    return c->vote_count > 0 || c->rounds >= t->plan.group_count / (txn_waits_once(t) ? 2 : 1);
+}
+
+/*
+ * Large combinations of two gateways nearly always share some key, in no particular group. So both
+ * lock one in the first group, the gate, and only that PREPARE has to wait (COMBINE-6). The gate is
+ * the empty key, in slot 0, and writing no bytes to it changes nothing.
+ */
+static void append_gate(struct buf *out)
+{
+    const struct bytes args[] = {bytes_of_text(""), bytes_of_text("0"), bytes_of_text("")};
+    struct entry_command setrange = {
+        .id = COMMAND_ID_SETRANGE,
+        .semantics = command_by_id(COMMAND_ID_SETRANGE)->semantics,
+        .resp = 2,
+        .database = LIMIT_DATABASES - 1, /* It is the least likely to be locked as a whole. */
+        .arg_count = sizeof args / sizeof args[0],
+    };
+    entry_append(out, &setrange, args);
+}
+
+static bool may_lock_gate(const struct combination *c)
+{
+    const struct txn_manager *m = c->combiner->m;
+    return c->rounds >= m->options.group_count / 2 &&
+           router_is_steady(m->router, router_group_of_slot(m->router, 0));
 }
 
 static bool has_departed(const struct combination *c)
@@ -213,8 +257,13 @@ static bool has_departed(const struct combination *c)
 static bool must_end(struct txn_observer *observer, const struct txn *t)
 {
     struct combination *c = container_of(observer, struct combination, observer);
-    c->has_departed = has_departed(c);
-    return c->has_departed || c->is_overdue || t->plan.is_large ||
+    bool lacks_gate = c->is_of_pipelines && !c->has_gate && t->conflicts > 0 && may_lock_gate(c);
+    if (lacks_gate) {
+        reached("combine: pipelines of several gateways take turns");
+        c->combiner->gated_until_us = env_now_us(t->m->env) + (uint64_t)CONTENDED_MS * MS_US;
+    }
+    c->gathers_again = lacks_gate || has_departed(c);
+    return c->gathers_again || c->is_overdue || t->plan.is_large ||
            t->failed_validations >= TXN_READS_MAX || (t->attempts > 0 && !is_worth_waiting(c, t));
 }
 
@@ -251,9 +300,10 @@ static void mind_error(const struct combination *c, const struct txn *t)
 static void on_carrier_ends(struct txn_observer *observer, struct txn *t, enum txn_outcome outcome)
 {
     struct combination *c = container_of(observer, struct combination, observer);
-    bool has_failed = t->attempts > (c->expects_conflict ? 1 : 0);
+    bool has_failed = !c->is_of_pipelines && t->attempts > (c->expects_conflict ? 1 : 0);
+    uint64_t until_us = env_now_us(t->m->env) + (uint64_t)CONTENDED_MS * MS_US;
     for (size_t i = 0; has_failed && i < bucket_count(&c->buckets); i++) {
-        bucket_at(&c->buckets, i)->contended_turns = CONTENDED_TURNS;
+        bucket_at(&c->buckets, i)->contended_until_us = until_us;
     }
     if (outcome == TXN_NOT_EXECUTED && c->replies.size > 0) {
         mind_error(c, t);
@@ -282,14 +332,18 @@ static void run_alone(struct combination *c)
 static void carry(struct combination *c, bool is_contended)
 {
     struct combiner *k = c->combiner;
-    struct txn_command *commands = mem_alloc(c->size.commands * sizeof commands[0]);
+    uint32_t count = c->size.commands + (c->has_gate ? 1 : 0);
+    struct txn_command *commands = mem_alloc(count * sizeof commands[0]);
     struct entry_reader reader;
     buf_clear(&k->flat, SIZE_MAX);
     list_each(link, &c->members) {
         member_append_commands(member_of(link), &k->flat);
     }
+    if (c->has_gate) {
+        append_gate(&k->flat);
+    }
     entry_reader_of(buf_bytes(&k->flat), &reader);
-    for (uint32_t i = 0; i < c->size.commands; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         bool is_read = plan_read_command(&reader, NULL, &commands[i]);
         ensure(is_read);
     }
@@ -298,7 +352,7 @@ static void carry(struct combination *c, bool is_contended)
     c->observer = (struct txn_observer){.must_end = must_end, .ends = on_carrier_ends};
     c->request = (struct txn_request){
         .commands = commands,
-        .command_count = c->size.commands,
+        .command_count = count,
         .resp = 2,
         .stream = &c->stream,
         .replies = &c->replies,
@@ -309,9 +363,9 @@ static void carry(struct combination *c, bool is_contended)
     struct txn *t = c->request.txn;
     ensure(t->plan.group_count > 1); /* Each member has several, so the carrier is a barrier. */
     t->observer = &c->observer;
-    c->expects_conflict = is_contended && is_worth_waiting(c, t);
+    c->expects_conflict = c->has_gate || (is_contended && is_worth_waiting(c, t));
     t->attempts = t->conflicts = c->expects_conflict ? TXN_CONFLICTS_MAX : 0;
-    for (uint32_t i = 0; i < c->size.commands; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         plan_free_command(&commands[i]);
     }
     mem_free(commands);
@@ -332,6 +386,7 @@ static void stop_gathering(struct combination *c)
 static void run(struct combination *c)
 {
     struct txn_manager *m = c->combiner->m;
+    uint64_t now_us = env_now_us(m->env);
     size_t contended = 0;
     stop_gathering(c);
     if (has_departed(c)) {
@@ -342,9 +397,9 @@ static void run(struct combination *c)
     for (size_t i = 0; i < bucket_count(&c->buckets); i++) {
         struct bucket *b = bucket_at(&c->buckets, i);
         b->holders++;
-        contended += b->contended_turns > 0 ? 1 : 0;
-        b->contended_turns -= b->contended_turns > 0 ? 1 : 0;
+        contended += b->contended_until_us > now_us ? 1 : 0;
     }
+    c->has_gate = c->is_of_pipelines && c->combiner->gated_until_us > now_us && may_lock_gate(c);
     c->is_holding = true;
     txn_due_set(m, &c->hold_end, on_hold_end, HOLD_MS);
     /* The COMMITs that free its keys go first, so that they share an entry with its PREPAREs. */
@@ -352,7 +407,7 @@ static void run(struct combination *c)
     if (c->request_count == 1) {
         run_alone(c);
     } else {
-        carry(c, 2 * contended > bucket_count(&c->buckets));
+        carry(c, !c->is_of_pipelines && 2 * contended > bucket_count(&c->buckets));
     }
 }
 
@@ -374,7 +429,7 @@ static void on_overdue(struct txn_due *due)
 /* A combination that has to wait also keeps later ones from its keys, so that it cannot starve. */
 static bool must_wait(const struct combination *c)
 {
-    uint16_t pass = c->combiner->pass;
+    uint32_t pass = c->combiner->pass;
     bool waits = false;
     for (size_t i = 0; !waits && i < bucket_count(&c->buckets); i++) {
         const struct bucket *b = bucket_at(&c->buckets, i);
@@ -391,12 +446,7 @@ static void on_pass(struct router_request *barrier)
     struct combiner *k = container_of(barrier, struct combiner, barrier);
     router_end_barrier(k->m->router, barrier);
     k->is_pass_due = false;
-    if (++k->pass == 0) {
-        for (uint32_t i = 0; i < BUCKETS; i++) {
-            k->buckets[i].wanted_in = 0;
-        }
-        k->pass = 1;
-    }
+    k->pass++;
     /* The router calls no other done() meanwhile, so only the current one can leave the list. */
     struct list *next = NULL;
     for (struct list *link = k->gathering.next; link != &k->gathering; link = next) {
@@ -422,7 +472,8 @@ static void find_buckets(struct combiner *k, const struct member *member)
 {
     struct entry_reader reader;
     struct txn_command c;
-    k->buckets = k->buckets != NULL ? k->buckets : mem_alloc_zero(BUCKETS * sizeof k->buckets[0]);
+    k->buckets =
+        k->buckets != NULL ? k->buckets : mem_alloc_zero((BUCKETS + 1) * sizeof k->buckets[0]);
     buf_clear(&k->wanted, SIZE_MAX);
     buf_clear(&k->flat, SIZE_MAX);
     member_append_commands(member, &k->flat);
@@ -463,6 +514,8 @@ static struct combination *combination_for(struct combiner *k, const struct memb
     if (is_pipeline) {
         if (!admits(k->pipelines, member)) {
             k->pipelines = combination_create(k, member);
+            k->pipelines->is_of_pipelines = true;
+            bucket_append(&k->wanted, &k->buckets[BUCKETS]);
         }
         return k->pipelines;
     }
@@ -488,6 +541,7 @@ static bool on_offer(void *owner, struct router_stream *stream)
     struct combination *c = combination_for(k, member);
     list_append(&c->members, &member->link);
     c->request_count += member->request_count;
+    c->vote_count += member->vote_count;
     c->rounds = member->rounds > c->rounds ? member->rounds : c->rounds;
     for (size_t i = 0; i < bucket_count(&k->wanted); i++) {
         struct bucket *b = bucket_at(&k->wanted, i);

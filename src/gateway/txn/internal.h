@@ -64,6 +64,7 @@
     "TRYAGAIN too many transactions of this node wait for groups without a leader; the "           \
     "transaction was not executed"
 #define TXN_SCRATCH_BYTES_KEPT (64u * KIB)
+#define TXN_GATED_ATTEMPTS 2u
 /* A larger command or transaction is not combined with others. */
 #define TXN_COMBINABLE_BYTES (64u * KIB)
 
@@ -189,6 +190,7 @@ struct txn_attempt {
     struct txn_id id;
     enum txn_decision decision;
     bool is_pessimistic;
+    bool waits_once; /* Only the first PREPARE is pessimistic, and the others follow together. */
     bool is_recovery;
     bool is_finished; /* recovery, step 1: a participant has forgotten the id */
     bool is_proving;  /* step 2: the home group was asked again after that */
@@ -352,6 +354,15 @@ static inline bool txn_has_level(const struct txn_manager *m, enum level level)
 static inline bool txn_combines(const struct txn_manager *m)
 {
     return m->options.group_count > 1 && txn_has_level(m, LEVEL_MANY_GROUPS);
+}
+
+/*
+ * Returns true if an attempt that waits for keys does so only in its first group. That is enough
+ * among carriers, which want nearly the same keys (COMBINE-6).
+ */
+static inline bool txn_waits_once(const struct txn *t)
+{
+    return t->is_carrier && t->attempts <= TXN_GATED_ATTEMPTS;
 }
 
 /* Returns the flags that all EXECs, EXECREADs and PREPAREs of a transaction have. */

@@ -143,6 +143,7 @@ static void extend(const struct txn_manager *m, struct member *member, struct ca
             return;
         }
         member->request_count++;
+        member->vote_count += c.spans_groups && c.size.writes ? 1 : 0;
         member->rounds += in_round == 1 ? 1 : 0;
         last = c;
     }
@@ -152,22 +153,22 @@ struct member *member_take(struct txn_manager *m, struct router_stream *stream)
 {
     const struct router_request *request = router_next_queued(stream, NULL);
     bool has_more = router_next_queued(stream, request) != NULL;
-    struct member lone = {.stream = stream, .request_count = 1, .rounds = 1};
+    struct member chosen = {.stream = stream, .request_count = 1, .rounds = 1};
     struct candidate first;
     if ((!request->is_barrier && !has_more) || !examine(m, request, &first) ||
-        !work_size_add(&lone.size, &first.size)) {
+        !work_size_add(&chosen.size, &first.size)) {
         return NULL;
     }
-    struct member pipeline = lone;
-    if (has_more && env_now_us(m->env) >= stream->combines_from_us) {
-        extend(m, &pipeline, first);
-    }
     bool votes_anyway = first.spans_groups && first.size.writes;
-    if (pipeline.rounds < ROUNDS_MIN && !votes_anyway) {
+    chosen.vote_count = votes_anyway ? 1 : 0;
+    if (has_more && env_now_us(m->env) >= stream->combines_from_us) {
+        extend(m, &chosen, first);
+    }
+    if (chosen.rounds < ROUNDS_MIN && !votes_anyway) {
         return NULL;
     }
     struct member *member = mem_alloc(sizeof *member);
-    *member = pipeline;
+    *member = chosen;
     list_init(&member->link);
     list_init(&member->requests);
     for (uint32_t i = 0; i < member->request_count; i++) {

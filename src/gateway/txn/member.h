@@ -21,7 +21,8 @@ struct member {
     struct router_stream *stream;
     struct list requests; /* struct router_request, lent by the router */
     uint32_t request_count;
-    uint32_t rounds; /* that the requests would take one after the other */
+    uint32_t vote_count; /* requests that write in several groups */
+    uint32_t rounds;     /* that the requests would take one after the other */
     struct work_size size;
 };
 

@@ -124,6 +124,12 @@ static void move(struct txn_part *part, enum part_phase phase)
     part->phase = phase;
 }
 
+static bool waits_for_locks(const struct txn_part *part)
+{
+    const struct txn_attempt *attempt = part->attempt;
+    return attempt->is_pessimistic && (!attempt->waits_once || part == attempt->parts);
+}
+
 static void part_send(struct txn_part *part, enum part_phase phase)
 {
     struct txn_attempt *attempt = part->attempt;
@@ -136,7 +142,7 @@ static void part_send(struct txn_part *part, enum part_phase phase)
             .id = attempt->id,
             .watermark = part->watermark,
             .time_ms = attempt->time_ms,
-            .flags = attempt->flags,
+            .flags = attempt->flags | (waits_for_locks(part) ? TXN_WAITS_FOR_LOCKS : 0u),
         };
         txn_send_prepare(&part->call, attempt, &plan->groups[plan_place(plan, part->group)], work);
         return;
@@ -318,7 +324,7 @@ static void ask_parts(struct txn_attempt *attempt)
         if (is_idle(part)) {
             ask(part);
         }
-        if (attempt->is_pessimistic && part->phase != PART_VOTED) {
+        if (waits_for_locks(part) && part->phase != PART_VOTED) {
             return;
         }
     }
@@ -439,8 +445,8 @@ static void decided(struct txn_attempt *attempt)
         attempt->txn = NULL;
     }
     if (attempt->decision == TXN_COMMITS && !attempt->is_recovery && !attempt->is_pessimistic &&
-        (attempt->flags & TXN_IS_LARGE) == 0) {
-        /* Pessimistic and large attempts skip this delay because others wait for their keys. */
+        (attempt->flags & (TXN_IS_LARGE | TXN_HAS_RESERVED)) == 0) {
+        /* The other attempts skip this delay, because somebody waits for their keys. */
         commit_soon(attempt);
     } else {
         tell_parts(attempt);
@@ -650,10 +656,10 @@ void txn_vote(struct txn *t)
     bool is_gateway = t->plan.way == TXN_WAY_GATEWAY;
     attempt->is_pessimistic =
         t->conflicts >= TXN_CONFLICTS_MAX && t->reserved == 0 && !t->plan.is_large;
+    attempt->waits_once = txn_waits_once(t);
     m->counts.pessimistic += t->conflicts == TXN_CONFLICTS_MAX ? 1 : 0;
     attempt->time_ms = is_gateway ? t->recorded.now_ms : env_wall_ms(m->env);
-    attempt->flags = txn_flags_of(t) | (attempt->is_pessimistic ? TXN_WAITS_FOR_LOCKS : 0u) |
-                     (is_gateway ? TXN_IS_EFFECTS : 0u) |
+    attempt->flags = txn_flags_of(t) | (is_gateway ? TXN_IS_EFFECTS : 0u) |
                      (t->reserved > 0 ? TXN_HAS_RESERVED : 0u) |
                      (t->plan.is_large ? TXN_IS_LARGE : 0u);
     t->phase = TXN_PHASE_VOTING;

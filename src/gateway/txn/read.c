@@ -138,11 +138,12 @@ static bool should_reserve(const struct txn *t)
 void txn_read_rows(struct txn *t)
 {
     txn_create_reads(t);
-    if (t->reserved < t->plan.group_count && should_reserve(t)) {
+    uint32_t reserved_max = txn_waits_once(t) ? 1 : t->plan.group_count;
+    if (t->reserved < reserved_max && should_reserve(t)) {
         /* The groups are in the order of pessimistic PREPAREs, so nobody waits in a circle. */
         reached("txn: a gateway reserves busy keys");
         t->phase = TXN_PHASE_RESERVING;
-        t->key_runs = t->reserved + 1 < t->plan.group_count ? t->key_runs : 0;
+        t->key_runs = t->reserved + 1 < reserved_max ? t->key_runs : 0;
         ask_about_keys(t, t->reserved++, COMMAND_ID_TXNRESERVE);
         return;
     }

@@ -650,8 +650,8 @@ enum status shard_check_apply(struct shard *s, const struct command_call *call)
     struct txn_order order;
     enum status status = take_order(s, call, &order);
     if (status == STATUS_OK) {
+        lock_queue_wake(&s->lock_queue); /* Its PREPARE may be waiting, and so gets its answer. */
         (void)participant_check_or_abort(s->state.participant, &order.id);
-        lock_queue_wake(&s->lock_queue); /* Its PREPARE may be waiting, and now has its answer. */
         answer_recorded(s, &order.id, call->reply);
     }
     return status;
