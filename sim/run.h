@@ -6,6 +6,7 @@
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
 
+#include "sim/faults/carriers.h"
 #include "sim/faults/member_steps.h"
 #include "sim/faults/txn_phases.h"
 #include "sim/machine/world.h"
@@ -67,7 +68,17 @@ enum run_content {
     RUN_SPARED,   /* No subscriber of another node was allowed to be disconnected. */
     RUN_RESTORES, /* Operations have succeeded around a restore. */
     RUN_CLONES,
-    RUN_CONTENT_COUNT,
+    RUN_COMBINED, /* Carriers have committed plain commands. */
+    RUN_COMBINED_VOTES,
+    RUN_COMBINED_SCRIPTS,
+    RUN_COMBINED_POPS,
+    RUN_COMBINED_CLIENTS,
+    RUN_GATED,
+    RUN_DISSOLVED,
+    RUN_DEPARTED,
+    RUN_CARRIER_UNKNOWN,
+    RUN_CARRIER_KILLED, /* There is one of these for each enum carrier_step. */
+    RUN_CONTENT_COUNT = RUN_CARRIER_KILLED + CARRIER_STEP_COUNT,
 };
 
 struct run_result {

@@ -28,6 +28,7 @@ struct run {
     struct deals deals;
     struct orphans orphans;
     struct deaths deaths;
+    struct carriers carriers;
     struct ghosts ghosts;
     struct writers writers;
     struct slow_reads slow_reads;

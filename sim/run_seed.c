@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "cluster/bootstrap.h"
 #include "sim/run_internal.h"
 
@@ -28,8 +29,12 @@ static void on_crashing(void *owner, const struct sim_env *e)
 
 static void on_turned(void *owner, struct sim_env *e)
 {
-    scenario_turned(&((struct run *)owner)->scenario, e);
-    steps_turned(&((struct run *)owner)->steps, e);
+    struct run *r = owner;
+    scenario_turned(&r->scenario, e);
+    steps_turned(&r->steps, e);
+    if (r->plan.kind == PLAN_COMBINED) {
+        carriers_turned(&r->carriers, e);
+    }
 }
 
 static void on_lock_seen(void *owner, const struct lock_notice *notice)
@@ -76,6 +81,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     glut_init(&r->glut, &r->network);
     orphans_init(&r->orphans, &r->network, &r->watch, &r->deals);
     deaths_init(&r->deaths, &r->network);
+    carriers_init(&r->carriers, &r->faults);
     ghosts_init(&r->ghosts, &r->network, &plan->ghosts);
     writers_init(&r->writers, &r->network, plan->has_writers);
     slow_reads_init(&r->slow_reads, &r->network);
@@ -209,6 +215,39 @@ static void note_copies(const struct run *r, bool out_contains[RUN_CONTENT_COUNT
     out_contains[RUN_CLONES] = r->world.fault_count[SIM_FAULT_CLONE] > 0;
 }
 
+/* No client can tell whether its work was combined, so coverage points have to show it. */
+static void note_point(void *ctx, const struct coverage_point *point)
+{
+    static const struct {
+        const char *what;
+        enum run_content content;
+        unsigned least;
+    } points[] = {
+        {"combine: a command has committed", RUN_COMBINED, TALLY_DONE_MIN},
+        {"combine: a transaction has committed", RUN_COMBINED_VOTES, TALLY_DONE_MIN},
+        {"combine: a script has committed", RUN_COMBINED_SCRIPTS, TALLY_DONE_MIN},
+        {"combine: a pop or a move has committed", RUN_COMBINED_POPS, TALLY_DONE_MIN},
+        {"combine: transactions want the same key", RUN_COMBINED_CLIENTS, 1},
+        {"combine: pipelines of several gateways take turns", RUN_GATED, 1},
+        {"combine: a combination is dissolved", RUN_DISSOLVED, 1},
+        {"combine: the client of a member is gone", RUN_DEPARTED, 1},
+        {"combine: the outcome is unknown", RUN_CARRIER_UNKNOWN, 1},
+    };
+    bool *contains = ctx;
+    for (size_t i = 0; i < sizeof points / sizeof points[0]; i++) {
+        if (strcmp(point->what, points[i].what) == 0) {
+            contains[points[i].content] = point->count >= points[i].least;
+        }
+    }
+}
+
+static void note_combinations(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    const struct carriers *c = &r->carriers;
+    reached_each(note_point, out_contains);
+    memcpy(&out_contains[RUN_CARRIER_KILLED], c->has_killed, sizeof c->has_killed);
+}
+
 static struct run_result run_result(const struct run *r)
 {
     struct run_result result = {
@@ -262,6 +301,7 @@ static struct run_result run_result(const struct run *r)
     note_users(r, result.contains);
     note_subscribers(r, result.contains);
     note_copies(r, result.contains);
+    note_combinations(r, result.contains);
     memcpy(result.step_count, r->steps.count, sizeof result.step_count);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);

@@ -82,6 +82,18 @@ PLANS = [
         sources=["src/gateway/txn/", "src/shard/txn/participant"],
         quotas={"runs with listings": {"one_group": 20, "sixteen_groups": 8}},
     ),
+    Plan(
+        "combined",
+        first(100),
+        sample=10,
+        quick=[1, 2],
+        checked=6,
+        sources=["src/gateway/txn/", "src/gateway/router/", "sim/plans/combined"],
+        quotas={
+            "runs with combinations": {"commands": 80, "transactions": 80, "unknown": 3, "*": 20},
+            "runs with killed carriers": {"*": 8},
+        },
+    ),
     Plan("failover", first(4), sample=1, sources=["src/consensus/"]),
     Plan("full", first(4), sample=1, sources=["src/log/"]),
     Plan("waiters", first(20), sample=4, sources=["src/wait/"]),

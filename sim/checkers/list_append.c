@@ -11,7 +11,6 @@
 #include "base/prng.h"
 
 #define DEAL_KEYS_MAX 32u
-#define NO_DEAL UINT32_MAX
 #define DATA_KINDS (1u << CYCLES_WW | 1u << CYCLES_WR | 1u << CYCLES_RW)
 #define ALL_KINDS (DATA_KINDS | 1u << CYCLES_TIME)
 
@@ -71,6 +70,7 @@ uint32_t append_begin(struct append_history *h, uint32_t client, uint64_t call_u
     h->deals = grow(h->deals, h->deal_count, &h->deal_capacity, sizeof h->deals[0]);
     h->deals[h->deal_count] = (struct append_deal){
         .client = client,
+        .follows = APPEND_NO_DEAL,
         .call_us = call_us,
         .step_first = h->step_count,
     };
@@ -367,7 +367,7 @@ static void add_edge(struct cycles *c,
 static uint32_t writer_of(const struct append_history *h, uint32_t key, int64_t place)
 {
     const struct append_key *k = &h->keys[key];
-    return place >= 0 && place < k->count ? h->tags[k->tags[place]].deal : NO_DEAL;
+    return place >= 0 && place < k->count ? h->tags[k->tags[place]].deal : APPEND_NO_DEAL;
 }
 
 /* Orders the deal after the writer of the state it found and before the key's next writer. */
@@ -385,14 +385,14 @@ static bool add_span(struct append_history *h,
     if (span->start > h->keys[span->key].count) {
         return fail_deal(h, deal, "saw what is not there", report);
     }
-    if (before != NO_DEAL && before == after && before != deal) {
+    if (before != APPEND_NO_DEAL && before == after && before != deal) {
         print_deal(h, before, report);
         return fail_deal(h, deal, "saw another one half done", report);
     }
-    if (before != NO_DEAL) {
+    if (before != APPEND_NO_DEAL) {
         add_edge(c, before, deal, span->has_writes ? CYCLES_WW : CYCLES_WR, span->key);
     }
-    if (after != NO_DEAL) {
+    if (after != APPEND_NO_DEAL) {
         add_edge(c, deal, after, span->has_writes ? CYCLES_WW : CYCLES_RW, span->key);
     }
     return true;
@@ -508,6 +508,9 @@ static bool check_order(struct append_history *h, struct cycles *c, struct buf *
         }
         if (!collect(h, i, &spans, report)) {
             return false;
+        }
+        if (h->deals[i].follows != APPEND_NO_DEAL) {
+            add_edge(c, h->deals[i].follows, i, CYCLES_TIME, 0);
         }
         for (unsigned k = 0; k < spans.count; k++) {
             if (!add_span(h, c, i, &spans.items[k], report)) {

@@ -16,6 +16,7 @@
 
 #define APPEND_UNTOLD (-1)
 #define APPEND_NO_TAG UINT32_MAX
+#define APPEND_NO_DEAL UINT32_MAX
 
 enum append_fate {
     APPEND_UNKNOWN, /* may have taken effect, or still may */
@@ -41,6 +42,7 @@ struct append_step {
 
 struct append_deal {
     uint32_t client;
+    uint32_t follows; /* a DONE deal before it in the same pipeline, or APPEND_NO_DEAL */
     enum append_fate fate;
     uint64_t call_us;
     uint64_t return_us; /* valid for DONE and CHANGED */

@@ -145,6 +145,12 @@ void deaths_note(struct deaths *d, const struct sim_env *e)
     }
 }
 
+enum death deaths_phase_of(const struct sim_network *network, const struct txn_shown *shown)
+{
+    struct tally tally = tally_of(network, shown);
+    return phase_of_gateway(&tally);
+}
+
 struct question {
     struct sim_network *network;
     enum death phase;
@@ -154,8 +160,7 @@ struct question {
 static void look_for(void *ctx, const struct txn_shown *shown)
 {
     struct question *q = ctx;
-    struct tally tally = tally_of(q->network, shown);
-    q->is_so = q->is_so || phase_of_gateway(&tally) == q->phase;
+    q->is_so = q->is_so || deaths_phase_of(q->network, shown) == q->phase;
 }
 
 bool deaths_is_in(struct sim_network *network, const struct sim_env *e, enum death phase)

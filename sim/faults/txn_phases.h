@@ -39,6 +39,8 @@ struct deaths {
 };
 
 void deaths_init(struct deaths *d, struct sim_network *network);
+/* Returns the gateway's phase of an attempt, or DEATH_COUNT. */
+enum death deaths_phase_of(const struct sim_network *network, const struct txn_shown *shown);
 /* Returns whether the machine is the gateway of a transaction that is in this phase now. */
 bool deaths_is_in(struct sim_network *network, const struct sim_env *e, enum death phase);
 /* Counts the phases that a crash is about to hit. The machine must still be up. */

@@ -11,7 +11,7 @@
 #include "base/status.h"
 #include "cluster/rebuild.h"
 #include "env/env.h"
-#include "gateway/txn/txn.h"
+#include "gateway/txn/combine.h"
 
 #define NODE_OS_BYTES 256u
 
@@ -185,6 +185,7 @@ enum txn_state node_group_txn_state(const struct node *node,
 void node_each_txn(const struct node *node,
                    void (*fn)(void *ctx, const struct txn_shown *shown),
                    void *ctx);
+struct combiner_counts node_combiner_counts(const struct node *node);
 /* Returns the newest map that the node has, or NULL while it waits to join. */
 const struct map *node_map(const struct node *node);
 /* Returns true while a change of the map that the node has made by itself is on its way. */

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "sim/clients/txn/pipelines.h"
 #include "sim/clients/txn/scripts.h"
 
 #define RECONNECT_US_MAX (100 * MS_US)
@@ -348,6 +349,7 @@ void deals_init(struct deals *d, struct workload *workload, const struct deals_o
     }
     ensure(options->clients <= DEALS_CLIENTS_MAX && options->lists <= DEALS_LISTS_MAX);
     take_new_lists(d);
+    deal_pipelines_init(d);
     d->dealer_count = options->clients + 1;
     ensure(workload->client_count + d->dealer_count <= SIM_CLIENTS_MAX);
     d->dealers = mem_alloc_zero(d->dealer_count * sizeof d->dealers[0]);
@@ -369,6 +371,7 @@ void deals_deinit(struct deals *d)
         buf_deinit(&d->dealers[i].input);
     }
     mem_free(d->dealers);
+    deal_pipelines_deinit(d);
     append_deinit(&d->history);
     chains_deinit(&d->chains);
     *d = (struct deals){0};
@@ -381,6 +384,7 @@ void deals_start(struct deals *d)
         c->is_active = true;
         dealer_act_later(c, prng_between(&c->prng, 1, d->options.think_us_max));
     }
+    deal_pipelines_start(d);
 }
 
 bool deals_is_idle(const struct deals *d)
@@ -390,7 +394,7 @@ bool deals_is_idle(const struct deals *d)
             return false;
         }
     }
-    return true;
+    return deal_pipelines_are_idle(d);
 }
 
 uint64_t deals_waits_since(const struct deals *d)

@@ -38,6 +38,8 @@ struct deals_options {
     unsigned accounts;
     uint32_t groups; /* data groups */
     uint64_t think_us_max;
+    uint64_t pipeline_period_us;
+    unsigned pipelines;  /* further clients, which send once in that period (pipelines.h) */
     bool has_auditor;    /* The last of the clients is the auditor (client.h). */
     bool has_real_lists; /* Lists replace the strings of tags as soon as the level allows it. */
     bool has_sets;       /* Sets and sorted sets take turns with those lists. */
@@ -54,6 +56,7 @@ struct deals {
     struct append_history history;
     struct chains chains;
     struct dealer *dealers; /* the last one reads everything at the end */
+    struct deal_pipeline *pipelines;
     unsigned dealer_count;
     uint64_t done;        /* transactions that took effect */
     uint64_t changed;     /* EXEC answered nil */

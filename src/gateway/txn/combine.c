@@ -569,6 +569,20 @@ struct combiner *combiner_create(struct txn_manager *m)
     return k;
 }
 
+struct combiner_counts combiner_counts(const struct combiner *k)
+{
+    struct combiner_counts counts = {0};
+    list_each(link, &k->gathering) {
+        counts.gathering++;
+    }
+    list_each(link, &k->m->txns) {
+        const struct txn *t = container_of(link, struct txn, link);
+        bool is_fetching = t->phase == TXN_PHASE_RESERVING || t->phase == TXN_PHASE_READING;
+        counts.fetching += t->is_carrier && is_fetching ? 1 : 0;
+    }
+    return counts;
+}
+
 void combiner_destroy(struct combiner *k)
 {
     if (k == NULL) {

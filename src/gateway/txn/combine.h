@@ -14,4 +14,11 @@ struct combiner *combiner_create(struct txn_manager *m);
 /* Frees memory and does nothing else. Call it after txn_destroy. Accepts NULL. */
 void combiner_destroy(struct combiner *k);
 
+/* These count the combinations that txn_each_own cannot show, because they have no attempt. */
+struct combiner_counts {
+    uint32_t gathering;
+    uint32_t fetching; /* Their carriers reserve keys or read them. */
+};
+struct combiner_counts combiner_counts(const struct combiner *k);
+
 #endif

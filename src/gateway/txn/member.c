@@ -232,6 +232,19 @@ static void finish(struct txn_manager *m,
     }
 }
 
+static void note_coverage(const struct txn *t)
+{
+    if (t == NULL) {
+        reached("combine: a command has committed");
+    } else if (t->plan.has_script) {
+        reached("combine: a script has committed");
+    } else if (t->plan.way == TXN_WAY_GATEWAY) {
+        reached("combine: a pop or a move has committed");
+    } else {
+        reached("combine: a transaction has committed");
+    }
+}
+
 void member_answer(struct txn_manager *m, struct member *member, struct bytes *replies)
 {
     m->counts.combined += member->request_count;
@@ -244,6 +257,7 @@ void member_answer(struct txn_manager *m, struct member *member, struct bytes *r
             ensure(is_there); /* A committed transaction has a reply for each command. */
         }
         own.size -= replies->size;
+        note_coverage(txn_of_request(request));
         finish(m, request, TXN_COMMITTED, own);
     }
     mem_free(member);

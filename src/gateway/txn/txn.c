@@ -603,6 +603,7 @@ static void show_own(const struct txn_manager *m, const struct show *show)
         struct txn_shown shown = {
             .id = attempt->id,
             .is_coordinator = true,
+            .is_carrier = (attempt->flags & TXN_IS_COMBINED) != 0,
             .state = txn_attempt_state(attempt),
             .age_us = show->now_us > attempt->since_us ? show->now_us - attempt->since_us : 0,
         };

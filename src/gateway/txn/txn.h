@@ -172,7 +172,8 @@ struct txn_counts txn_counts(const struct txn_manager *m);
 struct txn_shown {
     struct txn_id id;
     bool is_coordinator;
-    uint32_t group; /* the prepared group; 0 if is_coordinator */
+    bool is_carrier; /* Only the coordinator knows this. */
+    uint32_t group;  /* the prepared group; 0 if is_coordinator */
     const char *state;
     uint64_t age_us;
     uint32_t participant_count;

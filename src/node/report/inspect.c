@@ -129,6 +129,11 @@ enum txn_state node_group_txn_state(const struct node *node,
     return is_here ? shard_txn_state(node->groups[number].shard, id) : TXN_STATE_NONE;
 }
 
+struct combiner_counts node_combiner_counts(const struct node *node)
+{
+    return node->combiner != NULL ? combiner_counts(node->combiner) : (struct combiner_counts){0};
+}
+
 void node_each_txn(const struct node *node,
                    void (*fn)(void *ctx, const struct txn_shown *shown),
                    void *ctx)
