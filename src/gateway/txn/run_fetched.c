@@ -159,6 +159,7 @@ static bool run_commands(struct txn *t, struct write_set *write_set)
         if (t->runner.end == SCRIPT_STOPPED || txn_large_is_stopped(t) ||
             !writes_fit(&write_set->base) || !replies_fit(t)) {
             reached("txn: a run at the gateway becomes too large");
+            buf_drop_front(&t->replies, before); /* A killed script's error is the whole answer. */
             return false;
         }
         /* An error may come from a guess, and the further commands have keys to be found. */
