@@ -267,13 +267,13 @@ static bool must_end(struct txn_observer *observer, const struct txn *t)
            t->failed_validations >= TXN_READS_MAX || (t->attempts > 0 && !is_worth_waiting(c, t));
 }
 
-/* Lets a transaction that has not run answer with the carrier's error when its turn comes. */
-static void pass_error_on(const struct combination *c, struct txn *t)
+/* Lets a transaction that has not run answer with this error when its turn comes. */
+static void pass_error_on(const struct buf *error, struct txn *t)
 {
     if (t != NULL && t->plan.way != TXN_WAY_ONE && t->plan.may_combine) {
         t->plan.way = TXN_WAY_ERROR;
         t->plan.may_combine = false;
-        buf_append_bytes(&t->plan.error, buf_bytes(&c->replies));
+        buf_append_bytes(&t->plan.error, buf_bytes(error));
     }
 }
 
@@ -282,16 +282,16 @@ static void mind_error(const struct combination *c, const struct txn *t)
 {
     bool is_killed = t->runner.end == SCRIPT_KILLED && !t->runner.is_out_of_time;
     uint64_t age_ms = (env_now_us(t->m->env) - c->since_us) / MS_US;
-    bool is_late = age_ms >= t->m->options.request_timeout_ms &&
+    bool is_late = age_ms >= t->m->options.request_timeout_ms && c->replies.size > 0 &&
                    reply_kind_of(buf_bytes(&c->replies)) == REPLY_TRANSIENT;
     uint32_t first = 0;
     list_each(link, &c->members) {
         const struct member *member = member_of(link);
         if (is_late) {
-            pass_error_on(c, member_txn_at(member, 0));
+            pass_error_on(&c->replies, member_txn_at(member, 0));
         } else if (is_killed && t->command_at >= first &&
                    t->command_at < first + member->size.commands) {
-            pass_error_on(c, member_txn_at(member, t->command_at - first));
+            pass_error_on(&t->replies, member_txn_at(member, t->command_at - first));
         }
         first += member->size.commands;
     }
@@ -305,7 +305,9 @@ static void on_carrier_ends(struct txn_observer *observer, struct txn *t, enum t
     for (size_t i = 0; has_failed && i < bucket_count(&c->buckets); i++) {
         bucket_at(&c->buckets, i)->contended_until_us = until_us;
     }
-    if (outcome == TXN_NOT_EXECUTED && c->replies.size > 0) {
+    if (outcome == TXN_NOT_EXECUTED) {
+        fiber_destroy(t->fiber); /* A paused script learns only as it ends that it was killed. */
+        t->fiber = NULL;
         mind_error(c, t);
     }
 }
