@@ -513,7 +513,9 @@ static struct combination *combination_create(struct combiner *k, const struct m
 static struct combination *combination_for(struct combiner *k, const struct member *member)
 {
     bool is_pipeline = member->rounds > 1 && member->size.writes && !member->size.runs_here;
-    if (is_pipeline) {
+    /* A NOLOOP client shares no carrier, so all pipelines would wait for one of each such client.
+     */
+    if (is_pipeline && member->stream->writer == 0) {
         if (!admits(k->pipelines, member)) {
             k->pipelines = combination_create(k, member);
             k->pipelines->is_of_pipelines = true;
