@@ -347,7 +347,7 @@ static void on_checked(struct call *c)
 /* A CHECK makes a group vote no on a PREPARE that is still in its lock queue (TXN-6). */
 void txn_stop_waiting(struct txn *t)
 {
-    const struct txn_attempt *attempt = t->attempt;
+    struct txn_attempt *attempt = t->attempt;
     ensure(t->is_carrier);
     if (attempt == NULL && t->is_barrier_up) {
         txn_finish(t, TXN_NOT_EXECUTED);
@@ -363,6 +363,9 @@ void txn_stop_waiting(struct txn *t)
             t->reads_busy++;
             txn_call(t->m, &t->readings[i].call, &request, argument);
         }
+    }
+    if (attempt != NULL) {
+        attempt->waits_once = true; /* A yes may beat the CHECK, and no later PREPARE must wait. */
     }
 }
 
@@ -421,6 +424,9 @@ static bool goes_in_line(const struct txn *t)
 
 void txn_again(struct txn *t)
 {
+    if (t->is_carrier && t->reads_busy > 0 && txn_is_dropped(t)) {
+        return; /* A new plan would free the CHECKs of txn_stop_waiting, which are in flight. */
+    }
     uint64_t pause_ms = txn_delay_ms(t->m, t->attempts, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
     txn_large_mind_failure(t);
     t->phase = TXN_PHASE_PAUSING;
