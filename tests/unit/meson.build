@@ -179,6 +179,7 @@ unit_tests = {
         'whole',
     ],
     'txn': [
+        'combine',
         'drop',
         'isolation',
         'pages',

@@ -44,6 +44,7 @@ struct shard_world {
     uint64_t order_token; /* of what is asked from now on; 0: none */
     unsigned answers;     /* done() calls so far */
     unsigned leader_changes;
+    uint16_t group;
 };
 
 /* One command of a gateway. */
@@ -75,7 +76,7 @@ bool snapshots_is_staged(const struct snapshots *s,
 
 const struct omap *snapshots_take(struct snapshots *s, uint16_t group, uint32_t generation)
 {
-    CHECK_EQ(group, GROUP);
+    CHECK_EQ(group, container_of(s, struct shard_world, snapshots)->group);
     bool is_it = s->is_staged && s->generation == generation;
     s->is_staged = false;
     return is_it ? &s->rows : NULL;
@@ -183,14 +184,14 @@ static inline void world_settle(struct shard_world *w)
 static inline void on_world_leader_changed(void *owner, uint32_t group)
 {
     struct shard_world *w = owner;
-    CHECK_EQ(group, GROUP);
+    CHECK_EQ(group, w->group);
     w->leader_changes++;
 }
 
 static inline enum shard_space on_world_space(void *owner, uint32_t group)
 {
     struct shard_world *w = owner;
-    CHECK_EQ(group, GROUP);
+    CHECK_EQ(group, w->group);
     return w->space;
 }
 
@@ -212,7 +213,7 @@ static inline void on_world_synced(void *owner)
 static inline void world_create_shard(struct shard_world *w)
 {
     struct shard_options options = {
-        .group = GROUP,
+        .group = w->group,
         .slot_end = SLOT_COUNT,
         .leader_changed = on_world_leader_changed,
         .space = on_world_space,
@@ -262,11 +263,12 @@ static inline void world_restart(struct shard_world *w)
 }
 
 /* `misses` is the share of lookups, per mille, that return NOT_CACHED. */
-static inline void world_start_missing(struct shard_world *w,
-                                       struct store_medium *medium,
-                                       unsigned misses)
+static inline void world_start_as(struct shard_world *w,
+                                  uint16_t group,
+                                  struct store_medium *medium,
+                                  unsigned misses)
 {
-    *w = (struct shard_world){.medium = medium, .misses = misses};
+    *w = (struct shard_world){.medium = medium, .misses = misses, .group = group};
     fake_env_init(&w->env);
     omap_init(&w->snapshots.rows);
     world_open(w);
@@ -276,6 +278,13 @@ static inline void world_start_missing(struct shard_world *w,
     store_ready(&w->store);
     w->replica.is_leader = true;
     w->replica.round = 1;
+}
+
+static inline void world_start_missing(struct shard_world *w,
+                                       struct store_medium *medium,
+                                       unsigned misses)
+{
+    world_start_as(w, GROUP, medium, misses);
 }
 
 static inline void world_start(struct shard_world *w)
