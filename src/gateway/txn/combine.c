@@ -17,9 +17,11 @@
 #define BUCKETS 16384u
 /* Later combinations wait at most so long for a running one, which may be stuck on another key. */
 #define HOLD_MS 200u
+/* A large one gets more time. On a busy node, starting the next would only slow it down further. */
+#define HELD_KEYS_PER_MS 2u
 /* A combination is overdue after this fraction of the request timeout. */
 #define OVERDUE_DIVISOR 4u
-/* For so long after a conflict, combinations on the same keys wait for locks from the start. */
+/* For at least so long after a conflict, combinations on its keys wait for locks at once. */
 #define CONTENDED_MS 250u
 /* While another gateway has its turn, the clients that were just answered can join the next one. */
 #define LINGER_MS 1u
@@ -52,6 +54,8 @@ struct combination {
     bool expects_conflict; /* The carrier has begun as if after a failed attempt. */
     struct buf buckets;    /* struct bucket *, for the keys of its commands */
     uint64_t since_us;
+    uint64_t run_us;
+    uint64_t combined; /* txn_counts.combined, when `overdue` was set */
     struct txn_due overdue;
     struct txn_due hold_end;
     struct txn_observer observer;
@@ -156,19 +160,24 @@ static void return_members(struct combination *c)
     }
 }
 
+/* The more time a failure has cost, the later the combiner takes the same risk again. */
+static uint64_t back_off_until_us(const struct txn_manager *m, uint64_t least_ms, uint64_t since_us)
+{
+    uint64_t now_us = env_now_us(m->env);
+    uint64_t rest_us = least_ms * MS_US + REST_FACTOR * (now_us - since_us);
+    uint64_t most_us = (uint64_t)m->options.request_timeout_ms * MS_US;
+    return now_us + (rest_us < most_us ? rest_us : most_us);
+}
+
 /* Lets each request get its own outcome, whichever of them was in the way (COMBINE-3). */
 static void dissolve(struct combination *c)
 {
     struct txn_manager *m = c->combiner->m;
-    uint64_t now_us = env_now_us(m->env);
-    uint64_t rest_us = (uint64_t)REST_MS_MIN * MS_US + REST_FACTOR * (now_us - c->since_us);
-    uint64_t most_us = (uint64_t)m->options.request_timeout_ms * MS_US;
     reached("combine: a combination is dissolved");
     m->counts.dissolved++;
     list_each(link, &c->members) {
         struct txn *first = member_txn_at(member_of(link), 0);
-        member_of(link)->stream->combines_from_us =
-            now_us + (rest_us < most_us ? rest_us : most_us);
+        member_of(link)->stream->combines_from_us = back_off_until_us(m, REST_MS_MIN, c->since_us);
         if (first != NULL) {
             first->plan.may_combine = false;
         }
@@ -254,13 +263,19 @@ static bool has_departed(const struct combination *c)
     return false;
 }
 
+static bool is_timed_out(const struct combination *c)
+{
+    const struct txn_manager *m = c->combiner->m;
+    return (env_now_us(m->env) - c->since_us) / MS_US >= m->options.request_timeout_ms;
+}
+
 static bool must_end(struct txn_observer *observer, const struct txn *t)
 {
     struct combination *c = container_of(observer, struct combination, observer);
     bool lacks_gate = c->is_of_pipelines && !c->has_gate && t->conflicts > 0 && may_lock_gate(c);
     if (lacks_gate) {
         reached("combine: pipelines of several gateways take turns");
-        c->combiner->gated_until_us = env_now_us(t->m->env) + (uint64_t)CONTENDED_MS * MS_US;
+        c->combiner->gated_until_us = back_off_until_us(t->m, CONTENDED_MS, c->run_us);
     }
     c->gathers_again = lacks_gate || has_departed(c);
     return c->gathers_again || c->is_overdue || t->plan.is_large ||
@@ -281,8 +296,7 @@ static void pass_error_on(const struct buf *error, struct txn *t)
 static void mind_error(const struct combination *c, const struct txn *t)
 {
     bool is_killed = t->runner.end == SCRIPT_KILLED && !t->runner.is_out_of_time;
-    uint64_t age_ms = (env_now_us(t->m->env) - c->since_us) / MS_US;
-    bool is_late = age_ms >= t->m->options.request_timeout_ms && c->replies.size > 0 &&
+    bool is_late = is_timed_out(c) && c->replies.size > 0 &&
                    reply_kind_of(buf_bytes(&c->replies)) == REPLY_TRANSIENT;
     uint32_t first = 0;
     list_each(link, &c->members) {
@@ -301,7 +315,7 @@ static void on_carrier_ends(struct txn_observer *observer, struct txn *t, enum t
 {
     struct combination *c = container_of(observer, struct combination, observer);
     bool has_failed = !c->is_of_pipelines && t->attempts > (c->expects_conflict ? 1 : 0);
-    uint64_t until_us = env_now_us(t->m->env) + (uint64_t)CONTENDED_MS * MS_US;
+    uint64_t until_us = back_off_until_us(t->m, CONTENDED_MS, c->run_us);
     for (size_t i = 0; has_failed && i < bucket_count(&c->buckets); i++) {
         bucket_at(&c->buckets, i)->contended_until_us = until_us;
     }
@@ -385,6 +399,15 @@ static void stop_gathering(struct combination *c)
     list_append(&k->running, &c->link);
 }
 
+static void on_overdue(struct txn_due *due);
+
+static void set_overdue(struct combination *c)
+{
+    struct txn_manager *m = c->combiner->m;
+    c->combined = m->counts.combined;
+    txn_due_set(m, &c->overdue, on_overdue, m->options.request_timeout_ms / OVERDUE_DIVISOR);
+}
+
 static void run(struct combination *c)
 {
     struct txn_manager *m = c->combiner->m;
@@ -403,7 +426,9 @@ static void run(struct combination *c)
     }
     c->has_gate = c->is_of_pipelines && c->combiner->gated_until_us > now_us && may_lock_gate(c);
     c->is_holding = true;
-    txn_due_set(m, &c->hold_end, on_hold_end, HOLD_MS);
+    c->run_us = now_us;
+    txn_due_set(m, &c->hold_end, on_hold_end, HOLD_MS + c->size.keys / HELD_KEYS_PER_MS);
+    set_overdue(c);
     /* The COMMITs that free its keys go first, so that they share an entry with its PREPAREs. */
     txn_commit_all(m);
     if (c->request_count == 1) {
@@ -417,6 +442,11 @@ static void run(struct combination *c)
 static void on_overdue(struct txn_due *due)
 {
     struct combination *c = container_of(due, struct combination, overdue);
+    if (c->request.txn == NULL && c->combined < c->combiner->m->counts.combined &&
+        !is_timed_out(c)) {
+        set_overdue(c); /* The line is long but moves, and its members would be slower alone. */
+        return;
+    }
     reached("combine: a combination is overdue");
     c->is_overdue = true;
     if (c->request.txn != NULL) {
@@ -504,7 +534,7 @@ static struct combination *combination_create(struct combiner *k, const struct m
     list_append(&k->gathering, &c->link);
     buf_init(&c->buckets, SIZE_MAX / 2);
     buf_init(&c->replies, SIZE_MAX / 2);
-    txn_due_set(k->m, &c->overdue, on_overdue, k->m->options.request_timeout_ms / OVERDUE_DIVISOR);
+    set_overdue(c);
     ask_for_pass(k);
     return c;
 }

@@ -412,7 +412,24 @@ TEST(pipelines_wait_only_briefly_for_a_stuck_carrier)
     say(1, "INCR f; INCR g; INCR a");
     pass(1);
     say(0, THREE_ROUNDS);
-    CHECK_EQ(await(0), HOLD_MS);
+    CHECK_EQ(await(0), HOLD_MS + 1); /* Its keys add a millisecond. */
+    stop();
+}
+
+TEST(a_long_line_on_a_slow_node_stays_combined)
+{
+    start();
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        say_often(i, THREE_ROUNDS, 400); /* No two of these fit into one carrier. */
+    }
+    for (unsigned i = 0; i < CLIENTS; i++) {
+        gw->is_frozen[1] = true;
+        pass(2 * HOLD_MS);
+        gw->is_frozen[1] = false;
+        (void)await(i);
+    }
+    CHECK_EQ(dissolved(), 0u);
+    CHECK_EQ(txn_counts(gw->m).conflicts, 0u);
     stop();
 }
 
