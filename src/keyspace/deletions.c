@@ -26,6 +26,7 @@ struct deletions {
     struct block **blocks;
     uint64_t count;
     struct block *changed;
+    uint64_t moments[DELETIONS_MOMENT_BUCKETS];
 };
 
 struct deletions *deletions_create(uint64_t floor)
@@ -110,6 +111,25 @@ uint64_t deletions_last(const struct deletions *d, uint32_t hash)
 {
     const struct block *b = block_at(d, block_of(hash));
     return b != NULL ? b->base + b->above[hash % DELETIONS_BLOCK] : d->floor;
+}
+
+/* ---- moments --------------------------------------------------------------------------------- */
+
+void deletions_note_moment(struct deletions *d, uint32_t hash, uint64_t moment)
+{
+    d->moments[hash % DELETIONS_MOMENT_BUCKETS] = moment;
+}
+
+uint64_t deletions_last_moment(const struct deletions *d, uint32_t hash)
+{
+    return d->moments[hash % DELETIONS_MOMENT_BUCKETS];
+}
+
+void deletions_forget_moments(struct deletions *d, uint64_t moment)
+{
+    for (size_t i = 0; i < DELETIONS_MOMENT_BUCKETS; i++) {
+        d->moments[i] = moment;
+    }
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */

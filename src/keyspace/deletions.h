@@ -37,6 +37,21 @@ void deletions_note(struct deletions *d, uint32_t hash, uint64_t version);
 /* Returns the highest version recorded in the bucket of the hash, or a higher one. */
 uint64_t deletions_last(const struct deletions *d, uint32_t hash);
 
+/* ---- moments, which are local to a replica and never stored ---------------------------------- */
+
+/*
+ * The version of a deleted object does not say how long ago it went. The *moment* of a deletion
+ * does: it is the value that the deletion took from the operation counter (READ-8). Only those of
+ * the last round trip matter, so few buckets are enough.
+ */
+#define DELETIONS_MOMENT_BUCKETS 256u
+
+void deletions_note_moment(struct deletions *d, uint32_t hash, uint64_t moment);
+/* Returns the moment of the last deletion of a key with this hash, or a later one. */
+uint64_t deletions_last_moment(const struct deletions *d, uint32_t hash);
+/* Assumes that any key may have been deleted as late as `moment`. */
+void deletions_forget_moments(struct deletions *d, uint64_t moment);
+
 /* ---- the table as rows, for write-backs and snapshots (docs/disk-format.md) ------------------ */
 
 /* Calls row() for each block that changed since the last save or load. */

@@ -157,6 +157,7 @@ static void delete_row(struct view_local *v, struct bytes key, const struct obje
         omap_remove(&v->walked_rows, buf_bytes(&v->row_key));
     }
     deletions_note(v->deletions, hash_of(v, key), old->version);
+    deletions_note_moment(v->deletions, hash_of(v, key), *v->operations);
 }
 
 /* ---- large rows ------------------------------------------------------------------------------ */
@@ -224,15 +225,28 @@ static enum status need_expiry(struct view_local *v, struct bytes key)
     return STATUS_NOT_CACHED;
 }
 
+static void note_change(struct view_local *v, uint64_t changed_at)
+{
+    if (changed_at > v->changed_at) {
+        v->changed_at = changed_at;
+    }
+}
+
 static enum status local_get(struct view *view, struct bytes key, struct object *out_object)
 {
     struct view_local *v = local_of(view);
     struct object object;
     enum status s = local_find(v, key, &object);
+    if (s == STATUS_NOT_FOUND && v->notes_changes) {
+        note_change(v, deletions_last_moment(v->deletions, hash_of(v, key)));
+        note_change(v, local_database(v)->flushed_at);
+    }
     if (s != STATUS_OK) {
         return s;
     }
     bool has_expired = object_is_expired(&object, v->now_ms);
+    /* Group time passes an expiry without an operation. */
+    note_change(v, has_expired ? VERSION_UNKNOWN : object.version);
     if ((has_expired || is_due(v, &object)) && local_has_lock(v, key)) {
         return meet_locked(v);
     }
@@ -524,6 +538,7 @@ void view_local_begin(struct view_local *v,
     v->space = *space;
     v->now_ms = now_ms;
     v->wall_ms = wall_ms;
+    v->changed_at = 0;
     v->is_due = false;
     v->is_locked = false;
     v->is_known = false;

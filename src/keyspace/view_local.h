@@ -17,6 +17,9 @@
 /* A paused read keeps at most this much of the pages that change meanwhile. */
 #define VIEW_LOCAL_KEPT_PAGE_BYTES (8u * MIB)
 
+/* This is later than any value of the operation counter. */
+#define VERSION_UNKNOWN UINT64_MAX
+
 struct view_local {
     struct view base;
     struct execution execution; /* The owner sets it for each command. */
@@ -36,6 +39,13 @@ struct view_local {
     struct blob *(*holders)(void *owner, struct bytes name);
     void *owner;
     bool is_locked;
+
+    /*
+     * If notes_changes is set, no key that the command has got has changed since the operation
+     * counter was at changed_at (READ-8).
+     */
+    bool notes_changes;
+    uint64_t changed_at;
 
     uint64_t *operations; /* the group's operation counter; NULL in a view for reads */
     /* This optional callback runs right before a page is written or deleted. */

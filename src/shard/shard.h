@@ -67,6 +67,13 @@ struct shard_request {
      * the read and all later reads with the same order token.
      */
     bool may_follow;
+    /* The reply may be discarded, so a read that is large or has to pause ends as SHARD_FULL. */
+    bool is_speculative;
+    /*
+     * The shard sets this for a read: its keys have not changed since the operation counter had
+     * this value (READ-8). It may be VERSION_UNKNOWN.
+     */
+    uint64_t changed_at;
     /* private */
     bool is_own;          /* The leader has made this write, which is DONE once it is gathered. */
     struct list link;     /* in proposal.writes or one of the shard's queues */
@@ -178,6 +185,8 @@ void shard_submit(struct shard *s, struct shard_request *r);
  * submitting a read with may_follow.
  */
 bool shard_can_follow(const struct shard *s);
+/* Returns the group's operation counter as of the last command applied here. */
+uint64_t shard_operations(const struct shard *s);
 
 /*
  * Makes the shard add the changes of keys to `out` as it applies them, or stop that for NULL. The

@@ -161,7 +161,8 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
     bool is_full = !r->is_copied && (r->is_turned_away || shard_is_turn_full(s) ||
                                      r->copied_bytes > SHARD_TURN_REPLY_BYTES);
     enum read_step step = is_full || r->is_copied ? READ_IS_ANSWERED : run(s, r);
-    if (step == READ_IS_ANSWERED) {
+    is_full = is_full || (step == READ_IS_FULL && r->is_speculative);
+    if (step == READ_IS_ANSWERED || is_full) {
         if (!is_full) {
             s->stats->reads_followed++;
             shard_count_load(s, r, false, 1);

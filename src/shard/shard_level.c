@@ -70,6 +70,7 @@ enum status shard_level_check(const struct shard *s, struct bytes argument)
 void shard_use_deletions(struct shard *s, struct deletions *deletions)
 {
     s->state.deletions = s->apply.view.deletions = s->reads.view.deletions = deletions;
+    deletions_forget_moments(deletions, s->state.operations);
 }
 
 /* Replaces each replica's local history of deletions with a table that all replicas share. */

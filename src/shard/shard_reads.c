@@ -35,6 +35,7 @@ void shard_reads_init(struct shard *s)
     list_init(&s->readers.running);
     shard_follow_init(s);
     shard_view_init(s, &s->reads.view, s->state.databases);
+    s->reads.view.notes_changes = true;
     for (unsigned i = 0; i < READ_WAITS_COUNT; i++) {
         list_init(&s->reads.lines[i]);
     }
@@ -123,9 +124,24 @@ static enum command_result run_on_view(struct shard *s,
     return result;
 }
 
+uint64_t shard_operations(const struct shard *s)
+{
+    return s->state.operations;
+}
+
+/* Versions say nothing about whole databases, named locks and what internal commands look at. */
+static bool reads_only_objects(const struct command *command)
+{
+    return command->handler != NULL && command->keys.first != 0 && command->keys.database == 0;
+}
+
 /* Completes a read whose handler has finished. Large values may still have to be copied. */
 static enum read_step finish(struct shard *s, struct shard_request *r, size_t reply_before)
 {
+    if (r->is_speculative && r->reply->size - reply_before > VIEW_LARGE_BYTES_MIN) {
+        r->reply->size = reply_before;
+        return READ_IS_FULL;
+    }
     if (s->reads.gaps.count == 0) {
         shard_count_read(s, r->reply->size - reply_before);
         return READ_IS_ANSWERED;
@@ -147,13 +163,15 @@ enum read_step shard_try_read(struct shard *s,
     size_t reply_before = r->reply->size;
     ensure_slow(!shard_read_is_busy(r));
     if (run_on_view(s, c, wall_ms, r->reply) != COMMAND_NOT_CACHED) {
+        r->changed_at = reads_only_objects(c->command) ? v->changed_at : VERSION_UNKNOWN;
         return finish(s, r, reply_before);
     }
     if (v->is_due || v->is_locked) {
         return READ_NEEDS_LEADER;
     }
     if (v->execution.must_pause) {
-        return shard_start_reader(s, r) ? READ_WAITS_FOR_WORKER : READ_IS_FULL;
+        return !r->is_speculative && shard_start_reader(s, r) ? READ_WAITS_FOR_WORKER
+                                                              : READ_IS_FULL;
     }
     if (v->damage != STATUS_OK) {
         shard_halt_damaged(s, v->damage);
@@ -407,6 +425,7 @@ void shard_run_reads(struct shard *s)
 
 void shard_submit_read(struct shard *s, struct shard_request *r)
 {
+    r->changed_at = VERSION_UNKNOWN;
     r->proposal = 0;
     r->fetch = NULL;
     r->has_missed = false;

@@ -151,6 +151,7 @@ unit_tests = {
         'shard_locks',
         'shard_not_cached',
         'shard_place',
+        'shard_reads',
         'shard_state',
         'shard_steps',
         'shard_turn',
