@@ -176,6 +176,7 @@ unit_tests = {
         'random',
         'serve_forwarded',
         'space',
+        'span',
         'stream',
         'whole',
     ],

@@ -47,6 +47,8 @@ struct router_batch *router_batch_create(struct router *r, struct route *route)
     b->is_turned_away = false;
     b->is_following = false;
     b->is_for_leader = false;
+    b->is_spanning = false;
+    b->is_speculative = false;
     return b;
 }
 
@@ -274,6 +276,7 @@ static void on_shard_done(struct shard_request *shard, enum shard_verdict verdic
         b->in_shard--;
         if (verdict == SHARD_DONE && !t->is_write && t->request->task->next_part == NULL) {
             t->request->read_index = shard->index;
+            t->changed_at = shard->changed_at;
         }
         judge(r, t, verdict, replica_node(replica_leader(b->route->where->replica)));
         router_batch_settle(r, b);
@@ -309,6 +312,7 @@ static void submit_here(struct router *r, struct router_batch *b)
             .done = on_shard_done,
             .order_token = order_token,
             .may_follow = b->is_following,
+            .is_speculative = t->is_speculative,
         };
         shard_submit(shard, &t->shard);
     }
@@ -386,10 +390,13 @@ static void stage(struct router *r, struct router_batch *b)
     list_each(link, &b->tasks) {
         task_of(link)->item = count++;
     }
+    bool wants_versions = b->is_spanning && peers_level(r->peers, b->target) >= LEVEL_MANY_GROUPS;
     struct forward_batch header = {
         .group = b->route->group,
         .count = count,
         .ticket = b->attempt,
+        .wants_versions = wants_versions,
+        .is_speculative = wants_versions && b->is_speculative,
     };
     forward_batch_append(&peer->requests, &header);
     list_each(link, &b->tasks) {
@@ -486,23 +493,16 @@ static void leave_places(struct router_batch *b)
     }
 }
 
-static bool reads_keys(const struct router_task *t)
-{
-    const struct command *command = t->request->command;
-    return !t->is_write && t->cluster_scan == NULL && command->handler != NULL &&
-           (command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_FAN_OUT_BY_KEY);
-}
-
 /* A local follower can serve a batch that only reads keys; it just needs a read index. */
 static bool can_follow(const struct router_batch *b)
 {
     const struct shard *shard = b->route->where->shard;
     if (b->is_for_leader || !router_hears_of_leaders(b->route) ||
-        !reads_keys(task_of(b->tasks.next)) || !shard_can_follow(shard)) {
+        !router_reads_keys(task_of(b->tasks.next)) || !shard_can_follow(shard)) {
         return false;
     }
     list_each(link, &b->tasks) {
-        if (!reads_keys(task_of(link))) {
+        if (!router_reads_keys(task_of(link))) {
             return false;
         }
     }
@@ -619,12 +619,17 @@ void router_receive_replies(struct router *r, uint32_t node, struct forward_read
 {
     struct forward_reply reply;
     while (forward_next_reply(reader, &reply)) {
+        /* A reply that comes after a cut still keeps the next span from being cut too. */
+        if (reply.has_versions && reply.group <= r->options.group_count) {
+            router_raise_mark(&r->routes[reply.group], reply.operations);
+        }
         struct router_batch *b = find_attempt(r, node, reply.ticket);
         struct router_task *t = b != NULL ? find_item(b, reply.item) : NULL;
         if (t == NULL) {
             reached("router: reply that nobody waits for");
             continue;
         }
+        t->changed_at = reply.has_versions ? reply.changed_at : VERSION_UNKNOWN;
         take_reply(r, &t->reply, reader, reply.reply);
         judge(r, t, verdict_of(reply.verdict), reply.leader);
         router_batch_settle(r, b);

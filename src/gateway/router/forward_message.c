@@ -4,6 +4,10 @@
 #include "peer/message_kind.h"
 #include "protocol/resp_reply.h"
 
+/* These flags share a word with the group of a batch. */
+#define WANTS_VERSIONS (1u << 31)
+#define IS_SPECULATIVE (1u << 30)
+
 /* ---- writing --------------------------------------------------------------------------------- */
 
 static void start(struct buf *out, enum message_kind kind, uint32_t start_number)
@@ -24,7 +28,9 @@ void forward_batch_append(struct buf *out, const struct forward_batch *batch)
 {
     ensure(batch->count > 0);
     struct encoder e = encoder_append(out, FORWARD_BATCH_BYTES);
-    encode_u32(&e, batch->group);
+    uint32_t flags =
+        (batch->wants_versions ? WANTS_VERSIONS : 0) | (batch->is_speculative ? IS_SPECULATIVE : 0);
+    encode_u32(&e, batch->group | flags);
     encode_u32(&e, batch->count);
     encode_u64(&e, batch->ticket);
 }
@@ -55,7 +61,14 @@ void forward_reply_head_append(struct buf *out, const struct forward_reply *repl
     encode_u32(&e, reply->leader);
     encode_u32(&e, (uint32_t)reply->reply.size);
     encode_u8(&e, (uint8_t)reply->verdict);
-    encode_zeros(&e, 3);
+    encode_u8(&e, reply->has_versions ? 1 : 0);
+    encode_zeros(&e, 2);
+    if (reply->has_versions) {
+        e = encoder_append(out, FORWARD_VERSIONS_BYTES);
+        encode_u32(&e, reply->group);
+        encode_u64(&e, reply->changed_at);
+        encode_u64(&e, reply->operations);
+    }
 }
 
 void forward_reply_append(struct buf *out, const struct forward_reply *reply)
@@ -115,7 +128,10 @@ bool forward_next_batch(struct forward_reader *reader, struct forward_batch *out
     if (forward_is_read(reader)) {
         return false;
     }
-    out_batch->group = decode_u32(&reader->body);
+    uint32_t word = decode_u32(&reader->body);
+    out_batch->group = word & ~(WANTS_VERSIONS | IS_SPECULATIVE);
+    out_batch->wants_versions = (word & WANTS_VERSIONS) != 0;
+    out_batch->is_speculative = (word & IS_SPECULATIVE) != 0;
     out_batch->count = decode_u32(&reader->body);
     out_batch->ticket = decode_u64(&reader->body);
     return true;
@@ -139,7 +155,15 @@ bool forward_next_reply(struct forward_reader *reader, struct forward_reply *out
     out_reply->leader = decode_u32(&d);
     uint32_t size = decode_u32(&d);
     out_reply->verdict = (enum forward_verdict)decode_u8(&d);
-    decoder_require(&d, decode_zeros(&d, 3));
+    uint8_t has_versions = decode_u8(&d);
+    decoder_require(&d, has_versions <= (out_reply->verdict == FORWARD_DONE ? 1 : 0));
+    decoder_require(&d, decode_zeros(&d, 2));
+    out_reply->has_versions = has_versions == 1;
+    if (out_reply->has_versions) {
+        out_reply->group = decode_u32(&d);
+        out_reply->changed_at = decode_u64(&d);
+        out_reply->operations = decode_u64(&d);
+    }
     out_reply->reply = decode_bytes(&d, size);
     reader->body = d;
     return true;

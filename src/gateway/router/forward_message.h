@@ -13,6 +13,7 @@
 #define FORWARD_BATCH_BYTES 16u
 #define FORWARD_COMMAND_BYTES 4u
 #define FORWARD_REPLY_BYTES 24u
+#define FORWARD_VERSIONS_BYTES 20u
 
 /* These numbers go over the wire, so only append to them. */
 enum forward_verdict {
@@ -27,6 +28,9 @@ struct forward_batch {
     uint32_t group;
     uint32_t count;  /* commands that follow, at least one */
     uint64_t ticket; /* identifies the attempt; echoed in the replies */
+    /* These two are for the reads of a span, and only for nodes of LEVEL_MANY_GROUPS. */
+    bool wants_versions;
+    bool is_speculative; /* as in struct shard_request */
 };
 
 struct forward_reply {
@@ -35,6 +39,11 @@ struct forward_reply {
     uint32_t leader; /* node that leads the group, as far as the sender knows; 0: unknown */
     enum forward_verdict verdict;
     struct bytes reply; /* one complete RESP value for DONE; otherwise empty */
+    /* The fields below are sent only with a DONE, and only if the batch wants them. */
+    bool has_versions;
+    uint32_t group;
+    uint64_t changed_at; /* as in struct shard_request */
+    uint64_t operations; /* the group's operation counter at the sender */
 };
 
 /* start_number is that of the requesting node. The replies echo it. */

@@ -6,12 +6,15 @@
 #include "gateway/router/internal.h"
 #include "protocol/resp_writer.h"
 
-static void leave_batch(struct router *r, struct router_task *t)
+void router_leave_batch(struct router *r, struct router_task *t)
 {
     struct router_batch *b = t->batch;
     if (t->is_in_shard) {
         ensure(b->in_shard > 0);
         b->in_shard--;
+    }
+    if (t->span_state != SPAN_NONE) {
+        router_span_leave(t);
     }
     router_task_end(t);
     router_batch_settle(r, b);
@@ -39,7 +42,7 @@ void router_give_up(struct router *r, struct router_request *request)
             is_named = true;
             may_have_executed |=
                 t->is_write && !t->has_place && (t->is_sent || t->may_have_executed);
-            leave_batch(r, t);
+            router_leave_batch(r, t);
         } else if (has_started) {
             may_have_executed |= t->is_write && router_part_is_possible(t);
         }
@@ -73,7 +76,7 @@ void router_drop(struct router *r, struct router_request *request)
     }
     for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
         if (t->batch != NULL) {
-            leave_batch(r, t);
+            router_leave_batch(r, t);
         }
     }
     router_parts_release(request);

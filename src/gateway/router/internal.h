@@ -23,6 +23,11 @@
 #define ROUTER_RUN_READS_MIN 16u
 #define ROUTER_RUN_READS_FIRST 512u
 #define ROUTER_RUN_READS_MAX LIMIT_PIPELINE_COMMANDS
+/* A stream's first span may have this many speculative reads, and later ones up to MAX. */
+#define ROUTER_SPAN_CREDIT_FIRST 128u
+#define ROUTER_SPAN_CREDIT_MAX 1024u
+/* A span keeps as many bytes of replies to speculative reads as one group produces in a turn. */
+#define ROUTER_SPAN_REPLY_BYTES_MAX SHARD_TURN_REPLY_BYTES
 /* Up to this many consecutive reads may go into the log with the writes around them. */
 #define ROUTER_PLACED_MAX 16u
 /* A run stops taking such logged reads at this count, because all its replies arrive at once. */
@@ -85,6 +90,14 @@ struct fan_out {
     uint64_t bytes;   /* size of the replies so far; those beyond the reply limit are dropped */
 };
 
+enum span_state {
+    SPAN_NONE,      /* The task is in no span. */
+    SPAN_RUNNING,   /* It is in a request batch, which is not so in the states below. */
+    SPAN_UNCHANGED, /* Its reply was already true when the span started. */
+    SPAN_CHANGED,   /* Its reply may have become true later. */
+    SPAN_RETURNED,  /* It has no reply, and must run again. */
+};
+
 /* A task is one encoded command for one group: a client's whole command, or one part of it. */
 struct router_task {
     struct list link;      /* in batch->tasks, or in router.free_tasks */
@@ -112,9 +125,12 @@ struct router_task {
     bool may_have_executed; /* an earlier attempt may have proposed it */
     bool is_answered;       /* a read whose reply waits for those of earlier reads */
     bool is_in_shard;       /* the local shard has the task */
-    uint64_t charged;       /* its share of router.memory */
-    struct bytes command;   /* the encoded command, in `bytes` or, if large, in `memory` */
-    struct shared *memory;  /* NULL unless a large command was encoded in place */
+    bool is_speculative;    /* In its span, a read of another group comes before it. */
+    enum span_state span_state;
+    uint64_t changed_at;   /* of an answered read, as in struct shard_request */
+    uint64_t charged;      /* its share of router.memory */
+    struct bytes command;  /* the encoded command, in `bytes` or, if large, in `memory` */
+    struct shared *memory; /* NULL unless a large command was encoded in place */
     struct buf bytes;
     struct buf reply;
     struct shard_request shard;
@@ -147,6 +163,9 @@ struct router_batch {
     bool is_submitting;   /* inside the loop over shard_submit */
     bool is_following;    /* the reads run on the local follower (READ-7) */
     bool is_for_leader;   /* the local follower refused a read, so the leader must answer */
+    bool is_spanning;     /* Its reads belong to a span. */
+    bool is_speculative;  /* All of them are speculative. */
+    uint64_t mark;        /* the route's mark when that span started */
     uint64_t attempt;     /* ticket of the remote attempt; other tickets are ignored */
     uint32_t target;      /* the node to which the attempt goes */
     uint32_t in_shard;    /* tasks in the local shard */
@@ -158,11 +177,13 @@ struct route {
     uint32_t group;
     const struct router_group *where;
     uint64_t sequence_last;
-    struct list open;           /* struct router_task by sequence: not answered, not given up */
-    struct list window_blocked; /* struct router_stream.dirty_link: the window is full */
-    struct list waiting;        /* struct router_batch */
-    struct list waiting_link;   /* in router.waiting_routes */
-    uint32_t hint;              /* the leader according to other nodes, or 0 */
+    uint64_t mark; /* Committed entries have raised the operation counter at least this far. */
+    struct router_batch *starting; /* its batch in the run that is being formed, or NULL */
+    struct list open;              /* struct router_task by sequence: not answered, not given up */
+    struct list window_blocked;    /* struct router_stream.dirty_link: the window is full */
+    struct list waiting;           /* struct router_batch */
+    struct list waiting_link;      /* in router.waiting_routes */
+    uint32_t hint;                 /* the leader according to other nodes, or 0 */
     uint32_t hints_followed;
     uint32_t member_next; /* the member to ask next if there is no local replica */
     uint32_t backoff_ms;  /* the last back-off; 0 after a success */
@@ -204,6 +225,7 @@ struct router {
     struct list turned_away;             /* struct router_batch */
     struct list buckets[ROUTER_BUCKETS]; /* remote batches by attempt */
     struct list deadlines;               /* struct router_request, started, soonest first */
+    struct list unsettled;               /* struct router_span: a read has left its batch */
     struct list finished;                /* struct router_request: done() is due */
     uint64_t attempt_last;
     uint64_t order_token_last; /* the last shard_request.order_token; one per attempt run here */
@@ -253,6 +275,8 @@ struct router_task *router_task_create(struct router *r,
                                        size_t arg_count);
 /* Releases a task. If the local shard still has it, that happens when the shard returns it. */
 void router_task_release(struct router_task *t);
+/* Leaves a small read to the local shard that has it, and gives its request a copy (ROUTER-8). */
+void router_task_replace(struct router_task *t);
 void router_task_charge(struct router_task *t);
 void router_parts_release(struct router_request *request);
 void router_send_replies(struct router *r, struct router_peer *peer);
@@ -285,12 +309,18 @@ void router_cluster_scan_destroy(struct cluster_scan *cluster_scan);
 /* stream.c */
 void router_stream_changed(struct router *r, struct router_stream *stream);
 void router_stream_start(struct router *r, struct router_stream *stream);
+/* Moves the first request of its stream into a run, which is a list of request batches. */
+void router_run_add(struct router *r, struct list *run, struct router_task *t, bool has_leader);
+/* Returns a request to the front of its queue, to restart or take its next step next turn. */
+void router_put_back(struct router *r, struct router_request *request);
 /* Turns a read that was to be logged, but is in no log, back into an ordinary read. */
 void router_leave_place(struct router_task *t);
 /* Puts the batch's unexecuted reads back at the front of their stream, in order. */
 void router_stream_return(struct router *r, struct router_batch *b);
-/* Ends a task that has its reply, and finishes the request if no part or step remains. */
+/* Ends a task that has its reply, and delivers that, unless a span has to decide about it. */
 void router_task_answered(struct router_task *t);
+/* Passes on the reply of an ended task, and finishes the request if no part or step remains. */
+void router_task_deliver(struct router_task *t);
 /* Removes a task from its batch and from the open writes, so that its stream can continue. */
 void router_task_end(struct router_task *t);
 /* Removes a request from its stream's queue. */
@@ -298,7 +328,25 @@ void router_dequeue(struct router_request *request);
 /* Returns the sequence up to which all writes to the group are answered or given up. */
 uint64_t router_acked_watermark(const struct route *route);
 
+/* span.c */
+/* Extends a run of reads, whose commands have `bytes`, by those of other groups, if it can. */
+void router_span_start(struct router *r,
+                       struct router_stream *stream,
+                       struct list *run,
+                       size_t bytes);
+/* These two take a read out of its batch: with its reply, or to run again. */
+void router_span_answered(struct router_task *t);
+void router_span_return(struct router_task *t);
+/* Forgets a read that ends without a result, and so needs no place in the order. */
+void router_span_leave(struct router_task *t);
+/* Delivers the replies whose turn has come, and ends the span if no more can follow. */
+void router_span_settle(struct router *r, struct router_span *span);
+/* Notes the operation counter of any replica of the group. */
+void router_raise_mark(struct route *route, uint64_t operations);
+
 /* give_up.c */
+/* Takes a task out of its batch and its span, whatever has become of its attempt. */
+void router_leave_batch(struct router *r, struct router_task *t);
 /* Ends a request that has timed out, with CLUSTERDOWN or UNKNOWNRESULT. */
 void router_give_up(struct router *r, struct router_request *request);
 /* Ends a request without a reply. Its client must be gone, and no group may have any part of it. */
@@ -345,6 +393,13 @@ bool router_is_good(struct router *r,
 /* serve_forwarded.c */
 void router_serve(struct router *r, uint32_t node, struct forward_reader *reader);
 void router_serve_destroy(struct router *r);
+
+static inline bool router_reads_keys(const struct router_task *t)
+{
+    const struct command *command = t->request->command;
+    return !t->is_write && t->cluster_scan == NULL && command->handler != NULL &&
+           (command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_FAN_OUT_BY_KEY);
+}
 
 static inline bool router_is_member(const struct route *route, uint32_t node)
 {

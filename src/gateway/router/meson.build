@@ -13,6 +13,7 @@ router_lib = static_library(
         'reply_kind.c',
         'router.c',
         'serve_forwarded.c',
+        'span.c',
         'stream.c',
     ),
     include_directories: root_inc,

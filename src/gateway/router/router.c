@@ -70,6 +70,7 @@ struct router *router_create(struct env *env,
         &r->failed,
         &r->turned_away,
         &r->deadlines,
+        &r->unsettled,
         &r->finished,
         &r->all_tasks,
         &r->all_batches,
@@ -166,6 +167,27 @@ static struct router_task *task_take(struct router *r)
     return t;
 }
 
+static void task_init(struct router_task *t,
+                      struct router_request *request,
+                      const struct command *command,
+                      struct route *route)
+{
+    ensure(t->span_state == SPAN_NONE && !t->is_speculative);
+    t->request = request;
+    t->batch = NULL;
+    t->next_part = NULL;
+    t->route = route;
+    t->sequence = 0;
+    t->resends = 0;
+    t->is_write = (command->flags & COMMAND_WRITE) != 0;
+    t->has_place = false;
+    t->is_freeing = (command->flags & COMMAND_FREES) != 0;
+    t->is_stamped = false;
+    t->is_sent = false;
+    t->may_have_executed = false;
+    t->is_answered = false;
+}
+
 /* Encodes the command into the task. A large command is encoded in place if possible. */
 static void take_command(struct router_task *t,
                          const struct entry_command *c,
@@ -191,19 +213,7 @@ struct router_task *router_task_create(struct router *r,
 {
     ensure(command->id != COMMAND_ID_NONE);
     struct router_task *t = task_take(r);
-    t->request = request;
-    t->batch = NULL;
-    t->next_part = NULL;
-    t->route = route;
-    t->sequence = 0;
-    t->resends = 0;
-    t->is_write = (command->flags & COMMAND_WRITE) != 0;
-    t->has_place = false;
-    t->is_freeing = (command->flags & COMMAND_FREES) != 0;
-    t->is_stamped = false;
-    t->is_sent = false;
-    t->may_have_executed = false;
-    t->is_answered = false;
+    task_init(t, request, command, route);
     struct entry_command c = {
         .id = (uint16_t)command->id,
         .semantics = command->semantics,
@@ -239,6 +249,18 @@ void router_task_release(struct router_task *t)
     buf_clear(&t->reply, ROUTER_REPLY_BYTES_KEPT);
     list_append(&r->free_tasks, &t->link);
     r->free_task_count++;
+}
+
+void router_task_replace(struct router_task *t)
+{
+    ensure(t->is_in_shard && !t->is_write && t->memory == NULL && t->request->task == t);
+    struct router_task *copy = task_take(t->router);
+    task_init(copy, t->request, t->request->command, t->route);
+    buf_append_bytes(&copy->bytes, t->command);
+    copy->command = buf_bytes(&copy->bytes);
+    router_task_charge(copy);
+    t->request->task = copy;
+    router_task_release(t);
 }
 
 void router_parts_release(struct router_request *request)
@@ -435,13 +457,22 @@ void router_enter(struct router *r)
     r->depth++;
 }
 
+static void settle_spans(struct router *r)
+{
+    while (!list_is_empty(&r->unsettled)) {
+        router_span_settle(r, container_of(r->unsettled.next, struct router_span, link));
+    }
+}
+
 void router_leave(struct router *r)
 {
     ensure(r->depth > 0);
     if (r->depth == 1) {
+        settle_spans(r);
         list_drain(link, &r->finished) {
             struct router_request *request = container_of(link, struct router_request, link);
             request->done(request);
+            settle_spans(r);
         }
     }
     r->depth--;

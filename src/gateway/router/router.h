@@ -5,9 +5,10 @@
  *
  * The commands of one stream take effect in the order submitted (ORD-7). Only the commands of one
  * run are in flight together: consecutive reads, or consecutive writes, for one group, sent as one
- * request batch. The next run starts when that batch is answered. The parts of a fanned-out command
- * run concurrently with each other, but with nothing else in their stream. The SCANs that implement
- * KEYS and RANDOMKEY run one at a time, each with a full timeout.
+ * request batch. A run of reads may also span groups, with a batch for each. The next run starts
+ * when all is answered. The parts of a fanned-out command run concurrently with each other, but
+ * with nothing else in their stream. The SCANs that implement KEYS and RANDOMKEY run one at a time,
+ * each with a full timeout.
  *
  * Each write gets the next sequence number for its group and keeps it across retries (DUP-1 to
  * DUP-4). Every write also carries the acked watermark, up to which all writes are answered or
@@ -55,11 +56,22 @@ struct router_options {
     void *owner;
 };
 
+/* A span is a stream's run of reads over several groups (span.c). All fields are private. */
+struct router_span {
+    struct list reads;           /* struct router_request: started and not delivered, in order */
+    struct list link;            /* in router.unsettled, but never while a done() runs */
+    const struct route *changed; /* The group of the first changed read, once that is delivered. */
+    uint64_t bytes;              /* of the replies to speculative reads */
+    uint32_t delivered;
+    uint32_t credit; /* The next span may have this many speculative reads; at least one. */
+};
+
 /* A stream keeps one connection's commands in order. The caller owns it. */
 struct router_stream {
     /* private */
-    struct list queue;         /* struct router_request: not sent yet, in order */
-    struct list dirty_link;    /* in a router list only while `queue` is not empty */
+    struct list queue;      /* struct router_request: not sent yet, in order */
+    struct list dirty_link; /* in a router list only while `queue` is not empty */
+    struct router_span span;
     uint32_t outstanding;      /* requests of the current run, or parts of the current command */
     uint32_t reads_max;        /* most reads in the next run */
     bool is_paused;            /* no run of reads starts */
@@ -96,7 +108,7 @@ struct router_request {
     /* A read that one shard of this node has answered has seen this entry. Others leave it. */
     uint64_t read_index;
     /* private */
-    struct list link;          /* in stream->queue, or in router.finished, or unlinked */
+    struct list link;          /* in stream->queue, its span or router.finished, or unlinked */
     struct list deadline_link; /* in router.deadlines, once its run has started */
     uint64_t submitted_us;
     uint64_t deadline_us;

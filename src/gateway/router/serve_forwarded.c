@@ -17,6 +17,7 @@ struct served {
     uint64_t ticket;
     uint32_t item;
     uint32_t start_number; /* start number of the requesting node */
+    bool wants_versions;
     uint64_t charged;
     struct shared *memory; /* the message taken over for a large command, or NULL */
     struct buf bytes;      /* a copy of the command if `memory` is NULL */
@@ -191,6 +192,12 @@ static void on_served(struct shard_request *shard, enum shard_verdict verdict)
         .verdict = router_verdicts[verdict],
         .reply = buf_bytes(&s->reply),
     };
+    if (s->wants_versions && verdict == SHARD_DONE) {
+        reply.has_versions = true;
+        reply.group = s->route->group;
+        reply.changed_at = shard->changed_at;
+        reply.operations = shard_operations(s->route->where->shard);
+    }
     append_reply(r, s->peer, s->start_number, &reply, &s->reply);
     r->memory -= s->charged;
     *served_bytes(s->peer, s->charged - sizeof *s) -= s->charged;
@@ -227,6 +234,7 @@ static struct served *serve_one(struct router *r,
     s->route = &r->routes[batch->group];
     s->ticket = batch->ticket;
     s->item = item;
+    s->wants_versions = batch->wants_versions;
     s->start_number = peer->start_number;
     s->charged = sizeof *s + command.size;
     s->shard = (struct shard_request){
@@ -235,6 +243,7 @@ static struct served *serve_one(struct router *r,
         .reply = &s->reply,
         .done = on_served,
         .order_token = r->order_token_last, /* shared by the whole batch */
+        .is_speculative = batch->is_speculative,
     };
     r->stats->requests_served++;
     r->memory += s->charged;

@@ -9,6 +9,9 @@ void router_stream_init(struct router_stream *stream)
 {
     list_init(&stream->queue);
     list_init(&stream->dirty_link);
+    stream->span = (struct router_span){.credit = ROUTER_SPAN_CREDIT_FIRST};
+    list_init(&stream->span.reads);
+    list_init(&stream->span.link);
     stream->outstanding = 0;
     stream->reads_max = ROUTER_RUN_READS_FIRST;
     stream->is_paused = false;
@@ -234,18 +237,15 @@ static struct router_task *find_roomless(struct router_task *first)
     return NULL;
 }
 
-/* Finds or creates the run's batch for a group. Only writes that share a log need more than one. */
-static struct router_batch *batch_for(struct router *r, struct list *run, struct route *route)
+void router_run_add(struct router *r, struct list *run, struct router_task *t, bool has_leader)
 {
-    list_each(link, run) {
-        struct router_batch *b = container_of(link, struct router_batch, link);
-        if (b->route == route) {
-            return b;
-        }
+    struct route *route = t->route;
+    if (route->starting == NULL) {
+        route->starting = router_batch_create(r, route);
+        list_append(run, &route->starting->link);
     }
-    struct router_batch *b = router_batch_create(r, route);
-    list_append(run, &b->link);
-    return b;
+    start_request(r, t->request, has_leader);
+    start_task(route->starting, t);
 }
 
 static void start_run(struct router *r, struct router_stream *stream)
@@ -276,16 +276,20 @@ static void start_run(struct router *r, struct router_stream *stream)
             places--;
             placed++;
         }
-        start_request(r, request, has_leader);
-        start_task(batch_for(r, &run, t->route), t);
+        router_run_add(r, &run, t, has_leader);
         bytes += t->command.size;
         count++;
     }
     if (!is_writing && stream->reads_max <= ROUTER_RUN_READS_MAX / 2) {
         stream->reads_max *= 2;
     }
+    if (!is_writing) {
+        router_span_start(r, stream, &run, bytes);
+    }
     list_drain(link, &run) {
-        router_batch_dispatch(r, container_of(link, struct router_batch, link));
+        struct router_batch *b = container_of(link, struct router_batch, link);
+        b->route->starting = NULL;
+        router_batch_dispatch(r, b);
     }
 }
 
@@ -319,8 +323,7 @@ void router_stream_start(struct router *r, struct router_stream *stream)
     }
 }
 
-/* Returns a request to the front of its queue, to restart or take its next step next turn. */
-static void put_back(struct router *r, struct router_request *request)
+void router_put_back(struct router *r, struct router_request *request)
 {
     struct router_stream *stream = request->stream;
     list_remove(&request->deadline_link);
@@ -342,13 +345,14 @@ void router_stream_return(struct router *r, struct router_batch *b)
         struct router_task *t = container_of(b->tasks.prev, struct router_task, link);
         struct router_request *request = t->request;
         ensure(!t->is_write && !t->is_in_shard && !t->is_sent && t->next_part == NULL);
-        b->cursor = &b->tasks;
-        list_remove(&t->link);
-        t->batch = NULL;
-        request->stream->outstanding--;
         /* Shorten the next run, or all remaining reads would be resent again and again. */
         request->stream->reads_max = ROUTER_RUN_READS_MIN;
-        put_back(r, request);
+        if (b->is_spanning) {
+            router_span_return(t);
+        } else {
+            router_task_end(t);
+            router_put_back(r, request);
+        }
     }
 }
 
@@ -381,14 +385,23 @@ void router_task_end(struct router_task *t)
 
 void router_task_answered(struct router_task *t)
 {
+    t->is_sent = false;
+    if (t->batch->is_spanning) {
+        router_span_answered(t);
+    } else {
+        router_task_end(t);
+        router_task_deliver(t);
+    }
+}
+
+void router_task_deliver(struct router_task *t)
+{
     struct router *r = t->router;
     struct router_request *request = t->request;
-    t->is_sent = false;
-    router_task_end(t);
     if (t->cluster_scan != NULL) {
         if (router_cluster_scan_goes_on(request)) {
             request->submitted_us = env_now_us(r->env);
-            put_back(r, request);
+            router_put_back(r, request);
             return;
         }
     } else if (request->task->next_part != NULL) {

@@ -48,6 +48,7 @@ struct shard {
     bool gives_place;     /* shard_gives_place */
     bool can_follow;      /* shard_can_follow */
     uint64_t order_token; /* of the last request */
+    uint64_t operations;  /* shard_operations */
 };
 
 struct replica {
@@ -213,6 +214,11 @@ bool shard_can_follow(const struct shard *s)
     return s->can_follow;
 }
 
+uint64_t shard_operations(const struct shard *s)
+{
+    return s->operations;
+}
+
 uint64_t replica_leader(const struct replica *r)
 {
     return r->leader;
@@ -258,6 +264,13 @@ static inline void note_replies(const char *how, uint32_t node, struct bytes mes
                    verdicts[reply.verdict],
                    reply.leader);
         append_reply_text(&line, reply.reply);
+        if (reply.has_versions) {
+            buf_printf(&line,
+                       " g%u %" PRIu64 "/%" PRIu64,
+                       reply.group,
+                       reply.changed_at,
+                       reply.operations);
+        }
         note_buf(&line);
     }
 }

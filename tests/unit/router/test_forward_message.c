@@ -101,6 +101,34 @@ TEST(replies_golden)
     buf_deinit(&message);
 }
 
+TEST(versions_golden)
+{
+    struct forward_batch batch = {
+        .group = 5,
+        .count = 1,
+        .ticket = 3,
+        .wants_versions = true,
+        .is_speculative = true,
+    };
+    struct forward_reply reply = {
+        .ticket = 3,
+        .verdict = FORWARD_DONE,
+        .reply = bytes_of_text(":1\r\n"),
+        .has_versions = true,
+        .group = 5,
+        .changed_at = 7,
+        .operations = 9,
+    };
+    struct buf both;
+    buf_init(&both, 4096);
+    forward_batch_append(&both, &batch);
+    forward_reply_append(&both, &reply);
+    check_hex(&both,
+              "050000c001000000030000000000000003000000000000000000000000000000"
+              "040000000101000005000000070000000000000009000000000000003a310d0a");
+    buf_deinit(&both);
+}
+
 TEST(requests_and_back)
 {
     struct buf message = sample_requests();

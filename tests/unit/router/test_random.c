@@ -13,8 +13,7 @@
 #include "base/prng.h"
 #include "consensus/message.h"
 #include "fake_env.h"
-#include "gateway/router/forward_message.h"
-#include "gateway/router/router.h"
+#include "gateway/router/internal.h"
 #include "harness.h"
 
 #define GROUPS 2u
@@ -34,6 +33,8 @@ struct caller {
     uint32_t node; /* 0: here, or nobody */
     uint64_t ticket;
     uint32_t item;
+    uint32_t group;
+    bool wants_versions;
 };
 
 struct copy {
@@ -55,7 +56,8 @@ struct model {
     uint64_t watermark;
     uint64_t position_of[ASKS + 1]; /* by sequence; 0: not executed */
     uint64_t position;
-    uint64_t seen_at[ASKS + 1]; /* by the sequence of a read in the log: 1 + what it saw */
+    uint64_t reached_at[ASKS + 2]; /* by position: random_world.executions; 0: never */
+    uint64_t seen_at[ASKS + 1];    /* by the sequence of a read in the log: 1 + what it saw */
     struct copy *reads;
     size_t read_count;
     size_t read_done;
@@ -128,6 +130,8 @@ struct random_world {
     unsigned waiting[STREAMS];
     struct ask *asks;
     unsigned ask_count;
+    uint64_t executions;  /* in all groups; serves as a clock */
+    bool has_older_build; /* on node 3 */
     unsigned outcomes[OUTCOME_COUNT];
 };
 
@@ -158,7 +162,9 @@ static struct message *pop(struct queue *q)
 
 static void answer(const struct caller *c, enum shard_verdict verdict, const char *text)
 {
+    uint64_t position = world->models[c->group].position;
     if (c->here != NULL) {
+        c->here->changed_at = position;
         if (verdict == SHARD_DONE) {
             buf_append_text(c->here->reply, text);
         }
@@ -171,19 +177,16 @@ static void answer(const struct caller *c, enum shard_verdict verdict, const cha
     struct buf message;
     buf_init(&message, 1000);
     forward_replies_start(&message, START_NUMBER);
-    static const enum forward_verdict verdicts[] = {
-        [SHARD_DONE] = FORWARD_DONE,
-        [SHARD_REFUSED] = FORWARD_REFUSED,
-        [SHARD_LOST] = FORWARD_LOST,
-        [SHARD_FULL] = FORWARD_FULL,
-        [SHARD_NO_SPACE] = FORWARD_NO_SPACE,
-    };
     struct forward_reply reply = {
         .ticket = c->ticket,
         .item = c->item,
         .leader = (uint32_t)prng_below(&world->prng, NODES + 1),
-        .verdict = verdicts[verdict],
+        .verdict = router_verdicts[verdict],
         .reply = bytes_of_text(verdict == SHARD_DONE ? text : ""),
+        .has_versions = c->wants_versions && verdict == SHARD_DONE,
+        .group = c->group,
+        .changed_at = position,
+        .operations = position,
     };
     forward_reply_append(&message, &reply);
     push(&world->peers.replies[c->node], c->node, buf_bytes(&message));
@@ -261,6 +264,7 @@ static void execute(struct model *g, const struct copy *c, char *out_text, size_
     if (g->position_of[c->sequence] == 0) {
         struct ask *a = &world->asks[c->ask];
         g->position_of[c->sequence] = ++g->position;
+        g->reached_at[g->position] = ++world->executions;
         a->executions++;
         a->executed_at = g->position;
         CHECK_EQ(a->group, g->group);
@@ -347,11 +351,17 @@ bool shard_can_follow(const struct shard *s)
 
 void shard_submit(struct shard *s, struct shard_request *r)
 {
-    struct caller caller = {.here = r};
+    struct caller caller = {.here = r, .group = s->model->group};
     enum taken taken = take(s->model, 1, r->bytes, &caller);
     if (taken != TAKEN) {
         r->done(r, taken == TAKEN_NO_SPACE ? SHARD_NO_SPACE : SHARD_REFUSED);
     }
+}
+
+/* The replica here may lag. */
+uint64_t shard_operations(const struct shard *s)
+{
+    return s->model->position - (s->model->position > 0 && chance(200) ? 1 : 0);
 }
 
 uint64_t replica_leader(const struct replica *r)
@@ -392,8 +402,7 @@ bool peers_send_shared(struct peers *p,
 uint32_t peers_level(const struct peers *p, uint32_t number)
 {
     (void)p;
-    (void)number;
-    return 0;
+    return number == 3 && world->has_older_build ? 0 : LEVEL_MANY_GROUPS;
 }
 
 uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_class class)
@@ -434,10 +443,13 @@ static void serve(const struct message *m, bool has_caller)
     ensure(status == STATUS_OK);
     while (forward_next_batch(&reader, &batch)) {
         enum taken taken = TAKEN;
+        CHECK(!batch.wants_versions || peers_level(&world->peers, m->node) >= LEVEL_MANY_GROUPS);
         for (uint32_t i = 0; i < batch.count; i++) {
             struct caller caller = {.node = has_caller ? m->node : 0,
                                     .ticket = batch.ticket,
-                                    .item = i};
+                                    .item = i,
+                                    .group = batch.group,
+                                    .wants_versions = batch.wants_versions};
             struct bytes command = forward_next_command(&reader);
             if (taken == TAKEN) {
                 taken = take(&world->models[batch.group], m->node, command, &caller);
@@ -577,6 +589,7 @@ static void check_stream(unsigned stream)
 {
     /* By group: how far the stream has got, in the group's positions. */
     uint64_t at_least[GROUPS + 1] = {0};
+    uint64_t now = 0;
     for (unsigned i = 0; i < ASKS; i++) {
         const struct ask *a = &world->asks[i];
         if (a->stream != stream || a->outcome != OUTCOME_DONE) {
@@ -590,6 +603,10 @@ static void check_stream(unsigned stream)
             CHECK(a->position >= at_least[a->group]);
         }
         at_least[a->group] = a->position;
+        /* No command sees a state that had ended before one that the stream has seen began. */
+        const uint64_t *reached_at = &world->models[a->group].reached_at[a->position];
+        CHECK(reached_at[1] == 0 || reached_at[1] > now);
+        now = reached_at[0] > now ? reached_at[0] : now;
     }
 }
 
@@ -647,6 +664,7 @@ static void start(struct random_world *w, uint64_t seed)
     world = w;
     fake_env_init(&w->env);
     prng_init(&w->prng, seed);
+    w->has_older_build = seed % 4 == 0;
     w->asks = mem_alloc_zero(ASKS * sizeof w->asks[0]);
     place(0, true);
     place(1, true);

@@ -76,6 +76,35 @@ static void ask_batch(struct world *w,
     receive_message(w, &message);
 }
 
+TEST(read_of_a_span_gets_versions)
+{
+    struct world w;
+    struct buf message;
+    struct buf command;
+    struct forward_batch batch = {
+        .group = 1,
+        .count = 1,
+        .ticket = 7,
+        .wants_versions = true,
+        .is_speculative = true,
+    };
+    world_start(&w);
+    start_message(&message);
+    buf_init(&command, 1000);
+    encode(&command, &(struct sent){"get b", 0, 0}, plain);
+    forward_batch_append(&message, &batch);
+    forward_command_append(&message, buf_bytes(&command));
+    buf_deinit(&command);
+    receive_message(&w, &message);
+    CHECK(w.shards[1].held[0]->is_speculative);
+    w.shards[1].held[0]->changed_at = 8;
+    w.shards[1].operations = 9;
+    answer_here(&w, 1, SHARD_DONE, ":1\r\n");
+    turn(&w);
+    CHECK_EVENTS(&w, "here g1 get b\nreply to 2/5: t7.0 done leader 1 :1 g1 8/9\n");
+    world_stop(&w);
+}
+
 TEST(runs_and_replies_once_a_turn)
 {
     struct world w;

@@ -123,10 +123,10 @@ TEST(cluster_of_one_overlaps_writes)
     CHECK_EVENTS(&w, "done set c 2: +OK\ndone set b 1: +OK\n");
     answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
     turn(&w);
-    CHECK_EVENTS(&w, "done set f 3: +OK\nhere g2 get c\n");
+    CHECK_EVENTS(&w, "done set f 3: +OK\nhere g2 get c\nhere g1 get b\n");
     answer_here(&w, 2, SHARD_DONE, "$1\r\n2\r\n");
     turn(&w);
-    CHECK_EVENTS(&w, "done get c: $1 2\nhere g1 get b\n");
+    CHECK_EVENTS(&w, "done get c: $1 2\n");
     answer_here(&w, 1, SHARD_DONE, "$1\r\n1\r\n");
     ask_end(a, 5);
     world_stop(&w);

@@ -1,0 +1,226 @@
+/*
+ * A span is a run of reads that goes to several groups at once (ROUTER-20). The groups run the
+ * reads in any order, so this file decides which replies fit the order of the stream.
+ *
+ * When the span starts, each group has a mark: a value that its operation counter is known to have
+ * reached. Each reply says when its keys last changed (READ-8). If that is not after the mark, the
+ * reply was already true at the start, and the read takes effect then.
+ *
+ *     group      1    2    3    2    2    1    3
+ *     changed    no   no   no   yes  any  any  any
+ *                └─ at start ─┘ └ later ┘ └ again ┘
+ *
+ * The first changed read takes effect later, and so do those directly behind it in its group, whose
+ * order the request batch keeps. The next one may have run too early, so the span is cut there: the
+ * rest returns to the stream.
+ */
+#include "base/assert.h"
+#include "gateway/router/internal.h"
+
+/* ---- starting -------------------------------------------------------------------------------- */
+
+static bool can_span(const struct router_request *request)
+{
+    const struct router_task *t = request->task;
+    return !request->is_barrier && t->next_part == NULL && t->memory == NULL &&
+           router_reads_keys(t);
+}
+
+/* Reads behind those of an older build, or of a group in trouble, would probably run in vain. */
+static bool is_ready(const struct router *r, const struct route *route)
+{
+    uint32_t leader = router_leader_of(r, route->group);
+    return router_is_steady(r, route->group) &&
+           (leader == r->options.node || peers_level(r->peers, leader) >= LEVEL_MANY_GROUPS);
+}
+
+static bool can_extend(const struct router *r,
+                       const struct router_batch *first,
+                       const struct router_request *next)
+{
+    if (next == NULL || !can_span(next) || next->task->route == first->route) {
+        return false;
+    }
+    list_each(link, &first->tasks) {
+        if (!can_span(container_of(link, struct router_task, link)->request)) {
+            return false;
+        }
+    }
+    return is_ready(r, first->route) && is_ready(r, next->task->route);
+}
+
+void router_raise_mark(struct route *route, uint64_t operations)
+{
+    if (operations > route->mark) {
+        route->mark = operations;
+    }
+}
+
+static void add_read(struct router_span *span, struct router_task *t)
+{
+    struct router_batch *b = t->batch;
+    if (!b->is_spanning) {
+        if (b->route->where->shard != NULL) {
+            router_raise_mark(b->route, shard_operations(b->route->where->shard));
+        }
+        b->is_spanning = true;
+        b->mark = b->route->mark;
+    }
+    t->span_state = SPAN_RUNNING;
+    list_append(&span->reads, &t->request->link);
+}
+
+void router_span_start(struct router *r,
+                       struct router_stream *stream,
+                       struct list *run,
+                       size_t bytes)
+{
+    struct router_span *span = &stream->span;
+    struct router_batch *first = container_of(run->next, struct router_batch, link);
+    if (!can_extend(r, first, router_next_queued(stream, NULL))) {
+        return;
+    }
+    reached("router: reads span groups");
+    ensure(list_is_empty(&span->reads) && span->credit > 0);
+    stream->outstanding++; /* The span counts too, because replies wait outside their batches. */
+    span->changed = NULL;
+    span->bytes = 0;
+    span->delivered = 0;
+    list_each(link, &first->tasks) {
+        add_read(span, container_of(link, struct router_task, link));
+    }
+    for (uint32_t i = 0; i < span->credit; i++) {
+        struct router_request *request = router_next_queued(stream, NULL);
+        if (request == NULL || !can_span(request)) {
+            return;
+        }
+        struct router_task *t = request->task;
+        bytes += t->command.size;
+        if (bytes > ROUTER_BATCH_BYTES_MAX ||
+            (t->route->starting == NULL && !is_ready(r, t->route))) {
+            return;
+        }
+        router_run_add(r, run, t, true);
+        t->is_speculative = true;
+        t->batch->is_speculative = t->batch != first;
+        add_read(span, t);
+    }
+}
+
+/* ---- reads that leave their batches ---------------------------------------------------------- */
+
+/* A cut changes other batches, so it waits until the router iterates over none (ROUTER-7). */
+static void settle_soon(struct router *r, struct router_span *span)
+{
+    if (list_is_empty(&span->link)) {
+        list_append(&r->unsettled, &span->link);
+    }
+}
+
+/* From now on the read only waits for earlier ones, and must not time out because of them. */
+static void hold(struct router_task *t, enum span_state state)
+{
+    ensure(t->span_state == SPAN_RUNNING && !t->is_in_shard);
+    t->span_state = state;
+    list_remove(&t->request->deadline_link);
+    router_task_end(t);
+    settle_soon(t->router, &t->request->stream->span);
+}
+
+static void discard_reply(struct router_task *t)
+{
+    t->is_sent = false;
+    t->is_answered = false;
+    buf_clear(&t->reply, ROUTER_REPLY_BYTES_KEPT);
+    router_task_charge(t);
+}
+
+void router_span_return(struct router_task *t)
+{
+    discard_reply(t);
+    hold(t, SPAN_RETURNED);
+}
+
+void router_span_answered(struct router_task *t)
+{
+    struct router_span *span = &t->request->stream->span;
+    span->bytes += t->is_speculative ? t->reply.size : 0;
+    if (t->is_speculative && span->bytes > ROUTER_SPAN_REPLY_BYTES_MAX) {
+        router_span_return(t);
+    } else {
+        hold(t, t->changed_at <= t->batch->mark ? SPAN_UNCHANGED : SPAN_CHANGED);
+    }
+}
+
+static void remove_read(struct router_task *t)
+{
+    list_remove(&t->request->link);
+    t->span_state = SPAN_NONE;
+    t->is_speculative = false;
+}
+
+void router_span_leave(struct router_task *t)
+{
+    remove_read(t);
+    settle_soon(t->router, &t->request->stream->span);
+}
+
+/* ---- delivering ------------------------------------------------------------------------------ */
+
+/* Returns all reads to the stream, without waiting for those that still run, and counts them. */
+static uint32_t cut(struct router *r, struct router_span *span)
+{
+    uint32_t count = 0;
+    for (; !list_is_empty(&span->reads); count++) {
+        reached("router: a span is cut");
+        struct router_request *request = router_request_of(span->reads.prev);
+        struct router_task *t = request->task;
+        remove_read(t);
+        if (t->batch != NULL) {
+            router_leave_batch(r, t);
+        }
+        if (t->is_in_shard) {
+            router_task_replace(t);
+        } else {
+            discard_reply(t);
+        }
+        router_put_back(r, request);
+    }
+    return count;
+}
+
+/* Each delivered read pays for one that may run in vain, so hot keys at most double the work. */
+static void update_credit(struct router_span *span, uint32_t wasted)
+{
+    bool may_grow = span->bytes <= ROUTER_SPAN_REPLY_BYTES_MAX / 2;
+    uint32_t credit = span->credit + (may_grow ? span->delivered : 0);
+    credit = credit > wasted ? credit - wasted : 1;
+    span->credit = credit < ROUTER_SPAN_CREDIT_MAX ? credit : ROUTER_SPAN_CREDIT_MAX;
+}
+
+void router_span_settle(struct router *r, struct router_span *span)
+{
+    struct router_stream *stream = container_of(span, struct router_stream, span);
+    list_remove(&span->link);
+    while (!list_is_empty(&span->reads)) {
+        struct router_task *t = router_request_of(span->reads.next)->task;
+        bool may_be_early = span->changed != NULL && span->changed != t->route;
+        if (may_be_early || t->span_state == SPAN_RETURNED) {
+            break;
+        }
+        if (t->span_state == SPAN_RUNNING) {
+            return;
+        }
+        if (t->span_state == SPAN_CHANGED) {
+            span->changed = t->route;
+        }
+        span->delivered++;
+        remove_read(t);
+        router_task_deliver(t);
+    }
+    update_credit(span, cut(r, span));
+    list_remove(&span->link); /* A batch that ends in the cut may have linked the span again. */
+    ensure(stream->outstanding == 1);
+    stream->outstanding = 0;
+    router_stream_changed(r, stream);
+}
