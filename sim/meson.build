@@ -93,6 +93,7 @@ sim_lib = static_library(
         'plans/orphans.c',
         'plans/plan.c',
         'plans/restarts.c',
+        'plans/spans.c',
         'plans/spread.c',
         'plans/subscribers.c',
         'plans/subscribers_stories.c',

@@ -94,6 +94,7 @@ PLANS = [
             "runs with killed carriers": {"*": 8},
         },
     ),
+    Plan("spans", first(40), sample=3, sources=["src/gateway/router/", "src/shard/shard_reads"]),
     Plan("failover", first(4), sample=1, sources=["src/consensus/"]),
     Plan("full", first(4), sample=1, sources=["src/log/"]),
     Plan("waiters", first(20), sample=4, sources=["src/wait/"]),

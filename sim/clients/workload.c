@@ -211,6 +211,11 @@ void client_act(struct workload_client *c)
 
 /* ---- all clients ----------------------------------------------------------------------------- */
 
+static unsigned count_order_clients(const struct workload_options *options)
+{
+    return options->has_order ? ORDER_CLIENTS + options->more_order_readers : 0;
+}
+
 static enum client_role role_of(const struct workload *w, unsigned index)
 {
     if (index < w->options.clients) {
@@ -219,7 +224,7 @@ static enum client_role role_of(const struct workload *w, unsigned index)
     if (index == w->client_count - 1) {
         return CLIENT_FINAL_READER;
     }
-    unsigned order_end = w->options.clients + (w->options.has_order ? ORDER_CLIENTS : 0);
+    unsigned order_end = w->options.clients + count_order_clients(&w->options);
     if (index >= order_end) {
         return CLIENT_PIPELINER;
     }
@@ -240,8 +245,7 @@ void workload_init(struct workload *w,
     };
     history_init(&w->history, w->world, options->keys, options->expiring_keys);
     order_init(&w->order, w->world);
-    w->client_count =
-        options->clients + (options->has_order ? ORDER_CLIENTS : 0) + options->pipeliners + 1;
+    w->client_count = options->clients + count_order_clients(options) + options->pipeliners + 1;
     ensure(w->client_count <= SIM_CLIENTS_MAX);
     w->clients = mem_alloc_zero(w->client_count * sizeof w->clients[0]);
     for (unsigned i = 0; i < w->client_count; i++) {

@@ -19,9 +19,10 @@ struct workload_options {
     uint64_t wall_start_ms;   /* what a correct clock shows when the run begins */
     unsigned pipeline_max;
     uint64_t think_us_max;
-    uint64_t timeout_us;   /* a client hangs up if replies take longer */
-    bool is_pinned;        /* each client reconnects to its first node */
-    bool has_order;        /* adds the writer and reader of checkers/order.h */
+    uint64_t timeout_us; /* a client hangs up if replies take longer */
+    bool is_pinned;      /* each client reconnects to its first node */
+    bool has_order;      /* adds the writer and reader of checkers/order.h */
+    unsigned more_order_readers;
     unsigned pipeliners;   /* clients of checkers/pipeline.h, all on one gateway */
     bool is_calm;          /* there are no faults, so an error reply fails the run */
     bool is_gentle;        /* only a removed node may give an error or close a connection */

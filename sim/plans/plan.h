@@ -48,6 +48,7 @@ enum plan_kind {
     PLAN_SUBSCRIBERS, /* the same for pub/sub and key events */
     PLAN_LARGE,       /* the same for scripts that list keys, and for transactions in pieces */
     PLAN_COMBINED,    /* the same for pipelines and contended work over many groups */
+    PLAN_SPANS,       /* the same for pipelined reads over several groups */
     PLAN_COPIES,      /* the same for the stories of copies_stories.c */
     PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,     /* This and the next two are the scenarios of members_stories.h. */
@@ -125,6 +126,8 @@ void plan_set_founders(struct plan *plan, unsigned count);
 void plan_pick_members(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_COMBINED (combined.c). */
 void plan_pick_combined(struct plan *plan, uint64_t seed, struct prng *p);
+/* Turns a plan into PLAN_SPANS (spans.c). */
+void plan_pick_spans(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_COPIES (copies.c). */
 void plan_pick_copies(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_LARGE (large.c). */
