@@ -51,6 +51,9 @@ static enum status recorded_get(struct view *view, struct bytes key, struct obje
     /* One command may have a million keys. It may have written, so it cannot end here. */
     bool may_fetch = v->source != NULL && view_spend(view, WORK_PAGE);
     enum status status = view_recorded_find(v, v->database, key, out_object);
+    uint64_t spares = v->spares.count;
+    omap_remove(&v->spares, key_name(&v->name, v->database, key));
+    v->used_spares += status != STATUS_NOT_CACHED ? spares - v->spares.count : 0;
     v->sure_gets += v->has_missed ? 0 : 1;
     /* Once a run guesses it fetches no row, as a key must not change within a command. */
     if (status == STATUS_NOT_CACHED && may_fetch && !v->has_missed) {
@@ -150,6 +153,7 @@ void view_recorded_init(struct view_recorded *v)
     omap_init(&v->missed);
     omap_init(&v->missed_keys);
     omap_init(&v->owners);
+    omap_init(&v->spares);
     buf_init(&v->name, 1 + LIMIT_KEY_BYTES);
 }
 
@@ -161,6 +165,7 @@ void view_recorded_deinit(struct view_recorded *v)
     omap_deinit(&v->missed);
     omap_deinit(&v->missed_keys);
     omap_deinit(&v->owners);
+    omap_deinit(&v->spares);
     blob_unref(v->sample);
     buf_deinit(&v->name);
 }
@@ -171,13 +176,26 @@ void view_recorded_empty(struct view_recorded *v)
     view_empty_map(&v->base, &v->pages);
     view_empty_map(&v->base, &v->missed_keys);
     view_empty_map(&v->base, &v->owners);
+    view_empty_map(&v->base, &v->spares);
+    v->used_spares = 0;
     omap_deinit(&v->wanted);
     v->whole_pages = 0;
 }
 
 uint64_t view_recorded_memory(const struct view_recorded *v)
 {
-    return omap_memory(&v->rows) + omap_memory(&v->pages) + omap_memory(&v->owners);
+    return omap_memory(&v->rows) + omap_memory(&v->pages) + omap_memory(&v->owners) +
+           omap_memory(&v->spares);
+}
+
+bool view_recorded_spare(struct view_recorded *v, uint8_t database, struct bytes key)
+{
+    struct bytes name = key_name(&v->name, database, key);
+    bool is_new = !omap_has(&v->rows, name) && !omap_has(&v->spares, name);
+    if (is_new) {
+        omap_put(&v->spares, name, NULL);
+    }
+    return is_new;
 }
 
 static void split_name(struct bytes name, uint8_t *out_database, struct bytes *out_key)
@@ -206,6 +224,9 @@ bool view_recorded_next(const struct view_recorded *v,
 {
     struct omap_item item;
     bool is_there = omap_next(&v->rows, at, &item);
+    while (is_there && omap_has(&v->spares, item.key)) {
+        is_there = omap_next(&v->rows, at, &item);
+    }
     if (is_there) {
         split_name(item.key, out_database, out_key);
     }
@@ -256,6 +277,9 @@ bool view_recorded_add(struct view_recorded *v,
     omap_put(&v->rows, key_name(&v->name, database, key), copy);
     v->databases |= 1u << database;
     if (copy != NULL && is_object && v->source != NULL && object_has_pages(&object)) {
+        /* Two keys have the same pages only if the object was renamed between their fetches. */
+        v->has_any_changed =
+            v->has_any_changed || omap_has(&v->owners, extent_id_bytes(&object.extent.id));
         omap_put(&v->owners, extent_id_bytes(&object.extent.id), blob_copy(buf_bytes(&v->name)));
     } else if (copy != NULL && is_object && v->source != NULL && database < LIMIT_DATABASES) {
         blob_unref(v->sample);

@@ -24,6 +24,7 @@ struct view_source {
 struct view_recorded {
     struct view base;
     uint64_t sure_gets;   /* This counts the keys that were looked up while nothing was missed. */
+    uint64_t used_spares; /* This counts the spare keys that were looked up after all. */
     bool has_missed;      /* A command has needed a key or a page that was not added. */
     bool has_pages;       /* Some object is not a plain string. */
     bool is_unsettled;    /* The pages of some object are being moved. */
@@ -48,6 +49,7 @@ struct view_recorded {
     struct omap wanted;     /* (extent, number) of each page ever missed; an extent alone for all */
     struct omap missed;     /* the extents that have lacked a page in this run */
     struct omap owners;     /* with a source: extent → (database, key) of its object */
+    struct omap spares;     /* (database, key) of the spare keys */
     struct blob *sample;    /* with a source: the last row without pages that was added */
     unsigned runs;          /* consecutive runs that have missed a page */
     unsigned quiet_runs;    /* the latest of them, between which no object has changed */
@@ -74,6 +76,11 @@ MUST_CHECK bool view_recorded_add(struct view_recorded *v,
 MUST_CHECK bool view_recorded_add_page(struct view_recorded *v,
                                        const struct page_name *name,
                                        struct bytes page);
+/*
+ * Announces a key that is fetched just in case. It is spare until a command looks it up. Returns
+ * false, and does nothing, if the key has been added or announced before.
+ */
+bool view_recorded_spare(struct view_recorded *v, uint8_t database, struct bytes key);
 /* Forgets, in steps, all that was added or missed. */
 void view_recorded_empty(struct view_recorded *v);
 /* Looks up an added row without fetching it. Returns NOT_CACHED if it has not been added. */
@@ -87,7 +94,7 @@ bool view_recorded_owner(struct view_recorded *v,
                          const struct extent_id *extent,
                          uint8_t *out_database,
                          struct bytes *out_key);
-/* Walks over the added keys in order. *at is NULL before the first. */
+/* Walks over the added keys that are not spare, in order. *at is NULL before the first. */
 bool view_recorded_next(const struct view_recorded *v,
                         const struct omap_node **at,
                         uint8_t *out_database,

@@ -140,6 +140,23 @@ def test_keys_may_differ_in_each_run() -> None:
         check(0 < runs < 50, f"{runs} runs")
 
 
+def test_a_script_that_finds_many_keys_runs_once() -> None:
+    node = shared_cluster(16).nodes[0]
+    names = [f"{i * 2654435761 % 2**32:x}" for i in range(3000)]
+    script = """redis.log(redis.LOG_WARNING, 'adding up') local total = 0
+        for _, name in ipairs(redis.call('smembers', 'names')) do
+            total = total + redis.call('getdel', 'user:' .. name .. ':age')
+        end
+        return total"""
+    with node.client() as client:
+        client.call("MSET", *[word for name in names for word in (f"user:{name}:age", 2)])
+        client.call("SADD", "names", *names)
+        check_eq(client.call("EVAL", script, 0), 2 * len(names), "the total")
+        check_eq(client.call("KEYS", "user:*:age"), [], "the keys that are left")
+    with open(node.output, "rb") as log:
+        check_eq(log.read().count(b"adding up"), 1, "runs")
+
+
 def test_info_in_a_script_needs_the_right() -> None:
     node = Server().start()
     with node.client() as client:

@@ -183,8 +183,10 @@ unit_tests = {
     'txn': [
         'combine',
         'drop',
+        'fetch',
         'isolation',
         'pages',
+        'predict',
         'prepare',
         'random',
         'read',

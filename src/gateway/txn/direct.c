@@ -55,6 +55,7 @@ static void go_direct(struct txn *t)
         return;
     }
     txn_large_destroy(t);
+    txn_run_destroy(t);
     txn_forget_reads(t);
     view_recorded_deinit(&t->recorded);
     view_recorded_init(&t->recorded);

@@ -1,10 +1,12 @@
 /*
- * This file fetches the rows and pages of a large transaction, each of them once in an attempt.
+ * This file fetches the rows and pages that a run lacks, each of them once in an attempt.
  *
- * A round trip for each key would take too long. So a run guesses the keys that it lacks, all of
- * them are fetched, and it runs again. Where a guess leads to few keys, because the next one
- * depends on the value, more and more are fetched one by one. Keys that a listing has shown come in
- * batches.
+ * A script waits for a key, and those that are likely to follow come with it: the other keys of its
+ * command, its neighbours in a listing, and what the predictor names. A round trip for each of many
+ * keys that nobody can foresee would take too long. So a run that has lost its patience guesses the
+ * further keys, all of them are fetched, and it runs again. Where a guess leads to few keys,
+ * because the next one depends on the value, the patience grows. Commands without scripts start
+ * with none.
  */
 #include "base/assert.h"
 #include "base/codec.h"
@@ -19,9 +21,17 @@
 #define GUESSES_MAX 262144u
 #define GROWTH 4u
 #define BATCH_DIVISOR 32u
-/* Each fetch of an object's pages brings twice as many as the one before, up to this number. */
-#define PAGES_AT_ONCE 256u
-/* All large transactions of a node together may have fetched this much. */
+/* A script that has found more keys than this goes on as a large transaction. */
+#define FOUND_KEYS_MAX 2048u
+/* While many scripts are paused, another one guesses this many times before it waits too. */
+#define CROWDED_GUESSES 8u
+/*
+ * The first fetches of an object's pages bring one each, which is enough to descend a tree. Then
+ * they double so many times.
+ */
+#define SINGLE_PAGES 3u
+#define PAGE_DOUBLINGS 8u
+/* All runs of a node together may have fetched this much. Beyond it, only small ones go on. */
 #define ALL_FETCHED_BYTES (2u * LIMIT_LARGE_FETCHED_BYTES)
 
 uint64_t txn_fetch_guesses_max(const struct txn *t)
@@ -32,24 +42,26 @@ uint64_t txn_fetch_guesses_max(const struct txn *t)
 
 void txn_fetch_grant(struct txn *t, uint64_t keys)
 {
-    t->large->granted_us += keys * TXN_KEY_US;
+    t->run->granted_us += keys * TXN_KEY_US;
     t->runner.granted_us += keys * TXN_KEY_US;
 }
 
 bool txn_fetch_fits(struct txn *t)
 {
-    struct txn_large *l = t->large;
-    uint64_t bytes = view_recorded_memory(&t->recorded) + omap_memory(&l->chunks);
-    t->m->large_bytes += bytes - l->charged;
-    l->charged = bytes;
+    struct txn_run *r = t->run;
+    uint64_t bytes = view_recorded_memory(&t->recorded) +
+                     (t->large != NULL ? omap_memory(&t->large->chunks) : 0);
+    t->m->large_bytes += bytes - r->charged;
+    r->charged = bytes;
     if (bytes > LIMIT_LARGE_FETCHED_BYTES) {
-        return txn_large_refuse(t, "bytes of keys and values in memory", LIMIT_LARGE_FETCHED_BYTES);
+        return txn_run_refuse(t, "bytes of keys and values in memory", LIMIT_LARGE_FETCHED_BYTES);
     }
-    if (t->m->large_bytes > ALL_FETCHED_BYTES && l->stop == LARGE_GOES_ON) {
-        resp_write_error(&l->error,
+    if (t->m->large_bytes > ALL_FETCHED_BYTES && bytes > TXN_PIECE_BYTES &&
+        r->stop == RUN_GOES_ON) {
+        resp_write_error(&r->error,
                          "TRYAGAIN other large transactions of this node take all the memory for "
                          "them; the transaction was not executed");
-        return txn_large_stop(t, LARGE_ERROR);
+        return txn_run_stop(t, RUN_ERROR);
     }
     return true;
 }
@@ -59,7 +71,7 @@ bool txn_fetch_fits(struct txn *t)
 static void ask(struct txn *t, uint32_t place, enum command_id id, struct bytes argument)
 {
     struct call_request request = {.group = place + 1, .id = id, .args = {argument}};
-    call_start(txn_large_ask(t, place), t->m->router, &request);
+    call_start(txn_run_ask(t, place), t->m->router, &request);
 }
 
 void txn_fetch_look(struct txn *t, uint32_t place, bool is_scan, struct bytes body)
@@ -78,7 +90,7 @@ void txn_fetch_look(struct txn *t, uint32_t place, bool is_scan, struct bytes bo
 
 static void gather(struct txn *t, const struct txn_key *key)
 {
-    txn_key_append(&t->large->groups[txn_large_place(t, slot_of_key(key->key))].keys, key);
+    txn_key_append(&txn_run_group(t, txn_run_place(t, slot_of_key(key->key)))->keys, key);
 }
 
 static void gather_key(struct txn *t, uint8_t database, struct bytes key)
@@ -86,13 +98,12 @@ static void gather_key(struct txn *t, uint8_t database, struct bytes key)
     gather(t, &(struct txn_key){.database = database, .key = key});
 }
 
-static bool record(struct txn *t, uint32_t place)
+static bool record(struct txn *t, const struct run_group *g)
 {
     struct txn_answer answer;
-    if (!txn_answer_of(&t->readings[place].call, &answer) ||
-        !txn_gateway_record(t, buf_bytes(&t->large->groups[place].keys), &answer) ||
+    if (!txn_answer_of(&g->call, &answer) || !txn_gateway_record(t, buf_bytes(&g->keys), &answer) ||
         t->recorded.has_any_changed) {
-        return txn_large_stop(t, LARGE_CONFLICT);
+        return txn_run_stop(t, RUN_CONFLICT);
     }
     return true;
 }
@@ -100,34 +111,59 @@ static bool record(struct txn *t, uint32_t place)
 /* Fetches the gathered keys, which are all of this database. */
 static bool fetch(struct txn *t, uint8_t database)
 {
-    struct txn_large *l = t->large;
+    struct txn_run *r = t->run;
     bool is_in_commands = t->is_in_commands;
-    for (uint32_t i = 0; i < t->plan.group_count && l->stop == LARGE_GOES_ON; i++) {
-        struct bytes keys = buf_bytes(&l->groups[i].keys);
+    for (uint32_t i = 0; i < t->m->options.group_count && r->stop == RUN_GOES_ON; i++) {
+        struct bytes keys =
+            r->groups[i] != NULL ? buf_bytes(&r->groups[i]->keys) : (struct bytes){0};
         if (keys.size > 0 && txn_large_has_locked(t, database)) {
             txn_fetch_look(t, i, false, keys);
         } else if (keys.size > 0) {
             ask(t, i, COMMAND_ID_ROWS, keys);
         }
     }
-    bool goes_on = txn_large_wait(t);
+    bool goes_on = txn_run_wait(t);
     t->is_in_commands = false; /* A guess that has gone on long enough must not end this. */
-    for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        goes_on = goes_on && (l->groups[i].keys.size == 0 || record(t, i));
-        buf_clear(&l->groups[i].keys, TXN_SCRATCH_BYTES_KEPT);
+    for (uint32_t i = 0; i < t->m->options.group_count; i++) {
+        if (r->groups[i] != NULL && r->groups[i]->keys.size > 0) {
+            goes_on = goes_on && record(t, r->groups[i]);
+            buf_clear(&r->groups[i]->keys, TXN_SCRATCH_BYTES_KEPT);
+        }
     }
     t->is_in_commands = is_in_commands;
     return goes_on && txn_fetch_fits(t);
 }
 
+static void forget_error(struct txn *t)
+{
+    t->run->stop = RUN_GOES_ON;
+    t->run->is_error_of_group = false;
+    buf_clear(&t->run->error, 0);
+    txn_extend_deadline(t);
+}
+
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-static bool count_needed(struct txn *t, uint64_t keys)
+bool txn_fetch_count(struct txn *t, uint64_t keys)
 {
-    t->large->needed_keys += keys;
+    struct txn_run *r = t->run;
+    uint32_t direct_max = t->is_carrier ? LIMIT_DIRECT_KEYS : FOUND_KEYS_MAX;
+    r->needed_keys += keys;
     txn_fetch_grant(t, keys);
-    return t->large->needed_keys <= LIMIT_LARGE_KEYS ||
-           txn_large_refuse(t, "keys", LIMIT_LARGE_KEYS);
+    uint64_t used = r->needed_keys + t->recorded.used_spares;
+    if (r->stop != RUN_GOES_ON) {
+        return false;
+    }
+    if (!t->plan.is_large && r->needed_keys > 0 && txn_is_many(t->m, used, direct_max)) {
+        txn_large_create(t);
+    }
+    if (!t->plan.is_large) {
+        return used <= TXN_KEYS_MAX || txn_used_refuse(t);
+    }
+    if (t->is_carrier) {
+        return txn_run_stop(t, RUN_CONFLICT); /* It is dissolved instead of another attempt. */
+    }
+    return used <= LIMIT_LARGE_KEYS || txn_run_refuse(t, "keys", LIMIT_LARGE_KEYS);
 }
 
 /*
@@ -136,54 +172,139 @@ static bool count_needed(struct txn *t, uint64_t keys)
  */
 static bool shrink_batch(struct txn *t)
 {
-    struct txn_large *l = t->large;
-    if (l->stop != LARGE_ERROR || !l->is_error_of_group || l->batch_keys == 1) {
+    struct txn_run *r = t->run;
+    if (r->stop != RUN_ERROR || !r->is_error_of_group || r->batch_keys == 1) {
         return false;
     }
-    l->batch_keys = (l->batch_keys + BATCH_DIVISOR - 1) / BATCH_DIVISOR;
-    l->stop = LARGE_GOES_ON;
-    l->is_error_of_group = false;
-    buf_clear(&l->error, 0);
-    txn_extend_deadline(t);
+    r->batch_keys = (r->batch_keys + BATCH_DIVISOR - 1) / BATCH_DIVISOR;
+    forget_error(t);
     return true;
+}
+
+/* These keys come together with one that a script has missed. */
+struct company {
+    struct txn *t;
+    struct bytes missed;
+    size_t bytes;
+    uint32_t count;
+    uint8_t database;
+};
+
+/* A script must not wait for a group without a leader because of a key that it may never use. */
+static bool add_company(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct company *c = ctx;
+    struct txn *t = c->t;
+    (void)is_written;
+    if (c->count + 1 >= t->run->batch_keys || c->bytes >= TXN_PIECE_BYTES) {
+        return false;
+    }
+    if (database == c->database && !bytes_equal(key, c->missed) &&
+        router_is_steady(t->m->router, router_group_of_slot(t->m->router, slot_of_key(key))) &&
+        view_recorded_spare(&t->recorded, database, key)) {
+        gather_key(t, database, key);
+        c->count++;
+        c->bytes += key.size;
+    }
+    return true;
+}
+
+static void add_predicted(void *ctx, struct bytes key)
+{
+    (void)add_company(ctx, ((struct company *)ctx)->database, key, false);
+}
+
+/* Gathers the keys that are likely to follow a missed one, and returns their number. */
+static uint32_t gather_company(struct txn *t, uint8_t database, struct bytes key)
+{
+    struct txn_run *r = t->run;
+    const struct command_call *call = r->call;
+    struct company c = {.t = t, .missed = key, .database = database};
+    if (call == NULL || r->cannot_predict || database >= LIMIT_DATABASES) {
+        return 0;
+    }
+    (void)command_each_key(call->command,
+                           call->args,
+                           call->arg_count,
+                           call->database,
+                           add_company,
+                           &c);
+    struct prediction wanted = {
+        .missed = key,
+        /* Each of the later scripts of a transaction is likely to go on with the series. */
+        .keys_min = (uint32_t)t->plan.command_count - t->command_at - 1,
+        .keys_max = r->batch_keys - 1 - c.count,
+        .fn = add_predicted,
+        .ctx = &c,
+    };
+    predictor_predict(&r->predictor, &wanted);
+    txn_fetch_grant(t, c.count);
+    return c.count;
+}
+
+static void wait_for_key(struct txn *t, uint8_t database, struct bytes key)
+{
+    reached("txn: a run waits for a key");
+    gather_key(t, database, key);
+    bool has_company = gather_company(t, database, key) > 0;
+    if (!fetch(t, database) && has_company && t->run->stop == RUN_ERROR) {
+        /* The error may be about a key that the script will never use (SCRIPT-8). */
+        t->run->cannot_predict = true;
+        forget_error(t);
+        gather_key(t, database, key);
+        (void)fetch(t, database);
+    }
+}
+
+/*
+ * Good predictions earn further waits. A waiting script holds one of the node's interpreters, and
+ * those that wait for a group without a leader must not take them all.
+ */
+static bool is_patient(const struct txn *t)
+{
+    const struct txn_run *r = t->run;
+    bool is_crowded = r->call != NULL && r->guesses < CROWDED_GUESSES &&
+                      t->m->options.scripts->running_count > SCRIPTS_RUNNING_MAX / 2;
+    return !is_crowded && r->waits < r->patience + t->recorded.used_spares / GOOD_GUESS_KEYS;
 }
 
 static void fetch_key(struct view_recorded *v, uint8_t database, struct bytes key)
 {
     struct txn *t = container_of(v, struct txn, recorded);
-    struct txn_large *l = t->large;
     if (txn_listing_each_from(t, database, key, gather_key)) {
         reached("txn: keys that were listed are fetched together");
         (void)(fetch(t, database) || shrink_batch(t));
-    } else if (l->fetched_keys++ < l->patience && count_needed(t, 1)) {
-        gather_key(t, database, key);
-        (void)fetch(t, database);
+    } else if (is_patient(t) && txn_fetch_count(t, 1)) {
+        t->run->waits++;
+        wait_for_key(t, database, key);
     }
 }
 
 /* Decides how the next run guesses. */
 static void judge_guess(struct txn *t)
 {
-    struct txn_large *l = t->large;
+    struct txn_run *r = t->run;
     bool was_good = t->recorded.missed_keys.count >= GOOD_GUESS_KEYS;
-    uint64_t patience = l->patience > 0 ? GROWTH * l->patience : TXN_PATIENCE_MIN;
+    uint64_t patience = r->patience > 0 ? GROWTH * r->patience : TXN_PATIENCE_MIN;
     /* The other kind of guess gets its turn, as the script may have failed on a missing value. */
     t->recorded.guesses_alike = t->recorded.guesses_alike == was_good;
-    l->patience = was_good ? 0 : patience < LIMIT_LARGE_KEYS ? patience : LIMIT_LARGE_KEYS;
+    r->patience = was_good ? 0 : patience < LIMIT_LARGE_KEYS ? patience : LIMIT_LARGE_KEYS;
     /* A run that gets no further with the fetched keys has named others, as after TIME or INFO. */
-    if (t->recorded.sure_gets <= l->sure_gets && l->patience_min < LIMIT_LARGE_KEYS) {
-        l->patience_min = (l->patience_min + 1) * TXN_PATIENCE_MIN;
+    if (t->recorded.sure_gets <= r->sure_gets && r->patience_min < LIMIT_LARGE_KEYS) {
+        r->patience_min = (r->patience_min + 1) * TXN_PATIENCE_MIN;
     }
-    l->sure_gets = t->recorded.sure_gets;
-    l->patience = l->patience > l->patience_min ? l->patience : l->patience_min;
+    r->sure_gets = t->recorded.sure_gets;
+    r->patience = r->patience > r->patience_min ? r->patience : r->patience_min;
 }
 
-bool txn_fetch_missed(struct txn *t)
+/* Fetches the keys that a run has guessed. Returns false if the attempt has stopped. */
+static bool fetch_missed(struct txn *t)
 {
-    struct txn_large *l = t->large;
+    struct txn_run *r = t->run;
     struct omap *missed = &t->recorded.missed_keys;
+    r->guesses++;
     judge_guess(t);
-    bool goes_on = count_needed(t, missed->count);
+    bool goes_on = txn_fetch_count(t, missed->count);
     struct omap_item first;
     struct buf name;
     buf_init(&name, 1 + LIMIT_KEY_BYTES);
@@ -191,7 +312,7 @@ bool txn_fetch_missed(struct txn *t)
         uint8_t database = first.key.data[0];
         size_t bytes = 0;
         for (uint32_t i = 0;
-             i < l->batch_keys && bytes < TXN_PIECE_BYTES &&
+             i < r->batch_keys && bytes < TXN_PIECE_BYTES &&
              omap_seek(missed, (struct bytes){0}, &first) && first.key.data[0] == database;
              i++) {
             buf_clear(&name, SIZE_MAX);
@@ -211,13 +332,13 @@ bool txn_fetch_missed(struct txn *t)
 static uint32_t next_page_run(struct txn *t, const struct extent_id *extent)
 {
     struct omap_item item;
-    struct omap *runs = &t->large->page_runs;
-    uint32_t count =
-        omap_get(runs, extent_id_bytes(extent), &item) ? get_u32_le(item.value->data) : 1;
-    struct blob *next = blob_create(sizeof count);
-    put_u32_le(next->data, count < PAGES_AT_ONCE ? 2 * count : count);
-    omap_put(runs, extent_id_bytes(extent), next);
-    return count;
+    struct omap *runs = &t->run->page_runs;
+    uint8_t fetches = omap_get(runs, extent_id_bytes(extent), &item) ? item.value->data[0] : 0;
+    if (fetches < SINGLE_PAGES + PAGE_DOUBLINGS) {
+        fetches++;
+    }
+    omap_put(runs, extent_id_bytes(extent), blob_copy(bytes_of(&fetches, 1)));
+    return fetches > SINGLE_PAGES ? 1u << (fetches - SINGLE_PAGES) : 1;
 }
 
 /* The object's row comes again with its pages, which shows whether it has changed meanwhile. */
@@ -232,7 +353,7 @@ static void fetch_page(struct view_recorded *v, const struct page_name *name)
         v->is_damaged = true;
         return;
     }
-    reached("txn: a large transaction fetches pages");
+    reached("txn: a run waits for pages");
     buf_init(&numbers, SIZE_MAX / 2);
     struct page_name next = *name;
     uint32_t count = next_page_run(t, &name->extent);
@@ -250,3 +371,37 @@ static void fetch_page(struct view_recorded *v, const struct page_name *name)
 }
 
 const struct view_source txn_fetch_source = {.fetch_key = fetch_key, .fetch_page = fetch_page};
+
+/* ---- attempts -------------------------------------------------------------------------------- */
+
+void txn_fetch_run(struct txn *t)
+{
+    struct view_recorded *v = &t->recorded;
+    do {
+        v->has_missed = false;
+        v->sure_gets = 0;
+        t->run->waits = 0;
+        txn_gateway_run_once(t);
+    } while (v->has_missed && !v->is_damaged && !txn_run_is_stopped(t) &&
+             t->runner.end != SCRIPT_KILLED && fetch_missed(t));
+}
+
+void txn_fetch_forget(struct txn *t)
+{
+    struct txn_run *r = t->run;
+    view_recorded_empty(&t->recorded);
+    view_empty_map(&t->recorded.base, &r->page_runs);
+    view_empty_map(&t->recorded.base, &r->versions);
+    if (t->large != NULL) {
+        view_empty_map(&t->recorded.base, &t->large->chunks);
+        t->large->scanned_slots = 0;
+    }
+    predictor_deinit(&r->predictor);
+    predictor_init(&r->predictor);
+    r->granted_us = 0;
+    r->needed_keys = 0;
+    r->sure_gets = 0;
+    r->guesses = 0;
+    t->m->large_bytes -= r->charged;
+    r->charged = 0;
+}

@@ -274,7 +274,6 @@ struct txn {
     uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
     uint64_t fetched_pages; /* for GATEWAY: its pages, if they are many; otherwise 0 */
     unsigned key_runs;      /* for GATEWAY: runs that have missed keys since it last reserved */
-    unsigned finding_runs;  /* for GATEWAY: runs that have missed keys while none had changed */
     bool fits;              /* for GATEWAY: the run stayed within the limits */
     /* For GATEWAY: unless its last script has returned, `replies` has only the error. */
     struct script_runner runner;
@@ -284,6 +283,7 @@ struct txn {
     uint64_t guessed_keys;    /* for GATEWAY: the keys that it had missed at its last pause */
     unsigned steps;           /* for GATEWAY: pauses of this attempt */
     uint32_t databases;       /* for GATEWAY: bit mask of those that it must lock before it runs */
+    struct txn_run *run;      /* for GATEWAY with a script, or large: see waits.h */
     struct txn_large *large;  /* if the plan is large: the state of this attempt */
     enum txn_outcome outcome; /* while APPLYING */
 };
@@ -333,7 +333,7 @@ struct txn_manager {
     uint64_t runs; /* runs of commands at this gateway, which number their extents by it */
     uint64_t memory;
     uint64_t fetched_pages; /* the sum of that field over all txns */
-    uint64_t large_bytes;   /* what all large txns have fetched */
+    uint64_t large_bytes;   /* what all txns with a `run` have fetched */
     struct env_timer timer;
     uint64_t timer_us; /* when the timer fires; 0 if it is not running */
     bool is_stopped;
@@ -476,6 +476,8 @@ void plan_make_watch(struct txn_plan *plan,
 MUST_CHECK bool plan_add_keys(struct txn_plan *plan,
                               struct txn_manager *m,
                               const struct omap *names);
+/* Leaves a GATEWAY plan only its watched keys and their groups. */
+void plan_drop_keys(struct txn_plan *plan);
 /* Turns a GATEWAY plan into a large one. That changes the places of its groups. */
 void plan_make_large(struct txn_plan *plan, struct txn_manager *m);
 void plan_group_init(struct plan_group *group, uint32_t number);
@@ -591,6 +593,8 @@ MUST_CHECK bool txn_gateway_each_effect(struct txn *t,
                                         const struct changes *events,
                                         write_set_effect_fn fn,
                                         void *ctx);
+/* Appends the error for keys that plan_add_keys has found too many. */
+void txn_gateway_write_too_many(struct buf *out);
 /* Collects the names of the keys that the client watches. */
 void txn_gateway_watched(struct txn *t, struct omap *out_watched);
 /* Answers the client after validation has succeeded. */

@@ -1,7 +1,5 @@
-/* This file drives the attempts of a large transaction: their locks, waits, renewals and ends. */
+/* This file drives the attempts of a large transaction: their locks, renewals and ends. */
 #include "gateway/txn/large.h"
-
-#include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
@@ -13,35 +11,6 @@
 /* An attempt with this many pauses takes about as long as a reservation lasts. */
 #define LONG_STEPS 32u
 #define CLIENT_DATABASES ((1u << LIMIT_DATABASES) - 1)
-
-/* ---- stopping -------------------------------------------------------------------------------- */
-
-bool txn_large_stop(struct txn *t, enum large_stop why)
-{
-    t->large->stop = t->large->stop == LARGE_GOES_ON ? why : t->large->stop;
-    return false;
-}
-
-bool txn_large_refuse(struct txn *t, const char *what, uint64_t limit)
-{
-    if (t->large->stop == LARGE_GOES_ON) {
-        resp_write_errorf(&t->large->error,
-                          "ERR the transaction is too large: it may have at most %" PRIu64
-                          " %s; nothing was executed",
-                          limit,
-                          what);
-    }
-    return txn_large_stop(t, LARGE_ERROR);
-}
-
-bool txn_large_pause(struct txn *t)
-{
-    bool goes_on = fiber_pause(t->fiber);
-    if (!goes_on && t->large != NULL) {
-        t->large->stop = LARGE_GIVEN_UP;
-    }
-    return goes_on;
-}
 
 void txn_large_give_up(struct txn *t)
 {
@@ -55,64 +24,6 @@ void txn_large_give_up(struct txn *t)
         bool has_no_effect = txn_attempt_leave(attempt);
         ensure(has_no_effect); /* No group has been asked about the head. */
     }
-}
-
-/* ---- requests -------------------------------------------------------------------------------- */
-
-static void judge_answer(struct txn *t, const struct call *c)
-{
-    struct txn_large *l = t->large;
-    struct txn_answer answer;
-    if (call_is_refused(c) && l->stop == LARGE_GOES_ON) {
-        buf_append_bytes(&l->error, buf_bytes(&c->reply));
-        l->stop = LARGE_ERROR;
-        l->is_error_of_group = !call_is_undelivered(c);
-    } else if (!txn_answer_of(c, &answer) ||
-               (answer.state != TXN_STATE_YES && answer.state != TXN_STATE_COMMITTED)) {
-        reached("txn: a large transaction meets a conflict");
-        (void)txn_large_stop(t, LARGE_CONFLICT);
-    }
-}
-
-static void on_answer(struct call *c)
-{
-    struct txn *t = container_of(c, struct txn_reading, call)->t;
-    t->reads_busy--;
-    t->large->awaited--;
-    if (t->phase == TXN_PHASE_ANSWERED) {
-        txn_release(t);
-        return;
-    }
-    judge_answer(t, c);
-    if (t->large->stop == LARGE_GOES_ON) {
-        txn_extend_deadline(t);
-    }
-    if (t->large->awaited == 0) {
-        txn_gateway_run(t);
-    }
-}
-
-struct call *txn_large_ask(struct txn *t, uint32_t place)
-{
-    ensure(t->large->stop == LARGE_GOES_ON);
-    t->readings[place].call.done = on_answer;
-    t->reads_busy++;
-    t->large->awaited++;
-    return &t->readings[place].call;
-}
-
-/* A script is not charged for the time in which it waits for the groups. */
-bool txn_large_wait(struct txn *t)
-{
-    struct txn_large *l = t->large;
-    if (l->awaited == 0 || l->stop == LARGE_GIVEN_UP) {
-        return l->stop == LARGE_GOES_ON;
-    }
-    uint64_t since_us = env_now_us(t->m->env);
-    if (txn_large_pause(t)) {
-        t->runner.granted_us += env_now_us(t->m->env) - since_us;
-    }
-    return l->stop == LARGE_GOES_ON;
 }
 
 /* ---- pieces ---------------------------------------------------------------------------------- */
@@ -164,17 +75,17 @@ bool txn_large_send_piece(struct txn *t, struct plan_group *share, unsigned flag
 {
     struct txn_large *l = t->large;
     uint32_t place = share->group - 1;
-    if (l->stop != LARGE_GOES_ON) {
+    if (t->run->stop != RUN_GOES_ON) {
         return false;
     }
     if (t->attempt == NULL) {
         if (!txn_attempt_open(t)) {
-            resp_write_error(&l->error, TXN_TOO_MANY_OPEN);
-            return txn_large_stop(t, LARGE_ERROR);
+            resp_write_error(&t->run->error, TXN_TOO_MANY_OPEN);
+            return txn_run_stop(t, RUN_ERROR);
         }
         txn_due_set(t->m, &l->renewal_due, renew, RENEWAL_MS);
     }
-    uint64_t sequence = send_piece(t, txn_large_ask(t, place), share, flag);
+    uint64_t sequence = send_piece(t, txn_run_ask(t, place), share, flag);
     l->groups[place].lock_id = flag == TXN_WAITS_FOR_LOCKS ? sequence : l->groups[place].lock_id;
     return true;
 }
@@ -186,7 +97,7 @@ static bool count_keys(struct txn *t, uint32_t place, uint32_t databases)
 {
     struct txn_answer answer = {0};
     struct resp_value count;
-    bool is_good = txn_answer_of(&t->readings[place].call, &answer);
+    bool is_good = txn_answer_of(&txn_run_group(t, place)->call, &answer);
     for (unsigned i = 0; i < LIMIT_DATABASES && is_good; i++) {
         if ((databases & 1u << i) != 0) {
             is_good = resp_value_read(&answer.replies, &count) == STATUS_OK &&
@@ -194,7 +105,7 @@ static bool count_keys(struct txn *t, uint32_t place, uint32_t databases)
             t->recorded.counts[i] += is_good ? (uint64_t)count.integer : 0;
         }
     }
-    return is_good || txn_large_stop(t, LARGE_CONFLICT);
+    return is_good || txn_run_stop(t, RUN_CONFLICT);
 }
 
 /*
@@ -221,7 +132,7 @@ static bool lock_databases(struct txn *t)
     for (uint32_t i = 0; i < t->plan.group_count && goes_on && t->databases != 0; i++) {
         reached("txn: a transaction locks its databases");
         share.group = i + 1;
-        goes_on = txn_large_send_piece(t, &share, TXN_WAITS_FOR_LOCKS) && txn_large_wait(t) &&
+        goes_on = txn_large_send_piece(t, &share, TXN_WAITS_FOR_LOCKS) && txn_run_wait(t) &&
                   count_keys(t, i, t->databases);
     }
     plan_group_deinit(&share);
@@ -231,26 +142,20 @@ static bool lock_databases(struct txn *t)
 
 /* ---- attempts -------------------------------------------------------------------------------- */
 
-static void create(struct txn *t)
+void txn_large_create(struct txn *t)
 {
+    reached("txn: a transaction is large");
     txn_forget_reads(t);
     plan_make_large(&t->plan, t->m);
-    txn_create_reads(t);
     struct txn_large *l = mem_alloc_zero(sizeof *l + t->plan.group_count * sizeof l->groups[0]);
     l->t = t;
-    l->batch_keys = txn_piece_keys(t->m);
-    l->patience = t->plan.is_bulk ? TXN_PATIENCE_MIN : 0; /* A run on a guess would take long. */
-    buf_init(&l->error, SIZE_MAX / 2);
     buf_init(&l->filter, SIZE_MAX / 2);
-    omap_init(&l->page_runs);
     omap_init(&l->chunks);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         call_init(&l->groups[i].renewal, on_renewed);
         l->groups[i].renewal.owner = t;
-        buf_init(&l->groups[i].keys, SIZE_MAX / 2);
     }
     t->large = l;
-    t->recorded.source = &txn_fetch_source;
     t->reserved = 0; /* A reservation lapses by itself. */
     t->m->fetched_pages -= t->fetched_pages;
     t->fetched_pages = 0;
@@ -264,14 +169,10 @@ void txn_large_destroy(struct txn *t)
     }
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         call_deinit(&l->groups[i].renewal);
-        buf_deinit(&l->groups[i].keys);
     }
     txn_due_clear(&l->renewal_due);
-    buf_deinit(&l->error);
     buf_deinit(&l->filter);
-    omap_deinit(&l->page_runs);
     omap_deinit(&l->chunks);
-    t->m->large_bytes -= l->charged;
     mem_free(l);
     t->large = NULL;
 }
@@ -279,36 +180,19 @@ void txn_large_destroy(struct txn *t)
 void txn_large_begin(struct txn *t)
 {
     if (t->large == NULL) {
-        reached("txn: a transaction is large");
-        create(t);
+        txn_large_create(t);
     }
     t->phase = TXN_PHASE_READING;
-    t->large->stop = LARGE_GOES_ON;
     t->large->has_pieces = false;
-    t->runner.first_time_ms = 0;
     txn_gateway_run(t);
-}
-
-static void forget_rows(struct txn *t)
-{
-    struct txn_large *l = t->large;
-    view_recorded_empty(&t->recorded);
-    view_empty_map(&t->recorded.base, &l->chunks);
-    view_empty_map(&t->recorded.base, &l->page_runs);
-    l->granted_us = 0;
-    l->needed_keys = 0;
-    l->sure_gets = 0;
-    l->scanned_slots = 0;
-    t->m->large_bytes -= l->charged;
-    l->charged = 0;
 }
 
 /* The time of the attempt is taken once it has its locks, which may take long. */
 void txn_large_run(struct txn *t)
 {
     struct view_recorded *v = &t->recorded;
-    forget_rows(t);
-    if (t->large->stop != LARGE_GOES_ON) {
+    txn_fetch_forget(t);
+    if (t->run->stop != RUN_GOES_ON) {
         return;
     }
     view_recorded_begin(v, env_wall_ms(t->m->env));
@@ -316,36 +200,7 @@ void txn_large_run(struct txn *t)
         return;
     }
     v->now_ms = env_wall_ms(t->m->env);
-    do {
-        v->has_missed = false;
-        v->sure_gets = 0;
-        t->large->fetched_keys = 0;
-        txn_gateway_run_once(t);
-    } while (v->has_missed && !v->is_damaged && !txn_large_is_stopped(t) &&
-             t->runner.end != SCRIPT_KILLED && txn_fetch_missed(t));
-    forget_rows(t);
-}
-
-void txn_large_end(struct txn *t)
-{
-    enum large_stop stop = t->large != NULL ? t->large->stop : LARGE_GOES_ON;
-    switch (stop) {
-    case LARGE_GOES_ON: /* It needs further databases. */
-        txn_large_give_up(t);
-        txn_large_begin(t);
-        return;
-    case LARGE_CONFLICT:
-        txn_again(t);
-        return;
-    case LARGE_ERROR:
-        if (!txn_fall_back(t)) {
-            txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->large->error));
-        }
-        return;
-    case LARGE_GIVEN_UP:
-        break;
-    }
-    unreachable("the fiber of a txn that is being freed does not come back");
+    txn_fetch_run(t);
 }
 
 void txn_large_mind_failure(struct txn *t)
@@ -357,7 +212,7 @@ void txn_large_mind_failure(struct txn *t)
         reached("txn: busy keys make a transaction lock their databases");
         t->databases |= t->recorded.databases & CLIENT_DATABASES;
         if (t->large == NULL) {
-            create(t);
+            txn_large_create(t);
         }
     }
 }

@@ -164,11 +164,11 @@ static bool fetch_chunk(struct txn *t,
                         const struct scan_options *o,
                         uint64_t from)
 {
-    uint32_t place = txn_large_place(t, place_slot(from));
+    uint32_t place = txn_run_place(t, place_slot(from));
     struct txn_answer answer;
     struct buf cursor;
     struct buf scan;
-    if (t->large->stop != LARGE_GOES_ON) {
+    if (t->run->stop != RUN_GOES_ON) {
         return false;
     }
     buf_init(&cursor, KIB);
@@ -179,12 +179,12 @@ static bool fetch_chunk(struct txn *t,
     buf_deinit(&scan);
     buf_deinit(&cursor);
     uint64_t granted_us = t->runner.granted_us;
-    if (!txn_large_wait(t) || !txn_answer_of(&t->readings[place].call, &answer)) {
-        return txn_large_stop(t, LARGE_CONFLICT);
+    if (!txn_run_wait(t) || !txn_answer_of(&txn_run_group(t, place)->call, &answer)) {
+        return txn_run_stop(t, RUN_CONFLICT);
     }
     struct blob *chunk = read_chunk(answer.replies, from);
     if (chunk == NULL) {
-        return txn_large_stop(t, LARGE_CONFLICT);
+        return txn_run_stop(t, RUN_CONFLICT);
     }
     struct chunk header = header_of(blob_bytes(chunk));
     /* A chunk that ends within this one would hide it from find_chunk. */
@@ -208,7 +208,7 @@ bool txn_listing_each_from(struct txn *t,
 {
     struct bytes chunk;
     uint64_t place = place_of_key(key);
-    if (t->large->chunks.count == 0 || database != t->large->listed_database ||
+    if (t->large == NULL || t->large->chunks.count == 0 || database != t->large->listed_database ||
         !find_chunk(t, place, &chunk)) {
         return false;
     }
@@ -221,8 +221,8 @@ bool txn_listing_each_from(struct txn *t,
         return false;
     }
     /* The batches are aligned, so a script that goes backwards fetches each of them once, too. */
-    size_t first = i - i % t->large->batch_keys;
-    for (i = first; i < count && i < first + t->large->batch_keys; i++) {
+    size_t first = i - i % t->run->batch_keys;
+    for (i = first; i < count && i < first + t->run->batch_keys; i++) {
         fn(t, database, key_at(chunk, i));
     }
     return true;
@@ -387,7 +387,7 @@ enum command_result txn_listing_run(struct txn *t, struct command_call *call)
     }
     bool is_of_all = call->command->id == COMMAND_ID_FLUSHALL;
     t->databases |= is_of_all ? (1u << LIMIT_DATABASES) - 1 : 1u << call->database;
-    if (txn_large_is_stopped(t)) {
+    if (txn_run_is_stopped(t)) {
         return COMMAND_NOT_CACHED;
     }
     if (!whole_walks(call->command)) {

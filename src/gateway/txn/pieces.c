@@ -46,7 +46,7 @@ static bool had_live_extent(struct division *d, uint8_t database, struct bytes k
 
 static struct plan_group *share_of(struct division *d, uint8_t database, struct bytes key)
 {
-    uint32_t place = txn_large_place(d->t, slot_of_key(key));
+    uint32_t place = txn_run_place(d->t, slot_of_key(key));
     const struct group_pieces *g = &d->groups[place];
     bool is_of_head = g->count == 0 || has_name(d, &d->watched, database, key) ||
                       has_name(d, &d->paged, database, key) || had_live_extent(d, database, key);
@@ -59,7 +59,7 @@ static bool measure_effect(void *ctx, const struct effect *e)
 {
     struct division *d = ctx;
     if (effect_has_key(e)) {
-        struct group_pieces *g = &d->groups[txn_large_place(d->t, effect_slot(e))];
+        struct group_pieces *g = &d->groups[txn_run_place(d->t, effect_slot(e))];
         g->effects++;
         g->bytes += e->key.size + (e->kind == EFFECT_PUT ? object_size(&e->object) : 0);
     }
@@ -73,7 +73,7 @@ static bool measure_effect(void *ctx, const struct effect *e)
 
 static void measure_compare(struct division *d, uint8_t database, struct bytes key)
 {
-    struct group_pieces *g = &d->groups[txn_large_place(d->t, slot_of_key(key))];
+    struct group_pieces *g = &d->groups[txn_run_place(d->t, slot_of_key(key))];
     (void)database;
     g->compares++;
     g->bytes += key.size;
@@ -112,7 +112,7 @@ static bool create_pieces(struct division *d)
         bytes += d->groups[i].bytes;
     }
     if (bytes > LIMIT_LARGE_PIECES_BYTES) {
-        return txn_large_refuse(d->t, "bytes of keys and new values", LIMIT_LARGE_PIECES_BYTES);
+        return txn_run_refuse(d->t, "bytes of keys and new values", LIMIT_LARGE_PIECES_BYTES);
     }
     for (uint32_t i = 0;
          i < d->t->plan.group_count && (keys > piece_keys || bytes > TXN_PIECE_BYTES);
@@ -155,7 +155,7 @@ static bool keep_effect(void *ctx, const struct effect *e)
         return goes_on;
     }
     struct plan_group *share = e->kind == EFFECT_PAGE
-                                   ? &t->plan.groups[txn_large_place(t, effect_slot(e))]
+                                   ? &t->plan.groups[txn_run_place(t, effect_slot(e))]
                                    : share_of(d, e->database, e->key);
     return goes_on && txn_gateway_keep(t, share, e);
 }
@@ -175,11 +175,11 @@ static bool send_round(struct division *d, uint32_t index)
         reached("txn: a transaction votes in pieces");
         t->large->has_pieces = true;
         goes_on = txn_large_send_piece(t, piece, TXN_IS_EFFECTS) &&
-                  (t->large->awaited < TXN_PIECES_AT_ONCE || txn_large_wait(t));
+                  (t->run->awaited < TXN_PIECES_AT_ONCE || txn_run_wait(t));
         buf_clear(&piece->body, 0);
         buf_clear(&piece->compares, 0);
     }
-    return txn_large_wait(t) && goes_on;
+    return txn_run_wait(t) && goes_on;
 }
 
 static bool send_all(struct division *d)

@@ -645,6 +645,26 @@ static struct txn_key key_of_name(struct bytes name)
                             .key = bytes_of(name.data + 1, name.size - 1)};
 }
 
+void plan_drop_keys(struct txn_plan *plan)
+{
+    uint32_t kept = 0;
+    plan->key_count = 0;
+    plan->key_bytes = 0;
+    for (uint32_t i = 0; i < plan->group_count; i++) {
+        struct plan_group *group = &plan->groups[i];
+        buf_clear(&group->keys, SIZE_MAX);
+        group->key_count = 0;
+        plan->key_count += group->watch_count;
+        plan->key_bytes += group->watched.size;
+        if (group->watch_count > 0) {
+            plan->groups[kept++] = *group;
+        } else {
+            plan_group_deinit(group);
+        }
+    }
+    plan->group_count = kept;
+}
+
 bool plan_add_keys(struct txn_plan *plan, struct txn_manager *m, const struct omap *names)
 {
     uint32_t old_count = plan->group_count;

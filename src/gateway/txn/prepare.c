@@ -428,7 +428,10 @@ static void decided(struct txn_attempt *attempt)
     struct txn *t = attempt->txn;
     bool is_answered = true;
     enum txn_outcome outcome = TXN_COMMITTED;
-    if (t != NULL && attempt->decision == TXN_COMMITS) {
+    if (t != NULL && txn_run_is_stopped(t)) {
+        is_answered =
+            false; /* The vote had no effects, and has only ended reservations (SCRIPT-9). */
+    } else if (t != NULL && attempt->decision == TXN_COMMITS) {
         outcome = answer_commit(t, attempt);
     } else if (t != NULL) {
         is_answered = answer_abort(t, attempt, &outcome);

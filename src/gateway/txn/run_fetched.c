@@ -4,8 +4,9 @@
  * groups as effects, with a compare for every key read. The client sees the replies only once those
  * keys are known to be unchanged.
  *
- * Which pages and further keys the commands need shows only as they run. A run that has missed some
- * is discarded, and all rows are fetched again together with those, so that they are of one moment.
+ * Which pages and further keys the commands need shows only as they run. Scripts and large
+ * transactions wait for them (waits.h). Any other run shows all that it lacks at once. It is
+ * discarded, and all rows are fetched again together with those, so that they are of one moment.
  */
 #include "base/assert.h"
 #include "base/level.h"
@@ -17,10 +18,6 @@
 #define RUN_EXTENTS (UINT64_C(1) << 20)
 /* A script goes on for this many steps with guesses, to find more of its keys in one run. */
 #define GUESSED_STEPS_MAX 4u
-/* A script that still finds keys after so many runs may be naming them after INFO or TIME. */
-#define FINDING_RUNS_MAX 32u
-/* A script that has found more keys than this goes on as a large transaction. */
-#define FOUND_KEYS_MAX 2048u
 /*
  * The memory of a run grows with its pages. So transactions with many pages wait for each other
  * once they have more than FETCHED_PAGES_MAX together, and ask again after FETCH_PAUSE_MS.
@@ -33,6 +30,9 @@
 
 bool txn_gateway_record(struct txn *t, struct bytes keys, struct txn_answer *answer)
 {
+    if (t->run != NULL && !t->plan.is_large && !txn_used_note_versions(t, keys, answer->versions)) {
+        return false;
+    }
     while (keys.size > 0) {
         struct txn_key key;
         struct bytes row;
@@ -106,8 +106,15 @@ static enum command_result run_for_script(struct script_runner *runner, struct c
     if (t->is_carrier && call->command->id == COMMAND_ID_OBJECT_VERSION) {
         return COMMAND_NOT_CACHED; /* Another member may have created the key (COMBINE-2). */
     }
+    size_t before = call->reply->size;
+    t->run->call = call;
     enum command_result result = run_command(t, call);
-    return writes_fit(call->view) && !txn_large_is_stopped(t) ? result : COMMAND_NOT_CACHED;
+    t->run->call = NULL;
+    if (result == COMMAND_DONE && !t->recorded.has_missed) {
+        predictor_note_reply(&t->run->predictor,
+                             bytes_of(call->reply->data + before, call->reply->size - before));
+    }
+    return writes_fit(call->view) && !txn_run_is_stopped(t) ? result : COMMAND_NOT_CACHED;
 }
 
 /* Runs one command and appends its reply. Returns true if it failed. */
@@ -128,6 +135,10 @@ static bool run_one(struct txn *t, struct view *view, const struct txn_command *
         /* Replicas get only rows. The view knows if they may be pages, and the level if sets. */
         .level = txn_has_level(t->m, LEVEL_PAGES) ? *t->m->options.level : LEVEL_PAGES,
     };
+    if ((c->command->flags & COMMAND_SCRIPT) != 0) {
+        t->run->predictor.args = c->args;
+        t->run->predictor.arg_count = c->arg_count - 1; /* The last one is the program. */
+    }
     view_select(view, c->database);
     enum command_result result = run_command(t, &call);
     script_runner_mind_guard(&t->runner, call.command, result);
@@ -156,14 +167,14 @@ static bool run_commands(struct txn *t, struct write_set *write_set)
         t->command_at = (uint32_t)(seed - t->plan.seed);
         bool has_failed = run_one(t, &write_set->base, &c, seed++);
         plan_free_command(&c);
-        if (t->runner.end == SCRIPT_STOPPED || txn_large_is_stopped(t) ||
+        if (t->runner.end == SCRIPT_STOPPED || txn_run_is_stopped(t) ||
             !writes_fit(&write_set->base) || !replies_fit(t)) {
             reached("txn: a run at the gateway becomes too large");
             buf_drop_front(&t->replies, before); /* A killed script's error is the whole answer. */
             return false;
         }
         /* An error may come from a guess, and the further commands have keys to be found. */
-        bool is_guessing = t->plan.is_large && t->recorded.has_missed;
+        bool is_guessing = t->run != NULL && t->recorded.has_missed;
         if (has_failed && ((t->is_strict && !is_guessing) || t->runner.end != SCRIPT_RETURNED)) {
             t->has_error = true;
             buf_drop_front(&t->replies, before);
@@ -288,14 +299,14 @@ static bool is_too_large(const struct txn *t)
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-/* A script in a large transaction guesses for as long as it finds keys, up to a bound. */
+/* A script that has lost its patience guesses for as long as it finds keys, up to a bound. */
 static bool has_guessed_enough(struct txn *t)
 {
     uint64_t missed = t->recorded.missed_keys.count;
     if (!t->is_in_commands || !t->plan.has_script || !t->recorded.has_missed) {
         return false;
     }
-    if (t->plan.is_large && missed > t->guessed_keys && missed < txn_fetch_guesses_max(t)) {
+    if (missed > t->guessed_keys && missed < txn_fetch_guesses_max(t)) {
         t->runner.granted_us += (missed - t->guessed_keys) * TXN_KEY_US;
         t->guessed_keys = missed;
         t->guessed_steps = 0;
@@ -307,8 +318,8 @@ static bool has_guessed_enough(struct txn *t)
 static bool on_pause(struct execution *e)
 {
     struct txn *t = e->owner;
-    if (has_guessed_enough(t) || (t->is_in_commands && txn_large_is_stopped(t)) ||
-        e->work <= e->work_max || !txn_large_pause(t)) {
+    if (has_guessed_enough(t) || (t->is_in_commands && txn_run_is_stopped(t)) ||
+        e->work <= e->work_max || !txn_run_pause(t)) {
         return false;
     }
     e->work = 0;
@@ -317,8 +328,14 @@ static bool on_pause(struct execution *e)
 
 static bool keep_outcome(struct txn *t, struct write_set *write_set, const struct changes *events)
 {
+    if (t->run != NULL && !txn_fetch_count(t, 0)) {
+        return false;
+    }
     if (t->plan.is_large) {
         return txn_pieces_send(t, t->has_error ? NULL : write_set, events);
+    }
+    if (t->run != NULL && !txn_used_adopt(t)) {
+        return false;
     }
     add_all_compares(t);
     return t->has_error || txn_gateway_each_effect(t, write_set, events, keep_effect, t);
@@ -336,7 +353,7 @@ void txn_gateway_run_once(struct txn *t)
         .serial = o->sequence_base + t->m->runs++ * RUN_EXTENTS,
     };
     execution->has_pages = t->recorded.has_pages || txn_has_level(t->m, LEVEL_PAGES);
-    t->recorded.guesses = t->plan.has_script || t->plan.is_large;
+    t->recorded.guesses = t->run != NULL;
     t->guessed_steps = 0;
     t->guessed_keys = 0;
     forget_last_run(t);
@@ -345,9 +362,8 @@ void txn_gateway_run_once(struct txn *t)
         .scripts = o->scripts,
         .run = run_for_script,
         .time_limit_ms = txn_script_time_ms(t->m),
-        .granted_us = t->large != NULL ? t->large->granted_us : 0,
-        /* Whoever has changed a key meanwhile may have stored a later time in it. */
-        .first_time_ms = t->recorded.has_any_changed ? 0 : t->runner.first_time_ms,
+        .granted_us = t->run != NULL ? t->run->granted_us : 0,
+        .first_time_ms = t->runner.first_time_ms,
     };
     write_set_init(&write_set, &t->recorded.base);
     write_set.now_ms = t->recorded.now_ms;
@@ -369,13 +385,36 @@ void txn_gateway_run_once(struct txn *t)
     write_set_deinit(&write_set);
 }
 
+static void run_scripts(struct txn *t)
+{
+    txn_used_begin(t);
+    t->recorded.is_damaged = !record_all(t);
+    if (t->recorded.is_damaged) {
+        return;
+    }
+    if (t->recorded.has_any_changed) {
+        (void)txn_run_stop(t, RUN_CONFLICT);
+    }
+    txn_fetch_run(t);
+    /* The next attempt reserves the keys that this one has found, too. */
+    if (t->run->stop == RUN_CONFLICT && !t->plan.is_large && txn_used_adopt(t)) {
+        add_all_compares(t);
+    }
+}
+
 static void run(void *ctx)
 {
     struct txn *t = ctx;
     struct execution execution = {.work_max = WORK_STEP, .pause = on_pause, .owner = t};
     t->recorded.base.execution = &execution;
-    if (t->plan.is_large) {
-        txn_large_run(t);
+    if (t->plan.is_large || t->plan.has_script) {
+        txn_run_begin(t);
+        if (t->plan.is_large) {
+            txn_large_run(t);
+        } else {
+            run_scripts(t);
+        }
+        txn_fetch_forget(t);
     } else {
         t->recorded.is_damaged = !record_all(t);
         txn_gateway_run_once(t);
@@ -419,13 +458,54 @@ static void conclude(struct txn *t)
     }
 }
 
-/* Fetching all rows again for each run is too slow for a script that keeps finding keys. */
+/* Goes on after a run for which txn_run_is_stopped holds. */
+static void end_stopped(struct txn *t)
+{
+    switch (t->run->stop) {
+    case RUN_GOES_ON: /* It needs further databases. */
+        txn_large_give_up(t);
+        txn_large_begin(t);
+        return;
+    case RUN_CONFLICT:
+        if (t->reserved > 0) {
+            reached("txn: a vote only ends reservations");
+            ensure(!t->has_effects);
+            txn_vote(t); /* The next attempt would wait for them to lapse (SCRIPT-9). */
+        } else {
+            txn_again(t);
+        }
+        return;
+    case RUN_ERROR:
+        if (!txn_fall_back(t)) {
+            txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->run->error));
+        }
+        return;
+    case RUN_GIVEN_UP:
+        break;
+    }
+    unreachable("the fiber of a txn that is being freed does not come back");
+}
+
+/* Rows of different moments may send a sound script into a loop, so it gets a second chance. */
+static bool may_have_looped(const struct txn *t)
+{
+    return t->runner.is_out_of_time && t->attempts == 0 && t->fits && !t->recorded.has_missed &&
+           !t->plan.is_large && !t->is_carrier;
+}
+
 static bool has_outgrown(const struct txn *t)
 {
     uint64_t missed = t->recorded.missed_keys.count;
-    uint32_t keys_max = t->plan.has_script ? FOUND_KEYS_MAX : LIMIT_DIRECT_KEYS;
-    bool is_endless = t->finding_runs >= FINDING_RUNS_MAX && txn_has_level(t->m, LEVEL_LARGE);
-    return missed > 0 && (is_endless || txn_is_many(t->m, t->plan.key_count + missed, keys_max));
+    return missed > 0 && txn_is_many(t->m, t->plan.key_count + missed, LIMIT_DIRECT_KEYS);
+}
+
+void txn_gateway_write_too_many(struct buf *out)
+{
+    resp_write_errorf(out,
+                      "ERR the transaction reads more than %u keys, or %u bytes of them; "
+                      "nothing was executed",
+                      TXN_KEYS_MAX,
+                      TXN_BYTES_MAX);
 }
 
 /* Returns false if the keys that the run has missed are too many. */
@@ -435,9 +515,7 @@ static bool add_missed_keys(struct txn *t)
         return true;
     }
     reached("txn: a run at the gateway needs more keys");
-    /* A script may need a run for each of its keys, without any of them being busy. */
-    t->key_runs += !t->plan.has_script || t->recorded.has_any_changed ? 1 : 0;
-    t->finding_runs += t->plan.has_script && !t->recorded.has_any_changed ? 1 : 0;
+    t->key_runs++;
     txn_forget_reads(t);
     bool fits = plan_add_keys(&t->plan, t->m, &t->recorded.missed_keys);
     /* Reserving keys for a second time would wait for the first reservation. */
@@ -470,8 +548,9 @@ void txn_gateway_run(struct txn *t)
     t->fiber = t->fiber != NULL ? t->fiber
                                 : (t->plan.has_script ? fiber_create_deep : fiber_create)(run, t);
     if (!fiber_resume(t->fiber)) {
-        t->steps++;
-        if (!txn_large_is_waiting(t)) {
+        /* Waits make an attempt long only if they use up its own reservations (PIECE-6). */
+        t->steps += !txn_run_is_waiting(t) || (t->reserved > 0 && !t->is_carrier) ? 1 : 0;
+        if (!txn_run_is_waiting(t)) {
             txn_extend_deadline(t);
             txn_pause(t, txn_gateway_run, TXN_STEP_PAUSE_MS);
         }
@@ -479,23 +558,22 @@ void txn_gateway_run(struct txn *t)
     }
     fiber_destroy(t->fiber);
     t->fiber = NULL;
-    if (txn_large_is_stopped(t)) {
-        txn_large_end(t);
+    if (txn_run_is_stopped(t)) {
+        end_stopped(t);
     } else if (t->recorded.is_damaged) {
         txn_finish_text(t,
                         TXN_NOT_EXECUTED,
                         "ERR the rows of these keys are too large, or make no sense; nothing was "
                         "executed");
+    } else if (may_have_looped(t)) {
+        t->steps = 0; /* A script that may never end gets no locks on databases (PIECE-6). */
+        conclude(t);
     } else if (t->runner.end == SCRIPT_KILLED) {
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->replies));
     } else if (has_outgrown(t)) {
         txn_large_begin(t);
     } else if (!add_missed_keys(t)) {
-        resp_write_errorf(t->request->replies,
-                          "ERR the transaction reads more than %u keys, or %u bytes of them; "
-                          "nothing was executed",
-                          TXN_KEYS_MAX,
-                          TXN_BYTES_MAX);
+        txn_gateway_write_too_many(t->request->replies);
         txn_finish(t, TXN_NOT_EXECUTED);
     } else if (t->recorded.has_missed && t->reserved > 0 && t->key_runs > TXN_READS_MAX) {
         txn_again(t); /* Its keys still change, so the reservation has lapsed or was refused. */

@@ -53,6 +53,7 @@ static void txn_free(struct txn *t)
 {
     fiber_destroy(t->fiber);
     txn_large_destroy(t);
+    txn_run_destroy(t);
     txn_due_clear(&t->pause);
     list_remove(&t->link);
     list_remove(&t->join_link);

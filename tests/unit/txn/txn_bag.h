@@ -225,6 +225,13 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
     return node != 0 && start_number == 0; /* nobody: recovery is what is tested */
 }
 
+bool router_is_steady(const struct router *r, uint32_t group)
+{
+    (void)r;
+    (void)group;
+    return true;
+}
+
 bool router_is_ready(const struct router *r)
 {
     (void)r;

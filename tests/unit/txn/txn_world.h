@@ -105,6 +105,13 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
     return node == the_world->heard;
 }
 
+bool router_is_steady(const struct router *r, uint32_t group)
+{
+    (void)r;
+    (void)group;
+    return true;
+}
+
 uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
 {
     return 1 + (uint32_t)slot * r->options.group_count / SLOT_COUNT;

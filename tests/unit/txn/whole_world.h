@@ -334,6 +334,13 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
            w->gateways[node].start_number == start_number;
 }
 
+bool router_is_steady(const struct router *r, uint32_t group)
+{
+    (void)r;
+    (void)group;
+    return true;
+}
+
 /* ---- messages and groups --------------------------------------------------------------------- */
 
 static inline void on_shard_done(struct shard_request *request, enum shard_verdict verdict)

@@ -1,0 +1,99 @@
+/*
+ * The keys that a script declares say only what to fetch first. After its run, this file gives the
+ * plan the keys that were really used, so that only their groups vote or validate (SCRIPT-8). A
+ * further attempt starts by reserving and fetching those.
+ */
+#include "base/assert.h"
+#include "gateway/txn/waits.h"
+
+bool txn_used_note_versions(struct txn *t, struct bytes keys, struct bytes versions)
+{
+    size_t at = 0;
+    for (struct txn_key key; txn_key_take(&keys, &key) == STATUS_OK; at += sizeof(uint64_t)) {
+        if (at + sizeof(uint64_t) > versions.size || !view_spend(&t->recorded.base, WORK_SEEK)) {
+            return false;
+        }
+        struct bytes name = key_name(&t->m->scratch, key.database, key.key);
+        /* A row that comes again is not replaced in the view, so neither is its version. */
+        if (!omap_has(&t->run->versions, name)) {
+            omap_put(&t->run->versions,
+                     name,
+                     blob_copy(bytes_of(versions.data + at, sizeof(uint64_t))));
+        }
+    }
+    return at == versions.size;
+}
+
+/* Only a PREPARE that names a key ends its reservation (HOLD-3). */
+void txn_used_begin(struct txn *t)
+{
+    for (uint32_t i = t->reserved; i < t->plan.group_count; i++) {
+        struct bytes keys = buf_bytes(&t->plan.groups[i].keys);
+        struct txn_key key;
+        while (view_spend(&t->recorded.base, WORK_SEEK) && txn_key_take(&keys, &key) == STATUS_OK) {
+            (void)view_recorded_spare(&t->recorded, key.database, key.key);
+        }
+    }
+}
+
+bool txn_used_refuse(struct txn *t)
+{
+    if (t->run->stop != RUN_GIVEN_UP) {
+        buf_clear(&t->run->error, 0);
+        txn_gateway_write_too_many(&t->run->error);
+        t->run->stop = RUN_ERROR;
+    }
+    return false;
+}
+
+static bool list_used(struct txn *t, struct omap *out_names)
+{
+    const struct omap_node *at = NULL;
+    struct txn_key key;
+    while (view_recorded_next(&t->recorded, &at, &key.database, &key.key)) {
+        if (!view_spend(&t->recorded.base, WORK_SEEK + key.key.size)) {
+            return false;
+        }
+        omap_put(out_names, key_name(&t->m->scratch, key.database, key.key), NULL);
+    }
+    /* A run that was cut short has not shown which keys it can do without. */
+    for (uint32_t i = 0; t->run->stop == RUN_CONFLICT && i < t->plan.group_count; i++) {
+        struct bytes keys = buf_bytes(&t->plan.groups[i].keys);
+        while (txn_key_take(&keys, &key) == STATUS_OK) {
+            omap_put(out_names, key_name(&t->m->scratch, key.database, key.key), NULL);
+        }
+    }
+    return true;
+}
+
+static void expect_versions(struct txn *t, uint32_t place)
+{
+    struct bytes keys = buf_bytes(&t->plan.groups[place].keys);
+    struct buf *expected = &t->readings[place].expected;
+    for (struct txn_key key; txn_key_take(&keys, &key) == STATUS_OK;) {
+        struct omap_item item;
+        struct bytes name = key_name(&t->m->scratch, key.database, key.key);
+        bool is_noted = omap_get(&t->run->versions, name, &item);
+        ensure(is_noted); /* Versions are noted before their rows are added. */
+        buf_append_bytes(expected, blob_bytes(item.value));
+    }
+    buf_append_bytes(expected, buf_bytes(&t->plan.groups[place].watch_versions));
+}
+
+bool txn_used_adopt(struct txn *t)
+{
+    struct omap names;
+    omap_init(&names);
+    bool is_adopted = t->run->stop != RUN_GIVEN_UP && list_used(t, &names);
+    if (is_adopted) {
+        txn_forget_reads(t);
+        plan_drop_keys(&t->plan);
+        is_adopted = plan_add_keys(&t->plan, t->m, &names) || txn_used_refuse(t);
+        txn_create_reads(t);
+    }
+    for (uint32_t i = 0; is_adopted && i < t->plan.group_count; i++) {
+        expect_versions(t, i);
+    }
+    omap_deinit(&names);
+    return is_adopted;
+}
