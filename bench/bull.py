@@ -1,0 +1,71 @@
+#!/usr/bin/env python3
+"""What a job of Bull costs with 16 groups beside one, if its keys have no common tag."""
+
+import argparse
+import os
+import statistics
+import subprocess
+import time
+from contextlib import ExitStack
+from typing import NamedTuple
+
+from groups import ManyGroups, OneGroup
+from lib import ROOT, RUN_SECONDS_MAX, Dougong, run_bench
+from run import NODES
+
+CONCURRENCIES = (1, 20)
+JOBS_PER_SECOND = 250  # sizes a run
+CPU_RATIO_MAX = 3
+
+
+class Cost(NamedTuple):
+    rate: float  # jobs per second
+    cpu_ms: float  # of all nodes, for one job
+    errors: int
+
+
+def work(system: Dougong, queue: str, jobs: int, concurrency: int) -> Cost:
+    words = (ROOT / "bench/bull.js", system.servers[0].port, queue, jobs, concurrency)
+    start, cpu_before = time.monotonic(), system.cpu_seconds()
+    errors = subprocess.check_output(
+        ["node", *map(str, words)],
+        env={"NODE_PATH": str(ROOT / "tests/clients/node_modules"), **os.environ},
+        timeout=RUN_SECONDS_MAX,
+    )
+    cpu_ms = 1000 * (system.cpu_seconds() - cpu_before)
+    return Cost(jobs / (time.monotonic() - start), cpu_ms / jobs, len(errors.splitlines()))
+
+
+def median(system: Dougong, concurrency: int, options: argparse.Namespace) -> Cost:
+    jobs = int(JOBS_PER_SECOND * options.seconds)
+    runs = [work(system, f"q{concurrency}.{i}", jobs, concurrency) for i in range(options.repeats)]
+    rates, cpus, errors = zip(*runs)
+    return Cost(statistics.median(rates), statistics.median(cpus), sum(errors))
+
+
+def measure(options: argparse.Namespace) -> list[str]:
+    lines = [
+        "",
+        "| producers and workers | jobs/s, 1 group | 16 groups | CPU ms a job, 1 group | 16 groups "
+        f"| ratio | errors | ratio ≤ {CPU_RATIO_MAX}, no error |",
+        "|---|---|---|---|---|---|---|---|",
+    ]
+    with ExitStack() as stack:
+        systems = [OneGroup(NODES), ManyGroups(NODES)]
+        for system in systems:
+            stack.callback(system.stop)
+            system.start()
+            system.wait_ready()
+        for concurrency in (c for c in CONCURRENCIES if options.only in str(c)):
+            one, many = (median(system, concurrency, options) for system in systems)
+            ratio, errors = many.cpu_ms / one.cpu_ms, one.errors + many.errors
+            lines.append(
+                f"| {concurrency} | {one.rate:,.0f} | {many.rate:,.0f} | {one.cpu_ms:.2f} "
+                f"| {many.cpu_ms:.2f} | {ratio:.1f} | {errors} "
+                f"| {'met' if ratio <= CPU_RATIO_MAX and errors == 0 else 'missed'} |"
+            )
+    return lines
+
+
+if __name__ == "__main__":
+    run_bench("Bull", "bull", __doc__, measure)
