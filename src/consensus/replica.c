@@ -26,6 +26,8 @@
 #define PULL_BYTES (256u * KIB)
 /* A piece of this size fits in one frame. */
 #define PULL_PIECE_BYTES (248u * KIB)
+/* A follower that catches up lets this much wait in memory to be applied. */
+#define UNAPPLIED_BYTES_MAX (16u * MIB)
 /* This caps the campaign delay after a slow sync of term and vote, in election timeouts. */
 #define QUIET_ELECTIONS_MAX 16u
 
@@ -65,6 +67,7 @@ struct replica *replica_create(struct env *env,
     r->timer.cb = replica_timer_fired;
     r->log_bytes_max = options->log_bytes_max > 0 ? options->log_bytes_max : LOG_BYTES_MAX;
     r->append_bytes_max = UINT64_MAX;
+    r->unapplied_bytes_max = UNAPPLIED_BYTES_MAX;
     r->batch_bytes = BATCH_BYTES;
     r->piece_bytes = PIECE_BYTES;
     r->pull_bytes = PULL_BYTES;
@@ -324,6 +327,17 @@ bool replica_takes_entries(const struct replica *r, uint64_t bytes)
     return true;
 }
 
+/*
+ * A follower that catches up can log entries much faster than it applies them, so its memory would
+ * have to hold all that it has missed. Entries that await their majority are always taken.
+ */
+static bool outruns_apply(const struct replica *r, const struct engine_message *m)
+{
+    uint64_t bytes = r->pending_bytes + replica_pending_count(r) * sizeof(struct kept_entry);
+    return r->is_waiting && bytes > r->unapplied_bytes_max &&
+           m->append.prev_index + m->append.count <= m->append.commit;
+}
+
 void replica_receive(struct replica *r,
                      const struct message_route *route,
                      const struct engine_message *m)
@@ -334,7 +348,7 @@ void replica_receive(struct replica *r,
     if (m->type == ENGINE_APPEND) {
         struct engine_message fits = *m;
         bool is_taken = m->append.count > 0 && replica_takes_entries(r, payload_bytes(m));
-        fits.append.count = is_taken ? fitting_count(r, m) : 0;
+        fits.append.count = is_taken && !outruns_apply(r, m) ? fitting_count(r, m) : 0;
         replica_pull_append(r, route, &fits);
         return;
     }
@@ -371,6 +385,11 @@ uint64_t replica_propose(struct replica *r, struct bytes entry, struct shared *m
 void replica_set_full(struct replica *r, bool is_full)
 {
     r->is_full = is_full;
+}
+
+void replica_hold_proposals(struct replica *r, bool is_held)
+{
+    r->is_held = is_held;
 }
 
 void replica_limit_appends(struct replica *r, uint64_t bytes_max)
@@ -497,7 +516,7 @@ uint64_t replica_pending_bytes(const struct replica *r)
 
 bool replica_has_room(const struct replica *r, uint64_t bytes)
 {
-    if (r->is_full || replica_is_transferring(r)) {
+    if (r->is_full || r->is_held || replica_is_transferring(r)) {
         return false;
     }
     if (replica_has_one_voter(r)) {

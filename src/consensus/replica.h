@@ -59,6 +59,8 @@ struct replica_events {
      * is repeated often until the follower has caught up.
      */
     void (*wants_install)(void *owner, uint64_t replica_id);
+    /* Lends an entry of replica_send_committed that a follower is fetching. It may be NULL. */
+    bool (*find_committed)(void *owner, uint64_t index, struct engine_entry *out_entry);
     /* Entries were applied or a read round was confirmed, so waiting requests may be ready. */
     void (*advanced)(void *owner);
     /* Leadership was won or lost, or its term changed. Earlier proposals may be lost. */
@@ -80,7 +82,7 @@ struct replica_options {
     uint64_t trailing_bytes; /* applied entries kept for slow followers; 0: the default */
     uint64_t payload_bytes;  /* cap on written-back payloads that G3 would keep; 0: the default */
     uint64_t log_bytes_max;  /* log backlog above which no entries are added; 0: the default */
-    uint64_t pinned_bytes;   /* memory above which pinned entries are dropped; 0: the default */
+    uint64_t pinned_bytes;   /* limit of the memory for pinned entries; 0: the default */
     uint64_t missed_bytes;   /* memory up to which entries stay for members that lack them */
 };
 
@@ -129,8 +131,8 @@ void replica_begin(struct replica *r, uint32_t generation);
 void replica_stop(struct replica *r);
 /*
  * Stops the replica for good while the node goes on. It calls no event any more, and another
- * replica of the group may be created. From now on only replica_resume, replica_pin_entries, the
- * getters and replica_destroy may be called.
+ * replica of the group may be created. From now on only replica_resume, replica_pin_entries,
+ * replica_hold_proposals, the getters and replica_destroy may be called.
  */
 void replica_retire(struct replica *r);
 
@@ -147,10 +149,28 @@ void replica_written_back(struct replica *r, uint64_t index);
 /*
  * Pins the entries from `index` on in memory while a snapshot at `index` is being sent. Otherwise
  * the receiver would need another snapshot at once. Entry `index` itself is needed for its term.
- * REPLICA_PIN_NONE removes the pin. The pin is ignored while the group's entries take more memory
- * than options.pinned_bytes. This function calls no event.
+ * REPLICA_PIN_NONE removes the pin. The caller keeps the pinned entries within
+ * replica_pinned_bytes_max. This function calls no event.
  */
 void replica_pin_entries(struct replica *r, uint64_t index);
+uint64_t replica_pinned_bytes_max(const struct replica *r);
+/* While proposals are held, replica_has_room is false. */
+void replica_hold_proposals(struct replica *r, bool is_held);
+/* Returns the index from which on the entries are in memory with their payloads. */
+uint64_t replica_first_payload(const struct replica *r);
+/* Returns such an entry, which must be applied. The payload is borrowed until the next event. */
+struct engine_entry replica_applied_entry(const struct replica *r, uint64_t index);
+/*
+ * On the leader, sends a follower entries that were applied here and may have left the memory.
+ * replica_match shows whether they have arrived; only the caller repeats them. Large payloads are
+ * taken out of `entries`, and the follower fetches them through find_committed.
+ */
+void replica_send_committed(struct replica *r,
+                            uint64_t replica_id,
+                            uint64_t prev_index,
+                            uint64_t prev_term,
+                            struct engine_entry *entries,
+                            uint32_t count);
 /*
  * Reports that the state up to `index` is durable, so a restart does not need the log up to there.
  */
@@ -245,7 +265,7 @@ void replica_receive_piece(struct replica *r,
  * takes a reference and the bytes must not change any more. If it is NULL, the entry is copied.
  */
 uint64_t replica_propose(struct replica *r, struct bytes entry, struct shared *memory);
-/* Inside apply(), returns the shared memory that holds the entry, or NULL if it is not shared. */
+/* Returns the shared memory that holds an entry in memory, or NULL if it is not shared. */
 struct shared *replica_entry_memory(const struct replica *r, uint64_t index);
 /* Inside apply(), returns the term in which the entry was proposed. */
 uint64_t replica_entry_term(const struct replica *r, uint64_t index);

@@ -130,8 +130,7 @@ void replica_drop(struct replica *r, uint64_t index)
 void replica_drop_payloads(struct replica *r, uint64_t index)
 {
     ensure(index <= r->index_applied + 1);
-    uint64_t i = r->payload_first > r->entry_first ? r->payload_first : r->entry_first;
-    for (; i < index && i <= r->entry_last; i++) {
+    for (uint64_t i = replica_first_payload(r); i < index && i <= r->entry_last; i++) {
         let_go(r, i);
     }
     r->payload_first = index > r->payload_first ? index : r->payload_first;
@@ -154,6 +153,26 @@ void replica_void(struct replica *r, uint64_t index)
 
 /* ---- to the engine and the state machine ----------------------------------------------------- */
 
+static struct engine_entry engine_entry_of(const struct kept_entry *e)
+{
+    return (struct engine_entry){
+        .term = e->term,
+        .kind = (enum engine_entry_kind)e->kind,
+        .payload = bytes_of(e->payload, e->size),
+    };
+}
+
+uint64_t replica_first_payload(const struct replica *r)
+{
+    return r->payload_first > r->entry_first ? r->payload_first : r->entry_first;
+}
+
+struct engine_entry replica_applied_entry(const struct replica *r, uint64_t index)
+{
+    ensure(index >= replica_first_payload(r) && index <= r->index_applied);
+    return engine_entry_of(replica_entry(r, index));
+}
+
 void replica_load(struct replica *r, uint64_t from, uint32_t count)
 {
     if (count > r->loaded_capacity) {
@@ -161,12 +180,7 @@ void replica_load(struct replica *r, uint64_t from, uint32_t count)
         r->loaded_capacity = count;
     }
     for (uint32_t i = 0; i < count; i++) {
-        const struct kept_entry *e = replica_entry(r, from + i);
-        r->loaded[i] = (struct engine_entry){
-            .term = e->term,
-            .kind = (enum engine_entry_kind)e->kind,
-            .payload = bytes_of(e->payload, e->size),
-        };
+        r->loaded[i] = engine_entry_of(replica_entry(r, from + i));
     }
 }
 

@@ -120,17 +120,18 @@ struct replica {
     uint64_t state_since_ms; /* when that record was written */
     uint64_t quiet_until_ms; /* earliest time for the next campaign */
     uint64_t batch_durable;
-    uint64_t index_durable;    /* last entry that is durable here (LOG-3, LOG-14) */
-    uint64_t log_since_ms;     /* when our pending log writes began or last progressed */
-    uint64_t log_bytes_max;    /* log backlog above which no entries are added */
-    uint64_t append_bytes_max; /* see replica_limit_appends */
-    uint64_t batch_bytes;      /* approximate size at which a batch is full */
-    uint64_t piece_bytes;      /* bytes that a group may add even to a full batch */
-    uint64_t index_logged;     /* last entry completely appended to the node's log */
-    uint64_t unlogged_bytes;   /* payload bytes of the entries after index_logged */
-    uint32_t logged_bytes;     /* bytes of the next entry already logged as pieces */
-    uint64_t batch_piece;      /* batch of the newest piece */
-    uint64_t batch_crowded;    /* last full batch that this group added to */
+    uint64_t index_durable;       /* last entry that is durable here (LOG-3, LOG-14) */
+    uint64_t log_since_ms;        /* when our pending log writes began or last progressed */
+    uint64_t log_bytes_max;       /* log backlog above which no entries are added */
+    uint64_t append_bytes_max;    /* see replica_limit_appends */
+    uint64_t unapplied_bytes_max; /* Above this, no committed entries are taken. */
+    uint64_t batch_bytes;         /* approximate size at which a batch is full */
+    uint64_t piece_bytes;         /* bytes that a group may add even to a full batch */
+    uint64_t index_logged;        /* last entry completely appended to the node's log */
+    uint64_t unlogged_bytes;      /* payload bytes of the entries after index_logged */
+    uint32_t logged_bytes;        /* bytes of the next entry already logged as pieces */
+    uint64_t batch_piece;         /* batch of the newest piece */
+    uint64_t batch_crowded;       /* last full batch that this group added to */
     uint64_t index_commit;
     uint64_t index_commit_noted; /* newest commit index recorded in the log */
     uint64_t index_applied;
@@ -143,6 +144,7 @@ struct replica {
     uint64_t pending_bytes;
     bool is_waiting; /* apply() lacks rows until replica_resume. */
     bool is_full;    /* The disk is full. */
+    bool is_held;    /* See replica_hold_proposals. */
     bool is_yielding;
     bool has_given_up_absent; /* What an absent member has missed is beyond missed_bytes. */
 

@@ -116,10 +116,34 @@ uint64_t replica_pull_first(struct replica *r)
     return is_fetched ? r->index_fetched - 1 : REPLICA_PIN_NONE;
 }
 
+/* Returns false for a range that no correct follower requests. */
+static bool serve_from(struct replica *r,
+                       uint64_t receiver,
+                       const struct message_piece *wish,
+                       struct bytes payload)
+{
+    if (wish->bytes.size > r->pull_piece_bytes || wish->offset > payload.size ||
+        wish->bytes.size > payload.size - wish->offset) {
+        return false;
+    }
+    struct message_piece piece = *wish;
+    piece.bytes.data = payload.data + wish->offset;
+    if (!send_piece(r, receiver, PEER_BULK, &piece)) {
+        reached("consensus: piece of an entry dropped");
+    }
+    return true;
+}
+
 /* Any replica that has the entry may serve it. A leader that has dropped it offers a snapshot. */
 static void serve(struct replica *r, uint64_t receiver, const struct message_piece *wish)
 {
     if (replica_has_entry(r, wish->index) && replica_entry(r, wish->index)->term != wish->term) {
+        return;
+    }
+    struct engine_entry lent;
+    if (has_left(r, wish->index) && r->events->find_committed != NULL &&
+        r->events->find_committed(r->owner, wish->index, &lent) && lent.term == wish->term) {
+        (void)serve_from(r, receiver, wish, lent.payload);
         return;
     }
     if (has_left(r, wish->index)) {
@@ -133,15 +157,8 @@ static void serve(struct replica *r, uint64_t receiver, const struct message_pie
         return;
     }
     const struct kept_entry *e = replica_entry(r, wish->index);
-    if (wish->bytes.size > r->pull_piece_bytes || wish->offset > e->size ||
-        wish->bytes.size > e->size - wish->offset) {
-        return; /* No correct follower requests such a range. */
-    }
-    note_fetched(r, wish->index);
-    struct message_piece piece = *wish;
-    piece.bytes.data = e->payload + wish->offset;
-    if (!send_piece(r, receiver, PEER_BULK, &piece)) {
-        reached("consensus: piece of an entry dropped");
+    if (serve_from(r, receiver, wish, bytes_of(e->payload, e->size))) {
+        note_fetched(r, wish->index);
     }
 }
 

@@ -102,13 +102,12 @@ static uint32_t pinned_before(struct replica *r, uint64_t index)
 {
     uint64_t count = r->entry_last + 1 - r->entry_first;
     uint64_t fetched = replica_pull_first(r);
+    if (r->kept_bytes + count * sizeof(struct kept_entry) > r->options.pinned_bytes) {
+        fetched = REPLICA_PIN_NONE;
+    }
     uint64_t first = r->index_pinned < fetched ? r->index_pinned : fetched;
     first = first > r->entry_first ? first : r->entry_first;
     if (first > index) {
-        return 0;
-    }
-    if (r->kept_bytes + count * sizeof(struct kept_entry) > r->options.pinned_bytes) {
-        reached("consensus: too many entries behind a snapshot");
         return 0;
     }
     reached("consensus: entries stay behind a snapshot");
@@ -121,7 +120,7 @@ static uint32_t pinned_before(struct replica *r, uint64_t index)
  */
 static uint64_t first_missed(struct replica *r, bool *out_is_any_absent)
 {
-    uint64_t oldest = r->payload_first > r->entry_first ? r->payload_first : r->entry_first;
+    uint64_t oldest = replica_first_payload(r);
     uint64_t first = REPLICA_PIN_NONE;
     struct engine_config config;
     engine_config(r->engine, &config);
@@ -158,6 +157,11 @@ static uint32_t missed_before(struct replica *r, uint64_t index)
 void replica_pin_entries(struct replica *r, uint64_t index)
 {
     r->index_pinned = index;
+}
+
+uint64_t replica_pinned_bytes_max(const struct replica *r)
+{
+    return r->options.pinned_bytes;
 }
 
 /*

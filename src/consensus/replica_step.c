@@ -80,14 +80,13 @@ static enum peer_class class_of(enum engine_message_type type)
     unreachable("a message of no type");
 }
 
-bool replica_send(struct replica *r, const struct engine_message *m)
+static bool send_in_class(struct replica *r, const struct engine_message *m, enum peer_class class)
 {
     struct message_route route = {
         .group = r->options.group,
         .sender = r->options.id,
         .receiver = m->peer,
     };
-    enum peer_class class = class_of(m->type);
     uint32_t node = replica_node(m->peer);
     if (node == replica_node(r->options.id)) {
         reached("consensus: nothing is sent to an earlier replica of this node");
@@ -114,6 +113,11 @@ bool replica_send(struct replica *r, const struct engine_message *m)
     return true;
 }
 
+bool replica_send(struct replica *r, const struct engine_message *m)
+{
+    return send_in_class(r, m, class_of(m->type));
+}
+
 void replica_deferred_destroy(struct deferred_message *h)
 {
     buf_deinit(&h->bytes);
@@ -136,13 +140,17 @@ void replica_send_deferred(struct replica *r)
     }
 }
 
+static bool is_carried(const struct replica *r, uint64_t peer, unsigned kind, uint64_t size)
+{
+    return size <= r->pull_bytes || kind != ENGINE_ENTRY_COMMAND ||
+           peers_level(r->peers, replica_node(peer)) < LEVEL_PIECES;
+}
+
 /* Returns the payload to put in an append. It has only a size if the follower is to fetch it. */
 static struct bytes carried_payload(const struct replica *r, uint64_t peer, uint64_t index)
 {
     const struct kept_entry *e = replica_entry(r, index);
-    bool is_carried = e->size <= r->pull_bytes || e->kind != ENGINE_ENTRY_COMMAND ||
-                      peers_level(r->peers, replica_node(peer)) < LEVEL_PIECES;
-    return bytes_of(is_carried ? e->payload : NULL, e->size);
+    return bytes_of(is_carried(r, peer, e->kind, e->size) ? e->payload : NULL, e->size);
 }
 
 /* Sends one append as consecutive messages of bounded size, which is equivalent for Raft. */
@@ -182,6 +190,40 @@ static void send_append(struct replica *r, const struct engine_message *m)
             part.append.prev_term = replica_entry(r, part.append.prev_index)->term;
         }
     } while (part.append.prev_index < last);
+}
+
+/*
+ * Every leader's log has all committed entries, so this is an append that the engine could have
+ * sent. Its class lets the entries of other groups pass, for which clients wait.
+ */
+void replica_send_committed(struct replica *r,
+                            uint64_t replica_id,
+                            uint64_t prev_index,
+                            uint64_t prev_term,
+                            struct engine_entry *entries,
+                            uint32_t count)
+{
+    ensure(replica_is_leader(r));
+    ensure(prev_index + count <= r->index_applied);
+    for (uint32_t i = 0; i < count; i++) {
+        if (!is_carried(r, replica_id, entries[i].kind, entries[i].payload.size)) {
+            entries[i].payload.data = NULL;
+        }
+    }
+    struct engine_message m = {
+        .type = ENGINE_APPEND,
+        .peer = replica_id,
+        .term = engine_term(r->engine),
+        .append =
+            {
+                .prev_index = prev_index,
+                .prev_term = prev_term,
+                .commit = prev_index + count,
+                .count = count,
+                .entries = entries,
+            },
+    };
+    (void)send_in_class(r, &m, PEER_BULK);
 }
 
 static void on_send(void *owner, const struct engine_message *m)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "snapshot/spool.h"
 
 /*
  * New entries wait while the log has this many unsynced bytes, or this fraction of the reserve. The
@@ -21,6 +22,8 @@
 #define GROWTH_RESERVE_PART 2u
 /* A follower takes at most this fraction of the free space from one append. */
 #define APPEND_FREE_PART 8u
+/* Free space beyond this many reserves is spare, so the spool never makes a disk full. */
+#define SPARE_RESERVES 2u
 /* On a full disk, a sync waits until this many consecutive disk checks have found space. */
 #define SYNC_LOOKS 8u
 /*
@@ -253,6 +256,10 @@ enum status disk_init(struct disk *d,
     ensure(options->log_segment_bytes > 0);
     d->options = *options;
     disk_watch_init(&d->watch, env, o->data_dir, o->reserve, on_disk_changed, d);
+    enum status s = spool_remove_files(env, o->data_dir);
+    if (s != STATUS_OK) {
+        return error_set(error, s, "%s: remove the spool: %s", o->data_dir, status_text(s));
+    }
     disk_watch_look(&d->watch);
     if (is_too_full_to_start(&d->watch) && o->rocks_dir != NULL &&
         store_engine_rocks_remove_orphans(env, o->rocks_dir) == STATUS_OK) {
@@ -329,6 +336,22 @@ static bool is_store_over_quota(const struct disk *d)
     return d->is_behind && store_lacks_space(d->store) && d->watch.free > d->watch.reserve;
 }
 
+/*
+ * Groups that the map places only here must propose in the same turn (gateway/router/stream.c), so
+ * a transfer to a replica that has just left the map must not hold one of them back.
+ */
+static void flush_snapshots(struct disk *d)
+{
+    uint64_t kept = SPARE_RESERVES * d->watch.reserve;
+    uint64_t spare = d->watch.free > kept ? d->watch.free - kept : 0;
+    bool may_hold = snapshots_flush(d->snapshots, d->stats, spare);
+    for (uint32_t g = 0; may_hold && g < d->group_count; g++) {
+        if (d->groups[g].replica != NULL && d->groups[g].node_count == 1) {
+            replica_hold_proposals(d->groups[g].replica, false);
+        }
+    }
+}
+
 void disk_before_flush(struct disk *d)
 {
     log_garbage_set_pending(&d->garbage, pending_bytes(d));
@@ -336,6 +359,9 @@ void disk_before_flush(struct disk *d)
     disk_watch_set_failing(&d->watch, log_is_full(d->log) || is_store_over_quota(d));
     limit_appends(d);
     tell_replicas(d);
+    if (d->snapshots != NULL) {
+        flush_snapshots(d);
+    }
 }
 
 /*

@@ -240,6 +240,8 @@ static void create_members(struct node *node)
         struct snapshots_options snapshots_options = {
             .rate = node->options.snapshot_rate,
             .chunk_bytes = node->options.snapshot_chunk_bytes,
+            .backlog_bytes = node->options.trailing_bytes,
+            .dir = node->options.data_dir,
         };
         node->snapshots =
             snapshots_create(node->env, &node->store, node->peers, &snapshots_options);

@@ -38,11 +38,7 @@
  */
 #define NODE_ENTRIES_PART 4u
 #define NODE_ENTRIES_BYTES_MIN (256u * KIB)
-/*
- * While a snapshot is being sent, all later entries are pinned, up to this fraction of
- * buffer_memory; beyond that the receiver must start over. The groups share this budget, so how
- * much a cluster can write while it fills a node does not depend on the number of groups.
- */
+/* Entries behind a snapshot that are not spooled may take this fraction of buffer_memory. */
 #define NODE_PINNED_PART 2u
 /* Half of cache_memory is for the row cache and half for the engine. */
 #define NODE_CACHE_MEMORY_DEFAULT (2u * STORE_CACHE_BYTES_DEFAULT)

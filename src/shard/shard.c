@@ -297,6 +297,13 @@ static void on_wants_install(void *owner, uint64_t replica_id)
     }
 }
 
+static bool on_find_committed(void *owner, uint64_t index, struct engine_entry *out_entry)
+{
+    const struct shard *s = owner;
+    return s->options.snapshots != NULL &&
+           snapshots_find_entry(s->options.snapshots, s->options.group, index, out_entry);
+}
+
 static void on_leader_changed(void *owner)
 {
     struct shard *s = owner;
@@ -314,6 +321,7 @@ const struct replica_events *shard_replica_events(void)
         .restore = shard_restore,
         .is_staged = on_is_staged,
         .wants_install = on_wants_install,
+        .find_committed = on_find_committed,
         .advanced = on_advanced,
         .leadership = on_leadership,
         .leader_changed = on_leader_changed,

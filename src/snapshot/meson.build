@@ -1,6 +1,16 @@
 snapshot_lib = static_library(
     'room_snapshot',
-    files('message.c', 'receive.c', 'rows.c', 'send.c', 'snapshots.c'),
+    files(
+        'backlog.c',
+        'catch_up.c',
+        'flow.c',
+        'message.c',
+        'receive.c',
+        'rows.c',
+        'send.c',
+        'snapshots.c',
+        'spool.c',
+    ),
     include_directories: root_inc,
     dependencies: [format_dep],
 )

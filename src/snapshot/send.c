@@ -9,9 +9,6 @@
 #include "format/state_row.h"
 #include "snapshot/snapshots_internal.h"
 
-/* Timers are no finer than this, so a chunk that is due within this time is sent at once. */
-#define RATE_BURST_US 2000u
-
 static void on_range(struct store_range *range);
 
 static struct snapshot_message message_of(const struct sending *x, enum snapshot_type type)
@@ -38,22 +35,6 @@ static bool say(struct sending *x, enum snapshot_type type)
 
 /* ---- beginning and end ----------------------------------------------------------------------- */
 
-/*
- * Pins the entries that follow the group's outgoing snapshots until the receivers have them. A
- * transfer whose base is not known yet pins from index 0.
- */
-static void pin_entries(struct sending *x)
-{
-    uint64_t index = REPLICA_PIN_NONE;
-    list_each(item, &x->snapshots->sendings) {
-        const struct sending *other = container_of(item, struct sending, link);
-        bool counts = other->group == x->group && other->state != SENDING_OVER;
-        uint64_t needed = other->match > other->base.index ? other->match : other->base.index;
-        index = counts && needed < index ? needed : index;
-    }
-    replica_pin_entries(x->replica, index);
-}
-
 static void read_rows(struct sending *x)
 {
     ensure(x->snapshot != NULL && !x->is_reading && !x->has_rows);
@@ -72,9 +53,18 @@ void sending_start(struct snapshots *s, uint16_t group, struct replica *r, uint6
     x->session = env_random(s->env);
     x->generation = replica_generation(r);
     ensure(x->generation < UINT32_MAX);
+    x->began_us = x->measured_us = env_now_us(s->env);
+    struct snapshot_backlog_options backlog = {
+        .spool = &s->spool,
+        .replica = r,
+        .receiver = receiver,
+        .memory_bytes = s->options.backlog_bytes,
+        .append_bytes = s->options.chunk_bytes,
+    };
+    snapshot_backlog_init(&x->backlog, &backlog);
     list_append(&s->sendings, &x->link);
     s->stats.sending++;
-    pin_entries(x);
+    catch_up_tell_replica(x);
     x->snapshot = store_snapshot_open(s->store);
     store_range_init(&x->range);
     x->range.done = on_range;
@@ -96,6 +86,7 @@ static void close_snapshot(struct sending *x)
 void sending_destroy(struct sending *x)
 {
     store_snapshot_close(x->snapshots->store, x->snapshot);
+    snapshot_backlog_deinit(&x->backlog);
     store_range_deinit(&x->range);
     mem_free(x);
 }
@@ -124,9 +115,10 @@ void sending_end(struct sending *x, bool tells, uint32_t pause_ms)
     if (tells && x->state != SENDING_OVER && x->state != SENDING_BASE) {
         (void)say(x, SNAPSHOT_ENDED);
     }
+    snapshot_backlog_drop(&x->backlog);
     x->state = SENDING_OVER;
     x->is_pulled = false;
-    pin_entries(x);
+    catch_up_tell_replica(x);
     x->until_us = env_now_us(s->env) + (uint64_t)pause_ms * 1000u;
     free_if_done(x);
 }
@@ -176,9 +168,10 @@ static void offer(struct sending *x)
         sending_end(x, false, 0);
         return;
     }
+    snapshot_backlog_start(&x->backlog, &x->base);
     x->state = SENDING_CHUNKS;
     x->heard_us = env_now_us(s->env);
-    pin_entries(x);
+    catch_up_tell_replica(x);
     if (!say(x, SNAPSHOT_OFFER)) {
         sending_end(x, false, 0);
         return;
@@ -280,7 +273,7 @@ static bool send_chunk(struct sending *x)
     if (is_sent) {
         uint64_t now_us = env_now_us(s->env);
         uint64_t start_us = s->paid_until_us > now_us ? s->paid_until_us : now_us;
-        s->paid_until_us = start_us + part.size * 1000000u / s->options.rate;
+        s->paid_until_us = start_us + part.size * 1000000u / catch_up_chunk_rate(s);
         s->stats.sent_bytes += part.size;
         x->heard_us = now_us;
         x->said_us = now_us;
@@ -297,6 +290,7 @@ static bool go_on(struct sending *x)
         return false;
     }
     x->number++;
+    x->copied_rows += x->range.rows.count;
     x->is_pulled = false;
     x->has_rows = false;
     if (is_last(x)) {
@@ -320,8 +314,8 @@ void snapshots_pump(struct snapshots *s)
             continue;
         }
         uint64_t now_us = env_now_us(s->env);
-        if (s->paid_until_us > now_us + RATE_BURST_US) {
-            uint64_t wait_us = s->paid_until_us - now_us - RATE_BURST_US;
+        if (s->paid_until_us > now_us + SNAPSHOTS_BURST_US) {
+            uint64_t wait_us = s->paid_until_us - now_us - SNAPSHOTS_BURST_US;
             env_timer_start(s->env, &s->rate, (wait_us + 999u) / 1000u);
             return;
         }
@@ -370,8 +364,21 @@ static void receive_staged(struct sending *x)
     }
 }
 
+/*
+ * Raft asks for a snapshot for as long as the receiver needs the spool. A receiver that has
+ * installed the state refuses the repeated offer, and still needs the backlog.
+ */
+static bool expects_refusal(const struct sending *x)
+{
+    return x->state == SENDING_STAGED && (snapshot_backlog_has_blocks(&x->backlog) ||
+                                          replica_match(x->replica, x->receiver) >= x->base.index);
+}
+
 void sending_receive(struct sending *x, const struct snapshot_message *m)
 {
+    if (m->type == SNAPSHOT_REFUSED && expects_refusal(x)) {
+        return;
+    }
     x->heard_us = env_now_us(x->snapshots->env);
     switch (m->type) {
     case SNAPSHOT_PULL:
@@ -404,7 +411,7 @@ void sending_ask(struct sending *x)
 /*
  * Tracks a receiver that has the state and is catching up from the log, which may take as long as
  * the snapshot did. The transfer ends when the receiver has every entry applied here, or stalls for
- * SNAPSHOT_SILENCE_MS.
+ * SNAPSHOT_SILENCE_MS. One that needs the spool has more to lose, and gets more time.
  */
 static void watch_match(struct sending *x)
 {
@@ -414,9 +421,11 @@ static void watch_match(struct sending *x)
         reached("snapshots: receiver takes what follows its state");
         x->match = match;
         x->until_us = now_us + (uint64_t)SNAPSHOT_SILENCE_MS * 1000u;
-        pin_entries(x);
     }
-    if (now_us >= x->until_us || x->match >= replica_applied(x->replica)) {
+    bool is_patient = snapshot_backlog_has_blocks(&x->backlog) && match >= x->backlog.match;
+    uint64_t grace_us =
+        is_patient ? (uint64_t)(SNAPSHOT_STALL_MS - SNAPSHOT_SILENCE_MS) * 1000u : 0;
+    if (now_us >= x->until_us + grace_us || x->match >= replica_applied(x->replica)) {
         sending_end(x, true, 0);
     }
 }

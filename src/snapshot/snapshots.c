@@ -57,12 +57,20 @@ struct snapshots *snapshots_create(struct env *env,
         s->options.chunk_bytes = SNAPSHOT_CHUNK_BYTES;
     }
     ensure(s->options.chunk_bytes <= SNAPSHOT_CHUNK_BYTES);
+    if (s->options.backlog_bytes == 0) {
+        s->options.backlog_bytes = SNAPSHOT_BACKLOG_BYTES;
+    }
+    spool_init(&s->spool, env, options->dir);
+    /* Entries yield too, and a low rate limit does not bind them. */
+    yield_init(&s->yield,
+               options->rate > SNAPSHOT_RATE_DEFAULT ? options->rate : SNAPSHOT_RATE_DEFAULT);
     list_init(&s->sendings);
     list_init(&s->takings);
     buf_init(&s->message, SCRATCH_BYTES_MAX);
     omap_init(&s->taken);
     s->tick.cb = on_tick;
     s->rate.cb = on_rate;
+    s->wake.cb = env_timer_do_nothing;
     return s;
 }
 
@@ -78,6 +86,7 @@ void snapshots_destroy(struct snapshots *s)
         receiving_destroy(container_of(item, struct receiving, link));
     }
     omap_deinit(&s->taken);
+    spool_deinit(&s->spool);
     buf_deinit(&s->message);
     mem_free(s->groups);
     mem_free(s);
@@ -101,6 +110,7 @@ void snapshots_stop(struct snapshots *s)
     s->is_stopped = true;
     env_timer_stop(s->env, &s->tick);
     env_timer_stop(s->env, &s->rate);
+    env_timer_stop(s->env, &s->wake);
     struct list *next;
     for (struct list *item = s->sendings.next; item != &s->sendings; item = next) {
         next = item->next;
@@ -121,7 +131,7 @@ bool snapshots_is_busy(const struct snapshots *s)
             return true;
         }
     }
-    return false;
+    return s->spool.jobs > 0;
 }
 
 void snapshots_add(struct snapshots *s, uint16_t group, struct replica *r)
@@ -183,6 +193,27 @@ bool snapshots_progress(const struct snapshots *s, uint16_t group, struct snapsh
         .elapsed_ms = (env_now_us(s->env) - t->began_us) / 1000,
     };
     return true;
+}
+
+bool snapshots_flush(struct snapshots *s, const struct stats *stats, uint64_t spare_bytes)
+{
+    s->spool.spare = s->is_full ? 0 : spare_bytes;
+    bool is_sending = false;
+    struct list *next;
+    for (struct list *item = s->sendings.next; item != &s->sendings; item = next) {
+        next = item->next;
+        struct sending *x = container_of(item, struct sending, link);
+        is_sending =
+            is_sending || x->state == SENDING_CHUNKS || snapshot_backlog_has_blocks(&x->backlog);
+        catch_up_flush(x);
+    }
+    yield_update(&s->yield, stats, is_sending, env_now_us(s->env));
+    return !list_is_empty(&s->sendings);
+}
+
+uint64_t snapshots_spool_bytes(const struct snapshots *s)
+{
+    return s->spool.bytes;
 }
 
 void snapshots_set_full(struct snapshots *s, bool is_full)
@@ -324,6 +355,20 @@ void snapshots_offer(struct snapshots *s, uint16_t group, uint64_t receiver)
     }
     sending_start(s, group, g->replica, receiver);
     snapshots_watch(s);
+}
+
+bool snapshots_find_entry(const struct snapshots *s,
+                          uint16_t group,
+                          uint64_t index,
+                          struct engine_entry *out_entry)
+{
+    list_each(item, &s->sendings) {
+        const struct sending *x = container_of(item, struct sending, link);
+        if (x->group == group && snapshot_backlog_find(&x->backlog, index, out_entry)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- syncs ----------------------------------------------------------------------------------- */

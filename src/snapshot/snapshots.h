@@ -16,6 +16,7 @@
  *   CHUNK n, last      -->  writes them; a sync that starts after that; reads the head rows
  *                      <--  STAGED
  *   INSTALL (Raft)     -->
+ *   APPEND (Raft)      -->  the entries that were written meanwhile (backlog.h)
  *
  * The side that owes the next step sends ALIVE while it is busy, and either side may send ENDED. If
  * an INSTALL is lost and Raft asks again, the sender repeats the OFFER. The receiver answers STAGED
@@ -37,13 +38,19 @@
 #define SNAPSHOT_PAUSE_MS 1000u    /* delay before a new offer after a failure */
 #define SNAPSHOT_AGAIN_MS 1000u    /* minimum interval between INSTALLs */
 #define SNAPSHOT_STAGED_MS 60000u  /* lifetime of a staged state that is not installed */
+#define SNAPSHOT_STALL_MS                                                                          \
+    60000u /* lifetime of spooled entries of which the receiver takes none                         \
+            */
+#define SNAPSHOT_BACKLOG_BYTES (4u * 1024u * 1024u)
 #define SNAPSHOT_RATE_DEFAULT (64u * 1024u * 1024u)
 
 struct snapshots;
 
 struct snapshots_options {
-    uint64_t rate;        /* bytes per second over all transfers; 0 for the default */
-    uint64_t chunk_bytes; /* at most SNAPSHOT_CHUNK_BYTES; 0 for that maximum */
+    uint64_t rate;          /* bytes per second over all transfers; 0 for the default */
+    uint64_t chunk_bytes;   /* at most SNAPSHOT_CHUNK_BYTES; 0 for that maximum */
+    uint64_t backlog_bytes; /* A larger backlog is spooled; 0 for SNAPSHOT_BACKLOG_BYTES. */
+    const char *dir;        /* for the files of the spool */
 };
 
 struct snapshots_stats {
@@ -51,8 +58,9 @@ struct snapshots_stats {
     uint64_t taken;      /* snapshots received and staged */
     uint64_t sent_bytes; /* total size of the chunks sent */
     uint64_t taken_bytes;
-    uint64_t failed;  /* transfers in either direction that ended before being staged */
-    uint32_t sending; /* transfers running now */
+    uint64_t failed;      /* transfers in either direction that ended before being staged */
+    uint64_t throttled_s; /* seconds for which transfers have slowed the writes of their groups */
+    uint32_t sending;     /* transfers running now */
     uint32_t receiving;
 };
 
@@ -83,7 +91,14 @@ void snapshots_add(struct snapshots *s, uint16_t group, struct replica *r);
 uint32_t snapshots_remove(struct snapshots *s, uint16_t group);
 bool snapshots_has_group(const struct snapshots *s, uint16_t group);
 
-/* While the disk is full, offers are refused. Incoming transfers end when it becomes full. */
+/*
+ * Call this in every turn, before the groups propose. The statistics tell how long clients wait,
+ * and the spool takes at most half of the disk's spare bytes. Returns true if there are outgoing
+ * transfers, which may hold back proposals.
+ */
+bool snapshots_flush(struct snapshots *s, const struct stats *stats, uint64_t spare_bytes);
+uint64_t snapshots_spool_bytes(const struct snapshots *s);
+/* While the disk is full, offers are refused. Transfers that take space end when it becomes so. */
 void snapshots_set_full(struct snapshots *s, bool is_full);
 
 /*
@@ -91,6 +106,11 @@ void snapshots_set_full(struct snapshots *s, bool is_full);
  * raises no replica event, so it may be called from replica_events.wants_install.
  */
 void snapshots_offer(struct snapshots *s, uint16_t group, uint64_t replica_id);
+/* Lends a spooled entry until the next call, if it has been read back for a receiver. */
+bool snapshots_find_entry(const struct snapshots *s,
+                          uint16_t group,
+                          uint64_t index,
+                          struct engine_entry *out_entry);
 /* Handles a MESSAGE_SNAPSHOT. Returns MALFORMED, and uses none of it, if it is invalid. */
 MUST_CHECK enum status snapshots_received(struct snapshots *s, uint32_t node, struct bytes message);
 void snapshots_disconnected(struct snapshots *s, uint32_t node);

@@ -2,11 +2,15 @@
 #ifndef SNAPSHOT_SNAPSHOTS_INTERNAL_H
 #define SNAPSHOT_SNAPSHOTS_INTERNAL_H
 
+#include "snapshot/backlog.h"
+#include "snapshot/flow.h"
 #include "snapshot/message.h"
 #include "snapshot/rows.h"
 #include "snapshot/snapshots.h"
 
 #define SNAPSHOTS_TICK_MS 100u
+/* Timers are no finer than this, so what is due within this time is sent at once. */
+#define SNAPSHOTS_BURST_US 2000u
 
 enum sending_state {
     SENDING_BASE,   /* The sender reads the group row of the frozen state. */
@@ -44,6 +48,22 @@ struct sending {
     uint64_t said_us;  /* when the last message was sent to the receiver */
     uint64_t until_us; /* deadline of the states STAGED and OVER */
     uint64_t match;    /* STAGED: last log index that the receiver has */
+
+    struct snapshot_backlog backlog;
+    uint64_t written_bytes; /* weight of the entries applied since the offer was accepted */
+    uint64_t copied_rows;
+    uint64_t began_us;
+    uint64_t growth_rate;     /* of the backlog, on average until the state was staged */
+    uint64_t lag_bytes_least; /* the smallest backlog since then */
+    uint64_t gained_us;       /* when that was */
+    uint64_t measured_us;     /* when the meters were last updated */
+    struct meter written;
+    struct meter copied;
+    struct meter taken;
+    struct throttle throttle;
+    uint64_t append_us;  /* No spooled entry is sent before this time. */
+    uint64_t propose_us; /* The group proposes nothing before this time. */
+    bool holds_writes;
 };
 
 enum receiving_state {
@@ -109,6 +129,10 @@ struct snapshots {
     uint64_t paid_until_us; /* The bytes sent so far use up the rate limit until this time. */
     struct env_timer tick;
     struct env_timer rate;
+    struct env_timer wake; /* causes a turn soon after wake_us */
+    uint64_t wake_us;
+    struct spool spool;
+    struct yield yield;
     bool is_stopped;
     bool is_full;
     /*
@@ -145,6 +169,18 @@ void sending_tick(struct sending *x);
 void sending_end(struct sending *x, bool tells, uint32_t pause_ms);
 /* Frees x without sending anything. A read may be outstanding only if env is dead. */
 void sending_destroy(struct sending *x);
+
+/* ---- catching up ----------------------------------------------------------------------------- */
+
+/*
+ * Pins the entries that the group's transfers need, and holds its writes if one of them asks for
+ * that. A transfer whose base is not known yet pins from index 0.
+ */
+void catch_up_tell_replica(struct sending *x);
+/* Spools and sends the backlog. It may free x. */
+void catch_up_flush(struct sending *x);
+/* Returns the bytes per second that all chunks together may have now. */
+uint64_t catch_up_chunk_rate(const struct snapshots *s);
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 

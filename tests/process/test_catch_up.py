@@ -5,19 +5,22 @@ the log for it."""
 import re
 import subprocess
 import time
+from pathlib import Path
 
 from cluster import Cluster
 from lib import check, check_eq, die_with_parent, long, run, wait_until
 from load import Load, info
+from members import Members, Stock
 
 MIB = 1 << 20
 WRITES = 100_000
 VALUE_BYTES = 1000  # so that what the others keep of it in memory is not enough
 LOG_MIB = 32
 LOG_BYTES_MAX = 2 * LOG_MIB * MIB  # with what is written while older ones are made superfluous
+BACKLOG_BYTES = 400 * MIB
 WRITE_SECONDS = 90
 CATCH_UP_SECONDS = 60
-WATCHDOG_SECONDS = 200
+WATCHDOG_SECONDS = 500
 
 
 def write_many(port):
@@ -90,5 +93,48 @@ def test_a_node_that_missed_much_catches_up():
     check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
 
 
+@long("src/consensus/", "src/snapshot/")
+def test_one_snapshot_is_enough_under_heavy_writes():
+    """The snapshot takes 30 s, and meanwhile much more is written than a leader may pin."""
+    small = ["--buffer-memory", "64mb", "--cache-memory", "16mb", "--snapshot-rate", "512kb"]
+    cluster = Members(1, more=small).start()
+    first = cluster.nodes[0]
+    for _ in range(6):
+        stock = Stock(first, 1500, 10_000)
+    second = cluster.join()
+    wait_until(lambda: info(first)["snapshots_sending"] > 0, 30, "a snapshot begins")
+    loads = [
+        Load([first], f"load{size}", size, keys=4, size_max=BACKLOG_BYTES // 2)
+        for size in (30_000, MIB)  # Followers fetch the larger entries in pieces.
+    ]
+    loads.append(Load([first], keys=10))
+    for load in loads:
+        load.start()
+    spooled, memory = [0], [0]
+
+    def has_caught_up():
+        facts = info(first)
+        spooled.append(facts.get("snapshots_spool_bytes", 0))
+        memory.append(max(node.memory_bytes() for node in cluster.nodes))
+        begun = sum(facts[f"snapshots_{what}"] for what in ("sent", "sending", "failed"))
+        check_eq(begun, 1, "snapshots")
+        target = applied(cluster, first)[1]
+        time.sleep(0.2)
+        return (applied(cluster, second)[1] or 0) >= target
+
+    wait_until(has_caught_up, 4 * CATCH_UP_SECONDS, "it has caught up")
+    print(f"    {max(spooled) // MIB} MiB spooled, {max(memory) // MIB} MiB of memory")
+    check(max(spooled) > 0, "nothing was spooled")
+    check(max(memory) < BACKLOG_BYTES, "the backlog is in memory")
+    for load in loads:
+        load.finish().verify(second, "after the join")
+    stock.verify(second)
+    wait_until(lambda: not list(Path(first.data).glob("spool.*")), 30, "the spool is removed")
+    check_eq(cluster.stop_all(), [0, 0], "exit status")
+
+
 if __name__ == "__main__":
-    run([test_a_node_that_missed_much_catches_up], WATCHDOG_SECONDS)
+    run(
+        [test_a_node_that_missed_much_catches_up, test_one_snapshot_is_enough_under_heavy_writes],
+        WATCHDOG_SECONDS,
+    )

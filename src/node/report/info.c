@@ -222,6 +222,13 @@ static void write_snapshots(struct node *node, struct buf *out)
     buf_printf(out, "snapshots_failed:%" PRIu64 "\r\n", stats.snapshots_failed);
     buf_printf(out, "snapshots_sending:%" PRIu32 "\r\n", stats.snapshots_sending);
     buf_printf(out, "snapshots_taking:%" PRIu32 "\r\n", stats.snapshots_taking);
+    const struct snapshots *s = node->snapshots;
+    buf_printf(out,
+               "snapshots_spool_bytes:%" PRIu64 "\r\n",
+               s != NULL ? snapshots_spool_bytes(s) : 0);
+    buf_printf(out,
+               "snapshots_throttled_seconds:%" PRIu64 "\r\n",
+               s != NULL ? snapshots_stats(s)->throttled_s : 0);
 }
 
 /* These fields say in Redis' terms that every acknowledged write is on disk. */

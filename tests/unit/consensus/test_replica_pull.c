@@ -517,6 +517,56 @@ TEST(an_entry_that_has_left_the_memory)
     world_destroy(w);
 }
 
+static struct engine_entry spooled;
+
+static bool find_spooled(void *owner, uint64_t index, struct engine_entry *out_entry)
+{
+    (void)owner;
+    (void)index;
+    *out_entry = spooled;
+    return true;
+}
+
+TEST(a_spooled_entry_is_fetched_from_the_owner)
+{
+    struct node *leader = NULL;
+    struct world *w = cut_world(&leader);
+    struct node *follower = other_of(w, leader, leader);
+    struct replica *r = leader->replica;
+    struct replica_events events = world_events;
+    events.find_committed = find_spooled;
+    r->events = &events;
+    r->options.trailing_bytes = 1;
+    uint64_t prev = propose(leader, "x");
+    world_calm(w);
+    w->is_cut[follower->number] = true;
+    for (unsigned i = 0; i < 100; i++) {
+        CHECK(propose(leader, i == 0 ? LARGE : "x") > prev);
+        world_settle(w);
+    }
+    r->index_fetched = 0;
+    write_back_all(leader);
+    CHECK(!replica_has_entry(r, prev + 1));
+    w->is_cut[follower->number] = false;
+    struct engine_entry entry = {replica_term(r), ENGINE_ENTRY_COMMAND, bytes_of_text(LARGE)};
+    spooled = entry;
+    spooled.term++; /* An entry of another term has other bytes, so it is not served. */
+    sent.pieces = 0;
+    replica_send_committed(r, replica_id(follower->replica), prev, entry.term, &entry, 1);
+    world_settle(w);
+    CHECK_EQ(replica_applied(follower->replica), prev);
+    spooled.term--;
+    for (unsigned ms = 0; ms < 1500; ms += HEARTBEAT_MS) {
+        world_advance(w, HEARTBEAT_MS);
+        world_settle(w);
+    }
+    CHECK_EQ(sent.pieces, LARGE_PIECES);
+    CHECK_EQ(replica_applied(follower->replica), prev + 1);
+    CHECK_BYTES(buf_bytes(&follower->applied),
+                bytes_of(leader->applied.data, follower->applied.size));
+    world_destroy(w);
+}
+
 /* The others go on meanwhile, and the store has it: the follower still needs no snapshot. */
 TEST(an_entry_stays_while_it_is_fetched)
 {

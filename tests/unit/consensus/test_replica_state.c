@@ -66,7 +66,7 @@ TEST(written_back_entries_trail)
     world_destroy(w);
 }
 
-/* A snapshot on its way: what follows it stays in memory, up to a size. */
+/* A snapshot on its way: what follows it stays in memory. The sender minds the limit. */
 TEST(entries_behind_a_snapshot_stay)
 {
     struct node *leader = NULL;
@@ -93,7 +93,7 @@ TEST(entries_behind_a_snapshot_stay)
     replica_pin_entries(r, base);
     propose_many(w, leader, MANY);
     write_back_all(leader);
-    CHECK(r->entry_first > base + 1);
+    CHECK_EQ(r->entry_first, base);
     world_destroy(w);
 }
 
@@ -424,6 +424,26 @@ TEST(one_snapshot_is_enough)
     unsigned wanted = leader->wanted_calls;
     pass_time(w, 3000);
     CHECK_EQ(leader->wanted_calls, wanted);
+    world_destroy(w);
+}
+
+/* SNAP-8: committed entries do not pile up at a follower whose apply waits. */
+TEST(catching_up_waits_for_apply)
+{
+    struct node *leader = NULL;
+    struct world *w = world_with_leader(&leader);
+    struct node *behind = other_of(w, leader, NULL);
+    w->is_cut[behind->number] = true;
+    propose_many(w, leader, 2 * MANY);
+    w->is_cut[behind->number] = false;
+    behind->replica->unapplied_bytes_max = 1;
+    behind->miss_per_mille = 1000;
+    pass_time(w, 1000);
+    CHECK(replica_pending_count(behind->replica) > 0);
+    CHECK(replica_pending_count(behind->replica) <= 2 * INFLIGHT_ENTRIES_MAX);
+    behind->miss_per_mille = 0;
+    node_feed(behind);
+    check_equal(w, behind, leader);
     world_destroy(w);
 }
 

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "data/row.h"
 #include "fake_env.h"
+#include "fake_replica.h"
 #include "format/state_row.h"
 #include "harness.h"
 #include "snapshot/message.h"
@@ -30,18 +31,6 @@
 
 struct world;
 struct machine;
-
-/* The group's replica, as far as snapshots ask it. */
-struct replica {
-    struct machine *machine;
-    uint64_t id;
-    bool is_leader;
-    bool is_installing;
-    uint32_t generation;
-    uint64_t applied;
-    uint64_t held;  /* the last replica_pin_entries, 0: none yet */
-    uint64_t match; /* of each other one */
-};
 
 struct peers {
     struct world *world;
@@ -61,6 +50,8 @@ struct machine {
     struct replica replica;        /* what of it is in a log survives a crash */
     struct replica others[GROUPS]; /* of the groups behind GROUP */
     struct peers peers;
+    struct stats stats;
+    uint64_t spare_bytes;
 };
 
 struct letter {
@@ -101,42 +92,6 @@ struct world {
 };
 
 /* ---- the replica below ----------------------------------------------------------------------- */
-
-uint64_t replica_id(const struct replica *r)
-{
-    return r->id;
-}
-
-uint32_t replica_generation(const struct replica *r)
-{
-    return r->generation;
-}
-
-bool replica_is_leader(const struct replica *r)
-{
-    return r->is_leader;
-}
-
-bool replica_is_installing(const struct replica *r)
-{
-    return r->is_installing;
-}
-
-uint64_t replica_applied(const struct replica *r)
-{
-    return r->applied;
-}
-
-uint64_t replica_match(const struct replica *r, uint64_t replica_id)
-{
-    (void)replica_id;
-    return r->match;
-}
-
-void replica_pin_entries(struct replica *r, uint64_t index)
-{
-    r->held = index;
-}
 
 static inline void world_post(struct world *w, struct letter *letter)
 {
@@ -472,6 +427,7 @@ static inline void machine_kill(struct world *w, uint32_t number, size_t keep)
 
 static inline void world_turn(struct machine *m)
 {
+    (void)snapshots_flush(m->snapshots, &m->stats, m->spare_bytes);
     store_flush(&m->store);
 }
 

@@ -254,6 +254,18 @@ const struct omap *snapshots_take(struct snapshots *s, uint16_t group, uint32_t 
     unreachable("no snapshots here");
 }
 
+bool snapshots_find_entry(const struct snapshots *s,
+                          uint16_t group,
+                          uint64_t index,
+                          struct engine_entry *out_entry)
+{
+    (void)s;
+    (void)group;
+    (void)index;
+    (void)out_entry;
+    return false;
+}
+
 void snapshots_offer(struct snapshots *s, uint16_t group, uint64_t replica_id)
 {
     (void)s;
