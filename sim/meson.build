@@ -85,6 +85,7 @@ sim_lib = static_library(
         'plans/copies.c',
         'plans/copies_stories.c',
         'plans/failover.c',
+        'plans/joins.c',
         'plans/large.c',
         'plans/leases_stories.c',
         'plans/locks.c',

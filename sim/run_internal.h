@@ -61,6 +61,8 @@ void run_leases(struct run *r);
 void run_subscribers(struct run *r);
 /* Restarts the nodes in turn, and judges what the clients of the others see (plans/restarts.c). */
 void run_restarts(struct run *r);
+/* Lets a node join under heavy writes, and counts its snapshots (plans/joins.c). */
+void run_joins(struct run *r);
 /* Tells stories about copied directories (plans/copies_stories.c). The second ends the run. */
 void run_copies(struct run *r);
 void run_copies_restore_all(struct run *r);

@@ -83,6 +83,7 @@ struct sim_env_options {
     uint64_t trailing_bytes;
     uint64_t payload_bytes;
     uint64_t missed_bytes;
+    uint64_t pinned_bytes;
     uint64_t snapshot_rate;
     uint64_t snapshot_chunk_bytes;
     uint64_t disk_bytes; /* capacity; 0 means practically unlimited */

@@ -42,6 +42,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .trailing_bytes = o->trailing_bytes,
         .payload_bytes = o->payload_bytes,
         .missed_bytes = o->missed_bytes,
+        .pinned_bytes = o->pinned_bytes,
         .snapshot_rate = o->snapshot_rate,
         .snapshot_chunk_bytes = o->snapshot_chunk_bytes,
         .disk_reserve = o->disk_reserve,

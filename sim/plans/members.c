@@ -184,6 +184,21 @@ static void pick_restarts(struct plan *plan, struct prng *p)
     o->snapshot_rate += MIB;
 }
 
+/* A snapshot takes several seconds, and a leader may pin the writes of one. */
+static void pick_joins(struct plan *plan, struct prng *p)
+{
+    struct sim_env_options *o = &plan->env;
+    pick_restarts(plan, p);
+    plan->nodes = 4;
+    plan_set_founders(plan, 3);
+    o->groups = plan->deals.groups = 1;
+    o->log_segment_bytes = 32 * KIB;
+    o->store_write_back_rows = prng_between(p, 16, 128);
+    o->missed_bytes = KIB;
+    o->pinned_bytes = 64 * KIB;
+    o->snapshot_rate = prng_between(p, 12, 24) * KIB;
+}
+
 void plan_pick_members(struct plan *plan, struct prng *p)
 {
     plan->faults_us = FAULTS_US;
@@ -197,6 +212,10 @@ void plan_pick_members(struct plan *plan, struct prng *p)
     pick_clients(plan, p);
     if (plan->kind == PLAN_SPREAD) {
         pick_spread(plan, p);
+        return;
+    }
+    if (plan->kind == PLAN_JOINS) {
+        pick_joins(plan, p);
         return;
     }
     if (plan->kind == PLAN_RESTARTS) {

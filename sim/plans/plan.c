@@ -39,7 +39,7 @@ const char *plan_name(enum plan_kind kind)
         "crashes",  "wipe",     "snapshots", "garbage", "full",    "rot",         "expiry",
         "deals",    "gateways", "waiters",   "locks",   "users",   "subscribers", "large",
         "combined", "spans",    "copies",    "members", "rejoins", "heirs",       "learners",
-        "spread",   "leases",   "restarts",
+        "spread",   "leases",   "restarts",  "joins",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];

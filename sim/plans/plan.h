@@ -57,6 +57,7 @@ enum plan_kind {
     PLAN_SPREAD,   /* three nodes with many groups become six and then four */
     PLAN_LEASES,   /* the stories of leases_stories.c */
     PLAN_RESTARTS, /* measures the pauses of a rolling restart */
+    PLAN_JOINS,    /* a node joins under heavy writes */
     PLAN_KIND_COUNT,
 };
 

@@ -51,6 +51,7 @@ struct node_options {
     uint64_t payload_bytes;
     /* This caps a group's entries that stay for absent members. 0 derives it in the same way. */
     uint64_t missed_bytes;
+    uint64_t pinned_bytes;         /* entries in memory behind a snapshot; 0: derived as well */
     uint64_t snapshot_rate;        /* bytes a second; 0: the default */
     uint64_t snapshot_chunk_bytes; /* 0: the default */
     uint64_t disk_reserve;         /* writes are refused when less is free; 0: the default */

@@ -40,6 +40,9 @@ static uint64_t payload_bytes(const struct node *node)
 /* Limits the entries that a group pins while it sends a snapshot. */
 static uint64_t pinned_bytes(const struct node *node)
 {
+    if (node->options.pinned_bytes > 0) {
+        return node->options.pinned_bytes;
+    }
     uint64_t share = node->options.buffer_memory / NODE_PINNED_PART / node->cluster.identity.groups;
     return share > REPLICA_PINNED_BYTES_DEFAULT ? share : REPLICA_PINNED_BYTES_DEFAULT;
 }
