@@ -76,6 +76,7 @@ def transfer() -> tuple[bytes, int]:
 
 UNIT_OF: dict[str, Callable[[], tuple[bytes, int]]] = {
     "single": lambda: (request("SET", key(), VALUE), 1),
+    "set-4k": lambda: (request("SET", key(), random.randbytes(2048).hex()), 1),
     "incr": lambda: (request("INCR", f"counter:{random.randrange(KEYS):012d}"), 1),
     "get": lambda: (request("GET", key()), 1),
     "mixed": mixed,

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A fourth node joins under load, and five nodes share the reads of one group.
 
-    bench/run nodes [--seconds 4] [--repeats 3] [--only join | reads]
+    bench/run nodes [--seconds 4] [--repeats 3] [--only join | backlog | reads]
 
 The last lines name what is missed. A whole run is saved in build/bench-results.
 """
@@ -32,6 +32,10 @@ P99_TIMES_MAX = 2.0
 P99_MS_ALLOWED = 10.0
 READS_TIMES_MIN = 1.4
 PEAK = Load("SET, 50 clients", "single", CLIENTS, 1)
+# The writes during this snapshot are more than twice what a leader may keep in memory.
+BACKLOG_DATA_BYTES = 600 << 20
+BACKLOG_OPTIONS = ("--snapshot-rate", "16mb", "--buffer-memory", "128mb")
+BACKLOG_LOAD = ("set-4k", 1024.0)
 FILL = Cell("SET", "set", CLIENTS, 16, False)
 READS = [
     Cell("GET, 60 clients", "get", 60, 1, True),
@@ -51,8 +55,9 @@ def wait_healthy(system: Dougong, nodes: int, seconds: float) -> None:
 
 
 @contextlib.contextmanager
-def cluster(nodes: int) -> Iterator[Dougong]:
+def cluster(nodes: int, more: tuple[str, ...] = ()) -> Iterator[Dougong]:
     system = Dougong(nodes)
+    system.more = more
     try:
         system.start()
         system.wait_ready()
@@ -63,10 +68,10 @@ def cluster(nodes: int) -> Iterator[Dougong]:
         system.stop()
 
 
-def fill(system: Dougong) -> None:
+def fill(system: Dougong, size: int) -> None:
     """The values are random text, so that the store cannot make much less of them."""
     values = (base64.b64encode(os.urandom(VALUE_BYTES * 3 // 4)).decode() for _ in iter(int, 1))
-    keys = range(DATA_BYTES // VALUE_BYTES)
+    keys = range(size // VALUE_BYTES)
     converse(system, ((request("SET", k, v), b"+OK\r\n") for k, v in zip(keys, values)), 256)
 
 
@@ -81,10 +86,12 @@ def wait_idle(system: Dougong) -> None:
 
 
 @contextlib.contextmanager
-def paced(client: Client, system: Dougong, rate: float, out: list[Figures]) -> Iterator[None]:
+def paced(
+    client: Client, system: Dougong, test: str, rate: float, out: list[Figures]
+) -> Iterator[None]:
     """Sends SETs at this rate while the block runs, and then adds their figures to `out`."""
     counts = [system.servers[0].port, CLIENTS, PACED_TASKS, int(rate * JOIN_SECONDS_MAX)]
-    words = [str(word) for word in (client.program, *counts, write_units(PEAK.test), rate)]
+    words = [str(word) for word in (client.program, *counts, write_units(test), rate)]
     with subprocess.Popen(words, stdout=subprocess.PIPE, preexec_fn=die_with_parent) as load:
         try:
             yield
@@ -100,42 +107,68 @@ def add_node(system: Dougong) -> None:
     port, seed = free_port(), system.values("NODES", ["peer"])[0][0]
     argv = [BINARY, "server", "--data", str(system.folder / "joined"), "--join", seed]
     argv += ["--listen", f"127.0.0.1:{port}", "--peer", f"127.0.0.1:{free_port()}"]
-    system.servers.append(Server("joined", port, argv))
+    system.servers.append(Server("joined", port, [*argv, *system.more]))
+
+
+def count_info(system: Dougong, *names: str) -> int:
+    """Sums these fields of INFO over all nodes."""
+    lines = []
+    for server in system.servers:
+        words = ("redis-cli", "-p", str(server.port), "INFO", "everything")
+        lines += output_of(*words, is_whole=True).splitlines()
+    return sum(int(line.split(":")[1]) for line in lines if line.split(":")[0] in names)
+
+
+def join_under(
+    options: argparse.Namespace, system: Dougong, test: str, rate: float, what: str
+) -> Report:
+    client, runs = Client(options.seconds), list[Figures]()
+    wait_idle(system)
+    system.find_leader()
+    before = count_info(system, "snapshots_sent", "snapshots_failed")
+    with paced(client, system, test, rate, runs):
+        time.sleep(options.seconds * options.repeats)
+    with paced(client, system, test, rate, runs):
+        started = time.monotonic()
+        add_node(system)
+        wait_healthy(system, 4, JOIN_SECONDS_MAX)
+        seconds = time.monotonic() - started
+    snapshots = count_info(system, "snapshots_sent", "snapshots_failed") - before
+    throttled = count_info(system, "snapshots_throttled_seconds")
+    normal, joining = runs
+    allowed = max(P99_TIMES_MAX * normal.p99, P99_MS_ALLOWED)
+    lines = [
+        "",
+        f"A fourth node took {what}: {seconds:.1f} s, of which writes were slowed for {throttled}.",
+        "",
+        "| | SET/s | p50 ms | p99 ms | snapshots |",
+        "|---|---:|---:|---:|---:|",
+        f"| before | {normal.rate:,.0f} | {normal.p50:.2f} | {normal.p99:.2f} | |",
+        f"| joining | {joining.rate:,.0f} | {joining.p50:.2f} | {joining.p99:.2f} | {snapshots} |",
+        f"| required | | | ≤ {allowed:.2f} | 1 |",
+    ]
+    is_met = joining.p99 <= allowed and snapshots == 1
+    return lines, [] if is_met else [f"- {what}: p99 {joining.p99:.2f} ms, {snapshots} snapshots"]
 
 
 def join(options: argparse.Namespace) -> Report:
-    client, runs = Client(options.seconds), list[Figures]()
+    client = Client(options.seconds)
     with cluster(3) as system:
-        fill(system)
+        fill(system, DATA_BYTES)
         wait_idle(system)
         system.find_leader()
         requests = int(client.measure(system, PEAK, 10000).rate * options.seconds)
         peak = statistics.median(
             client.measure(system, PEAK, requests).rate for _ in range(options.repeats)
         )
-        wait_idle(system)
-        with paced(client, system, peak / 4, runs):
-            time.sleep(options.seconds * options.repeats)
-        with paced(client, system, peak / 4, runs):
-            started = time.monotonic()
-            add_node(system)
-            wait_healthy(system, 4, JOIN_SECONDS_MAX)
-            seconds = time.monotonic() - started
-    normal, joining = runs
-    allowed = max(P99_TIMES_MAX * normal.p99, P99_MS_ALLOWED)
-    lines = [
-        "",
-        f"A fourth node took 1 GiB in {seconds:.1f} s, {DATA_BYTES / seconds / 1e6:.0f} MB/s, "
-        f"at a quarter of {peak:,.0f} SET/s.",
-        "",
-        "| | SET/s | p50 ms | p99 ms |",
-        "|---|---:|---:|---:|",
-        f"| before | {normal.rate:,.0f} | {normal.p50:.2f} | {normal.p99:.2f} |",
-        f"| while it joins | {joining.rate:,.0f} | {joining.p50:.2f} | {joining.p99:.2f} |",
-        f"| required | | | ≤ {allowed:.2f} |",
-    ]
-    is_met = joining.p99 <= allowed
-    return lines, [] if is_met else [f"- p99 during a join: {joining.p99:.2f} ms"]
+        what = f"1 GiB at a quarter of {peak:,.0f} SET/s"
+        return join_under(options, system, PEAK.test, peak / 4, what)
+
+
+def backlog(options: argparse.Namespace) -> Report:
+    with cluster(3, BACKLOG_OPTIONS) as system:
+        fill(system, BACKLOG_DATA_BYTES)
+        return join_under(options, system, *BACKLOG_LOAD, "600 MiB at 4 MiB/s of writes")
 
 
 def per_busiest_second(system: Dougong, cell: Cell, requests: int) -> float:
@@ -169,7 +202,7 @@ def reads(options: argparse.Namespace) -> Report:
 
 
 def measure(options: argparse.Namespace) -> list[str]:
-    reports = [part(options) for part in (join, reads) if options.only in part.__name__]
+    reports = [part(options) for part in (join, backlog, reads) if options.only in part.__name__]
     lines = [line for shown, _ in reports for line in shown]
     missed = [line for _, more in reports for line in more]
     return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
