@@ -44,6 +44,7 @@ struct engine *engine_create(const struct engine_options *options,
     engine_address(e->id, address);
     int rv = raft_init(&e->raft, NULL, NULL, e->id, address);
     ensure(rv == 0);
+    e->raft.tracer = NULL; /* With any tracer, even a silent one, each step formats its messages. */
     raft_seed(&e->raft, options->seed);
     raft_set_election_timeout(&e->raft, options->election_timeout_ms);
     raft_set_heartbeat_timeout(&e->raft, options->heartbeat_ms);
