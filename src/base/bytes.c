@@ -98,9 +98,9 @@ void buf_clear(struct buf *b, size_t keep_max)
     }
 }
 
-uint8_t *buf_reserve(struct buf *b, size_t size)
+/* This is kept out of line, so that an append that fits saves no registers for it. */
+__attribute__((noinline)) static uint8_t *grow(struct buf *b, size_t size)
 {
-    ensure(size <= buf_room(b));
     size_t needed = b->size + size;
     if (needed > b->capacity) {
         size_t grown = b->capacity > 0 ? b->capacity * 2 : CAPACITY_FIRST;
@@ -114,13 +114,19 @@ uint8_t *buf_reserve(struct buf *b, size_t size)
     return b->data != NULL ? b->data + b->size : (b->data = mem_alloc(1));
 }
 
+uint8_t *buf_reserve(struct buf *b, size_t size)
+{
+    ensure(size <= buf_room(b));
+    return b->size + size < b->capacity ? b->data + b->size : grow(b, size);
+}
+
 void buf_append(struct buf *b, const void *data, size_t size)
 {
     uint8_t *to = buf_reserve(b, size);
+    b->size += size;
     if (size > 0) {
         memcpy(to, data, size);
     }
-    b->size += size;
 }
 
 void buf_append_bytes(struct buf *b, struct bytes bytes)

@@ -15,6 +15,8 @@
 #define BUCKETS_AT_ONCE 32u
 /* If more than 1/REBUILD_PART of the rows are waiting, omap_order rebuilds the whole tree. */
 #define REBUILD_PART 8u
+/* Keys up to this size are compared without a call of memcmp. */
+#define INLINE_COMPARE_BYTES 32u
 /* This exceeds the depth of any tree that build() can produce. */
 #define BRANCHES_MAX 66u
 
@@ -49,9 +51,30 @@ static struct bytes key_of(const struct omap_node *n)
     return bytes_of(n->key, n->key_size);
 }
 
+/* Orders like bytes_compare. The last word may overlap the one before it, which was equal. */
+static inline int compare_keys(struct bytes a, struct bytes b)
+{
+    size_t common = a.size < b.size ? a.size : b.size;
+    if (common < sizeof(uint64_t) || common > INLINE_COMPARE_BYTES) {
+        return bytes_compare(a, b);
+    }
+    size_t last = common - sizeof(uint64_t);
+    size_t at = 0;
+    while (at < last && get_u64_le(a.data + at) == get_u64_le(b.data + at)) {
+        at += sizeof(uint64_t);
+    }
+    at = at < last ? at : last;
+    uint64_t x = get_u64_be(a.data + at);
+    uint64_t y = get_u64_be(b.data + at);
+    if (x != y) {
+        return x < y ? -1 : 1;
+    }
+    return (a.size > b.size) - (a.size < b.size);
+}
+
 static int compare(struct omap_node *a, struct omap_node *b)
 {
-    return bytes_compare(key_of(a), key_of(b));
+    return compare_keys(key_of(a), key_of(b));
 }
 
 /* Not all of what the macros generate is used here. */
@@ -407,7 +430,7 @@ static struct omap_node *seek(const struct omap *m, struct bytes from)
     struct omap_node *n = m->root;
     struct omap_node *best = NULL;
     while (n != NULL) {
-        int order = bytes_compare(from, key_of(n));
+        int order = compare_keys(from, key_of(n));
         if (order == 0) {
             return n;
         }
@@ -424,8 +447,12 @@ static struct omap_node *seek(const struct omap *m, struct bytes from)
 static struct omap_node *find_hashed(const struct omap *m, struct bytes key, uint64_t hash)
 {
     if (m->bucket_count == 0) {
-        struct omap_node *n = seek(m, key);
-        return n != NULL && bytes_equal(key_of(n), key) ? n : NULL;
+        struct omap_node *n = m->root;
+        int order = 0;
+        while (n != NULL && (order = compare_keys(key, key_of(n))) != 0) {
+            n = order < 0 ? RB_LEFT(n, link) : RB_RIGHT(n, link);
+        }
+        return n;
     }
     for (struct omap_node *n = *bucket_of(m, hash); n != NULL; n = n->chain) {
         if (n->hash == hash && bytes_equal(key_of(n), key)) {
@@ -437,6 +464,9 @@ static struct omap_node *find_hashed(const struct omap *m, struct bytes key, uin
 
 static struct omap_node *find(const struct omap *m, struct bytes key)
 {
+    if (m->count == 0) {
+        return NULL;
+    }
     return find_hashed(m, key, m->bucket_count > 0 ? omap_hash(key, m->seed) : 0);
 }
 
@@ -475,8 +505,30 @@ static struct omap_node *any(struct omap *m)
     return m->lane_count > 0 ? m->lanes[m->lane_count - 1].first : RB_MIN(tree, tree_of(m));
 }
 
+/* Frees the tree in key order. Rotations bring each node to the top; nothing is rebalanced. */
+static void destroy_tree(struct omap *m)
+{
+    for (struct omap_node *n = m->root; n != NULL; n = m->root) {
+        m->root = RB_LEFT(n, link);
+        if (m->root != NULL) {
+            RB_LEFT(n, link) = RB_RIGHT(m->root, link);
+            RB_RIGHT(m->root, link) = n;
+        } else {
+            m->root = RB_RIGHT(n, link);
+            m->count--;
+            m->bytes -= item_bytes(n);
+            node_destroy(n);
+        }
+    }
+}
+
 void omap_deinit(struct omap *m)
 {
+    destroy_tree(m);
+    if (m->buckets == NULL) {
+        ensure(m->count == 0 && m->bytes == 0 && m->lanes == NULL); /* Only hashed rows wait. */
+        return;
+    }
     mem_free(m->buckets);
     m->buckets = NULL;
     m->bucket_count = 0;

@@ -73,6 +73,28 @@ TEST(seek_is_ordered_like_memcmp)
     omap_deinit(&m);
 }
 
+/* Short keys are compared by words, so each size and each place of a difference is a case. */
+TEST(keys_of_all_sizes_are_ordered)
+{
+    struct omap m;
+    uint8_t key[40] = {0};
+    omap_init(&m);
+    for (size_t size = 1; size <= sizeof key; size++) {
+        for (size_t i = 0; i < size; i++) {
+            key[i] = 0x80;
+            omap_put(&m, bytes_of(key, size), NULL);
+            key[i] = 0;
+        }
+    }
+    CHECK_EQ(m.count, sizeof key * (sizeof key + 1) / 2);
+    const struct omap_node *at = NULL;
+    struct bytes before = {0};
+    for (struct omap_item item; omap_next(&m, &at, &item); before = item.key) {
+        CHECK(bytes_compare(before, item.key) < 0);
+    }
+    omap_deinit(&m);
+}
+
 TEST(merge_moves_replaces_and_removes)
 {
     struct omap m;
