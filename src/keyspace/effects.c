@@ -152,12 +152,14 @@ struct copies {
     size_t count;
     size_t capacity;
     size_t taken;
+    bool has_extents; /* Some object that is put has pages. */
 };
 
 static bool copy_pages(struct bytes effects, struct view *view, struct copies *c)
 {
     struct effect e;
     while (effect_take(&effects, &e) == STATUS_OK) {
+        c->has_extents = c->has_extents || (e.kind == EFFECT_PUT && object_has_pages(&e.object));
         if (e.kind != EFFECT_PAGE) {
             continue;
         }
@@ -202,7 +204,9 @@ enum status effects_apply(struct bytes effects, struct view *view)
 {
     struct copies copies = {0};
     enum status status = copy_pages(effects, view, &copies) ? STATUS_OK : STATUS_BUSY;
-    spare_extents(effects, view);
+    if (copies.has_extents) {
+        spare_extents(effects, view);
+    }
     while (effects.size > 0 && status == STATUS_OK) {
         struct effect e;
         status = effect_take(&effects, &e);

@@ -55,13 +55,15 @@ static void count_change(struct write_set *v,
  * Takes over a key's new row, or NULL. Only a plain string stays counted when it is replaced, as
  * every level must agree on that; a list could otherwise take only a few thousand pushes.
  */
-static void replace_row(struct write_set *v, struct bytes key, struct blob *row)
+static void replace_row(struct write_set *v,
+                        struct bytes key,
+                        const struct object *before,
+                        struct blob *row)
 {
     struct bytes name = row_key(v, key);
     struct omap_item item;
-    if (omap_get(&v->rows, name, &item) && item.value != NULL) {
-        struct object old = decode(item.value);
-        v->written_bytes -= object_is_plain(&old) ? 0 : item.value->size;
+    if (before != NULL && !object_is_plain(before) && omap_get(&v->rows, name, &item)) {
+        v->written_bytes -= item.value->size;
     }
     v->written_bytes += row != NULL ? row->size : 0;
     v->changes++;
@@ -74,7 +76,7 @@ static enum status remove_key(struct write_set *v, struct bytes key)
     enum status status = write_set_get(&v->base, key, &before);
     if (status == STATUS_OK) {
         count_change(v, &before, NULL);
-        replace_row(v, key, NULL);
+        replace_row(v, key, &before, NULL);
     }
     return status;
 }
@@ -117,7 +119,7 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     struct blob *blob = blob_create(object_size(&row));
     /* Encode before replacing the old row, because the value may borrow from it. */
     object_encode(&row, blob->data);
-    replace_row(v, key, blob);
+    replace_row(v, key, status == STATUS_OK ? &before : NULL, blob);
     enum touch_kind kind = status == STATUS_OK ? TOUCH_CHANGED : TOUCH_CREATED;
     view_tell(view, (struct touch){kind, v->database, key, &row});
     return STATUS_OK;
@@ -390,7 +392,7 @@ static void visit_keys(const struct write_set *v, struct visit *to)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
-    for (uint8_t database = 0; database < (uint8_t)DATABASE_COUNT; database++) {
+    for (uint8_t database = 0; v->flushed >> database != 0; database++) {
         if ((v->flushed & 1u << database) != 0) {
             visit(to, &(struct effect){.kind = EFFECT_FLUSH, .database = database});
         }
@@ -443,6 +445,10 @@ static bool append_effect(void *ctx, const struct effect *e)
 
 bool write_set_effects(const struct write_set *v, struct buf *out_effects)
 {
+    uint64_t keys_bytes = omap_memory(&v->rows);
+    if (keys_bytes > 0 && keys_bytes <= buf_room(out_effects)) {
+        (void)buf_reserve(out_effects, keys_bytes); /* Growing would copy them again. */
+    }
     return write_set_each_effect(v, append_effect, &(struct appending){v->below, out_effects});
 }
 
