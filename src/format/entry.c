@@ -170,7 +170,10 @@ static bool args_fill(struct bytes args, uint32_t count)
     return decoder_is_done(&d);
 }
 
-enum status entry_next(struct entry_reader *r, struct entry_command *out_command)
+/* Decodes the header of the next command, and finds the bytes of its arguments. */
+static inline enum status read_header(const struct entry_reader *r,
+                                      struct entry_command *out_command,
+                                      struct bytes *out_args)
 {
     if (left(r) < ENTRY_COMMAND_HEADER_BYTES) {
         return STATUS_CORRUPT;
@@ -190,13 +193,36 @@ enum status entry_next(struct entry_reader *r, struct entry_command *out_command
     size_t size = decode_u32(&d); /* It includes the header. */
     c->request.sequence = decode_u64(&d);
     c->watermark = decode_u64(&d);
-    /* This rejects an absurd count before it is used to size an allocation. */
-    if (size < ENTRY_COMMAND_HEADER_BYTES || size > left(r) ||
-        !args_fill(bytes_of(d.rest.data, size - ENTRY_COMMAND_HEADER_BYTES), c->arg_count)) {
+    if (size < ENTRY_COMMAND_HEADER_BYTES || size > left(r)) {
         return STATUS_CORRUPT;
     }
-    r->at += ENTRY_COMMAND_HEADER_BYTES;
+    *out_args = bytes_of(d.rest.data, size - ENTRY_COMMAND_HEADER_BYTES);
     return STATUS_OK;
+}
+
+enum status entry_next(struct entry_reader *r, struct entry_command *out_command)
+{
+    struct bytes args;
+    enum status status = read_header(r, out_command, &args);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    /* This rejects an absurd count before it is used to size an allocation. */
+    if (!args_fill(args, out_command->arg_count)) {
+        return STATUS_CORRUPT;
+    }
+    r->at = args.data;
+    return STATUS_OK;
+}
+
+enum status entry_skip(struct entry_reader *r, struct entry_command *out_command)
+{
+    struct bytes args;
+    enum status status = read_header(r, out_command, &args);
+    if (status == STATUS_OK) {
+        r->at = args.data + args.size;
+    }
+    return status;
 }
 
 enum status entry_next_arg(struct entry_reader *r, struct bytes *out_arg)

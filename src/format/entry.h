@@ -85,6 +85,8 @@ void entry_reader_of(struct bytes commands, struct entry_reader *out_reader);
 MUST_CHECK enum status entry_next(struct entry_reader *r, struct entry_command *out_command);
 /* Reads the next argument, which is borrowed from the entry. */
 MUST_CHECK enum status entry_next_arg(struct entry_reader *r, struct bytes *out_arg);
+/* Reads the header of the next command, and steps over its arguments without validating them. */
+MUST_CHECK enum status entry_skip(struct entry_reader *r, struct entry_command *out_command);
 /* Returns true once the last byte has been read. */
 static inline bool entry_is_read(const struct entry_reader *r)
 {

@@ -132,7 +132,7 @@ static enum status check_commands(struct bytes body, uint32_t count)
     return entry_is_read(&reader) ? STATUS_OK : STATUS_MALFORMED;
 }
 
-enum status txn_work_read(struct bytes argument, struct txn_work *out_work)
+enum status txn_work_open(struct bytes argument, struct txn_work *out_work)
 {
     if (argument.size < WORK_BYTES) {
         return STATUS_MALFORMED;
@@ -154,12 +154,27 @@ enum status txn_work_read(struct bytes argument, struct txn_work *out_work)
     w.compares = decode_bytes(&d, compares_bytes);
     w.body = d.rest;
     bool is_effects = (w.flags & TXN_IS_EFFECTS) != 0;
-    if (d.has_failed || !txn_participants_ascend(w.participants) ||
-        (is_effects && w.command_count > 0) || (w.piece > 0 && w.piece >= w.id.sequence)) {
+    if (d.has_failed || (is_effects && w.command_count > 0) ||
+        (w.piece > 0 && w.piece >= w.id.sequence)) {
         return STATUS_MALFORMED;
     }
-    enum status status = check_compares(w.compares, w.compare_count);
+    *out_work = w;
+    return STATUS_OK;
+}
+
+enum status txn_work_read(struct bytes argument, struct txn_work *out_work)
+{
+    struct txn_work w;
+    enum status status = txn_work_open(argument, &w);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (!txn_participants_ascend(w.participants)) {
+        return STATUS_MALFORMED;
+    }
+    status = check_compares(w.compares, w.compare_count);
     if (status == STATUS_OK) {
+        bool is_effects = (w.flags & TXN_IS_EFFECTS) != 0;
         status = is_effects ? effects_check(w.body) : check_commands(w.body, w.command_count);
     }
     if (status == STATUS_OK) {

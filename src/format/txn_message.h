@@ -99,6 +99,8 @@ void txn_work_append(struct buf *out, const struct txn_work *work);
  * MALFORMED for invalid bytes and UNSUPPORTED for those of a newer build.
  */
 MUST_CHECK enum status txn_work_read(struct bytes argument, struct txn_work *out_work);
+/* Does the same in constant time: participants, compares and body are found, but not validated. */
+MUST_CHECK enum status txn_work_open(struct bytes argument, struct txn_work *out_work);
 /* Sets TXN_MUST_NOT_OVERTAKE in a valid encoded argument. */
 void txn_work_forbid_overtaking(uint8_t *argument);
 /*

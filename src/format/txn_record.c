@@ -139,7 +139,7 @@ struct blob *txn_record_row(struct view *view, const struct txn_record *r)
     return row;
 }
 
-enum status txn_record_decode(struct bytes bytes, struct txn_record *out_record)
+enum status txn_record_open(struct bytes bytes, struct txn_record *out_record)
 {
     if (bytes.size < RECORD_BYTES) {
         return STATUS_CORRUPT;
@@ -160,10 +160,24 @@ enum status txn_record_decode(struct bytes bytes, struct txn_record *out_record)
     r.locks = decode_bytes(&d, locks_bytes);
     r.reply = decode_bytes(&d, reply_bytes);
     r.effects = d.rest;
-    if (d.has_failed || !is_consistent(&r) || !txn_participants_ascend(r.participants)) {
+    if (d.has_failed) {
         return STATUS_CORRUPT;
     }
-    enum status status = check_locks(r.locks, r.lock_count);
+    *out_record = r;
+    return STATUS_OK;
+}
+
+enum status txn_record_decode(struct bytes bytes, struct txn_record *out_record)
+{
+    struct txn_record r;
+    enum status status = txn_record_open(bytes, &r);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (!is_consistent(&r) || !txn_participants_ascend(r.participants)) {
+        return STATUS_CORRUPT;
+    }
+    status = check_locks(r.locks, r.lock_count);
     if (status == STATUS_OK) {
         *out_record = r;
     }

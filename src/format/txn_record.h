@@ -5,6 +5,7 @@
 #ifndef FORMAT_TXN_RECORD_H
 #define FORMAT_TXN_RECORD_H
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/status.h"
@@ -78,6 +79,16 @@ struct txn_record {
 void txn_lock_append(struct buf *locks, const struct txn_lock *lock);
 /* Takes the next lock off the front of *locks. Returns MALFORMED or UNSUPPORTED on failure. */
 MUST_CHECK enum status txn_lock_take(struct bytes *locks, struct txn_lock *out_lock);
+/* Does the same for valid locks. Returns false at their end. */
+static inline bool txn_lock_next(struct bytes *locks, struct txn_lock *out_lock)
+{
+    if (locks->size == 0) {
+        return false;
+    }
+    enum status status = txn_lock_take(locks, out_lock);
+    ensure(status == STATUS_OK);
+    return true;
+}
 
 #define TXN_PARTICIPANT_BYTES 2u
 /* Participants must be in ascending order, so that a set of groups has only one encoding. */
@@ -93,6 +104,8 @@ struct blob *txn_record_row(struct view *view, const struct txn_record *record);
  * if it is invalid and UNSUPPORTED if a newer build wrote it.
  */
 MUST_CHECK enum status txn_record_decode(struct bytes bytes, struct txn_record *out_record);
+/* Decodes a record in constant time, and validates only that its parts lie within the bytes. */
+MUST_CHECK enum status txn_record_open(struct bytes bytes, struct txn_record *out_record);
 
 static inline bool txn_state_is_no(enum txn_state state)
 {

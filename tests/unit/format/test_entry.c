@@ -170,6 +170,22 @@ TEST(truncated_at_every_byte)
     buf_deinit(&entry);
 }
 
+TEST(skipping_stays_within_the_entry)
+{
+    struct buf entry = sample();
+    for (size_t size = ENTRY_HEADER_BYTES; size <= entry.size; size++) {
+        struct entry_reader reader;
+        struct entry_command c;
+        uint32_t count = 0;
+        CHECK_EQ(entry_read(bytes_of(entry.data, size), &reader), STATUS_OK);
+        while (entry_skip(&reader, &c) == STATUS_OK) {
+            count++;
+        }
+        CHECK_EQ(count == header.count, size == entry.size);
+    }
+    buf_deinit(&entry);
+}
+
 TEST(unknown_kind_or_version)
 {
     struct buf entry = sample();
