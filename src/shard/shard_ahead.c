@@ -126,7 +126,7 @@ static void rehearse_inside(struct shard *s, const struct command *command, stru
         while (script_outcome_take(&argument, &o) == STATUS_OK) {
             rehearse_body(s, &o.work);
         }
-    } else if (txn_work_read(argument, &work) == STATUS_OK) {
+    } else if (txn_work_open(argument, &work) == STATUS_OK) {
         rehearse_body(s, &work);
     }
 }

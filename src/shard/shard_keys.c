@@ -12,12 +12,17 @@
 /* ---- decoding -------------------------------------------------------------------------------- */
 
 /* Repeats the gateway's checks, because the command now comes from a disk or a peer. */
-static enum status check_command(const struct shard_command *c, const struct bytes *args)
+static enum status check_command(const struct shard_command *c,
+                                 const struct bytes *args,
+                                 size_t args_bytes)
 {
+    _Static_assert(LIMIT_OPTION_ARGUMENTS <= LIMIT_COMMAND_KEYS, "a short command's keys fit");
     size_t arg_count = (size_t)c->head.arg_count + 1;
-    bool is_good = c->head.database < LIMIT_DATABASES && (c->head.resp == 2 || c->head.resp == 3) &&
-                   command_arity_fits(c->command, arg_count) &&
-                   command_judge_keys(c->command, args, arg_count) == COMMAND_KEYS_FIT;
+    bool is_short = args_bytes <= LIMIT_KEY_BYTES && arg_count < LIMIT_OPTION_ARGUMENTS;
+    bool is_good =
+        c->head.database < LIMIT_DATABASES && (c->head.resp == 2 || c->head.resp == 3) &&
+        command_arity_fits(c->command, arg_count) &&
+        (is_short || command_judge_keys(c->command, args, arg_count) == COMMAND_KEYS_FIT);
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 
@@ -25,6 +30,7 @@ enum status shard_read_args(struct shard_args *args,
                             struct entry_reader *reader,
                             const struct shard_command *c)
 {
+    const uint8_t *start = reader->at;
     size_t needed = (size_t)c->head.arg_count + 1;
     if (needed > args->capacity) {
         args->list = mem_realloc(args->list, needed * sizeof args->list[0]);
@@ -37,7 +43,7 @@ enum status shard_read_args(struct shard_args *args,
             return status;
         }
     }
-    return check_command(c, args->list);
+    return check_command(c, args->list, (size_t)(reader->at - start));
 }
 
 enum status shard_read_command(const struct shard *s,
@@ -179,7 +185,7 @@ static enum status check_outcomes(struct shard *s, struct bytes outcomes)
         struct script_outcome o;
         status = script_outcome_take(&outcomes, &o);
         status = status == STATUS_OK ? check_body(s, body_of(&o.work), true) : status;
-        if (status == STATUS_OK && shard_any_database(shard_work_databases(s, &o.work)) != 0) {
+        if (status == STATUS_OK && shard_any_database(shard_work_databases(&o.work)) != 0) {
             status = STATUS_CORRUPT;
         }
     }
@@ -312,7 +318,7 @@ static bool each_used(struct shard *s, struct bytes outcomes, command_key_fn fn,
 static bool each_in_work(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
 {
     struct txn_work work;
-    return txn_work_read(argument, &work) != STATUS_OK || shard_each_work_key(s, &work, fn, ctx);
+    return txn_work_open(argument, &work) != STATUS_OK || shard_each_work_key(s, &work, fn, ctx);
 }
 
 static bool each_looked_at(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
@@ -373,14 +379,21 @@ static void add_databases(const struct command *command,
     }
 }
 
-struct shard_databases shard_work_databases(struct shard *s, const struct txn_work *work)
+struct shard_databases shard_work_databases(const struct txn_work *work)
 {
     struct shard_databases databases = {0};
+    struct entry_reader reader;
+    struct entry_command c;
     if ((work->flags & TXN_IS_EFFECTS) != 0 && (work->flags & TXN_IS_LARGE) != 0) {
         databases.written = flushed_by(work->body);
     }
-    for (struct body b = body_of(work); body_try_next(s, &b);) {
-        add_databases(b.c.command, b.c.head.database, &databases);
+    entry_reader_of(work->body, &reader);
+    for (uint32_t i = 0; i < work->command_count && entry_skip(&reader, &c) == STATUS_OK; i++) {
+        const struct command *command = command_by_id(c.id);
+        if (command == NULL || c.database >= LIMIT_DATABASES) {
+            break; /* Prefetch asks before shard_txn_check has validated the body. */
+        }
+        add_databases(command, c.database, &databases);
     }
     return databases;
 }
@@ -391,8 +404,8 @@ struct shard_databases shard_databases(struct shard *s, const struct shard_comma
     struct txn_work work;
     if (c->command->argument != ARGUMENT_WORK) {
         add_databases(c->command, c->head.database, &databases);
-    } else if (txn_work_read(s->args.list[1], &work) == STATUS_OK) {
-        databases = shard_work_databases(s, &work);
+    } else if (txn_work_open(s->args.list[1], &work) == STATUS_OK) {
+        databases = shard_work_databases(&work);
     }
     return databases;
 }

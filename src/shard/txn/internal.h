@@ -40,7 +40,7 @@ MUST_CHECK enum status shard_txn_check(struct shard *s,
 static inline struct txn_work shard_work_in(struct bytes argument)
 {
     struct txn_work work;
-    enum status status = txn_work_read(argument, &work);
+    enum status status = txn_work_open(argument, &work);
     ensure(status == STATUS_OK);
     return work;
 }
@@ -86,12 +86,23 @@ bool shard_each_work_key(struct shard *s,
                          void *ctx);
 /* Visits keys that txn_key_append has written. */
 bool shard_each_listed_key(struct shard *s, struct bytes keys, command_key_fn fn, void *ctx);
-struct shard_databases shard_work_databases(struct shard *s, const struct txn_work *work);
+struct shard_databases shard_work_databases(const struct txn_work *work);
 
 /* Decodes the SCAN in a TXNREAD, with its arguments into s->body_args. */
 MUST_CHECK enum status shard_read_scan(struct shard *s,
                                        const struct txn_look *look,
                                        struct shard_command *out);
+
+/* ---- vote_locks.c ---------------------------------------------------------------------------- */
+
+/*
+ * Appends one lock per key, in the strongest mode needed (TXN-3). Returns the number of locks, and
+ * the bit mask of the databases in which the work names a key.
+ */
+uint32_t shard_collect_locks(struct shard *s,
+                             const struct txn_work *work,
+                             struct buf *out,
+                             uint32_t *out_databases);
 
 /* ---- votes.c --------------------------------------------------------------------------------- */
 

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "shard/txn/internal.h"
+#include "shard/txn/key_locks.h"
 
 /* Requests beyond these limits are refused, except that a single write may have any size. */
 #define LOCK_QUEUE_WRITES_MAX 4096u
@@ -66,7 +67,7 @@ void lock_queue_update(struct shard *s)
     struct lock_queue *h = &s->lock_queue;
     ensure_slow((h->write_count == 0) == list_is_empty(&h->writes));
     ensure_slow((h->read_count == 0) == list_is_empty(&h->reads));
-    ensure(h->tail_count > 0 || h->tail.count == 0);
+    ensure(h->tail_count > 0 || (h->tail.count == 0 && h->deferred == NULL));
     h->is_needed = h->is_inheriting || h->tail_count > 0 || h->write_count > 0 ||
                    h->reserved.names.count > 0 || s->script_queue.held.count > 0 ||
                    participant_prepared_count(s->state.participant) > 0;
@@ -148,7 +149,7 @@ static bool take_reservation(struct shard *s, const struct entry_command *c)
     struct reserving r = {.shard = s, .node = c->request.node};
     struct txn_work work;
     if (s->lock_queue.reserved.names.count > 0 &&
-        txn_work_read(s->args.list[1], &work) == STATUS_OK &&
+        txn_work_open(s->args.list[1], &work) == STATUS_OK &&
         (work.flags & TXN_HAS_RESERVED) != 0) {
         (void)shard_each_work_key(s, &work, release_key, &r);
     }
@@ -157,25 +158,30 @@ static bool take_reservation(struct shard *s, const struct entry_command *c)
 
 /* ---- PREPAREs in flight ---------------------------------------------------------------------- */
 
-struct expecting {
-    struct shard *shard;
-    struct proposal *proposal;
-};
-
-static void expect_name(const struct expecting *e, struct bytes name)
+/* Enters the deferred names into the tail, and returns it. Call it before any lookup. */
+static const struct omap *index_tail(struct lock_queue *h)
 {
-    struct proposal *p = e->proposal;
+    struct proposal *p = h->deferred;
+    if (p == NULL) {
+        return &h->tail;
+    }
+    struct decoder names = decoder_of(buf_bytes(&p->lock_names));
     struct blob *number = blob_create(sizeof(uint64_t));
     put_u64_le(number->data, p->number);
-    omap_put(&e->shard->lock_queue.tail, name, number);
-    buf_append_sized(&p->lock_names, name);
+    (void)decode_bytes(&names, h->deferred_at);
+    while (names.rest.size > 0) {
+        omap_put(&h->tail, decode_sized(&names), blob_ref(number));
+    }
+    blob_unref(number);
+    h->deferred = NULL;
+    return &h->tail;
 }
 
 static bool expect_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
-    const struct expecting *e = ctx;
+    struct lock_queue *h = ctx;
     (void)is_written;
-    expect_name(e, key_name(&e->shard->lock_queue.name, database, key));
+    buf_append_sized(&h->deferred->lock_names, key_name(&h->name, database, key));
     return true;
 }
 
@@ -203,7 +209,7 @@ static unsigned flags_of(const struct shard *s, const struct command *command)
 {
     struct txn_work work;
     bool is_prepare =
-        command->id == COMMAND_ID_TXNPREPARE && txn_work_read(s->args.list[1], &work) == STATUS_OK;
+        command->id == COMMAND_ID_TXNPREPARE && txn_work_open(s->args.list[1], &work) == STATUS_OK;
     return is_prepare ? work.flags : 0;
 }
 
@@ -222,7 +228,7 @@ static bool would_overtake(struct shard *s, const struct shard_command *c, uint3
 
 bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_command *c)
 {
-    struct expecting e = {.shard = s, .proposal = p};
+    struct lock_queue *h = &s->lock_queue;
     uint32_t databases = shard_any_database(shard_databases(s, c));
     /* The writes that a piece would give way to may be waiting for its own transaction (PIECE-2).
      */
@@ -233,13 +239,21 @@ bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_c
     if (p->prepare_count++ == 0) {
         buf_init(&p->lock_names, SIZE_MAX / 2);
     }
-    s->lock_queue.tail_count++;
-    s->lock_queue.is_needed = true;
-    (void)shard_each_key(s, c, expect_key, &e);
+    if (h->deferred != p) {
+        (void)index_tail(h);
+        h->deferred = p;
+        h->deferred_at = p->lock_names.size;
+    }
+    h->tail_count++;
+    h->is_needed = true;
+    (void)shard_each_key(s, c, expect_key, h);
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         if ((databases & 1u << i) != 0) {
-            expect_name(&e, database_name(&s->lock_queue, i));
+            buf_append_sized(&p->lock_names, database_name(h, i));
         }
+    }
+    if (p->lock_names.size - h->deferred_at > KEY_LOCKS_DEFERRED_BYTES) {
+        (void)index_tail(h);
     }
     return true;
 }
@@ -250,6 +264,10 @@ void lock_queue_settle(struct shard *s, struct proposal *p)
     struct decoder names = decoder_of(buf_bytes(&p->lock_names));
     if (p->prepare_count == 0) {
         return;
+    }
+    if (h->deferred == p) {
+        names.rest.size = h->deferred_at;
+        h->deferred = NULL;
     }
     while (names.rest.size > 0) {
         struct bytes name = decode_sized(&names);
@@ -284,7 +302,7 @@ bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key)
     if (shard_has_lock(s, database, key)) {
         return true;
     }
-    return (h->tail_count > 0 && (omap_has(&h->tail, database_name(h, database)) ||
+    return (h->tail_count > 0 && (omap_has(index_tail(h), database_name(h, database)) ||
                                   omap_has(&h->tail, key_name(&h->name, database, key)))) ||
            (h->reserved.names.count > 0 &&
             omap_has(&h->reserved.names, key_name(&h->name, database, key)));
@@ -309,8 +327,9 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
 static bool are_databases_free(struct shard *s, uint32_t databases)
 {
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        if ((databases & 1u << i) != 0 && (participant_has_locks(s->state.participant, i) ||
-                                           has_any_of(&s->lock_queue, &s->lock_queue.tail, i))) {
+        if ((databases & 1u << i) != 0 &&
+            (participant_has_locks(s->state.participant, i) ||
+             has_any_of(&s->lock_queue, index_tail(&s->lock_queue), i))) {
             return false;
         }
     }

@@ -16,6 +16,9 @@ struct lock_queue {
     uint64_t write_bytes;
     /* Maps each key that an unapplied PREPARE may lock to the number of the last such proposal. */
     struct omap tail;
+    /* This proposal's lock names, from that offset on, enter `tail` only if somebody asks. */
+    struct proposal *deferred;
+    size_t deferred_at;
     uint32_t tail_count; /* number of unapplied PREPAREs; `tail` is empty without any */
     bool is_inheriting;  /* Entries of an earlier leader are not applied yet. */
     bool is_needed;      /* Keys must be checked: locks exist or are coming, or writes wait. */

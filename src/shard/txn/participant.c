@@ -13,15 +13,12 @@
 #include "base/omap.h"
 #include "keyspace/effects.h"
 #include "shard/client_sessions.h"
+#include "shard/txn/key_locks.h"
 
 #define ROW_KEY_BYTES 16u
 #define PIECE_KEY_BYTES (ROW_KEY_BYTES + 8u) /* the row key of the head, then the own sequence */
 #define WATERMARK_ROW_BYTES 8u
 #define NODE_ROW_BYTES 8u
-/* In the lock map, a whole database is named by its number with this bit set, and no key. */
-#define LOCK_OF_DATABASE 0x80u
-/* A lock holder is stored as the key of its row and one byte that is 1 for an exclusive lock. */
-#define HOLDER_BYTES (ROW_KEY_BYTES + 1u)
 
 struct node_row {
     uint32_t closed; /* Start numbers up to this one get no new yes vote. */
@@ -32,13 +29,10 @@ struct participant {
     struct omap rows;
     struct omap unsaved;     /* changed row keys → `fresh` if never saved, else NULL */
     struct blob *fresh;      /* empty marker value */
-    struct omap locks;       /* database, key → holders; never ordered */
+    struct key_locks *locks; /* borrows from the prepared records in `rows` */
     struct omap prepared;    /* row keys of the prepared transactions; no values */
     struct omap pieces;      /* the prepared pieces, by their heads; no values */
-    struct buf *lock_key;    /* scratch */
     uint64_t prepared_bytes; /* total size of the prepared records */
-    uint32_t database_locks[DATABASE_COUNT];
-    uint32_t whole_databases; /* bit mask of the databases locked as a whole */
 };
 
 /* ---- rows ------------------------------------------------------------------------------------ */
@@ -127,7 +121,7 @@ static bool is_record(const struct txn_id *id)
 static struct txn_record record_of(struct bytes value)
 {
     struct txn_record record;
-    enum status status = txn_record_decode(value, &record);
+    enum status status = txn_record_open(value, &record);
     ensure(status == STATUS_OK);
     return record;
 }
@@ -165,91 +159,12 @@ static void node_put(struct participant *p, uint32_t node, uint32_t closed, uint
 
 /* ---- locks ----------------------------------------------------------------------------------- */
 
-static struct bytes lock_key(struct buf *scratch, const struct txn_lock *l)
-{
-    uint8_t first = (uint8_t)(l->database | (l->is_database ? LOCK_OF_DATABASE : 0u));
-    buf_clear(scratch, SIZE_MAX);
-    buf_append(scratch, &first, 1);
-    buf_append_bytes(scratch, l->key);
-    return buf_bytes(scratch);
-}
-
-/* Returns the holders of exactly this lock, HOLDER_BYTES each, or nothing if it is free. */
-static struct bytes holders_of(const struct participant *p, const struct txn_lock *l)
-{
-    struct omap_item item;
-    bool is_locked = omap_get(&p->locks, lock_key(p->lock_key, l), &item);
-    return is_locked ? blob_bytes(item.value) : (struct bytes){0};
-}
-
-static struct bytes holder_of_database(const struct participant *p, uint8_t database)
+static bool find_database_holder(const struct participant *p,
+                                 uint8_t database,
+                                 struct key_holder *out_holder)
 {
     struct txn_lock all = {.database = database, .is_database = true};
-    bool is_locked = (p->whole_databases & 1u << database) != 0;
-    return is_locked ? holders_of(p, &all) : (struct bytes){0};
-}
-
-static bool is_exclusive(struct bytes holders)
-{
-    return holders.size > 0 && holders.data[ROW_KEY_BYTES] == 1;
-}
-
-/* An exclusive holder stands first. Only a head shares such a lock, with its own piece. */
-static void lock(struct participant *p, const struct txn_id *id, const struct txn_lock *l)
-{
-    struct bytes before = holders_of(p, l);
-    ensure(before.size == 0 || l->is_database || (!l->is_exclusive && !is_exclusive(before)));
-    struct blob *after = blob_create(before.size + HOLDER_BYTES);
-    uint8_t *added = after->data + (l->is_exclusive ? 0 : before.size);
-    if (before.size > 0) {
-        memcpy(after->data + (l->is_exclusive ? HOLDER_BYTES : 0), before.data, before.size);
-    }
-    (void)row_key(id, added);
-    added[ROW_KEY_BYTES] = l->is_exclusive ? 1 : 0;
-    omap_put_later(&p->locks, lock_key(p->lock_key, l), after);
-    p->database_locks[l->database]++;
-    p->whole_databases |= l->is_database ? 1u << l->database : 0;
-}
-
-static void unlock(struct participant *p, const struct txn_id *id, const struct txn_lock *l)
-{
-    uint8_t own[ROW_KEY_BYTES];
-    struct bytes before = holders_of(p, l);
-    (void)row_key(id, own);
-    p->database_locks[l->database]--;
-    if (before.size == HOLDER_BYTES) {
-        p->whole_databases &= l->is_database ? ~(1u << l->database) : ~0u;
-        ensure(memcmp(before.data, own, sizeof own) == 0);
-        omap_remove(&p->locks, lock_key(p->lock_key, l));
-        return;
-    }
-    ensure(before.size > HOLDER_BYTES);
-    struct blob *after = blob_create(before.size - HOLDER_BYTES);
-    size_t size = 0;
-    for (size_t i = 0; i < before.size; i += HOLDER_BYTES) {
-        if (memcmp(before.data + i, own, sizeof own) != 0) {
-            ensure(size < after->size); /* The transaction must be among the holders. */
-            memcpy(after->data + size, before.data + i, HOLDER_BYTES);
-            size += HOLDER_BYTES;
-        }
-    }
-    omap_put_later(&p->locks, lock_key(p->lock_key, l), after);
-}
-
-static void each_lock(struct participant *p,
-                      const struct txn_id *id,
-                      const struct txn_record *record,
-                      void (*fn)(struct participant *,
-                                 const struct txn_id *,
-                                 const struct txn_lock *))
-{
-    struct bytes locks = record->locks;
-    for (uint32_t i = 0; i < record->lock_count; i++) {
-        struct txn_lock l;
-        enum status status = txn_lock_take(&locks, &l);
-        ensure(status == STATUS_OK);
-        fn(p, id, &l);
-    }
+    return key_locks_find(p->locks, &all, out_holder);
 }
 
 /* Takes the transaction's locks and registers it as prepared. */
@@ -259,7 +174,7 @@ static void take_locks(struct participant *p,
 {
     uint8_t key[PIECE_KEY_BYTES];
     struct txn_id head = txn_head_of(id, record->piece);
-    each_lock(p, id, record, lock);
+    key_locks_grant(p->locks, id, record->locks);
     if (record->piece > 0) {
         omap_put(&p->pieces, piece_key(&head, id->sequence, key), NULL);
     }
@@ -274,7 +189,7 @@ static void give_locks_back(struct participant *p,
 {
     uint8_t key[PIECE_KEY_BYTES];
     struct txn_id head = txn_head_of(id, record->piece);
-    each_lock(p, id, record, unlock);
+    key_locks_release(p->locks, id, record->locks);
     omap_remove(&p->pieces, piece_key(&head, id->sequence, key));
     omap_remove(&p->prepared, row_key(id, key));
     p->prepared_bytes -= txn_record_size(record);
@@ -289,9 +204,9 @@ static bool conflicts(const struct participant *p, const struct txn_lock *l, boo
     if (l->is_database) {
         return !is_own && participant_has_locks(p, l->database);
     }
-    struct bytes holders = holders_of(p, l);
-    return (!is_own && holder_of_database(p, l->database).size > 0) ||
-           (holders.size > 0 && (l->is_exclusive || is_exclusive(holders)));
+    struct key_holder holder;
+    return (!is_own && find_database_holder(p, l->database, &holder)) ||
+           (key_locks_find(p->locks, l, &holder) && (l->is_exclusive || holder.is_exclusive));
 }
 
 bool participant_conflicts(const struct participant *p,
@@ -299,7 +214,7 @@ bool participant_conflicts(const struct participant *p,
                            uint32_t lock_count,
                            uint32_t own_databases)
 {
-    for (uint32_t i = 0; i < lock_count; i++) {
+    for (uint32_t i = 0; i < lock_count && p->prepared.count > 0; i++) {
         struct txn_lock l;
         enum status status = txn_lock_take(&locks, &l);
         ensure(status == STATUS_OK);
@@ -317,22 +232,19 @@ bool participant_find_lock(const struct participant *p,
                            bool *out_is_exclusive)
 {
     struct txn_lock of_key = {.database = database, .key = key};
-    struct bytes holders = holders_of(p, &of_key);
-    struct bytes of_database = holder_of_database(p, database);
-    if (holders.size == 0 || is_exclusive(of_database)) {
-        holders = of_database;
-    }
-    if (holders.size == 0) {
+    struct key_holder holder = {0};
+    bool is_locked = find_database_holder(p, database, &holder);
+    if (!holder.is_exclusive && !key_locks_find(p->locks, &of_key, &holder) && !is_locked) {
         return false;
     }
-    *out_id = row_id(bytes_of(holders.data, ROW_KEY_BYTES));
-    *out_is_exclusive = is_exclusive(holders);
+    *out_id = holder.id;
+    *out_is_exclusive = holder.is_exclusive;
     return true;
 }
 
 bool participant_has_locks(const struct participant *p, uint8_t database)
 {
-    return p->database_locks[database] > 0;
+    return key_locks_has_any(p->locks, database);
 }
 
 /* ---- votes ----------------------------------------------------------------------------------- */
@@ -465,14 +377,13 @@ static struct bytes kept_reply(struct bytes reply)
 void participant_settle(struct participant *p, const struct txn_id *id, bool is_commit)
 {
     struct txn_record prepared;
-    if (participant_state(p, id) == TXN_STATE_NONE) {
-        ensure(!is_commit);
+    if (!participant_find(p, id, &prepared)) {
+        ensure(!is_commit && participant_state(p, id) == TXN_STATE_NONE);
         reached("participant: abort before the vote");
         put_tombstone(p, id);
         return;
     }
-    bool is_there = participant_find(p, id, &prepared);
-    ensure(is_there && prepared.state == TXN_STATE_YES);
+    ensure(prepared.state == TXN_STATE_YES);
     give_locks_back(p, id, &prepared);
     struct txn_record record = {
         .state = is_commit ? TXN_STATE_COMMITTED : TXN_STATE_ABORTED,
@@ -505,12 +416,12 @@ uint32_t participant_own_databases(const struct participant *p, const struct txn
 {
     uint32_t databases = 0;
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        struct bytes holders = holder_of_database(p, i);
+        struct key_holder holder;
         uint8_t key[PIECE_KEY_BYTES];
-        if (holders.size == 0) {
+        if (!find_database_holder(p, i, &holder)) {
             continue;
         }
-        struct txn_id id = row_id(bytes_of(holders.data, ROW_KEY_BYTES));
+        struct txn_id id = holder.id;
         bool is_own = id.node == head->node && id.start_number == head->start_number &&
                       omap_has(&p->pieces, piece_key(head, id.sequence, key));
         databases |= is_own ? 1u << i : 0;
@@ -547,7 +458,7 @@ bool participant_raise(struct participant *p,
 {
     ensure(start_number > 0 && watermark <= TXN_SEQUENCE_MAX);
     uint64_t before = watermark_of(p, node, start_number);
-    if (start_number <= node_get(p, node).ended || watermark <= before) {
+    if (watermark <= before || start_number <= node_get(p, node).ended) {
         return true;
     }
     struct txn_id first = {.node = node, .start_number = start_number, .sequence = before + 1};
@@ -711,8 +622,10 @@ enum status participant_load(struct participant *p, const struct txn_id *id, str
     if (status != STATUS_OK) {
         return status;
     }
-    omap_put(&p->rows, row_key(id, key), blob_copy(value));
+    struct blob *row = blob_copy(value);
+    omap_put(&p->rows, row_key(id, key), row);
     if (record.state == TXN_STATE_YES) {
+        record = record_of(blob_bytes(row)); /* The locks must outlive `value`. */
         take_locks(p, id, &record);
     }
     return STATUS_OK;
@@ -726,11 +639,9 @@ struct participant *participant_create(void)
     omap_init(&p->rows);
     omap_init(&p->unsaved);
     p->fresh = blob_create(0);
-    omap_init(&p->locks);
+    p->locks = key_locks_create();
     omap_init(&p->prepared);
     omap_init(&p->pieces);
-    p->lock_key = mem_alloc(sizeof *p->lock_key);
-    buf_init(p->lock_key, 1 + LIMIT_KEY_BYTES);
     return p;
 }
 
@@ -742,11 +653,9 @@ void participant_destroy(struct participant *p)
     omap_deinit(&p->rows);
     omap_deinit(&p->unsaved);
     blob_unref(p->fresh);
-    omap_deinit(&p->locks);
+    key_locks_destroy(p->locks);
     omap_deinit(&p->prepared);
     omap_deinit(&p->pieces);
-    buf_deinit(p->lock_key);
-    mem_free(p->lock_key);
     mem_free(p);
 }
 
@@ -757,8 +666,8 @@ uint64_t participant_rows(const struct participant *p)
 
 uint64_t participant_memory(const struct participant *p)
 {
-    return sizeof *p + omap_memory(&p->rows) + omap_memory(&p->unsaved) + omap_memory(&p->locks) +
-           omap_memory(&p->prepared) + omap_memory(&p->pieces);
+    return sizeof *p + omap_memory(&p->rows) + omap_memory(&p->unsaved) +
+           key_locks_memory(p->locks) + omap_memory(&p->prepared) + omap_memory(&p->pieces);
 }
 
 uint64_t participant_hash(const struct participant *p)

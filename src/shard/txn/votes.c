@@ -228,76 +228,7 @@ enum status shard_exec_apply(struct shard *s, const struct command_call *call)
     return run_exec(s, &work, is_heavy, call->seed, call->reply);
 }
 
-/* ---- locks of a vote ------------------------------------------------------------------------- */
-
-/* Collects a vote's locks. `map` is keyed by database and key; a value marks an exclusive lock. */
-struct locks {
-    struct omap map;
-    struct buf name;
-    uint32_t databases; /* bit mask of the locked databases, whose keys need no locks */
-    uint32_t exclusive; /* the subset of `databases` that is locked exclusively */
-};
-
-static bool add_lock(void *ctx, uint8_t database, struct bytes key, bool is_written)
-{
-    struct locks *l = ctx;
-    struct omap_item item;
-    if ((l->databases & 1u << database) != 0) {
-        l->exclusive |= is_written ? 1u << database : 0;
-        return true;
-    }
-    struct bytes name = key_name(&l->name, database, key);
-    bool is_there = omap_get(&l->map, name, &item);
-    if (!is_there || (is_written && item.value == NULL)) {
-        omap_put(&l->map, name, is_written ? blob_create(0) : NULL);
-    }
-    return true;
-}
-
-static uint32_t append_database_locks(const struct locks *l, struct buf *out)
-{
-    uint32_t count = 0;
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        if ((l->databases & 1u << i) != 0) {
-            struct txn_lock lock = {
-                .database = i,
-                .is_exclusive = (l->exclusive & 1u << i) != 0,
-                .is_database = true,
-            };
-            txn_lock_append(out, &lock);
-            count++;
-        }
-    }
-    return count;
-}
-
-/* Appends one lock per key, in the strongest mode needed (TXN-3). Returns the number of locks. */
-static uint32_t collect_locks(struct shard *s, const struct txn_work *work, struct buf *out)
-{
-    struct shard_databases databases = shard_work_databases(s, work);
-    struct locks l = {
-        .databases = shard_any_database(databases),
-        .exclusive = databases.written,
-    };
-    const struct omap_node *at = NULL;
-    struct omap_item item;
-    omap_init(&l.map);
-    buf_init(&l.name, 1 + LIMIT_KEY_BYTES);
-    (void)shard_each_work_key(s, work, add_lock, &l);
-    uint32_t count = append_database_locks(&l, out);
-    while (omap_next(&l.map, &at, &item)) {
-        struct txn_lock lock = {
-            .database = item.key.data[0],
-            .is_exclusive = item.value != NULL,
-            .key = bytes_of(item.key.data + 1, item.key.size - 1),
-        };
-        txn_lock_append(out, &lock);
-        count++;
-    }
-    omap_deinit(&l.map);
-    buf_deinit(&l.name);
-    return count;
-}
+/* ---- locks ----------------------------------------------------------------------------------- */
 
 bool shard_has_lock(const void *shard, uint8_t database, struct bytes key)
 {
@@ -306,6 +237,17 @@ bool shard_has_lock(const void *shard, uint8_t database, struct bytes key)
     bool is_exclusive = false;
     return participant_prepared_count(s->state.participant) > 0 &&
            participant_find_lock(s->state.participant, database, key, &holder, &is_exclusive);
+}
+
+/* Returns true if a row in one of these databases has an expiry, whether past or not. */
+static bool has_expiries(const struct shard *s, uint32_t databases)
+{
+    for (uint8_t i = 0; databases >> i != 0; i++) {
+        if ((databases & 1u << i) != 0 && s->state.databases[i].expiring > 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /*
@@ -319,15 +261,13 @@ static enum status meets_locked_expiry(struct shard *s,
 {
     struct txn_lock lock;
     *out_meets = false;
-    while (locks.size > 0 && !*out_meets) {
-        enum status status = txn_lock_take(&locks, &lock);
-        ensure(status == STATUS_OK);
+    while (!*out_meets && txn_lock_next(&locks, &lock)) {
         if (lock.is_database || (own_databases & 1u << lock.database) != 0 ||
             !shard_has_lock(s, lock.database, lock.key)) {
             continue; /* A database lock conflicts with any other lock in it anyway. */
         }
         view_select(&s->apply.view.base, lock.database);
-        status = view_local_has_expired(&s->apply.view, lock.key, out_meets);
+        enum status status = view_local_has_expired(&s->apply.view, lock.key, out_meets);
         if (status != STATUS_OK) {
             return shard_apply_stopped(s);
         }
@@ -343,6 +283,7 @@ struct vote {
     struct buf locks;
     uint32_t lock_count;
     struct buf effects;
+    struct buf *reply; /* gets the answer when the vote is recorded */
     bool is_too_large; /* If set, no vote is recorded. */
 };
 
@@ -361,18 +302,19 @@ static void give(struct shard *s, struct vote *v, enum txn_state state, struct b
 {
     struct txn_record record = record_of(v, state, reply);
     participant_vote(s->state.participant, &v->work->id, &record);
+    answer_recorded(s, &v->work->id, v->reply);
 }
 
 static enum status record_yes(struct shard *s,
                               struct vote *v,
                               struct bytes effects,
-                              struct bytes reply)
+                              const struct exec *e)
 {
     /* Hashing a large body takes a step by itself, and should not happen twice. */
     if (!view_spend(&s->apply.view.base, v->work->body.size)) {
         return shard_apply_stopped(s);
     }
-    struct txn_record record = record_of(v, TXN_STATE_YES, reply);
+    struct txn_record record = record_of(v, TXN_STATE_YES, buf_bytes(&e->replies));
     record.piece = v->work->piece;
     record.time_ms = record.piece > 0 ? s->state.time_ms : record.time_ms; /* for TXNREAD */
     record.participant_count = v->work->participant_count;
@@ -387,6 +329,10 @@ static enum status record_yes(struct shard *s,
     shard_prepared_add(s, &v->work->id);
     shard_changes_prepare(s, v->work);
     participant_vote_row(s->state.participant, &v->work->id, row);
+    exec_answer(v->reply,
+                &(struct txn_answer){.state = TXN_STATE_YES,
+                                     .reply_count = e->reply_count,
+                                     .replies = record.reply});
     s->turn->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
     return STATUS_OK;
 }
@@ -406,7 +352,7 @@ static enum status give_yes(struct shard *s, struct vote *v, const struct exec *
         reached("shard: too much is prepared already");
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
     } else {
-        return record_yes(s, v, effects, buf_bytes(&e->replies));
+        return record_yes(s, v, effects, e);
     }
     return STATUS_OK;
 }
@@ -455,13 +401,16 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
     }
     bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
     uint32_t own = is_large ? participant_own_databases(s->state.participant, &head) : 0;
-    v->lock_count = collect_locks(s, v->work, &v->locks);
+    uint32_t databases = 0;
+    v->lock_count = shard_collect_locks(s, v->work, &v->locks, &databases);
     if (v->lock_count > SHARD_TXN_LOCKS) {
         v->is_too_large = true;
         return STATUS_OK;
     }
     shard_view_begin(s, &s->apply.view, 0);
-    enum status status = meets_locked_expiry(s, buf_bytes(&v->locks), own, &meets);
+    bool may_expire = has_expiries(s, databases);
+    enum status status =
+        may_expire ? meets_locked_expiry(s, buf_bytes(&v->locks), own, &meets) : STATUS_OK;
     if (status != STATUS_OK) {
         return status;
     }
@@ -471,7 +420,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
         return STATUS_OK;
     }
-    if (!shard_txn_settle_keys(s, v->work, &is_heavy) ||
+    if ((may_expire && !shard_txn_settle_keys(s, v->work, &is_heavy)) ||
         !exec_compare(s, &s->apply.view, v->work, &differs, &is_watched)) {
         return shard_apply_stopped(s);
     }
@@ -487,7 +436,7 @@ static enum status vote(struct shard *s,
                         uint64_t seed,
                         struct buf *reply)
 {
-    struct vote v = {.work = work};
+    struct vote v = {.work = work, .reply = reply};
     if (!take_time(s, work->time_ms, reply)) {
         return STATUS_OK;
     }
@@ -503,8 +452,6 @@ static enum status vote(struct shard *s,
     if (status == STATUS_OK && v.is_too_large) {
         reached("shard: a transaction is too large for a vote");
         refuse_size(reply);
-    } else if (status == STATUS_OK) {
-        answer_recorded(s, &work->id, reply);
     }
     buf_deinit(&v.locks);
     buf_deinit(&v.effects);
@@ -566,8 +513,8 @@ struct bytes shard_commit_effects(const struct shard *s, struct bytes argument)
     if (txn_order_read(argument, &order) != STATUS_OK || order.id.sequence == 0) {
         return (struct bytes){0};
     }
-    bool is_of_piece = participant_state(s->state.participant, &order.id) != TXN_STATE_YES &&
-                       participant_next_piece(s->state.participant, &order.id, 0, &piece);
+    bool is_of_piece = participant_next_piece(s->state.participant, &order.id, 0, &piece) &&
+                       participant_state(s->state.participant, &order.id) != TXN_STATE_YES;
     bool is_there =
         participant_find(s->state.participant, is_of_piece ? &piece : &order.id, &record);
     return is_there ? record.effects : (struct bytes){0};

@@ -126,6 +126,30 @@ TEST(writes_wait_for_prepares_on_their_way)
     world_stop(&w);
 }
 
+TEST(writes_wait_for_the_prepares_of_every_proposal)
+{
+    struct shard_world w;
+    struct ask prepares[3];
+    struct ask a;
+    world_start(&w);
+    ask_prepare(&w, &prepares[0], 1, 0, "SET k 1");
+    world_turn(&w);
+    ask_prepare(&w, &prepares[1], 2, 0, "SET l 1");
+    ask(&w, &a, "INCR k");
+    CHECK_EQ(w.shard->lock_queue.write_count, 1u);
+    ask_prepare(&w, &prepares[2], 3, 0, "SET m 1"); /* Its proposal is now indexed in part. */
+    world_turn(&w);
+    world_apply_all(&w);
+    CHECK_EQ(w.shard->lock_queue.tail.count, 0u);
+    for (unsigned i = 0; i < 3; i++) {
+        check_answer(&prepares[i], TXN_STATE_YES, OK);
+        check_order(&w, COMMIT, i + 1, 0, TXN_STATE_COMMITTED);
+    }
+    world_settle(&w);
+    check_reply(&a, ":2\r\n");
+    world_stop(&w);
+}
+
 /* A write that was proposed before it: the vote finds what it left. */
 TEST(writes_before_a_prepare_go)
 {

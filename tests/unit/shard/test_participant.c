@@ -6,6 +6,7 @@
 #include "base/omap.h"
 #include "base/prng.h"
 #include "harness.h"
+#include "shard/txn/key_locks.h"
 #include "shard/txn/participant.h"
 
 static const uint8_t groups[] = {1, 0, 2, 0};
@@ -57,6 +58,46 @@ static bool conflicts(const struct participant *p, const char *key, bool is_excl
 static enum txn_state state(const struct participant *p, struct txn_id id)
 {
     return participant_state(p, &id);
+}
+
+TEST(locks_that_nobody_has_asked_for_hold)
+{
+    for (uint64_t ended = 1; ended <= 3; ended++) {
+        struct participant *p = participant_create();
+        struct txn_id id = id_of(1, ended);
+        prepare(p, id_of(1, 1), "!a shared");
+        prepare(p, id_of(1, 2), "!b");
+        prepare(p, id_of(1, 3), "!c shared");
+        participant_settle(p, &id, true);
+        CHECK_EQ(conflicts(p, "a", false), ended != 1);
+        CHECK_EQ(conflicts(p, "b", false), ended != 2);
+        CHECK_EQ(conflicts(p, "c", false), ended != 3);
+        CHECK(conflicts(p, "shared", true));
+        participant_destroy(p);
+    }
+}
+
+TEST(large_locks_are_indexed_at_once)
+{
+    static const uint8_t key[KEY_LOCKS_DEFERRED_BYTES];
+    for (size_t beyond = 0; beyond < 2; beyond++) {
+        struct key_locks *k = key_locks_create();
+        uint64_t empty = key_locks_memory(k);
+        struct txn_id id = id_of(1, 1);
+        struct txn_lock lock = {.key = bytes_of(key, sizeof key - 8 + beyond)};
+        struct key_holder holder;
+        struct buf locks;
+        buf_init(&locks, 2 * sizeof key);
+        txn_lock_append(&locks, &lock);
+        CHECK_EQ(locks.size, KEY_LOCKS_DEFERRED_BYTES + beyond);
+        key_locks_grant(k, &id, buf_bytes(&locks));
+        CHECK_EQ(key_locks_memory(k) > empty, beyond == 1);
+        CHECK(key_locks_find(k, &lock, &holder));
+        key_locks_release(k, &id, buf_bytes(&locks));
+        CHECK_EQ(key_locks_memory(k), empty);
+        buf_deinit(&locks);
+        key_locks_destroy(k);
+    }
 }
 
 TEST(locks_last_until_the_outcome)

@@ -329,6 +329,8 @@ TEST(expiry_waits_for_locks)
     check_reply(&get, NULL);
     CHECK_EQ(w.replica.index_last, entries);
     check_command(&w, "SET other v", OK); /* group time passes it */
+    /* No write waits yet, so only the expiry can cause this conflict. */
+    check_prepare(&w, 3, "GET k", TXN_STATE_NO_CONFLICT, "");
     ask(&w, &set, "SET k new");
     world_settle(&w);
     check_reply(&set, NULL);
@@ -764,5 +766,15 @@ TEST(prepared_are_told_to_the_leader)
     check_order(&w, COMMIT, 1, 0, TXN_STATE_COMMITTED);
     shard_each_prepared(w.shard, see, &seen);
     CHECK_EQ(seen.count, 2u);
+    world_stop(&w);
+}
+
+TEST(a_repeated_key_gets_its_strongest_lock)
+{
+    struct shard_world w;
+    world_start(&w);
+    check_prepare(&w, 1, "GET k;GET a;SET k 1;EXISTS k a", TXN_STATE_YES, NIL NIL OK ":1\r\n");
+    check_prepare(&w, 2, "GET k", TXN_STATE_NO_CONFLICT, "");
+    check_prepare(&w, 3, "GET a", TXN_STATE_YES, NIL);
     world_stop(&w);
 }
