@@ -226,6 +226,20 @@ TEST(reservations_end_although_the_run_does_not)
     finish();
 }
 
+/* No key has changed, so all groups say yes to the vote that ends the reservations. */
+TEST(a_run_that_has_lost_an_answer_is_repeated)
+{
+    start();
+    eval("return redis.call('incr', 'b') > 1 and redis.call('incr', 'd')");
+    step_until(COMMAND_ID_TXNPREPARE, 1);
+    overtake("SET b 1");
+    step_until(COMMAND_ID_ROWS, 4);
+    first_away(&world)->is_answer_lost = true;
+    CHECK_TEXT(await(), "1");
+    CHECK_TEXT(say("GET b;GET d"), "2 1");
+    finish();
+}
+
 TEST(a_gateway_may_stop_while_a_script_waits)
 {
     start();
