@@ -129,6 +129,7 @@ bench: setup-bench build
 	@bench/run
 	@bench/run transactions
 	@bench/run groups
+	@bench/run bull
 	@bench/run goals
 	@bench/run collections
 	@bench/run scripts
