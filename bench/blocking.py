@@ -4,8 +4,8 @@
     bench/run blocking [--seconds 4] [--repeats 3] [--only TEXT]
 
 A hand-over lasts from sending LPUSH until a client that was waiting has the element. The SET beside
-it is timed by the same loop. The last lines name what is missed. A whole run is saved in
-build/bench-results.
+it is timed by the same loop. `--only "four lists"` compares 16 groups with one. The last lines name
+what is missed. A whole run is saved in build/bench-results.
 """
 
 import argparse
@@ -21,6 +21,7 @@ from contextlib import ExitStack
 from goals import VALUE, AnyCell, Client, Goal, Load, Loaded, request
 from large_objects import Report, compare, running
 from lib import FOLDER, RUN_SECONDS_MAX, Dougong, Figures, Server, System, run_bench
+from priorities import compare_groups
 from run import Redis
 
 WAITERS = 1000
@@ -206,6 +207,8 @@ def measure(options: argparse.Namespace) -> list[str]:
             assert isinstance(dougong, Dougong)
             more_lines, more_missed = idle(dougong, options.seconds * options.repeats)
         lines, missed = lines + more_lines, missed + more_missed
+    more_lines, more_missed = compare_groups(options)
+    lines, missed = lines + more_lines, missed + more_missed
     return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
 
 
