@@ -265,10 +265,35 @@ static void check_pop(const struct handouts *h, const struct weather *weather, c
     }
 }
 
+/* ---- a pop takes from the first key that has elements ---------------------------------------- */
+
+/* The pop has happened after both it and the push of its element were sent. */
+static void check_priority(const struct handouts *h, const struct stay *taken)
+{
+    if (taken->taker == NOBODY || taken->giver == NOBODY) {
+        return;
+    }
+    const struct call *c = call_at(h, taken->taker);
+    uint64_t pushed_us = call_at(h, taken->giver)->sent_us;
+    uint64_t from_us = pushed_us > c->sent_us ? pushed_us : c->sent_us;
+    for (unsigned i = 0; i < c->key_count && c->keys[i] != taken->key; i++) {
+        for (uint32_t element = 0; element < element_count(h); element++) {
+            const struct stay *stay = stay_in(h, element, c->keys[i]);
+            if (stay != NULL && is_given(h, stay) && stay->taker != NOBODY &&
+                call_at(h, stay->giver)->ended_us < from_us &&
+                c->ended_us < call_at(h, stay->taker)->sent_us) {
+                fail(h, c->number, "pops from a later key in spite of", element);
+            }
+        }
+    }
+}
+
 void handouts_check(const struct handouts *h, const struct weather *weather)
 {
     for (uint32_t i = 0; i < element_count(h); i++) {
         check_element(h, weather, i);
+        check_priority(h, &element_at(h, i)->stays[0]);
+        check_priority(h, &element_at(h, i)->stays[1]);
     }
     for (uint32_t i = 0; i < call_count(h); i++) {
         if (call_is_pop(call_at(h, i))) {
