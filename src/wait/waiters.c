@@ -119,6 +119,26 @@ void waiters_forget_node(struct waits *w, uint32_t node)
     }
 }
 
+/* The nearest leader answers first, but the waiter wants the first name that has something. */
+static void pass_notice_on(struct waits *w, struct waiter *waiter)
+{
+    const struct interest *interests = waiter->interests;
+    size_t first = waiter->first_noticed;
+    ensure(first < waiter->interest_count);
+    while (waiter->answered_count < first && interests[waiter->answered_count].ticket.term != 0) {
+        waiter->answered_count++;
+    }
+    if (waiter->answered_count >= first ||
+        interests[waiter->answered_count].group == interests[first].group) {
+        deadlines_remove(&w->delays, &waiter->delay);
+        waiter->noticed(waiter);
+    } else if (!waiter->delay.is_set) {
+        uint64_t due_us = env_now_us(w->options.env) + (uint64_t)WAIT_EARLIER_MS * MS_US;
+        deadlines_set(&w->delays, &waiter->delay, due_us, interests[0].id);
+        waits_wake_at(w, due_us);
+    }
+}
+
 void waiters_hear_answer(struct waits *w, uint32_t node, const struct wait_record *record)
 {
     struct interest *interest = omap_get_pointer(&w->interests, id_key(&record->id));
@@ -130,9 +150,14 @@ void waiters_hear_answer(struct waits *w, uint32_t node, const struct wait_recor
         interest->ticket = record->ticket;
         interest->waiter->asleep_count += record->type == WAIT_TICKET ? 1 : 0;
     }
+    struct waiter *waiter = interest->waiter;
+    size_t index = (size_t)(interest - waiter->interests);
     if (record->type == WAIT_NOTICE) {
         interest->is_noticed = true;
-        interest->waiter->noticed(interest->waiter);
+        waiter->first_noticed = index < waiter->first_noticed ? index : waiter->first_noticed;
+    }
+    if (record->type == WAIT_NOTICE || waiter->delay.is_set) {
+        pass_notice_on(w, waiter);
     }
 }
 
@@ -157,6 +182,9 @@ bool waits_begin(struct waits *w,
     waiter->interests = mem_alloc(name_count * sizeof waiter->interests[0] + bytes);
     waiter->interest_count = name_count;
     waiter->asleep_count = 0;
+    waiter->answered_count = 0;
+    waiter->first_noticed = name_count;
+    waiter->delay = (struct deadline){0};
     uint8_t *text = (uint8_t *)(waiter->interests + name_count);
     for (size_t i = 0; i < name_count; i++) {
         struct interest *interest = &waiter->interests[i];
@@ -183,6 +211,8 @@ bool waits_begin(struct waits *w,
 
 void waits_again(struct waits *w, struct waiter *waiter)
 {
+    deadlines_remove(&w->delays, &waiter->delay);
+    waiter->first_noticed = waiter->interest_count;
     for (size_t i = 0; i < waiter->interest_count; i++) {
         if (waiter->interests[i].is_noticed) {
             register_soon(w, &waiter->interests[i]);
@@ -193,6 +223,7 @@ void waits_again(struct waits *w, struct waiter *waiter)
 void waits_end(struct waits *w, struct waiter *waiter)
 {
     deadlines_remove(&w->deadlines, &waiter->deadline);
+    deadlines_remove(&w->delays, &waiter->delay);
     for (size_t i = 0; i < waiter->interest_count; i++) {
         struct interest *interest = &waiter->interests[i];
         const struct wait_route *route = &w->routes[interest->group];
@@ -231,16 +262,30 @@ uint64_t waits_count_timed(const struct waits *w)
     return w->deadlines.count;
 }
 
+/* Removes and returns a deadline that has passed, or else sets the timer for the next. */
+static struct deadline *take_due(struct waits *w, struct deadlines *set, uint64_t now_us)
+{
+    struct deadline *first = deadlines_first(set);
+    if (first == NULL) {
+        return NULL;
+    }
+    if (first->due_us > now_us) {
+        waits_wake_at(w, first->due_us);
+        return NULL;
+    }
+    deadlines_remove(set, first);
+    return first;
+}
+
 void waiters_tick(struct waits *w, uint64_t now_us)
 {
-    struct deadline *first = NULL;
-    while ((first = deadlines_first(&w->deadlines)) != NULL) {
-        if (first->due_us > now_us) {
-            waits_wake_at(w, first->due_us);
-            return;
-        }
-        struct waiter *waiter = container_of(first, struct waiter, deadline);
-        deadlines_remove(&w->deadlines, first);
+    struct deadline *due = NULL;
+    while ((due = take_due(w, &w->delays, now_us)) != NULL) {
+        struct waiter *waiter = container_of(due, struct waiter, delay);
+        waiter->noticed(waiter);
+    }
+    while ((due = take_due(w, &w->deadlines, now_us)) != NULL) {
+        struct waiter *waiter = container_of(due, struct waiter, deadline);
         waiter->timed_out(waiter);
     }
 }

@@ -16,13 +16,15 @@
 #define WAIT_PROMISE_MS 500u
 /* A new leader sends no notice for this long, unless all nodes have registered before (WAIT-4). */
 #define WAIT_GATHER_MS 200u
+/* A notice waits so long for the first answers about the waiter's earlier names. */
+#define WAIT_EARLIER_MS 50u
 
 /* A stock says what a leader has under a name. */
 struct wait_stock {
     uint64_t count;
     bool is_unknown;   /* Nothing is known yet, and waits_filled will be called. */
     bool is_wrong;     /* The name holds something that cannot be waited for. */
-    bool is_unsettled; /* A transaction that may have been answered has yet to change it. */
+    bool is_unsettled; /* It is locked, and the holder or a write behind it may change it. */
 };
 
 struct channels;
@@ -63,8 +65,11 @@ struct waiter {
     /* private */
     struct interest *interests;
     size_t interest_count;
-    size_t asleep_count; /* interests whose first answer was no notice */
+    size_t asleep_count;   /* interests whose first answer was no notice */
+    size_t answered_count; /* So many of the first interests have a ticket. */
+    size_t first_noticed;  /* the first with a notice since waits_again, or interest_count */
     struct deadline deadline;
+    struct deadline delay; /* It is set while a notice waits for WAIT_EARLIER_MS. */
 };
 
 /*
@@ -84,6 +89,12 @@ void waits_end(struct waits *w, struct waiter *waiter);
 static inline bool waiter_has_slept(const struct waiter *waiter)
 {
     return waiter->asleep_count == waiter->interest_count;
+}
+
+/* Returns the index of the first name with a notice since waits_again, or the number of names. */
+static inline size_t waiter_first_noticed(const struct waiter *waiter)
+{
+    return waiter->first_noticed;
 }
 
 /* Counts this node's waiters whose timeout is still to come. */

@@ -46,6 +46,7 @@ struct waits {
     struct list unsent_routes;
     struct omap interests;      /* id → struct interest */
     struct deadlines deadlines; /* of struct waiter */
+    struct deadlines delays;    /* of their notices */
     struct wait_load load;
     uint64_t id_last;
 

@@ -1,4 +1,4 @@
-/* Three nodes wait for one name of one group, on a network that the test moves by hand. */
+/* Three nodes wait for one name of group 1, on a network that the test moves by hand. */
 #include "base/codec.h"
 #include "base/mem.h"
 #include "fake_env.h"
@@ -150,7 +150,7 @@ static struct world *world_start(void)
             .env = &m->env.base,
             .stats = &w->stats,
             .node = node,
-            .group_count = 1,
+            .group_count = 2,
             .stock = on_stock,
             .channels = &m->channels,
             .owner = m,
@@ -246,6 +246,39 @@ TEST(each_thing_wakes_the_one_that_has_waited_longest)
     }
     CHECK_TEXT(happened(w), "");
     CHECK(!waits_has_queues(w->members[1].waits));
+    world_stop(w);
+}
+
+/* Group 2, which has the first name, has no leader yet. */
+static struct world *world_with_an_earlier_name(void)
+{
+    struct world *w = world_start();
+    struct waiter *waiter = prepare(w, 0, 1, 1);
+    struct wait_name names[] = {{2, bytes_of_text("urgent")}, {1, NAME}};
+    push(w, 1);
+    CHECK(waits_begin(waits_of(w, 0), waiter, names, 2, 0));
+    CHECK_TEXT(happened(w), "");
+    return w;
+}
+
+TEST(a_notice_waits_for_the_answers_about_earlier_names)
+{
+    struct world *w = world_with_an_earlier_name();
+    waits_set_term(w->members[2].waits, 2, 1);
+    CHECK_TEXT(happened(w), "0");
+    CHECK_EQ(waiter_first_noticed(&w->clients[0].waiter), 1);
+    pass(w, WAIT_EARLIER_MS);
+    CHECK_TEXT(happened(w), "");
+    world_stop(w);
+}
+
+TEST(a_notice_does_not_wait_for_them_for_long)
+{
+    struct world *w = world_with_an_earlier_name();
+    pass(w, WAIT_EARLIER_MS - 1);
+    CHECK_TEXT(happened(w), "");
+    pass(w, 1);
+    CHECK_TEXT(happened(w), "0");
     world_stop(w);
 }
 
@@ -471,7 +504,7 @@ TEST(no_part_of_a_malformed_message_is_used)
     struct wait_record bad[] = {good, good, good, good, good};
     struct buf message;
     bad[0].group = 0;
-    bad[1].group = 2;
+    bad[1].group = 3;
     bad[2].term = 0;
     bad[3].wanted = 0;
     bad[4].type = WAIT_NOTICE + 1;
