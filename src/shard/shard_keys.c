@@ -155,10 +155,10 @@ static enum status check_work(struct shard *s, const struct command *command, st
     if (status != STATUS_OK) {
         return status == STATUS_UNSUPPORTED ? status : STATUS_CORRUPT;
     }
-    if (is_prepare) {
+    if (is_prepare || w.id.node != 0) {
         bool is_id = w.id.start_number > 0 && w.id.sequence > 0 &&
                      w.id.sequence <= TXN_SEQUENCE_MAX && w.watermark <= TXN_SEQUENCE_MAX;
-        if (!is_id || !is_participant(&w, s->options.group)) {
+        if (!is_id || (is_prepare && !is_participant(&w, s->options.group))) {
             return STATUS_CORRUPT;
         }
     }

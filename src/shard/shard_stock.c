@@ -80,7 +80,7 @@ static uint64_t count_elements(struct view *view, struct bytes key, const struct
 struct shard_stock shard_stock(struct shard *s, uint8_t database, struct bytes key)
 {
     struct view_local *v = &s->reads.view;
-    struct shard_stock stock = {.is_locked = shard_has_lock(s, database, key)};
+    struct shard_stock stock = {.is_locked = lock_queue_may_change(s, database, key)};
     struct object object;
     shard_view_begin(s, v, database);
     enum status status = view_get(&v->base, key, &object);

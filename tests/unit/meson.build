@@ -181,6 +181,7 @@ unit_tests = {
         'whole',
     ],
     'txn': [
+        'absence',
         'combine',
         'drop',
         'fetch',

@@ -182,11 +182,14 @@ static bool is_work_good(struct router *r,
         (id == COMMAND_ID_EXEC && (work.flags & TXN_IS_COMBINED) != 0)) {
         return false;
     }
+    bool is_under_lock = id == COMMAND_ID_EXEC && is_of_peer(peer, &work.id) &&
+                         work.id.sequence > 0 && work.id.sequence <= TXN_SEQUENCE_MAX;
     bool is_good =
         is_prepare ? is_of_peer(peer, &work.id) && work.watermark < work.id.sequence - work.piece &&
                          work.id.sequence <= TXN_SEQUENCE_MAX &&
                          are_participants_good(r, group, work.participants)
-                   : is_empty_id(&work.id) && work.watermark == 0 && work.participant_count == 0 &&
+                   : (is_empty_id(&work.id) || is_under_lock) && work.watermark == 0 &&
+                         work.participant_count == 0 &&
                          (work.flags & (TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_IS_LARGE)) == 0;
     bool is_effects = (work.flags & TXN_IS_EFFECTS) != 0;
     return is_good && are_compares_good(r, group, &work) &&

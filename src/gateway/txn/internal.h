@@ -123,9 +123,10 @@ struct txn_plan {
     bool has_whole;  /* some command works on whole databases */
     bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
     bool has_script;
-    bool is_large;    /* GATEWAY over all groups, with rows that are fetched as they are needed */
-    bool is_bulk;     /* It is large only because of a bulk write. */
-    bool may_combine; /* It would do the same as a part of another transaction (COMBINE-2). */
+    bool has_blocking; /* some command is a blocking pop */
+    bool is_large;     /* GATEWAY over all groups, with rows that are fetched as they are needed */
+    bool is_bulk;      /* It is large only because of a bulk write. */
+    bool may_combine;  /* It would do the same as a part of another transaction (COMBINE-2). */
     uint8_t resp;
     uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */
     uint32_t group_count;
@@ -186,7 +187,8 @@ struct txn_attempt {
     struct list link;        /* in manager.attempts, by sequence, or in manager.recoveries */
     struct list commit_link; /* in manager.commits while its COMMITs wait to be sent */
     struct txn_manager *m;
-    struct txn *txn; /* the transaction that awaits the outcome, or NULL */
+    struct txn *txn;           /* the transaction that awaits the outcome, or NULL */
+    struct txn_part *withheld; /* for an absence lock: the part that gets no PREPARE */
     struct txn_id id;
     enum txn_decision decision;
     bool is_pessimistic;
@@ -286,6 +288,8 @@ struct txn {
     struct txn_run *run;      /* for GATEWAY with a script, or large: see waits.h */
     struct txn_large *large;  /* if the plan is large: the state of this attempt */
     enum txn_outcome outcome; /* while APPLYING */
+    uint32_t withheld_group;  /* for an absence lock: its target; otherwise 0 */
+    struct txn_attempt *held; /* for an absence lock: the attempt, once all others have said yes */
 };
 
 /* ---- the manager ----------------------------------------------------------------------------- */
@@ -325,6 +329,8 @@ struct txn_manager {
     struct omap recovering; /* the set of ids in `recoveries` */
     struct list commits;    /* struct txn_attempt, see TXN_COMMIT_MS */
     struct txn_due commit_due;
+    struct list absence_locks;
+    struct omap absence_names; /* target and keys → the lock that takes further uses */
     struct deadlines dues;
     struct deadlines timeouts; /* They fire after the dues, which may still extend them. */
     uint64_t due_order;
@@ -358,11 +364,11 @@ static inline bool txn_combines(const struct txn_manager *m)
 
 /*
  * Returns true if an attempt that waits for keys does so only in its first group. That is enough
- * among carriers, which want nearly the same keys (COMBINE-6).
+ * among carriers, which want nearly the same keys (COMBINE-6). Pops also meet pushes, in any group.
  */
 static inline bool txn_waits_once(const struct txn *t)
 {
-    return t->is_carrier && t->attempts <= TXN_GATED_ATTEMPTS;
+    return t->is_carrier && !t->plan.has_blocking && t->attempts <= TXN_GATED_ATTEMPTS;
 }
 
 /* Returns the flags that all EXECs, EXECREADs and PREPAREs of a transaction have. */
@@ -442,6 +448,9 @@ void txn_stop_waiting(struct txn *t);
 struct txn *txn_of_request(const struct router_request *request);
 /* Restarts the transaction after a back-off. */
 void txn_again(struct txn *t);
+
+/* absence.c */
+void absence_deinit(struct txn_manager *m);
 
 /* direct.c */
 /*
@@ -541,6 +550,8 @@ void txn_attempt_destroy(struct txn_attempt *attempt);
 void txn_attempt_recover(struct txn_attempt *attempt);
 /* Detaches the attempt from its client, and may free it. Returns true if it will have no effect. */
 bool txn_attempt_leave(struct txn_attempt *attempt);
+/* Makes the withheld participant of a held attempt vote no. The attempt then aborts by itself. */
+void txn_attempt_check_withheld(struct txn_attempt *attempt);
 /*
  * Returns the group's finished watermark. All attempts of this node up to that sequence in which
  * the group took part are finished everywhere, so the group may forget them.

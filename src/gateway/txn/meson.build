@@ -1,6 +1,7 @@
 txn_lib = static_library(
     'room_txn',
     files(
+        'absence.c',
         'combine.c',
         'direct.c',
         'fetch.c',

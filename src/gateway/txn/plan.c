@@ -504,6 +504,8 @@ static void find_kinds(struct txn_plan *plan, struct txn_manager *m, const struc
     for (size_t i = 0; i < r->command_count; i++) {
         plan->has_whole = plan->has_whole || command_is_of_databases(r->commands[i].command);
         plan->has_walk = plan->has_walk || whole_walks(r->commands[i].command);
+        plan->has_blocking =
+            plan->has_blocking || (r->commands[i].command->flags & COMMAND_BLOCKING) != 0;
         plan->has_script =
             plan->has_script || (r->commands[i].command->flags & COMMAND_SCRIPT) != 0;
     }

@@ -305,6 +305,9 @@ static void ask(struct txn_part *part)
     if (part->phase == PART_PREPARE) { /* Its result is unknown (TXN-5). */
         reached("txn: a vote that was not heard is asked for");
     }
+    if (part->phase == PART_NEW && part == part->attempt->withheld) {
+        return;
+    }
     if (part->phase != PART_VOTED) {
         bool is_first = part->phase == PART_NEW && !part->attempt->is_recovery;
         part_send(part, is_first ? PART_PREPARE : PART_CHECK);
@@ -484,6 +487,22 @@ static void validate_finished(struct txn_attempt *attempt)
     }
 }
 
+/* An absence lock takes its attempt over once only the withheld vote is missing. */
+static void hand_over_if_held(struct txn_attempt *attempt)
+{
+    struct txn *t = attempt->txn;
+    bool is_held = t != NULL && attempt->withheld != NULL;
+    for (uint32_t i = 0; is_held && i < attempt->part_count; i++) {
+        is_held = is_yes(&attempt->parts[i]) || &attempt->parts[i] == attempt->withheld;
+    }
+    if (is_held) {
+        attempt->txn = NULL;
+        t->attempt = NULL;
+        t->held = attempt;
+        txn_finish(t, TXN_COMMITTED);
+    }
+}
+
 /* Advances the attempt as far as possible. May free it. */
 static void attempt_step(struct txn_attempt *attempt)
 {
@@ -506,6 +525,7 @@ static void attempt_step(struct txn_attempt *attempt)
             decided(attempt);
         } else if (!attempt->m->env->is_halted) {
             ask_parts(attempt);
+            hand_over_if_held(attempt);
         }
     } else {
         tell_parts(attempt);
@@ -642,6 +662,9 @@ bool txn_attempt_open(struct txn *t)
         .start_number = m->options.start_number,
         .sequence = ++m->sequence_last,
     };
+    if (t->withheld_group != 0) {
+        attempt->withheld = &attempt->parts[plan_place(&t->plan, t->withheld_group)];
+    }
     name_participants(attempt, &t->plan);
     open_attempt(attempt);
     t->attempt = attempt;
@@ -672,6 +695,12 @@ void txn_vote(struct txn *t)
 void txn_attempt_recover(struct txn_attempt *attempt)
 {
     ask_parts(attempt);
+}
+
+void txn_attempt_check_withheld(struct txn_attempt *attempt)
+{
+    ensure(attempt->txn == NULL && attempt->withheld->phase == PART_NEW);
+    part_send(attempt->withheld, PART_CHECK);
 }
 
 bool txn_attempt_leave(struct txn_attempt *attempt)

@@ -53,13 +53,14 @@ static void ask(struct txn_reading *reading, enum command_id command, struct byt
     call_start(&reading->call, t->m->router, &request);
 }
 
-/* Encodes all commands for a group as one request without a transaction id. */
+/* Encodes all commands for a group as one request that needs no vote. */
 static void append_work(struct txn *t,
                         const struct plan_group *group,
                         bool is_alone,
                         struct buf *out)
 {
     struct txn_work work = {
+        .id = t->request->absence_id,
         .time_ms = 0, /* no shared timestamp is needed, so the leader's clock is used */
         .flags = txn_flags_of(t),
         .compare_count = is_alone ? group->compare_count : 0,

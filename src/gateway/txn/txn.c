@@ -35,6 +35,8 @@ struct txn_manager *txn_create(struct env *env,
     list_init(&m->recoveries);
     omap_init(&m->recovering);
     list_init(&m->commits);
+    list_init(&m->absence_locks);
+    omap_init(&m->absence_names);
     buf_init(&m->scratch, SIZE_MAX / 2); /* TXN_BYTES_MAX bounds it */
     m->place_of_group =
         mem_alloc_zero(((size_t)options->group_count + 1) * sizeof m->place_of_group[0]);
@@ -87,6 +89,7 @@ void txn_destroy(struct txn_manager *m)
     while (!list_is_empty(&m->txns)) {
         txn_free(container_of(m->txns.next, struct txn, link));
     }
+    absence_deinit(m);
     for (uint32_t g = 0; g <= m->options.group_count; g++) {
         call_deinit(&m->groups[g].call);
     }
@@ -274,7 +277,7 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     if (watch != NULL) {
         watch->done(watch, outcome == TXN_COMMITTED);
     } else {
-        if (!request->is_carrier) {
+        if (!request->is_carrier && request->absence_id.node == 0) {
             count_outcome(&m->counts, outcome);
         }
         request->done(request, outcome);
@@ -549,7 +552,7 @@ void txn_submit(struct txn_manager *m, struct txn_request *r)
     r->txn = t;
     t->is_carrier = r->is_carrier;
     m->counts.open -= r->is_carrier ? 1 : 0; /* It is no client's. */
-    (r->is_carrier ? plan_make_direct : plan_make)(&t->plan, m, r);
+    (r->is_carrier || r->absence_id.node != 0 ? plan_make_direct : plan_make)(&t->plan, m, r);
     start(t, r->stream);
 }
 
@@ -610,7 +613,7 @@ static void show_own(const struct txn_manager *m, const struct show *show)
         struct txn_shown shown = {
             .id = attempt->id,
             .is_coordinator = true,
-            .is_carrier = (attempt->flags & TXN_IS_COMBINED) != 0,
+            .is_carrier = (attempt->flags & TXN_IS_COMBINED) != 0 && attempt->withheld == NULL,
             .state = txn_attempt_state(attempt),
             .age_us = show->now_us > attempt->since_us ? show->now_us - attempt->since_us : 0,
         };

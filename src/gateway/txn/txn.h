@@ -97,7 +97,8 @@ struct txn_request {
     bool (*next_portion)(struct txn_request *r);
     /* private */
     struct txn *txn;
-    bool is_carrier; /* The commands are those of a combination (combine.h). */
+    struct txn_id absence_id; /* of the lock that it runs under (absence.h), or zeros */
+    bool is_carrier; /* It is no client's: it runs a combination, or takes an absence lock. */
 };
 
 /*

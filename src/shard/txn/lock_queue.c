@@ -508,6 +508,13 @@ static bool are_databases_readable(struct shard *s, struct shard_request *r, uin
     return shard_txn_oldest_vote(s) > r->vote && !shard_txn_is_between_pieces(s);
 }
 
+bool lock_queue_may_change(struct shard *s, uint8_t database, struct bytes key)
+{
+    s->lock_queue.ticket = UINT64_MAX;
+    return shard_has_lock(s, database, key) &&
+           !(is_readable(s, database, key, false) && is_unwanted(s, database, key, false));
+}
+
 bool lock_queue_permits(struct shard *s, const struct shard_command *c)
 {
     return participant_prepared_count(s->state.participant) == 0 ||

@@ -63,6 +63,8 @@ void lock_queue_reserve(struct shard *s, const struct shard_command *c);
 void lock_queue_settle(struct shard *s, struct proposal *p);
 /* Returns true if a transaction has locked the key, may be about to, or has reserved it. */
 bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key);
+/* Returns true if the key is locked for writing, or a write waits for its shared locks. */
+bool lock_queue_may_change(struct shard *s, uint8_t database, struct bytes key);
 /* Recomputes is_needed after a change of locks or leadership. */
 void lock_queue_update(struct shard *s);
 /* Releases the queued requests that no longer have to wait. */

@@ -206,6 +206,13 @@ static enum status run_exec(struct shard *s,
     return status;
 }
 
+/* After a vote here on the id of an EXEC, other groups may free their keys (ABSENCE-1). */
+static bool has_lost_absence_lock(const struct shard *s, const struct txn_work *work)
+{
+    return work->id.node != 0 &&
+           participant_state(s->state.participant, &work->id) != TXN_STATE_NONE;
+}
+
 enum status shard_exec_apply(struct shard *s, const struct command_call *call)
 {
     struct txn_work work = shard_work_in(call->args[1]);
@@ -220,7 +227,7 @@ enum status shard_exec_apply(struct shard *s, const struct command_call *call)
         !exec_compare(s, &s->apply.view, &work, &differs, &is_watched)) {
         return shard_apply_stopped(s);
     }
-    if (differs) {
+    if (differs || has_lost_absence_lock(s, &work)) {
         struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = is_watched};
         exec_answer(call->reply, &answer);
         return STATUS_OK;

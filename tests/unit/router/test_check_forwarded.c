@@ -196,7 +196,15 @@ TEST(work_of_one_group)
     CHECK(is_work_taken(COMMAND_ID_EXECREAD, &p));
     p.work.flags = TXN_WAITS_FOR_LOCKS;
     CHECK(!is_work_taken(COMMAND_ID_EXEC, &p));
-    CHECK(!is_work_taken(COMMAND_ID_EXEC, &plain)); /* with an id */
+    CHECK(!is_work_taken(COMMAND_ID_EXEC, &plain));  /* with participants */
+    p.work = (struct txn_work){.id = plain.work.id}; /* under an absence lock */
+    CHECK(is_work_taken(COMMAND_ID_EXEC, &p));
+    CHECK(!is_work_taken(COMMAND_ID_EXECREAD, &p));
+    p.work.id.sequence = 0;
+    CHECK(!is_work_taken(COMMAND_ID_EXEC, &p));
+    p.work.id = plain.work.id;
+    p.work.id.node = 3;
+    CHECK(!is_work_taken(COMMAND_ID_EXEC, &p));
     CHECK(!is_taken(COMMAND_ID_EXEC, bytes_of_text("no work")));
 }
 
