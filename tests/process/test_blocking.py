@@ -2,6 +2,7 @@
 """Blocking pops on several nodes: who is served first, what faults do, and the limits."""
 
 import select
+import signal
 import socket
 import struct
 import time
@@ -24,6 +25,7 @@ WAIT_KEYS_BYTES = 16 << 20
 KEY_BYTES = 64 << 10
 COMMAND_KEYS = 65536
 NAME_EXTRA_BYTES = 2
+ABSENCE_KEYS = 64  # of src/gateway/txn/absence.h
 
 KEY, OTHER_KEY = keys_of_all_groups(GROUPS, "queue").values()
 PASSING = ("CLUSTERDOWN", "TRYAGAIN", "UNKNOWNRESULT")
@@ -211,6 +213,27 @@ def test_each_element_is_given_once() -> None:
         clients[0].call("RPUSH", KEY, *["end"] * len(workers))
         taken = [element for result in results for element in result.result()]
     check_eq(sorted(taken), sorted(elements), "what the workers got")
+
+
+def test_the_first_key_with_elements_is_popped() -> None:
+    cluster = Cluster(groups=GROUPS, more=PATIENT).start()
+    node, first, last = cluster.nodes[0], KEY.encode(), OTHER_KEY.encode()
+    for place in (2, ABSENCE_KEYS, ABSENCE_KEYS + 1):
+        keys = [KEY, *(f"{{{OTHER_KEY}}}{n}" for n in range(place - 2)), OTHER_KEY, "later"]
+        call(node, "RPUSH", OTHER_KEY, "a", "b")
+        reply = call(node, "BLMPOP", 0, len(keys), *keys, "RIGHT", "COUNT", 3)
+        check_eq(reply, [last, [b"b", b"a"]], f"key number {place}")
+    # The first key's element is promised to a client that cannot take it, so it wakes nobody else.
+    node, leader = leader_of(cluster, KEY), leader_of(cluster, OTHER_KEY)
+    frozen = next(other for other in others(cluster, node) if other is not leader)
+    with line_up([frozen], "BLPOP", KEY, 0)[0]:
+        frozen.process.send_signal(signal.SIGSTOP)
+        call(node, "RPUSH", OTHER_KEY, "low")
+        for timeout in (0.005, 0.01, 0.015, 0.02, 0):
+            call(node, "RPUSH", KEY, "urgent")
+            reply = call(node, "BLPOP", KEY, OTHER_KEY, timeout)
+            check_eq(reply, [first, b"urgent"], f"the priority, with timeout {timeout}")
+        frozen.process.send_signal(signal.SIGCONT)
 
 
 def test_a_wait_outlasts_timeouts_and_the_loss_of_the_majority() -> None:

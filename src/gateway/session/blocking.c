@@ -7,15 +7,36 @@
  *
  * The client is answered only while no pop is undecided, so it is never told nil about an element
  * that was popped for it (TXN-23).
+ *
+ * With keys in several groups a pop is narrow at first: it runs only in the group of the first key
+ * with a notice. Later keys do not matter if it finds something, and an absence lock covers the
+ * earlier keys of other groups (WAIT-7).
  */
 #include "command/types/blocking.h"
+
+#include <stdio.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "data/slot.h"
 #include "gateway/session/internal.h"
+#include "gateway/txn/absence.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
+
+/* After so many narrow pops in vain, a transaction over all keys follows, which cannot starve. */
+#define NARROW_POPS_MAX 12u
+/*
+ * So many pops at once are a crowd, whose transactions are cheap because they are combined. It
+ * gives up sooner, and as a whole for some time, because the two kinds of pops get in each other's
+ * way.
+ */
+#define CROWD_POPS 8u
+#define CROWD_NARROW_POPS_MAX 6u
+/* That time ends at a multiple of this, so that the crowds of all gateways try again together. */
+#define CROWD_WIDE_MS 1000u
+/* A pop has at most these beside its keys: BLMPOP timeout count … LEFT COUNT n. */
+#define OTHER_ARGS_MAX 6u
 
 enum block_state {
     BLOCK_ASLEEP,
@@ -28,10 +49,23 @@ struct session_block {
     struct waiter waiter;
     struct txn_request txn; /* replaces request->route for keys in several groups */
     struct blocking_pop pop;
+    struct absence_use absence;
+    struct pop_crowd *crowd; /* It counts there from its first pop over several groups on. */
+    size_t reach; /* A narrow pop is about so many of the first keys. It is 0 for any other. */
+    unsigned narrow_pops;
     enum block_state state;
+    bool is_interrupted;
     bool is_held;      /* It has a notice, but its user may have lost the rights (ACL-4). */
     bool is_over;      /* No further pop starts. */
     const char *error; /* It is answered then, if not NULL, in the place of nil. */
+};
+
+struct narrow_pop {
+    struct txn_command command;
+    struct bytes args[ABSENCE_KEYS_MAX + OTHER_ARGS_MAX];
+    char key_count[sizeof "18446744073709551615"];
+    struct absent_keys absent;
+    bool is_steady; /* The leaders of all its groups can be reached. */
 };
 
 static struct waits *waits_of(const struct session *session)
@@ -43,6 +77,9 @@ void session_block_deinit(struct session *session)
 {
     if (session->block != NULL) {
         waits_end(waits_of(session), &session->block->waiter);
+        if (session->block->crowd != NULL) {
+            session->block->crowd->popping--;
+        }
         mem_free(session->block);
         session->block = NULL;
     }
@@ -88,7 +125,7 @@ static void submit(struct session_block *b, const struct txn_command *c)
     struct server *s = session->server;
     buf_clear(&r->reply, REPLY_BYTES_KEPT);
     r->started_us = env_now_us(s->env);
-    if (txn_needs(s->router, c->command, c->args, c->arg_count)) {
+    if (b->absence.lock != NULL || txn_needs(s->router, c->command, c->args, c->arg_count)) {
         b->txn = (struct txn_request){
             .commands = c,
             .command_count = 1,
@@ -97,11 +134,87 @@ static void submit(struct session_block *b, const struct txn_command *c)
             .replies = &r->reply,
             .done = on_transacted,
         };
-        txn_submit(s->options.txn, &b->txn);
+        if (b->absence.lock != NULL) {
+            absence_submit(&b->absence, &b->txn);
+        } else {
+            txn_submit(s->options.txn, &b->txn);
+        }
         b->txn.commands = NULL;
         return;
     }
     session_route(r, c, NULL, on_routed);
+}
+
+/* Divides the keys within reach into those that stay in the command and those to be absent. */
+static void narrow(const struct session_block *b, struct narrow_pop *out)
+{
+    const struct router *router = b->request->session->server->router;
+    struct txn_command c = session_blocked_command(b->request->session);
+    const struct bytes *keys = c.args + b->pop.first_key;
+    uint32_t target = router_group_of_slot(router, slot_of_key(keys[b->reach - 1]));
+    size_t count = b->pop.first_key;
+    ensure(b->reach <= ABSENCE_KEYS_MAX && c.arg_count - b->pop.key_count <= OTHER_ARGS_MAX);
+    out->absent = (struct absent_keys){.target_key = keys[b->reach - 1], .database = c.database};
+    out->is_steady = true;
+    memcpy(out->args, c.args, count * sizeof c.args[0]);
+    for (size_t i = 0; i < b->reach; i++) {
+        uint32_t group = router_group_of_slot(router, slot_of_key(keys[i]));
+        out->is_steady = out->is_steady && router_is_steady(router, group);
+        if (group == target) {
+            out->args[count++] = keys[i];
+        } else {
+            out->absent.keys[out->absent.count++] = keys[i];
+        }
+    }
+    if (c.command->keys.is_counted) {
+        (void)snprintf(out->key_count, sizeof out->key_count, "%zu", count - b->pop.first_key);
+        out->args[b->pop.first_key - 1] = bytes_of_text(out->key_count);
+    }
+    for (size_t i = b->pop.first_key + b->pop.key_count; i < c.arg_count; i++) {
+        out->args[count++] = c.args[i];
+    }
+    out->command = c;
+    out->command.args = out->args;
+    out->command.arg_count = count;
+}
+
+/* Returns true if the earlier keys are filled so often that narrow pops would starve. */
+static bool is_starving(struct session_block *b, struct bytes first_key)
+{
+    struct server *s = b->request->session->server;
+    uint64_t period = 1 + env_wall_ms(s->env) / CROWD_WIDE_MS;
+    if (b->crowd == NULL) {
+        b->crowd = &s->crowds[slot_of_key(first_key) % SERVER_CROWDS];
+        b->crowd->popping++;
+    }
+    if (b->crowd->popping >= CROWD_POPS && b->narrow_pops >= CROWD_NARROW_POPS_MAX) {
+        b->crowd->wide_period = period;
+    }
+    return b->narrow_pops == NARROW_POPS_MAX || b->crowd->wide_period == period;
+}
+
+/* Returns false if the pop has to be about all its keys. */
+static bool pop_narrowly(struct session_block *b, const struct txn_command *c)
+{
+    struct server *s = b->request->session->server;
+    struct narrow_pop n;
+    if (b->is_over || b->pop.key_count == 1 ||
+        waiter_first_noticed(&b->waiter) >= ABSENCE_KEYS_MAX ||
+        !txn_needs(s->router, c->command, c->args, c->arg_count) ||
+        is_starving(b, c->args[b->pop.first_key])) {
+        return false;
+    }
+    b->reach = waiter_first_noticed(&b->waiter) + 1;
+    ensure(b->reach <= b->pop.key_count);
+    narrow(b, &n);
+    if (n.absent.count > 0 && !(n.is_steady && absence_is_available(s->options.txn))) {
+        return false;
+    }
+    b->narrow_pops++;
+    if (n.absent.count == 0 || absence_acquire(s->options.txn, &b->absence, &n.absent)) {
+        submit(b, &n.command);
+    }
+    return true;
 }
 
 static void pop(struct session_block *b)
@@ -112,7 +225,11 @@ static void pop(struct session_block *b)
         session->wait.args[b->pop.timeout_at] = bytes_of_text(BLOCKING_HAS_SLEPT);
     }
     b->state = BLOCK_POPPING;
-    submit(b, &c);
+    if (!pop_narrowly(b, &c)) {
+        b->reach = 0;
+        b->narrow_pops = 0;
+        submit(b, &c);
+    }
 }
 
 /* Whatever precedes the keys stands in for the name of EXISTS, which is not sent. */
@@ -146,16 +263,30 @@ static void after_look(struct session_block *b, const struct resp_value *reply)
     }
 }
 
+/* A narrow pop has not seen all keys, so its nil is not the client's (WAIT-5). */
+static void after_miss(struct session_block *b)
+{
+    struct server *s = b->request->session->server;
+    if (b->is_interrupted || (b->is_over && b->reach == 0)) {
+        finish_empty(b);
+    } else if (b->is_over) {
+        look(b);
+    } else if (waiter_first_noticed(&b->waiter) + 1 < b->reach &&
+               acl_is_current(&s->acl, env_now_us(s->env))) {
+        pop(b); /* An earlier key has got a notice meanwhile. */
+    } else {
+        reached("server: a waiter has got nothing, and keeps its place");
+        b->state = BLOCK_ASLEEP;
+        waits_again(waits_of(b->request->session), &b->waiter);
+    }
+}
+
 static void after_pop(struct session_block *b, const struct resp_value *reply)
 {
     bool is_nil = resp_value_is_null(reply);
     bool is_transient = reply_kind_of(buf_bytes(&b->request->reply)) == REPLY_TRANSIENT;
-    if (!b->is_over && (is_nil || is_transient)) {
-        reached("server: a waiter has got nothing, and keeps its place");
-        b->state = BLOCK_ASLEEP;
-        waits_again(waits_of(b->request->session), &b->waiter);
-    } else if (is_nil || (is_transient && b->request->session->is_gone)) {
-        finish_empty(b);
+    if (is_nil || (is_transient && (!b->is_over || b->request->session->is_gone))) {
+        after_miss(b);
     } else {
         struct server *s = b->request->session->server;
         s->popped_us = env_now_us(s->env);
@@ -186,8 +317,34 @@ static void on_routed(struct router_request *route)
 
 static void on_transacted(struct txn_request *request, enum txn_outcome outcome)
 {
-    (void)outcome;
-    on_answered(container_of(request, struct session_block, txn));
+    struct session_block *b = container_of(request, struct session_block, txn);
+    struct session *session = b->request->session;
+    if (b->absence.lock != NULL) {
+        absence_release(&b->absence, outcome);
+    }
+    if (outcome == TXN_CHANGED) {
+        after_miss(b);
+        session_destroy_if_unused(session);
+    } else {
+        on_answered(b);
+    }
+}
+
+static void on_absence_decided(struct absence_use *use)
+{
+    struct session_block *b = container_of(use, struct session_block, absence);
+    struct session *session = b->request->session;
+    if (use->lock != NULL && !b->is_interrupted) {
+        struct narrow_pop n;
+        narrow(b, &n);
+        submit(b, &n.command);
+        return;
+    }
+    if (use->lock != NULL) {
+        absence_release(use, TXN_NOT_EXECUTED); /* No pop starts any more (WAIT-6). */
+    }
+    after_miss(b);
+    session_destroy_if_unused(session);
 }
 
 /* ---- waking ---------------------------------------------------------------------------------- */
@@ -223,6 +380,7 @@ void session_block_interrupt(struct session *session, const char *error)
 {
     struct session_block *b = session->block;
     b->is_over = true;
+    b->is_interrupted = true;
     b->error = error;
     if (b->state == BLOCK_ASLEEP) {
         finish_empty(b);
@@ -297,6 +455,7 @@ void session_block(struct session_request *r, const struct txn_command *c)
     struct session_block *b = mem_alloc_zero(sizeof *b);
     const char *error = blocking_pop_read(r->command, c->args, c->arg_count, &b->pop);
     b->request = r;
+    b->absence.decided = on_absence_decided;
     session->wait.memory = sizeof *b + session_wait_block(r, AWAIT_KEY, c);
     if (error != NULL) {
         resp_write_error(&r->reply, error);

@@ -36,6 +36,15 @@ struct server_options {
     struct acl_options acl;
 };
 
+#define SERVER_CROWDS 256u
+
+/* This counts the blocking pops over several groups whose first keys have one hash. */
+struct pop_crowd {
+    uint64_t popping;
+    uint64_t
+        wide_period; /* In this period of the wall clock, none of them is narrow (blocking.c). */
+};
+
 struct server {
     const struct session_front *front; /* The front sets this before its first session. */
     struct env *env;
@@ -69,6 +78,7 @@ struct server {
     bool awaits_users;   /* A command has waited until the node's copy of the users is current. */
     const char *missing; /* see server_set_missing */
     uint64_t popped_us;  /* when a blocking pop was last served; 0: never */
+    struct pop_crowd crowds[SERVER_CROWDS];
     uint64_t pause_until_us; /* end of CLIENT PAUSE, if is_pausing */
     struct env_timer pause_timer;
     bool is_pausing;     /* CLIENT PAUSE postpones writes */
