@@ -163,6 +163,7 @@ struct cluster {
     struct disk *disk;
     struct log *log;
     struct server *server;
+    const struct group_set *held; /* the groups with a replica here */
     /* It sets these as it creates them. A node that waits to join has only the peers. */
     struct peers *peers;
     struct snapshots *snapshots; /* NULL if the store is volatile */

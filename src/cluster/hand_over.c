@@ -186,8 +186,8 @@ void cluster_lead_update(struct cluster *c)
 {
     enum disk_health own = own_health(c);
     bool has_news = false;
-    for (uint32_t g = 0; g < cluster_started_groups(c) && !c->env->is_halted; g++) {
-        if (c->groups[g].replica != NULL && check_group(c, g, own)) {
+    group_set_each(g, c->held) {
+        if (c->has_started_groups && !c->env->is_halted && check_group(c, g, own)) {
             has_news = true;
         }
     }
@@ -202,9 +202,9 @@ void cluster_lead_flush(struct cluster *c)
         return;
     }
     bool is_due = cluster_is_stopping(c);
-    for (uint32_t g = 0; g < c->group_count && !is_due; g++) {
+    group_set_each(g, c->held) {
         const struct replica *r = c->groups[g].replica;
-        is_due = r != NULL && replica_is_leader(r) != (c->seats[g].leads_since_ms != 0);
+        is_due = is_due || replica_is_leader(r) != (c->seats[g].leads_since_ms != 0);
     }
     if (is_due) {
         cluster_lead_update(c);
@@ -284,9 +284,9 @@ bool cluster_lead_needs(const struct cluster *c, uint32_t number)
 static bool does_any(const struct cluster *c, bool (*does)(const struct replica *r))
 {
     bool is_held_up = c->disk->is_behind && log_wait(c->log).us > 0;
-    for (uint32_t g = 0; g < cluster_started_groups(c); g++) {
+    group_set_each(g, c->held) {
         const struct replica *r = c->groups[g].replica;
-        if (r != NULL && replica_is_leader(r) && (is_held_up || does(r))) {
+        if (replica_is_leader(r) && (is_held_up || does(r))) {
             return true;
         }
     }

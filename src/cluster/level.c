@@ -120,9 +120,9 @@ static void update_identity(struct cluster *c, uint32_t level)
 static uint32_t level_of_groups(const struct cluster *c)
 {
     uint32_t highest = c->map->epoch > 0 ? LEVEL_MAP : LEVEL_FIRST;
-    for (uint32_t g = 0; g < c->group_count; g++) {
+    group_set_each(g, c->held) {
         const struct shard *shard = c->groups[g].shard;
-        if (shard != NULL && shard_level(shard) > highest) {
+        if (shard_level(shard) > highest) {
             highest = shard_level(shard);
         }
     }
@@ -131,10 +131,8 @@ static uint32_t level_of_groups(const struct cluster *c)
 
 static void raise_groups(struct cluster *c)
 {
-    for (uint32_t g = 0; g < c->group_count; g++) {
-        if (c->groups[g].shard != NULL) {
-            shard_raise_level(c->groups[g].shard, c->level);
-        }
+    group_set_each(g, c->held) {
+        shard_raise_level(c->groups[g].shard, c->level);
     }
 }
 

@@ -175,8 +175,8 @@ static void append_epoch(const struct cluster *c, struct buf *out)
 {
     uint8_t led[(LIMIT_GROUPS + 1) * sizeof(uint16_t)];
     struct encoder e = encoder_of(led, sizeof led);
-    for (uint32_t g = 0; g < c->group_count; g++) {
-        if (c->groups[g].replica != NULL && replica_is_leader(c->groups[g].replica)) {
+    group_set_each(g, c->held) {
+        if (replica_is_leader(c->groups[g].replica)) {
             encode_u16(&e, (uint16_t)g);
         }
     }
@@ -188,9 +188,9 @@ static void append_epoch(const struct cluster *c, struct buf *out)
 
 static void append_progress(const struct cluster *c, struct buf *out)
 {
-    for (uint32_t g = 0; c->snapshots != NULL && g < c->group_count; g++) {
+    group_set_each(g, c->held) {
         struct snapshot_progress progress;
-        if (snapshots_progress(c->snapshots, (uint16_t)g, &progress)) {
+        if (c->snapshots != NULL && snapshots_progress(c->snapshots, (uint16_t)g, &progress)) {
             struct encoder e = encoder_append(out, PROGRESS_BYTES);
             encode_u16(&e, (uint16_t)g);
             encode_u64(&e, progress.bytes);

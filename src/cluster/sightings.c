@@ -93,15 +93,18 @@ static void tell(struct cluster *c, uint32_t number)
     cluster_lineage_send(c, number, LINEAGE_MESSAGE_SIGHTINGS, buf_bytes(list));
 }
 
+static void tell_along(void *ctx, uint32_t number)
+{
+    struct cluster *c = ctx;
+    if (peers_queued_bytes(c->peers, number, PEER_LOG) > 0 ||
+        peers_queued_bytes(c->peers, number, PEER_URGENT) > 0) {
+        tell(c, number);
+    }
+}
+
 void cluster_sightings_tell(struct cluster *c)
 {
-    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
-        if (c->presences[n - 1].batch_untold <= log_batch_reached(c->log) &&
-            (peers_queued_bytes(c->peers, n, PEER_LOG) > 0 ||
-             peers_queued_bytes(c->peers, n, PEER_URGENT) > 0)) {
-            tell(c, n);
-        }
-    }
+    peers_each_sending(c->peers, tell_along, c);
 }
 
 void cluster_sightings_connected(struct cluster *c, uint32_t number)

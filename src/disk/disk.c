@@ -48,10 +48,8 @@
 uint64_t disk_entries_bytes(const struct disk *d)
 {
     uint64_t bytes = 0;
-    for (uint32_t g = 0; g < d->group_count; g++) {
-        if (d->groups[g].replica != NULL) {
-            bytes += replica_memory(d->groups[g].replica);
-        }
+    group_set_each(g, d->held) {
+        bytes += replica_memory(d->groups[g].replica);
     }
     return bytes;
 }
@@ -96,23 +94,19 @@ static void limit_appends(struct disk *d)
     if (d->watch.total == 0) {
         return; /* The size of the disk is unknown. */
     }
-    for (uint32_t g = 0; g < d->group_count; g++) {
-        if (d->groups[g].replica != NULL) {
-            replica_limit_appends(d->groups[g].replica, d->watch.free / APPEND_FREE_PART);
-        }
+    group_set_each(g, d->held) {
+        replica_limit_appends(d->groups[g].replica, d->watch.free / APPEND_FREE_PART);
     }
 }
 
 struct shard_page_counts disk_page_counts(const struct disk *d)
 {
     struct shard_page_counts sum = {0};
-    for (uint32_t g = 0; g < d->group_count; g++) {
-        if (d->groups[g].shard != NULL) {
-            struct shard_page_counts counts = shard_page_counts(d->groups[g].shard);
-            sum.pages += counts.pages;
-            sum.garbage += counts.garbage;
-            sum.chores += counts.chores;
-        }
+    group_set_each(g, d->held) {
+        struct shard_page_counts counts = shard_page_counts(d->groups[g].shard);
+        sum.pages += counts.pages;
+        sum.garbage += counts.garbage;
+        sum.chores += counts.chores;
     }
     return sum;
 }
@@ -297,11 +291,9 @@ void disk_start(struct disk *d)
 static uint64_t pending_bytes(const struct disk *d)
 {
     uint64_t bytes = 0;
-    for (uint32_t g = 0; g < d->group_count; g++) {
+    group_set_each(g, d->held) {
         const struct replica *r = d->groups[g].replica;
-        if (r != NULL) {
-            bytes += replica_pending_bytes(r) + replica_pending_count(r) * log_record_size(0);
-        }
+        bytes += replica_pending_bytes(r) + replica_pending_count(r) * log_record_size(0);
     }
     return bytes;
 }

@@ -5,6 +5,7 @@
 #ifndef DISK_DISK_H
 #define DISK_DISK_H
 
+#include "data/group_set.h"
 #include "disk/log_garbage.h"
 #include "disk/pace.h"
 #include "disk/space.h"
@@ -53,6 +54,7 @@ struct disk {
     const struct stats *stats;
     struct snapshots *snapshots; /* NULL if the store is volatile */
     const struct router_group *groups;
+    const struct group_set *held; /* the groups with a replica here */
     uint32_t group_count;
 
     /* Replicas that this process has retired from [group] had lower generations. */

@@ -31,10 +31,8 @@ static uint64_t memory_below_router(const struct node *node)
 {
     uint64_t held = log_pending_bytes(&node->log) + peers_message_memory(node->peers) +
                     locker_memory(node->locker);
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].shard != NULL) {
-            held += shard_memory(node->groups[g].shard);
-        }
+    group_set_each(g, &node->held) {
+        held += shard_memory(node->groups[g].shard);
     }
     return held;
 }
@@ -63,11 +61,11 @@ static bool may_propose(const struct node *node)
 static void flush_shards(struct node *node)
 {
     bool is_proposing = may_propose(node);
-    for (uint32_t g = 0; g < node_groups(node); g++) {
+    group_set_each(g, &node->held) {
         struct shard *shard = node->groups[g].shard;
-        if (shard != NULL && is_proposing) {
+        if (is_proposing) {
             shard_flush(shard);
-        } else if (shard != NULL) {
+        } else {
             shard_flush_reads(shard);
         }
     }
@@ -158,6 +156,7 @@ static void init_cluster(struct node *node)
     node->cluster.env = node->env;
     node->cluster.stats = &node->stats;
     node->cluster.disk = &node->disk;
+    node->cluster.held = &node->held;
     node->cluster.log = &node->log;
     node->cluster.server = &node->server;
     cluster_init(&node->cluster, &options);

@@ -94,7 +94,12 @@ static bool are_most_full(void *owner, uint32_t group)
 enum status node_open_disk(struct node *node, struct error *error)
 {
     const struct node_options *o = &node->options;
-    node->disk = (struct disk){.log = &node->log, .store = &node->store, .stats = &node->stats};
+    node->disk = (struct disk){
+        .log = &node->log,
+        .store = &node->store,
+        .stats = &node->stats,
+        .held = &node->held,
+    };
     struct disk_options options = {
         .data_dir = o->data_dir,
         .rocks_dir = o->open_engine == NULL ? node->store_dir : NULL,

@@ -118,6 +118,7 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
                                     shard_replica_events(),
                                     group->shard);
     shard_attach(group->shard, group->replica);
+    group_set_put(&node->held, number, true);
     if (node->snapshots != NULL) {
         snapshots_add(node->snapshots, number, group->replica);
     }
@@ -178,6 +179,7 @@ void node_destroy_groups(struct node *node)
         destroy_group(&node->groups[g]);
         destroy_group(&node->retired[g]);
     }
+    node->held = (struct group_set){0};
     mem_free(node->groups);
     node->groups = NULL;
     node->cluster.groups = NULL;
@@ -201,6 +203,7 @@ static void retire(struct node *node, uint32_t number)
         waits_set_term(node->waits, number, 0);
     }
     shard_retire(group->shard);
+    group_set_put(&node->held, number, false);
     node->retired[number] = *group;
     group->shard = NULL;
     group->replica = NULL;

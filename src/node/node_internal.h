@@ -96,6 +96,7 @@ struct node {
     struct slot_table slots;
     struct router_group *groups;    /* [0 … identity.groups] */
     struct router_group *retired;   /* replicas that were here, while workers still use them */
+    struct group_set held;          /* Invariant: these are the `groups` with a replica. */
     struct message_entries entries; /* scratch */
     struct router *router;
     struct txn_manager *txn;

@@ -65,9 +65,11 @@ void node_key_filled(void *owner, uint8_t database, struct bytes key, enum objec
 
 void node_waits_flush(struct node *node)
 {
-    for (uint32_t g = 1; g < node_groups(node) && node->cluster.has_started_groups; g++) {
+    group_set_each(g, &node->held) {
         const struct replica *r = node->groups[g].replica;
-        waits_set_term(node->waits, g, r != NULL && replica_is_settled(r) ? replica_term(r) : 0);
+        if (g != NODE_GROUP_METADATA && node->cluster.has_started_groups) {
+            waits_set_term(node->waits, g, replica_is_settled(r) ? replica_term(r) : 0);
+        }
     }
     waits_flush(node->waits);
 }

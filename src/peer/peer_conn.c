@@ -298,7 +298,9 @@ static void take_chunk(struct peer_conn *c, enum peer_class class, struct bytes 
         return;
     }
     buf_append_bytes(partial, chunk);
+    *c->partial_sum += chunk.size;
     if (c->frame.is_last) {
+        *c->partial_sum -= partial->size;
         c->events->received(c, class, buf_bytes(partial), partial);
         buf_clear(partial, PARTIAL_KEEP_BYTES);
     }
@@ -578,18 +580,10 @@ void peer_conn_destroy(struct peer_conn *c)
     buf_deinit(&c->in);
     buf_deinit(&c->out);
     for (unsigned class = 0; class < PEER_CLASS_COUNT; class ++) {
+        *c->partial_sum -= c->partial[class].size;
         buf_deinit(&c->partial[class]);
     }
     mem_free(c);
-}
-
-uint64_t peer_conn_partial_bytes(const struct peer_conn *c)
-{
-    uint64_t bytes = 0;
-    for (unsigned class = 0; class < PEER_CLASS_COUNT; class ++) {
-        bytes += c->partial[class].size;
-    }
-    return bytes;
 }
 
 uint64_t peer_conn_memory(const struct peer_conn *c)

@@ -62,8 +62,9 @@ struct peer_conn_events {
 struct peer_conn {
     struct list link; /* for the owner's list */
     void *owner;
-    uint32_t number; /* the peer's claimed node number, or 0; set by the owner */
-    void *slot;      /* for the owner */
+    uint32_t number;       /* the peer's claimed node number, or 0; set by the owner */
+    void *slot;            /* for the owner */
+    uint64_t *partial_sum; /* Set by the owner. It includes the sizes of `partial`. */
     bool is_dialled;
     bool is_question;
     enum peer_conn_state state;
@@ -126,7 +127,5 @@ void peer_conn_judge(struct peer_conn *c);
 void peer_conn_close(struct peer_conn *c);
 
 uint64_t peer_conn_memory(const struct peer_conn *c);
-/* Returns the bytes of the messages that are only partly received. */
-uint64_t peer_conn_partial_bytes(const struct peer_conn *c);
 
 #endif

@@ -13,6 +13,7 @@ struct peer *peer_create(struct peers *p, enum peer_kind kind)
     peer->timer.cb = peer_timer_due;
     peer->retry_ms = PEER_RETRY_MS_MIN;
     peer_queue_init(&peer->queue);
+    list_init(&peer->link);
     return peer;
 }
 
@@ -116,6 +117,14 @@ void peers_set_self(struct peers *p, uint32_t number, uint32_t start_number)
 
 /* ---- sending and receiving ------------------------------------------------------------------- */
 
+void peer_note_queued(struct peer *peer)
+{
+    peer->p->sent.messages++;
+    if (list_is_empty(&peer->link)) {
+        list_append(&peer->p->sending, &peer->link);
+    }
+}
+
 bool peers_send(struct peers *p,
                 uint32_t number,
                 enum peer_class class,
@@ -123,7 +132,11 @@ bool peers_send(struct peers *p,
                 size_t part_count)
 {
     struct peer *peer = connected(p, number);
-    return peer != NULL && peer_queue_add(&peer->queue, class, parts, part_count);
+    if (peer == NULL || !peer_queue_add(&peer->queue, class, parts, part_count)) {
+        return false;
+    }
+    peer_note_queued(peer);
+    return true;
 }
 
 bool peers_send_shared(struct peers *p,
@@ -134,20 +147,47 @@ bool peers_send_shared(struct peers *p,
                        struct shared *memory)
 {
     struct peer *peer = connected(p, number);
-    return peer != NULL && peer_queue_add_shared(&peer->queue, class, head, body, memory);
+    if (peer == NULL || !peer_queue_add_shared(&peer->queue, class, head, body, memory)) {
+        return false;
+    }
+    peer_note_queued(peer);
+    return true;
+}
+
+void peers_each_sending(struct peers *p, void (*fn)(void *ctx, uint32_t number), void *ctx)
+{
+    list_each(link, &p->sending) {
+        const struct peer *peer = container_of(link, struct peer, link);
+        if (peer->kind == PEER_NODE) {
+            fn(ctx, peer->number);
+        }
+    }
+}
+
+static uint64_t unsent_bytes(const struct peer *peer)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < PEER_CLASS_COUNT; i++) {
+        bytes += peer->queue.bytes[i];
+    }
+    return bytes;
 }
 
 void peers_flush(struct peers *p)
 {
     bool has_more = false;
-    list_each(item, &p->conns) {
-        struct peer_conn *c = container_of(item, struct peer_conn, link);
-        if (is_established(c)) {
-            struct peer *peer = c->slot;
-            has_more |= peer_conn_write(c, &peer->queue, &p->scratch);
-            if (peers_are_closing(p) && peer_queue_is_empty(&peer->queue)) {
-                peer_disconnect(peer); /* The env still sends what the socket has not taken. */
-            }
+    struct list turn;
+    list_take_all(&turn, &p->sending);
+    list_drain(link, &turn) {
+        struct peer *peer = container_of(link, struct peer, link);
+        ensure(peer->conn != NULL);
+        p->sent.bytes += unsent_bytes(peer);
+        has_more |= peer_conn_write(peer->conn, &peer->queue, &p->scratch);
+        p->sent.bytes -= unsent_bytes(peer);
+        if (!peer_queue_is_empty(&peer->queue)) {
+            list_append(&p->sending, link);
+        } else if (peers_are_closing(p)) {
+            peer_disconnect(peer); /* The env still sends what the socket has not taken. */
         }
     }
     if (has_more) {
@@ -207,26 +247,32 @@ uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_cl
     return peer != NULL ? peer->queue.bytes[class] : 0;
 }
 
-static uint64_t memory_of(const struct peers *p, uint64_t (*of_conn)(const struct peer_conn *c))
+struct peer_traffic peers_sent(const struct peers *p)
+{
+    return p->sent;
+}
+
+static uint64_t queue_memory(const struct peers *p)
 {
     uint64_t memory = 0;
-    list_each(item, &p->conns) {
-        const struct peer_conn *c = container_of(item, struct peer_conn, link);
-        const struct peer *peer = c->slot;
-        memory += of_conn(c);
-        memory += is_established(c) ? peer_queue_memory(&peer->queue) : 0;
+    list_each(link, &p->sending) {
+        memory += peer_queue_memory(&container_of(link, struct peer, link)->queue);
     }
     return memory;
 }
 
 uint64_t peers_memory(const struct peers *p)
 {
-    return p->scratch.capacity + memory_of(p, peer_conn_memory);
+    uint64_t memory = p->scratch.capacity + queue_memory(p);
+    list_each(item, &p->conns) {
+        memory += peer_conn_memory(container_of(item, struct peer_conn, link));
+    }
+    return memory;
 }
 
 uint64_t peers_message_memory(const struct peers *p)
 {
-    return memory_of(p, peer_conn_partial_bytes);
+    return p->partial_bytes + queue_memory(p);
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
@@ -247,6 +293,7 @@ struct peers *peers_create(struct env *env,
     p->more.cb = on_more;
     p->judge_timer.cb = peers_judge_due;
     list_init(&p->conns);
+    list_init(&p->sending);
     buf_init(&p->scratch, PEER_WRITE_BYTES_MAX);
     for (uint32_t n = 1; options->addresses != NULL && n <= options->count; n++) {
         peers_set_address(p, n, options->addresses[n - 1]);

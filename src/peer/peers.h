@@ -204,6 +204,8 @@ bool peers_send_shared(struct peers *p,
 bool peers_keep_received(struct peers *p, struct buf *out_message);
 /* Inside guest(), returns false if the guest has a certificate that does not fit the address. */
 bool peers_guest_fits(const struct peers *p, const char *address);
+/* Calls fn for each node with queued messages. It may send to that node only. */
+void peers_each_sending(struct peers *p, void (*fn)(void *ctx, uint32_t number), void *ctx);
 /* Makes one write per peer. Call it at the end of each turn. Leftovers trigger another turn. */
 void peers_flush(struct peers *p);
 
@@ -214,6 +216,12 @@ uint32_t peers_level(const struct peers *p, uint32_t number);
 uint64_t peers_heard_us(const struct peers *p, uint32_t number);
 /* Returns the bytes queued for the node in that class. */
 uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_class class);
+struct peer_traffic {
+    uint64_t messages;
+    uint64_t bytes;
+};
+/* Returns what has been sent to all peers, without greetings and the headers of frames. */
+struct peer_traffic peers_sent(const struct peers *p);
 /* Returns the memory of all queues and buffers, in bytes. */
 uint64_t peers_memory(const struct peers *p);
 /* Returns the part of peers_memory that messages in transit take, which varies with the load. */

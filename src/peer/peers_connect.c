@@ -85,6 +85,7 @@ static struct peer_conn *add_conn(struct peers *p, struct env_conn *port, struct
     }
     struct peer_conn *c =
         peer_conn_create(p->env, p->options.tls, &ours, port, address, dial, &conn_events, p);
+    c->partial_sum = &p->partial_bytes;
     c->number = ours.target;
     c->slot = dialled;
     list_append(&p->conns, &c->link);
@@ -376,6 +377,7 @@ void peer_disconnect(struct peer *peer)
     peer_conn_close(peer->conn);
     peer->conn = NULL;
     peer_queue_clear(&peer->queue);
+    list_remove(&peer->link);
     if (peer->kind == PEER_GUEST) {
         env_timer_stop(p->env, &peer->timer);
     } else {
@@ -451,6 +453,7 @@ static void serve_guest(struct peers *p, struct peer *guest, struct bytes messag
     struct bytes part = buf_bytes(&answer);
     if (part.size > 0 && guest->conn != NULL) {
         (void)peer_queue_add(&guest->queue, PEER_URGENT, &part, 1);
+        peer_note_queued(guest);
     }
     buf_deinit(&answer);
 }

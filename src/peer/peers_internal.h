@@ -24,6 +24,7 @@ struct peer {
     struct peer_conn *conn; /* the established connection, or NULL */
     struct peer_conn *dial; /* our dialled connection until it is established, or NULL */
     struct peer_queue queue;
+    struct list link;       /* in peers.sending while the queue has anything */
     struct env_timer timer; /* until the next dial, or until a guest must leave */
     uint64_t retry_ms;      /* the next redial delay */
     uint64_t opened_us;
@@ -49,6 +50,9 @@ struct peers {
     struct env_timer judge_timer; /* runs during the roll call, and while a connection is held */
     uint64_t roll_call_until_us;  /* 0 unless a roll call is under way */
     struct list conns;            /* all struct peer_conn */
+    struct list sending;          /* struct peer; a turn looks at no others */
+    struct peer_traffic sent;
+    uint64_t partial_bytes; /* of the messages that are only partly received */
     struct buf scratch;
     struct buf *received;          /* inside received(), the buffer that may be kept, or NULL */
     const struct peer_conn *guest; /* inside guest(), the connection of that guest */
@@ -73,6 +77,8 @@ static inline bool peers_are_closing(const struct peers *p)
 struct peer *peer_create(struct peers *p, enum peer_kind kind);
 /* Returns the peer for a valid node number, and creates it at the first call. */
 struct peer *peers_node(struct peers *p, uint32_t number);
+/* Has the next peers_flush write the peer's queue. Call it after adding a message. */
+void peer_note_queued(struct peer *peer);
 /* Ends peers_close once no connection is left. It may destroy p. */
 void peers_end_closing(struct peers *p);
 

@@ -18,6 +18,7 @@ struct link *links_of(struct pubsub *p, uint32_t node)
 void links_tell(struct pubsub *p, const struct pubsub_record *record)
 {
     size_t at = p->outbox.size;
+    p->is_quiet = false;
     p->position++;
     p->own.published += record->type == PUBSUB_MESSAGE ? 1 : 0;
     if (p->link_count == 1) {
@@ -111,6 +112,7 @@ static void greet(struct pubsub *p, uint32_t node)
     append_untold(p, l, &records);
     send_to(p, node, buf_bytes(&records));
     buf_deinit(&records);
+    p->is_quiet = false;
     witnesses_forget_polls(p); /* That node will acknowledge them without having seen them. */
 }
 
@@ -123,6 +125,7 @@ void links_send(struct pubsub *p)
             continue;
         }
         if (!channel_has_room(&p->channel, node, l->acked < l->late_until)) {
+            p->is_quiet = false; /* Any turn may find room. */
             /* A second greeting will repeat what that node has missed, or tell it so. */
             channel_set_gap(&p->channel, node, link->has_gap || p->outbox.size > 0);
         } else if (link->has_gap) {
@@ -138,6 +141,7 @@ bool links_send_untold(struct pubsub *p)
 {
     for (uint32_t node = 1; node <= p->link_count && !p->is_stopped; node++) {
         struct link *l = links_of(p, node);
+        p->is_quiet = p->is_quiet && l->untold == NULL;
         if (l->untold != NULL && !p->channel.links[node].has_gap &&
             channel_has_room(&p->channel, node, l->acked < l->late_until)) {
             ensure(p->outbox.size == 0); /* The position that is sent along includes the outbox. */
@@ -186,6 +190,7 @@ void links_lose(struct pubsub *p, uint32_t node)
 void links_acknowledge(struct pubsub *p, const struct job *job)
 {
     struct link *l = links_of(p, job->node);
+    p->is_quiet = false;
     if (job->connection == p->channel.links[job->node].connection) {
         l->must_ack = l->must_ack || job->position != l->received;
         l->received = job->position;

@@ -34,6 +34,7 @@ void pubsub_set_voter(struct pubsub *p, uint32_t node, bool is_voter)
     struct link *l = links_of(p, node);
     p->voters -= l->is_voter ? 1 : 0;
     l->is_voter = is_voter;
+    p->is_quiet = false;
     p->voters += l->is_voter ? 1 : 0;
 }
 
@@ -110,6 +111,7 @@ static struct pubsub_waiter *first_waiter(const struct pubsub *p)
 void pubsub_await_others(struct pubsub *p, struct pubsub_waiter *w)
 {
     w->position = p->position;
+    p->is_quiet = false;
     w->started_us = env_now_us(p->options.env);
     list_append(&p->waiters, &w->link);
 }
@@ -166,6 +168,7 @@ static void finish_waiters(struct pubsub *p)
 static void tick_due(struct env_timer *timer)
 {
     struct pubsub *p = container_of(timer, struct pubsub, tick);
+    p->is_quiet = false;
     tallies_tell_news(p);
     tallies_settle(p, true);
     finish_waiters(p);
@@ -181,6 +184,11 @@ void pubsub_flush(struct pubsub *p)
         finish_waiters(p);
     }
     p->backlog.steps = 0;
+    if (p->is_quiet && !has_backlog && p->quiet_level == *p->options.level) {
+        return;
+    }
+    p->is_quiet = true;
+    p->quiet_level = *p->options.level;
     if (!list_is_empty(&p->subscribers)) {
         tallies_settle(p, false);
         witnesses_check(p);
@@ -197,6 +205,7 @@ void pubsub_flush(struct pubsub *p)
 static void on_connected(struct channel *c, uint32_t node)
 {
     struct pubsub *p = container_of(c, struct pubsub, channel);
+    p->is_quiet = false;
     links_of(p, node)->received = 0;
     links_send(p);
 }
@@ -204,6 +213,7 @@ static void on_connected(struct channel *c, uint32_t node)
 static void on_disconnected(struct channel *c, uint32_t node)
 {
     struct pubsub *p = container_of(c, struct pubsub, channel);
+    p->is_quiet = false;
     links_lose(p, node);
     finish_waiters(p);
 }
@@ -212,6 +222,7 @@ static void on_disconnected(struct channel *c, uint32_t node)
 static enum status on_received(struct channel *c, uint32_t node, struct bytes message)
 {
     struct pubsub *p = container_of(c, struct pubsub, channel);
+    p->is_quiet = false;
     enum status status = links_receive(p, node, message);
     if (status != STATUS_OK) {
         links_lose(p, node);

@@ -120,9 +120,11 @@ struct pubsub {
     struct env_timer again;    /* forces another turn */
     struct env_timer tick;
     bool is_stopped;
-    uint32_t counted;               /* links with is_counted */
-    uint32_t voters;                /* links with is_voter */
-    uint32_t link_count;            /* the highest node number so far */
+    bool is_quiet;        /* No link needs a look before something happens, such as a tick. */
+    uint32_t quiet_level; /* the cluster's, when is_quiet was set */
+    uint32_t counted;     /* links with is_counted */
+    uint32_t voters;      /* links with is_voter */
+    uint32_t link_count;  /* the highest node number so far */
     struct link links[LIMIT_NODES]; /* at [number - 1] */
     struct channel channel;         /* A link with a gap gets nothing before its greeting. */
 };

@@ -73,7 +73,7 @@ unit_tests = {
         'peers_large',
     ],
     'placement': ['histories', 'leaders', 'map_edit', 'map_text', 'moves', 'planner'],
-    'data': ['row', 'slot', 'slot_table'],
+    'data': ['group_set', 'row', 'slot', 'slot_table'],
     'lock': ['leases', 'limits', 'notice', 'request', 'rows', 'table', 'table_random'],
     'pubsub': ['backlog', 'links', 'pubsub', 'pubsub_random'],
     'wait': ['waits'],
