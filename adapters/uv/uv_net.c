@@ -496,7 +496,8 @@ static void on_acceptable(uv_poll_t *poll, int status, int events)
     }
     for (int i = 0; i < ACCEPT_BATCH && !l->env->is_closing; i++) {
         unsigned reserve = l->port->is_reserved ? CONNECT_RESERVE : 0;
-        if (l->env->conn_count >= l->env->conn_count_max + reserve) {
+        unsigned promised = l->port->is_reserved ? 0 : l->env->port.peers_missing;
+        if (l->env->conn_count + promised >= l->env->conn_count_max + reserve) {
             pause_accepting(l, EMFILE);
             return;
         }

@@ -81,8 +81,17 @@ void cluster_refused(void *owner, uint32_t number, const char *reason)
     }
 }
 
+void cluster_reserve_descriptors(struct cluster *c)
+{
+    c->env->peers_missing = 0;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        c->env->peers_missing += !cluster_reaches(c, n) && map_has_node(c->map, n) ? 1 : 0;
+    }
+}
+
 void cluster_connected(struct cluster *c, const struct peer_hello *hello)
 {
+    cluster_reserve_descriptors(c);
     c->presences[hello->number - 1].map_epoch = hello->map_epoch;
     c->presences[hello->number - 1].start_number = hello->start_number;
     cluster_copies_connected(c, hello);
@@ -110,6 +119,7 @@ void cluster_disconnected(struct cluster *c, uint32_t number)
     p->asked_stamp = 0;
     p->twin_stamp = 0;
     buf_clear(&p->progress, 0);
+    cluster_reserve_descriptors(c);
     cluster_load_forget(c, number);
     cluster_sightings_disconnected(c, number);
 }

@@ -29,6 +29,10 @@ static inline uint32_t cluster_started_groups(const struct cluster *c)
 /* Starts what a cluster of one does not need, once the map has another node. */
 void cluster_start_peer_timers(struct cluster *c);
 
+/* admission.c */
+/* Keeps a file descriptor for each node of the map that is not connected. */
+void cluster_reserve_descriptors(struct cluster *c);
+
 /* leave.c */
 /* Adds the stop to a status for that node. Returns how many bytes of it that node understands. */
 size_t cluster_stop_describe(const struct cluster *c, uint32_t number, struct node_message *m);

@@ -43,6 +43,7 @@ static void update_peers(struct cluster *c)
             peers_drop(c->peers, n);
         }
     }
+    cluster_reserve_descriptors(c);
 }
 
 void cluster_map_load(struct cluster *c)

@@ -456,6 +456,12 @@ static int storm(void)
     for (int i = 0; i < STORM; i++) {
         fds[i] = connect_to(s.port, 0);
     }
+    s.w.env->peers_missing = 2;
+    run_until_accepted(&s, ROOM - 2);
+    if (accepted_count != ROOM - 2) {
+        return 4;
+    }
+    s.w.env->peers_missing = 0;
     run_until_accepted(&s, ROOM);
     if (accepted_count != ROOM || s.w.turns > 200) {
         return 2;

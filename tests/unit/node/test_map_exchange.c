@@ -343,3 +343,12 @@ TEST(a_stalled_voter_counts_while_a_member_reports_it)
     CHECK_EQ(stalls_count(w->node->cluster.stalls, 2), 0);
     world_stop(w);
 }
+
+TEST(a_descriptor_is_kept_for_a_node_while_it_is_away)
+{
+    struct world *w = world_with_member();
+    CHECK_EQ(w->env.base.peers_missing, 0);
+    peers_drop(w->node->peers, 2);
+    CHECK_EQ(w->env.base.peers_missing, 1);
+    world_stop(w);
+}
