@@ -392,6 +392,14 @@ void replica_hold_proposals(struct replica *r, bool is_held)
     r->is_held = is_held;
 }
 
+void replica_set_budgets(struct replica *r, const struct replica_options *budgets)
+{
+    r->options.trailing_bytes = budgets->trailing_bytes;
+    r->options.payload_bytes = budgets->payload_bytes;
+    r->options.pinned_bytes = budgets->pinned_bytes;
+    r->options.missed_bytes = budgets->missed_bytes;
+}
+
 void replica_limit_appends(struct replica *r, uint64_t bytes_max)
 {
     r->append_bytes_max = bytes_max;

@@ -186,6 +186,8 @@ void replica_log_group(struct replica *r);
 bool replica_relocate(struct replica *r, uint64_t batch_last);
 /* While the disk is full, the replica neither accepts nor proposes entries. Heartbeats continue. */
 void replica_set_full(struct replica *r, bool is_full);
+/* Takes over the limits on entries in memory from these options, in which 0 is no default. */
+void replica_set_budgets(struct replica *r, const struct replica_options *budgets);
 /* Makes a follower take at most bytes_max of each append, but at least one entry (NODE-9). */
 void replica_limit_appends(struct replica *r, uint64_t bytes_max);
 /*

@@ -23,14 +23,14 @@ static enum shard_space space_of(void *owner, uint32_t group)
     return cluster_group_space(&node->cluster, group);
 }
 
-/* Limits a group's applied entries in memory. All groups share a fraction of buffer_memory. */
-static uint64_t payload_bytes(const struct node *node)
+/* Limits a group's applied entries in memory. The replicas here share a fraction of buffer_memory.
+ */
+static uint64_t payload_bytes(const struct node *node, uint32_t sharers)
 {
     if (node->options.payload_bytes > 0) {
         return node->options.payload_bytes;
     }
-    uint64_t share =
-        node->options.buffer_memory / NODE_ENTRIES_PART / node->cluster.identity.groups;
+    uint64_t share = node->options.buffer_memory / NODE_ENTRIES_PART / sharers;
     if (node->options.buffer_memory == 0 || share > REPLICA_PAYLOAD_BYTES_DEFAULT) {
         return REPLICA_PAYLOAD_BYTES_DEFAULT;
     }
@@ -38,26 +38,26 @@ static uint64_t payload_bytes(const struct node *node)
 }
 
 /* Limits the entries that a group pins while it sends a snapshot. */
-static uint64_t pinned_bytes(const struct node *node)
+static uint64_t pinned_bytes(const struct node *node, uint32_t sharers)
 {
     if (node->options.pinned_bytes > 0) {
         return node->options.pinned_bytes;
     }
-    uint64_t share = node->options.buffer_memory / NODE_PINNED_PART / node->cluster.identity.groups;
+    uint64_t share = node->options.buffer_memory / NODE_PINNED_PART / sharers;
     return share > REPLICA_PINNED_BYTES_DEFAULT ? share : REPLICA_PINNED_BYTES_DEFAULT;
 }
 
-static uint64_t trailing_bytes(const struct node *node)
+static uint64_t trailing_bytes(const struct node *node, uint32_t sharers)
 {
     if (node->options.trailing_bytes > 0) {
         return node->options.trailing_bytes;
     }
-    uint64_t most = payload_bytes(node);
+    uint64_t most = payload_bytes(node, sharers);
     return most < REPLICA_TRAILING_BYTES_DEFAULT ? most : REPLICA_TRAILING_BYTES_DEFAULT;
 }
 
 /* An explicit tail is all that a group keeps, unless more is asked for as well. */
-static uint64_t missed_bytes(const struct node *node)
+static uint64_t missed_bytes(const struct node *node, uint32_t sharers)
 {
     const struct node_options *o = &node->options;
     if (o->missed_bytes > 0 || o->trailing_bytes > 0) {
@@ -65,13 +65,33 @@ static uint64_t missed_bytes(const struct node *node)
     }
     uint64_t budget =
         o->buffer_memory < LIMIT_BUFFER_MEMORY_BYTES ? o->buffer_memory : LIMIT_BUFFER_MEMORY_BYTES;
-    return budget / NODE_ENTRIES_PART / node->cluster.identity.groups;
+    return budget / NODE_ENTRIES_PART / sharers;
 }
 
+/* The metadata group needs little, so it gets a share without being counted. */
+static void share_budgets(struct node *node)
+{
+    uint32_t sharers = 0;
+    group_set_each(g, &node->held) {
+        sharers += g != NODE_GROUP_METADATA ? 1 : 0;
+    }
+    sharers = sharers > 0 ? sharers : 1;
+    struct replica_options budgets = {
+        .trailing_bytes = trailing_bytes(node, sharers),
+        .payload_bytes = payload_bytes(node, sharers),
+        .pinned_bytes = pinned_bytes(node, sharers),
+        .missed_bytes = missed_bytes(node, sharers),
+    };
+    group_set_each(g, &node->held) {
+        replica_set_budgets(node->groups[g].replica, &budgets);
+        shard_limit_expiry_scans(node->groups[g].shard, NODE_EXPIRY_SCANS_US / sharers);
+    }
+}
+
+/* The caller shares the budgets anew afterwards. */
 static void create_group(struct node *node, uint16_t number, uint32_t placed)
 {
     struct router_group *group = &node->groups[number];
-    ensure(node->cluster.identity.groups > 0);
     struct shard_options shard_options = {
         .group = number,
         .slot_first = node->slots.ranges[number].first,
@@ -92,7 +112,6 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .level_newest = node->cluster.options.level_newest,
         .step_work = node->options.step_work,
         .is_expiring = &node->settings.is_expiring,
-        .expiry_scan_us = NODE_EXPIRY_SCANS_US / node->cluster.identity.groups,
     };
     uint32_t election_ms = node->options.election_timeout_ms;
     struct replica_options replica_options = {
@@ -103,10 +122,6 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .election_timeout_ms = election_ms,
         .heartbeat_ms = election_ms / NODE_HEARTBEATS,
         .log_bytes_max = 2 * disk_log_bytes_max(&node->disk), /* Followers lag, so they get more. */
-        .trailing_bytes = trailing_bytes(node),
-        .payload_bytes = payload_bytes(node),
-        .pinned_bytes = pinned_bytes(node),
-        .missed_bytes = missed_bytes(node),
     };
     group->shard = shard_create(node->env, &node->store, &node->stats, &shard_options);
     group->replica = replica_create(node->env,
@@ -163,6 +178,7 @@ void node_create_groups(struct node *node)
         }
         node_update_route(node, g);
     }
+    share_budgets(node);
 }
 
 static void destroy_group(struct router_group *group)
@@ -295,6 +311,7 @@ void node_update_replicas(void *owner)
     if (durable != NULL && !node_is_out_of_space(node)) {
         begin_missing(node, durable);
     }
+    share_budgets(node);
 }
 
 /* ---- starting -------------------------------------------------------------------------------- */

@@ -24,7 +24,7 @@
 #include "store/store.h"
 
 #define NODE_ELECTION_TIMEOUT_MS_DEFAULT 300u
-/* All groups share this time budget for finding expired keys, ten times a second. */
+/* The replicas here share this time budget for finding expired keys, ten times a second. */
 #define NODE_EXPIRY_SCANS_US 10000u
 /* With this many heartbeats per election timeout, a few can be late without an election. */
 #define NODE_HEARTBEATS 5u

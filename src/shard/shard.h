@@ -280,6 +280,8 @@ void shard_flush_reads(struct shard *s);
  * shard_level reports the level.
  */
 void shard_raise_level(struct shard *s, unsigned level);
+/* Changes options.expiry_scan_us. */
+void shard_limit_expiry_scans(struct shard *s, uint64_t scan_us);
 /* Returns the group's level as of the last entry applied here. */
 unsigned shard_level(const struct shard *s);
 

@@ -258,3 +258,8 @@ void shard_watch_expiry(struct shard *s)
     s->expiry.timer.cb = on_tick;
     start_timer(s);
 }
+
+void shard_limit_expiry_scans(struct shard *s, uint64_t scan_us)
+{
+    s->options.expiry_scan_us = scan_us;
+}

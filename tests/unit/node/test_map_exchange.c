@@ -2,6 +2,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
+#include "consensus/replica_internal.h"
 #include "fake_env.h"
 #include "node/node_internal.h"
 #include "placement/map_world.h"
@@ -89,7 +90,7 @@ static enum status open_engine(void *ctx,
     return STATUS_OK;
 }
 
-static struct world *world_start(void)
+static struct world *world_start_with(uint32_t groups)
 {
     struct error error;
     struct world *w = mem_alloc_zero(sizeof *w);
@@ -100,6 +101,8 @@ static struct world *world_start(void)
         .log_segment_bytes = 256 * KIB,
         .disk_reserve = KIB,
         .open_engine = open_engine,
+        .groups = groups,
+        .buffer_memory = 64 * MIB,
     };
     fake_net_init(&w->net);
     fake_env_init(&w->env);
@@ -110,6 +113,11 @@ static struct world *world_start(void)
     run(w, 2000);
     CHECK(node_map(w->node)->epoch > 0);
     return w;
+}
+
+static struct world *world_start(void)
+{
+    return world_start_with(1);
 }
 
 static void hang_up(struct world *w)
@@ -172,14 +180,18 @@ static void say_map(struct world *w, struct map *map)
     buf_deinit(&message);
 }
 
-static struct world *world_with_member(void)
+static struct world *add_member(struct world *w)
 {
-    struct world *w = world_start();
     CHECK(call(w, 0, 7, 0));
     CHECK_EQ(SAY(w, JOIN), 0);
     CHECK_EQ(SAY(w, JOIN), MAP_MESSAGE_MAP);
     CHECK(call(w, 2, 7, 1));
     return w;
+}
+
+static struct world *world_with_member(void)
+{
+    return add_member(world_start());
 }
 
 static void world_stop(struct world *w)
@@ -350,5 +362,20 @@ TEST(a_descriptor_is_kept_for_a_node_while_it_is_away)
     CHECK_EQ(w->env.base.peers_missing, 0);
     peers_drop(w->node->peers, 2);
     CHECK_EQ(w->env.base.peers_missing, 1);
+    world_stop(w);
+}
+
+TEST(the_replicas_that_stay_get_the_budget_of_those_that_leave)
+{
+    struct world *w = add_member(world_start_with(4));
+    const struct replica_options *budgets = &w->node->groups[1].replica->options;
+    CHECK_EQ(budgets->missed_bytes, 4 * MIB);
+    struct map *map = map_draft(node_map(w->node));
+    for (uint32_t g = 3; g <= 4; g++) {
+        map_forget_replica(&map->groups[g], map_replica(map, g, 1));
+    }
+    say_map(w, map);
+    CHECK_EQ(budgets->missed_bytes, 8 * MIB);
+    CHECK_EQ(budgets->payload_bytes, 8 * MIB);
     world_stop(w);
 }
