@@ -332,8 +332,10 @@ bool cluster_reaches_majority(const struct cluster *c, uint32_t group);
 /* load.c: how busy the groups are, in the whole cluster. */
 /* Returns the sum of what this node and the connected ones have last reported. It is O(1). */
 struct group_load cluster_group_load(const struct cluster *c, uint32_t group);
-/* This implements command_server.hot_keys. */
+/* These implement catalog_options.hot_keys and command_server.hot_keys. */
+void cluster_load_report_hot_keys(void *owner, struct buf *out);
 void cluster_load_write_hot_keys(const struct cluster *c,
+                                 struct bytes answers,
                                  uint64_t count,
                                  uint8_t resp,
                                  struct buf *reply);

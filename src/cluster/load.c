@@ -1,7 +1,8 @@
 /*
  * This file turns what the replicas have counted into rates, and exchanges them with the other
  * nodes. Every node adds up the same reports, its own among them, so all show the same figures.
- * The hottest keys of each gateway travel in the same way.
+ * The hottest keys of a gateway travel only when HOTKEYS asks for them, except to and from builds
+ * below LEVEL_MANY_GROUPS, whose reports have them.
  */
 #include "base/assert.h"
 #include "base/mem.h"
@@ -22,6 +23,7 @@ struct load {
     uint64_t step_ms[STEPS];
     uint64_t ticked_ms;
     struct buf reports[LIMIT_NODES]; /* the last of node [number - 1], or empty */
+    bool is_told[LIMIT_NODES];       /* That node may have a report of ours that is not empty. */
     struct load_of_group groups[];
 };
 
@@ -101,28 +103,41 @@ struct group_load cluster_group_load(const struct cluster *c, uint32_t group)
     return c->load->groups[group].sum;
 }
 
-/* This node's keys come from its table, so that a client sees its own commands at once. */
+static void collect_keys(struct load_report report, struct buf *keys)
+{
+    struct hot_key key;
+    while (load_report_next_key(&report, &key)) {
+        buf_append(keys, &key, sizeof key);
+    }
+}
+
 void cluster_load_write_hot_keys(const struct cluster *c,
+                                 struct bytes answers,
                                  uint64_t count,
                                  uint8_t resp,
                                  struct buf *reply)
 {
-    uint32_t last = peers_last(c->peers);
-    struct hot_key *keys = mem_alloc(((size_t)last + 1) * LIMIT_HOT_KEYS * sizeof keys[0]);
-    size_t found = hot_keys_top(&c->server->hot_keys, now_ms(c), keys);
-    for (uint32_t n = 1; n <= last; n++) {
-        struct load_report report = report_of(c, n);
-        while (n != c->identity.number && load_report_next_key(&report, &keys[found])) {
-            found++;
+    struct buf all;
+    struct resp_value answer;
+    struct load_report report;
+    buf_init(&all, SIZE_MAX / 2);
+    (void)buf_reserve(&all, sizeof(struct hot_key));
+    while (resp_value_read(&answers, &answer) == STATUS_OK) {
+        if (load_report_read(answer.text, c->group_count, &report) == STATUS_OK) {
+            collect_keys(report, &all);
         }
     }
-    found = hot_keys_merge(keys, found);
+    for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
+        collect_keys(report_of(c, n), &all);
+    }
+    struct hot_key *keys = (struct hot_key *)(void *)all.data;
+    size_t found = hot_keys_merge(keys, all.size / sizeof keys[0]);
     found = found < count ? found : (size_t)count;
     resp_write_array(reply, found);
     for (size_t i = 0; i < found; i++) {
         hot_keys_write(reply, resp, &keys[i], router_group_of_slot(c->router, keys[i].slot));
     }
-    mem_free(keys);
+    buf_deinit(&all);
 }
 
 /* ---- this node's report ---------------------------------------------------------------------- */
@@ -172,10 +187,25 @@ static void measure(struct cluster *c, struct buf *report)
 static void add_keys(struct cluster *c, struct buf *report)
 {
     struct hot_key keys[LIMIT_HOT_KEYS];
-    hot_keys_tick(&c->server->hot_keys, now_ms(c));
     size_t count = hot_keys_top(&c->server->hot_keys, now_ms(c), keys);
     for (size_t i = 0; i < count; i++) {
         load_report_add_key(report, &keys[i]);
+    }
+}
+
+void cluster_load_report_hot_keys(void *owner, struct buf *out)
+{
+    load_report_start(out);
+    add_keys(owner, out);
+}
+
+/* An empty report is sent only to withdraw another, so an idle node sends nothing. */
+static void send_report(struct cluster *c, uint32_t number, struct bytes report)
+{
+    bool *is_told = &c->load->is_told[number - 1];
+    bool has_load = report.size > LOAD_REPORT_BYTES_MIN;
+    if ((has_load || *is_told) && cluster_map_send(c, number, MAP_MESSAGE_LOAD, report)) {
+        *is_told = has_load;
     }
 }
 
@@ -185,13 +215,15 @@ void cluster_load_tick(struct cluster *c)
     buf_init(&report, MIB);
     load_report_start(&report);
     measure(c, &report);
-    add_keys(c, &report);
     enum status s = cluster_load_receive(c, c->identity.number, buf_bytes(&report));
     ensure(s == STATUS_OK);
+    size_t without_keys = report.size;
+    hot_keys_tick(&c->server->hot_keys, now_ms(c));
+    add_keys(c, &report);
     /* Without a map, other nodes may be of builds that do not know the message. */
-    if (c->map->epoch > 0) {
-        /* An empty report is sent too, so one that finds no room is made up for by the next. */
-        cluster_map_send_all(c, LEVEL_FIRST, MAP_MESSAGE_LOAD, buf_bytes(&report));
+    for (uint32_t n = 1; c->map->epoch > 0 && n <= peers_last(c->peers); n++) {
+        bool asks_for_keys = peers_level(c->peers, n) >= LEVEL_MANY_GROUPS;
+        send_report(c, n, bytes_of(report.data, asks_for_keys ? without_keys : report.size));
     }
     buf_deinit(&report);
 }

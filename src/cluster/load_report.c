@@ -3,7 +3,6 @@
 #include "base/codec.h"
 #include "data/slot.h"
 
-#define COUNT_BYTES 2u
 #define GROUP_BYTES 26u
 #define KEY_BYTES 27u /* before the start of the key */
 
@@ -16,7 +15,7 @@ static void encode_figure(struct encoder *e, uint64_t figure)
 
 void load_report_start(struct buf *out)
 {
-    put_u16_le(encoder_append(out, COUNT_BYTES).at, 0);
+    put_u16_le(encoder_append(out, LOAD_REPORT_BYTES_MIN).at, 0);
 }
 
 void load_report_add_group(struct buf *out, uint32_t group, const struct group_load *load)

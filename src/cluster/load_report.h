@@ -1,6 +1,6 @@
 /*
- * A load report is what one node tells the others each second: the rates of its busy replicas, and
- * the hottest keys of its clients. It is the body of a MAP_MESSAGE_LOAD (docs/protocol.md).
+ * A load report has the rates of a node's busy replicas, or the hottest keys of its clients, or
+ * both. It is the body of a MAP_MESSAGE_LOAD, and a node's answer to HOTKEYS (docs/protocol.md).
  */
 #ifndef CLUSTER_LOAD_REPORT_H
 #define CLUSTER_LOAD_REPORT_H
@@ -11,6 +11,9 @@
 
 /* Every figure is at most this, so that its sum over all nodes cannot overflow. */
 #define LOAD_FIGURE_MAX (((uint64_t)1 << 48) - 1)
+
+/* An empty report has only its number of groups. */
+#define LOAD_REPORT_BYTES_MIN 2u
 
 /* These are per second. Bytes are those of commands and their replies. */
 struct group_load {

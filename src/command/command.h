@@ -376,8 +376,12 @@ struct command_server {
                     struct bytes key,
                     uint8_t resp,
                     struct buf *reply);
-    /* Writes the reply to HOTKEYS, with at most `count` keys, using command/admin/hot_keys.h. */
-    void (*hot_keys)(void *owner, uint64_t count, uint8_t resp, struct buf *reply);
+    /* Writes the reply to HOTKEYS, with at most `count` keys, from the nodes' answers. */
+    void (*hot_keys)(void *owner,
+                     struct bytes answers,
+                     uint64_t count,
+                     uint8_t resp,
+                     struct buf *reply);
     void *owner;
     const struct command_clients *clients;
     const struct command_admin *admin;

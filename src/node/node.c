@@ -122,10 +122,14 @@ static void turn_of_guest(void *owner)
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-static void write_hot_keys(void *owner, uint64_t count, uint8_t resp, struct buf *reply)
+static void write_hot_keys(void *owner,
+                           struct bytes answers,
+                           uint64_t count,
+                           uint8_t resp,
+                           struct buf *reply)
 {
     const struct node *node = owner;
-    cluster_load_write_hot_keys(&node->cluster, count, resp, reply);
+    cluster_load_write_hot_keys(&node->cluster, answers, count, resp, reply);
 }
 
 static void init_cluster(struct node *node)
@@ -300,6 +304,7 @@ static void create_catalog(struct node *node)
         .acl = &node->server.acl,
         .level = &node->cluster.level,
         .map_stored = cluster_map_stored,
+        .hot_keys = cluster_load_report_hot_keys,
         .owner = &node->cluster,
     };
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));

@@ -24,7 +24,7 @@ const struct command command_table_hot_keys[] = {
         .name = "hotkeys",
         .handler = hotkeys_run,
         .arity = -1,
-        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
+        .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_PREPARED,
         .section = SECTION_SERVER,
         .since = "7.0.0",
         .complexity = "O(N*log(N)) where N is the number of nodes",
@@ -226,14 +226,19 @@ static enum command_result hotkeys_run(struct command_call *call)
 {
     const struct command_server *server = call->server;
     int64_t count = COUNT_DEFAULT;
-    bool has_count = call->arg_count == 3 && bytes_equal_nocase(call->args[1], "count");
-    if (call->arg_count > 1 && !has_count) {
+    size_t arg_count = call->arg_count - 1; /* The catalog has appended the nodes' answers. */
+    bool has_count = arg_count == 3 && bytes_equal_nocase(call->args[1], "count");
+    if (arg_count > 1 && !has_count) {
         return command_fail(call, "ERR syntax error; say HOTKEYS [COUNT count]");
     }
     if (has_count && (!bytes_to_i64(call->args[2], &count) || count < 1)) {
         return command_fail(call, "ERR COUNT must be a positive integer");
     }
     ensure(server->hot_keys != NULL);
-    server->hot_keys(server->owner, (uint64_t)count, call->resp, call->reply);
+    server->hot_keys(server->owner,
+                     call->args[arg_count],
+                     (uint64_t)count,
+                     call->resp,
+                     call->reply);
     return COMMAND_DONE;
 }

@@ -23,6 +23,7 @@ static const struct preparation {
     {"", "evalsha_ro", catalog_evalsha, false},
     {"", "fcall", catalog_fcall, false},
     {"", "fcall_ro", catalog_fcall, false},
+    {"", "hotkeys", catalog_hot_keys, false},
     {"script", "debug", catalog_script_debug, false},
     {"script", "exists", catalog_script_exists, false},
     {"script", "flush", catalog_script_flush, true},
@@ -77,6 +78,7 @@ struct catalog *catalog_create(const struct catalog_options *options)
     texts_init(&c->loaded);
     omap_init(&c->fetching);
     libraries_init(&c->libraries);
+    buf_init(&c->hot_keys, LIMIT_SCRIPT_BYTES);
     buf_init(&c->user_patches, SIZE_MAX / 2);
     return c;
 }
@@ -119,6 +121,7 @@ void catalog_destroy(struct catalog *c)
     omap_deinit(&c->fetching);
     channel_deinit(&c->channel);
     libraries_deinit(&c->libraries);
+    buf_deinit(&c->hot_keys);
     buf_deinit(&c->user_patches);
     mem_free(c);
 }

@@ -23,6 +23,8 @@ struct catalog_options {
     const uint32_t *level; /* that all nodes have confirmed */
     /* Reports the text of a map that is stored in the metadata group. It may be NULL. */
     void (*map_stored)(void *owner, struct bytes text);
+    /* Writes this node's answer to a HOTKEYS on any node. It may be NULL. */
+    void (*hot_keys)(void *owner, struct buf *out);
     void *owner;
 };
 

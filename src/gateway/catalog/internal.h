@@ -13,6 +13,7 @@
 struct catalog {
     struct catalog_options options;
     struct channel channel; /* A link has a gap until its node is told that there are users. */
+    struct buf hot_keys;    /* scratch for an answer */
     struct list jobs;
     uint32_t job_count;   /* the length of `jobs` */
     struct texts seen;    /* came by EVAL, and may exist nowhere else */
@@ -35,6 +36,7 @@ enum catalog_question {
     CATALOG_KILL_SCRIPTS = 3,
     CATALOG_KILL_FUNCTIONS = 4,
     CATALOG_USERS = 5, /* There are users, of at least this version. */
+    CATALOG_HOT_KEYS = 6,
 };
 
 /*
@@ -158,6 +160,8 @@ MUST_CHECK bool job_ask_nodes(struct catalog_job *job,
                               enum catalog_question question,
                               struct bytes about);
 void catalog_kill(struct catalog_job *job);
+/* Prepares HOTKEYS with a bulk string for the answer of each node. */
+void catalog_hot_keys(struct catalog_job *job);
 
 /* scripts.c */
 /* Returns the error for the number of keys in args[2], or NULL. */

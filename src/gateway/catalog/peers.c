@@ -1,6 +1,7 @@
 /*
- * Texts that came by EVAL and running scripts exist only in the memory of single nodes. This file
- * puts a question about them to all nodes, and answers those of others (docs/protocol.md).
+ * Texts that came by EVAL, running scripts and hot keys exist only in the memory of single nodes.
+ * This file puts a question about them to all nodes, and answers those of others
+ * (docs/protocol.md).
  */
 #include "base/codec.h"
 #include "base/level.h"
@@ -57,6 +58,13 @@ static bool answer(struct catalog *c,
     case CATALOG_USERS: /* Yes means that this node has yet to read the change. */
         return catalog_take_notice(c, about) &&
                c->options.acl->version < c->options.acl->version_heard;
+    case CATALOG_HOT_KEYS:
+        buf_clear(&c->hot_keys, 0);
+        if (c->options.hot_keys != NULL) {
+            c->options.hot_keys(c->options.owner, &c->hot_keys);
+        }
+        *out_text = buf_bytes(&c->hot_keys);
+        return true;
     }
     return false; /* The question is of a newer build. */
 }
@@ -73,6 +81,16 @@ static bool send_to(struct catalog *c, uint32_t node, struct message m)
            channel_send(&c->channel, node, bytes_of(header, sizeof header), m.body);
 }
 
+/* HOTKEYS needs the texts of all nodes. Any other job ends with the first, in job->answer. */
+static void take_text(struct catalog_job *job, struct bytes text)
+{
+    if (job->run == catalog_hot_keys) {
+        resp_write_bulk(&job->out, text);
+    } else {
+        buf_append_bytes(&job->answer, text);
+    }
+}
+
 static void take_answer(struct catalog *c, uint64_t ticket, bool is_yes, struct bytes text)
 {
     list_each(link, &c->jobs) {
@@ -82,8 +100,8 @@ static void take_answer(struct catalog *c, uint64_t ticket, bool is_yes, struct 
         }
         ensure(job->awaited > 0);
         job->has_yes = job->has_yes || is_yes;
-        buf_append_bytes(&job->answer, text);
-        if (--job->awaited == 0 || text.size > 0) {
+        take_text(job, text);
+        if (--job->awaited == 0 || job->answer.size > 0) {
             job_wake(job);
         }
         return;
@@ -135,11 +153,11 @@ bool job_ask_nodes(struct catalog_job *job, enum catalog_question question, stru
     ensure(job->ticket == 0);
     job->has_yes = answer(c, question, about, &text);
     buf_clear(&job->answer, 0);
-    buf_append_bytes(&job->answer, text);
+    take_text(job, text);
     job->ticket = env_random(c->options.env) | 1;
     job->awaited = 0;
     struct message m = {.question = (uint8_t)question, .ticket = job->ticket, .body = about};
-    for (uint32_t node = 1; node <= c->channel.last && text.size == 0; node++) {
+    for (uint32_t node = 1; node <= c->channel.last && job->answer.size == 0; node++) {
         job->awaited += send_to(c, node, m) ? 1 : 0;
     }
     bool goes_on = job->awaited == 0 || job_sleep(job, ANSWER_MS);
@@ -159,5 +177,12 @@ void catalog_kill(struct catalog_job *job)
         resp_write_simple(&job->out, "OK");
     } else {
         resp_write_error(&job->out, "NOTBUSY No scripts in execution right now.");
+    }
+}
+
+void catalog_hot_keys(struct catalog_job *job)
+{
+    if (!job_ask_nodes(job, CATALOG_HOT_KEYS, (struct bytes){0})) {
+        buf_clear(&job->out, 0);
     }
 }

@@ -37,7 +37,8 @@ static bool stays_on_node(const struct acl *acl, const struct txn_command *c)
 {
     struct credentials credentials;
     return c->command->policy == COMMAND_LOCAL &&
-           (c->command->flags & (COMMAND_PUBSUB | COMMAND_PREPARED)) == 0 &&
+           ((c->command->flags & (COMMAND_PUBSUB | COMMAND_PREPARED)) == 0 ||
+            strcmp(c->command->name, "hotkeys") == 0) &&
            (c->command->container == NULL || strcmp(c->command->container, "acl") != 0) &&
            !command_credentials(c->command, c->args, c->arg_count, &credentials) &&
            !command_sets_password(c->command, c->args, c->arg_count, acl) &&

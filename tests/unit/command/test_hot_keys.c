@@ -223,10 +223,15 @@ TEST(the_keys_of_several_nodes_add_up)
     buf_deinit(&out);
 }
 
-static void answer(void *owner, uint64_t count, uint8_t resp, struct buf *reply)
+static void answer(void *owner,
+                   struct bytes answers,
+                   uint64_t count,
+                   uint8_t resp,
+                   struct buf *reply)
 {
     (void)owner;
     (void)resp;
+    CHECK_BYTES(answers, bytes_of_text("prepared"));
     resp_write_integer(reply, (int64_t)count);
 }
 
@@ -256,6 +261,7 @@ TEST(the_command_checks_its_arguments)
             .reply = &out,
             .server = &(struct command_server){.hot_keys = answer},
         };
+        words[call.arg_count++] = bytes_of_text("prepared");
         (void)command_find(words, call.arg_count)->handler(&call);
         CHECK_BYTES(buf_bytes(&out), bytes_of_text(cases[i][1]));
         buf_deinit(&out);
