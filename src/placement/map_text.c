@@ -58,9 +58,9 @@ void map_profile_print(const struct map_profile *profile, struct buf *out)
 {
     const char *words[] = {profile->peer, profile->client, profile->zone, profile->host};
     words_print_id(profile->id, out);
-    buf_printf(out, " %" PRIu32, profile->weight);
+    words_print_number(profile->weight, out);
     for (size_t i = 0; i < COUNT_OF(words); i++) {
-        buf_printf(out, " %s", words[i][0] != '\0' ? words[i] : NO_WORD);
+        words_print(words[i][0] != '\0' ? words[i] : NO_WORD, out);
     }
 }
 
@@ -81,14 +81,14 @@ static void print_node(const struct map *map, uint32_t number, struct buf *out)
 static void print_group(const struct map *map, uint32_t number, struct buf *out)
 {
     const struct map_group *group = &map->groups[number];
-    buf_printf(out, "group %" PRIu32 " %" PRIu32, number, group->count);
+    buf_append_text(out, "group");
+    words_print_number(number, out);
+    words_print_number(group->count, out);
     for (const struct map_replica *r = group->replicas; r < group->replicas + group->count; r++) {
-        buf_printf(out,
-                   " %" PRIu32 " %" PRIu32 " %s %s",
-                   r->node,
-                   r->placed,
-                   roles[r->role],
-                   roles[r->wish]);
+        words_print_number(r->node, out);
+        words_print_number(r->placed, out);
+        words_print(roles[r->role], out);
+        words_print(roles[r->wish], out);
     }
     buf_append_text(out, "\n");
 }

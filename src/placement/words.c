@@ -10,6 +10,24 @@ void words_print_id(const uint8_t id[MAP_ID_BYTES], struct buf *out)
     }
 }
 
+void words_print(const char *word, struct buf *out)
+{
+    buf_append(out, " ", 1);
+    buf_append_text(out, word);
+}
+
+void words_print_number(uint32_t number, struct buf *out)
+{
+    char text[sizeof " 4294967295"];
+    size_t at = sizeof text;
+    do {
+        text[--at] = (char)('0' + number % 10);
+        number /= 10;
+    } while (number > 0);
+    text[--at] = ' ';
+    buf_append(out, text + at, sizeof text - at);
+}
+
 struct bytes words_take(struct bytes *rest)
 {
     size_t size = 0;

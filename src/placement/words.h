@@ -9,6 +9,9 @@
 #include "placement/map.h"
 
 void words_print_id(const uint8_t id[MAP_ID_BYTES], struct buf *out);
+/* These two put a blank first. A map has 15,000 words, for which printf would take milliseconds. */
+void words_print(const char *word, struct buf *out);
+void words_print_number(uint32_t number, struct buf *out);
 struct bytes words_take(struct bytes *rest);
 uint32_t words_take_number(struct bytes *rest, uint32_t least, uint32_t most);
 unsigned words_take_name(struct bytes *rest, const char *const *names, unsigned count);
