@@ -95,6 +95,8 @@ struct presence {
     struct sighting sightings[SIGHTING_SOURCE_COUNT];
     bool is_unlogged[SIGHTING_SOURCE_COUNT]; /* The log has an earlier one. */
     uint64_t batch_untold; /* The node has been told of all our batches below this one. */
+    uint64_t news_at;      /* sightings.news when the node was last their subject */
+    uint64_t news_told;    /* sightings.news when the node was last told them */
     /* These are of copies.c. A stamp is 0 if there is none. */
     uint64_t stamp;       /* of the process that is connected, or was last */
     uint64_t asked_stamp; /* of the last claimant about which that process was asked */
@@ -102,8 +104,16 @@ struct presence {
     bool accuses;         /* Its last hello has shown this node to be outdated or a twin. */
 };
 
+/* This is the state of neighbours.c. It follows the newest map. */
+struct neighbours {
+    uint16_t *groups; /* those of node n, ascending, from [firsts[n]] to before [firsts[n + 1]] */
+    uint32_t firsts[LIMIT_NODES + 2];
+    bool shares_group[LIMIT_NODES + 1]; /* at [number] */
+};
+
 /* This is the state of sightings.c, besides that in struct presence. */
 struct sightings {
+    uint64_t news;     /* counts the sightings that were to be passed on */
     uint32_t last;     /* No node with a higher number has been sighted. */
     bool has_unlogged; /* Some presence is_unlogged. */
     bool is_due;       /* Those are worth a batch of their own. */
@@ -180,7 +190,9 @@ struct cluster {
     /* Replicas here follow identity.map, which is durable. Everything else follows this one. */
     struct map *map; /* Invariant: it has this node, and its epoch is at least the durable one. */
     uint64_t map_asked_us;
+    uint64_t map_due_us; /* from when the map is to be made durable; UINT64_MAX if it has no news */
     struct map_profile profile;
+    struct neighbours neighbours;
     struct keeper keeper;
     struct spread spread;
     struct stop stop;

@@ -14,6 +14,20 @@
 #define NODE_LEAD_MS_MIN 2000u
 /* A stopping node waits at most this long for its heirs and for the other nodes. */
 #define NODE_HAND_OVER_MS 3000u
+/* Up to this many nodes, it costs little to tell everybody everything at once. */
+#define NODE_FEW 8u
+/* With more, a map that changes only the groups of others is made durable after this time. */
+#define NODE_MAP_LAZY_MS 10000u
+
+static inline bool cluster_is_small(const struct cluster *c)
+{
+    return c->map->node_count <= NODE_FEW;
+}
+
+static inline bool cluster_is_neighbour(const struct cluster *c, uint32_t number)
+{
+    return cluster_is_small(c) || c->neighbours.shares_group[number];
+}
 
 static inline bool cluster_is_stopping(const struct cluster *c)
 {
@@ -32,6 +46,10 @@ void cluster_start_peer_timers(struct cluster *c);
 /* admission.c */
 /* Keeps a file descriptor for each node of the map that is not connected. */
 void cluster_reserve_descriptors(struct cluster *c);
+
+/* neighbours.c */
+/* Call this with each new map. */
+void cluster_neighbours_update(struct cluster *c);
 
 /* leave.c */
 /* Adds the stop to a status for that node. Returns how many bytes of it that node understands. */

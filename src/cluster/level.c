@@ -60,6 +60,7 @@ static void write_done(struct env_work *work)
     w->is_under_way = false;
     if (w->status == STATUS_NO_SPACE) {
         reached("node: no space to write down the level"); /* The timer retries. */
+        c->map_due_us = 0;
         return;
     }
     if (w->status != STATUS_OK) {
@@ -97,6 +98,7 @@ void cluster_write_identity(struct cluster *c,
         .is_under_way = true,
     };
     w->identity.map = c->map->epoch > 0 ? map_copy(c->map) : NULL;
+    c->map_due_us = UINT64_MAX;
     env_work_submit(c->env, &w->work);
 }
 
@@ -105,7 +107,8 @@ static void update_identity(struct cluster *c, uint32_t level)
 {
     const struct map *durable = c->identity.map;
     bool has_level = level > c->identity.level && !disk_is_full(c->disk);
-    bool has_map = c->map->epoch > (durable != NULL ? durable->epoch : 0);
+    bool has_map = c->map->epoch > (durable != NULL ? durable->epoch : 0) &&
+                   env_now_us(c->env) >= c->map_due_us;
     if (c->identity_write.is_under_way || !(has_level || has_map)) {
         return;
     }

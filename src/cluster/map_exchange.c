@@ -1,7 +1,8 @@
 /*
  * This file keeps the node's newest map and spreads it. Only maps that the metadata group has
  * stored are ever passed on, so a node may take one from any other: each tells its epoch with its
- * status, and asks for the map when it hears of a higher one.
+ * status, and asks for the map when it hears of a higher one. Neighbours tell and ask each other at
+ * once, so a map floods the cluster, and no node has to send it to all.
  */
 #include <inttypes.h>
 
@@ -33,6 +34,7 @@ static struct map *founding_map(const struct identity *identity)
 static void update_peers(struct cluster *c)
 {
     const struct map *map = c->map;
+    cluster_neighbours_update(c);
     peers_set_epoch(c->peers, map->epoch);
     for (uint32_t n = 1; n <= map->node_count; n++) {
         const struct peer_hello *hello = peers_hello(c->peers, n);
@@ -99,6 +101,24 @@ static bool is_of_cluster(const struct cluster *c, const struct map *map)
            c->identity.level >= LEVEL_MAP;
 }
 
+/* Returns false if only groups differ of which this node has no replica in either map. */
+static bool concerns_self(const struct cluster *c, const struct map *old)
+{
+    uint32_t self = c->identity.number;
+    bool does = cluster_is_small(c) || old->node_count != c->map->node_count;
+    for (uint32_t n = 1; !does && n <= old->node_count; n++) {
+        const struct map_node *before = map_node(old, n);
+        const struct map_node *now = map_node(c->map, n);
+        does = before->state != now->state || before->tenancy != now->tenancy ||
+               !map_is_same_profile(&before->profile, &now->profile);
+    }
+    for (uint32_t g = 0; !does && g < old->group_count; g++) {
+        does = !map_is_same_group(&old->groups[g], &c->map->groups[g]) &&
+               (map_replica(old, g, self) != NULL || map_replica(c->map, g, self) != NULL);
+    }
+    return does;
+}
+
 void cluster_map_adopt(struct cluster *c, struct map *map)
 {
     uint32_t self = c->identity.number;
@@ -125,6 +145,11 @@ void cluster_map_adopt(struct cluster *c, struct map *map)
             c->options.update_route(c->options.owner, g);
         }
     }
+    if (concerns_self(c, old)) {
+        c->map_due_us = 0;
+    } else if (c->map_due_us == UINT64_MAX) {
+        c->map_due_us = env_now_us(c->env) + (uint64_t)NODE_MAP_LAZY_MS * 1000;
+    }
     map_destroy(old);
     c->map_asked_us = 0;
     update_peers(c);
@@ -132,7 +157,9 @@ void cluster_map_adopt(struct cluster *c, struct map *map)
     cluster_start_peer_timers(c);
     cluster_level_update(c);
     for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
-        cluster_map_tell(c, n);
+        if (cluster_is_neighbour(c, n)) {
+            cluster_map_tell(c, n);
+        }
     }
 }
 
@@ -245,9 +272,12 @@ bool cluster_map_is_stale(struct cluster *c)
 static void note_leaders(struct cluster *c, uint32_t from, struct bytes led)
 {
     size_t at = 0;
-    for (uint32_t g = 0; g < c->group_count; g++) {
+    for (uint32_t i = c->neighbours.firsts[from]; i < c->neighbours.firsts[from + 1]; i++) {
+        uint32_t g = c->neighbours.groups[i];
+        while (at < led.size && get_u16_le(led.data + at) < g) {
+            at += sizeof(uint16_t);
+        }
         bool leads = at < led.size && get_u16_le(led.data + at) == g;
-        at += leads ? sizeof(uint16_t) : 0;
         router_note_leader(c->router, g, from, leads);
     }
 }
@@ -266,7 +296,9 @@ static enum status receive_epoch(struct cluster *c, uint32_t from, struct bytes 
     note_leaders(c, from, led);
     buf_clear(&presence->progress, KIB);
     buf_append_bytes(&presence->progress, d.rest);
-    (void)cluster_map_is_stale(c);
+    if (epoch > c->map->epoch && cluster_is_neighbour(c, from)) {
+        (void)cluster_map_is_stale(c); /* Other nodes are asked at the next tick. */
+    }
     return STATUS_OK;
 }
 

@@ -21,6 +21,7 @@ cluster_lib = static_library(
         'map_changes.c',
         'map_exchange.c',
         'members.c',
+        'neighbours.c',
         'outages.c',
         'rebuild.c',
         'refusal.c',

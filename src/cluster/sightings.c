@@ -7,6 +7,8 @@
  *   another node's start      to all, at once                     at once
  *   the end of a connection   its last sighting, to all           with the next batch, or a tick
  *
+ * Only neighbours get the last three by themselves; other nodes get them with the next status.
+ *
  * So a busy cluster pays no extra packet or sync for them. A new connection also gets all
  * sightings, and so a node that has caught up knows as much as the one that has filled it.
  */
@@ -68,13 +70,28 @@ static struct bytes list_known(struct cluster *c, enum sighting_source source, b
     return buf_bytes(list);
 }
 
+static void tell_news(struct cluster *c, uint32_t number)
+{
+    struct presence *p = &c->presences[number - 1];
+    if (p->news_told == c->sightings.news || !peers_is_connected(c->peers, number)) {
+        return;
+    }
+    struct buf *list = begin_list(c);
+    for (uint32_t n = 1; n <= c->sightings.last; n++) {
+        if (n != number && c->presences[n - 1].news_at > p->news_told) {
+            sighting_append(list, n, first_hand(c, n));
+        }
+    }
+    p->news_told = c->sightings.news;
+    cluster_lineage_send(c, number, LINEAGE_MESSAGE_SIGHTINGS, buf_bytes(list));
+}
+
 static void pass_on(struct cluster *c, uint32_t subject)
 {
-    struct buf *list = begin_list(c);
-    sighting_append(list, subject, first_hand(c, subject));
+    c->presences[subject - 1].news_at = ++c->sightings.news;
     for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
-        if (n != subject) {
-            cluster_lineage_send(c, n, LINEAGE_MESSAGE_SIGHTINGS, buf_bytes(list));
+        if (cluster_is_neighbour(c, n)) {
+            tell_news(c, n);
         }
     }
 }
@@ -99,6 +116,7 @@ static void tell_along(void *ctx, uint32_t number)
     if (peers_queued_bytes(c->peers, number, PEER_LOG) > 0 ||
         peers_queued_bytes(c->peers, number, PEER_URGENT) > 0) {
         tell(c, number);
+        tell_news(c, number);
     }
 }
 
@@ -110,6 +128,7 @@ void cluster_sightings_tell(struct cluster *c)
 void cluster_sightings_connected(struct cluster *c, uint32_t number)
 {
     c->presences[number - 1].batch_untold = 0;
+    c->presences[number - 1].news_told = c->sightings.news;
     tell(c, number);
     for (enum sighting_source source = 0; source < SIGHTING_SOURCE_COUNT; source++) {
         cluster_lineage_send(c, number, LINEAGE_MESSAGE_SIGHTINGS, list_known(c, source, true));
@@ -296,7 +315,10 @@ void cluster_sightings_repeat(struct cluster *c)
 void cluster_sightings_tick(struct cluster *c)
 {
     for (uint32_t n = 1; n <= peers_last(c->peers); n++) {
-        tell(c, n);
+        if (cluster_is_neighbour(c, n) || cluster_is_stopping(c)) {
+            tell(c, n);
+            tell_news(c, n);
+        }
     }
     if (c->sightings.has_unlogged && has_replicas(c)) {
         c->sightings.is_due = true;

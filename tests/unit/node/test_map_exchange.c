@@ -379,3 +379,36 @@ TEST(the_replicas_that_stay_get_the_budget_of_those_that_leave)
     CHECK_EQ(budgets->payload_bytes, 8 * MIB);
     world_stop(w);
 }
+
+/* Adds absent nodes up to this number, and leaves group 2 to node 2 alone. */
+static struct world *world_of(uint32_t nodes)
+{
+    struct world *w = add_member(world_start_with(2));
+    struct map *map = map_draft(node_map(w->node));
+    while (map->node_count < nodes) {
+        struct map_profile profile = {.id = {9, (uint8_t)map->node_count}, .weight = 1};
+        (void)map_join(map, &profile);
+    }
+    map_forget_replica(&map->groups[2], map_replica(map, 2, 1));
+    say_map(w, map);
+    return w;
+}
+
+TEST(among_many_nodes_only_a_map_about_own_groups_is_synced_at_once)
+{
+    for (uint32_t nodes = NODE_FEW; nodes <= NODE_FEW + 1; nodes++) {
+        struct world *w = world_of(nodes);
+        const struct cluster *c = &w->node->cluster;
+        CHECK(cluster_is_neighbour(c, 2));
+        CHECK_EQ(cluster_is_neighbour(c, 3), nodes == NODE_FEW);
+        for (uint32_t g = 1; g <= 2; g++) {
+            struct map *map = map_draft(c->map);
+            map_replica(map, g, 2)->role = MAP_LEARNER;
+            say_map(w, map);
+            CHECK_EQ(c->identity.map->epoch == c->map->epoch, g == 1 || nodes == NODE_FEW);
+        }
+        run(w, NODE_MAP_LAZY_MS + NODE_MEMBERS_MS);
+        CHECK_EQ(c->identity.map->epoch, c->map->epoch);
+        world_stop(w);
+    }
+}
