@@ -138,6 +138,7 @@ void cluster_init(struct cluster *c, const struct cluster_options *options)
     buf_init(&c->sightings.scratch, SIGHTINGS_BYTES_MAX);
     for (uint32_t n = 0; n < LIMIT_NODES; n++) {
         buf_init(&c->presences[n].progress, MIB);
+        buf_init(&c->presences[n].roles, MIB);
     }
     cluster_keeper_init(c);
     cluster_announce_init(c);
@@ -151,6 +152,9 @@ void cluster_open(struct cluster *c)
     ensure(c->group_count == c->identity.groups + 1);
     ensure(map_has_node(c->map, c->identity.number));
     c->seats = mem_alloc_zero(c->group_count * sizeof c->seats[0]);
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        c->seats[g].row_epoch = c->map->epoch;
+    }
     cluster_load_create(c);
     c->stalls = stalls_create(c->group_count);
 }
@@ -180,6 +184,7 @@ void cluster_deinit(struct cluster *c)
 {
     for (uint32_t n = 0; n < LIMIT_NODES; n++) {
         buf_deinit(&c->presences[n].progress);
+        buf_deinit(&c->presences[n].roles);
     }
     buf_deinit(&c->sightings.scratch);
     call_deinit(&c->announcement.call);

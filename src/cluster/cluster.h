@@ -76,6 +76,7 @@ struct seat {
     uint64_t round;          /* read round that proves its leadership for a report to the map */
     uint64_t round_term;     /* 0 if no round was asked for since the group's row changed */
     uint64_t term_logged;    /* the last term whose leader the log has */
+    uint32_t row_epoch; /* Invariant: all maps from this one to the newest have the same row. */
 };
 
 /* A node keeps this for each other node, besides its struct node_fact. */
@@ -84,6 +85,7 @@ struct presence {
     uint32_t absent_ms;  /* counts only while the metadata group has a leader */
     uint32_t emptied_ms; /* since it is being removed and has no replica */
     struct buf progress; /* its last word on the snapshots that it is taking */
+    struct buf roles;    /* its last role report, until that goes into a draft */
     /* These are of outages.c. */
     uint64_t heard_us;     /* peers_heard_us at the last tick */
     uint32_t silent_ms;    /* Counted in ticks, so that a pause of this node adds nothing. */
@@ -137,6 +139,7 @@ struct keeper {
     uint32_t epoch_planned; /* the last map on which this node has run the planner */
     uint32_t losses;        /* proposals in a row that came too late */
     uint32_t pause_ticks;
+    bool has_ticked; /* A tick has come since the roles were last reported. */
     uint32_t applicant_count;
     struct map_profile applicants[PEER_GUESTS_MAX];
 };

@@ -7,10 +7,14 @@
  *   any node                   its own profile, and nodes that have asked it to join
  *   a group's leader           the roles of its replicas, and those that have left
  *   the metadata's leader      which nodes are down, how far a removal has got, and what is hot
+ *
+ * Hundreds of leaders may have roles to report, and would all lose but one. So they send them to
+ * the metadata's leader, which proposes them together (MOVE-12).
  */
 #include "base/assert.h"
 #include "cluster/internal.h"
 #include "cluster/members.h"
+#include "cluster/role_report.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
 
@@ -81,20 +85,73 @@ static enum member_condition condition_of(void *ctx, uint64_t id)
     return replica_condition(ctx, id);
 }
 
-static void report_group(struct cluster *c, uint32_t group)
+static void report_group(struct cluster *c, uint32_t group, struct buf *report)
 {
     struct replica *r = c->groups[group].replica;
     const struct map_group *row = &c->map->groups[group];
     struct engine_config config;
-    if (r == NULL || !replica_is_settled(r) || !replica_settled_config(r, &config)) {
+    if (!replica_is_settled(r) || !replica_settled_config(r, &config)) {
         return;
     }
     struct map_group seen = *row;
     node_members_observe(&config, condition_of, r, &seen);
     if (!map_is_same_group(&seen, row) && seen.count > 0 &&
         (seen.count == row->count || still_leads(&c->seats[group], r))) {
-        draft(c)->groups[group] = seen;
+        role_report_add(report, c->map, group, &seen);
     }
+}
+
+/* A record counts only if its row has not changed since the map that its sender had (MOVE-12). */
+static void take_roles(struct cluster *c, struct buf *report)
+{
+    struct bytes rest = buf_bytes(report);
+    struct role_record r;
+    while (role_report_next(&rest, &r)) {
+        if (r.group >= c->group_count || r.epoch > c->map->epoch ||
+            r.epoch < c->seats[r.group].row_epoch) {
+            continue;
+        }
+        struct map_group row = c->map->groups[r.group];
+        if (role_record_apply(&r, &row) && !map_is_same_group(&row, &c->map->groups[r.group])) {
+            draft(c)->groups[r.group] = row;
+        }
+    }
+    buf_clear(report, 0);
+}
+
+/*
+ * A report that is lost or comes too late is made anew at the next tick. Only a tick sends one, or
+ * two nodes that take each other for the leader would answer each other's reports for ever.
+ */
+static void report_roles(struct cluster *c)
+{
+    struct buf *own = &c->presences[c->identity.number - 1].roles;
+    uint32_t gatherer = router_leader_of(c->router, NODE_GROUP_METADATA);
+    group_set_each(g, c->held) {
+        report_group(c, g, own);
+    }
+    if (own->size > 0 && c->level >= LEVEL_MANY_GROUPS && c->keeper.has_ticked &&
+        cluster_map_send(c, gatherer, MAP_MESSAGE_ROLES, buf_bytes(own))) {
+        reached("node: roles are sent to the leader of the metadata group");
+        buf_clear(own, 0);
+    }
+    c->keeper.has_ticked = false;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        take_roles(c, &c->presences[n - 1].roles);
+    }
+}
+
+enum status cluster_keeper_receive(struct cluster *c, uint32_t from, struct bytes roles)
+{
+    if (roles.size % ROLE_RECORD_BYTES != 0 || roles.size > ROLE_REPORT_BYTES_MAX) {
+        return STATUS_MALFORMED;
+    }
+    buf_clear(&c->presences[from - 1].roles, 0);
+    buf_append_bytes(&c->presences[from - 1].roles, roles);
+    if (cluster_is_small(c)) {
+        run(c);
+    }
+    return STATUS_OK;
 }
 
 /* ---- what the metadata's leader reports ------------------------------------------------------ */
@@ -266,8 +323,8 @@ static void run(struct cluster *c)
     }
     ensure(k->draft == NULL);
     report_nodes(c);
-    for (uint32_t g = 0; g < c->group_count; g++) {
-        report_group(c, g);
+    if (k->has_ticked || cluster_is_small(c)) {
+        report_roles(c);
     }
     if (leads) {
         report_health(c);
@@ -290,6 +347,7 @@ void cluster_keeper_tick(struct cluster *c)
 {
     const struct map *durable = c->identity.map;
     c->keeper.pause_ticks -= c->keeper.pause_ticks > 0 ? 1 : 0;
+    c->keeper.has_ticked = true;
     count_absences(c);
     run(c);
     if (durable != NULL && cluster_is_dismissed(durable, c->identity.number) &&

@@ -142,6 +142,7 @@ void cluster_map_adopt(struct cluster *c, struct map *map)
     for (uint32_t g = 0; g < map->group_count; g++) {
         if (has_missed || !map_is_same_group(&old->groups[g], &map->groups[g])) {
             c->seats[g].round_term = 0;
+            c->seats[g].row_epoch = map->epoch;
             c->options.update_route(c->options.owner, g);
         }
     }
@@ -325,6 +326,8 @@ enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes m
         return cluster_load_receive(c, from, body);
     case MAP_MESSAGE_LEAD:
         return cluster_spread_receive(c, body);
+    case MAP_MESSAGE_ROLES:
+        return cluster_keeper_receive(c, from, body);
     case MAP_MESSAGE_STALLS:
         return stalls_receive(c->stalls, from, body);
     default:

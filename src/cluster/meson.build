@@ -25,6 +25,7 @@ cluster_lib = static_library(
         'outages.c',
         'rebuild.c',
         'refusal.c',
+        'role_report.c',
         'sightings.c',
         'spread.c',
         'stall_exchange.c',

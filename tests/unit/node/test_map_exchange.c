@@ -2,6 +2,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
+#include "cluster/role_report.h"
 #include "consensus/replica_internal.h"
 #include "fake_env.h"
 #include "node/node_internal.h"
@@ -411,4 +412,34 @@ TEST(among_many_nodes_only_a_map_about_own_groups_is_synced_at_once)
         CHECK_EQ(c->identity.map->epoch, c->map->epoch);
         world_stop(w);
     }
+}
+
+/* Reports a role for the second replica of a group. Returns true if the node proposes a map. */
+static bool takes_role(struct world *w, uint32_t epoch, uint8_t group, uint8_t role)
+{
+    uint8_t record[ROLE_RECORD_BYTES] = {(uint8_t)epoch, 0, 0, 0, group, 0, MAP_VOTER, role};
+    struct cluster *c = &w->node->cluster;
+    CHECK(!c->keeper.call.is_busy);
+    CHECK_EQ(cluster_keeper_receive(c, 2, bytes_of(record, sizeof record)), STATUS_OK);
+    return node_is_proposing(w->node);
+}
+
+TEST(a_reported_role_counts_only_for_the_row_that_its_sender_saw)
+{
+    static const uint8_t zeros[ROLE_REPORT_BYTES_MAX + ROLE_RECORD_BYTES] = {0};
+    struct world *w = world_with_member();
+    struct cluster *c = &w->node->cluster;
+    uint32_t epoch = c->map->epoch;
+    CHECK_EQ(cluster_keeper_receive(c, 2, bytes_of(zeros, 1)), STATUS_MALFORMED);
+    CHECK_EQ(cluster_keeper_receive(c, 2, bytes_of(zeros, sizeof zeros)), STATUS_MALFORMED);
+    CHECK(!takes_role(w, epoch - 1, 1, MAP_LEARNER));
+    CHECK(!takes_role(w, epoch + 1, 1, MAP_LEARNER));
+    CHECK(!takes_role(w, epoch, 2, MAP_LEARNER));
+    CHECK(!takes_role(w, epoch, 1, MAP_ROLE_COUNT));
+    CHECK(!takes_role(w, epoch, 1, UINT8_MAX)); /* That replica is not to leave. */
+    CHECK(!takes_role(w, epoch, 1, MAP_NONE));
+    CHECK(takes_role(w, epoch, 1, MAP_LEARNER));
+    CHECK_EQ(map_replica(c->keeper.draft, 1, 2)->role, MAP_LEARNER);
+    run(w, 100);
+    world_stop(w);
 }
