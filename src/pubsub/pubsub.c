@@ -169,7 +169,7 @@ static void tick_due(struct env_timer *timer)
 {
     struct pubsub *p = container_of(timer, struct pubsub, tick);
     p->is_quiet = false;
-    tallies_tell_news(p);
+    tallies_tick(p);
     tallies_settle(p, true);
     finish_waiters(p);
 }

@@ -10,6 +10,10 @@
 #define PUBSUB_BYTES_KEPT (64u * KIB)
 /* The tallies of so many processes are kept for each node, because word of them may come late. */
 #define PUBSUB_TALLIES 3u
+/* For every so many nodes, a voter waits one more tick before it passes on its tallies. */
+#define PUBSUB_NODES_PER_TICK 16u
+/* Any other node waits this many more. */
+#define PUBSUB_LAZY_TICKS 8u
 /* After this many steps, which take 1 to 3 ms, a turn leaves its work to the backlog. */
 #define PUBSUB_TURN_STEPS 500000u
 /* Looking at a topic or a message takes about this many steps. */
@@ -120,11 +124,12 @@ struct pubsub {
     struct env_timer again;    /* forces another turn */
     struct env_timer tick;
     bool is_stopped;
-    bool is_quiet;        /* No link needs a look before something happens, such as a tick. */
-    uint32_t quiet_level; /* the cluster's, when is_quiet was set */
-    uint32_t counted;     /* links with is_counted */
-    uint32_t voters;      /* links with is_voter */
-    uint32_t link_count;  /* the highest node number so far */
+    bool is_quiet;         /* No link needs a look before something happens, such as a tick. */
+    uint32_t quiet_level;  /* the cluster's, when is_quiet was set */
+    uint32_t untold_ticks; /* since a tick has passed on the tallies */
+    uint32_t counted;      /* links with is_counted */
+    uint32_t voters;       /* links with is_voter */
+    uint32_t link_count;   /* the highest node number so far */
     struct link links[LIMIT_NODES]; /* at [number - 1] */
     struct channel channel;         /* A link with a gap gets nothing before its greeting. */
 };
@@ -223,6 +228,8 @@ void tallies_hear(struct pubsub *p, const struct pubsub_record *r);
 bool tallies_count_message(struct link *l);
 /* Adds the tallies that have changed to the outbox. */
 void tallies_tell_news(struct pubsub *p);
+/* Does that if it is due. Call it at each tick. */
+void tallies_tick(struct pubsub *p);
 /* Drops the subscribers if messages are missing that will not come any more. */
 void tallies_settle(struct pubsub *p, bool is_tick);
 bool tallies_have_work(const struct link *l);

@@ -58,6 +58,20 @@ void tallies_tell_news(struct pubsub *p)
     }
 }
 
+/*
+ * The pause grows with the nodes that are told, so the messages in a second do not. It delays only
+ * the finding of a gap. The tallies of a node that does not vote matter only while voters change.
+ */
+void tallies_tick(struct pubsub *p)
+{
+    uint32_t pause =
+        p->link_count / PUBSUB_NODES_PER_TICK * (pubsub_votes(p) ? 1 : PUBSUB_LAZY_TICKS);
+    if (p->untold_ticks++ >= pause) {
+        p->untold_ticks = 0;
+        tallies_tell_news(p);
+    }
+}
+
 /* The tally makes room for that of the record's process. */
 static void replace(struct pubsub *p, struct tally *t, const struct pubsub_record *r)
 {

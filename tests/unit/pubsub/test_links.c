@@ -316,3 +316,27 @@ TEST(a_greeting_without_the_tally_of_its_sender_is_malformed)
              STATUS_MALFORMED);
     world_stop(w);
 }
+
+TEST(among_many_nodes_a_tally_waits_but_comes)
+{
+    for (unsigned is_voter = 0; is_voter < 2; is_voter++) {
+        struct world *w = world_start(3);
+        struct listener l;
+        subscribe(w, &l, 3);
+        rest(w);
+        pubsub_count_node(w->members[2].pubsub, LIMIT_NODES, false);
+        pubsub_set_voter(w->members[2].pubsub, 2, is_voter != 0);
+        cut(w, 1, 3);
+        (void)publish(w, 1);
+        carry_all(w, 0);
+        unsigned ms = 0;
+        for (; w->members[2].ends[3].sent.size == 0 && ms < 10000; ms += PUBSUB_TICK_MS) {
+            pass_time(w, PUBSUB_TICK_MS);
+        }
+        CHECK_EQ(ms, is_voter != 0 ? 340 : 2580);
+        rest(w);
+        pass_grace(w);
+        CHECK(l.is_dropped);
+        finish(w, &l);
+    }
+}
