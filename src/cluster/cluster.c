@@ -190,6 +190,7 @@ void cluster_deinit(struct cluster *c)
     call_deinit(&c->announcement.call);
     call_deinit(&c->keeper.call);
     map_destroy(c->keeper.draft);
+    mem_free(c->keeper.applicants);
     mem_free(c->seats);
     mem_free(c->neighbours.groups);
     cluster_load_destroy(c);

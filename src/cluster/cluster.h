@@ -141,7 +141,7 @@ struct keeper {
     uint32_t pause_ticks;
     bool has_ticked; /* A tick has come since the roles were last reported. */
     uint32_t applicant_count;
-    struct map_profile applicants[PEER_GUESTS_MAX];
+    struct map_profile *applicants;
 };
 
 /* This is the state of spread.c. It is all zero unless this node leads the metadata group. */

@@ -104,6 +104,7 @@ enum map_message {
     MAP_MESSAGE_JOIN_HASHED = 10, /* a JOIN with the hash of the guest's password */
     MAP_MESSAGE_SALT = 11,
     MAP_MESSAGE_ROLES = 12,
+    MAP_MESSAGE_APPLICANT = 13,
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void cluster_map_message_start(struct buf *out, enum map_message type);
@@ -130,6 +131,7 @@ void cluster_keeper_tick(struct cluster *c);
 /* Proposes to admit a node. The request may get lost, so the node repeats it. */
 void cluster_keeper_apply(struct cluster *c, const struct map_profile *profile);
 MUST_CHECK enum status cluster_keeper_receive(struct cluster *c, uint32_t from, struct bytes roles);
+MUST_CHECK enum status cluster_keeper_receive_applicant(struct cluster *c, struct bytes text);
 /* Returns true if this map has the node as removed, and without replicas. */
 bool cluster_is_dismissed(const struct map *map, uint32_t number);
 

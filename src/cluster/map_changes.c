@@ -9,9 +9,11 @@
  *   the metadata's leader      which nodes are down, how far a removal has got, and what is hot
  *
  * Hundreds of leaders may have roles to report, and would all lose but one. So they send them to
- * the metadata's leader, which proposes them together (MOVE-12).
+ * the metadata's leader, which proposes them together (MOVE-12). In a large cluster, so do the
+ * members that are asked to admit a node.
  */
 #include "base/assert.h"
+#include "base/mem.h"
 #include "cluster/internal.h"
 #include "cluster/members.h"
 #include "cluster/role_report.h"
@@ -35,6 +37,13 @@ static struct map *draft(struct cluster *c)
 
 /* ---- what any node reports ------------------------------------------------------------------- */
 
+/* Returns false if this node must propose the report itself. */
+static bool send_to_leader(struct cluster *c, enum map_message type, struct bytes report)
+{
+    uint32_t leader = router_leader_of(c->router, NODE_GROUP_METADATA);
+    return c->level >= LEVEL_MANY_GROUPS && cluster_map_send(c, leader, type, report);
+}
+
 static void report_nodes(struct cluster *c)
 {
     struct keeper *k = &c->keeper;
@@ -48,20 +57,43 @@ static void report_nodes(struct cluster *c)
             (void)map_join(draft(c), profile);
         }
     }
+    mem_free(k->applicants);
+    k->applicants = NULL;
 }
 
-void cluster_keeper_apply(struct cluster *c, const struct map_profile *profile)
+static void add_applicant(struct keeper *k, const struct map_profile *profile)
 {
-    struct keeper *k = &c->keeper;
     uint32_t at = 0;
     while (at < k->applicant_count &&
            memcmp(k->applicants[at].id, profile->id, MAP_ID_BYTES) != 0) {
         at++;
     }
-    if (at == k->applicant_count && at < PEER_GUESTS_MAX) {
+    if (at == k->applicant_count && at < LIMIT_NODES) {
+        k->applicants = mem_realloc(k->applicants, (at + 1) * sizeof k->applicants[0]);
         k->applicants[k->applicant_count++] = *profile;
     }
-    run(c);
+}
+
+void cluster_keeper_apply(struct cluster *c, const struct map_profile *profile)
+{
+    struct buf text;
+    buf_init(&text, MAP_TEXT_BYTES_MAX);
+    map_profile_print(profile, &text);
+    if (cluster_is_small(c) || !send_to_leader(c, MAP_MESSAGE_APPLICANT, buf_bytes(&text))) {
+        add_applicant(&c->keeper, profile);
+        run(c);
+    }
+    buf_deinit(&text);
+}
+
+enum status cluster_keeper_receive_applicant(struct cluster *c, struct bytes text)
+{
+    struct map_profile profile;
+    if (!map_profile_parse(text, &profile)) {
+        return STATUS_MALFORMED;
+    }
+    add_applicant(&c->keeper, &profile);
+    return STATUS_OK;
 }
 
 /* ---- what a group's leader reports ----------------------------------------------------------- */
@@ -126,12 +158,11 @@ static void take_roles(struct cluster *c, struct buf *report)
 static void report_roles(struct cluster *c)
 {
     struct buf *own = &c->presences[c->identity.number - 1].roles;
-    uint32_t gatherer = router_leader_of(c->router, NODE_GROUP_METADATA);
     group_set_each(g, c->held) {
         report_group(c, g, own);
     }
-    if (own->size > 0 && c->level >= LEVEL_MANY_GROUPS && c->keeper.has_ticked &&
-        cluster_map_send(c, gatherer, MAP_MESSAGE_ROLES, buf_bytes(own))) {
+    if (own->size > 0 && c->keeper.has_ticked &&
+        send_to_leader(c, MAP_MESSAGE_ROLES, buf_bytes(own))) {
         reached("node: roles are sent to the leader of the metadata group");
         buf_clear(own, 0);
     }
@@ -322,8 +353,8 @@ static void run(struct cluster *c)
         return;
     }
     ensure(k->draft == NULL);
-    report_nodes(c);
     if (k->has_ticked || cluster_is_small(c)) {
+        report_nodes(c);
         report_roles(c);
     }
     if (leads) {

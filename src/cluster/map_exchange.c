@@ -328,6 +328,8 @@ enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes m
         return cluster_spread_receive(c, body);
     case MAP_MESSAGE_ROLES:
         return cluster_keeper_receive(c, from, body);
+    case MAP_MESSAGE_APPLICANT:
+        return cluster_keeper_receive_applicant(c, body);
     case MAP_MESSAGE_STALLS:
         return stalls_receive(c->stalls, from, body);
     default:

@@ -443,3 +443,20 @@ TEST(a_reported_role_counts_only_for_the_row_that_its_sender_saw)
     run(w, 100);
     world_stop(w);
 }
+
+TEST(applicants_that_a_member_passes_on_share_one_map)
+{
+    struct world *w = world_with_member();
+    struct cluster *c = &w->node->cluster;
+    CHECK_EQ(cluster_keeper_receive_applicant(c, bytes_of_text("x")), STATUS_MALFORMED);
+    for (unsigned i = 1; i <= LIMIT_NODES + 1; i++) {
+        char text[64];
+        (void)snprintf(text, sizeof text, "%032x 1 - - - -", i);
+        CHECK_EQ(cluster_keeper_receive_applicant(c, bytes_of_text(text)), STATUS_OK);
+    }
+    CHECK_EQ(c->keeper.applicant_count, LIMIT_NODES);
+    cluster_keeper_tick(c);
+    CHECK_EQ(c->keeper.draft->node_count, LIMIT_NODES);
+    run(w, 100);
+    world_stop(w);
+}
