@@ -222,6 +222,7 @@ struct cluster {
     bool has_started_groups;  /* Invariant: the cluster is formed before this is set. */
     bool has_company;         /* There are or were other nodes, so their timers run. */
     bool has_met_older_build; /* A peer since this start did not understand LEVEL_TERM_FLOOR. */
+    bool has_heard_of_full;   /* Until some node reports a full disk, no write looks at them all. */
     bool is_members_warned;
     bool is_bootstrap_warned;
     bool has_lost_majority; /* The log says so of some group. */

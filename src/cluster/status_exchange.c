@@ -52,6 +52,7 @@ enum status cluster_status_receive(struct cluster *c, uint32_t from, struct byte
     if (s == STATUS_OK) {
         uint32_t level = c->facts[from - 1].level;
         node_fact_update(&c->facts[from - 1], &m);
+        c->has_heard_of_full |= c->facts[from - 1].is_full;
         if (c->facts[from - 1].heard_since_us == 0) {
             c->facts[from - 1].heard_since_us = env_now_us(c->env);
         }
@@ -92,18 +93,19 @@ bool cluster_are_most_full(const struct cluster *c, uint32_t group)
     return are_most(c, group, false);
 }
 
-static bool is_any_full(const struct cluster *c)
+static bool is_other_full(const struct cluster *c)
 {
-    bool is_full = disk_is_full(c->disk);
-    for (uint32_t n = 0; n < c->map->node_count; n++) {
-        is_full = is_full || c->facts[n].is_full;
+    for (uint32_t n = 0; c->has_heard_of_full && n < c->map->node_count; n++) {
+        if (c->facts[n].is_full) {
+            return true;
+        }
     }
-    return is_full;
+    return false;
 }
 
 enum shard_space cluster_group_space(const struct cluster *c, uint32_t group)
 {
-    if (!is_any_full(c)) {
+    if (!disk_is_full(c->disk) && !is_other_full(c)) {
         return SHARD_SPACE_ENOUGH; /* This fast path runs for every write. */
     }
     if (disk_is_spent(c->disk) || are_most(c, group, true)) {
