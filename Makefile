@@ -32,7 +32,7 @@ endef
 .NOTPARALLEL:
 .DEFAULT_GOAL = help
 .PHONY: help setup build build-check build-sim build-all install run quick test test-long test-changed \
-	sim soak mutants fuzz bench fmt lint clean deb package-test build-for-prefix build-fuzz \
+	sim soak mutants fuzz bench fmt lint clean deb package-test build-for-prefix build-fuzz build-scale \
 	build-released
 
 help:
@@ -71,6 +71,9 @@ build-fuzz: setup-check
 
 build-sim: setup
 	$(call build,build/sim,sim,dougong-sim)
+
+build-scale: setup
+	$(call build,build/sim,sim,dougong-scale)
 
 # Tests run only the first and the last released build.
 build-released: setup

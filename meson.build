@@ -165,6 +165,14 @@ if 'sim' in programs or 'unit' in programs
             link_args: '-fuse-ld=bfd',
         )
     endif
+    executable(
+        'dougong-scale',
+        ['sim/scale.c', sim_machine_sources],
+        c_args: ['-DSIM_NODES_MAX=256u', '-DSIM_GROUPS_MAX=1025u'],
+        include_directories: root_inc,
+        dependencies: node_dep,
+        build_by_default: false,
+    )
 endif
 if 'unit' in programs
     subdir('tests/commands')

@@ -135,6 +135,7 @@ static void fire_wake(void *owner, void *item, uint64_t tag);
 static void schedule_wake(struct sim_env *e, uint64_t at_us)
 {
     uint64_t at = at_us > e->world->now_us ? at_us : e->world->now_us;
+    at += e->options.turn_us > 0 ? e->options.turn_us - at % e->options.turn_us : 0;
     if (at < e->wake_at_us) {
         e->wake_at_us = at;
         e->wake_tag++;

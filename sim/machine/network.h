@@ -11,7 +11,9 @@
 #include "base/prng.h"
 #include "sim/machine/world.h"
 
+#ifndef SIM_NODES_MAX /* sim/scale.c has machines of its own build, with higher limits. */
 #define SIM_NODES_MAX 6u
+#endif
 #define SIM_CLIENTS_MAX 28u
 /* Hosts are the endpoints of links. Machines are numbered first, then clients. */
 #define SIM_HOSTS_MAX (SIM_NODES_MAX + SIM_CLIENTS_MAX)

@@ -18,6 +18,7 @@
 struct lock_notice;
 struct map;
 struct node;
+struct peers;
 struct sighting;
 struct waits;
 struct store_engine;
@@ -191,6 +192,7 @@ struct combiner_counts node_combiner_counts(const struct node *node);
 const struct map *node_map(const struct node *node);
 /* Returns true while a change of the map that the node has made by itself is on its way. */
 bool node_is_proposing(const struct node *node);
+const struct peers *node_peers(const struct node *node);
 bool node_is_connected(const struct node *node, uint32_t number);
 /* Returns the latest state of that node, which may be this one, that this node has seen itself. */
 struct sighting node_sighting(const struct node *node, uint32_t number);

@@ -18,6 +18,11 @@ bool node_is_proposing(const struct node *node)
     return node->cluster.keeper.call.is_busy && node->cluster.keeper.draft != NULL;
 }
 
+const struct peers *node_peers(const struct node *node)
+{
+    return node->peers;
+}
+
 bool node_is_connected(const struct node *node, uint32_t number)
 {
     return peers_is_connected(node->peers, number);
