@@ -99,7 +99,7 @@ TEST(next_run_waits_for_all_before)
     world_stop(&w);
 }
 
-/* Groups that share this node's log and nobody else's: their writes may overlap, reads may not. */
+/* Groups that share this node's log and nobody else's: their writes may overlap too. */
 TEST(cluster_of_one_overlaps_writes)
 {
     struct world w;
