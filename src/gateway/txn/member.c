@@ -152,6 +152,7 @@ static void extend(const struct txn_manager *m, struct member *member, struct ca
 struct member *member_take(struct txn_manager *m, struct router_stream *stream)
 {
     const struct router_request *request = router_next_queued(stream, NULL);
+    ensure(request != NULL); /* The router offers no empty stream. */
     bool has_more = router_next_queued(stream, request) != NULL;
     struct member chosen = {.stream = stream, .request_count = 1, .rounds = 1};
     struct candidate first;
