@@ -8,7 +8,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "gateway/txn/txn.h"
+#include "gateway/txn/absence.h"
 #include "harness.h"
 
 #define FAKE_TXN_MAX 8u
@@ -117,6 +117,34 @@ uint64_t txn_memory(const struct txn_manager *m)
 {
     (void)m;
     return 0;
+}
+
+bool absence_is_available(const struct txn_manager *m)
+{
+    (void)m;
+    return false;
+}
+
+bool absence_acquire(struct txn_manager *m, struct absence_use *use, const struct absent_keys *keys)
+{
+    (void)m;
+    (void)use;
+    (void)keys;
+    unreachable("no absence lock is available");
+}
+
+void absence_submit(const struct absence_use *use, struct txn_request *r)
+{
+    (void)use;
+    (void)r;
+    unreachable("no absence lock was granted");
+}
+
+void absence_release(struct absence_use *use, enum txn_outcome outcome)
+{
+    (void)use;
+    (void)outcome;
+    unreachable("no absence lock was granted");
 }
 
 /* What was asked for since the last call. */
