@@ -200,8 +200,11 @@ def check_expiry_and_aborts(cluster: Cluster) -> None:
     for some in (sets[:1], sets):
         replies = pipeline(writer, [["MULTI", "STRICT"], *some, ["INCR", keys[0]], ["EXEC"]])
         check_eq(replies[-1][0], "-", "a strict transaction with an error")
+    size = writer.call("DBSIZE")
     pipeline(writer, [["SET", key, 1, "PX", 1] for key in keys])
     wait_until(lambda: writer.call("EXISTS", *keys) == (":", 0), WAIT_SECONDS, "the expiry")
+    # A read does not delete a key that group time has passed, and the event comes with the deletion.
+    wait_until(lambda: writer.call("DBSIZE") == size, WAIT_SECONDS, "the deletion")
     pipeline(writer, [["SET", fence, 1] for fence in fences])
     for listener in listeners:
         events = events_by_key(listener, fences)
