@@ -94,7 +94,7 @@ struct sim_env_options {
     uint64_t buffer_memory;
     uint64_t job_delay_us_max; /* delay before run(), and again before done() */
     uint64_t down_us_max;      /* time between a crash and the restart */
-    uint64_t turn_us; /* If not 0, turns begin only at multiples of this time. */
+    uint64_t turn_us;          /* If not 0, turns begin only at multiples of this time. */
     uint32_t deliveries_max;   /* events per turn */
     unsigned start_crash_per_mille;
     unsigned older_build_per_mille; /* share of starts, while the directory allows it */

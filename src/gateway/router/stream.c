@@ -373,6 +373,7 @@ void router_task_end(struct router_task *t)
     if (t->is_write) {
         close_write(t);
     }
+    ensure(t->batch != NULL);
     if (t->batch->cursor == &t->link) {
         t->batch->cursor = t->link.prev;
     }
