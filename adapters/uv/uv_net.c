@@ -43,11 +43,11 @@ struct lookup {
 struct conn {
     struct env_conn port; /* must be first */
     uv_tcp_t tcp;
-    uv_connect_t connect;
+    uv_connect_t *connect; /* NULL until it is needed, like `goodbye` */
     struct lookup *lookup; /* NULL if no lookup is running */
     struct env_timer connect_timer;
     int connect_error; /* the error that connect_timer reports; 0 means a timeout */
-    uv_shutdown_t goodbye;
+    uv_shutdown_t *goodbye;
     struct env_timer close_timer;
     uint64_t close_limit_us; /* deadline for closing the handle unconditionally */
     struct list link;
@@ -100,6 +100,8 @@ static void on_handle_closed(uv_handle_t *handle)
     if (!env->is_closing) {
         c->port.events->closed(&c->port);
     }
+    mem_free(c->connect);
+    mem_free(c->goodbye);
     mem_free(c);
 }
 
@@ -344,8 +346,9 @@ void uv_net_close(struct env_conn *port)
         close_handle(c);
         return;
     }
-    c->goodbye.data = c;
-    int failed = uv_shutdown(&c->goodbye, (uv_stream_t *)&c->tcp, on_goodbye);
+    c->goodbye = mem_alloc_zero(sizeof *c->goodbye);
+    c->goodbye->data = c;
+    int failed = uv_shutdown(c->goodbye, (uv_stream_t *)&c->tcp, on_goodbye);
     if (failed != 0) {
         note_broken(c, "shutdown", failed);
         close_handle(c);
@@ -687,8 +690,9 @@ static void on_connected(uv_connect_t *request, int status)
 
 static int connect_to(struct conn *c, const struct sockaddr *where)
 {
-    c->connect.data = c;
-    return uv_tcp_connect(&c->connect, &c->tcp, where, on_connected);
+    c->connect = mem_alloc_zero(sizeof *c->connect);
+    c->connect->data = c;
+    return uv_tcp_connect(c->connect, &c->tcp, where, on_connected);
 }
 
 /* Some addresses of a name may be unreachable, so each attempt uses the next one. */
