@@ -70,7 +70,9 @@ enum level {
     LEVEL_USER_PATCHES = 10,  /* A version of the users may hold only what has changed. */
     /* Work over many groups shares its rounds and its messages. */
     LEVEL_MANY_GROUPS = 11,
-    LEVEL_NEWEST = LEVEL_MANY_GROUPS,
+    /* Bytes and pages are counted by band. Groups split, and commands name a range version. */
+    LEVEL_SPLITS = 12,
+    LEVEL_NEWEST = LEVEL_SPLITS,
 };
 
 #endif

@@ -149,14 +149,14 @@ void cluster_open(struct cluster *c)
     bootstrap_init(&c->bootstrap, &c->identity, &bootstrap_callbacks, c);
     cluster_map_load(c);
     c->group_count = c->map->group_count;
-    ensure(c->group_count == c->identity.groups + 1);
+    map_slots(c->map, c->slots);
     ensure(map_has_node(c->map, c->identity.number));
-    c->seats = mem_alloc_zero(c->group_count * sizeof c->seats[0]);
+    c->seats = mem_alloc_zero((c->slots->group_max + 1) * sizeof c->seats[0]);
     for (uint32_t g = 0; g < c->group_count; g++) {
         c->seats[g].row_epoch = c->map->epoch;
     }
     cluster_load_create(c);
-    c->stalls = stalls_create(c->group_count);
+    c->stalls = stalls_create(c->slots->group_max + 1);
 }
 
 void cluster_start(struct cluster *c)

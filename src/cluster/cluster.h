@@ -38,6 +38,7 @@ struct cluster_options {
     enum status (*start_groups)(void *owner, struct error *error); /* The cluster is formed. */
     void (*update_route)(void *owner, uint32_t group); /* Its row in the map has changed. */
     void (*update_replicas)(void *owner);              /* The durable map may have changed. */
+    void (*note_split)(void *owner, uint32_t parent, uint32_t child); /* The slots have changed. */
     bool (*want_stop)(void *owner); /* The node is removed. Returns true if it will stop. */
     void *owner;
 };
@@ -81,11 +82,12 @@ struct seat {
 
 /* A node keeps this for each other node, besides its struct node_fact. */
 struct presence {
-    uint32_t map_epoch;  /* of its newest map; 0 if it is not connected */
-    uint32_t absent_ms;  /* counts only while the metadata group has a leader */
-    uint32_t emptied_ms; /* since it is being removed and has no replica */
-    struct buf progress; /* its last word on the snapshots that it is taking */
-    struct buf roles;    /* its last role report, until that goes into a draft */
+    uint32_t map_epoch;   /* of its newest map; 0 if it is not connected */
+    uint32_t absent_ms;   /* counts only while the metadata group has a leader */
+    uint32_t emptied_ms;  /* since it is being removed and has no replica */
+    uint32_t epoch_ready; /* of the last planned split that it is ready for */
+    struct buf progress;  /* its last word on the snapshots that it is taking */
+    struct buf roles;     /* its last role report, until that goes into a draft */
     /* These are of outages.c. */
     uint64_t heard_us;     /* peers_heard_us at the last tick */
     uint32_t silent_ms;    /* Counted in ticks, so that a pause of this node adds nothing. */
@@ -152,6 +154,15 @@ struct spread {
     bool is_fit[LIMIT_NODES + 1]; /* at [number]; unchanged since the round began */
 };
 
+/* This is the state of split_steps.c. Epochs are those of the maps that planned the splits. */
+struct split_steps {
+    uint32_t epoch_born; /* the last split that is known to have taken place */
+    uint32_t epoch;      /* The rest is about this one. */
+    uint32_t led_ms;     /* for how long this node has led the parent */
+    uint64_t syncs;      /* The node is ready after so many syncs; 0 until the child has begun. */
+    bool has_told_birth;
+};
+
 /* This is the state of join.c while the node waits to join. */
 struct joining {
     struct env_timer timer;
@@ -177,6 +188,7 @@ struct cluster {
     struct log *log;
     struct server *server;
     const struct group_set *held; /* the groups with a replica here */
+    struct slot_table *slots;     /* Only this room changes it. */
     /* It sets these as it creates them. A node that waits to join has only the peers. */
     struct peers *peers;
     struct snapshots *snapshots; /* NULL if the store is volatile */
@@ -198,6 +210,7 @@ struct cluster {
     struct neighbours neighbours;
     struct keeper keeper;
     struct spread spread;
+    struct split_steps split_steps;
     struct stop stop;
     char missing[NODE_REASON_BYTES];     /* the numbers of the nodes that do not answer, as text */
     struct node_fact facts[LIMIT_NODES]; /* status of node [number - 1] */
@@ -209,14 +222,14 @@ struct cluster {
     struct env_timer status_timer;
     struct env_timer members_timer;
     struct env_timer lead_timer;
-    struct seat *seats; /* [0 … identity.groups] */
+    struct seat *seats; /* [0 … slots->group_max] */
     struct load *load;  /* private to load.c */
     struct stalls *stalls;
     struct announcement announcement;
     uint64_t pace_told_us; /* cluster_lead_pace_us at the last status broadcast */
     uint64_t floor_due_us; /* when writes stop waiting for LEVEL_TERM_FLOOR; 0 until one waits */
     char damage_hint[NODE_HINT_BYTES];
-    uint32_t group_count;     /* identity.groups + 1, as in every map; 0 before cluster_open */
+    uint32_t group_count;     /* slots->group_count + 1; 0 before cluster_open */
     uint32_t level;           /* highest known to be confirmed by all nodes; it never falls */
     enum node_state state;    /* Only the owner changes it. */
     bool has_started_groups;  /* Invariant: the cluster is formed before this is set. */
@@ -311,6 +324,10 @@ bool cluster_map_progress(const struct cluster *c,
                           uint32_t number,
                           uint32_t group,
                           struct snapshot_progress *out);
+
+/* split_steps.c: a planned split is carried out or called off. */
+/* Brings the slot table up to date, and takes the next step. Call it first in each turn. */
+void cluster_split_flush(struct cluster *c);
 
 /* join.c */
 void cluster_join_start(struct cluster *c);

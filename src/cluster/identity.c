@@ -201,7 +201,7 @@ static bool fits_map(const struct identity *identity)
     return identity->level >= LEVEL_MAP && identity->is_formed &&
            map_has_node(map, identity->number) &&
            map_find_id(map, identity->node) == identity->number &&
-           map->group_count == identity->groups + 1 &&
+           map_founded_groups(map) == identity->groups &&
            memcmp(map->cluster, identity->cluster, IDENTITY_ID_BYTES) == 0;
 }
 

@@ -105,6 +105,8 @@ enum map_message {
     MAP_MESSAGE_SALT = 11,
     MAP_MESSAGE_ROLES = 12,
     MAP_MESSAGE_APPLICANT = 13,
+    MAP_MESSAGE_READY = 14, /* for the split that was planned in this epoch */
+    MAP_MESSAGE_BORN = 15,  /* That split has taken place. */
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void cluster_map_message_start(struct buf *out, enum map_message type);

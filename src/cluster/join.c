@@ -73,7 +73,7 @@ static void become_member(struct cluster *c)
     struct error error;
     struct identity *identity = &c->identity;
     identity->number = map_find_id(identity->map, identity->node);
-    identity->groups = identity->map->group_count - 1;
+    identity->groups = map_founded_groups(identity->map);
     identity->is_formed = true;
     identity->start_number = map_start_floor(map_node(identity->map, identity->number));
     memcpy(identity->cluster, identity->map->cluster, IDENTITY_ID_BYTES);

@@ -122,7 +122,8 @@ static void report_group(struct cluster *c, uint32_t group, struct buf *report)
     struct replica *r = c->groups[group].replica;
     const struct map_group *row = &c->map->groups[group];
     struct engine_config config;
-    if (!replica_is_settled(r) || !replica_settled_config(r, &config)) {
+    if (group >= c->map->group_count || !replica_is_settled(r) ||
+        !replica_settled_config(r, &config)) {
         return;
     }
     struct map_group seen = *row;
@@ -139,7 +140,7 @@ static void take_roles(struct cluster *c, struct buf *report)
     struct bytes rest = buf_bytes(report);
     struct role_record r;
     while (role_report_next(&rest, &r)) {
-        if (r.group >= c->group_count || r.epoch > c->map->epoch ||
+        if (r.group >= c->map->group_count || r.epoch > c->map->epoch ||
             r.epoch < c->seats[r.group].row_epoch) {
             continue;
         }
@@ -344,7 +345,7 @@ static void run(struct cluster *c)
 {
     struct keeper *k = &c->keeper;
     if (k->call.is_busy || c->level < LEVEL_MAP || c->state != NODE_STATE_RUNNING ||
-        c->env->is_halted) {
+        c->env->is_halted || c->group_count < c->map->group_count) {
         return;
     }
     const struct replica *metadata = c->groups[NODE_GROUP_METADATA].replica;

@@ -97,22 +97,25 @@ static void note_node(struct cluster *c, const struct map *old, uint32_t number)
 static bool is_of_cluster(const struct cluster *c, const struct map *map)
 {
     return memcmp(map->cluster, c->map->cluster, MAP_ID_BYTES) == 0 &&
-           map->group_count == c->map->group_count && map->node_count >= c->map->node_count &&
-           c->identity.level >= LEVEL_MAP;
+           map_founded_groups(map) == c->identity.groups &&
+           map->group_count >= c->map->group_count &&
+           (map->group_count >= c->group_count || map_planned(map) != NULL) &&
+           map->node_count >= c->map->node_count && c->identity.level >= LEVEL_MAP;
 }
 
 /* Returns false if only groups differ of which this node has no replica in either map. */
 static bool concerns_self(const struct cluster *c, const struct map *old)
 {
     uint32_t self = c->identity.number;
-    bool does = cluster_is_small(c) || old->node_count != c->map->node_count;
+    bool does = cluster_is_small(c) || old->node_count != c->map->node_count ||
+                old->group_count != c->map->group_count;
     for (uint32_t n = 1; !does && n <= old->node_count; n++) {
         const struct map_node *before = map_node(old, n);
         const struct map_node *now = map_node(c->map, n);
         does = before->state != now->state || before->tenancy != now->tenancy ||
                !map_is_same_profile(&before->profile, &now->profile);
     }
-    for (uint32_t g = 0; !does && g < old->group_count; g++) {
+    for (uint32_t g = 0; !does && g <= old->group_count; g++) {
         does = !map_is_same_group(&old->groups[g], &c->map->groups[g]) &&
                (map_replica(old, g, self) != NULL || map_replica(c->map, g, self) != NULL);
     }
@@ -139,8 +142,9 @@ void cluster_map_adopt(struct cluster *c, struct map *map)
     }
     /* A row may have changed and changed back in maps that this node has missed (MOVE-11). */
     bool has_missed = map->epoch > old->epoch + 1;
-    for (uint32_t g = 0; g < map->group_count; g++) {
-        if (has_missed || !map_is_same_group(&old->groups[g], &map->groups[g])) {
+    for (uint32_t g = 0; g <= map->group_count && g <= c->slots->group_max; g++) {
+        if (has_missed || g >= old->group_count ||
+            !map_is_same_group(&old->groups[g], &map->groups[g])) {
             c->seats[g].round_term = 0;
             c->seats[g].row_epoch = map->epoch;
             c->options.update_route(c->options.owner, g);
@@ -279,7 +283,9 @@ static void note_leaders(struct cluster *c, uint32_t from, struct bytes led)
             at += sizeof(uint16_t);
         }
         bool leads = at < led.size && get_u16_le(led.data + at) == g;
-        router_note_leader(c->router, g, from, leads);
+        if (g < c->group_count) {
+            router_note_leader(c->router, g, from, leads);
+        }
     }
 }
 
@@ -290,7 +296,7 @@ static enum status receive_epoch(struct cluster *c, uint32_t from, struct bytes 
     uint32_t epoch = decode_u32(&d);
     struct bytes led = decode_bytes(&d, decode_u16(&d) * sizeof(uint16_t));
     if (d.has_failed || d.rest.size % PROGRESS_BYTES != 0 ||
-        d.rest.size > (size_t)c->group_count * PROGRESS_BYTES) {
+        d.rest.size > ((size_t)c->slots->group_max + 1) * PROGRESS_BYTES) {
         return STATUS_MALFORMED;
     }
     presence->map_epoch = epoch;

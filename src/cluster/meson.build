@@ -27,6 +27,7 @@ cluster_lib = static_library(
         'refusal.c',
         'role_report.c',
         'sightings.c',
+        'split_steps.c',
         'spread.c',
         'stall_exchange.c',
         'stalls.c',

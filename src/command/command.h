@@ -220,6 +220,7 @@ enum command_id {
     COMMAND_ID_FENCEMIN = 194,
     COMMAND_ID_OBJECT_VERSION = 195,
     COMMAND_ID_TXNREAD = 196, /* internal: reads a database that a transaction has locked */
+    COMMAND_ID_SPLIT = 197,   /* internal: gives the upper slots to a new group */
     COMMAND_ID_COUNT
 };
 

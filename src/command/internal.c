@@ -2,7 +2,7 @@
  * Internal commands that the shard runs itself, without a handler. Most are sent by a transaction's
  * coordinator to its groups (docs/transactions.md). Each of those has one argument, encoded by
  * format/txn_message.h. It contains the keys, so there is no key spec. A leader proposes LEVEL,
- * CHORE, BAND and SCRIPTED by itself. The last three carry the requests of lock/request.h.
+ * CHORE, BAND, SPLIT and SCRIPTED by itself. The last three carry the requests of lock/request.h.
  */
 #include "base/level.h"
 #include "command/command.h"
@@ -50,6 +50,9 @@ const struct command command_table_transact[] = {
      .summary = "Remove or move pages"},
     {ROW("band", COMMAND_ID_BAND, LEVEL_PAGES, COMMAND_WRITE, ARGUMENT_BAND),
      .summary = "Sort keys into bands"},
+    {ROW("split", COMMAND_ID_SPLIT, LEVEL_SPLITS, COMMAND_WRITE, ARGUMENT_SPLIT),
+     .traits = TRAIT_ANY_RANGE,
+     .summary = "Give the upper slots to a new group"},
     {ROW("scriptrun", COMMAND_ID_SCRIPTRUN, LEVEL_SCRIPTS, COMMAND_WRITE, ARGUMENT_SCRIPTS),
      .summary = "Run scripts"},
     {ROW("scripted", COMMAND_ID_SCRIPTED, LEVEL_SCRIPTS, COMMAND_WRITE, ARGUMENT_OUTCOMES),

@@ -21,6 +21,7 @@ enum internal_argument {
     ARGUMENT_LEVEL,
     ARGUMENT_CHORE,
     ARGUMENT_BAND,
+    ARGUMENT_SPLIT,
 };
 
 enum internal_trait {
@@ -29,6 +30,7 @@ enum internal_trait {
     TRAIT_QUEUES = 1 << 1,          /* It waits in the lock queue until its keys are free. */
     TRAIT_NEEDS_FREE_KEYS = 1 << 2, /* It has no effect if it meets a lock at apply (TXN-3). */
     TRAIT_IN_GROUP_0 = 1 << 3,      /* A gateway may also send it to the metadata group. */
+    TRAIT_ANY_RANGE = 1 << 4,       /* It runs whatever its range version is. */
     /* Every command with a handler has these. */
     TRAITS_ORDINARY = TRAIT_NEEDS_SPACE | TRAIT_QUEUES | TRAIT_NEEDS_FREE_KEYS,
 };

@@ -212,6 +212,13 @@ void engine_set_yielding(struct engine *e, bool is_yielding)
     e->is_yielding = is_yielding;
 }
 
+void engine_skip_timeout(struct engine *e)
+{
+    if (e->raft.state == RAFT_FOLLOWER) {
+        e->raft.follower_state.randomized_election_timeout = 0;
+    }
+}
+
 /* libraft's followers vote for nobody while they know a leader, however long it has been silent. */
 static bool must_forget_leader(const struct engine *e)
 {

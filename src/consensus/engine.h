@@ -236,6 +236,8 @@ bool engine_is_transferring(const struct engine *e);
  * setting does not affect leaders and candidates.
  */
 void engine_set_yielding(struct engine *e, bool is_yielding);
+/* Lets the election timeout of a follower end now. */
+void engine_skip_timeout(struct engine *e);
 /*
  * Reports a local snapshot at index >= ENGINE_SNAPSHOT_INDEX_MIN. That entry must be applied, and
  * durable in the log. The engine keeps `trailing` entries up to it, and at least as many as may be

@@ -216,6 +216,40 @@ void replica_begin(struct replica *r, uint32_t generation)
     replica_settle(r, s);
 }
 
+/*
+ * The replica has acknowledged no entry, so a new engine breaks no promise. No message leaves, and
+ * no entry is applied, before the INSTALL record is durable.
+ */
+void replica_adopt(struct replica *r,
+                   uint32_t generation,
+                   const struct replica_base *base,
+                   bool campaigns)
+{
+    struct error error = {0};
+    ensure(r->entry_last == 0 && !r->is_settling && !r->is_stopped);
+    if (r->term < base->term) {
+        replica_log_state(r, base->term, 0);
+    }
+    r->install_generation = generation;
+    replica_install_begin(r, base->index, base->term, &base->config);
+    r->state_batch = r->install_batch;
+    r->state_since_ms = replica_now_ms(r);
+    enum status s = replica_install_end(r, &error);
+    if (s == STATUS_OK) {
+        engine_destroy(r->engine);
+        s = start_engine(r, &error);
+    }
+    if (s != STATUS_OK) {
+        env_halt(r->env, "group %u: %s", (unsigned)r->options.group, error.text);
+        return;
+    }
+    if (campaigns) {
+        engine_skip_timeout(r->engine);
+        s = engine_tick(r->engine, replica_now_ms(r));
+    }
+    replica_settle(r, s);
+}
+
 /* ---- events ---------------------------------------------------------------------------------- */
 
 /* Other voters may sync as slowly, so the next campaign waits two to three times this sync. */
@@ -230,7 +264,11 @@ static void note_state_sync(struct replica *r)
 static void end_install(struct replica *r)
 {
     struct error error = {0};
+    const struct replica_base *base = &r->install;
     enum status s = replica_install_end(r, &error);
+    if (s == STATUS_OK) {
+        s = engine_installed(r->engine, replica_now_ms(r), base->index, base->term, &base->config);
+    }
     if (s != STATUS_OK) {
         env_halt(r->env, "group %u: %s", (unsigned)r->options.group, error.text);
         return;

@@ -127,6 +127,14 @@ bool replica_has_begun(const struct replica *r);
  * owner must be ready to apply entries to it, because restore() is not called.
  */
 void replica_begin(struct replica *r, uint32_t generation);
+/*
+ * Gives a replica without entries the durable state in this generation, as if a leader had
+ * installed it. It keeps its term and its vote, and may campaign at once.
+ */
+void replica_adopt(struct replica *r,
+                   uint32_t generation,
+                   const struct replica_base *base,
+                   bool campaigns);
 /* Stops elections and messages, for a clean shutdown. */
 void replica_stop(struct replica *r);
 /*

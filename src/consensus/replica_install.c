@@ -86,5 +86,5 @@ enum status replica_install_end(struct replica *r, struct error *error)
     r->index_commit_noted = base.index;
     r->synced = base;
     replica_state_begin(r, &base);
-    return engine_installed(r->engine, replica_now_ms(r), base.index, base.term, &base.config);
+    return STATUS_OK;
 }

@@ -53,11 +53,51 @@ static void put_generation(uint8_t *p, uint16_t group, uint32_t generation)
 void row_key_append_space(struct buf *out, const struct keyspace *space, enum row_kind kind)
 {
     uint8_t *p = buf_reserve(out, ROW_KEY_SPACE_BYTES);
-    put_generation(p, space->group, space->generation);
+    if (kind == ROW_KIND_CHORE && space->borrower != 0) {
+        put_generation(p, space->borrower, GENERATION_BIRTH);
+    } else {
+        put_generation(p, space->group, space->generation);
+    }
     p[6] = (uint8_t)kind;
     p[7] = space->database;
     put_u32_be(p + 8, space->epoch);
     buf_extend(out, ROW_KEY_SPACE_BYTES);
+}
+
+void row_key_range(const struct keyspace *space,
+                   enum row_kind kind,
+                   struct buf *out_from,
+                   struct buf *out_to)
+{
+    struct slot_range bounds = space->bounds;
+    struct keyspace last = *space;
+    bool is_whole = bounds.end == 0 || kind == ROW_KIND_CHORE;
+    ensure(last.epoch < UINT32_MAX);
+    last.epoch += is_whole ? 1 : 0;
+    buf_clear(out_from, SIZE_MAX);
+    buf_clear(out_to, SIZE_MAX);
+    row_key_append_space(out_from, space, kind);
+    row_key_append_space(out_to, &last, kind);
+    if (is_whole) {
+        return;
+    }
+    uint8_t from[2];
+    uint8_t to[2];
+    put_u16_be(from, bounds.first);
+    put_u16_be(to, bounds.end);
+    if (kind == ROW_KIND_EXPIRY) {
+        from[0] = (uint8_t)(BAND_FLAG + bounds.first / BAND_SLOTS);
+        to[0] = (uint8_t)(BAND_FLAG + (bounds.end + BAND_SLOTS - 1) / BAND_SLOTS);
+        from[1] = to[1] = 0;
+    }
+    buf_append(out_from, from, sizeof from);
+    buf_append(out_to, to, sizeof to);
+}
+
+bool row_key_is_beyond(const struct keyspace *space, struct bytes row_key)
+{
+    return space->bounds.end != 0 && row_key.size >= ROW_KEY_PREFIX_BYTES &&
+           place_slot(row_key_place(row_key)) >= space->bounds.end;
 }
 
 static void append_place(struct buf *out, uint16_t slot, uint32_t hash)

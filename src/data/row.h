@@ -42,12 +42,18 @@ enum row_kind {
 #define DATABASES_STORED DATABASE_HOLDERS
 #define DATABASE_COUNT (DATABASE_HOLDERS + 1u)
 
+/* A group that a split has made begins in this generation, and never has a snapshot in it. */
+#define GENERATION_BIRTH 1u
+
 /* Identifies the part of the store that holds one database of one group. */
 struct keyspace {
     uint16_t group;
     uint32_t generation; /* local to this node; changes when a snapshot is installed */
     uint8_t database;
     uint32_t epoch; /* flush epoch: how often the database has been flushed */
+    /* If not 0, this group has the rows on loan (SPLIT-3). Its chores lie under its own number. */
+    uint16_t borrower;
+    struct slot_range bounds; /* Unless it is empty, other slots may be those of other groups. */
 };
 
 #define ROW_KEY_PREFIX_BYTES 18u
@@ -132,6 +138,13 @@ MUST_CHECK enum status row_key_decode_expiry(struct bytes row_key,
  */
 #define ROW_KEY_SPACE_BYTES 12u
 void row_key_append_space(struct buf *out, const struct keyspace *space, enum row_kind kind);
+/* Sets two buffers to the range of a keyspace's rows of one kind, within its bounds. */
+void row_key_range(const struct keyspace *space,
+                   enum row_kind kind,
+                   struct buf *out_from,
+                   struct buf *out_to);
+/* Returns true if an object row with the keyspace's prefix lies behind its bounds. */
+bool row_key_is_beyond(const struct keyspace *space, struct bytes row_key);
 
 /* Appends the prefix shared by all rows of one generation of a group. */
 void row_key_append_generation(struct buf *out, uint16_t group, uint32_t generation);

@@ -16,6 +16,17 @@
 #define BAND_NONE BAND_COUNT
 #define BAND_END (BAND_NONE + 1u)
 
+struct slot_range {
+    uint16_t first;
+    uint16_t end; /* behind the last */
+};
+
+/* Returns true if a split at this slot leaves slots on both sides, and divides no band. */
+static inline bool slot_range_has_border(struct slot_range range, uint32_t border)
+{
+    return border % BAND_SLOTS == 0 && border > range.first && border < range.end;
+}
+
 uint16_t slot_of_key(struct bytes key);
 
 #endif

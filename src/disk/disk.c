@@ -78,10 +78,8 @@ static void tell_replicas(struct disk *d)
     }
     d->is_full_told = is_full;
     log_garbage_set_short(&d->garbage, is_full);
-    for (uint32_t g = 0; g < d->group_count; g++) {
-        if (d->groups[g].replica != NULL) {
-            replica_set_full(d->groups[g].replica, is_full && !takes_entries(d, g));
-        }
+    group_set_each(g, d->held) {
+        replica_set_full(d->groups[g].replica, is_full && !takes_entries(d, g));
     }
 }
 

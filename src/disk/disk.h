@@ -55,6 +55,7 @@ struct disk {
     struct snapshots *snapshots; /* NULL if the store is volatile */
     const struct router_group *groups;
     const struct group_set *held; /* the groups with a replica here */
+    const struct loans *loans;
     uint32_t group_count;
 
     /* Replicas that this process has retired from [group] had lower generations. */

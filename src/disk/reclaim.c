@@ -65,9 +65,7 @@ static void begin(struct disk *d)
     r->has_retired = false;
     r->bytes_deleted = d->stats->bytes_deleted;
     r->databases_flushed = d->stats->databases_flushed;
-    /* A running sync does not count, as it may have begun before the last deletion. */
-    r->syncs = d->store->stats.syncs + (d->store->is_syncing ? 2 : 1);
-    store_sync_soon(d->store);
+    r->syncs = store_sync_all(d->store);
     buf_clear(&r->drops, 0);
     for (uint32_t g = 0; g < d->group_count; g++) {
         if (d->groups[g].shard != NULL) {

@@ -8,6 +8,7 @@
 
 /* The sequence and the watermark end the header of a command. */
 #define STAMP_BYTES 16u
+#define RANGE_VERSION_AT 5u
 
 void entry_start(struct buf *entry)
 {
@@ -44,7 +45,8 @@ static void put_header(uint8_t *p, const struct entry_command *c, size_t size)
     encode_u8(&e, c->semantics);
     encode_u8(&e, c->resp);
     encode_u8(&e, c->database);
-    encode_zeros(&e, 3);
+    encode_u8(&e, c->range_version);
+    encode_zeros(&e, 2);
     encode_u32(&e, c->arg_count);
     encode_u32(&e, c->request.node);
     encode_u32(&e, c->request.start_number);
@@ -129,6 +131,11 @@ void entry_stamp(uint8_t *command, uint64_t sequence, uint64_t watermark)
     encode_u64(&e, watermark);
 }
 
+void entry_set_range_version(uint8_t *command, uint8_t range_version)
+{
+    command[RANGE_VERSION_AT] = range_version;
+}
+
 static size_t left(const struct entry_reader *r)
 {
     return (size_t)(r->end - r->at);
@@ -184,7 +191,8 @@ static inline enum status read_header(const struct entry_reader *r,
     c->semantics = decode_u8(&d);
     c->resp = decode_u8(&d);
     c->database = decode_u8(&d);
-    if (!decode_zeros(&d, 3)) {
+    c->range_version = decode_u8(&d);
+    if (!decode_zeros(&d, 2)) {
         return STATUS_UNSUPPORTED; /* A field that a newer build added must not be ignored. */
     }
     c->arg_count = decode_u32(&d);

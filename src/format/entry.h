@@ -41,6 +41,7 @@ struct entry_command {
     uint8_t semantics;
     uint8_t resp; /* RESP version of the reply */
     uint8_t database;
+    uint8_t range_version; /* of the group, as the command was routed */
     struct request_id request;
     uint64_t watermark; /* the gateway's acked watermark (DUP-3) */
     uint32_t arg_count; /* not counting the command name */
@@ -66,6 +67,7 @@ MUST_CHECK bool entry_join(struct buf *memory,
                            struct bytes *out_command);
 /* Overwrites the sequence and the acked watermark of an encoded command. */
 void entry_stamp(uint8_t *command, uint64_t sequence, uint64_t watermark);
+void entry_set_range_version(uint8_t *command, uint8_t range_version);
 
 struct entry_reader {
     struct entry_header header;

@@ -88,6 +88,21 @@ static void block_changes(struct deletions *d, struct block *b)
     }
 }
 
+struct deletions *deletions_copy(const struct deletions *d)
+{
+    struct deletions *copy = deletions_create(d->floor);
+    for (uint32_t i = 0; i < DELETIONS_BLOCKS; i++) {
+        const struct block *from = block_at(d, i);
+        if (from != NULL) {
+            struct block *b = block_add(copy, i);
+            b->base = from->base;
+            memcpy(b->above, from->above, sizeof b->above);
+            block_changes(copy, b);
+        }
+    }
+    return copy;
+}
+
 void deletions_note(struct deletions *d, uint32_t hash, uint64_t version)
 {
     if (version <= deletions_last(d, hash)) {

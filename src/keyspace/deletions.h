@@ -29,6 +29,8 @@ struct deletions;
 
 /* Creates a table in which every bucket starts at `floor`: older deletions are unknown. */
 struct deletions *deletions_create(uint64_t floor);
+/* Returns an equal table of which no row has been saved. */
+struct deletions *deletions_copy(const struct deletions *d);
 void deletions_destroy(struct deletions *d);
 uint64_t deletions_floor(const struct deletions *d);
 

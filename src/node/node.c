@@ -74,6 +74,7 @@ static void flush_shards(struct node *node)
 static void turn(void *owner)
 {
     struct node *node = owner;
+    cluster_split_flush(&node->cluster);
     cluster_lead_flush(&node->cluster);
     front_resume(&node->front);
     node_waits_flush(node);
@@ -154,6 +155,7 @@ static void init_cluster(struct node *node)
         .start_groups = node_start_groups,
         .update_route = node_update_route,
         .update_replicas = node_update_replicas,
+        .note_split = node_note_split,
         .want_stop = node_want_stop,
         .owner = node,
     };
@@ -161,6 +163,7 @@ static void init_cluster(struct node *node)
     node->cluster.stats = &node->stats;
     node->cluster.disk = &node->disk;
     node->cluster.held = &node->held;
+    node->cluster.slots = &node->slots;
     node->cluster.log = &node->log;
     node->cluster.server = &node->server;
     cluster_init(&node->cluster, &options);
@@ -264,7 +267,7 @@ static void create_router(struct node *node)
         .node = node->cluster.identity.number,
         .start_number = node->cluster.identity.start_number,
         .sequence_base = cluster_stamp(&node->cluster),
-        .group_count = node->cluster.identity.groups,
+        .group_count = node->slots.group_count,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
         .slots = &node->slots,
@@ -282,7 +285,7 @@ static void create_txn(struct node *node)
         .node = node->cluster.identity.number,
         .start_number = node->cluster.identity.start_number,
         .sequence_base = cluster_stamp(&node->cluster),
-        .group_count = node->cluster.identity.groups,
+        .group_count = node->slots.group_count,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
         .level = &node->cluster.level,

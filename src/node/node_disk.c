@@ -12,9 +12,8 @@ void node_write_back_starts(void *owner, bool is_sync)
     if (node->snapshots != NULL) {
         snapshots_write_back_starts(node->snapshots, is_lasting);
     }
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].shard != NULL &&
-            replica_applied(node->groups[g].replica) >= ENGINE_SNAPSHOT_INDEX_MIN) {
+    group_set_each(g, &node->held) {
+        if (replica_applied(node->groups[g].replica) >= ENGINE_SNAPSHOT_INDEX_MIN) {
             shard_write_back_starts(node->groups[g].shard, is_lasting);
         } /* Otherwise the group's few entries just stay in the log. */
     }
@@ -30,10 +29,8 @@ void node_written_back(void *owner)
     if (!node_store_lasts(node)) {
         return; /* Entries stay in memory, because no snapshot can replace them. */
     }
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].shard != NULL) {
-            shard_written_back(node->groups[g].shard);
-        }
+    group_set_each(g, &node->held) {
+        shard_written_back(node->groups[g].shard);
     }
     disk_written_back(&node->disk);
 }
@@ -45,10 +42,8 @@ void node_synced(void *owner)
     if (!node_store_lasts(node)) {
         return; /* A volatile store does not survive a restart. */
     }
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].shard != NULL) {
-            shard_synced(node->groups[g].shard);
-        }
+    group_set_each(g, &node->held) {
+        shard_synced(node->groups[g].shard);
     }
     snapshots_synced(node->snapshots);
     if (node->cluster.state != NODE_STATE_CLOSING) {
@@ -68,10 +63,8 @@ void node_segment_starts(void *owner)
     if (!node->cluster.has_started_groups) {
         return;
     }
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].replica != NULL) {
-            replica_log_group(node->groups[g].replica);
-        }
+    group_set_each(g, &node->held) {
+        replica_log_group(node->groups[g].replica);
     }
     cluster_sightings_repeat(&node->cluster);
 }

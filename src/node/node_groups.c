@@ -12,7 +12,7 @@
 static void on_leader_changed(void *owner, uint32_t group)
 {
     struct node *node = owner;
-    if (node->router != NULL) {
+    if (node->router != NULL && group < node_groups(node)) {
         router_leader_changed(node->router, group);
     }
 }
@@ -92,10 +92,11 @@ static void share_budgets(struct node *node)
 static void create_group(struct node *node, uint16_t number, uint32_t placed)
 {
     struct router_group *group = &node->groups[number];
+    struct slot_range range = slot_table_founding_range(node->cluster.identity.groups, number);
     struct shard_options shard_options = {
         .group = number,
-        .slot_first = node->slots.ranges[number].first,
-        .slot_end = node->slots.ranges[number].end,
+        .slot_first = range.first,
+        .slot_end = range.end,
         .leader_changed = on_leader_changed,
         .space = space_of,
         .key_filled = node_key_filled,
@@ -151,6 +152,9 @@ void node_update_route(void *owner, uint32_t number)
         group->nodes[i] = row->replicas[i].node;
     }
     group->is_passing = own == NULL || own->role == MAP_NONE || own->wish == MAP_NONE;
+    if (number >= node_groups(node)) {
+        return; /* The rooms are told when the slot table gets the group. */
+    }
     if (node->router != NULL) {
         router_group_changed(node->router, number);
     }
@@ -161,8 +165,7 @@ void node_update_route(void *owner, uint32_t number)
 
 void node_create_groups(struct node *node)
 {
-    uint32_t count = node->cluster.map->group_count;
-    slot_table_init(&node->slots, node->cluster.identity.groups);
+    uint32_t count = node->slots.group_max + 1;
     node->groups = mem_alloc_zero(count * sizeof node->groups[0]);
     node->cluster.snapshots = node->snapshots;
     node->cluster.groups = node->groups;
@@ -170,7 +173,7 @@ void node_create_groups(struct node *node)
     node->disk.groups = node->groups;
     node->disk.group_count = count;
     node->retired = mem_alloc_zero(count * sizeof node->retired[0]);
-    for (uint32_t g = 0; g < count; g++) {
+    for (uint32_t g = 0; g < count && g <= node->cluster.map->group_count; g++) {
         const struct map_replica *own =
             map_replica(node->cluster.map, g, node->cluster.identity.number);
         if (own != NULL) {
@@ -191,7 +194,7 @@ static void destroy_group(struct router_group *group)
 
 void node_destroy_groups(struct node *node)
 {
-    for (uint32_t g = 0; g < node_groups(node); g++) {
+    for (uint32_t g = 0; g < node_groups_max(node); g++) {
         destroy_group(&node->groups[g]);
         destroy_group(&node->retired[g]);
     }
@@ -215,7 +218,7 @@ static void retire(struct node *node, uint32_t number)
         node->snapshots != NULL ? snapshots_remove(node->snapshots, (uint16_t)number) : 0;
     uint32_t current = replica_generation(group->replica);
     node->disk.generation_ends[number] = (staged > current ? staged : current) + 1;
-    if (node->waits != NULL && number != NODE_GROUP_METADATA) {
+    if (node->waits != NULL && number != NODE_GROUP_METADATA && number < node_groups(node)) {
         waits_set_term(node->waits, number, 0);
     }
     shard_retire(group->shard);
@@ -228,7 +231,7 @@ static void retire(struct node *node, uint32_t number)
 
 void node_drop_unbegun(struct node *node)
 {
-    for (uint32_t g = 0; g < node_groups(node); g++) {
+    for (uint32_t g = 0; g < node_groups_max(node); g++) {
         if (node->groups[g].replica != NULL && !replica_has_begun(node->groups[g].replica)) {
             reached("node: a replica of the map is not in the log");
             retire(node, g);
@@ -269,11 +272,11 @@ static void begin_missing(struct node *node, const struct map *durable)
     const struct map *map = node->cluster.map;
     uint32_t self = node->cluster.identity.number;
     uint32_t arriving = 0;
-    for (uint32_t g = 0; g < node_groups(node); g++) {
+    for (uint32_t g = 0; g < node_groups_max(node); g++) {
         arriving += node->groups[g].replica != NULL && moves_is_arriving(map, g, self) ? 1 : 0;
     }
     for (unsigned pass = 0; pass < 2; pass++) {
-        for (uint32_t g = 0; g < node_groups(node) && !node->env->is_halted; g++) {
+        for (uint32_t g = 0; g < node_groups_max(node) && !node->env->is_halted; g++) {
             if (node->groups[g].replica != NULL || node->retired[g].shard != NULL) {
                 continue;
             }
@@ -298,7 +301,8 @@ void node_update_replicas(void *owner)
 {
     struct node *node = owner;
     const struct map *durable = node->cluster.identity.map;
-    for (uint32_t g = 0; durable != NULL && g < node_groups(node) && !node->env->is_halted; g++) {
+    for (uint32_t g = 0; durable != NULL && g < node_groups_max(node) && !node->env->is_halted;
+         g++) {
         const struct map_replica *own = map_replica(durable, g, node->cluster.identity.number);
         const struct replica *r = node->groups[g].replica;
         if (r != NULL && (own == NULL || own->placed != replica_placed(replica_id(r)))) {
@@ -350,7 +354,7 @@ static enum status start_replica(const struct node *node, struct replica *r, str
 enum status node_start_groups(void *owner, struct error *error)
 {
     struct node *node = owner;
-    for (uint32_t g = 0; g < node_groups(node); g++) {
+    for (uint32_t g = 0; g < node_groups_max(node); g++) {
         struct replica *r = node->groups[g].replica;
         enum status s = r != NULL ? start_replica(node, r, error) : STATUS_OK;
         if (s != STATUS_OK) {

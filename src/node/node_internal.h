@@ -94,7 +94,7 @@ struct node {
     struct read_rounds *rounds;
     struct read_index *read_index;
     struct slot_table slots;
-    struct router_group *groups;    /* [0 … identity.groups] */
+    struct router_group *groups;    /* [0 … slots.group_max] */
     struct router_group *retired;   /* replicas that were here, while workers still use them */
     struct group_set held;          /* Invariant: these are the `groups` with a replica. */
     struct message_entries entries; /* scratch */
@@ -149,6 +149,14 @@ static inline uint32_t node_groups(const struct node *node)
 {
     return node->groups == NULL ? 0 : node->cluster.group_count;
 }
+/* Returns the size of `groups`. A replica may be here before the slot table has its group. */
+static inline uint32_t node_groups_max(const struct node *node)
+{
+    return node->groups == NULL ? 0 : node->slots.group_max + 1;
+}
+
+/* node_splits.c: cluster_options.note_split */
+void node_note_split(void *owner, uint32_t parent, uint32_t child);
 
 /* node_start.c */
 /* Returns true if the store's synced state survives a restart. */

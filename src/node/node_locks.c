@@ -7,7 +7,7 @@ void node_locks_create(struct node *node)
         .env = node->env,
         .router = node->router,
         .waits = node->waits,
-        .group_count = node->cluster.identity.groups,
+        .group_count = node->slots.group_count,
     };
     node->locker = locker_create(&options);
 }

@@ -54,7 +54,7 @@ void node_notify_create(struct node *node)
         .pubsub = node->pubsub,
         .events = server_pubsub_events(),
         .event_flags = &node->settings.event_flags,
-        .group_count = node->cluster.identity.groups,
+        .group_count = node->slots.group_count,
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .look = look,
         .watch = watch,

@@ -39,7 +39,7 @@ void node_channels_init(struct node *node)
  */
 static bool is_known(const struct node *node, uint32_t from, const struct message_route *route)
 {
-    return replica_node(route->sender) == from && route->group < node_groups(node) &&
+    return replica_node(route->sender) == from && route->group < node_groups_max(node) &&
            (node->cluster.identity.level >= LEVEL_MAP ||
             map_replica(node->cluster.map, route->group, from) != NULL);
 }

@@ -180,7 +180,7 @@ void node_finish_store(struct node *node)
             continue;
         }
         if (first_away < g && node->cluster.identity.map != NULL) {
-            shard_drop_groups(&node->store, first_away, g);
+            shard_drop_groups(&node->store, NULL, first_away, g);
         }
         if (shard != NULL) {
             shard_drop_leftovers(shard);
@@ -199,8 +199,8 @@ static void on_durable(void *owner, uint64_t batch)
     node->stats.log_batches = node->log.stats.batches;
     node->stats.log_bytes = node->log.stats.bytes;
     disk_durable(&node->disk, batch);
-    for (uint32_t g = 0; g < node_groups(node) && !node->env->is_halted; g++) {
-        if (node->groups[g].replica != NULL) {
+    group_set_each(g, &node->held) {
+        if (!node->env->is_halted) {
             replica_durable(node->groups[g].replica, batch);
         }
     }
@@ -209,10 +209,8 @@ static void on_durable(void *owner, uint64_t batch)
 static void on_segment_ready(void *owner)
 {
     struct node *node = owner;
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].replica != NULL) {
-            replica_segment_ready(node->groups[g].replica);
-        }
+    group_set_each(g, &node->held) {
+        replica_segment_ready(node->groups[g].replica);
     }
 }
 
@@ -225,7 +223,7 @@ static enum status replay(void *ctx,
     if (record->kind == LOG_KIND_SIGHTINGS) {
         return cluster_sightings_replay(&node->cluster, record, payload, error);
     }
-    bool is_group = record->group < node_groups(node);
+    bool is_group = record->group < node_groups_max(node);
     if (is_group && node->groups[record->group].replica == NULL &&
         node->cluster.identity.map != NULL) {
         return STATUS_OK; /* The group has moved away. */
@@ -258,7 +256,7 @@ enum status node_open_log(struct node *node, struct error *error)
         .dir = node->log_dir,
         .segment_bytes = node->disk.options.log_segment_bytes,
         .must_exist = node->cluster.identity.has_log,
-        .group_count = node_groups(node),
+        .group_count = node_groups_max(node),
         .level = node->cluster.identity.level,
     };
     log_owner(&node->cluster.identity, options.node_id);

@@ -38,11 +38,9 @@ static void close_all(struct node *node)
     node_move(node, NODE_STATE_CLOSING);
     cluster_stop(&node->cluster);
     disk_watch_stop(&node->disk.watch);
-    for (uint32_t g = 0; g < node_groups(node); g++) {
-        if (node->groups[g].replica != NULL) {
-            replica_stop(node->groups[g].replica);
-            shard_stop(node->groups[g].shard);
-        }
+    group_set_each(g, &node->held) {
+        replica_stop(node->groups[g].replica);
+        shard_stop(node->groups[g].shard);
     }
     if (node->snapshots != NULL) {
         snapshots_stop(node->snapshots);

@@ -32,7 +32,7 @@ void node_waits_create(struct node *node)
         .channels = &node->channels,
         .stats = &node->stats,
         .node = node->cluster.identity.number,
-        .group_count = node->cluster.identity.groups,
+        .group_count = node->slots.group_count,
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .stock = stock_of,
         .owner = node,

@@ -25,7 +25,7 @@ struct map *map_create(uint32_t founders, uint32_t group_count)
     map->node_count = founders;
     map->group_count = group_count;
     map->nodes = mem_alloc_zero(founders * sizeof map->nodes[0]);
-    map->groups = mem_alloc_zero(group_count * sizeof map->groups[0]);
+    map->groups = mem_alloc_zero((group_count + 1) * sizeof map->groups[0]);
     for (uint32_t n = 1; n <= founders; n++) {
         map_node(map, n)->profile.weight = 1;
     }
@@ -44,7 +44,7 @@ struct map *map_copy(const struct map *map)
 {
     struct map *copy = duplicate(map, sizeof *map);
     copy->nodes = duplicate(map->nodes, map->node_count * sizeof map->nodes[0]);
-    copy->groups = duplicate(map->groups, map->group_count * sizeof map->groups[0]);
+    copy->groups = duplicate(map->groups, (map->group_count + 1) * sizeof map->groups[0]);
     return copy;
 }
 
@@ -64,8 +64,55 @@ void map_destroy(struct map *map)
     }
 }
 
+uint32_t map_founded_groups(const struct map *map)
+{
+    uint32_t count = 1;
+    while (count + 1 < map->group_count && map->groups[count + 1].parent == 0) {
+        count++;
+    }
+    return count;
+}
+
+/* Repeats the splits that made the groups below `end`. Returns false if one is impossible. */
+static bool repeat_splits(const struct map *map, uint32_t end, struct slot_table *out_table)
+{
+    slot_table_init(out_table, map_founded_groups(map));
+    for (uint32_t g = out_table->group_count + 1; g < end; g++) {
+        const struct map_group *row = &map->groups[g];
+        if (!slot_table_can_split(out_table, row->parent, row->border) ||
+            row->epoch <= map->groups[g - 1].epoch) {
+            return false;
+        }
+        (void)slot_table_split(out_table, row->parent, row->border);
+    }
+    return true;
+}
+
+void map_slots(const struct map *map, struct slot_table *out_table)
+{
+    bool is_valid = repeat_splits(map, map->group_count, out_table);
+    ensure(is_valid);
+}
+
+void map_place_child(struct map *map)
+{
+    struct map_group *child = &map->groups[map->group_count];
+    const struct map_group *parent = &map->groups[child->parent];
+    child->count = parent->count;
+    for (uint32_t i = 0; i < parent->count; i++) {
+        child->replicas[i] = parent->replicas[i];
+        child->replicas[i].placed = child->epoch;
+        child->replicas[i].role = child->replicas[i].wish;
+    }
+}
+
 bool map_is_valid(const struct map *map)
 {
+    struct slot_table slots;
+    uint32_t end = map->group_count + (map_planned(map) != NULL ? 1 : 0);
+    if (map_founded_groups(map) + 1 < end && !repeat_splits(map, end, &slots)) {
+        return false;
+    }
     for (uint32_t g = 0; g < map->group_count; g++) {
         const struct map_group *row = &map->groups[g];
         for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
@@ -98,7 +145,9 @@ uint32_t map_find_id(const struct map *map, const uint8_t id[MAP_ID_BYTES])
 
 struct map_replica *map_replica(const struct map *map, uint32_t group, uint32_t number)
 {
-    ensure_slow(group < map->group_count);
+    if (group > map->group_count) {
+        return NULL; /* Only a later map may have the group. */
+    }
     struct map_group *g = &map->groups[group];
     for (uint32_t i = 0; i < g->count; i++) {
         if (g->replicas[i].node == number) {

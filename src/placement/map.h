@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/status.h"
+#include "data/slot_table.h"
 
 /* The metadata group has the map under this key. */
 #define MAP_KEY "map"
@@ -77,15 +78,20 @@ struct map_replica {
 struct map_group {
     uint32_t count;
     struct map_replica replicas[MAP_REPLICAS_MAX]; /* Invariant: at most one for each node. */
+    /* These are 0 for a founded group. Any other got its parent's slots from the border on. */
+    uint32_t parent;
+    uint32_t border;
+    uint32_t epoch; /* of the map that planned the split */
 };
 
 struct map {
     uint32_t epoch; /* rises by one with each change; 0 for the map that the founders imply */
     uint8_t cluster[MAP_ID_BYTES];
-    uint32_t node_count;      /* the highest node number ever used */
-    uint32_t group_count;     /* including the metadata group */
-    struct map_node *nodes;   /* at [number - 1] */
-    struct map_group *groups; /* at [number] */
+    uint32_t node_count;    /* the highest node number ever used */
+    uint32_t group_count;   /* including the metadata group */
+    struct map_node *nodes; /* at [number - 1] */
+    /* At [number]. One more row follows: the child of the planned split, or all zeros. */
+    struct map_group *groups;
 };
 
 /*
@@ -123,6 +129,19 @@ static inline bool map_is_filling(const struct map_replica *r)
 {
     return r->role == MAP_NONE && r->wish != MAP_NONE;
 }
+
+/* Returns the row of the planned split's child, whose number is group_count, or NULL. */
+static inline struct map_group *map_planned(const struct map *map)
+{
+    return map->groups[map->group_count].parent != 0 ? &map->groups[map->group_count] : NULL;
+}
+
+/* Returns the number of groups with slots that the cluster was founded with. */
+uint32_t map_founded_groups(const struct map *map);
+/* Gets the slots of the groups, without the planned split. */
+void map_slots(const struct map *map, struct slot_table *out_table);
+/* Gives the planned child a new replica beside each of its parent's. */
+void map_place_child(struct map *map);
 
 /* Returns true if the invariants on the fields hold. */
 bool map_is_valid(const struct map *map);

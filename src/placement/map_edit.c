@@ -160,3 +160,56 @@ enum status map_remove(struct map *map, uint32_t number, bool is_forced, struct 
     }
     return s;
 }
+
+/* ---- splits ---------------------------------------------------------------------------------- */
+
+static bool is_at_rest(const struct map *map, const struct map_group *row)
+{
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        if (r->role != r->wish || r->wish == MAP_NONE ||
+            (r->wish == MAP_VOTER && map_node(map, r->node)->health != MAP_UP)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum status map_plan_split(struct map *map, uint32_t parent, uint32_t border, struct error *error)
+{
+    struct slot_table slots;
+    map_slots(map, &slots);
+    if (!slot_table_can_split(&slots, parent, border)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "group %" PRIu32 " cannot split at slot %" PRIu32,
+                         parent,
+                         border);
+    }
+    if (map_planned(map) != NULL) {
+        return error_set(error,
+                         STATUS_BUSY,
+                         "group %" PRIu32 " is splitting",
+                         map_planned(map)->parent);
+    }
+    if (!is_at_rest(map, &map->groups[parent])) {
+        return error_set(error,
+                         STATUS_BUSY,
+                         "group %" PRIu32 " is moving, or one of its voters is down",
+                         parent);
+    }
+    map->groups[map->group_count] =
+        (struct map_group){.parent = parent, .border = border, .epoch = map->epoch};
+    map_place_child(map);
+    reached("split: planned");
+    return STATUS_OK;
+}
+
+void map_end_split(struct map *map, bool is_born)
+{
+    ensure(map_planned(map) != NULL);
+    if (is_born) {
+        map->group_count++;
+        map->groups = mem_realloc(map->groups, (map->group_count + 1) * sizeof map->groups[0]);
+    }
+    map->groups[map->group_count] = (struct map_group){0};
+}

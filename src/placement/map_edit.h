@@ -26,6 +26,17 @@ MUST_CHECK enum status map_remove(struct map *map,
                                   bool is_forced,
                                   struct error *error);
 
+/*
+ * Plans to give the parent's slots from the border on to a new group. It returns INVALID if that
+ * can never be done, and BUSY if it cannot be done now, each with a sentence for the operator.
+ */
+MUST_CHECK enum status map_plan_split(struct map *map,
+                                      uint32_t parent,
+                                      uint32_t border,
+                                      struct error *error);
+/* Ends the plan as the parent's log has decided: the child becomes a group, or is forgotten. */
+void map_end_split(struct map *map, bool is_born);
+
 /* Takes a replica out of its group's row. */
 void map_forget_replica(struct map_group *group, struct map_replica *replica);
 

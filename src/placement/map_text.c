@@ -93,6 +93,18 @@ static void print_group(const struct map *map, uint32_t number, struct buf *out)
     buf_append_text(out, "\n");
 }
 
+static void print_split(const struct map_group *child, uint32_t number, struct buf *out)
+{
+    if (child->parent != 0) {
+        buf_append_text(out, "split");
+        words_print_number(number, out);
+        words_print_number(child->parent, out);
+        words_print_number(child->border, out);
+        words_print_number(child->epoch, out);
+        buf_append_text(out, "\n");
+    }
+}
+
 void map_print(const struct map *map, struct buf *out)
 {
     buf_printf(out,
@@ -107,6 +119,9 @@ void map_print(const struct map *map, struct buf *out)
     }
     for (uint32_t g = 0; g < map->group_count; g++) {
         print_group(map, g, out);
+    }
+    for (uint32_t g = map_founded_groups(map) + 1; g <= map->group_count; g++) {
+        print_split(&map->groups[g], g, out);
     }
 }
 
@@ -148,6 +163,20 @@ static void take_group(struct bytes *rest, const struct map *map, struct map_gro
     }
 }
 
+static void take_splits(struct bytes *rest, struct map *map)
+{
+    while (bytes_equal_text(words_take(rest), "split")) {
+        uint32_t number = words_take_number(rest, 2, map->group_count);
+        struct map_group *child = &map->groups[number];
+        child->parent = words_take_number(rest, 1, number - 1);
+        child->border = words_take_number(rest, 1, SLOT_COUNT);
+        child->epoch = words_take_number(rest, 1, map->epoch);
+    }
+    if (map_planned(map) != NULL) {
+        map_place_child(map);
+    }
+}
+
 uint32_t map_epoch_of(struct bytes text)
 {
     return bytes_equal_text(words_take(&text), "map") ? words_take_number(&text, 0, UINT32_MAX - 1)
@@ -177,6 +206,7 @@ struct map *map_parse(struct bytes text)
     for (uint32_t g = 0; g < map->group_count; g++) {
         take_group(&rest, map, &map->groups[g]);
     }
+    take_splits(&rest, map);
     struct buf printed;
     buf_init(&printed, MAP_TEXT_BYTES_MAX);
     map_print(map, &printed);

@@ -135,6 +135,9 @@ static bool plan(struct map *map, const uint64_t *loads)
     bool has_changed = false;
     holders_plan(&p.holders, map, loads);
     for (uint32_t g = 0; g < map->group_count; g++) {
+        if (map_planned(map) != NULL && map_planned(map)->parent == g) {
+            continue; /* The child's replicas stand beside these (SPLIT-1). */
+        }
         struct map_group before = map->groups[g];
         add_replicas(&p, g);
         set_wishes(&p, g);

@@ -13,8 +13,8 @@
 void shard_view_init(struct shard *s, struct view_local *v, struct database *databases)
 {
     view_local_init(v, s->store, databases);
-    v->base.slot_first = s->options.slot_first;
-    v->base.slot_end = s->options.slot_end;
+    v->base.slot_first = s->state.range.first;
+    v->base.slot_end = s->state.range.end;
     v->deletions = s->state.deletions;
     v->stats = s->stats;
     v->has_lock = shard_has_lock;

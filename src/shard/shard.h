@@ -115,7 +115,7 @@ void shard_turn_end(struct shard_turn *turn);
 
 struct shard_options {
     uint16_t group;
-    /* The group owns the keys with slot_first <= slot < slot_end. */
+    /* The group was founded with slot_first <= slot < slot_end. Both are 0 if a split made it. */
     uint32_t slot_first;
     uint32_t slot_end;
     /* This callback runs when this node learns of a change of leader. It may be NULL. */
@@ -141,6 +141,7 @@ struct shard_options {
     /* An expiry scan stops after this time, once it has found a key. 0 means no limit. */
     uint64_t expiry_scan_us;
     struct snapshots *snapshots; /* NULL if snapshots are neither sent nor received */
+    struct loans *loans;         /* NULL if no group of the node ever splits */
     struct scripts *scripts;     /* NULL if no script is ever submitted */
     struct shard_turn *turn;     /* NULL if the shard has the loop to itself */
     /*
@@ -205,7 +206,10 @@ void shard_begin(struct shard *s, uint32_t generation);
 void shard_retire(struct shard *s);
 bool shard_is_idle(const struct shard *s);
 /* Drops all rows of the groups from `first` to before `end`, like shard_drop_leftovers. */
-void shard_drop_groups(struct store *store, uint32_t first, uint32_t end);
+void shard_drop_groups(struct store *store,
+                       const struct loans *loans,
+                       uint32_t first,
+                       uint32_t end);
 
 /*
  * Returns true if this kind of command may be a placed read: a read that is given a sequence and
@@ -284,6 +288,9 @@ void shard_raise_level(struct shard *s, unsigned level);
 void shard_limit_expiry_scans(struct shard *s, uint64_t scan_us);
 /* Returns the group's level as of the last entry applied here. */
 unsigned shard_level(const struct shard *s);
+/* These return the group's slots, and how often it has split, as of the last entry applied here. */
+struct slot_range shard_range(const struct shard *s);
+uint8_t shard_range_version(const struct shard *s);
 
 /* ---- state on disk --------------------------------------------------------------------------- */
 

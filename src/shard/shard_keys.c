@@ -246,6 +246,8 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
         return shard_chore_check(argument);
     case ARGUMENT_BAND:
         return shard_band_check(s, argument);
+    case ARGUMENT_SPLIT:
+        return STATUS_UNSUPPORTED;
     case ARGUMENT_NONE:
         break;
     }

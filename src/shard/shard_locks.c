@@ -116,7 +116,7 @@ static struct lock_call call_of(const struct shard *s,
         .term = s->progress.term,
         .node = id->node,
         .start_number = id->start_number,
-        .slot_end = s->options.slot_end,
+        .slot_end = s->state.range.end,
         .resp = resp,
         .reply = reply,
     };

@@ -17,6 +17,7 @@
 void group_state_init(struct group_state *state, struct shard *s)
 {
     *state = (struct group_state){
+        .range = {(uint16_t)s->options.slot_first, (uint16_t)s->options.slot_end},
         .client_sessions = client_sessions_create(),
         .participant = participant_create(),
         .deletions = deletions_create(0),
@@ -481,13 +482,24 @@ void shard_drop_state(struct shard *s)
     store_write_back_soon(s->store);
 }
 
-void shard_drop_groups(struct store *store, uint32_t first, uint32_t end)
+void shard_drop_groups(struct store *store, const struct loans *loans, uint32_t first, uint32_t end)
 {
+    (void)loans;
     drop_between(store, first, 0, end, 0);
     store_write_back_soon(store);
 }
 
 /* ---- inspection ------------------------------------------------------------------------------ */
+
+struct slot_range shard_range(const struct shard *s)
+{
+    return s->state.range;
+}
+
+uint8_t shard_range_version(const struct shard *s)
+{
+    return s->state.range_version;
+}
 
 struct view_counts shard_counts(const struct shard *s, uint8_t database)
 {

@@ -10,6 +10,9 @@ struct group_state {
     unsigned level;      /* limits what the log and the rows may contain (base/level.h) */
     uint64_t time_ms;    /* group time; never goes back (ORD-4) */
     uint64_t operations; /* operation counter; never goes back (ORD-3) */
+    struct slot_range range;
+    uint8_t range_version; /* how often the group has split */
+    uint32_t split_epoch;  /* The plans of the maps up to this one are carried out or called off. */
 
     /*
      * This table is replicated from LEVEL_DELETIONS on. Below that level it is local: votes do not

@@ -45,12 +45,17 @@
 #define SNAPSHOT_RATE_DEFAULT (64u * 1024u * 1024u)
 
 struct snapshots;
+struct state_row;
 
 struct snapshots_options {
     uint64_t rate;          /* bytes per second over all transfers; 0 for the default */
     uint64_t chunk_bytes;   /* at most SNAPSHOT_CHUNK_BYTES; 0 for that maximum */
     uint64_t backlog_bytes; /* A larger backlog is spooled; 0 for SNAPSHOT_BACKLOG_BYTES. */
     const char *dir;        /* for the files of the spool */
+    struct loans *loans;    /* NULL if no group of the node ever splits */
+    /* Returns false if the replica must not skip to this state yet (SPLIT-7). It may be NULL. */
+    bool (*may_take)(void *owner, uint32_t group, const struct state_row *row);
+    void *owner;
 };
 
 struct snapshots_stats {

@@ -289,6 +289,12 @@ void store_flush(struct store *s);
 void store_write_back_soon(struct store *s);
 /* Requests a write-back and a sync; synced() follows. A request during a sync causes another. */
 void store_sync_soon(struct store *s);
+/* Does the same, and returns the value of stats.syncs at which all changes so far are durable. */
+static inline uint64_t store_sync_all(struct store *s)
+{
+    store_sync_soon(s);
+    return s->stats.syncs + (s->is_syncing ? 2 : 1); /* A running sync may lack the last changes. */
+}
 /* Returns true from a write-back or sync that has found no space until its retry succeeds. */
 bool store_lacks_space(const struct store *s);
 /* Does a due write-back on the caller's thread. It is for log replay, before store_ready. */

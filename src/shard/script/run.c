@@ -267,7 +267,7 @@ static struct script_key_use *find_alone(struct run *r, uint8_t database, struct
 static bool admit_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct run *r = ctx;
-    const struct shard_options *o = &r->batch->shard->options;
+    struct slot_range range = r->batch->shard->state.range;
     const struct script_key_use *use = find_use(r->batch, database, key);
     (void)is_written;
     if (use != NULL && use->user == r->number) {
@@ -276,7 +276,7 @@ static bool admit_key(void *ctx, uint8_t database, struct bytes key, bool is_wri
     uint16_t slot = slot_of_key(key);
     uint32_t keys_max =
         r->batch->shard->state.level >= LEVEL_LARGE ? FOUND_KEYS_MAX : LIMIT_OLD_KEYS;
-    if (slot < o->slot_first || slot >= o->slot_end || r->job->key_count >= keys_max ||
+    if (slot < range.first || slot >= range.end || r->job->key_count >= keys_max ||
         r->job->keys.size > SCRIPT_LOGGED_BYTES) {
         return stop(r, STOP_GATEWAY);
     }

@@ -1,0 +1,16 @@
+/* This file tells the rooms that a group has split. */
+#include <inttypes.h>
+
+#include "node/node_internal.h"
+
+void node_note_split(void *owner, uint32_t parent, uint32_t child)
+{
+    struct node *node = owner;
+    env_log(node->env,
+            ENV_LEVEL_INFO,
+            "split group=%" PRIu32 " child=%" PRIu32 " slot=%u",
+            parent,
+            child,
+            (unsigned)node->slots.ranges[child].first);
+    node_update_route(node, child);
+}
