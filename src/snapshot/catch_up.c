@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
+#include "base/level.h"
 #include "snapshot/snapshots_internal.h"
 
 /* However much it yields, a transfer may be this many times as fast as its group's writes. */
@@ -157,6 +158,13 @@ static void abandon(struct sending *x, const char *reason)
     sending_end(x, true, SNAPSHOT_PAUSE_MS);
 }
 
+/* An older build takes entries however far its apply lags, so a spool could exhaust its memory. */
+static bool may_spool(const struct sending *x)
+{
+    return snapshot_backlog_has_blocks(&x->backlog) ||
+           peers_level(x->snapshots->peers, replica_node(x->receiver)) >= LEVEL_MANY_GROUPS;
+}
+
 void catch_up_flush(struct sending *x)
 {
     struct snapshot_backlog *b = &x->backlog;
@@ -182,7 +190,7 @@ void catch_up_flush(struct sending *x)
                PROPOSAL_PAUSE_US_MAX);
     }
     bool is_over_limit = b->pinned_bytes > replica_pinned_bytes_max(x->replica);
-    bool is_spilling = (is_accepted || is_over_limit) && snapshot_backlog_spill(b);
+    bool is_spilling = (is_accepted || is_over_limit) && may_spool(x) && snapshot_backlog_spill(b);
     if ((is_over_limit && !is_spilling) ||
         (x->snapshots->is_full && snapshot_backlog_has_blocks(b))) {
         abandon(x, "no_space");

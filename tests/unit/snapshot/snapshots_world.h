@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "base/crc.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "data/row.h"
 #include "fake_env.h"
@@ -36,6 +37,7 @@ struct peers {
     struct world *world;
     uint32_t number;
     bool is_full; /* takes nothing */
+    bool are_old; /* The other nodes run a build before LEVEL_MANY_GROUPS. */
 };
 
 struct machine {
@@ -142,6 +144,11 @@ static inline bool world_reaches(struct world *w, uint32_t a, uint32_t b)
 bool peers_is_connected(const struct peers *p, uint32_t number)
 {
     return world_reaches(p->world, p->number, number);
+}
+
+uint32_t peers_level(const struct peers *p, uint32_t number)
+{
+    return peers_is_connected(p, number) ? LEVEL_MANY_GROUPS - (p->are_old ? 1u : 0u) : 0;
 }
 
 bool peers_send(struct peers *p,

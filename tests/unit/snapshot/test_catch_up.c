@@ -158,6 +158,17 @@ TEST(without_space_the_memory_is_the_limit)
     finish(1);
 }
 
+TEST(for_an_older_build_the_memory_is_the_limit)
+{
+    start(SPARE_BYTES);
+    leader->peers.are_old = true;
+    step(PINNED_BYTES_MAX / WEIGHT, 0);
+    CHECK(!is_over());
+    CHECK_EQ(leader->env.file_count, 0u);
+    step(1, 0);
+    finish(1);
+}
+
 TEST(a_block_that_the_disk_refuses_is_sent_from_memory)
 {
     start(SPARE_BYTES);
