@@ -312,7 +312,7 @@ void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text)
 
 /*
  * The timeout error must be truthful (DUP-6, TXN-5). The outcome is unknown only if an open attempt
- * may still commit, or a leader still run a script; either then continues without its client
+ * may still write, or a leader still run a script; either then continues without its client
  * (DUP-9).
  */
 static void deadline_passed(struct txn_due *due)
@@ -321,8 +321,10 @@ static void deadline_passed(struct txn_due *due)
     struct txn_attempt *attempt = t->attempt;
     bool is_certain = t->plan.way != TXN_WAY_SCRIPT || txn_only_reads(t);
     if (attempt != NULL) {
+        bool writes_nothing =
+            t->plan.way == TXN_WAY_GATEWAY && !t->plan.is_large && !t->has_effects;
         t->attempt = NULL;
-        is_certain = txn_attempt_leave(attempt);
+        is_certain = txn_attempt_leave(attempt) || writes_nothing;
     }
     if (t->phase == TXN_PHASE_APPLYING) {
         txn_finish(t, t->outcome);

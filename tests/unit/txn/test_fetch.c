@@ -240,6 +240,21 @@ TEST(a_run_that_has_lost_an_answer_is_repeated)
     finish();
 }
 
+TEST(a_vote_that_only_ends_reservations_has_no_unknown_result)
+{
+    start();
+    eval("return redis.call('incr', 'b') > 1 and redis.call('incr', 'd')");
+    step_until(COMMAND_ID_TXNPREPARE, 1);
+    overtake("SET b 1");
+    step_until(COMMAND_ID_ROWS, 4);
+    first_away(&world)->is_answer_lost = true;
+    step_until(COMMAND_ID_TXNPREPARE, 2);
+    world_pass(&world, TIMEOUT_MS + TXN_GRACE_MS);
+    CHECK(strstr(await(), "TRYAGAIN") != NULL);
+    CHECK_TEXT(say("GET b;GET d"), "1 nil");
+    finish();
+}
+
 TEST(a_gateway_may_stop_while_a_script_waits)
 {
     start();
