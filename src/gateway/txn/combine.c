@@ -295,7 +295,7 @@ static void pass_error_on(const struct buf *error, struct txn *t)
 /* A script that was killed must not run again, and no transaction waits for two timeouts. */
 static void mind_error(const struct combination *c, const struct txn *t)
 {
-    bool is_killed = t->runner.end == SCRIPT_KILLED && !t->runner.is_out_of_time;
+    bool is_killed = txn_is_killed(t);
     bool is_late = is_timed_out(c) && c->replies.size > 0 &&
                    reply_kind_of(buf_bytes(&c->replies)) == REPLY_TRANSIENT;
     uint32_t first = 0;

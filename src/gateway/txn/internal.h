@@ -395,6 +395,12 @@ static inline bool txn_only_reads(const struct txn *t)
     return t->plan.is_reading && t->joined_count == 0;
 }
 
+/* Returns true if a KILL has ended the run. `replies` then has only the error. */
+static inline bool txn_is_killed(const struct txn *t)
+{
+    return t->runner.end == SCRIPT_KILLED && !t->runner.is_out_of_time;
+}
+
 /* Returns the outcome of a transaction whose reads have been confirmed and whose writes commit. */
 static inline enum txn_outcome txn_outcome_of_run(const struct txn *t)
 {

@@ -558,7 +558,7 @@ void txn_gateway_run(struct txn *t)
     }
     fiber_destroy(t->fiber);
     t->fiber = NULL;
-    if (txn_run_is_stopped(t)) {
+    if (txn_run_is_stopped(t) && !txn_is_killed(t)) {
         end_stopped(t);
     } else if (t->recorded.is_damaged) {
         txn_finish_text(t,

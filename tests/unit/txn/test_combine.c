@@ -306,6 +306,26 @@ TEST(a_killed_script_gets_no_reply_of_another_member)
     stop();
 }
 
+TEST(a_kill_is_not_lost_when_the_carrier_meets_a_conflict)
+{
+    start();
+    CHECK_TEXT(reply_to("SETRANGE d 2000000 x"), ":2000001");
+    say(0, COUNT_BOTH);
+    say(1, "EVAL redis.call('GET','a')\treturn\tredis.call('GETRANGE','d',-1,-1) 2 b d");
+    gw->is_frozen[4] = true;
+    pass(SOON_MS);
+    say(2, "SETRANGE d 2000000 y");
+    (void)await(2);
+    gw->is_frozen[3] = true; /* The script will wait for a page of the changed value. */
+    gw->is_frozen[4] = false;
+    pass(SCRIPT_KILL_AGE_MS);
+    CHECK(scripts_kill(&gw->scripts, false));
+    gw->is_frozen[3] = false;
+    CHECK_TEXT(told(1), "-ERR");
+    CHECK_TEXT(told(0), ":1");
+    stop();
+}
+
 /* ---- COMBINE-4 ------------------------------------------------------------------------------- */
 
 TEST(a_client_that_leaves_while_gathering_takes_no_job)

@@ -255,6 +255,19 @@ TEST(a_vote_that_only_ends_reservations_has_no_unknown_result)
     finish();
 }
 
+TEST(a_kill_is_not_lost_when_the_fetch_meets_a_conflict)
+{
+    start();
+    eval("return redis.call('incr', 'd')");
+    step_until(COMMAND_ID_ROWS, 3);
+    world_pass(&world, SCRIPT_KILL_AGE_MS);
+    CHECK(scripts_kill(&scripts, false));
+    first_away(&world)->is_answer_lost = true;
+    CHECK(strstr(await(), "Script killed") != NULL);
+    CHECK_TEXT(say("GET d"), "nil");
+    finish();
+}
+
 TEST(a_gateway_may_stop_while_a_script_waits)
 {
     start();
