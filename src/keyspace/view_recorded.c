@@ -60,6 +60,9 @@ static enum status recorded_get(struct view *view, struct bytes key, struct obje
         v->source->fetch_key(v, v->database, key);
         status = view_recorded_find(v, v->database, key, out_object);
     }
+    if (status == STATUS_OK && !extent_is_settled(&out_object->extent, key)) {
+        v->is_unsettled = true;
+    }
     if (status == STATUS_NOT_CACHED) {
         v->has_missed = true;
         if (v->missed_keys.count <= LIMIT_COMMAND_KEYS &&
@@ -271,7 +274,6 @@ bool view_recorded_add(struct view_recorded *v,
     if (is_object) {
         v->has_changed = v->has_changed || (is_other && object_has_pages(&object));
         v->has_pages = v->has_pages || !object_is_plain(&object);
-        v->is_unsettled = v->is_unsettled || !extent_is_settled(&object.extent, key);
     }
     struct blob *copy = row.size > 0 ? view_copy_blob(&v->base, row) : NULL;
     omap_put(&v->rows, key_name(&v->name, database, key), copy);

@@ -27,7 +27,7 @@ struct view_recorded {
     uint64_t used_spares; /* This counts the spare keys that were looked up after all. */
     bool has_missed;      /* A command has needed a key or a page that was not added. */
     bool has_pages;       /* Some object is not a plain string. */
-    bool is_unsettled;    /* The pages of some object are being moved. */
+    bool is_unsettled;    /* A command has looked up an object whose pages are being moved. */
     bool has_changed;     /* Some object with pages has another version than in the run before. */
     bool has_any_changed; /* So has some key, of whatever kind. */
     bool is_damaged;

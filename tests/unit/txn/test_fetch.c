@@ -268,6 +268,19 @@ TEST(a_kill_is_not_lost_when_the_fetch_meets_a_conflict)
     finish();
 }
 
+TEST(moving_pages_delay_only_a_script_that_uses_their_key)
+{
+    start();
+    (void)say("SETRANGE f 2000000 x;RENAME f b");
+    eval("return redis.call('incr', 'c')");
+    CHECK_TEXT(await(), "1");
+    CHECK_EQ(runs(), 1);
+    eval("return redis.call('incrby', 'c', redis.call('strlen', 'b'))");
+    step_until(COMMAND_ID_ROWS, 3);
+    CHECK_EQ(sent(COMMAND_ID_TXNPREPARE), 0);
+    finish();
+}
+
 TEST(a_gateway_may_stop_while_a_script_waits)
 {
     start();
