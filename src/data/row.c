@@ -393,7 +393,7 @@ enum status row_key_decode_lease(struct bytes row_key, uint64_t *out_number)
 enum object_field {
     OBJECT_TYPE = 0, /* never 0 */
     OBJECT_ENCODING = 1,
-    OBJECT_ZEROS = 2, /* six bytes */
+    OBJECT_ITEM_BYTES = 2, /* six bytes */
     OBJECT_VERSION = 8,
     OBJECT_CREATED_VERSION = 16,
     OBJECT_EXPIRY = 24,
@@ -402,7 +402,7 @@ enum object_field {
 static void encode_header(const struct object *o, uint8_t *out_bytes)
 {
     ensure(o->version > 0 && o->created_version > 0 && o->created_version <= o->version);
-    memset(out_bytes, 0, OBJECT_HEADER_BYTES);
+    put_u64_le(out_bytes, object_has_pages(o) ? o->item_bytes << 8 * OBJECT_ITEM_BYTES : 0);
     out_bytes[OBJECT_TYPE] = (uint8_t)o->type;
     out_bytes[OBJECT_ENCODING] = object_has_pages(o) ? OBJECT_ENCODING_PAGED : OBJECT_ENCODING_RAW;
     put_u64_le(out_bytes + OBJECT_VERSION, o->version);
@@ -426,10 +426,10 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
     if (bytes.size < OBJECT_HEADER_BYTES || bytes.data[OBJECT_TYPE] == 0) {
         return STATUS_CORRUPT;
     }
-    static const uint8_t zeros[OBJECT_VERSION - OBJECT_ZEROS];
+    uint64_t item_bytes = get_u64_le(bytes.data) >> 8 * OBJECT_ITEM_BYTES;
     if (bytes.data[OBJECT_TYPE] >= OBJECT_TYPE_END ||
         bytes.data[OBJECT_ENCODING] > OBJECT_ENCODING_PAGED ||
-        memcmp(bytes.data + OBJECT_ZEROS, zeros, sizeof zeros) != 0) {
+        (bytes.data[OBJECT_ENCODING] == OBJECT_ENCODING_RAW && item_bytes > 0)) {
         return STATUS_UNSUPPORTED; /* a newer build's type, encoding or reserved bytes */
     }
     struct object o = {
@@ -437,6 +437,7 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
         .version = get_u64_le(bytes.data + OBJECT_VERSION),
         .created_version = get_u64_le(bytes.data + OBJECT_CREATED_VERSION),
         .expires_ms = get_u64_le(bytes.data + OBJECT_EXPIRY),
+        .item_bytes = item_bytes,
         .value = bytes_of(bytes.data + OBJECT_HEADER_BYTES, bytes.size - OBJECT_HEADER_BYTES),
     };
     if (bytes.data[OBJECT_ENCODING] == OBJECT_ENCODING_PAGED) {

@@ -199,10 +199,12 @@ struct object {
     uint64_t created_version; /* that counter when the key was created */
     uint64_t expires_ms;      /* group time since 1970, or 0 for no expiry */
     struct extent extent;     /* the pages, if the object has any */
+    uint64_t item_bytes;      /* of a collection with pages: about its items' size; 0 if unknown */
     struct bytes value;       /* the bytes of a string without pages; otherwise up to the type */
 };
 
 #define OBJECT_HEADER_BYTES 32u
+#define OBJECT_ITEM_BYTES_MAX ((UINT64_C(1) << 48) - 1)
 
 static inline bool object_has_pages(const struct object *o)
 {

@@ -53,6 +53,40 @@ static bool decode_bands(struct decoder *in, uint64_t mask, struct database *d)
            (none.keys > 0 || d->sorted_to == 0);
 }
 
+static void append_sizes(struct buf *out, const struct database *d)
+{
+    buf_append_u64(out, d->uncounted);
+    buf_append_u64(out, d->counted_to);
+    for (unsigned i = 0; i < BAND_COUNT; i++) {
+        if (d->bands[i].keys > 0) {
+            buf_append_u64(out, d->bands[i].pages);
+            buf_append_u64(out, d->bands[i].bytes);
+        }
+    }
+}
+
+static bool decode_sizes(struct decoder *in, struct database *d)
+{
+    uint64_t pages_left = d->pages;
+    d->uncounted = decode_u64(in);
+    d->counted_to = decode_u64(in);
+    for (struct band *b = d->bands; b < d->bands + BAND_COUNT; b++) {
+        if (b->keys > 0) {
+            b->pages = decode_u64(in);
+            b->bytes = decode_u64(in);
+            decoder_require(in, b->pages <= pages_left);
+            pages_left -= b->pages;
+        }
+    }
+    if (database_unsorted(d) > 0) {
+        return d->uncounted == d->keys && d->counted_to == 0;
+    }
+    if (database_is_counted(d)) {
+        return pages_left == 0 && d->counted_to == 0;
+    }
+    return d->uncounted <= d->keys && d->counted_to >> 32 < SLOT_COUNT;
+}
+
 /* ---- databases ------------------------------------------------------------------------------- */
 
 /* A database that is still in its initial state is not stored. */
@@ -86,6 +120,9 @@ static uint8_t append_databases(struct buf *out, const struct database *database
             buf_append_u64(out, mask_of(d));
         }
         append_bands(out, d);
+        if (level >= LEVEL_SPLITS) {
+            append_sizes(out, d);
+        }
         count++;
     }
     return count;
@@ -100,6 +137,7 @@ static bool decode_databases(struct decoder *in, uint8_t count, struct state_row
         uint32_t number = decode_u32(in);
         struct database d = {.epoch = decode_u32(in)};
         d.keys = decode_u64(in);
+        d.uncounted = d.keys;
         d.expiring = decode_u64(in);
         d.flushed_at = row->level >= LEVEL_DELETIONS ? decode_u64(in) : 0;
         if (row->level >= LEVEL_PAGES) {
@@ -112,7 +150,7 @@ static bool decode_databases(struct decoder *in, uint8_t count, struct state_row
         }
         if (number < next || number >= DATABASES_STORED || is_untouched(&d) ||
             !decode_bands(in, mask, &d) || (d.epoch == 0 && d.flushed_at > 0) ||
-            d.chore_first > d.chore_end) {
+            d.chore_first > d.chore_end || (row->level >= LEVEL_SPLITS && !decode_sizes(in, &d))) {
             return false;
         }
         row->databases[number] = d;

@@ -1,8 +1,12 @@
 #include "keyspace/bands.h"
 
-#include "base/endian.h"
 #include "base/mem.h"
+#include "keyspace/string.h"
+#include "keyspace/tree.h"
 #include "keyspace/view_local_internal.h"
+
+/* Pages with single large elements end a collection's sampling, and the round, at this size. */
+#define SAMPLED_BYTES_MAX (4u * MIB)
 
 /* ---- fronts ---------------------------------------------------------------------------------- */
 
@@ -92,19 +96,52 @@ static void index_remove(struct view_local *v,
     store_delete(v->store, index_key_of(v, band, at.ms, key));
 }
 
-static void count_key(struct database *d, unsigned band)
+static void add_key(struct database *d, unsigned band)
 {
     d->keys++;
     d->bands[band].keys++;
 }
 
-static void uncount_key(struct database *d, unsigned band)
+static void remove_key(struct database *d, unsigned band)
 {
     ensure(d->bands[band].keys > 0);
     d->keys--;
     d->bands[band].keys--;
     if (database_unsorted(d) == 0) {
         d->sorted_to = 0; /* An empty database must be in its initial state again. */
+    }
+}
+
+uint64_t bands_bytes_of(struct bytes key, const struct object *object)
+{
+    uint64_t page_bytes = object->type == OBJECT_TYPE_STRING ? STRING_PAGE_BYTES : LIMIT_PAGE_BYTES;
+    bool is_sized = object_has_pages(object) && object->item_bytes > 0;
+    return ROW_KEY_PREFIX_BYTES + key.size + object_size(object) +
+           (is_sized ? object->item_bytes : object->extent.count * page_bytes);
+}
+
+static void resize(struct band *b,
+                   struct bytes key,
+                   const struct object *old,
+                   const struct object *new)
+{
+    if (old != NULL) {
+        ensure(b->pages >= old->extent.count && b->bytes >= bands_bytes_of(key, old));
+        b->pages -= old->extent.count;
+        b->bytes -= bands_bytes_of(key, old);
+    }
+    if (new != NULL) {
+        b->pages += new->extent.count;
+        b->bytes += bands_bytes_of(key, new);
+    }
+}
+
+static void reduce_uncounted(struct database *d, uint64_t keys)
+{
+    ensure(d->uncounted >= keys);
+    d->uncounted -= keys;
+    if (database_is_counted(d)) {
+        d->counted_to = 0;
     }
 }
 
@@ -123,90 +160,197 @@ void bands_change(struct view_local *v,
         index_add(v, band, is, key);
     }
     if (old == NULL) {
-        count_key(d, band);
+        add_key(d, band);
     } else if (new == NULL) {
-        uncount_key(d, band);
+        remove_key(d, band);
+    }
+    if (v->execution.has_sizes && database_counts(d, place)) {
+        resize(&d->bands[band], key, old, new);
+    } else if (old == NULL) {
+        d->uncounted++;
+    } else if (new == NULL) {
+        reduce_uncounted(d, 1);
     }
 }
 
 /* ---- keys of earlier levels ------------------------------------------------------------------ */
 
-/* A round collects its keys first, because it may pause only before it writes (STEP-1). */
-struct round {
-    struct omap keys; /* key → expiry */
-    uint64_t end;     /* the place after the last key */
+struct old_key {
+    struct blob *name;
+    uint64_t place;
+    uint64_t expires_ms;
+    /* Only a round that counts has the rest. */
+    struct blob *row;
+    struct object object; /* borrows from `row` */
+    uint64_t item_bytes;  /* as sampled, or 0 if the object has no need of that */
 };
 
-static enum status await_row(struct view_local *v, struct buf *key, uint64_t *out_ms)
+/* A round collects its keys first, because it may pause only before it writes (STEP-1). */
+struct round {
+    struct old_key *keys; /* in row order */
+    size_t count;
+};
+
+static enum status await_row(struct view_local *v, struct buf *key, struct object *out_head)
 {
-    struct object object = {0};
     enum status status = STATUS_OK;
     do {
         uint64_t left = UINT64_MAX;
         bool is_deleted = false;
-        status = local_next_row(v, &left, key, &object, &is_deleted);
+        status = local_next_row(v, &left, key, out_head, &is_deleted);
     } while (status == STATUS_NOT_CACHED && view_pause(&v->base));
     if (status == STATUS_NOT_FOUND) {
         v->damage = STATUS_CORRUPT; /* The counter says that there are more keys. */
         return STATUS_NOT_CACHED;
     }
-    *out_ms = object.expires_ms;
     return status;
 }
 
-/* A round cannot end between two keys that have the same place. */
-static enum status collect(struct view_local *v, uint32_t count, struct round *r)
+/* Returns how many of an object's pages must be read to learn its size. */
+static uint32_t samples_of(const struct object *o)
 {
-    const struct database *d = local_database(v);
+    if (o->type == OBJECT_TYPE_STRING || o->item_bytes > 0) {
+        return 0;
+    }
+    return o->extent.count < BANDS_SAMPLES ? o->extent.count : BANDS_SAMPLES;
+}
+
+/* Appends up to `left` of struct old_key. A round cannot end between two with the same place. */
+static enum status collect(struct view_local *v, uint32_t count, uint64_t left, struct buf *out)
+{
+    uint64_t end = bands_next_place(local_database(v));
     enum status status = STATUS_OK;
-    uint64_t ms = 0;
+    struct object head = {0};
+    uint64_t bytes = 0;
     struct buf key;
     buf_init(&key, ROW_KEY_BYTES_MAX);
     buf_clear(&v->row_key, SIZE_MAX);
-    row_key_append_prefix(&v->row_key, &v->space, place_slot(d->sorted_to), (uint32_t)d->sorted_to);
+    row_key_append_prefix(&v->row_key, &v->space, place_slot(end), (uint32_t)end);
     v->base.range_keys = count;
-    while (r->keys.count < database_unsorted(d) &&
-           (status = await_row(v, &key, &ms)) == STATUS_OK) {
+    for (uint64_t i = 0; i < left && (status = await_row(v, &key, &head)) == STATUS_OK; i++) {
         uint64_t place = row_key_place(buf_bytes(&v->row_key));
-        if (place >= r->end && (r->keys.count >= count || r->keys.bytes >= BANDS_SORT_BYTES)) {
+        if (place >= end && (i >= count || bytes >= BANDS_SORT_BYTES)) {
             break;
         }
-        struct blob *expiry = blob_create(sizeof ms);
-        put_u64_le(expiry->data, ms);
-        omap_put(&r->keys, buf_bytes(&key), expiry);
-        r->end = place + 1;
+        struct old_key found = {
+            .name = blob_copy(buf_bytes(&key)),
+            .place = place,
+            .expires_ms = head.expires_ms,
+        };
+        buf_append(out, &found, sizeof found);
+        bytes += key.size + sizeof head.expires_ms;
+        end = place + 1;
     }
     buf_deinit(&key);
     return status;
 }
 
-static void sort_round(struct view_local *v, const struct round *r)
+static void sort_round(struct view_local *v, struct round r)
 {
     struct database *d = local_database(v);
-    const struct omap_node *node = NULL;
-    struct omap_item item;
-    d->sorted_to = r->end;
-    while (omap_next(&r->keys, &node, &item)) {
-        struct expiry_point at = {get_u64_le(item.value->data), place_of_key(item.key)};
+    d->sorted_to = r.keys[r.count - 1].place + 1;
+    for (const struct old_key *key = r.keys; key < r.keys + r.count; key++) {
+        struct expiry_point at = {key->expires_ms, key->place};
         unsigned band = place_slot(at.place) / BAND_SLOTS;
         reached("keyspace: a key of an earlier level joins its band");
-        index_remove(v, BAND_NONE, at, item.key);
-        uncount_key(d, BAND_NONE);
-        count_key(d, band);
-        index_add(v, band, at, item.key);
+        index_remove(v, BAND_NONE, at, blob_bytes(key->name));
+        remove_key(d, BAND_NONE);
+        add_key(d, band);
+        index_add(v, band, at, blob_bytes(key->name));
         v->execution.work += WORK_PAGE;
     }
 }
 
-enum status bands_sort(struct view_local *v, uint32_t count)
+/* A scan may have seen only the heads of the rows. A miss fetches all later ones as well. */
+static enum status await_object(struct view_local *v, struct round r, size_t at)
 {
-    struct round r = {0};
-    ensure(count > 0);
-    omap_init(&r.keys);
-    enum status status = collect(v, count, &r);
-    if (status == STATUS_OK) {
-        sort_round(v, &r);
+    struct object *out = &r.keys[at].object;
+    enum status status = STATUS_OK;
+    while ((status = local_find(v, blob_bytes(r.keys[at].name), out)) == STATUS_NOT_CACHED) {
+        for (size_t i = at + 1; i < r.count; i++) {
+            enum status ahead = local_find(v, blob_bytes(r.keys[i].name), out);
+            (void)ahead;
+        }
+        if (!view_pause(&v->base)) {
+            break;
+        }
     }
-    omap_deinit(&r.keys);
+    if (status == STATUS_NOT_FOUND) {
+        v->damage = STATUS_CORRUPT;
+        return STATUS_NOT_CACHED;
+    }
+    r.keys[at].row = status == STATUS_OK ? blob_ref(v->known_row) : NULL;
+    return status;
+}
+
+/* Reads what count_round needs. The group waits meanwhile, so many samples shorten the round. */
+static enum status read_round(struct view_local *v, struct round *r)
+{
+    enum status status = STATUS_OK;
+    uint64_t samples = 0;
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < r->count && status == STATUS_OK; i++) {
+        struct old_key *key = &r->keys[i];
+        const struct object *object = &key->object;
+        if ((samples >= BANDS_ROUND_SAMPLES || bytes >= SAMPLED_BYTES_MAX) &&
+            key->place > r->keys[i - 1].place) {
+            r->count = i;
+            break;
+        }
+        status = await_object(v, *r, i);
+        if (status == STATUS_OK && samples_of(object) > 0) {
+            struct pages p;
+            pages_open(&p, &v->base, blob_bytes(key->name), &object->extent);
+            key->item_bytes =
+                tree_storable_bytes(pages_sample(&p, BANDS_SAMPLES, SAMPLED_BYTES_MAX));
+            status = p.status;
+            pages_close(&p);
+            samples += samples_of(object);
+            bytes += key->item_bytes / object->extent.count * samples_of(object);
+        }
+    }
+    return status;
+}
+
+static void count_round(struct view_local *v, struct round r)
+{
+    struct database *d = local_database(v);
+    for (const struct old_key *key = r.keys; key < r.keys + r.count; key++) {
+        struct object new = key->object;
+        if (key->item_bytes > 0) {
+            new.item_bytes = key->item_bytes;
+            local_rewrite(v, blob_bytes(key->name), &key->object, &new);
+        }
+        resize(&d->bands[database_band(d, key->place)], blob_bytes(key->name), NULL, &new);
+        v->execution.work += WORK_PAGE;
+    }
+    d->counted_to = r.keys[r.count - 1].place + 1;
+    reduce_uncounted(d, r.count);
+}
+
+enum status bands_run(struct view_local *v, uint32_t count)
+{
+    const struct database *d = local_database(v);
+    bool is_counting = v->execution.has_sizes && database_unsorted(d) == 0;
+    uint64_t left = is_counting ? d->uncounted : database_unsorted(d);
+    struct buf keys;
+    ensure(count > 0);
+    if (left == 0) {
+        return STATUS_OK;
+    }
+    buf_init(&keys, SIZE_MAX / 2);
+    enum status status = collect(v, count, left, &keys);
+    const struct round all = {(void *)keys.data, keys.size / sizeof all.keys[0]};
+    struct round part = all;
+    if (status == STATUS_OK && !is_counting) {
+        sort_round(v, all);
+    } else if (status == STATUS_OK && (status = read_round(v, &part)) == STATUS_OK) {
+        count_round(v, part);
+    }
+    for (size_t i = 0; i < all.count; i++) {
+        blob_unref(all.keys[i].name);
+        blob_unref(all.keys[i].row);
+    }
+    buf_deinit(&keys);
     return status;
 }

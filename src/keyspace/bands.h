@@ -1,16 +1,21 @@
 /*
  * From LEVEL_PAGES on, a database counts its keys and indexes their expiries by band (data/slot.h),
  * so that a group can be divided between two bands without visiting its keys. Keys of earlier
- * levels are in BAND_NONE, and entries sort them into their bands in row order (EXP-6).
+ * levels are in BAND_NONE, and entries sort them into their bands in row order (EXP-6). From
+ * LEVEL_SPLITS on, a band also counts pages and bytes, and a second pass of the same entries adds
+ * those of the earlier keys (SPLIT-26).
  */
 #ifndef KEYSPACE_BANDS_H
 #define KEYSPACE_BANDS_H
 
 #include "keyspace/view_local.h"
 
-/* One round sorts about this many keys at most, and this many bytes of keys. */
+/* One round takes about this many keys at most, and this many bytes of keys. */
 #define BANDS_SORT_KEYS 1024u
 #define BANDS_SORT_BYTES (256u * KIB)
+/* It samples this many pages of a collection of unknown size, and about so many pages in all. */
+#define BANDS_SAMPLES 16u
+#define BANDS_ROUND_SAMPLES 128u
 
 /*
  * A front says where a scan of a band's expiry index may start; it would otherwise step over all
@@ -35,9 +40,21 @@ void bands_forget_fronts(struct view_local *v);
 void front_note(struct front *f, struct expiry_point row, uint64_t passed);
 
 /*
- * Sorts the next `count` keys of the selected database into their bands. Returns OK, or NOT_CACHED
- * as a handler does.
+ * Returns what a key adds to the bytes of its band: about the size of its rows before compression.
+ * The formula is part of LEVEL_SPLITS, because a change subtracts what an earlier one has added.
  */
-MUST_CHECK enum status bands_sort(struct view_local *v, uint32_t count);
+uint64_t bands_bytes_of(struct bytes key, const struct object *object);
+
+/* Returns the place at which the database's next round begins. */
+static inline uint64_t bands_next_place(const struct database *d)
+{
+    return database_unsorted(d) > 0 ? d->sorted_to : d->counted_to;
+}
+
+/*
+ * Sorts the next `count` keys of the selected database into their bands or, if all are sorted,
+ * counts their pages and bytes. Returns OK, or NOT_CACHED as a handler does.
+ */
+MUST_CHECK enum status bands_run(struct view_local *v, uint32_t count);
 
 #endif

@@ -104,7 +104,9 @@ static enum status move_pages(struct view_local *v, struct bytes key, const stru
     }
     if (p.status == STATUS_OK) {
         reached("keyspace: pages move to another slot");
-        local_relocate(v, key, object, &extent);
+        struct object moved = *object;
+        moved.extent = extent;
+        local_rewrite(v, key, object, &moved);
         if (!extent_is_settled(&extent, key)) {
             chores_move(v, key);
         }

@@ -10,6 +10,9 @@
 struct band {
     uint64_t keys;
     uint64_t expiring;
+    /* These two leave out the uncounted keys. A page counts where its object does. */
+    uint64_t pages;
+    uint64_t bytes;
 };
 
 struct database {
@@ -24,6 +27,12 @@ struct database {
     uint64_t chore_first;
     uint64_t chore_end;
     uint64_t sorted_to; /* While BAND_NONE has keys, it has all those from this place on. */
+    /*
+     * The bands lack the pages and bytes of so many keys: all those from counted_to on (SPLIT-26).
+     * Invariant: these are all keys below LEVEL_SPLITS, and while any is unsorted.
+     */
+    uint64_t uncounted;
+    uint64_t counted_to;
     struct band bands[BAND_END]; /* They add up to `keys` and `expiring`. */
 };
 
@@ -38,6 +47,24 @@ static inline unsigned database_band(const struct database *d, uint64_t place)
     bool is_sorted = database_unsorted(d) == 0 || place < d->sorted_to;
     return is_sorted ? place_slot(place) / BAND_SLOTS : BAND_NONE;
 }
+
+/* Returns true if every key is in its band, with its pages and bytes. */
+static inline bool database_is_counted(const struct database *d)
+{
+    return d->uncounted == 0;
+}
+
+/* Returns true if a key's pages and bytes count in its band, from LEVEL_SPLITS on. */
+static inline bool database_counts(const struct database *d, uint64_t place)
+{
+    return database_is_counted(d) || place < d->counted_to;
+}
+
+/*
+ * Gives the counts of the slots from `border` on, which starts a band, to a new database with the
+ * same flush epoch. The parent must be counted and have no chores.
+ */
+void database_split(struct database *parent, uint16_t border, struct database *out_child);
 
 static inline uint64_t database_chores(const struct database *d)
 {

@@ -7,6 +7,7 @@ keyspace_lib = static_library(
         'block.c',
         'chores.c',
         'copy.c',
+        'database.c',
         'deletions.c',
         'effects.c',
         'element.c',

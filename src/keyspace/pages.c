@@ -95,6 +95,21 @@ struct blob *pages_get_towards(struct pages *p, uint32_t number, uint32_t last)
     return page != NULL ? page : pages_get(p, number);
 }
 
+uint64_t pages_sample(struct pages *p, uint64_t most, uint64_t bytes_max)
+{
+    uint32_t all = p->extent.count;
+    uint64_t count = most < all ? most : all;
+    uint64_t sum = 0;
+    uint64_t read = 0;
+    for (; read < count && sum < bytes_max && p->status == STATUS_OK; read++) {
+        uint32_t number = (uint32_t)(read * all / count);
+        struct blob *page = pages_get_towards(p, number, count == all ? all - 1 : number);
+        sum += page != NULL ? page->size : 0;
+        blob_unref(page);
+    }
+    return read > 0 ? sum + sum / read * (all - read) : 0;
+}
+
 /* ---- changing -------------------------------------------------------------------------------- */
 
 uint32_t pages_add(struct pages *p)

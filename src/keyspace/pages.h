@@ -58,6 +58,12 @@ struct blob *pages_get(struct pages *p, uint32_t number);
 /* Works like pages_get for a caller that goes on page by page, up or down, to `last`. */
 struct blob *pages_get_towards(struct pages *p, uint32_t number, uint32_t last);
 
+/*
+ * Estimates the size of all pages from at most `most` that are evenly spread. It reads no further
+ * one once it has read bytes_max.
+ */
+uint64_t pages_sample(struct pages *p, uint64_t most, uint64_t bytes_max);
+
 /* Extends the extent by one page, which the caller must then set, and returns its number. */
 uint32_t pages_add(struct pages *p);
 /* Replaces a page and takes over the reference. */

@@ -14,9 +14,11 @@
 void tree_open(struct tree *t, struct view *view, struct bytes key, const struct object *object)
 {
     struct bytes value = object->value;
+    bool has_sizes = view->execution != NULL && view->execution->has_sizes;
     *t = (struct tree){
         .type = object->type,
         .expires_ms = object->expires_ms,
+        .is_sized = object_has_pages(object) ? object->item_bytes > 0 : has_sizes,
         .free_page = TREE_NO_PAGE,
         .path[0].block = block_empty(),
     };
@@ -37,6 +39,7 @@ void tree_open(struct tree *t, struct view *view, struct bytes key, const struct
     t->seed = decode_u32(&d);
     t->height = block_height(root);
     t->path[t->height].block = root;
+    t->item_bytes = t->height > 0 ? object->item_bytes : root.size - BLOCK_HEADER_BYTES;
 }
 
 void tree_close(struct tree *t)
@@ -70,6 +73,9 @@ void tree_save(struct tree *t)
         .expires_ms = t->expires_ms,
         .value = bytes_of(value, HEADER_BYTES + root.size),
     };
+    if (t->is_sized && t->height > 0) {
+        object.item_bytes = tree_storable_bytes(t->item_bytes);
+    }
     pages_save(&t->pages, &object);
 }
 

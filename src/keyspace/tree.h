@@ -40,6 +40,8 @@ struct tree {
     uint64_t rank;  /* rank of the item that tree_next has returned last */
     struct pages pages;
     /* private */
+    uint64_t item_bytes; /* It is exact unless whole leaves were removed unread. */
+    bool is_sized;       /* item_bytes is known, and the level allows to store it. */
     bool is_changed;
     uint32_t free_page; /* first of the chain of unused pages */
     unsigned height;    /* The root is path[height]. */
@@ -66,6 +68,14 @@ static inline enum status tree_status(const struct tree *t)
 static inline bool tree_is_good(const struct tree *t)
 {
     return tree_status(t) == STATUS_OK;
+}
+/* Returns the nearest size that object.item_bytes can hold and does not take for unknown. */
+static inline uint64_t tree_storable_bytes(uint64_t bytes)
+{
+    if (bytes > OBJECT_ITEM_BYTES_MAX) {
+        return OBJECT_ITEM_BYTES_MAX;
+    }
+    return bytes > 0 ? bytes : 1;
 }
 /* Writes the changes, if any. It deletes the key if no element is left. The status must be OK. */
 void tree_save(struct tree *t);

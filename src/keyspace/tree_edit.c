@@ -355,9 +355,25 @@ static void edit_path(struct tree *t, unsigned height, struct block_edit edit, i
     lower_root(t);
 }
 
+static void subtract_bytes(struct tree *t, uint64_t bytes)
+{
+    t->item_bytes -= bytes < t->item_bytes ? bytes : t->item_bytes;
+}
+
+/* Subtracts the size of so many items of the path's leaf, from the path's item on. */
+static void subtract_items(struct tree *t, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct item item = block_item(t->path[0].block, t->path[0].at + i);
+        subtract_bytes(t, block_item_bytes(&item));
+    }
+}
+
 static void put_item(struct tree *t, const struct item *item, uint32_t removed)
 {
     struct block_edit edit = {.at = t->path[0].at, .removed = removed, .items = item, .count = 1};
+    subtract_items(t, removed);
+    t->item_bytes += block_item_bytes(item);
     edit_path(t, 0, edit, 1 - (int64_t)removed);
 }
 
@@ -407,6 +423,13 @@ static uint64_t remove_leaves(struct tree *t, uint64_t count)
         removed += link.count;
         free_page(t, link.page);
     }
+    uint32_t read = block_count(t->path[0].block);
+    subtract_items(t, read);
+    if (removed > read) {
+        /* The other leaves are not read, so their items are taken to be of the mean size. */
+        uint64_t mean = (t->item_bytes + (t->count - read) / 2) / (t->count - read);
+        subtract_bytes(t, mean * (removed - read));
+    }
     edit_path(t, 1, edit, -(int64_t)removed);
     return removed;
 }
@@ -416,6 +439,7 @@ void tree_remove(struct tree *t, uint64_t rank, uint64_t count)
     ensure((rank <= t->count && count <= t->count - rank) || !tree_is_good(t));
     if (count > 0 && count == t->count) {
         t->count = 0;
+        t->item_bytes = 0;
         t->is_changed = true;
         set_root(t, NULL);
         return;
@@ -428,6 +452,7 @@ void tree_remove(struct tree *t, uint64_t rank, uint64_t count)
             continue;
         }
         struct block_edit edit = {.at = at, .removed = count < rest ? (uint32_t)count : rest};
+        subtract_items(t, edit.removed);
         edit_path(t, 0, edit, -(int64_t)edit.removed);
         count -= edit.removed;
     }

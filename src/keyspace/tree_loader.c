@@ -88,6 +88,7 @@ void tree_loader_add(struct tree_loader *l, const struct item *item)
 {
     if (pages_spend(&l->tree->pages, WORK_ITEM + WORK_MISS)) {
         l->tree->count++;
+        l->tree->item_bytes += block_item_bytes(item);
         add(l, item);
     }
 }

@@ -30,6 +30,7 @@
 /* Whoever runs a command provides this. A write set shares that of the view below it. */
 struct execution {
     bool has_pages;               /* The level allows new pages, and has bands. */
+    bool has_sizes;               /* At this level, bands and collections count their bytes. */
     struct extent_id extent_next; /* id for the next new extent */
     uint64_t work;
     uint64_t work_max; /* The command pauses when `work` passes this. */

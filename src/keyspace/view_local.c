@@ -134,15 +134,14 @@ static void put_row(struct view_local *v,
     store_put(v->store, buf_bytes(&v->row_key), blob);
 }
 
-void local_relocate(struct view_local *v,
-                    struct bytes key,
-                    const struct object *old,
-                    const struct extent *extent)
+void local_rewrite(struct view_local *v,
+                   struct bytes key,
+                   const struct object *old,
+                   const struct object *new)
 {
-    struct object new = *old;
-    new.extent = *extent;
+    ensure(new->version == old->version);
     (void)row_key_of(v, key);
-    put_row(v, key, old, &new);
+    put_row(v, key, old, new);
 }
 
 static void delete_row(struct view_local *v, struct bytes key, const struct object *old)

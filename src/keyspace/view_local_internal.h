@@ -22,11 +22,11 @@ MUST_CHECK enum status local_row(struct view_local *v, struct bytes row_key, str
 MUST_CHECK enum status local_find(struct view_local *v,
                                   struct bytes key,
                                   struct object *out_object);
-/* Records that an object's pages lie elsewhere. Its version stays, so WATCH does not notice. */
-void local_relocate(struct view_local *v,
-                    struct bytes key,
-                    const struct object *old,
-                    const struct extent *extent);
+/* Changes how an object is stored. Its version stays, so WATCH does not notice. */
+void local_rewrite(struct view_local *v,
+                   struct bytes key,
+                   const struct object *old,
+                   const struct object *new);
 bool local_has_lock(const struct view_local *v, struct bytes key);
 /*
  * Reads the first row at or after v->row_key and advances v->row_key past it. Returns NOT_FOUND at

@@ -339,6 +339,8 @@ struct shard_page_counts {
     uint64_t chores;
 };
 struct shard_page_counts shard_page_counts(const struct shard *s);
+/* Adds up the bytes of all databases by band. Returns false if some keys are not counted yet. */
+bool shard_band_bytes(const struct shard *s, uint64_t out_bytes[BAND_COUNT]);
 /* Returns a database's key counts for INFO, from this replica's possibly stale state. */
 struct view_counts shard_counts(const struct shard *s, uint8_t database);
 /*

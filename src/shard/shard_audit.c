@@ -10,6 +10,7 @@ struct audit {
     uint64_t found;    /* how many of those exist */
     struct band bands[DATABASES_STORED][BAND_END];
     uint64_t before_next[DATABASES_STORED][BAND_END]; /* index rows before front.next */
+    uint64_t uncounted[DATABASES_STORED];
     uint64_t hash;
     enum status status; /* of the last seek */
 };
@@ -111,6 +112,18 @@ static bool claim_band(struct audit *a, const struct keyspace *space, struct byt
            (front.between == 0 || front.between >= a->before_next[space->database][band]);
 }
 
+static void count_size(struct audit *a, uint8_t database, struct bytes key, const struct object *o)
+{
+    const struct database *d = &a->shard->state.databases[database];
+    struct band *band = &a->bands[database][slot_of_key(key) / BAND_SLOTS];
+    if (a->shard->state.level >= LEVEL_SPLITS && database_counts(d, place_of_key(key))) {
+        band->pages += o->extent.count;
+        band->bytes += bands_bytes_of(key, o);
+    } else {
+        a->uncounted[database]++;
+    }
+}
+
 static bool check_bands(struct audit *a, const struct omap_item *row)
 {
     uint8_t kind = row->key.data[ROW_GENERATION_BYTES];
@@ -124,6 +137,9 @@ static bool check_bands(struct audit *a, const struct omap_item *row)
     bool is_sound = row_key_decode(row->key, &space, &key) == STATUS_OK &&
                     object_of_row(row->value, &object) == STATUS_OK &&
                     claim_band(a, &space, buf_bytes(&key), object.expires_ms);
+    if (is_sound) {
+        count_size(a, space.database, buf_bytes(&key), &object);
+    }
     buf_deinit(&key);
     return is_sound;
 }
@@ -133,8 +149,9 @@ bool shard_audit_bands(const struct shard *s)
     struct audit a = {.shard = s};
     bool is_sound = each_row(&a, check_bands);
     for (unsigned i = 0; i < DATABASES_STORED; i++) {
-        is_sound =
-            is_sound && memcmp(a.bands[i], s->state.databases[i].bands, sizeof a.bands[i]) == 0;
+        const struct database *d = &s->state.databases[i];
+        is_sound = is_sound && a.uncounted[i] == d->uncounted &&
+                   memcmp(a.bands[i], d->bands, sizeof a.bands[i]) == 0;
     }
     return is_sound;
 }
@@ -183,7 +200,7 @@ uint64_t shard_hash(const struct shard *s)
         hash = mix(mix(mix(hash, d->epoch), d->keys), d->expiring);
         hash = s->state.level >= LEVEL_DELETIONS ? mix(hash, d->flushed_at) : hash;
         hash = mix(mix(mix(mix(hash, d->pages), d->garbage), d->chore_first), d->chore_end);
-        hash = mix(hash, d->sorted_to);
+        hash = mix(mix(mix(hash, d->sorted_to), d->uncounted), d->counted_to);
         hash = d->keys > 0 ? mix_bytes(hash, bytes_of(d->bands, sizeof d->bands)) : hash;
     }
     hash = s->state.level >= LEVEL_DELETIONS ? mix(hash, deletions_hash(s->state.deletions)) : hash;

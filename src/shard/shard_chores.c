@@ -2,8 +2,8 @@
  * While a database has chores (keyspace/chores.h), the leader proposes CHORE commands, one entry at
  * a time. Their argument is one byte, which says whether the disks have space to move pages.
  *
- * Sorting the keys of an earlier level into bands (keyspace/bands.h) counts as one more chore. Its
- * command is BAND, whose argument is a number of keys.
+ * Sorting the keys of an earlier level into bands, and counting their bytes (keyspace/bands.h), is
+ * one more chore. Its command is BAND, whose argument is a number of keys.
  */
 #include "base/endian.h"
 #include "base/level.h"
@@ -20,18 +20,23 @@
 #define BAND_ARGUMENT_BYTES 4u
 /* BANDs hardly grow the log, so they ask for syncs, or a restart would replay all of them. */
 #define BAND_SYNC_ROUNDS 128u
+/* No command can name DATABASE_MARKS, so a BAND for this one goes on there once it is counted. */
+#define DATABASE_BEFORE_MARKS (DATABASE_MARKS - 1u)
 
-static bool is_unsorted(const struct shard *s, const struct database *d)
+static bool needs_band(const struct shard *s, const struct database *d)
 {
-    return d->keys > 0 && database_unsorted(d) > 0 && s->state.level >= LEVEL_PAGES;
+    if (database_is_counted(d) || s->state.level < LEVEL_PAGES) {
+        return false;
+    }
+    return s->state.level >= LEVEL_SPLITS || database_unsorted(d) > 0;
 }
 
 static uint64_t count_chores(const struct shard *s)
 {
     uint64_t count = 0;
-    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
         count += database_chores(&s->state.databases[i]) +
-                 (is_unsorted(s, &s->state.databases[i]) ? 1 : 0);
+                 (needs_band(s, &s->state.databases[i]) ? 1 : 0);
     }
     return count;
 }
@@ -61,13 +66,18 @@ static void propose(struct shard *s)
     }
 }
 
-/* Finds a database to sort, and leaves the key of its first unsorted row in s->row_key. */
-static bool find_unsorted(struct shard *s, uint8_t *out_database)
+/*
+ * Finds a database for BAND, and leaves the key of the round's first row in s->row_key. Counting
+ * takes hardly any space, and a group that lacks space must be counted before it can split.
+ */
+static bool find_round(struct shard *s, uint8_t *out_database)
 {
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
-        if (is_unsorted(s, &s->state.databases[i]) && shard_space(s) == SHARD_SPACE_ENOUGH) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
+        const struct database *d = &s->state.databases[i];
+        if (needs_band(s, d) && !shard_is_out_of_space(s) &&
+            (database_unsorted(d) == 0 || shard_space(s) == SHARD_SPACE_ENOUGH)) {
             struct keyspace space = shard_keyspace(s, i);
-            uint64_t from = s->state.databases[i].sorted_to;
+            uint64_t from = bands_next_place(d);
             buf_clear(&s->row_key, SIZE_MAX);
             row_key_append_prefix(&s->row_key, &space, place_slot(from), (uint32_t)from);
             *out_database = i;
@@ -101,7 +111,8 @@ static void propose_band(struct shard *s, uint8_t database)
     }
     keys -= keys > 0 && status != STATUS_NOT_FOUND ? 1 : 0;
     put_u32_le(number, keys > 0 ? keys : 1);
-    s->chores.proposal = shard_gather_own(s, COMMAND_ID_BAND, database, &argument, 1);
+    uint8_t named = database == DATABASE_MARKS ? DATABASE_BEFORE_MARKS : database;
+    s->chores.proposal = shard_gather_own(s, COMMAND_ID_BAND, named, &argument, 1);
 }
 
 static void end_tick(struct shard *s)
@@ -112,7 +123,7 @@ static void end_tick(struct shard *s)
     s->chores.has_advanced = false;
     if (!s->is_stopped && replica_is_leader(s->replica) && !shard_is_out_of_space(s)) {
         propose(s);
-        if (find_unsorted(s, &database)) {
+        if (find_round(s, &database)) {
             propose_band(s, database);
         }
     }
@@ -129,7 +140,7 @@ static void on_tick(struct env_timer *timer)
 {
     struct shard *s = container_of(timer, struct shard, chores.timer);
     uint8_t database = 0;
-    if (!find_unsorted(s, &database)) {
+    if (!find_round(s, &database)) {
         end_tick(s);
         return;
     }
@@ -181,7 +192,12 @@ enum status shard_band_check(const struct shard *s, struct bytes argument)
 
 enum status shard_band_apply(struct shard *s, const struct command_call *call)
 {
-    if (bands_sort(&s->apply.view, get_u32_le(call->args[1].data)) != STATUS_OK) {
+    struct view_local *v = &s->apply.view;
+    if (v->space.database == DATABASE_BEFORE_MARKS &&
+        database_is_counted(&s->state.databases[DATABASE_BEFORE_MARKS])) {
+        view_select(&v->base, DATABASE_MARKS);
+    }
+    if (bands_run(v, get_u32_le(call->args[1].data)) != STATUS_OK) {
         return shard_apply_stopped(s);
     }
     s->chores.has_advanced = true;
@@ -189,6 +205,20 @@ enum status shard_band_apply(struct shard *s, const struct command_call *call)
         store_sync_soon(s->store);
     }
     return STATUS_OK;
+}
+
+bool shard_band_bytes(const struct shard *s, uint64_t out_bytes[BAND_COUNT])
+{
+    bool is_counted = s->state.level >= LEVEL_SPLITS;
+    memset(out_bytes, 0, BAND_COUNT * sizeof out_bytes[0]);
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        const struct database *d = &s->state.databases[i];
+        is_counted = is_counted && database_is_counted(d);
+        for (unsigned band = 0; d->keys > 0 && band < BAND_COUNT; band++) {
+            out_bytes[band] += d->bands[band].bytes;
+        }
+    }
+    return is_counted;
 }
 
 struct shard_page_counts shard_page_counts(const struct shard *s)

@@ -114,20 +114,11 @@ static bool sample_pages(struct command_call *call,
                          uint64_t most,
                          uint64_t *out_bytes)
 {
-    uint64_t count = most < extent->count ? most : extent->count;
-    uint64_t sum = 0;
     struct pages pages;
     pages_open(&pages, call->view, call->args[2], extent);
-    for (uint64_t i = 0; i < count && pages.status == STATUS_OK; i++) {
-        uint32_t number = (uint32_t)(i * extent->count / count);
-        uint32_t last = count == extent->count ? extent->count - 1 : number;
-        struct blob *page = pages_get_towards(&pages, number, last);
-        sum += page != NULL ? page->size : 0;
-        blob_unref(page);
-    }
+    *out_bytes = pages_sample(&pages, most, UINT64_MAX);
     bool is_good = pages.status == STATUS_OK;
     pages_close(&pages);
-    *out_bytes = count > 0 ? sum + sum / count * (extent->count - count) : 0;
     return is_good;
 }
 

@@ -156,7 +156,7 @@ TEST(with_pages_and_bands)
         .chore_first = 1,
         .chore_end = 2,
         .sorted_to = 0x090001020304,
-        .bands = {[1] = {3, 1}, [8] = {4, 2}, [BAND_NONE] = {2, 1}},
+        .bands = {[1] = {3, 1, 0, 0}, [8] = {4, 2, 0, 0}, [BAND_NONE] = {2, 1, 0, 0}},
     };
     /* Each pair is an offset in golden_pages and a byte that cannot stand there. */
     static const uint8_t wrong[][2] = {{77, 0x40}, {80, 3}, {88, 0}, {88, 5}, {88, 6}, {96, 3}};
@@ -172,6 +172,7 @@ TEST(with_pages_and_bands)
     row = (struct state_row){0};
     CHECK_EQ(state_row_decode(buf_bytes(&out), &row), STATUS_OK);
     CHECK_EQ(row.databases[4].sorted_to, database.sorted_to);
+    CHECK_EQ(row.databases[4].uncounted, database.keys);
     CHECK(memcmp(row.databases[4].bands, database.bands, sizeof database.bands) == 0);
     for (size_t size = 0; size < out.size; size++) {
         CHECK_EQ(decode(bytes_of(out.data, size)), STATUS_CORRUPT);
@@ -180,6 +181,37 @@ TEST(with_pages_and_bands)
         own[wrong[i][0]] = wrong[i][1];
         CHECK_EQ(decode(buf_bytes(&out)), STATUS_CORRUPT);
         memcpy(own, golden_pages, sizeof golden_pages);
+    }
+    buf_deinit(&out);
+}
+
+/* LEVEL_SPLITS adds these behind the bands of a database. */
+TEST(with_sizes)
+{
+    static const uint8_t sizes[48] = {2, [12] = 9, [16] = 5, [24] = 200, [32] = 1, [40] = 100};
+    /* Each pair is an offset there and a byte that cannot stand there. */
+    static const uint8_t wrong[][2] = {{0, 0}, {0, 8}, {13, 0x40}, {32, 3}};
+    static const struct database database = {
+        .keys = 7,
+        .pages = 7,
+        .uncounted = 2,
+        .counted_to = UINT64_C(9) << 32,
+        .bands = {[0] = {3, 0, 5, 200}, [8] = {4, 0, 1, 100}},
+    };
+    struct state_row row = {.base = {.index = 3, .term = 2}, .level = LEVEL_SPLITS};
+    struct buf out;
+    row.databases[0] = database;
+    buf_init(&out, KIB);
+    state_row_encode(&out, &row);
+    uint8_t *own = out.data + out.size - sizeof sizes;
+    CHECK_BYTES(bytes_of(own, sizeof sizes), bytes_of(sizes, sizeof sizes));
+    CHECK_EQ(state_row_decode(buf_bytes(&out), &row), STATUS_OK);
+    CHECK(row.databases[0].uncounted == 2 && row.databases[0].counted_to == database.counted_to);
+    CHECK(memcmp(row.databases[0].bands, database.bands, sizeof database.bands) == 0);
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
+        own[wrong[i][0]] = wrong[i][1];
+        CHECK_EQ(decode(buf_bytes(&out)), STATUS_CORRUPT);
+        memcpy(own, sizes, sizeof sizes);
     }
     buf_deinit(&out);
 }

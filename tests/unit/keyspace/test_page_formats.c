@@ -61,6 +61,12 @@ TEST(an_object_with_an_extent)
     struct blob *row = object_row(&o, NULL);
     CHECK_BYTES(blob_bytes(row), LITERAL(golden));
     blob_unref(row);
+    o.item_bytes = 0x060504030201;
+    row = object_row(&o, NULL);
+    CHECK_BYTES(bytes_of(row->data, 9), LITERAL("\2\1\1\2\3\4\5\6\2"));
+    CHECK_EQ(object_of_row(row, &o), STATUS_OK);
+    CHECK_EQ(o.item_bytes, 0x060504030201u);
+    blob_unref(row);
     CHECK_EQ(object_decode(bytes_of(golden, OBJECT_HEADER_BYTES + EXTENT_BYTES - 1), &o),
              STATUS_CORRUPT);
 }

@@ -72,11 +72,9 @@ static void expire_all(struct shard_world *w)
 }
 
 /* A replica that never waits for the disk must arrive at the same state. */
-static void finish(struct shard_world *w)
+static void replay_and_stop(struct shard_world *w)
 {
     struct shard_world warm;
-    sort_until(w, 0);
-    expire_all(w);
     world_settle(w);
     CHECK_EQ(shard_page_counts(w->shard).chores, 0);
     world_start(&warm);
@@ -87,9 +85,17 @@ static void finish(struct shard_world *w)
         warm.replica.index_last = i;
         tick(&warm, 1);
     }
+    world_settle(&warm);
     CHECK_EQ(shard_hash(warm.shard), shard_hash(w->shard));
     world_stop(&warm);
     world_stop(w);
+}
+
+static void finish(struct shard_world *w)
+{
+    sort_until(w, 0);
+    expire_all(w);
+    replay_and_stop(w);
 }
 
 TEST(keys_change_on_both_sides_of_the_sorted_part)
@@ -226,4 +232,178 @@ TEST(a_round_has_a_limit)
     put_u32_le(bytes, BANDS_SORT_KEYS + 1);
     CHECK_EQ(shard_band_check(w.shard, bytes_of(bytes, 4)), STATUS_CORRUPT);
     world_stop(&w);
+}
+
+/* ---- pages and bytes ------------------------------------------------------------------------- */
+
+#define LISTS 12u
+#define ELEMENTS 20u
+#define ELEMENT_BYTES 10000u
+#define LIST_BYTES ((uint64_t)ELEMENTS * ELEMENT_BYTES)
+
+static uint64_t uncounted(const struct shard_world *w)
+{
+    return w->shard->state.databases[0].uncounted;
+}
+
+static uint64_t all_bytes(const struct shard_world *w)
+{
+    uint64_t bands[BAND_COUNT];
+    uint64_t sum = 0;
+    CHECK(shard_band_bytes(w->shard, bands) && shard_audit_bands(w->shard));
+    for (unsigned i = 0; i < BAND_COUNT; i++) {
+        sum += bands[i];
+    }
+    return sum;
+}
+
+/* Each element takes a page of its own, which is much larger than others. */
+static void push_list(struct shard_world *w, unsigned key)
+{
+    static const uint8_t element[ELEMENT_BYTES];
+    char name[16];
+    struct ask a;
+    (void)snprintf(name, sizeof name, "key:%u", key);
+    struct bytes args[2 + ELEMENTS] = {bytes_of_text("RPUSH"), bytes_of_text(name)};
+    for (unsigned i = 0; i < ELEMENTS; i++) {
+        args[2 + i] = bytes_of(element, sizeof element);
+    }
+    ask_args(w, &a, args, 2 + ELEMENTS, (struct request_id){0}, 0);
+    while (!a.is_done) {
+        tick(w, 1);
+    }
+    check_reply(&a, ":20\r\n");
+}
+
+static void count_until(struct shard_world *w, uint64_t left)
+{
+    for (unsigned i = 0; left > 0 ? uncounted(w) > left : shard_page_counts(w->shard).chores > 0;
+         i++) {
+        CHECK(i < 2000);
+        tick(w, 10);
+    }
+    CHECK(shard_audit_bands(w->shard));
+}
+
+/* Some keys are not even sorted when the level rises. Some rows are longer than a scan shows. */
+static void start_counting(struct shard_world *w, struct store_medium *medium)
+{
+    uint64_t bands[BAND_COUNT];
+    start(w, medium);
+    for (unsigned i = 0; i < LISTS; i++) {
+        push_list(w, 2 * KEYS + i);
+        change(w, "SETRANGE", i, i % 2 == 0 ? " 500 x" : " 20000 x");
+    }
+    world_push_out(w);
+    shard_raise_level(w->shard, LEVEL_SPLITS);
+    tick(w, 1);
+    CHECK(!shard_band_bytes(w->shard, bands));
+    CHECK_EQ(uncounted(w), KEYS + LISTS);
+}
+
+static void finish_counting(struct shard_world *w)
+{
+    count_until(w, 0);
+    CHECK(all_bytes(w) > 0 && shard_audit_pages(w->shard));
+    replay_and_stop(w);
+}
+
+TEST(keys_change_while_their_bytes_are_counted)
+{
+    static const char *const changes[][2] = {
+        {"SET", " w"},
+        {"SET", " w PX 20"},
+        {"DEL", ""},
+        {"APPEND", " more"},
+        {"SETRANGE", " 30000 x"},
+    };
+    struct shard_world w;
+    struct prng prng;
+    prng_init(&prng, 1);
+    start_counting(&w, NULL);
+    count_until(&w, KEYS * 2 / 3);
+    change(&w, "RENAME", 2 * KEYS, " other");
+    for (unsigned i = 0; i < 60; i++) {
+        const char *const *words = changes[prng_below(&prng, sizeof changes / sizeof changes[0])];
+        change(&w, words[0], (unsigned)prng_below(&prng, 2 * (uint64_t)KEYS), words[1]);
+        CHECK(shard_audit_bands(w.shard));
+        CHECK(i > 10 || uncounted(&w) > 0);
+    }
+    finish_counting(&w);
+}
+
+TEST(counting_goes_on_after_a_restart_and_on_a_full_disk)
+{
+    struct store_medium *medium = store_medium_create();
+    struct shard_world w;
+    struct replica_base base;
+    struct error error;
+    start_counting(&w, medium);
+    count_until(&w, KEYS / 2);
+    w.space = SHARD_SPACE_NONE;
+    world_settle(&w);
+    uint64_t hash = shard_hash(w.shard);
+    world_restart(&w);
+    CHECK_EQ(shard_replica_events()->restore(w.shard, 0, &base, &error), STATUS_OK);
+    store_ready(&w.store);
+    CHECK(uncounted(&w) > 0);
+    CHECK_EQ(shard_hash(w.shard), hash);
+    w.space = SHARD_SPACE_TO_FREE;
+    world_win(&w);
+    finish_counting(&w);
+    store_medium_destroy(medium);
+}
+
+static void check_about(const struct shard_world *w, uint64_t bytes)
+{
+    CHECK(all_bytes(w) >= bytes && all_bytes(w) < bytes + bytes / 100);
+}
+
+TEST(large_elements_count_with_their_size)
+{
+    struct shard_world w;
+    world_start_missing(&w, NULL, ALL);
+    shard_raise_level(w.shard, LEVEL_MANY_GROUPS);
+    for (unsigned i = 0; i < LISTS; i++) {
+        push_list(&w, i);
+    }
+    world_push_out(&w);
+    shard_raise_level(w.shard, LEVEL_SPLITS);
+    count_until(&w, LISTS - 1);
+    CHECK_EQ(uncounted(&w), LISTS - BANDS_ROUND_SAMPLES / BANDS_SAMPLES);
+    count_until(&w, 0);
+    check_about(&w, LISTS * LIST_BYTES);
+    change(&w, "LTRIM", 0, " 10 -1");
+    check_about(&w, LISTS * LIST_BYTES - LIST_BYTES / 2);
+    check_command(&w, "FLUSHDB", "+OK\r\n");
+    push_list(&w, 0);
+    check_about(&w, LIST_BYTES);
+    change(&w, "LPOP", 0, " 9");
+    change(&w, "LSET", 0, " 3 x");
+    check_about(&w, LIST_BYTES / 2);
+    change(&w, "COPY", 0, " copy");
+    change(&w, "SORT", 0, " ALPHA STORE sorted");
+    check_about(&w, 3 * LIST_BYTES / 2);
+    finish_counting(&w);
+}
+
+TEST(a_split_divides_the_counts)
+{
+    struct database parent = {
+        .epoch = 3,
+        .flushed_at = 77,
+        .keys = 7,
+        .expiring = 6,
+        .pages = 70,
+        .chore_first = 5,
+        .chore_end = 5,
+        .bands = {[1] = {1, 1, 10, 100}, [2] = {2, 2, 20, 200}, [63] = {4, 3, 40, 400}},
+    };
+    struct database child;
+    database_split(&parent, 2 * BAND_SLOTS, &child);
+    CHECK(parent.keys == 1 && parent.expiring == 1 && parent.pages == 10);
+    CHECK(child.keys == 6 && child.expiring == 5 && child.pages == 60);
+    CHECK(child.epoch == 3 && child.flushed_at == 77 && database_chores(&child) == 0);
+    CHECK(parent.bands[1].bytes == 100 && child.bands[1].bytes == 0);
+    CHECK(parent.bands[2].bytes == 0 && child.bands[2].bytes == 200);
 }

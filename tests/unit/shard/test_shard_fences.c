@@ -191,6 +191,20 @@ TEST(an_end_waits_for_a_long_script_that_has_fenced)
 
 /* ---- FENCEMIN -------------------------------------------------------------------------------- */
 
+TEST(marks_of_an_earlier_level_are_counted)
+{
+    struct shard_world *w = start_locks(&sw);
+    uint64_t bytes[BAND_COUNT];
+    check_exec(w, 0, "FENCEMIN k 7", COMMITTED, OK);
+    shard_raise_level(w->shard, LEVEL_SPLITS);
+    for (unsigned i = 0; !shard_band_bytes(w->shard, bytes); i++) {
+        CHECK(i < 1000);
+        tick(w);
+    }
+    CHECK(bytes[slot_of_key(bytes_of_text("k")) / BAND_SLOTS] > 0 && shard_audit_bands(w->shard));
+    stop(&sw);
+}
+
 TEST(a_mark_only_rises_and_is_no_key)
 {
     struct shard_world *w = start_locks(&sw);
