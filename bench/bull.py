@@ -6,11 +6,10 @@ import os
 import statistics
 import subprocess
 import time
-from contextlib import ExitStack
 from typing import NamedTuple
 
 from groups import ManyGroups, OneGroup
-from lib import ROOT, RUN_SECONDS_MAX, Dougong, run_bench
+from lib import ROOT, RUN_SECONDS_MAX, Dougong, run_bench, running
 from run import NODES
 
 CONCURRENCIES = (1, 20)
@@ -50,12 +49,7 @@ def measure(options: argparse.Namespace) -> list[str]:
         f"| ratio | errors | ratio ≤ {CPU_RATIO_MAX}, no error |",
         "|---|---|---|---|---|---|---|---|",
     ]
-    with ExitStack() as stack:
-        systems = [OneGroup(NODES), ManyGroups(NODES)]
-        for system in systems:
-            stack.callback(system.stop)
-            system.start()
-            system.wait_ready()
+    with running((OneGroup, ManyGroups), NODES) as systems:
         for concurrency in (c for c in CONCURRENCIES if options.only in str(c)):
             one, many = (median(system, concurrency, options) for system in systems)
             ratio, errors = many.cpu_ms / one.cpu_ms, one.errors + many.errors

@@ -3,12 +3,11 @@
 
 import argparse
 import time
-from contextlib import ExitStack
 from typing import Optional
 
 from goals import CONTENDED, GET_16, MIXED, MSET_2, PIPE, SET_16, SET_50, SHARED_GET, SHARED_INCR
 from goals import AnyCell, Client, Goal, Load, Loaded, report, run_all
-from lib import Dougong, run_bench
+from lib import Dougong, run_bench, running
 from run import NODES
 
 GOAL = 0.8
@@ -62,12 +61,7 @@ def measure(options: argparse.Namespace) -> list[str]:
         if options.only in cell.name
     ]
     client = Client(options.seconds)
-    with ExitStack() as stack:
-        systems = [OneGroup(NODES), ManyGroups(NODES)]
-        for system in systems:
-            stack.callback(system.stop)
-            system.start()
-            system.wait_ready()
+    with running((OneGroup, ManyGroups), NODES) as systems:
         lines, missed = report(goals, run_all([Loaded(s, client) for s in systems], goals, options))
     return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
 

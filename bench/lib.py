@@ -18,6 +18,7 @@ import statistics
 import subprocess
 import sys
 import time
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Callable, NamedTuple, Optional
 
@@ -362,7 +363,9 @@ def run_cells(systems, cells, options):
     return results
 
 
-def run_systems(kinds, count, cells, options):
+@contextmanager
+def running(kinds, count):
+    """Yields a ready system of each kind, with `count` servers, and stops them afterwards."""
     systems = []
     try:
         for kind in kinds:
@@ -370,10 +373,15 @@ def run_systems(kinds, count, cells, options):
             systems[-1].start()
         for system in systems:
             system.wait_ready()
-        return run_cells(systems, cells, options)
+        yield systems
     finally:
         for system in systems:
             system.stop()
+
+
+def run_systems(kinds, count, cells, options):
+    with running(kinds, count) as systems:
+        return run_cells(systems, cells, options)
 
 
 def sync_microseconds():

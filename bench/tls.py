@@ -14,7 +14,6 @@ import statistics
 import subprocess
 import sys
 import time
-from contextlib import ExitStack
 
 from lib import (
     BINARY,
@@ -28,6 +27,7 @@ from lib import (
     die_with_parent,
     free_port,
     run_bench,
+    running,
 )
 
 ALLOWED = 1.5
@@ -108,12 +108,7 @@ class Encrypted(Plain):
 
 def compare(count: int, options: argparse.Namespace, missed: list[str]) -> list[str]:
     lines = []
-    with ExitStack() as stack:
-        systems = [Plain(count), Encrypted(count)]
-        for system in systems:
-            stack.callback(system.stop)
-            system.start()
-            system.wait_ready()
+    with running((Plain, Encrypted), count) as systems:
         for cell in (cell for cell in CELLS if options.only in cell.name):
             runs = [
                 [s.run(cell, options.seconds / 4) for s in systems] for _ in range(options.repeats)
