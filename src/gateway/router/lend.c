@@ -17,6 +17,12 @@ bool router_is_steady(const struct router *r, uint32_t group)
            (leader == r->options.node || peers_is_connected(r->peers, leader));
 }
 
+bool router_is_heard(const struct router *r, uint32_t group)
+{
+    uint32_t node = router_leader_of(r, group);
+    return router_is_steady(r, group) && (node == r->options.node || router_hears(r, node));
+}
+
 uint32_t router_request_group(const struct router_request *request, struct bytes *out_command)
 {
     const struct router_task *t = request->task;

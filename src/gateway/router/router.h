@@ -217,6 +217,8 @@ void router_end_lent(struct router *r, struct router_request *request);
 uint32_t router_request_group(const struct router_request *request, struct bytes *out_command);
 /* Returns true if the group's leader is known and can be reached. */
 bool router_is_steady(const struct router *r, uint32_t group);
+/* Returns true if the group is steady, and its leader's node has not missed a keepalive. */
+bool router_is_heard(const struct router *r, uint32_t group);
 
 /*
  * Pauses or resumes a stream whose client is not reading replies. While it is paused, no run of

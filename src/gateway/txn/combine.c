@@ -1,8 +1,8 @@
 /*
  * This file decides which members form a combination, and when that runs.
  *
- *   gathering ─(no earlier one has its keys)─► running ─┬─ committed, or unknown ─► all are
- * answered └─────────────(overdue)─────────────────────────┴─ not executed ──────────► dissolved
+ *   gathering ─(no earlier one has its keys)─► running ─┬─ committed, or unknown ─► answered
+ *       └─────────────(overdue)─────────────────────────┴─ not executed ──────────► dissolved
  *
  * A combination runs as an ordinary transaction, its carrier. Nothing here is needed for isolation,
  * which comes from the locks in the groups, so keys are told apart only by a hash.
@@ -59,6 +59,7 @@ struct combination {
     struct txn_due overdue;
     struct txn_due hold_end;
     struct txn_observer observer;
+    struct txn *lone; /* the only request, if that runs without a carrier */
     struct txn_request request;
     struct router_stream stream;
     struct buf replies;
@@ -128,8 +129,13 @@ static void release_keys(struct combination *c)
 
 static void on_hold_end(struct txn_due *due)
 {
+    struct combination *c = container_of(due, struct combination, hold_end);
+    const struct txn *t = c->lone != NULL ? c->lone : c->request.txn;
     reached("combine: others stop waiting for a slow combination");
-    release_keys(container_of(due, struct combination, hold_end));
+    if (t->attempt != NULL) {
+        txn_attempt_mark_late(t->attempt);
+    }
+    release_keys(c);
 }
 
 static void combination_free(struct combination *c)
@@ -249,7 +255,7 @@ static bool may_lock_gate(const struct combination *c)
 {
     const struct txn_manager *m = c->combiner->m;
     return c->rounds >= m->options.group_count / 2 &&
-           router_is_steady(m->router, router_group_of_slot(m->router, 0));
+           member_may_use(m, router_group_of_slot(m->router, 0));
 }
 
 static bool has_departed(const struct combination *c)
@@ -269,6 +275,17 @@ static bool is_timed_out(const struct combination *c)
     return (env_now_us(m->env) - c->since_us) / MS_US >= m->options.request_timeout_ms;
 }
 
+/*
+ * A group may have failed since the members were chosen. A run at the gateway is checked only as it
+ * begins: it votes right after its groups have sent rows, and it may find groups that no member
+ * names, so that the same members would gather for ever.
+ */
+static bool has_lost_group(const struct txn *t)
+{
+    return (t->plan.way != TXN_WAY_GATEWAY || t->phase == TXN_PHASE_QUEUED) &&
+           !member_may_use_all(t->m, &t->plan);
+}
+
 static bool must_end(struct txn_observer *observer, const struct txn *t)
 {
     struct combination *c = container_of(observer, struct combination, observer);
@@ -277,7 +294,7 @@ static bool must_end(struct txn_observer *observer, const struct txn *t)
         reached("combine: pipelines of several gateways take turns");
         c->combiner->gated_until_us = back_off_until_us(t->m, CONTENDED_MS, c->run_us);
     }
-    c->gathers_again = lacks_gate || has_departed(c);
+    c->gathers_again = lacks_gate || has_departed(c) || has_lost_group(t);
     return c->gathers_again || c->is_overdue || t->plan.is_large ||
            t->failed_validations >= TXN_READS_MAX || (t->attempts > 0 && !is_worth_waiting(c, t));
 }
@@ -338,6 +355,7 @@ static void run_alone(struct combination *c)
 {
     struct txn *t = member_txn_at(member_of(c->members.next), 0);
     ensure(t != NULL);
+    c->lone = t;
     c->observer.ends = on_lone_ends;
     t->observer = &c->observer;
     t->plan.may_combine = false;

@@ -304,6 +304,7 @@ struct txn_group {
     uint64_t told; /* the finished watermark that the group has confirmed */
     uint64_t sent; /* the finished watermark in flight */
     uint64_t told_us;
+    uint64_t late;  /* the sequence of a late vote, if the group has answered no attempt since */
     bool is_closed; /* the group answered CLOSE with nothing prepared */
     bool is_ended;
     unsigned failures;
@@ -448,7 +449,7 @@ bool txn_is_dropped(struct txn *t);
 void txn_extend_deadline(struct txn *t);
 /* Returns the time that the scripts of a transaction may take. */
 uint32_t txn_script_time_ms(const struct txn_manager *m);
-/* Ends a carrier as not executed, or else makes its attempt leave the lock queues. May free t. */
+/* Makes a carrier leave the lock queues, and ends it unless it may still commit. May free t. */
 void txn_stop_waiting(struct txn *t);
 /* Returns the txn for which a request stands in a client's stream, or NULL. */
 struct txn *txn_of_request(const struct router_request *request);
@@ -554,6 +555,10 @@ void txn_attempt_destroy(struct txn_attempt *attempt);
  * The caller must have set each part's group.
  */
 void txn_attempt_recover(struct txn_attempt *attempt);
+/* Returns true if some participant has not been sent its PREPARE, so that leaving aborts. */
+bool txn_attempt_has_unasked(const struct txn_attempt *attempt);
+/* Marks the groups that owe the attempt a vote, unless they may be waiting for locks. */
+void txn_attempt_mark_late(const struct txn_attempt *attempt);
 /* Detaches the attempt from its client, and may free it. Returns true if it will have no effect. */
 bool txn_attempt_leave(struct txn_attempt *attempt);
 /* Makes the withheld participant of a held attempt vote no. The attempt then aborts by itself. */

@@ -34,6 +34,22 @@ bool work_size_add(struct work_size *sum, const struct work_size *more)
     return fits;
 }
 
+/* A late vote stops counting when its attempt is over, as nobody may ask that group again. */
+bool member_may_use(const struct txn_manager *m, uint32_t group)
+{
+    return router_is_heard(m->router, group) && m->groups[group].late <= txn_watermark(m, group);
+}
+
+bool member_may_use_all(const struct txn_manager *m, const struct txn_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->group_count; i++) {
+        if (!member_may_use(m, plan->groups[i].group)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ---- one request ----------------------------------------------------------------------------- */
 
 struct candidate {
@@ -58,13 +74,8 @@ static struct bytes commands_of(const struct router_request *request)
 static bool examine_txn(const struct txn_manager *m, struct candidate *c)
 {
     const struct txn_plan *plan = &c->txn->plan;
-    if (!plan->may_combine) {
+    if (!plan->may_combine || !member_may_use_all(m, plan)) {
         return false;
-    }
-    for (uint32_t i = 0; i < plan->group_count; i++) {
-        if (!router_is_steady(m->router, plan->groups[i].group)) {
-            return false;
-        }
     }
     c->size.commands = (uint32_t)plan->command_count;
     c->size.keys = (uint32_t)plan->key_count;
@@ -83,7 +94,7 @@ static bool examine_command(const struct txn_manager *m,
     struct bytes encoded;
     c->group = router_request_group(request, &encoded);
     if (c->group == 0 || !plan_may_combine(request->command) ||
-        encoded.size > TXN_COMBINABLE_BYTES || !router_is_steady(m->router, c->group)) {
+        encoded.size > TXN_COMBINABLE_BYTES || !member_may_use(m, c->group)) {
         return false;
     }
     const struct command *command = request->command;

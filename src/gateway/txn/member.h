@@ -29,6 +29,10 @@ struct member {
 /* Adds to the sum and returns true, unless that would be too much for one combination. */
 MUST_CHECK bool work_size_add(struct work_size *sum, const struct work_size *more);
 
+/* These return false if there is a sign that a group may not answer a vote (COMBINE-5). */
+bool member_may_use(const struct txn_manager *m, uint32_t group);
+bool member_may_use_all(const struct txn_manager *m, const struct txn_plan *plan);
+
 /* Borrows the requests that are worth combining from an offered stream. Returns NULL for none. */
 struct member *member_take(struct txn_manager *m, struct router_stream *stream);
 /* Appends the member's commands, as entry_append encodes them. */

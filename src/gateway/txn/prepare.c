@@ -596,6 +596,9 @@ static void on_part(struct call *c)
     struct txn_answer answer;
     bool has_answer = txn_answer_of(c, &answer);
     ensure(phases[part->phase].command != COMMAND_ID_NONE);
+    if (has_answer) {
+        part->attempt->m->groups[part->group].late = 0;
+    }
     if (has_answer && part->watermark > 0) {
         txn_watermark_told(part->attempt->m, part->group, part->watermark);
     }
@@ -703,13 +706,29 @@ void txn_attempt_check_withheld(struct txn_attempt *attempt)
     part_send(attempt->withheld, PART_CHECK);
 }
 
+void txn_attempt_mark_late(const struct txn_attempt *attempt)
+{
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        const struct txn_part *part = &attempt->parts[i];
+        if (part->phase == PART_CHECK || (part->phase == PART_PREPARE && !waits_for_locks(part))) {
+            attempt->m->groups[part->group].late = attempt->id.sequence;
+        }
+    }
+}
+
+bool txn_attempt_has_unasked(const struct txn_attempt *attempt)
+{
+    bool has_unasked = false;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        has_unasked = has_unasked || attempt->parts[i].phase == PART_NEW;
+    }
+    return has_unasked;
+}
+
 bool txn_attempt_leave(struct txn_attempt *attempt)
 {
-    bool is_certain = false;
+    bool is_certain = txn_attempt_has_unasked(attempt);
     ensure(!attempt->is_recovery);
-    for (uint32_t i = 0; i < attempt->part_count; i++) {
-        is_certain = is_certain || attempt->parts[i].phase == PART_NEW;
-    }
     attempt->txn = NULL;
     if (is_certain) {
         reached("txn: given up before all were asked to vote");

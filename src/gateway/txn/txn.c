@@ -370,8 +370,10 @@ void txn_stop_waiting(struct txn *t)
             txn_call(t->m, &t->readings[i].call, &request, argument);
         }
     }
-    if (attempt != NULL) {
-        attempt->waits_once = true; /* A yes may beat the CHECK, and no later PREPARE must wait. */
+    if (attempt != NULL && txn_attempt_has_unasked(attempt)) {
+        t->attempt = NULL;
+        (void)txn_attempt_leave(attempt);
+        txn_finish(t, TXN_NOT_EXECUTED);
     }
 }
 

@@ -170,6 +170,20 @@ TEST(leader_moves_with_requests_under_way)
     world_stop(&w);
 }
 
+TEST(a_silent_leader_is_not_heard_although_it_is_connected)
+{
+    struct world w;
+    world_start(&w);
+    advance(&w, 1);
+    w.peers.heard_us = w.env.now_us;
+    advance(&w, ROUTER_HEARD_MS - 1);
+    CHECK(router_is_heard(w.router, 2));
+    advance(&w, 1);
+    CHECK(router_is_steady(w.router, 2) && !router_is_heard(w.router, 2));
+    CHECK(router_is_heard(w.router, 1));
+    world_stop(&w);
+}
+
 /* The next leader would not remember a large reply (DUP-8). */
 TEST(a_leader_that_has_handed_over_may_still_answer_writes)
 {

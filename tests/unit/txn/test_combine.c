@@ -391,6 +391,59 @@ TEST(a_group_without_a_leader_holds_up_only_its_own_clients)
     stop();
 }
 
+TEST(a_leader_that_is_lost_while_members_gather_fails_no_other)
+{
+    start();
+    gw->is_frozen[1] = true;
+    say(2, THREE_ROUNDS);
+    pass(1);
+    say(1, "INCR f; INCR g; INCR a");
+    say(0, THREE_ROUNDS);
+    pass(1);
+    world_lose(&gw->groups[4]);
+    gw->is_frozen[1] = false;
+    CHECK(await(0) < SOON_MS);
+    CHECK_TEXT(told(0), ":2 :2 :2");
+    world_win(&gw->groups[4]);
+    router_leader_changed(gw->router, 4);
+    stop();
+}
+
+TEST(a_group_whose_vote_is_late_joins_no_further_carrier)
+{
+    static const char *const first[] = {"INCR j; INCR k; INCR e", "MSET f 0 e 1"};
+    for (size_t i = 0; i < sizeof first / sizeof first[0]; i++) {
+        start();
+        gw->is_frozen[4] = true;
+        say(2, first[i]);
+        pass(1);
+        say(1, "INCR f; INCR g; INCR a");
+        say(0, THREE_ROUNDS);
+        CHECK(await(0) < HOLD_MS + SOON_MS);
+        CHECK_TEXT(told(0), ":1 :1 :1");
+        gw->is_frozen[4] = false;
+        CHECK_TEXT(told(1), ":1 :1 :1");
+        say(1, "INCR f; INCR g; INCR a");
+        CHECK_EQ(await(1), 1u);
+        stop();
+    }
+}
+
+TEST(an_overdue_carrier_that_has_not_asked_all_groups_needs_no_answer)
+{
+    start();
+    hold("b");
+    say(1, "INCR b; INCR g; INCR b");
+    say(0, "INCR c; INCR d; INCR c");
+    pass(SOON_MS);
+    gw->is_frozen[1] = true;
+    CHECK(await(0) < OVERDUE_MS);
+    CHECK_TEXT(told(0), ":1 :1 :2");
+    memset(gw->is_frozen, 0, sizeof gw->is_frozen);
+    CHECK_TEXT(told(1), ":2 :1 :3");
+    stop();
+}
+
 TEST(a_key_that_stays_locked_fails_no_other_member)
 {
     static const char *const stuck[] = {"INCR b & INCR c", COUNT_BOTH};
