@@ -78,6 +78,7 @@ struct router_stream {
     bool is_dropped;           /* nothing starts any more; other rooms may read this field */
     uint32_t writer;           /* The owner may set this; see router_options.wrote. */
     uint64_t combines_from_us; /* The combiner leaves its pipelines alone until then. */
+    uint32_t carriers_apart;   /* So many of its next pipelines share no carrier with others. */
 };
 void router_stream_init(struct router_stream *stream);
 

@@ -28,6 +28,8 @@
 /* A dissolved pipeline goes by runs for a multiple of the time that it has lost. */
 #define REST_FACTOR 8u
 #define REST_MS_MIN 50u
+/* A pipeline that has exceeded a limit by itself gets so many carriers of its own. */
+#define CARRIERS_APART 64u
 
 /* This is what the combiner knows about the keys with one hash. */
 struct bucket {
@@ -175,12 +177,24 @@ static uint64_t back_off_until_us(const struct txn_manager *m, uint64_t least_ms
     return now_us + (rest_us < most_us ? rest_us : most_us);
 }
 
+/* Nobody knows whose replies were too large, so each pipeline must show that it fits by itself. */
+static void set_apart(const struct combination *c)
+{
+    bool is_single = c->members.next == c->members.prev;
+    list_each(link, &c->members) {
+        member_of(link)->stream->carriers_apart = is_single ? CARRIERS_APART : 1;
+    }
+}
+
 /* Lets each request get its own outcome, whichever of them was in the way (COMBINE-3). */
 static void dissolve(struct combination *c)
 {
     struct txn_manager *m = c->combiner->m;
     reached("combine: a combination is dissolved");
     m->counts.dissolved++;
+    if (reply_kind_of(buf_bytes(&c->replies)) == REPLY_INVALID) {
+        set_apart(c);
+    }
     list_each(link, &c->members) {
         struct txn *first = member_txn_at(member_of(link), 0);
         member_of(link)->stream->combines_from_us = back_off_until_us(m, REST_MS_MIN, c->since_us);
@@ -537,8 +551,8 @@ static void find_buckets(struct combiner *k, const struct member *member)
 /* Returns true if there is such a combination, and its size now includes the member. */
 static bool admits(struct combination *c, const struct member *member)
 {
-    return c != NULL && c->writer == member->stream->writer &&
-           work_size_add(&c->size, &member->size);
+    return c != NULL && c->writer == member->stream->writer && !member->is_apart &&
+           !member_of(c->members.next)->is_apart && work_size_add(&c->size, &member->size);
 }
 
 static struct combination *combination_create(struct combiner *k, const struct member *member)
@@ -563,7 +577,7 @@ static struct combination *combination_for(struct combiner *k, const struct memb
     bool is_pipeline = member->rounds > 1 && member->size.writes && !member->size.runs_here;
     /* A NOLOOP client shares no carrier, so all pipelines would wait for one of each such client.
      */
-    if (is_pipeline && member->stream->writer == 0) {
+    if (is_pipeline && member->stream->writer == 0 && !member->is_apart) {
         if (!admits(k->pipelines, member)) {
             k->pipelines = combination_create(k, member);
             k->pipelines->is_of_pipelines = true;

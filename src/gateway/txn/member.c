@@ -179,6 +179,8 @@ struct member *member_take(struct txn_manager *m, struct router_stream *stream)
     if (chosen.rounds < ROUNDS_MIN && !votes_anyway) {
         return NULL;
     }
+    chosen.is_apart = chosen.rounds > 1 && stream->carriers_apart > 0;
+    stream->carriers_apart -= chosen.is_apart ? 1 : 0;
     struct member *member = mem_alloc(sizeof *member);
     *member = chosen;
     list_init(&member->link);

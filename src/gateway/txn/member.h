@@ -24,6 +24,7 @@ struct member {
     uint32_t vote_count; /* requests that write in several groups */
     uint32_t rounds;     /* that the requests would take one after the other */
     struct work_size size;
+    bool is_apart; /* It shares no carrier, as it may exceed a limit. */
 };
 
 /* Adds to the sum and returns true, unless that would be too much for one combination. */

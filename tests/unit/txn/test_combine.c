@@ -204,6 +204,19 @@ TEST(replies_beyond_the_limit_dissolve_a_carrier)
     check_replies_limit(COUNT_BOTH "; INCR d; GET a", 2 * strlen(":1\r\n"));
 }
 
+TEST(a_pipeline_with_large_replies_dissolves_a_shared_carrier_only_once)
+{
+    start();
+    CHECK_TEXT(reply_to("SET a #1048576"), "+OK");
+    for (unsigned i = 0; i < 4; i++) {
+        say(0, THREE_ROUNDS);
+        say(1, "INCR f; INCR g; GET a");
+        pass(HOLD_MS);
+        CHECK_EQ(combined(), 3 * i);
+    }
+    stop();
+}
+
 TEST(a_paused_stream_lends_no_reads)
 {
     start();
