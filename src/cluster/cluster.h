@@ -33,6 +33,9 @@ struct cluster_options {
     uint32_t down_ms;
     uint32_t down_out_ms;
     uint32_t level_newest;
+    uint32_t split_after_ms;
+    enum map_splitting splitting;
+    uint64_t (*loop_cpu_us)(struct env *env);
     /* Only the owner creates and destroys rooms and replicas. These ask it to. */
     enum status (*open_member)(void *owner, struct error *error);  /* The node has joined. */
     enum status (*start_groups)(void *owner, struct error *error); /* The cluster is formed. */
@@ -225,6 +228,7 @@ struct cluster {
     struct seat *seats; /* [0 … slots->group_max] */
     struct load *load;  /* private to load.c */
     struct stalls *stalls;
+    struct growth *growth; /* private to growth.c */
     struct announcement announcement;
     uint64_t pace_told_us; /* cluster_lead_pace_us at the last status broadcast */
     uint64_t floor_due_us; /* when writes stop waiting for LEVEL_TERM_FLOOR; 0 until one waits */
@@ -328,6 +332,15 @@ bool cluster_map_progress(const struct cluster *c,
 /* split_steps.c: a planned split is carried out or called off. */
 /* Brings the slot table up to date, and takes the next step. Call it first in each turn. */
 void cluster_split_flush(struct cluster *c);
+
+/* growth.c: when groups split. */
+/* This implements catalog_options.order_split. */
+MUST_CHECK enum status cluster_order_split(void *owner,
+                                           struct map *draft,
+                                           uint32_t group,
+                                           struct error *error);
+/* Appends which splits are planned, or why none is. */
+void cluster_growth_describe(const struct cluster *c, struct buf *out);
 
 /* join.c */
 void cluster_join_start(struct cluster *c);

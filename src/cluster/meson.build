@@ -8,6 +8,7 @@ cluster_lib = static_library(
         'cluster.c',
         'copies.c',
         'directory.c',
+        'growth.c',
         'hand_over.c',
         'identity.c',
         'join.c',

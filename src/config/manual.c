@@ -115,6 +115,14 @@ static const struct verb verbs[] = {
         .options = options_remove_table,
     },
     {
+        .name = "split",
+        .usage = " [GROUP] [options]",
+        .summary = "gives half of a group to a new one",
+        .about = "gives half of a group, by default of the largest, to a new group, and waits for\n"
+                 "that. The group serves meanwhile. A split cannot be undone.\n",
+        .options = options_split_table,
+    },
+    {
         .name = "lock",
         .usage = " NAME [options] -- COMMAND [ARGUMENT...]",
         .summary = "runs a command while it holds a named lock",

@@ -440,6 +440,27 @@ enum status options_parse_order(int arg_count,
     return s;
 }
 
+enum status options_parse_split(int arg_count,
+                                char **args,
+                                struct options_split *out_options,
+                                struct error *error)
+{
+    struct options_split o = {0};
+    struct parser p = {
+        .table = options_split_table,
+        .to = &o,
+        .out_word = &o.group,
+        .one_only = "one group at a time",
+    };
+    enum status s = parser_run(&p, arg_count, args, error);
+    o.repeated = p.repeated;
+    s = s == STATUS_OK ? options_settle_access(o.connect, &o.access, error) : s;
+    if (s == STATUS_OK) {
+        *out_options = o;
+    }
+    return s;
+}
+
 static enum status check_newcomer(struct options_ring *o, struct error *error)
 {
     if (o->add == NULL) {

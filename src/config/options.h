@@ -56,6 +56,8 @@ struct options {
     const char *zone; /* NULL if not given */
     const char *host; /* --host as given, or NULL */
     uint32_t weight;
+    uint32_t split_after_ms;
+    const char *split; /* "on", "off", or NULL if not given */
     uint32_t down_out_ms;
     uint32_t spread_after_ms;
     uint32_t groups; /* 0 if not given */
@@ -156,6 +158,15 @@ struct options_order {
     const char *repeated;
 };
 
+/* `dougong split [GROUP]` */
+struct options_split {
+    const char *connect;
+    struct options_access access;
+    const char *group; /* NULL if not given */
+    bool is_detached;
+    const char *repeated;
+};
+
 /* `dougong ring` */
 struct options_ring {
     const char *connect;
@@ -225,6 +236,10 @@ MUST_CHECK enum status options_parse_order(int arg_count,
                                            char **args,
                                            bool is_removal,
                                            struct options_order *out_options,
+                                           struct error *error);
+MUST_CHECK enum status options_parse_split(int arg_count,
+                                           char **args,
+                                           struct options_split *out_options,
                                            struct error *error);
 MUST_CHECK enum status options_parse_ring(int arg_count,
                                           char **args,

@@ -226,6 +226,13 @@ const struct option options_remove_table[] = {
     {.name = NULL},
 };
 
+const struct option options_split_table[] = {
+    CONNECT_OPTIONS(options_split),
+    {"--no-wait", NULL, OPTION_FLAG, offsetof(struct options_split, is_detached),
+     .help = no_wait_help},
+    {.name = NULL},
+};
+
 const struct option options_ring_table[] = {
     CONNECT_OPTIONS(options_ring),
     {"--add", "HOST:PORT", OPTION_TEXT, offsetof(struct options_ring, add),

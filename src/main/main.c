@@ -21,6 +21,7 @@
 #include "main/quota.h"
 #include "main/rebuild.h"
 #include "main/ring.h"
+#include "main/split.h"
 #include "main/tls_files.h"
 #include "main/usage.h"
 #include "node/node.h"
@@ -254,6 +255,7 @@ static const struct {
     {"local", local_run},
     {"lock", lock_run},
     {"ring", ring_run},
+    {"split", split_run},
 };
 
 static bool is_one_of(const char *word, const char *a, const char *b, const char *c)

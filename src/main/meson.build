@@ -18,6 +18,7 @@ main_lib = static_library(
         'ring.c',
         'ring_svg.c',
         'show.c',
+        'split.c',
         'tls_files.c',
         'usage.c',
     ),

@@ -9,6 +9,7 @@
 #include "main/ask.h"
 #include "main/show.h"
 #include "main/usage.h"
+#include "placement/map.h"
 
 #define WATCH_SECONDS 1u
 #define CLEAR_SCREEN "\033[H\033[2J"
@@ -65,6 +66,25 @@ enum status query_ask_any(struct asker *a, const struct question *q)
     }
     a->error = all;
     return advise(a, all.code);
+}
+
+enum status query_map(struct asker *a, struct map **out_map)
+{
+    struct question q = {.words = {"DOUGONG", "MAP"}, .timeout_ms = ASK_TIMEOUT_MS};
+    struct resp_value v = {0};
+    enum status s = query_ask_any(a, &q);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct bytes reply = buf_bytes(&a->reply);
+    *out_map = resp_value_read(&reply, &v) == STATUS_OK ? map_parse(v.text) : NULL;
+    if (*out_map == NULL) {
+        return error_set(&a->error,
+                         STATUS_MALFORMED,
+                         "%s: this map cannot be read; is it a dougong node of this version?",
+                         ask_current(a));
+    }
+    return STATUS_OK;
 }
 
 static bool has_address(struct bytes row, const char *address)

@@ -12,6 +12,8 @@
 #include "config/options.h"
 #include "main/ask.h"
 
+struct map;
+
 struct query {
     const char *verb;
     const char *command;
@@ -29,6 +31,8 @@ MUST_CHECK enum status query_ask(struct asker *a, const char *address, const str
  * node from then on. The command must be safe to repeat.
  */
 MUST_CHECK enum status query_ask_any(struct asker *a, const struct question *q);
+/* Fetches the map as query_ask_any would. The caller destroys it. */
+MUST_CHECK enum status query_map(struct asker *a, struct map **out_map);
 /* Prints a->reply, which is from the current node, as a table or as JSON. */
 MUST_CHECK enum status query_show(struct asker *a, bool is_json, bool is_watching);
 /* Finds a node by its number or an address, in the rows of DOUGONG NODES. A number is not checked.

@@ -46,16 +46,9 @@ static enum status fetch(struct ring *r)
     struct resp_value v = {0};
     struct bytes rows;
     struct bytes row;
-    enum status s = ask(r, "MAP", &v, &rows);
+    enum status s = query_map(&r->asker, &r->map);
     if (s != STATUS_OK) {
         return s;
-    }
-    r->map = map_parse(v.text);
-    if (r->map == NULL) {
-        return error_set(&r->asker.error,
-                         STATUS_MALFORMED,
-                         "%s: this map cannot be read; is it a dougong node of this version?",
-                         ask_current(&r->asker));
     }
     s = ask(r, "GROUPS", &v, &rows);
     for (uint32_t g = 0; s == STATUS_OK && g < r->map->group_count && resp_reply_take(&rows, &row);

@@ -133,6 +133,17 @@ static void write_hot_keys(void *owner,
     cluster_load_write_hot_keys(&node->cluster, answers, count, resp, reply);
 }
 
+static enum map_splitting splitting_of(const struct node_options *o)
+{
+    if (o->is_store_volatile) {
+        return MAP_SPLITTING_NEVER;
+    }
+    if (o->is_split_off) {
+        return MAP_SPLITTING_OFF;
+    }
+    return o->is_split_on ? MAP_SPLITTING_ON : MAP_SPLITTING_DEFAULT;
+}
+
 static void init_cluster(struct node *node)
 {
     const struct node_options *o = &node->options;
@@ -148,6 +159,9 @@ static void init_cluster(struct node *node)
             o->spread_after_ms > 0 ? o->spread_after_ms : NODE_SPREAD_AFTER_MS_DEFAULT,
         .down_ms = o->down_ms > 0 ? o->down_ms : NODE_DOWN_MS_DEFAULT,
         .down_out_ms = o->down_out_ms > 0 ? o->down_out_ms : NODE_DOWN_OUT_MS_DEFAULT,
+        .split_after_ms = o->split_after_ms > 0 ? o->split_after_ms : NODE_SPLIT_AFTER_MS_DEFAULT,
+        .splitting = splitting_of(o),
+        .loop_cpu_us = o->loop_cpu_us,
         .initial_members = o->cluster,
         .version = DOUGONG_VERSION,
         .level_newest = LEVEL_NEWEST - o->levels_unknown,
@@ -307,6 +321,7 @@ static void create_catalog(struct node *node)
         .acl = &node->server.acl,
         .level = &node->cluster.level,
         .map_stored = cluster_map_stored,
+        .order_split = cluster_order_split,
         .hot_keys = cluster_load_report_hot_keys,
         .owner = &node->cluster,
     };

@@ -98,6 +98,12 @@ struct node_options {
     void (*stop_wanted)(void *owner);
     void *stop_wanted_owner;
     bool is_expiry_off; /* Expired keys are removed only when they are accessed. */
+    bool is_split_on;   /* Groups split by themselves even if the founders were given `groups`. */
+    bool is_split_off;  /* They never do, whatever other nodes say. */
+    /* Joins cause splits after this time, and space or load after 30 times as long; 0: default. */
+    uint32_t split_after_ms;
+    /* Returns the processor time of the loop's thread. If it is NULL, the node is never busy. */
+    uint64_t (*loop_cpu_us)(struct env *env);
     /* Tests imitate an older build by hiding this many of the newest levels from the node. */
     uint32_t levels_unknown;
     uint32_t down_ms;    /* Tests let a node count as down after this absence; 0: the default */

@@ -46,6 +46,7 @@
 #define NODE_DOWN_MS_DEFAULT 10000u
 #define NODE_DOWN_OUT_MS_DEFAULT (5u * 60u * 1000u)
 #define NODE_SPREAD_AFTER_MS_DEFAULT 5000u
+#define NODE_SPLIT_AFTER_MS_DEFAULT 20000u
 /* A node fills at most so many new replicas at a time. The others are created when it is done. */
 #define NODE_ARRIVALS_MAX 8u
 /* A description of damage is truncated to this length, so that the hint still fits after it. */

@@ -133,6 +133,18 @@ uint32_t map_count_nodes(const struct map *map)
     return count;
 }
 
+uint32_t map_troubled_node(const struct map *map)
+{
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        const struct map_node *node = map_node(map, n);
+        if ((node->state != MAP_MEMBER || node->health != MAP_UP) &&
+            map_count_replicas(map, n) > 0) {
+            return n;
+        }
+    }
+    return 0;
+}
+
 uint32_t map_find_id(const struct map *map, const uint8_t id[MAP_ID_BYTES])
 {
     for (uint32_t n = 1; n <= map->node_count; n++) {

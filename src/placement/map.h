@@ -49,6 +49,24 @@ enum map_role {
     MAP_ROLE_COUNT
 };
 
+/* A node's options say this about splits. */
+enum map_splitting {
+    MAP_SPLITTING_DEFAULT,
+    MAP_SPLITTING_ON,  /* Groups may split by themselves even if the founders chose their number. */
+    MAP_SPLITTING_OFF, /* They split only on an operator's order. */
+    MAP_SPLITTING_NEVER, /* The node's store is volatile, and no log has a child's first state. */
+    MAP_SPLITTING_COUNT
+};
+
+/* Groups split by themselves for one of these causes. */
+enum map_cause {
+    MAP_CAUSE_NONE,
+    MAP_CAUSE_NODES,
+    MAP_CAUSE_SPACE,
+    MAP_CAUSE_LOAD,
+    MAP_CAUSE_COUNT
+};
+
 /* A node says this about itself. A word is empty if it is unknown. */
 struct map_profile {
     uint8_t id[MAP_ID_BYTES];
@@ -64,6 +82,7 @@ struct map_node {
     uint32_t tenancy; /* how many nodes have had this number before; at most MAP_TENANCY_MAX */
     enum map_state state;
     enum map_health health;
+    enum map_splitting splitting;
     bool is_forced; /* Its replicas go even if that leaves a group with two. */
     bool is_full;   /* Its disk had no room for a new replica, and is still full. */
 };
@@ -92,6 +111,8 @@ struct map {
     struct map_node *nodes; /* at [number - 1] */
     /* At [number]. One more row follows: the child of the planned split, or all zeros. */
     struct map_group *groups;
+    enum map_cause series;  /* Unless it is NONE, splits follow each other, and moves wait. */
+    bool has_chosen_groups; /* The cluster was founded with --groups. */
 };
 
 /*
@@ -147,6 +168,8 @@ void map_place_child(struct map *map);
 bool map_is_valid(const struct map *map);
 /* Counts the nodes for which map_has_node holds. */
 uint32_t map_count_nodes(const struct map *map);
+/* Returns a node that has replicas although it is down or leaving, or 0. */
+uint32_t map_troubled_node(const struct map *map);
 /* Returns the number of the node with this id, in any state, or 0. */
 uint32_t map_find_id(const struct map *map, const uint8_t id[MAP_ID_BYTES]);
 /* Returns the node's replica of the group, or NULL. */

@@ -9,6 +9,7 @@
 enum node_flag {
     FLAG_FORCED = 1,
     FLAG_FULL = 2,
+    FLAG_SPLITTING = 4, /* times an enum map_splitting */
 };
 
 static const char *const states[MAP_STATE_COUNT] = {"member",
@@ -18,6 +19,7 @@ static const char *const states[MAP_STATE_COUNT] = {"member",
                                                     "gone"};
 static const char *const healths[MAP_HEALTH_COUNT] = {"up", "down", "out"};
 static const char *const roles[MAP_ROLE_COUNT] = {"none", "learner", "voter"};
+static const char *const causes[MAP_CAUSE_COUNT] = {"none", "nodes", "space", "load"};
 
 const char *map_state_name(enum map_state state)
 {
@@ -73,7 +75,8 @@ static void print_node(const struct map *map, uint32_t number, struct buf *out)
                node->tenancy,
                states[node->state],
                healths[node->health],
-               (node->is_forced ? FLAG_FORCED : 0) | (node->is_full ? FLAG_FULL : 0));
+               (node->is_forced ? FLAG_FORCED : 0) | (node->is_full ? FLAG_FULL : 0) |
+                   (int)node->splitting * FLAG_SPLITTING);
     map_profile_print(&node->profile, out);
     buf_append_text(out, "\n");
 }
@@ -117,6 +120,9 @@ void map_print(const struct map *map, struct buf *out)
     for (uint32_t n = 1; n <= map->node_count; n++) {
         print_node(map, n, out);
     }
+    if (map->has_chosen_groups || map->series != MAP_CAUSE_NONE) {
+        buf_printf(out, "growth %d %s\n", map->has_chosen_groups, causes[map->series]);
+    }
     for (uint32_t g = 0; g < map->group_count; g++) {
         print_group(map, g, out);
     }
@@ -144,10 +150,21 @@ static void take_node(struct bytes *rest, struct map_node *out)
     out->tenancy = words_take_number(rest, 0, MAP_TENANCY_MAX);
     out->state = (enum map_state)words_take_name(rest, states, MAP_STATE_COUNT);
     out->health = (enum map_health)words_take_name(rest, healths, MAP_HEALTH_COUNT);
-    uint32_t flags = words_take_number(rest, 0, FLAG_FORCED | FLAG_FULL);
+    uint32_t flags = words_take_number(rest, 0, MAP_SPLITTING_COUNT * FLAG_SPLITTING - 1);
+    out->splitting = (enum map_splitting)(flags / FLAG_SPLITTING);
     out->is_forced = (flags & FLAG_FORCED) != 0;
     out->is_full = (flags & FLAG_FULL) != 0;
     take_profile(rest, &out->profile);
+}
+
+static void take_growth(struct bytes *rest, struct map *map)
+{
+    struct bytes line = *rest;
+    if (bytes_equal_text(words_take(&line), "growth")) {
+        map->has_chosen_groups = words_take_number(&line, 0, 1) == 1;
+        map->series = (enum map_cause)words_take_name(&line, causes, MAP_CAUSE_COUNT);
+        *rest = line;
+    }
 }
 
 static void take_group(struct bytes *rest, const struct map *map, struct map_group *out)
@@ -203,6 +220,7 @@ struct map *map_parse(struct bytes text)
     for (uint32_t n = 1; n <= node_count; n++) {
         take_node(&rest, map_node(map, n));
     }
+    take_growth(&rest, map);
     for (uint32_t g = 0; g < map->group_count; g++) {
         take_group(&rest, map, &map->groups[g]);
     }

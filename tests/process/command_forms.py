@@ -54,6 +54,7 @@ FORMS = {
     "debug": "sleep 0",
     "dougong|drain": "99",
     "dougong|remove": "99",
+    "dougong|split": "99",
     "eval": "return 2 K K",
     "eval_ro": "return 2 K K",
     "evalsha": "63143b6f8007b98c53ca2149822777b3566f9241 2 K K",

@@ -27,10 +27,10 @@ static enum command_result map_swap_run(struct command_call *call);
     }
 
 /* The catalog carries these out, because they wait for the metadata group. */
-#define DOUGONG_ORDER(name_, summary_)                                                             \
+#define DOUGONG_ORDER(name_, level_, words, summary_)                                              \
     {                                                                                              \
         .name = (name_), .container = "dougong", .handler = command_reply_prepared,                \
-        .level = LEVEL_MAP, .arity = -3, .arity_max = 4,                                           \
+        .level = (level_), .arity = -(words), .arity_max = (words) + 1,                            \
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,          \
         .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
@@ -57,6 +57,8 @@ static const char *const help_lines[] = {
     "    Move the node's replicas and leaderships away. FORCE accepts two copies.",
     "REMOVE <node> [FORCE]",
     "    Drain the node, and then take it out of the cluster for good.",
+    "SPLIT [<group>]",
+    "    Plan to give half of the group, or of the largest one, to a new group.",
     NULL,
 };
 
@@ -110,8 +112,12 @@ static const struct command dougong_subcommands[] = {
         .summary = "Lists the named locks that are in use, each with its oldest holder",
         .also_in = CATEGORY_DANGEROUS,
     },
-    DOUGONG_ORDER("drain", "Moves a node's replicas and leaderships to other nodes"),
-    DOUGONG_ORDER("remove", "Drains a node, and then takes it out of the cluster for good"),
+    DOUGONG_ORDER("drain", LEVEL_MAP, 3, "Moves a node's replicas and leaderships to other nodes"),
+    DOUGONG_ORDER("remove",
+                  LEVEL_MAP,
+                  3,
+                  "Drains a node, and then takes it out of the cluster for good"),
+    DOUGONG_ORDER("split", LEVEL_SPLITS, 2, "Plans to give half of a group to a new one"),
     {
         HELP_COMMAND(help_lines),
         .container = "dougong",

@@ -45,6 +45,7 @@ struct cluster_status {
     uint32_t map_epoch;
     uint32_t moves;
     const char *healing; /* what is wrong and what is being done about it, in words, or "" */
+    const char *splits;  /* which are planned, or why none is, in words */
 };
 
 struct cluster_node {

@@ -39,6 +39,7 @@ static const struct preparation {
     {"function", "stats", catalog_function_stats, false},
     {"dougong", "drain", catalog_drain, true},
     {"dougong", "remove", catalog_remove, true},
+    {"dougong", "split", catalog_split, true},
     {"acl", "deluser", catalog_remove_users, true},
     {"acl", "setuser", catalog_set_user, true},
     {"config", "set", catalog_set_password, true},

@@ -1,8 +1,8 @@
 /*
  * The catalog knows the cluster's scripts and libraries. Each node has one. It *prepares* the
  * commands with COMMAND_PREPARED: for EVAL and its kind it finds the program, and the subcommands
- * of SCRIPT and FUNCTION it carries out. So it does with DOUGONG DRAIN and REMOVE, and with changes
- * of the users, of which it also keeps the node's copy current.
+ * of SCRIPT and FUNCTION it carries out. So it does with DOUGONG DRAIN, REMOVE and SPLIT, and with
+ * changes of the users, of which it also keeps the node's copy current.
  */
 #ifndef GATEWAY_CATALOG_CATALOG_H
 #define GATEWAY_CATALOG_CATALOG_H
@@ -12,6 +12,7 @@
 #include "gateway/router/router.h"
 
 struct catalog;
+struct map;
 
 /* All pointers are borrowed. */
 struct catalog_options {
@@ -23,6 +24,8 @@ struct catalog_options {
     const uint32_t *level; /* that all nodes have confirmed */
     /* Reports the text of a map that is stored in the metadata group. It may be NULL. */
     void (*map_stored)(void *owner, struct bytes text);
+    /* Plans a split in the draft, as splits_order does. */
+    enum status (*order_split)(void *owner, struct map *draft, uint32_t group, struct error *error);
     /* Writes this node's answer to a HOTKEYS on any node. It may be NULL. */
     void (*hot_keys)(void *owner, struct buf *out);
     void *owner;

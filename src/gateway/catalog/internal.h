@@ -196,6 +196,7 @@ void catalog_function_restore(struct catalog_job *job);
 /* nodes.c */
 void catalog_drain(struct catalog_job *job);
 void catalog_remove(struct catalog_job *job);
+void catalog_split(struct catalog_job *job);
 
 /* functions.c */
 /* In a payload of FUNCTION DUMP, this byte precedes the text of each library. */

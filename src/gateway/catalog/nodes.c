@@ -1,4 +1,4 @@
-/* This file carries out DOUGONG DRAIN and DOUGONG REMOVE, which change the map. */
+/* This file carries out DOUGONG DRAIN, REMOVE and SPLIT, which change the map. */
 #include "gateway/catalog/internal.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
@@ -7,7 +7,8 @@
 #define FIRST_MAP_PAUSE_MS 50u
 
 struct order {
-    uint32_t node;
+    uint32_t node;  /* 0 for a split */
+    uint32_t group; /* 0 lets the cluster choose */
     bool is_removal;
     bool is_forced;
     bool is_undone;
@@ -25,8 +26,14 @@ static bool read_order(struct catalog_job *job, struct order *o)
     return job->arg_count == 3 || o->is_forced || o->is_undone || job_fail(job, "ERR syntax error");
 }
 
-static enum status edit(struct map *map, const struct order *o, struct error *error)
+static enum status edit(const struct catalog *c,
+                        struct map *map,
+                        const struct order *o,
+                        struct error *error)
 {
+    if (o->node == 0) {
+        return c->options.order_split(c->options.owner, map, o->group, error);
+    }
     if (o->is_removal) {
         return map_remove(map, o->node, o->is_forced, error);
     }
@@ -46,16 +53,16 @@ static bool draft(struct catalog_job *job,
         return job_fail(job, "ERR the answer of the metadata group makes no sense");
     }
     map->epoch++;
-    bool is_good = edit(map, o, &error) == STATUS_OK;
-    if (is_good) {
+    enum status s = edit(job->catalog, map, o, &error);
+    if (s == STATUS_OK) {
         (void)planner_run(map);
         buf_clear(out, MAP_TEXT_BYTES_MAX);
         map_print(map, out);
     } else {
-        resp_write_errorf(&job->out, "ERR %s", error.text);
+        resp_write_errorf(&job->out, "%s %s", s == STATUS_BUSY ? "TRYAGAIN" : "ERR", error.text);
     }
     map_destroy(map);
-    return is_good;
+    return s == STATUS_OK;
 }
 
 /* A swap that comes too late answers with the map that is stored, so it is tried again on that. */
@@ -69,7 +76,7 @@ static bool store(struct catalog_job *job, const struct order *o, struct buf *te
             return false;
         }
     } while (stored->text.size == 0);
-    while (stored->type != RESP_TYPE_SIMPLE) {
+    do {
         if (!job_has_time(job) || !draft(job, o, stored->text, text)) {
             return false;
         }
@@ -77,18 +84,33 @@ static bool store(struct catalog_job *job, const struct order *o, struct buf *te
         if (!job_ask_metadata(job, COMMAND_ID_MAPSWAP, MAP_KEY, args)) {
             return false;
         }
-    }
+    } while (stored->type != RESP_TYPE_SIMPLE);
     return true;
 }
 
-static void carry_out(struct catalog_job *job, bool is_removal)
+static void write_plan(struct catalog_job *job, struct bytes text)
+{
+    struct map *map = map_parse(text);
+    ensure(map != NULL && map_planned(map) != NULL);
+    resp_write_map(&job->out, job->resp, 4);
+    resp_field_count(&job->out, "group", map_planned(map)->parent);
+    resp_field_count(&job->out, "new_group", map->group_count);
+    resp_field_count(&job->out, "slot", map_planned(map)->border);
+    resp_field_count(&job->out, "map_epoch", map->epoch);
+    map_destroy(map);
+}
+
+static void carry_out(struct catalog_job *job, const struct order *o)
 {
     const struct catalog_options *options = &job->catalog->options;
-    struct order o = {.is_removal = is_removal};
     struct buf text;
     buf_init(&text, MAP_TEXT_BYTES_MAX);
-    if (read_order(job, &o) && store(job, &o, &text)) {
-        resp_write_simple(&job->out, "OK");
+    if (store(job, o, &text)) {
+        if (o->node == 0) {
+            write_plan(job, buf_bytes(&text));
+        } else {
+            resp_write_simple(&job->out, "OK");
+        }
         if (options->map_stored != NULL) {
             options->map_stored(options->owner, buf_bytes(&text));
         }
@@ -98,10 +120,27 @@ static void carry_out(struct catalog_job *job, bool is_removal)
 
 void catalog_drain(struct catalog_job *job)
 {
-    carry_out(job, false);
+    struct order o = {0};
+    if (read_order(job, &o)) {
+        carry_out(job, &o);
+    }
 }
 
 void catalog_remove(struct catalog_job *job)
 {
-    carry_out(job, true);
+    struct order o = {.is_removal = true};
+    if (read_order(job, &o)) {
+        carry_out(job, &o);
+    }
+}
+
+void catalog_split(struct catalog_job *job)
+{
+    int64_t group = 0;
+    if (job->arg_count > 2 &&
+        (!bytes_to_i64(job->args[2], &group) || group < 1 || group > LIMIT_GROUPS)) {
+        (void)job_fail(job, "ERR name a group with slots by its number; DOUGONG GROUPS lists them");
+        return;
+    }
+    carry_out(job, &(struct order){.group = (uint32_t)group});
 }

@@ -11,6 +11,7 @@
 #include "command/admin/hot_keys.h"
 #include "command/admin/slowlog.h"
 #include "command/command.h"
+#include "data/traffic.h"
 #include "env/env.h"
 #include "gateway/catalog/catalog.h"
 #include "gateway/locker/locker.h"
@@ -86,8 +87,11 @@ struct server {
     uint64_t started_us;
     bool is_in_grace; /* The node stops: no blocking pop starts, but other commands still do. */
     bool is_stopping;
-    struct hot_keys hot_keys; /* The node ticks and reads this. */
-    struct acl acl;           /* The catalog keeps this current. */
+    struct hot_keys hot_keys;   /* The node ticks and reads this. */
+    struct traffic traffic;     /* The node takes this, and clears it. */
+    uint64_t traffic_countdown; /* requests before the next sample */
+    struct prng traffic_prng;
+    struct acl acl; /* The catalog keeps this current. */
 };
 
 /* INFO shows these counts of connections. */
