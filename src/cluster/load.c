@@ -32,9 +32,15 @@ static uint64_t now_ms(const struct cluster *c)
     return env_now_us(c->env) / 1000;
 }
 
+/* A report may name a group whose birth this node has yet to learn of. */
+static uint32_t groups_possible(const struct cluster *c)
+{
+    return c->slots->group_max + 1;
+}
+
 void cluster_load_create(struct cluster *c)
 {
-    struct load *l = mem_alloc_zero(sizeof *l + c->group_count * sizeof l->groups[0]);
+    struct load *l = mem_alloc_zero(sizeof *l + groups_possible(c) * sizeof l->groups[0]);
     l->ticked_ms = now_ms(c);
     for (unsigned i = 0; i < STEPS; i++) {
         l->step_ms[i] = NODE_MESSAGE_EVERY_MS;
@@ -59,7 +65,7 @@ static struct load_report report_of(const struct cluster *c, uint32_t number)
 {
     struct load_report report = {0};
     struct bytes body = buf_bytes(&c->load->reports[number - 1]);
-    enum status s = body.size > 0 ? load_report_read(body, c->group_count, &report) : STATUS_OK;
+    enum status s = body.size > 0 ? load_report_read(body, groups_possible(c), &report) : STATUS_OK;
     ensure(s == STATUS_OK); /* cluster_load_receive has checked it. */
     return report;
 }
@@ -83,7 +89,7 @@ enum status cluster_load_receive(struct cluster *c, uint32_t from, struct bytes 
     struct load_report report;
     uint32_t group = 0;
     struct group_load told;
-    if (load_report_read(body, c->group_count, &report) != STATUS_OK) {
+    if (load_report_read(body, groups_possible(c), &report) != STATUS_OK) {
         return STATUS_MALFORMED;
     }
     cluster_load_forget(c, from);
@@ -123,7 +129,7 @@ void cluster_load_write_hot_keys(const struct cluster *c,
     buf_init(&all, SIZE_MAX / 2);
     (void)buf_reserve(&all, sizeof(struct hot_key));
     while (resp_value_read(&answers, &answer) == STATUS_OK) {
-        if (load_report_read(answer.text, c->group_count, &report) == STATUS_OK) {
+        if (load_report_read(answer.text, groups_possible(c), &report) == STATUS_OK) {
             collect_keys(report, &all);
         }
     }
