@@ -1,15 +1,35 @@
-/* Fuzzes load reports. One that is accepted must be written back the same, and can be listed. */
+/* Fuzzes load and size reports. One that is accepted must be written back the same. */
 #include <stddef.h>
 #include <stdint.h>
 
 #include "base/assert.h"
 #include "cluster/load_report.h"
+#include "cluster/size_report.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check_sizes(struct bytes body)
+{
+    struct disk_use use;
+    struct bytes sections;
+    struct section section;
+    struct buf out;
+    if (size_report_read(body, &use, &sections) != STATUS_OK) {
+        return;
+    }
+    buf_init(&out, body.size);
+    size_report_start(&out, &use);
+    while (size_report_next(&sections, &section)) {
+        size_report_add(&out, &section);
+    }
+    ensure(bytes_equal(buf_bytes(&out), body));
+    buf_deinit(&out);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct load_report report;
+    check_sizes(bytes_of(data, size));
     if (load_report_read(bytes_of(data, size), LIMIT_GROUPS + 1, &report) != STATUS_OK) {
         return 0;
     }

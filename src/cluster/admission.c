@@ -121,5 +121,6 @@ void cluster_disconnected(struct cluster *c, uint32_t number)
     buf_clear(&p->progress, 0);
     cluster_reserve_descriptors(c);
     cluster_load_forget(c, number);
+    cluster_sizes_forget(c, number);
     cluster_sightings_disconnected(c, number);
 }

@@ -13,6 +13,7 @@ static void status_due(struct env_timer *timer)
     env_timer_start(c->env, timer, NODE_MESSAGE_EVERY_MS);
     cluster_status_broadcast(c);
     cluster_load_tick(c);
+    cluster_sizes_tick(c);
     cluster_stalls_tick(c);
 }
 
@@ -156,6 +157,7 @@ void cluster_open(struct cluster *c)
         c->seats[g].row_epoch = c->map->epoch;
     }
     cluster_load_create(c);
+    cluster_sizes_create(c);
     c->stalls = stalls_create(c->slots->group_max + 1);
 }
 
@@ -194,6 +196,7 @@ void cluster_deinit(struct cluster *c)
     mem_free(c->seats);
     mem_free(c->neighbours.groups);
     cluster_load_destroy(c);
+    cluster_sizes_destroy(c);
     stalls_destroy(c->stalls);
     map_destroy(c->map);
     identity_deinit(&c->identity);

@@ -5,6 +5,7 @@
 #include "base/level.h"
 #include "cluster/bootstrap.h"
 #include "cluster/load_report.h"
+#include "cluster/size_report.h"
 #include "cluster/stalls.h"
 #include "cluster/status_message.h"
 #include "disk/disk.h"
@@ -225,8 +226,9 @@ struct cluster {
     struct env_timer status_timer;
     struct env_timer members_timer;
     struct env_timer lead_timer;
-    struct seat *seats; /* [0 … slots->group_max] */
-    struct load *load;  /* private to load.c */
+    struct seat *seats;  /* [0 … slots->group_max] */
+    struct load *load;   /* private to load.c */
+    struct sizes *sizes; /* private to sizes.c */
     struct stalls *stalls;
     struct growth *growth; /* private to growth.c */
     struct announcement announcement;
@@ -385,6 +387,19 @@ void cluster_load_write_hot_keys(const struct cluster *c,
                                  uint64_t count,
                                  uint8_t resp,
                                  struct buf *reply);
+
+/* sizes.c: how large the groups are and how full the disks, in the whole cluster. */
+/*
+ * These return the bytes of one copy before compression, as the leaders have last reported them. A
+ * range begins and ends where a band or a group does.
+ */
+uint64_t cluster_range_bytes(const struct cluster *c, struct slot_range range);
+uint64_t cluster_band_bytes(const struct cluster *c, uint32_t band);
+uint64_t cluster_group_bytes(const struct cluster *c, uint32_t group);
+/* Returns true if the group has slots, and those bytes are of all its keys. */
+bool cluster_group_is_counted(const struct cluster *c, uint32_t group);
+/* Returns all zeros unless that node is this one or connected, and has reported. */
+struct disk_use cluster_disk_use(const struct cluster *c, uint32_t number);
 
 /* outages.c: what the log and the status say about lost peers, majorities and leaders. */
 /* Logs the leader, unless the log has that term already. */

@@ -107,6 +107,7 @@ enum map_message {
     MAP_MESSAGE_APPLICANT = 13,
     MAP_MESSAGE_READY = 14, /* for the split that was planned in this epoch */
     MAP_MESSAGE_BORN = 15,  /* That split has taken place. */
+    MAP_MESSAGE_SIZES = 16,
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void cluster_map_message_start(struct buf *out, enum map_message type);
@@ -169,6 +170,19 @@ void cluster_load_destroy(struct cluster *c);
 void cluster_load_tick(struct cluster *c);
 MUST_CHECK enum status cluster_load_receive(struct cluster *c, uint32_t from, struct bytes body);
 void cluster_load_forget(struct cluster *c, uint32_t number);
+
+/* sizes.c */
+struct space_figures;
+void cluster_sizes_create(struct cluster *c);
+void cluster_sizes_destroy(struct cluster *c);
+/* Measures this node's part and tells the others. Call it every NODE_MESSAGE_EVERY_MS. */
+void cluster_sizes_tick(struct cluster *c);
+MUST_CHECK enum status cluster_sizes_receive(struct cluster *c, uint32_t from, struct bytes body);
+void cluster_sizes_forget(struct cluster *c, uint32_t number);
+/* Gets what this map should say. Returns false if there is too little data for it to matter. */
+bool cluster_sizes_estimate(const struct cluster *c,
+                            const struct map *map,
+                            struct space_figures *out);
 
 /* outages.c */
 /* Call this every NODE_MEMBERS_MS. */

@@ -6,7 +6,7 @@
  *   who                        reports
  *   any node                   its own profile, and nodes that have asked it to join
  *   a group's leader           the roles of its replicas, and those that have left
- *   the metadata's leader      which nodes are down, how far a removal has got, and what is hot
+ *   the metadata's leader      which nodes are down, how far a removal has got, sizes, and load
  *
  * Hundreds of leaders may have roles to report, and would all lose but one. So they send them to
  * the metadata's leader, which proposes them together (MOVE-12). In a large cluster, so do the
@@ -19,6 +19,7 @@
 #include "cluster/role_report.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
+#include "placement/space.h"
 
 /* A proposer that has lost more often in a row waits, up to twice as long each time. */
 #define LOSSES_FREE 3u
@@ -268,6 +269,16 @@ static void report_health(struct cluster *c)
     }
 }
 
+static void report_sizes(struct cluster *c)
+{
+    const struct map *map = c->keeper.draft != NULL ? c->keeper.draft : c->map;
+    struct space_figures figures;
+    if (c->level >= LEVEL_SPLITS && cluster_sizes_estimate(c, map, &figures) &&
+        space_is_outdated(map, &figures)) {
+        space_record(draft(c), &figures);
+    }
+}
+
 /* Every proposer runs the planner, but one step may allow the next, and a new build plan better. */
 static void replan(struct cluster *c)
 {
@@ -360,6 +371,7 @@ static void run(struct cluster *c)
     }
     if (leads) {
         report_health(c);
+        report_sizes(c);
         replan(c);
         k->draft = k->draft != NULL ? k->draft : cluster_spread(c);
     } else {

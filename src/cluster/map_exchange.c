@@ -330,6 +330,8 @@ enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes m
         return STATUS_OK;
     case MAP_MESSAGE_LOAD:
         return cluster_load_receive(c, from, body);
+    case MAP_MESSAGE_SIZES:
+        return cluster_sizes_receive(c, from, body);
     case MAP_MESSAGE_LEAD:
         return cluster_spread_receive(c, body);
     case MAP_MESSAGE_ROLES:

@@ -28,6 +28,8 @@ cluster_lib = static_library(
         'refusal.c',
         'role_report.c',
         'sightings.c',
+        'size_report.c',
+        'sizes.c',
         'split_steps.c',
         'spread.c',
         'stall_exchange.c',

@@ -16,6 +16,11 @@
 #define LOG_SEGMENTS_DEFAULT 8u
 /* The closed segments that are kept take at most this fraction of the disk. */
 #define LOG_DISK_PART 8u
+/* Besides those, one segment is written and one is prepared. */
+#define LOG_SEGMENTS_OPEN 2u
+/* A full disk shortens its log, so at most this fraction of the usable space is set aside for it.
+ */
+#define LOG_CAPACITY_PART 4u
 /* On a full disk, a sync starts only if this fraction of the reserve is free. */
 #define SYNC_RESERVE_PART 16u
 /* Followers of groups that keep growing leave this fraction of the reserve free. */
@@ -210,6 +215,14 @@ uint64_t disk_room(const struct disk *d)
 {
     uint64_t usual = disk_reserve(0, d->watch.total);
     return d->watch.reserve > usual ? d->watch.reserve : usual;
+}
+
+uint64_t disk_capacity(const struct disk *d)
+{
+    uint64_t own = d->watch.free + store_disk_bytes(d->store) + log_disk_bytes(d->log);
+    uint64_t usable = own > d->watch.reserve ? own - d->watch.reserve : 0;
+    uint64_t log = (segments_max(d) + LOG_SEGMENTS_OPEN) * d->options.log_segment_bytes;
+    return usable - (log < usable / LOG_CAPACITY_PART ? log : usable / LOG_CAPACITY_PART);
 }
 
 /* Shrinks segments on a small disk, so that a preallocated one cannot use up the freed reserve. */

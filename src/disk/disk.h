@@ -99,6 +99,8 @@ uint64_t disk_log_bytes_max(const struct disk *d);
  * large disk.
  */
 uint64_t disk_room(const struct disk *d);
+/* Returns how large the store may grow beside the log, the reserve and other programs' files. */
+uint64_t disk_capacity(const struct disk *d);
 /* Returns the bytes of the entries that the replicas keep in memory. */
 uint64_t disk_entries_bytes(const struct disk *d);
 /* Sums over the groups with a replica here. */

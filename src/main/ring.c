@@ -24,7 +24,8 @@ struct ring {
     struct asker asker;
     struct map *map;
     struct ring_view view;
-    struct buf rows; /* what is to be shown, as RESP3 maps */
+    int64_t bytes[LIMIT_GROUPS + 1]; /* at [group]; negative if unknown */
+    struct buf rows;                 /* what is to be shown, as RESP3 maps */
     size_t row_count;
 };
 
@@ -53,6 +54,7 @@ static enum status fetch(struct ring *r)
     s = ask(r, "GROUPS", &v, &rows);
     for (uint32_t g = 0; s == STATUS_OK && g < r->map->group_count && resp_reply_take(&rows, &row);
          g++) {
+        r->bytes[g] = show_number(row, "bytes");
         int64_t leader = show_number(row, "leader");
         r->view.leaders[g] = leader > 0 && leader <= r->map->node_count ? (uint32_t)leader : 0;
     }
@@ -76,6 +78,21 @@ static void look(struct ring_view *view, const struct map *map)
     }
 }
 
+static void write_bytes(struct ring *r, uint32_t n)
+{
+    int64_t sum = 0;
+    resp_write_bulk_text(&r->rows, "bytes");
+    for (uint32_t g = 1; g < r->map->group_count; g++) {
+        int64_t bytes = map_replica(r->map, g, n) != NULL ? r->bytes[g] : 0;
+        if (bytes < 0 || bytes > INT64_MAX - sum) {
+            resp_write_null(&r->rows, RESP3);
+            return;
+        }
+        sum += bytes;
+    }
+    resp_write_integer(&r->rows, sum);
+}
+
 static void write_holder(struct ring *r, uint32_t n)
 {
     const struct map_profile *profile = &map_node(r->map, n)->profile;
@@ -83,7 +100,7 @@ static void write_holder(struct ring *r, uint32_t n)
     char share[SHARE_BYTES];
     (void)snprintf(share, sizeof share, "%.1f", r->view.shares[n]);
     r->row_count++;
-    resp_write_map(out, RESP3, 9);
+    resp_write_map(out, RESP3, 10);
     resp_field_count(out, "node", n);
     resp_field_text(out, "client", profile->client);
     resp_field_text(out, "zone", profile->zone);
@@ -100,6 +117,7 @@ static void write_holder(struct ring *r, uint32_t n)
             resp_write_integer(out, g);
         }
     }
+    write_bytes(r, n);
 }
 
 /* ---- what would move ------------------------------------------------------------------------- */

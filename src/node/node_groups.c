@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "node/node_internal.h"
 #include "placement/moves.h"
+#include "placement/space.h"
 
 /* ---- creating -------------------------------------------------------------------------------- */
 
@@ -266,6 +267,12 @@ static void begin(struct node *node, uint32_t number, uint32_t placed)
     env_log(node->env, ENV_LEVEL_INFO, "replica created group=%" PRIu32, number);
 }
 
+static bool is_given_up(const struct map *map, uint32_t group, const struct map_replica *own)
+{
+    const struct map_replica *newest = map_replica(map, group, own->node);
+    return own->role == MAP_NONE && (newest == NULL || newest->wish == MAP_NONE);
+}
+
 /* Repairs go before other moves. */
 static void begin_missing(struct node *node, const struct map *durable)
 {
@@ -281,10 +288,11 @@ static void begin_missing(struct node *node, const struct map *durable)
                 continue;
             }
             const struct map_replica *own = map_replica(durable, g, self);
-            if (own == NULL || moves_is_urgent(map, g) != (pass == 0)) {
+            if (own == NULL || is_given_up(map, g, own) || moves_is_urgent(map, g) != (pass == 0)) {
                 continue;
             }
-            if (moves_is_arriving(map, g, self) && arriving++ >= NODE_ARRIVALS_MAX) {
+            if (moves_is_arriving(map, g, self) &&
+                (arriving++ >= NODE_ARRIVALS_MAX || space_is_awaited(map, self))) {
                 reached("node: a new replica waits for its turn");
                 continue;
             }

@@ -50,9 +50,30 @@ void balance_deinit(struct balance *b)
         balance_unseat(b, g);
     }
     for (uint32_t n = 1; n <= b->map->node_count; n++) {
-        ensure(b->held[n] == 0);
+        ensure(b->held[n] == 0 && b->held_mib[n] == 0 && b->arriving_mib[n] == 0);
     }
     mem_free(b->seats);
+}
+
+uint32_t balance_lacking_mib(const struct balance *b, uint32_t group, uint32_t node)
+{
+    uint32_t mib = b->map->groups[group].size_mib;
+    const struct map_replica *r = mib > 0 ? map_replica(b->map, group, node) : NULL;
+    return r != NULL && r->role != MAP_NONE ? 0 : mib;
+}
+
+static void count_seat(struct balance *b, uint32_t group, uint32_t node)
+{
+    b->held[node] += group > 0 ? 1 : 0;
+    b->held_mib[node] += b->map->groups[group].size_mib;
+    b->arriving_mib[node] += balance_lacking_mib(b, group, node);
+}
+
+static void uncount_seat(struct balance *b, uint32_t group, uint32_t node)
+{
+    b->held[node] -= group > 0 ? 1 : 0;
+    b->held_mib[node] -= b->map->groups[group].size_mib;
+    b->arriving_mib[node] -= balance_lacking_mib(b, group, node);
 }
 
 void balance_move(struct balance *b, uint32_t group, uint32_t from, uint32_t to)
@@ -62,15 +83,25 @@ void balance_move(struct balance *b, uint32_t group, uint32_t from, uint32_t to)
         seats_add(&b->seats[group], to);
     } else {
         seats_replace(&b->seats[group], from, to);
-        b->held[from] -= group > 0 ? 1 : 0;
+        uncount_seat(b, group, from);
     }
-    b->held[to] += group > 0 ? 1 : 0;
+    count_seat(b, group, to);
+}
+
+void balance_drop(struct balance *b, uint32_t group, uint32_t node)
+{
+    struct seats *seats = &b->seats[group];
+    uint32_t last = seats->nodes[--seats->count];
+    if (last != node) {
+        seats_replace(seats, node, last);
+    }
+    uncount_seat(b, group, node);
 }
 
 void balance_unseat(struct balance *b, uint32_t group)
 {
     for (struct seats *seats = &b->seats[group]; seats->count > 0; seats->count--) {
-        b->held[seats->nodes[seats->count - 1]] -= group > 0 ? 1 : 0;
+        uncount_seat(b, group, seats->nodes[seats->count - 1]);
     }
 }
 

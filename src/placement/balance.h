@@ -31,9 +31,11 @@ struct balance_rules {
 struct balance {
     const struct map *map;
     const struct balance_rules *rules;
-    struct seats *seats;            /* at [group] */
-    double shares[LIMIT_NODES + 1]; /* at [node], as are the others */
-    uint32_t held[LIMIT_NODES + 1]; /* Invariant: the number of its seats in data groups. */
+    struct seats *seats;                    /* at [group] */
+    double shares[LIMIT_NODES + 1];         /* at [node], as are the others */
+    uint32_t held[LIMIT_NODES + 1];         /* Invariant: the number of its seats in data groups. */
+    uint64_t held_mib[LIMIT_NODES + 1];     /* the size of those groups */
+    uint64_t arriving_mib[LIMIT_NODES + 1]; /* the size of those of them that it has yet to get */
     uint64_t hashes[LIMIT_NODES + 1];
     uint32_t chains_left;
 };
@@ -43,8 +45,13 @@ void balance_init(struct balance *b, const struct map *map, const struct balance
 void balance_deinit(struct balance *b);
 /* Gives the seat of `from` to `to`, or with `from` 0 adds a seat. */
 void balance_move(struct balance *b, uint32_t group, uint32_t from, uint32_t to);
+/* Takes one seat away. */
+void balance_drop(struct balance *b, uint32_t group, uint32_t node);
 /* Takes all seats of the group away. */
 void balance_unseat(struct balance *b, uint32_t group);
+
+/* Returns the group's size, or 0 if the node has a complete copy. */
+uint32_t balance_lacking_mib(const struct balance *b, uint32_t group, uint32_t node);
 
 /* This finds the best of the nodes that are offered for a seat. It starts as {.group = g}. */
 struct balance_choice {

@@ -2,6 +2,8 @@
 
 #include <math.h>
 
+#include "placement/space.h"
+
 /* So many halvings find a share to the precision of a double. */
 #define BISECTIONS 80u
 
@@ -13,6 +15,7 @@ static bool is_shared(const char *a, const char *b)
 void domains_init(struct domains *d, const struct map *map)
 {
     *d = (struct domains){.map = map};
+    space_parts(map, d->space);
     for (uint32_t n = 1; n <= map->node_count; n++) {
         const struct map_profile *own = &map_node(map, n)->profile;
         uint32_t zone = n;
@@ -96,6 +99,7 @@ struct part {
     double weight;
     double least; /* copies of one group */
     double most;
+    double space; /* for so many of those */
 };
 
 struct parts {
@@ -123,12 +127,13 @@ static void list_parts(const struct domains *d,
             out->at[out->count++] = (struct part){.domain = d->of[level][n]};
         }
         part->weight += map_node(d->map, n)->profile.weight;
+        part->space += d->space[n];
     }
 }
 
 static double portion(const struct part *part, double per_weight)
 {
-    return fmin(fmax(part->weight * per_weight, part->least), part->most);
+    return fmin(fmax(fmin(part->weight * per_weight, part->space), part->least), part->most);
 }
 
 static void divide(const struct domains *d,

@@ -24,6 +24,7 @@ struct domains {
     const struct map *map;
     /* A domain is named by its first node. A host without a zone is a zone of its own. */
     uint16_t of[DOMAIN_LEVEL_COUNT][LIMIT_NODES + 1];
+    double space[LIMIT_NODES + 1]; /* at [number], from space_parts */
 };
 
 void domains_init(struct domains *d, const struct map *map);
@@ -54,7 +55,8 @@ uint32_t domains_overlap_within(const struct domains *d, const struct seats *sea
 uint32_t domains_least_overlap(const struct domains *d, uint32_t copies);
 /*
  * Sets how many copies of so many groups each node should hold, at [number]. They are divided by
- * weight among zones, then hosts, then nodes, as far as every group keeps the least overlap.
+ * weight among zones, then hosts, then nodes, as far as every group keeps the least overlap and
+ * the disks have space.
  */
 void domains_share(const struct domains *d,
                    uint32_t groups,

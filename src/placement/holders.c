@@ -5,16 +5,30 @@
  *   keep      the copies that exist or are being made     always
  *   fill      enough copies                               always
  *   spread    no shared zone or host that can be avoided  calm
+ *   relieve   no node is short of space                   calm
  *   even out  each node has its share                     calm, and a node is off by more than one
  *   cool      no node has much more load than its share   calm, and loads are given
  */
 #include "placement/holders.h"
 
 #include "placement/planner.h"
+#include "placement/space.h"
 
 static const struct holders *holders_of(const struct balance *b)
 {
     return (const struct holders *)(const void *)b;
+}
+
+/* Returns true if the node, which has no seat of the group, would stay within the mark with one. */
+static bool fits(const struct holders *h, uint32_t group, uint32_t node, enum space_mark mark)
+{
+    const struct balance *b = &h->balance;
+    if (b->map->groups[group].size_mib == 0) {
+        return true;
+    }
+    uint64_t mib =
+        h->stored_mib[node] + b->arriving_mib[node] + balance_lacking_mib(b, group, node);
+    return space_is_within(map_node(b->map, node), mib, mark);
 }
 
 /* A replica that is leaving must be gone before its node gets another. */
@@ -38,7 +52,7 @@ static bool may_take(const struct balance *b,
 {
     const struct domains *d = &holders_of(b)->domains;
     return domains_overlap(d, to, seats, from) <= domains_overlap(d, from, seats, from) &&
-           may_hold(holders_of(b), group, seats, to);
+           may_hold(holders_of(b), group, seats, to) && fits(holders_of(b), group, to, SPACE_LOW);
 }
 
 /* A copy that is still being made counts as half. */
@@ -51,10 +65,10 @@ static int32_t worth(const struct balance *b, uint32_t group, uint32_t node)
 /* ---- one group ------------------------------------------------------------------------------- */
 
 /* A copy that was still being made when its node went down, or filled up, is not waited for. */
-static bool is_copy(const struct holders *h, const struct map_replica *r)
+static bool is_copy(const struct holders *h, uint32_t group, const struct map_replica *r)
 {
     return r->wish != MAP_NONE &&
-           (r->role == MAP_NONE ? h->is_able[r->node]
+           (r->role == MAP_NONE ? h->is_able[r->node] && fits(h, group, r->node, SPACE_PLANNED)
                                 : map_is_wanted(map_node(h->balance.map, r->node)));
 }
 
@@ -72,12 +86,28 @@ static uint32_t best_copy(const struct holders *h, uint32_t group)
         uint32_t cost = domains_overlap(&h->domains, r->node, seats, 0);
         cost = 2 * cost + (r->wish != MAP_VOTER);
         cost = 2 * cost + (r->role == MAP_NONE);
-        if (cost < least && is_copy(h, r) && !seats_have(seats, r->node)) {
+        if (cost < least && !seats_have(seats, r->node) && is_copy(h, group, r)) {
             best = r->node;
             least = cost;
         }
     }
     return best;
+}
+
+/* A repair goes to a node with little space only if it must, and then stays where it has begun. */
+enum squeeze {
+    SQUEEZE_NONE,
+    SQUEEZE_BEGUN,
+    SQUEEZE_NEW,
+    SQUEEZE_COUNT
+};
+
+static enum squeeze squeeze_of(const struct holders *h, uint32_t group, uint32_t node)
+{
+    if (fits(h, group, node, SPACE_LOW)) {
+        return SQUEEZE_NONE;
+    }
+    return map_replica(h->balance.map, group, node) != NULL ? SQUEEZE_BEGUN : SQUEEZE_NEW;
 }
 
 /* Returns the best node for a further seat, which is a copy unless another has less overlap. */
@@ -86,11 +116,15 @@ static uint32_t best_node(const struct holders *h, uint32_t group)
     const struct seats *seats = &h->balance.seats[group];
     uint32_t copy = best_copy(h, group);
     uint32_t limit = copy != 0 ? domains_overlap(&h->domains, copy, seats, 0) : UINT32_MAX;
+    enum space_mark mark = copy == 0 && seats->count < PLANNER_COPIES ? SPACE_ALL : SPACE_LOW;
     struct balance_choice choice = {.group = group};
     for (uint32_t n = 1; n <= h->balance.map->node_count && limit > 0; n++) {
         uint32_t overlap = domains_overlap(&h->domains, n, seats, 0);
-        if (overlap < limit && may_hold(h, group, seats, n)) {
-            balance_offer(&h->balance, &choice, n, overlap);
+        if (overlap < limit && may_hold(h, group, seats, n) && fits(h, group, n, mark)) {
+            balance_offer(&h->balance,
+                          &choice,
+                          n,
+                          overlap * SQUEEZE_COUNT + squeeze_of(h, group, n));
             limit = overlap + 1;
         }
     }
@@ -124,6 +158,39 @@ static void spread(struct holders *h)
     }
 }
 
+/* Returns the best node that may take this seat, or 0. */
+static uint32_t best_taker(const struct balance *b, uint32_t group, uint32_t from)
+{
+    struct balance_choice choice = {.group = group};
+    for (uint32_t to = 1; to <= b->map->node_count; to++) {
+        if (may_take(b, group, &b->seats[group], from, to)) {
+            balance_offer(b, &choice, to, 0);
+        }
+    }
+    return choice.node;
+}
+
+/*
+ * Takes from a node the largest copy that another can take, or that its group can do without. The
+ * next plan goes on if that is not enough.
+ */
+static void relieve(struct balance *b, uint32_t node)
+{
+    const struct map_group *groups = b->map->groups;
+    uint32_t best = 0;
+    for (uint32_t g = 1; g < b->map->group_count; g++) {
+        if (groups[g].size_mib > groups[best].size_mib && seats_have(&b->seats[g], node) &&
+            (b->seats[g].count > PLANNER_COPIES || best_taker(b, g, node) != 0)) {
+            best = g;
+        }
+    }
+    if (best != 0 && b->seats[best].count > PLANNER_COPIES) {
+        balance_drop(b, best, node);
+    } else if (best != 0) {
+        balance_move(b, best, node, best_taker(b, best, node));
+    }
+}
+
 /* ---- all groups ------------------------------------------------------------------------------ */
 
 static void look_at_nodes(struct holders *h, const struct map *map)
@@ -141,6 +208,16 @@ static void look_at_nodes(struct holders *h, const struct map *map)
     }
 }
 
+static void look_at_copies(struct holders *h, const struct map *map)
+{
+    memset(h->stored_mib, 0, sizeof h->stored_mib);
+    for (const struct map_group *g = map->groups; g < map->groups + map->group_count; g++) {
+        for (const struct map_replica *r = g->replicas; r < g->replicas + g->count; r++) {
+            h->stored_mib[r->node] += r->role != MAP_NONE ? g->size_mib : 0;
+        }
+    }
+}
+
 void holders_plan(struct holders *h, const struct map *map, const uint64_t *loads)
 {
     static const struct balance_rules rules = {may_take, worth};
@@ -149,6 +226,7 @@ void holders_plan(struct holders *h, const struct map *map, const uint64_t *load
     domains_init(&h->domains, map);
     domains_share(&h->domains, map->group_count - 1, planner_copies(map, 1), b->shares);
     look_at_nodes(h, map);
+    look_at_copies(h, map);
     for (uint32_t g = 0; g < map->group_count; g++) {
         seat(h, g, best_copy);
     }
@@ -157,6 +235,11 @@ void holders_plan(struct holders *h, const struct map *map, const uint64_t *load
     }
     if (h->is_calm) {
         spread(h);
+    }
+    for (uint32_t n = 1; h->is_calm && n <= map->node_count; n++) {
+        if (!space_is_within(map_node(map, n), b->held_mib[n], SPACE_HIGH)) {
+            relieve(b, n);
+        }
     }
     if (planner_copies(map, 1) != PLANNER_COPIES) {
         return; /* A single group cannot be shared out. */

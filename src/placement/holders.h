@@ -7,8 +7,9 @@
 struct holders {
     struct balance balance; /* Its seats are the result. */
     struct domains domains;
-    bool is_able[LIMIT_NODES + 1]; /* The node can take a new replica. */
-    uint32_t up_count;             /* wanted nodes that are up */
+    uint64_t stored_mib[LIMIT_NODES + 1]; /* the node's complete copies, also those that leave */
+    bool is_able[LIMIT_NODES + 1];        /* The node can take a new replica. */
+    uint32_t up_count;                    /* wanted nodes that are up */
     /* All wanted nodes are up and have said where they are, so a move will not be regretted. */
     bool is_calm;
 };

@@ -79,7 +79,8 @@ struct map_profile {
 
 struct map_node {
     struct map_profile profile;
-    uint32_t tenancy; /* how many nodes have had this number before; at most MAP_TENANCY_MAX */
+    uint32_t tenancy;      /* how many nodes have had this number before; at most MAP_TENANCY_MAX */
+    uint32_t capacity_mib; /* what its copies may take in all (space.h); 0 if unknown */
     enum map_state state;
     enum map_health health;
     enum map_splitting splitting;
@@ -97,6 +98,7 @@ struct map_replica {
 struct map_group {
     uint32_t count;
     struct map_replica replicas[MAP_REPLICAS_MAX]; /* Invariant: at most one for each node. */
+    uint32_t size_mib; /* about what one copy takes on a disk (space.h) */
     /* These are 0 for a founded group. Any other got its parent's slots from the border on. */
     uint32_t parent;
     uint32_t border;

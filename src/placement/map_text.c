@@ -1,6 +1,7 @@
 /* A map has one text, which the metadata group, the messages between nodes and DIR/node all use. */
 #include <inttypes.h>
 
+#include "placement/space.h"
 #include "placement/words.h"
 
 #define NO_WORD "-"
@@ -96,6 +97,22 @@ static void print_group(const struct map *map, uint32_t number, struct buf *out)
     buf_append_text(out, "\n");
 }
 
+static void print_space(const struct map *map, struct buf *out)
+{
+    if (!space_is_known(map)) {
+        return;
+    }
+    buf_append_text(out, "capacities");
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        words_print_number(map_node(map, n)->capacity_mib, out);
+    }
+    buf_append_text(out, "\nsizes");
+    for (uint32_t g = 1; g < map->group_count; g++) {
+        words_print_number(map->groups[g].size_mib, out);
+    }
+    buf_append_text(out, "\n");
+}
+
 static void print_split(const struct map_group *child, uint32_t number, struct buf *out)
 {
     if (child->parent != 0) {
@@ -126,6 +143,7 @@ void map_print(const struct map *map, struct buf *out)
     for (uint32_t g = 0; g < map->group_count; g++) {
         print_group(map, g, out);
     }
+    print_space(map, out);
     for (uint32_t g = map_founded_groups(map) + 1; g <= map->group_count; g++) {
         print_split(&map->groups[g], g, out);
     }
@@ -180,6 +198,22 @@ static void take_group(struct bytes *rest, const struct map *map, struct map_gro
     }
 }
 
+static void take_space(struct bytes *rest, struct map *map)
+{
+    struct bytes ahead = *rest;
+    if (!bytes_equal_text(words_take(&ahead), "capacities")) {
+        return;
+    }
+    *rest = ahead;
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        map_node(map, n)->capacity_mib = words_take_number(rest, 0, UINT32_MAX);
+    }
+    (void)words_take(rest);
+    for (uint32_t g = 1; g < map->group_count; g++) {
+        map->groups[g].size_mib = words_take_number(rest, 0, UINT32_MAX);
+    }
+}
+
 static void take_splits(struct bytes *rest, struct map *map)
 {
     while (bytes_equal_text(words_take(rest), "split")) {
@@ -224,6 +258,7 @@ struct map *map_parse(struct bytes text)
     for (uint32_t g = 0; g < map->group_count; g++) {
         take_group(&rest, map, &map->groups[g]);
     }
+    take_space(&rest, map);
     take_splits(&rest, map);
     struct buf printed;
     buf_init(&printed, MAP_TEXT_BYTES_MAX);

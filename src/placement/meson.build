@@ -10,6 +10,7 @@ placement_lib = static_library(
         'map_text.c',
         'moves.c',
         'planner.c',
+        'space.c',
         'splits.c',
         'words.c',
     ),

@@ -6,6 +6,7 @@
 #include "placement/domains.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
+#include "placement/space.h"
 
 static const struct {
     const char *name;
@@ -71,6 +72,9 @@ static const char *purpose_of(const struct domains *d, const struct move *m)
         if (r->wish != MAP_VOTER && domains_overlap(d, r->node, &all, r->node) >
                                         domains_overlap(d, m->node, &all, m->node)) {
             return "copies share a zone or host";
+        }
+        if (r->wish != MAP_VOTER && space_is_short(d->map, r->node)) {
+            return "another node is short of space";
         }
     }
     return "another node has more than its share";
@@ -166,6 +170,8 @@ void moves_describe(const struct map *map, struct buf *out)
         const char *trouble = trouble_of(node);
         if (node->state == MAP_DRAINING && map_count_replicas(map, n) == 0) {
             trouble = "is drained";
+        } else if (trouble == NULL && space_is_short(map, n)) {
+            trouble = "is short of space";
         }
         if (trouble != NULL) {
             buf_printf(out, "%snode %" PRIu32 " %s", gap, n, trouble);

@@ -254,7 +254,8 @@ void cluster_write_count(struct buf *reply, size_t count)
 
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node)
 {
-    resp_write_map(reply, resp, 13);
+    bool has_sizes = node->disk_total_bytes > 0;
+    resp_write_map(reply, resp, 16);
     write_number(reply, "node", node->node);
     resp_field_text(reply, "peer", node->peer);
     resp_field_text(reply, "client", node->client);
@@ -268,6 +269,9 @@ void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *
     resp_field_text(reply, "zone", node->zone);
     resp_field_text(reply, "host", node->host);
     write_number(reply, "weight", node->weight);
+    write_known(reply, resp, "bytes", has_sizes, node->bytes);
+    write_known(reply, resp, "disk_free_bytes", has_sizes, node->disk_free_bytes);
+    write_known(reply, resp, "disk_total_bytes", has_sizes, node->disk_total_bytes);
 }
 
 void cluster_write_group(struct buf *reply, int resp, const struct cluster_group *group)
@@ -281,7 +285,7 @@ void cluster_write_group(struct buf *reply, int resp, const struct cluster_group
         ensure(size > 0 && (size_t)size < sizeof slots);
     }
     bool is_here = group->is_here;
-    resp_write_map(reply, resp, 14);
+    resp_write_map(reply, resp, 15);
     write_number(reply, "group", group->group);
     resp_field_text(reply, "slots", slots);
     write_known(reply, resp, "leader", group->leader != CLUSTER_NODE_NONE, group->leader);
@@ -296,6 +300,7 @@ void cluster_write_group(struct buf *reply, int resp, const struct cluster_group
     write_number(reply, "reads_per_second", group->reads_per_second);
     write_number(reply, "writes_per_second", group->writes_per_second);
     write_number(reply, "bytes_per_second", group->bytes_per_second);
+    write_known(reply, resp, "bytes", group->is_counted, group->bytes);
 }
 
 void cluster_write_transaction(struct buf *reply, int resp, const struct cluster_transaction *t)

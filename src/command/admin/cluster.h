@@ -62,6 +62,9 @@ struct cluster_node {
     const char *zone;
     const char *host;
     uint32_t weight;
+    uint64_t bytes; /* of its copies before compression */
+    uint64_t disk_free_bytes;
+    uint64_t disk_total_bytes; /* If it is 0, all three are unknown. */
 };
 
 struct cluster_group {
@@ -74,6 +77,8 @@ struct cluster_group {
     uint64_t reads_per_second;         /* These three are those of the whole cluster. */
     uint64_t writes_per_second;
     uint64_t bytes_per_second;
+    uint64_t bytes; /* of one copy before compression; unknown unless is_counted */
+    bool is_counted;
     /* Unless this node has a replica, the fields after is_here are unknown and shown as null. */
     bool is_here;
     uint64_t term;

@@ -130,6 +130,7 @@ static void write_nodes(struct node *node, int resp, struct buf *reply)
         buf_init(&client, LIMIT_VALUE_BYTES);
         cluster_client_address(&node->cluster, n, &client);
         buf_append(&client, "", 1);
+        struct disk_use use = cluster_disk_use(&node->cluster, n);
         struct cluster_node row = {
             .node = n,
             .peer = mapped->profile.peer,
@@ -138,6 +139,9 @@ static void write_nodes(struct node *node, int resp, struct buf *reply)
             .zone = mapped->profile.zone,
             .host = mapped->profile.host,
             .weight = mapped->profile.weight,
+            .bytes = use.counted,
+            .disk_free_bytes = use.free,
+            .disk_total_bytes = use.total,
             .client = (const char *)client.data,
             .is_self = n == node->cluster.identity.number,
             .is_connected = cluster_reaches(&node->cluster, n),
@@ -169,6 +173,8 @@ static void write_groups(struct node *node, int resp, struct buf *reply)
             .reads_per_second = load.reads,
             .writes_per_second = load.writes,
             .bytes_per_second = load.bytes,
+            .bytes = cluster_group_bytes(&node->cluster, g),
+            .is_counted = cluster_group_is_counted(&node->cluster, g),
         };
         uint32_t voting[MAP_REPLICAS_MAX];
         row.voting.nodes = voting;

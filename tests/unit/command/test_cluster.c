@@ -254,17 +254,22 @@ TEST(nodes_golden)
         .zone = "z",
         .host = "h",
         .weight = 7,
+        .bytes = 1,
+        .disk_free_bytes = 2,
+        .disk_total_bytes = 3,
     };
     struct buf out;
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_count(&out, 1);
     cluster_write_node(&out, 2, &node);
     check_reply(&out,
-                "*1\r\n*26\r\n$4\r\nnode\r\n:1\r\n$4\r\npeer\r\n$3\r\nh:2\r\n"
+                "*1\r\n*32\r\n$4\r\nnode\r\n:1\r\n$4\r\npeer\r\n$3\r\nh:2\r\n"
                 "$6\r\nclient\r\n$0\r\n\r\n$4\r\nself\r\n:1\r\n$9\r\nconnected\r\n:0\r\n"
                 "$5\r\nleads\r\n:4\r\n$8\r\nreplicas\r\n:17\r\n$9\r\ndisk_full\r\n:1\r\n"
                 "$5\r\nstate\r\n$6\r\nmember\r\n$6\r\nhealth\r\n$2\r\nup\r\n"
-                "$4\r\nzone\r\n$1\r\nz\r\n$4\r\nhost\r\n$1\r\nh\r\n$6\r\nweight\r\n:7\r\n");
+                "$4\r\nzone\r\n$1\r\nz\r\n$4\r\nhost\r\n$1\r\nh\r\n$6\r\nweight\r\n:7\r\n"
+                "$5\r\nbytes\r\n:1\r\n$15\r\ndisk_free_bytes\r\n:2\r\n"
+                "$16\r\ndisk_total_bytes\r\n:3\r\n");
 }
 
 TEST(groups_golden)
@@ -286,18 +291,20 @@ TEST(groups_golden)
         .reads_per_second = 5,
         .writes_per_second = 6,
         .bytes_per_second = 700,
+        .bytes = 8,
+        .is_counted = true,
     };
     struct buf out;
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_group(&out, 3, &here);
     check_reply(&out,
-                "%14\r\n$5\r\ngroup\r\n:16\r\n$5\r\nslots\r\n$11\r\n15360-16383\r\n"
+                "%15\r\n$5\r\ngroup\r\n:16\r\n$5\r\nslots\r\n$11\r\n15360-16383\r\n"
                 "$6\r\nleader\r\n:3\r\n$4\r\nterm\r\n:4\r\n$8\r\nreplicas\r\n*2\r\n:1\r\n:3\r\n"
                 "$7\r\napplied\r\n:9\r\n$6\r\ncommit\r\n:10\r\n"
                 "$6\r\nvoters\r\n:3\r\n$8\r\nlearners\r\n:1\r\n$4\r\nhere\r\n#t\r\n"
                 "$6\r\nvoting\r\n*1\r\n:1\r\n"
                 "$16\r\nreads_per_second\r\n:5\r\n$17\r\nwrites_per_second\r\n:6\r\n"
-                "$16\r\nbytes_per_second\r\n:700\r\n");
+                "$16\r\nbytes_per_second\r\n:700\r\n$5\r\nbytes\r\n:8\r\n");
 
     /* The metadata group has no slots; of a group that is elsewhere little is known. */
     const struct cluster_group elsewhere = {.term = 7,
@@ -308,12 +315,12 @@ TEST(groups_golden)
     cluster_write_group(&out, 3, &elsewhere);
     check_reply(
         &out,
-        "%14\r\n$5\r\ngroup\r\n:0\r\n$5\r\nslots\r\n$0\r\n\r\n$6\r\nleader\r\n_\r\n"
+        "%15\r\n$5\r\ngroup\r\n:0\r\n$5\r\nslots\r\n$0\r\n\r\n$6\r\nleader\r\n_\r\n"
         "$4\r\nterm\r\n_\r\n$8\r\nreplicas\r\n*0\r\n$7\r\napplied\r\n_\r\n"
         "$6\r\ncommit\r\n_\r\n$6\r\nvoters\r\n_\r\n$8\r\nlearners\r\n_\r\n$4\r\nhere\r\n#f\r\n"
         "$6\r\nvoting\r\n*0\r\n"
         "$16\r\nreads_per_second\r\n:0\r\n$17\r\nwrites_per_second\r\n:0\r\n"
-        "$16\r\nbytes_per_second\r\n:0\r\n");
+        "$16\r\nbytes_per_second\r\n:0\r\n$5\r\nbytes\r\n_\r\n");
 }
 
 TEST(transactions_golden)

@@ -35,20 +35,32 @@ TEST(golden_and_back)
     map->cluster[0] = 0xf0;
     map->cluster[15] = 0xa1;
     CHECK(map_profile_parse(bytes_of_text(PROFILE), &map_node(map, 1)->profile));
-    *map_node(map, 2) = (struct map_node){profile_of(2), 0, MAP_DRAINING, MAP_DOWN, false, true};
-    *map_node(map, 3) = (struct map_node){profile_of(3), 254, MAP_REMOVING, MAP_OUT, true, false};
+    *map_node(map, 2) = (struct map_node){
+        .profile = profile_of(2),
+        .state = MAP_DRAINING,
+        .health = MAP_DOWN,
+        .is_full = true,
+    };
+    *map_node(map, 3) = (struct map_node){
+        .profile = profile_of(3),
+        .tenancy = 254,
+        .state = MAP_REMOVING,
+        .health = MAP_OUT,
+        .is_forced = true,
+    };
     map_node(map, 4)->state = MAP_GONE;
     for (uint32_t n = 2; n <= 4; n++) {
         map_set_word(map_node(map, n)->profile.client, "");
     }
     map->groups[0] = (struct map_group){
-        3,
-        {{1, 0, MAP_VOTER, MAP_VOTER},
-         {2, 0, MAP_LEARNER, MAP_VOTER},
-         {3, 0, MAP_NONE, MAP_LEARNER}},
+        .count = 3,
+        .replicas = {{1, 0, MAP_VOTER, MAP_VOTER},
+                     {2, 0, MAP_LEARNER, MAP_VOTER},
+                     {3, 0, MAP_NONE, MAP_LEARNER}},
     };
     map->groups[1] =
-        (struct map_group){2, {{2, 0, MAP_VOTER, MAP_VOTER}, {1, 9, MAP_VOTER, MAP_NONE}}};
+        (struct map_group){.count = 2,
+                           .replicas = {{2, 0, MAP_VOTER, MAP_VOTER}, {1, 9, MAP_VOTER, MAP_NONE}}};
     check_printed(map, bytes_of_text(golden));
     map_destroy(map);
     map = map_parse(bytes_of_text(golden));
@@ -79,7 +91,7 @@ TEST(texts_that_no_node_writes)
         {" 254 ", " 255 "},
         {"draining", "closing"}, /* It has replicas. */
         {"draining", "resting"},
-        {"out 1", "out 4"},
+        {"out 1", "out 16"},
         {" 7 a:1", " 0 a:1"},
         {" 7 a:1", " 1001 a:1"},
         {" z h", "  h"},
@@ -128,12 +140,13 @@ TEST(the_largest_map_fits)
     memset(word, 'w', sizeof word - 1);
     map->epoch = UINT32_MAX - 1;
     for (struct map_node *n = map->nodes; n < map->nodes + LIMIT_NODES; n++) {
-        *n = (struct map_node){{.weight = LIMIT_WEIGHT},
-                               MAP_TENANCY_MAX,
-                               MAP_REMOVING,
-                               MAP_DOWN,
-                               0,
-                               0};
+        *n = (struct map_node){
+            .profile.weight = LIMIT_WEIGHT,
+            .tenancy = MAP_TENANCY_MAX,
+            .capacity_mib = UINT32_MAX,
+            .state = MAP_REMOVING,
+            .health = MAP_DOWN,
+        };
         map_set_word(n->profile.peer, word);
         map_set_word(n->profile.client, word);
         map_set_word(n->profile.zone, word);
