@@ -116,7 +116,8 @@ uint64_t bands_bytes_of(struct bytes key, const struct object *object)
 {
     uint64_t page_bytes = object->type == OBJECT_TYPE_STRING ? STRING_PAGE_BYTES : LIMIT_PAGE_BYTES;
     bool is_sized = object_has_pages(object) && object->item_bytes > 0;
-    return ROW_KEY_PREFIX_BYTES + key.size + object_size(object) +
+    uint64_t index_bytes = object->expires_ms != 0 ? ROW_KEY_EXPIRY_PREFIX_BYTES + key.size : 0;
+    return ROW_KEY_PREFIX_BYTES + key.size + object_size(object) + index_bytes +
            (is_sized ? object->item_bytes : object->extent.count * page_bytes);
 }
 
