@@ -57,8 +57,14 @@ TEST(a_number_is_used_again_with_higher_start_numbers)
         CHECK_EQ(join(map), 0);
         uint32_t closed = map_start_closed(map, 100);
         CHECK_EQ(closed, map_start_ceiling(map_node(map, 100)));
-        *map_node(map, 100) =
-            (struct map_node){profile_of(7777), tenancy - 1, MAP_GONE, MAP_OUT, 1, 1};
+        *map_node(map, 100) = (struct map_node){
+            .profile = profile_of(7777),
+            .tenancy = tenancy - 1,
+            .state = MAP_GONE,
+            .health = MAP_OUT,
+            .is_forced = true,
+            .is_full = true,
+        };
         CHECK_EQ(join(map), 100);
         const struct map_node *node = map_node(map, 100);
         CHECK(node->state == MAP_MEMBER && node->health == MAP_UP && !node->is_forced);
