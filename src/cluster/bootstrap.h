@@ -131,6 +131,8 @@ void bootstrap_identity(struct identity *out_identity,
                         const struct bootstrap_flags *flags,
                         const uint8_t node_id[IDENTITY_ID_BYTES],
                         const uint8_t cluster_id[IDENTITY_ID_BYTES]);
+/* Returns false if the number of groups shows that the founders were given --groups. */
+bool bootstrap_has_default_groups(const struct identity *identity);
 
 /* Returns INVALID if the flags differ from the directory's first start; the error names both. */
 MUST_CHECK enum status bootstrap_check_flags(const struct identity *identity,

@@ -79,6 +79,20 @@ enum status bootstrap_parse_list(const char *initial_members,
     return STATUS_OK;
 }
 
+static uint32_t default_groups(uint32_t founders)
+{
+    return founders <= BOOTSTRAP_NODES_OF_ONE_GROUP ? 1 : BOOTSTRAP_GROUPS;
+}
+
+/* A node that has joined does not know how many founders there were. */
+bool bootstrap_has_default_groups(const struct identity *identity)
+{
+    if (identity->has_joined) {
+        return identity->groups == 1 || identity->groups == BOOTSTRAP_GROUPS;
+    }
+    return identity->groups == default_groups(identity_initial_member_count(identity));
+}
+
 void bootstrap_identity(struct identity *out_identity,
                         const struct bootstrap_flags *flags,
                         const uint8_t node_id[IDENTITY_ID_BYTES],
@@ -95,7 +109,7 @@ void bootstrap_identity(struct identity *out_identity,
     memcpy(out_identity->initial_members, initial_members, size);
     uint32_t count = identity_initial_member_count(out_identity);
     if (flags->groups == 0) {
-        out_identity->groups = count <= BOOTSTRAP_NODES_OF_ONE_GROUP ? 1 : BOOTSTRAP_GROUPS;
+        out_identity->groups = default_groups(count);
     }
     out_identity->is_formed = count == 1;
     ensure(flags->number >= 1);

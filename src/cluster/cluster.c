@@ -15,6 +15,7 @@ static void status_due(struct env_timer *timer)
     cluster_load_tick(c);
     cluster_sizes_tick(c);
     cluster_stalls_tick(c);
+    cluster_growth_tick(c);
 }
 
 static void members_due(struct env_timer *timer)
@@ -156,6 +157,7 @@ void cluster_open(struct cluster *c)
     for (uint32_t g = 0; g < c->group_count; g++) {
         c->seats[g].row_epoch = c->map->epoch;
     }
+    cluster_growth_create(c);
     cluster_load_create(c);
     cluster_sizes_create(c);
     c->stalls = stalls_create(c->slots->group_max + 1);
@@ -194,6 +196,7 @@ void cluster_deinit(struct cluster *c)
     map_destroy(c->keeper.draft);
     mem_free(c->keeper.applicants);
     mem_free(c->seats);
+    mem_free(c->growth);
     mem_free(c->neighbours.groups);
     cluster_load_destroy(c);
     cluster_sizes_destroy(c);

@@ -108,6 +108,8 @@ enum map_message {
     MAP_MESSAGE_READY = 14, /* for the split that was planned in this epoch */
     MAP_MESSAGE_BORN = 15,  /* That split has taken place. */
     MAP_MESSAGE_SIZES = 16,
+    MAP_MESSAGE_TRAFFIC = 17,
+    MAP_MESSAGE_VERDICT = 18, /* on splits, in words */
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void cluster_map_message_start(struct buf *out, enum map_message type);
@@ -142,6 +144,17 @@ bool cluster_is_dismissed(const struct map *map, uint32_t number);
 /* The leader of the metadata group calls this periodically. Returns a draft to propose, or NULL. */
 struct map *cluster_spread(struct cluster *c);
 MUST_CHECK enum status cluster_spread_receive(struct cluster *c, struct bytes body);
+
+/* growth.c */
+void cluster_growth_create(struct cluster *c);
+/* Call this every NODE_MESSAGE_EVERY_MS. */
+void cluster_growth_tick(struct cluster *c);
+/* The leader of the metadata group calls the first like cluster_spread; others the second.
+ */
+struct map *cluster_growth_lead(struct cluster *c);
+void cluster_growth_follow(struct cluster *c);
+MUST_CHECK enum status cluster_growth_receive_traffic(struct cluster *c, struct bytes body);
+MUST_CHECK enum status cluster_growth_receive_verdict(struct cluster *c, struct bytes body);
 
 /* join.c */
 /* Logs why the node cannot join yet, or halts if it never can. */

@@ -62,6 +62,21 @@ static void report_nodes(struct cluster *c)
     k->applicants = NULL;
 }
 
+/* The map keeps what forbids splits, so that it holds while this node is away (SPLIT-29). */
+static void report_options(struct cluster *c)
+{
+    if (c->level < LEVEL_SPLITS) {
+        return;
+    }
+    if (map_node(c->map, c->identity.number)->splitting != c->options.splitting) {
+        map_node(draft(c), c->identity.number)->splitting = c->options.splitting;
+    }
+    if (!c->map->has_chosen_groups &&
+        (c->options.groups != 0 || !bootstrap_has_default_groups(&c->identity))) {
+        draft(c)->has_chosen_groups = true;
+    }
+}
+
 static void add_applicant(struct keeper *k, const struct map_profile *profile)
 {
     uint32_t at = 0;
@@ -367,15 +382,18 @@ static void run(struct cluster *c)
     ensure(k->draft == NULL);
     if (k->has_ticked || cluster_is_small(c)) {
         report_nodes(c);
+        report_options(c);
         report_roles(c);
     }
     if (leads) {
         report_health(c);
         report_sizes(c);
         replan(c);
+        k->draft = k->draft != NULL ? k->draft : cluster_growth_lead(c);
         k->draft = k->draft != NULL ? k->draft : cluster_spread(c);
     } else {
         c->spread = (struct spread){0};
+        cluster_growth_follow(c);
     }
     if (k->draft != NULL) {
         submit(c);

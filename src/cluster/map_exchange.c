@@ -340,6 +340,10 @@ enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes m
         return cluster_keeper_receive_applicant(c, body);
     case MAP_MESSAGE_STALLS:
         return stalls_receive(c->stalls, from, body);
+    case MAP_MESSAGE_TRAFFIC:
+        return cluster_growth_receive_traffic(c, body);
+    case MAP_MESSAGE_VERDICT:
+        return cluster_growth_receive_verdict(c, body);
     default:
         return STATUS_MALFORMED;
     }

@@ -120,7 +120,7 @@ static bool is_round_over(struct cluster *c)
 struct map *cluster_spread(struct cluster *c)
 {
     uint64_t loads[LIMIT_GROUPS + 1];
-    if (c->group_count == 2 || map_planned(c->map) != NULL || !is_round_over(c)) {
+    if (c->group_count == 2 || moves_await_splits(c->map) || !is_round_over(c)) {
         return NULL;
     }
     const uint64_t *if_busy = gather_loads(c, loads) ? loads : NULL;

@@ -273,6 +273,9 @@ static enum status check_server(struct options *o, struct error *error)
                          STATUS_INVALID,
                          "--reset-default-user needs a password; give --requirepass-file FILE");
     }
+    if (o->split != NULL && strcmp(o->split, "on") != 0 && strcmp(o->split, "off") != 0) {
+        return error_set(error, STATUS_INVALID, "--split %s: there are on and off", o->split);
+    }
     enum status s = options_settle_ports(o, error);
     if (s == STATUS_OK) {
         s = check_store(o, error);

@@ -39,8 +39,16 @@ const struct option options_server_table[] = {
              "nodes the same"},
     {"--groups", "G", OPTION_NUMBER, offsetof(struct options, groups),
      .min = 1, .max = LIMIT_GROUPS,
-     .help = "groups that share the keys; set when the cluster is founded, the same on each\n"
-             "node. Default: 1, or 16 with more than five founders"},
+     .help = "groups that share the keys when the cluster is founded, the same on each founder.\n"
+             "They do not split by themselves. Default: 1, or 16 with more than five founders,\n"
+             "and more as the cluster grows"},
+    {"--split", "WHEN", OPTION_TEXT, offsetof(struct options, split),
+     .help = "off on any node: no group of the cluster splits by itself. on: they do so even\n"
+             "if it was founded with --groups. Default: they do unless it was."},
+    {"--split-after", "TIME", OPTION_DURATION, offsetof(struct options, split_after_ms),
+     .min = 100, .max = 720u * 3600000u, .fallback = "20s",
+     .help = "how long after the last join groups split, from six nodes on. Space and load\n"
+             "split them after 30 times as long. Give all nodes the same"},
     {"--request-timeout", "MS", OPTION_MILLISECONDS, offsetof(struct options, request_timeout_ms),
      .min = 100, .max = 3600000, .fallback = "5000",
      .help = "how long a command may wait for a leader before an error answers it"},

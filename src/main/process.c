@@ -55,3 +55,13 @@ void process_describe(struct node_process *out)
     long pages = sysconf(_SC_PHYS_PAGES);
     out->machine_bytes = pages > 0 ? (uint64_t)pages * page_bytes() : 0;
 }
+
+uint64_t process_loop_cpu_us(struct env *env)
+{
+    (void)env;
+    struct rusage usage;
+    if (getrusage(RUSAGE_THREAD, &usage) != 0) {
+        return 0;
+    }
+    return micros(&usage.ru_utime) + micros(&usage.ru_stime);
+}

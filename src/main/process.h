@@ -6,5 +6,7 @@
 
 /* Fields that the system does not report stay 0 or empty. */
 void process_describe(struct node_process *out);
+/* This implements node_options.loop_cpu_us. */
+uint64_t process_loop_cpu_us(struct env *env);
 
 #endif

@@ -14,6 +14,7 @@
 #include "placement/map_edit.h"
 #include "placement/moves.h"
 #include "placement/planner.h"
+#include "placement/splits.h"
 #include "protocol/resp_writer.h"
 
 #define RESP3 3
@@ -206,6 +207,15 @@ static void note_absent(const struct map *map)
     }
 }
 
+/* Whether groups do split also depends on the clients' work, which only the cluster knows. */
+static void note_splits(const struct map *map)
+{
+    static const struct traffic idle;
+    if (splits_choose(map, &(struct split_facts){.traffic = &idle}).is_series) {
+        (void)fprintf(stderr, "dougong: groups may split for so many nodes, and then more moves\n");
+    }
+}
+
 /* Moves that are under way count as done. Afterwards the map is as the change would leave it. */
 static enum status forecast(struct ring *r)
 {
@@ -219,6 +229,7 @@ static enum status forecast(struct ring *r)
     (void)planner_run(r->map);
     struct map *end = map_copy(r->map);
     moves_foresee(end);
+    note_splits(end);
     (void)moves_each(r->map, write_move, &(struct forecast){.ring = r, .end = end});
     map_destroy(r->map);
     r->map = end;

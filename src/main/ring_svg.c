@@ -13,8 +13,10 @@
 #define LEGEND_X 660u
 #define LEGEND_WIDTH 460u
 #define LINE_HEIGHT 22u
-/* Sectors that are narrower than those of so many groups have no room for numbers. */
-#define LABELLED_GROUPS_MAX 64u
+/* A sector of fewer slots has no room for numbers. */
+#define LABELLED_SLOTS_MIN 256u
+/* This part of the mean sector stays white, or of the sector itself if that is narrower. */
+#define GAP 0.03
 /* Steps by the golden angle keep any number of hues apart. */
 #define HUE_STEP 137.508
 
@@ -88,17 +90,20 @@ static void draw_band(const struct sector *s, uint32_t band, uint32_t node, stru
 
 static void draw_group(const struct ring_view *view,
                        uint32_t group,
+                       struct slot_range range,
                        double band_width,
                        struct buf *out)
 {
     const struct map_group *row = &view->map->groups[group];
     uint32_t groups = view->map->group_count - 1;
+    uint32_t slots = (uint32_t)(range.end - range.first);
+    double gap = groups > 1 ? GAP * fmin(slots, (double)SLOT_COUNT / groups) : 0;
     struct sector s = {
         .group = group,
-        .begin = (group - 1.0) / groups,
-        .end = (group - (groups > 1 ? 0.03 : 0)) / groups,
+        .begin = (double)range.first / SLOT_COUNT,
+        .end = (range.end - gap) / SLOT_COUNT,
         .band_width = band_width,
-        .is_labelled = groups <= LABELLED_GROUPS_MAX,
+        .is_labelled = slots >= LABELLED_SLOTS_MIN,
     };
     uint32_t band = 0;
     if (view->leaders[group] != 0) {
@@ -135,6 +140,8 @@ static void draw_legend(const struct ring_view *view, uint32_t node, uint32_t y,
 void ring_draw(const struct ring_view *view, struct buf *out)
 {
     const struct map *map = view->map;
+    struct slot_table slots;
+    map_slots(map, &slots);
     uint32_t bands = 3;
     for (uint32_t g = 1; g < map->group_count; g++) {
         bands = map->groups[g].count > bands ? map->groups[g].count : bands;
@@ -150,7 +157,7 @@ void ring_draw(const struct ring_view *view, struct buf *out)
                CENTRE,
                CENTRE);
     for (uint32_t g = 1; g < map->group_count; g++) {
-        draw_group(view, g, BANDS_WIDTH / bands, out);
+        draw_group(view, g, slots.ranges[g], BANDS_WIDTH / bands, out);
     }
     uint32_t y = LINE_HEIGHT;
     for (uint32_t n = 1; n <= map->node_count; n++) {

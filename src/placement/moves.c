@@ -126,6 +126,11 @@ static void count_action(void *ctx, const struct move *m)
     counts[m->action]++;
 }
 
+bool moves_await_splits(const struct map *map)
+{
+    return map_planned(map) != NULL || map->series != MAP_CAUSE_NONE;
+}
+
 bool moves_are_done(const struct map *map)
 {
     uint32_t counts[MOVE_ACTION_COUNT] = {0};
@@ -134,11 +139,15 @@ bool moves_are_done(const struct map *map)
         enum map_state state = map_node(map, n)->state;
         is_done = state != MAP_REMOVING && state != MAP_CLOSING;
     }
-    return is_done;
+    return is_done && !moves_await_splits(map);
 }
 
 void moves_foresee(struct map *map)
 {
+    map->series = MAP_CAUSE_NONE;
+    if (map_planned(map) != NULL) {
+        map_end_split(map, true);
+    }
     do {
         for (struct map_group *g = map->groups; g < map->groups + map->group_count; g++) {
             for (uint32_t i = g->count; i-- > 0;) {

@@ -27,6 +27,8 @@ const char *move_action_name(enum move_action action);
 uint32_t moves_each(const struct map *map, void (*fn)(void *ctx, const struct move *m), void *ctx);
 /* Returns true if no replica is changing and no node is being removed. Stuck ones do not count. */
 bool moves_are_done(const struct map *map);
+/* Returns true while a split or a series of them is under way, after which more may move. */
+bool moves_await_splits(const struct map *map);
 /* Returns true if the node's replica of this data group is new, and can be filled. */
 bool moves_is_arriving(const struct map *map, uint32_t group, uint32_t number);
 /* Returns true if the group would lose its majority with one more node. */

@@ -129,18 +129,34 @@ static void set_wishes(struct planner *p, uint32_t number)
     }
 }
 
+/* A standby that is still being filled would hold up the splits, and lose most of its copy then. */
+static void give_up_standbys(struct map_group *group)
+{
+    for (struct map_replica *r = group->replicas; r < group->replicas + group->count; r++) {
+        if (r->role == MAP_NONE && r->wish == MAP_LEARNER) {
+            r->wish = MAP_NONE;
+        }
+    }
+}
+
 static bool plan(struct map *map, const uint64_t *loads)
 {
     struct planner p = {.map = map};
     bool has_changed = false;
+    /* Moves between the splits of a series would copy data twice. Repairs never wait (SPLIT-31). */
+    bool is_held = map->series != MAP_CAUSE_NONE && map_troubled_node(map) == 0;
     holders_plan(&p.holders, map, loads);
     for (uint32_t g = 0; g < map->group_count; g++) {
         if (map_planned(map) != NULL && map_planned(map)->parent == g) {
             continue; /* The child's replicas stand beside these (SPLIT-1). */
         }
         struct map_group before = map->groups[g];
-        add_replicas(&p, g);
-        set_wishes(&p, g);
+        if (is_held && g != 0) {
+            give_up_standbys(&map->groups[g]);
+        } else {
+            add_replicas(&p, g);
+            set_wishes(&p, g);
+        }
         has_changed = has_changed || !map_is_same_group(&before, &map->groups[g]);
     }
     holders_deinit(&p.holders);

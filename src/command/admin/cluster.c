@@ -228,7 +228,7 @@ static void write_nodes(struct buf *reply, const char *name, const struct cluste
 
 void cluster_write_status(struct buf *reply, int resp, const struct cluster_status *status)
 {
-    resp_write_map(reply, resp, 16);
+    resp_write_map(reply, resp, 17);
     resp_field_text(reply, "cluster_id", status->cluster_id);
     write_number(reply, "node", status->node);
     write_number(reply, "nodes", status->node_count);
@@ -245,6 +245,7 @@ void cluster_write_status(struct buf *reply, int resp, const struct cluster_stat
     write_number(reply, "map_epoch", status->map_epoch);
     write_number(reply, "moves", status->moves);
     resp_field_text(reply, "healing", status->healing);
+    resp_field_text(reply, "splits", status->splits);
 }
 
 void cluster_write_count(struct buf *reply, size_t count)

@@ -235,6 +235,9 @@ static bool start(struct session_request *r, const struct txn_command *c)
     }
     r->command = c->command;
     take_note(r, c->args, own_count);
+    if (c->command->policy != COMMAND_LOCAL && server_sample_is_due(session->server)) {
+        server_sample(session->server, &(struct txn_request){.commands = c, .command_count = 1});
+    }
     if (tracker_has(session->client.tracker, TRACKING_ON)) {
         session_tracking_read(r, c, 1);
     }

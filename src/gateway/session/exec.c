@@ -396,6 +396,9 @@ static void submit(struct session_exec *e)
     e->portion = mem_alloc(e->portion_max * sizeof *e->portion);
     e->request.next_portion = e->portion_max < e->keyed ? next_portion : NULL;
     (void)next_portion(&e->request);
+    if (server_sample_is_due(e->owner->session->server)) {
+        server_sample(e->owner->session->server, &e->request);
+    }
     txn_submit(manager_of(e->owner), &e->request);
     mem_free(watches);
     if (e->request.next_portion == NULL) {

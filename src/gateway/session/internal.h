@@ -185,4 +185,13 @@ void session_monitor_feed(struct session *from, const struct txn_command *c);
 /* clients.c */
 void server_clients_init(struct server *s);
 
+/* sample.c */
+/* Call this for each request that goes to the groups, and server_sample if it returns true. */
+static inline bool server_sample_is_due(struct server *s)
+{
+    return s->traffic_countdown-- == 0;
+}
+/* Looks only at the request's commands and watches. */
+void server_sample(struct server *server, const struct txn_request *r);
+
 #endif

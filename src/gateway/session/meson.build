@@ -15,6 +15,7 @@ session_lib = static_library(
         'prepare.c',
         'pubsub.c',
         'reply.c',
+        'sample.c',
         'server.c',
         'session.c',
         'trace.c',

@@ -31,6 +31,7 @@ void server_init(struct server *s,
     omap_init(&s->claimants);
     list_init(&s->free_requests);
     hot_keys_init(&s->hot_keys, 0, env_now_us(env) / 1000);
+    prng_init(&s->traffic_prng, 0);
     list_init(&s->monitors);
     buf_init(&s->monitor_line, MONITOR_CALL_BYTES_MAX + KIB); /* with the time */
     server_acl_init(s);

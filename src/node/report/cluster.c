@@ -107,7 +107,13 @@ static void write_status(struct node *node, int resp, struct buf *reply)
     buf_init(&healing, MIB);
     describe(node, &healing);
     status.healing = (const char *)healing.data;
+    struct buf splits;
+    buf_init(&splits, KIB);
+    cluster_growth_describe(&node->cluster, &splits);
+    buf_append(&splits, "", 1);
+    status.splits = (const char *)splits.data;
     cluster_write_status(reply, resp, &status);
+    buf_deinit(&splits);
     buf_deinit(&healing);
 }
 

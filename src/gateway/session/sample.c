@@ -1,0 +1,44 @@
+/* This file samples which bands the requests of clients use together, for planning splits. */
+#include "gateway/session/internal.h"
+
+/* So many keys say enough about a request, however large it is. */
+#define SAMPLE_KEYS_MAX 32u
+
+struct sample {
+    uint32_t keys;
+    uint32_t lowest;
+    uint32_t highest;
+};
+
+static void add_key(struct sample *s, struct bytes key)
+{
+    uint32_t band = slot_of_key(key) / BAND_SLOTS;
+    s->lowest = band < s->lowest ? band : s->lowest;
+    s->highest = band > s->highest ? band : s->highest;
+    s->keys++;
+}
+
+static void add_command(struct sample *s, const struct txn_command *c)
+{
+    size_t own_count = command_own_arg_count(c->command, c->arg_count);
+    size_t count = command_key_count(c->command, c->args, own_count);
+    for (size_t i = 0; i < count && s->keys < SAMPLE_KEYS_MAX; i++) {
+        add_key(s, c->args[command_key_at(c->command, c->args, own_count, i)]);
+    }
+}
+
+void server_sample(struct server *server, const struct txn_request *r)
+{
+    struct sample s = {.lowest = BAND_COUNT};
+    /* A fixed distance could meet the same command of a client's loop every time. */
+    server->traffic_countdown = prng_below(&server->traffic_prng, 2 * TRAFFIC_STRIDE - 1);
+    for (size_t i = 0; i < r->watch_count && i < SAMPLE_KEYS_MAX / 2; i++) {
+        add_key(&s, r->watches[i].key);
+    }
+    for (size_t i = 0; i < r->command_count && i < SAMPLE_KEYS_MAX; i++) {
+        add_command(&s, &r->commands[i]);
+    }
+    if (s.keys > 0) {
+        traffic_add(&server->traffic, s.lowest, s.highest, 1);
+    }
+}
