@@ -659,6 +659,19 @@ void participant_destroy(struct participant *p)
     mem_free(p);
 }
 
+void participant_inherit(struct participant *child, const struct participant *parent)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    ensure(child->rows.count == 0 && parent->prepared.count == 0);
+    while (omap_next(&parent->rows, &at, &item)) {
+        struct txn_id id = row_id(item.key);
+        if (id.start_number == 0) {
+            row_put(child, &id, blob_ref(item.value));
+        }
+    }
+}
+
 uint64_t participant_rows(const struct participant *p)
 {
     return p->rows.count;
