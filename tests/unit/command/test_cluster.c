@@ -32,13 +32,13 @@
     "+    Move the node's replicas and leaderships away. FORCE accepts two copies.\r\n"            \
     "+REMOVE <node> [FORCE]\r\n"                                                                   \
     "+    Drain the node, and then take it out of the cluster for good.\r\n"                       \
-    "+SPLIT [<group>]\r\n"
-"+    Plan to give half of the group, or of the largest one, to a new group.\r\n"
-    "+HELP\r\n"
+    "+SPLIT [<group>]\r\n"                                                                         \
+    "+    Plan to give half of the group, or of the largest one, to a new group.\r\n"              \
+    "+HELP\r\n"                                                                                    \
     "+    Prints this help.\r\n"
 
-    /* What the node was asked. */
-    struct asked {
+/* What the node was asked. */
+struct asked {
     unsigned count;
     enum command_cluster what;
     char key[16];
