@@ -142,6 +142,7 @@ bench: setup-bench build
 	@bench/run users
 	@bench/run tls
 	@bench/run nodes
+	@bench/run growth
 	@bench/run idle
 	@bench/run ring
 

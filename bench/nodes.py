@@ -105,9 +105,10 @@ def paced(
 
 def add_node(system: Dougong) -> None:
     port, seed = free_port(), system.values("NODES", ["peer"])[0][0]
-    argv = [BINARY, "server", "--data", str(system.folder / "joined"), "--join", seed]
+    name = f"joined-{len(system.servers) + 1}"
+    argv = [BINARY, "server", "--data", str(system.folder / name), "--join", seed]
     argv += ["--listen", f"127.0.0.1:{port}", "--peer", f"127.0.0.1:{free_port()}"]
-    system.servers.append(Server("joined", port, [*argv, *system.more]))
+    system.servers.append(Server(name, port, [*argv, *system.more]))
 
 
 def count_info(system: Dougong, *names: str) -> int:
@@ -201,11 +202,15 @@ def reads(options: argparse.Namespace) -> Report:
     return lines, missed
 
 
-def measure(options: argparse.Namespace) -> list[str]:
-    reports = [part(options) for part in (join, backlog, reads) if options.only in part.__name__]
+def summary(reports: list[Report]) -> list[str]:
     lines = [line for shown, _ in reports for line in shown]
     missed = [line for _, more in reports for line in more]
     return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
+
+
+def measure(options: argparse.Namespace) -> list[str]:
+    parts = (join, backlog, reads)
+    return summary([part(options) for part in parts if options.only in part.__name__])
 
 
 if __name__ == "__main__":

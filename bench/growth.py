@@ -1,0 +1,174 @@
+#!/usr/bin/env python3
+"""How long a split pauses its slots, and what a cluster gains as it grows from 3 nodes to 12.
+
+    bench/run growth [--seconds 4] [--repeats 3] [--only pause | scale]
+
+The last lines name what is missed. The plot is saved as build/bench-results/growth.svg.
+"""
+
+import argparse
+import binascii
+import itertools
+import socket
+import statistics
+import subprocess
+import threading
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from typing import Callable
+
+from large_objects import Report
+from lib import BINARY, KEYS, RESULTS, RUN_SECONDS_MAX, Cell, Dougong, calibrate, run_bench
+from nodes import FILL, add_node, cluster, fill, per_busiest_second, summary
+from nodes import wait_healthy, wait_idle
+
+SLOTS = 16384
+SIZES_MB = (100, 1000)
+LOWER_MS_MAX = 100
+UPPER_MS_MAX = 1000
+NODE_COUNTS = (3, 5, 6, 9, 12)
+CLIENTS_PER_NODE = 30
+TIMES_MIN = 1.8  # for nine nodes
+GROWTH_SECONDS_MAX = 180
+QUICK = ("--split-after", "5s", "--spread-after", "2s")
+COLOURS = {"set": "#c0392b", "get": "#2471a3"}
+
+# ---- the pause of a split ------------------------------------------------------------------------
+
+
+def key_in(slot: int) -> bytes:
+    keys = (b"probe:%d" % number for number in itertools.count())
+    return next(key for key in keys if binascii.crc_hqx(key, 0) % SLOTS == slot)
+
+
+def longest_write_ms(port: int, key: bytes, end: threading.Event) -> float:
+    longest = 0.0
+    with socket.create_connection(("127.0.0.1", port), RUN_SECONDS_MAX) as conn:
+        while not end.wait(0.001):
+            began = time.monotonic()
+            conn.sendall(b"SET %s 1\r\n" % key)
+            if (reply := conn.recv(1024)) != b"+OK\r\n":
+                raise RuntimeError(f"SET got {reply!r}")
+            longest = max(longest, time.monotonic() - began)
+    return 1000 * longest
+
+
+def pauses_ms(system: Dougong, event: Callable[[], object]) -> list[float]:
+    """Returns the slowest SET through any node around the event, in the first slot and the last."""
+    end, keys = threading.Event(), [key_in(0), key_in(SLOTS - 1)]
+    with ThreadPoolExecutor(len(keys) * len(system.servers)) as pool:
+        sides = [
+            [pool.submit(longest_write_ms, server.port, key, end) for server in system.servers]
+            for key in keys
+        ]
+        try:
+            time.sleep(1)
+            event()
+            time.sleep(1)
+        finally:
+            end.set()
+    return [max(probe.result() for probe in side) for side in sides]
+
+
+def pause(_: argparse.Namespace) -> Report:
+    lines = ["", "| slowest SET, ms | without a split | lower slots | upper slots |"]
+    lines.append("|---|---:|---:|---:|")
+    missed = []
+    for size in SIZES_MB:
+        with cluster(3) as system:
+            fill(system, size * 10**6)
+            wait_idle(system)
+            words = [BINARY, "split", "--connect", f"127.0.0.1:{system.servers[0].port}"]
+            usual = max(pauses_ms(system, lambda: None))
+            lower, upper = pauses_ms(system, lambda: subprocess.check_output(words))
+        lines.append(f"| {size:,} MB | {usual:.0f} | {lower:.0f} | {upper:.0f} |")
+        if lower >= LOWER_MS_MAX or upper >= UPPER_MS_MAX:
+            missed.append(f"- a split of {size} MB: {lower:.0f} ms and {upper:.0f} ms")
+    return [*lines, f"| required | | < {LOWER_MS_MAX} | < {UPPER_MS_MAX:,} |"], missed
+
+
+# ---- more nodes ----------------------------------------------------------------------------------
+
+
+def grow(system: Dougong, nodes: int) -> int:
+    """Waits until groups are split, moved and led evenly. Returns their number."""
+    while len(system.servers) < nodes:
+        add_node(system)
+    wait_healthy(system, nodes, GROWTH_SECONDS_MAX)
+    for _ in range(GROWTH_SECONDS_MAX):
+        system.wait_ready()  # A disk is judged by its last writes, and a slow one leads nothing.
+        (splits,), (healthy,) = system.values("STATUS", ["splits", "healthy"])
+        leaders = system.values("GROUPS", ["leader"])[0][1:]
+        is_even = max(Counter(leaders).values()) < len(leaders) / nodes + 1
+        is_split = nodes <= 5 or f"enough for {nodes} nodes" in splits
+        if is_split and is_even and healthy == "1":
+            return len(leaders)
+        time.sleep(1)
+    raise RuntimeError(f"{nodes} nodes do not come to rest: {splits}; leaders {leaders}")
+
+
+def rate_of(system: Dougong, test: str, options: argparse.Namespace) -> float:
+    cell = Cell(test, test, CLIENTS_PER_NODE * len(system.servers), 1, True)
+    requests = calibrate(system, cell, options.seconds)
+    runs = [per_busiest_second(system, cell, requests) for _ in range(options.repeats)]
+    return statistics.median(runs)
+
+
+def plot(gains: dict[str, dict[int, float]]) -> str:
+    top = max(4, *(int(gain) + 1 for line in gains.values() for gain in line.values()))
+
+    def at(nodes: float, gain: float) -> tuple[int, int]:
+        return round(50 * nodes - 90), round(300 - 250 * gain / top)
+
+    def label(nodes: float, gain: float, text: str, colour: str = "black") -> str:
+        x, y = at(nodes, gain)
+        return f'<text x="{x}" y="{y + 4}" fill="{colour}">{text}</text>'
+
+    def line(points: dict[int, float], colour: str) -> str:
+        path = " ".join("%d,%d" % at(*point) for point in points.items())
+        return f'<polyline points="{path}" fill="none" stroke="{colour}" stroke-width="2"/>'
+
+    first, last = NODE_COUNTS[0], NODE_COUNTS[-1]
+    parts = [
+        '<svg xmlns="http://www.w3.org/2000/svg" width="600" height="340" '
+        'font-family="sans-serif" font-size="13">',
+        '<rect width="100%" height="100%" fill="white"/>',
+        label(first, 1.1 * top, "Requests per CPU second of the busiest node, relative to 3 nodes"),
+        *(label(nodes - 0.1, -0.07 * top, str(nodes)) for nodes in NODE_COUNTS),
+        label(last + 0.4, -0.07 * top, "nodes"),
+    ]
+    for gain in range(top + 1):
+        parts += [line({first: gain, last: gain}, "#eee"), label(first - 0.7, gain, f"{gain} ×")]
+    for row, (test, points) in enumerate(gains.items()):
+        colour = COLOURS[test]
+        parts += [line(points, colour), label(last + 0.4, top - row / 3, test.upper(), colour)]
+    return "\n".join([*parts, "</svg>", ""])
+
+
+def scale(options: argparse.Namespace) -> Report:
+    lines = ["", "Requests per CPU second of the busiest node:", ""]
+    lines += ["| nodes | groups | SET | ratio | GET | ratio |", "|---:|---:|---:|---:|---:|---:|"]
+    base: dict[str, float] = {}
+    gains: dict[str, dict[int, float]] = {test: {} for test in COLOURS}
+    with cluster(NODE_COUNTS[0], QUICK) as system:
+        system.measure(FILL, 3 * KEYS)
+        for nodes in NODE_COUNTS:
+            lines.append(f"| {nodes} | {grow(system, nodes)} |")
+            system.measure(FILL._replace(is_spread=True), 3 * KEYS)  # New copies have cold caches.
+            for test in gains:
+                rate = rate_of(system, test, options)
+                gains[test][nodes] = rate / base.setdefault(test, rate)
+                lines[-1] += f" {rate:,.0f} | {gains[test][nodes]:.2f} |"
+    RESULTS.mkdir(parents=True, exist_ok=True)
+    (RESULTS / "growth.svg").write_text(plot(gains))
+    lines.append(f"| required of 9 | | | ≥ {TIMES_MIN} | | ≥ {TIMES_MIN} |")
+    return lines, [f"- {t} on 9 nodes: {g[9]:.2f}" for t, g in gains.items() if g[9] < TIMES_MIN]
+
+
+def measure(options: argparse.Namespace) -> list[str]:
+    return summary([part(options) for part in (pause, scale) if options.only in part.__name__])
+
+
+if __name__ == "__main__":
+    run_bench("Growth", "growth", __doc__, measure)
