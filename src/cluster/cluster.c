@@ -25,6 +25,7 @@ static void members_due(struct env_timer *timer)
     if (c->state == NODE_STATE_RUNNING) {
         c->options.update_replicas(c->options.owner);
         cluster_update_members(c);
+        cluster_split_tick(c);
         cluster_keeper_tick(c);
         cluster_outages_tick(c);
     }

@@ -162,7 +162,7 @@ struct spread {
 struct split_steps {
     uint32_t epoch_born; /* the last split that is known to have taken place */
     uint32_t epoch;      /* The rest is about this one. */
-    uint32_t led_ms;     /* for how long this node has led the parent */
+    uint32_t age_ms;     /* counted in ticks since this node has learned of it */
     uint64_t syncs;      /* The node is ready after so many syncs; 0 until the child has begun. */
     bool has_told_birth;
 };

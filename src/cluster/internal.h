@@ -156,6 +156,21 @@ void cluster_growth_follow(struct cluster *c);
 MUST_CHECK enum status cluster_growth_receive_traffic(struct cluster *c, struct bytes body);
 MUST_CHECK enum status cluster_growth_receive_verdict(struct cluster *c, struct bytes body);
 
+/* split_steps.c */
+enum split_outcome {
+    SPLIT_OPEN,
+    SPLIT_BORN,
+    SPLIT_CALLED_OFF,
+};
+/* Returns how this node may end the planned split in the map. */
+enum split_outcome cluster_split_outcome(const struct cluster *c);
+/* Call this every NODE_MEMBERS_MS. */
+void cluster_split_tick(struct cluster *c);
+MUST_CHECK enum status cluster_split_receive(struct cluster *c,
+                                             uint32_t from,
+                                             enum map_message type,
+                                             struct bytes body);
+
 /* join.c */
 /* Logs why the node cannot join yet, or halts if it never can. */
 void cluster_join_refused(struct cluster *c, bool is_final, struct bytes text);

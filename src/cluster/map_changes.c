@@ -5,7 +5,7 @@
  *
  *   who                        reports
  *   any node                   its own profile, and nodes that have asked it to join
- *   a group's leader           the roles of its replicas, and those that have left
+ *   a group's leader           the roles of its replicas, those that have left, the end of a split
  *   the metadata's leader      which nodes are down, how far a removal has got, sizes, and load
  *
  * Hundreds of leaders may have roles to report, and would all lose but one. So they send them to
@@ -186,6 +186,14 @@ static void report_roles(struct cluster *c)
     c->keeper.has_ticked = false;
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
         take_roles(c, &c->presences[n - 1].roles);
+    }
+}
+
+static void report_split(struct cluster *c)
+{
+    enum split_outcome outcome = cluster_split_outcome(c);
+    if (outcome != SPLIT_OPEN) {
+        map_end_split(draft(c), outcome == SPLIT_BORN);
     }
 }
 
@@ -384,6 +392,7 @@ static void run(struct cluster *c)
         report_nodes(c);
         report_options(c);
         report_roles(c);
+        report_split(c);
     }
     if (leads) {
         report_health(c);

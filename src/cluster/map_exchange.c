@@ -338,6 +338,9 @@ enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes m
         return cluster_keeper_receive(c, from, body);
     case MAP_MESSAGE_APPLICANT:
         return cluster_keeper_receive_applicant(c, body);
+    case MAP_MESSAGE_READY:
+    case MAP_MESSAGE_BORN:
+        return cluster_split_receive(c, from, type, body);
     case MAP_MESSAGE_STALLS:
         return stalls_receive(c->stalls, from, body);
     case MAP_MESSAGE_TRAFFIC:

@@ -35,6 +35,17 @@ void slot_table_init(struct slot_table *table, uint32_t group_count)
     }
 }
 
+uint8_t slot_table_version_at(const struct slot_table *table, uint32_t group, uint32_t group_count)
+{
+    uint8_t version = table->versions[group];
+    for (uint32_t child = group_count + 1; child <= table->group_count; child++) {
+        if (table->parents[child] == group) {
+            version--;
+        }
+    }
+    return version;
+}
+
 bool slot_table_can_split(const struct slot_table *table, uint32_t parent, uint32_t border)
 {
     return parent <= table->group_count && table->group_count < table->group_max &&

@@ -22,6 +22,8 @@ struct slot_table {
 struct slot_range slot_table_founding_range(uint32_t group_count, uint32_t group);
 /* Divides the slots evenly among the groups 1 … group_count, as a cluster is founded. */
 void slot_table_init(struct slot_table *table, uint32_t group_count);
+/* Returns the range version that a group had when there were group_count groups. */
+uint8_t slot_table_version_at(const struct slot_table *table, uint32_t group, uint32_t group_count);
 bool slot_table_can_split(const struct slot_table *table, uint32_t parent, uint32_t border);
 /* Gives the parent's slots from the border on to a new group, and returns its number. */
 uint32_t slot_table_split(struct slot_table *table, uint32_t parent, uint32_t border);

@@ -12,8 +12,8 @@
  * does a replica that has moved away, because a drained node gets no writes at all.
  */
 #include "base/assert.h"
-#include "data/row.h"
 #include "disk/disk.h"
+#include "keyspace/loans.h"
 
 /* Reclaiming less than 1/DELETED_PART of the reserve would leave the disk full anyway. */
 #define DELETED_PART 8u
@@ -43,17 +43,14 @@ static bool was_enough_deleted(const struct disk *d)
            d->stats->bytes_deleted - r->bytes_deleted > d->watch.reserve / DELETED_PART;
 }
 
-static void append_retired_rows(uint16_t group, uint32_t generation_end, struct buf *drops)
+/* A birth state may yet be written, and no other generation of a child below it has rows. */
+static void append_retired_rows(const struct disk *d, uint32_t group, struct buf *drops)
 {
-    struct buf from;
-    struct buf to;
-    buf_init(&from, ROW_GENERATION_BYTES);
-    buf_init(&to, ROW_GENERATION_BYTES);
-    row_key_append_generation(&from, group, 0);
-    row_key_append_generation(&to, group, generation_end);
-    store_drops_append(drops, buf_bytes(&from), buf_bytes(&to));
-    buf_deinit(&from);
-    buf_deinit(&to);
+    uint32_t first = group > d->loans->founded_groups ? GENERATION_BIRTH + 1 : 0;
+    loans_append_unlent(d->loans,
+                        generation_order(group, first),
+                        generation_order(group, d->generation_ends[group]),
+                        drops);
 }
 
 static void begin(struct disk *d)
@@ -72,7 +69,7 @@ static void begin(struct disk *d)
             shard_flushed_rows(d->groups[g].shard, &r->drops);
         }
         if (d->generation_ends[g] > 0) {
-            append_retired_rows((uint16_t)g, d->generation_ends[g], &r->drops);
+            append_retired_rows(d, g, &r->drops);
         }
     }
 }

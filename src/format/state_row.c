@@ -5,7 +5,8 @@
 
 #define STATE_ROW_FIRST 2u   /* format version at LEVEL_FIRST */
 #define STATE_ROW_VERSION 3u /* format version above it; the level determines the fields */
-#define STATE_ROW_BYTES 48u  /* followed by per-level fields, databases, configuration */
+#define RANGE_BYTES 9u
+#define STATE_ROW_BYTES 48u /* followed by per-level fields, databases, configuration */
 
 /* ---- bands ----------------------------------------------------------------------------------- */
 
@@ -161,6 +162,15 @@ static bool decode_databases(struct decoder *in, uint8_t count, struct state_row
 
 /* ---- the row --------------------------------------------------------------------------------- */
 
+static void append_range(struct buf *out, const struct state_row *row)
+{
+    struct encoder e = encoder_append(out, RANGE_BYTES);
+    encode_u16(&e, row->range.first);
+    encode_u16(&e, row->range.end);
+    encode_u32(&e, row->split_epoch);
+    encode_u8(&e, row->range_version);
+}
+
 void state_row_encode(struct buf *out, const struct state_row *row)
 {
     const struct replica_base *base = &row->base;
@@ -189,6 +199,9 @@ void state_row_encode(struct buf *out, const struct state_row *row)
     if (row->level >= LEVEL_LOCKS) {
         buf_append_u64(out, row->heads.leases);
     }
+    if (row->level >= LEVEL_SPLITS) {
+        append_range(out, row);
+    }
     uint8_t count = append_databases(out, row->databases, row->level);
     out->data[count_at] = count;
     if (base->config.index > 0) {
@@ -212,6 +225,16 @@ static void decode_fields_of_levels(struct decoder *d, struct state_row *row)
     }
     if (row->level >= LEVEL_LOCKS) {
         row->heads.leases = decode_u64(d);
+    }
+    if (row->level >= LEVEL_SPLITS) {
+        row->range.first = decode_u16(d);
+        row->range.end = decode_u16(d);
+        row->split_epoch = decode_u32(d);
+        row->range_version = decode_u8(d);
+        decoder_require(d,
+                        row->range.end <= SLOT_COUNT && row->range_version < BAND_COUNT &&
+                            (row->range.first < row->range.end ||
+                             (row->range.end == 0 && row->split_epoch == 0)));
     }
 }
 

@@ -38,6 +38,10 @@ struct state_row {
     /* From LEVEL_PAGES on, the state may contain the first commands of the next entry (STEP-2). */
     bool is_inside;
     uint32_t commands;
+    /* These fields are stored from LEVEL_SPLITS on. Before, a group has its founding range. */
+    struct slot_range range;
+    uint32_t split_epoch;
+    uint8_t range_version;
 };
 
 /* Appends the row's value. At LEVEL_FIRST it uses the format of the first released build. */

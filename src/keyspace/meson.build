@@ -14,6 +14,7 @@ keyspace_lib = static_library(
         'hash.c',
         'hyperloglog.c',
         'list.c',
+        'loans.c',
         'pages.c',
         'set.c',
         'string.c',

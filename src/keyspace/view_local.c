@@ -322,6 +322,9 @@ enum status local_next_row(struct view_local *v,
         v->is_range = s == STATUS_NOT_CACHED;
         return s == STATUS_NOT_FOUND || s == STATUS_NOT_CACHED ? s : damaged(v, s);
     }
+    if (row_key_is_beyond(&v->space, item.key)) {
+        return STATUS_NOT_FOUND;
+    }
     struct keyspace space;
     buf_clear(key, SIZE_MAX);
     if (row_key_decode(item.key, &space, key) != STATUS_OK) {
@@ -375,6 +378,10 @@ static enum status local_range(struct view *view,
     if (v->databases[v->space.database].keys == 0) {
         reached("shard: a walk through a database without keys");
         return STATUS_OK; /* A seek would make a worker step over all deleted rows. */
+    }
+    if (slot < v->space.bounds.first) {
+        slot = v->space.bounds.first;
+        hash = 0;
     }
     buf_init(&key, ROW_KEY_BYTES_MAX);
     buf_clear(&v->row_key, SIZE_MAX);
@@ -430,12 +437,7 @@ static void local_count(struct view *view, struct view_counts *out_counts)
 /* Drops all rows of this kind in the selected keyspace. */
 static void drop_rows(struct view_local *v, enum row_kind kind)
 {
-    struct keyspace next = v->space;
-    next.epoch++;
-    buf_clear(&v->row_key, SIZE_MAX);
-    buf_clear(&v->index_key, SIZE_MAX);
-    row_key_append_space(&v->row_key, &v->space, kind);
-    row_key_append_space(&v->index_key, &next, kind);
+    row_key_range(&v->space, kind, &v->row_key, &v->index_key);
     store_drop(v->store, buf_bytes(&v->row_key), buf_bytes(&v->index_key));
 }
 

@@ -3,6 +3,7 @@ node_lib = static_library(
     files(
         'node.c',
         'node_admin.c',
+        'node_births.c',
         'node_disk.c',
         'node_groups.c',
         'node_locks.c',

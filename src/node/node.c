@@ -75,6 +75,7 @@ static void turn(void *owner)
 {
     struct node *node = owner;
     cluster_split_flush(&node->cluster);
+    node_births_flush(node);
     cluster_lead_flush(&node->cluster);
     front_resume(&node->front);
     node_waits_flush(node);
@@ -262,6 +263,9 @@ static void create_members(struct node *node)
             .chunk_bytes = node->options.snapshot_chunk_bytes,
             .backlog_bytes = node->options.trailing_bytes,
             .dir = node->options.data_dir,
+            .loans = &node->loans,
+            .may_take = node_may_take_snapshot,
+            .owner = node,
         };
         node->snapshots =
             snapshots_create(node->env, &node->store, node->peers, &snapshots_options);
@@ -281,7 +285,6 @@ static void create_router(struct node *node)
         .node = node->cluster.identity.number,
         .start_number = node->cluster.identity.start_number,
         .sequence_base = cluster_stamp(&node->cluster),
-        .group_count = node->slots.group_count,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
         .slots = &node->slots,
@@ -475,6 +478,7 @@ void node_destroy(struct node *node)
     peers_destroy(node->peers);
     tls_destroy(node->tls);
     message_entries_deinit(&node->entries);
+    loans_deinit(&node->loans);
     if (node->is_store_open) {
         store_deinit(&node->store);
     }

@@ -178,6 +178,9 @@ void node_reload(struct node *node);
 
 /* Returns the number of groups including the metadata group, or 0 until the cluster is formed. */
 uint32_t node_group_count(const struct node *node);
+/* Returns true if each row has one owner. It is slow, and false while a state awaits its replica.
+ */
+bool node_audit_rows(struct node *node);
 void node_group(const struct node *node, uint32_t group, struct node_group *out_group);
 /* Returns the number of members, or 0 unless this node leads and their list is committed. */
 unsigned node_group_members(const struct node *node,

@@ -91,6 +91,7 @@ enum status node_open_disk(struct node *node, struct error *error)
         .log = &node->log,
         .store = &node->store,
         .stats = &node->stats,
+        .loans = &node->loans,
         .held = &node->held,
     };
     struct disk_options options = {

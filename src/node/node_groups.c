@@ -109,6 +109,7 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .owner = node,
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .snapshots = node->snapshots,
+        .loans = &node->loans,
         .scripts = &node->scripts,
         .turn = &node->shard_turn,
         .level_newest = node->cluster.options.level_newest,
@@ -141,18 +142,26 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
     }
 }
 
+/* The map counts a child's first replicas as members even before they have a state. */
+static bool is_passing(const struct node *node, uint32_t number)
+{
+    const struct map_replica *own =
+        map_replica(node->cluster.map, number, node->cluster.identity.number);
+    const struct replica *r = node->groups[number].replica;
+    return own == NULL || own->role == MAP_NONE || own->wish == MAP_NONE ||
+           (number > node->cluster.identity.groups && (r == NULL || replica_applied(r) == 0));
+}
+
 void node_update_route(void *owner, uint32_t number)
 {
     struct node *node = owner;
     const struct map_group *row = &node->cluster.map->groups[number];
-    const struct map_replica *own =
-        map_replica(node->cluster.map, number, node->cluster.identity.number);
     struct router_group *group = &node->groups[number];
     group->node_count = row->count;
     for (uint32_t i = 0; i < row->count; i++) {
         group->nodes[i] = row->replicas[i].node;
     }
-    group->is_passing = own == NULL || own->role == MAP_NONE || own->wish == MAP_NONE;
+    group->is_passing = is_passing(node, number);
     if (number >= node_groups(node)) {
         return; /* The rooms are told when the slot table gets the group. */
     }
@@ -250,6 +259,17 @@ static void free_retired(struct node *node, uint32_t number)
     }
 }
 
+/* A child's log has no entry 1, so its replicas have no row before they are given a state. */
+static uint32_t first_generation(const struct node *node, uint32_t number)
+{
+    uint32_t floor = loans_generation_floor(&node->loans, number);
+    uint32_t end = node->disk.generation_ends[number];
+    if (number > node->cluster.identity.groups) {
+        return 0;
+    }
+    return end > floor ? end : floor;
+}
+
 /* The rows that were dropped at the start must be gone before a generation is used again. */
 static void begin(struct node *node, uint32_t number, uint32_t placed)
 {
@@ -259,7 +279,7 @@ static void begin(struct node *node, uint32_t number, uint32_t placed)
         }
         return;
     }
-    uint32_t generation = node->disk.generation_ends[number];
+    uint32_t generation = first_generation(node, number);
     create_group(node, (uint16_t)number, placed);
     shard_begin(node->groups[number].shard, generation);
     replica_begin(node->groups[number].replica, generation);
@@ -317,6 +337,8 @@ void node_update_replicas(void *owner)
             retire(node, g);
             node->disk.reclaim.has_retired = true;
             env_log(node->env, ENV_LEVEL_INFO, "replica dropped group=%" PRIu32, g);
+        } else if (r != NULL && node->groups[g].is_passing != is_passing(node, g)) {
+            node_update_route(node, g);
         }
         free_retired(node, g);
     }
@@ -369,6 +391,9 @@ enum status node_start_groups(void *owner, struct error *error)
             return node_add_hint(node, s, error);
         }
     }
-    node_finish_store(node);
-    return STATUS_OK;
+    enum status s = node_births_recover(node, error);
+    if (s == STATUS_OK) {
+        node_finish_store(node);
+    }
+    return node_add_hint(node, s, error);
 }

@@ -12,6 +12,7 @@
 #include "front/front.h"
 #include "gateway/router/router.h"
 #include "gateway/txn/combine.h"
+#include "keyspace/loans.h"
 #include "log/log.h"
 #include "metrics/rates.h"
 #include "node/node.h"
@@ -63,6 +64,12 @@ struct users_mark {
     bool is_written;
 };
 
+/* Empty children wait until then for the splits that were planned up to this epoch. */
+struct birth_wait {
+    uint32_t epoch;
+    uint64_t until_us;
+};
+
 struct node {
     struct env *env;
     struct node_options options;
@@ -83,6 +90,8 @@ struct node {
     struct rates rates; /* per-second rates of some of the stats */
     struct log log;
     struct store store;
+    struct loans loans;
+    struct birth_wait birth_wait;
     struct snapshots *snapshots; /* NULL: the store is volatile */
     struct disk disk;
 
@@ -158,6 +167,15 @@ static inline uint32_t node_groups_max(const struct node *node)
 
 /* node_splits.c: cluster_options.note_split */
 void node_note_split(void *owner, uint32_t parent, uint32_t child);
+
+/* node_births.c: the first states of groups that splits have made. */
+/* Finds the states in shared homes that no replica has. Call it after replay. */
+MUST_CHECK enum status node_births_recover(struct node *node, struct error *error);
+void node_births_flush(struct node *node);
+/* Returns true if this replica is about to get a birth state, and so should ask for no snapshot. */
+bool node_awaits_birth(struct node *node, uint32_t child);
+/* Implements snapshots_options.may_take. */
+bool node_may_take_snapshot(void *owner, uint32_t group, const struct state_row *row);
 
 /* node_start.c */
 /* Returns true if the store's synced state survives a restart. */

@@ -53,7 +53,7 @@ static enum status receive_raft(struct node *node, uint32_t from, struct bytes m
         return STATUS_MALFORMED;
     }
     struct replica *r = node->groups[route.group].replica;
-    if (r == NULL) {
+    if (r == NULL || (m.type == ENGINE_APPEND && node_awaits_birth(node, route.group))) {
         return STATUS_OK;
     }
     replica_receive(r, &route, &m);

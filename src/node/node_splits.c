@@ -13,4 +13,5 @@ void node_note_split(void *owner, uint32_t parent, uint32_t child)
             child,
             (unsigned)node->slots.ranges[child].first);
     node_update_route(node, child);
+    router_group_split(node->router, parent);
 }

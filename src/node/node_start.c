@@ -162,6 +162,12 @@ enum status node_open_store(struct node *node, struct error *error)
         o->store_write_back_rows > 0 ? o->store_write_back_rows : options.write_back_rows;
     store_init(&node->store, node->env, &options, engine);
     node->is_store_open = true;
+    s = loans_load(&node->loans, &node->store, node->cluster.identity.groups);
+    if (s != STATUS_OK) {
+        return node_add_hint(node,
+                             error_set(error, s, "%s: the loans cannot be read", node->store_dir),
+                             error);
+    }
     /* The engine may have just created its directory, and does not make that name durable. */
     s = env_dir_sync(node->env, o->data_dir);
     return s == STATUS_OK ? s : error_set(error, s, "%s: cannot sync the directory", o->data_dir);
@@ -174,13 +180,14 @@ enum status node_open_store(struct node *node, struct error *error)
 void node_finish_store(struct node *node)
 {
     uint32_t first_away = 0;
-    for (uint32_t g = 0; g <= node_groups(node); g++) {
-        struct shard *shard = g < node_groups(node) ? node->groups[g].shard : NULL;
-        if (shard == NULL && g < node_groups(node)) {
+    uint32_t end = node_groups(node) + (map_planned(node->cluster.map) != NULL ? 1 : 0);
+    for (uint32_t g = 0; g <= end; g++) {
+        struct shard *shard = g < end ? node->groups[g].shard : NULL;
+        if (shard == NULL && g < end) {
             continue;
         }
         if (first_away < g && node->cluster.identity.map != NULL) {
-            shard_drop_groups(&node->store, NULL, first_away, g);
+            shard_drop_groups(&node->store, &node->loans, first_away, g);
         }
         if (shard != NULL) {
             shard_drop_leftovers(shard);

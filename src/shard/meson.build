@@ -22,6 +22,7 @@ shard_lib = static_library(
         'shard_readers.c',
         'shard_reads.c',
         'shard_space.c',
+        'shard_split.c',
         'shard_state.c',
         'shard_stock.c',
         'shard_turn.c',

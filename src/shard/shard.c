@@ -46,6 +46,7 @@ struct shard *shard_create(struct env *env,
     shard_apply_init(s);
     shard_changes_init(s);
     buf_init(&s->scratch_reply, SIZE_MAX / 2);
+    shard_update_home(s);
     return s;
 }
 
@@ -131,6 +132,7 @@ void shard_halt_damaged(struct shard *s, enum status status)
 void shard_flush(struct shard *s)
 {
     script_queue_flush(s);
+    shard_split_flush(s);
     if (!shard_propose(s)) {
         shard_refuse_reads(s); /* Reads that wait for an expiry would otherwise hang. */
         script_queue_refuse(s);
@@ -190,6 +192,27 @@ static bool is_transact_good(struct shard *s, struct shard_request *r)
     return status == STATUS_OK;
 }
 
+/* Once SPLIT is applied, no further copy can run. So any replica can answer, without the log. */
+static void answer_other_range(struct shard *s,
+                               struct shard_request *r,
+                               const struct shard_command *c)
+{
+    struct bytes remembered;
+    if (c->head.range_version > s->state.range_version) {
+        r->done(r, SHARD_REFUSED);
+    } else if (c->head.request.sequence == 0 ||
+               !client_sessions_find(s->state.client_sessions, &c->head.request, &remembered)) {
+        r->done(r, SHARD_MOVED);
+    } else {
+        reached("split: a retry finds its reply");
+        buf_append_bytes(r->reply, remembered);
+        if (remembered.size == 0) {
+            shard_write_lost(r->reply, c->command, "has no reply any more");
+        }
+        r->done(r, SHARD_DONE);
+    }
+}
+
 void shard_submit(struct shard *s, struct shard_request *r)
 {
     struct entry_reader reader;
@@ -199,6 +222,10 @@ void shard_submit(struct shard *s, struct shard_request *r)
     enum status status = entry_next(&reader, &c.head);
     ensure(status == STATUS_OK);
     c.command = command_by_id(c.head.id);
+    if (!shard_fits_range(s, &c)) {
+        answer_other_range(s, r, &c);
+        return;
+    }
     if (!shard_level_permits(s, r, c.command)) {
         return;
     }
@@ -247,6 +274,7 @@ static void on_leadership(void *owner, bool is_leader)
     if (!is_leader) {
         reached("shard: leadership lost");
     }
+    s->split = (struct split_attempt){0};
     shard_leases_resign(s);
     shard_watch_expiry(s);
     shard_proposals_lose(s);
@@ -260,6 +288,16 @@ static void on_leadership(void *owner, bool is_leader)
     if (is_leader) {
         shard_watch_leases(s);
     }
+}
+
+/* Paused reads and scripts end too, because the child would hand them no old pages (STEP-3). */
+void shard_range_narrowed(struct shard *s)
+{
+    shard_follow_refuse(s);
+    shard_refuse_reads(s);
+    script_queue_refuse_unanswered(s);
+    lock_queue_refuse(s);
+    shard_readers_deinit(s);
 }
 
 void shard_retire(struct shard *s)

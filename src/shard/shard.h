@@ -33,6 +33,7 @@ enum shard_verdict {
      * will be.
      */
     SHARD_NO_SPACE,
+    SHARD_MOVED, /* It was routed before a split. No copy of it has run, and none will. */
 };
 
 /* Says which writes the disks of a group's replicas have space for. */

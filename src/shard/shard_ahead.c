@@ -145,6 +145,9 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
             return; /* An invalid command is reported when the entry is applied. */
         }
         s->ahead.commands--;
+        if (!shard_fits_range(s, &c)) {
+            continue; /* Its pages may be changing under the child. */
+        }
         (void)shard_each_key(s, &c, read_ahead, s);
         if (c.command->argument == ARGUMENT_WORK || c.command->argument == ARGUMENT_OUTCOMES) {
             rehearse_inside(s, c.command, s->args.list[1]);

@@ -95,6 +95,11 @@ static enum status execute(struct shard *s,
                                   c->head.watermark,
                                   &remembered)) {
     case REQUEST_NEW:
+        if (!shard_fits_range(s, c)) {
+            reached("split: an entry has a moved command");
+            s->progress.is_moved = true;
+            break;
+        }
         *out_is_blocked = is_blocked(s, c);
         if (*out_is_blocked) {
             break;
@@ -159,7 +164,8 @@ static enum status conclude(struct shard *s,
         list_remove(&r->link);
         shard_count_lookups(s);
         shard_count_load(s, r, !at->has_place, at->load);
-        r->done(r, at->is_blocked ? SHARD_REFUSED : SHARD_DONE);
+        enum shard_verdict verdict = at->is_blocked ? SHARD_REFUSED : SHARD_DONE;
+        r->done(r, at->is_moved ? SHARD_MOVED : verdict);
     }
     buf_clear(&s->scratch_reply, SCRATCH_BYTES_KEPT);
     s->progress.commands++;
@@ -272,6 +278,7 @@ static enum status apply_command(struct shard *s,
     s->progress.load = r != NULL ? load_of(s, c.command) : 0;
     s->progress.has_place = shard_has_place(&c);
     s->progress.is_blocked = false;
+    s->progress.is_moved = false;
     s->lookups = (struct command_lookups){0};
     e->has_pages = s->state.level >= LEVEL_PAGES;
     e->has_sizes = s->state.level >= LEVEL_SPLITS;
@@ -371,6 +378,10 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     uint64_t started_us = env_now_us(s->env);
     uint64_t charged_us = started_us;
     struct entry_reader reader;
+    if (s->saved.is_superseded) {
+        reached("split: replay spares a home");
+        return STATUS_OK;
+    }
     if (s->progress.task != NULL && s->progress.task->is_asleep) {
         return STATUS_NOT_CACHED;
     }

@@ -20,6 +20,7 @@ struct progress {
     uint32_t load; /* the commands of clients that it stands for */
     bool has_place;
     bool is_blocked;
+    bool is_moved;
     struct task *task;  /* NULL unless it runs in steps, and so between entries */
     enum status status; /* the task's result */
 };

@@ -12,34 +12,68 @@ struct audit {
     uint64_t before_next[DATABASES_STORED][BAND_END]; /* index rows before front.next */
     uint64_t uncounted[DATABASES_STORED];
     uint64_t hash;
-    enum status status; /* of the last seek */
 };
 
-/* Returns true if `check` accepts all rows but the head rows, and no claimed row is missing. */
-static bool each_row(struct audit *a, bool (*check)(struct audit *a, const struct omap_item *row))
+typedef bool check_fn(struct audit *a, const struct omap_item *row);
+
+static bool each_between(struct audit *a, struct buf *from, struct bytes to, check_fn *check)
+{
+    struct omap_item row;
+    enum status status;
+    while ((status = store_seek(a->shard->store, buf_bytes(from), ROW_GENERATION_BYTES, &row)) ==
+               STATUS_OK &&
+           bytes_compare(row.key, to) < 0) {
+        if (!check(a, &row)) {
+            return false;
+        }
+        buf_clear(from, SIZE_MAX);
+        buf_append_bytes(from, row.key);
+        buf_append(from, "", 1); /* the next possible key */
+    }
+    return status == STATUS_OK || status == STATUS_NOT_FOUND;
+}
+
+/*
+ * Returns true if `check` accepts all rows but the head rows, and no claimed row is missing. Unless
+ * other groups may have rows in the generation, that includes any row of a wrong flush epoch.
+ */
+static bool each_row(struct audit *a, check_fn *check)
 {
     const struct shard *s = a->shard;
     bool was_starting = s->store->is_starting;
     bool is_sound = true;
-    struct omap_item row;
     struct buf from;
+    struct buf to;
     omap_init(&a->owned);
     buf_init(&from, SIZE_MAX / 2);
-    row_key_append_head_end(&from, s->options.group, s->saved.generation);
+    buf_init(&to, ROW_KEY_PREFIX_BYTES);
     s->store->is_starting = true; /* In this mode the store may block, and returns damage. */
-    while (is_sound &&
-           (a->status = store_seek(s->store, buf_bytes(&from), ROW_GENERATION_BYTES, &row)) ==
-               STATUS_OK) {
-        is_sound = check(a, &row);
-        buf_clear(&from, SIZE_MAX);
-        buf_append_bytes(&from, row.key);
-        buf_append(&from, "", 1); /* the next possible key */
+    if (s->saved.home.bounds.end == 0) {
+        row_key_append_head_end(&from, s->options.group, s->saved.generation);
+        row_key_append_generation(&to, s->options.group + 1, 0);
+        is_sound = each_between(a, &from, buf_bytes(&to), check);
+    } else {
+        for (unsigned i = 0; i < DATABASE_KINDS * DATABASES_STORED && is_sound; i++) {
+            struct keyspace space = shard_keyspace(s, i % DATABASES_STORED);
+            row_key_range(&space, database_kind(i / DATABASES_STORED), &from, &to);
+            is_sound = each_between(a, &from, buf_bytes(&to), check);
+        }
     }
     s->store->is_starting = was_starting;
     is_sound = is_sound && a->found == a->owned.count;
     buf_deinit(&from);
+    buf_deinit(&to);
     omap_deinit(&a->owned);
     return is_sound;
+}
+
+uint64_t shard_stored_rows(const struct shard *s)
+{
+    uint64_t count = 0;
+    for (unsigned i = 0; i < DATABASE_KINDS * DATABASES_STORED; i++) {
+        count += database_rows(&s->state.databases[i % DATABASES_STORED], i / DATABASES_STORED);
+    }
+    return count;
 }
 
 static bool is_owned(struct audit *a, struct bytes row_key)
@@ -195,6 +229,10 @@ uint64_t shard_hash(const struct shard *s)
                         client_sessions_hash(s->state.client_sessions));
     hash = mix(hash, participant_hash(s->state.participant));
     hash = mix(hash, lock_table_hash(s->state.locks));
+    if (s->state.split_epoch > 0) {
+        hash = mix(mix(hash, s->state.split_epoch), s->state.range_version);
+        hash = mix(mix(hash, s->state.range.first), s->state.range.end);
+    }
     for (unsigned i = 0; i < DATABASES_STORED; i++) {
         const struct database *d = &s->state.databases[i];
         hash = mix(mix(mix(hash, d->epoch), d->keys), d->expiring);
@@ -205,5 +243,5 @@ uint64_t shard_hash(const struct shard *s)
     }
     hash = s->state.level >= LEVEL_DELETIONS ? mix(hash, deletions_hash(s->state.deletions)) : hash;
     struct audit a = {.shard = s, .hash = hash};
-    return each_row(&a, hash_row) && a.status == STATUS_NOT_FOUND ? a.hash : 0;
+    return each_row(&a, hash_row) ? a.hash : 0;
 }

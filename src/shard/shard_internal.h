@@ -14,6 +14,7 @@
 #include "shard/shard_locks.h"
 #include "shard/shard_proposals.h"
 #include "shard/shard_reads.h"
+#include "shard/shard_split.h"
 #include "shard/shard_state.h"
 #include "shard/shard_turn.h"
 #include "shard/txn/lock_queue.h"
@@ -49,6 +50,7 @@ struct shard {
     struct active_expiry expiry;
     struct chores chores;
     struct level_raise raise;
+    struct split_attempt split;
     struct shard_changes changes;
     struct stock_fetch stock;
     struct list tasks; /* struct task */
@@ -76,6 +78,8 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r);
 enum shard_verdict shard_no_space_verdict(const struct shard *s);
 
 /* ---- shard.c --------------------------------------------------------------------------------- */
+/* Refuses all that was admitted under an earlier range and is not in an entry. */
+void shard_range_narrowed(struct shard *s);
 /* Sets up a view for reads. */
 void shard_view_init(struct shard *s, struct view_local *v, struct database *databases);
 /* Halts the node because a row is unreadable, invalid, or written by a newer build. */
@@ -85,12 +89,10 @@ const char *shard_hint(const struct shard *s, enum status status);
 
 static inline struct keyspace shard_keyspace(const struct shard *s, uint8_t database)
 {
-    return (struct keyspace){
-        .group = s->options.group,
-        .generation = s->saved.generation,
-        .database = database,
-        .epoch = s->state.databases[database].epoch,
-    };
+    struct keyspace space = s->saved.home;
+    space.database = database;
+    space.epoch = s->state.databases[database].epoch;
+    return space;
 }
 
 static inline struct shard_request *request_of(struct list *link)
@@ -146,6 +148,13 @@ static inline struct command_call shard_call(struct shard *s,
         .level = s->state.level,
         .lookups = &s->lookups,
     };
+}
+
+/* Returns true if the command was routed by the group's present range, or needs none (SPLIT-8). */
+static inline bool shard_fits_range(const struct shard *s, const struct shard_command *c)
+{
+    return c->head.range_version == s->state.range_version ||
+           command_has_trait(c->command, TRAIT_ANY_RANGE);
 }
 
 /* Returns true if reads have used up this turn. */

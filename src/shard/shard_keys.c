@@ -247,7 +247,7 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
     case ARGUMENT_BAND:
         return shard_band_check(s, argument);
     case ARGUMENT_SPLIT:
-        return STATUS_UNSUPPORTED;
+        return shard_split_check(s, argument);
     case ARGUMENT_NONE:
         break;
     }
@@ -347,6 +347,7 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_TXNEND] = {shard_end_apply, NULL},
     [COMMAND_ID_LEVEL] = {shard_level_apply, NULL},
     [COMMAND_ID_CHORE] = {shard_chore_apply, NULL},
+    [COMMAND_ID_SPLIT] = {shard_split_apply, NULL},
     [COMMAND_ID_BAND] = {shard_band_apply, NULL},
     [COMMAND_ID_SCRIPTED] = {script_apply, each_used},
     [COMMAND_ID_LOCKTAKE] = {shard_locks_apply, shard_locks_each_key},

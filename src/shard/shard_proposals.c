@@ -54,7 +54,7 @@ static struct proposal *start_proposal(struct shard *s)
 static struct proposal *filling(struct shard *s, size_t size, uint64_t rows_bytes)
 {
     struct proposal *p = proposal_of(s->proposals.gathered.prev);
-    if (list_is_empty(&s->proposals.gathered) || p->memory != NULL) {
+    if (list_is_empty(&s->proposals.gathered) || p->memory != NULL || p->is_closed) {
         return start_proposal(s);
     }
     if (rows_bytes > 0 && p->rows_bytes + rows_bytes > LIMIT_ENTRY_ROWS_BYTES) {
@@ -131,6 +131,7 @@ static uint64_t gather_own(struct shard *s,
     struct proposal *p = filling(s, size, rows_bytes);
     c.semantics = command_by_id(c.id)->semantics;
     c.resp = 2;
+    c.range_version = s->state.range_version;
     entry_append(&p->bytes, &c, args);
     p->count++;
     p->arg_count += c.arg_count;
@@ -149,6 +150,14 @@ uint64_t shard_gather_own(struct shard *s,
                               .database = database,
                               .arg_count = (uint32_t)count};
     return gather_own(s, c, args, 0);
+}
+
+uint64_t shard_gather_alone(struct shard *s, enum command_id id, struct bytes argument)
+{
+    struct proposal *p = start_proposal(s);
+    uint64_t number = shard_gather_own(s, id, 0, &argument, 1);
+    p->is_closed = true;
+    return number;
 }
 
 uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t rows_bytes)

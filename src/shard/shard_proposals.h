@@ -21,6 +21,7 @@ struct proposal {
     /* The lock queue keeps these: the entry's PREPAREs, and the keys that they may lock. */
     uint32_t prepare_count;
     struct buf lock_names;
+    bool is_closed; /* It takes no further command. */
 };
 
 struct proposals {
@@ -44,6 +45,8 @@ uint64_t shard_gather_own(struct shard *s,
                           uint8_t database,
                           const struct bytes *args,
                           size_t count);
+/* Does the same for a command that gets an entry to itself. */
+uint64_t shard_gather_alone(struct shard *s, enum command_id id, struct bytes argument);
 /* Does the same for a SCRIPTED, whose commands write about rows_bytes. */
 uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t rows_bytes);
 /* Ends all writes of a list without a reply. */

@@ -73,6 +73,7 @@ void shard_readers_deinit(struct shard *s)
     while (!list_is_empty(&s->readers.running)) {
         reader_destroy(reader_of(s->readers.running.next));
     }
+    s->readers.rehearsal_count = 0;
 }
 
 void shard_page_changes(void *shard, const struct page_name *name, struct bytes row_key)
@@ -112,7 +113,8 @@ static bool has_lost_rows(const struct shard *s, const struct reader *reader)
             return true;
         }
     }
-    return reader->view.space.generation != s->saved.generation;
+    return reader->view.space.generation != s->saved.home.generation ||
+           reader->view.space.group != s->saved.home.group;
 }
 
 /* A long read yields to older ones once the turn's work is done or they hold much memory. */

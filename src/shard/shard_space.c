@@ -102,16 +102,21 @@ enum shard_verdict shard_no_space_verdict(const struct shard *s)
 
 /* ---- space to reclaim ------------------------------------------------------------------------ */
 
+/* Other groups may still use the earlier epochs of a home, so there only the last one is listed. */
 static void append_flushed(const struct keyspace *now, enum row_kind kind, struct buf *out_drops)
 {
-    struct keyspace first = *now;
+    struct keyspace flushed = *now;
     struct buf from;
     struct buf to;
-    first.epoch = 0;
-    buf_init(&from, ROW_KEY_SPACE_BYTES);
-    buf_init(&to, ROW_KEY_SPACE_BYTES);
-    row_key_append_space(&from, &first, kind);
-    row_key_append_space(&to, now, kind);
+    buf_init(&from, ROW_KEY_PREFIX_BYTES);
+    buf_init(&to, ROW_KEY_PREFIX_BYTES);
+    flushed.epoch--;
+    row_key_range(&flushed, kind, &from, &to);
+    if (now->bounds.end == 0) {
+        flushed.epoch = 0;
+        buf_clear(&from, SIZE_MAX);
+        row_key_append_space(&from, &flushed, kind);
+    }
     store_drops_append(out_drops, buf_bytes(&from), buf_bytes(&to));
     buf_deinit(&from);
     buf_deinit(&to);

@@ -11,8 +11,6 @@
 
 /* Head rows are read in pieces of this size. */
 #define HEAD_BYTES (1u * MIB)
-/* This is enough for the key of any head row, and so for a generation's prefix. */
-#define HEAD_KEY_BYTES_MAX 64u
 
 void group_state_init(struct group_state *state, struct shard *s)
 {
@@ -36,13 +34,38 @@ void group_state_deinit(struct group_state *state)
 
 /* ---- write-backs ----------------------------------------------------------------------------- */
 
-static void put_row(struct shard *s, const struct bytes *value)
+/* Says whose head rows are being put. */
+struct saving {
+    struct shard *shard;
+    uint16_t group;
+    uint32_t generation;
+    struct omap *copies; /* If not NULL, it gets the rows too. */
+};
+
+static struct saving saving_of(struct shard *s)
 {
+    return (
+        struct saving){.shard = s, .group = s->options.group, .generation = s->saved.generation};
+}
+
+static struct buf *start_key(const struct saving *to)
+{
+    buf_clear(&to->shard->row_key, SIZE_MAX);
+    return &to->shard->row_key;
+}
+
+/* Takes over the value. NULL deletes the row. */
+static void put_row(const struct saving *to, struct blob *value)
+{
+    struct shard *s = to->shard;
     if (value == NULL) {
         store_delete(s->store, buf_bytes(&s->row_key));
         return;
     }
-    store_put(s->store, buf_bytes(&s->row_key), blob_copy(*value));
+    if (to->copies != NULL) {
+        omap_put(to->copies, buf_bytes(&s->row_key), blob_ref(value));
+    }
+    store_put(s->store, buf_bytes(&s->row_key), value);
 }
 
 static void put_client_sessions_row(void *ctx,
@@ -50,89 +73,93 @@ static void put_client_sessions_row(void *ctx,
                                     uint64_t sequence,
                                     const struct bytes *value)
 {
-    struct shard *s = ctx;
-    buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append_client_sessions(&s->row_key,
-                                   s->options.group,
-                                   s->saved.generation,
-                                   node,
-                                   sequence);
-    put_row(s, value);
+    const struct saving *to = ctx;
+    row_key_append_client_sessions(start_key(to), to->group, to->generation, node, sequence);
+    put_row(to, value != NULL ? blob_copy(*value) : NULL);
 }
 
 static void put_txn_row(void *ctx, const struct txn_id *id, struct blob *value)
 {
-    struct shard *s = ctx;
-    buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append_txn(&s->row_key,
-                       s->options.group,
-                       s->saved.generation,
+    const struct saving *to = ctx;
+    row_key_append_txn(start_key(to),
+                       to->group,
+                       to->generation,
                        id->node,
                        id->start_number,
                        id->sequence);
-    if (value != NULL) {
-        store_put(s->store, buf_bytes(&s->row_key), blob_ref(value)); /* It may be large. */
-    } else {
-        put_row(s, NULL);
-    }
+    put_row(to, value != NULL ? blob_ref(value) : NULL); /* It may be large. */
 }
 
 static void put_deletions_row(void *ctx, uint32_t block, const struct bytes *value)
 {
-    struct shard *s = ctx;
-    buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append_deletions(&s->row_key, s->options.group, s->saved.generation, block);
-    put_row(s, value);
+    const struct saving *to = ctx;
+    row_key_append_deletions(start_key(to), to->group, to->generation, block);
+    put_row(to, blob_copy(*value));
 }
 
 void shard_save_deletions(struct shard *s)
 {
+    struct saving to = saving_of(s);
     if (s->state.level >= LEVEL_DELETIONS) {
-        deletions_save(s->state.deletions, put_deletions_row, s);
+        deletions_save(s->state.deletions, put_deletions_row, &to);
     }
 }
 
-static void put_group_row(struct shard *s, const struct replica_base *base)
+static void put_head_rows(struct saving to,
+                          const struct group_state *state,
+                          const struct replica_base *base,
+                          const struct progress *progress)
 {
-    struct buf row;
-    buf_init(&row, SIZE_MAX / 2);
-    struct state_row state = {
+    client_sessions_save(state->client_sessions, put_client_sessions_row, &to);
+    participant_save(state->participant, put_txn_row, &to);
+    struct state_row row = {
         .base = *base,
-        .level = s->state.level,
-        .time_ms = s->state.time_ms,
-        .operations = s->state.operations,
-        .is_inside = s->progress.is_inside,
-        .commands = s->progress.commands,
-        .deletions_floor = deletions_floor(s->state.deletions),
+        .level = state->level,
+        .time_ms = state->time_ms,
+        .operations = state->operations,
+        .is_inside = progress->is_inside,
+        .commands = progress->commands,
+        .deletions_floor = deletions_floor(state->deletions),
         .heads =
             {
-                .client_sessions = client_sessions_rows(s->state.client_sessions),
-                .txn = participant_rows(s->state.participant),
-                .deletions = deletions_rows(s->state.deletions),
-                .leases = lock_table_rows(s->state.locks),
+                .client_sessions = client_sessions_rows(state->client_sessions),
+                .txn = participant_rows(state->participant),
+                .deletions = deletions_rows(state->deletions),
+                .leases = lock_table_rows(state->locks),
             },
+        .range = state->range,
+        .split_epoch = state->split_epoch,
+        .range_version = state->range_version,
     };
-    memcpy(state.databases, s->state.databases, sizeof state.databases);
-    state_row_encode(&row, &state);
-    buf_clear(&s->row_key, SIZE_MAX);
-    row_key_append_group(&s->row_key, s->options.group, s->saved.generation);
-    struct bytes value = buf_bytes(&row);
-    put_row(s, &value);
-    buf_deinit(&row);
+    memcpy(row.databases, state->databases, sizeof row.databases);
+    struct buf value;
+    buf_init(&value, SIZE_MAX / 2);
+    state_row_encode(&value, &row);
+    row_key_append_group(start_key(&to), to.group, to.generation);
+    put_row(&to, blob_copy(buf_bytes(&value)));
+    buf_deinit(&value);
+}
+
+void shard_save_birth(struct shard *s,
+                      struct loan *loan,
+                      const struct group_state *state,
+                      const struct replica_base *base)
+{
+    struct saving to = {s, loan->child, GENERATION_BIRTH, &loan->birth};
+    deletions_save(state->deletions, put_deletions_row, &to);
+    put_head_rows(to, state, base, &(struct progress){0});
 }
 
 void shard_write_back_starts(struct shard *s, bool is_sync)
 {
     struct replica_base base;
-    if (!s->saved.is_restored) {
-        return; /* Replay has not reached this group's first record yet. */
+    if (!s->saved.is_restored || s->saved.is_superseded) {
+        return; /* Replay has not reached this group's state yet. */
     }
     replica_base(s->replica, &base);
     ensure(base.index >= s->saved.index);
     if (base.index > s->saved.index || s->progress.is_inside) {
-        client_sessions_save(s->state.client_sessions, put_client_sessions_row, s);
-        participant_save(s->state.participant, put_txn_row, s);
-        put_group_row(s, &base);
+        put_head_rows(saving_of(s), &s->state, &base, &s->progress);
         s->saved.index = base.index;
     }
     s->saved.operations = s->state.operations;
@@ -163,7 +190,9 @@ void shard_synced(struct shard *s)
 /* Collects the state that is loaded from the rows of one generation. */
 struct restoring {
     struct shard *shard;
-    bool is_install;          /* The rows come from a snapshot, not from the store at startup. */
+    struct loan *loan; /* that the generation lives on, or NULL */
+    bool is_superseded;
+    bool is_install;          /* The rows come from a snapshot or a split, not from replay. */
     struct head_rows heads;   /* head rows found */
     struct state_row row;     /* the group row; base.index is 0 if there is none */
     struct group_state state; /* Only its tables are loaded here. */
@@ -334,7 +363,9 @@ static enum status find_rows(struct restoring *to, uint32_t generation)
     struct shard *s = to->shard;
     const struct omap *staged = NULL;
     enum status status = STATUS_OK;
-    if (s->options.snapshots != NULL) {
+    if (to->loan != NULL && to->loan->birth.count > 0) {
+        staged = &to->loan->birth;
+    } else if (s->options.snapshots != NULL) {
         staged = snapshots_take(s->options.snapshots, s->options.group, generation);
     }
     to->is_install = staged != NULL;
@@ -345,6 +376,10 @@ static enum status find_rows(struct restoring *to, uint32_t generation)
         status = read_rows(to, generation);
     }
     if (status == STATUS_OK && to->row.base.index == 0) {
+        to->is_superseded = loans_was_home(s->options.loans, s->options.group, generation);
+        if (to->is_superseded || to->loan != NULL) {
+            return to->is_superseded ? STATUS_OK : STATUS_CORRUPT;
+        }
         /* Without a group row, any other row, even an object, means damage. */
         bool is_any = false;
         status = has_rows(s, generation, &is_any);
@@ -353,35 +388,32 @@ static enum status find_rows(struct restoring *to, uint32_t generation)
     if (status == STATUS_OK) {
         status = client_sessions_loaded(to->state.client_sessions);
     }
-    return status == STATUS_OK && !is_whole(to) ? STATUS_CORRUPT : status;
+    bool lacks_loan = to->loan == NULL && generation == GENERATION_BIRTH &&
+                      s->options.loans != NULL &&
+                      s->options.group > s->options.loans->founded_groups;
+    return status == STATUS_OK && (!is_whole(to) || lacks_loan) ? STATUS_CORRUPT : status;
 }
 
-/* Drops the rows from one generation of a group on, and before another. */
-static void drop_between(struct store *store,
-                         uint32_t group,
-                         uint32_t generation,
-                         uint32_t end_group,
-                         uint32_t end_generation)
+void shard_update_home(struct shard *s)
 {
-    struct buf from;
-    struct buf to;
-    buf_init(&from, HEAD_KEY_BYTES_MAX);
-    buf_init(&to, HEAD_KEY_BYTES_MAX);
-    row_key_append_generation(&from, (uint16_t)group, generation);
-    row_key_append_generation(&to, (uint16_t)end_group, end_generation);
-    store_drop(store, buf_bytes(&from), buf_bytes(&to));
-    buf_deinit(&from);
-    buf_deinit(&to);
+    struct slot_range range = s->state.range;
+    s->saved.home = loans_keyspace(s->options.loans,
+                                   s->options.group,
+                                   s->saved.generation,
+                                   range,
+                                   s->state.range_version);
+    struct view *views[] = {&s->apply.view.base, &s->apply.write_set.base, &s->reads.view.base};
+    for (size_t i = 0; i < sizeof views / sizeof views[0]; i++) {
+        views[i]->slot_first = range.first;
+        views[i]->slot_end = range.end;
+    }
+    bands_forget_fronts(&s->apply.view);
 }
 
-/* Drops the group's generations from first to last, inclusive, with the next write-back. */
-static void drop_generations(struct shard *s, uint32_t first, uint32_t last)
+static void drop_state(struct shard *s)
 {
-    uint32_t group = s->options.group;
-    if (last < UINT32_MAX) {
-        drop_between(s->store, group, first, group, last + 1);
-    } else {
-        drop_between(s->store, group, first, group + 1, 0);
+    if (s->saved.is_restored && !s->saved.is_superseded) {
+        loans_drop_state(s->options.loans, s->store, s->saved.home, s->state.databases);
     }
 }
 
@@ -417,7 +449,8 @@ enum status shard_restore(void *owner,
 {
     struct shard *s = owner;
     check_idle(s);
-    struct restoring to = {.shard = s};
+    struct restoring to = {.shard = s,
+                           .loan = loans_find(s->options.loans, s->options.group, generation)};
     group_state_init(&to.state, s);
     enum status status = find_rows(&to, generation);
     if (status != STATUS_OK) {
@@ -426,7 +459,18 @@ enum status shard_restore(void *owner,
     }
     if ((s->saved.is_restored || to.is_install) && generation > s->saved.generation) {
         reached("shard: another generation takes over");
-        drop_generations(s, s->saved.generation, s->saved.generation);
+        drop_state(s);
+    }
+    if (to.loan != NULL) {
+        omap_deinit(&to.loan->birth);
+    }
+    if (to.row.level >= LEVEL_SPLITS) {
+        to.state.range = to.row.range;
+        to.state.range_version = to.row.range_version;
+        to.state.split_epoch = to.row.split_epoch;
+    }
+    if (to.state.range_version != s->state.range_version) {
+        shard_range_narrowed(s);
     }
     shard_apply_restart(s, to.row.is_inside, to.row.commands);
     shard_fetch_forget_entry(s);
@@ -440,8 +484,9 @@ enum status shard_restore(void *owner,
     s->state.operations = to.row.operations;
     shard_use_deletions(s, to.state.deletions);
     memcpy(s->state.databases, to.row.databases, sizeof s->state.databases);
-    bands_forget_fronts(&s->apply.view);
     s->saved.generation = generation;
+    s->saved.is_superseded = to.is_superseded;
+    shard_update_home(s);
     s->saved.is_restored = true;
     s->saved.index = to.row.base.index;
     s->saved.operations = to.row.operations;
@@ -457,6 +502,7 @@ void shard_begin(struct shard *s, uint32_t generation)
     ensure(!s->saved.is_restored);
     s->saved.generation = generation;
     s->saved.is_restored = true;
+    shard_update_home(s);
 }
 
 /* ---- leftovers ------------------------------------------------------------------------------- */
@@ -467,25 +513,26 @@ void shard_begin(struct shard *s, uint32_t generation)
  */
 void shard_drop_leftovers(struct shard *s)
 {
-    if (s->saved.generation > 0) {
-        drop_generations(s, 0, s->saved.generation - 1);
+    uint32_t group = s->options.group;
+    uint64_t own = generation_order(group, s->saved.generation);
+    if (s->saved.is_superseded) {
+        shard_halt_damaged(s, STATUS_CORRUPT); /* No INSTALL has followed, so the state is lost. */
+        return;
     }
-    if (s->saved.generation < UINT32_MAX) {
-        drop_generations(s, s->saved.generation + 1, UINT32_MAX);
-    }
+    loans_drop_unlent(s->options.loans, s->store, generation_order(group, 0), own);
+    loans_drop_unlent(s->options.loans, s->store, own + 1, generation_order(group + 1, 0));
     store_write_back_soon(s->store); /* Until then, every read checks the dropped ranges. */
 }
 
 void shard_drop_state(struct shard *s)
 {
-    drop_generations(s, s->saved.generation, s->saved.generation);
+    drop_state(s);
     store_write_back_soon(s->store);
 }
 
 void shard_drop_groups(struct store *store, const struct loans *loans, uint32_t first, uint32_t end)
 {
-    (void)loans;
-    drop_between(store, first, 0, end, 0);
+    loans_drop_unlent(loans, store, generation_order(first, 0), generation_order(end, 0));
     store_write_back_soon(store);
 }
 

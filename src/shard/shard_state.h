@@ -2,6 +2,7 @@
 #ifndef SHARD_SHARD_STATE_H
 #define SHARD_SHARD_STATE_H
 
+#include "keyspace/loans.h"
 #include "shard/shard.h"
 #include "shard/txn/participant.h"
 
@@ -29,6 +30,10 @@ struct group_state {
 /* Tracks the group's rows in the store. Invariant: sync_index <= write_back_index <= index. */
 struct saved_state {
     uint32_t generation;
+    struct keyspace home; /* where its databases lie; see loans_keyspace */
+    /* Replay is in a home whose own state is gone. It applies nothing until an INSTALL (SPLIT-5).
+     */
+    bool is_superseded;
     bool is_restored;          /* The generation has been set. */
     uint64_t index;            /* index in the group row, or 0 without one */
     uint64_t operations;       /* No lease with a higher number has been written back. */
@@ -48,6 +53,13 @@ MUST_CHECK enum status shard_restore(void *owner,
  * would stall the loop after many deletions.
  */
 void shard_save_deletions(struct shard *s);
+/* Makes the views and saved.home follow the generation and the range. */
+void shard_update_home(struct shard *s);
+/* Puts all head rows of a child's first state but its leases into the loan and into the store. */
+void shard_save_birth(struct shard *s,
+                      struct loan *loan,
+                      const struct group_state *state,
+                      const struct replica_base *base);
 void shard_drop_state(struct shard *s);
 
 #endif

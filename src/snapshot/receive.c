@@ -59,6 +59,8 @@ static void receiving_start(struct snapshots *s, const struct snapshot_message *
     struct snapshots_group *g = snapshots_group(s, m->route.group);
     uint32_t current = replica_generation(g->replica);
     g->generation_last = g->generation_last > current ? g->generation_last : current;
+    uint32_t floor = loans_generation_floor(s->options.loans, m->route.group);
+    g->generation_last = g->generation_last >= floor ? g->generation_last : floor - 1;
     struct receiving *t = mem_alloc_zero(sizeof *t);
     t->snapshots = s;
     t->group = m->route.group;
@@ -216,7 +218,9 @@ static bool take_row(struct receiving *t,
     }
     if (bytes_equal(key, bytes_of(group_key, sizeof group_key))) {
         struct state_row row;
-        if (!fits_offer(t, value, &row)) {
+        const struct snapshots_options *o = &t->snapshots->options;
+        if (!fits_offer(t, value, &row) ||
+            (o->may_take != NULL && !o->may_take(o->owner, t->group, &row))) {
             return false;
         }
         t->has_base = true;

@@ -86,8 +86,7 @@ unsigned snapshot_rows_next(const struct snapshot_rows *r, unsigned part)
 
 void snapshot_rows_range(const struct snapshot_rows *r,
                          unsigned part,
-                         uint16_t group,
-                         uint32_t generation,
+                         struct keyspace home,
                          struct buf *out_from,
                          struct buf *out_to)
 {
@@ -95,20 +94,14 @@ void snapshot_rows_range(const struct snapshot_rows *r,
     buf_clear(out_from, SIZE_MAX);
     buf_clear(out_to, SIZE_MAX);
     if (part == SNAPSHOT_PART_HEAD) {
+        uint16_t group = home.borrower != 0 ? home.borrower : home.group;
+        uint32_t generation = home.borrower != 0 ? GENERATION_BIRTH : home.generation;
         row_key_append_generation(out_from, group, generation);
         row_key_append_head_end(out_to, group, generation);
         return;
     }
     enum row_kind kind = database_kind((part - part_of(0, 0)) / DATABASES_STORED);
-    uint8_t database = (uint8_t)((part - part_of(0, 0)) % DATABASES_STORED);
-    struct keyspace space = {
-        .group = group,
-        .generation = generation,
-        .database = database,
-        .epoch = r->epochs[database],
-    };
-    row_key_append_space(out_from, &space, kind);
-    ensure(space.epoch < UINT32_MAX);
-    space.epoch++;
-    row_key_append_space(out_to, &space, kind);
+    home.database = (uint8_t)((part - part_of(0, 0)) % DATABASES_STORED);
+    home.epoch = r->epochs[home.database];
+    row_key_range(&home, kind, out_from, out_to);
 }

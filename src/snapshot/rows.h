@@ -32,11 +32,10 @@ bool snapshot_rows_has_head(const struct snapshot_rows *r);
 uint64_t snapshot_rows_missing(const struct snapshot_rows *r);
 /* Returns the first part after `part` that still expects rows, or SNAPSHOT_PARTS if none does. */
 unsigned snapshot_rows_next(const struct snapshot_rows *r, unsigned part);
-/* Writes the bounds of a part's key range. */
+/* Writes the bounds of a part's key range. The keyspace is that of loans_keyspace. */
 void snapshot_rows_range(const struct snapshot_rows *r,
                          unsigned part,
-                         uint16_t group,
-                         uint32_t generation,
+                         struct keyspace home,
                          struct buf *out_from,
                          struct buf *out_to);
 

@@ -136,7 +136,7 @@ static void read_part(struct sending *x, unsigned part)
 {
     struct store_range *range = &x->range;
     x->part = part;
-    snapshot_rows_range(&x->rows, part, x->group, x->generation, &range->from, &range->to);
+    snapshot_rows_range(&x->rows, part, x->home, &range->from, &range->to);
     read_rows(x);
 }
 
@@ -153,7 +153,15 @@ static bool decode_base(struct sending *x)
         env_halt(x->snapshots->env, "group %u: the row of its state is damaged", x->group);
         return false;
     }
+    if (x->generation != replica_generation(x->replica)) {
+        return false; /* The state was replaced meanwhile, so its loan may have ended. */
+    }
     x->base = row.base;
+    x->home = loans_keyspace(x->snapshots->options.loans,
+                             x->group,
+                             x->generation,
+                             row.range,
+                             row.range_version);
     snapshot_rows_expect(&x->rows, &row);
     return x->base.config.count > 0;
 }

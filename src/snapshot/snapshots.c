@@ -161,6 +161,8 @@ uint32_t snapshots_remove(struct snapshots *s, uint16_t group)
     if (g->receiving != NULL) {
         receiving_end(g->receiving, true);
     }
+    uint32_t current = replica_generation(g->replica);
+    g->generation_last = g->generation_last > current ? g->generation_last : current;
     g->replica = NULL;
     return g->generation_last;
 }

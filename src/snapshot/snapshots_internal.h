@@ -2,6 +2,7 @@
 #ifndef SNAPSHOT_SNAPSHOTS_INTERNAL_H
 #define SNAPSHOT_SNAPSHOTS_INTERNAL_H
 
+#include "keyspace/loans.h"
 #include "snapshot/backlog.h"
 #include "snapshot/flow.h"
 #include "snapshot/message.h"
@@ -34,6 +35,7 @@ struct sending {
     uint64_t session;
     enum sending_state state;
     struct replica_base base;
+    struct keyspace home; /* where the frozen state has its rows */
     uint32_t generation;
 
     struct store_snapshot *snapshot; /* NULL once nothing more is read from it */

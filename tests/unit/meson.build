@@ -152,6 +152,7 @@ unit_tests = {
         'shard_not_cached',
         'shard_place',
         'shard_reads',
+        'shard_split',
         'shard_state',
         'shard_steps',
         'shard_turn',

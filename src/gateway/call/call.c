@@ -22,6 +22,7 @@ static void on_routed(struct router_request *route)
     c->is_busy = false;
     c->rest = buf_bytes(&c->reply);
     c->outcome = route->outcome == ROUTER_UNKNOWN ? REPLY_UNKNOWN : reply_kind_of(c->rest);
+    c->outcome = route->outcome == ROUTER_MOVED ? REPLY_MOVED : c->outcome;
     if (resp_value_read(&c->rest, &c->value) != STATUS_OK) {
         c->value = (struct resp_value){.type = RESP_TYPE_ERROR};
         /* An empty reply from a peer must not pass for a command that was dropped here. */
@@ -49,6 +50,7 @@ void call_start(struct call *c, struct router *router, const struct call_request
         .stream = request->stream != NULL ? request->stream : &c->stream,
         .reply = &c->reply,
         .memory = request->memory,
+        .groups_seen = request->groups_seen,
         .done = on_routed,
     };
     router_submit_to_group(router, request->group, &c->route);

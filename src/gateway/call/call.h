@@ -20,6 +20,7 @@ struct call_request {
     uint32_t writer;              /* for the call's own stream, see router_stream.writer */
     struct router_stream *stream; /* a client's stream to take a place in, or NULL */
     struct buf *memory;           /* see router_request.memory */
+    uint32_t groups_seen;         /* see router_request.groups_seen */
 };
 
 /* A call must not move. While it is busy, it may be freed only if the router never runs again. */
@@ -51,7 +52,7 @@ static inline bool call_is_refused(const struct call *c)
 /* Returns true if the refusal is the router's, so that no log has the command or will have it. */
 static inline bool call_is_undelivered(const struct call *c)
 {
-    return c->route.outcome == ROUTER_REFUSED;
+    return c->route.outcome == ROUTER_REFUSED || c->route.outcome == ROUTER_MOVED;
 }
 
 static inline bool call_is_write(const struct call *c)

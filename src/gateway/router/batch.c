@@ -47,6 +47,7 @@ struct router_batch *router_batch_create(struct router *r, struct route *route)
     b->is_turned_away = false;
     b->is_following = false;
     b->is_for_leader = false;
+    b->is_moved = false;
     b->is_spanning = false;
     b->is_speculative = false;
     return b;
@@ -81,6 +82,7 @@ static void void_attempt(struct router_batch *b)
     }
     list_remove(&b->bucket_link);
     b->is_following = false;
+    b->is_moved = false;
     b->has_failed = false;
     b->is_out_of_space = false;
     b->is_spent = false;
@@ -93,7 +95,7 @@ static bool goes_back(const struct router_batch *b)
     return b->is_full && !t->is_write && t->request->task->next_part == NULL;
 }
 
-static void append_waiting(struct router *r, struct router_batch *b)
+void router_batch_wait(struct router *r, struct router_batch *b)
 {
     struct route *route = b->route;
     list_append(&route->waiting, &b->link);
@@ -119,14 +121,14 @@ static void wait_for_leader(struct router *r, struct router_batch *b)
         b->is_turned_away = false;
         list_append(&r->turned_away, &b->link);
     } else {
-        append_waiting(r, b);
+        router_batch_wait(r, b);
     }
 }
 
 void router_take_back(struct router *r)
 {
     list_drain(link, &r->turned_away) {
-        append_waiting(r, batch_of(link));
+        router_batch_wait(r, batch_of(link));
     }
 }
 
@@ -244,6 +246,12 @@ static void judge(struct router *r,
     case SHARD_FULL:
         b->is_full = b->is_full || !b->has_failed; /* the first failure gives the reason */
         break;
+    case SHARD_MOVED:
+        t->may_have_executed = false; /* No copy has run, and none will (SPLIT-8). */
+        b->is_moved = true;
+        b->is_turned_away |= !router_is_outdated(t); /* It then waits for the slot table. */
+        fail(r, b);
+        return;
     case SHARD_REFUSED:
         break;
     }
@@ -295,7 +303,7 @@ static void submit_here(struct router *r, struct router_batch *b)
     b->state = BATCH_STATE_LOCAL;
     b->is_submitting = true;
     struct list *link = b->tasks.next;
-    while (link != &b->tasks && (!b->has_failed || b->is_out_of_space)) {
+    while (link != &b->tasks && (!b->has_failed || b->is_out_of_space || b->is_moved)) {
         struct router_task *t = task_of(link);
         link = link->next; /* safe: only submitted tasks can leave the list */
         if (b->is_out_of_space) {
@@ -517,6 +525,10 @@ void router_batch_dispatch(struct router *r, struct router_batch *b)
     if (router_drop_untouched(r, b)) {
         return;
     }
+    if (router_is_outdated(task_of(b->tasks.next)) && router_reroute_batch(r, b)) {
+        batch_release(r, b);
+        return;
+    }
     if (route->retry_us != 0 && env_now_us(r->env) < route->retry_us) {
         wait_for_leader(r, b);
         return;
@@ -620,7 +632,7 @@ void router_receive_replies(struct router *r, uint32_t node, struct forward_read
     struct forward_reply reply;
     while (forward_next_reply(reader, &reply)) {
         /* A reply that comes after a cut still keeps the next span from being cut too. */
-        if (reply.has_versions && reply.group <= r->options.group_count) {
+        if (reply.has_versions && reply.group <= r->options.slots->group_count) {
             router_raise_mark(&r->routes[reply.group], reply.operations);
         }
         struct router_batch *b = find_attempt(r, node, reply.ticket);
@@ -679,7 +691,7 @@ void router_disconnected(struct router *r, uint32_t node)
             wait_for_leader(r, b);
         }
     }
-    for (uint32_t g = 0; g <= r->options.group_count; g++) {
+    for (uint32_t g = 0; g <= r->options.slots->group_count; g++) {
         if (r->routes[g].hint == node) {
             r->routes[g].hint = 0;
         }

@@ -29,6 +29,15 @@ static bool is_request_good(const struct router_peer *peer,
            c->request.sequence - c->watermark < CLIENT_SESSION_WINDOW;
 }
 
+/* A command from before a split never executes, but its gateway must get the group's verdict. */
+static bool is_owner(const struct router *r, uint32_t group, uint32_t owner)
+{
+    while (r->is_checking_old && owner > group) {
+        owner = r->options.slots->parents[owner];
+    }
+    return owner == group;
+}
+
 /* Returns whether a gateway would have routed the command to this group. */
 static bool is_place_good(const struct router *r,
                           uint32_t group,
@@ -41,7 +50,8 @@ static bool is_place_good(const struct router *r,
     }
     if (command->policy == COMMAND_BY_CURSOR) {
         uint64_t cursor = 0;
-        return scan_cursor_read(args[1], &cursor) && router_group_of_cursor(r, cursor) == group;
+        return scan_cursor_read(args[1], &cursor) &&
+               is_owner(r, group, router_group_of_cursor(r, cursor));
     }
     if (command_judge_keys(command, args, arg_count) != COMMAND_KEYS_FIT) {
         return false;
@@ -49,7 +59,7 @@ static bool is_place_good(const struct router *r,
     size_t count = group > 0 ? command_key_count(command, args, arg_count) : 0;
     for (size_t i = 0; i < count; i++) {
         size_t at = command_key_at(command, args, arg_count, i);
-        if (router_group_of_slot(r, slot_of_key(args[at])) != group) {
+        if (!is_owner(r, group, router_group_of_slot(r, slot_of_key(args[at])))) {
             return false;
         }
     }
@@ -88,7 +98,8 @@ static bool are_args_good(struct router *r,
 
 static bool is_key_good(const struct router *r, uint32_t group, struct bytes key)
 {
-    return key.size <= LIMIT_KEY_BYTES && router_group_of_slot(r, slot_of_key(key)) == group;
+    return key.size <= LIMIT_KEY_BYTES &&
+           is_owner(r, group, router_group_of_slot(r, slot_of_key(key)));
 }
 
 /* The body may have only commands on this group's keys or on databases, without request ids. */
@@ -128,7 +139,7 @@ static bool are_effects_good(const struct router *r, uint32_t group, const struc
         bool is_flush =
             e.kind == EFFECT_FLUSH || (e.kind == EFFECT_EVENT && e.event == EVENT_FLUSHED);
         if (is_flush ? (work->flags & TXN_IS_LARGE) == 0
-                     : router_group_of_slot(r, effect_slot(&e)) != group) {
+                     : !is_owner(r, group, router_group_of_slot(r, effect_slot(&e)))) {
             return false;
         }
     }
@@ -153,7 +164,7 @@ static bool are_participants_good(const struct router *r, uint32_t group, struct
     for (size_t i = 0; i + 1 < participants.size; i += 2) {
         uint16_t participant = get_u16_le(participants.data + i);
         is_named = is_named || participant == group;
-        if (participant == 0 || participant > r->options.group_count) {
+        if (participant == 0 || participant > r->options.slots->group_count) {
             return false;
         }
     }
@@ -308,6 +319,10 @@ bool router_is_good(struct router *r,
     if (command == NULL || !is_head_good(command, &c) || !is_request_good(peer, command, &c)) {
         return false;
     }
+    if (c.range_version > r->options.slots->versions[group]) {
+        return false; /* Its keys can be checked once this node has learned of the split. */
+    }
+    r->is_checking_old = c.range_version < r->options.slots->versions[group];
     if (command->id == COMMAND_ID_MAPSWAP) {
         return group == 0 && are_args_good(r, group, command, &c, &reader) &&
                entry_is_read(&reader);

@@ -43,7 +43,7 @@ bool router_fan_out(struct router *r, struct router_request *request)
 void router_fan_out_all(struct router *r, struct router_request *request)
 {
     struct router_task **tail = &request->task;
-    for (uint32_t g = 1; g <= r->options.group_count; g++) {
+    for (uint32_t g = 1; g <= r->options.slots->group_count; g++) {
         *tail = router_task_create(r,
                                    request,
                                    request->command,
@@ -53,8 +53,8 @@ void router_fan_out_all(struct router *r, struct router_request *request)
         tail = &(*tail)->next_part;
     }
     request->task->fan_out = mem_alloc_zero(sizeof *request->task->fan_out);
-    request->task->fan_out->plan.part_count = r->options.group_count;
-    request->task->fan_out->waiting = r->options.group_count;
+    request->task->fan_out->plan.part_count = r->options.slots->group_count;
+    request->task->fan_out->waiting = r->options.slots->group_count;
 }
 
 void router_fan_out_destroy(struct fan_out *fan_out)

@@ -45,7 +45,7 @@ void fan_out_plan_init(struct fan_out_plan *plan,
      * parts. */
     ensure(router_can_fan_out(command) && command->keys.first == 1);
     size_t key_count = command_key_count(command, args, arg_count);
-    uint32_t group_count = r->options.group_count;
+    uint32_t group_count = r->options.slots->group_count;
     *plan = (struct fan_out_plan){.key_count = key_count};
     plan->part_of_key = mem_alloc(key_count * sizeof plan->part_of_key[0]);
     plan->groups =

@@ -115,7 +115,7 @@ enum status forward_replies_read(struct bytes message, struct forward_reader *ou
     struct forward_reader check = *out;
     struct forward_reply r;
     while (forward_next_reply(&check, &r)) {
-        bool has_none = r.verdict >= FORWARD_REFUSED && r.verdict <= FORWARD_NO_SPACE;
+        bool has_none = r.verdict >= FORWARD_REFUSED && r.verdict <= FORWARD_MOVED;
         decoder_require(&check.body,
                         has_none ? r.reply.size == 0
                                  : r.verdict == FORWARD_DONE && is_one_value(r.reply));

@@ -22,6 +22,7 @@ enum forward_verdict {
     FORWARD_LOST = 3,    /* the command may or may not take effect */
     FORWARD_FULL = 4,    /* the read did not run: the leader's reply budget for the turn is spent */
     FORWARD_NO_SPACE = 5, /* like FORWARD_REFUSED, for a write, because the disks are full */
+    FORWARD_MOVED = 6,    /* the group has split; no copy has run, and none will */
 };
 
 struct forward_batch {

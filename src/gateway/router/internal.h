@@ -68,6 +68,7 @@ static const enum forward_verdict router_verdicts[] = {
     [SHARD_LOST] = FORWARD_LOST,
     [SHARD_FULL] = FORWARD_FULL,
     [SHARD_NO_SPACE] = FORWARD_NO_SPACE,
+    [SHARD_MOVED] = FORWARD_MOVED,
 };
 
 /*
@@ -117,6 +118,8 @@ struct router_task {
      */
     unsigned resends;
     uint32_t item;          /* index within the current attempt */
+    uint16_t slot_end;      /* of the group when the task was created */
+    uint8_t range_version;  /* as in the command */
     bool is_write;          /* the command goes into the log */
     bool has_place;         /* a read logged among writes; is_write is set too */
     bool is_freeing;        /* a write that is accepted even when the disks are full */
@@ -160,6 +163,7 @@ struct router_batch {
     bool is_out_of_space; /* a write got NO_SPACE, so no later task is submitted */
     bool is_spent;        /* that write was refused even though it frees space */
     bool is_turned_away;  /* the leader refused this batch but may accept others */
+    bool is_moved;        /* A task got MOVED, so no later one can execute. */
     bool is_submitting;   /* inside the loop over shard_submit */
     bool is_following;    /* the reads run on the local follower (READ-7) */
     bool is_for_leader;   /* the local follower refused a read, so the leader must answer */
@@ -210,7 +214,7 @@ struct router {
     struct peers *peers;
     struct stats *stats;
     struct router_options options;
-    struct route *routes;           /* [0 … group_count] */
+    struct route *routes;           /* [0 … slots->group_max] */
     struct router_peer *peer_table; /* [0 … PEER_NODES_MAX] */
     router_offer_fn offer;          /* may be NULL */
     void *offer_owner;
@@ -227,6 +231,9 @@ struct router {
     struct list deadlines;               /* struct router_request, started, soonest first */
     struct list unsettled;               /* struct router_span: a read has left its batch */
     struct list finished;                /* struct router_request: done() is due */
+    /* During the done() of a moved request, requests for its stream go before this link. */
+    const struct router_stream *resumed;
+    struct list *resumed_at;
     uint64_t attempt_last;
     uint64_t order_token_last; /* the last shard_request.order_token; one per attempt run here */
     uint64_t memory;
@@ -237,6 +244,7 @@ struct router {
     bool has_served_no_space; /* a served request was refused because the disks are full */
     struct env_timer tick;    /* runs while there are deadlines */
     struct env_timer wake;    /* asks for another turn */
+    bool is_checking_old;     /* The forwarded command was routed before a split of its group. */
     bool is_ticking;
     bool is_stopped;
 
@@ -251,7 +259,7 @@ struct router {
 
     struct bytes *args; /* scratch */
     size_t args_capacity;
-    uint32_t *part_of_group; /* scratch [group_count + 1], zeros between calls */
+    uint32_t *part_of_group; /* scratch [slots->group_max + 1], zeros between calls */
 };
 
 /* router.c */
@@ -311,11 +319,14 @@ void router_stream_changed(struct router *r, struct router_stream *stream);
 void router_stream_start(struct router *r, struct router_stream *stream);
 /* Moves the first request of its stream into a run, which is a list of request batches. */
 void router_run_add(struct router *r, struct list *run, struct router_task *t, bool has_leader);
+/* Returns true if the window of sequences allows one more write. */
+bool router_has_room(const struct route *route);
+void router_start_task(struct router_batch *b, struct router_task *t);
 /* Returns a request to the front of its queue, to restart or take its next step next turn. */
 void router_put_back(struct router *r, struct router_request *request);
 /* Turns a read that was to be logged, but is in no log, back into an ordinary read. */
 void router_leave_place(struct router_task *t);
-/* Puts the batch's unexecuted reads back at the front of their stream, in order. */
+/* Puts the batch's unexecuted commands back at the front of their stream, in order. */
 void router_stream_return(struct router *r, struct router_batch *b);
 /* Ends a task that has its reply, and delivers that, unless a span has to decide about it. */
 void router_task_answered(struct router_task *t);
@@ -343,6 +354,14 @@ void router_span_leave(struct router_task *t);
 void router_span_settle(struct router *r, struct router_span *span);
 /* Notes the operation counter of any replica of the group. */
 void router_raise_mark(struct route *route, uint64_t operations);
+
+/* moved.c */
+/* Routes queued commands anew. Returns true if the first goes back to its owner instead. */
+bool router_reroute_stream(struct router *r, struct router_stream *stream);
+/* Routes an outdated batch anew if none of it can be in a log. Returns true if it is empty then. */
+bool router_reroute_batch(struct router *r, struct router_batch *b);
+/* Calls done() with ROUTER_MOVED. */
+void router_hand_back(struct router *r, struct router_request *request);
 
 /* give_up.c */
 /* Takes a task out of its batch and its span, whatever has become of its attempt. */
@@ -374,6 +393,8 @@ void router_batch_dispatch(struct router *r, struct router_batch *b);
  * Delivers replies that no longer wait, and ends or retries the batch. Call after tasks leave it.
  */
 void router_batch_settle(struct router *r, struct router_batch *b);
+/* Leaves a batch that is in no list to the next router_flush. */
+void router_batch_wait(struct router *r, struct router_batch *b);
 void router_dispatch_waiting(struct router *r);
 /* Makes the batches that a leader turned away ready for another attempt. */
 void router_take_back(struct router *r);
@@ -393,6 +414,19 @@ bool router_is_good(struct router *r,
 /* serve_forwarded.c */
 void router_serve(struct router *r, uint32_t node, struct forward_reader *reader);
 void router_serve_destroy(struct router *r);
+
+/* Returns true if the task's group has split since it was routed, and would answer MOVED. */
+static inline bool router_is_outdated(const struct router_task *t)
+{
+    return t->range_version != t->router->options.slots->versions[t->route->group] &&
+           !command_has_trait(t->request->command, TRAIT_ANY_RANGE);
+}
+
+/* Returns true if the task is a whole command that may share a run with others. */
+static inline bool router_is_plain(const struct router_task *t)
+{
+    return t->next_part == NULL && t->cluster_scan == NULL && !router_is_outdated(t);
+}
 
 static inline bool router_reads_keys(const struct router_task *t)
 {

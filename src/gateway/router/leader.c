@@ -4,7 +4,7 @@
 
 uint32_t router_leader_of(const struct router *r, uint32_t group)
 {
-    ensure(group <= r->options.group_count);
+    ensure(group <= r->options.slots->group_count);
     const struct route *route = &r->routes[group];
     if (route->hint != 0 || route->where->replica == NULL) {
         return route->hint;
@@ -87,7 +87,7 @@ void router_note_answer(const struct router_batch *b, uint32_t self)
 
 void router_leader_changed(struct router *r, uint32_t group)
 {
-    ensure(group <= r->options.group_count);
+    ensure(group <= r->options.slots->group_count);
     struct route *route = &r->routes[group];
     if (route->where->replica != NULL) {
         route->hint = 0;

@@ -26,7 +26,7 @@ bool router_is_heard(const struct router *r, uint32_t group)
 uint32_t router_request_group(const struct router_request *request, struct bytes *out_command)
 {
     const struct router_task *t = request->task;
-    if (request->is_barrier || t->next_part != NULL || t->cluster_scan != NULL) {
+    if (request->is_barrier || !router_is_plain(t)) {
         return 0;
     }
     *out_command = t->command;

@@ -10,6 +10,7 @@ router_lib = static_library(
         'give_up.c',
         'leader.c',
         'lend.c',
+        'moved.c',
         'reply_kind.c',
         'router.c',
         'serve_forwarded.c',

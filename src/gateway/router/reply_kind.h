@@ -14,6 +14,7 @@ enum reply_kind {
     /* The kinds from here on are refusals: the command has no effect, now or later (DUP-6). */
     REPLY_DROPPED,    /* There is no reply, because the client has gone. */
     REPLY_TRANSIENT,  /* The same command may succeed soon, as after an election. */
+    REPLY_MOVED,      /* There is no reply, because the group has split; see ROUTER_MOVED. */
     REPLY_NO_SPACE,   /* The group's disks are full. */
     REPLY_NO_SESSION, /* The session that was to own a lock has ended. */
     REPLY_FENCED,     /* The fencing token is stale. */

@@ -12,7 +12,7 @@ static void on_tick(struct env_timer *timer);
 
 static void create_routes(struct router *r)
 {
-    size_t count = (size_t)r->options.group_count + 1;
+    size_t count = (size_t)r->options.slots->group_max + 1;
     r->routes = mem_alloc_zero(count * sizeof r->routes[0]);
     r->part_of_group = mem_alloc_zero(count * sizeof r->part_of_group[0]);
     for (uint32_t g = 0; g < count; g++) {
@@ -20,8 +20,10 @@ static void create_routes(struct router *r)
         route->group = g;
         route->sequence_last = r->options.sequence_base;
         route->where = &r->options.groups[g];
-        ensure(route->where->node_count > 0 && route->where->node_count <= ENGINE_MEMBERS_MAX);
-        ensure((route->where->shard == NULL) == (route->where->replica == NULL));
+        if (g <= r->options.slots->group_count) {
+            ensure(route->where->node_count > 0 && route->where->node_count <= ENGINE_MEMBERS_MAX);
+            ensure((route->where->shard == NULL) == (route->where->replica == NULL));
+        }
         list_init(&route->open);
         list_init(&route->window_blocked);
         list_init(&route->waiting);
@@ -49,7 +51,6 @@ struct router *router_create(struct env *env,
                              const struct router_options *options)
 {
     ensure(options->node > 0 && options->node <= PEER_NODES_MAX);
-    ensure(options->group_count > 0 && options->group_count <= LIMIT_GROUPS);
     struct router *r = mem_alloc_zero(sizeof *r);
     r->env = env;
     r->peers = peers;
@@ -178,6 +179,8 @@ static void task_init(struct router_task *t,
     t->next_part = NULL;
     t->route = route;
     t->sequence = 0;
+    t->range_version = t->router->options.slots->versions[route->group];
+    t->slot_end = t->router->options.slots->ranges[route->group].end;
     t->resends = 0;
     t->is_write = (command->flags & COMMAND_WRITE) != 0;
     t->has_place = false;
@@ -214,7 +217,12 @@ struct router_task *router_task_create(struct router *r,
     ensure(command->id != COMMAND_ID_NONE);
     struct router_task *t = task_take(r);
     task_init(t, request, command, route);
+    if (request->groups_seen != 0) {
+        t->range_version =
+            slot_table_version_at(r->options.slots, route->group, request->groups_seen);
+    }
     struct entry_command c = {
+        .range_version = t->range_version,
         .id = (uint16_t)command->id,
         .semantics = command->semantics,
         .resp = request->resp,
@@ -256,6 +264,7 @@ void router_task_replace(struct router_task *t)
     ensure(t->is_in_shard && !t->is_write && t->memory == NULL && t->request->task == t);
     struct router_task *copy = task_take(t->router);
     task_init(copy, t->request, t->request->command, t->route);
+    copy->range_version = t->range_version;
     buf_append_bytes(&copy->bytes, t->command);
     copy->command = buf_bytes(&copy->bytes);
     router_task_charge(copy);
@@ -285,6 +294,11 @@ struct bytes *router_args(struct router *r, size_t count)
 
 /* ---- submitting ------------------------------------------------------------------------------ */
 
+const struct slot_table *router_slots(const struct router *r)
+{
+    return r->options.slots;
+}
+
 uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
 {
     ensure(slot < SLOT_COUNT);
@@ -313,7 +327,8 @@ static void enqueue(struct router *r, struct router_request *request)
 {
     ensure(!request->stream->is_dropped);
     request->is_queued = true;
-    list_append(&request->stream->queue, &request->link);
+    bool has_place = request->stream == r->resumed;
+    list_insert_before(has_place ? r->resumed_at : &request->stream->queue, &request->link);
     router_stream_changed(r, request->stream);
 }
 
@@ -344,7 +359,7 @@ void router_start_deadline(struct router *r, struct router_request *request, boo
 
 void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request)
 {
-    ensure(group <= r->options.group_count && request->arg_count > 0);
+    ensure(group <= r->options.slots->group_count && request->arg_count > 0);
     start_request(r, request);
     request->task = router_task_create(r,
                                        request,
@@ -377,7 +392,7 @@ void router_end_barrier(struct router *r, struct router_request *request)
 static void submit_keys(struct router *r, struct router_request *request)
 {
     uint32_t group = 1;
-    if (r->options.group_count > 1) {
+    if (r->options.slots->group_count > 1) {
         size_t count = command_key_count(request->command, request->args, request->arg_count);
         group = router_group_of_keys(r, request->command, request->args, request->arg_count, count);
     }
@@ -405,7 +420,7 @@ static void submit_cursor(struct router *r, struct router_request *request)
 
 static void submit_all(struct router *r, struct router_request *request)
 {
-    if (r->options.group_count == 1) {
+    if (r->options.slots->group_count == 1) {
         router_submit_to_group(r, 1, request);
         return;
     }
@@ -471,7 +486,11 @@ void router_leave(struct router *r)
         settle_spans(r);
         list_drain(link, &r->finished) {
             struct router_request *request = container_of(link, struct router_request, link);
-            request->done(request);
+            if (request->task != NULL) {
+                router_hand_back(r, request);
+            } else {
+                request->done(request);
+            }
             settle_spans(r);
         }
     }

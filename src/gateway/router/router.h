@@ -45,8 +45,7 @@ struct router_options {
     uint32_t node; /* with start_number, the prefix of all request ids */
     uint32_t start_number;
     uint64_t sequence_base;            /* All sequences lie above it (DUP-1). */
-    uint32_t group_count;              /* groups 1 … group_count hold the slots, 0 the metadata */
-    const struct router_group *groups; /* [0 … group_count]; must outlive the router */
+    const struct router_group *groups; /* [0 … slots->group_max]; must outlive the router */
     const struct slot_table *slots;    /* must outlive the router */
     uint32_t request_timeout_ms;       /* 0 selects the default */
     /* This reports the sequence of each write whose stream has a `writer`. */
@@ -74,6 +73,7 @@ struct router_stream {
     struct router_span span;
     uint32_t outstanding;      /* requests of the current run, or parts of the current command */
     uint32_t reads_max;        /* most reads in the next run */
+    uint32_t groups_seen;      /* The queue was last routed when there were so many groups. */
     bool is_paused;            /* no run of reads starts */
     bool is_dropped;           /* nothing starts any more; other rooms may read this field */
     uint32_t writer;           /* The owner may set this; see router_options.wrote. */
@@ -87,6 +87,11 @@ enum router_outcome {
     ROUTER_DONE,    /* the group answered, with a result or the command's own error */
     ROUTER_REFUSED, /* not executed, and it never will be (DUP-6) */
     ROUTER_UNKNOWN, /* may have been executed or may still be, or the reply was lost */
+    /*
+     * Not executed, because its group has split, and the slot table has that split. During done(),
+     * `args` are valid again, and what is submitted to the stream takes the request's place.
+     */
+    ROUTER_MOVED,
 };
 
 /* The caller owns the request and keeps it alive until done() is called. */
@@ -102,6 +107,8 @@ struct router_request {
     /* If not NULL, this buffer contains the arguments in order. The router may take it over for a
      * large command, leaving it empty. */
     struct buf *memory;
+    /* If not 0, the group was chosen when the slot table had so many groups. */
+    uint32_t groups_seen;
     bool is_reading; /* for a barrier: wait while the stream is paused, as reads do */
     void (*done)(struct router_request *r);
     /* Set before done(): */
@@ -129,6 +136,7 @@ void router_stop(struct router *r);
 /* Frees memory without calling env. Timers must be stopped, or env gone. Accepts NULL. */
 void router_destroy(struct router *r);
 
+const struct slot_table *router_slots(const struct router *r);
 /* Returns the group that owns a slot. Each group owns a contiguous range. */
 uint32_t router_group_of_slot(const struct router *r, uint16_t slot);
 
@@ -253,6 +261,8 @@ void router_disconnected(struct router *r, uint32_t node);
 void router_leader_changed(struct router *r, uint32_t group);
 /* Reports what a node says about leading a group. A settled replica here knows better. */
 void router_note_leader(struct router *r, uint32_t group, uint32_t node, bool leads);
+/* Reports that the slot table has a further split of this group. */
+void router_group_split(struct router *r, uint32_t parent);
 /* Reports that the group's struct router_group has changed. */
 void router_group_changed(struct router *r, uint32_t group);
 

@@ -154,7 +154,7 @@ static void refuse(struct router *r,
                    uint32_t item,
                    enum forward_verdict verdict)
 {
-    bool is_known = batch->group <= r->options.group_count;
+    bool is_known = batch->group <= r->options.slots->group_count;
     struct forward_reply reply = {
         .ticket = batch->ticket,
         .item = item,
@@ -176,7 +176,7 @@ static void on_served(struct shard_request *shard, enum shard_verdict verdict)
     struct router *r = s->router;
     if (verdict != SHARD_DONE) {
         r->has_served_no_space = r->has_served_no_space || verdict == SHARD_NO_SPACE;
-        r->has_served_failed = true;
+        r->has_served_failed = r->has_served_failed || verdict != SHARD_MOVED;
         buf_clear(&s->reply, 0);
     } else if (s->reply.size > ROUTER_REPLY_BYTES_MAX) {
         buf_clear(&s->reply, 0);
@@ -260,7 +260,7 @@ static bool serve_command(struct router *r,
                           bool is_last)
 {
     struct shard *shard =
-        batch->group <= r->options.group_count ? r->routes[batch->group].where->shard : NULL;
+        batch->group <= r->options.slots->group_count ? r->routes[batch->group].where->shard : NULL;
     if (shard == NULL) {
         reached("router: asked for a group of others");
         return false;
@@ -282,7 +282,8 @@ static bool serve_command(struct router *r,
 /*
  * A request batch is one run of one connection, so no command may take effect without those before
  * it (ORD-7). The first refusal therefore applies to the rest. NO_SPACE is repeated as such,
- * because it is the final answer for each write that has no other copy.
+ * because it is the final answer for each write that has no other copy. After MOVED, each write
+ * needs its own verdict, which tells whether an earlier copy has run.
  */
 static void serve_batch(struct router *r,
                         struct router_peer *peer,

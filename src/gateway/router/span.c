@@ -22,8 +22,7 @@
 static bool can_span(const struct router_request *request)
 {
     const struct router_task *t = request->task;
-    return !request->is_barrier && t->next_part == NULL && t->memory == NULL &&
-           router_reads_keys(t);
+    return !request->is_barrier && router_is_plain(t) && t->memory == NULL && router_reads_keys(t);
 }
 
 /* Reads behind those of an older build, or of a group in trouble, would probably run in vain. */

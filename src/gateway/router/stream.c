@@ -14,6 +14,7 @@ void router_stream_init(struct router_stream *stream)
     list_init(&stream->span.link);
     stream->outstanding = 0;
     stream->reads_max = ROUTER_RUN_READS_FIRST;
+    stream->groups_seen = 0;
     stream->is_paused = false;
     stream->is_dropped = false;
     stream->writer = 0;
@@ -72,6 +73,11 @@ static uint64_t window_room(const struct route *route)
     return CLIENT_SESSION_WINDOW - 1 - (route->sequence_last - router_acked_watermark(route));
 }
 
+bool router_has_room(const struct route *route)
+{
+    return window_room(route) > 0;
+}
+
 static void open_write(struct router_task *t)
 {
     t->sequence = ++t->route->sequence_last;
@@ -106,8 +112,7 @@ static uint32_t count_between_writes(const struct router_stream *stream,
         const struct router_request *request =
             container_of(link, const struct router_request, link);
         const struct router_task *t = request->task;
-        bool is_alike = !request->is_barrier && t->route == route && t->next_part == NULL &&
-                        t->cluster_scan == NULL;
+        bool is_alike = !request->is_barrier && t->route == route && router_is_plain(t);
         if (!is_alike || t->is_write) {
             return is_alike || is_behind_writes ? count : 0;
         }
@@ -161,7 +166,7 @@ void router_leave_place(struct router_task *t)
     t->has_place = false;
 }
 
-static void start_task(struct router_batch *b, struct router_task *t)
+void router_start_task(struct router_batch *b, struct router_task *t)
 {
     ensure(t->batch == NULL && t->route == b->route);
     t->batch = b;
@@ -188,7 +193,7 @@ static void start_parts(struct router *r, struct router_request *request)
 {
     start_request(r, request, true);
     for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
-        start_task(router_batch_create(r, t->route), t);
+        router_start_task(router_batch_create(r, t->route), t);
     }
     /* Start all parts before dispatching any, so that an immediate answer cannot end the
      * request. */
@@ -216,9 +221,8 @@ static bool shares_a_log(const struct router_task *a, const struct router_task *
 /* Returns whether t can join the run that starts with `first` and has `bytes` bytes so far. */
 static bool joins(const struct router_task *first, const struct router_task *t, size_t bytes)
 {
-    return (t->route == first->route || shares_a_log(first, t)) && t->next_part == NULL &&
-           t->cluster_scan == NULL && first->cluster_scan == NULL &&
-           bytes + t->command.size <= ROUTER_BATCH_BYTES_MAX;
+    return (t->route == first->route || shares_a_log(first, t)) && router_is_plain(t) &&
+           first->cluster_scan == NULL && bytes + t->command.size <= ROUTER_BATCH_BYTES_MAX;
 }
 
 static uint64_t room_for(const struct router_task *t)
@@ -245,7 +249,7 @@ void router_run_add(struct router *r, struct list *run, struct router_task *t, b
         list_append(run, &route->starting->link);
     }
     start_request(r, t->request, has_leader);
-    start_task(route->starting, t);
+    router_start_task(route->starting, t);
 }
 
 static void start_run(struct router *r, struct router_stream *stream)
@@ -304,7 +308,8 @@ static void start_barrier(struct router *r, struct router_request *request)
 void router_stream_start(struct router *r, struct router_stream *stream)
 {
     ensure(stream->outstanding == 0 && !list_is_empty(&stream->queue));
-    if (r->offer != NULL && r->offer(r->offer_owner, stream)) {
+    if (router_reroute_stream(r, stream) ||
+        (r->offer != NULL && r->offer(r->offer_owner, stream))) {
         return;
     }
     if (first_of(stream)->is_barrier) {
@@ -344,7 +349,8 @@ void router_stream_return(struct router *r, struct router_batch *b)
     while (!list_is_empty(&b->tasks)) {
         struct router_task *t = container_of(b->tasks.prev, struct router_task, link);
         struct router_request *request = t->request;
-        ensure(!t->is_write && !t->is_in_shard && !t->is_sent && t->next_part == NULL);
+        ensure(!(t->is_write && t->may_have_executed) && !t->is_in_shard && !t->is_sent &&
+               t->next_part == NULL);
         /* Shorten the next run, or all remaining reads would be resent again and again. */
         request->stream->reads_max = ROUTER_RUN_READS_MIN;
         if (b->is_spanning) {

@@ -13,11 +13,24 @@
 #define COMMAND_STEPS 200u
 #define ARGUMENT_STEPS 100u
 
+static void send_on(struct session_request *r,
+                    const struct txn_command *c,
+                    uint8_t resp,
+                    struct buf *memory);
+
 static void on_routed(struct router_request *route)
 {
     struct session_request *r = container_of(route, struct session_request, route);
     struct session *session = r->session;
     uint64_t now_us = env_now_us(session->server->env);
+    if (route->outcome == ROUTER_MOVED) {
+        struct txn_command c = {route->command,
+                                route->args,
+                                route->arg_count,
+                                .database = route->database};
+        send_on(r, &c, route->resp, NULL);
+        return;
+    }
     if (session->is_gone && route->outcome == ROUTER_REFUSED) {
         session_forget(r);
         return;
@@ -142,6 +155,23 @@ void session_route(struct session_request *r,
     router_submit(session->server->router, &r->route);
 }
 
+/* After a split a command comes here again, and a later HELLO may have changed the protocol. */
+static void send_on(struct session_request *r,
+                    const struct txn_command *c,
+                    uint8_t resp,
+                    struct buf *memory)
+{
+    struct session *session = r->session;
+    uint8_t current = session->client.resp;
+    session->client.resp = resp;
+    if (txn_needs(session->server->router, c->command, c->args, c->arg_count)) {
+        session_multi_submit(r, c, memory);
+    } else {
+        session_route(r, c, memory, on_routed);
+    }
+    session->client.resp = current;
+}
+
 static void submit(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
@@ -160,11 +190,7 @@ static void submit(struct session_request *r, const struct txn_command *c)
         session->command_bytes = 0;
         given = &memory;
     }
-    if (txn_needs(session->server->router, variant.command, c->args, c->arg_count)) {
-        session_multi_submit(r, &variant, given);
-    } else {
-        session_route(r, &variant, given, on_routed);
-    }
+    send_on(r, &variant, session->client.resp, given);
     buf_deinit(&memory);
 }
 

@@ -102,17 +102,26 @@ static void finish_all(struct list *jobs, enum shard_verdict verdict)
     }
 }
 
-void script_queue_refuse(struct shard *s)
+void script_queue_refuse_unanswered(struct shard *s)
 {
     struct script_queue *q = &s->script_queue;
+    list_each(link, &q->logged) {
+        q->reply_bytes -= job_of(link)->reply.size;
+    }
     finish_all(&q->logged, SHARD_LOST);
-    finish_all(&q->answered, SHARD_LOST);
     finish_all(&q->alone, SHARD_REFUSED);
     finish_all(&q->failed, SHARD_REFUSED);
     finish_all(&q->waiting, SHARD_REFUSED);
     finish_all(&q->arrived, SHARD_REFUSED);
     omap_deinit(&q->held);
     q->alone_count = 0;
+}
+
+void script_queue_refuse(struct shard *s)
+{
+    struct script_queue *q = &s->script_queue;
+    finish_all(&q->answered, SHARD_LOST);
+    script_queue_refuse_unanswered(s);
     q->reply_bytes = 0;
 }
 

@@ -45,6 +45,8 @@ void script_queue_flush(struct shard *s);
 void script_queue_deliver(struct shard *s);
 /* Ends all scripts, because leadership has changed. Call it before lock_queue_refuse. */
 void script_queue_refuse(struct shard *s);
+/* Does the same, but lets the jobs that have their reply deliver it. */
+void script_queue_refuse_unanswered(struct shard *s);
 /* Notes the keys of a write that has joined a proposal, while script_queue.flights is set. */
 void script_keys_note_write(struct shard *s, struct bytes write, uint64_t proposal);
 /* Returns true if a script with this ticket or an earlier one waits for the key, or runs on it. */

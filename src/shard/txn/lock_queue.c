@@ -68,8 +68,9 @@ void lock_queue_update(struct shard *s)
     ensure_slow((h->write_count == 0) == list_is_empty(&h->writes));
     ensure_slow((h->read_count == 0) == list_is_empty(&h->reads));
     ensure(h->tail_count > 0 || (h->tail.count == 0 && h->deferred == NULL));
-    h->is_needed = h->is_inheriting || h->tail_count > 0 || h->write_count > 0 ||
-                   h->reserved.names.count > 0 || s->script_queue.held.count > 0 ||
+    h->is_needed = h->is_inheriting || s->split.hold != SPLIT_HOLDS_NONE || h->tail_count > 0 ||
+                   h->write_count > 0 || h->reserved.names.count > 0 ||
+                   s->script_queue.held.count > 0 ||
                    participant_prepared_count(s->state.participant) > 0;
 }
 
@@ -232,7 +233,7 @@ bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_c
     uint32_t databases = shard_any_database(shard_databases(s, c));
     /* The writes that a piece would give way to may be waiting for its own transaction (PIECE-2).
      */
-    if (would_overtake(s, c, databases) &&
+    if ((would_overtake(s, c, databases) || s->split.hold != SPLIT_HOLDS_NONE) &&
         (flags_of(s, c->command) & (TXN_IS_LARGE | TXN_WAITS_FOR_LOCKS)) != TXN_IS_LARGE) {
         return false;
     }
@@ -361,6 +362,9 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
     }
     if (h->is_inheriting ||
         (r->order_token != 0 && omap_has(&h->names, order_token_name(h, r->order_token)))) {
+        return true;
+    }
+    if (split_holds(&s->split, c->command)) {
         return true;
     }
     uint32_t databases = shard_any_database(shard_databases(s, c));

@@ -68,7 +68,8 @@ static enum status collect(struct shard *s, uint8_t database, const struct named
     while (keys > 0 && w->bytes <= LIMIT_MULTI_WALK_BYTES + spare->bytes) {
         struct omap_item item;
         enum status status = store_seek(s->store, buf_bytes(&w->from), ROW_KEY_SPACE_BYTES, &item);
-        if (status == STATUS_NOT_FOUND) {
+        if (status == STATUS_NOT_FOUND ||
+            (status == STATUS_OK && row_key_is_beyond(&s->saved.home, item.key))) {
             break;
         }
         if (status != STATUS_OK) {
@@ -90,7 +91,7 @@ static void begin_database(struct shard *s, uint8_t database)
     struct keyspace space = shard_keyspace(s, database);
     s->walk.bytes = 0;
     buf_clear(&s->walk.from, SIZE_MAX);
-    row_key_append_space(&s->walk.from, &space, ROW_KIND_OBJECT);
+    row_key_append_prefix(&s->walk.from, &space, space.bounds.first, 0);
 }
 
 static void begin(struct shard *s, uint64_t index)

@@ -256,3 +256,40 @@ TEST(a_member_that_returns_needs_a_snapshot_only_beyond_the_limit)
         world_destroy(w);
     }
 }
+
+/* ---- the child of a split (SPLIT-6) ---------------------------------------------------------- */
+
+static void adopt(struct node *n, bool campaigns)
+{
+    n->staged.base = (struct replica_base){50, 7, initial_members_of(3)};
+    n->staged.base.config.index = 50;
+    for (uint32_t i = 0; i < 3; i++) {
+        n->staged.base.config.members[i].id = replica_id_placed(i + 1, 0, n->placed);
+    }
+    n->staged.generation = ++n->generation_newest;
+    replica_adopt(n->replica, n->staged.generation, &n->staged.base, campaigns);
+}
+
+TEST(an_adopted_state_keeps_term_and_vote)
+{
+    struct node *first = NULL;
+    struct world *w = world_with_leader(&first);
+    struct node *second = other_of(w, first, NULL);
+    struct node *nodes[] = {first, second, other_of(w, first, second)};
+    for (unsigned i = 0; i < 3; i++) {
+        nodes[i]->placed = 5;
+        begin_anew(nodes[i]);
+    }
+    world_settle(w);
+    adopt(first, true);
+    CHECK_EQ(w->packet_count, 0);
+    world_settle(w);
+    CHECK(replica_is_leader(first->replica)); /* No time has passed, and empty replicas vote. */
+    adopt(second, false);
+    world_settle(w);
+    node_restart(second);
+    CHECK_EQ(second->replica->term, 8);
+    CHECK_EQ(second->replica->vote, replica_id(first->replica));
+    CHECK_EQ(replica_applied(second->replica), 50);
+    world_destroy(w);
+}

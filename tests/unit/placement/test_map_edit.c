@@ -129,3 +129,67 @@ TEST(a_node_that_never_voted_goes_without_force)
     CHECK_TEXT(row_of(map, 1), "1v");
     map_destroy(map);
 }
+
+/* ---- splits ---------------------------------------------------------------------------------- */
+
+/* Checks the end of the map's text, and returns whether the text is that of a valid map. */
+static bool parses_with_end(const struct map *map, const char *end)
+{
+    struct buf text;
+    buf_init(&text, MAP_TEXT_BYTES_MAX);
+    map_print(map, &text);
+    CHECK_BYTES(bytes_of(text.data + text.size - strlen(end), strlen(end)), bytes_of_text(end));
+    struct map *parsed = map_parse(buf_bytes(&text));
+    bool is_valid = parsed != NULL;
+    CHECK(!is_valid || map_is_same_group(&parsed->groups[2], &map->groups[2]));
+    map_destroy(parsed);
+    buf_deinit(&text);
+    return is_valid;
+}
+
+/* SPLIT-1 */
+TEST(a_parent_stays_until_its_plan_ends)
+{
+    struct map *map = founded(3, 1);
+    map->epoch = 7;
+    check_refused(map_plan_split(map, 0, 256, &error), "cannot split");
+    check_refused(map_plan_split(map, 1, 257, &error), "cannot split");
+    check_refused(map_plan_split(map, 2, 256, &error), "cannot split");
+    CHECK_EQ(map_plan_split(map, 1, 256, &error), STATUS_OK);
+    CHECK_EQ(map_plan_split(map, 1, 512, &error), STATUS_BUSY);
+    CHECK(parses_with_end(map, "voter\nsplit 2 1 256 7\n"));
+    CHECK_EQ(join(map), 4);
+    settle(map);
+    CHECK_TEXT(row_of(map, 1), "2v 3v 1v");
+    CHECK_TEXT(row_of(map, 2), "2v 3v 1v");
+    map_end_split(map, false);
+    CHECK(planner_run(map) && map->group_count == 2);
+    CHECK_EQ(map_plan_split(map, 1, 256, &error), STATUS_BUSY);
+    map_destroy(map);
+}
+
+TEST(splits_end_at_single_bands)
+{
+    struct slot_table slots;
+    struct map *map = founded(3, 1);
+    for (uint32_t g = 1; g < BAND_COUNT; g++) {
+        map->epoch = g;
+        CHECK_EQ(map_plan_split(map, g, g * BAND_SLOTS, &error), STATUS_OK);
+        map_end_split(map, true);
+    }
+    map_slots(map, &slots);
+    CHECK_EQ(slots.group_count, slots.group_max);
+    CHECK_EQ(map_founded_groups(map), 1);
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+        CHECK_EQ(slots.owners[slot], slot / BAND_SLOTS + 1);
+        CHECK(!slot_table_can_split(&slots, slots.owners[slot], slot));
+    }
+    CHECK(parses_with_end(map, "split 64 63 16128 63\n"));
+    map->groups[64].parent = 62;
+    CHECK(!parses_with_end(map, "split 64 62 16128 63\n"));
+    map_destroy(map);
+    map = founded(3, LIMIT_GROUPS);
+    map_slots(map, &slots);
+    CHECK_EQ(slots.group_max, LIMIT_GROUPS);
+    map_destroy(map);
+}

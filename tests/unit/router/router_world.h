@@ -395,7 +395,6 @@ static inline void world_start(struct world *w)
     struct router_options options = {
         .node = 1,
         .start_number = START_NUMBER,
-        .group_count = GROUPS,
         .slots = &slots,
         .groups = w->groups,
         .request_timeout_ms = TIMEOUT_MS,

@@ -682,7 +682,6 @@ static void start(struct random_world *w, uint64_t seed)
     slot_table_init(&slots, GROUPS);
     struct router_options options = {.node = 1,
                                      .start_number = START_NUMBER,
-                                     .group_count = GROUPS,
                                      .slots = &slots,
                                      .groups = w->groups};
     w->router = router_create(&w->env.base, &w->peers, &w->stats, &options);

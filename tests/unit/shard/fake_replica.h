@@ -32,6 +32,7 @@ struct replica {
     uint64_t pending_bytes;
     bool is_transferring;
     bool is_retired;
+    bool is_newcomer; /* The configuration of base_at lacks it. */
     uint64_t apply_to;     /* what world_apply wants applied */
     bool is_held;          /* apply() returned NOT_CACHED; replica_resume retries. */
     unsigned holds;        /* how often so far */
@@ -148,6 +149,11 @@ static inline struct replica_base base_at(uint64_t index)
         .term = index > 0 ? 1 : 0,
         .config = {.index = index > 0 ? 1 : 0, .count = index > 0 ? 1 : 0, .members = {{1, true}}},
     };
+}
+
+uint64_t replica_id(const struct replica *r)
+{
+    return r->is_newcomer ? 2 : 1;
 }
 
 void replica_base(const struct replica *r, struct replica_base *out_base)

@@ -30,6 +30,7 @@ struct snapshots {
 struct shard_world {
     struct fake_env env;
     struct store store;
+    struct loans loans;
     struct store_medium *medium; /* what survives a restart; NULL: nothing */
     unsigned misses;             /* per mille of lookups that return NOT_CACHED */
     struct stats stats;
@@ -45,6 +46,7 @@ struct shard_world {
     unsigned answers;     /* done() calls so far */
     unsigned leader_changes;
     uint16_t group;
+    uint8_t range_version; /* of what is asked from now on */
 };
 
 /* One command of a gateway. */
@@ -231,6 +233,7 @@ static inline void world_create_shard(struct shard_world *w)
         .space = on_world_space,
         .owner = w,
         .snapshots = &w->snapshots,
+        .loans = &w->loans,
         .is_expiring = &w->is_expiring,
         .level_newest = w->is_older_build ? LEVEL_FIRST : LEVEL_NEWEST,
     };
@@ -255,6 +258,8 @@ static inline void world_open(struct shard_world *w)
         store_engine_mem_miss(engine, 5, w->misses);
     }
     store_init(&w->store, &w->env.base, &store_options, engine);
+    loans_deinit(&w->loans);
+    CHECK_EQ(loans_load(&w->loans, &w->store, w->group), STATUS_OK);
     world_create_shard(w);
 }
 
@@ -312,6 +317,7 @@ static inline void world_stop(struct shard_world *w)
         buf_deinit(&w->replica.entries[i]);
     }
     omap_deinit(&w->snapshots.rows);
+    loans_deinit(&w->loans);
     store_deinit(&w->store);
     fake_env_deinit(&w->env);
 }
@@ -410,6 +416,7 @@ static inline void ask_args(struct shard_world *w,
         .database = database,
         .request = a->id,
         .watermark = w->watermark,
+        .range_version = w->range_version,
         .arg_count = (uint32_t)count - 1,
     };
     entry_append(&a->bytes, &c, args + 1);

@@ -1,0 +1,198 @@
+/*
+ * This file routes commands anew after their group has split (SPLIT-9). A write that may be in a
+ * log first goes on to that group, unchanged, until it has its reply or MOVED.
+ */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "gateway/router/internal.h"
+#include "protocol/resp_writer.h"
+
+/* The arguments are borrowed from a task. The caller frees their list. */
+struct decoded {
+    const struct command *command;
+    struct bytes *args;
+    size_t count;
+};
+
+static struct decoded decode(const struct router_task *t)
+{
+    struct entry_reader reader;
+    struct entry_command c;
+    entry_reader_of(t->command, &reader);
+    enum status status = entry_next(&reader, &c);
+    ensure(status == STATUS_OK);
+    struct decoded d = {.command = command_by_id(c.id), .count = (size_t)c.arg_count + 1};
+    d.args = mem_alloc(d.count * sizeof d.args[0]);
+    d.args[0] = bytes_of_text(d.command->name);
+    for (size_t i = 1; i < d.count; i++) {
+        status = entry_next_arg(&reader, &d.args[i]);
+        ensure(status == STATUS_OK);
+    }
+    return d;
+}
+
+static struct router_task *copy_for(const struct router_task *t,
+                                    const struct decoded *d,
+                                    uint32_t group)
+{
+    struct router *r = t->router;
+    t->request->memory = NULL;
+    t->request->groups_seen = 0;
+    return router_task_create(r,
+                              t->request,
+                              d->command,
+                              &r->routes[group],
+                              d->args + 1,
+                              d->count - 1);
+}
+
+void router_group_split(struct router *r, uint32_t parent)
+{
+    r->routes[parent].retry_us = 0;
+    router_take_back(r);
+}
+
+/* ---- queued commands ------------------------------------------------------------------------- */
+
+/* Returns the one group that has all of a client's command, or 0. */
+static uint32_t group_of(const struct router *r, const struct decoded *d)
+{
+    uint64_t cursor = 0;
+    if (d->command->policy == COMMAND_BY_CURSOR && scan_cursor_read(d->args[1], &cursor)) {
+        return router_group_of_cursor(r, cursor);
+    }
+    size_t keys = command_key_count(d->command, d->args, d->count);
+    return keys > 0 ? router_group_of_keys(r, d->command, d->args, d->count, keys) : 0;
+}
+
+static bool is_outdated(const struct router_request *request)
+{
+    return !request->is_barrier && request->task->next_part == NULL &&
+           router_is_outdated(request->task);
+}
+
+static void reroute(struct router *r, struct router_request *request)
+{
+    struct router_task *old = request->task;
+    struct decoded d = decode(old);
+    uint32_t group = group_of(r, &d);
+    if (group != 0) {
+        reached("router: a command follows its keys after a split");
+        request->submitted_us = env_now_us(r->env); /* The child may have no leader yet. */
+        request->task = copy_for(old, &d, group);
+        request->task->cluster_scan = old->cluster_scan;
+        old->cluster_scan = NULL;
+        router_task_charge(request->task);
+        router_task_release(old);
+    }
+    mem_free(d.args);
+}
+
+/* The whole queue is routed at once, so that its commands still form runs and combinations. */
+bool router_reroute_stream(struct router *r, struct router_stream *stream)
+{
+    struct router_request *first = router_request_of(stream->queue.next);
+    if (!is_outdated(first)) {
+        return false;
+    }
+    reroute(r, first);
+    if (stream->groups_seen != r->options.slots->group_count) {
+        stream->groups_seen = r->options.slots->group_count;
+        list_each(link, &stream->queue) {
+            if (is_outdated(router_request_of(link))) {
+                reroute(r, router_request_of(link));
+            }
+        }
+    }
+    if (!is_outdated(first)) {
+        return false;
+    }
+    router_dequeue(first);
+    stream->outstanding = 1; /* until router_hand_back */
+    r->has_barrier_up = true;
+    list_append(&r->finished, &first->link);
+    return true;
+}
+
+void router_hand_back(struct router *r, struct router_request *request)
+{
+    struct router_stream *stream = request->stream;
+    struct router_task *t = request->task;
+    struct decoded d = decode(t);
+    reached("router: a command goes back to its owner after a split");
+    request->task = NULL;
+    request->args = d.args;
+    request->arg_count = d.count;
+    request->outcome = stream->is_dropped ? ROUTER_REFUSED : ROUTER_MOVED;
+    stream->outstanding = 0;
+    router_stream_changed(r, stream);
+    r->resumed = stream;
+    r->resumed_at = stream->queue.next;
+    request->done(request);
+    r->resumed = NULL;
+    mem_free(d.args);
+    router_task_release(t);
+}
+
+/* ---- commands under way ---------------------------------------------------------------------- */
+
+/*
+ * Other parts may have run, so only this one's slots are repeated. The parent's part keeps its
+ * sequence, of which the parent has no record.
+ */
+static void divide_part(struct router *r, struct router_task *t)
+{
+    const struct slot_table *slots = r->options.slots;
+    uint16_t border = slots->ranges[t->route->group].end;
+    for (uint32_t slot = border; slot < t->slot_end;
+         slot = slots->ranges[slots->owners[slot]].end) {
+        if (!router_has_room(&r->routes[slots->owners[slot]])) {
+            t->batch->is_turned_away = true;
+            return;
+        }
+    }
+    struct decoded d = decode(t);
+    reached("router: a fan-out gets more parts after a split");
+    for (uint32_t slot = border; slot < t->slot_end; slot = t->next_part->slot_end) {
+        struct router_task *part = copy_for(t, &d, slots->owners[slot]);
+        part->next_part = t->next_part;
+        t->next_part = part;
+        t->request->task->fan_out->plan.part_count++;
+        t->request->task->fan_out->waiting++;
+        router_start_task(router_batch_create(r, part->route), part);
+        router_batch_wait(r, part->batch);
+    }
+    mem_free(d.args);
+    t->slot_end = border;
+    t->range_version = slots->versions[t->route->group];
+    entry_set_range_version(t->bytes.data, t->range_version);
+}
+
+bool router_reroute_batch(struct router *r, struct router_batch *b)
+{
+    struct router_task *first = container_of(b->tasks.next, struct router_task, link);
+    list_each(link, &b->tasks) {
+        const struct router_task *t = container_of(link, struct router_task, link);
+        if (t->is_write && t->may_have_executed) {
+            reached("router: a write is retried across a split");
+            return false;
+        }
+    }
+    if (first->request->task->next_part == NULL) {
+        list_each(link, &b->tasks) {
+            struct router_task *t = container_of(link, struct router_task, link);
+            if (t->has_place) {
+                router_leave_place(t);
+            }
+        }
+        first->request->stream->groups_seen = 0;
+        router_stream_return(r, b);
+    } else if (first->request->command->policy == COMMAND_ALL_GROUPS) {
+        divide_part(r, first);
+    } else {
+        /* No session fans out by key: it gives such commands to the coordinator. */
+        resp_write_errorf(&first->reply, "%s the group has split", status_prefix(STATUS_BUSY));
+        router_task_answered(first);
+    }
+    return list_is_empty(&b->tasks);
+}
