@@ -189,11 +189,23 @@ static void report_roles(struct cluster *c)
     }
 }
 
+static void report_sizes(struct cluster *c)
+{
+    const struct map *map = c->keeper.draft != NULL ? c->keeper.draft : c->map;
+    struct space_figures figures;
+    if (c->level >= LEVEL_SPLITS && cluster_sizes_estimate(c, map, &figures) &&
+        space_is_outdated(map, &figures)) {
+        space_record(draft(c), &figures);
+    }
+}
+
+/* The planner may move a child in the very map that first counts it, so that needs its size. */
 static void report_split(struct cluster *c)
 {
     enum split_outcome outcome = cluster_split_outcome(c);
     if (outcome != SPLIT_OPEN) {
         map_end_split(draft(c), outcome == SPLIT_BORN);
+        report_sizes(c);
     }
 }
 
@@ -289,16 +301,6 @@ static void report_health(struct cluster *c)
         } else if (row->state < MAP_CLOSING && has_no_room(c, n) != row->is_full) {
             map_node(draft(c), n)->is_full = !row->is_full;
         }
-    }
-}
-
-static void report_sizes(struct cluster *c)
-{
-    const struct map *map = c->keeper.draft != NULL ? c->keeper.draft : c->map;
-    struct space_figures figures;
-    if (c->level >= LEVEL_SPLITS && cluster_sizes_estimate(c, map, &figures) &&
-        space_is_outdated(map, &figures)) {
-        space_record(draft(c), &figures);
     }
 }
 

@@ -54,6 +54,19 @@ def test_old_keys_are_counted() -> None:
     check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
 
 
+@long("src/keyspace/", "src/cluster/")
+def test_a_split_divides_the_bytes() -> None:
+    node = Members(3, None, ["--log-size", "2mb"]).start().nodes[0]
+    node.call("FLUSHALL")
+    stock = Stock(node, 600, 50_000)
+    wanted = sum(KEY_BYTES + len(key) + stock.size for key in stock.keys)
+    wait_until(lambda: sizes(node) == [wanted], SETTLE_SECONDS, "all bytes")
+    node.verb("split")
+    check_eq((len(sizes(node)), sum(sizes(node))), (2, wanted), "groups and their bytes")
+    check_eq(node.call("DEL", *stock.keys), len(stock.keys), "DEL")
+    wait_until(lambda: sizes(node) == [0, 0], SETTLE_SECONDS, "both halves are empty")
+
+
 def wait_copies(node: Member, least: int, most: int) -> int:
     def copies() -> int:
         return sum(node.number in row["voting"] for row in node.table("GROUPS")[1:])
