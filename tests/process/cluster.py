@@ -119,7 +119,7 @@ class Cluster:
     def takes_writes(self, node):
         check(node.is_running(), f"node {node.number} ended: {node.said()}")
         try:
-            with Client(node.port, 10.0) as client:
+            with Client(node.port, 10.0, password=node.password) as client:
                 replies = client.pipeline([("SET", key, "ready") for key in self.keys.values()])
                 return all(reply == "OK" for reply in replies)
         except (OSError, EOFError):

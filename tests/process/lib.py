@@ -121,11 +121,13 @@ class ReplyError(str):
 class Client:
     """A RESP2 client on one blocking socket. Closed: EOFError or ConnectionError."""
 
-    def __init__(self, port, seconds=REPLY_SECONDS, host="127.0.0.1"):
+    def __init__(self, port, seconds=REPLY_SECONDS, host="127.0.0.1", password=None):
         self.socket = socket.create_connection((host, port), seconds)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.buffer = b""
         self.at = 0
+        if password is not None:
+            self.call("AUTH", password)  # If this fails, so does the next command.
 
     def close(self):
         self.socket.close()
@@ -216,6 +218,7 @@ class Server:
         self.data = data or temp_dir()
         self.port = free_port()
         self.process = None
+        self.password = None  # with which its clients log in
         self.output = os.path.join(temp_dir(), "output")
 
     def argv(self):
@@ -258,7 +261,7 @@ class Server:
             if self.process.poll() is not None:
                 raise RuntimeError(f"server ended with {self.process.returncode}: {self.said()}")
             try:
-                with Client(self.port, 2.0) as client:
+                with Client(self.port, 2.0, password=self.password) as client:
                     if client.call("PING") == "PONG":
                         return self
             except (OSError, EOFError):
@@ -306,7 +309,7 @@ class Server:
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     def client(self, seconds=REPLY_SECONDS):
-        return Client(self.port, seconds)
+        return Client(self.port, seconds, password=self.password)
 
 
 _servers = []

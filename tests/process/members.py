@@ -34,6 +34,8 @@ class Member(Server):
         self.number = number
         self.options = list(options)
         self.origin: list[str] = []
+        if "--requirepass" in options:
+            self.password = options[options.index("--requirepass") + 1]
 
     def argv(self) -> list[str]:
         return [*super().argv(), *self.origin, *self.options]
@@ -63,7 +65,8 @@ class Member(Server):
         return self.table("NODES")[other.number - 1]
 
     def verb_words(self, verb: str, *words: object) -> list[str]:
-        return [BINARY, verb, *map(str, words), "--connect", self.address()]
+        login = ["--pass", self.password] if self.password else []
+        return [BINARY, verb, *map(str, words), "--connect", self.address(), *login]
 
     def verb(self, verb: str, *words: object, status: int = 0) -> str:
         """Runs `dougong VERB` against this node. Returns all it printed."""

@@ -192,7 +192,7 @@ def as_json(kind: str, reply: Any) -> Any:
     return sorted(words) if kind == "set" else words
 
 
-def read_rows(client: Client) -> list[Row]:
+def read_rows(client: Client, is_all_here: bool = True) -> list[Row]:
     """Everything a node shows, in an order of its own; its counts must come to the same: keys that
     have just ended are counted until they are deleted, and a node may be a moment behind."""
     rows: list[Row] = []
@@ -206,9 +206,9 @@ def read_rows(client: Client) -> list[Row]:
             name = key.decode("latin-1")
             rows.append([database, name, kind, as_json(kind, value), None if end == -1 else end])
         expiring = sum(row[0] == database and row[4] is not None for row in rows)
-        wanted = (len(keys), len(keys), expiring)
+        wanted = (len(keys), len(keys), expiring) if is_all_here else (len(keys),)
         wait_until(
-            lambda: counts(client, database) == wanted,
+            lambda: counts(client, database)[: len(wanted)] == wanted,
             COUNT_SECONDS,
             f"the counts of database {database} are {wanted}",
         )
