@@ -227,7 +227,8 @@ static bool is_repaired(const struct run *r)
 
 static bool has_operations(const struct run *r)
 {
-    uint64_t least = plan_is_short(&r->plan) ? RUN_OPERATIONS_FEW : RUN_OPERATIONS_MIN;
+    uint64_t least =
+        plan_is_short(&r->plan) || r->plan.is_shortened ? RUN_OPERATIONS_FEW : RUN_OPERATIONS_MIN;
     return !is_cluster(r) || r->workload.operations >= least;
 }
 
@@ -263,7 +264,7 @@ static bool has_leader_changes(const struct run *r)
 
 static bool has_minimum(const struct run *r)
 {
-    bool has_trouble = r->plan.admin.is_on || r->plan.kind == PLAN_COPIES ||
+    bool has_trouble = r->plan.admin.is_on || r->plan.kind == PLAN_COPIES || r->plan.is_shortened ||
                        (has_faults(r) && has_leader_changes(r));
     return !is_cluster(r) || (has_operations(r) && has_trouble);
 }
@@ -404,6 +405,28 @@ static void upgrade(struct run *r)
     expect(r, has_risen, ANSWER_PATIENCE_US, "the level does not rise after the last upgrade");
 }
 
+static bool has_split(const struct run *r)
+{
+    return splitter_count(&r->splitter) > 0;
+}
+
+static bool is_splitter_idle(const struct run *r)
+{
+    return !r->splitter.asker.is_busy;
+}
+
+/* Faults or older builds may have let no split succeed so far. */
+static void split_at_last(struct run *r)
+{
+    if (r->plan.splitter.count > 0 && !has_split(r)) {
+        r->splitter.options.may_crash = false;
+        splitter_start(&r->splitter);
+        expect(r, has_split, REPAIR_PATIENCE_US, "no group splits after healing");
+        splitter_stop(&r->splitter);
+    }
+    expect(r, is_splitter_idle, ANSWER_PATIENCE_US, "DOUGONG SPLIT is not answered");
+}
+
 static void heal(struct run *r)
 {
     failover_stop(&r->failover);
@@ -414,6 +437,7 @@ static void heal(struct run *r)
     expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
     waiters_heal(&r->waiters);
     steps_stop(&r->steps);
+    splitter_stop(&r->splitter);
     admin_finish(&r->admin);
     faults_heal(&r->faults);
     workload_expect_answers(&r->workload);
@@ -427,6 +451,7 @@ static void heal(struct run *r)
         spare_one(r);
     }
     upgrade(r);
+    split_at_last(r);
     expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
     workload_drain(&r->workload);
     tenants_drain(&r->tenants);
@@ -493,6 +518,7 @@ static void compare(struct run *r, bool is_synced)
     }
     expect(r, are_chores_done, ANSWER_PATIENCE_US, "chores are left undone");
     watch_audit(&r->watch);
+    splitter_audit(&r->splitter);
     roster_audit_rows(&r->watch.roster, is_synced);
 }
 
@@ -500,7 +526,7 @@ static void compare(struct run *r, bool is_synced)
 static void fill_and_free(struct run *r)
 {
     r->watch.are_terms_fixed = false; /* a node with a full disk hands over its groups */
-    for (unsigned round = 0; round < 3 && is_running(r); round++) {
+    for (unsigned round = 0; round < (r->plan.is_shortened ? 1 : 3) && is_running(r); round++) {
         unsigned node = (unsigned)prng_below(&r->prng, r->plan.nodes);
         unsigned some = 1 + (unsigned)prng_below(&r->prng, r->plan.nodes);
         glut_start(&r->glut, node, round < 2 ? r->plan.nodes : some, round == 1);
@@ -645,6 +671,7 @@ void run_phases(struct run *r)
     if (r->plan.admin.is_on) {
         change_members(r);
     }
+    splitter_start(&r->splitter);
     if (r->plan.kind == PLAN_FAILOVER && is_running(r)) {
         failover_start(&r->failover);
     } else if (r->plan.kind == PLAN_GATEWAYS && is_running(r)) {

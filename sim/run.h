@@ -77,7 +77,19 @@ enum run_content {
     RUN_DISSOLVED,
     RUN_DEPARTED,
     RUN_CARRIER_UNKNOWN,
-    RUN_CARRIER_KILLED, /* There is one of these for each enum carrier_step. */
+    RUN_SPLITS,
+    RUN_SPLITS_CALM,
+    RUN_SPLITS_UPGRADED, /* Nodes may have begun with an older build. */
+    RUN_CALLED_OFF,
+    RUN_SPLIT_MISSED,
+    RUN_HOME_LEFT,
+    RUN_HOME_SPARED,
+    RUN_HOME_FLUSHED,
+    RUN_RETRIED_ACROSS,
+    RUN_PLANNED_ANEW,
+    RUN_SPLIT_LOSS,
+    RUN_SPLIT_CRASHED, /* There is one of these for each enum split_step. */
+    RUN_CARRIER_KILLED = RUN_SPLIT_CRASHED + SPLIT_STEP_COUNT, /* the same for carrier_step */
     RUN_CONTENT_COUNT = RUN_CARRIER_KILLED + CARRIER_STEP_COUNT,
 };
 

@@ -41,6 +41,7 @@ struct run {
     struct subscribers subscribers;
     struct admin admin;
     struct steps steps;
+    struct splitter splitter;
     struct scenario scenario;
     struct skew skew;
     bool has_queued; /* A node was seen to fill as many copies at a time as it may. */

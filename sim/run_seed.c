@@ -7,6 +7,8 @@
 #include "sim/run_internal.h"
 
 #define PURPOSE_OPTIONS 1u
+/* Forced plans have all kinds of clients only from such a seed on. */
+#define SPLITS_SEED_SHIFT 5000u
 
 static void on_key_ended(void *owner)
 {
@@ -30,11 +32,13 @@ static void on_crashing(void *owner, const struct sim_env *e)
 static void on_turned(void *owner, struct sim_env *e)
 {
     struct run *r = owner;
+    watch_see_slots(&r->watch, e);
     scenario_turned(&r->scenario, e);
     steps_turned(&r->steps, e);
     if (r->plan.kind == PLAN_COMBINED) {
         carriers_turned(&r->carriers, e);
     }
+    splitter_turned(&r->splitter, e);
 }
 
 static void on_lock_seen(void *owner, const struct lock_notice *notice)
@@ -45,11 +49,19 @@ static void on_lock_seen(void *owner, const struct lock_notice *notice)
     }
 }
 
+static void make_plan(struct run *r, enum plan_kind forced)
+{
+    bool has_splits = forced == PLAN_SPLITS;
+    uint64_t seed = r->world.seed + (has_splits ? SPLITS_SEED_SHIFT : 0);
+    plan_init(&r->plan, seed, &r->prng, has_splits ? plan_base_of_splits(r->world.seed) : forced);
+    plan_add_tenants(&r->plan, seed, forced != PLAN_KIND_COUNT);
+    plan_add_splits(&r->plan, seed, &r->prng, has_splits);
+}
+
 static void run_init(struct run *r, enum plan_kind forced_plan)
 {
     r->prng = world_prng(&r->world, PURPOSE_OPTIONS);
-    plan_init(&r->plan, r->world.seed, &r->prng, forced_plan);
-    plan_add_tenants(&r->plan, r->world.seed, forced_plan != PLAN_KIND_COUNT);
+    make_plan(r, forced_plan);
     const struct plan *plan = &r->plan;
     world_trace(&r->world,
                 "plan %s nodes=%u groups=%" PRIu32 " clients=%u",
@@ -71,7 +83,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     workload_init(&r->workload, &r->network, &plan->workload);
     r->workload.key_ended = on_key_ended;
     r->workload.owner = r;
-    watch_init(&r->watch, &r->network);
+    watch_init(&r->watch, &r->network, plan->env.groups);
     deals_init(&r->deals, &r->workload, &plan->deals);
     r->deals.sent = on_deal_sent;
     r->deals.owner = r;
@@ -95,6 +107,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     admin_init(&r->admin, &r->workload, &r->watch, &plan->admin);
     skew_init(&r->skew, &r->watch);
     steps_init(&r->steps, &r->admin);
+    splitter_init(&r->splitter, &r->workload, &r->admin, &r->faults.links, &plan->splitter);
     scenario_init(&r->scenario, plan->scenario, &r->admin, &r->faults.links);
     r->network.turned = on_turned;
     r->network.crashing = on_crashing;
@@ -104,6 +117,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
 
 static void run_deinit(struct run *r)
 {
+    splitter_deinit(&r->splitter);
     skew_deinit(&r->skew);
     admin_deinit(&r->admin);
     slow_reads_deinit(&r->slow_reads);
@@ -232,6 +246,13 @@ static void note_point(void *ctx, const struct coverage_point *point)
         {"combine: a combination is dissolved", RUN_DISSOLVED, 1},
         {"combine: the client of a member is gone", RUN_DEPARTED, 1},
         {"combine: the outcome is unknown", RUN_CARRIER_UNKNOWN, 1},
+        {"split: called off", RUN_CALLED_OFF, 1},
+        {"split: a snapshot narrows a replica", RUN_SPLIT_MISSED, 1},
+        {"split: a state leaves a shared home", RUN_HOME_LEFT, 1},
+        {"split: replay spares a home", RUN_HOME_SPARED, 1},
+        {"split: a flush keeps to its slots", RUN_HOME_FLUSHED, 1},
+        {"router: a write is retried across a split", RUN_RETRIED_ACROSS, 1},
+        {"router: a command goes back to its owner after a split", RUN_PLANNED_ANEW, 1},
     };
     bool *contains = ctx;
     for (size_t i = 0; i < sizeof points / sizeof points[0]; i++) {
@@ -246,6 +267,18 @@ static void note_combinations(const struct run *r, bool out_contains[RUN_CONTENT
     const struct carriers *c = &r->carriers;
     reached_each(note_point, out_contains);
     memcpy(&out_contains[RUN_CARRIER_KILLED], c->has_killed, sizeof c->has_killed);
+}
+
+/* A run fails unless its clients have had enough answers. */
+static void note_splits(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    const struct splitter *s = &r->splitter;
+    out_contains[RUN_SPLITS] = splitter_count(s) > 0;
+    out_contains[RUN_SPLITS_CALM] = splitter_count(s) > 0 && s->options.is_calm;
+    out_contains[RUN_SPLITS_UPGRADED] =
+        splitter_count(s) > 0 && r->plan.env.older_build_per_mille > 0;
+    out_contains[RUN_SPLIT_LOSS] = s->has_lost_node;
+    memcpy(&out_contains[RUN_SPLIT_CRASHED], s->has_hit, sizeof s->has_hit);
 }
 
 static struct run_result run_result(const struct run *r)
@@ -302,6 +335,7 @@ static struct run_result run_result(const struct run *r)
     note_subscribers(r, result.contains);
     note_copies(r, result.contains);
     note_combinations(r, result.contains);
+    note_splits(r, result.contains);
     memcpy(result.step_count, r->steps.count, sizeof result.step_count);
     memcpy(result.failure, r->world.failure, sizeof result.failure);
     memcpy(result.death_count, r->deaths.count, sizeof result.death_count);

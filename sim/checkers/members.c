@@ -248,6 +248,7 @@ static void audit_group(const struct roster *r,
     struct buf to;
     struct omap rows;
     bool is_end = false;
+    bool has_split = map_founded_groups(r->map) + 1 < r->map->group_count;
     buf_init(&from, ROW_GENERATION_BYTES);
     buf_init(&to, ROW_GENERATION_BYTES);
     omap_init(&rows);
@@ -266,8 +267,12 @@ static void audit_group(const struct roster *r,
     bool has_row = omap_seek_at(&rows, bytes_of(NULL, 0), &at, &first);
     for (struct omap_item row = first; has_row && !e->world->is_failed;
          has_row = omap_next(&rows, &at, &row)) {
+        if (has_split && row.key.data[ROW_GENERATION_BYTES] >= ROW_KIND_OBJECT) {
+            continue; /* It may be on loan, which splitter_audit checks. */
+        }
         if (map_replica(r->map, group, e->number) == NULL ||
-            (is_synced && memcmp(row.key.data, first.key.data, ROW_GENERATION_BYTES) != 0)) {
+            (is_synced && !has_split &&
+             memcmp(row.key.data, first.key.data, ROW_GENERATION_BYTES) != 0)) {
             world_fail(e->world, "%s keeps rows of a past replica of group %u", e->name, group);
         } else if (is_synced) {
             audit_record(r, e, row.key);

@@ -50,9 +50,10 @@ static void end(struct watch *w)
     roster_deinit(&w->roster);
 }
 
-void watch_init(struct watch *w, struct sim_network *network)
+void watch_init(struct watch *w, struct sim_network *network, uint32_t groups)
 {
     *w = (struct watch){.world = network->world, .network = network};
+    slot_table_init(&w->slots, groups);
     begin(w);
 }
 
@@ -176,7 +177,9 @@ static void look_at_group(struct watch *w, struct sim_env *e, uint32_t g)
     if (now.is_leader) {
         note_leader(w, g, e->index, &now);
     }
-    if (w->are_terms_fixed && now.term > group->fixed_term) {
+    if (group->fixed_term == 0 && w->slots.parents[g] != 0) {
+        group->fixed_term = group->term; /* A child needs its first election. */
+    } else if (w->are_terms_fixed && now.term > group->fixed_term) {
         excuse_term(w, g, now.term);
     }
     if (now.commit_index > group->commit_index_max) {
@@ -325,6 +328,13 @@ static bool compare_states(struct watch *w, uint32_t g)
         }
     }
     return true;
+}
+
+void watch_see_slots(struct watch *w, const struct sim_env *e)
+{
+    if (sim_env_is_running(e) && node_group_count(e->node) > w->slots.group_count + 1) {
+        w->slots = *node_slots(e->node);
+    }
 }
 
 void watch_look(struct watch *w)

@@ -17,7 +17,8 @@ struct watch {
     struct world *world;
     struct sim_network *network;
     struct roster roster;
-    uint32_t group_count; /* the most groups seen on a node; 0 before bootstrap */
+    struct slot_table slots; /* the newest that any node has had */
+    uint32_t group_count;    /* the most groups seen on a node; 0 before bootstrap */
     uint64_t leader_changes;
     uint64_t transfers;   /* leaderships that ended while they were seen being handed over */
     bool are_terms_fixed; /* if set, an election fails the run */
@@ -38,12 +39,14 @@ struct watch {
     uint64_t rebuilds[SIM_NODES_MAX];      /* rebuild count when last seen whole */
 };
 
-void watch_init(struct watch *w, struct sim_network *network);
+void watch_init(struct watch *w, struct sim_network *network, uint32_t groups);
 void watch_deinit(struct watch *w);
 /* Forgets all terms, indexes and maps, because all nodes have gone back in time. */
 void watch_forget(struct watch *w);
 /* Starts sampling every 10 ms of virtual time. */
 void watch_start(struct watch *w);
+/* Call this after each turn of a node. */
+void watch_see_slots(struct watch *w, const struct sim_env *e);
 /* Takes one sample now. */
 void watch_look(struct watch *w);
 /* Returns a machine's view of a group at the last sample. */

@@ -50,7 +50,7 @@ static void fire_sample(void *owner, void *item, uint64_t tag)
     struct world *world = w->network->world;
     (void)item;
     (void)tag;
-    uint64_t changes = faults_count(world) + w->watch->leader_changes;
+    uint64_t changes = faults_count(world) + w->watch->leader_changes + w->watch->slots.group_count;
     bool is_fair = changes == w->changes && watch_can_commit(w->watch) &&
                    weather_is_fair_without(w, WATCH_NOBODY);
     if (is_fair && w->was_fair) {

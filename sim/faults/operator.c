@@ -183,7 +183,7 @@ static bool force(struct admin *o, struct sim_env *e)
     return true;
 }
 
-static bool lose(struct admin *o, struct sim_env *e)
+bool admin_lose(struct admin *o, struct sim_env *e)
 {
     if (!e->is_up || !(e->number == 0 || (has_spare(o) && admin_may_kill(o, e)))) {
         return false;
@@ -261,9 +261,9 @@ static bool act_anywhere(struct admin *o, action_fn action)
 static void act(struct admin *o)
 {
     static const action_fn actions[] = {
-        join,    join,    join,        drain,       drain,       drain,       undrain,
-        undrain, undrain, remove_live, remove_live, remove_dead, remove_dead, force,
-        lose,    lose,    lose,        revive,      rebuild,     move,
+        join,       join,       join,        drain,       drain,       drain,       undrain,
+        undrain,    undrain,    remove_live, remove_live, remove_dead, remove_dead, force,
+        admin_lose, admin_lose, admin_lose,  revive,      rebuild,     move,
     };
     bool is_short = count(o, is_staying) < PLANNER_COPIES && prng_chance(&o->prng, 300);
     action_fn action = actions[prng_below(&o->prng, sizeof actions / sizeof actions[0])];

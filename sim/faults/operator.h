@@ -54,6 +54,8 @@ void admin_deinit(struct admin *o);
 void admin_start(struct admin *o);
 /* Returns whether the plan allows this machine to crash now, and to restart. */
 bool admin_may_kill(const struct admin *o, const struct sim_env *e);
+/* Lets the machine die for good, unless the cluster need not survive that now. */
+bool admin_lose(struct admin *o, struct sim_env *e);
 /* From now on the operator only removes dead nodes, and sees to it that three members are left. */
 void admin_finish(struct admin *o);
 /* Returns whether all that was asked for has happened, and each removed node is gone. */

@@ -22,7 +22,6 @@ static void pick_clients(struct plan *plan, struct prng *p)
     plan->deals.lists = (unsigned)prng_between(p, 4, DEALS_LISTS_MAX);
     plan->waiters = (struct waiters_options){
         .is_on = prng_chance(p, 200),
-        .groups = plan->env.groups,
         .think_us_max = SECOND_US / 2,
         .dwell_us_max = SECOND_US / 2,
     };

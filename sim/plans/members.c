@@ -33,7 +33,6 @@ static void pick_clients(struct plan *plan, struct prng *p)
     plan->has_objects = plan->deals.has_real_lists = prng_chance(p, 80);
     plan->waiters = (struct waiters_options){
         .is_on = !plan->has_objects && prng_chance(p, 150),
-        .groups = plan->env.groups,
         .think_us_max = SECOND_US,
         .dwell_us_max = SECOND_US / 2,
     };

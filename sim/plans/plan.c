@@ -39,7 +39,7 @@ const char *plan_name(enum plan_kind kind)
         "crashes",  "wipe",     "snapshots", "garbage", "full",    "rot",         "expiry",
         "deals",    "gateways", "waiters",   "locks",   "users",   "subscribers", "large",
         "combined", "spans",    "copies",    "members", "rejoins", "heirs",       "learners",
-        "spread",   "leases",   "restarts",  "joins",
+        "spread",   "leases",   "restarts",  "joins",   "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -357,7 +357,6 @@ static void add_waiters(struct plan *plan)
 {
     plan->waiters = (struct waiters_options){
         .is_on = true,
-        .groups = plan->env.groups,
         .think_us_max = plan->faults_us / 40,
         .dwell_us_max = plan->faults_us / 40,
     };

@@ -10,6 +10,7 @@
 #include "sim/clients/users.h"
 #include "sim/clients/workload.h"
 #include "sim/faults/faults.h"
+#include "sim/faults/splits.h"
 #include "sim/plans/members_stories.h"
 
 #define PLAN_FOUNDERS_MAX 5u
@@ -58,6 +59,7 @@ enum plan_kind {
     PLAN_LEASES,   /* the stories of leases_stories.c */
     PLAN_RESTARTS, /* measures the pauses of a rolling restart */
     PLAN_JOINS,    /* a node joins under heavy writes */
+    PLAN_SPLITS,   /* stands for another kind, with splits */
     PLAN_KIND_COUNT,
 };
 
@@ -82,6 +84,7 @@ struct plan {
     unsigned nodes;    /* machines */
     unsigned founders; /* The other machines are vacant at first. */
     bool has_faults;
+    bool is_shortened;  /* It has the minimums of a short plan, whatever its kind. */
     bool is_hard_start; /* faults begin before the cluster has formed */
     uint64_t faults_us; /* minimum length of the fault phase */
     char cluster[PLAN_CLUSTER_BYTES];
@@ -105,6 +108,7 @@ struct plan {
     bool has_heavy;   /* see clients/largest_value.h */
     struct faults_options faults;
     struct admin_options admin;
+    struct splitter_options splitter;
     enum scenario_kind scenario;
     struct plan_spread spread;
 };
@@ -117,7 +121,7 @@ static inline bool plan_is_short(const struct plan *plan)
 static inline bool plan_has_slow_reads(const struct plan *plan)
 {
     return plan->nodes > 1 && plan->env.miss_per_mille > 0 && plan->env.buffer_memory == 0 &&
-           !plan_is_short(plan);
+           !plan_is_short(plan) && !plan->is_shortened;
 }
 
 const char *plan_name(enum plan_kind kind);
@@ -141,6 +145,10 @@ void plan_pick_users(struct plan *plan, struct prng *p);
 void plan_pick_subscribers(struct plan *plan, struct prng *p);
 /* Adds tenants to the plans of some seeds. It draws no number, so the other runs stay the same. */
 void plan_add_tenants(struct plan *plan, uint64_t seed, bool is_forced);
+/* Returns the kind of plan that PLAN_SPLITS stands for with this seed (splits.c). */
+enum plan_kind plan_base_of_splits(uint64_t seed);
+/* Adds splits to the plans of some seeds. Call it last, so that the other runs stay the same. */
+void plan_add_splits(struct plan *plan, uint64_t seed, struct prng *p, bool is_forced);
 /* `forced` overrides the kind that the seed picks, unless it is PLAN_KIND_COUNT. */
 void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind forced);
 

@@ -437,6 +437,9 @@ static void local_count(struct view *view, struct view_counts *out_counts)
 /* Drops all rows of this kind in the selected keyspace. */
 static void drop_rows(struct view_local *v, enum row_kind kind)
 {
+    if (v->space.borrower != 0) {
+        reached("split: a flush keeps to its slots");
+    }
     row_key_range(&v->space, kind, &v->row_key, &v->index_key);
     store_drop(v->store, buf_bytes(&v->row_key), buf_bytes(&v->index_key));
 }

@@ -136,6 +136,8 @@ struct node_group {
     /* This replica is in a committed configuration that is as the map wishes it. */
     bool is_settled;
     bool is_transferring; /* It leads, and is handing over. */
+    bool is_splitting;    /* It leads, and has a SPLIT under way. */
+    struct slot_range range;
 };
 
 /* This is a leader's view of one member of its group, for tests. */
@@ -178,8 +180,7 @@ void node_reload(struct node *node);
 
 /* Returns the number of groups including the metadata group, or 0 until the cluster is formed. */
 uint32_t node_group_count(const struct node *node);
-/* Returns true if each row has one owner. It is slow, and false while a state awaits its replica.
- */
+/* Returns true if each row belongs to one replica. It is slow. */
 bool node_audit_rows(struct node *node);
 void node_group(const struct node *node, uint32_t group, struct node_group *out_group);
 /* Returns the number of members, or 0 unless this node leads and their list is committed. */
@@ -201,6 +202,7 @@ struct combiner_counts node_combiner_counts(const struct node *node);
 const struct map *node_map(const struct node *node);
 /* Returns true while a change of the map that the node has made by itself is on its way. */
 bool node_is_proposing(const struct node *node);
+const struct slot_table *node_slots(const struct node *node);
 const struct peers *node_peers(const struct node *node);
 bool node_is_connected(const struct node *node, uint32_t number);
 /* Returns the latest state of that node, which may be this one, that this node has seen itself. */

@@ -46,6 +46,11 @@ uint32_t shard_split_epoch(const struct shard *s)
     return s->state.split_epoch;
 }
 
+bool shard_is_splitting(const struct shard *s)
+{
+    return s->split.hold != SPLIT_HOLDS_NONE || s->split.proposal > s->proposals.applied;
+}
+
 /* ---- proposing ------------------------------------------------------------------------------- */
 
 static void propose(struct shard *s, const struct split_order *order)
@@ -65,8 +70,7 @@ void shard_split(struct shard *s, const struct split_order *order)
     struct split_attempt *a = &s->split;
     uint64_t now_us = env_now_us(s->env);
     if (!replica_is_settled(s->replica) || s->state.level < LEVEL_SPLITS ||
-        order->epoch <= s->state.split_epoch || a->hold != SPLIT_HOLDS_NONE ||
-        a->proposal > s->proposals.applied || now_us < a->until_us) {
+        order->epoch <= s->state.split_epoch || shard_is_splitting(s) || now_us < a->until_us) {
         return;
     }
     if (order->border == 0) {

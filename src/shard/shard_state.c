@@ -469,6 +469,9 @@ enum status shard_restore(void *owner,
         to.state.range_version = to.row.range_version;
         to.state.split_epoch = to.row.split_epoch;
     }
+    if (to.is_install && s->state.level > 0 && to.state.range_version != s->state.range_version) {
+        reached("split: a snapshot narrows a replica");
+    }
     if (to.state.range_version != s->state.range_version) {
         shard_range_narrowed(s);
     }

@@ -16,10 +16,10 @@ struct bytes call_key_name(uint32_t key, char out_name[CALL_NAME_BYTES])
     return bytes_of_text(out_name);
 }
 
-uint32_t key_group(uint32_t key, uint32_t groups)
+uint32_t key_group(uint32_t key, const struct slot_table *slots)
 {
     char name[CALL_NAME_BYTES];
-    return 1 + (uint32_t)slot_of_key(call_key_name(key, name)) * groups / SLOT_COUNT;
+    return slots->owners[slot_of_key(call_key_name(key, name))];
 }
 
 bool call_has_key(const struct call *c, uint32_t key)

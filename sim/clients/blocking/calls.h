@@ -63,7 +63,7 @@ static inline bool call_is_move(const struct call *c)
 
 /* The text is borrowed from out_name. */
 struct bytes call_key_name(uint32_t key, char out_name[CALL_NAME_BYTES]);
-uint32_t key_group(uint32_t key, uint32_t groups);
+uint32_t key_group(uint32_t key, const struct slot_table *slots);
 bool call_has_key(const struct call *c, uint32_t key);
 /* Picks any blocking pop that fits the key, without a timeout. */
 struct call call_pick_blocking(struct prng *p, uint32_t key);

@@ -45,7 +45,7 @@ uint32_t lines_next_key(uint32_t key)
 
 static uint32_t group_of(const struct lines *l, uint32_t key)
 {
-    return key_group(key, l->options.groups);
+    return key_group(key, &l->weather->watch->slots);
 }
 
 static bool is_running(const struct sim_env *e)

@@ -13,7 +13,6 @@
 #define LINE_KEY_FIRST (2 * KEY_STRIDE)
 
 struct lines_options {
-    uint32_t groups;
     uint64_t dwell_us_max; /* how long a line may stand, so that faults find it */
     bool may_kill;         /* Rounds may kill the leader of their key. */
 };

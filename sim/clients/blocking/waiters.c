@@ -124,7 +124,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
 static bool waits_at(const struct waiters *w, const struct caller *c, unsigned leader)
 {
     return c->is_busy && c->node != leader && call_is_blocking(&c->call) &&
-           watch_leader(w->watch, key_group(c->call.keys[0], w->options.groups)) == leader;
+           watch_leader(w->watch, key_group(c->call.keys[0], &w->watch->slots)) == leader;
 }
 
 void waiters_note_crash(struct waiters *w, const struct sim_env *e)
@@ -182,7 +182,7 @@ void waiters_init(struct waiters *w,
                   const struct watch *watch,
                   const struct waiters_options *options)
 {
-    struct lines_options of_lines = {options->groups, options->dwell_us_max, options->may_kill};
+    struct lines_options of_lines = {options->dwell_us_max, options->may_kill};
     *w = (struct waiters){.workload = workload, .watch = watch, .options = *options};
     w->prng = world_prng(workload->world, PURPOSE_WAITERS);
     handouts_init(&w->handouts, workload->world);

@@ -14,7 +14,6 @@
 struct waiters_options {
     bool is_on;
     bool may_kill; /* see fairness.h */
-    uint32_t groups;
     uint64_t think_us_max;
     uint64_t dwell_us_max; /* see fairness.h */
 };

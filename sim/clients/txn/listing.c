@@ -83,7 +83,8 @@ static void ask_shelf_count(struct dealer *c, struct buf *out)
 
 void deal_ask_listing(struct dealer *c, struct buf *out)
 {
-    if (c->deals->options.groups == 1 && prng_chance(&c->prng, COUNT_PER_MILLE)) {
+    if (c->deals->options.groups == 1 && !c->deals->options.may_split &&
+        prng_chance(&c->prng, COUNT_PER_MILLE)) {
         ask_shelf_count(c, out);
         return;
     }

@@ -41,6 +41,7 @@ struct deals_options {
     uint64_t pipeline_period_us;
     unsigned pipelines;  /* further clients, which send once in that period (pipelines.h) */
     bool has_auditor;    /* The last of the clients is the auditor (client.h). */
+    bool may_split;      /* `groups` is only the number that the cluster begins with. */
     bool has_real_lists; /* Lists replace the strings of tags as soon as the level allows it. */
     bool has_sets;       /* Sets and sorted sets take turns with those lists. */
     bool has_listings;   /* Scripts list, count and flush keys (listing.c). */

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "cluster/members.h"
 #include "node/node_internal.h"
+#include "shard/shard_split.h"
 
 const struct map *node_map(const struct node *node)
 {
@@ -36,6 +37,11 @@ uint32_t node_level(const struct node *node)
 struct sighting node_sighting(const struct node *node, uint32_t number)
 {
     return cluster_sighting(&node->cluster, number);
+}
+
+const struct slot_table *node_slots(const struct node *node)
+{
+    return &node->slots;
 }
 
 uint32_t node_group_count(const struct node *node)
@@ -79,6 +85,8 @@ void node_group(const struct node *node, uint32_t number, struct node_group *out
     out_group->level = shard_level(node->groups[number].shard);
     out_group->is_inside_entry = shard_is_inside_entry(node->groups[number].shard);
     out_group->leases = shard_lease_count(node->groups[number].shard);
+    out_group->range = shard_range(node->groups[number].shard);
+    out_group->is_splitting = shard_is_splitting(node->groups[number].shard);
     out_group->pages = shard_page_counts(node->groups[number].shard);
 }
 
