@@ -302,7 +302,7 @@ static void create_txn(struct node *node)
         .node = node->cluster.identity.number,
         .start_number = node->cluster.identity.start_number,
         .sequence_base = cluster_stamp(&node->cluster),
-        .group_count = node->slots.group_count,
+        .slots = &node->slots,
         .groups = node->groups,
         .request_timeout_ms = node->options.request_timeout_ms,
         .level = &node->cluster.level,

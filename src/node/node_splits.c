@@ -13,5 +13,6 @@ void node_note_split(void *owner, uint32_t parent, uint32_t child)
             child,
             (unsigned)node->slots.ranges[child].first);
     node_update_route(node, child);
+    txn_add_group(node->txn, child);
     router_group_split(node->router, parent);
 }

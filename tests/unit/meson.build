@@ -194,6 +194,7 @@ unit_tests = {
         'read',
         'recover',
         'run_fetched',
+        'split',
         'transcripts',
     ],
     'locker': ['acquisition', 'acquisition_random', 'gathering'],

@@ -25,6 +25,7 @@ struct absence_lock {
     size_t use_count;            /* granted and not released */
     struct txn_attempt *attempt; /* NULL unless it is held */
     struct txn_id id;
+    bool is_outdated; /* A split during the vote may have changed which keys must be absent. */
     struct txn_due hold_end;
     struct txn_due idle_end;
     struct txn_observer observer;
@@ -107,7 +108,7 @@ void absence_release(struct absence_use *use, enum txn_outcome outcome)
 static bool must_end(struct txn_observer *observer, const struct txn *t)
 {
     (void)observer;
-    return t->attempts > 0;
+    return t->attempts > 0 || plan_is_outdated(&t->plan, t->m);
 }
 
 static void on_vote_ends(struct txn_observer *observer, struct txn *t, enum txn_outcome outcome)
@@ -115,6 +116,7 @@ static void on_vote_ends(struct txn_observer *observer, struct txn *t, enum txn_
     struct absence_lock *lock = container_of(observer, struct absence_lock, observer);
     ensure((outcome == TXN_COMMITTED) == (t->held != NULL));
     lock->attempt = t->held;
+    lock->is_outdated = plan_is_outdated(&t->plan, t->m);
 }
 
 static void on_voted(struct txn_request *request, enum txn_outcome outcome)
@@ -130,23 +132,11 @@ static void on_voted(struct txn_request *request, enum txn_outcome outcome)
     lock->use_count++; /* This keeps the lock alive during the callbacks. */
     list_drain(link, &lock->waiting) {
         struct absence_use *use = container_of(link, struct absence_use, link);
-        use->lock = is_held ? lock : NULL;
-        lock->use_count += is_held ? 1 : 0;
+        use->lock = is_held && !lock->is_outdated ? lock : NULL;
+        lock->use_count += use->lock != NULL ? 1 : 0;
         use->decided(use);
     }
     drop_use(lock);
-}
-
-static void compare_instead(struct plan_group *share)
-{
-    struct bytes keys = buf_bytes(&share->keys);
-    struct txn_key key;
-    buf_clear(&share->body, 0);
-    share->command_count = 0;
-    while (txn_key_take(&keys, &key) == STATUS_OK) {
-        txn_compare_append(&share->compares, &(struct txn_compare){key.database, .key = key.key});
-        share->compare_count++;
-    }
 }
 
 /* The plan of an EXISTS divides the keys among their groups. It is changed before it begins. */
@@ -178,9 +168,7 @@ static void start_vote(struct absence_lock *lock, const struct absent_keys *keys
     t->observer = &lock->observer;
     t->withheld_group = target;
     t->plan.way = TXN_WAY_VOTE;
-    for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        compare_instead(&t->plan.groups[i]);
-    }
+    plan_compare_instead(&t->plan);
 }
 
 /* ---- using ----------------------------------------------------------------------------------- */

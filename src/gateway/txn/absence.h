@@ -32,14 +32,14 @@ struct absence_use {
 bool absence_is_available(const struct txn_manager *m);
 /*
  * Returns true if the lock is held already. Otherwise decided() is called later. The lock is
- * refused if a key exists, or a write wants it.
+ * refused if a key exists, a write wants it, or a group splits meanwhile.
  */
 MUST_CHECK bool absence_acquire(struct txn_manager *m,
                                 struct absence_use *use,
                                 const struct absent_keys *keys);
 /*
  * Works like txn_submit, for writes in the target of a granted lock. The outcome is TXN_CHANGED if
- * the lock ends before they run.
+ * the lock ends or the target splits before they run.
  */
 void absence_submit(const struct absence_use *use, struct txn_request *r);
 /* Ends a granted use, with the outcome of its request, or TXN_NOT_EXECUTED if it made none. */

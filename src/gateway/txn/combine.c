@@ -268,7 +268,7 @@ static void append_gate(struct buf *out)
 static bool may_lock_gate(const struct combination *c)
 {
     const struct txn_manager *m = c->combiner->m;
-    return c->rounds >= m->options.group_count / 2 &&
+    return c->rounds >= txn_group_count(m) / 2 &&
            member_may_use(m, router_group_of_slot(m->router, 0));
 }
 

@@ -70,7 +70,12 @@ bool txn_fetch_fits(struct txn *t)
 
 static void ask(struct txn *t, uint32_t place, enum command_id id, struct bytes argument)
 {
-    struct call_request request = {.group = place + 1, .id = id, .args = {argument}};
+    struct call_request request = {
+        .group = place + 1,
+        .groups_seen = t->plan.groups_seen,
+        .id = id,
+        .args = {argument},
+    };
     call_start(txn_run_ask(t, place), t->m->router, &request);
 }
 
@@ -113,7 +118,7 @@ static bool fetch(struct txn *t, uint8_t database)
 {
     struct txn_run *r = t->run;
     bool is_in_commands = t->is_in_commands;
-    for (uint32_t i = 0; i < t->m->options.group_count && r->stop == RUN_GOES_ON; i++) {
+    for (uint32_t i = 0; i < t->plan.groups_seen && r->stop == RUN_GOES_ON; i++) {
         struct bytes keys =
             r->groups[i] != NULL ? buf_bytes(&r->groups[i]->keys) : (struct bytes){0};
         if (keys.size > 0 && txn_large_has_locked(t, database)) {
@@ -124,7 +129,7 @@ static bool fetch(struct txn *t, uint8_t database)
     }
     bool goes_on = txn_run_wait(t);
     t->is_in_commands = false; /* A guess that has gone on long enough must not end this. */
-    for (uint32_t i = 0; i < t->m->options.group_count; i++) {
+    for (uint32_t i = 0; i < t->plan.groups_seen; i++) {
         if (r->groups[i] != NULL && r->groups[i]->keys.size > 0) {
             goes_on = goes_on && record(t, r->groups[i]);
             buf_clear(&r->groups[i]->keys, TXN_SCRATCH_BYTES_KEPT);

@@ -129,6 +129,8 @@ struct txn_plan {
     bool may_combine;  /* It would do the same as a part of another transaction (COMBINE-2). */
     uint8_t resp;
     uint64_t seed; /* random seed for RANDOMKEY and for commands that run here */
+    /* The plan goes by the slot table as it was with so many groups, and says so in each call. */
+    uint32_t groups_seen;
     uint32_t group_count;
     struct plan_group *groups; /* sorted by group number */
     size_t command_count;
@@ -222,6 +224,7 @@ enum txn_phase {
     TXN_PHASE_RESERVING,  /* reserving the keys of GATEWAY, one group after the other */
     TXN_PHASE_READING,    /* reading with EXECREAD, ROWS or, for WATCH, VERSIONS */
     TXN_PHASE_VALIDATING, /* validating with VERSIONS */
+    TXN_PHASE_MOVED,      /* a read has met a split, and others are still in the router */
     TXN_PHASE_VOTING,     /* an attempt is open */
     TXN_PHASE_APPLYING,   /* committed, and the groups are writing the pieces */
     TXN_PHASE_PAUSING,    /* backing off before the next attempt */
@@ -315,7 +318,8 @@ struct txn_group {
 struct txn_closing {
     struct call call;
     struct txn_id id;
-    uint32_t step; /* CLOSE goes to the groups 0 … group_count, and then END to 1 … group_count. */
+    uint32_t next_close; /* the first group that has not confirmed CLOSE */
+    uint32_t next_end;   /* likewise for END, which group 0 does not need */
 };
 
 struct txn_manager {
@@ -344,13 +348,13 @@ struct txn_manager {
     struct env_timer timer;
     uint64_t timer_us; /* when the timer fires; 0 if it is not running */
     bool is_stopped;
-    struct txn_group *groups; /* [0 … group_count] */
+    struct txn_group *groups; /* [0 … slots->group_max] */
     uint32_t closed_count;
     struct txn_closing closing;
     struct txn_due recovery_due;
     struct txn_due watermark_due;
     struct buf scratch;
-    uint32_t *place_of_group; /* scratch [group_count + 1], zeros between calls */
+    uint32_t *place_of_group; /* scratch [slots->group_max + 1], zeros between calls */
 };
 
 static inline bool txn_has_level(const struct txn_manager *m, enum level level)
@@ -358,9 +362,31 @@ static inline bool txn_has_level(const struct txn_manager *m, enum level level)
     return m->options.level != NULL && *m->options.level >= (uint32_t)level;
 }
 
+static inline uint32_t txn_group_count(const struct txn_manager *m)
+{
+    return m->options.slots->group_count;
+}
+
+static inline bool plan_is_outdated(const struct txn_plan *plan, const struct txn_manager *m)
+{
+    return plan->groups_seen != txn_group_count(m);
+}
+
+/* Returns the group that owned a slot when the plan was made. */
+static inline uint32_t plan_owner(const struct txn_plan *plan,
+                                  const struct txn_manager *m,
+                                  uint16_t slot)
+{
+    uint32_t group = m->options.slots->owners[slot];
+    while (group > plan->groups_seen) {
+        group = m->options.slots->parents[group];
+    }
+    return group;
+}
+
 static inline bool txn_combines(const struct txn_manager *m)
 {
-    return m->options.group_count > 1 && txn_has_level(m, LEVEL_MANY_GROUPS);
+    return txn_group_count(m) > 1 && txn_has_level(m, LEVEL_MANY_GROUPS);
 }
 
 /*
@@ -455,11 +481,15 @@ void txn_stop_waiting(struct txn *t);
 struct txn *txn_of_request(const struct router_request *request);
 /* Restarts the transaction after a back-off. */
 void txn_again(struct txn *t);
+/* Restarts a transaction whose last call has met a split. Call it from that call's done(). */
+void txn_moved(struct txn *t);
 
 /* absence.c */
 void absence_deinit(struct txn_manager *m);
 
-/* direct.c */
+/* replan.c */
+/* Makes the plan anew, by the current slot table. Nothing of the transaction may be in flight. */
+void txn_replan(struct txn *t);
 /*
  * Returns true if a transaction that is too large for the gateway goes on with a direct plan. No
  * group may have been asked about its head.
@@ -482,6 +512,9 @@ MUST_CHECK bool plan_read_command(struct entry_reader *flat,
 void plan_free_command(struct txn_command *c);
 /* Adds the request's current portion of commands to a large plan. */
 void plan_add_portion(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
+void plan_add_watches(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
+/* Replaces the commands or effects of each group by compares that require its keys to be absent. */
+void plan_compare_instead(struct txn_plan *plan);
 void plan_make_watch(struct txn_plan *plan,
                      struct txn_manager *m,
                      const struct txn_watch_request *r);

@@ -18,7 +18,7 @@ static struct txn *joined_of(struct list *link)
 static bool is_lone_script(const struct txn *t)
 {
     return t->plan.way == TXN_WAY_SCRIPT && t->plan.command_count == 1 && !t->is_strict &&
-           t->plan.groups[0].watch_count == 0;
+           t->plan.groups[0].watch_count == 0 && !plan_is_outdated(&t->plan, t->m);
 }
 
 uint32_t txn_join(struct txn *t, struct buf *body)

@@ -77,6 +77,9 @@ static bool examine_txn(const struct txn_manager *m, struct candidate *c)
     if (!plan->may_combine || !member_may_use_all(m, plan)) {
         return false;
     }
+    if (plan_is_outdated(plan, m)) {
+        return false; /* By its old groups, a pipeline within one group might seem to span two. */
+    }
     c->size.commands = (uint32_t)plan->command_count;
     c->size.keys = (uint32_t)plan->key_count;
     c->size.runs_here = plan->way == TXN_WAY_GATEWAY || plan->way == TXN_WAY_SCRIPT;

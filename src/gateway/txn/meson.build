@@ -3,7 +3,6 @@ txn_lib = static_library(
     files(
         'absence.c',
         'combine.c',
-        'direct.c',
         'fetch.c',
         'join_scripts.c',
         'large.c',
@@ -16,6 +15,7 @@ txn_lib = static_library(
         'prepare.c',
         'read.c',
         'recover.c',
+        'replan.c',
         'run_fetched.c',
         'txn.c',
         'used_keys.c',

@@ -68,9 +68,9 @@ bool txn_needs(const struct router *router,
 
 /* ---- keys and groups ------------------------------------------------------------------------- */
 
-static uint32_t group_of(const struct txn_manager *m, struct bytes key)
+static uint32_t group_of(const struct txn_plan *plan, const struct txn_manager *m, struct bytes key)
 {
-    return router_group_of_slot(m->router, slot_of_key(key));
+    return plan_owner(plan, m, slot_of_key(key));
 }
 
 /* Returns the i-th key of a command together with its database. */
@@ -118,7 +118,7 @@ static void include_key(struct txn_plan *plan, struct txn_manager *m, struct byt
 {
     plan->key_count++;
     plan->key_bytes += txn_key_bytes(key.size);
-    include_group(plan, m, group_of(m, key));
+    include_group(plan, m, group_of(plan, m, key));
 }
 
 void plan_group_init(struct plan_group *group, uint32_t number)
@@ -150,7 +150,7 @@ static void create_groups(struct txn_plan *plan, struct txn_manager *m, uint32_t
     uint32_t kept = 0;
     uint32_t place = 0;
     plan->groups = mem_alloc(plan->group_count * sizeof plan->groups[0]);
-    for (uint32_t g = 0; g <= m->options.group_count; g++) {
+    for (uint32_t g = 0; g <= plan->groups_seen; g++) {
         if (kept < old_count && old[kept].group == g) {
             plan->groups[place++] = old[kept++];
         } else if (m->place_of_group[g] != 0) {
@@ -172,10 +172,10 @@ static void find_groups(struct txn_plan *plan, struct txn_manager *m, const stru
     for (size_t i = 0; i < r->watch_count; i++) {
         include_key(plan, m, r->watches[i].key);
     }
-    for (uint32_t g = 1; plan->has_whole && g <= m->options.group_count; g++) {
+    for (uint32_t g = 1; plan->has_whole && g <= plan->groups_seen; g++) {
         include_group(plan, m, g);
     }
-    if (plan->has_script && m->options.group_count == 1) {
+    if (plan->has_script && plan->groups_seen == 1) {
         include_group(plan, m, 1); /* Whatever keys a script comes up with, they are there. */
     }
     create_groups(plan, m, 0);
@@ -258,7 +258,7 @@ static void add_command(struct txn_plan *plan, struct txn_manager *m, const stru
         add_whole(plan, p, c);
         return;
     }
-    p->place = plan_place(plan, group_of(m, key_of(c, 0).key));
+    p->place = plan_place(plan, group_of(plan, m, key_of(c, 0).key));
     if (spans_groups(m->router, c->command, c->args, c->arg_count)) {
         fan_out_plan_init(&p->fan_out, m->router, c->command, c->args, c->arg_count);
         add_fan_out(plan, p, c);
@@ -268,7 +268,7 @@ static void add_command(struct txn_plan *plan, struct txn_manager *m, const stru
     }
     for (size_t k = 0; k < key_count(c); k++) {
         struct txn_key key = key_of(c, k);
-        add_key(&plan->groups[plan_place(plan, group_of(m, key.key))], &key);
+        add_key(&plan->groups[plan_place(plan, group_of(plan, m, key.key))], &key);
     }
 }
 
@@ -281,7 +281,7 @@ static void add_once(struct txn_plan *plan,
     key_name(&m->scratch, key->database, key->key);
     if (!omap_has(seen, buf_bytes(&m->scratch))) {
         omap_put(seen, buf_bytes(&m->scratch), NULL);
-        add_key(&plan->groups[plan_place(plan, group_of(m, key->key))], key);
+        add_key(&plan->groups[plan_place(plan, group_of(plan, m, key->key))], key);
     }
 }
 
@@ -353,11 +353,11 @@ void plan_free_command(struct txn_command *c)
     mem_free((void *)(uintptr_t)c->args);
 }
 
-static void add_watches(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+void plan_add_watches(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
 {
     for (size_t i = 0; i < r->watch_count; i++) {
         struct txn_compare compare = r->watches[i];
-        struct plan_group *group = &plan->groups[plan_place(plan, group_of(m, compare.key))];
+        struct plan_group *group = &plan->groups[plan_place(plan, group_of(plan, m, compare.key))];
         struct txn_key key = {.database = compare.database, .key = compare.key};
         compare.is_watched = true;
         compare.version = txn_version(compare.version);
@@ -468,12 +468,10 @@ static bool check_whole(struct txn_plan *plan, const struct txn_request *r)
 }
 
 /* Returns false and sets plan->error if the transaction exceeds a limit. */
-static bool check_limits(struct txn_plan *plan,
-                         const struct txn_manager *m,
-                         const struct txn_request *r)
+static bool check_limits(struct txn_plan *plan, const struct txn_request *r)
 {
     /* Commands about whole databases go to each group. */
-    uint64_t copies = plan->has_whole ? m->options.group_count : 1;
+    uint64_t copies = plan->has_whole ? plan->groups_seen : 1;
     bool is_too_large = request_bytes(r) > TXN_BYTES_MAX / copies ||
                         (plan->way != TXN_WAY_ONE && plan->key_bytes > TXN_BYTES_MAX);
     if (is_too_large) {
@@ -547,10 +545,10 @@ static bool is_bulk(const struct txn_plan *plan,
 void plan_make_large(struct txn_plan *plan, struct txn_manager *m)
 {
     uint32_t old_count = plan->group_count;
-    for (uint32_t g = 1; g <= m->options.group_count; g++) {
+    for (uint32_t g = 1; g <= plan->groups_seen; g++) {
         m->place_of_group[g] = 1;
     }
-    plan->group_count = m->options.group_count;
+    plan->group_count = plan->groups_seen;
     create_groups(plan, m, old_count);
     plan->way = TXN_WAY_GATEWAY;
     plan->is_large = true;
@@ -574,6 +572,7 @@ static void plan_init(struct txn_plan *plan, struct txn_manager *m, const struct
     ensure(r->command_count > 0);
     *plan =
         (struct txn_plan){.is_reading = r->next_portion == NULL && is_reading(r), .resp = r->resp};
+    plan->groups_seen = txn_group_count(m);
     buf_init(&plan->flat, SIZE_MAX / 2);
     buf_init(&plan->error, SIZE_MAX / 2);
     find_kinds(plan, m, r);
@@ -586,7 +585,7 @@ static void divide(struct txn_plan *plan, struct txn_manager *m, const struct tx
         plan->watches_absent = plan->watches_absent || txn_version(r->watches[i].version) == 0;
     }
     plan->way = choose_way(plan, m, r);
-    if (!check_whole(plan, r) || !check_limits(plan, m, r)) {
+    if (!check_whole(plan, r) || !check_limits(plan, r)) {
         plan->way = TXN_WAY_ERROR;
         return;
     }
@@ -598,7 +597,7 @@ static void divide(struct txn_plan *plan, struct txn_manager *m, const struct tx
             add_command(plan, m, &r->commands[i]);
         }
     }
-    add_watches(plan, m, r);
+    plan_add_watches(plan, m, r);
 }
 
 void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
@@ -638,7 +637,7 @@ void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_re
     if (!take_flat(plan, r)) {
         add_flat(plan, m, r);
     }
-    add_watches(plan, m, r);
+    plan_add_watches(plan, m, r);
 }
 
 static struct txn_key key_of_name(struct bytes name)
@@ -667,6 +666,20 @@ void plan_drop_keys(struct txn_plan *plan)
     plan->group_count = kept;
 }
 
+void plan_compare_instead(struct txn_plan *plan)
+{
+    for (struct plan_group *g = plan->groups; g < plan->groups + plan->group_count; g++) {
+        struct bytes keys = buf_bytes(&g->keys);
+        buf_clear(&g->body, 0);
+        g->command_count = 0;
+        g->compares.size = g->watch_bytes;
+        g->compare_count = g->watch_count + g->key_count;
+        for (struct txn_key key; txn_key_take(&keys, &key) == STATUS_OK;) {
+            txn_compare_append(&g->compares, &(struct txn_compare){key.database, .key = key.key});
+        }
+    }
+}
+
 bool plan_add_keys(struct txn_plan *plan, struct txn_manager *m, const struct omap *names)
 {
     uint32_t old_count = plan->group_count;
@@ -681,7 +694,7 @@ bool plan_add_keys(struct txn_plan *plan, struct txn_manager *m, const struct om
     create_groups(plan, m, old_count);
     for (at = NULL; omap_next(names, &at, &item);) {
         struct txn_key key = key_of_name(item.key);
-        add_key(&plan->groups[plan_place(plan, group_of(m, key.key))], &key);
+        add_key(&plan->groups[plan_place(plan, group_of(plan, m, key.key))], &key);
     }
     return plan->key_count <= TXN_KEYS_MAX && plan->key_bytes <= TXN_BYTES_MAX;
 }
@@ -691,6 +704,7 @@ void plan_make_watch(struct txn_plan *plan,
                      const struct txn_watch_request *r)
 {
     *plan = (struct txn_plan){.way = TXN_WAY_WATCH, .is_reading = true};
+    plan->groups_seen = txn_group_count(m);
     buf_init(&plan->flat, SIZE_MAX / 2);
     buf_init(&plan->error, SIZE_MAX / 2);
     for (size_t i = 0; i < r->key_count; i++) {
@@ -699,7 +713,7 @@ void plan_make_watch(struct txn_plan *plan,
     create_groups(plan, m, 0);
     plan->place_of = mem_alloc(r->key_count * sizeof plan->place_of[0]);
     for (size_t i = 0; i < r->key_count; i++) {
-        plan->place_of[i] = plan_place(plan, group_of(m, r->keys[i].key));
+        plan->place_of[i] = plan_place(plan, group_of(plan, m, r->keys[i].key));
         add_key(&plan->groups[plan->place_of[i]], &r->keys[i]);
     }
 }

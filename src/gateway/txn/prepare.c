@@ -111,6 +111,7 @@ void txn_send_prepare(struct call *c,
     }
     struct call_request request = {
         .group = share->group,
+        .groups_seen = attempt->txn->plan.groups_seen,
         .id = COMMAND_ID_TXNPREPARE,
         .resp = attempt->txn->resp,
         .writer = attempt->txn->writer,
@@ -275,7 +276,7 @@ static bool answer_abort(struct txn *t,
         is_changed = is_changed || (part->state == TXN_STATE_NO_COMPARE && part->is_watched);
         is_conflict = is_conflict || part->state == TXN_STATE_NO_CONFLICT;
         failed = part->state == TXN_STATE_NO_ERROR ? part : failed;
-        refused = part->is_refused ? part : refused;
+        refused = part->is_refused && part->call.outcome != REPLY_MOVED ? part : refused;
     }
     if (is_changed) {
         *out_outcome = TXN_CHANGED;

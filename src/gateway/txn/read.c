@@ -49,7 +49,13 @@ static void ask(struct txn_reading *reading, enum command_id command, struct byt
     struct txn *t = reading->t;
     reading->call.done = on_read;
     t->reads_busy++;
-    struct call_request request = {group_of(reading)->group, command, {argument}, .resp = t->resp};
+    struct call_request request = {
+        .group = group_of(reading)->group,
+        .groups_seen = t->plan.groups_seen,
+        .id = command,
+        .args = {argument},
+        .resp = t->resp,
+    };
     call_start(&reading->call, t->m->router, &request);
 }
 
@@ -352,6 +358,11 @@ static void on_read(struct call *c)
     t->reads_busy--;
     if (t->phase == TXN_PHASE_ANSWERED) {
         txn_release(t);
+    } else if (t->phase == TXN_PHASE_MOVED || c->outcome == REPLY_MOVED) {
+        t->phase = TXN_PHASE_MOVED;
+        if (t->reads_busy == 0) {
+            txn_moved(t);
+        }
     } else if (t->phase == TXN_PHASE_RESERVING && !call_is_refused(c)) {
         txn_read_rows(t); /* An unknown result costs at most another attempt. */
     } else if (t->phase == TXN_PHASE_RESERVING && t->plan.is_reading) {
@@ -423,6 +434,8 @@ static void on_one(struct call *c)
         txn_release(t);
     } else if (txn_answer_of(c, &answer)) {
         one_answered(t, &answer);
+    } else if (c->outcome == REPLY_MOVED) {
+        txn_moved(t);
     } else if (c->outcome == REPLY_NO_SPACE && t->joined_count > 0) {
         txn_split(t); /* Full disks may still have space for some of the scripts. */
     } else if (call_is_refused(c)) {
@@ -457,6 +470,7 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
     }
     struct call_request request = {
         .group = group->group,
+        .groups_seen = t->plan.groups_seen,
         .id = command,
         .resp = t->resp,
         .writer = t->writer,

@@ -57,6 +57,13 @@ static uint64_t patience_us(const struct txn_manager *m, const struct txn_id *id
     return (is_heard ? TXN_RECOVERY_HEARD_MS : TXN_RECOVERY_MS) * UINT64_C(1000);
 }
 
+/* The coordinator may have learned of a split before this node. Participants are sorted. */
+static bool knows_participants(const struct txn_manager *m, const struct txn_record *record)
+{
+    struct bytes all = record->participants;
+    return get_u16_le(all.data + all.size - sizeof(uint16_t)) <= txn_group_count(m);
+}
+
 static void on_prepared(void *ctx,
                         const struct txn_id *id,
                         const struct txn_record *record,
@@ -66,6 +73,9 @@ static void on_prepared(void *ctx,
     const struct txn_manager *m = s->m;
     bool is_own = id->node == m->options.node && id->start_number == m->options.start_number;
     bool has_room = m->recovering.count < TXN_RECOVERIES_MAX && s->count < TXN_RECOVERIES_AT_ONCE;
+    if (!knows_participants(m, record)) {
+        return;
+    }
     /* This process is already driving its own attempts to their outcome. */
     if (!is_own && has_room && s->now_us >= since_us + patience_us(m, id) && !is_known(m, id)) {
         reached("txn: recovery of a transaction");
@@ -78,7 +88,7 @@ static void look_through(struct txn_due *due)
     struct txn_manager *m = container_of(due, struct txn_manager, recovery_due);
     struct search s = {.m = m, .now_us = env_now_us(m->env)};
     list_init(&s.found);
-    for (s.group = 1; s.group <= m->options.group_count; s.group++) {
+    for (s.group = 1; s.group <= txn_group_count(m); s.group++) {
         struct shard *shard = m->options.groups[s.group].shard;
         if (shard != NULL) {
             shard_each_prepared(shard, on_prepared, &s);

@@ -200,7 +200,7 @@ static bool keep_effect(void *ctx, const struct effect *e)
 {
     struct txn *t = ctx;
     ensure(e->kind != EFFECT_FLUSH);
-    uint32_t group = router_group_of_slot(t->m->router, effect_slot(e));
+    uint32_t group = plan_owner(&t->plan, t->m, effect_slot(e));
     return txn_gateway_keep(t, &t->plan.groups[plan_place(&t->plan, group)], e);
 }
 

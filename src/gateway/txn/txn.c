@@ -19,7 +19,7 @@ struct txn_manager *txn_create(struct env *env,
                                struct stats *stats,
                                const struct txn_options *options)
 {
-    ensure(options->start_number > 0 && options->group_count > 0);
+    ensure(options->start_number > 0);
     struct txn_manager *m = mem_alloc_zero(sizeof *m);
     m->env = env;
     m->router = router;
@@ -39,7 +39,7 @@ struct txn_manager *txn_create(struct env *env,
     omap_init(&m->absence_names);
     buf_init(&m->scratch, SIZE_MAX / 2); /* TXN_BYTES_MAX bounds it */
     m->place_of_group =
-        mem_alloc_zero(((size_t)options->group_count + 1) * sizeof m->place_of_group[0]);
+        mem_alloc_zero(((size_t)options->slots->group_max + 1) * sizeof m->place_of_group[0]);
     txn_watermark_init(m);
     txn_recover_init(m);
     return m;
@@ -90,7 +90,7 @@ void txn_destroy(struct txn_manager *m)
         txn_free(container_of(m->txns.next, struct txn, link));
     }
     absence_deinit(m);
-    for (uint32_t g = 0; g <= m->options.group_count; g++) {
+    for (uint32_t g = 0; g <= m->options.slots->group_max; g++) {
         call_deinit(&m->groups[g].call);
     }
     call_deinit(&m->closing.call);
@@ -436,12 +436,13 @@ void txn_again(struct txn *t)
         return; /* A new plan would free the CHECKs of txn_stop_waiting, which are in flight. */
     }
     uint64_t pause_ms = txn_delay_ms(t->m, t->attempts, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
-    txn_large_mind_failure(t);
+    bool has_split = plan_is_outdated(&t->plan, t->m); /* That is no sign of busy keys. */
+    (has_split ? txn_large_give_up : txn_large_mind_failure)(t);
     t->phase = TXN_PHASE_PAUSING;
     t->steps = 0;
-    t->attempts++;
+    t->attempts += has_split ? 0 : 1;
     t->reserved = 0;
-    txn_pause(t, txn_begin, goes_in_line(t) ? 0 : pause_ms);
+    txn_pause(t, txn_begin, has_split || goes_in_line(t) ? 0 : pause_ms);
 }
 
 bool txn_is_dropped(struct txn *t)
@@ -480,9 +481,27 @@ static bool take_portion(struct txn *t)
     return true;
 }
 
+/*
+ * Returns true if the plan was outdated. The transaction then begins in a later turn. It gets its
+ * whole time again, because the new group may have no leader yet, and splits are few.
+ */
+static bool follow_splits(struct txn *t)
+{
+    if (!plan_is_outdated(&t->plan, t->m) || t->plan.way == TXN_WAY_ERROR) {
+        return false;
+    }
+    if (t->reads_busy == 0) {
+        txn_replan(t);
+        count_memory(t);
+        set_deadline(t);
+    }
+    txn_pause(t, txn_begin, t->reads_busy > 0 ? TXN_STEP_PAUSE_MS : 0);
+    return true;
+}
+
 void txn_begin(struct txn *t)
 {
-    if (txn_is_dropped(t) || take_portion(t)) {
+    if (txn_is_dropped(t) || take_portion(t) || follow_splits(t)) {
         return;
     }
     switch (t->plan.way) {
@@ -510,9 +529,11 @@ void txn_begin(struct txn *t)
         txn_read(t);
         return;
     case TXN_WAY_ONE:
-        break;
+        txn_due_clear(&t->timeout); /* Only the router can tell whether this has run (DUP-6). */
+        txn_read_one(t, NULL);
+        return;
     }
-    unreachable("one group alone needs no barrier");
+    unreachable("every way has a beginning");
 }
 
 static struct txn *txn_new(struct txn_manager *m)
@@ -545,6 +566,28 @@ static void start(struct txn *t, struct router_stream *stream)
         .done = on_barrier,
     };
     router_submit_barrier(t->m->router, &t->barrier);
+}
+
+void txn_moved(struct txn *t)
+{
+    ensure(t->reads_busy == 0 && plan_is_outdated(&t->plan, t->m));
+    if (t->request != NULL && t->request->absence_id.node != 0) {
+        txn_finish(t, TXN_CHANGED); /* The new group would not see the lock end (SPLIT-17). */
+    } else if (!t->is_barrier_up) {
+        txn_replan(t);
+        start(t, t->request != NULL ? t->request->stream : t->watch->stream);
+    } else if (t->joined_count > 0) {
+        txn_split(t);
+    } else if (t->reserved > 0) {
+        /* This vote only ends the reservations (HOLD-3). The group that has split cannot say yes.
+         */
+        plan_compare_instead(&t->plan);
+        t->has_effects = false;
+        t->recorded.now_ms = env_wall_ms(t->m->env);
+        txn_vote(t);
+    } else {
+        txn_again(t);
+    }
 }
 
 void txn_submit(struct txn_manager *m, struct txn_request *r)
@@ -632,7 +675,7 @@ void txn_each_open(struct txn_manager *m,
 {
     struct show show = {.fn = fn, .ctx = ctx, .now_us = env_now_us(m->env)};
     show_own(m, &show);
-    for (uint32_t g = 1; g <= m->options.group_count; g++) {
+    for (uint32_t g = 1; g <= txn_group_count(m); g++) {
         show.group = g;
         if (m->options.groups[g].shard != NULL) {
             shard_each_prepared(m->options.groups[g].shard, show_prepared, &show);

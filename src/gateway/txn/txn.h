@@ -35,8 +35,8 @@ struct txn_options {
     /* The start number must be on disk, and above all earlier ones of this node (TXN-11). */
     uint32_t start_number;
     uint64_t sequence_base; /* Sequences, and the serials of extents, lie above it (DUP-1). */
-    uint32_t group_count;
-    const struct router_group *groups; /* borrowed for the manager's lifetime */
+    const struct slot_table *slots;    /* borrowed for the manager's lifetime */
+    const struct router_group *groups; /* borrowed likewise */
     uint32_t request_timeout_ms;
     /* This is borrowed. It is the level that all nodes have confirmed; NULL means the first. */
     const uint32_t *level;
@@ -144,6 +144,8 @@ void txn_watch(struct txn_manager *m, struct txn_watch_request *r);
 
 /* Submits pending COMMITs if the router has something to send. Call right before router_flush. */
 void txn_flush(struct txn_manager *m);
+/* Reports that the slot table has a further group. */
+void txn_add_group(struct txn_manager *m, uint32_t number);
 
 /*
  * Ends the transactions and client sessions of a removed node, up to this start number, in all

@@ -10,7 +10,7 @@
 void txn_run_begin(struct txn *t)
 {
     if (t->run == NULL) {
-        struct txn_run *r = mem_alloc_zero(sizeof *r + t->m->options.group_count * sizeof(void *));
+        struct txn_run *r = mem_alloc_zero(sizeof *r + t->plan.groups_seen * sizeof(void *));
         r->batch_keys = txn_piece_keys(t->m);
         r->patience_min = t->plan.has_script ? TXN_PATIENCE_MIN : 0;
         /* A bulk write would take long to run on a guess. */
@@ -33,7 +33,7 @@ void txn_run_destroy(struct txn *t)
     if (r == NULL) {
         return;
     }
-    for (uint32_t i = 0; i < t->m->options.group_count; i++) {
+    for (uint32_t i = 0; i < t->plan.groups_seen; i++) {
         if (r->groups[i] != NULL) {
             call_deinit(&r->groups[i]->call);
             buf_deinit(&r->groups[i]->keys);
@@ -84,7 +84,7 @@ static void judge_answer(struct txn *t, const struct call *c)
 {
     struct txn_run *r = t->run;
     struct txn_answer answer;
-    if (call_is_refused(c) && r->stop == RUN_GOES_ON) {
+    if (call_is_refused(c) && c->outcome != REPLY_MOVED && r->stop == RUN_GOES_ON) {
         buf_append_bytes(&r->error, buf_bytes(&c->reply));
         r->stop = RUN_ERROR;
         r->is_error_of_group = !call_is_undelivered(c);
@@ -115,7 +115,7 @@ static void on_answer(struct call *c)
 
 struct run_group *txn_run_group(struct txn *t, uint32_t place)
 {
-    ensure(place < t->m->options.group_count);
+    ensure(place < t->plan.groups_seen);
     if (t->run->groups[place] == NULL) {
         struct run_group *g = mem_alloc_zero(sizeof *g);
         call_init(&g->call, on_answer);

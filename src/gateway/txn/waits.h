@@ -17,7 +17,7 @@
 /* An attempt ends before its vote for the first of these reasons that it meets. */
 enum run_stop {
     RUN_GOES_ON,
-    RUN_CONFLICT, /* A key has changed or is locked, or an answer is missing. */
+    RUN_CONFLICT, /* A key has changed or is locked, a group has split, or an answer is missing. */
     RUN_ERROR,    /* The client gets `error`. */
     RUN_GIVEN_UP, /* The txn is being freed, so nothing may be sent any more. */
 };
@@ -73,7 +73,7 @@ static inline bool txn_run_is_waiting(const struct txn *t)
 /* Returns the place of a slot's group among all groups, and so also in a large plan. */
 static inline uint32_t txn_run_place(const struct txn *t, uint16_t slot)
 {
-    return router_group_of_slot(t->m->router, slot) - 1;
+    return plan_owner(&t->plan, t->m, slot) - 1;
 }
 
 /* fetch.c, all on the fiber */

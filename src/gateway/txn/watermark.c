@@ -73,7 +73,7 @@ static void watermark_due(struct txn_due *due)
     struct txn_manager *m = container_of(due, struct txn_manager, watermark_due);
     uint64_t now_us = env_now_us(m->env);
     bool is_any_behind = false;
-    for (uint32_t g = 1; g <= m->options.group_count; g++) {
+    for (uint32_t g = 1; g <= txn_group_count(m); g++) {
         struct txn_group *group = &m->groups[g];
         if (!is_behind(group)) {
             continue;
@@ -101,12 +101,13 @@ static void close_again(struct txn_group *group)
 /*
  * After CLOSE, a group casts no new yes vote for an earlier process of this node. So once it
  * reports that no such transaction is prepared, none ever will be. When all groups have reported
- * that, END lets them forget the records.
+ * that, END lets them forget the records. A group answers only once the slot table has all its
+ * children so far, and later ones are born closed (SPLIT-15).
  */
 static void close_old_starts(struct txn_group *group)
 {
     struct txn_manager *m = group->m;
-    bool is_all_closed = m->closed_count == m->options.group_count;
+    bool is_all_closed = m->closed_count == txn_group_count(m);
     struct txn_order order = {
         .id = {.node = m->options.node, .start_number = m->options.start_number - 1},
     };
@@ -141,7 +142,7 @@ static void on_close(struct call *c)
     }
     group->is_closed = true;
     m->closed_count++;
-    for (uint32_t g = 1; m->closed_count == m->options.group_count && g <= m->closed_count; g++) {
+    for (uint32_t g = 1; m->closed_count == txn_group_count(m) && g <= m->closed_count; g++) {
         close_old_starts(&m->groups[g]);
     }
 }
@@ -155,14 +156,14 @@ static void close_due(struct txn_due *due)
 
 static bool is_node_closed(const struct txn_manager *m)
 {
-    return m->closing.step > 2 * m->options.group_count;
+    return m->closing.next_end > txn_group_count(m);
 }
 
 static void close_next(struct txn_manager *m)
 {
     struct txn_closing *c = &m->closing;
-    bool is_end = c->step > m->options.group_count;
-    uint32_t group = is_end ? c->step - m->options.group_count : c->step;
+    bool is_end = c->next_close > txn_group_count(m);
+    uint32_t group = is_end ? c->next_end : c->next_close;
     struct txn_order order = {.id = c->id};
     tell(m, &c->call, group, is_end ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE, &order);
 }
@@ -173,7 +174,9 @@ static void on_node_closed(struct call *c)
     struct txn_manager *m = container_of(c, struct txn_manager, closing.call);
     struct txn_answer answer;
     if (txn_answer_of(c, &answer) && answer.prepared == 0) {
-        m->closing.step++;
+        bool is_end = c->route.command->id == COMMAND_ID_TXNEND;
+        m->closing.next_close += is_end ? 0 : 1;
+        m->closing.next_end += is_end ? 1 : 0;
         if (!is_node_closed(m) && !m->is_stopped) {
             close_next(m);
         }
@@ -188,7 +191,8 @@ bool txn_close_node(struct txn_manager *m, uint32_t node, uint32_t start_number)
     }
     if (c->id.node != node || c->id.start_number != start_number) {
         c->id = (struct txn_id){.node = node, .start_number = start_number};
-        c->step = 0;
+        c->next_close = 0;
+        c->next_end = 1;
     }
     if (!is_node_closed(m)) {
         close_next(m);
@@ -198,18 +202,25 @@ bool txn_close_node(struct txn_manager *m, uint32_t node, uint32_t start_number)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
+void txn_add_group(struct txn_manager *m, uint32_t number)
+{
+    if (m->options.start_number > 1) {
+        txn_due_set(m, &m->groups[number].again, close_due, TXN_AGAIN_MS_MAX);
+    }
+}
+
 void txn_watermark_init(struct txn_manager *m)
 {
     call_init(&m->closing.call, on_node_closed);
-    m->groups = mem_alloc_zero(((size_t)m->options.group_count + 1) * sizeof m->groups[0]);
-    for (uint32_t g = 0; g <= m->options.group_count; g++) {
+    m->groups = mem_alloc_zero(((size_t)m->options.slots->group_max + 1) * sizeof m->groups[0]);
+    for (uint32_t g = 0; g <= m->options.slots->group_max; g++) {
         struct txn_group *group = &m->groups[g];
         group->m = m;
         group->group = g;
         list_init(&group->open);
         call_init(&group->call, NULL);
-        if (g > 0 && m->options.start_number > 1) {
-            txn_due_set(m, &group->again, close_due, TXN_AGAIN_MS_MAX);
+        if (g > 0 && g <= txn_group_count(m)) {
+            txn_add_group(m, g);
         }
     }
 }

@@ -14,6 +14,7 @@
 #include "shard/shard_world.h"
 
 #define GROUPS 4u
+#define GROUPS_MAX 6u /* after splits */
 #define CLIENTS 5u
 #define COMMANDS_MAX 4u /* of a transaction */
 #define TIMEOUT_MS 4000u
@@ -35,15 +36,15 @@ struct gateway_world {
     struct stats stats;
     struct scripts scripts;
     struct slot_table slots;
-    struct shard_world groups[GROUPS + 1];
-    struct router_group places[GROUPS + 1];
+    struct shard_world groups[GROUPS_MAX + 1];
+    struct router_group places[GROUPS_MAX + 1];
     struct caller clients[CLIENTS];
     struct router *router;
     struct txn_manager *m;
     struct combiner *combiner;
     uint32_t level;
     unsigned writes_of[CLIENTS]; /* by the `writer` of their streams */
-    bool is_frozen[GROUPS + 1];
+    bool is_frozen[GROUPS_MAX + 1];
 };
 
 static struct gateway_world *gw;
@@ -60,7 +61,7 @@ static inline void turn(void)
 {
     txn_flush(gw->m);
     router_flush(gw->router);
-    for (uint32_t g = 0; g <= GROUPS; g++) {
+    for (uint32_t g = 0; g <= gw->slots.group_count; g++) {
         if (!gw->is_frozen[g]) {
             world_turn(&gw->groups[g]);
             world_apply_all(&gw->groups[g]);
@@ -77,7 +78,7 @@ static inline void pass(unsigned ms)
 {
     for (unsigned i = 0; i < ms; i++) {
         turn();
-        for (uint32_t g = 0; g <= GROUPS; g++) {
+        for (uint32_t g = 0; g <= gw->slots.group_count; g++) {
             fake_env_advance(&gw->groups[g].env, 1);
         }
         fake_env_advance(&gw->env, 1);
@@ -128,9 +129,20 @@ static inline void take_reply(struct call_of_client *call)
     }
 }
 
+static inline void submit_call(struct caller *c, const struct txn_command *commands, size_t count);
+
 static inline void on_routed(struct router_request *request)
 {
-    take_reply(container_of(request, struct call_of_client, routed));
+    struct call_of_client *call = container_of(request, struct call_of_client, routed);
+    if (request->outcome != ROUTER_MOVED) {
+        take_reply(call);
+        return;
+    }
+    struct txn_command c = {request->command, request->args, .arg_count = request->arg_count};
+    submit_call(call->client, &c, 1);
+    call->client->open--;
+    buf_deinit(&call->reply);
+    mem_free(call);
 }
 
 static inline void on_txn_done(struct txn_request *request, enum txn_outcome outcome)
@@ -259,6 +271,7 @@ static inline void start(void)
     gw->level = LEVEL_NEWEST;
     fake_env_init(&gw->env);
     slot_table_init(&gw->slots, GROUPS);
+    gw->slots.group_max = GROUPS_MAX;
     scripts_init(&gw->scripts, &gw->env.base, TIMEOUT_MS);
     for (uint16_t g = 0; g <= GROUPS; g++) {
         struct shard_world *s = &gw->groups[g];
@@ -275,7 +288,6 @@ static inline void start(void)
     struct router_options routing = {
         .node = NODE,
         .start_number = 1,
-        .group_count = GROUPS,
         .groups = gw->places,
         .slots = &gw->slots,
         .request_timeout_ms = TIMEOUT_MS,
@@ -284,7 +296,7 @@ static inline void start(void)
     struct txn_options options = {
         .node = NODE,
         .start_number = 1,
-        .group_count = GROUPS,
+        .slots = &gw->slots,
         .groups = gw->places,
         .request_timeout_ms = TIMEOUT_MS,
         .level = &gw->level,
@@ -313,7 +325,7 @@ static inline void stop(void)
     CHECK_EQ(combiner_counts(gw->combiner).gathering, 0u);
     txn_stop(gw->m);
     router_stop(gw->router);
-    for (uint32_t g = 0; g <= GROUPS; g++) {
+    for (uint32_t g = gw->slots.group_count + 1; g-- > 0;) {
         world_stop(&gw->groups[g]);
     }
     router_destroy(gw->router);

@@ -271,7 +271,7 @@ static void start_node(struct world *w, uint32_t number)
     struct txn_options options = {
         .node = number,
         .start_number = n->start_number,
-        .group_count = GROUPS,
+        .slots = found_slots(GROUPS),
         .groups = n->groups,
         .request_timeout_ms = TIMEOUT_MS,
     };
@@ -339,7 +339,7 @@ static void start(struct world *w, uint64_t seed)
     for (uint32_t number = 1; number <= NODES; number++) {
         struct node *n = &w->nodes[number];
         n->world = w;
-        n->router.options.group_count = GROUPS;
+        n->router.options.slots = found_slots(GROUPS);
         n->router.part_of_group = mem_alloc_zero((GROUPS + 1) * sizeof n->router.part_of_group[0]);
         for (uint32_t g = 1; g <= GROUPS; g++) {
             n->shards[g] = (struct shard){.node = number, .group = &w->groups[g], .world = w};

@@ -35,6 +35,17 @@ TEST(all_yes_is_committed)
     world_end(&w);
 }
 
+TEST(recovery_waits_until_it_knows_all_groups)
+{
+    struct world w;
+    world_start(&w);
+    prepare_group(&w, 1, 2, 9);
+    w.shards[1].prepared[0].participants[1] = GROUPS + 1;
+    fake_env_advance(&w.env, RECOVERY_MS);
+    CHECK_EVENTS(&w, "");
+    world_end(&w);
+}
+
 /* All have answered is not: all have said yes (TXN-7). */
 TEST(one_no_is_aborted)
 {

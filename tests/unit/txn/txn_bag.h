@@ -7,6 +7,7 @@
 #define TXN_TXN_BAG_H
 
 #include "txn_model.h"
+#include "txn_slots.h"
 
 #define GROUPS 4u
 #define NODES 2u
@@ -236,11 +237,6 @@ bool router_is_ready(const struct router *r)
 {
     (void)r;
     return true;
-}
-
-uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
-{
-    return 1 + (uint32_t)slot * r->options.group_count / SLOT_COUNT;
 }
 
 void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request)

@@ -23,6 +23,7 @@
 #include "keyspace/effects.h"
 #include "protocol/resp_writer.h"
 #include "txn_describe.h"
+#include "txn_slots.h"
 
 #define GROUPS 4u
 #define HELD_MAX 1024u
@@ -110,11 +111,6 @@ bool router_is_steady(const struct router *r, uint32_t group)
     (void)r;
     (void)group;
     return true;
-}
-
-uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
-{
-    return 1 + (uint32_t)slot * r->options.group_count / SLOT_COUNT;
 }
 
 void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request)
@@ -348,7 +344,7 @@ static inline void world_start_as(struct world *w, uint32_t start_number)
     *w = (struct world){0};
     the_world = w;
     fake_env_init(&w->env);
-    w->router.options.group_count = GROUPS;
+    w->router.options.slots = found_slots(GROUPS);
     w->router.part_of_group = mem_alloc_zero((GROUPS + 1) * sizeof w->router.part_of_group[0]);
     router_stream_init(&w->stream);
     for (uint32_t g = 0; g <= GROUPS; g++) {
@@ -358,7 +354,7 @@ static inline void world_start_as(struct world *w, uint32_t start_number)
     struct txn_options options = {
         .node = NODE,
         .start_number = start_number,
-        .group_count = GROUPS,
+        .slots = found_slots(GROUPS),
         .groups = w->groups,
         .request_timeout_ms = TIMEOUT_MS,
     };

@@ -26,6 +26,7 @@
 #include "shard/fake_replica.h"
 #include "snapshot/snapshots.h"
 #include "txn_describe.h"
+#include "txn_slots.h"
 
 #define GROUPS 4u
 #define GATEWAYS 3u
@@ -284,11 +285,6 @@ void router_stream_init(struct router_stream *stream)
 bool router_is_ready(const struct router *r)
 {
     return container_of(r, const struct gateway, router)->world->is_ready;
-}
-
-uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
-{
-    return 1 + (uint32_t)slot * r->options.group_count / SLOT_COUNT;
 }
 
 /*
@@ -593,7 +589,7 @@ static inline void gateway_start(struct world *w, uint32_t number)
     g->world = w;
     g->start_number++;
     memset(g->sequences, 0, sizeof g->sequences);
-    g->router.options.group_count = GROUPS;
+    g->router.options.slots = found_slots(GROUPS);
     g->router.part_of_group = mem_alloc_zero((GROUPS + 1) * sizeof g->router.part_of_group[0]);
     for (uint32_t i = 1; i <= GROUPS; i++) {
         g->groups[i].shard = number == LEADER ? w->groups[i].shard : NULL;
@@ -601,7 +597,7 @@ static inline void gateway_start(struct world *w, uint32_t number)
     struct txn_options options = {
         .node = number,
         .start_number = g->start_number,
-        .group_count = GROUPS,
+        .slots = found_slots(GROUPS),
         .groups = g->groups,
         .request_timeout_ms = TIMEOUT_MS,
     };

@@ -1,0 +1,201 @@
+/*
+ * This file replaces the plan of a transaction between two attempts: after a split (SPLIT-16), or
+ * because it is too large for its gateway although its commands fit into one entry (PIECE-7). The
+ * client's request has lent its commands only for a moment, so they come from the old plan.
+ */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "gateway/txn/large.h"
+
+/* ---- what the client has asked for ----------------------------------------------------------- */
+
+static size_t list_watches(const struct txn_plan *plan, struct txn_compare *out_watches)
+{
+    size_t count = 0;
+    for (const struct plan_group *g = plan->groups; g < plan->groups + plan->group_count; g++) {
+        struct bytes rest = buf_bytes(&g->compares); /* The watched keys come first. */
+        for (uint32_t i = 0; i < g->watch_count; i++) {
+            enum status status = txn_compare_take(&rest, &out_watches[count++]);
+            ensure(status == STATUS_OK);
+        }
+    }
+    return count;
+}
+
+static struct txn_command next_command(struct entry_reader *reader)
+{
+    struct txn_command c;
+    bool is_read = plan_read_command(reader, NULL, &c);
+    ensure(is_read);
+    return c;
+}
+
+/* Puts the keys of a fan-out, with their values, back into the client's order. */
+static struct txn_command join_parts(const struct txn_plan *plan,
+                                     const struct plan_command *p,
+                                     struct entry_reader *bodies)
+{
+    const struct fan_out_plan *f = &p->fan_out;
+    size_t step = (size_t)p->command->keys.step;
+    struct bytes *args = mem_alloc((1 + f->key_count * step) * sizeof args[0]);
+    struct entry_command head = {0};
+    for (uint32_t i = 0; i < f->part_count; i++) {
+        enum status status = entry_next(&bodies[plan_place(plan, f->groups[i])], &head);
+        ensure(status == STATUS_OK);
+    }
+    args[0] = bytes_of_text(p->command->name);
+    for (size_t i = 0; i < f->key_count * step; i++) {
+        uint32_t place = plan_place(plan, f->groups[f->part_of_key[i / step]]);
+        enum status status = entry_next_arg(&bodies[place], &args[1 + i]);
+        ensure(status == STATUS_OK);
+    }
+    return (
+        struct txn_command){p->command, args, 1 + f->key_count * step, head.database, head.resp};
+}
+
+/* Undoes whole_ask, whose last argument is the pattern of KEYS. */
+static struct txn_command join_whole(const struct txn_plan *plan,
+                                     const struct plan_command *p,
+                                     struct entry_reader *bodies)
+{
+    struct txn_command c = next_command(&bodies[0]);
+    for (uint32_t i = 1; i < plan->group_count; i++) {
+        struct txn_command same = next_command(&bodies[i]);
+        plan_free_command(&same);
+    }
+    struct bytes *args = (struct bytes *)(uintptr_t)c.args;
+    c.command = p->command;
+    args[0] = bytes_of_text(c.command->name);
+    if (c.command->policy == COMMAND_CLUSTER_SCAN) {
+        args[1] = args[c.arg_count - 1];
+        c.arg_count = command_arity_min(c.command);
+    }
+    return c;
+}
+
+/* The commands borrow from the plan. Each is for plan_free_command. */
+static void list_commands(const struct txn_plan *plan, struct txn_command *out_commands)
+{
+    struct entry_reader flat;
+    struct entry_reader *bodies = mem_alloc(plan->group_count * sizeof bodies[0]);
+    entry_reader_of(buf_bytes(&plan->flat), &flat);
+    for (uint32_t i = 0; i < plan->group_count; i++) {
+        entry_reader_of(buf_bytes(&plan->groups[i].body), &bodies[i]);
+    }
+    for (size_t i = 0; i < plan->command_count; i++) {
+        const struct plan_command *p = plan->commands != NULL ? &plan->commands[i] : NULL;
+        if (p == NULL || p->fan_out.part_count == 0) {
+            out_commands[i] = next_command(p == NULL ? &flat : &bodies[p->place]);
+        } else {
+            out_commands[i] =
+                (p->fan_out.groups != NULL ? join_parts : join_whole)(plan, p, bodies);
+        }
+    }
+    mem_free(bodies);
+}
+
+/* ---- new plans ------------------------------------------------------------------------------- */
+
+typedef void plan_fn(struct txn *t, struct txn_plan *old, struct txn_request *r);
+
+static void plan_directly(struct txn *t, struct txn_plan *old, struct txn_request *r)
+{
+    struct txn_command *commands = mem_alloc(old->command_count * sizeof commands[0]);
+    list_commands(old, commands);
+    r->commands = commands;
+    r->command_count = old->command_count;
+    t->databases = 0;
+    plan_make_direct(&t->plan, t->m, r);
+    for (size_t i = 0; i < old->command_count; i++) {
+        plan_free_command(&commands[i]);
+    }
+    mem_free(commands);
+}
+
+/* The commands of a large plan are too many for one turn, and do not depend on the groups. */
+static void plan_large(struct txn *t, struct txn_plan *old, struct txn_request *r)
+{
+    buf_init(&old->flat, SIZE_MAX / 2); /* The new plan keeps these two. */
+    buf_init(&old->error, SIZE_MAX / 2);
+    t->plan.groups = NULL;
+    t->plan.group_count = 0;
+    t->plan.groups_seen = txn_group_count(t->m);
+    plan_make_large(&t->plan, t->m);
+    plan_add_watches(&t->plan, t->m, r);
+}
+
+static void plan_watch(struct txn *t, struct txn_plan *old, struct txn_request *r)
+{
+    struct txn_key *keys = mem_alloc(old->key_count * sizeof keys[0]);
+    struct bytes *rests = mem_alloc(old->group_count * sizeof rests[0]);
+    (void)r;
+    for (uint32_t i = 0; i < old->group_count; i++) {
+        rests[i] = buf_bytes(&old->groups[i].keys);
+    }
+    for (size_t i = 0; i < old->key_count; i++) {
+        enum status status = txn_key_take(&rests[old->place_of[i]], &keys[i]);
+        ensure(status == STATUS_OK);
+    }
+    plan_make_watch(&t->plan, t->m, &(struct txn_watch_request){keys, .key_count = old->key_count});
+    mem_free(rests);
+    mem_free(keys);
+}
+
+static void forget_attempts(struct txn *t)
+{
+    ensure(t->reads_busy == 0 && t->attempt == NULL && t->fiber == NULL);
+    txn_large_destroy(t);
+    txn_run_destroy(t);
+    txn_forget_reads(t);
+    view_recorded_deinit(&t->recorded);
+    view_recorded_init(&t->recorded);
+    t->lookups = (struct command_lookups){0};
+    t->has_error = false;
+    t->key_runs = 0;
+}
+
+static void replace_plan(struct txn *t, plan_fn *make)
+{
+    forget_attempts(t);
+    struct txn_plan old = t->plan;
+    size_t watch_count = t->request != NULL ? t->request->watch_count : 0;
+    struct txn_compare *watches = mem_alloc(watch_count * sizeof watches[0]);
+    struct txn_request r = {
+        .watches = watches,
+        .watch_count = list_watches(&old, watches),
+        .is_strict = t->is_strict,
+        .resp = t->resp,
+    };
+    make(t, &old, &r);
+    mem_free(watches);
+    plan_deinit(&old);
+}
+
+void txn_replan(struct txn *t)
+{
+    reached("txn: planned anew after a split");
+    ensure(t->withheld_group == 0 && t->joined_count == 0);
+    replace_plan(t, t->watch != NULL ? plan_watch : t->plan.is_large ? plan_large : plan_directly);
+}
+
+static void go_direct(struct txn *t)
+{
+    if (t->reads_busy > 0) { /* A renewal is still on its way. */
+        txn_pause(t, go_direct, TXN_STEP_PAUSE_MS);
+        return;
+    }
+    replace_plan(t, plan_directly);
+    txn_extend_deadline(t);
+    txn_begin(t);
+}
+
+bool txn_fall_back(struct txn *t)
+{
+    if (t->plan.named_keys == 0 || t->plan.named_keys > TXN_KEYS_MAX || t->plan.has_script) {
+        return false;
+    }
+    txn_large_give_up(t);
+    t->phase = TXN_PHASE_PAUSING;
+    txn_pause(t, go_direct, TXN_STEP_PAUSE_MS);
+    return true;
+}
