@@ -224,10 +224,9 @@ void node_destroy_groups(struct node *node)
 static void retire(struct node *node, uint32_t number)
 {
     struct router_group *group = &node->groups[number];
-    uint32_t staged =
-        node->snapshots != NULL ? snapshots_remove(node->snapshots, (uint16_t)number) : 0;
-    uint32_t current = replica_generation(group->replica);
-    node->disk.generation_ends[number] = (staged > current ? staged : current) + 1;
+    uint32_t last = node->snapshots != NULL ? snapshots_remove(node->snapshots, (uint16_t)number)
+                                            : replica_generation(group->replica);
+    node->disk.generation_ends[number] = last + 1;
     if (node->waits != NULL && number != NODE_GROUP_METADATA && number < node_groups(node)) {
         waits_set_term(node->waits, number, 0);
     }

@@ -91,7 +91,8 @@ bool snapshots_is_busy(const struct snapshots *s);
 void snapshots_add(struct snapshots *s, uint16_t group, struct replica *r);
 /*
  * Ends the group's transfers and forgets its replica, which must stay in memory while
- * snapshots_has_group holds. Returns the highest generation that a transfer was given.
+ * snapshots_has_group holds. Returns the highest generation that it or a transfer has had;
+ * no later transfer gets one up to that.
  */
 uint32_t snapshots_remove(struct snapshots *s, uint16_t group);
 bool snapshots_has_group(const struct snapshots *s, uint16_t group);

@@ -173,6 +173,7 @@ unit_tests = {
         'forward_message',
         'large',
         'move',
+        'moved',
         'place',
         'random',
         'serve_forwarded',

@@ -330,7 +330,7 @@ TEST(the_load_of_a_node_counts_until_its_next_report_or_its_end)
     say_load(w, 1, 50);
     say_load(w, 1, 70);
     CHECK_EQ(cluster_group_load(&w->node->cluster, 1).reads, 70);
-    say_load(w, 2, 90);
+    say_load(w, BAND_COUNT + 1, 90);
     run(w, NODE_MESSAGE_EVERY_MS);
     CHECK_EQ(w->node->stats.messages_malformed, 1);
     CHECK_EQ(cluster_group_load(&w->node->cluster, 1).reads, 70);
@@ -344,7 +344,7 @@ TEST(a_stalled_voter_counts_while_a_member_reports_it)
 {
     struct world *w = world_with_member();
     (void)SAY(w, "\x10\x09\x01\x00\x02\x00");
-    (void)SAY(w, "\x10\x09\x02\x00\x02\x00"); /* There is no group 2. */
+    (void)SAY(w, "\x10\x09\x41\x00\x02\x00"); /* No split makes group 65. */
     CHECK_EQ(w->node->stats.messages_malformed, 1);
     CHECK_EQ(stalls_count(w->node->cluster.stalls, 2), 1);
     (void)SAY(w, "\x10\x09");

@@ -68,9 +68,10 @@ struct world {
     struct fake_env env;
     struct stats stats;
     struct peers peers;
-    struct shard shards[GROUPS + 1];
-    struct replica replicas[GROUPS + 1];
-    struct router_group groups[GROUPS + 1];
+    struct shard shards[GROUPS + BAND_COUNT];
+    struct replica replicas[GROUPS + BAND_COUNT];
+    struct router_group groups[GROUPS + BAND_COUNT];
+    struct slot_table slots;
     struct router *router;
     struct router_stream streams[STREAMS];
     unsigned answered;
@@ -113,6 +114,9 @@ static inline void describe(struct buf *out, struct bytes command)
     }
     if ((row != NULL && (row->flags & COMMAND_WRITE) != 0) || c.request.sequence > 0) {
         buf_printf(out, " #%" PRIu64 "/%" PRIu64, c.request.sequence, c.watermark);
+    }
+    if (c.range_version > 0) {
+        buf_printf(out, " v%u", c.range_version);
     }
 }
 
@@ -246,7 +250,8 @@ static inline void note_requests(const char *how, uint32_t node, struct bytes me
 
 static inline void note_replies(const char *how, uint32_t node, struct bytes message)
 {
-    static const char *const verdicts[] = {"", "done", "refused", "lost", "full", "no-space"};
+    static const char *const verdicts[] =
+        {"", "done", "refused", "lost", "full", "no-space", "moved"};
     struct forward_reader reader;
     enum status status = forward_replies_read(message, &reader);
     ensure(status == STATUS_OK);
@@ -390,12 +395,11 @@ static inline void world_start(struct world *w)
     for (size_t i = 0; i < STREAMS; i++) {
         router_stream_init(&w->streams[i]);
     }
-    static struct slot_table slots;
-    slot_table_init(&slots, GROUPS);
+    slot_table_init(&w->slots, GROUPS);
     struct router_options options = {
         .node = 1,
         .start_number = START_NUMBER,
-        .slots = &slots,
+        .slots = &w->slots,
         .groups = w->groups,
         .request_timeout_ms = TIMEOUT_MS,
     };

@@ -1,4 +1,4 @@
-/* Tests SPLIT, and a parent and its child that share a home (SPLIT-1 to SPLIT-5). */
+/* Tests SPLIT, and a parent and its child that share a home (SPLIT-1 to SPLIT-5, SPLIT-8). */
 #include "txn_world.h"
 
 /* The keys b and c lie below the border, and a and d above it. */
@@ -203,6 +203,35 @@ TEST(a_later_replica_drops_the_upper_slots)
     CHECK_EQ(parent.loans.count, 0);
     CHECK_EQ(rows_between(bytes_of("\0\3\0\0\0\0o", 7), bytes_of("\xff", 1)),
              shard_stored_rows(parent.shard));
+    stop();
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+TEST(an_older_range_version_is_moved_whatever_its_keys)
+{
+    struct ask before;
+    struct ask behind;
+    struct ask read;
+    start();
+    ask(&parent, &before, "INCR a");
+    shard_split(parent.shard, &order);
+    world_turn(&parent);
+    ask(&parent, &behind, "INCR b");
+    ask(&parent, &read, "GET a");
+    world_settle(&parent);
+    check_reply(&before, ":2\r\n");
+    check_verdict(&behind, SHARD_MOVED);
+    check_verdict(&read, SHARD_REFUSED);
+    ask_again(&parent, &before, "INCR a", before.id);
+    check_reply(&before, ":2\r\n");
+    ask(&parent, &read, "GET b");
+    check_verdict(&read, SHARD_MOVED);
+    parent.range_version = 2;
+    ask(&parent, &read, "GET b");
+    check_verdict(&read, SHARD_REFUSED);
+    parent.range_version = 1;
+    check_whole(&parent);
     stop();
 }
 

@@ -23,7 +23,8 @@ static void remove_and_add(struct world *w, uint32_t number)
 {
     struct machine *m = machine_of(w, number);
     bool has_begun = stats_of(w, 2)->taken + stats_of(w, 2)->receiving > 0;
-    CHECK_EQ(snapshots_remove(m->snapshots, GROUP), number == 2 && has_begun ? 1 : 0);
+    uint32_t highest = number == 2 && has_begun ? 1 : replica_generation(&m->replica);
+    CHECK_EQ(snapshots_remove(m->snapshots, GROUP), highest);
     while (snapshots_has_group(m->snapshots, GROUP)) {
         CHECK(fake_env_run(&m->env));
     }
