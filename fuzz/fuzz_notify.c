@@ -100,12 +100,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct subscriber client = {0};
     struct pubsub *p =
         pubsub_create(&(struct pubsub_options){.events = &events, .node = 1, .node_count = 1});
+    static const struct slot_table slots = {.group_count = 2, .group_max = 3};
     struct notify *n = notify_create(&(struct notify_options){
         .env = &env,
         .pubsub = p,
         .events = &events,
         .event_flags = &flags,
-        .group_count = 2,
+        .slots = &slots,
         .look = look,
         .watch = watch,
         .source = source,

@@ -60,10 +60,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct env_ops ops = {.now_us = now_us, .timer_start = start_timer};
     struct env env = {.ops = &ops};
+    static const struct slot_table slots = {.group_count = 2, .group_max = 3};
     struct waits *w = waits_create(&(struct waits_options){
         .env = &env,
         .node = 1,
-        .group_count = 2,
+        .slots = &slots,
         .stock = stock_of,
         .channels = &channels,
     });

@@ -301,6 +301,23 @@ static void begin_delay(struct lock_table *t, struct claim *c)
     lease_store(t, &c->lease);
 }
 
+static void destroy(struct lock_table *t, struct claim *c)
+{
+    ensure(c->session == NULL && t->bytes >= claim_bytes(c));
+    t->bytes -= claim_bytes(c);
+    lease_remove(t, &c->lease);
+    claim_free(c);
+}
+
+void claim_remove(struct lock_table *t, struct claim *c)
+{
+    unlist(c);
+    if (c->lease.kind != LEASE_DELAY) {
+        leave_owner(t, c);
+    }
+    destroy(t, c);
+}
+
 void claim_end(struct lock_table *t, struct claim *c, bool is_lost)
 {
     enum lease_kind kind = c->lease.kind;
@@ -318,10 +335,7 @@ void claim_end(struct lock_table *t, struct claim *c, bool is_lost)
         begin_delay(t, c);
         return;
     }
-    ensure(c->session == NULL && t->bytes >= claim_bytes(c));
-    t->bytes -= claim_bytes(c);
-    lease_remove(t, &c->lease);
-    claim_free(c);
+    destroy(t, c);
 }
 
 void claim_end_and_settle(struct lock_table *t, struct claim *c, bool is_lost, uint64_t time_ms)

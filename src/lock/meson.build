@@ -11,6 +11,7 @@ lock_lib = static_library(
         'rows.c',
         'sessions.c',
         'show.c',
+        'split.c',
         'table.c',
     ),
     include_directories: root_inc,

@@ -1,6 +1,6 @@
 /*
  * The lock table has one group's named locks and the leases of their owners. Who holds and who
- * waits is replicated state, changed only by lock_table_apply (LOCK-1). When a lease runs out is
+ * waits is replicated state, changed only by entries (LOCK-1). When a lease runs out is
  * known only to the leader, and nothing that is applied depends on it.
  */
 #ifndef LOCK_TABLE_H
@@ -68,6 +68,15 @@ bool lock_table_each_name(struct lock_table *t,
 struct blob *lock_table_holders(struct lock_table *t, struct bytes name);
 /* Returns true if the claim with this number has been granted or has ended. */
 bool lock_table_has_waited(const struct lock_table *t, uint64_t number);
+
+struct lock_split {
+    struct lock_table *child; /* It is empty, and only its put_row is called. */
+    uint16_t border;
+    uint16_t parent_group;
+    uint16_t child_group;
+};
+/* Gives the locks and the homes of the slots from the border on to the child. Nobody is told. */
+void lock_table_split(struct lock_table *t, const struct lock_split *split);
 
 /* ---- at the leader --------------------------------------------------------------------------- */
 

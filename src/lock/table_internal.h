@@ -53,8 +53,8 @@ struct lock_session {
     struct list claims;   /* all waiters and holders whose owner is the id */
     uint32_t claim_count; /* the length of that list */
     bool is_home;
-    bool is_joined;    /* The home knows this lease, so it may have claims. */
-    struct buf parts;  /* at the home: a stub for the session's lease in each other group */
+    bool is_joined;    /* The home's lists lead to this lease, so it may have claims. */
+    struct buf parts;  /* stubs: the leases that have joined a home, and those split off */
     struct bytes id;   /* points behind the struct */
     struct bytes name; /* so does this */
 };
@@ -178,6 +178,8 @@ void claim_grant(struct lock_table *t, struct claim *c, uint64_t time_ms);
 void claim_end(struct lock_table *t, struct claim *c, bool is_lost);
 /* Does both. */
 void claim_end_and_settle(struct lock_table *t, struct claim *c, bool is_lost, uint64_t time_ms);
+/* Frees a claim that lives on in another table. The caller then calls lock_settle. */
+void claim_remove(struct lock_table *t, struct claim *c);
 /*
  * Renews a claim for its gateway, and appends its stub to table.stubs. If it is a holder and
  * final_ms is not 0, its grant becomes final, and a lease of its own lasts that long.

@@ -230,6 +230,7 @@ bool node_awaits_floor(void *owner);
 
 /* node_waits.c */
 void node_waits_create(struct node *node);
+void node_waits_group_split(struct node *node, uint32_t child);
 void node_waits_destroy(struct node *node);
 /* Implements shard_options.key_filled. */
 void node_key_filled(void *owner, uint8_t database, struct bytes key, enum object_type type);

@@ -7,7 +7,7 @@ void node_locks_create(struct node *node)
         .env = node->env,
         .router = node->router,
         .waits = node->waits,
-        .group_count = node->slots.group_count,
+        .slots = &node->slots,
     };
     node->locker = locker_create(&options);
 }

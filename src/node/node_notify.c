@@ -8,7 +8,9 @@ static struct notify_replica look(void *owner, uint32_t group)
 {
     const struct node *node = owner;
     const struct replica *r = node->groups[group].replica;
-    bool is_here = r != NULL && !node->groups[group].is_passing;
+    const struct map_replica *own =
+        map_replica(node->cluster.map, group, node->cluster.identity.number);
+    bool is_here = r != NULL && own != NULL && own->role != MAP_NONE && own->wish != MAP_NONE;
     if (!is_here || !node->cluster.has_started_groups) {
         return (struct notify_replica){.is_here = is_here};
     }
@@ -54,7 +56,7 @@ void node_notify_create(struct node *node)
         .pubsub = node->pubsub,
         .events = server_pubsub_events(),
         .event_flags = &node->settings.event_flags,
-        .group_count = node->slots.group_count,
+        .slots = &node->slots,
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .look = look,
         .watch = watch,

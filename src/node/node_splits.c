@@ -12,7 +12,10 @@ void node_note_split(void *owner, uint32_t parent, uint32_t child)
             parent,
             child,
             (unsigned)node->slots.ranges[child].first);
+    notify_group_split(node->notify, child);
     node_update_route(node, child);
     txn_add_group(node->txn, child);
     router_group_split(node->router, parent);
+    node_waits_group_split(node, child);
+    locker_group_split(node->locker);
 }

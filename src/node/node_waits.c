@@ -3,6 +3,23 @@
 #include "command/types/blocking.h"
 #include "node/node_internal.h"
 
+/* The name of a claim has its group, so the locker moves those waiters itself. */
+static bool is_key_in(struct slot_range range, struct bytes name)
+{
+    struct awaited_key awaited;
+    uint64_t claim = 0;
+    if (locker_wait_name_read(name, &claim) || !awaited_key_read(name, &awaited)) {
+        return false;
+    }
+    uint16_t slot = slot_of_key(awaited.key);
+    return slot >= range.first && slot < range.end;
+}
+
+void node_waits_group_split(struct node *node, uint32_t child)
+{
+    waits_group_split(node->waits, child, is_key_in);
+}
+
 static struct wait_stock stock_of(void *owner, uint32_t group, struct bytes name)
 {
     struct node *node = owner;
@@ -14,6 +31,9 @@ static struct wait_stock stock_of(void *owner, uint32_t group, struct bytes name
     }
     if (!awaited_key_read(name, &awaited)) {
         return (struct wait_stock){.is_wrong = true};
+    }
+    if (!is_key_in(shard_range(node->groups[group].shard), name)) {
+        return (struct wait_stock){.is_unknown = true}; /* Its waiters will leave for the child. */
     }
     struct shard_stock stock =
         shard_stock(node->groups[group].shard, awaited.database, awaited.key);
@@ -32,7 +52,7 @@ void node_waits_create(struct node *node)
         .channels = &node->channels,
         .stats = &node->stats,
         .node = node->cluster.identity.number,
-        .group_count = node->slots.group_count,
+        .slots = &node->slots,
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .stock = stock_of,
         .owner = node,

@@ -47,7 +47,7 @@ static uint32_t group_of(const struct notify *n, const struct feed *f)
 
 static struct feed *feeds_end(struct notify *n)
 {
-    return n->feeds + n->options.group_count;
+    return n->feeds + n->options.slots->group_count;
 }
 
 /* No write waits for a listener, so it gets only the room of a late node. */
@@ -312,6 +312,10 @@ static void leave_sources(struct notify *n, struct feed *f)
     for (struct source *s = f->sources; s < f->sources + FEED_SOURCES; s++) {
         leave_source(n, f, s);
     }
+    if (f->is_newborn) {
+        f->is_newborn = false;
+        changes_lose(&n->queue);
+    }
     n->is_ready = false;
 }
 
@@ -353,7 +357,7 @@ static void take_answer(struct notify *n, struct feed *f, struct source *s, cons
 
 bool feeds_are_started(const struct notify *n)
 {
-    for (const struct feed *f = n->feeds; f < n->feeds + n->options.group_count; f++) {
+    for (const struct feed *f = n->feeds; f < n->feeds + n->options.slots->group_count; f++) {
         if (!f->is_here && !f->is_started) {
             return false;
         }
@@ -436,8 +440,82 @@ void notify_group_changed(struct notify *n, uint32_t group)
     feeds_update(n);
 }
 
+/* ---- splits ---------------------------------------------------------------------------------- */
+
+/* Returns the feed's source on that node, which it adds if there is room, or NULL. */
+static struct source *inherit_source(struct feed *f, uint32_t node, uint64_t token)
+{
+    struct source *s = source_at(f, node) != NULL ? source_at(f, node) : source_at(f, 0);
+    if (s == NULL || s == &f->sources[FEED_SOURCE_HERE]) {
+        return NULL;
+    }
+    if (s->node == 0) {
+        s->node = node;
+        s->token = token;
+        s->has_progress = true;
+    }
+    return s;
+}
+
+/* A source may learn of a split before this node does. What it sends is held until then. */
+static void hold_early(struct notify *n, struct feed *f, uint32_t node, const struct message *m)
+{
+    struct source *s = inherit_source(f, node, m->token);
+    if (s != NULL && (m->type != FEED_PROGRESS || s->token != m->token ||
+                      !merge_add(s, m->from, m->applied, m->records))) {
+        forget_source(n, f, s);
+        f->has_lost_early = true;
+    }
+    f->has_lost_early = f->has_lost_early || s == NULL;
+}
+
+static void inherit_listeners(struct notify *n, struct feed *f, const struct feed *parent)
+{
+    for (uint32_t node = 1; parent->listener_count > 0 && node <= n->channel.last; node++) {
+        const struct listener *l = &parent->listeners[node - 1];
+        if (l->token != 0 && l->wants_progress) {
+            set_listener(n, f, node, l->token);
+            f->listeners[node - 1].wants_progress = true;
+            serve_progress(n, f, node);
+        }
+    }
+    mind_watch(n, f);
+}
+
+/* Both ends go on with the child as they do with the parent, without being asked (SPLIT-24). */
+void notify_group_split(struct notify *n, uint32_t child)
+{
+    struct feed *f = &n->feeds[child - 1];
+    const struct feed *parent = &n->feeds[n->options.slots->parents[child] - 1];
+    struct notify_replica r = n->options.look(n->options.owner, child);
+    f->is_here = r.is_here;
+    f->is_newborn = !f->is_here && !parent->is_here && !f->has_lost_early && n->is_wanted;
+    if (f->is_newborn) {
+        for (const struct source *s = parent->sources; s < parent->sources + FEED_SOURCES; s++) {
+            if (s->node != 0 && s->has_progress) {
+                (void)inherit_source(f, s->node, s->token);
+            }
+        }
+        merge_sources(f, &n->queue);
+        return;
+    }
+    end_arrival(n, f);
+    if (f->is_here) {
+        inherit_listeners(n, f, parent);
+    }
+    if (!f->is_here || r.applied > 0) {
+        changes_lose(&n->queue);
+        n->is_ready = false;
+    }
+}
+
+/* ---- links ----------------------------------------------------------------------------------- */
+
 static void lose_source(struct notify *n, uint32_t node)
 {
+    for (struct feed *f = feeds_end(n); f < n->feeds + n->options.slots->group_max; f++) {
+        f->has_lost_early = f->has_lost_early || source_at(f, node) != NULL;
+    }
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
         struct source *s = source_at(f, node);
         if (s != NULL) {
@@ -474,7 +552,7 @@ static bool decode_message(const struct notify *n, struct bytes message, struct 
     while ((m->type == FEED_CHANGES || m->type == FEED_PROGRESS) && change_take(&d.rest, &change)) {
     }
     return decoder_is_done(&d) && m->type >= FEED_LISTEN && m->type <= FEED_PROGRESS &&
-           m->group >= 1 && m->group <= n->options.group_count && m->token != 0;
+           m->group >= 1 && m->group <= n->options.slots->group_max && m->token != 0;
 }
 
 /* No part of a malformed message is used, which counts as a gap. */
@@ -498,6 +576,8 @@ static enum status on_received(struct channel *c, uint32_t node, struct bytes me
         if (f->listeners != NULL && f->listeners[node - 1].token == m.token) {
             set_listener(n, f, node, 0);
         }
+    } else if (f >= feeds_end(n)) {
+        hold_early(n, f, node, &m);
     } else if (s == NULL || s->token != m.token) {
         (void)send_to(n, f, node, FEED_LEAVE, m.token);
     } else {

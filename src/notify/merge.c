@@ -46,6 +46,10 @@ void merge_sources(struct feed *f, struct changes *queue)
             first = s;
         }
     }
+    if (f->is_newborn && first->is_started) {
+        f->is_newborn = false;
+        f->is_started = true;
+    }
     if (!merge_continues(f, first)) {
         /* Whoever has listened before a feed begins anew has missed the changes up to then. */
         if (f->is_started || first->is_started) {

@@ -197,14 +197,15 @@ void notify_flush(struct notify *n)
 
 struct notify *notify_create(const struct notify_options *options)
 {
-    struct notify *n = mem_alloc_zero(sizeof *n + options->group_count * sizeof n->feeds[0]);
+    struct notify *n = mem_alloc_zero(sizeof *n + options->slots->group_max * sizeof n->feeds[0]);
     n->options = *options;
     channel_init(&n->channel, options->channels, &feeds_protocol);
     tracking_init(&n->tracking, options->hash_seed);
     changes_init(&n->queue);
     buf_init(&n->topic, SIZE_MAX / 2);
-    for (uint32_t group = 1; group <= options->group_count; group++) {
-        n->feeds[group - 1].is_here = options->look(options->owner, group).is_here;
+    for (uint32_t group = 1; group <= options->slots->group_max; group++) {
+        n->feeds[group - 1].is_here =
+            group <= options->slots->group_count && options->look(options->owner, group).is_here;
         changes_init(&n->feeds[group - 1].changes);
         for (size_t i = 0; i < FEED_SOURCES; i++) {
             changes_init(&n->feeds[group - 1].sources[i].held);
@@ -229,7 +230,7 @@ void notify_destroy(struct notify *n)
     if (n == NULL) {
         return;
     }
-    for (struct feed *f = n->feeds; f < n->feeds + n->options.group_count; f++) {
+    for (struct feed *f = n->feeds; f < n->feeds + n->options.slots->group_max; f++) {
         changes_deinit(&f->changes);
         for (size_t i = 0; i < FEED_SOURCES; i++) {
             changes_deinit(&f->sources[i].held);

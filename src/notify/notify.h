@@ -6,6 +6,7 @@
 #ifndef NOTIFY_NOTIFY_H
 #define NOTIFY_NOTIFY_H
 
+#include "data/slot_table.h"
 #include "notify/changes.h"
 #include "pubsub/pubsub.h"
 
@@ -22,7 +23,7 @@ struct notify;
 
 /* This describes a group's replica on this node. */
 struct notify_replica {
-    bool is_here;       /* It exists, has caught up once, and is not leaving. */
+    bool is_here;       /* It exists, has caught up once or is newborn, and is not leaving. */
     bool has_leader;    /* It leads, or takes the entries of a leader. */
     bool has_backlog;   /* Some committed entry is not applied, or is known to be missing. */
     bool is_inside;     /* It has applied a part of the next entry. */
@@ -36,7 +37,7 @@ struct notify_options {
     struct pubsub *pubsub;
     const struct pubsub_events *events; /* Invalidations reach a client as messages do. */
     const uint64_t *event_flags;        /* `notify-keyspace-events`, read anew each time */
-    uint32_t group_count;               /* The groups 1 … group_count have keys. */
+    const struct slot_table *slots;
     uint64_t hash_seed;
     struct notify_replica (*look)(void *owner, uint32_t group);
     /* From now on the replica here adds its changes to `out`. NULL ends that. */
@@ -61,6 +62,8 @@ void notify_destroy(struct notify *n);
 MUST_CHECK bool notify_ask(struct notify *n);
 bool notify_is_ready(const struct notify *n);
 
+/* Says that the slot table has got this child. Call it before its replica here gets a state. */
+void notify_group_split(struct notify *n, uint32_t child);
 /* Says that is_here may have changed for the group. */
 void notify_group_changed(struct notify *n, uint32_t group);
 /* Passes on the changes of this turn. Call before the peers and the clients are flushed. */

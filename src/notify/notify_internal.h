@@ -60,9 +60,11 @@ struct feed {
     /* These serve any other group. */
     struct source sources[FEED_SOURCES];
     uint32_t attempt;
-    uint32_t failures;        /* attempts to find a second source since the last tick */
-    bool is_started;          /* The changes of some source are passed on. */
-    uint64_t complete;        /* The changes of the entries up to this one have been passed on. */
+    uint32_t failures; /* attempts to find a second source since the last tick */
+    bool is_started;   /* The changes of some source are passed on. */
+    bool is_newborn;   /* It is not started, and misses nothing if a source has all from entry 0. */
+    bool has_lost_early; /* Not all could be held that came before the slot table had the group. */
+    uint64_t complete;   /* The changes of the entries up to this one have been passed on. */
     struct change_place last; /* the last change that has been passed on */
 };
 

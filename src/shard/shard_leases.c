@@ -68,6 +68,7 @@ static void end_lease(struct shard *s, const struct lock_stub *stub)
         .id = (uint16_t)carrier->id,
         .semantics = carrier->semantics,
         .resp = 2,
+        .range_version = s->state.range_version,
         .arg_count = 1,
     };
     struct ending *e = mem_alloc_zero(sizeof *e);

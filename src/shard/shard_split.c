@@ -31,7 +31,7 @@ static bool is_divisible(const struct shard *s, uint16_t border)
             return false;
         }
     }
-    return slot_range_has_border(s->state.range, border) && lock_table_rows(s->state.locks) == 0;
+    return slot_range_has_border(s->state.range, border);
 }
 
 /* A vote or a chore may concern keys on both sides of the border (SPLIT-2). */
@@ -156,6 +156,9 @@ static void divide(struct birth *b, const struct split_order *order)
     child->participant = participant_create();
     participant_inherit(child->participant, parent->participant);
     child->locks = lock_table_create(&locks);
+    lock_table_split(
+        parent->locks,
+        &(struct lock_split){child->locks, order->border, b->parent->options.group, order->child});
     child->deletions = deletions_copy(parent->deletions);
     for (unsigned i = 0; i < DATABASES_STORED; i++) {
         database_split(&parent->databases[i], order->border, &child->databases[i]);

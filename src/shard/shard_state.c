@@ -477,7 +477,9 @@ enum status shard_restore(void *owner,
     }
     shard_apply_restart(s, to.row.is_inside, to.row.commands);
     shard_fetch_forget_entry(s);
-    shard_changes_lose(s);
+    if (to.loan == NULL) {
+        shard_changes_lose(s); /* The parent has reported all that is in a birth state. */
+    }
     group_state_deinit(&s->state);
     s->state = to.state;
     shard_prepared_deinit(s);

@@ -174,6 +174,12 @@ static void enqueue(struct waits *w, uint32_t node, const struct wait_record *re
     struct registration *r = mem_alloc_zero(sizeof *r);
     bool is_fresh = record->ticket.term == 0;
     r->queue = q != NULL ? q : queue_create(w, record->group, record->name);
+    if (r->queue->group < record->group) {
+        /* This node leads parent and child, and some gateway has not heard of the split yet. */
+        r->queue->group = record->group;
+        list_remove(&r->queue->office_link);
+        list_append(&w->offices[record->group].queues, &r->queue->office_link);
+    }
     r->wanted = record->wanted;
     put_u64_be(r->key + KEY_TICKET_TERM, is_fresh ? record->term : record->ticket.term);
     put_u64_be(r->key + KEY_TICKET_SERIAL, is_fresh ? ++w->serial_last : record->ticket.serial);
@@ -377,7 +383,7 @@ void waits_set_term(struct waits *w, uint32_t group, uint64_t term)
 
 void queues_greet_node(struct waits *w, uint32_t node)
 {
-    for (uint32_t g = 1; g <= w->options.group_count; g++) {
+    for (uint32_t g = 1; g <= w->options.slots->group_max; g++) {
         if (w->offices[g].term != 0) {
             announce(w, node, g);
         }
@@ -390,7 +396,7 @@ void queues_forget_node(struct waits *w, uint32_t node)
     while (w->loads[node].count > 0) {
         registration_destroy(w, omap_seek_pointer(&w->registrations, write_id_key(key, node, 0)));
     }
-    for (uint32_t g = 1; g <= w->options.group_count; g++) {
+    for (uint32_t g = 1; g <= w->options.slots->group_max; g++) {
         stop_awaiting(w, &w->offices[g], node);
     }
 }
@@ -413,7 +419,7 @@ void queues_tick(struct waits *w, uint64_t now_us)
 {
     list_move_all(&w->changed, &w->unsettled);
     lapse_promises(w, now_us);
-    for (uint32_t g = 1; g <= w->options.group_count; g++) {
+    for (uint32_t g = 1; g <= w->options.slots->group_max; g++) {
         struct wait_office *office = &w->offices[g];
         if (office->opens_us > now_us) {
             waits_wake_at(w, office->opens_us);
@@ -426,7 +432,7 @@ void queues_tick(struct waits *w, uint64_t now_us)
 
 void queues_deinit(struct waits *w)
 {
-    for (uint32_t g = 1; g <= w->options.group_count; g++) {
+    for (uint32_t g = 1; g <= w->options.slots->group_max; g++) {
         clear_office(w, g);
     }
     omap_deinit(&w->queues);

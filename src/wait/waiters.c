@@ -30,9 +30,11 @@ static struct bytes id_key(const uint64_t *id)
 
 /* ---- registering ----------------------------------------------------------------------------- */
 
+/* A child's leader must not hear that all are registered before they have moved (SPLIT-23). */
 static void mark_route(struct waits *w, struct wait_route *route)
 {
-    if (route->leader != 0 && list_is_empty(&route->link)) {
+    bool is_known = (uint32_t)(route - w->routes) <= w->options.slots->group_count;
+    if (is_known && route->leader != 0 && list_is_empty(&route->link)) {
         list_append(&w->unsent_routes, &route->link);
     }
 }
@@ -61,6 +63,21 @@ static void register_one(struct waits *w, struct wait_route *route, struct inter
     list_remove(&interest->link);
     list_append(&route->sent, &interest->link);
     waits_tell(w, route->leader, &record);
+}
+
+static void unregister(struct waits *w, struct interest *interest)
+{
+    const struct wait_route *route = &w->routes[interest->group];
+    struct wait_record record = {
+        .type = WAIT_LEAVE,
+        .group = interest->group,
+        .term = route->term,
+        .id = interest->id,
+    };
+    if (interest->was_sent) {
+        waits_tell(w, route->leader, &record);
+    }
+    interest->was_sent = false;
 }
 
 static void register_route(struct waits *w, struct wait_route *route)
@@ -109,9 +126,29 @@ void waiters_hear_leader(struct waits *w, uint32_t node, const struct wait_recor
     mark_route(w, route);
 }
 
+void waits_group_split(struct waits *w,
+                       uint32_t child,
+                       bool (*is_in)(struct slot_range range, struct bytes name))
+{
+    struct wait_route *parent = &w->routes[w->options.slots->parents[child]];
+    struct list *lists[] = {&parent->sent, &parent->unsent};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (struct list *link = lists[i]->next; link != lists[i];) {
+            struct interest *interest = container_of(link, struct interest, link);
+            link = link->next;
+            if (is_in(w->options.slots->ranges[child], interest->name)) {
+                unregister(w, interest);
+                interest->group = (uint16_t)child;
+                register_soon(w, interest);
+            }
+        }
+    }
+    mark_route(w, &w->routes[child]);
+}
+
 void waiters_forget_node(struct waits *w, uint32_t node)
 {
-    for (uint32_t g = 1; g <= w->options.group_count; g++) {
+    for (uint32_t g = 1; g <= w->options.slots->group_max; g++) {
         if (w->routes[g].leader == node) {
             w->routes[g].leader = 0;
             list_remove(&w->routes[g].link);
@@ -226,16 +263,7 @@ void waits_end(struct waits *w, struct waiter *waiter)
     deadlines_remove(&w->delays, &waiter->delay);
     for (size_t i = 0; i < waiter->interest_count; i++) {
         struct interest *interest = &waiter->interests[i];
-        const struct wait_route *route = &w->routes[interest->group];
-        struct wait_record record = {
-            .type = WAIT_LEAVE,
-            .group = interest->group,
-            .term = route->term,
-            .id = interest->id,
-        };
-        if (interest->was_sent) {
-            waits_tell(w, route->leader, &record);
-        }
+        unregister(w, interest);
         list_remove(&interest->link);
         omap_remove(&w->interests, id_key(&interest->id));
         w->load.count--;

@@ -86,7 +86,7 @@ static void handle_all(struct waits *w, uint32_t node, struct bytes message)
     struct decoder d = decoder_of(message);
     (void)decode_u8(&d); /* the kind */
     while (d.rest.size > 0) {
-        struct wait_record record = wait_record_decode(&d, w->options.group_count);
+        struct wait_record record = wait_record_decode(&d, w->options.slots->group_max);
         if (!d.has_failed) {
             handle(w, node, &record);
         }
@@ -100,7 +100,7 @@ static enum status on_received(struct channel *c, uint32_t node, struct bytes me
     struct decoder d = decoder_of(message);
     (void)decode_u8(&d); /* the kind */
     while (d.rest.size > 0) {
-        (void)wait_record_decode(&d, w->options.group_count);
+        (void)wait_record_decode(&d, w->options.slots->group_max);
     }
     if (d.has_failed || !channel_is_up(c, node) || c->links[node].outbox.size > OUTBOX_BYTES_MAX) {
         return STATUS_MALFORMED;
@@ -160,7 +160,7 @@ void waits_end_turn(struct waits *w)
 struct waits *waits_create(const struct waits_options *options)
 {
     struct waits *w = mem_alloc_zero(sizeof *w);
-    size_t groups = (size_t)options->group_count + 1;
+    size_t groups = (size_t)options->slots->group_max + 1;
     w->options = *options;
     w->timer.cb = on_timer;
     w->routes = mem_alloc_zero(groups * sizeof w->routes[0]);

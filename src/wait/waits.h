@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "base/stat.h"
+#include "data/slot_table.h"
 #include "env/env.h"
 
 /* A name is a key with a few bytes that say what is waited for. */
@@ -33,8 +34,8 @@ struct waits_options {
     struct env *env;
     struct channels *channels;
     struct stats *stats;
+    const struct slot_table *slots;
     uint32_t node;
-    uint32_t group_count; /* Groups have the numbers 1 … group_count. */
     uint64_t hash_seed;
     /* Looks at a name in a group that this node leads. The name may have come from any peer. */
     struct wait_stock (*stock)(void *owner, uint32_t group, struct bytes name);
@@ -108,6 +109,14 @@ void waits_set_term(struct waits *w, uint32_t group, uint64_t term);
 bool waits_has_queues(const struct waits *w);
 /* Says that the stock under a name may have grown. It is looked at by the next waits_flush. */
 void waits_filled(struct waits *w, struct bytes name);
+
+/*
+ * Says that the slot table has got this child. The parent's waiters for whose names is_in returns
+ * true register there, with their tickets.
+ */
+void waits_group_split(struct waits *w,
+                       uint32_t child,
+                       bool (*is_in)(struct slot_range range, struct bytes name));
 
 /* Sends registrations and notices. Call it in each turn, before commands are sent. */
 void waits_flush(struct waits *w);

@@ -55,6 +55,12 @@ static inline bool call_is_undelivered(const struct call *c)
     return c->route.outcome == ROUTER_REFUSED || c->route.outcome == ROUTER_MOVED;
 }
 
+/* Returns true if the call was started in a client's stream. */
+static inline bool call_has_place(const struct call *c)
+{
+    return c->route.stream != &c->stream;
+}
+
 static inline bool call_is_write(const struct call *c)
 {
     return (c->route.command->flags & COMMAND_WRITE) != 0;

@@ -4,6 +4,7 @@
  * (LOCK-16). After each step, go_on chooses the next:
  *
  *     it has failed                        ABANDON what it has got, and answer
+ *     a split has changed the order        ABANDON the claims that now come too early
  *     it waits, and the time is up         CANCEL
  *     it waits, and had a notice or tick   LOOK
  *     it waits                             sleep
@@ -39,7 +40,11 @@ struct acquisition {
     uint32_t count;
     uint32_t claimed;     /* So many names have claims. Only the last of them can be a waiter. */
     uint32_t asked_count; /* names in the ACQUIRE that is under way */
+    uint32_t given_from;  /* The last ABANDON was for the claims between these two. */
+    uint32_t given_end;
+    uint32_t groups_seen; /* The groups of the names are those of a table with so many. */
     unsigned late_retreats;
+    bool is_unsorted; /* A name has changed its group since they were sorted. */
     bool is_all;
     bool is_asleep;
     bool is_noticed;
@@ -81,6 +86,13 @@ static uint32_t run_end(const struct acquisition *a, uint32_t from, uint32_t end
     return at;
 }
 
+static int compare_wants(const void *left, const void *right)
+{
+    const struct want *a = left;
+    const struct want *b = right;
+    return a->group != b->group ? (int)a->group - (int)b->group : bytes_compare(a->name, b->name);
+}
+
 /* ---- failing --------------------------------------------------------------------------------- */
 
 /* The first reason stays. */
@@ -108,6 +120,11 @@ static void fail_with(struct acquisition *a, const char *error)
 /* A wait outlasts a group without a leader: it tries again at the next tick. */
 static void meet_error(struct acquisition *a, const struct call *c)
 {
+    if (c->outcome == REPLY_MOVED) {
+        a->is_noticed = true;
+        go_on(a);
+        return;
+    }
     bool is_error = c->value.type == RESP_TYPE_ERROR;
     bool may_pass = c->outcome == REPLY_TRANSIENT || c->outcome == REPLY_UNKNOWN;
     a->is_unsure = a->is_unsure || (call_is_write(c) && !call_is_refused(c));
@@ -148,6 +165,24 @@ static void unregister(struct acquisition *a)
     }
 }
 
+/* A claim goes with its name. Call this between steps, whose answers are read by their groups. */
+static void regroup(struct acquisition *a)
+{
+    const struct locker *l = a->errand.locker;
+    if (a->groups_seen == l->options.slots->group_count) {
+        return;
+    }
+    a->groups_seen = l->options.slots->group_count;
+    for (struct want *w = a->wants; w < a->wants + a->count; w++) {
+        if (w->group != locker_group_of(l, w->name)) {
+            w->group = locker_group_of(l, w->name);
+            a->is_unsorted = true;
+            a->errand.asked.number = 0;
+            unregister(a);
+        }
+    }
+}
+
 static void begin_step(struct acquisition *a, uint32_t count_max, void (*next)(struct errand *e))
 {
     a->sent_us = now_us(a);
@@ -172,9 +207,17 @@ static void call_claims(struct acquisition *a, uint32_t from, const struct lock_
     }
 }
 
+static void abandon(struct acquisition *a, uint32_t kept, uint32_t from);
+
 static void on_abandoned(struct errand *e)
 {
     struct acquisition *a = acquisition_of(e);
+    if (errand_was_moved(e)) {
+        uint32_t kept = a->claimed;
+        a->claimed = a->given_end;
+        abandon(a, kept, a->given_from);
+        return;
+    }
     for (const struct call *c = e->calls; c < e->calls + e->call_count; c++) {
         a->is_unsure = a->is_unsure || c->value.type != RESP_TYPE_SIMPLE;
     }
@@ -185,6 +228,9 @@ static void on_abandoned(struct errand *e)
 static void abandon(struct acquisition *a, uint32_t kept, uint32_t from)
 {
     unregister(a);
+    regroup(a);
+    a->given_from = from;
+    a->given_end = a->claimed;
     begin_step(a, a->claimed - from, on_abandoned);
     call_claims(a, from, &(struct lock_request){.verb = LOCK_ABANDON});
     a->claimed = kept;
@@ -257,7 +303,7 @@ static void on_cancelled(struct errand *e)
 {
     struct acquisition *a = acquisition_of(e);
     if (take_stubs(a, &e->calls[0], a->claimed - 1, a->claimed) == 0) {
-        a->is_unsure = true;
+        a->is_unsure = a->is_unsure || !errand_was_moved(e);
         meet_error(a, &e->calls[0]);
         return;
     }
@@ -379,24 +425,15 @@ static bool fall_asleep(struct acquisition *a)
     return a->is_asleep;
 }
 
-static void watch_ticks(struct locker *l)
-{
-    if (!l->is_stopped && !list_is_empty(&l->ticking)) {
-        env_timer_start_if_idle(l->options.env, &l->timer, LOCKER_TICK_MS);
-    }
-}
-
 /* All waiters look in the same turn, so they share a message and a read round. */
-void acquisitions_tick(struct env_timer *timer)
+void acquisitions_wake(struct locker *l)
 {
-    struct locker *l = container_of(timer, struct locker, timer);
     struct list due;
     list_take_all(&due, &l->ticking);
     list_drain(link, &due) {
         list_append(&l->ticking, link);
         on_noticed(&container_of(link, struct acquisition, tick_link)->waiter);
     }
-    watch_ticks(l);
 }
 
 /* ---- the next step --------------------------------------------------------------------------- */
@@ -446,8 +483,41 @@ static void wind_up(struct acquisition *a)
     }
 }
 
+/* Counts the first claims whose names come before all that follow them. */
+static uint32_t count_in_order(const struct acquisition *a)
+{
+    const struct want *least = &a->wants[a->count - 1];
+    uint32_t count = a->claimed;
+    for (uint32_t i = a->count; i-- > 0;) {
+        if (compare_wants(&a->wants[i], least) <= 0) {
+            least = &a->wants[i];
+        } else if (i < count) {
+            count = i;
+        }
+    }
+    return count;
+}
+
+/* Returns false if claims must be given back first, or two could wait for each other (SPLIT-21). */
+static bool restore_order(struct acquisition *a)
+{
+    uint32_t kept = count_in_order(a);
+    abandon(a, kept, kept);
+    if (a->errand.busy_count > 0) {
+        return false;
+    }
+    qsort(a->wants + kept, a->count - kept, sizeof a->wants[0], compare_wants);
+    a->is_unsorted = false;
+    return true;
+}
+
 static void go_on(struct acquisition *a)
 {
+    regroup(a);
+    bool lacks_names = a->claimed < a->count || is_waiting(a);
+    if (a->is_unsorted && !a->has_failed && lacks_names && !restore_order(a)) {
+        return;
+    }
     if (!a->has_failed && is_waiting(a) && !a->is_noticed && !is_over(a)) {
         if (fall_asleep(a)) {
             return;
@@ -489,13 +559,6 @@ static void deinit(struct errand *e)
     buf_deinit(&a->failure);
 }
 
-static int compare_wants(const void *left, const void *right)
-{
-    const struct want *a = left;
-    const struct want *b = right;
-    return a->group != b->group ? (int)a->group - (int)b->group : bytes_compare(a->name, b->name);
-}
-
 static struct acquisition *create(struct locker *l,
                                   struct locker_request *r,
                                   const struct lock_order *order)
@@ -512,6 +575,7 @@ static struct acquisition *create(struct locker *l,
     a->started_us = now_us(a);
     a->until_us = a->started_us + (uint64_t)order->wait_ms * MS_US;
     a->count = (uint32_t)order->name_count;
+    a->groups_seen = l->options.slots->group_count;
     a->is_all = order->is_all;
     list_init(&a->tick_link);
     buf_init(&a->failure, SIZE_MAX / 2);
@@ -539,7 +603,7 @@ enum locker_start acquisition_start(struct locker *l,
     }
     if (order->wait_ms > 0) {
         list_append(&l->ticking, &a->tick_link);
-        watch_ticks(l);
+        locker_watch_ticks(l);
     }
     bool is_one_step = order->wait_ms == 0 && a->wants[a->count - 1].group == group &&
                        (lock_session_ttl(owner) == 0 || locker_group_of(l, owner) == group);

@@ -1,10 +1,16 @@
 /*
  * These errands gather the answers of several groups. One about a session asks its home, and then
- * all the groups that the home names at once. A list goes through the groups in turn.
+ * all the groups that the home names at once, and then those that they name (SPLIT-20). A list goes
+ * through the groups in turn.
  */
 #include "command/keys/scan.h"
 #include "gateway/locker/internal.h"
 #include "protocol/resp_writer.h"
+
+/* A session has one lease in each group, and lists may name one more there that has ended. */
+#define PARTS_MAX (2u * LIMIT_GROUPS)
+/* Another gateway may have used a group of which this node hears only so much later. */
+#define PARKED_US_MAX ((uint64_t)5 * SECOND_US)
 
 /* These are the values of a RESP array, without its header. */
 struct values {
@@ -16,7 +22,12 @@ struct gathering {
     struct errand errand;
     struct values listed; /* the names of a list, or of the locks that a session holds */
     struct values awaited;
-    struct buf name; /* of the session */
+    struct buf name;  /* of the session */
+    struct buf parts; /* stubs: those of the step's calls, and then those still to be asked */
+    struct buf error; /* of some part */
+    struct list parked_link;
+    uint64_t parked_until_us; /* 0 until it is parked */
+    uint32_t part_count;      /* So many have answered. */
     uint32_t left_ms;
     bool is_paging;
 };
@@ -31,6 +42,9 @@ static void deinit(struct errand *e)
     buf_deinit(&gathering_of(e)->listed.bytes);
     buf_deinit(&gathering_of(e)->awaited.bytes);
     buf_deinit(&gathering_of(e)->name);
+    buf_deinit(&gathering_of(e)->parts);
+    buf_deinit(&gathering_of(e)->error);
+    list_remove(&gathering_of(e)->parked_link);
 }
 
 static struct gathering *create(struct locker *l,
@@ -44,6 +58,9 @@ static struct gathering *create(struct locker *l,
     buf_init(&g->listed.bytes, SIZE_MAX / 2);
     buf_init(&g->awaited.bytes, SIZE_MAX / 2);
     buf_init(&g->name, SIZE_MAX / 2);
+    buf_init(&g->parts, SIZE_MAX / 2);
+    buf_init(&g->error, SIZE_MAX / 2);
+    list_init(&g->parked_link);
     return g;
 }
 
@@ -83,9 +100,8 @@ static bool is_too_much(struct gathering *g)
 
 /* ---- sessions -------------------------------------------------------------------------------- */
 
-/* Adds one group's answer, and gets the stubs of the other groups. False means that it is strange.
- */
-static bool take_session(struct gathering *g, const struct call *c, struct bytes *out_parts)
+/* Adds one group's answer, and the parts that it names. False means that it is strange. */
+static bool take_session(struct gathering *g, const struct call *c)
 {
     struct bytes rest = c->rest;
     struct resp_value value = c->value;
@@ -97,9 +113,14 @@ static bool take_session(struct gathering *g, const struct call *c, struct bytes
          !take_values(g, &rest, &g->awaited))) {
         return false;
     }
-    *out_parts = value.text;
-    if (value.type != RESP_TYPE_BULK || !lock_stub_take(out_parts, &own)) {
+    if (value.type != RESP_TYPE_BULK || !lock_stub_take(&value.text, &own) ||
+        g->part_count++ > PARTS_MAX) {
         return false;
+    }
+    for (struct lock_stub part; lock_stub_take(&value.text, &part);) {
+        if (part.group > 0 && part.group <= g->errand.locker->options.slots->group_max) {
+            lock_stub_append(&g->parts, &part);
+        }
     }
     buf_append_bytes(&g->name, name.text);
     g->left_ms = own.left_ms < g->left_ms ? own.left_ms : g->left_ms;
@@ -137,62 +158,124 @@ static void finish_session(struct gathering *g, bool is_alive)
     errand_finish(e, (struct bytes){0});
 }
 
+static void note_error(struct gathering *g, struct bytes error)
+{
+    buf_clear(&g->error, 0);
+    buf_append_bytes(&g->error, error);
+}
+
+static void finish_parts(struct gathering *g)
+{
+    if (g->error.size > 0 && g->errand.asked.verb == LOCK_CLOSE) {
+        note_error(g,
+                   bytes_of_text("-UNKNOWNRESULT the session is closed, but a group has not "
+                                 "confirmed it; the locks there end with their lease\r\n"));
+    }
+    if (g->error.size > 0) {
+        errand_finish(&g->errand, buf_bytes(&g->error));
+    } else if (!is_too_much(g)) {
+        finish_session(g, true);
+    }
+}
+
+/* A part must not be skipped just because this node has not heard of its group yet. */
+static void park(struct gathering *g)
+{
+    struct locker *l = g->errand.locker;
+    uint64_t now_us = env_now_us(l->options.env);
+    if (g->parked_until_us == 0) {
+        g->parked_until_us = now_us + PARKED_US_MAX;
+    }
+    if (now_us >= g->parked_until_us) {
+        note_error(
+            g,
+            bytes_of_text("-CLUSTERDOWN the session is in a group that is unknown here\r\n"));
+        finish_parts(g);
+        return;
+    }
+    list_append(&l->parked, &g->parked_link);
+    locker_watch_ticks(l);
+}
+
+static void on_parts(struct errand *e);
+
+static void ask_parts(struct gathering *g)
+{
+    struct errand *e = &g->errand;
+    struct bytes parts = buf_bytes(&g->parts);
+    struct lock_stub part;
+    errand_step(e, (uint32_t)(parts.size / LOCK_STUB_BYTES), on_parts);
+    while (lock_stub_take(&parts, &part) && part.group <= e->locker->options.slots->group_count) {
+        e->asked.number = part.number;
+        errand_call(e, part.group, e->asked);
+    }
+    if (g->parts.size == 0) {
+        finish_parts(g);
+    } else if (e->call_count == 0) {
+        park(g);
+    }
+}
+
+void gatherings_wake(struct locker *l)
+{
+    struct list due;
+    list_take_all(&due, &l->parked);
+    list_drain(link, &due) {
+        ask_parts(container_of(link, struct gathering, parked_link));
+    }
+}
+
+/* A part stays in its group when that splits. */
+static void ask_again(struct gathering *g, size_t at)
+{
+    uint8_t stub[LOCK_STUB_BYTES];
+    memcpy(stub, g->parts.data + at * sizeof stub, sizeof stub);
+    buf_append(&g->parts, stub, sizeof stub);
+}
+
 /* A session that has lost its lease in any group counts as ended, so no loss goes unnoticed. */
 static void on_parts(struct errand *e)
 {
     struct gathering *g = gathering_of(e);
-    struct bytes error = {0};
     bool is_alive = true;
     for (const struct call *c = e->calls; c < e->calls + e->call_count; c++) {
-        struct bytes rest;
         if (c->outcome == REPLY_NO_SESSION) {
             reached("locker: a session has lost its lease in one group");
             is_alive = is_alive && e->asked.verb == LOCK_CLOSE;
+        } else if (c->outcome == REPLY_MOVED) {
+            ask_again(g, (size_t)(c - e->calls));
         } else if (c->outcome != REPLY_VALUE) {
-            error = buf_bytes(&c->reply);
-        } else if (!take_session(g, c, &rest)) {
-            error = bytes_of_text(LOCKER_STRANGE);
+            note_error(g, buf_bytes(&c->reply));
+        } else if (!take_session(g, c)) {
+            note_error(g, bytes_of_text(LOCKER_STRANGE));
         }
     }
-    if (error.size > 0 && e->asked.verb == LOCK_CLOSE) {
-        error = bytes_of_text("-UNKNOWNRESULT the session is closed, but a group has not confirmed "
-                              "it; the locks there end with their lease\r\n");
-    }
-    if (error.size > 0 && is_alive) {
-        errand_finish(e, error);
-    } else if (!is_too_much(g)) {
-        finish_session(g, is_alive);
+    buf_drop_front(&g->parts, (size_t)e->call_count * LOCK_STUB_BYTES);
+    if (is_alive) {
+        ask_parts(g);
+    } else {
+        finish_session(g, false);
     }
 }
 
-static void ask_parts(struct errand *e, struct bytes parts)
+static void on_home(struct errand *e);
+
+static void ask_home(struct errand *e)
 {
-    struct buf copy;
-    buf_init(&copy, SIZE_MAX / 2);
-    buf_append_bytes(&copy, parts); /* The next step frees the home's reply. */
-    errand_step(e, (uint32_t)(parts.size / LOCK_STUB_BYTES), on_parts);
-    parts = buf_bytes(&copy);
-    for (struct lock_stub part; lock_stub_take(&parts, &part);) {
-        if (part.group > 0 && part.group <= e->locker->options.group_count) {
-            e->asked.number = part.number;
-            errand_call(e, part.group, e->asked);
-        }
-    }
-    buf_deinit(&copy);
-    if (e->call_count == 0) {
-        on_parts(e);
-    }
+    errand_step(e, 1, on_home);
+    errand_call(e, locker_group_of(e->locker, e->asked.owner), e->asked);
 }
 
 static void on_home(struct errand *e)
 {
-    struct bytes rest;
-    if (e->calls[0].outcome == REPLY_NO_SESSION) {
+    if (errand_was_moved(e)) {
+        ask_home(e);
+    } else if (e->calls[0].outcome == REPLY_NO_SESSION) {
         finish_session(gathering_of(e), false);
     } else if (e->calls[0].outcome != REPLY_VALUE) {
         errand_finish(e, buf_bytes(&e->calls[0].reply));
-    } else if (take_session(gathering_of(e), &e->calls[0], &rest)) {
-        ask_parts(e, rest);
+    } else if (take_session(gathering_of(e), &e->calls[0])) {
+        ask_parts(gathering_of(e));
     } else {
         errand_finish(e, bytes_of_text(LOCKER_STRANGE));
     }
@@ -202,9 +285,7 @@ void gathering_start_session(struct locker *l,
                              struct locker_request *r,
                              const struct lock_order *order)
 {
-    struct errand *e = &create(l, r, order)->errand;
-    errand_step(e, 1, on_home);
-    errand_call(e, locker_group_of(l, e->asked.owner), e->asked);
+    ask_home(&create(l, r, order)->errand);
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
@@ -227,6 +308,10 @@ static void on_listed(struct errand *e)
     struct gathering *g = gathering_of(e);
     struct bytes rest = e->calls[0].rest;
     struct resp_value cursor;
+    if (errand_was_moved(e)) {
+        list_on(g);
+        return;
+    }
     if (e->calls[0].outcome != REPLY_VALUE) {
         errand_finish(e, buf_bytes(&e->calls[0].reply));
         return;

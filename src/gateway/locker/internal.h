@@ -10,6 +10,7 @@ struct locker {
     struct locker_options options;
     struct list errands;
     struct list ticking; /* struct acquisition: those with a WAIT */
+    struct list parked;  /* struct gathering: those that wait for the slot table to advance */
     struct env_timer timer;
     bool is_stopped;
     uint64_t memory;
@@ -25,6 +26,8 @@ struct errand {
     struct lock_request asked;      /* Its owner and data point behind the errand. */
     uint8_t resp;
     bool has_begun;
+    bool is_in_order;           /* It was started as LOCKER_IN_ORDER. */
+    struct errand_place *place; /* NULL unless it is that, and a split has cost it further steps */
     struct call *calls;
     uint32_t call_count;
     uint32_t call_capacity;
@@ -53,6 +56,11 @@ void errand_answer(struct errand *e);
 /* Answers with these bytes and destroys the errand. */
 void errand_finish(struct errand *e, struct bytes reply);
 
+/* Returns true if a call of the last step did not run because its group has split. */
+bool errand_was_moved(const struct errand *e);
+
+/* Starts the timer if anything waits for a tick. */
+void locker_watch_ticks(struct locker *l);
 uint32_t locker_group_of(const struct locker *l, struct bytes name);
 /* This is the error for an answer that no lock table would give. */
 #define LOCKER_STRANGE "-UNKNOWNRESULT the answer of a group makes no sense\r\n"
@@ -62,7 +70,10 @@ uint32_t locker_group_of(const struct locker *l, struct bytes name);
 enum locker_start acquisition_start(struct locker *l,
                                     struct locker_request *r,
                                     const struct lock_order *order);
-void acquisitions_tick(struct env_timer *timer);
+/* Makes all acquisitions with a WAIT look at their claims. */
+void acquisitions_wake(struct locker *l);
+/* Lets the parked gatherings try again. */
+void gatherings_wake(struct locker *l);
 
 /* These start KEEPALIVE, CLOSE or SESSION_INFO, and LIST or SESSION_LIST. */
 void gathering_start_session(struct locker *l,

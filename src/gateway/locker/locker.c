@@ -7,15 +7,50 @@
 
 #define SCRATCH_BYTES_KEPT (16u * KIB)
 
+/* This keeps later commands of the client behind an errand (SPLIT-22). */
+struct errand_place {
+    struct router_request barrier;
+    struct errand *errand;
+};
+
+/* This is an errand of one step. Its name points behind it. */
+struct single {
+    struct errand errand;
+    struct bytes name; /* of its lock; unused if the verb has none */
+};
+
 /* ---- lifecycle ------------------------------------------------------------------------------- */
+
+void locker_watch_ticks(struct locker *l)
+{
+    if (!l->is_stopped && !(list_is_empty(&l->ticking) && list_is_empty(&l->parked))) {
+        env_timer_start_if_idle(l->options.env, &l->timer, LOCKER_TICK_MS);
+    }
+}
+
+static void on_tick(struct env_timer *timer)
+{
+    struct locker *l = container_of(timer, struct locker, timer);
+    acquisitions_wake(l);
+    gatherings_wake(l);
+    locker_watch_ticks(l);
+}
+
+void locker_group_split(struct locker *l)
+{
+    if (!l->is_stopped) {
+        on_tick(&l->timer);
+    }
+}
 
 struct locker *locker_create(const struct locker_options *options)
 {
     struct locker *l = mem_alloc_zero(sizeof *l);
     l->options = *options;
-    l->timer.cb = acquisitions_tick;
+    l->timer.cb = on_tick;
     list_init(&l->errands);
     list_init(&l->ticking);
+    list_init(&l->parked);
     buf_init(&l->items, SIZE_MAX / 2);
     buf_init(&l->argument, SIZE_MAX / 2);
     return l;
@@ -122,6 +157,7 @@ void errand_destroy(struct errand *e)
     forget_calls(e);
     list_remove(&e->link);
     e->locker->memory -= e->charged;
+    mem_free(e->place);
     mem_free(e->calls);
     mem_free(e);
 }
@@ -129,6 +165,9 @@ void errand_destroy(struct errand *e)
 void errand_answer(struct errand *e)
 {
     struct locker_request *r = e->request;
+    if (e->place != NULL) {
+        router_end_barrier(e->locker->options.router, &e->place->barrier);
+    }
     e->request = NULL;
     r->errand = NULL;
     r->done(r);
@@ -157,12 +196,41 @@ void errand_step(struct errand *e, uint32_t count_max, void (*next)(struct erran
     e->next = next;
 }
 
+bool errand_was_moved(const struct errand *e)
+{
+    for (const struct call *c = e->calls; c < e->calls + e->call_count; c++) {
+        if (c->outcome == REPLY_MOVED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void on_placed(struct router_request *barrier)
+{
+    struct errand *e = container_of(barrier, struct errand_place, barrier)->errand;
+    if (barrier->outcome == ROUTER_DONE) {
+        e->next(e);
+        return;
+    }
+    mem_free(e->place);
+    e->place = NULL;
+    errand_finish(e, (struct bytes){0}); /* The client has gone, and nothing has run. */
+}
+
 static void on_called(struct call *c)
 {
     struct errand *e = c->owner;
-    if (--e->busy_count == 0) {
-        e->next(e);
+    if (--e->busy_count > 0) {
+        return;
     }
+    if (c->outcome == REPLY_MOVED && e->is_in_order && call_has_place(c)) {
+        e->place = mem_alloc(sizeof *e->place);
+        *e->place = (struct errand_place){{.stream = e->request->stream, .done = on_placed}, e};
+        router_submit_barrier(e->locker->options.router, &e->place->barrier);
+        return;
+    }
+    e->next(e);
 }
 
 /* Only the first call is in the client's stream, so that the others outlast a client that goes. */
@@ -191,31 +259,48 @@ void errand_call(struct errand *e, uint32_t group, struct lock_request request)
 
 /* ---- errands of one step --------------------------------------------------------------------- */
 
-static void pass_reply_on(struct errand *e)
+static void pass_reply_on(struct errand *e);
+
+static void ask_single(struct errand *e)
 {
-    errand_finish(e, buf_bytes(&e->calls[0].reply));
+    struct bytes name = e->asked.owner;
+    if (lock_verb_has_names(e->asked.verb)) {
+        name = container_of(e, struct single, errand)->name;
+        lock_name_append(&e->locker->items, name);
+    }
+    errand_step(e, 1, pass_reply_on);
+    errand_call(e, locker_group_of(e->locker, name), e->asked);
 }
 
-static void call_once(struct locker *l,
-                      struct locker_request *r,
-                      uint32_t group,
-                      const struct lock_request *request)
+static void pass_reply_on(struct errand *e)
 {
-    struct errand *e = errand_create(l, sizeof *e, r, &(struct lock_request){0});
-    errand_step(e, 1, pass_reply_on);
-    errand_call(e, group, *request);
+    if (errand_was_moved(e)) {
+        ask_single(e);
+    } else {
+        errand_finish(e, buf_bytes(&e->calls[0].reply));
+    }
+}
+
+static void start_single(struct locker *l,
+                         struct locker_request *r,
+                         struct bytes name,
+                         const struct lock_request *request)
+{
+    struct single *s = errand_create(l, sizeof *s + name.size, r, request);
+    s->name = bytes_copy(s + 1, name);
+    ask_single(&s->errand);
 }
 
 static void open_session(struct locker *l, struct locker_request *r, struct lock_request request)
 {
     char id[LOCK_SESSION_ID_BYTES_MAX];
     request.owner = lock_session_id(id, request.ttl_ms, env_random(l->options.env), r->user_mark);
-    call_once(l, r, locker_group_of(l, request.owner), &request);
+    start_single(l, r, (struct bytes){0}, &request);
 }
 
-enum locker_start locker_submit(struct locker *l,
-                                struct locker_request *r,
-                                const struct lock_order *order)
+static enum locker_start start(struct locker *l,
+                               struct locker_request *r,
+                               const struct lock_order *order)
 {
     switch ((int)order->request.verb) {
     case LOCK_ACQUIRE:
@@ -227,16 +312,26 @@ enum locker_start locker_submit(struct locker *l,
     case LOCK_CLOSE:
     case LOCK_SESSION_INFO:
         gathering_start_session(l, r, order);
-        return l->options.group_count > 1 ? LOCKER_IN_STEPS : LOCKER_IN_ORDER;
+        return l->options.slots->group_count > 1 ? LOCKER_IN_STEPS : LOCKER_IN_ORDER;
     case LOCK_LIST:
     case LOCK_SESSION_LIST:
         gathering_start_list(l, r, order);
         return LOCKER_IN_STEPS;
     default:
-        lock_name_append(&l->items, order->names[0]);
-        call_once(l, r, locker_group_of(l, order->names[0]), &order->request);
+        start_single(l, r, order->names[0], &order->request);
         return LOCKER_IN_ORDER;
     }
+}
+
+enum locker_start locker_submit(struct locker *l,
+                                struct locker_request *r,
+                                const struct lock_order *order)
+{
+    enum locker_start how = start(l, r, order);
+    if (how == LOCKER_IN_ORDER) {
+        r->errand->is_in_order = true;
+    }
+    return how;
 }
 
 void locker_pass_times(struct locker *l, uint32_t group, uint64_t term, struct bytes stubs)
@@ -244,6 +339,8 @@ void locker_pass_times(struct locker *l, uint32_t group, uint64_t term, struct b
     const size_t most = (size_t)LOCK_STUBS_MAX * LOCK_STUB_BYTES;
     for (size_t at = 0; at < stubs.size && !l->is_stopped; at += most) {
         buf_append(&l->items, stubs.data + at, stubs.size - at < most ? stubs.size - at : most);
-        call_once(l, NULL, group, &(struct lock_request){LOCK_TIMES, .number = term});
+        struct errand *e = errand_create(l, sizeof *e, NULL, &(struct lock_request){0});
+        errand_step(e, 1, errand_destroy);
+        errand_call(e, group, (struct lock_request){LOCK_TIMES, .number = term});
     }
 }

@@ -17,7 +17,7 @@ struct locker_options {
     struct env *env;
     struct router *router;
     struct waits *waits;
-    uint32_t group_count;
+    const struct slot_table *slots;
 };
 
 struct locker;
@@ -58,6 +58,9 @@ enum locker_start locker_submit(struct locker *l,
  * text, or with nil for NULL. done() is never called from inside this call.
  */
 void locker_interrupt(struct locker_request *r, const char *error);
+
+/* Says that the slot table has got another group. */
+void locker_group_split(struct locker *l);
 
 /* Tells a group's new leader the times that the leases had left in this term (LOCK-8). */
 void locker_pass_times(struct locker *l, uint32_t group, uint64_t term, struct bytes stubs);

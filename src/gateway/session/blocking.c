@@ -53,6 +53,7 @@ struct session_block {
     struct pop_crowd *crowd; /* It counts there from its first pop over several groups on. */
     size_t reach; /* A narrow pop is about so many of the first keys. It is 0 for any other. */
     unsigned narrow_pops;
+    uint32_t groups_seen; /* The absence lock was asked for when there were so many groups. */
     enum block_state state;
     bool is_interrupted;
     bool is_held;      /* It has a notice, but its user may have lost the rights (ACL-4). */
@@ -211,6 +212,7 @@ static bool pop_narrowly(struct session_block *b, const struct txn_command *c)
         return false;
     }
     b->narrow_pops++;
+    b->groups_seen = router_slots(s->router)->group_count;
     if (n.absent.count == 0 || absence_acquire(s->options.txn, &b->absence, &n.absent)) {
         submit(b, &n.command);
     }
@@ -312,7 +314,18 @@ static void on_answered(struct session_block *b)
 
 static void on_routed(struct router_request *route)
 {
-    on_answered(container_of(route, struct session_request, route)->session->block);
+    struct session *session = container_of(route, struct session_request, route)->session;
+    struct session_block *b = session->block;
+    if (route->outcome != ROUTER_MOVED) {
+        on_answered(b);
+    } else if (b->is_interrupted) {
+        finish_empty(b);
+        session_destroy_if_unused(session);
+    } else if (b->state == BLOCK_LOOKING) {
+        look(b);
+    } else {
+        pop(b);
+    }
 }
 
 static void on_transacted(struct txn_request *request, enum txn_outcome outcome)
@@ -334,7 +347,9 @@ static void on_absence_decided(struct absence_use *use)
 {
     struct session_block *b = container_of(use, struct session_block, absence);
     struct session *session = b->request->session;
-    if (use->lock != NULL && !b->is_interrupted) {
+    /* After a split, the lock may not cover all the keys that the pop would leave out. */
+    bool is_current = b->groups_seen == router_slots(session->server->router)->group_count;
+    if (use->lock != NULL && !b->is_interrupted && is_current) {
         struct narrow_pop n;
         narrow(b, &n);
         submit(b, &n.command);

@@ -185,10 +185,11 @@ TEST(blocked_client_that_leaves_is_noticed_when_memory_is_short)
     struct scene s;
     struct caller alone, followed;
     scene_start(&s);
+    static const struct slot_table slots = {.group_count = LIMIT_GROUPS, .group_max = LIMIT_GROUPS};
     struct waits *waits = waits_create(&(struct waits_options){
         .env = &s.below.env.base,
         .node = 1,
-        .group_count = LIMIT_GROUPS,
+        .slots = &slots,
     });
     s.server.options.waits = waits;
     s.server.options.buffer_memory = 8 * MIB;

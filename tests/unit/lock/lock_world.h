@@ -12,7 +12,9 @@
 #include "protocol/resp_reply.h"
 
 #define TTL_MS 9000u
+#ifndef SESSION
 #define SESSION "session:6000:0123456789abcdef01234567"
+#endif
 #define SESSION_TTL_MS 6000u
 #define TEXT(text) bytes_of_text(text)
 

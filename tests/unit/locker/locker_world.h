@@ -38,6 +38,8 @@ struct held_call {
 
 static struct locker_world {
     struct fake_env env;
+    struct slot_table slots;
+    struct router_request *barrier;
     struct locker *locker;
     struct held_call calls[CALLS_MAX]; /* not answered yet, the oldest first */
     size_t call_count;
@@ -63,7 +65,21 @@ uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
 {
     (void)r;
     CHECK(slot < SLOT_COUNT);
-    return slot < SLOT_COUNT / 2 ? 1 : 2;
+    return w.slots.owners[slot];
+}
+
+void router_submit_barrier(struct router *r, struct router_request *request)
+{
+    (void)r;
+    CHECK(w.barrier == NULL && request->stream == &w.stream);
+    w.barrier = request;
+}
+
+void router_end_barrier(struct router *r, struct router_request *request)
+{
+    (void)r;
+    CHECK(request == w.barrier && !w.is_done);
+    w.barrier = NULL;
 }
 
 static inline void describe(uint32_t group, struct lock_request r)
@@ -143,7 +159,8 @@ static inline void world_start(void)
 {
     w = (struct locker_world){0};
     fake_env_init(&w.env);
-    w.locker = locker_create(&(struct locker_options){&w.env.base, .group_count = 2});
+    slot_table_init(&w.slots, 2);
+    w.locker = locker_create(&(struct locker_options){&w.env.base, .slots = &w.slots});
     buf_init(&w.asked, SIZE_MAX / 2);
     buf_init(&w.reply, SIZE_MAX / 2);
     w.request =
@@ -188,7 +205,7 @@ static inline void world_free(void)
 /* Checks the client's reply, and that nothing of the errand is left. */
 #define FINISH(text)                                                                               \
     (CHECK_ASKED(""),                                                                              \
-     CHECK(w.is_done && w.call_count == 0),                                                        \
+     CHECK(w.is_done && w.call_count == 0 && w.barrier == NULL),                                   \
      CHECK_BYTES(buf_bytes(&w.reply), TEXT(text)),                                                 \
      CHECK_EQ(locker_memory(w.locker), 0),                                                         \
      world_free())

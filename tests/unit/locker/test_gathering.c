@@ -37,7 +37,7 @@ static void start_list(uint64_t cursor, uint32_t count, bool is_paging)
 TEST(a_keepalive_promises_the_least_of_its_groups)
 {
     start_session(LOCK_KEEPALIVE);
-    ANSWER({.left_ms = 6000}, PART(5, 0), PART(7, 2), PART(9, 3));
+    ANSWER({.left_ms = 6000}, PART(5, 0), PART(7, 2), PART(9, LIMIT_GROUPS));
     CHECK_ASKED("keepalive@2 #7;");
     ANSWER({.left_ms = 5999});
     FINISH(":5999\r\n");

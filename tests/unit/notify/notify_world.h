@@ -13,6 +13,10 @@
 #define INVALIDATE(key) ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\n" key "\r\n"
 #define EVERYTHING ">2\r\n$10\r\ninvalidate\r\n_\r\n"
 
+#ifndef GROUP_MAX
+#define GROUP_MAX 1u
+#endif
+
 struct member {
     struct fake_env env;
     struct channels channels;
@@ -21,6 +25,9 @@ struct member {
     uint64_t event_flags;
     struct notify_replica replica;
     struct changes *watch;
+    struct slot_table slots;
+    struct notify_replica child; /* of group 2, which a split may add */
+    struct changes *child_watch;
     unsigned questions; /* for the commit index */
     bool is_full;
     struct buf sent; /* size and bytes of each message on its way */
@@ -55,14 +62,18 @@ static inline void on_drop(struct subscriber *s)
 
 static inline struct notify_replica on_look(void *owner, uint32_t group)
 {
-    (void)group;
-    return ((struct member *)owner)->replica;
+    const struct member *m = owner;
+    return group == 1 ? m->replica : m->child;
 }
 
 static inline void on_watch(void *owner, uint32_t group, struct changes *out)
 {
-    (void)group;
-    ((struct member *)owner)->watch = out;
+    struct member *m = owner;
+    if (group == 1) {
+        m->watch = out;
+    } else {
+        m->child_watch = out;
+    }
 }
 
 static inline void on_hasten(void *owner, uint32_t group)
@@ -100,6 +111,8 @@ static inline void member_start(struct member *m)
     fake_env_init(&m->env);
     m->channels = (struct channels){.has_room = on_has_room, .send = on_send, .owner = m};
     buf_init(&m->sent, SIZE_MAX / 2);
+    m->slots.group_count = 1;
+    m->slots.group_max = GROUP_MAX;
     m->event_flags = EVENTS_KEYEVENT | EVENTS_ALL;
     m->pubsub =
         pubsub_create(&(struct pubsub_options){.events = &events, .node = 1, .node_count = 1});
@@ -108,7 +121,7 @@ static inline void member_start(struct member *m)
         .pubsub = m->pubsub,
         .events = &events,
         .event_flags = &m->event_flags,
-        .group_count = 1,
+        .slots = &m->slots,
         .look = on_look,
         .watch = on_watch,
         .hasten = on_hasten,

@@ -15,6 +15,7 @@ struct member {
     struct world *world;
     struct fake_env env;
     struct channels channels;
+    struct slot_table slots;
     struct waits *waits;
     struct buf sent[NODES + 1]; /* size and bytes of each message on its way */
     bool is_deaf;               /* Messages to it stay on their way. */
@@ -141,6 +142,7 @@ static struct world *world_start(void)
     for (uint32_t node = 1; node <= NODES; node++) {
         struct member *m = &w->members[node];
         m->world = w;
+        m->slots.group_count = m->slots.group_max = 2;
         fake_env_init(&m->env);
         m->channels = (struct channels){.has_room = on_has_room, .send = on_send, .owner = m};
         for (uint32_t other = 1; other <= NODES; other++) {
@@ -150,7 +152,7 @@ static struct world *world_start(void)
             .env = &m->env.base,
             .stats = &w->stats,
             .node = node,
-            .group_count = 2,
+            .slots = &m->slots,
             .stock = on_stock,
             .channels = &m->channels,
             .owner = m,
@@ -523,4 +525,40 @@ TEST(no_part_of_a_malformed_message_is_used)
     }
     buf_deinit(&message);
     world_stop(w);
+}
+
+/* ---- splits ---------------------------------------------------------------------------------- */
+
+static bool is_in_child(struct slot_range range, struct bytes name)
+{
+    (void)range;
+    return bytes_equal(name, NAME);
+}
+
+static void learn_of_split(struct world *w, uint32_t node)
+{
+    w->members[node].slots.group_count = 2;
+    w->members[node].slots.parents[2] = 1;
+    waits_group_split(w->members[node].waits, 2, is_in_child);
+    settle(w);
+}
+
+TEST(waiters_keep_their_order_across_a_split)
+{
+    for (uint32_t leader = 1; leader <= 2; leader++) {
+        struct world *w = world_with("321");
+        w->members[3].slots.group_count = 1;
+        waits_set_term(w->members[leader].waits, 2, 2);
+        learn_of_split(w, 1);
+        learn_of_split(w, 2);
+        waits_set_term(w->members[1].waits, 1, 0);
+        push(w, 1);
+        CHECK_TEXT(happened(w), "");
+        learn_of_split(w, 3);
+        CHECK_TEXT(happened(w), "0");
+        take(w, 0, 1);
+        push(w, 1);
+        CHECK_TEXT(happened(w), "1");
+        world_stop(w);
+    }
 }
