@@ -100,7 +100,7 @@ static uint64_t transact_rows_bytes(struct shard *s, const struct command *comma
         struct txn_work work = shard_work_in(s->args.list[1]);
         return work_rows_bytes(s, &work);
     }
-    return command->id == COMMAND_ID_TXNCOMMIT ? shard_commit_effects(s, s->args.list[1]).size : 0;
+    return command->id == COMMAND_ID_TXNCOMMIT ? shard_commit_bytes(s, s->args.list[1]) : 0;
 }
 
 uint64_t shard_rows_bytes(struct shard *s, const struct command *command, struct bytes write)

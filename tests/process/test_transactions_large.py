@@ -186,6 +186,29 @@ def test_a_bulk_write_with_too_many_pages_for_an_entry():
         check_eq(client.call("LINDEX", "{a}copy", -1), elements[-1], "the last element")
 
 
+@long("src/gateway/txn/", "src/shard/txn/votes")
+def test_groups_together_copy_as_much_as_one():
+    """Each step exceeds another limit of a direct plan. The tags lie in different groups."""
+    element = b"x" * (1 << 20)
+    server = Server(node_options=["--groups", "2", "--request-timeout", "120s"]).start()
+    with server.client(WAIT_SECONDS) as client:
+
+        def grow(key, count):
+            while client.call("RPUSH", key, element) < count:
+                pass
+
+        grow("{a}", 85)
+        check_eq(multi(client, [("COPY", "{a}", "{a}2"), ("INCR", "{b}n")]), [1, 1], "a vote")
+        check_eq(client.call("RENAME", "{a}2", "{b}"), "OK", "the writes to one group")
+        grow("{b}", 120)
+        check_eq(client.call("COPY", "{b}", "{a}", "REPLACE"), 1, "the reads from one group")
+        check(all(client.call("LINDEX", "{a}", i) == element for i in range(120)), "the copy")
+        grow("{b}", 129)
+        refusal = client.call("COPY", "{b}", "{b}2")
+        check_error(refusal, str(128 << 20), "COPY in one group")
+        check_eq(client.call("RENAME", "{b}", "{a}3"), refusal, "RENAME beyond the limit")
+
+
 def test_the_time_of_a_script_is_a_setting():
     server = Server(node_options=["--request-timeout", "4000"]).start()
     with server.client() as client:

@@ -8,11 +8,12 @@ import time
 
 from cluster import Cluster, as_dict, shared_cluster
 from lib import BINARY, ReplyError, Server, check, check_eq, is_redis, run, wait_until
+from load import info
 
 IS_REDIS = is_redis(BINARY)
 GROUPS = (1, 16)
 LIMIT = 10000  # LIMIT_MULTI_WALK_KEYS
-LEVEL = 2  # LEVEL_READS
+LEVEL = 12  # LEVEL_SPLITS
 STORM_SECONDS = 1.5
 LOOKS_MIN = 20
 PAIRS = 40
@@ -151,6 +152,19 @@ def test_refused_alike():
             check_eq(replies[3], [2, "OK"], "strict")
 
 
+def test_a_flush_is_one_transaction():
+    if IS_REDIS:
+        return
+    node = World(16).nodes[0]
+    with node.client() as client:
+        before = info(node)["transactions_committed"]
+        replies = client.pipeline([["FLUSHALL"], ["FLUSHDB", "ASYNC"], ["FLUSHDB", "x"]])
+        check_eq(replies, ["OK", "OK", "ERR syntax error"], "flushes")
+        check_eq(info(node)["transactions_committed"] - before, 3, "transactions")
+        reload = [["MULTI"], ["FLUSHDB"], ["SET", "a", bytes(6 << 20)], ["DEL", "a"], ["EXEC"]]
+        check_eq(client.pipeline(reload)[-1], ["OK", "OK", 1], "a value counts once, not 16 times")
+
+
 class Storm:
     """Pairs of keys come and go together, by whatever means: nobody ever sees a half."""
 
@@ -195,6 +209,7 @@ class Storm:
         reply = self.check(transact(client, "FLUSHDB", "SET left:x 1", "SET right:x 1", "DBSIZE"))
         if reply is not None and reply != ["OK", "OK", "OK", 2]:
             self.errors.append(f"FLUSHDB and two keys: {reply}")
+        self.check(client.call("FLUSHALL"))
         time.sleep(0.02)
 
     def look(self, client):
@@ -231,6 +246,12 @@ def test_nobody_sees_a_half():
 
 if __name__ == "__main__":
     run(
-        [test_transcripts, test_limit, test_refused_alike, test_nobody_sees_a_half],
+        [
+            test_transcripts,
+            test_limit,
+            test_refused_alike,
+            test_a_flush_is_one_transaction,
+            test_nobody_sees_a_half,
+        ],
         seconds=240,
     )

@@ -155,6 +155,13 @@ void session_route(struct session_request *r,
     router_submit(session->server->router, &r->route);
 }
 
+/* A flush is atomic in one group, and must stay so when that splits (SPLIT-18). */
+static bool flushes_groups(const struct server *s, const struct command *command)
+{
+    return command->policy == COMMAND_ALL_GROUPS && (command->flags & COMMAND_WRITE) != 0 &&
+           s->level >= LEVEL_SPLITS && router_slots(s->router)->group_count > 1;
+}
+
 /* After a split a command comes here again, and a later HELLO may have changed the protocol. */
 static void send_on(struct session_request *r,
                     const struct txn_command *c,
@@ -164,7 +171,8 @@ static void send_on(struct session_request *r,
     struct session *session = r->session;
     uint8_t current = session->client.resp;
     session->client.resp = resp;
-    if (txn_needs(session->server->router, c->command, c->args, c->arg_count)) {
+    if (txn_needs(session->server->router, c->command, c->args, c->arg_count) ||
+        flushes_groups(session->server, c->command)) {
         session_multi_submit(r, c, memory);
     } else {
         session_route(r, c, memory, on_routed);

@@ -224,7 +224,7 @@ enum txn_phase {
     TXN_PHASE_RESERVING,  /* reserving the keys of GATEWAY, one group after the other */
     TXN_PHASE_READING,    /* reading with EXECREAD, ROWS or, for WATCH, VERSIONS */
     TXN_PHASE_VALIDATING, /* validating with VERSIONS */
-    TXN_PHASE_MOVED,      /* a read has met a split, and others are still in the router */
+    TXN_PHASE_DRAINING,   /* a read has shown that the plan must go, and others are in flight */
     TXN_PHASE_VOTING,     /* an attempt is open */
     TXN_PHASE_APPLYING,   /* committed, and the groups are writing the pieces */
     TXN_PHASE_PAUSING,    /* backing off before the next attempt */
@@ -252,6 +252,8 @@ struct txn {
     bool is_barrier_up;
     bool is_strict;
     bool is_carrier;
+    bool must_grow;  /* Its next plan is large. */
+    bool is_resized; /* It has gone from a direct plan to a large one, or back, for its size. */
     uint8_t resp;
     uint32_t writer;     /* of the client's stream */
     uint32_t command_at; /* for GATEWAY: the index of the command that has run last */
@@ -417,6 +419,11 @@ static inline bool txn_is_many(const struct txn_manager *m, uint64_t keys, uint3
            keys > (m->options.piece_keys > 0 ? m->options.piece_keys : usual_max);
 }
 
+static inline bool txn_needs_plan(const struct txn *t)
+{
+    return t->must_grow || plan_is_outdated(&t->plan, t->m);
+}
+
 static inline bool txn_only_reads(const struct txn *t)
 {
     return t->plan.is_reading && t->joined_count == 0;
@@ -495,6 +502,10 @@ void txn_replan(struct txn *t);
  * group may have been asked about its head.
  */
 bool txn_fall_back(struct txn *t);
+/* Returns true if a transaction that is too large for its direct plan gets a large one next. */
+bool txn_grow(struct txn *t);
+/* Does the same if a group has refused this call for its size. */
+bool txn_grow_after(struct txn *t, const struct call *c);
 
 /* plan.c */
 /* Returns true if the command does the same in a transaction as outside, whatever precedes it. */
@@ -502,6 +513,8 @@ bool plan_may_combine(const struct command *command);
 void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
 /* Works like plan_make, but the plan is never large. */
 void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
+/* Works like plan_make, but the plan is always large. */
+void plan_make_grown(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
 /*
  * Decodes the next command of plan->flat, for plan_free_command. It spends the work on `view`,
  * unless that is NULL, and returns false with nothing to free if the run must end.

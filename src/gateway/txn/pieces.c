@@ -2,18 +2,22 @@
  * This file divides what a large transaction has read and written into pieces, and sends them. The
  * hash of a key chooses its piece, so its compare, its effects and its events stay together. The
  * head keeps flushes, watched keys, and objects with pages, whose extents may change keys
- * (PIECE-1).
+ * (PIECE-1). Pages that do not fit into it get pieces of their own (PIECE-8).
  */
 #include "base/mem.h"
 #include "data/slot.h"
 #include "gateway/txn/large.h"
 #include "notify/event.h"
 
+/* A head takes pages up to this size, which leaves room for its events. */
+#define HEAD_BYTES LIMIT_VALUE_BYTES
+
 struct group_pieces {
     uint64_t compares;
     uint64_t effects;
     uint64_t bytes;
-    uint32_t count;
+    uint32_t count; /* of the pieces with keys */
+    uint32_t total; /* Those with pages follow them. */
     struct plan_group *pieces;
 };
 
@@ -121,6 +125,7 @@ static bool create_pieces(struct division *d)
         uint64_t by_keys = keys_of(g) / piece_keys;
         uint64_t by_bytes = g->bytes / (uint64_t)TXN_PIECE_BYTES;
         g->count = (uint32_t)(by_keys > by_bytes ? by_keys : by_bytes) + 1;
+        g->total = g->count;
         g->pieces = mem_alloc(g->count * sizeof g->pieces[0]);
         for (uint32_t k = 0; k < g->count; k++) {
             plan_group_init(&g->pieces[k], i + 1);
@@ -143,6 +148,25 @@ static void keep_compare(struct division *d, uint8_t database, struct bytes key)
     share->compare_count++;
 }
 
+/* With smaller pieces than usual, as in the simulator, a head takes no pages. */
+static struct plan_group *share_of_page(struct division *d, const struct effect *e)
+{
+    const struct txn_manager *m = d->t->m;
+    uint32_t place = txn_run_place(d->t, effect_slot(e));
+    struct plan_group *head = &d->t->plan.groups[place];
+    struct group_pieces *g = &d->groups[place];
+    uint64_t piece_bytes = (uint64_t)TXN_PIECE_BYTES / TXN_PIECE_KEYS * txn_piece_keys(m);
+    bool fits = head->compares.size + head->body.size + e->page.size <= HEAD_BYTES;
+    if (!txn_has_level(m, LEVEL_SPLITS) || (fits && m->options.piece_keys == 0)) {
+        return head;
+    }
+    if (g->total == g->count || g->pieces[g->total - 1].body.size >= piece_bytes) {
+        g->pieces = mem_realloc(g->pieces, (g->total + 1) * sizeof g->pieces[0]);
+        plan_group_init(&g->pieces[g->total++], head->group);
+    }
+    return &g->pieces[g->total - 1];
+}
+
 static bool keep_effect(void *ctx, const struct effect *e)
 {
     struct division *d = ctx;
@@ -154,9 +178,8 @@ static bool keep_effect(void *ctx, const struct effect *e)
         }
         return goes_on;
     }
-    struct plan_group *share = e->kind == EFFECT_PAGE
-                                   ? &t->plan.groups[txn_run_place(t, effect_slot(e))]
-                                   : share_of(d, e->database, e->key);
+    struct plan_group *share =
+        e->kind == EFFECT_PAGE ? share_of_page(d, e) : share_of(d, e->database, e->key);
     return goes_on && txn_gateway_keep(t, share, e);
 }
 
@@ -168,7 +191,7 @@ static bool send_round(struct division *d, uint32_t index)
     struct txn *t = d->t;
     bool goes_on = true;
     for (uint32_t i = 0; i < t->plan.group_count && goes_on; i++) {
-        struct plan_group *piece = index < d->groups[i].count ? &d->groups[i].pieces[index] : NULL;
+        struct plan_group *piece = index < d->groups[i].total ? &d->groups[i].pieces[index] : NULL;
         if (piece == NULL || piece->body.size + piece->compares.size == 0) {
             continue;
         }
@@ -187,7 +210,7 @@ static bool send_all(struct division *d)
     uint32_t rounds = 0;
     bool goes_on = true;
     for (uint32_t i = 0; i < d->t->plan.group_count; i++) {
-        rounds = d->groups[i].count > rounds ? d->groups[i].count : rounds;
+        rounds = d->groups[i].total > rounds ? d->groups[i].total : rounds;
     }
     for (uint32_t index = 0; index < rounds && goes_on; index++) {
         goes_on = send_round(d, index);
@@ -210,7 +233,7 @@ bool txn_pieces_send(struct txn *t, const struct write_set *write_set, const str
         (write_set == NULL || txn_gateway_each_effect(t, write_set, events, keep_effect, &d)) &&
         send_all(&d);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        for (uint32_t k = 0; k < d.groups[i].count; k++) {
+        for (uint32_t k = 0; k < d.groups[i].total; k++) {
             plan_group_deinit(&d.groups[i].pieces[k]);
         }
         mem_free(d.groups[i].pieces);

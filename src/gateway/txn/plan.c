@@ -408,11 +408,14 @@ static enum txn_way choose_way(const struct txn_plan *plan,
     return plan->is_reading && !plan->watches_absent ? TXN_WAY_READ : TXN_WAY_VOTE;
 }
 
-static uint64_t request_bytes(const struct txn_request *r)
+/* Commands about whole databases count once for each group, as each gets them. */
+static uint64_t request_bytes(const struct txn_plan *plan, const struct txn_request *r)
 {
     uint64_t bytes = 0;
     for (size_t i = 0; i < r->command_count; i++) {
-        bytes += entry_command_size(r->commands[i].args, r->commands[i].arg_count);
+        const struct txn_command *c = &r->commands[i];
+        uint64_t copies = command_is_of_databases(c->command) ? plan->group_count : 1;
+        bytes += copies * entry_command_size(c->args, c->arg_count);
     }
     for (size_t i = 0; i < r->watch_count; i++) {
         bytes += r->watches[i].key.size;
@@ -470,9 +473,7 @@ static bool check_whole(struct txn_plan *plan, const struct txn_request *r)
 /* Returns false and sets plan->error if the transaction exceeds a limit. */
 static bool check_limits(struct txn_plan *plan, const struct txn_request *r)
 {
-    /* Commands about whole databases go to each group. */
-    uint64_t copies = plan->has_whole ? plan->groups_seen : 1;
-    bool is_too_large = request_bytes(r) > TXN_BYTES_MAX / copies ||
+    bool is_too_large = request_bytes(plan, r) > TXN_BYTES_MAX ||
                         (plan->way != TXN_WAY_ONE && plan->key_bytes > TXN_BYTES_MAX);
     if (is_too_large) {
         resp_write_errorf(&plan->error, "ERR transaction of more than %u bytes", TXN_BYTES_MAX);
@@ -606,11 +607,19 @@ void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct
     divide(plan, m, r);
 }
 
+void plan_make_grown(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+{
+    plan_init(plan, m, r);
+    plan_make_large(plan, m);
+    add_flat(plan, m, r);
+    plan_add_watches(plan, m, r);
+}
+
 /* Decides whether a divided plan may be combined, and keeps its commands whole for that. */
 static void ready_to_combine(struct txn_plan *plan, const struct txn_request *r)
 {
     plan->may_combine = !r->is_strict && r->watch_count == 0 && plan->way != TXN_WAY_ERROR &&
-                        plan->group_count > 0 && request_bytes(r) <= TXN_COMBINABLE_BYTES;
+                        plan->group_count > 0 && request_bytes(plan, r) <= TXN_COMBINABLE_BYTES;
     for (size_t i = 0; plan->may_combine && i < r->command_count; i++) {
         const struct txn_command *c = &r->commands[i];
         plan->may_combine = plan_may_combine(c->command);

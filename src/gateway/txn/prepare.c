@@ -288,7 +288,7 @@ static bool answer_abort(struct txn *t,
         *out_outcome = TXN_FAILED;
         return true;
     }
-    if (refused != NULL) {
+    if (refused != NULL && !txn_grow_after(t, &refused->call)) {
         buf_append_bytes(t->request->replies, buf_bytes(&refused->call.reply));
         *out_outcome = TXN_NOT_EXECUTED;
         return true;

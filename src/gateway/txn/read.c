@@ -358,10 +358,11 @@ static void on_read(struct call *c)
     t->reads_busy--;
     if (t->phase == TXN_PHASE_ANSWERED) {
         txn_release(t);
-    } else if (t->phase == TXN_PHASE_MOVED || c->outcome == REPLY_MOVED) {
-        t->phase = TXN_PHASE_MOVED;
+    } else if (t->phase == TXN_PHASE_DRAINING || c->outcome == REPLY_MOVED ||
+               txn_grow_after(t, c)) {
+        t->phase = TXN_PHASE_DRAINING;
         if (t->reads_busy == 0) {
-            txn_moved(t);
+            (t->must_grow ? txn_again : txn_moved)(t);
         }
     } else if (t->phase == TXN_PHASE_RESERVING && !call_is_refused(c)) {
         txn_read_rows(t); /* An unknown result costs at most another attempt. */

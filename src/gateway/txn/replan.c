@@ -1,9 +1,10 @@
 /*
  * This file replaces the plan of a transaction between two attempts: after a split (SPLIT-16), or
- * because it is too large for its gateway although its commands fit into one entry (PIECE-7). The
+ * because it is too large for a direct plan, or else for its gateway (PIECE-7). The
  * client's request has lent its commands only for a moment, so they come from the old plan.
  */
 #include "base/assert.h"
+#include "base/glob.h"
 #include "base/mem.h"
 #include "gateway/txn/large.h"
 
@@ -98,14 +99,15 @@ static void list_commands(const struct txn_plan *plan, struct txn_command *out_c
 
 typedef void plan_fn(struct txn *t, struct txn_plan *old, struct txn_request *r);
 
-static void plan_directly(struct txn *t, struct txn_plan *old, struct txn_request *r)
+static void plan_commands(struct txn *t, struct txn_plan *old, struct txn_request *r)
 {
     struct txn_command *commands = mem_alloc(old->command_count * sizeof commands[0]);
     list_commands(old, commands);
     r->commands = commands;
     r->command_count = old->command_count;
     t->databases = 0;
-    plan_make_direct(&t->plan, t->m, r);
+    (t->must_grow ? plan_make_grown : plan_make_direct)(&t->plan, t->m, r);
+    t->must_grow = false;
     for (size_t i = 0; i < old->command_count; i++) {
         plan_free_command(&commands[i]);
     }
@@ -173,9 +175,28 @@ static void replace_plan(struct txn *t, plan_fn *make)
 
 void txn_replan(struct txn *t)
 {
-    reached("txn: planned anew after a split");
+    reached("txn: a plan is replaced");
     ensure(t->withheld_group == 0 && t->joined_count == 0);
-    replace_plan(t, t->watch != NULL ? plan_watch : t->plan.is_large ? plan_large : plan_directly);
+    replace_plan(t, t->watch != NULL ? plan_watch : t->plan.is_large ? plan_large : plan_commands);
+}
+
+/* ---- size ------------------------------------------------------------------------------------ */
+
+bool txn_grow(struct txn *t)
+{
+    bool has_votes = t->plan.way == TXN_WAY_VOTE || t->plan.way == TXN_WAY_GATEWAY;
+    if (has_votes && !t->plan.is_large && !t->is_resized && !t->is_carrier &&
+        txn_has_level(t->m, LEVEL_SPLITS)) {
+        t->must_grow = t->is_resized = true;
+    }
+    return t->must_grow;
+}
+
+/* These refusals have no code of their own, because clients of released builds know them so. */
+bool txn_grow_after(struct txn *t, const struct call *c)
+{
+    return c->outcome == REPLY_INVALID &&
+           glob_matches(bytes_of_text("* too large: *"), c->value.text) && txn_grow(t);
 }
 
 static void go_direct(struct txn *t)
@@ -184,7 +205,7 @@ static void go_direct(struct txn *t)
         txn_pause(t, go_direct, TXN_STEP_PAUSE_MS);
         return;
     }
-    replace_plan(t, plan_directly);
+    replace_plan(t, plan_commands);
     txn_extend_deadline(t);
     txn_begin(t);
 }
@@ -194,6 +215,7 @@ bool txn_fall_back(struct txn *t)
     if (t->plan.named_keys == 0 || t->plan.named_keys > TXN_KEYS_MAX || t->plan.has_script) {
         return false;
     }
+    t->is_resized = true;
     txn_large_give_up(t);
     t->phase = TXN_PHASE_PAUSING;
     txn_pause(t, go_direct, TXN_STEP_PAUSE_MS);

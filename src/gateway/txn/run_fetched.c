@@ -428,6 +428,10 @@ static void refuse_size(struct txn *t)
     if (txn_fall_back(t)) {
         return;
     }
+    if (t->fits && txn_grow(t)) {
+        txn_again(t);
+        return;
+    }
     resp_write_errorf(t->request->replies,
                       "ERR the transaction is too large: over several groups it may write at most "
                       "%u bytes, %u in one group, and answer at most %u; nothing was executed",

@@ -436,13 +436,13 @@ void txn_again(struct txn *t)
         return; /* A new plan would free the CHECKs of txn_stop_waiting, which are in flight. */
     }
     uint64_t pause_ms = txn_delay_ms(t->m, t->attempts, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
-    bool has_split = plan_is_outdated(&t->plan, t->m); /* That is no sign of busy keys. */
-    (has_split ? txn_large_give_up : txn_large_mind_failure)(t);
+    bool needs_plan = txn_needs_plan(t); /* That is no sign of busy keys. */
+    (needs_plan ? txn_large_give_up : txn_large_mind_failure)(t);
     t->phase = TXN_PHASE_PAUSING;
     t->steps = 0;
-    t->attempts += has_split ? 0 : 1;
+    t->attempts += needs_plan ? 0 : 1;
     t->reserved = 0;
-    txn_pause(t, txn_begin, has_split || goes_in_line(t) ? 0 : pause_ms);
+    txn_pause(t, txn_begin, needs_plan || goes_in_line(t) ? 0 : pause_ms);
 }
 
 bool txn_is_dropped(struct txn *t)
@@ -482,12 +482,12 @@ static bool take_portion(struct txn *t)
 }
 
 /*
- * Returns true if the plan was outdated. The transaction then begins in a later turn. It gets its
- * whole time again, because the new group may have no leader yet, and splits are few.
+ * Returns true if the plan had to go. The transaction then begins in a later turn. It gets its
+ * whole time again, because a new group may have no leader yet, and splits are few.
  */
-static bool follow_splits(struct txn *t)
+static bool renew_plan(struct txn *t)
 {
-    if (!plan_is_outdated(&t->plan, t->m) || t->plan.way == TXN_WAY_ERROR) {
+    if (!txn_needs_plan(t) || t->plan.way == TXN_WAY_ERROR) {
         return false;
     }
     if (t->reads_busy == 0) {
@@ -501,7 +501,7 @@ static bool follow_splits(struct txn *t)
 
 void txn_begin(struct txn *t)
 {
-    if (txn_is_dropped(t) || take_portion(t) || follow_splits(t)) {
+    if (txn_is_dropped(t) || take_portion(t) || renew_plan(t)) {
         return;
     }
     switch (t->plan.way) {

@@ -118,6 +118,8 @@ shard_run_fn shard_close_apply;
 shard_run_fn shard_end_apply;
 /* Returns the effects that this COMMIT would write next: its record's, or those of a piece. */
 struct bytes shard_commit_effects(const struct shard *s, struct bytes argument);
+/* Returns their size, together with that of the pages in pieces. */
+uint64_t shard_commit_bytes(const struct shard *s, struct bytes argument);
 /*
  * Deletes the transaction's expired keys before anything is compared or counted. A replica that
  * starts the transaction again would otherwise find fewer of them than one that does not (STEP-4).

@@ -489,6 +489,56 @@ enum status shard_prepare_apply(struct shard *s, const struct command_call *call
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
+/* Finds the next piece of a head that has pages, and so nothing else. Start with *id = *head. */
+static bool next_pages(const struct shard *s,
+                       const struct txn_id *head,
+                       struct txn_id *id,
+                       struct bytes *out_pages)
+{
+    struct txn_record record;
+    while (participant_next_piece(s->state.participant, head, id->sequence, id) &&
+           participant_find(s->state.participant, id, &record)) {
+        struct effect first;
+        *out_pages = record.effects;
+        if (record.lock_count == 0 && effect_take(&record.effects, &first) == STATUS_OK &&
+            first.kind == EFFECT_PAGE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint64_t count_page_bytes(const struct shard *s, const struct txn_id *head)
+{
+    struct bytes pages;
+    uint64_t bytes = 0;
+    for (struct txn_id id = *head; next_pages(s, head, &id, &pages);) {
+        bytes += pages.size;
+    }
+    return bytes;
+}
+
+/* Objects and their pages are written in one step, so that no state has only one (PIECE-8). */
+static enum status do_with_pages(struct shard *s, const struct txn_id *head, struct bytes effects)
+{
+    uint64_t page_bytes = count_page_bytes(s, head);
+    if (page_bytes == 0) {
+        return shard_txn_do_effects(s, &effects);
+    }
+    struct bytes pages;
+    struct buf all;
+    buf_init(&all, SIZE_MAX / 2); /* SHARD_TXN_PIECES_BYTES bounds it. */
+    (void)buf_reserve(&all, effects.size + page_bytes);
+    bool goes_on = view_append(&s->apply.view.base, &all, effects);
+    for (struct txn_id id = *head; goes_on && next_pages(s, head, &id, &pages);) {
+        goes_on = view_append(&s->apply.view.base, &all, pages);
+    }
+    effects = buf_bytes(&all);
+    enum status status = goes_on ? shard_txn_do_effects(s, &effects) : shard_apply_stopped(s);
+    buf_deinit(&all);
+    return status;
+}
+
 static enum status apply_effects(struct shard *s, const struct txn_id *id)
 {
     struct txn_record record;
@@ -496,7 +546,7 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
     ensure(is_there && record.state == TXN_STATE_YES);
     shard_view_begin(s, &s->apply.view, 0);
     s->apply.view.has_lock = NULL; /* The transaction holds these locks itself. */
-    enum status status = shard_txn_do_effects(s, &record.effects);
+    enum status status = do_with_pages(s, id, record.effects);
     s->apply.view.has_lock = shard_has_lock;
     if (status == STATUS_OK) {
         shard_changes_release(s, id, record.effects);
@@ -512,6 +562,16 @@ static void settle(struct shard *s, const struct txn_id *id, bool is_commit)
     lock_queue_wake(&s->lock_queue);
 }
 
+static void settle_with_pages(struct shard *s, const struct txn_id *head, bool is_commit)
+{
+    struct bytes pages;
+    settle(s, head, is_commit);
+    for (struct txn_id id = *head; next_pages(s, head, &id, &pages);) {
+        reached("shard: pages in pieces share the step of their head");
+        settle(s, &id, is_commit);
+    }
+}
+
 struct bytes shard_commit_effects(const struct shard *s, struct bytes argument)
 {
     struct txn_order order;
@@ -525,6 +585,14 @@ struct bytes shard_commit_effects(const struct shard *s, struct bytes argument)
     bool is_there =
         participant_find(s->state.participant, is_of_piece ? &piece : &order.id, &record);
     return is_there ? record.effects : (struct bytes){0};
+}
+
+uint64_t shard_commit_bytes(const struct shard *s, struct bytes argument)
+{
+    struct txn_order order;
+    return txn_order_read(argument, &order) == STATUS_OK
+               ? shard_commit_effects(s, argument).size + count_page_bytes(s, &order.id)
+               : 0;
 }
 
 /*
@@ -565,7 +633,7 @@ static enum status apply_outcome(struct shard *s,
     case PARTICIPANT_APPLIES:
         status = is_commit ? apply_effects(s, id) : STATUS_OK;
         if (status == STATUS_OK) {
-            settle(s, id, is_commit);
+            settle_with_pages(s, id, is_commit);
         }
         break;
     case PARTICIPANT_EARLY_ABORT:

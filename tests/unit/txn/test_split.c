@@ -1,6 +1,6 @@
 /*
  * Real shards split at each moment of a client's work, which must get the replies that it gets
- * without a split (SPLIT-15 to SPLIT-18). Keys j n leave group 1, and keys k o leave group 2.
+ * without a split (SPLIT-15 to SPLIT-17). Keys j n leave group 1, and keys k o leave group 2.
  */
 #include "combine_world.h"
 #include "gateway/txn/absence.h"
@@ -181,6 +181,36 @@ TEST(a_split_changes_no_watched_key)
         CHECK_TEXT(told(0), is_changed ? "none" : ":4:1");
         stop();
     }
+}
+
+TEST(a_plan_outlasts_the_split_of_a_group_that_it_has_not_asked_yet)
+{
+    start_with_keys();
+    gw->is_frozen[1] = true;
+    say(0, "INCR b & INCR k");
+    container_of(gw->m->txns.prev, struct txn, link)->conflicts = TXN_CONFLICTS_MAX;
+    split(2);
+    gw->is_frozen[1] = false;
+    CHECK_TEXT(told(0), ":2:5");
+    CHECK_EQ(txn_counts(gw->m).pessimistic, 2u);
+    CHECK(participant_rows(gw->groups[CHILD].shard->state.participant) > 0);
+    stop();
+}
+
+TEST(pages_in_pieces_are_written_with_their_head)
+{
+    start_with_keys();
+    CHECK_TEXT(reply_to("RPUSH n #3000 #3000 #3000 #3000 #3000 #3000 x"), ":7");
+    gw->m->options.piece_keys = 1;
+    uint64_t before = gw->m->sequence_last;
+    say(0, "COPY n a");
+    while (gw->clients[0].open > 0) {
+        pass(1);
+        CHECK(shard_audit_pages(gw->groups[4].shard));
+    }
+    CHECK(gw->m->sequence_last - before > 4);
+    CHECK_TEXT(reply_to("LINDEX a -1"), ":1 $1x");
+    stop();
 }
 
 TEST(reservations_do_not_outlast_their_plan)
