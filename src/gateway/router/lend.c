@@ -26,11 +26,11 @@ bool router_is_heard(const struct router *r, uint32_t group)
 uint32_t router_request_group(const struct router_request *request, struct bytes *out_command)
 {
     const struct router_task *t = request->task;
-    if (request->is_barrier || !router_is_plain(t)) {
+    if (request->is_barrier) {
         return 0;
     }
-    *out_command = t->command;
-    return t->route->group;
+    *out_command = t->command; /* The borrower needs it even if its group has split since. */
+    return router_is_plain(t) ? t->route->group : 0;
 }
 
 void router_lend(struct router_stream *stream, struct list *lent)

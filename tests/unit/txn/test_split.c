@@ -137,6 +137,20 @@ TEST(a_combination_goes_on)
     check("INCR j; INCR k; INCR j & INCR b; INCR c; INCR j", ":3 :5 :4:2 :4 :5");
 }
 
+TEST(a_group_may_split_while_a_combination_gathers)
+{
+    start_with_keys();
+    gw->is_frozen[4] = true;
+    say(1, "INCR a; INCR d; INCR a");
+    pass(1);
+    say(0, "INCR j; INCR k; INCR j");
+    split(1);
+    CHECK_EQ(combiner_counts(gw->combiner).gathering, 1u);
+    gw->is_frozen[4] = false;
+    CHECK_TEXT(told(0), ":3 :5 :4");
+    stop();
+}
+
 TEST(a_pipeline_that_has_moved_as_a_whole_is_not_combined)
 {
     check("INCR j; INCR j & INCR n; INCR j; INCR j & INCR n", ":3 :4:1 :5 :6:2");
