@@ -496,6 +496,7 @@ static const char *const content_labels[RUN_CONTENT_COUNT] = {
     [RUN_CARRIER_UNKNOWN] = " unknown",
     [RUN_SPLITS] = "\nruns with splits: splits",
     [RUN_SPLITS_CALM] = " calm",
+    [RUN_SPLITS_UNASKED] = " unasked",
     [RUN_SPLITS_UPGRADED] = " upgraded",
     [RUN_CALLED_OFF] = " called_off",
     [RUN_SPLIT_MISSED] = " missed",

@@ -79,6 +79,7 @@ enum run_content {
     RUN_CARRIER_UNKNOWN,
     RUN_SPLITS,
     RUN_SPLITS_CALM,
+    RUN_SPLITS_UNASKED,
     RUN_SPLITS_UPGRADED, /* Nodes may have begun with an older build. */
     RUN_CALLED_OFF,
     RUN_SPLIT_MISSED,

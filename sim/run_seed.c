@@ -246,6 +246,7 @@ static void note_point(void *ctx, const struct coverage_point *point)
         {"combine: a combination is dissolved", RUN_DISSOLVED, 1},
         {"combine: the client of a member is gone", RUN_DEPARTED, 1},
         {"combine: the outcome is unknown", RUN_CARRIER_UNKNOWN, 1},
+        {"split: planned by the cluster", RUN_SPLITS_UNASKED, 1},
         {"split: called off", RUN_CALLED_OFF, 1},
         {"split: a snapshot narrows a replica", RUN_SPLIT_MISSED, 1},
         {"split: a state leaves a shared home", RUN_HOME_LEFT, 1},

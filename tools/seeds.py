@@ -94,6 +94,18 @@ PLANS = [
             "runs with killed carriers": {"*": 8},
         },
     ),
+    Plan(
+        "splits",
+        first(230),
+        sample=16,
+        quick=[2],
+        checked=8,
+        sources=["src/cluster/split", "src/keyspace/loans", "src/node/", "src/shard/shard_split"],
+        quotas={
+            "runs with splits": {"splits": 230, "unasked": 1, "replayed": 2, "*": 6},
+            "runs with crashes in splits": {"*": 15},
+        },
+    ),
     Plan("spans", first(40), sample=3, sources=["src/gateway/router/", "src/shard/shard_reads"]),
     Plan("failover", first(4), sample=1, sources=["src/consensus/"]),
     Plan("full", first(4), sample=1, sources=["src/log/"]),

@@ -107,6 +107,7 @@ struct sim_env_options {
     int64_t wall_offset_ms;
     const char *cluster; /* peer addresses of all machines; NULL for a single node */
     uint32_t groups;
+    uint32_t split_after_ms;      /* 0: no group splits by itself */
     uint32_t election_timeout_ms; /* here and below, 0 means the node's default */
     uint32_t request_timeout_ms;
     uint32_t down_ms;

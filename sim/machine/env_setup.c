@@ -57,6 +57,8 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .down_ms = o->down_ms,
         .down_out_ms = o->down_out_ms,
         .spread_after_ms = o->spread_after_ms,
+        .is_split_on = o->split_after_ms > 0,
+        .split_after_ms = o->split_after_ms,
         .weight = o->weight,
         .zone = o->zone,
         .password_cost = 1,

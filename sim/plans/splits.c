@@ -1,5 +1,6 @@
 /* The plan `splits` is one of the other plans, shortened, during which groups split. */
 #include "base/level.h"
+#include "base/limits.h"
 #include "sim/plans/plan.h"
 
 #define FAULTS_US (10 * SECOND_US)
@@ -72,7 +73,11 @@ void plan_add_splits(struct plan *plan, uint64_t seed, struct prng *p, bool is_f
         o->payload_bytes = 1; /* A short absence is then enough to miss SPLIT. */
         o->down_ms = (uint32_t)prng_between(p, 1000, 4000);
     }
+    if (plan->nodes == SIM_NODES_MAX && plan->admin.gap_us_max > 0) {
+        o->split_after_ms = (uint32_t)prng_between(p, 100, 1000);
+    }
     if (prng_chance(p, 300) && !plan->workload.has_full_disks) {
-        o->log_segments = 16; /* The logs then begin at entry 1 for long. */
+        o->log_segment_bytes = 256 * KIB; /* The logs then begin at entry 1 for long. */
+        o->disk_reserve = 2 * MIB;
     }
 }
