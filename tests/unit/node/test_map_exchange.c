@@ -5,6 +5,7 @@
 #include "cluster/role_report.h"
 #include "consensus/replica_internal.h"
 #include "fake_env.h"
+#include "format/state_row.h"
 #include "node/node_internal.h"
 #include "placement/map_world.h"
 
@@ -457,6 +458,54 @@ TEST(applicants_that_a_member_passes_on_share_one_map)
     CHECK_EQ(c->keeper.applicant_count, LIMIT_NODES);
     cluster_keeper_tick(c);
     CHECK_EQ(c->keeper.draft->node_count, LIMIT_NODES);
+    run(w, 100);
+    world_stop(w);
+}
+
+/* ---- splits ---------------------------------------------------------------------------------- */
+
+static uint32_t plan_split(struct world *w)
+{
+    struct error error;
+    struct map *draft = map_draft(node_map(w->node));
+    CHECK_EQ(map_plan_split(draft, 1, SLOT_COUNT / 2, &error), STATUS_OK);
+    cluster_map_adopt(&w->node->cluster, draft);
+    return node_map(w->node)->epoch;
+}
+
+/* SPLIT-7 */
+TEST(no_snapshot_narrows_a_parent_while_its_child_is_empty)
+{
+    static struct state_row row = {.range = {0, SLOT_COUNT / 2}, .range_version = 1};
+    struct world *w = world_start();
+    row.split_epoch = node_map(w->node)->epoch + 1;
+    CHECK(!node_may_take_snapshot(w->node, 1, &row));
+    CHECK_EQ(plan_split(w), row.split_epoch);
+    CHECK(!node_may_take_snapshot(w->node, 1, &row));
+    struct map *draft = map_draft(node_map(w->node));
+    map_end_split(draft, true);
+    cluster_map_adopt(&w->node->cluster, draft);
+    CHECK(node_may_take_snapshot(w->node, 1, &row));
+    world_stop(w);
+}
+
+/* SPLIT-6 */
+TEST(a_child_has_a_state_only_once_the_store_has_synced_the_split)
+{
+    struct world *w = world_start();
+    struct node_group parent;
+    struct node_group child = {0};
+    (void)plan_split(w);
+    for (unsigned i = 0; child.applied_index == 0; i++) {
+        CHECK(i < 1000);
+        fake_env_advance(&w->env, 5);
+        (void)fake_env_run(&w->env);
+        w->env.base.turn(w->env.base.turn_owner);
+        fake_env_forget(&w->env);
+        node_group(w->node, 2, &child);
+    }
+    node_group(w->node, 1, &parent);
+    CHECK(parent.synced_index >= child.applied_index);
     run(w, 100);
     world_stop(w);
 }
