@@ -236,6 +236,10 @@ void replica_adopt(struct replica *r,
     r->state_since_ms = replica_now_ms(r);
     enum status s = replica_install_end(r, &error);
     if (s == STATUS_OK) {
+        /* An append to a member that adopts later needs this term, also after a compaction. */
+        struct kept_entry birth = {.term = base->term, .kind = ENGINE_ENTRY_BARRIER};
+        replica_keep_front(r, base->index, &birth);
+        r->index_adopted = base->index;
         engine_destroy(r->engine);
         s = start_engine(r, &error);
     }

@@ -130,7 +130,8 @@ static uint64_t first_missed(struct replica *r, bool *out_is_any_absent)
         bool is_absent = replica_node(id) != replica_node(r->options.id) &&
                          !peers_is_connected(r->peers, replica_node(id));
         *out_is_any_absent = *out_is_any_absent || is_absent;
-        if (match == 0 && is_absent && !r->has_given_up_absent) {
+        bool may_adopt = oldest == r->index_adopted && r->role == ENGINE_LEADER;
+        if (match == 0 && (may_adopt || (is_absent && !r->has_given_up_absent))) {
             first = oldest;
         } else if (match >= oldest && match < first && id != r->options.id) {
             first = match;
