@@ -73,7 +73,9 @@ void plan_add_splits(struct plan *plan, uint64_t seed, struct prng *p, bool is_f
         o->payload_bytes = 1; /* A short absence is then enough to miss SPLIT. */
         o->down_ms = (uint32_t)prng_between(p, 1000, 4000);
     }
-    if (plan->nodes == SIM_NODES_MAX && plan->admin.gap_us_max > 0) {
+    if (plan->kind == PLAN_MEMBERS && prng_chance(p, 200)) {
+        plan->nodes = SIM_NODES_MAX;
+        plan_set_founders(plan, PLAN_FOUNDERS_MAX);
         o->split_after_ms = (uint32_t)prng_between(p, 100, 1000);
     }
     if (prng_chance(p, 300) && !plan->workload.has_full_disks) {

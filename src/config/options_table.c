@@ -40,7 +40,7 @@ const struct option options_server_table[] = {
     {"--groups", "G", OPTION_NUMBER, offsetof(struct options, groups),
      .min = 1, .max = LIMIT_GROUPS,
      .help = "groups that share the keys when the cluster is founded, the same on each founder.\n"
-             "They then do not split by themselves. Default: 1, or 16 with more than five founders"},
+             "They do not split unasked. Default: 1, or 16 with more than five founders"},
     {"--split", "WHEN", OPTION_TEXT, offsetof(struct options, split),
      .help = "off on any node: no group of the cluster splits by itself. on: they do so even\n"
              "if it was founded with --groups. Default: they do unless it was."},

@@ -88,6 +88,7 @@ def test_what_cannot_split() -> None:
     check_says(cluster.nodes[0].verb("split", status=1), "node 2 has --store mem")
 
 
+@long("src/cluster/", "src/placement/")
 def test_options_and_transactions_keep_six_nodes_from_splitting() -> None:
     cluster = Members(1, 1, ["--split-after", "1h"]).start()
     first = cluster.nodes[0]
@@ -217,6 +218,7 @@ def test_three_nine_five_nodes_with_a_password() -> None:
 @long("src/cluster/", "src/node/", "src/placement/")
 def test_three_nine_five_nodes_from_released_directories() -> None:
     cluster, folder = Members(3, None, QUICK), unpack(RELEASED, "three")
+    cluster.keys = {1: "ready"}  # The usual probe would overwrite a key of these directories.
     for node in cluster.nodes:
         node.data = str(folder / str(node.number))
         rename_founders(node.data, node.origin[1])
