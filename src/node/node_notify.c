@@ -17,6 +17,7 @@ static struct notify_replica look(void *owner, uint32_t group)
     bool is_following = replica_can_ask_index(r);
     return (struct notify_replica){
         .is_here = true,
+        .may_leave = own->wish != MAP_VOTER && node->cluster.level >= LEVEL_FAREWELL,
         .has_leader = is_following || replica_is_leader(r),
         .has_backlog = replica_commit_index(r) > replica_applied(r) ||
                        replica_told_index(r) > replica_applied(r),

@@ -163,28 +163,56 @@ static void serve(struct notify *n, struct feed *f, uint32_t node)
     }
 }
 
+/* Makes the replica here, whose changes up to that entry are passed on, one source among others. */
+static void begin_merging(struct feed *f, uint64_t applied)
+{
+    f->is_merged = f->is_started = f->sources[FEED_SOURCE_HERE].is_started = true;
+    f->complete = f->sources[FEED_SOURCE_HERE].from = applied;
+    f->last = (struct change_place){0};
+}
+
 /* The sources go without a gap, so the caller must report one unless the replica has taken over. */
-static void end_arrival(struct notify *n, struct feed *f)
+static void end_merging(struct notify *n, struct feed *f)
 {
     for (struct source *s = f->sources; s < f->sources + FEED_SOURCES; s++) {
         forget_source(n, f, s);
     }
-    f->is_arriving = false;
+    f->is_merged = false;
     f->is_started = false;
 }
 
+static void ask_sources(struct notify *n, struct feed *f);
+
+/*
+ * A replica that is taken away gets no more entries, so other sources must be there before. They
+ * can be merged with it only from the end of an entry on.
+ */
+static void prepare_to_leave(struct notify *n, struct feed *f)
+{
+    struct notify_replica r = n->options.look(n->options.owner, group_of(n, f));
+    if (!r.may_leave || r.applied == 0 || watched_from(r) > r.applied) {
+        return;
+    }
+    begin_merging(f, r.applied);
+    ask_sources(n, f);
+}
+
 /* The other sources stay until the new replica continues the feed, even if it lags behind. */
-static void collect_arriving(struct notify *n, struct feed *f)
+static void collect_merged(struct notify *n, struct feed *f)
 {
     struct notify_replica r = n->options.look(n->options.owner, group_of(n, f));
     struct source *own = &f->sources[FEED_SOURCE_HERE];
     uint64_t from = own->is_started ? own->from : watched_from(r);
     if (f->changes.has_gap || !merge_add(own, from, r.applied, buf_bytes(&f->changes.records))) {
-        end_arrival(n, f);
+        end_merging(n, f);
         changes_lose(&n->queue);
         return;
     }
     merge_sources(f, &n->queue);
+    if (r.may_leave && notify_has_audience(n)) {
+        ask_sources(n, f);
+        return;
+    }
     if (from > f->complete) {
         return;
     }
@@ -192,7 +220,7 @@ static void collect_arriving(struct notify *n, struct feed *f)
         forget_source(n, f, s);
     }
     if (f->complete <= r.applied && f->last.index <= r.applied) {
-        end_arrival(n, f);
+        end_merging(n, f);
     }
 }
 
@@ -203,12 +231,15 @@ void feeds_collect(struct notify *n)
         for (uint32_t node = 1; f->listener_count > 0 && node <= n->channel.last; node++) {
             serve(n, f, node);
         }
-        if (f->is_arriving) {
-            collect_arriving(n, f);
+        if (f->is_merged) {
+            collect_merged(n, f);
         } else if (has_audience && f->changes.has_gap) {
             changes_lose(&n->queue);
         } else if (has_audience) {
             changes_add_records(&n->queue, buf_bytes(&f->changes.records));
+            if (f->is_watched) {
+                prepare_to_leave(n, f);
+            }
         }
         changes_clear(&f->changes);
     }
@@ -319,7 +350,7 @@ static void leave_sources(struct notify *n, struct feed *f)
     n->is_ready = false;
 }
 
-static void tick_elsewhere(struct notify *n, struct feed *f)
+static void tick_sources(struct notify *n, struct feed *f)
 {
     f->failures = 0;
     for (struct source *s = f->sources; s < f->sources + FEED_SOURCES; s++) {
@@ -327,6 +358,11 @@ static void tick_elsewhere(struct notify *n, struct feed *f)
             leave_source(n, f, s);
         }
     }
+}
+
+static void tick_elsewhere(struct notify *n, struct feed *f)
+{
+    tick_sources(n, f);
     f->stalled_ticks = f->is_started ? 0 : f->stalled_ticks + 1;
     if (f->stalled_ticks >= NOTIFY_STALL_TICKS) {
         f->stalled_ticks = 0;
@@ -372,8 +408,8 @@ void feeds_update(struct notify *n)
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
         if (f->is_here) {
             mind_watch(n, f);
-            if (f->is_arriving && !f->is_watched) {
-                end_arrival(n, f);
+            if (f->is_merged && !f->is_watched) {
+                end_merging(n, f);
             }
         } else if (n->is_wanted) {
             ask_sources(n, f);
@@ -389,6 +425,7 @@ void feeds_tick(struct notify *n)
 {
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
         if (f->is_watched) {
+            tick_sources(n, f);
             tick_here(n, f);
         } else if (!f->is_here && n->is_wanted) {
             tick_elsewhere(n, f);
@@ -406,7 +443,7 @@ static bool can_be_taken_over(const struct feed *f)
     return false;
 }
 
-/* If the replica here leaves, other nodes lose a source and the clients here meet a gap. */
+/* If the replica here leaves, other nodes lose a source. Without one, this node meets a gap. */
 void notify_group_changed(struct notify *n, uint32_t group)
 {
     struct feed *f = &n->feeds[group - 1];
@@ -423,13 +460,18 @@ void notify_group_changed(struct notify *n, uint32_t group)
     if (f->is_watched) {
         n->options.watch(n->options.owner, group, NULL);
         changes_clear(&f->changes);
-        changes_lose(&n->queue);
     }
-    if (f->is_here) {
-        end_arrival(n, f);
+    if (f->is_here && f->is_merged && can_be_taken_over(f)) {
+        forget_source(n, f, &f->sources[FEED_SOURCE_HERE]);
+        f->is_merged = false;
+    } else if (f->is_here) {
+        if (f->is_watched) {
+            changes_lose(&n->queue);
+        }
+        end_merging(n, f);
         n->is_ready = false;
     } else if (can_be_taken_over(f)) {
-        f->is_arriving = true;
+        f->is_merged = true;
     } else {
         leave_sources(n, f);
     }
@@ -469,6 +511,16 @@ static void hold_early(struct notify *n, struct feed *f, uint32_t node, const st
     f->has_lost_early = f->has_lost_early || s == NULL;
 }
 
+static void inherit_sources(struct notify *n, struct feed *f, const struct feed *parent)
+{
+    for (const struct source *s = parent->sources; s < parent->sources + FEED_SOURCES; s++) {
+        if (s->node != 0 && s->has_progress) {
+            (void)inherit_source(f, s->node, s->token);
+        }
+    }
+    merge_sources(f, &n->queue);
+}
+
 static void inherit_listeners(struct notify *n, struct feed *f, const struct feed *parent)
 {
     for (uint32_t node = 1; parent->listener_count > 0 && node <= n->channel.last; node++) {
@@ -491,15 +543,15 @@ void notify_group_split(struct notify *n, uint32_t child)
     f->is_here = r.is_here;
     f->is_newborn = !f->is_here && !parent->is_here && !f->has_lost_early && n->is_wanted;
     if (f->is_newborn) {
-        for (const struct source *s = parent->sources; s < parent->sources + FEED_SOURCES; s++) {
-            if (s->node != 0 && s->has_progress) {
-                (void)inherit_source(f, s->node, s->token);
-            }
-        }
-        merge_sources(f, &n->queue);
+        inherit_sources(n, f, parent);
         return;
     }
-    end_arrival(n, f);
+    if (f->is_here && parent->is_merged && !f->has_lost_early) {
+        begin_merging(f, 0);
+        inherit_sources(n, f, parent);
+    } else {
+        end_merging(n, f);
+    }
     if (f->is_here) {
         inherit_listeners(n, f, parent);
     }

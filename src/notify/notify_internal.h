@@ -21,7 +21,7 @@
 
 /* Two sources are on other nodes, so that a feed outlasts the loss of one (NOTIFY-6). */
 #define FEED_SOURCES 3u
-/* This one is a new replica here, while it takes over from those. */
+/* This one is the replica here, while it takes over from those or hands over to them. */
 #define FEED_SOURCE_HERE 2u
 
 struct listener;
@@ -56,7 +56,7 @@ struct feed {
     uint64_t applied;           /* at the last tick */
     struct listener *listeners; /* other nodes, at [number - 1]; NULL until the first */
     uint32_t listener_count;
-    bool is_arriving; /* It is new, and has not taken over from the sources yet. */
+    bool is_merged; /* It is one source among others, because it is new or may leave. */
     /* These serve any other group. */
     struct source sources[FEED_SOURCES];
     uint32_t attempt;

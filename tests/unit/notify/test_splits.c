@@ -80,3 +80,22 @@ TEST(a_link_that_was_lost_in_between_is_a_gap)
     set_in_child(w);
     finish(w, INVALIDATE("k") INVALIDATE("k"), INVALIDATE("k"));
 }
+
+TEST(a_standby_leaves_without_a_gap_or_a_repetition)
+{
+    struct world *w = world_start();
+    w->near.replica.applied = 5;
+    w->far.replica = w->near.replica;
+    w->far.replica.may_leave = true;
+    notify_group_changed(w->far.notify, 1);
+    track(w, &near, &w->near, TRACKING_BCAST);
+    track(w, &far, &w->far, TRACKING_BCAST);
+    set(w, "a");
+    uint64_t index = ++w->far.replica.applied;
+    changes_add(w->far.watch, &(struct key_change){EVENT_SET, 0, index, 1, bytes_of_text("a")});
+    rest(w);
+    w->far.replica.is_here = false;
+    notify_group_changed(w->far.notify, 1);
+    set(w, "b");
+    finish(w, INVALIDATE("a") INVALIDATE("b"), INVALIDATE("a") INVALIDATE("b"));
+}
