@@ -93,7 +93,8 @@ static bool decode_sizes(struct decoder *in, struct database *d)
 /* A database that is still in its initial state is not stored. */
 static bool is_untouched(const struct database *d)
 {
-    return d->epoch == 0 && d->keys == 0 && d->expiring == 0 && d->chore_end == 0;
+    return d->epoch == 0 && d->keys == 0 && d->expiring == 0 && d->chore_end == 0 &&
+           d->garbage == 0;
 }
 
 static uint8_t append_databases(struct buf *out, const struct database *databases, unsigned level)

@@ -21,5 +21,7 @@
  * handler does.
  */
 MUST_CHECK enum status chores_run(struct view_local *v, bool may_move);
+/* Has the pages of an extent removed that no object owns any more. */
+void chores_remove(struct view_local *v, const struct extent *extent);
 
 #endif

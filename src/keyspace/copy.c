@@ -3,10 +3,22 @@
 #include "data/slot.h"
 #include "keyspace/string.h"
 
-static bool can_hand_over(const struct view *view, const struct copy_route *route)
+/* Gives `to` the object's pages without reading them, if that is possible. */
+static bool hand_over(struct pages *to, const struct copy_route *route, const struct object *object)
 {
-    return !route->stays && route->from_database == route->to_database &&
-           (!view->spans_groups || slot_of_key(route->from_key) == slot_of_key(route->to_key));
+    if (!object_has_pages(object) || route->stays || route->from_database != route->to_database) {
+        return false;
+    }
+    uint64_t page_bytes = (uint64_t)object->extent.count * LIMIT_PAGE_BYTES;
+    struct transfer transfer = {
+        .extent = object->extent,
+        .bytes = object->item_bytes > page_bytes ? object->item_bytes : page_bytes,
+        .slot = slot_of_key(route->to_key),
+    };
+    bool is_done = !to->view->spans_groups || slot_of_key(route->from_key) == transfer.slot ||
+                   view_transfer(to->view, &transfer);
+    to->extent = transfer.extent;
+    return is_done;
 }
 
 /* The pages keep their numbers, so the links between them need not be understood (PAGE-1). */
@@ -33,7 +45,7 @@ enum status copy_object(struct view *view,
 {
     struct pages to;
     pages_open(&to, view, route->to_key, &object->extent);
-    if (object_has_pages(object) && can_hand_over(view, route)) {
+    if (hand_over(&to, route, object)) {
         view_spare(view, &object->extent);
     } else {
         pages_abandon(&to);

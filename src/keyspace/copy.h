@@ -15,8 +15,8 @@ struct copy_route {
 /*
  * Replaces the destination with `object`, which is the source's, and deletes the source unless it
  * stays. The two must differ, and the command must have read both. A move within a database and a
- * group hands the pages over; anything else copies them. Returns a status of pages.h, and has
- * written nothing unless that is OK.
+ * group hands the pages over, and a gateway may transfer them; anything else copies them. Returns a
+ * status of pages.h, and has written nothing unless that is OK.
  */
 MUST_CHECK enum status copy_object(struct view *view,
                                    const struct copy_route *route,

@@ -22,7 +22,7 @@ struct database {
     /* This is the operation counter at the last flush. It is replicated from LEVEL_DELETIONS on. */
     uint64_t flushed_at;
     uint64_t pages;   /* number of pages that belong to objects */
-    uint64_t garbage; /* number of pages that wait for their removal */
+    uint64_t garbage; /* number of pages that wait for their removal, or are staged (PIECE-9) */
     /* The queue of chores has the rows with chore_first <= number < chore_end. */
     uint64_t chore_first;
     uint64_t chore_end;

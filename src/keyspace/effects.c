@@ -9,9 +9,14 @@
 /* The header is followed by a key or a page's name, and then by an object or the page. */
 #define EFFECT_BYTES 12u
 
+static bool names_page(const struct effect *e)
+{
+    return e->kind == EFFECT_PAGE || e->kind == EFFECT_STAGE;
+}
+
 uint16_t effect_slot(const struct effect *e)
 {
-    return e->kind == EFFECT_PAGE ? e->name.slot : slot_of_key(e->key);
+    return names_page(e) ? e->name.slot : slot_of_key(e->key);
 }
 
 static void append_header(struct buf *out,
@@ -36,6 +41,12 @@ bool effect_write(struct view *view, struct buf *out, const struct effect *e)
         append_header(out, e, PAGE_NAME_BYTES, e->page.size);
         page_name_append(out, &e->name);
         return view_append(view, out, e->page);
+    }
+    if (e->kind == EFFECT_STAGE) {
+        append_header(out, e, PAGE_NAME_BYTES, sizeof e->epoch);
+        page_name_append(out, &e->name);
+        buf_append_u32(out, e->epoch);
+        return true;
     }
     if (e->kind == EFFECT_EVENT) {
         append_header(out, e, e->key.size, sizeof e->event);
@@ -72,6 +83,8 @@ static bool is_consistent(enum effect_kind kind, uint64_t key_bytes, uint64_t ob
         return key_bytes == PAGE_NAME_BYTES;
     case EFFECT_EVENT:
         return key_bytes <= LIMIT_KEY_BYTES && object_bytes == 1;
+    case EFFECT_STAGE:
+        return key_bytes == PAGE_NAME_BYTES && object_bytes == sizeof(uint32_t);
     }
     return false;
 }
@@ -84,7 +97,7 @@ enum status effect_take(struct bytes *effects, struct effect *out_effect)
     }
     struct effect e = {.kind = (enum effect_kind)decode_u8(&d)};
     e.database = decode_u8(&d);
-    if (e.kind > EFFECT_EVENT || !decode_zeros(&d, sizeof(uint16_t))) {
+    if (e.kind > EFFECT_STAGE || !decode_zeros(&d, sizeof(uint16_t))) {
         return STATUS_UNSUPPORTED;
     }
     uint32_t key_bytes = decode_u32(&d);
@@ -102,7 +115,8 @@ enum status effect_take(struct bytes *effects, struct effect *out_effect)
             return status == STATUS_UNSUPPORTED ? status : STATUS_MALFORMED;
         }
     }
-    if (e.kind == EFFECT_PAGE) {
+    e.epoch = e.kind == EFFECT_STAGE ? get_u32_le(object.data) : 0;
+    if (names_page(&e)) {
         e.name = page_name_decode(e.key.data);
         e.page = object;
         if (e.name.slot >= SLOT_COUNT) {
@@ -128,7 +142,7 @@ bool effects_are_plain(struct bytes effects)
 {
     struct effect e;
     while (effect_take(&effects, &e) == STATUS_OK) {
-        if (e.kind == EFFECT_PAGE || (e.kind == EFFECT_PUT && !object_is_plain(&e.object))) {
+        if (names_page(&e) || (e.kind == EFFECT_PUT && !object_is_plain(&e.object))) {
             return false;
         }
     }
@@ -195,6 +209,7 @@ static enum status apply_one(const struct effect *e, struct view *view, struct c
         view->ops->put_page(view, &e->name, c->pages[c->taken++]);
         return STATUS_OK;
     case EFFECT_EVENT:
+    case EFFECT_STAGE:
         return STATUS_OK;
     }
     unreachable("every kind of effect is applied");

@@ -15,6 +15,7 @@ enum effect_kind {
     EFFECT_FLUSH = 3, /* empties a database; precedes its other effects */
     EFFECT_PAGE = 4,  /* writes a page of an object that the same effects put */
     EFFECT_EVENT = 5, /* changes nothing; names what has happened to a key (LEVEL_CHANGES) */
+    EFFECT_STAGE = 6, /* changes nothing; starts a piece whose pages are staged (LEVEL_SPLITS) */
 };
 
 /* Versions are assigned when effects are applied (TXN-18). Until then they have this value. */
@@ -25,9 +26,10 @@ struct effect {
     uint8_t database;
     struct bytes key;      /* for PUT, DELETE and EVENT */
     struct object object;  /* for PUT: the object (the view sets the versions) */
-    struct page_name name; /* for PAGE */
+    struct page_name name; /* for PAGE; for STAGE: the last page so far */
     struct bytes page;
-    uint8_t event; /* for EVENT: an enum event */
+    uint32_t epoch; /* for STAGE in a record: the database's flush epoch */
+    uint8_t event;  /* for EVENT: an enum event */
 };
 
 static inline bool effect_has_key(const struct effect *e)

@@ -82,6 +82,13 @@ struct view_observer {
     void (*touched)(struct view_observer *observer, const struct touch *touch);
 };
 
+/* RENAME asks a gateway to bring pages to another slot of their database without reading them. */
+struct transfer {
+    struct extent extent; /* The view replaces it with the one that the new key gets. */
+    uint64_t bytes;       /* about what the transaction would have written after a copy */
+    uint16_t slot;
+};
+
 struct view_ops {
     enum status (*get)(struct view *v, struct bytes key, struct object *out_object);
     enum status (*range)(struct view *v, uint16_t slot, uint32_t hash, view_range_fn fn, void *ctx);
@@ -96,6 +103,7 @@ struct view_ops {
     void (*put_page)(struct view *v, const struct page_name *name, struct blob *page);
     void (*damaged)(struct view *v);
     void (*expect_all)(struct view *v, const struct extent *extent); /* may be NULL */
+    bool (*transfer)(struct view *v, struct transfer *transfer);     /* may be NULL */
 };
 
 struct view {
@@ -188,6 +196,12 @@ static inline void view_flush(struct view *v)
 static inline void view_spare(struct view *v, const struct extent *extent)
 {
     v->ops->spare(v, extent);
+}
+
+/* Returns false, and changes nothing, if the command has to copy the pages itself. */
+MUST_CHECK static inline bool view_transfer(struct view *v, struct transfer *transfer)
+{
+    return v->ops->transfer != NULL && v->ops->transfer(v, transfer);
 }
 
 /* Announces that most pages of the extent will be read, so a gateway fetches them all at once. */

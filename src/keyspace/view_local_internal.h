@@ -61,8 +61,6 @@ void local_change_extent(struct view_local *v,
 
 /* ---- chores.c -------------------------------------------------------------------------------- */
 
-/* Has the pages of an extent removed that no object owns any more. */
-void chores_remove(struct view_local *v, const struct extent *extent);
 /* Has the pages of the key's object moved under the key's slot. */
 void chores_move(struct view_local *v, struct bytes key);
 

@@ -1,3 +1,4 @@
+#include "keyspace/chores.h"
 #include "keyspace/view_local_internal.h"
 
 static struct bytes row_key_of(struct view_local *v, const struct page_name *name)

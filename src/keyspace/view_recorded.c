@@ -16,6 +16,8 @@
 #define SCAN_MISSES 16u
 /* Each run fetches all earlier pages again, so finding them one by one must end somewhere. */
 #define QUIET_RUNS_MAX 128u
+/* Each transfer takes one of the ids for extents that a run has, without writing much (PAGE-2). */
+#define TRANSFERS_MAX 65536u
 
 static struct view_recorded *recorded_of(struct view *v)
 {
@@ -107,6 +109,13 @@ static enum status recorded_get_page(struct view *view,
                                      struct blob **out_page)
 {
     struct view_recorded *v = recorded_of(view);
+    struct extent stored;
+    struct page_name stored_name;
+    if (view_recorded_origin(v, &name->extent, &stored)) {
+        ensure(name->number < stored.count); /* The write set has all further pages. */
+        stored_name = extent_page(&stored, name->number);
+        name = &stored_name;
+    }
     if (v->source != NULL && !view_recorded_has_page(v, name)) {
         v->source->fetch_page(v, name);
     }
@@ -135,6 +144,68 @@ static void recorded_expect_all(struct view *view, const struct extent *extent)
     v->whole_pages += v->wanted.count > before ? extent->count : 0;
 }
 
+bool view_recorded_origin(const struct view_recorded *v,
+                          const struct extent_id *extent,
+                          struct extent *out_stored)
+{
+    struct omap_item item;
+    return omap_get(&v->transfers, extent_id_bytes(extent), &item) &&
+           extent_decode(blob_bytes(item.value), out_stored) == STATUS_OK;
+}
+
+void view_recorded_forget_transfers(struct view_recorded *v)
+{
+    omap_deinit(&v->transfers);
+    v->has_transfers = false;
+    v->transfer_count = 0;
+}
+
+/* Returns false for an extent that the transaction has filled itself. */
+static bool find_stored(struct view_recorded *v, const struct extent_id *id, struct extent *out)
+{
+    struct object object;
+    struct bytes key;
+    uint8_t database = 0;
+    if (!view_recorded_owner(v, id, &database, &key) ||
+        view_recorded_find(v, database, key, &object) != STATUS_OK) {
+        return view_recorded_origin(v, id, out);
+    }
+    *out = object.extent;
+    return true;
+}
+
+/*
+ * The extent stays the same within a group. It also does in a run whose effects will be discarded:
+ * one that has met moving pages (PAGE-4), or that must be repeated with a source.
+ */
+static bool recorded_transfer(struct view *view, struct transfer *transfer)
+{
+    struct view_recorded *v = recorded_of(view);
+    struct extent *extent = &transfer->extent;
+    struct extent stored;
+    if (v->is_one_group == NULL || transfer->bytes <= v->copied_bytes_max) {
+        return false;
+    }
+    if (v->is_unsettled || v->is_one_group(v, extent->slot, transfer->slot)) {
+        return true;
+    }
+    if (v->source != NULL) {
+        if (v->transfer_count == TRANSFERS_MAX || !find_stored(v, &extent->id, &stored)) {
+            return false;
+        }
+        struct extent_id *next = &view->execution->extent_next;
+        struct blob *origin = blob_create(EXTENT_BYTES);
+        extent_encode(&stored, origin->data);
+        omap_remove(&v->transfers, extent_id_bytes(&extent->id));
+        *extent = (struct extent){.id = *next, .count = extent->count, .slot = transfer->slot};
+        next->serial++;
+        v->transfer_count++;
+        omap_put(&v->transfers, extent_id_bytes(&extent->id), origin);
+    }
+    v->has_transfers = true;
+    return true;
+}
+
 static const struct view_ops recorded_ops = {
     /* The gateway lists keys by itself, and writes and flushes go to the write set. */
     .get = recorded_get,
@@ -143,6 +214,7 @@ static const struct view_ops recorded_ops = {
     .get_page = recorded_get_page,
     .damaged = recorded_damaged,
     .expect_all = recorded_expect_all,
+    .transfer = recorded_transfer,
 };
 
 void view_recorded_init(struct view_recorded *v)
@@ -156,6 +228,7 @@ void view_recorded_init(struct view_recorded *v)
     omap_init(&v->missed);
     omap_init(&v->missed_keys);
     omap_init(&v->owners);
+    omap_init(&v->transfers);
     omap_init(&v->spares);
     buf_init(&v->name, 1 + LIMIT_KEY_BYTES);
 }
@@ -168,6 +241,7 @@ void view_recorded_deinit(struct view_recorded *v)
     omap_deinit(&v->missed);
     omap_deinit(&v->missed_keys);
     omap_deinit(&v->owners);
+    omap_deinit(&v->transfers);
     omap_deinit(&v->spares);
     blob_unref(v->sample);
     buf_deinit(&v->name);

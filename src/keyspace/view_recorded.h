@@ -31,12 +31,16 @@ struct view_recorded {
     bool has_changed;     /* Some object with pages has another version than in the run before. */
     bool has_any_changed; /* So has some key, of whatever kind. */
     bool is_damaged;
+    bool has_transfers; /* The effects of this run are valid only with staged pages (PIECE-9). */
     /*
      * If the owner sets this, a missed key seems absent, so that a script goes on to further keys.
      */
     bool guesses;
     bool guesses_alike; /* It seems to have the value of the key added last instead. */
     const struct view_source *source; /* may be NULL */
+    /* If the owner sets these, RENAME copies no pages beyond so many bytes. */
+    uint64_t copied_bytes_max;
+    bool (*is_one_group)(struct view_recorded *v, uint16_t slot, uint16_t other);
     uint64_t
         counts[LIMIT_DATABASES]; /* The owner sets the number of keys before a run counts them. */
     uint32_t databases;          /* bit mask of the databases that rows were added from */
@@ -49,12 +53,14 @@ struct view_recorded {
     struct omap wanted;     /* (extent, number) of each page ever missed; an extent alone for all */
     struct omap missed;     /* the extents that have lacked a page in this run */
     struct omap owners;     /* with a source: extent → (database, key) of its object */
+    struct omap transfers;  /* extent → the stored one whose pages it is to get */
     struct omap spares;     /* (database, key) of the spare keys */
     struct blob *sample;    /* with a source: the last row without pages that was added */
     unsigned runs;          /* consecutive runs that have missed a page */
     unsigned quiet_runs;    /* the latest of them, between which no object has changed */
     uint64_t whole_pages;   /* pages of the extents that are wanted whole */
     uint64_t wanted_before; /* size of `wanted` when this run began */
+    uint32_t transfer_count; /* in this run */
     uint8_t database;
     uint64_t now_ms;  /* keys that expire at or before this time are absent (ORD-6) */
     bool has_expired; /* a lookup has met such an expired key */
@@ -94,6 +100,11 @@ bool view_recorded_owner(struct view_recorded *v,
                          const struct extent_id *extent,
                          uint8_t *out_database,
                          struct bytes *out_key);
+/* Finds the stored extent whose pages must be transferred to this new one. */
+bool view_recorded_origin(const struct view_recorded *v,
+                          const struct extent_id *extent,
+                          struct extent *out_stored);
+void view_recorded_forget_transfers(struct view_recorded *v);
 /* Walks over the added keys that are not spare, in order. *at is NULL before the first. */
 bool view_recorded_next(const struct view_recorded *v,
                         const struct omap_node **at,

@@ -221,6 +221,31 @@ static void write_set_expect_all(struct view *view, const struct extent *extent)
     view_expect_all(write_set_of(view)->below, extent);
 }
 
+/* The pages that the transaction has changed so far go over to the new extent. */
+static bool write_set_transfer(struct view *view, struct transfer *transfer)
+{
+    struct write_set *v = write_set_of(view);
+    struct extent old = transfer->extent;
+    struct page_name first = extent_page(&old, 0);
+    struct omap_item item;
+    transfer->bytes += v->written_bytes;
+    if (!view_transfer(v->below, transfer)) {
+        return false;
+    }
+    while (!extent_is_same(&old, &transfer->extent) &&
+           omap_seek(&v->pages, page_key(v, &first), &item)) {
+        struct page_name name = page_name_decode(item.key.data + 1);
+        if (!bytes_equal(extent_id_bytes(&name.extent), extent_id_bytes(&old.id))) {
+            break;
+        }
+        struct blob *page = blob_ref(item.value);
+        omap_remove(&v->pages, page_key(v, &name));
+        name = extent_page(&transfer->extent, name.number);
+        omap_put(&v->pages, page_key(v, &name), page);
+    }
+    return true;
+}
+
 typedef void (*page_fn)(void *ctx,
                         uint8_t database,
                         const struct page_name *name,
@@ -327,6 +352,7 @@ static const struct view_ops write_set_ops = {
     .put_page = write_set_put_page,
     .damaged = write_set_damaged,
     .expect_all = write_set_expect_all,
+    .transfer = write_set_transfer,
 };
 
 void write_set_init(struct write_set *v, struct view *below)

@@ -38,6 +38,7 @@ shard_lib = static_library(
         'txn/participant.c',
         'txn/prepared.c',
         'txn/reservations.c',
+        'txn/staging.c',
         'txn/vote_locks.c',
         'txn/votes.c',
         'txn/walk.c',

@@ -325,7 +325,7 @@ uint64_t shard_memory(const struct shard *s);
  * row.
  */
 uint64_t shard_hash(const struct shard *s);
-/* Returns true if no chore is left and the pages are exactly those of the objects. It is slow. */
+/* Returns true if no chore is left and pages are just those of objects and pieces. It is slow. */
 bool shard_audit_pages(const struct shard *s);
 /* Returns true if the counters, index rows and fronts of all bands fit the objects. It is slow. */
 bool shard_audit_bands(const struct shard *s);

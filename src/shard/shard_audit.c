@@ -44,7 +44,6 @@ static bool each_row(struct audit *a, check_fn *check)
     bool is_sound = true;
     struct buf from;
     struct buf to;
-    omap_init(&a->owned);
     buf_init(&from, SIZE_MAX / 2);
     buf_init(&to, ROW_KEY_PREFIX_BYTES);
     s->store->is_starting = true; /* In this mode the store may block, and returns damage. */
@@ -114,12 +113,41 @@ static bool check_pages(struct audit *a, const struct omap_item *row)
     return kind == ROW_KIND_OBJECT ? claim_pages(row, &a->owned) : kind != ROW_KIND_CHORE;
 }
 
+/* Adds the row keys of the pages that a piece has staged, unless a flush has dropped them. */
+static bool claim_staged(void *ctx, const struct txn_id *id, const struct txn_record *record)
+{
+    struct audit *a = ctx;
+    struct bytes effects = record->effects;
+    struct effect stage;
+    struct buf key;
+    (void)id;
+    if (effect_take(&effects, &stage) != STATUS_OK || stage.kind != EFFECT_STAGE) {
+        return true;
+    }
+    struct keyspace space = shard_keyspace(a->shard, stage.database);
+    struct page_name name = stage.name;
+    buf_init(&key, ROW_KEY_BYTES_MAX);
+    for (uint32_t i = 0; stage.epoch == space.epoch && i <= stage.name.number; i++) {
+        name.number = i;
+        buf_clear(&key, SIZE_MAX);
+        row_key_append_page(&key, &space, &name);
+        omap_put(&a->owned, buf_bytes(&key), NULL);
+    }
+    buf_deinit(&key);
+    return true;
+}
+
 bool shard_audit_pages(const struct shard *s)
 {
     struct shard_page_counts counts = shard_page_counts(s);
     struct audit a = {.shard = s};
-    return counts.chores == 0 && counts.garbage == 0 && each_row(&a, check_pages) &&
-           a.found == counts.pages;
+    if (counts.chores > 0) {
+        return false;
+    }
+    participant_each_prepared(s->state.participant, claim_staged, &a);
+    uint64_t staged = a.owned.count;
+    return each_row(&a, check_pages) && counts.garbage == staged &&
+           a.found == counts.pages + staged;
 }
 
 /* ---- bands ----------------------------------------------------------------------------------- */

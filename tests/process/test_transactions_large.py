@@ -4,7 +4,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Cluster, shared_cluster
-from lib import REDIS, Client, ReplyError, Server, check, check_eq, long, run
+from lib import REDIS, Client, ReplyError, Server, check, check_eq, long, run, wait_until
 from load import info
 
 WATCHDOG_SECONDS = 1100
@@ -199,14 +199,41 @@ def test_groups_together_copy_as_much_as_one():
 
         grow("{a}", 85)
         check_eq(multi(client, [("COPY", "{a}", "{a}2"), ("INCR", "{b}n")]), [1, 1], "a vote")
-        check_eq(client.call("RENAME", "{a}2", "{b}"), "OK", "the writes to one group")
+        check_eq(client.call("COPY", "{a}2", "{b}"), 1, "the writes to one group")
         grow("{b}", 120)
         check_eq(client.call("COPY", "{b}", "{a}", "REPLACE"), 1, "the reads from one group")
         check(all(client.call("LINDEX", "{a}", i) == element for i in range(120)), "the copy")
         grow("{b}", 129)
         refusal = client.call("COPY", "{b}", "{b}2")
         check_error(refusal, str(128 << 20), "COPY in one group")
-        check_eq(client.call("RENAME", "{b}", "{a}3"), refusal, "RENAME beyond the limit")
+        check_eq(client.call("COPY", "{b}", "{a}3"), refusal, "COPY beyond the limit")
+
+
+@long("src/gateway/txn/transfer", "src/shard/txn/staging")
+def test_rename_beyond_the_limit_of_a_copy():
+    """The node is killed during the first RENAME, whose target is in a group without keys."""
+    count = 130
+    server = Server(node_options=["--groups", "2", "--request-timeout", "120s"]).start()
+
+    def element(number):
+        return bytes([number]) * (1 << 20)
+
+    with server.client(WAIT_SECONDS) as client:
+        for i in range(count):
+            client.call("RPUSH", "{a}", element(i))
+        before = info(server)["pages_read"]
+        client.send(Client.encode("RENAME", "{a}", "{b}"))
+        wait_until(lambda: info(server)["pages_read"] > before + 70, WAIT_SECONDS, "the transfer")
+        server.kill()
+    with server.start().client(WAIT_SECONDS) as client:
+        check_eq(client.call("EXISTS", "{a}", "{b}"), 1, "the keys after the crash")
+        source, target = ("{a}", "{b}") if client.call("EXISTS", "{a}") else ("{b}", "{a}")
+        commands = [("LPOP", source), ("RENAME", source, target), ("LPUSH", target, element(0))]
+        check_eq(multi(client, commands)[1:], ["OK", count], "EXEC")
+        check(all(client.call("LINDEX", target, i) == element(i) for i in range(count)), "the list")
+        check_eq(client.call("DEL", source, target), 1, "DEL")
+    for name in ("pages", "pages_to_remove"):
+        wait_until(lambda name=name: info(server)[name] == 0, WAIT_SECONDS, f"no {name}")
 
 
 def test_the_time_of_a_script_is_a_setting():

@@ -197,6 +197,7 @@ unit_tests = {
         'run_fetched',
         'split',
         'transcripts',
+        'transfer',
     ],
     'locker': ['acquisition', 'acquisition_random', 'gathering', 'splits'],
     'catalog': ['catalog', 'libraries', 'nodes', 'texts', 'users'],

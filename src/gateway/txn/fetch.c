@@ -93,6 +93,15 @@ void txn_fetch_look(struct txn *t, uint32_t place, bool is_scan, struct bytes bo
     ask(t, place, COMMAND_ID_TXNREAD, buf_bytes(argument));
 }
 
+void txn_fetch_ask(struct txn *t, uint32_t place, uint8_t database, struct bytes keys)
+{
+    if (txn_large_has_locked(t, database)) {
+        txn_fetch_look(t, place, false, keys);
+    } else {
+        ask(t, place, COMMAND_ID_ROWS, keys);
+    }
+}
+
 static void gather(struct txn *t, const struct txn_key *key)
 {
     txn_key_append(&txn_run_group(t, txn_run_place(t, slot_of_key(key->key)))->keys, key);
@@ -121,10 +130,8 @@ static bool fetch(struct txn *t, uint8_t database)
     for (uint32_t i = 0; i < t->plan.groups_seen && r->stop == RUN_GOES_ON; i++) {
         struct bytes keys =
             r->groups[i] != NULL ? buf_bytes(&r->groups[i]->keys) : (struct bytes){0};
-        if (keys.size > 0 && txn_large_has_locked(t, database)) {
-            txn_fetch_look(t, i, false, keys);
-        } else if (keys.size > 0) {
-            ask(t, i, COMMAND_ID_ROWS, keys);
+        if (keys.size > 0) {
+            txn_fetch_ask(t, i, database, keys);
         }
     }
     bool goes_on = txn_run_wait(t);
@@ -147,6 +154,15 @@ static void forget_error(struct txn *t)
     txn_extend_deadline(t);
 }
 
+bool txn_fetch_forgive(struct txn *t)
+{
+    bool is_refused = t->run->stop == RUN_ERROR && t->run->is_error_of_group;
+    if (is_refused) {
+        forget_error(t);
+    }
+    return is_refused;
+}
+
 /* ---- keys ------------------------------------------------------------------------------------ */
 
 bool txn_fetch_count(struct txn *t, uint64_t keys)
@@ -159,7 +175,8 @@ bool txn_fetch_count(struct txn *t, uint64_t keys)
     if (r->stop != RUN_GOES_ON) {
         return false;
     }
-    if (!t->plan.is_large && r->needed_keys > 0 && txn_is_many(t->m, used, direct_max)) {
+    bool has_many = r->needed_keys > 0 && txn_is_many(t->m, used, direct_max);
+    if (!t->plan.is_large && (has_many || t->recorded.has_transfers)) {
         txn_large_create(t);
     }
     if (!t->plan.is_large) {
@@ -178,11 +195,10 @@ bool txn_fetch_count(struct txn *t, uint64_t keys)
 static bool shrink_batch(struct txn *t)
 {
     struct txn_run *r = t->run;
-    if (r->stop != RUN_ERROR || !r->is_error_of_group || r->batch_keys == 1) {
+    if (r->batch_keys == 1 || !txn_fetch_forgive(t)) {
         return false;
     }
     r->batch_keys = (r->batch_keys + BATCH_DIVISOR - 1) / BATCH_DIVISOR;
-    forget_error(t);
     return true;
 }
 

@@ -69,6 +69,17 @@ bool txn_listing_each_from(struct txn *t,
                            struct bytes key,
                            void (*fn)(struct txn *t, uint8_t database, struct bytes key));
 
+/* transfer.c */
+/* Readies the view for the RENAMEs of a run, which need not be large yet. */
+void txn_transfer_begin(struct txn *t);
+/* On the fiber: stages the pages of renamed objects. Returns false if the attempt has stopped. */
+MUST_CHECK bool txn_transfer_all(struct txn *t, const struct write_set *write_set);
+
+static inline uint64_t txn_piece_bytes(const struct txn_manager *m)
+{
+    return (uint64_t)TXN_PIECE_BYTES / TXN_PIECE_KEYS * txn_piece_keys(m);
+}
+
 /* pieces.c */
 /*
  * On the fiber: divides the compares of a run, and its effects if there is a write set, between

@@ -17,6 +17,7 @@ txn_lib = static_library(
         'recover.c',
         'replan.c',
         'run_fetched.c',
+        'transfer.c',
         'txn.c',
         'used_keys.c',
         'waits.c',

@@ -155,12 +155,11 @@ static struct plan_group *share_of_page(struct division *d, const struct effect 
     uint32_t place = txn_run_place(d->t, effect_slot(e));
     struct plan_group *head = &d->t->plan.groups[place];
     struct group_pieces *g = &d->groups[place];
-    uint64_t piece_bytes = (uint64_t)TXN_PIECE_BYTES / TXN_PIECE_KEYS * txn_piece_keys(m);
     bool fits = head->compares.size + head->body.size + e->page.size <= HEAD_BYTES;
     if (!txn_has_level(m, LEVEL_SPLITS) || (fits && m->options.piece_keys == 0)) {
         return head;
     }
-    if (g->total == g->count || g->pieces[g->total - 1].body.size >= piece_bytes) {
+    if (g->total == g->count || g->pieces[g->total - 1].body.size >= txn_piece_bytes(m)) {
         g->pieces = mem_realloc(g->pieces, (g->total + 1) * sizeof g->pieces[0]);
         plan_group_init(&g->pieces[g->total++], head->group);
     }
@@ -231,7 +230,7 @@ bool txn_pieces_send(struct txn *t, const struct write_set *write_set, const str
         each_compared(&d, measure_compare) && create_pieces(&d) &&
         each_compared(&d, keep_compare) &&
         (write_set == NULL || txn_gateway_each_effect(t, write_set, events, keep_effect, &d)) &&
-        send_all(&d);
+        (write_set == NULL || txn_transfer_all(t, write_set)) && send_all(&d);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         for (uint32_t k = 0; k < d.groups[i].total; k++) {
             plan_group_deinit(&d.groups[i].pieces[k]);

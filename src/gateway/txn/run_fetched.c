@@ -358,6 +358,7 @@ void txn_gateway_run_once(struct txn *t)
     t->guessed_steps = 0;
     t->guessed_keys = 0;
     forget_last_run(t);
+    txn_transfer_begin(t);
     t->runner = (struct script_runner){
         .is_strict = t->is_strict,
         .scripts = o->scripts,
@@ -501,7 +502,8 @@ static bool may_have_looped(const struct txn *t)
 static bool has_outgrown(const struct txn *t)
 {
     uint64_t missed = t->recorded.missed_keys.count;
-    return missed > 0 && txn_is_many(t->m, t->plan.key_count + missed, LIMIT_DIRECT_KEYS);
+    return (t->recorded.has_transfers && t->run == NULL) ||
+           (missed > 0 && txn_is_many(t->m, t->plan.key_count + missed, LIMIT_DIRECT_KEYS));
 }
 
 void txn_gateway_write_too_many(struct buf *out)

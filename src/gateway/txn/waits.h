@@ -80,6 +80,10 @@ static inline uint32_t txn_run_place(const struct txn *t, uint16_t slot)
 extern const struct view_source txn_fetch_source;
 /* Asks a group to read a locked database. The body is that of struct txn_look. */
 void txn_fetch_look(struct txn *t, uint32_t place, bool is_scan, struct bytes body);
+/* Asks a group for keys of one database, as txn_key_append has written them. */
+void txn_fetch_ask(struct txn *t, uint32_t place, uint8_t database, struct bytes keys);
+/* If a group's refusal of a fetch has stopped the attempt, lets it go on and returns true. */
+bool txn_fetch_forgive(struct txn *t);
 /* Accounts for what has been fetched. Returns false, and stops the attempt, beyond the limits. */
 MUST_CHECK bool txn_fetch_fits(struct txn *t);
 /* Gives the scripts more time for so many further keys. */

@@ -262,6 +262,20 @@ static bool add_row(struct view *view, const struct txn_key *key, struct buf *ro
            txn_row_write(view, rows, status == STATUS_OK ? &object : NULL);
 }
 
+/* Returns how far to read ahead from the wanted page with this index: through a long series. */
+static uint32_t last_wanted(const struct txn_key *key, size_t index, uint32_t page_count)
+{
+    if (key->wants_all) {
+        return page_count - 1;
+    }
+    size_t further = key->pages.size / sizeof(uint32_t) - 1 - index;
+    uint32_t number = get_u32_le(key->pages.data + index * sizeof number);
+    uint32_t last = get_u32_le(key->pages.data + (index + further) * sizeof number);
+    return index + further >= PAGES_AHEAD_MAX && last == number + further && last < page_count
+               ? last
+               : number;
+}
+
 /* Appends, as effects, the pages that are asked for and exist, until `out` has passed bytes_max. */
 static bool add_pages(struct view *view,
                       const struct txn_key *key,
@@ -279,7 +293,7 @@ static bool add_pages(struct view *view,
     for (size_t i = 0; i < count && p.status == STATUS_OK && out->size <= bytes_max; i++) {
         uint32_t number =
             key->wants_all ? (uint32_t)i : get_u32_le(key->pages.data + i * sizeof number);
-        uint32_t last = key->wants_all ? object.extent.count - 1 : number;
+        uint32_t last = last_wanted(key, i, object.extent.count);
         struct blob *page =
             number < object.extent.count ? pages_get_towards(&p, number, last) : NULL;
         if (page != NULL) {

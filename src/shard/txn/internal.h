@@ -104,6 +104,20 @@ uint32_t shard_collect_locks(struct shard *s,
                              struct buf *out,
                              uint32_t *out_databases);
 
+/* ---- staging.c ------------------------------------------------------------------------------- */
+
+/* Returns false for pages that do not continue their extent, and for a head that has lost some. */
+bool shard_staging_allows(const struct shard *s, const struct txn_work *work);
+/* Returns those of a gateway's effects that its record keeps. They may be in the empty `scratch`.
+ */
+struct bytes shard_staging_kept(const struct shard *s,
+                                const struct txn_work *work,
+                                struct buf *scratch);
+/* Writes the pages that a PREPARE stages, if any. It may pause first, as view_copy does. */
+MUST_CHECK bool shard_staging_write(struct shard *s, const struct txn_work *work);
+/* Leaves the pages that a piece has staged, if any, to their object or to a chore. */
+void shard_staging_end(struct shard *s, const struct txn_id *id, bool is_commit);
+
 /* ---- votes.c --------------------------------------------------------------------------------- */
 
 /* These apply EXEC and the writes whose names begin with TXN. */

@@ -330,7 +330,8 @@ static enum status record_yes(struct shard *s,
     record.locks = buf_bytes(&v->locks);
     record.effects = effects;
     struct blob *row = txn_record_row(&s->apply.view.base, &record);
-    if (row == NULL) {
+    if (row == NULL || !shard_staging_write(s, v->work)) {
+        blob_unref(row);
         return shard_apply_stopped(s);
     }
     shard_prepared_add(s, &v->work->id);
@@ -348,7 +349,8 @@ static enum status record_yes(struct shard *s,
 static enum status give_yes(struct shard *s, struct vote *v, const struct exec *e)
 {
     bool is_effects = (v->work->flags & TXN_IS_EFFECTS) != 0;
-    struct bytes effects = is_effects ? v->work->body : buf_bytes(&v->effects);
+    struct bytes effects =
+        is_effects ? shard_staging_kept(s, v->work, &v->effects) : buf_bytes(&v->effects);
     uint64_t size = effects.size + e->replies.size + v->locks.size;
     uint64_t prepared = participant_prepared_bytes(s->state.participant);
     bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
@@ -407,6 +409,10 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         return STATUS_OK;
     }
     bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
+    if ((is_large || v->work->piece > 0) && !shard_staging_allows(s, v->work)) {
+        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* PIECE-10 */
+        return STATUS_OK;
+    }
     uint32_t own = is_large ? participant_own_databases(s->state.participant, &head) : 0;
     uint32_t databases = 0;
     v->lock_count = shard_collect_locks(s, v->work, &v->locks, &databases);
@@ -501,7 +507,7 @@ static bool next_pages(const struct shard *s,
         struct effect first;
         *out_pages = record.effects;
         if (record.lock_count == 0 && effect_take(&record.effects, &first) == STATUS_OK &&
-            first.kind == EFFECT_PAGE) {
+            (first.kind == EFFECT_PAGE || first.kind == EFFECT_STAGE)) {
             return true;
         }
     }
@@ -568,6 +574,7 @@ static void settle_with_pages(struct shard *s, const struct txn_id *head, bool i
     settle(s, head, is_commit);
     for (struct txn_id id = *head; next_pages(s, head, &id, &pages);) {
         reached("shard: pages in pieces share the step of their head");
+        shard_staging_end(s, &id, is_commit);
         settle(s, &id, is_commit);
     }
 }
@@ -615,6 +622,7 @@ static enum status settle_pieces(struct shard *s,
             return status;
         }
         s->turn->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
+        shard_staging_end(s, &id, is_commit);
         settle(s, &id, is_commit);
         is_first = false;
     }

@@ -146,6 +146,19 @@ static const uint8_t golden_pages[] = {
     2, 0, 0, 0, 0, 0, 0, 0, /**/
 };
 
+TEST(a_database_with_only_staged_pages_is_stored)
+{
+    struct state_row row = {.base = {.index = 3, .term = 2}, .level = LEVEL_PAGES};
+    struct buf out;
+    row.databases[4].garbage = 8;
+    buf_init(&out, 256);
+    state_row_encode(&out, &row);
+    row = (struct state_row){0};
+    CHECK_EQ(state_row_decode(buf_bytes(&out), &row), STATUS_OK);
+    CHECK_EQ(row.databases[4].garbage, 8u);
+    buf_deinit(&out);
+}
+
 TEST(with_pages_and_bands)
 {
     static const struct database database = {

@@ -75,7 +75,8 @@ TEST(contradictions_are_refused)
     } cases[] = {
         {0, 0, STATUS_MALFORMED, "no kind"},
         {0, 5, STATUS_MALFORMED, "an event without its number"},
-        {0, 6, STATUS_UNSUPPORTED, "a kind of a newer build"},
+        {0, 6, STATUS_MALFORMED, "a stage without its page"},
+        {0, 7, STATUS_UNSUPPORTED, "a kind of a newer build"},
         {0, 2, STATUS_OK, "whole, and still no such effect: a delete of the empty key is one"},
         {1, DATABASES_STORED, STATUS_MALFORMED, "unknown database"},
         {2, 1, STATUS_UNSUPPORTED, "something where this build has zeros"},

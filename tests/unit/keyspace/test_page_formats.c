@@ -100,3 +100,16 @@ TEST(the_effect_of_a_page)
     CHECK_BYTES(buf_bytes(&out), golden);
     buf_deinit(&out);
 }
+
+TEST(the_effect_that_stages_pages)
+{
+    struct bytes golden = LITERAL("\6\3\0\0" U32("\x16") U32("\4") NAME U32("\7"));
+    struct effect e = {.kind = EFFECT_STAGE, .database = 3, .name = name, .epoch = 7};
+    struct buf out;
+    buf_init(&out, KIB);
+    effect_append(&out, &e);
+    CHECK_BYTES(buf_bytes(&out), golden);
+    CHECK_EQ(effect_take(&golden, &e), STATUS_OK);
+    CHECK(e.epoch == 7 && e.name.number == name.number);
+    buf_deinit(&out);
+}
