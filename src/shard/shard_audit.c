@@ -53,7 +53,7 @@ static bool each_row(struct audit *a, check_fn *check)
         is_sound = each_between(a, &from, buf_bytes(&to), check);
     } else {
         for (unsigned i = 0; i < DATABASE_KINDS * DATABASES_STORED && is_sound; i++) {
-            struct keyspace space = shard_keyspace(s, i % DATABASES_STORED);
+            struct keyspace space = shard_keyspace(s, (uint8_t)(i % DATABASES_STORED));
             row_key_range(&space, database_kind(i / DATABASES_STORED), &from, &to);
             is_sound = each_between(a, &from, buf_bytes(&to), check);
         }

@@ -91,11 +91,13 @@ static bool store(struct catalog_job *job, const struct order *o, struct buf *te
 static void write_plan(struct catalog_job *job, struct bytes text)
 {
     struct map *map = map_parse(text);
-    ensure(map != NULL && map_planned(map) != NULL);
+    ensure(map != NULL);
+    const struct map_group *plan = map_planned(map);
+    ensure(plan != NULL);
     resp_write_map(&job->out, job->resp, 4);
-    resp_field_count(&job->out, "group", map_planned(map)->parent);
+    resp_field_count(&job->out, "group", plan->parent);
     resp_field_count(&job->out, "new_group", map->group_count);
-    resp_field_count(&job->out, "slot", map_planned(map)->border);
+    resp_field_count(&job->out, "slot", plan->border);
     resp_field_count(&job->out, "map_epoch", map->epoch);
     map_destroy(map);
 }
