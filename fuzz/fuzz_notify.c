@@ -32,6 +32,13 @@ static void watch(void *owner, uint32_t group, struct changes *out)
     *(struct changes **)owner = out;
 }
 
+static bool is_staying(void *owner, uint32_t group, uint32_t node)
+{
+    (void)owner;
+    (void)group;
+    return node == 1;
+}
+
 static uint32_t source(void *owner, uint32_t group, uint32_t attempt)
 {
     (void)owner;
@@ -110,6 +117,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .look = look,
         .watch = watch,
         .source = source,
+        .is_staying = is_staying,
         .channels = &channels,
         .owner = (void *)&watched,
     });

@@ -49,6 +49,13 @@ static uint32_t source(void *owner, uint32_t group, uint32_t attempt)
     return turn == 0 ? router_leader_of(node->router, group) : node->groups[group].nodes[turn - 1];
 }
 
+static bool is_staying(void *owner, uint32_t group, uint32_t number)
+{
+    const struct node *node = owner;
+    const struct map_replica *replica = map_replica(node->cluster.map, group, number);
+    return replica != NULL && replica->wish == MAP_VOTER;
+}
+
 void node_notify_create(struct node *node)
 {
     struct notify_options options = {
@@ -63,6 +70,7 @@ void node_notify_create(struct node *node)
         .watch = watch,
         .hasten = hasten,
         .source = source,
+        .is_staying = is_staying,
         .owner = node,
     };
     node->notify = notify_create(&options);

@@ -292,9 +292,15 @@ static struct source *source_at(struct feed *f, uint32_t node)
     return NULL;
 }
 
+static bool is_staying(const struct notify *n, const struct feed *f, uint32_t node)
+{
+    return n->options.is_staying(n->options.owner, group_of(n, f), node);
+}
+
 /*
  * Two sources can be merged only if both say how far they have come. Once no replica has been
- * willing to be the second, they are left alone until the next tick.
+ * willing to be the second, they are left alone until the next tick. A source that may leave is
+ * replaced beforehand, because one map may take both away.
  */
 static void ask_source(struct notify *n,
                        struct feed *f,
@@ -302,12 +308,15 @@ static void ask_source(struct notify *n,
                        const struct source *other)
 {
     bool is_second = other->node != 0;
+    if (s->node != 0 && merge_continues(f, other) && !is_staying(n, f, s->node)) {
+        forget_source(n, f, s);
+    }
     if (s->node != 0 || (is_second && (f->failures >= NOTIFY_SOURCES || !other->has_progress))) {
         return;
     }
     for (unsigned i = 0; i < NOTIFY_SOURCES && s->node == 0; i++) {
         uint32_t node = n->options.source(n->options.owner, group_of(n, f), f->attempt++);
-        if (node == 0 || node == other->node) {
+        if (node == 0 || node == other->node || (is_second && !is_staying(n, f, node))) {
             continue;
         }
         s->has_progress = channel_level(&n->channel, node) >= LEVEL_FAREWELL;

@@ -47,6 +47,8 @@ struct notify_options {
     void (*hasten)(void *owner, uint32_t group);
     /* Names another node with a replica of the group, or returns 0. */
     uint32_t (*source)(void *owner, uint32_t group, uint32_t attempt);
+    /* Returns false if any map may take that node's replica away. */
+    bool (*is_staying)(void *owner, uint32_t group, uint32_t node);
     void *owner;
 };
 

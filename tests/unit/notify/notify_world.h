@@ -89,6 +89,13 @@ static inline uint32_t on_source(void *owner, uint32_t group, uint32_t attempt)
     return attempt % NOTIFY_SOURCES == 0 ? 0 : 1;
 }
 
+static inline bool is_staying(void *owner, uint32_t group, uint32_t node)
+{
+    (void)owner;
+    (void)group;
+    return node == 1;
+}
+
 static inline bool on_has_room(void *owner, uint32_t node, bool is_late)
 {
     (void)node;
@@ -126,6 +133,7 @@ static inline void member_start(struct member *m)
         .watch = on_watch,
         .hasten = on_hasten,
         .source = on_source,
+        .is_staying = is_staying,
         .channels = &m->channels,
         .owner = m,
     });
