@@ -47,7 +47,10 @@ static void say(struct cluster *c, enum map_message type, const struct map_group
     }
 }
 
-/* The upper slots pause for a sync of the store. One just before leaves little for that to do. */
+/*
+ * The upper slots pause for a sync of the store. One just before leaves little for that to do. A
+ * disk that is down to its reserve may still split, because that can be the only way to empty it.
+ */
 static void get_ready(struct cluster *c, const struct map_group *plan)
 {
     struct split_steps *steps = &c->split_steps;
@@ -56,7 +59,7 @@ static void get_ready(struct cluster *c, const struct map_group *plan)
         return;
     }
     steps->syncs = steps->syncs > 0 ? steps->syncs : store_sync_all(c->disk->store);
-    if (c->disk->store->stats.syncs >= steps->syncs) {
+    if (c->disk->store->stats.syncs >= steps->syncs && !store_lacks_space(c->disk->store)) {
         *epoch_ready = plan->epoch;
         say(c, MAP_MESSAGE_READY, plan);
     }

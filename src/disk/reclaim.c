@@ -64,6 +64,7 @@ static void begin(struct disk *d)
     r->databases_flushed = d->stats->databases_flushed;
     r->syncs = store_sync_all(d->store);
     buf_clear(&r->drops, 0);
+    buf_append_bytes(&r->drops, buf_bytes(&d->loans->dropped));
     for (uint32_t g = 0; g < d->group_count; g++) {
         if (d->groups[g].shard != NULL) {
             shard_flushed_rows(d->groups[g].shard, &r->drops);

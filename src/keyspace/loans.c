@@ -7,8 +7,7 @@
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
-/* The table is one row. It reaches the engine in the same write-back as the change that it notes.
- */
+/* The table is one row, which shares a write-back with the change that it notes. */
 static void save(const struct loans *l)
 {
     struct blob *row = blob_create((size_t)l->count * LOAN_BYTES);
@@ -60,6 +59,7 @@ enum status loans_load(struct loans *l, struct store *store, uint32_t founded_gr
     struct store_range range = {0};
     struct omap_item row;
     *l = (struct loans){.store = store, .founded_groups = founded_groups};
+    buf_init(&l->dropped, SIZE_MAX / 2);
     store_range_init(&range);
     range.bytes_max = KIB;
     row_key_append_group(&range.from, LOANS_GROUP, 0);
@@ -77,6 +77,7 @@ void loans_deinit(struct loans *l)
     loans_each(loan, l) {
         omap_deinit(&loan->birth);
     }
+    buf_deinit(&l->dropped);
 }
 
 struct loan *loans_begin(struct loans *l, uint16_t child, const struct keyspace *home)
@@ -198,7 +199,7 @@ void loans_drop_unlent(const struct loans *l, struct store *store, uint64_t firs
 }
 
 /* Rows of earlier flush epochs were dropped by their flushes. */
-void loans_drop_slots(struct store *store, struct keyspace home, const struct database *databases)
+void loans_drop_slots(struct loans *l, struct keyspace home, const struct database *databases)
 {
     struct buf from;
     struct buf to;
@@ -210,7 +211,8 @@ void loans_drop_slots(struct store *store, struct keyspace home, const struct da
         for (unsigned i = 0; i < DATABASE_KINDS; i++) {
             if (database_rows(&databases[home.database], i) > 0) {
                 row_key_range(&home, database_kind(i), &from, &to);
-                store_drop(store, buf_bytes(&from), buf_bytes(&to));
+                store_drop(l->store, buf_bytes(&from), buf_bytes(&to));
+                store_drops_append(&l->dropped, buf_bytes(&from), buf_bytes(&to));
             }
         }
     }
@@ -246,7 +248,7 @@ void loans_drop_state(struct loans *l,
         return;
     }
     reached("split: a state leaves a shared home");
-    loans_drop_slots(store, home, databases);
+    loans_drop_slots(l, home, databases);
     struct loan *loan = loans_find(l, home.borrower, GENERATION_BIRTH);
     if (loan == NULL) {
         drop_head(store, home.group, home.generation);

@@ -28,6 +28,7 @@ struct loans {
     uint32_t founded_groups;
     uint32_t count;
     struct loan list[BAND_COUNT]; /* Invariant: at most one for each child. */
+    struct buf dropped; /* the ranges of loans_drop_slots since the start, for store_compact */
 };
 
 #define loans_each(it, l) for (struct loan *it = (l)->list; it < (l)->list + (l)->count; it++)
@@ -37,6 +38,8 @@ MUST_CHECK enum status loans_load(struct loans *l, struct store *store, uint32_t
 void loans_deinit(struct loans *l);
 /* Lends rows of the keyspace to a child. Returns NULL if no such child can be born here. */
 struct loan *loans_begin(struct loans *l, uint16_t child, const struct keyspace *home);
+/* Drops the rows of all these databases that lie within the bounds of `home`. */
+void loans_drop_slots(struct loans *l, struct keyspace home, const struct database *databases);
 
 /* The functions below take NULL for an empty table. */
 
@@ -52,8 +55,6 @@ struct keyspace loans_keyspace(struct loans *l,
                                struct slot_range range,
                                uint8_t range_version);
 
-/* Drops the rows of all these databases that lie within the bounds of `home`. */
-void loans_drop_slots(struct store *store, struct keyspace home, const struct database *databases);
 /* Drops the state that loans_keyspace has found, and ends its loan. */
 void loans_drop_state(struct loans *l,
                       struct store *store,

@@ -69,7 +69,8 @@ static enum status judge(const struct map *map, const struct plan *p, struct err
     return error_set(error,
                      STATUS_BUSY,
                      "the split was called off, because group %" PRId64
-                     " or one of its nodes was not ready in time; nothing has changed",
+                     " or one of its nodes was not ready in time, or it has too many named locks;"
+                     " nothing has changed",
                      p->parent);
 }
 

@@ -102,22 +102,25 @@ enum shard_verdict shard_no_space_verdict(const struct shard *s)
 
 /* ---- space to reclaim ------------------------------------------------------------------------ */
 
-/* Other groups may still use the earlier epochs of a home, so there only the last one is listed. */
-static void append_flushed(const struct keyspace *now, enum row_kind kind, struct buf *out_drops)
+/* Other groups may still use the earlier epochs of a home, so there each needs a range. */
+#define HOME_EPOCHS_LISTED 8u
+
+static void append_flushed(struct keyspace space, enum row_kind kind, struct buf *out_drops)
 {
-    struct keyspace flushed = *now;
     struct buf from;
     struct buf to;
     buf_init(&from, ROW_KEY_PREFIX_BYTES);
     buf_init(&to, ROW_KEY_PREFIX_BYTES);
-    flushed.epoch--;
-    row_key_range(&flushed, kind, &from, &to);
-    if (now->bounds.end == 0) {
-        flushed.epoch = 0;
-        buf_clear(&from, SIZE_MAX);
-        row_key_append_space(&from, &flushed, kind);
+    for (unsigned i = 0; i < HOME_EPOCHS_LISTED && space.epoch > 0; i++) {
+        space.epoch--;
+        row_key_range(&space, kind, &from, &to);
+        if (space.bounds.end == 0) {
+            space.epoch = 0;
+            buf_clear(&from, SIZE_MAX);
+            row_key_append_space(&from, &space, kind);
+        }
+        store_drops_append(out_drops, buf_bytes(&from), buf_bytes(&to));
     }
-    store_drops_append(out_drops, buf_bytes(&from), buf_bytes(&to));
     buf_deinit(&from);
     buf_deinit(&to);
 }
@@ -126,8 +129,11 @@ void shard_flushed_rows(const struct shard *s, struct buf *out_drops)
 {
     for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
         struct keyspace now = shard_keyspace(s, i);
-        for (unsigned kind = 0; now.epoch > 0 && kind < DATABASE_KINDS; kind++) {
-            append_flushed(&now, database_kind(kind), out_drops);
+        if (!loans_was_home(s->options.loans, now.group, now.generation)) {
+            now.bounds = (struct slot_range){0};
+        }
+        for (unsigned kind = 0; kind < DATABASE_KINDS; kind++) {
+            append_flushed(now, database_kind(kind), out_drops);
         }
     }
 }

@@ -11,8 +11,12 @@
 #define ORDER_BYTES 16u
 /* An attempt holds requests back for at most this long, and then lets them pass for as long. */
 #define HOLD_US 500000u
+/* A chore that outlasts an attempt is a long one, so writes then pass for longer. */
+#define CHORE_PAUSE_US (6u * HOLD_US)
 /* No attempt begins while more pages wait for their removal, as it would hold writes for long. */
 #define GARBAGE_PAGES_MAX 16384u
+/* Leases move in one turn, at about 10 µs each. Many more would cost the nodes an election. */
+#define LEASES_MAX 32768u
 
 static bool decode_order(struct bytes argument, struct split_order *out)
 {
@@ -78,7 +82,8 @@ void shard_split(struct shard *s, const struct split_order *order)
         return;
     }
     a->until_us = now_us + HOLD_US;
-    if (is_divisible(s, order->border) && shard_page_counts(s).garbage <= GARBAGE_PAGES_MAX) {
+    if (is_divisible(s, order->border) && shard_page_counts(s).garbage <= GARBAGE_PAGES_MAX &&
+        lock_table_rows(s->state.locks) <= LEASES_MAX) {
         /* An earlier SPLIT of this plan has failed because a write before it left a chore. */
         bool has_failed = a->order.epoch == order->epoch && a->proposal > 0;
         a->proposal = has_failed ? a->proposal : 0;
@@ -102,7 +107,7 @@ void shard_split_flush(struct shard *s)
         a->until_us = 0;
     } else if (now_us >= a->until_us) {
         reached("split: the group has not come to rest");
-        a->until_us = now_us + HOLD_US;
+        a->until_us = now_us + (shard_page_counts(s).chores > 0 ? CHORE_PAUSE_US : HOLD_US);
     } else {
         return;
     }
@@ -209,7 +214,7 @@ static enum status split(struct shard *s,
         reached("split: a later replica drops the upper slots");
         struct keyspace upper = s->saved.home;
         upper.bounds = b->state.range;
-        loans_drop_slots(s->store, upper, b->state.databases);
+        loans_drop_slots(s->options.loans, upper, b->state.databases);
         store_write_back_soon(s->store);
     }
     group_state_deinit(&b->state);

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Locks, sessions, blocked clients and subscribers of key events go on while groups split."""
 
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from lib import check, check_eq, long, run, wait_until
@@ -10,6 +11,7 @@ from members import SETTLE_SECONDS, Members, facts_of
 WATCHDOG_SECONDS = 200
 SPLITS = 3
 LEASE_MS = 600_000
+LEASES_MAX = 32_768
 NAMES = [f"name:{number}" for number in range(16)]
 
 
@@ -33,6 +35,7 @@ def test_holders_and_waiters() -> None:
     for node in second, third:
         wait_until(lambda: info(node)["blocked_clients"] == len(NAMES), SETTLE_SECONDS, "all wait")
     split_all(cluster)
+    check_eq(info(first)["groups"], 1 + SPLITS, "the groups in INFO")
     check(second.call("SESSION.KEEPALIVE", session) > 0, "the session lives")
     holds = facts_of(third.call("SESSION.INFO", session))["holds"]
     check_eq(sorted(name.decode() for name in holds), sorted(NAMES), "its locks")
@@ -47,9 +50,21 @@ def test_holders_and_waiters() -> None:
         check_eq(popper.read(), [name.encode(), b"job"], "BLPOP")
 
 
+@long("src/shard/shard_split.c")
+def test_a_split_waits_for_fewer_locks() -> None:
+    node = Members(3).start().nodes[0]
+    with node.client() as client:
+        client.pipeline([("LOCK.ACQUIRE", n, "me", "TTL", LEASE_MS) for n in range(LEASES_MAX + 1)])
+    refused = subprocess.run(node.verb_words("split"), capture_output=True, check=False)
+    check(b"too many named locks" in refused.stderr, f"the reason: {refused.stderr!r}")
+    node.call("LOCK.BREAK", 0)
+    node.verb("split")
+    check_eq(info(node)["groups"], 2, "groups")
+
+
 @long("src/notify/")
 def test_each_event_comes_once() -> None:
-    cluster = Members(3).start()
+    cluster = Members(6).start()
     cluster.nodes[0].call("CONFIG", "SET", "notify-keyspace-events", "E$")
     subscribers = [node.client() for node in cluster.nodes]
     for subscriber in subscribers:

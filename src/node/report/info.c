@@ -410,7 +410,7 @@ static void write_cluster(struct node *node, struct buf *out)
     buf_printf(out, "node:%" PRIu32 "\r\n", node->cluster.identity.number);
     buf_printf(out, "life:%" PRIu32 "\r\n", node->cluster.identity.replica_epoch);
     buf_printf(out, "nodes:%" PRIu32 "\r\n", map_count_nodes(node->cluster.map));
-    buf_printf(out, "groups:%" PRIu32 "\r\n", node->cluster.identity.groups);
+    buf_printf(out, "groups:%" PRIu32 "\r\n", node->slots.group_count);
     buf_printf(out, "formed:%d\r\n", bootstrap_is_formed(&node->cluster.bootstrap) ? 1 : 0);
 }
 

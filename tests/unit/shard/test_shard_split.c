@@ -283,6 +283,8 @@ TEST(each_half_leaves_with_its_own_rows_and_chores)
         fake_env_advance(&last->env, 100);
         world_settle(last);
         check_whole(last);
+        check_empty(&parent.loans.dropped);
+        buf_init(&parent.loans.dropped, MIB);
         shard_retire(last->shard);
         CHECK_EQ(rows_of_groups(), 0);
         stop();
