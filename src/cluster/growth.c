@@ -14,7 +14,7 @@
 
 /* A cause that may pass must last for so many times --split-after. */
 #define LASTING_TIMES 30u
-/* Samples fade only while there are more than these, so a quiet night forgets nothing (SPLIT-30).
+/* Samples fade only while there are more than these, so a quiet night forgets nothing (SPLIT-23).
  */
 #define SAMPLES_KEPT 65536u
 /* How busy the loop is, is a moving mean over about so many ticks. */
@@ -217,7 +217,7 @@ static void set_verdict(struct cluster *c, const char *text, uint64_t left_ms)
     g->verdict_until_ms = now_ms(c) + NODE_PRESENT_MS;
 }
 
-/* A series that cannot go on at once ends, because moves wait for it (SPLIT-31). */
+/* A series that cannot go on at once ends, because moves wait for it (SPLIT-24). */
 static struct map *draft_of(struct cluster *c, const struct split_choice *choice, bool is_due)
 {
     struct error error;

@@ -62,7 +62,7 @@ static void report_nodes(struct cluster *c)
     k->applicants = NULL;
 }
 
-/* The map keeps what forbids splits, so that it holds while this node is away (SPLIT-29). */
+/* The map keeps what forbids splits, so that it holds while this node is away (SPLIT-22). */
 static void report_options(struct cluster *c)
 {
     if (c->level < LEVEL_SPLITS) {

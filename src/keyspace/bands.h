@@ -3,7 +3,7 @@
  * so that a group can be divided between two bands without visiting its keys. Keys of earlier
  * levels are in BAND_NONE, and entries sort them into their bands in row order (EXP-6). From
  * LEVEL_SPLITS on, a band also counts pages and bytes, and a second pass of the same entries adds
- * those of the earlier keys (SPLIT-26).
+ * those of the earlier keys (SPLIT-19).
  */
 #ifndef KEYSPACE_BANDS_H
 #define KEYSPACE_BANDS_H

@@ -28,7 +28,7 @@ struct database {
     uint64_t chore_end;
     uint64_t sorted_to; /* While BAND_NONE has keys, it has all those from this place on. */
     /*
-     * The bands lack the pages and bytes of so many keys: all those from counted_to on (SPLIT-26).
+     * The bands lack the pages and bytes of so many keys: all those from counted_to on (SPLIT-19).
      * Invariant: these are all keys below LEVEL_SPLITS, and while any is unsorted.
      */
     uint64_t uncounted;

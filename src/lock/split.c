@@ -1,6 +1,6 @@
 /*
  * A split gives the locks from its border on to the child, with their numbers, tokens and queues.
- * A session's lease is cloned where its claims or its id need one (SPLIT-20):
+ * A session's lease is cloned where its claims or its id need one (SPLIT-14):
  *
  *     the lease               in the parent                   in the child
  *     a home whose id moves   a part, if claims stay there    the home, which lists that part

@@ -543,7 +543,7 @@ static void inherit_listeners(struct notify *n, struct feed *f, const struct fee
     mind_watch(n, f);
 }
 
-/* Both ends go on with the child as they do with the parent, without being asked (SPLIT-24). */
+/* Both ends go on with the child as they do with the parent, without being asked (SPLIT-18). */
 void notify_group_split(struct notify *n, uint32_t child)
 {
     struct feed *f = &n->feeds[child - 1];

@@ -143,7 +143,7 @@ static bool plan(struct map *map, const uint64_t *loads)
 {
     struct planner p = {.map = map};
     bool has_changed = false;
-    /* Moves between the splits of a series would copy data twice. Repairs never wait (SPLIT-31). */
+    /* Moves between the splits of a series would copy data twice. Repairs never wait (SPLIT-24). */
     bool is_held = map->series != MAP_CAUSE_NONE && map_troubled_node(map) == 0;
     holders_plan(&p.holders, map, loads);
     for (uint32_t g = 0; g < map->group_count; g++) {

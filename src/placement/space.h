@@ -1,7 +1,7 @@
 /*
  * The map says about how much a copy of each group takes, and how much each node's copies may take
  * in all: its capacity. Neither depends on where the copies are. A node takes copies up to one mark
- * and gives them away only above a higher one, so no move is ever the reason to undo it (SPLIT-27).
+ * and gives them away only above a higher one, so no move is ever the reason to undo it (SPLIT-20).
  */
 #ifndef PLACEMENT_SPACE_H
 #define PLACEMENT_SPACE_H
@@ -32,7 +32,7 @@ bool space_is_known(const struct map *map);
 bool space_is_outdated(const struct map *map, const struct space_figures *figures);
 void space_record(struct map *draft, const struct space_figures *figures);
 
-/* The planner takes an unknown capacity for enough. Its node begins no copy yet (SPLIT-28). */
+/* The planner takes an unknown capacity for enough. Its node begins no copy yet (SPLIT-21). */
 static inline bool space_is_within(const struct map_node *node, uint64_t mib, enum space_mark mark)
 {
     return node->capacity_mib == 0 || mib * SPACE_ALL <= (uint64_t)node->capacity_mib * mark;

@@ -249,7 +249,7 @@ static double hottest_share(const struct traffic *traffic)
     return (double)most / (double)(2 * traffic->total);
 }
 
-/* The busiest node keeps its share of all copies, or at least the hottest band (SPLIT-30). */
+/* The busiest node keeps its share of all copies, or at least the hottest band (SPLIT-23). */
 static bool is_too_dear(const struct decision *d, char out_text[SPLITS_TEXT_BYTES])
 {
     if (d->facts->traffic->total < SPLITS_SAMPLES_MIN || d->map->series != MAP_CAUSE_NONE ||

@@ -37,7 +37,7 @@ struct split_choice {
 
 /* Returns how many groups are enough for so many nodes. */
 uint32_t splits_goal(uint32_t nodes);
-/* Returns true, and the reason, if the map alone rules out automatic splits (SPLIT-29). */
+/* Returns true, and the reason, if the map alone rules out automatic splits (SPLIT-22). */
 bool splits_are_ruled_out(const struct map *map, char out_text[SPLITS_TEXT_BYTES]);
 struct split_choice splits_choose(const struct map *map, const struct split_facts *facts);
 /*

@@ -30,7 +30,7 @@ static struct bytes id_key(const uint64_t *id)
 
 /* ---- registering ----------------------------------------------------------------------------- */
 
-/* A child's leader must not hear that all are registered before they have moved (SPLIT-23). */
+/* A child's leader must not hear that all are registered before they have moved (SPLIT-17). */
 static void mark_route(struct waits *w, struct wait_route *route)
 {
     bool is_known = (uint32_t)(route - w->routes) <= w->options.slots->group_count;

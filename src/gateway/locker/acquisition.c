@@ -498,7 +498,7 @@ static uint32_t count_in_order(const struct acquisition *a)
     return count;
 }
 
-/* Returns false if claims must be given back first, or two could wait for each other (SPLIT-21). */
+/* Returns false if claims must be given back first, or two could wait for each other (SPLIT-15). */
 static bool restore_order(struct acquisition *a)
 {
     uint32_t kept = count_in_order(a);

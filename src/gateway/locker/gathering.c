@@ -1,6 +1,6 @@
 /*
  * These errands gather the answers of several groups. One about a session asks its home, and then
- * all the groups that the home names at once, and then those that they name (SPLIT-20). A list goes
+ * all the groups that the home names at once, and then those that they name (SPLIT-14). A list goes
  * through the groups in turn.
  */
 #include "command/keys/scan.h"

@@ -7,7 +7,7 @@
 
 #define SCRATCH_BYTES_KEPT (16u * KIB)
 
-/* This keeps later commands of the client behind an errand (SPLIT-22). */
+/* This keeps later commands of the client behind an errand (SPLIT-16). */
 struct errand_place {
     struct router_request barrier;
     struct errand *errand;

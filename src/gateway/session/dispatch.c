@@ -155,7 +155,7 @@ void session_route(struct session_request *r,
     router_submit(session->server->router, &r->route);
 }
 
-/* A flush is atomic in one group, and must stay so when that splits (SPLIT-18). */
+/* A flush is atomic in one group, and must stay so when that splits (SPLIT-13). */
 static bool flushes_groups(const struct server *s, const struct command *command)
 {
     return command->policy == COMMAND_ALL_GROUPS && (command->flags & COMMAND_WRITE) != 0 &&

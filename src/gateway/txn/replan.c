@@ -1,5 +1,5 @@
 /*
- * This file replaces the plan of a transaction between two attempts: after a split (SPLIT-16), or
+ * This file replaces the plan of a transaction between two attempts: after a split (SPLIT-11), or
  * because it is too large for a direct plan, or else for its gateway (PIECE-7). The
  * client's request has lent its commands only for a moment, so they come from the old plan.
  */

@@ -572,7 +572,7 @@ void txn_moved(struct txn *t)
 {
     ensure(t->reads_busy == 0 && plan_is_outdated(&t->plan, t->m));
     if (t->request != NULL && t->request->absence_id.node != 0) {
-        txn_finish(t, TXN_CHANGED); /* The new group would not see the lock end (SPLIT-17). */
+        txn_finish(t, TXN_CHANGED); /* The new group would not see the lock end (SPLIT-12). */
     } else if (!t->is_barrier_up) {
         txn_replan(t);
         start(t, t->request != NULL ? t->request->stream : t->watch->stream);

@@ -102,7 +102,7 @@ static void close_again(struct txn_group *group)
  * After CLOSE, a group casts no new yes vote for an earlier process of this node. So once it
  * reports that no such transaction is prepared, none ever will be. When all groups have reported
  * that, END lets them forget the records. A group answers only once the slot table has all its
- * children so far, and later ones are born closed (SPLIT-15).
+ * children so far, and later ones are born closed (SPLIT-10).
  */
 static void close_old_starts(struct txn_group *group)
 {

@@ -18,7 +18,7 @@ struct participant *participant_create(void);
 void participant_destroy(struct participant *p);
 /*
  * Fills the empty table of a group that is split off. It learns which start numbers are closed or
- * ended, as END may come to it without a CLOSE (SPLIT-15). Records and watermarks are the parent's.
+ * ended, as END may come to it without a CLOSE (SPLIT-10). Records and watermarks are the parent's.
  */
 void participant_inherit(struct participant *child, const struct participant *parent);
 

@@ -1,4 +1,4 @@
-/* Tests that the feed of a child begins where its parent has left off (SPLIT-24). */
+/* Tests that the feed of a child begins where its parent has left off (SPLIT-18). */
 #define GROUP_MAX 2u
 #include "notify_world.h"
 

@@ -1,6 +1,6 @@
 /*
  * Real shards split at each moment of a client's work, which must get the replies that it gets
- * without a split (SPLIT-15 to SPLIT-17). Keys j n leave group 1, and keys k o leave group 2.
+ * without a split (SPLIT-10 to SPLIT-12). Keys j n leave group 1, and keys k o leave group 2.
  */
 #include "combine_world.h"
 #include "gateway/txn/absence.h"
@@ -97,7 +97,7 @@ static void check(const char *pipeline, const char *replies)
     check_pieces(0, pipeline, replies);
 }
 
-/* ---- SPLIT-16 -------------------------------------------------------------------------------- */
+/* ---- SPLIT-11 -------------------------------------------------------------------------------- */
 
 TEST(a_transaction_of_one_group_keeps_its_place)
 {
@@ -241,7 +241,7 @@ TEST(reservations_do_not_outlast_their_plan)
     stop();
 }
 
-/* ---- SPLIT-15 -------------------------------------------------------------------------------- */
+/* ---- SPLIT-10 -------------------------------------------------------------------------------- */
 
 TEST(a_removed_node_ends_in_all_groups)
 {
@@ -265,7 +265,7 @@ TEST(a_removed_node_ends_in_all_groups)
     }
 }
 
-/* ---- SPLIT-17 -------------------------------------------------------------------------------- */
+/* ---- SPLIT-12 -------------------------------------------------------------------------------- */
 
 static void on_decided(struct absence_use *use)
 {
