@@ -10,7 +10,7 @@ static bool hand_over(struct pages *to, const struct copy_route *route, const st
         return false;
     }
     uint64_t page_bytes = (uint64_t)object->extent.count * LIMIT_PAGE_BYTES;
-    struct transfer transfer = {
+    struct extent_transfer transfer = {
         .extent = object->extent,
         .bytes = object->item_bytes > page_bytes ? object->item_bytes : page_bytes,
         .slot = slot_of_key(route->to_key),

@@ -83,7 +83,7 @@ struct view_observer {
 };
 
 /* RENAME asks a gateway to bring pages to another slot of their database without reading them. */
-struct transfer {
+struct extent_transfer {
     struct extent extent; /* The view replaces it with the one that the new key gets. */
     uint64_t bytes;       /* about what the transaction would have written after a copy */
     uint16_t slot;
@@ -102,8 +102,8 @@ struct view_ops {
     enum status (*get_page)(struct view *v, const struct page_name *name, struct blob **out_page);
     void (*put_page)(struct view *v, const struct page_name *name, struct blob *page);
     void (*damaged)(struct view *v);
-    void (*expect_all)(struct view *v, const struct extent *extent); /* may be NULL */
-    bool (*transfer)(struct view *v, struct transfer *transfer);     /* may be NULL */
+    void (*expect_all)(struct view *v, const struct extent *extent);    /* may be NULL */
+    bool (*transfer)(struct view *v, struct extent_transfer *transfer); /* may be NULL */
 };
 
 struct view {
@@ -199,7 +199,7 @@ static inline void view_spare(struct view *v, const struct extent *extent)
 }
 
 /* Returns false, and changes nothing, if the command has to copy the pages itself. */
-MUST_CHECK static inline bool view_transfer(struct view *v, struct transfer *transfer)
+MUST_CHECK static inline bool view_transfer(struct view *v, struct extent_transfer *transfer)
 {
     return v->ops->transfer != NULL && v->ops->transfer(v, transfer);
 }

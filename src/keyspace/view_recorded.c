@@ -178,7 +178,7 @@ static bool find_stored(struct view_recorded *v, const struct extent_id *id, str
  * The extent stays the same within a group. It also does in a run whose effects will be discarded:
  * one that has met moving pages (PAGE-4), or that must be repeated with a source.
  */
-static bool recorded_transfer(struct view *view, struct transfer *transfer)
+static bool recorded_transfer(struct view *view, struct extent_transfer *transfer)
 {
     struct view_recorded *v = recorded_of(view);
     struct extent *extent = &transfer->extent;

@@ -222,7 +222,7 @@ static void write_set_expect_all(struct view *view, const struct extent *extent)
 }
 
 /* The pages that the transaction has changed so far go over to the new extent. */
-static bool write_set_transfer(struct view *view, struct transfer *transfer)
+static bool write_set_transfer(struct view *view, struct extent_transfer *transfer)
 {
     struct write_set *v = write_set_of(view);
     struct extent old = transfer->extent;
