@@ -252,6 +252,9 @@ void tls_conn_close(struct tls_conn *c)
         tls_stream_end(c->stream, &c->tls->sealed);
         send_sealed(c);
     }
+    if (c->state == TLS_STATE_OPEN && c->stream != NULL && tls_conn_port(c) == TLS_PORT_PEERS) {
+        c->tls->cut_offs = 0; /* Two nodes that dial each other at once cut one handshake off. */
+    }
     tls_handshake_leave(c);
     c->state = TLS_STATE_CLOSING;
     if (c->output.size == 0) {

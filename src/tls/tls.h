@@ -14,7 +14,7 @@
 #define TLS_LOG_INTERVAL_MS 10000u
 /*
  * A node that ends cuts off the handshake that it is in. So that is logged only once it has
- * happened so often in a row, and for so long, without a good handshake with a node in between.
+ * happened so often in a row, and for so long, without a good connection to a node in between.
  */
 #define TLS_CUT_OFFS_MIN 3u
 #define TLS_CUT_OFFS_MS_MIN 1000u
