@@ -69,8 +69,8 @@ def query_json(port, verb, *args):
 
 
 def rows(table):
-    """The lines of a table as dictionaries; blanks within a cell are not expected."""
-    header, *lines = [line.split() for line in table.splitlines()]
+    """The lines of a table as dictionaries; cells are at least two blanks apart."""
+    header, *lines = [re.split(" {2,}", line.rstrip()) for line in table.splitlines()]
     for line in lines:
         check_eq(len(line), len(header), f"cells in {line} under {header}")
     return [dict(zip(header, line)) for line in lines]
