@@ -32,7 +32,7 @@ struct replica {
     uint64_t pending_bytes;
     bool is_transferring;
     bool is_retired;
-    bool is_newcomer; /* The configuration of base_at lacks it. */
+    bool is_newcomer;      /* The configuration of base_at lacks it. */
     uint64_t apply_to;     /* what world_apply wants applied */
     bool is_held;          /* apply() returned NOT_CACHED; replica_resume retries. */
     unsigned holds;        /* how often so far */
