@@ -108,11 +108,12 @@ def grow(system: Dougong, nodes: int) -> int:
     raise RuntimeError(f"{nodes} nodes do not come to rest: {splits}; leaders {leaders}")
 
 
-def rate_of(system: Dougong, test: str, options: argparse.Namespace) -> float:
-    cell = Cell(test, test, CLIENTS_PER_NODE * len(system.servers), 1, True)
-    requests = calibrate(system, cell, options.seconds)
-    runs = [per_busiest_second(system, cell, requests) for _ in range(options.repeats)]
-    return statistics.median(runs)
+def compare(pair: list[Dougong], test: str, options: argparse.Namespace) -> tuple[float, float]:
+    """Returns the second's rate and gain. The two take turns, as the machine's speed drifts."""
+    cells = [Cell(test, test, CLIENTS_PER_NODE * len(s.servers), 1, True) for s in pair]
+    loads = [(s, cell, calibrate(s, cell, options.seconds)) for s, cell in zip(pair, cells)]
+    rounds = [[per_busiest_second(*load) for load in loads] for _ in range(options.repeats)]
+    return statistics.median(b for _, b in rounds), statistics.median(b / a for a, b in rounds)
 
 
 def plot(gains: dict[str, dict[int, float]]) -> str:
@@ -149,16 +150,15 @@ def plot(gains: dict[str, dict[int, float]]) -> str:
 def scale(options: argparse.Namespace) -> Report:
     lines = ["", "Requests per CPU second of the busiest node:", ""]
     lines += ["| nodes | groups | SET | ratio | GET | ratio |", "|---:|---:|---:|---:|---:|---:|"]
-    base: dict[str, float] = {}
     gains: dict[str, dict[int, float]] = {test: {} for test in COLOURS}
-    with cluster(NODE_COUNTS[0], QUICK) as system:
-        system.measure(FILL, 3 * KEYS)
+    with cluster(NODE_COUNTS[0]) as base, cluster(NODE_COUNTS[0], QUICK) as system:
+        for each in base, system:
+            each.measure(FILL, 5 * KEYS)
         for nodes in NODE_COUNTS:
             lines.append(f"| {nodes} | {grow(system, nodes)} |")
-            system.measure(FILL._replace(is_spread=True), 3 * KEYS)  # New copies have cold caches.
+            system.measure(FILL._replace(is_spread=True), 5 * KEYS)  # New copies have cold caches.
             for test in gains:
-                rate = rate_of(system, test, options)
-                gains[test][nodes] = rate / base.setdefault(test, rate)
+                rate, gains[test][nodes] = compare([base, system], test, options)
                 lines[-1] += f" {rate:,.0f} | {gains[test][nodes]:.2f} |"
     RESULTS.mkdir(parents=True, exist_ok=True)
     (RESULTS / "growth.svg").write_text(plot(gains))
