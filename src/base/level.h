@@ -72,7 +72,10 @@ enum level {
     LEVEL_MANY_GROUPS = 11,
     /* Bytes and pages are counted by band. Groups split, and commands name a range version. */
     LEVEL_SPLITS = 12,
-    LEVEL_NEWEST = LEVEL_SPLITS,
+    LEVEL_STREAMS = 13,
+    LEVEL_FIELD_EXPIRY = 13, /* The fields of a hash may expire. */
+    LEVEL_REDIS_8 = 13,      /* There are the commands and options that came after Redis 7.0. */
+    LEVEL_NEWEST = LEVEL_STREAMS,
 };
 
 #endif

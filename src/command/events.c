@@ -1,13 +1,16 @@
 #include "command/events.h"
 
+#include "base/assert.h"
+
 /* The way says what a command announces besides its own event. */
 enum way {
-    WRITES,   /* If it deletes the key, the event is `del` instead. */
-    TAKES,    /* If it takes the last element, `del` follows. */
-    SETS,     /* If it gives the key an expiry, `expire` follows. */
-    REPLACES, /* The key counts as new even if it existed. */
-    RENAMES,  /* It does too, and the event of the source comes first. */
-    MOVES,    /* The pop from the source follows. */
+    WRITES,    /* If it deletes the key, the event is `del` instead. */
+    TAKES,     /* If it takes the last element, `del` follows. */
+    SETS,      /* If it gives the key an expiry, `expire` follows. */
+    REPLACES,  /* The key counts as new even if it existed. */
+    RENAMES,   /* It does too, and the event of the source comes first. */
+    MOVES,     /* The pop from the source follows. */
+    ANNOUNCES, /* It has no event but those of command_announce, `new` and `del`. */
 };
 
 static const struct rule {
@@ -95,7 +98,7 @@ static const struct rule {
 
 bool command_has_events(const struct command *command)
 {
-    return rules[command->id].event != EVENT_CHANGED;
+    return rules[command->id].event != EVENT_CHANGED || rules[command->id].way == ANNOUNCES;
 }
 
 /* ---- events that depend on arguments --------------------------------------------------------- */
@@ -195,11 +198,37 @@ static void name_put(struct event_namer *n, const struct touch *t, enum way way)
     }
 }
 
+static void name_announced(struct event_namer *n, const struct touch *t)
+{
+    if (t->kind == TOUCH_CREATED) {
+        add(n, EVENT_NEW, t->database, t->key);
+    }
+    for (unsigned i = 0; i < n->announced_count; i++) {
+        add(n, n->announced[i], t->database, t->key);
+    }
+    if (t->kind == TOUCH_DELETED || n->announced_count == 0) {
+        add(n, t->kind == TOUCH_DELETED ? EVENT_DEL : EVENT_CHANGED, t->database, t->key);
+    }
+    n->announced_count = 0;
+}
+
+void command_announce(struct command_call *call, enum event event)
+{
+    ensure(rules[call->command->id].way == ANNOUNCES);
+    if (call->view->observer != NULL) {
+        struct event_namer *n = container_of(call->view->observer, struct event_namer, observer);
+        ensure(n->announced_count < EVENTS_ANNOUNCED_MAX);
+        n->announced[n->announced_count++] = event;
+    }
+}
+
 /* To keep the order of Redis, the source of a move is announced together with the destination. */
 static void name_write(struct event_namer *n, const struct touch *t)
 {
     enum way way = rules[n->call->command->id].way;
-    if (way == MOVES && !bytes_equal(t->key, n->call->args[2])) {
+    if (way == ANNOUNCES) {
+        name_announced(n, t);
+    } else if (way == MOVES && !bytes_equal(t->key, n->call->args[2])) {
         n->has_emptied = t->kind == TOUCH_DELETED;
     } else if (t->kind != TOUCH_DELETED) {
         name_put(n, t, way);
@@ -236,6 +265,7 @@ enum command_result command_run_named(struct command_call *call)
     struct event_namer *n = container_of(call->view->observer, struct event_namer, observer);
     n->call = call;
     n->has_emptied = false;
+    n->announced_count = 0;
     enum command_result result = call->command->handler(call);
     n->call = NULL;
     return result;

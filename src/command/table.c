@@ -521,6 +521,7 @@ static const struct section {
     [SECTION_SET] = {"set", CATEGORY_SET},
     [SECTION_SORTED_SET] = {"sorted-set", CATEGORY_SORTEDSET},
     [SECTION_GEO] = {"geo", CATEGORY_GEO},
+    [SECTION_STREAM] = {"stream", CATEGORY_STREAM},
     [SECTION_PUBSUB] = {"pubsub", CATEGORY_PUBSUB},
     [SECTION_TRANSACTIONS] = {"transactions", CATEGORY_TRANSACTION},
     [SECTION_SCRIPTING] = {"scripting", CATEGORY_SCRIPTING},

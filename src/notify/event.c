@@ -58,6 +58,18 @@ static const struct {
     [EVENT_ZRANGESTORE] = {"zrangestore", EVENTS_ZSET},
     [EVENT_GEORADIUSSTORE] = {"georadiusstore", EVENTS_ZSET},
     [EVENT_GEOSEARCHSTORE] = {"geosearchstore", EVENTS_ZSET},
+    [EVENT_HEXPIRE] = {"hexpire", EVENTS_HASH},
+    [EVENT_HPERSIST] = {"hpersist", EVENTS_HASH},
+    [EVENT_HEXPIRED] = {"hexpired", EVENTS_HASH},
+    [EVENT_XADD] = {"xadd", EVENTS_STREAM},
+    [EVENT_XTRIM] = {"xtrim", EVENTS_STREAM},
+    [EVENT_XDEL] = {"xdel", EVENTS_STREAM},
+    [EVENT_XSETID] = {"xsetid", EVENTS_STREAM},
+    [EVENT_XGROUP_CREATE] = {"xgroup-create", EVENTS_STREAM},
+    [EVENT_XGROUP_SETID] = {"xgroup-setid", EVENTS_STREAM},
+    [EVENT_XGROUP_DESTROY] = {"xgroup-destroy", EVENTS_STREAM},
+    [EVENT_XGROUP_CREATECONSUMER] = {"xgroup-createconsumer", EVENTS_STREAM},
+    [EVENT_XGROUP_DELCONSUMER] = {"xgroup-delconsumer", EVENTS_STREAM},
 };
 
 const char *event_name(enum event event)

@@ -1,4 +1,4 @@
-/* An event says what has happened to a key. Names and classes are those of Redis 7.0. */
+/* An event says what has happened to a key. Names and classes are those of Redis. */
 #ifndef NOTIFY_EVENT_H
 #define NOTIFY_EVENT_H
 
@@ -60,6 +60,18 @@ enum event {
     EVENT_ZRANGESTORE = 50,
     EVENT_GEORADIUSSTORE = 51,
     EVENT_GEOSEARCHSTORE = 52,
+    EVENT_HEXPIRE = 53,
+    EVENT_HPERSIST = 54,
+    EVENT_HEXPIRED = 55,
+    EVENT_XADD = 56,
+    EVENT_XTRIM = 57,
+    EVENT_XDEL = 58,
+    EVENT_XSETID = 59,
+    EVENT_XGROUP_CREATE = 60,
+    EVENT_XGROUP_SETID = 61,
+    EVENT_XGROUP_DESTROY = 62,
+    EVENT_XGROUP_CREATECONSUMER = 63,
+    EVENT_XGROUP_DELCONSUMER = 64,
     EVENT_COUNT
 };
 
@@ -72,7 +84,7 @@ enum event_flags {
     EVENTS_HASH = 1u << 4,
     EVENTS_ZSET = 1u << 5,
     EVENTS_EXPIRED = 1u << 6,
-    EVENTS_EVICTED = 1u << 7, /* No event has this class, or one of the next two. */
+    EVENTS_EVICTED = 1u << 7, /* No event has this class, nor that of modules. */
     EVENTS_STREAM = 1u << 8,
     EVENTS_MODULE = 1u << 9,
     EVENTS_ALL = (1u << 10) - 1, /* "A" */
