@@ -101,6 +101,7 @@ sim_lib = static_library(
         'plans/spans.c',
         'plans/splits.c',
         'plans/spread.c',
+        'plans/streams.c',
         'plans/subscribers.c',
         'plans/subscribers_stories.c',
         'plans/users.c',

@@ -221,7 +221,7 @@ void plan_pick_members(struct plan *plan, struct prng *p)
         pick_restarts(plan, p);
         return;
     }
-    if (plan->kind != PLAN_MEMBERS && plan->kind != PLAN_USERS && plan->kind != PLAN_SUBSCRIBERS) {
+    if (plan->kind > PLAN_MEMBERS) {
         pick_scenario(plan);
         return;
     }

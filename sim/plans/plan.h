@@ -51,6 +51,7 @@ enum plan_kind {
     PLAN_COMBINED,    /* the same for pipelines and contended work over many groups */
     PLAN_SPANS,       /* the same for pipelined reads over several groups */
     PLAN_COPIES,      /* the same for the stories of copies_stories.c */
+    PLAN_STREAMS,     /* the same for streams, mostly with splits */
     PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,     /* This and the next two are the scenarios of members_stories.h. */
     PLAN_HEIRS,
@@ -143,6 +144,8 @@ void plan_pick_locks(struct plan *plan, struct prng *p);
 void plan_pick_users(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_SUBSCRIBERS (subscribers.c). */
 void plan_pick_subscribers(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_STREAMS (streams.c). */
+void plan_pick_streams(struct plan *plan, struct prng *p);
 /* Adds tenants to the plans of some seeds. It draws no number, so the other runs stay the same. */
 void plan_add_tenants(struct plan *plan, uint64_t seed, bool is_forced);
 /* Returns the kind of plan that PLAN_SPLITS stands for with this seed (splits.c). */

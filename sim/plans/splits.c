@@ -22,6 +22,9 @@ enum plan_kind plan_base_of_splits(uint64_t seed)
 
 static bool has_splits(const struct plan *plan, uint64_t seed)
 {
+    if (plan->kind == PLAN_STREAMS) {
+        return seed % 3 != 0;
+    }
     bool is_base = false;
     for (size_t i = 0; i < BASE_COUNT; i++) {
         is_base = is_base || plan->kind == bases[i];
