@@ -37,6 +37,8 @@ def keep_only(names):
 
 
 class Generator:
+    reference = "redis70"  # A suite may name redis74, redis8 or valkey9 instead.
+
     def __init__(self, seed, databases):
         self.random = random.Random(seed)
         self.seed = seed

@@ -17,11 +17,14 @@ from suites import exact_commands
 USERS: dict = {}
 STEPS = 200
 NAMES = [b"ann", b"bob", b"Ann"]
-PAGE = (Path(__file__).resolve().parent.parent.parent / "docs/commands.md").read_text()
-IN_BOTH = [
+ROOT = Path(__file__).resolve().parent.parent.parent
+PAGE = (ROOT / "docs/commands.md").read_text()
+IN_REDIS = re.findall(rb"(?m)^[^\t]+", (ROOT / "tests/commands/redis-7.0.15.tsv").read_bytes())
+IN_DOUGONG = [
     name.lower().replace(" ", "|").encode()
     for name in re.findall(r"^\| `([^`]+)` \| (?:yes|differs) \|", PAGE, re.M)
 ]
+IN_BOTH = [name for name in IN_DOUGONG if name in IN_REDIS]
 CATEGORIES = b"""all keyspace read write set sortedset list hash string bitmap hyperloglog geo stream
     pubsub admin fast slow blocking dangerous connection transaction scripting""".split()
 PATTERNS = rb"* * *list* {* *2 hash *set *set* ?ist *[gh] *[^2] *scratch string \* a)".split() + [

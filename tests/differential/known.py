@@ -15,6 +15,7 @@ class Known:
     def __init__(self, row):
         self.name = row["name"]
         self.reason = row["reason"]
+        self.needs = row.get("needs", "redis70")
         self.ends_sequence = row.get("ends_sequence", False)
         self.patterns = [re.compile(row[field], re.S) for field in ("command", "redis", "dougong")]
         self.count = 0

@@ -39,6 +39,10 @@ def databases_of(seed):
     return first, first + 1
 
 
+def reference_of(suite: str) -> str:
+    return SUITES.get(suite, Generator).reference
+
+
 def generate(seed, suite=GENERAL):
     if suite != GENERAL:
         return SUITES[suite](seed, databases_of(seed)).sequence()

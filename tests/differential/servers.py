@@ -15,9 +15,13 @@ GROUPS = 16
 REDIS_OPTIONS = "--appendonly no --proto-max-bulk-len 64mb --enable-debug-command yes".split()
 
 
+def program_of(reference: str) -> str | None:
+    return lib.REDIS if reference == "redis70" else lib.later_server(reference)
+
+
 class Redis(lib.Server):
-    def __init__(self, more=()):
-        super().__init__(binary=lib.REDIS, redis_options=[*REDIS_OPTIONS, *more])
+    def __init__(self, more=(), reference="redis70"):
+        super().__init__(binary=program_of(reference), redis_options=[*REDIS_OPTIONS, *more])
 
     def preexec(self):
         """SORT with ALPHA follows the locale."""

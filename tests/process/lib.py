@@ -69,6 +69,12 @@ def is_redis(binary):
     return Path(binary).name.startswith(("redis-server", "valkey-server"))
 
 
+def later_server(name: str) -> str | None:
+    """Returns the program of redis74, redis8 or valkey9, if tools/setup could install it."""
+    folder = Path(os.environ.get("DOUGONG_REFERENCES", ROOT / "build/reference"))
+    return shutil.which(name.rstrip("0123456789") + "-server", path=folder / name / "bin")
+
+
 def die_with_parent():
     _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 

@@ -235,6 +235,7 @@ static const struct command client_subcommands[] = {
         .since = "7.2.0",
         .complexity = "O(1)",
         .summary = "Set client or connection specific info",
+        .tips = "request_policy:all_nodes response_policy:all_succeeded",
     },
     {.name = NULL},
 };
