@@ -35,6 +35,12 @@
  */
 #define LIMIT_WORKTABLE_ELEMENTS 4194304u
 #define LIMIT_WORKTABLE_BYTES (256u * MIB)
+/* Limits a stream's entry with the framing of its strings, so that a reply always holds one. */
+#define LIMIT_STREAM_ENTRY_BYTES LIMIT_VALUE_BYTES
+#define LIMIT_STREAM_NAME_BYTES 4096u /* of a consumer group or a consumer */
+#define LIMIT_STREAMS_READ 16384u     /* by one XREAD or XREADGROUP */
+/* XREADGROUP and XAUTOCLAIM leave further entries for the next call, as if COUNT said so. */
+#define LIMIT_STREAM_DELIVERIES 131072u
 /* Limits the total size of the strings that one BITOP reads. It may name a key many times. */
 #define LIMIT_BITOP_BYTES (8u * LIMIT_VALUE_BYTES)
 /*

@@ -124,6 +124,11 @@ struct command_keys {
     size_t (*stored_at)(const struct bytes *args, size_t arg_count);
     enum command_id reader;
     const struct command_option_key *options;
+    /*
+     * If this is set, the keys are the first half of the arguments behind STREAMS. It returns their
+     * position, which is usually `first`, or 0 if the arguments are invalid.
+     */
+    size_t (*streams_at)(const struct bytes *args, size_t arg_count);
     /* Returns true if the command reads keys that its arguments do not name. This may be NULL. */
     bool (*finds_more)(const struct bytes *args, size_t arg_count);
     /* If not 0, the keys are in this database of the group's own, not in the selected one. */
@@ -343,6 +348,13 @@ extern const struct command command_table_sort[];
 extern const struct command command_table_hyperloglog[];
 extern const struct command command_table_geo[];
 extern const struct command command_table_geo_search[];
+extern const struct command command_table_stream_add[];
+extern const struct command command_table_stream_claim[];
+extern const struct command command_table_stream_delete[];
+extern const struct command command_table_stream_group[];
+extern const struct command command_table_stream_info[];
+extern const struct command command_table_stream_range[];
+extern const struct command command_table_stream_read[];
 extern const struct command command_table_eval[];
 extern const struct command command_table_script_admin[];
 extern const struct command command_table_pubsub[];

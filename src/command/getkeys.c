@@ -79,8 +79,9 @@ static const char *problem_of(const struct command *c, const struct bytes *args,
     if (!command_arity_fits(c, arg_count)) {
         return "ERR Invalid number of arguments specified for command";
     }
-    if (c->keys.is_counted && (c->flags & COMMAND_SCRIPT) == 0 &&
-        command_stated_key_count(c, args, arg_count) == 0) {
+    if ((c->keys.is_counted && (c->flags & COMMAND_SCRIPT) == 0 &&
+         command_stated_key_count(c, args, arg_count) == 0) ||
+        (c->keys.streams_at != NULL && c->keys.streams_at(args, arg_count) == 0)) {
         return "ERR Invalid arguments specified for command";
     }
     return NULL;

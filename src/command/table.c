@@ -54,6 +54,13 @@ static const struct command *const families[] = {
     command_table_hyperloglog,
     command_table_geo,
     command_table_geo_search,
+    command_table_stream_add,
+    command_table_stream_claim,
+    command_table_stream_delete,
+    command_table_stream_group,
+    command_table_stream_info,
+    command_table_stream_range,
+    command_table_stream_read,
     command_table_eval,
     command_table_script_admin,
     command_table_pubsub,
@@ -426,12 +433,21 @@ size_t command_stated_key_count(const struct command *command,
     return is_number && stated > 0 && (uint64_t)stated <= most ? (size_t)stated : 0;
 }
 
+static size_t streams_at(const struct command *command, const struct bytes *args, size_t arg_count)
+{
+    return command->keys.streams_at != NULL ? command->keys.streams_at(args, arg_count) : 0;
+}
+
 /* Returns the number of keys from keys.first on. */
 static size_t ranged_key_count(const struct command *command,
                                const struct bytes *args,
                                size_t arg_count)
 {
     size_t most = key_count_max(command, arg_count);
+    if (command->keys.streams_at != NULL && most > 0) {
+        size_t at = streams_at(command, args, arg_count);
+        return at > 0 ? (arg_count - at) / 2 : 1;
+    }
     if (!command->keys.is_counted || most == 0) {
         return most;
     }
@@ -458,6 +474,10 @@ size_t command_key_at(const struct command *command,
 {
     if (command->keys.has_destination && i-- == 0) {
         return 1;
+    }
+    size_t first_stream = streams_at(command, args, arg_count);
+    if (first_stream > 0) {
+        return first_stream + i;
     }
     size_t at = i < key_count_max(command, arg_count)
                     ? (size_t)command->keys.first + i * (size_t)command->keys.step

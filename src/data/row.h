@@ -190,6 +190,7 @@ enum object_type {
     OBJECT_TYPE_HASH = 3,
     OBJECT_TYPE_SET = 4,
     OBJECT_TYPE_ZSET = 5,
+    OBJECT_TYPE_STREAM = 6,
     OBJECT_TYPE_END
 };
 

@@ -38,7 +38,7 @@ struct block_edit {
     uint32_t count;
 };
 
-/* Returns a leaf without items, which is the root of an empty tree. It is never stored. */
+/* Returns a leaf without items, which is the root of an empty tree. */
 struct bytes block_empty(void);
 bool block_is_valid(struct bytes block);
 

@@ -2,6 +2,7 @@
 
 #include "data/slot.h"
 #include "keyspace/pages.h"
+#include "keyspace/stream.h"
 #include "keyspace/view_local_internal.h"
 
 /* This is the first byte of a chore's row. The numbers are stored on disk, so only append to them.
@@ -9,6 +10,7 @@
 enum chore_kind {
     CHORE_REMOVE = 1, /* followed by an extent */
     CHORE_MOVE = 2,   /* followed by a key */
+    CHORE_SWEEP = 3,  /* followed by a key */
 };
 
 static struct bytes row_key_of(struct view_local *v, uint64_t number)
@@ -114,14 +116,20 @@ static enum status move_pages(struct view_local *v, struct bytes key, const stru
     return p.status;
 }
 
+static enum status await_object(struct view_local *v, struct bytes key, struct object *out_object)
+{
+    enum status status = STATUS_OK;
+    do {
+        status = local_find(v, key, out_object);
+    } while (status == STATUS_NOT_CACHED && view_pause(&v->base));
+    return status;
+}
+
 /* A prepared transaction has noted where the pages of its keys lie, so those must stay (PAGE-4). */
 static enum status run_move(struct view_local *v, struct bytes key, bool may_move)
 {
     struct object object;
-    enum status status = STATUS_OK;
-    do {
-        status = local_find(v, key, &object);
-    } while (status == STATUS_NOT_CACHED && view_pause(&v->base));
+    enum status status = await_object(v, key, &object);
     if (status != STATUS_OK || extent_is_settled(&object.extent, key)) {
         return status == STATUS_NOT_CACHED ? status : STATUS_OK;
     }
@@ -130,6 +138,40 @@ static enum status run_move(struct view_local *v, struct bytes key, bool may_mov
         return STATUS_BUSY;
     }
     return move_pages(v, key, &object);
+}
+
+/* ---- sweeping -------------------------------------------------------------------------------- */
+
+void chores_sweep(struct view_local *v,
+                  struct bytes key,
+                  const struct object *old,
+                  const struct object *new)
+{
+    if (stream_needs_chore(new) && (old == NULL || !stream_needs_chore(old))) {
+        local_database(v)->garbage++; /* Only chores with garbage go on when the disks are full. */
+        enqueue(v, CHORE_SWEEP, key);
+    }
+}
+
+/* A sweep is a write with a new version, because a gateway may have fetched the pages (STREAM-4).
+ */
+static enum status run_sweep(struct view_local *v, struct bytes key)
+{
+    struct object object;
+    enum status status = await_object(v, key, &object);
+    if (status == STATUS_NOT_CACHED) {
+        return status;
+    }
+    if (status != STATUS_OK || !stream_needs_chore(&object)) {
+        local_database(v)->garbage--;
+        return STATUS_OK;
+    }
+    bool must_wait = local_has_lock(v, key) || object_is_expired(&object, v->now_ms);
+    status = must_wait ? STATUS_BUSY : stream_run_chore(&v->base, key, &object);
+    if (status != STATUS_NOT_CACHED) {
+        enqueue(v, CHORE_SWEEP, key);
+    }
+    return status;
 }
 
 /* ---- the queue ------------------------------------------------------------------------------- */
@@ -141,6 +183,10 @@ static enum status run_chore(struct view_local *v, struct bytes row, bool may_mo
         struct bytes subject = bytes_of(row.data + 1, row.size - 1);
         if (row.data[0] == CHORE_MOVE && subject.size <= LIMIT_KEY_BYTES) {
             return run_move(v, subject, may_move);
+        }
+        if (row.data[0] == CHORE_SWEEP && subject.size <= LIMIT_KEY_BYTES &&
+            local_database(v)->garbage > 0) {
+            return run_sweep(v, subject);
         }
         if (row.data[0] == CHORE_REMOVE && extent_decode(subject, &extent) == STATUS_OK &&
             extent.count <= local_database(v)->garbage) {

@@ -1,7 +1,7 @@
 /*
  * A chore is work on pages that a command has left for later: removing those of a deleted object,
- * or moving those of a renamed one under its new slot. Each database has a queue of chores in
- * numbered rows. Only log entries work it off, so that replicas stay equal (PAGE-3).
+ * moving those of a renamed one under its new slot, or sweeping a stream. Each database has a queue
+ * of chores in numbered rows. Only log entries work it off, so that replicas stay equal (PAGE-3).
  */
 #ifndef KEYSPACE_CHORES_H
 #define KEYSPACE_CHORES_H
@@ -23,5 +23,10 @@
 MUST_CHECK enum status chores_run(struct view_local *v, bool may_move);
 /* Has the pages of an extent removed that no object owns any more. */
 void chores_remove(struct view_local *v, const struct extent *extent);
+/* Has a stream swept if a change of the key, whose old object may be NULL, calls for that. */
+void chores_sweep(struct view_local *v,
+                  struct bytes key,
+                  const struct object *old,
+                  const struct object *new);
 
 #endif

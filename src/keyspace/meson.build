@@ -17,6 +17,8 @@ keyspace_lib = static_library(
         'loans.c',
         'pages.c',
         'set.c',
+        'stream.c',
+        'stream_group.c',
         'string.c',
         'tree.c',
         'tree_edit.c',

@@ -1,7 +1,7 @@
 #include "base/codec.h"
 #include "keyspace/tree_internal.h"
 
-/* The value of the object is a header with count, free page and seed, followed by the root. */
+/* The value of the object is a header with count, free page and seed, an annex, and the root. */
 #define HEADER_BYTES 16u
 
 /* A range reads this many leaves ahead for each that it has passed, so a short one reads none. */
@@ -10,6 +10,28 @@
 #define WHOLE_ONE_IN 8u
 
 /* ---- the object ------------------------------------------------------------------------------ */
+
+static struct bytes decode_annex(struct decoder *d, enum object_type type)
+{
+    return type == OBJECT_TYPE_STREAM ? decode_sized(d) : (struct bytes){0};
+}
+
+struct bytes tree_annex_of(const struct object *object)
+{
+    struct decoder d = decoder_of(object->value);
+    (void)decode_bytes(&d, HEADER_BYTES);
+    return decode_annex(&d, object->type);
+}
+
+void tree_set_annex(struct tree *t, struct bytes annex)
+{
+    struct tree_stop *root = &t->path[t->height];
+    t->annex = annex;
+    t->is_changed = true;
+    if (root->blob == NULL && t->count > 0) {
+        tree_stop_set(root, blob_copy(root->block));
+    }
+}
 
 void tree_open(struct tree *t, struct view *view, struct bytes key, const struct object *object)
 {
@@ -26,17 +48,21 @@ void tree_open(struct tree *t, struct view *view, struct bytes key, const struct
     if (value.size == 0) {
         return;
     }
-    size_t root_bytes = value.size > HEADER_BYTES ? value.size - HEADER_BYTES : 0;
-    struct bytes root = bytes_of(value.data + value.size - root_bytes, root_bytes);
+    struct decoder d = decoder_of(value);
+    uint64_t count = decode_u64(&d);
+    t->free_page = decode_u32(&d);
+    t->seed = decode_u32(&d);
+    t->annex = decode_annex(&d, t->type);
+    struct bytes root = decode_rest(&d);
+    if (t->annex.size > 0 && count == 0) {
+        return;
+    }
     if (!block_is_valid(root) || root.size > BLOCK_BYTES_MAX ||
         block_height(root) >= TREE_HEIGHT_MAX) {
         pages_damaged(&t->pages);
         return;
     }
-    struct decoder d = decoder_of(value);
-    t->count = decode_u64(&d);
-    t->free_page = decode_u32(&d);
-    t->seed = decode_u32(&d);
+    t->count = count;
     t->height = block_height(root);
     t->path[t->height].block = root;
     t->item_bytes = t->height > 0 ? object->item_bytes : root.size - BLOCK_HEADER_BYTES;
@@ -56,22 +82,26 @@ void tree_save(struct tree *t)
     if (!t->is_changed) {
         return;
     }
-    if (t->count == 0) {
+    if (t->count == 0 && t->annex.size == 0) {
         enum status status = view_delete(t->pages.view, t->pages.key);
         ensure(status != STATUS_NOT_CACHED); /* The command has read the key. */
         return;
     }
-    uint8_t value[HEADER_BYTES + BLOCK_BYTES_MAX];
+    uint8_t value[HEADER_BYTES + sizeof(uint32_t) + TREE_ANNEX_BYTES_MAX + BLOCK_BYTES_MAX];
     struct bytes root = t->path[t->height].block;
     struct encoder e = encoder_of(value, sizeof value);
     encode_u64(&e, t->count);
     encode_u32(&e, t->free_page);
     encode_u32(&e, t->seed);
+    if (t->annex.size > 0) {
+        encode_u32(&e, (uint32_t)t->annex.size);
+        encode_bytes(&e, t->annex);
+    }
     encode_bytes(&e, root);
     struct object object = {
         .type = t->type,
         .expires_ms = t->expires_ms,
-        .value = bytes_of(value, HEADER_BYTES + root.size),
+        .value = bytes_of(value, (size_t)(encoder_advance(&e, 0) - value)),
     };
     if (t->is_sized && t->height > 0) {
         object.item_bytes = tree_storable_bytes(t->item_bytes);

@@ -18,6 +18,7 @@
 #define TREE_HEIGHT_MAX 12u
 /* A read has only this many leaves of a range cached. The others just pass through memory. */
 #define TREE_CACHED_LEAVES 256u
+#define TREE_ANNEX_BYTES_MAX 128u
 
 /* A path from the root to a leaf has one stop at each height. */
 struct tree_stop {
@@ -39,12 +40,14 @@ struct tree {
     uint32_t seed;  /* stored for the type, which may derive its keys from it */
     uint64_t rank;  /* rank of the item that tree_next has returned last */
     struct pages pages;
-    /* private */
-    uint64_t item_bytes; /* It is exact unless whole leaves were removed unread. */
-    bool is_sized;       /* item_bytes is known, and the level allows to store it. */
+    /* A stream stores these bytes in its row. A tree with an annex exists even without items. */
+    struct bytes annex;
     bool is_changed;
-    uint32_t free_page; /* first of the chain of unused pages */
-    unsigned height;    /* The root is path[height]. */
+    /* private */
+    bool is_sized;       /* item_bytes is known, and the level allows to store it. */
+    uint64_t item_bytes; /* It is exact unless whole leaves were removed unread. */
+    uint32_t free_page;  /* first of the chain of unused pages */
+    unsigned height;     /* The root is path[height]. */
     struct tree_stop path[TREE_HEIGHT_MAX];
     struct {
         enum tree_direction direction;
@@ -77,6 +80,14 @@ static inline uint64_t tree_storable_bytes(uint64_t bytes)
     }
     return bytes > 0 ? bytes : 1;
 }
+static inline uint64_t tree_mean_item_bytes(const struct tree *t)
+{
+    return t->count > 0 ? t->item_bytes / t->count : 0;
+}
+/* Returns the annex without opening the tree. It is empty if the row is damaged. */
+struct bytes tree_annex_of(const struct object *object);
+/* Borrows the annex until tree_save. From now on the tree borrows nothing from the view. */
+void tree_set_annex(struct tree *t, struct bytes annex);
 /* Writes the changes, if any. It deletes the key if no element is left. The status must be OK. */
 void tree_save(struct tree *t);
 
@@ -110,10 +121,15 @@ void tree_expect(struct tree *t, struct bytes key);
 
 /* The following calls copy the item. It may borrow from the same tree only under tree_hold. */
 
-/* Inserts an item without a key so that it gets this rank. */
+/* Inserts an item so that it gets this rank. With a key, it must become the last one. */
 void tree_insert(struct tree *t, uint64_t rank, const struct item *item);
 /* Inserts an item by its key, before any with the same key. */
 void tree_insert_sorted(struct tree *t, const struct item *item);
+/*
+ * Inserts the first of these items, and those that belong into the same leaf, and returns their
+ * number. They are sorted, fill at most half a block, and no key of the tree lies among theirs.
+ */
+uint32_t tree_insert_run(struct tree *t, const struct item *items, uint32_t count);
 /* Inserts an item right behind one that has the same key. */
 void tree_insert_behind(struct tree *t, uint64_t rank, const struct item *item);
 /* Replaces an item with one that has the same key. */

@@ -11,6 +11,8 @@
 /* A block that shrinks below the first size joins a neighbour if both fit into the second. */
 #define MERGE_BELOW_BYTES (BLOCK_BYTES_MAX / 4u)
 #define MERGED_BYTES_MAX (BLOCK_BYTES_MAX * 3u / 4u)
+/* The lists of a stream grow at their ends, so a split there leaves this much behind. */
+#define APPENDED_BYTES (BLOCK_BYTES_MAX * 7u / 8u)
 /* An unused page holds only the number of the next one. */
 #define FREE_PAGE_BYTES 4u
 
@@ -132,7 +134,8 @@ static void split(struct tree *t,
         *next++ = edit->items[i];
     }
     (void)decode_items(block, edit->at + edit->removed, block_count(block), next);
-    size_t enough = BLOCK_BYTES_MAX / 2;
+    bool is_appended = t->type == OBJECT_TYPE_STREAM && edit->at + edit->count > count * 7 / 8;
+    size_t enough = is_appended ? APPENDED_BYTES : BLOCK_BYTES_MAX / 2;
     for (uint32_t first = 0, end = 0; first < count && tree_is_good(t); first = end) {
         size_t size = BLOCK_HEADER_BYTES + block_item_bytes(&items[end++]);
         while (end < count && size < enough &&
@@ -369,27 +372,54 @@ static void subtract_items(struct tree *t, uint32_t count)
     }
 }
 
-static void put_item(struct tree *t, const struct item *item, uint32_t removed)
+static void put_items(struct tree *t, const struct item *items, uint32_t count, uint32_t removed)
 {
-    struct block_edit edit = {.at = t->path[0].at, .removed = removed, .items = item, .count = 1};
+    struct block_edit edit = {.at = t->path[0].at,
+                              .removed = removed,
+                              .items = items,
+                              .count = count};
     subtract_items(t, removed);
-    t->item_bytes += block_item_bytes(item);
-    edit_path(t, 0, edit, 1 - (int64_t)removed);
+    for (uint32_t i = 0; i < count; i++) {
+        t->item_bytes += block_item_bytes(&items[i]);
+    }
+    edit_path(t, 0, edit, (int64_t)count - (int64_t)removed);
 }
 
 void tree_insert(struct tree *t, uint64_t rank, const struct item *item)
 {
     ensure(rank <= t->count || !tree_is_good(t));
     if (tree_seek_rank(t, rank)) {
-        put_item(t, item, 0);
+        put_items(t, item, 1, 0);
     }
 }
 
 void tree_insert_sorted(struct tree *t, const struct item *item)
 {
-    if (tree_seek_key(t, item->key)) {
-        put_item(t, item, 0);
+    (void)tree_insert_run(t, item, 1);
+}
+
+/* Returns true if the link to the leaf behind the path's one has a lower key. */
+static bool is_beyond_leaf(const struct tree *t, struct bytes key)
+{
+    for (unsigned height = 1; height <= t->height; height++) {
+        const struct tree_stop *stop = &t->path[height];
+        if (stop->at + 1 < block_count(stop->block)) {
+            return bytes_compare(block_item(stop->block, stop->at + 1).key, key) < 0;
+        }
     }
+    return false;
+}
+
+uint32_t tree_insert_run(struct tree *t, const struct item *items, uint32_t count)
+{
+    if (!tree_seek_key(t, items[0].key)) {
+        return 0;
+    }
+    while (count > 1 && is_beyond_leaf(t, items[count - 1].key)) {
+        count--;
+    }
+    put_items(t, items, count, 0);
+    return count;
 }
 
 void tree_insert_behind(struct tree *t, uint64_t rank, const struct item *item)
@@ -397,7 +427,7 @@ void tree_insert_behind(struct tree *t, uint64_t rank, const struct item *item)
     ensure(rank < t->count || !tree_is_good(t));
     if (tree_seek_rank(t, rank)) {
         t->path[0].at++; /* The next leaf might be reserved for larger keys. */
-        put_item(t, item, 0);
+        put_items(t, item, 1, 0);
     }
 }
 
@@ -405,7 +435,7 @@ void tree_replace(struct tree *t, uint64_t rank, const struct item *item)
 {
     ensure(rank < t->count || !tree_is_good(t));
     if (tree_seek_rank(t, rank)) {
-        put_item(t, item, 1);
+        put_items(t, item, 1, 1);
     }
 }
 

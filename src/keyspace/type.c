@@ -74,4 +74,7 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .is_sortable = true,
             .is_awaited = true,
         },
+    [OBJECT_TYPE_STREAM] = {.name = "stream",
+                            .small_encoding = "stream",
+                            .large_encoding = "stream"},
 };

@@ -14,7 +14,7 @@ struct element_parts {
     double score;       /* 0 unless the type has scores, and never NaN */
 };
 
-/* A string has no tree, so its row has only a name. */
+/* A string has no tree, and a stream no elements, so their rows have only names. */
 struct type_ops {
     const char *name; /* as TYPE answers it */
     /* OBJECT ENCODING answers these before and after the tree has got a seed. */

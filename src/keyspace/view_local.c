@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "keyspace/bands.h"
+#include "keyspace/chores.h"
 #include "keyspace/view_local_internal.h"
 
 static const struct extent no_extent;
@@ -124,6 +125,7 @@ static void put_row(struct view_local *v,
 {
     bands_change(v, key, old, new);
     local_change_extent(v, key, old != NULL ? &old->extent : &no_extent, &new->extent);
+    chores_sweep(v, key, old, new);
     struct blob *blob = object_row(new, v->memory);
     v->stats->row_bytes_written += v->row_key.size + blob->size;
     keep_row(v, blob);

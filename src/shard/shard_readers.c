@@ -217,7 +217,8 @@ static bool rehearse_on(struct shard *s,
     struct write_set discarded;
     struct buf reply;
     view_select(&v->base, c->head.database);
-    enum status status = view_get(&v->base, args[c->command->keys.first], &object);
+    enum status status =
+        view_get(&v->base, args[command_key_at(c->command, args, c->head.arg_count, 0)], &object);
     if (status != STATUS_OK || !object_has_pages(&object)) {
         return status != STATUS_NOT_CACHED;
     }

@@ -15,6 +15,7 @@ WHOLE_READS = {
     b"hash": [b"HGETALL"],
     b"set": [b"SMEMBERS"],
     b"zset": [b"ZRANGE", b"0", b"-1", b"WITHSCORES"],
+    b"stream": [b"XRANGE", b"-", b"+"],
 }
 
 
@@ -205,7 +206,7 @@ class Execution:
 
     def crosswise(self, at, step):
         """What one has dumped the other restores; what it restores must be the same value."""
-        dump, restore = step.commands
+        dump, restore, *read = step.commands
         dumped = self.both(step, dump)
         found = self.compare(at, dump, *dumped)
         if found or dumped[0][0] != "$" or dumped[0][1] is None:
@@ -213,8 +214,8 @@ class Execution:
         for payload in [reply[1] for reply in dumped]:
             command = [payload if word == b"?" else word for word in restore]
             found += self.compare(at, command, *self.both(step, command))
-            get = [b"GET", restore[1]]
-            found += self.compare(at, get, *self.both(step, get))
+            get = read[0] if read else [b"GET", restore[1]]
+            found += self.compare(at, get, *step.normalize(self.both(step, get)))
         return found
 
     def libraries_crosswise(self, at, step):

@@ -122,6 +122,7 @@ unit_tests = {
         'server',
         'sets',
         'slowlog',
+        'stream',
         'string',
         'string_multi',
         'string_pages',

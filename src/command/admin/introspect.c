@@ -187,7 +187,7 @@ static bool shows_flag(unsigned flags, size_t i)
 static void write_flags(struct command_call *call, const struct command *c)
 {
     unsigned flags = c->flags;
-    bool is_movable = c->keys.is_counted || c->keys.options != NULL;
+    bool is_movable = c->keys.is_counted || c->keys.options != NULL || c->keys.streams_at != NULL;
     size_t count = is_movable ? 1 : 0;
     for (size_t i = 0; i < FLAG_NAME_COUNT; i++) {
         count += shows_flag(flags, i) ? 1 : 0;
@@ -241,13 +241,21 @@ static void begin_key_spec(struct command_call *call, struct bytes access, const
     getkeys_write_words(call, access);
 }
 
-static void write_range(struct command_call *call, int last, int step)
+static void write_range(struct command_call *call, int last, int step, int limit)
 {
     write_search(call, "find_keys", "range");
     resp_write_map(call->reply, call->resp, 3);
     resp_field_integer(call->reply, "lastkey", last);
     resp_field_integer(call->reply, "keystep", step);
-    resp_field_integer(call->reply, "limit", 0);
+    resp_field_integer(call->reply, "limit", limit);
+}
+
+static void write_keyword(struct command_call *call, const char *keyword, int start_from)
+{
+    write_search(call, "begin_search", "keyword");
+    resp_write_map(call->reply, call->resp, 2);
+    resp_field_text(call->reply, "keyword", keyword);
+    resp_field_integer(call->reply, "startfrom", start_from);
 }
 
 static void write_key_spec(struct command_call *call,
@@ -256,11 +264,16 @@ static void write_key_spec(struct command_call *call,
 {
     struct buf *out = call->reply;
     begin_key_spec(call, access, keys->note);
+    if (keys->streams_at != NULL) {
+        write_keyword(call, "STREAMS", keys->first - 1);
+        write_range(call, keys->last, keys->step, 2);
+        return;
+    }
     write_search(call, "begin_search", "index");
     resp_write_map(out, call->resp, 1);
     resp_field_integer(out, "index", keys->is_counted ? keys->first - 1 : keys->first);
     if (!keys->is_counted) {
-        write_range(call, keys->last < 0 ? keys->last : keys->last - keys->first, keys->step);
+        write_range(call, keys->last < 0 ? keys->last : keys->last - keys->first, keys->step, 0);
         return;
     }
     write_search(call, "find_keys", "keynum");
@@ -281,11 +294,8 @@ static void write_option_spec(struct command_call *call, const struct command_op
         resp_write_map(out, call->resp, 0);
         return;
     }
-    write_search(call, "begin_search", "keyword");
-    resp_write_map(out, call->resp, 2);
-    resp_field_text(out, "keyword", option->keyword);
-    resp_field_integer(out, "startfrom", option->start_from);
-    write_range(call, 0, 1);
+    write_keyword(call, option->keyword, option->start_from);
+    write_range(call, 0, 1, 0);
 }
 
 /* Returns the range of the very first key. */
@@ -329,7 +339,8 @@ static void write_facts(struct command_call *call, const struct command *c)
     resp_write_bulk_text(out, command_name(c).text);
     resp_write_integer(out, c->arity);
     write_flags(call, c);
-    struct command_keys fixed = c->keys.is_counted ? (struct command_keys){0} : c->keys;
+    struct command_keys fixed =
+        c->keys.is_counted || c->keys.streams_at != NULL ? (struct command_keys){0} : c->keys;
     fixed = c->keys.has_destination ? first_key(&c->keys) : fixed;
     resp_write_integer(out, fixed.first);
     resp_write_integer(out, fixed.last);

@@ -9,6 +9,8 @@
  * sorted set, which stores each member twice, with three bytes for a member and its score.
  */
 #define PAGE_BYTES_PER_BYTE 16u
+/* At worst, half of a payload is a name and the rest has entries of ten bytes that repeat it. */
+#define SHARED_NAMES_DIVISOR (2u * 2u * 10u * PAGE_BYTES_PER_BYTE * PAGE_BYTES_PER_BYTE)
 /* The root and the last leaf may count as whole pages although they are nearly empty. */
 #define SPARE_BYTES (2u * LIMIT_PAGE_BYTES)
 
@@ -130,9 +132,16 @@ enum rdb_verdict rdb_collection_restore(struct tree *t, struct bytes payload, ui
 
 uint64_t rdb_collection_size_max(struct bytes payload)
 {
+    enum object_type type;
+    /* The entries of a stream may share the names of their fields, which pages repeat. */
+    bool is_stream =
+        payload.size > RDB_FOOTER_BYTES && rdb_collection_type(payload, &type) == RDB_STREAM;
     /* A large payload reaches the limit anyway, so it is not searched for compressed strings. */
     uint64_t size = payload.size < LIMIT_CHANGED_PAGES_BYTES / PAGE_BYTES_PER_BYTE
                         ? rdb_unpacked_size_max(payload) * PAGE_BYTES_PER_BYTE
                         : LIMIT_CHANGED_PAGES_BYTES;
+    if (is_stream && size < LIMIT_CHANGED_PAGES_BYTES) {
+        size += size * size / SHARED_NAMES_DIVISOR;
+    }
     return SPARE_BYTES + (size < LIMIT_CHANGED_PAGES_BYTES ? size : LIMIT_CHANGED_PAGES_BYTES);
 }

@@ -3,6 +3,7 @@
 #include "base/level.h"
 #include "command/argument.h"
 #include "command/rdb/collection.h"
+#include "command/rdb/stream.h"
 #include "command/types/collection.h"
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
@@ -80,7 +81,8 @@ static enum command_result dump_collection(struct command_call *call, const stru
         return c.stop;
     }
     buf_init(&payload, LIMIT_REPLY_ELEMENTS_BYTES);
-    bool fits = rdb_collection_dump(&c.tree, &payload);
+    bool fits = object->type == OBJECT_TYPE_STREAM ? rdb_stream_dump(&c.tree, &payload)
+                                                   : rdb_collection_dump(&c.tree, &payload);
     if (fits) {
         collection_write(&c, buf_bytes(&payload));
     }
@@ -92,8 +94,9 @@ static enum command_result dump_collection(struct command_call *call, const stru
     return command_failf(
         call,
         "ERR the payload would be larger than %u bytes: copy the key in parts with "
-        "LRANGE, HSCAN, SSCAN or ZSCAN",
-        LIMIT_REPLY_ELEMENTS_BYTES);
+        "%s",
+        LIMIT_REPLY_ELEMENTS_BYTES,
+        object->type == OBJECT_TYPE_STREAM ? "XRANGE" : "LRANGE, HSCAN, SSCAN or ZSCAN");
 }
 
 static enum command_result dump_run(struct command_call *call)
@@ -270,15 +273,25 @@ static enum command_result restore_string(struct command_call *call, uint64_t ex
 static enum command_result restore_collection(struct command_call *call, uint64_t expires_ms)
 {
     struct collection c;
+    struct stream stream;
     enum object_type type;
     enum rdb_verdict verdict = rdb_collection_type(call->args[3], &type);
+    if (verdict == RDB_STREAM && call->level >= LEVEL_STREAMS) {
+        type = OBJECT_TYPE_STREAM;
+        verdict = RDB_GOOD;
+    }
     if (verdict != RDB_GOOD) {
         return restore_refuse(call, verdict);
     }
     if (!collection_create(&c, call, &call->args[1], type)) {
         return c.stop;
     }
-    verdict = rdb_collection_restore(&c.tree, call->args[3], call->seed);
+    if (type == OBJECT_TYPE_STREAM) {
+        stream_open(&stream, &c.tree);
+        verdict = rdb_stream_restore(&stream, call->args[3]);
+    } else {
+        verdict = rdb_collection_restore(&c.tree, call->args[3], call->seed);
+    }
     if (verdict != RDB_GOOD) {
         return collection_refuse(&c, restore_error(call, verdict));
     }

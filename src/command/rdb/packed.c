@@ -300,3 +300,66 @@ struct rdb_entry rdb_packed_next(struct rdb_packed *p)
     ensure(!p->left.has_failed); /* rdb_packed_open has passed over it. */
     return entry;
 }
+
+/* ---- writing listpacks ----------------------------------------------------------------------- */
+
+static void append_byte(struct buf *out, uint64_t bits)
+{
+    uint8_t byte = (uint8_t)bits;
+    buf_append(out, &byte, sizeof byte);
+}
+
+/* Ends the entry that starts at this offset. */
+static void append_back_size(struct buf *out, size_t start)
+{
+    uint64_t size = out->size - start;
+    unsigned shift = 0;
+    while (size >= BACK_SIZE_MORE && (size + 1) >> shift >= BACK_SIZE_MORE) {
+        shift += BACK_SIZE_BITS;
+    }
+    append_byte(out, size >> shift);
+    while (shift > 0) {
+        shift -= BACK_SIZE_BITS;
+        append_byte(out, size >> shift | BACK_SIZE_MORE);
+    }
+}
+
+void rdb_listpack_begin(struct buf *out)
+{
+    buf_clear(out, SIZE_MAX);
+    struct encoder e = encoder_append(out, LISTPACK_HEADER_BYTES);
+    encode_u32(&e, 0);
+    encode_u16(&e, UNCOUNTED);
+}
+
+void rdb_listpack_integer(struct buf *out, int64_t integer)
+{
+    size_t start = out->size;
+    if (integer >= 0 && integer < LISTPACK_TEXT_6) {
+        append_byte(out, (uint64_t)integer);
+    } else {
+        append_byte(out, LISTPACK_INT64);
+        buf_append_u64(out, (uint64_t)integer);
+    }
+    append_back_size(out, start);
+}
+
+bool rdb_listpack_text(struct view *view, struct buf *out, struct bytes text)
+{
+    size_t start = out->size;
+    if (text.size <= LOW_6_BITS) {
+        append_byte(out, LISTPACK_TEXT_6 | text.size);
+    } else {
+        append_byte(out, LISTPACK_TEXT_32);
+        buf_append_u32(out, (uint32_t)text.size);
+    }
+    bool is_done = view_append(view, out, text);
+    append_back_size(out, start);
+    return is_done;
+}
+
+void rdb_listpack_end(struct buf *out)
+{
+    append_byte(out, END_MARK);
+    put_u32_le(out->data, (uint32_t)out->size);
+}

@@ -42,4 +42,10 @@ enum rdb_verdict rdb_packed_open(struct rdb_packed *p,
 /* The string must be good, and have an entry left. */
 struct rdb_entry rdb_packed_next(struct rdb_packed *p);
 
+/* These replace the contents of a buffer with a listpack. False is as in view_spend. */
+void rdb_listpack_begin(struct buf *out);
+void rdb_listpack_integer(struct buf *out, int64_t integer);
+MUST_CHECK bool rdb_listpack_text(struct view *view, struct buf *out, struct bytes text);
+void rdb_listpack_end(struct buf *out);
+
 #endif

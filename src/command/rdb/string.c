@@ -87,18 +87,27 @@ static void append_byte(struct buf *out, unsigned byte)
     buf_append(out, &b, 1);
 }
 
-void rdb_append_length(struct buf *out, size_t length)
+size_t rdb_append_open_length(struct buf *out)
 {
-    ensure(length <= UINT32_MAX);
+    append_byte(out, LENGTH_32_BITS);
+    buf_append_u32(out, 0);
+    return out->size - sizeof(uint32_t);
+}
+
+void rdb_append_length(struct buf *out, uint64_t length)
+{
     if (length < LENGTH_6_BITS_END) {
         append_byte(out, (unsigned)length);
     } else if (length < LENGTH_14_BITS_END) {
         append_byte(out, (LENGTH_14_BITS << LENGTH_FORM_SHIFT) | (unsigned)(length >> 8));
         append_byte(out, (unsigned)length & UINT8_MAX);
+    } else if (length <= UINT32_MAX) {
+        size_t at = rdb_append_open_length(out);
+        put_u32_be(out->data + at, (uint32_t)length);
     } else {
-        append_byte(out, LENGTH_32_BITS);
-        put_u32_be(buf_reserve(out, sizeof(uint32_t)), (uint32_t)length);
-        buf_extend(out, sizeof(uint32_t));
+        append_byte(out, LENGTH_64_BITS);
+        put_u64_be(buf_reserve(out, sizeof length), length);
+        buf_extend(out, sizeof length);
     }
 }
 

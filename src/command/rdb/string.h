@@ -61,7 +61,9 @@ MUST_CHECK bool rdb_string_dump(struct view *view,
                                 struct bytes value,
                                 size_t piece_bytes);
 
-void rdb_append_length(struct buf *out, size_t length);
+void rdb_append_length(struct buf *out, uint64_t length);
+/* Returns where the caller puts the length once it is known, as 32 big-endian bits. */
+size_t rdb_append_open_length(struct buf *out);
 /* Appends a string without compressing it. Here and below, false is as in view_spend. */
 MUST_CHECK bool rdb_append_string(struct view *view, struct buf *out, struct bytes value);
 /* Completes the payload that begins at out->data[start]. */

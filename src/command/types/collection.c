@@ -80,20 +80,25 @@ void collection_close(struct collection *c)
     tree_close(&c->tree);
 }
 
+enum command_result collection_fail(struct collection *c)
+{
+    if (!c->is_reply_too_large) {
+        return command_stop(c->call, tree_status(&c->tree), c->reply_before);
+    }
+    c->call->reply->size = c->reply_before;
+    return command_failf(c->call,
+                         "ERR the reply would be larger than %u bytes: ask for fewer elements at "
+                         "a time; nothing was changed",
+                         LIMIT_REPLY_ELEMENTS_BYTES);
+}
+
 enum command_result collection_finish(struct collection *c)
 {
     enum command_result result = COMMAND_DONE;
     if (collection_is_good(c)) {
         tree_save(&c->tree);
-    } else if (c->is_reply_too_large) {
-        c->call->reply->size = c->reply_before;
-        resp_write_errorf(c->call->reply,
-                          "ERR the reply would be larger than %u bytes: ask for fewer elements at "
-                          "a time; nothing was changed",
-                          LIMIT_REPLY_ELEMENTS_BYTES);
-        result = COMMAND_ERROR;
     } else {
-        result = command_stop(c->call, tree_status(&c->tree), c->reply_before);
+        result = collection_fail(c);
     }
     collection_close(c);
     return result;
@@ -139,7 +144,7 @@ struct collection_span collection_span(const struct collection *c, int64_t start
 
 bool collection_reply_fits(struct collection *c, uint64_t size)
 {
-    size_t written = c->call->reply->size - c->reply_before;
+    size_t written = collection_reply_bytes(c);
     if (written + size > LIMIT_REPLY_ELEMENTS_BYTES && collection_is_good(c)) {
         c->is_reply_too_large = true;
         c->tree.pages.status = STATUS_TOO_LARGE;

@@ -66,6 +66,8 @@ MUST_CHECK bool collection_create(struct collection *c,
                                   enum object_type type);
 /* Saves the changes, unless the collection has failed. Returns the result of the command. */
 enum command_result collection_finish(struct collection *c);
+/* Takes back the reply of a collection that has failed, and leaves it open. */
+enum command_result collection_fail(struct collection *c);
 /* Saves both collections, or neither if one has failed. */
 enum command_result collection_finish_both(struct collection *a, struct collection *b);
 /* Ends the command with this error, unless the collection has failed before. */
@@ -90,6 +92,10 @@ enum command_result collection_tell_count(struct command_call *call);
 /* Runs a command that removes the fields or members from args[2] on, and counts them. */
 enum command_result collection_remove_named(struct command_call *call);
 
+static inline size_t collection_reply_bytes(const struct collection *c)
+{
+    return c->call->reply->size - c->reply_before;
+}
 /* Fails the collection if `size` more bytes of reply exceed LIMIT_REPLY_ELEMENTS_BYTES. */
 bool collection_reply_fits(struct collection *c, uint64_t size);
 /* The following calls add to the reply within that limit, and spend the work for it. */

@@ -20,6 +20,7 @@ static struct world {
     struct buf reply;
     struct command_lookups lookups;
     uint64_t seed;
+    uint64_t now_ms;
     enum command_result result;
 } world;
 
@@ -79,6 +80,7 @@ __attribute__((format(printf, 1, 2))) static inline const char *ask(const char *
         .resp = 2,
         .reply = &world.reply,
         .view = &world.p.view,
+        .now_ms = world.now_ms,
         .seed = world.seed,
         .lookups = &world.lookups,
     };

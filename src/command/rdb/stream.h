@@ -1,0 +1,19 @@
+/* Streams in the payloads of DUMP and RESTORE (docs/protocol.md). */
+#ifndef COMMAND_RDB_STREAM_H
+#define COMMAND_RDB_STREAM_H
+
+#include "command/rdb/packed.h"
+#include "keyspace/stream_group.h"
+
+/* These are the flags of an entry in a listpack. */
+enum rdb_stream_flag {
+    RDB_STREAM_DELETED = 1,
+    RDB_STREAM_SAME_FIELDS = 2, /* It has the fields that the listpack names at its start. */
+};
+
+/* Works like rdb_collection_dump. */
+MUST_CHECK bool rdb_stream_dump(struct tree *t, struct buf *out);
+/* Fills a new stream, which must outlive the saving of its tree. Check the tree's status first. */
+enum rdb_verdict rdb_stream_restore(struct stream *s, struct bytes payload);
+
+#endif

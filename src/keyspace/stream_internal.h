@@ -1,0 +1,18 @@
+/* stream.c and stream_group.c share one tree, whose keys are in docs/disk-format.md. */
+#ifndef KEYSPACE_STREAM_INTERNAL_H
+#define KEYSPACE_STREAM_INTERNAL_H
+
+#include "keyspace/stream.h"
+
+/* This is the first byte of an item's key. */
+enum stream_tag {
+    STREAM_TAG_GROUP = 1,
+    STREAM_TAG_DROPPED = 2,
+    STREAM_TAG_OF_GROUP = 3,
+    STREAM_TAG_ENTRY = 4, /* The era is added to this. */
+};
+
+/* Removes about `budget` items of dropped groups and consumers. */
+void stream_sweep_groups(struct stream *s, uint64_t budget);
+
+#endif
