@@ -280,6 +280,12 @@ void marks_forget(struct tracker *t)
     }
 }
 
+static bool has_too_many(const struct notify *n)
+{
+    const uint64_t *most = n->options.marks_max;
+    return most != NULL && *most > 0 && n->tracking.marks.count > *most;
+}
+
 bool marks_catch_up(struct notify *n)
 {
     struct tracking *k = &n->tracking;
@@ -297,5 +303,11 @@ bool marks_catch_up(struct notify *n)
     k->owed_at = 0;
     buf_clear(&k->owed, NOTIFY_BYTES_KEPT);
     sweep(n, SWEEP_MARKS);
-    return list_is_empty(&k->void_marks);
+    if (!list_is_empty(&k->void_marks)) {
+        return false;
+    }
+    for (unsigned i = 0; i < SWEEP_MARKS && has_too_many(n); i++) {
+        remove_mark(n, container_of(k->marks_by_age.next, struct mark, age_link));
+    }
+    return !has_too_many(n);
 }

@@ -38,6 +38,7 @@ struct notify_options {
     struct pubsub *pubsub;
     const struct pubsub_events *events; /* Invalidations reach a client as messages do. */
     const uint64_t *event_flags;        /* `notify-keyspace-events`, read anew each time */
+    const uint64_t *marks_max; /* `tracking-table-max-keys`, likewise; NULL or 0 for none */
     const struct slot_table *slots;
     uint64_t hash_seed;
     struct notify_replica (*look)(void *owner, uint32_t group);

@@ -22,6 +22,13 @@ struct settings_thresholds {
     int64_t set_entries;
     int64_t zset_entries;
     int64_t zset_value;
+    int64_t set_listpack_entries;
+    int64_t set_listpack_value;
+    int64_t hll_bytes;
+    int64_t stream_bytes;
+    int64_t stream_entries;
+    int64_t rehashes;
+    int64_t compresses;
 };
 
 struct settings {
@@ -35,6 +42,7 @@ struct settings {
     uint64_t max_clients;          /* at most LIMIT_CONNECTIONS */
     uint64_t script_time_ms;       /* busy-reply-threshold; 0 for no limit */
     uint64_t event_flags;          /* notify-keyspace-events, as in notify/event.h */
+    uint64_t tracked_keys;         /* tracking-table-max-keys; LIMIT_TRACKED_KEYS holds beside it */
     bool is_expiring;              /* background expiry is on (DEBUG SET-ACTIVE-EXPIRE) */
     struct settings_thresholds thresholds;
 };
@@ -43,13 +51,20 @@ struct settings {
     {                                                                                              \
         .slowlog_slower_than_us = 10000, .slowlog_max_len = 128, .max_clients = LIMIT_CONNECTIONS, \
         .acllog_max_len = 128, .is_expiring = true, .keepalive_s = LIMIT_SILENCE_S,                \
-        .subscriber_bytes = LIMIT_SUBSCRIBER_BYTES,                                                \
+        .subscriber_bytes = LIMIT_SUBSCRIBER_BYTES, .tracked_keys = LIMIT_TRACKED_KEYS,            \
         .thresholds = {.hash_entries = 512,                                                        \
                        .hash_value = 64,                                                           \
                        .list_size = -2,                                                            \
                        .set_entries = 512,                                                         \
                        .zset_entries = 128,                                                        \
-                       .zset_value = 64},                                                          \
+                       .zset_value = 64,                                                           \
+                       .set_listpack_entries = 128,                                                \
+                       .set_listpack_value = 64,                                                   \
+                       .hll_bytes = 3000,                                                          \
+                       .stream_bytes = 4096,                                                       \
+                       .stream_entries = 100,                                                      \
+                       .rehashes = true,                                                           \
+                       .compresses = true},                                                        \
     }
 
 #endif

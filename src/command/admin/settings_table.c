@@ -77,6 +77,7 @@ const struct setting setting_table[] = {
     LIVE("slowlog-log-slower-than", slowlog_slower_than_us, -1, INT64_MAX, 0, NULL),
     LIVE("slowlog-max-len", slowlog_max_len, 0, INT64_MAX, 0, NULL),
     LIVE("timeout", client_timeout_s, 0, INT_MAX_32, 0, NULL),
+    LIVE("tracking-table-max-keys", tracked_keys, 0, INT64_MAX, 0, NULL),
 
     /* The thresholds of encodings, with their names from before Redis 7. */
     THRESHOLD("hash-max-listpack-entries", hash_entries, SETTING_NUMBER, 0, INT64_MAX),
@@ -91,6 +92,13 @@ const struct setting setting_table[] = {
     THRESHOLD("zset-max-ziplist-entries", zset_entries, SETTING_NUMBER, 0, INT64_MAX),
     THRESHOLD("zset-max-listpack-value", zset_value, SETTING_MEMORY, 0, INT64_MAX),
     THRESHOLD("zset-max-ziplist-value", zset_value, SETTING_MEMORY, 0, INT64_MAX),
+    THRESHOLD("set-max-listpack-entries", set_listpack_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("set-max-listpack-value", set_listpack_value, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("hll-sparse-max-bytes", hll_bytes, SETTING_MEMORY, 0, INT64_MAX),
+    THRESHOLD("stream-node-max-bytes", stream_bytes, SETTING_MEMORY, 0, INT64_MAX),
+    THRESHOLD("stream-node-max-entries", stream_entries, SETTING_NUMBER, 0, INT64_MAX),
+    THRESHOLD("activerehashing", rehashes, SETTING_YES_NO, 0, 1),
+    THRESHOLD("rdbcompression", compresses, SETTING_YES_NO, 0, 1),
 
     /* Addresses and storage. */
     {.name = "bind", .show = show_hosts, .hint = HINT_ADDRESS},
@@ -289,6 +297,8 @@ void setting_show(const struct setting *s, const struct command_admin *admin, st
         event_flags_append(out, (unsigned)live_value(s, admin));
     } else if (s->show != NULL) {
         s->show(admin, out);
+    } else if (s->change == SETTING_LIVE && s->type == SETTING_YES_NO) {
+        buf_append_text(out, live_value(s, admin) != 0 ? "yes" : "no");
     } else if (s->change == SETTING_LIVE) {
         buf_printf(out, "%" PRId64, live_value(s, admin));
     } else if (s->change == SETTING_TLS) {

@@ -23,6 +23,7 @@ struct member {
     struct pubsub *pubsub;
     struct notify *notify;
     uint64_t event_flags;
+    uint64_t marks_max;
     struct notify_replica replica;
     struct changes *watch;
     struct slot_table slots;
@@ -128,6 +129,7 @@ static inline void member_start(struct member *m)
         .pubsub = m->pubsub,
         .events = &events,
         .event_flags = &m->event_flags,
+        .marks_max = &m->marks_max,
         .slots = &m->slots,
         .look = on_look,
         .watch = on_watch,

@@ -264,6 +264,26 @@ TEST(beyond_the_limits_the_oldest_key_is_invalidated)
     check_oldest_goes(LIMIT_TRACKED_KEYS_BYTES / LIMIT_KEY_BYTES + 1, LIMIT_KEY_BYTES);
 }
 
+TEST(a_setting_lowers_the_limit)
+{
+    struct world *w = world_start();
+    struct user u;
+    track(w, &u, &w->near, 0);
+    w->near.marks_max = 2;
+    read_key(&u, "a");
+    read_key(&u, "b");
+    rest(w);
+    check_got(&u, "");
+    read_key(&u, "c");
+    rest(w);
+    check_got(&u, INVALIDATE("a"));
+    w->near.marks_max = 1;
+    notify_flush(w->near.notify);
+    check_got(&u, INVALIDATE("b"));
+    leave(&u);
+    world_stop(w);
+}
+
 TEST(too_many_held_invalidations_become_one_of_everything)
 {
     static const uint8_t key[LIMIT_HELD_INVALIDATIONS_BYTES / 2] = {0};
