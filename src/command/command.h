@@ -179,6 +179,8 @@ struct command_server {
                      uint64_t count,
                      uint8_t resp,
                      struct buf *reply);
+    /* Returns true while the cluster lacks LEVEL_REDIS_8. NULL means that it never does. */
+    bool (*is_held_back)(void *owner);
     void *owner;
     const struct command_clients *clients;
     const struct command_admin *admin;
@@ -186,6 +188,11 @@ struct command_server {
     struct notify *notify;
     struct acl *acl;
 };
+
+static inline bool command_is_held_back(const struct command_server *server)
+{
+    return server != NULL && server->is_held_back != NULL && server->is_held_back(server->owner);
+}
 
 /* Counts key lookups as Redis does for INFO's keyspace_hits and keyspace_misses. */
 struct command_lookups {
@@ -299,7 +306,22 @@ struct command {
     const char *hint;        /* the error reply of a refused command */
     const char *const *help; /* the lines of a HELP reply, up to a NULL (help.h) */
     const struct command *subcommands;
+    /*
+     * Options that an old command has gained run as its extension: a row of the same name, with a
+     * number and a level of its own (COMMAND-5). Both fields are NULL if there is none.
+     */
+    const struct command *extension;
+    bool (*is_extended)(const struct bytes *args, size_t arg_count);
 };
+
+/* Returns the command's extension if the arguments need it, and otherwise the command. */
+static inline const struct command *command_extended(const struct command *command,
+                                                     const struct bytes *args,
+                                                     size_t arg_count)
+{
+    bool is_needed = command->extension != NULL && command->is_extended(args, arg_count);
+    return is_needed ? command->extension : command;
+}
 
 /* Most commands on keys share these facts. */
 #define ONE_SHARD_COMMAND(section_)                                                                \
@@ -327,6 +349,7 @@ static inline bool command_is_of_databases(const struct command *command)
 extern const struct command command_table_string[];
 extern const struct command command_table_string_set[];
 extern const struct command command_table_string_multi[];
+extern const struct command command_table_string_compare[];
 extern const struct command command_table_number[];
 extern const struct command command_table_string_range[];
 extern const struct command command_table_lcs[];
@@ -494,7 +517,7 @@ bool command_each_key(const struct command *command,
                       uint8_t selected,
                       command_key_fn fn,
                       void *ctx);
-/* Returns the command that does the work: the same, or its reader if it is to store nothing. */
+/* Returns the command that does the work: the same, its extension, or its reader. */
 const struct command *command_variant(const struct command *command,
                                       const struct bytes *args,
                                       size_t arg_count);

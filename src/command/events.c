@@ -1,6 +1,7 @@
 #include "command/events.h"
 
 #include "base/assert.h"
+#include "command/types/set_options.h"
 
 /* The way says what a command announces besides its own event. */
 enum way {
@@ -19,6 +20,8 @@ static const struct rule {
 } rules[COMMAND_ID_COUNT] = {
     [COMMAND_ID_DEL] = {EVENT_DEL, WRITES},
     [COMMAND_ID_UNLINK] = {EVENT_DEL, WRITES},
+    [COMMAND_ID_DELEX] = {EVENT_DEL, WRITES},
+    [COMMAND_ID_DELIFEQ] = {EVENT_DEL, WRITES},
     [COMMAND_ID_GETDEL] = {EVENT_DEL, WRITES},
     [COMMAND_ID_EXPIRE] = {EVENT_EXPIRE, WRITES},
     [COMMAND_ID_PEXPIRE] = {EVENT_EXPIRE, WRITES},
@@ -32,6 +35,8 @@ static const struct rule {
     [COMMAND_ID_COPY] = {EVENT_COPY_TO, REPLACES},
     [COMMAND_ID_RESTORE] = {EVENT_RESTORE, REPLACES},
     [COMMAND_ID_SET] = {EVENT_SET, SETS},
+    [COMMAND_ID_SET_IF] = {EVENT_SET, SETS},
+    [COMMAND_ID_MSETEX] = {EVENT_SET, SETS},
     [COMMAND_ID_SETEX] = {EVENT_SET, SETS},
     [COMMAND_ID_PSETEX] = {EVENT_SET, SETS},
     [COMMAND_ID_SETNX] = {EVENT_SET, WRITES},
@@ -39,6 +44,7 @@ static const struct rule {
     [COMMAND_ID_MSET] = {EVENT_SET, WRITES},
     [COMMAND_ID_MSETNX] = {EVENT_SET, WRITES},
     [COMMAND_ID_BITOP] = {EVENT_SET, WRITES},
+    [COMMAND_ID_BITOP_MORE] = {EVENT_SET, WRITES},
     [COMMAND_ID_INCR] = {EVENT_INCRBY, WRITES},
     [COMMAND_ID_DECR] = {EVENT_INCRBY, WRITES},
     [COMMAND_ID_INCRBY] = {EVENT_INCRBY, WRITES},
@@ -118,16 +124,6 @@ bool command_has_events(const struct command *command)
 
 /* ---- events that depend on arguments --------------------------------------------------------- */
 
-static bool keeps_expiry(const struct command_call *call)
-{
-    for (size_t i = 3; call->command->id == COMMAND_ID_SET && i < call->arg_count; i++) {
-        if (bytes_equal_nocase(call->args[i], "keepttl")) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* With INCR there is one pair. The other flags of ZADD have two letters, and no score does. */
 static bool increments(const struct command_call *call)
 {
@@ -202,7 +198,7 @@ static void name_put(struct event_namer *n, const struct touch *t, enum way way)
         add(n, from, call->database, call->args[1]);
     }
     add(n, event, t->database, t->key);
-    if (way == SETS && has_expiry(t) && !keeps_expiry(call)) {
+    if (way == SETS && has_expiry(t) && !set_keeps_expiry(call)) {
         add(n, EVENT_EXPIRE, t->database, t->key);
     }
     if (way == MOVES) {

@@ -21,14 +21,14 @@ void getkeys_write_words(struct command_call *call, struct bytes words)
 
 /* ---- flags that depend on the arguments ------------------------------------------------------ */
 
-static const char *set_access(const struct bytes *args, size_t arg_count)
+static const char *set_access(const struct command *c, const struct bytes *args, size_t arg_count)
 {
     for (size_t i = 3; i < arg_count; i++) {
         if (bytes_equal_nocase(args[i], "get")) {
             return "RW access update";
         }
     }
-    return "OW update";
+    return c->is_extended(args, arg_count) ? "RW update" : "OW update";
 }
 
 /* Only GET and OVERFLOW are read-only. Anything else, even if invalid, counts as a write. */
@@ -50,7 +50,10 @@ static const char *bitfield_access(const struct bytes *args, size_t arg_count)
 static const char *access_of(const struct command *c, const struct bytes *args, size_t arg_count)
 {
     if (c->id == COMMAND_ID_SET) {
-        return set_access(args, arg_count);
+        return set_access(c, args, arg_count);
+    }
+    if (c->id == COMMAND_ID_DELEX) {
+        return arg_count > 2 ? "RW delete" : "RM delete";
     }
     return c->id == COMMAND_ID_BITFIELD ? bitfield_access(args, arg_count) : c->keys.access;
 }

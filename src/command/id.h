@@ -232,6 +232,15 @@ enum command_id {
     COMMAND_ID_XPENDING = 218,
     COMMAND_ID_XREAD = 219,
     COMMAND_ID_XREADGROUP = 220,
+    /* These four are extensions: old commands with later options (COMMAND-5). */
+    COMMAND_ID_SET_IF = 221,
+    COMMAND_ID_BITOP_MORE = 222,
+    COMMAND_ID_ZRANK_SCORE = 223,
+    COMMAND_ID_ZREVRANK_SCORE = 224,
+    COMMAND_ID_DELEX = 225,
+    COMMAND_ID_DELIFEQ = 226,
+    COMMAND_ID_DIGEST = 227,
+    COMMAND_ID_MSETEX = 228,
     COMMAND_ID_COUNT
 };
 

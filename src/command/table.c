@@ -33,6 +33,7 @@ static const struct command *const families[] = {
     command_table_cluster,
     command_table_string_set,
     command_table_string_multi,
+    command_table_string_compare,
     command_table_debug,
     command_table_transactions,
     command_table_internal,
@@ -170,6 +171,9 @@ static void fill_family(struct numbered *n, const struct command *table)
     for (const struct command *c = table; c->name != NULL; c++) {
         ensure(c->id < COMMAND_ID_COUNT);
         n->rows[c->id] = c;
+        if (c->extension != NULL) {
+            n->rows[c->extension->id] = c->extension;
+        }
         for (const struct command *sub = c->subcommands; sub != NULL && sub->name != NULL; sub++) {
             ensure(sub->id < COMMAND_ID_COUNT);
             n->rows[sub->id] = sub;
@@ -516,7 +520,8 @@ const struct command *command_variant(const struct command *command,
 {
     bool only_reads =
         command->keys.reader != COMMAND_ID_NONE && stored_at(command, args, arg_count) == 0;
-    return only_reads ? command_by_id((uint16_t)command->keys.reader) : command;
+    return only_reads ? command_by_id((uint16_t)command->keys.reader)
+                      : command_extended(command, args, arg_count);
 }
 
 bool command_needs_gateway(const struct command *command,
@@ -708,6 +713,14 @@ static void check_container(const struct command *container)
     }
 }
 
+static void check_extension(const struct command *c)
+{
+    const struct command *e = c->extension;
+    check_row(e);
+    ensure(c->is_extended != NULL && e->extension == NULL && strcmp(e->name, c->name) == 0);
+    ensure(e->level > c->level && e->flags == c->flags && command_by_id((uint16_t)e->id) == e);
+}
+
 void command_table_check(void)
 {
     for (size_t i = 0; i < FAMILY_COUNT; i++) {
@@ -718,6 +731,9 @@ void command_table_check(void)
             }
             if (c->subcommands != NULL) {
                 check_container(c);
+            }
+            if (c->extension != NULL) {
+                check_extension(c);
             }
         }
     }

@@ -124,6 +124,7 @@ unit_tests = {
         'slowlog',
         'stream',
         'string',
+        'string_compare',
         'string_multi',
         'string_pages',
         'string_range',

@@ -105,7 +105,8 @@ struct evaluation {
 
 static bool runs_on_any_node(const struct command *command)
 {
-    static const char *const names[] = {"ping", "echo", "select", "time", "info"};
+    static const char *const names[] =
+        {"ping", "echo", "select", "time", "info", "wait", "waitaof"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(command->name, names[i]) == 0) {
             return true;
@@ -168,6 +169,13 @@ static uint64_t wall_us(void *owner)
     return now_ms * MS_US;
 }
 
+static uint32_t acknowledged_replicas(void *owner)
+{
+    const struct script_runner *r = owner;
+    const struct command_admin *node = r->scripts->server->admin;
+    return node->acknowledged_replicas(node->owner);
+}
+
 static void write_info(void *owner, const struct bytes *sections, size_t count, struct buf *out)
 {
     const struct command_call *call = owner;
@@ -178,7 +186,11 @@ static void write_info(void *owner, const struct bytes *sections, size_t count, 
 
 static void run_local(struct evaluation *e, struct command_call *call)
 {
-    struct command_admin admin = {.wall_us = wall_us, .owner = call->runner};
+    struct command_admin admin = {
+        .wall_us = wall_us,
+        .acknowledged_replicas = acknowledged_replicas,
+        .owner = call->runner,
+    };
     struct command_server server = {.admin = &admin, .info = write_info, .owner = call};
     struct client client = {.resp = call->resp, .database = e->database};
     call->server = &server;
@@ -293,7 +305,7 @@ static bool on_call(struct sandbox_host *host,
     }
     if (problem != NULL || !is_allowed(e, &verdict, reply) || !sizes_fit(args, arg_count, reply) ||
         !command_keys_fit(command, args, arg_count, reply) ||
-        !command_level_permits(command, call.level, reply)) {
+        !command_level_permits(command_extended(command, args, arg_count), call.level, reply)) {
         script_trace_reject(&e->trace, command);
         return true;
     }

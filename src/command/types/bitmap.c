@@ -1,5 +1,6 @@
 /* Commands that treat a string as an array of bits: SETBIT, GETBIT, BITCOUNT, BITPOS and BITOP. */
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "command/argument.h"
 #include "command/types/bits.h"
@@ -13,6 +14,18 @@ static enum command_result bitpos_run(struct command_call *call);
 static enum command_result bitop_run(struct command_call *call);
 
 static uint64_t setbit_growth(const struct bytes *args, size_t arg_count);
+static bool has_later_operator(const struct bytes *args, size_t arg_count);
+
+#define BITOP_ROW                                                                                  \
+    .name = "bitop", .handler = bitop_run, ONE_SHARD_COMMAND(SECTION_BITMAP), .arity = -4,         \
+    .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_GROWS,                    \
+    .keys = {.first = 2, .last = -1, .step = 1, .access = "OW update | RO access"},                \
+    .since = "2.6.0", .complexity = "O(N)",                                                        \
+    .summary = "Perform bitwise operations between strings"
+
+static const struct command bitop_more = {BITOP_ROW,
+                                          .id = COMMAND_ID_BITOP_MORE,
+                                          .level = LEVEL_REDIS_8};
 
 const struct command command_table_bitmap[] = {
     {
@@ -64,18 +77,10 @@ const struct command command_table_bitmap[] = {
         .complexity = "O(N)",
         .summary = "Find first bit set or clear in a string",
     },
-    {
-        .name = "bitop",
-        .handler = bitop_run,
-        .id = COMMAND_ID_BITOP,
-        ONE_SHARD_COMMAND(SECTION_BITMAP),
-        .arity = -4,
-        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_GROWS,
-        .keys = {.first = 2, .last = -1, .step = 1, .access = "OW update | RO access"},
-        .since = "2.6.0",
-        .complexity = "O(N)",
-        .summary = "Perform bitwise operations between strings",
-    },
+    {BITOP_ROW,
+     .id = COMMAND_ID_BITOP,
+     .extension = &bitop_more,
+     .is_extended = has_later_operator},
     {.name = NULL},
 };
 
@@ -317,23 +322,26 @@ static enum command_result bitpos_run(struct command_call *call)
 
 #define BITOP_SOURCES_FROM 3u
 
+/* The operators from ONE on need the extension. X is the first source. */
 enum bitop {
     BITOP_AND,
     BITOP_OR,
     BITOP_XOR,
-    BITOP_NOT
+    BITOP_NOT,
+    BITOP_ONE,   /* the bits of exactly one source */
+    BITOP_DIFF,  /* those of X and no other */
+    BITOP_DIFF1, /* those of any other but not of X */
+    BITOP_ANDOR, /* those of X and any other */
 };
+
+static const char *const bitop_words[] =
+    {"AND", "OR", "XOR", "NOT", "ONE", "DIFF", "DIFF1", "ANDOR"};
 
 static bool bitop_parse(struct bytes word, enum bitop *out_op)
 {
-    static const char *const words[] = {
-        [BITOP_AND] = "and",
-        [BITOP_OR] = "or",
-        [BITOP_XOR] = "xor",
-        [BITOP_NOT] = "not",
-    };
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
-        if (bytes_equal_nocase(word, words[i])) {
+    for (size_t i = 0; i < sizeof bitop_words / sizeof bitop_words[0]; i++) {
+        if (word.size == strlen(bitop_words[i]) &&
+            strncasecmp((const char *)word.data, bitop_words[i], word.size) == 0) {
             *out_op = (enum bitop)i;
             return true;
         }
@@ -341,10 +349,17 @@ static bool bitop_parse(struct bytes word, enum bitop *out_op)
     return false;
 }
 
+static bool has_later_operator(const struct bytes *args, size_t arg_count)
+{
+    enum bitop op;
+    return arg_count > 1 && bitop_parse(args[1], &op) && op >= BITOP_ONE;
+}
+
 /* Holds the sizes of the source strings. */
 struct bitop_sizes {
     size_t longest; /* also the size of the result */
     size_t shortest;
+    size_t first;
     uint64_t total;
 };
 
@@ -366,6 +381,9 @@ static bool bitop_read(struct command_call *call,
         out_sizes->longest = size > out_sizes->longest ? size : out_sizes->longest;
         out_sizes->shortest = size < out_sizes->shortest ? size : out_sizes->shortest;
         out_sizes->total += size;
+        if (i == BITOP_SOURCES_FROM) {
+            out_sizes->first = size;
+        }
     }
     struct object old;
     *out_stop = COMMAND_NOT_CACHED;
@@ -376,11 +394,18 @@ static uint64_t merge_word(enum bitop op, uint64_t result, uint64_t source)
 {
     switch (op) {
     case BITOP_AND:
+    case BITOP_ANDOR:
         return result & source;
     case BITOP_OR:
         return result | source;
     case BITOP_XOR:
         return result ^ source;
+    case BITOP_DIFF:
+        return source & ~result;
+    case BITOP_DIFF1:
+        return result & ~source;
+    case BITOP_ONE:
+        unreachable("merge_piece keeps two words for ONE");
     case BITOP_NOT:
         break;
     }
@@ -410,34 +435,59 @@ static void merge(enum bitop op, uint8_t *result, struct bytes source)
 struct merging {
     enum bitop op;
     uint8_t *result;
+    uint8_t *seen; /* For ONE, these are the bits of all sources so far. */
 };
 
 static bool merge_piece(void *ctx, size_t offset, struct bytes piece)
 {
     const struct merging *m = ctx;
-    merge(m->op, m->result + offset, piece);
+    if (m->seen == NULL) {
+        merge(m->op, m->result + offset, piece);
+        return true;
+    }
+    for (size_t i = 0, at = offset; i < piece.size; i++, at++) {
+        uint8_t bits = piece.data[i];
+        m->result[at] = (uint8_t)((m->result[at] & ~bits) | (bits & ~m->seen[at]));
+        m->seen[at] |= bits;
+    }
     return true;
 }
 
-/* A short source counts as padded with zeros, so AND reads nothing past the shortest one's end. */
+/* A short source counts as padded with zeros, so the result has only zeros beyond this size. */
+static size_t telling_size(enum bitop op, const struct bitop_sizes *sizes)
+{
+    if (op == BITOP_DIFF || op == BITOP_ANDOR) {
+        return sizes->first;
+    }
+    return op == BITOP_AND ? sizes->shortest : sizes->longest;
+}
+
+/* The first source comes last, because three operators set it against the union of the others. */
 static enum command_result bitop_store(struct command_call *call,
                                        enum bitop op,
                                        const struct bitop_sizes *sizes)
 {
-    struct merging m = {.op = op, .result = mem_alloc_zero(sizes->longest)};
+    struct merging m = {
+        .result = mem_alloc_zero(sizes->longest),
+        .seen = op == BITOP_ONE ? mem_alloc_zero(sizes->longest) : NULL,
+    };
+    size_t most = telling_size(op, sizes);
+    size_t last = call->arg_count - 1;
     enum command_result result = COMMAND_DONE;
-    for (size_t i = BITOP_SOURCES_FROM; i < call->arg_count && result == COMMAND_DONE; i++) {
+    for (size_t i = last; i >= BITOP_SOURCES_FROM && result == COMMAND_DONE; i--) {
         struct string source;
         bool is_read = string_get(call, call->args[i], &source, &result);
         ensure(is_read); /* bitop_read has already checked it. */
-        size_t size = op == BITOP_AND ? sizes->shortest : source.size;
-        if (i == BITOP_SOURCES_FROM && op != BITOP_NOT) {
+        size_t size = source.size < most ? source.size : most;
+        m.op = op >= BITOP_DIFF && i > BITOP_SOURCES_FROM ? BITOP_OR : op;
+        if (i == last && op != BITOP_NOT && op != BITOP_ONE) {
             string_read(&source, 0, size, m.result);
         } else {
             string_visit(&source, 0, size, merge_piece, &m);
         }
         result = string_end(call, &source);
     }
+    mem_free(m.seen);
     if (result == COMMAND_DONE) {
         struct object object = {
             .type = OBJECT_TYPE_STRING,
@@ -452,8 +502,13 @@ static enum command_result bitop_store(struct command_call *call,
 static enum command_result bitop_run(struct command_call *call)
 {
     enum bitop op;
-    if (!bitop_parse(call->args[1], &op)) {
+    if (!bitop_parse(call->args[1], &op) || (op >= BITOP_ONE && call->command != &bitop_more)) {
         return command_fail(call, ERROR_SYNTAX);
+    }
+    if (op >= BITOP_DIFF && call->arg_count == BITOP_SOURCES_FROM + 1) {
+        return command_failf(call,
+                             "ERR BITOP %s must be called with at least two source keys.",
+                             bitop_words[op]);
     }
     if (op == BITOP_NOT && call->arg_count != BITOP_SOURCES_FROM + 1) {
         return command_fail(call, "ERR BITOP NOT must be called with a single source key.");

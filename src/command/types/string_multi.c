@@ -1,14 +1,17 @@
 /*
- * MGET, MSET and MSETNX. The writes are atomic: if their keys span several groups, the gateway runs
- * them as a transaction (src/gateway/txn).
+ * MGET, MSET, MSETNX and MSETEX. The writes are atomic: if their keys span several groups, the
+ * gateway runs them as a transaction (src/gateway/txn).
  */
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
+#include "command/types/set_options.h"
 #include "command/types/string_access.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result mget_run(struct command_call *call);
 static enum command_result mset_run(struct command_call *call);
+static enum command_result msetex_run(struct command_call *call);
 
 const struct command command_table_string_multi[] = {
     {
@@ -40,6 +43,7 @@ const struct command command_table_string_multi[] = {
     {
         .name = "msetnx",
         .handler = mset_run,
+        .form = SET_IF_ABSENT,
         .id = COMMAND_ID_MSETNX,
         ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = -3,
@@ -49,6 +53,20 @@ const struct command command_table_string_multi[] = {
         .complexity = "O(N) where N is the number of keys to set.",
         .summary = "Set multiple keys to multiple values, only if none of the keys exist",
         .tips = "request_policy:multi_shard response_policy:agg_min",
+    },
+    {
+        .name = "msetex",
+        .handler = msetex_run,
+        .id = COMMAND_ID_MSETEX,
+        ONE_SHARD_COMMAND(SECTION_STRING),
+        .level = LEVEL_REDIS_8,
+        .arity = -4,
+        .flags = COMMAND_WRITE | COMMAND_GROWS,
+        .keys = {.first = 2, .last = -1, .step = 2, .is_counted = true, .access = "OW update"},
+        .since = "8.4.0",
+        .complexity = "O(N) where N is the number of keys to set.",
+        .summary = "Set multiple keys to multiple values, with one condition and one expiration",
+        .tips = "request_policy:multi_shard response_policy:all_succeeded",
     },
     {.name = NULL},
 };
@@ -98,22 +116,33 @@ static enum command_result mget_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* ---- MSET, MSETNX ---------------------------------------------------------------------------- */
+/* ---- MSET, MSETNX, MSETEX -------------------------------------------------------------------- */
+
+/* Keys and values alternate in the arguments from `first` up to `end`. */
+struct pairs {
+    size_t first;
+    size_t end;
+    int64_t expires_ms;
+    enum set_condition condition; /* It must hold for every key. */
+    bool keeps_expiry;
+};
 
 /*
  * Reads all keys, because a handler must not meet an uncached row after its first write (DATA-3).
  * Returns false if a row is not cached.
  */
-static bool read_keys(struct command_call *call, bool *out_is_any_there)
+static bool read_keys(struct command_call *call, const struct pairs *p, bool *out_holds)
 {
-    *out_is_any_there = false;
-    for (size_t i = 1; i < call->arg_count; i += 2) {
+    *out_holds = true;
+    for (size_t i = p->first; i < p->end; i += 2) {
         struct object object;
         enum status s = view_get(call->view, call->args[i], &object);
         if (s == STATUS_NOT_CACHED) {
             return false;
         }
-        *out_is_any_there = *out_is_any_there || s == STATUS_OK;
+        if (p->condition == (s == STATUS_OK ? SET_IF_ABSENT : SET_IF_PRESENT)) {
+            *out_holds = false;
+        }
     }
     return true;
 }
@@ -125,17 +154,27 @@ struct long_value {
     struct string string;
 };
 
-static struct object object_of_pair(const struct command_call *call, size_t arg)
+static struct object object_of_pair(const struct command_call *call,
+                                    const struct pairs *p,
+                                    size_t arg)
 {
-    return (struct object){.type = OBJECT_TYPE_STRING, .value = call->args[arg + 1]};
+    struct object old;
+    bool keeps = p->keeps_expiry && view_get(call->view, call->args[arg], &old) == STATUS_OK;
+    return (struct object){
+        .type = OBJECT_TYPE_STRING,
+        .expires_ms = keeps ? old.expires_ms : (uint64_t)p->expires_ms,
+        .value = call->args[arg + 1],
+    };
 }
 
 /* Lists the values that need pages, in argument order. False is as in view_spend. */
-static bool split_long_values(struct command_call *call, struct long_value **out_first)
+static bool split_long_values(struct command_call *call,
+                              const struct pairs *p,
+                              struct long_value **out_first)
 {
     struct long_value **end = out_first;
-    for (size_t i = 1; i < call->arg_count; i += 2) {
-        struct object object = object_of_pair(call, i);
+    for (size_t i = p->first; i < p->end; i += 2) {
+        struct object object = object_of_pair(call, p, i);
         if (string_needs_pages(call->view, &object)) {
             struct long_value *value = mem_alloc_zero(sizeof *value);
             *end = value;
@@ -152,17 +191,17 @@ static bool split_long_values(struct command_call *call, struct long_value **out
 }
 
 /* Writes the pairs in argument order, so the last value of a repeated key wins. */
-static enum command_result put_pairs(struct command_call *call)
+static enum command_result put_pairs(struct command_call *call, const struct pairs *p)
 {
     struct long_value *first = NULL;
-    bool is_ready = split_long_values(call, &first);
+    bool is_ready = split_long_values(call, p, &first);
     struct long_value *next = first;
-    for (size_t i = 1; is_ready && i < call->arg_count; i += 2) {
+    for (size_t i = p->first; is_ready && i < p->end; i += 2) {
         if (next != NULL && next->arg == i) {
             string_save(&next->string);
             next = next->next;
         } else {
-            struct object object = object_of_pair(call, i);
+            struct object object = object_of_pair(call, p, i);
             enum status s = view_put(call->view, call->args[i], &object);
             ensure(s == STATUS_OK); /* read_keys has read it. */
         }
@@ -175,19 +214,44 @@ static enum command_result put_pairs(struct command_call *call)
     return is_ready ? COMMAND_DONE : COMMAND_NOT_CACHED;
 }
 
+static enum command_result set_pairs(struct command_call *call, const struct pairs *p)
+{
+    bool holds = false;
+    if (!read_keys(call, p, &holds)) {
+        return COMMAND_NOT_CACHED;
+    }
+    if (call->command->id == COMMAND_ID_MSET) {
+        resp_write_simple(call->reply, "OK");
+    } else {
+        resp_write_integer(call->reply, holds ? 1 : 0);
+    }
+    return holds ? put_pairs(call, p) : COMMAND_DONE;
+}
+
 static enum command_result mset_run(struct command_call *call)
 {
-    bool is_any_there = false;
     if (call->arg_count % 2 == 0) {
         return command_refuse_arity(call->command, call->reply);
     }
-    if (!read_keys(call, &is_any_there)) {
-        return COMMAND_NOT_CACHED;
+    struct pairs p = {.first = 1, .end = call->arg_count, .condition = call->command->form};
+    return set_pairs(call, &p);
+}
+
+static enum command_result msetex_run(struct command_call *call)
+{
+    int64_t count = 0;
+    if (!bytes_to_i64(call->args[1], &count) || count < 1 || count > INT32_MAX) {
+        return command_fail(call, "ERR invalid numkeys value");
     }
-    if (call->command->id == COMMAND_ID_MSETNX) {
-        resp_write_integer(call->reply, is_any_there ? 0 : 1);
-        return is_any_there ? COMMAND_DONE : put_pairs(call);
+    struct pairs p = {.first = 2, .end = 2 + 2 * (size_t)count};
+    if (p.end > call->arg_count) {
+        return command_fail(call, "ERR wrong number of key-value pairs");
     }
-    resp_write_simple(call->reply, "OK");
-    return put_pairs(call);
+    struct set_options o;
+    if (!set_options_read(call, &o, &p.expires_ms)) {
+        return COMMAND_ERROR;
+    }
+    p.condition = o.condition;
+    p.keeps_expiry = o.expiry == SET_KEEPS_EXPIRY;
+    return set_pairs(call, &p);
 }

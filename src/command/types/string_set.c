@@ -1,31 +1,31 @@
 /* SET, and the older commands that each equal SET with certain options. */
 #include "base/assert.h"
-#include "command/argument.h"
-#include "command/keys/expiry.h"
+#include "base/level.h"
 #include "command/types/string_access.h"
+#include "command/types/string_compare.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result set_run(struct command_call *call);
 static enum command_result setex_run(struct command_call *call);
 static enum command_result setnx_run(struct command_call *call);
+static bool has_comparison(const struct bytes *args, size_t arg_count);
+
+#define SET_COMMAND_ROW                                                                            \
+    .name = "set", .handler = set_run, ONE_SHARD_COMMAND(SECTION_STRING), .arity = -3,             \
+    .flags = COMMAND_WRITE | COMMAND_GROWS,                                                        \
+    .keys = {.first = 1,                                                                           \
+             .last = 1,                                                                            \
+             .step = 1,                                                                            \
+             .access = "RW access update variable_flags",                                          \
+             .note = "RW and ACCESS due to the optional `GET` argument"},                          \
+    .since = "1.0.0", .complexity = "O(1)", .summary = "Set the string value of a key"
+
+static const struct command set_if = {SET_COMMAND_ROW,
+                                      .id = COMMAND_ID_SET_IF,
+                                      .level = LEVEL_REDIS_8};
 
 const struct command command_table_string_set[] = {
-    {
-        .name = "set",
-        .handler = set_run,
-        .id = COMMAND_ID_SET,
-        ONE_SHARD_COMMAND(SECTION_STRING),
-        .arity = -3,
-        .flags = COMMAND_WRITE | COMMAND_GROWS,
-        .keys = {.first = 1,
-                 .last = 1,
-                 .step = 1,
-                 .access = "RW access update variable_flags",
-                 .note = "RW and ACCESS due to the optional `GET` argument"},
-        .since = "1.0.0",
-        .complexity = "O(1)",
-        .summary = "Set the string value of a key",
-    },
+    {SET_COMMAND_ROW, .id = COMMAND_ID_SET, .extension = &set_if, .is_extended = has_comparison},
     {
         .name = "setex",
         .handler = setex_run,
@@ -82,81 +82,17 @@ static enum command_result put_new(struct command_call *call,
 
 /* ---- SET ------------------------------------------------------------------------------------- */
 
-enum set_condition {
-    SET_ALWAYS,
-    SET_IF_ABSENT,
-    SET_IF_PRESENT
-};
-
-enum set_expiry {
-    SET_NO_EXPIRY,
-    SET_KEEPS_EXPIRY,
-    SET_HAS_EXPIRY
-};
-
-struct set_options {
-    enum set_condition condition;
-    enum set_expiry expiry;
-    enum expiry_form form; /* for SET_HAS_EXPIRY */
-    struct bytes expiry_text;
-    bool returns_old;
-};
-
-/*
- * The take_* functions return false if an option conflicts with an earlier one. Repeating the same
- * option is allowed, and the last one wins.
- */
-static bool take_condition(struct set_options *o, enum set_condition condition)
+static bool has_comparison(const struct bytes *args, size_t arg_count)
 {
-    bool is_free = o->condition == SET_ALWAYS || o->condition == condition;
-    o->condition = condition;
-    return is_free;
-}
-
-static bool take_keepttl(struct set_options *o)
-{
-    bool is_free = o->expiry != SET_HAS_EXPIRY;
-    o->expiry = SET_KEEPS_EXPIRY;
-    return is_free;
-}
-
-static bool take_expiry(struct set_options *o, enum expiry_form form, struct bytes text)
-{
-    bool is_free = o->expiry == SET_NO_EXPIRY || (o->expiry == SET_HAS_EXPIRY && o->form == form);
-    o->expiry = SET_HAS_EXPIRY;
-    o->form = form;
-    o->expiry_text = text;
-    return is_free;
-}
-
-static bool set_parse(const struct command_call *call, struct set_options *out_options)
-{
-    struct set_options o = {0};
-    for (size_t i = 3; i < call->arg_count; i++) {
-        struct bytes word = call->args[i];
-        enum expiry_form form;
-        bool is_good = false;
-        if (bytes_equal_nocase(word, "nx")) {
-            is_good = take_condition(&o, SET_IF_ABSENT);
-        } else if (bytes_equal_nocase(word, "xx")) {
-            is_good = take_condition(&o, SET_IF_PRESENT);
-        } else if (bytes_equal_nocase(word, "get")) {
-            is_good = true;
-            o.returns_old = true;
-        } else if (bytes_equal_nocase(word, "keepttl")) {
-            is_good = take_keepttl(&o);
-        } else if (expiry_option(word, &form) && i + 1 < call->arg_count) {
-            is_good = take_expiry(&o, form, call->args[++i]);
-        }
-        if (!is_good) {
-            return false;
+    for (size_t i = 3; i + 1 < arg_count; i++) {
+        if (set_comparison_of(args[i]) != SET_ALWAYS) {
+            return true;
         }
     }
-    *out_options = o;
-    return true;
+    return false;
 }
 
-/* Reads the old value, which has to be a string only for SET with the GET option. */
+/* Reads the old value, which has to be a string only for SET with GET or a comparison. */
 static bool set_read(struct command_call *call,
                      bool must_be_string,
                      struct string *out_old,
@@ -175,20 +111,21 @@ static bool set_read(struct command_call *call,
 static enum command_result set_run(struct command_call *call)
 {
     struct set_options o;
-    if (!set_parse(call, &o)) {
-        return command_fail(call, ERROR_SYNTAX);
-    }
     int64_t expires_ms = 0;
-    if (o.expiry == SET_HAS_EXPIRY &&
-        !expiry_parse_positive(call, o.expiry_text, o.form, &expires_ms)) {
+    if (!set_options_read(call, &o, &expires_ms)) {
         return COMMAND_ERROR;
     }
     struct string old;
     enum command_result stop;
-    if (!set_read(call, o.returns_old, &old, &stop)) {
+    bool compares = o.condition >= SET_IF_EQUAL;
+    if (!set_read(call, o.returns_old || compares, &old, &stop)) {
         return stop;
     }
     bool is_set = o.condition == SET_ALWAYS || old.is_there == (o.condition == SET_IF_PRESENT);
+    stop = compares ? string_compare(call, &old, o.condition, o.operand, &is_set) : COMMAND_DONE;
+    if (stop != COMMAND_DONE) {
+        return stop;
+    }
     if (o.returns_old) {
         if (!string_write(call, &old)) {
             return COMMAND_NOT_CACHED;

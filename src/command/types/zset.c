@@ -8,6 +8,30 @@ static enum command_result zscore_run(struct command_call *call);
 static enum command_result zrank_run(struct command_call *call);
 static enum command_result zadd_run(struct command_call *call);
 
+#define RANK_ROW(id_, level_)                                                                      \
+    .handler = zrank_run, .id = (id_),                                                             \
+    COLLECTION_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET, level_), .arity = -3, .arity_max = 4, \
+    .flags = COMMAND_READ | COMMAND_FAST,                                                          \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"}, .since = "2.0.0",           \
+    .complexity = "O(log(N))"
+#define ZRANK_ROW(id, level)                                                                       \
+    .name = "zrank", RANK_ROW(id, level),                                                          \
+    .summary = "Determine the index of a member in a sorted set"
+#define ZREVRANK_ROW(id, level)                                                                    \
+    .name = "zrevrank", RANK_ROW(id, level), .form = true,                                         \
+    .summary =                                                                                     \
+        "Determine the index of a member in a sorted set, with scores ordered from high to low"
+
+static const struct command zrank_score = {ZRANK_ROW(COMMAND_ID_ZRANK_SCORE, LEVEL_REDIS_8)};
+static const struct command zrevrank_score = {
+    ZREVRANK_ROW(COMMAND_ID_ZREVRANK_SCORE, LEVEL_REDIS_8)};
+
+static bool has_option(const struct bytes *args, size_t arg_count)
+{
+    (void)args;
+    return arg_count > 3;
+}
+
 const struct command command_table_zset[] = {
     {
         .name = "zcard",
@@ -45,30 +69,11 @@ const struct command command_table_zset[] = {
         .complexity = "O(N) where N is the number of members being requested.",
         .summary = "Get the score associated with the given members in a sorted set",
     },
+    {ZRANK_ROW(COMMAND_ID_ZRANK, LEVEL_SETS), .extension = &zrank_score, .is_extended = has_option},
     {
-        .name = "zrank",
-        .handler = zrank_run,
-        .id = COMMAND_ID_ZRANK,
-        ZSET_COMMAND,
-        .arity = 3,
-        .flags = COMMAND_READ | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .since = "2.0.0",
-        .complexity = "O(log(N))",
-        .summary = "Determine the index of a member in a sorted set",
-    },
-    {
-        .name = "zrevrank",
-        .handler = zrank_run,
-        .id = COMMAND_ID_ZREVRANK,
-        ZSET_COMMAND,
-        .arity = 3,
-        .flags = COMMAND_READ | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .since = "2.0.0",
-        .complexity = "O(log(N))",
-        .summary =
-            "Determine the index of a member in a sorted set, with scores ordered from high to low",
+        ZREVRANK_ROW(COMMAND_ID_ZREVRANK, LEVEL_SETS),
+        .extension = &zrevrank_score,
+        .is_extended = has_option,
     },
     {
         .name = "zadd",
@@ -137,6 +142,10 @@ static enum command_result zscore_run(struct command_call *call)
 
 static enum command_result zrank_run(struct command_call *call)
 {
+    bool with_score = has_option(call->args, call->arg_count);
+    if (with_score && !bytes_equal_nocase(call->args[3], "withscore")) {
+        return command_fail(call, ERROR_SYNTAX);
+    }
     struct collection c;
     if (!collection_open(&c, call, call->args[1])) {
         return c.stop;
@@ -144,9 +153,17 @@ static enum command_result zrank_run(struct command_call *call)
     double score = 0;
     if (zset_score(&c.tree, call->args[2], &score)) {
         uint64_t rank = zset_rank(&c.tree, call->args[2], score);
-        bool is_reversed = call->command->id == COMMAND_ID_ZREVRANK;
+        bool is_reversed = call->command->form != 0;
+        if (with_score) {
+            resp_write_array(call->reply, 2);
+        }
         resp_write_integer(call->reply,
                            (int64_t)(is_reversed ? zset_count(&c.tree) - 1 - rank : rank));
+        if (with_score) {
+            collection_write_score(&c, score);
+        }
+    } else if (with_score) {
+        resp_write_null_array(call->reply, call->resp);
     } else {
         resp_write_null(call->reply, call->resp);
     }

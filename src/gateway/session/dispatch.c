@@ -415,7 +415,8 @@ static bool admit_and_start(struct session_request *r, const struct txn_command 
     bool sets_password =
         !is_queued(session, c->command) &&
         command_sets_password(c->command, c->args, c->arg_count, &session->server->acl);
-    enum admission admission = admit(r, c, sets_password ? &command_set_password : c->command);
+    const struct command *extended = command_extended(c->command, c->args, c->arg_count);
+    enum admission admission = admit(r, c, sets_password ? &command_set_password : extended);
     if (admission == ADMISSION_WAITS) {
         return false;
     }

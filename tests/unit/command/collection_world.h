@@ -91,7 +91,7 @@ __attribute__((format(printf, 1, 2))) static inline const char *ask(const char *
     }
     world.reply.size = 0;
     world.p.writes = world.p.pauses = world.p.execution.work = 0;
-    call.command = command_find(args, call.arg_count);
+    call.command = command_extended(command_find(args, call.arg_count), args, call.arg_count);
     world.result = call.command->handler(&call);
     CHECK(world.result == COMMAND_DONE || world.p.writes == 0);
     CHECK_EQ(world.p.execution.memory, 0);

@@ -170,7 +170,7 @@ static inline const char *run_args(struct fake_view *f, const struct bytes *args
     f->result = COMMAND_ERROR;
     if (c != NULL) {
         struct command_call call = {
-            .command = c,
+            .command = command_extended(c, args, count),
             .args = args,
             .arg_count = count,
             .resp = f->resp,

@@ -357,3 +357,22 @@ TEST(bitop_and_of_many_absent_keys_takes_no_time)
     CHECK_TEXT(fake_shown(&big.shown), ":67108864");
     CHECK_EQ(big.size_put, LIMIT_VALUE_BYTES);
 }
+
+TEST(bitop_has_the_operators_of_redis_8)
+{
+    static const struct script_step steps[] = {
+        {"MSET x \\xf0\\xf0 y \\xcc z \\xaa\\xaa\\xaa", "+OK"},
+        {"BITOP DIFF d x y z", ":3"},
+        {"GET d", "$3 \\x10P\\x00"},
+        {"BITOP DIFF1 d x y z", ":3"},
+        {"GET d", "$3 \\x0e\\x0a\\xaa"},
+        {"BITOP andor d x y z", ":3"},
+        {"GET d", "$3 \\xe0\\xa0\\x00"},
+        {"BITOP ONE d x y z", ":3"},
+        {"GET d", "$3 \\x16Z\\xaa"},
+        {"BITOP diff d x", "-ERR BITOP DIFF must be called with at least two source keys."},
+    };
+    struct fake_view f;
+    fake_view_init(&f);
+    RUN_SCRIPT(&f, steps);
+}

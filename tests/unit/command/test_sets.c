@@ -377,3 +377,14 @@ TEST(damaged_bytes_of_a_sorted_set_abort_nothing)
     blob_unref(row);
     end();
 }
+
+TEST(a_rank_may_come_with_its_score)
+{
+    begin();
+    (void)ask("ZADD z 1.5 a 2 b");
+    CHECK_TEXT(ask("ZRANK z a WITHSCORE"), "*2\r\n:0\r\n$3\r\n1.5\r\n");
+    CHECK_TEXT(ask("ZREVRANK z a withscore"), "*2\r\n:1\r\n$3\r\n1.5\r\n");
+    CHECK_TEXT(ask("ZRANK z c WITHSCORE"), "*-1\r\n");
+    CHECK_TEXT(ask("ZRANK z a WITHSCORES"), "-ERR syntax error\r\n");
+    end();
+}

@@ -111,3 +111,27 @@ TEST(msetnx_sets_all_or_nothing)
     CHECK_EQ(f.changes, 3u);
     CHECK_EQ(f.count, 2u);
 }
+
+TEST(msetex_sets_all_keys_or_none)
+{
+    static const struct script_step steps[] = {
+        {"MSETEX 2 a 1 b 2 NX EX 9", ":1"},
+        {"MSETEX 2 a 3 c 3 NX", ":0"},
+        {"MSETEX 2 c 3 a 3 XX", ":0"},
+        {"MGET a b c", "*3 $1 1 $1 2 $-1"},
+        {"MSETEX 3 a 4 c 4 a 5 KEEPTTL", ":1"},
+        {"TTL a", ":9"},
+        {"TTL c", ":-1"},
+        {"MSETEX 1 b 6 XX", ":1"},
+        {"TTL b", ":-1"},
+        {"MGET a b c", "*3 $1 5 $1 6 $1 4"},
+        {"MSETEX 0 a 1", "-ERR invalid numkeys value"},
+        {"MSETEX 2 a 1 b", "-ERR wrong number of key-value pairs"},
+        {"MSETEX 1 a 1 GET", "-ERR syntax error"},
+        {"MSETEX 1 a 1 IFEQ 5", "-ERR syntax error"},
+        {"MSETEX 1 a 1 EX 0", "-ERR invalid expire time in 'msetex' command"},
+    };
+    struct fake_view f;
+    fake_view_init(&f);
+    RUN_SCRIPT(&f, steps);
+}

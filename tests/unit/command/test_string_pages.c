@@ -129,6 +129,7 @@ static enum command_result run_in(struct world *w, const char *text)
     w->cached = w->wanted = UINT32_MAX;
     call.command = command_resolve(args, call.arg_count, &w->reply);
     ensure(call.command != NULL);
+    call.command = command_extended(call.command, args, call.arg_count);
     enum command_result result = call.command->handler(&call);
     CHECK_EQ(w->rows.database, 0u);
     return result;
@@ -187,6 +188,12 @@ TEST(commands_on_a_few_pages)
         "BITOP OR c a none b",
         "BITOP XOR c b a c",
         "BITOP NOT c a",
+        "BITOP DIFF c a b",
+        "BITOP DIFF1 c a b c",
+        "BITOP ANDOR c b a c",
+        "BITOP ONE c a b c",
+        "DIGEST b",
+        "DELEX c IFDNE 0123456789abcdef",
         "INCR a",
         "INCRBYFLOAT a 1",
         "SET c sd",
@@ -239,6 +246,7 @@ TEST(long_values_get_pages_before_anything_is_written)
         "GETSET a LONG",
         "MSET b 1 a LONG b LONG a 2",
         "MSETNX c 1 b LONG",
+        "MSETEX 2 b LONG a LONG KEEPTTL",
         "BITOP OR b a",
         "PERSIST a",
         "EXPIRE a 7",
@@ -299,5 +307,17 @@ TEST(too_many_pages_to_copy_are_refused_unread)
     CHECK_EQ(run_in(&paged, "COPY a b"), COMMAND_ERROR);
     CHECK_EQ(paged.writes, 0u);
     CHECK_EQ(run_in(&paged, "RENAME a b"), COMMAND_DONE);
+    end();
+}
+
+TEST(a_comparison_reaches_the_last_page)
+{
+    begin();
+    (void)same_by(LONG_STRIDE, "MSET a LONG b LONG");
+    (void)same("SETRANGE b 1048576 y");
+    CHECK_EQ(same_by(LONG_STRIDE, "SET b 1 IFEQ LONG"), 0u);
+    CHECK_EQ(same_by(LONG_STRIDE, "DELIFEQ b LONG"), 0u);
+    CHECK_EQ(same_by(LONG_STRIDE, "DELEX a IFNE LONG"), 0u);
+    CHECK_EQ(same_by(LONG_STRIDE, "SET a 1 IFEQ LONG GET"), 1u);
     end();
 }
