@@ -410,6 +410,8 @@ uint32_t cluster_groups_lost(const struct cluster *c);
 /* level.c: raising the cluster's level. */
 /* Returns the highest level that this node and those connected to it understand. */
 uint32_t cluster_level_possible(const struct cluster *c);
+/* Returns true if this level awaits an upgrade. A new cluster is expected to reach it at once. */
+bool cluster_lacks_level(const struct cluster *c, uint32_t level);
 /* Returns true if all nodes understand a higher level than the cluster has, so it will rise. */
 bool cluster_level_rises(const struct cluster *c);
 /* Returns true while writes should wait for LEVEL_TERM_FLOOR. */

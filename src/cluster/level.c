@@ -173,6 +173,12 @@ uint32_t cluster_level_possible(const struct cluster *c)
     return lowest;
 }
 
+bool cluster_lacks_level(const struct cluster *c, uint32_t level)
+{
+    bool is_new = c->identity.level == LEVEL_FIRST;
+    return (is_new ? cluster_level_possible(c) : c->identity.level) < level;
+}
+
 void cluster_level_update(struct cluster *c)
 {
     struct node_fact facts[LIMIT_NODES];

@@ -12,12 +12,16 @@ void client_init(struct client *c, uint64_t id, const char *peer, const char *lo
     *c = (struct client){.id = id, .resp = 2, .local = local};
     (void)snprintf(c->peer, sizeof c->peer, "%s", peer);
     buf_init(&c->name, LIMIT_CLIENT_NAME_BYTES);
+    buf_init(&c->library_name, LIMIT_CLIENT_NAME_BYTES);
+    buf_init(&c->library_version, LIMIT_CLIENT_NAME_BYTES);
 }
 
 void client_deinit(struct client *c)
 {
     tracker_destroy(c->tracker);
     buf_deinit(&c->name);
+    buf_deinit(&c->library_name);
+    buf_deinit(&c->library_version);
 }
 
 /* The flag letters and their order are those of Redis. */
@@ -36,6 +40,7 @@ static void append_flags(const struct client *c, struct buf *out)
         {tracker_has(c->tracker, TRACKING_BCAST), "B"},
         {c->must_close, "c"},
         {c->is_protected, "e"},
+        {c->is_no_touch, "T"},
     };
     size_t before = out->size;
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
@@ -80,5 +85,13 @@ void client_describe(const struct client *c, struct buf *out)
     buf_append_text(out, c->last_command != NULL ? " user=" : "NULL user=");
     buf_append_bytes(out, client_user_name(c));
     buf_printf(out, " redir=%" PRId64, client_redirect(c));
-    buf_printf(out, " resp=%u\n", (unsigned)c->resp);
+    buf_printf(out, " resp=%u", (unsigned)c->resp);
+    /* A client that knows nothing of SETINFO keeps the line of Redis 7.0. */
+    if (c->library_name.size > 0 || c->library_version.size > 0) {
+        buf_append_text(out, " lib-name=");
+        buf_append_bytes(out, buf_bytes(&c->library_name));
+        buf_append_text(out, " lib-ver=");
+        buf_append_bytes(out, buf_bytes(&c->library_version));
+    }
+    buf_append_text(out, "\n");
 }

@@ -44,6 +44,8 @@ struct client {
     const char *local; /* this node's address; borrowed */
     char peer[CLIENT_ADDRESS_BYTES];
     struct buf name;
+    struct buf library_name; /* These two come from CLIENT SETINFO. */
+    struct buf library_version;
     const struct command *last_command; /* NULL before the first command */
     uint64_t created_us;
     uint64_t active_us;
@@ -63,6 +65,7 @@ struct client {
     bool will_skip;    /* CLIENT REPLY SKIP: the next command gets no reply */
     bool is_monitor;   /* MONITOR: sees what the other clients of this node do */
     bool is_protected; /* CLIENT NO-EVICT: others are closed first when memory is short */
+    bool is_no_touch;  /* CLIENT NO-TOUCH is only shown, because no command notes an access. */
     bool is_multi;     /* MULTI: commands are being queued */
     bool is_strict;    /* MULTI STRICT: all or nothing */
     bool is_aborted;   /* a command could not be queued, so EXEC will fail */

@@ -134,6 +134,12 @@ static void write_hot_keys(void *owner,
     cluster_load_write_hot_keys(&node->cluster, answers, count, resp, reply);
 }
 
+static bool is_held_back(void *owner)
+{
+    const struct node *node = owner;
+    return cluster_lacks_level(&node->cluster, LEVEL_REDIS_8);
+}
+
 static enum map_splitting splitting_of(const struct node_options *o)
 {
     if (o->is_store_volatile) {
@@ -357,6 +363,7 @@ static enum status start_server(struct node *node, struct error *error)
         .info = info_write,
         .cluster = node_write_cluster,
         .hot_keys = write_hot_keys,
+        .is_held_back = is_held_back,
         .owner = node,
         .admin = &node->admin,
         .pubsub = node->pubsub,

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "protocol/resp_writer.h"
 #include "sandbox/builtins.h"
 #include "sandbox/libraries.h"
@@ -13,6 +14,7 @@
 #include "sandbox/shebang.h"
 #include "sandbox/vm.h"
 
+#define CLOCK_WORK 50u
 /* An interpreter that holds more after a run is dropped. */
 #define IDLE_BYTES_MAX ((size_t)16 * MIB)
 #define IDLE_BUFFER_BYTES_MAX ((size_t)64 * KIB)
@@ -115,6 +117,14 @@ static void keep_as_globals(lua_State *L, enum kept what)
     interpreter_keep(L, what);
 }
 
+static int tell_clock(lua_State *L)
+{
+    struct sandbox_host *host = running->host;
+    lua_pushnumber(L, host->now_us != NULL ? (double)host->now_us(host) / SECOND_US : 0);
+    run_spend(CLOCK_WORK);
+    return 1;
+}
+
 static void open_libraries(lua_State *L)
 {
     static const lua_CFunction openers[] = {luaopen_base,
@@ -133,6 +143,10 @@ static void open_libraries(lua_State *L)
     }
     builtins_replace(L);
     sandbox_open_libraries(L);
+    lua_newtable(L);
+    lua_pushcfunction(L, tell_clock);
+    lua_setfield(L, -2, "clock");
+    lua_setglobal(L, "os");
     lua_pushliteral(L, "");
     lua_getmetatable(L, -1);
     vm_seal(L, -1, true);
@@ -192,6 +206,7 @@ void interpreter_open(struct interpreter *in)
 {
     lua_State *L = lua_newstate(vm_allocate, in);
     ensure(L != NULL);
+    in->is_held_back = running->host->is_held_back;
     lua_gc(L, LUA_GCSTOP, 0);
     int status = lua_cpcall(L, create_globals, NULL);
     ensure(status == 0);

@@ -5,6 +5,7 @@
 #include <sha1.h>
 #include <stdio.h>
 
+#include "base/redis_version.h"
 #include "sandbox/functions.h"
 #include "sandbox/interpreter.h"
 #include "sandbox/run.h"
@@ -281,7 +282,6 @@ static const struct {
     {"REPL_SLAVE", RUNNING, .number = 2},
     {"REPL_REPLICA", RUNNING, .number = 2},
     {"REPL_ALL", RUNNING, .number = REPL_ALL},
-    {"REDIS_VERSION_NUM", ALL, .number = 0x07000f},
 };
 
 void redis_api_push(lua_State *L, enum redis_api_user user)
@@ -298,7 +298,10 @@ void redis_api_push(lua_State *L, enum redis_api_user user)
         }
         lua_setfield(L, -2, fields[i].name);
     }
-    lua_pushliteral(L, "7.0.15");
+    struct redis_version version = redis_version(running->interpreter->is_held_back);
+    lua_pushinteger(L, version.number);
+    lua_setfield(L, -2, "REDIS_VERSION_NUM");
+    lua_pushstring(L, version.text);
     lua_setfield(L, -2, "REDIS_VERSION");
 }
 

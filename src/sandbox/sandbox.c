@@ -166,6 +166,19 @@ static void drop_interpreter(struct run *r)
     interpreter_destroy(r->interpreter);
 }
 
+/* The version of Redis is sealed into the globals, so an upgrade outdates the idle interpreters. */
+static struct interpreter *take_interpreter(struct sandbox *s, const struct sandbox_host *host)
+{
+    while (s->idle_count > 0) {
+        struct interpreter *in = s->idle[--s->idle_count];
+        if (in->is_held_back == host->is_held_back) {
+            return in;
+        }
+        interpreter_destroy(in);
+    }
+    return interpreter_create(&s->memory);
+}
+
 static enum sandbox_result run_job(struct sandbox *s,
                                    struct sandbox_host *host,
                                    const struct sandbox_input *input,
@@ -176,8 +189,7 @@ static enum sandbox_result run_job(struct sandbox *s,
     *r = (struct run){
         .work = RUN_WORK,
         .host = host,
-        .interpreter =
-            s->idle_count > 0 ? s->idle[--s->idle_count] : interpreter_create(&s->memory),
+        .interpreter = take_interpreter(s, host),
         .input = input,
         .reply = reply,
         .reply_start = reply->size,

@@ -52,6 +52,9 @@ struct sandbox_host {
     enum sandbox_permission (*may)(struct sandbox_host *host,
                                    const struct bytes *args,
                                    size_t arg_count);
+    /* Answers os.clock, in microseconds from any start. If it is NULL, time stands still. */
+    uint64_t (*now_us)(struct sandbox_host *host);
+    bool is_held_back; /* chooses redis.REDIS_VERSION (base/redis_version.h) */
 };
 
 enum sandbox_result {

@@ -420,7 +420,7 @@ def test_info(cluster):
     r = connect(cluster)
     r.set("k", 1)
     info = r.info()
-    check_eq(info["redis_version"], "7.0.15", "redis_version")
+    check_eq(info["redis_version"], "7.4.7", "redis_version")
     check_eq(info["redis_mode"], "standalone", "redis_mode")
     check_eq(info["loading"], 0, "loading")
     check_eq(info["role"], "master", "role")

@@ -89,15 +89,15 @@ def same_sections(reference, subject):
 
 
 def same_hello(reference, subject):
-    """All but the connection's number."""
+    """All but the connection's number and the server's version."""
     if reference[0] not in "*%" or not reference[1]:
         return reference == subject
-    return reference[0] == subject[0] and without_id(reference[1]) == without_id(subject[1])
+    return reference[0] == subject[0] and without_own(reference[1]) == without_own(subject[1])
 
 
-def without_id(elements):
-    at = elements.index(("$", b"id"))
-    return elements[: at + 1] + [elements[at + 1][0]] + elements[at + 2 :]
+def without_own(elements):
+    own = [elements.index(("$", name)) + 1 for name in (b"id", b"version")]
+    return [element[0] if at in own else element for at, element in enumerate(elements)]
 
 
 BY_COMMAND = {

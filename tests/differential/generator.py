@@ -157,6 +157,8 @@ class Generator:
         args[0] = self.word(args[0])
         if function.__module__ in SPOILED_MODULES and self.chance(SPOIL_CHANCE):
             args = self.spoil(args)
+            if args[0].upper() in RANKS and len(args) == 4:
+                args.append(b"x")
         return [Step([args])]
 
     def sequence(self, is_alone=False):
@@ -184,4 +186,5 @@ class Generator:
 
 SPOILED_MODULES = {"grammar_strings", "grammar_keys", "grammar_lists", "grammar_hashes"}
 SPOILED_MODULES |= {"grammar_sets", "grammar_zsets"}
+RANKS = {b"ZRANK", b"ZREVRANK"}  # They take one argument more than in Redis 7.0.
 NAMING_A_DATABASE = {b"SELECT", b"MOVE", b"COPY"}

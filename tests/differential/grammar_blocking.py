@@ -24,10 +24,10 @@ BAD_TIMEOUTS = [b"", b"x", b"-1", b"-0.001", b" 1", b"1 ", b"1,5", b"nan", b"inf
 BAD_TIMEOUTS += [b"1\0", b"1e400", b"1e-400", b"1e5000", b"9223372036854775807"]
 
 
-def pop(g, keys: list[bytes], timeouts: list[bytes]) -> list[bytes]:
+def pop(g, keys: list[bytes], timeouts: list[bytes], bad_chance: float = 0.15) -> list[bytes]:
     """A move takes from the first of the keys."""
     name = g.pick(NAMES[g.family])
-    timeout = g.pick(timeouts if g.chance(0.85) else BAD_TIMEOUTS)
+    timeout = g.pick(timeouts if g.chance(1 - bad_chance) else BAD_TIMEOUTS)
     ends = [g.word(g.pick(ENDS[g.family])) if g.chance(0.95) else b"UP" for _ in range(2)]
     if name in (b"BLMOVE", b"BRPOPLPUSH"):
         return [g.word(name), keys[0], g.key(), *(ends if name == b"BLMOVE" else []), timeout]
@@ -43,6 +43,13 @@ def any_pop(g) -> list[bytes]:
     g.pick_family()
     words = pop(g, g.keys(4), TIMEOUTS + ENDLESS)
     return g.spoil(words) if g.chance(0.15) and not words[0].upper().endswith(b"MPOP") else words
+
+
+def unchanged_pop(g) -> list[bytes]:
+    """Redis 7.0 keeps the other pops out of scripts, so the suite `redis74` has those."""
+    while not (words := any_pop(g))[0].upper().endswith(b"MPOP"):
+        pass
+    return words
 
 
 def push(g, key: bytes) -> list[bytes]:
@@ -79,7 +86,7 @@ def in_script(g) -> Step:
     if g.chance(0.3):
         script.add_setresp()
     for _ in range(g.pick([1, 2, 4])):
-        script.call(any_pop(g), may_fail=g.chance(0.2))
+        script.call(unchanged_pop(g), may_fail=g.chance(0.2))
     return step_of(g, script)
 
 
@@ -88,7 +95,7 @@ def about(g) -> Step:
     """Long words are cut, because a number of keys beyond 32 bits overflows in Redis."""
     name, *rest = any_pop(g)
     if g.chance(0.2):
-        return Step([[b"COMMAND", b"INFO", name]])
+        return Step([[b"COMMAND", b"INFO", unchanged_pop(g)[0]]])
     asked = g.pick([b"GETKEYS", b"GETKEYSANDFLAGS"])
     return Step([[b"COMMAND", asked, name, *(word[:9] for word in rest)]])
 

@@ -55,7 +55,7 @@ TEMPLATES = {
     "replacement": """'x'  ''  '[%0]'  '%1%1'  '%2'  '%%'  '%'  7  {a='A', b=false, o=1}  {a={}}
         string.upper  function(a, b) return b end  function() return true end  nil""",
     "bitwise": "band  bor  bxor  lshift  rshift  arshift  rol  ror",
-    "global": """os  io  print  require  dofile  loadfile  debug  package  module  newproxy  nosuch
+    "global": """sys  io  print  require  dofile  loadfile  debug  package  module  newproxy  nosuch
         loadstring  setmetatable  coroutine  gcinfo  unpack  select  rawequal  xpcall  struct  load""",
     "cjson": """cjson.encode(<data>)  cjson.encode(<data>)  cjson.encode({<data>, <data>})
         cjson.decode(<json>)  cjson.decode(<json>)  cjson.encode(cjson.decode(<json>))

@@ -65,8 +65,8 @@ def client(g):
             [b"REPLY", b"ON"],
             [b"PAUSE", b"x"], [b"PAUSE", b"-1"], [b"PAUSE", b"0", b"x"], [b"PAUSE"],
             [b"CACHING", b"x"],
-            [b"SETINFO", b"LIB-NAME", b"x"], [b"NOSUCH"], [b"TRACKINGINFO"], [b"TRACKING", b"OFF"],
-            [b"NO-TOUCH", b"ON"], [b"MAINT_NOTIFICATIONS", b"ON"],
+            [b"SETLIB", b"x"], [b"NOSUCH"], [b"TRACKINGINFO"], [b"TRACKING", b"OFF"],
+            [b"CAPA", b"redirect"], [b"MAINT_NOTIFICATIONS", b"ON"],
         ]  # fmt: skip
     )
     return [b"CLIENT", g.word(rest[0]), *rest[1:]]

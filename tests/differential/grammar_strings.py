@@ -159,7 +159,7 @@ def bitpos(g):
 
 @production(4)
 def bitop(g):
-    operation = g.word(g.pick(["AND", "OR", "XOR", "NOT", "NOT", "DIFF"]))
+    operation = g.word(g.pick(["AND", "OR", "XOR", "NOT", "NOT", "NAND"]))
     sources = [g.key() for _ in range(g.pick([1, 1, 2, 3, 4]))]
     return [b"BITOP", operation, g.key(), *sources]
 

@@ -7,7 +7,7 @@ import grammar_keys  # noqa: F401: registers its productions
 import grammar_sort  # noqa: F401
 import grammar_strings
 import values
-from generator import PRODUCTIONS, Generator, production
+from generator import PRODUCTIONS, RANKS, Generator, production
 from grammar_hashes import HASHES, first_fields
 from grammar_lists import LISTS
 from grammar_sets import SETS
@@ -104,8 +104,8 @@ def select(g) -> list:
 @production(1, AROUND)
 def about(g) -> list:
     if g.chance(0.2):
-        return [b"CONFIG", b"GET", b"hash-max-*", b"list-*", b"*set-max-*"]
-    return [b"COMMAND", b"INFO", g.pick(COLLECTION_COMMANDS)]
+        return [b"CONFIG", b"GET", b"hash-max-*", b"list-*", b"zset-max-*", b"set-max-int*"]
+    return [b"COMMAND", b"INFO", g.pick([c for c in COLLECTION_COMMANDS if c not in RANKS])]
 
 
 @production(1, AROUND)

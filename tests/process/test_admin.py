@@ -29,7 +29,7 @@ def test_info_has_the_fields_that_clients_read():
     with server.client() as client:
         info = fields(client)
         wanted = {
-            "redis_version": "7.0.15", "redis_mode": "standalone", "arch_bits": "64",
+            "redis_version": "7.4.7", "redis_mode": "standalone", "arch_bits": "64",
             "tcp_port": str(server.port), "process_id": str(server.process.pid), "maxclients": "10000",
             "blocked_clients": "0", "maxmemory": "0", "maxmemory_policy": "noeviction", "loading": "0",
             "role": "master", "connected_slaves": "0", "cluster_enabled": "0", "aof_enabled": "1",

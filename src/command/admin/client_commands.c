@@ -19,6 +19,7 @@ static enum command_result client_info_run(struct command_call *call);
 static enum command_result client_kill_run(struct command_call *call);
 static enum command_result client_list_run(struct command_call *call);
 static enum command_result client_no_evict_run(struct command_call *call);
+static enum command_result client_no_touch_run(struct command_call *call);
 static enum command_result client_pause_run(struct command_call *call);
 static enum command_result client_reply_run(struct command_call *call);
 static enum command_result client_setname_run(struct command_call *call);
@@ -56,6 +57,10 @@ static const char *const help_lines[] = {
     "      Kill connections authenticated by <username>.",
     "    * SKIPME (YES|NO)",
     "      Skip killing current connection (default: yes).",
+    "    * ID <client-id>",
+    "      Kill connections by client id.",
+    "    * MAXAGE <maxage>",
+    "      Kill connections older than the specified age.",
     "LIST [options ...]",
     "    Return information about client connections. Options:",
     "    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
@@ -68,6 +73,10 @@ static const char *const help_lines[] = {
     "    Control the replies sent to the current connection.",
     "SETNAME <name>",
     "    Assign the name <name> to the current connection.",
+    "SETINFO <option> <value>",
+    "    Set client meta attr. Options are:",
+    "    * LIB-NAME: the client lib name.",
+    "    * LIB-VER: the client lib version.",
     "UNBLOCK <clientid> [TIMEOUT|ERROR]",
     "    Unblock the specified blocked client.",
     "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]",
@@ -77,6 +86,8 @@ static const char *const help_lines[] = {
     "    Report tracking status for the current connection.",
     "NO-EVICT (ON|OFF)",
     "    Protect current client connection from eviction.",
+    "NO-TOUCH (ON|OFF)",
+    "    Will not touch LRU/LFU stats when this mode is on.",
     NULL,
 };
 
@@ -161,6 +172,15 @@ static const struct command client_subcommands[] = {
         .since = "7.0.0",
         .complexity = "O(1)",
         .summary = "Set client eviction mode for the current connection",
+    },
+    {
+        .name = "no-touch",
+        CLIENT_COMMAND(0),
+        .handler = client_no_touch_run,
+        .arity = 3,
+        .since = "7.2.0",
+        .complexity = "O(1)",
+        .summary = "Keep the connection's commands from changing the access times of keys",
     },
     {
         .name = "pause",
@@ -261,8 +281,8 @@ const struct command command_table_client[] = {
     {.name = NULL},
 };
 
-/* A line of CLIENT LIST (addresses, a name and numbers) fits into this size. */
-#define CLIENT_LINE_BYTES_MAX (2u * KIB)
+/* A line of CLIENT LIST (addresses, names and numbers) fits into this size. */
+#define CLIENT_LINE_BYTES_MAX (3u * KIB)
 
 /* ---- the caller's connection ----------------------------------------------------------------- */
 
@@ -287,23 +307,22 @@ static enum command_result client_setname_run(struct command_call *call)
     return client_name_set(call, call->args[2]) ? command_ok(call) : COMMAND_ERROR;
 }
 
-/*
- * SETINFO is from Redis 7.2, and client libraries send it automatically. No Redis 7.0 reply shows
- * the values, so they are checked and discarded.
- */
 static enum command_result client_setinfo_run(struct command_call *call)
 {
     const char *what = NULL;
+    struct buf *kept = NULL;
     if (bytes_equal_nocase(call->args[2], "lib-name")) {
         what = "lib-name";
+        kept = &call->client->library_name;
     } else if (bytes_equal_nocase(call->args[2], "lib-ver")) {
         what = "lib-ver";
+        kept = &call->client->library_version;
     } else {
         return command_failf(call,
                              "ERR Unrecognized option '%s'",
                              argument_shown(call->args[2]).text);
     }
-    return client_text_check(call, call->args[3], what) ? command_ok(call) : COMMAND_ERROR;
+    return client_text_set(call, kept, call->args[3], what) ? command_ok(call) : COMMAND_ERROR;
 }
 
 static enum command_result client_reply_run(struct command_call *call)
@@ -325,14 +344,24 @@ static enum command_result client_reply_run(struct command_call *call)
     return command_fail(call, ERROR_SYNTAX);
 }
 
-static enum command_result client_no_evict_run(struct command_call *call)
+static enum command_result set_switch(struct command_call *call, bool *out_is_on)
 {
     bool is_on = bytes_equal_nocase(call->args[2], "on");
     if (!is_on && !bytes_equal_nocase(call->args[2], "off")) {
         return command_fail(call, ERROR_SYNTAX);
     }
-    call->client->is_protected = is_on;
+    *out_is_on = is_on;
     return command_ok(call);
+}
+
+static enum command_result client_no_evict_run(struct command_call *call)
+{
+    return set_switch(call, &call->client->is_protected);
+}
+
+static enum command_result client_no_touch_run(struct command_call *call)
+{
+    return set_switch(call, &call->client->is_no_touch);
 }
 
 static enum command_result monitor_run(struct command_call *call)

@@ -1,6 +1,7 @@
 #include "command/admin/client_filter.h"
 
 #include "acl/acl.h"
+#include "base/units.h"
 #include "command/argument.h"
 #include "protocol/resp_writer.h"
 
@@ -46,6 +47,12 @@ static bool read_option(struct command_call *call,
     if (bytes_equal_nocase(option, "id")) {
         return (bytes_to_i64(word, &f->id) && f->id > 0) ||
                argument_refuse(call, "ERR client-id should be greater than 0");
+    }
+    if (bytes_equal_nocase(option, "maxage")) {
+        if (!bytes_to_i64(word, &f->age_s)) {
+            return argument_refuse(call, "ERR maxage is not an integer or out of range");
+        }
+        return f->age_s > 0 || argument_refuse(call, "ERR maxage should be greater than 0");
     }
     if (bytes_equal_nocase(option, "type")) {
         return client_type_read(call, word, &f->type);
@@ -98,6 +105,7 @@ bool client_filter_fits(const struct client_filter *f,
                         const struct client *me)
 {
     return client_has_type(client, f->type) && (f->id == 0 || client->id == (uint64_t)f->id) &&
+           (client->now_us - client->created_us) / SECOND_US >= (uint64_t)f->age_s &&
            (!f->has_address || bytes_equal_text(f->address, client->peer)) &&
            (!f->has_local_address || bytes_equal_text(f->local_address, client->local)) &&
            (f->user == NULL || f->user == client->user) && !(f->skips_me && client == me);

@@ -12,7 +12,8 @@ enum client_type {
 };
 
 struct client_filter {
-    int64_t id; /* 0 matches any id */
+    int64_t id;    /* 0 matches any id */
+    int64_t age_s; /* Younger connections do not match. */
     struct bytes address, local_address;
     bool has_address, has_local_address;
     const struct user *user; /* NULL matches any user */

@@ -12,7 +12,10 @@ static bool is_plain(struct bytes text)
     return true;
 }
 
-bool client_text_check(struct command_call *call, struct bytes text, const char *what)
+bool client_text_set(struct command_call *call,
+                     struct buf *kept,
+                     struct bytes text,
+                     const char *what)
 {
     if (!is_plain(text)) {
         resp_write_errorf(call->reply,
@@ -27,15 +30,12 @@ bool client_text_check(struct command_call *call, struct bytes text, const char 
                           LIMIT_CLIENT_NAME_BYTES);
         return false;
     }
+    buf_clear(kept, 0);
+    buf_append_bytes(kept, text);
     return true;
 }
 
 bool client_name_set(struct command_call *call, struct bytes name)
 {
-    if (!client_text_check(call, name, "Client names")) {
-        return false;
-    }
-    buf_clear(&call->client->name, 0);
-    buf_append_bytes(&call->client->name, name);
-    return true;
+    return client_text_set(call, &call->client->name, name, "Client names");
 }

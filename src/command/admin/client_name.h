@@ -5,10 +5,13 @@
 #include "command/command.h"
 
 /*
- * Checks that text is printable and has no spaces, as Redis requires, and that it is not too long.
+ * Copies text to `kept` if it is printable, has no spaces, as Redis requires, and is not too long.
  * Otherwise writes an error reply that names `what` and returns false.
  */
-bool client_text_check(struct command_call *call, struct bytes text, const char *what);
+bool client_text_set(struct command_call *call,
+                     struct buf *kept,
+                     struct bytes text,
+                     const char *what);
 /* Checks and sets the connection's name. On error, writes the reply and returns false. */
 bool client_name_set(struct command_call *call, struct bytes name);
 

@@ -1,9 +1,9 @@
 /* Commands about the connection itself. They run on the gateway. */
+#include "base/redis_version.h"
 #include "command/admin/client_name.h"
 #include "command/admin/login.h"
 #include "command/argument.h"
 #include "command/command.h"
-#include "command/version.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result ping_run(struct command_call *call);
@@ -145,6 +145,7 @@ static enum command_result reset_run(struct command_call *call)
     c->is_silent = false;
     c->will_skip = false;
     c->is_monitor = false;
+    c->is_no_touch = false;
     c->wish = CLIENT_WISH_FORGET;
     buf_clear(&c->name, 0);
     resp_write_simple(call->reply, "RESET");
@@ -175,7 +176,7 @@ static void hello_reply(struct command_call *call)
     uint8_t resp = call->client->resp;
     resp_write_map(out, resp, 7);
     resp_field_text(out, "server", "redis");
-    resp_field_text(out, "version", COMMAND_REDIS_VERSION);
+    resp_field_text(out, "version", redis_version(command_is_held_back(call->server)).text);
     resp_field_integer(out, "proto", resp);
     resp_field_integer(out, "id", (int64_t)call->client->id);
     resp_field_text(out, "mode", "standalone");

@@ -88,6 +88,7 @@ static const struct command cluster_subcommands[] = {
     CLUSTER_ROW("links", 2),
     CLUSTER_ROW("meet", -4),
     CLUSTER_ROW("myid", 2),
+    CLUSTER_ROW("myshardid", 2),
     CLUSTER_ROW("nodes", 2),
     CLUSTER_ROW("replicas", 3),
     CLUSTER_ROW("replicate", 3),

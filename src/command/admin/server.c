@@ -1,14 +1,14 @@
-/* Commands about the server as a whole: INFO, LOLWUT, TIME, LASTSAVE, ROLE, WAIT and SHUTDOWN. */
+/* Commands about the server as a whole: INFO, TIME, ROLE, WAIT, SHUTDOWN and the like. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/redis_version.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
 #include "command/argument.h"
 #include "command/command.h"
-#include "command/version.h"
 #include "protocol/resp_writer.h"
 
 #define INFO_BYTES_MAX (4u * MIB)
@@ -23,6 +23,7 @@ static enum command_result role_run(struct command_call *call);
 static enum command_result shutdown_run(struct command_call *call);
 static enum command_result time_run(struct command_call *call);
 static enum command_result wait_run(struct command_call *call);
+static enum command_result waitaof_run(struct command_call *call);
 
 const struct command command_table_server[] = {
     {
@@ -96,13 +97,24 @@ const struct command command_table_server[] = {
         .name = "wait",
         .handler = wait_run,
         .arity = 3,
-        .flags = COMMAND_NO_SCRIPT,
         .section = SECTION_GENERIC,
         .since = "3.0.0",
         .complexity = "O(1)",
         .summary = "Wait for the synchronous replication of all the write commands sent in the "
                    "context of the current connection",
         .also_in = CATEGORY_CONNECTION,
+        .not_in = CATEGORY_KEYSPACE,
+        .tips = "request_policy:all_shards response_policy:agg_min",
+    },
+    {
+        .name = "waitaof",
+        .handler = waitaof_run,
+        .arity = 4,
+        .section = SECTION_GENERIC,
+        .since = "7.2.0",
+        .complexity = "O(1)",
+        .summary = "Tell how many replicas have synced the connection's earlier writes",
+        .also_in = CATEGORY_CONNECTION | CATEGORY_BLOCKING,
         .not_in = CATEGORY_KEYSPACE,
         .tips = "request_policy:all_shards response_policy:agg_min",
     },
@@ -153,7 +165,7 @@ static enum command_result lolwut_run(struct command_call *call)
     if (version == 5 || version == 6) { /* the versions that show art in Redis */
         buf_append_text(&text, dougong_art);
     }
-    buf_append_text(&text, "Redis ver. " COMMAND_REDIS_VERSION "\n");
+    buf_printf(&text, "Redis ver. %s\n", redis_version(command_is_held_back(call->server)).text);
     resp_write_verbatim(call->reply, call->resp, "txt", buf_bytes(&text));
     buf_deinit(&text);
     return COMMAND_DONE;
@@ -191,7 +203,7 @@ static enum command_result lastsave_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-/* ---- ROLE, WAIT ------------------------------------------------------------------------------ */
+/* ---- ROLE, WAIT, WAITAOF --------------------------------------------------------------------- */
 
 /* Every node reports itself as master, because every node accepts writes. */
 static enum command_result role_run(struct command_call *call)
@@ -217,6 +229,30 @@ static enum command_result wait_run(struct command_call *call)
         return COMMAND_ERROR;
     }
     const struct command_admin *admin = admin_of(call);
+    resp_write_integer(call->reply, admin->acknowledged_replicas(admin->owner));
+    return COMMAND_DONE;
+}
+
+/* The same holds here, because a replica counts for a majority only with what it has synced. */
+static enum command_result waitaof_run(struct command_call *call)
+{
+    int64_t wanted = 0;
+    int64_t timeout_ms = 0;
+    if (!argument_integer(call, call->args[1], &wanted)) {
+        return COMMAND_ERROR;
+    }
+    if (wanted < 0 || wanted > 1) {
+        return command_fail(call, "ERR value is out of range, value must between 0 and 1");
+    }
+    if (!bytes_to_i64(call->args[2], &wanted) || wanted < 0) {
+        return command_fail(call, "ERR value is out of range, must be positive");
+    }
+    if (!argument_timeout(call, call->args[3], &timeout_ms)) {
+        return COMMAND_ERROR;
+    }
+    const struct command_admin *admin = admin_of(call);
+    resp_write_array(call->reply, 2);
+    resp_write_integer(call->reply, 1);
     resp_write_integer(call->reply, admin->acknowledged_replicas(admin->owner));
     return COMMAND_DONE;
 }

@@ -156,10 +156,18 @@ static void on_log(struct sandbox_host *host, unsigned level, struct bytes text)
     script->view->execution->work += (uint64_t)LOG_WORK;
 }
 
+static uint64_t on_now_us(struct sandbox_host *host)
+{
+    return env_now_us(container_of(host, struct script, host)->scripts->env);
+}
+
 bool script_begin(struct script *script, struct scripts *scripts, struct view *view)
 {
     *script = (struct script){
-        .host = {.spend = on_spend, .log = on_log},
+        .host = {.spend = on_spend,
+                 .log = on_log,
+                 .now_us = on_now_us,
+                 .is_held_back = command_is_held_back(scripts->server)},
         .scripts = scripts,
         .time_limit_ms = scripts->time_limit_ms,
         .view = view,

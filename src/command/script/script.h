@@ -24,7 +24,7 @@ struct scripts {
     struct env *env;
     struct sandbox *sandbox;
     struct pubsub *pubsub;               /* The owner sets this if scripts may publish. */
-    const struct command_server *server; /* Likewise, if they may call INFO. */
+    const struct command_server *server; /* Likewise, if they may call INFO or WAIT. */
     uint32_t time_limit_ms;
     struct list running; /* struct script, oldest first */
     uint32_t running_count;

@@ -14,7 +14,7 @@
 #define BLOCKING_COMMAND(section, type)                                                            \
     .handler = blocking_run, COLLECTION_COMMAND(section, type, LEVEL_WAITS)
 #define POPS (COMMAND_WRITE | COMMAND_FREES | COMMAND_BLOCKING)
-#define MOVES (COMMAND_WRITE | COMMAND_GROWS | COMMAND_BLOCKING | COMMAND_NO_SCRIPT)
+#define MOVES (COMMAND_WRITE | COMMAND_GROWS | COMMAND_BLOCKING)
 #define KEYS_BEFORE_TIMEOUT .first = 1, .last = -2, .step = 1, .access = "RW access delete"
 #define KEYS_COUNTED                                                                               \
     .first = 3, .last = -1, .step = 1, .is_counted = true, .access = "RW access delete"
@@ -31,7 +31,7 @@ const struct command command_table_blocking[] = {
         .id = COMMAND_ID_BLPOP,
         BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
         .arity = -3,
-        .flags = POPS | COMMAND_NO_SCRIPT,
+        .flags = POPS,
         .keys = {KEYS_BEFORE_TIMEOUT},
         .since = "2.0.0",
         .complexity = "O(N) where N is the number of provided keys.",
@@ -42,7 +42,7 @@ const struct command command_table_blocking[] = {
         .id = COMMAND_ID_BRPOP,
         BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
         .arity = -3,
-        .flags = POPS | COMMAND_NO_SCRIPT,
+        .flags = POPS,
         .keys = {KEYS_BEFORE_TIMEOUT},
         .since = "2.0.0",
         .complexity = "O(N) where N is the number of provided keys.",
@@ -89,7 +89,7 @@ const struct command command_table_blocking[] = {
         .id = COMMAND_ID_BZPOPMIN,
         BLOCKING_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET),
         .arity = -3,
-        .flags = POPS | COMMAND_NO_SCRIPT | COMMAND_FAST,
+        .flags = POPS | COMMAND_FAST,
         .keys = {KEYS_BEFORE_TIMEOUT},
         .since = "5.0.0",
         .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
@@ -101,7 +101,7 @@ const struct command command_table_blocking[] = {
         .id = COMMAND_ID_BZPOPMAX,
         BLOCKING_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET),
         .arity = -3,
-        .flags = POPS | COMMAND_NO_SCRIPT | COMMAND_FAST,
+        .flags = POPS | COMMAND_FAST,
         .keys = {KEYS_BEFORE_TIMEOUT},
         .since = "5.0.0",
         .complexity = "O(log(N)) with N being the number of elements in the sorted set.",

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/redis_version.h"
 #include "base/units.h"
-#include "command/version.h"
 #include "node/report/info_commands.h"
 #include "node/version.h"
 #include "placement/words.h"
@@ -58,9 +58,11 @@ static void write_bytes(struct buf *out, const char *name, uint64_t bytes)
     write_human(out, human, bytes);
 }
 
-static void write_version(struct buf *out)
+static void write_version(const struct node *node, struct buf *out)
 {
-    buf_printf(out, "redis_version:%s\r\n", COMMAND_REDIS_VERSION);
+    buf_printf(out,
+               "redis_version:%s\r\n",
+               redis_version(command_is_held_back(&node->server.facts)).text);
     buf_printf(out, "redis_git_sha1:00000000\r\nredis_git_dirty:0\r\n");
     buf_printf(out, "redis_build_id:0000000000000000\r\nredis_mode:standalone\r\n");
     buf_printf(out, "dougong_version:%s\r\n", DOUGONG_VERSION);
@@ -70,7 +72,7 @@ static void write_server(struct node *node, struct buf *out)
 {
     struct node_process process = process_of(node);
     const char *colon = strrchr(node->options.listen, ':');
-    write_version(out);
+    write_version(node, out);
     buf_printf(out, "os:%s\r\narch_bits:%u\r\n", process.os, ARCH_BITS);
     buf_printf(out, "gcc_version:%s\r\n", __VERSION__);
     buf_printf(out, "process_id:%" PRId64 "\r\nprocess_supervised:no\r\n", process.id);

@@ -144,7 +144,7 @@ TEST(select_ranges)
 }
 
 #define HELLO(resp)                                                                                \
-    "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$6\r\n7.0.15\r\n$5\r\nproto\r\n:" resp        \
+    "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.7\r\n$5\r\nproto\r\n:" resp         \
     "\r\n$2\r\nid\r\n:7\r\n$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$"     \
     "7\r\n"                                                                                        \
     "modules\r\n*0\r\n"
@@ -257,7 +257,8 @@ TEST(kill_arguments)
         {"CLIENT KILL USER nobody", "-ERR No such user 'nobody'\r\n"},
         {"CLIENT KILL SKIPME maybe", "-ERR syntax error\r\n"},
         {"CLIENT KILL ID 3 SKIPME", "-ERR syntax error\r\n"},
-        {"CLIENT KILL MAXAGE 3", "-ERR syntax error\r\n"},
+        {"CLIENT KILL MAXAGE 0", "-ERR maxage should be greater than 0\r\n"},
+        {"CLIENT KILL MAXAGE x", "-ERR maxage is not an integer or out of range\r\n"},
     };
     CHECK_ALL(&t, lines);
     talk_end(&t);
@@ -316,14 +317,30 @@ TEST(line_of_a_client)
     talk_end(&t);
 }
 
+TEST(what_redis_7_4_has_added_to_client)
+{
+    struct talk t;
+    talk_start(&t);
+    CHECK_TEXT(ask(&t, "CLIENT SETINFO LIB-NAME py"), "+OK\r\n");
+    CHECK_TEXT(ask(&t, "CLIENT SETINFO LIB-VER 7"), "+OK\r\n");
+    CHECK_TEXT(ask(&t, "CLIENT NO-TOUCH ON"), "+OK\r\n");
+    CHECK(strstr(ask(&t, "CLIENT INFO"), " resp=2 lib-name=py lib-ver=7\n") != NULL);
+    CHECK(strstr(ask(&t, "CLIENT INFO"), " flags=T ") != NULL);
+    t.client.now_us = 2999999;
+    CHECK_TEXT(ask(&t, "CLIENT KILL MAXAGE 3 SKIPME no"), ":0\r\n");
+    t.client.now_us++;
+    CHECK_TEXT(ask(&t, "CLIENT KILL MAXAGE 3 SKIPME no"), ":1\r\n");
+    talk_end(&t);
+}
+
 TEST(help_of_client)
 {
     struct talk t;
     talk_start(&t);
     const char *text = ask(&t, "CLIENT HELP");
     CHECK(strncmp(text,
-                  "*48\r\n+CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n",
-                  strlen("*48\r\n+CLIENT <subcommand>")) == 0);
+                  "*58\r\n+CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n",
+                  strlen("*58\r\n+CLIENT <subcommand>")) == 0);
     CHECK(strstr(text, "+         [OPTIN] [OPTOUT] [NOLOOP]\r\n") != NULL);
     CHECK(strstr(text, "+HELP\r\n+    Print this help.\r\n") == NULL);
     CHECK(strstr(text, "+HELP\r\n+    Prints this help.\r\n") != NULL);

@@ -44,8 +44,11 @@ TEST(wait_answers_at_once)
         {"WAIT x x", "-ERR value is not an integer or out of range\r\n"},
         {"WAIT 1 x", "-ERR timeout is not an integer or out of range\r\n"},
         {"WAIT 1 -1", "-ERR timeout is negative\r\n"},
-        {"WAITAOF 0 0 0",
-         "-ERR unknown command 'WAITAOF', with args beginning with: '0' '0' '0' \r\n"},
+        {"WAITAOF 0 0 0", "*2\r\n:1\r\n:1\r\n"},
+        {"WAITAOF 1 9 0", "*2\r\n:1\r\n:1\r\n"},
+        {"WAITAOF 2 0 0", "-ERR value is out of range, value must between 0 and 1\r\n"},
+        {"WAITAOF 1 -1 0", "-ERR value is out of range, must be positive\r\n"},
+        {"WAITAOF 1 0 -1", "-ERR timeout is negative\r\n"},
     };
     struct fake_server *f = begin();
     f->acknowledged = 1;
@@ -58,11 +61,11 @@ TEST(wait_answers_at_once)
 TEST(lolwut_tells_the_version)
 {
     struct fake_server *f = begin();
-    CHECK_TEXT(ask(f, "LOLWUT"), "$18\r\nRedis ver. 7.0.15\n\r\n");
-    CHECK_TEXT(ask(f, "LOLWUT VERSION 7"), "$18\r\nRedis ver. 7.0.15\n\r\n");
+    CHECK_TEXT(ask(f, "LOLWUT"), "$17\r\nRedis ver. 7.4.7\n\r\n");
+    CHECK_TEXT(ask(f, "LOLWUT VERSION 7"), "$17\r\nRedis ver. 7.4.7\n\r\n");
     CHECK_TEXT(ask(f, "LOLWUT VERSION x"), "-ERR value is not an integer or out of range\r\n");
     CHECK(strlen(ask(f, "LOLWUT VERSION 5")) > 200);
-    CHECK(strstr(ask(f, "LOLWUT version 6 1 2"), "Redis ver. 7.0.15\n") != NULL);
+    CHECK(strstr(ask(f, "LOLWUT version 6 1 2"), "Redis ver. 7.4.7\n") != NULL);
     fake_server_deinit(f);
 }
 

@@ -120,7 +120,7 @@ static inline enum sandbox_permission fake_may(struct sandbox_host *host,
 static inline void fake_host_init(struct fake_host *h, struct sandbox *sandbox)
 {
     *h = (struct fake_host){
-        .host = {fake_spend, fake_call, fake_log, fake_may},
+        .host = {.spend = fake_spend, .call = fake_call, .log = fake_log, .may = fake_may},
         .sandbox = sandbox,
         .input = {.resp = 2},
         .work_max = UINT64_MAX,

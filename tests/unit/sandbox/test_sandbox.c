@@ -87,7 +87,7 @@ TEST(the_small_functions_of_redis_work)
     CHECK_TEXT(eval("redis.set_repl(redis.REPL_NONE) redis.debug(1)"
                     "return {redis.replicate_commands(), redis.breakpoint(),"
                     "        redis.acl_check_cmd('get'), redis.REDIS_VERSION_NUM}"),
-               "*4\r\n:1\r\n$-1\r\n:1\r\n:458767\r\n");
+               "*4\r\n:1\r\n$-1\r\n:1\r\n:459783\r\n");
     CHECK_TEXT(eval("return tostring(redis.acl_check_cmd('get', 'secret'))"), "$5\r\nfalse\r\n");
     struct fake_host *h = shared_host();
     h->log.size = 0;
@@ -151,7 +151,7 @@ TEST(only_the_globals_of_redis_exist)
              "return {ok = table.concat(t, ' ')}"),
         "+ARGV KEYS _G _VERSION __redis__err__handler assert bit cjson cmsgpack "
         "collectgarbage coroutine error gcinfo getmetatable ipairs load loadstring math next "
-        "pairs pcall rawequal rawget rawset redis select setmetatable string struct table "
+        "os pairs pcall rawequal rawget rawset redis select setmetatable string struct table "
         "tonumber tostring type unpack xpcall\r\n");
 }
 
@@ -248,4 +248,13 @@ TEST(runs_pause_anywhere_and_take_turns)
         fake_host_deinit(&runs[i].host);
     }
     sandbox_destroy(s);
+}
+
+TEST(the_version_follows_an_upgrade)
+{
+    struct fake_host *h = shared_host();
+    h->host.is_held_back = true;
+    CHECK_TEXT(fake_run(h, "return redis.REDIS_VERSION"), "$6\r\n7.0.15\r\n");
+    h->host.is_held_back = false;
+    CHECK_TEXT(fake_run(h, "return redis.REDIS_VERSION"), "$5\r\n7.4.7\r\n");
 }
