@@ -217,8 +217,8 @@ static bool rehearse_on(struct shard *s,
     struct write_set discarded;
     struct buf reply;
     view_select(&v->base, c->head.database);
-    enum status status =
-        view_get(&v->base, args[command_key_at(c->command, args, c->head.arg_count, 0)], &object);
+    size_t key_at = command_key_at(c->command, args, (size_t)c->head.arg_count + 1, 0);
+    enum status status = view_get(&v->base, args[key_at], &object);
     if (status != STATUS_OK || !object_has_pages(&object)) {
         return status != STATUS_NOT_CACHED;
     }
