@@ -76,6 +76,7 @@ command_lib = static_library(
         'stream/range.c',
         'stream/read.c',
         'stream/references.c',
+        'types/awaited.c',
         'types/bitfield.c',
         'types/bitmap.c',
         'types/bits.c',

@@ -118,6 +118,9 @@ struct view_local {
     struct buf missed_first;
     struct omap passing; /* the pages of the last fetch, if it went past the cache */
 
+    /* If not NULL, this fetch gets the key of each row that is looked up, cached or not. */
+    struct store_fetch *looked_up;
+
     /* A read pins the large rows that the current command has seen. */
     struct blob **large;
     size_t large_count;

@@ -100,7 +100,7 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .slot_end = range.end,
         .leader_changed = on_leader_changed,
         .space = space_of,
-        .key_filled = node_key_filled,
+        .key_changed = node_key_changed,
         .lock_notice = node_lock_notice,
         .lock_seen = node->options.lock_seen,
         .leases_passed = node_leases_passed,

@@ -232,8 +232,11 @@ bool node_awaits_floor(void *owner);
 void node_waits_create(struct node *node);
 void node_waits_group_split(struct node *node, uint32_t child);
 void node_waits_destroy(struct node *node);
-/* Implements shard_options.key_filled. */
-void node_key_filled(void *owner, uint8_t database, struct bytes key, enum object_type type);
+/* Implements shard_options.key_changed. */
+void node_key_changed(void *owner,
+                      uint8_t database,
+                      const struct bytes *key,
+                      enum object_type type);
 /* Tells src/wait which groups this node leads, and has it send its records. */
 void node_waits_flush(struct node *node);
 

@@ -1,6 +1,7 @@
 /* This file connects src/wait to the node's shards. */
 #include "base/endian.h"
-#include "command/types/blocking.h"
+#include "command/types/awaited.h"
+#include "keyspace/type.h"
 #include "node/node_internal.h"
 
 /* The name of a claim has its group, so the locker moves those waiters itself. */
@@ -23,24 +24,16 @@ void node_waits_group_split(struct node *node, uint32_t child)
 static struct wait_stock stock_of(void *owner, uint32_t group, struct bytes name)
 {
     struct node *node = owner;
-    struct awaited_key awaited;
     uint64_t claim = 0;
     if (locker_wait_name_read(name, &claim)) {
         return (struct wait_stock){.count =
                                        shard_has_waited(node->groups[group].shard, claim) ? 1 : 0};
     }
-    if (!awaited_key_read(name, &awaited)) {
-        return (struct wait_stock){.is_wrong = true};
-    }
-    if (!is_key_in(shard_range(node->groups[group].shard), name)) {
-        return (struct wait_stock){.is_unknown = true}; /* Its waiters will leave for the child. */
-    }
-    struct shard_stock stock =
-        shard_stock(node->groups[group].shard, awaited.database, awaited.key);
+    struct shard_stock stock = shard_stock(node->groups[group].shard, name);
     return (struct wait_stock){
-        .count = stock.type == awaited.type ? stock.count : 0,
-        .is_unknown = stock.is_fetching,
-        .is_wrong = stock.type != 0 && stock.type != awaited.type,
+        .count = stock.count,
+        .is_unknown = stock.is_unknown,
+        .is_wrong = stock.is_wrong,
         .is_unsettled = stock.is_locked,
     };
 }
@@ -73,14 +66,22 @@ const struct waits *node_waits(const struct node *node)
 }
 
 /* Entries are also applied at the start, before anybody can wait. */
-void node_key_filled(void *owner, uint8_t database, struct bytes key, enum object_type type)
+void node_key_changed(void *owner, uint8_t database, const struct bytes *key, enum object_type type)
 {
     struct node *node = owner;
-    if (node->waits != NULL && waits_has_queues(node->waits)) {
-        buf_clear(&node->filled_name, SIZE_MAX);
-        awaited_key_append(&node->filled_name, &(struct awaited_key){type, database, key});
-        waits_filled(node->waits, buf_bytes(&node->filled_name));
+    struct buf *name = &node->filled_name;
+    if (node->waits == NULL || !waits_has_queues(node->waits)) {
+        return;
     }
+    if (type != 0 && type_ops(type)->is_awaited) {
+        buf_clear(name, SIZE_MAX);
+        awaited_key_append(name, &(struct awaited_key){type, database, .key = *key});
+        waits_filled(node->waits, buf_bytes(name));
+    }
+    /* Whatever the key holds now, it may have been a stream with consumers (STREAM-7). */
+    buf_clear(name, SIZE_MAX);
+    awaited_stream_prefix(name, database, key);
+    waits_filled_all(node->waits, buf_bytes(name));
 }
 
 void node_waits_flush(struct node *node)

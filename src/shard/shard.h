@@ -123,8 +123,14 @@ struct shard_options {
     void (*leader_changed)(void *owner, uint32_t group);
     /* Reports disk space, so that writes that do not fit are refused. NULL means always enough. */
     enum shard_space (*space)(void *owner, uint32_t group);
-    /* Says that a list or sorted set may have grown. It may be NULL, and must not call back. */
-    void (*key_filled)(void *owner, uint8_t database, struct bytes key, enum object_type type);
+    /*
+     * Says that a key has got an object of this type, or is gone if that is 0. A flush has no key.
+     * It may be NULL, and must not call back.
+     */
+    void (*key_changed)(void *owner,
+                        uint8_t database,
+                        const struct bytes *key,
+                        enum object_type type);
     /* These two report about named locks. They may be NULL, and must not call back. */
     void (*lock_notice)(void *owner, uint32_t group, const struct lock_notice *notice);
     /* The leader of this term has handed the group over, and its leases have these times left. */
@@ -250,12 +256,13 @@ enum txn_state shard_txn_state(const struct shard *s, const struct txn_id *id);
 
 /* Describes a key in this replica's possibly stale state, for those who wait for its elements. */
 struct shard_stock {
-    uint64_t count;        /* elements of a list or sorted set */
-    enum object_type type; /* 0 if the key is absent */
-    bool is_locked;        /* A prepared transaction may be about to change it. */
-    bool is_fetching;      /* Nothing is known, and key_filled follows once its row is cached. */
+    uint64_t count; /* These two are the results of awaited_count. */
+    bool is_wrong;
+    bool is_locked;  /* A prepared transaction may be about to change it. */
+    bool is_unknown; /* key_changed follows once its rows are cached, unless it has split off. */
 };
-struct shard_stock shard_stock(struct shard *s, uint8_t database, struct bytes key);
+/* The name (command/types/awaited.h) may have come from any peer. */
+struct shard_stock shard_stock(struct shard *s, struct bytes name);
 /* Works like lock_table_has_waited, on this replica's possibly stale state. */
 bool shard_has_waited(const struct shard *s, uint64_t number);
 /* Counts the holders, waiters, delays and sessions. */

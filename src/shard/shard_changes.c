@@ -3,25 +3,16 @@
  * write set wait for its commit, and those of a vote for COMMIT. Nothing here is part of the
  * group's state, and no reply depends on it.
  */
-#include "keyspace/type.h"
 #include "shard/txn/internal.h"
 
-void shard_stock_grows(const struct shard *s,
-                       uint8_t database,
-                       struct bytes key,
-                       enum object_type type)
-{
-    if (s->options.key_filled != NULL && type_ops(type)->is_awaited) {
-        s->options.key_filled(s->options.owner, database, key, type);
-    }
-}
-
-/* Waiters hear of every put. Events are named only while somebody listens. */
+/* Waiters hear of every change. Events are named only while somebody listens. */
 static void on_applied(struct view_observer *observer, const struct touch *t)
 {
     struct shard *s = container_of(observer, struct shard, changes.direct.observer);
-    if (t->object != NULL) {
-        shard_stock_grows(s, t->database, t->key, t->object->type);
+    if (s->options.key_changed != NULL) {
+        const struct bytes *key = t->kind != TOUCH_FLUSHED ? &t->key : NULL;
+        enum object_type type = t->object != NULL ? t->object->type : 0;
+        s->options.key_changed(s->options.owner, t->database, key, type);
     }
     if (s->changes.direct.out != NULL) {
         event_namer_touched(observer, t);

@@ -15,7 +15,7 @@ struct shard_changes {
     struct omap prepared; /* transaction id → the records of its changes */
 };
 
-/* Reads the rows of keys that clients wait for (shard_stock.c). Names are database and key. */
+/* Reads the rows of keys that clients wait for (shard_stock.c). The maps hold names of waits. */
 struct stock_fetch {
     struct store_fetch fetch;
     struct omap fetching; /* empty unless that fetch runs */
@@ -26,11 +26,6 @@ void shard_changes_init(struct shard *s);
 void shard_changes_deinit(struct shard *s);
 /* Says that the state has been replaced. */
 void shard_changes_lose(struct shard *s);
-/* Tells those who wait for the key that it may have more elements. */
-void shard_stock_grows(const struct shard *s,
-                       uint8_t database,
-                       struct bytes key,
-                       enum object_type type);
 /* Call this before each run of a logged command. */
 void shard_changes_begin(struct shard *s, const struct command *command);
 /* Says which request makes the following changes, if not that of the command. */

@@ -2,17 +2,44 @@
  * This file tells the leader's queues of waiters (src/wait) how many elements a key has, and when
  * that may have grown. Both are hints, so they need neither a read round nor the log.
  */
-#include "keyspace/type.h"
+#include "command/types/awaited.h"
 #include "shard/shard_internal.h"
 
 /* A fetch reads the rows of at most this many keys. */
 #define FETCH_KEYS_MAX 256u
 
+static bool owns(const struct shard *s, struct bytes key)
+{
+    uint16_t slot = slot_of_key(key);
+    return slot >= shard_range(s).first && slot < shard_range(s).end;
+}
+
+/* Returns false if a row is not cached. A fetch that is not NULL gets all rows up to that one. */
+static bool count(struct shard *s,
+                  const struct awaited_key *awaited,
+                  struct store_fetch *fetch,
+                  struct shard_stock *stock)
+{
+    struct view_local *v = &s->reads.view;
+    shard_view_begin(s, v, awaited->database);
+    v->execution = (struct execution){.work_max = UINT64_MAX};
+    v->looked_up = fetch;
+    enum status status = awaited_count(&v->base, awaited, &stock->count, &stock->is_wrong);
+    v->looked_up = NULL;
+    if (v->damage != STATUS_OK) {
+        shard_halt_damaged(s, v->damage);
+    }
+    return status == STATUS_OK || v->is_locked || v->damage != STATUS_OK;
+}
+
 /* ---- rows that are not cached ---------------------------------------------------------------- */
 
-static struct bytes key_of(struct bytes name)
+static struct awaited_key awaited_of(struct bytes name)
 {
-    return bytes_of(name.data + 1, name.size - 1);
+    struct awaited_key awaited;
+    bool is_valid = awaited_key_read(name, &awaited);
+    ensure(is_valid);
+    return awaited;
 }
 
 static void fetch_missed(struct shard *s);
@@ -25,14 +52,14 @@ static void on_fetched(struct store_fetch *fetch)
     ensure(s->stock.fetching.count > 0);
     store_fetch_deinit(fetch);
     while (omap_next(&s->stock.fetching, &at, &item)) {
-        for (enum object_type type = OBJECT_TYPE_STRING; type < OBJECT_TYPE_END; type++) {
-            shard_stock_grows(s, item.key.data[0], key_of(item.key), type);
-        }
+        struct awaited_key awaited = awaited_of(item.key);
+        s->options.key_changed(s->options.owner, awaited.database, &awaited.key, awaited.type);
     }
     omap_deinit(&s->stock.fetching);
     fetch_missed(s);
 }
 
+/* The rows on the way to a missed page are fetched again, so that no cache is too small for it. */
 static void fetch_missed(struct shard *s)
 {
     struct stock_fetch *f = &s->stock;
@@ -42,18 +69,16 @@ static void fetch_missed(struct shard *s)
     }
     f->fetch = (struct store_fetch){.done = on_fetched};
     while (f->fetching.count < FETCH_KEYS_MAX && omap_seek(&f->missed, bytes_of_text(""), &item)) {
-        store_fetch_add(&f->fetch, shard_row_key(s, item.key.data[0], key_of(item.key)));
-        omap_put(&f->fetching, item.key, NULL);
+        struct awaited_key awaited = awaited_of(item.key);
+        if (owns(s, awaited.key)) {
+            (void)count(s, &awaited, &f->fetch, &(struct shard_stock){0});
+            omap_put(&f->fetching, item.key, NULL);
+        }
         omap_remove(&f->missed, item.key);
     }
-    store_fetch_start(s->store, &f->fetch);
-}
-
-static void note_missed(struct shard *s, uint8_t database, struct bytes key)
-{
-    reached("shard: the row of an awaited key is not cached");
-    omap_put(&s->stock.missed, key_name(&s->row_key, database, key), NULL);
-    fetch_missed(s);
+    if (f->fetching.count > 0) {
+        store_fetch_start(s->store, &f->fetch);
+    }
 }
 
 void shard_stock_deinit(struct shard *s)
@@ -65,34 +90,22 @@ void shard_stock_deinit(struct shard *s)
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-static uint64_t count_elements(struct view *view, struct bytes key, const struct object *object)
+struct shard_stock shard_stock(struct shard *s, struct bytes name)
 {
-    struct tree tree;
-    if (!type_ops(object->type)->is_awaited) {
-        return 0;
+    struct awaited_key awaited;
+    if (!awaited_key_read(name, &awaited)) {
+        return (struct shard_stock){.is_wrong = true};
     }
-    tree_open(&tree, view, key, object);
-    uint64_t count = type_ops(object->type)->count(&tree);
-    tree_close(&tree);
-    return count;
-}
-
-struct shard_stock shard_stock(struct shard *s, uint8_t database, struct bytes key)
-{
-    struct view_local *v = &s->reads.view;
-    struct shard_stock stock = {.is_locked = lock_queue_may_change(s, database, key)};
-    struct object object;
-    shard_view_begin(s, v, database);
-    enum status status = view_get(&v->base, key, &object);
-    if (status == STATUS_OK) {
-        stock.type = object.type;
-        stock.count = count_elements(&v->base, key, &object);
+    if (!owns(s, awaited.key)) {
+        return (struct shard_stock){.is_unknown = true}; /* Its waiters will leave for the child. */
     }
-    if (v->damage != STATUS_OK) {
-        shard_halt_damaged(s, v->damage);
-    } else if (status == STATUS_NOT_CACHED && !v->is_locked) {
-        stock.is_fetching = true;
-        note_missed(s, database, key);
+    struct shard_stock stock = {.is_locked =
+                                    lock_queue_may_change(s, awaited.database, awaited.key)};
+    if (!count(s, &awaited, NULL, &stock)) {
+        reached("shard: the row of an awaited key is not cached");
+        stock.is_unknown = true;
+        omap_put(&s->stock.missed, name, NULL);
+        fetch_missed(s);
     }
     return stock;
 }

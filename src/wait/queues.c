@@ -120,6 +120,35 @@ void waits_filled(struct waits *w, struct bytes name)
     }
 }
 
+static bool has_prefix(struct bytes name, struct bytes prefix)
+{
+    return name.size >= prefix.size && bytes_equal(bytes_of(name.data, prefix.size), prefix);
+}
+
+/* The queues are found only once in a turn, because a key may have many, and many writes. */
+void waits_filled_all(struct waits *w, struct bytes prefix)
+{
+    struct omap_item item;
+    if (omap_seek(&w->queues, prefix, &item) && has_prefix(item.key, prefix)) {
+        omap_put(&w->filled, prefix, NULL);
+    }
+}
+
+static void mark_filled(struct waits *w)
+{
+    struct omap_item prefix;
+    for (const struct omap_node *next = NULL; omap_next(&w->filled, &next, &prefix);) {
+        const struct omap_node *at = NULL;
+        struct omap_item item;
+        bool has_more = omap_seek_at(&w->queues, prefix.key, &at, &item);
+        while (has_more && has_prefix(item.key, prefix.key)) {
+            waits_filled(w, item.key);
+            has_more = omap_next(&w->queues, &at, &item);
+        }
+    }
+    omap_deinit(&w->filled);
+}
+
 uint32_t waits_count_queued(const struct waits *w, struct bytes name, uint32_t node)
 {
     const struct wait_queue *q = omap_get_pointer(&w->queues, name);
@@ -299,6 +328,7 @@ static void serve(struct waits *w, struct wait_queue *q)
 
 void queues_serve(struct waits *w)
 {
+    mark_filled(w);
     list_drain(link, &w->changed) {
         struct wait_queue *q = container_of(link, struct wait_queue, link);
         if (q->queued.count > 0 && w->offices[q->group].opens_us == 0) {
@@ -436,5 +466,6 @@ void queues_deinit(struct waits *w)
         clear_office(w, g);
     }
     omap_deinit(&w->queues);
+    omap_deinit(&w->filled);
     omap_deinit(&w->registrations);
 }

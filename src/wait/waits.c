@@ -131,7 +131,8 @@ static void hear_own(struct waits *w)
 
 static bool has_work(const struct waits *w)
 {
-    return w->has_output || !list_is_empty(&w->unsent_routes) || !list_is_empty(&w->changed);
+    return w->has_output || !list_is_empty(&w->unsent_routes) || !list_is_empty(&w->changed) ||
+           w->filled.count > 0;
 }
 
 /* A waiter at the leader itself registers and gets its notice within one call. */
@@ -180,8 +181,9 @@ struct waits *waits_create(const struct waits_options *options)
     list_init(&w->promises);
     omap_init(&w->interests);
     omap_init(&w->queues);
+    omap_init(&w->filled);
     omap_init(&w->registrations);
-    w->queues.seed = options->hash_seed;
+    w->queues.seed = w->filled.seed = options->hash_seed;
     return w;
 }
 

@@ -11,8 +11,8 @@
 #include "data/slot_table.h"
 #include "env/env.h"
 
-/* A name is a key with a few bytes that say what is waited for. */
-#define WAIT_NAME_BYTES_MAX (LIMIT_KEY_BYTES + 2u)
+/* A name is a key with a few bytes that say what is waited for, and perhaps a consumer group. */
+#define WAIT_NAME_BYTES_MAX (LIMIT_KEY_BYTES + 7u + LIMIT_STREAM_NAME_BYTES)
 /* What a notice has promised to a waiter goes to the next one after this time (WAIT-3). */
 #define WAIT_PROMISE_MS 500u
 /* A new leader sends no notice for this long, unless all nodes have registered before (WAIT-4). */
@@ -84,6 +84,7 @@ MUST_CHECK bool waits_begin(struct waits *w,
                             uint64_t timeout_ms);
 /* Says that the waiter has got nothing after its notices. It keeps its place in all queues. */
 void waits_again(struct waits *w, struct waiter *waiter);
+/* Accepts a zeroed waiter that has not begun. */
 void waits_end(struct waits *w, struct waiter *waiter);
 
 /* Returns true if all leaders have told the waiter that there was nothing for it at first. */
@@ -109,6 +110,8 @@ void waits_set_term(struct waits *w, uint32_t group, uint64_t term);
 bool waits_has_queues(const struct waits *w);
 /* Says that the stock under a name may have grown. It is looked at by the next waits_flush. */
 void waits_filled(struct waits *w, struct bytes name);
+/* Says the same of all names that begin with the prefix. */
+void waits_filled_all(struct waits *w, struct bytes prefix);
 
 /*
  * Says that the slot table has got this child. The parent's waiters for whose names is_in returns

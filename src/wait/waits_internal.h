@@ -54,6 +54,7 @@ struct waits {
     struct omap queues;          /* name → struct wait_queue */
     struct omap registrations;   /* node and id → struct registration */
     struct list changed;         /* struct wait_queue, to be looked at in this turn */
+    struct omap filled;          /* prefixes of the names of further such queues */
     struct list unsettled;       /* struct wait_queue, to be looked at when the timer fires */
     struct list promises;        /* struct registration with a notice, oldest first */
     uint64_t serial_last;

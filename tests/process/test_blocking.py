@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Blocking pops on several nodes: who is served first, what faults do, and the limits."""
 
-import select
 import signal
 import socket
 import struct
@@ -10,12 +9,24 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Cluster, Node, group_of, keys_of_all_groups
-from lib import Client, ReplyError, Server, check, check_eq, run, shorten, wait_until
+from lib import Client, ReplyError, Server, check, check_eq, run, wait_until
+from waiting import (
+    PATIENT,
+    WAIT_SECONDS,
+    answered,
+    block,
+    call,
+    check_error,
+    info,
+    leader_of,
+    line_up,
+    others,
+    wait_for_blocked,
+    wait_for_tickets,
+)
 
 WATCHDOG_SECONDS = 280
-WAIT_SECONDS = 60
 GROUPS = 2
-PATIENT = ["--request-timeout", str(WAIT_SECONDS * 1000)]
 SHORT_TIMEOUT_MS = 1000
 ROUNDS = 10
 # These are the numbers of src/wait/waits.h and src/base/limits.h.
@@ -29,50 +40,6 @@ ABSENCE_KEYS = 64  # of src/gateway/txn/absence.h
 
 KEY, OTHER_KEY = keys_of_all_groups(GROUPS, "queue").values()
 PASSING = ("CLUSTERDOWN", "TRYAGAIN", "UNKNOWNRESULT")
-
-
-def call(node: Server, *words: object):
-    with node.client(WAIT_SECONDS) as client:
-        return client.call(*words)
-
-
-def check_error(reply: object, start: str, what: str) -> None:
-    is_right = isinstance(reply, ReplyError) and reply.startswith(start)
-    check(is_right, f"{what}: got {shorten(reply)}, wanted {start}")
-
-
-def info(node: Server, name: str) -> int:
-    return int(call(node, "INFO").decode().partition(f"\n{name}:")[2].split()[0])
-
-
-def wait_for_blocked(node: Server, count: int) -> None:
-    wait_until(lambda: info(node, "blocked_clients") == count, WAIT_SECONDS, f"{count} wait")
-
-
-def block(node: Server, *words: object, behind: bytes = b"") -> Client:
-    before, client = info(node, "blocked_clients"), node.client(WAIT_SECONDS)
-    client.send(client.encode(*words) + behind)
-    wait_for_blocked(node, before + 1)
-    return client
-
-
-def wait_for_tickets(node: Node) -> None:
-    """A pop of a string is refused only after its notice, which follows the earlier tickets."""
-    for key in node.cluster.keys.values():
-        check_error(call(node, "BLPOP", key, 0), "WRONGTYPE", "a pop of a string")
-
-
-def line_up(nodes: Sequence[Node], *words: object) -> list[Client]:
-    waiters = []
-    for node in nodes:
-        waiters.append(block(node, *words))
-        wait_for_tickets(node)
-    return waiters
-
-
-def answered(clients: Sequence[Client], seconds: float = WAIT_SECONDS) -> list[Client]:
-    ready = select.select([client.socket for client in clients], [], [], seconds)[0]
-    return [client for client in clients if client.socket in ready]
 
 
 def serve_one_by_one(pusher: Node, key: str, waiters: list[Client]) -> tuple[list[int], bool]:
@@ -100,16 +67,6 @@ def check_order(one_round: Callable[[], tuple[list[int], bool]]) -> None:
             return
         check(not was_quick, f"the waiters were served in the order {order}")
     check(False, f"none of {ROUNDS} rounds was in order")
-
-
-def leader_of(cluster: Cluster, key: str) -> Node:
-    group, found = group_of(key, cluster.groups), {}
-    wait_until(lambda: found.update(cluster.leaders()) or group in found, WAIT_SECONDS, "a leader")
-    return cluster.nodes[found[group] - 1]
-
-
-def others(cluster: Cluster, node: Node) -> list[Node]:
-    return [other for other in cluster.nodes if other is not node]
 
 
 def terms(cluster: Cluster) -> list[dict]:

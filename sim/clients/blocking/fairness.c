@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/level.h"
-#include "command/types/blocking.h"
+#include "command/types/awaited.h"
 #include "wait/waits.h"
 
 #define PURPOSE_LINES 931u

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "command/stream/access.h"
+#include "protocol/resp_reply.h"
 
 /* STREAMS must be among the first arguments, because finding each key passes over those before. */
 #define OPTION_ARGUMENTS_MAX 32u
@@ -17,7 +18,7 @@ const struct command command_table_stream_read[] = {
         .id = COMMAND_ID_XREAD,
         STREAM_COMMAND,
         .arity = -4,
-        .flags = COMMAND_READ,
+        .flags = COMMAND_READ | COMMAND_BLOCKING,
         .keys = {.first = 2, .last = -1, .step = 1, .access = "RO access", .streams_at = first_key},
         .since = "5.0.0",
         .complexity = "For each stream mentioned: O(N) with N being the number of elements being "
@@ -33,7 +34,7 @@ const struct command command_table_stream_read[] = {
         .id = COMMAND_ID_XREADGROUP,
         STREAM_COMMAND,
         .arity = -7,
-        .flags = COMMAND_WRITE,
+        .flags = COMMAND_WRITE | COMMAND_BLOCKING,
         .keys = {.first = 5, .last = -1, .step = 1, .access = "RO access", .streams_at = first_key},
         .since = "5.0.0",
         .complexity =
@@ -48,6 +49,19 @@ const struct command command_table_stream_read[] = {
 };
 
 /* ---- arguments ------------------------------------------------------------------------------- */
+
+struct stream_read {
+    const struct bytes *keys;
+    const struct bytes *ids;   /* They are not checked yet. */
+    size_t count;              /* of both */
+    const struct bytes *group; /* NULL for XREAD; the consumer follows it */
+    uint64_t most;             /* entries of each stream */
+    int64_t block_ms;
+    size_t timeout_at; /* 0 unless BLOCK has a number */
+    bool resolves;     /* These two say what the gateway has put in its place. */
+    bool has_slept;
+    bool needs_ack;
+};
 
 /* A group or consumer may be called "streams", so the options are skipped with their values. */
 static size_t first_key(const struct bytes *args, size_t arg_count)
@@ -105,10 +119,19 @@ static bool parse_streams(struct command_call *call, size_t at, struct stream_re
     return error == NULL || argument_refuse(call, error);
 }
 
-bool stream_read_parse(struct command_call *call, struct stream_read *r)
+static bool parse_timeout(struct command_call *call, size_t at, struct stream_read *r)
+{
+    r->resolves = bytes_equal_text(call->args[at], STREAM_READ_RESOLVES);
+    r->has_slept = bytes_equal_text(call->args[at], BLOCKING_HAS_SLEPT);
+    r->timeout_at = r->resolves || r->has_slept ? 0 : at;
+    return r->timeout_at == 0 || argument_timeout(call, call->args[at], &r->block_ms);
+}
+
+/* Uses only the call's command and arguments. Writes the error reply if it returns false. */
+static bool parse(struct command_call *call, struct stream_read *r)
 {
     bool is_good = true;
-    *r = (struct stream_read){.most = UINT64_MAX, .block_ms = -1, .needs_ack = true};
+    *r = (struct stream_read){.most = UINT64_MAX, .needs_ack = true};
     for (size_t i = 1; i < call->arg_count && i < OPTION_ARGUMENTS_MAX && is_good; i++) {
         struct bytes word = call->args[i];
         size_t left = call->arg_count - i - 1;
@@ -117,7 +140,7 @@ bool stream_read_parse(struct command_call *call, struct stream_read *r)
             return parse_streams(call, i + 1, r);
         }
         if (left > 0 && bytes_equal_nocase(word, "block")) {
-            is_good = argument_timeout(call, call->args[++i], &r->block_ms);
+            is_good = parse_timeout(call, ++i, r);
         } else if (left > 0 && bytes_equal_nocase(word, "count")) {
             is_good = argument_integer(call, call->args[++i], &count);
             r->most = count > 0 ? (uint64_t)count : UINT64_MAX;
@@ -157,6 +180,57 @@ static const char *check_id(const struct stream_read *r, struct bytes text)
     return stream_parse_id(text, &id) ? NULL : STREAM_BAD_ID;
 }
 
+/* ---- for the gateway ------------------------------------------------------------------------- */
+
+bool stream_read_blocks(const struct command *command,
+                        const struct bytes *args,
+                        size_t arg_count,
+                        struct blocking_pop *out_pop)
+{
+    struct buf error;
+    struct command_call call = {command, args, arg_count, .reply = &error};
+    struct stream_read r;
+    buf_init(&error, SIZE_MAX / 2);
+    bool blocks = parse(&call, &r) && r.timeout_at != 0;
+    buf_deinit(&error);
+    if (blocks) {
+        *out_pop = (struct blocking_pop){
+            .type = OBJECT_TYPE_STREAM,
+            .first_key = (size_t)(r.keys - args),
+            .key_count = r.count,
+            .timeout_at = r.timeout_at,
+            .group_at = r.group != NULL ? (size_t)(r.group - args) : 0,
+            .timeout_ms = (uint64_t)r.block_ms,
+            .most = r.most,
+        };
+    }
+    return blocks;
+}
+
+void stream_read_set_ids(struct bytes *args, const struct blocking_pop *pop, struct bytes resolved)
+{
+    struct bytes *ids = args + pop->first_key + pop->key_count;
+    struct resp_value last;
+    for (size_t i = 0; i < pop->key_count && resp_value_read(&resolved, &last) == STATUS_OK; i++) {
+        if (bytes_equal_text(ids[i], "$") || bytes_equal_text(ids[i], "+")) {
+            ids[i] = last.text;
+        }
+    }
+}
+
+void stream_read_await(const struct bytes *args,
+                       const struct blocking_pop *pop,
+                       size_t index,
+                       struct awaited_key *awaited)
+{
+    awaited->has_group = pop->group_at != 0;
+    if (awaited->has_group) {
+        awaited->group = args[pop->group_at];
+    } else if (!stream_parse_id(args[pop->first_key + pop->key_count + index], &awaited->after)) {
+        awaited->after = STREAM_ID_MIN; /* Only a faulty peer resolves it so. */
+    }
+}
+
 /* ---- the streams of one command -------------------------------------------------------------- */
 
 struct source {
@@ -187,6 +261,28 @@ static struct source *first_with_key(struct reading *g, size_t index)
     return &g->sources[index];
 }
 
+/* To an XREAD that has slept, a key that has got another type meanwhile is an empty stream. */
+static bool open_stream(struct reading *g, struct stream_access *a, struct bytes key)
+{
+    struct object object;
+    if (!g->r.has_slept || g->r.group != NULL) {
+        return stream_begin(a, g->call, key);
+    }
+    enum status status = view_get(g->call->view, key, &object);
+    if (status == STATUS_NOT_CACHED) {
+        a->c.stop = COMMAND_NOT_CACHED;
+        return false;
+    }
+    if (status != STATUS_OK || object.type != OBJECT_TYPE_STREAM) {
+        object = (struct object){.type = OBJECT_TYPE_STREAM};
+    }
+    if (!collection_open_object(&a->c, g->call, key, &object)) {
+        return false;
+    }
+    stream_open(&a->stream, &a->c.tree);
+    return true;
+}
+
 /* Refusing the command closes the stream, so a source counts as open only at the end. */
 static enum command_result open_source(struct reading *g, size_t index)
 {
@@ -197,7 +293,7 @@ static enum command_result open_source(struct reading *g, size_t index)
     if (!view_spend(g->call->view, WORK_PAGE)) {
         return COMMAND_NOT_CACHED;
     }
-    if (!stream_begin(&s->a, g->call, g->r.keys[index])) {
+    if (!open_stream(g, &s->a, g->r.keys[index])) {
         return s->a.c.stop;
     }
     if (g->r.group != NULL && !stream_has_group(&s->a, *g->r.group)) {
@@ -339,6 +435,21 @@ static void read_as_consumer(struct reading *g, struct source *s, struct bytes i
     stream_seal(&s->a.stream);
 }
 
+static void answer_nothing(const struct reading *g)
+{
+    struct buf ids;
+    if (!g->r.resolves) {
+        resp_write_null_array(g->call->reply, g->call->resp);
+        return;
+    }
+    buf_init(&ids, SIZE_MAX / 2);
+    for (size_t i = 0; i < g->r.count; i++) {
+        stream_write_id(&ids, g->sources[i].a.stream.summary.last);
+    }
+    resp_write_bulk(g->call->reply, buf_bytes(&ids));
+    buf_deinit(&ids);
+}
+
 static enum command_result read_sources(struct reading *g)
 {
     struct buf *reply = g->call->reply;
@@ -358,7 +469,7 @@ static enum command_result read_sources(struct reading *g)
     stream_array_end(reply, &g->answered);
     if (g->answered.count == 0) {
         reply->size = g->answered.at;
-        resp_write_null_array(reply, g->call->resp);
+        answer_nothing(g);
     }
     for (size_t i = 0; i < g->r.count; i++) {
         if (g->sources[i].has_new_consumer) {
@@ -375,7 +486,7 @@ static enum command_result xread_run(struct command_call *call)
 {
     struct reading g = {.call = call, .deliveries_left = LIMIT_STREAM_DELIVERIES};
     enum command_result result = COMMAND_DONE;
-    if (!stream_read_parse(call, &g.r)) {
+    if (!parse(call, &g.r)) {
         return COMMAND_ERROR;
     }
     g.sources = mem_alloc(g.r.count * sizeof g.sources[0]);

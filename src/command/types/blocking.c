@@ -4,7 +4,6 @@
 #include <math.h>
 
 #include "base/assert.h"
-#include "base/codec.h"
 #include "command/argument.h"
 #include "command/events.h"
 #include "command/types/collection.h"
@@ -212,22 +211,6 @@ const char *blocking_pop_read(const struct command *command,
 {
     const char *error = read_shape(command, args, arg_count, out_pop);
     return error != NULL ? error : read_timeout(args[out_pop->timeout_at], &out_pop->timeout_ms);
-}
-
-void awaited_key_append(struct buf *out, const struct awaited_key *awaited)
-{
-    uint8_t head[] = {(uint8_t)awaited->type, awaited->database};
-    buf_append(out, head, sizeof head);
-    buf_append_bytes(out, awaited->key);
-}
-
-bool awaited_key_read(struct bytes name, struct awaited_key *out_awaited)
-{
-    struct decoder d = decoder_of(name);
-    out_awaited->type = (enum object_type)decode_u8(&d);
-    out_awaited->database = decode_u8(&d);
-    out_awaited->key = decode_rest(&d);
-    return !d.has_failed && out_awaited->database < LIMIT_DATABASES;
 }
 
 /* ---- popping --------------------------------------------------------------------------------- */

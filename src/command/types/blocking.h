@@ -7,12 +7,13 @@
 
 #include "command/command.h"
 
-/* Says what a blocking pop waits for. */
+/* Says what a blocking pop waits for, or a blocking read of streams (stream/read.h). */
 struct blocking_pop {
     enum object_type type;
     size_t first_key; /* the position of the first of the keys that it pops from */
     size_t key_count;
     size_t timeout_at;
+    size_t group_at;     /* the position of the consumer group, or 0 */
     uint64_t timeout_ms; /* 0 means for ever. */
     uint64_t most;       /* It pops up to so many elements. */
 };
@@ -23,21 +24,10 @@ struct blocking_pop {
  */
 #define BLOCKING_HAS_SLEPT "\xffslept"
 
-/* Parses the arguments of a command with COMMAND_BLOCKING. Returns an error text, or NULL. */
+/* Parses the arguments of a blocking pop. Returns an error text, or NULL. */
 const char *blocking_pop_read(const struct command *command,
                               const struct bytes *args,
                               size_t arg_count,
                               struct blocking_pop *out_pop);
-
-/* This is what the name of a wait (wait/waits.h) holds. */
-struct awaited_key {
-    enum object_type type;
-    uint8_t database;
-    struct bytes key;
-};
-
-void awaited_key_append(struct buf *out, const struct awaited_key *awaited);
-/* Returns false if the name is none. The key borrows from it. */
-MUST_CHECK bool awaited_key_read(struct bytes name, struct awaited_key *out_awaited);
 
 #endif

@@ -261,17 +261,23 @@ static bool may_go_on_listening(struct session *session)
                 DENIAL_NONE);
 }
 
+void session_check_blocked_rights(struct session *session)
+{
+    if (session_is_blocked(session) && !has_rights_for(session, session_blocked_command(session))) {
+        reached("server: a waiter has lost its rights");
+        session_interrupt(session,
+                          "NOPERM this user has lost the permissions for what it waited for");
+    }
+}
+
 static void mind_other_rights(struct session *session)
 {
     session->multi.has_other_rights = session->multi.queue.count > 0;
     if (!may_go_on_listening(session)) {
         reached("server: a listener has lost its rights");
         session_close(session);
-    } else if (session_is_blocked(session) &&
-               !has_rights_for(session, session_blocked_command(session))) {
-        reached("server: a waiter has lost its rights");
-        session_interrupt(session,
-                          "NOPERM this user has lost the permissions for what it waited for");
+    } else {
+        session_check_blocked_rights(session);
     }
 }
 

@@ -11,6 +11,10 @@
  * With keys in several groups a pop is narrow at first: it runs only in the group of the first key
  * with a notice. Later keys do not matter if it finds something, and an absence lock covers the
  * earlier keys of other groups (WAIT-7).
+ *
+ * A blocking read of streams is a pop too, with two differences. It begins with TRYING, an ordinary
+ * run that also resolves `$` (STREAM-6), and only then is its client blocked. And it runs once more
+ * in the place of LOOKING, because a stream exists whether or not it has anything new.
  */
 #include "command/types/blocking.h"
 
@@ -18,6 +22,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "command/stream/read.h"
+#include "command/types/awaited.h"
 #include "data/slot.h"
 #include "gateway/session/internal.h"
 #include "gateway/txn/absence.h"
@@ -42,6 +48,7 @@ enum block_state {
     BLOCK_ASLEEP,
     BLOCK_LOOKING, /* A read shows whether nil is true; the leaders' silence does not (WAIT-5). */
     BLOCK_POPPING,
+    BLOCK_TRYING,
 };
 
 struct session_block {
@@ -49,6 +56,7 @@ struct session_block {
     struct waiter waiter;
     struct txn_request txn; /* replaces request->route for keys in several groups */
     struct blocking_pop pop;
+    struct blob *ids; /* holds the resolved ids among the arguments of XREAD, or is NULL */
     struct absence_use absence;
     struct pop_crowd *crowd; /* It counts there from its first pop over several groups on. */
     size_t reach; /* A narrow pop is about so many of the first keys. It is 0 for any other. */
@@ -58,6 +66,7 @@ struct session_block {
     bool is_interrupted;
     bool is_held;      /* It has a notice, but its user may have lost the rights (ACL-4). */
     bool is_over;      /* No further pop starts. */
+    bool is_decisive;  /* If the pop under way finds nothing, nil is true at the timeout. */
     const char *error; /* It is answered then, if not NULL, in the place of nil. */
 };
 
@@ -74,6 +83,16 @@ static struct waits *waits_of(const struct session *session)
     return session->server->options.waits;
 }
 
+static bool is_of_streams(const struct session_block *b)
+{
+    return b->pop.type == OBJECT_TYPE_STREAM;
+}
+
+static bool only_reads(const struct session_block *b)
+{
+    return (b->request->command->flags & COMMAND_READ) != 0;
+}
+
 void session_block_deinit(struct session *session)
 {
     if (session->block != NULL) {
@@ -81,6 +100,7 @@ void session_block_deinit(struct session *session)
         if (session->block->crowd != NULL) {
             session->block->crowd->popping--;
         }
+        blob_unref(session->block->ids);
         mem_free(session->block);
         session->block = NULL;
     }
@@ -95,9 +115,18 @@ static void finish(struct session_block *b)
     struct session *session = r->session;
     session->client.active_us = env_now_us(session->server->env);
     r->started_us = b->state == BLOCK_ASLEEP ? session->client.active_us : r->started_us;
-    session_wait_end(session, AWAIT_KEY);
+    session_wait_end(session, b->state == BLOCK_TRYING ? AWAIT_READ : AWAIT_KEY);
     session_block_deinit(session);
     session_finish(r, session->client.active_us);
+}
+
+static void finish_served(struct session_block *b)
+{
+    struct server *s = b->request->session->server;
+    if (!only_reads(b)) {
+        s->popped_us = env_now_us(s->env);
+    }
+    finish(b);
 }
 
 static void finish_empty(struct session_block *b)
@@ -116,6 +145,7 @@ static void finish_empty(struct session_block *b)
 
 /* ---- looking and popping --------------------------------------------------------------------- */
 
+static void fall_asleep(struct session_block *b);
 static void on_routed(struct router_request *route);
 static void on_transacted(struct txn_request *request, enum txn_outcome outcome);
 
@@ -199,7 +229,7 @@ static bool pop_narrowly(struct session_block *b, const struct txn_command *c)
 {
     struct server *s = b->request->session->server;
     struct narrow_pop n;
-    if (b->is_over || b->pop.key_count == 1 ||
+    if (b->is_over || b->pop.key_count == 1 || is_of_streams(b) ||
         waiter_first_noticed(&b->waiter) >= ABSENCE_KEYS_MAX ||
         !txn_needs(s->router, c->command, c->args, c->arg_count) ||
         is_starving(b, c->args[b->pop.first_key])) {
@@ -223,20 +253,50 @@ static void pop(struct session_block *b)
 {
     struct session *session = b->request->session;
     struct txn_command c = session_blocked_command(session);
-    if (waiter_has_slept(&b->waiter)) {
+    if (waiter_has_slept(&b->waiter) || is_of_streams(b)) {
         session->wait.args[b->pop.timeout_at] = bytes_of_text(BLOCKING_HAS_SLEPT);
     }
     b->state = BLOCK_POPPING;
+    b->is_decisive = false;
+    session_tracking_read_again(b->request, &c);
     if (!pop_narrowly(b, &c)) {
+        b->is_decisive = b->is_over || !is_of_streams(b);
         b->reach = 0;
         b->narrow_pops = 0;
         submit(b, &c);
     }
 }
 
+static void try_first(struct session_block *b)
+{
+    struct session *session = b->request->session;
+    struct txn_command c = session_blocked_command(session);
+    if (only_reads(b)) {
+        session->wait.args[b->pop.timeout_at] = bytes_of_text(STREAM_READ_RESOLVES);
+    }
+    b->state = BLOCK_TRYING;
+    submit(b, &c);
+}
+
+static void pop_at_timeout(struct session_block *b)
+{
+    struct server *s = b->request->session->server;
+    if (!acl_is_current(&s->acl, env_now_us(s->env))) {
+        b->state = BLOCK_ASLEEP;
+        b->is_held = s->awaits_users = true;
+        session_wait_limit(b->request->session, router_request_timeout_ms(s->router));
+    } else {
+        pop(b);
+    }
+}
+
 /* Whatever precedes the keys stands in for the name of EXISTS, which is not sent. */
 static void look(struct session_block *b)
 {
+    if (is_of_streams(b)) {
+        pop_at_timeout(b);
+        return;
+    }
     struct txn_command exists = {
         .command = command_by_id(COMMAND_ID_EXISTS),
         .args = b->request->session->wait.args + b->pop.first_key - 1,
@@ -249,27 +309,25 @@ static void look(struct session_block *b)
 
 static void after_look(struct session_block *b, const struct resp_value *reply)
 {
-    struct server *s = b->request->session->server;
     bool is_cancelled = b->error != NULL || b->request->session->is_gone;
     if (reply->type != RESP_TYPE_INTEGER && !is_cancelled) {
         finish(b);
     } else if (reply->integer == 0 || is_cancelled) {
         finish_empty(b);
-    } else if (!acl_is_current(&s->acl, env_now_us(s->env))) {
-        b->state = BLOCK_ASLEEP;
-        b->is_held = s->awaits_users = true;
-        session_wait_limit(b->request->session, router_request_timeout_ms(s->router));
     } else {
         reached("server: a waiter finds a key when its time is up");
-        pop(b);
+        pop_at_timeout(b);
     }
 }
 
-/* A narrow pop has not seen all keys, so its nil is not the client's (WAIT-5). */
+/*
+ * A narrow pop has not seen all keys, so its nil is not the client's (WAIT-5). Nor is that of a
+ * read that began before the time was up (STREAM-8).
+ */
 static void after_miss(struct session_block *b)
 {
     struct server *s = b->request->session->server;
-    if (b->is_interrupted || (b->is_over && b->reach == 0)) {
+    if (b->is_interrupted || (b->is_over && b->is_decisive)) {
         finish_empty(b);
     } else if (b->is_over) {
         look(b);
@@ -280,6 +338,7 @@ static void after_miss(struct session_block *b)
         reached("server: a waiter has got nothing, and keeps its place");
         b->state = BLOCK_ASLEEP;
         waits_again(waits_of(b->request->session), &b->waiter);
+        session_block_end_read(b->request->session);
     }
 }
 
@@ -290,10 +349,32 @@ static void after_pop(struct session_block *b, const struct resp_value *reply)
     if (is_nil || (is_transient && (!b->is_over || b->request->session->is_gone))) {
         after_miss(b);
     } else {
-        struct server *s = b->request->session->server;
-        s->popped_us = env_now_us(s->env);
-        finish(b);
+        finish_served(b);
     }
+}
+
+static void after_try(struct session_block *b, const struct resp_value *reply)
+{
+    struct session *session = b->request->session;
+    if (reply->type != RESP_TYPE_BULK && !resp_value_is_null(reply)) {
+        finish_served(b);
+        return;
+    }
+    if (session->is_gone) {
+        finish_empty(b);
+        return;
+    }
+    if (!resp_value_is_null(reply)) {
+        b->ids = blob_copy(reply->text);
+        session->wait.memory += reply->text.size;
+        stream_read_set_ids(session->wait.args, &b->pop, blob_bytes(b->ids));
+    }
+    buf_clear(&b->request->reply, REPLY_BYTES_KEPT);
+    session->wait.cause = AWAIT_KEY;
+    fall_asleep(b);
+    session_check_blocked_rights(session);
+    session_block_end_read(session);
+    session_mark_dirty(session);
 }
 
 static void on_answered(struct session_block *b)
@@ -306,6 +387,8 @@ static void on_answered(struct session_block *b)
         finish_empty(b);
     } else if (b->state == BLOCK_LOOKING) {
         after_look(b, &reply);
+    } else if (b->state == BLOCK_TRYING) {
+        after_try(b, &reply);
     } else {
         after_pop(b, &reply);
     }
@@ -318,11 +401,13 @@ static void on_routed(struct router_request *route)
     struct session_block *b = session->block;
     if (route->outcome != ROUTER_MOVED) {
         on_answered(b);
-    } else if (b->is_interrupted) {
+    } else if (b->is_interrupted || session->is_gone) {
         finish_empty(b);
         session_destroy_if_unused(session);
     } else if (b->state == BLOCK_LOOKING) {
         look(b);
+    } else if (b->state == BLOCK_TRYING) {
+        try_first(b);
     } else {
         pop(b);
     }
@@ -410,16 +495,25 @@ void session_block_mind_end(struct session *session)
     }
 }
 
+void session_block_end_read(struct session *session)
+{
+    struct session_block *b = session->block;
+    if (b != NULL && b->state == BLOCK_ASLEEP && session->request_count == 1) {
+        session_tracking_end_read(b->request);
+    }
+}
+
 bool session_is_popping(const struct session *session)
 {
-    return session->block != NULL && session->block->state == BLOCK_POPPING;
+    const struct session_block *b = session->block;
+    return b != NULL && (b->state == BLOCK_POPPING || b->state == BLOCK_TRYING) && !only_reads(b);
 }
 
 /* A transaction runs to its end, because keys that it has reserved would hold up other clients. */
 void session_stop_pop(struct session *session)
 {
     struct router *router = session->server->router;
-    if (session->block == NULL || session->is_gone) {
+    if (session->wait.cause != AWAIT_KEY || session->is_gone) {
         return;
     }
     struct txn_command c = session_blocked_command(session);
@@ -432,8 +526,8 @@ void session_stop_pop(struct session *session)
 bool session_block_ends_silently(const struct session *session)
 {
     const struct session_block *b = session->block;
-    return session->is_gone &&
-           (session->wait.cause == AWAIT_LOCK || (b != NULL && b->state == BLOCK_LOOKING));
+    return session->is_gone && (session->wait.cause == AWAIT_LOCK ||
+                                (b != NULL && (b->state == BLOCK_LOOKING || only_reads(b))));
 }
 
 /* ---- beginning ------------------------------------------------------------------------------- */
@@ -446,8 +540,11 @@ static bool begin_waiting(struct session *session, struct session_block *b)
     buf_init(&text, SIZE_MAX / 2);
     for (size_t i = 0; i < b->pop.key_count; i++) {
         size_t before = text.size;
-        awaited_key_append(&text,
-                           &(struct awaited_key){b->pop.type, session->client.database, keys[i]});
+        struct awaited_key awaited = {b->pop.type, session->client.database, .key = keys[i]};
+        if (is_of_streams(b)) {
+            stream_read_await(session->wait.args, &b->pop, i, &awaited);
+        }
+        awaited_key_append(&text, &awaited);
         names[i].group = router_group_of_slot(session->server->router, slot_of_key(keys[i]));
         names[i].name.size = text.size - before;
     }
@@ -464,31 +561,52 @@ static bool begin_waiting(struct session *session, struct session_block *b)
     return is_waiting;
 }
 
-void session_block(struct session_request *r, const struct txn_command *c)
+/* This may end the block. */
+static void fall_asleep(struct session_block *b)
+{
+    struct session *session = b->request->session;
+    b->state = BLOCK_ASLEEP;
+    if (!begin_waiting(session, b)) {
+        resp_write_errorf(&b->request->reply,
+                          "ERR the clients of a node may wait for at most %u keys of %u bytes "
+                          "together; %s",
+                          LIMIT_WAIT_KEYS,
+                          LIMIT_WAIT_KEYS_BYTES,
+                          is_of_streams(b) ? "the command has found no entry"
+                                           : "the command was not executed");
+        finish(b);
+        return;
+    }
+    session_block_mind_end(session);
+    if (session->server->is_in_grace || session->server->is_stopping) {
+        session_stop_pop(session);
+    }
+}
+
+bool session_block(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    struct session_block *b = mem_alloc_zero(sizeof *b);
-    const char *error = blocking_pop_read(r->command, c->args, c->arg_count, &b->pop);
-    b->request = r;
-    b->absence.decided = on_absence_decided;
-    session->wait.memory = sizeof *b + session_wait_block(r, AWAIT_KEY, c);
+    struct blocking_pop wanted;
+    bool is_pop = session_is_blocking_pop(c->command);
+    if (!is_pop && !stream_read_blocks(c->command, c->args, c->arg_count, &wanted)) {
+        return false;
+    }
+    const char *error =
+        is_pop ? blocking_pop_read(c->command, c->args, c->arg_count, &wanted) : NULL;
     if (error != NULL) {
         resp_write_error(&r->reply, error);
-    } else if (begin_waiting(session, b)) {
-        session->block = b;
-        session_block_mind_end(session);
-        if (session->server->is_in_grace) {
-            session_stop_pop(session);
-        }
-        return;
-    } else {
-        resp_write_errorf(&r->reply,
-                          "ERR the clients of a node may wait for at most %u keys of %u bytes "
-                          "together; the command was not executed",
-                          LIMIT_WAIT_KEYS,
-                          LIMIT_WAIT_KEYS_BYTES);
+        session_finish(r, session->taken_us);
+        return true;
     }
-    session_wait_end(session, AWAIT_KEY);
-    mem_free(b);
-    session_finish(r, session->taken_us);
+    struct session_block *b = session->block = mem_alloc_zero(sizeof *b);
+    b->request = r;
+    b->pop = wanted;
+    b->absence.decided = on_absence_decided;
+    session->wait.memory = sizeof *b + session_wait_block(r, is_pop ? AWAIT_KEY : AWAIT_READ, c);
+    if (is_pop) {
+        fall_asleep(b);
+    } else {
+        try_first(b);
+    }
+    return true;
 }

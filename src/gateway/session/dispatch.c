@@ -184,8 +184,7 @@ static void submit(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
     mind_client(r);
-    if ((c->command->flags & COMMAND_BLOCKING) != 0) {
-        session_block(r, c);
+    if ((c->command->flags & COMMAND_BLOCKING) != 0 && session_block(r, c)) {
         return;
     }
     struct txn_command variant = *c;
@@ -349,7 +348,7 @@ static bool needs_place(const struct session *session, const struct command *com
     if (is_queued(session, command)) {
         return false;
     }
-    return is_of_pubsub(session, command) || (command->flags & COMMAND_BLOCKING) != 0 ||
+    return is_of_pubsub(session, command) || session_is_blocking_pop(command) ||
            ((command->flags & COMMAND_NO_AUTH) != 0 &&
             !bytes_equal_text(buf_bytes(&session->client.user->rights), RIGHTS_ALL));
 }

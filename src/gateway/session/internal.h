@@ -69,6 +69,8 @@ void session_log_denial(struct session *session, const struct verdict *v, const 
 /* Returns true if the command has to wait for scrypt, and must be run again. */
 bool session_awaits_password(struct session *session, const struct txn_command *c);
 void session_forget_password(struct session *session);
+/* Interrupts a blocked command that its user may not run any more. */
+void session_check_blocked_rights(struct session *session);
 
 /* audit.c */
 void session_audit(const struct session *session, const struct txn_command *c);
@@ -93,8 +95,16 @@ static inline struct txn_command session_blocked_command(const struct session *s
 void session_block_interrupt(struct session *session, const char *error);
 /* Lets a pop go on that has had its notice while the users were not current. */
 void session_block_mind_users(struct session *session);
-/* Starts a blocking pop, which must follow the connection's earlier commands. */
-void session_block(struct session_request *r, const struct txn_command *c);
+/* A blocking pop must follow the replies to earlier commands. A read of streams need not. */
+static inline bool session_is_blocking_pop(const struct command *command)
+{
+    return (command->flags & COMMAND_BLOCKING) != 0 && command->section != SECTION_STREAM;
+}
+/* Starts a command with COMMAND_BLOCKING. Returns false if its arguments make it an ordinary one.
+ */
+bool session_block(struct session_request *r, const struct txn_command *c);
+/* Lets invalidations pass a reader that sleeps, once the earlier replies are out (STREAM-9). */
+void session_block_end_read(struct session *session);
 /* A client that has ended its input may be dead, so nothing is popped for it any more (WAIT-6). */
 void session_block_mind_end(struct session *session);
 bool session_is_popping(const struct session *session);
@@ -158,6 +168,16 @@ struct bytes session_trace_unwrap(struct session_request *r,
 void session_tracking_read(struct session_request *r,
                            const struct txn_command *commands,
                            size_t count);
+/* Does the same for a blocked read that runs once more. */
+void session_tracking_read_again(struct session_request *r, const struct txn_command *c);
+/* Says that invalidations need not wait for the request any longer. Reads end in their order. */
+static inline void session_tracking_end_read(struct session_request *r)
+{
+    if (r->tracked_read != 0 && r->session->client.tracker != NULL) {
+        tracker_end_read(r->session->client.tracker, r->tracked_read, r->route.read_index);
+    }
+    r->tracked_read = 0;
+}
 /* Call this once for each command of a client that has a tracker, after it has started. */
 void session_tracking_mind(struct session_request *r);
 

@@ -30,7 +30,7 @@ struct session_request *session_request_create(struct session *session)
     r->is_of_multi = false;
     r->held_bytes = 0;
     r->tracked_read = 0;
-    r->marks_late = false;
+    r->marks_keys = r->marks_late = false;
     r->started_us = session->taken_us;
     list_append(&session->requests, &r->link);
     session->request_count++;
@@ -63,9 +63,7 @@ void session_request_release(struct session_request *r)
         session->pubsub.confirmation = NULL;
     }
     list_remove(&r->link);
-    if (r->tracked_read != 0 && session->client.tracker != NULL) {
-        tracker_end_read(session->client.tracker, r->tracked_read, r->route.read_index);
-    }
+    session_tracking_end_read(r);
     drop_transaction(r);
     if (s->free_request_count >= FREE_REQUESTS_MAX) {
         session_request_destroy(r);
@@ -83,6 +81,7 @@ static void move_replies(struct session *session)
     while (!list_is_empty(&session->requests)) {
         struct session_request *r = session_request_of(session->requests.next);
         if (!r->is_done) {
+            session_block_end_read(session);
             break;
         }
         session->reply_bytes -= r->reply.size;

@@ -28,6 +28,7 @@ struct session_request {
     uint64_t tracked_read; /* its number at the client's tracker, or 0 */
     uint64_t started_us;
     bool is_done;
+    bool marks_keys;     /* the keys that it reads are tracked */
     bool marks_late;     /* the keys that its scripts read are tracked once they are known */
     bool is_silent;      /* the reply is dropped because of CLIENT REPLY */
     bool starts_monitor; /* MONITOR starts once this reply is in the output */

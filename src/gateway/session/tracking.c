@@ -40,12 +40,10 @@ static bool mark(void *ctx, uint8_t database, struct bytes key, bool is_written)
     return true;
 }
 
-void session_tracking_read(struct session_request *r,
-                           const struct txn_command *commands,
-                           size_t count)
+static void begin_read(struct session_request *r, const struct txn_command *commands, size_t count)
 {
     struct marking m = {.tracker = r->session->client.tracker};
-    bool is_marking = wants_marks(m.tracker);
+    bool is_marking = r->marks_keys;
     for (const struct txn_command *c = commands; c < commands + count; c++) {
         /* A queued CLIENT CACHING runs too late. Only its YES matters, as a mark does no harm. */
         if (c->command->handler == client_caching_run && tracker_has(m.tracker, TRACKING_OPTIN)) {
@@ -66,6 +64,21 @@ void session_tracking_read(struct session_request *r,
             tracker_invalidate_all(m.tracker);
             return;
         }
+    }
+}
+
+void session_tracking_read(struct session_request *r,
+                           const struct txn_command *commands,
+                           size_t count)
+{
+    r->marks_keys = wants_marks(r->session->client.tracker);
+    begin_read(r, commands, count);
+}
+
+void session_tracking_read_again(struct session_request *r, const struct txn_command *c)
+{
+    if (tracker_has(r->session->client.tracker, TRACKING_ON)) {
+        begin_read(r, c, 1);
     }
 }
 

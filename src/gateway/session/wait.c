@@ -38,6 +38,7 @@ static const struct {
     [AWAIT_SLEEP] = {interrupt_sleep, session_wake, .is_shown = true, .has_request = true},
     [AWAIT_LOCKER] = {.is_shown = true, .has_request = true},
     [AWAIT_LOCK] = {interrupt_lock, .is_shown = true, .has_request = true, .blocks = true},
+    [AWAIT_READ] = {.has_request = true},
     [AWAIT_KEY] = {session_block_interrupt,
                    time_out_pop,
                    .is_shown = true,
@@ -59,7 +60,8 @@ void session_wait_begin(struct session *session, enum await cause, struct sessio
 {
     struct session_wait *w = &session->wait;
     ensure(w->cause == AWAIT_NOTHING && list_is_empty(&w->link));
-    ensure(causes[cause].has_request == (r != NULL) && causes[cause].blocks == (w->args != NULL));
+    ensure(causes[cause].has_request == (r != NULL));
+    ensure((causes[cause].blocks || cause == AWAIT_READ) == (w->args != NULL));
     ensure(r == NULL || (&r->link == session->requests.prev && !r->is_done));
     w->cause = cause;
     w->request = r;

@@ -27,7 +27,8 @@ enum await {
     AWAIT_SLEEP,  /* DEBUG SLEEP, or a CONFIG SET that loads certificates */
     AWAIT_LOCKER, /* a command about named locks that takes several steps */
     AWAIT_LOCK,   /* the same with WAIT */
-    AWAIT_KEY,    /* a blocking pop */
+    AWAIT_READ,   /* the first run of a blocking read of streams, which may turn into the next */
+    AWAIT_KEY,    /* a blocking pop or read */
     AWAIT_COUNT,
 };
 
@@ -35,7 +36,7 @@ struct session_wait {
     enum await cause;
     /* The session's last request, unfinished; NULL unless the cause's row says has_request. */
     struct session_request *request;
-    /* An owned copy of that request's arguments; NULL unless the session is blocked. */
+    /* An owned copy of that request's arguments; NULL unless the session is or may get blocked. */
     struct bytes *args;
     size_t arg_count;
     size_t memory;    /* what the wait is charged for, in bytes; 0 without a wait */
@@ -45,7 +46,7 @@ struct session_wait {
 
 /* These begin a wait, of a session that has none. */
 void session_wait_begin(struct session *session, enum await cause, struct session_request *r);
-/* This one is for the causes that block. It returns the size of the copy of the arguments. */
+/* This one is for causes that may block. It returns the size of the copy of the arguments. */
 size_t session_wait_block(struct session_request *r, enum await cause, const struct txn_command *c);
 /* Lets the current wait time out, as its cause's row says. */
 void session_wait_limit(struct session *session, uint64_t ms);
@@ -55,7 +56,7 @@ void session_wait_resume(struct session *session, enum await cause);
 
 /* Returns whether CLIENT LIST and INFO show the wait, which may be long. */
 bool session_is_waiting(const struct session *session);
-/* Returns whether the session waits in a blocking pop or for a named lock. */
+/* Returns whether the session waits in a blocking pop or read, or for a named lock. */
 bool session_is_blocked(const struct session *session);
 /*
  * Answers a blocked command with this static error text or with nil, and ends a sleep. A pop that

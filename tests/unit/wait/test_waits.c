@@ -235,6 +235,21 @@ static void take(struct world *w, unsigned client, uint64_t count)
     end(w, client);
 }
 
+TEST(a_prefix_wakes_the_queues_under_it_with_one_look)
+{
+    struct world *w = world_with("123");
+    w->stock.count = UINT64_MAX;
+    w->looks = 0;
+    waits_filled_all(w->members[1].waits, bytes_of_text("ja"));
+    waits_filled_all(w->members[1].waits, bytes_of_text("jobs2"));
+    CHECK_TEXT(happened(w), "");
+    waits_filled_all(w->members[1].waits, bytes_of_text("jo"));
+    waits_filled_all(w->members[1].waits, NAME);
+    CHECK_TEXT(happened(w), "012");
+    CHECK_EQ(w->looks, 1);
+    world_stop(w);
+}
+
 TEST(each_thing_wakes_the_one_that_has_waited_longest)
 {
     struct world *w = world_with("3123");
