@@ -98,6 +98,11 @@ static bool are_waiters_idle(const struct run *r)
     return waiters_is_idle(&r->waiters);
 }
 
+static bool are_streams_idle(const struct run *r)
+{
+    return streams_are_idle(&r->streams);
+}
+
 static bool are_tenants_gone(const struct run *r)
 {
     return tenants_are_gone(&r->tenants);
@@ -465,8 +470,10 @@ static void heal(struct run *r)
     }
     run_for(r, WAITERS_LINGER_US);
     waiters_drain(&r->waiters);
+    streams_drain(&r->streams);
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "a waiter is not served after healing");
     run_for(r, EXPIRY_PATIENCE_US - WAITERS_LINGER_US);
+    expect(r, are_streams_idle, ANSWER_PATIENCE_US, "a reader of streams does not give up");
     expect(r, are_tenants_gone, LEASES_PATIENCE_US, "a lease outlives its client");
 }
 
@@ -490,10 +497,12 @@ static void read_all(struct run *r, unsigned node, const char *what)
     large_read_all(&r->large, node);
     objects_read_all(&r->objects, node);
     waiters_read_all(&r->waiters, node);
+    streams_read_all(&r->streams, node);
     tenants_read_all(&r->tenants, node);
     bearers_read_all(&r->bearers, node);
     expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
+    expect(r, are_streams_idle, OPERATIONS_PATIENCE_US, "the streams cannot be read");
     run_for(r, r->plan.kind > PLAN_WAITERS ? CLOSE_US : SECOND_US);
     check_open_conns(r);
 }
@@ -665,6 +674,7 @@ void run_phases(struct run *r)
     large_start(&r->large);
     objects_start(&r->objects);
     waiters_start(&r->waiters);
+    streams_start(&r->streams);
     tenants_start(&r->tenants);
     bearers_start(&r->bearers);
     subscribers_start(&r->subscribers);

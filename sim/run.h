@@ -65,7 +65,10 @@ enum run_content {
     RUN_DENIED,      /* Beside that, others were refused. */
     RUN_SUBSCRIBERS, /* Subscribers have got messages. The next two count only beside this. */
     RUN_DROPPED,
-    RUN_SPARED,   /* No subscriber of another node was allowed to be disconnected. */
+    RUN_SPARED,  /* No subscriber of another node was allowed to be disconnected. */
+    RUN_STREAMS, /* Readers and consumers have got entries. The next two count only beside this. */
+    RUN_STREAMS_TOGETHER,
+    RUN_CLAIMED,
     RUN_RESTORES, /* Operations have succeeded around a restore. */
     RUN_CLONES,
     RUN_COMBINED, /* Carriers have committed plain commands. */

@@ -9,6 +9,7 @@
 #include "sim/clients/largest_value.h"
 #include "sim/clients/objects.h"
 #include "sim/clients/slow_reads.h"
+#include "sim/clients/streams/streams.h"
 #include "sim/clients/txn/transactions.h"
 #include "sim/clients/whole_pipelines.h"
 #include "sim/plans/failover.h"
@@ -36,6 +37,7 @@ struct run {
     struct heavy heavy;
     struct objects objects;
     struct waiters waiters;
+    struct streams streams;
     struct tenants tenants;
     struct bearers bearers;
     struct subscribers subscribers;

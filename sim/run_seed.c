@@ -100,6 +100,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     large_init(&r->large, &r->workload, plan->has_large);
     objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
+    streams_init(&r->streams, &r->workload, &r->watch, plan->kind == PLAN_STREAMS);
     tenants_init(&r->tenants, &r->workload, &r->faults, &plan->tenants);
     bearers_init(&r->bearers, &r->workload, &plan->bearers);
     subscribers_init(&r->subscribers, &r->workload, &plan->subscribers);
@@ -124,6 +125,7 @@ static void run_deinit(struct run *r)
     large_deinit(&r->large);
     objects_deinit(&r->objects);
     waiters_deinit(&r->waiters);
+    streams_deinit(&r->streams);
     tenants_deinit(&r->tenants);
     bearers_deinit(&r->bearers);
     subscribers_deinit(&r->subscribers);
@@ -219,6 +221,15 @@ static void note_subscribers(const struct run *r, bool out_contains[RUN_CONTENT_
         out_contains[RUN_SUBSCRIBERS] = true;
         out_contains[RUN_DROPPED] = r->subscribers.dropped > 0;
         out_contains[RUN_SPARED] = r->plan.story == STORY_SPARED;
+    }
+}
+
+static void note_streams(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    if (tally_is_contained(&r->streams.read) && tally_is_contained(&r->streams.delivered)) {
+        out_contains[RUN_STREAMS] = true;
+        out_contains[RUN_STREAMS_TOGETHER] = tally_is_contained(&r->streams.together);
+        out_contains[RUN_CLAIMED] = r->streams.claimed > 0;
     }
 }
 
@@ -334,6 +345,7 @@ static struct run_result run_result(const struct run *r)
     note_locks(r, result.contains);
     note_users(r, result.contains);
     note_subscribers(r, result.contains);
+    note_streams(r, result.contains);
     note_copies(r, result.contains);
     note_combinations(r, result.contains);
     note_splits(r, result.contains);

@@ -111,6 +111,15 @@ PLANS = [
     Plan("full", first(4), sample=1, sources=["src/log/"]),
     Plan("waiters", first(20), sample=4, sources=["src/wait/"]),
     Plan(
+        "streams",
+        first(40),
+        sample=4,
+        quick=[2],
+        checked=2,
+        sources=["src/wait/", "src/keyspace/stream", "src/command/stream/", "sim/clients/streams/"],
+        quotas={"runs with streams": {"*": 30}},
+    ),
+    Plan(
         "locks",
         first(150),
         sample=12,
