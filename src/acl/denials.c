@@ -80,6 +80,7 @@ void denials_add(struct denials *d, const struct denial *denial, uint64_t now_us
     }
     list_insert_before(d->entries.next, &e->link);
     d->count++;
+    d->totals[denial->reason]++;
 }
 
 static void write_field(struct buf *reply, const char *name, struct bytes value)

@@ -32,6 +32,7 @@ struct denial {
 };
 
 struct denials {
+    uint64_t totals[DENIAL_AUTH + 1]; /* by reason, for INFO; trimming leaves them */
     /* private */
     struct list entries; /* newest first */
     uint64_t count;

@@ -49,6 +49,7 @@ static void reset_stats(void *owner)
     node->stats = (struct stats){0};
     node->rates = (struct rates){0};
     node->server.errors = (struct error_counts){0};
+    memset(node->server.acl.denials.totals, 0, sizeof node->server.acl.denials.totals);
     command_stats_reset(&node->server.command_stats);
 }
 

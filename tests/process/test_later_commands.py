@@ -6,6 +6,7 @@ from typing import Any
 
 from cluster import Cluster, as_dict, shared_cluster
 from lib import BINARY, Client, ReplyError, Server, check, check_eq, long, run, wait_until
+from load import info
 from released import binary_of, levels
 from test_upgrade import exchange, status
 
@@ -18,7 +19,8 @@ SCRIPT = "return redis.pcall(unpack(ARGV))"
 CALLS = [
     text.split()
     for text in """SET s v IFNE w; DIGEST s; BITOP ONE t s; BITOP DIFF t s u; DELEX t;
-    MSETEX 2 t v u v EX 999; DELIFEQ t v; ZRANK z m WITHSCORE; ZREVRANK z m WITHSCORE""".split(
+    MSETEX 2 t v u v EX 999; DELIFEQ t v; ZRANK z m WITHSCORE; ZREVRANK z m WITHSCORE;
+    XADD log * f v; XREAD BLOCK 1 STREAMS log 0""".split(
         ";"
     )
 ]
@@ -102,6 +104,21 @@ def test_events() -> None:
             check_eq(", ".join(events), wanted, text)
 
 
+def test_fields_of_info() -> None:
+    node = Server().start()
+    with node.client() as client, node.client() as listener:
+        listener.call("SUBSCRIBE", "news")
+        client.call("ACL", "SETUSER", "ann", "on", "nopass", "+@all", "-del", "~a")
+        for text in "AUTH ann any; WATCH a; DEL a; GET b; GET b; AUTH nobody any".split(";"):
+            client.call(*text.split())
+        clients, stats = info(node, "clients"), info(node, "stats")
+        check_eq([clients["pubsub_clients"], clients["watching_clients"]], [1, 1], "clients")
+        denied = [stats[f"acl_access_denied_{what}"] for what in ("auth", "cmd", "key", "channel")]
+        check_eq(denied, [1, 1, 2, 0], "denials")
+        client.call("CONFIG", "RESETSTAT")
+        check_eq(info(node, "stats")["acl_access_denied_key"], 0, "denials after RESETSTAT")
+
+
 def versions(client: Client) -> set[bytes]:
     in_info = client.call("INFO", "server").split(b"redis_version:")[1].split()[0]
     in_lua = client.call("EVAL", "return redis.REDIS_VERSION", 0)
@@ -153,6 +170,7 @@ if __name__ == "__main__":
             test_large_values,
             test_waitaof_as_redisson_sends_it,
             test_events,
+            test_fields_of_info,
             test_they_wait_for_the_whole_upgrade,
         ],
         280,

@@ -57,6 +57,8 @@ void server_count_clients(const struct server *s, struct server_client_counts *o
             counts.connected++;
             counts.waiting += session_is_waiting(session) ? 1 : 0;
             counts.monitors += session->client.is_monitor ? 1 : 0;
+            counts.subscribers += subscriber_is_active(&session->client.subscriber) ? 1 : 0;
+            counts.watchers += session->multi.watches.count > 0 ? 1 : 0;
             s->front->measure(session);
             uint64_t input = session->client.input_bytes;
             uint64_t output = s->front->unsent(session);

@@ -99,6 +99,8 @@ struct server_client_counts {
     uint64_t connected;
     uint64_t waiting; /* blocked, sleeping, postponed or waiting for the level */
     uint64_t monitors;
+    uint64_t subscribers;
+    uint64_t watchers;
     uint64_t input_bytes_max; /* the largest input of any connection */
     uint64_t output_bytes_max;
 };

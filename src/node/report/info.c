@@ -98,6 +98,8 @@ static void write_clients(struct node *node, struct buf *out)
     buf_printf(out, "tracking_clients:%" PRIu64 "\r\n", tracking_counts(node->notify).clients);
     buf_printf(out, "clients_in_timeout_table:%" PRIu64 "\r\n", waits_count_timed(node->waits));
     buf_printf(out, "monitors:%" PRIu64 "\r\n", counts.monitors);
+    buf_printf(out, "pubsub_clients:%" PRIu64 "\r\n", counts.subscribers);
+    buf_printf(out, "watching_clients:%" PRIu64 "\r\n", counts.watchers);
 }
 
 /* Writes a ratio in the form "12.34%". */
@@ -323,6 +325,11 @@ static void write_stats(struct node *node, struct buf *out)
     write_counter(out, "tracking_total_items", tracking_counts(node->notify).marks);
     write_counter(out, "tracking_total_prefixes", tracking_counts(node->notify).prefixes);
     write_counter(out, "total_error_replies", stats->commands_failed);
+    const uint64_t *denied = node->server.acl.denials.totals;
+    write_counter(out, "acl_access_denied_auth", denied[DENIAL_AUTH]);
+    write_counter(out, "acl_access_denied_cmd", denied[DENIAL_COMMAND]);
+    write_counter(out, "acl_access_denied_key", denied[DENIAL_KEY]);
+    write_counter(out, "acl_access_denied_channel", denied[DENIAL_CHANNEL]);
     stats_each(stats, write_counter, skip_stage, out);
 }
 
