@@ -34,6 +34,8 @@ FOREIGN_TEXTS = {
     "use --join",
     # This text of Redis names constants of Lua.
     "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.",
+    # This one names options of DELEX.
+    "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE",
 }
 
 
