@@ -82,7 +82,7 @@ static void check_collection(struct bytes payload)
     buf_init(&first, LIMIT_REPLY_ELEMENTS_BYTES);
     buf_init(&second, LIMIT_REPLY_ELEMENTS_BYTES);
     if (rewrite(payload, WORK_MAX, &first)) {
-        ensure(rdb_check_footer(&unpaused, buf_bytes(&first), false) == RDB_GOOD);
+        ensure(rdb_check_footer(&unpaused, buf_bytes(&first), true) == RDB_GOOD);
         ensure(rewrite(buf_bytes(&first), UINT64_MAX, &second));
         ensure(bytes_equal(buf_bytes(&first), buf_bytes(&second)));
     }

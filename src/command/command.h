@@ -359,6 +359,7 @@ extern const struct command command_table_list_ends[];
 extern const struct command command_table_list[];
 extern const struct command command_table_hash[];
 extern const struct command command_table_hash_all[];
+extern const struct command command_table_hash_expiry[];
 extern const struct command command_table_collection_scan[];
 extern const struct command command_table_collection_random[];
 extern const struct command command_table_set[];

@@ -76,6 +76,14 @@ static const struct rule {
     [COMMAND_ID_HINCRBY] = {EVENT_HINCRBY, WRITES},
     [COMMAND_ID_HINCRBYFLOAT] = {EVENT_HINCRBYFLOAT, WRITES},
     [COMMAND_ID_HDEL] = {EVENT_HDEL, TAKES},
+    [COMMAND_ID_HGETDEL] = {EVENT_HDEL, TAKES},
+    [COMMAND_ID_HEXPIRE] = {EVENT_CHANGED, ANNOUNCES},
+    [COMMAND_ID_HPEXPIRE] = {EVENT_CHANGED, ANNOUNCES},
+    [COMMAND_ID_HEXPIREAT] = {EVENT_CHANGED, ANNOUNCES},
+    [COMMAND_ID_HPEXPIREAT] = {EVENT_CHANGED, ANNOUNCES},
+    [COMMAND_ID_HPERSIST] = {EVENT_CHANGED, ANNOUNCES},
+    [COMMAND_ID_HGETEX] = {EVENT_CHANGED, ANNOUNCES},
+    [COMMAND_ID_HSETEX] = {EVENT_CHANGED, ANNOUNCES},
     [COMMAND_ID_SADD] = {EVENT_SADD, WRITES},
     [COMMAND_ID_SINTERSTORE] = {EVENT_SINTERSTORE, WRITES},
     [COMMAND_ID_SUNIONSTORE] = {EVENT_SUNIONSTORE, WRITES},
@@ -180,7 +188,7 @@ static enum event pop_of_move(const struct command_call *call)
 
 static void add(struct event_namer *n, enum event event, uint8_t database, struct bytes key)
 {
-    uint64_t origin = event == EVENT_EXPIRED ? 0 : n->origin;
+    uint64_t origin = event == EVENT_EXPIRED || event == EVENT_HEXPIRED ? 0 : n->origin;
     if (database < LIMIT_DATABASES) {
         changes_add(n->out, &(struct key_change){event, database, n->index, origin, key});
     }
@@ -256,6 +264,11 @@ void event_namer_touched(struct view_observer *observer, const struct touch *t)
     struct event_namer *n = container_of(observer, struct event_namer, observer);
     if (t->kind == TOUCH_EXPIRED) {
         add(n, EVENT_EXPIRED, t->database, t->key);
+    } else if (t->kind == TOUCH_EMPTIED) {
+        add(n, EVENT_HEXPIRED, t->database, t->key);
+        add(n, EVENT_DEL, t->database, t->key);
+    } else if (t->kind == TOUCH_PURGED && n->call != NULL) {
+        add(n, EVENT_HEXPIRED, n->call->database, t->key);
     } else if (t->kind == TOUCH_FLUSHED) {
         add(n, EVENT_FLUSHED, t->database, t->key);
     } else if (n->call != NULL) {

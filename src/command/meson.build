@@ -87,6 +87,7 @@ command_lib = static_library(
         'types/combine.c',
         'types/hash.c',
         'types/hash_all.c',
+        'types/hash_expiry.c',
         'types/hyperloglog.c',
         'types/lcs.c',
         'types/list.c',

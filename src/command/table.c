@@ -43,6 +43,7 @@ static const struct command *const families[] = {
     command_table_list,
     command_table_hash,
     command_table_hash_all,
+    command_table_hash_expiry,
     command_table_collection_scan,
     command_table_collection_random,
     command_table_set,

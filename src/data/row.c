@@ -6,10 +6,13 @@
 #include <xxhash.h>
 
 #include "base/assert.h"
-#include "base/endian.h"
+#include "base/codec.h"
 
 #define OBJECT_ENCODING_RAW 0u
 #define OBJECT_ENCODING_PAGED 1u /* An extent precedes the value. */
+#define OBJECT_ENCODING_FIELDS                                                                     \
+    2u /* With this bit, the expiries of fields come between the two.                              \
+        */
 
 /* 0x00 ends the key, so a zero inside it is written as 0x00 0xff and still sorts as a zero. */
 #define ESCAPE 0x00u
@@ -405,9 +408,33 @@ static void encode_header(const struct object *o, uint8_t *out_bytes)
     put_u64_le(out_bytes, object_has_pages(o) ? o->item_bytes << 8 * OBJECT_ITEM_BYTES : 0);
     out_bytes[OBJECT_TYPE] = (uint8_t)o->type;
     out_bytes[OBJECT_ENCODING] = object_has_pages(o) ? OBJECT_ENCODING_PAGED : OBJECT_ENCODING_RAW;
+    if (o->fields.count > 0) {
+        out_bytes[OBJECT_ENCODING] |= OBJECT_ENCODING_FIELDS;
+    }
     put_u64_le(out_bytes + OBJECT_VERSION, o->version);
     put_u64_le(out_bytes + OBJECT_CREATED_VERSION, o->created_version);
     put_u64_le(out_bytes + OBJECT_EXPIRY, o->expires_ms);
+}
+
+static void encode_fields(const struct field_expiries *f, uint8_t *out_bytes)
+{
+    struct encoder e = encoder_of(out_bytes, OBJECT_FIELDS_BYTES);
+    encode_u64(&e, f->count);
+    encode_u64(&e, f->first_ms);
+    encode_u64(&e, f->last_ms);
+    encode_u64(&e, f->horizon_ms);
+}
+
+/* Takes the expiries of fields from the front of the value. */
+static bool take_fields(struct object *o)
+{
+    struct decoder d = decoder_of(o->value);
+    o->fields.count = decode_u64(&d);
+    o->fields.first_ms = decode_u64(&d);
+    o->fields.last_ms = decode_u64(&d);
+    o->fields.horizon_ms = decode_u64(&d);
+    o->value = d.rest;
+    return !d.has_failed && o->fields.count > 0 && o->fields.first_ms > 0;
 }
 
 void object_encode(const struct object *o, uint8_t *out_bytes)
@@ -415,6 +442,9 @@ void object_encode(const struct object *o, uint8_t *out_bytes)
     encode_header(o, out_bytes);
     if (object_has_pages(o)) {
         extent_encode(&o->extent, out_bytes + OBJECT_HEADER_BYTES);
+    }
+    if (o->fields.count > 0) {
+        encode_fields(&o->fields, out_bytes + object_size(o) - o->value.size - OBJECT_FIELDS_BYTES);
     }
     if (o->value.size > 0) {
         memcpy(out_bytes + object_size(o) - o->value.size, o->value.data, o->value.size);
@@ -427,9 +457,11 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
         return STATUS_CORRUPT;
     }
     uint64_t item_bytes = get_u64_le(bytes.data) >> 8 * OBJECT_ITEM_BYTES;
-    if (bytes.data[OBJECT_TYPE] >= OBJECT_TYPE_END ||
-        bytes.data[OBJECT_ENCODING] > OBJECT_ENCODING_PAGED ||
-        (bytes.data[OBJECT_ENCODING] == OBJECT_ENCODING_RAW && item_bytes > 0)) {
+    unsigned encoding = bytes.data[OBJECT_ENCODING] & ~OBJECT_ENCODING_FIELDS;
+    bool has_fields = encoding != bytes.data[OBJECT_ENCODING];
+    if (bytes.data[OBJECT_TYPE] >= OBJECT_TYPE_END || encoding > OBJECT_ENCODING_PAGED ||
+        (has_fields && bytes.data[OBJECT_TYPE] != OBJECT_TYPE_HASH) ||
+        (encoding == OBJECT_ENCODING_RAW && item_bytes > 0)) {
         return STATUS_UNSUPPORTED; /* a newer build's type, encoding or reserved bytes */
     }
     struct object o = {
@@ -440,11 +472,14 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
         .item_bytes = item_bytes,
         .value = bytes_of(bytes.data + OBJECT_HEADER_BYTES, bytes.size - OBJECT_HEADER_BYTES),
     };
-    if (bytes.data[OBJECT_ENCODING] == OBJECT_ENCODING_PAGED) {
+    if (encoding == OBJECT_ENCODING_PAGED) {
         if (extent_decode(o.value, &o.extent) != STATUS_OK) {
             return STATUS_CORRUPT;
         }
         o.value = bytes_of(o.value.data + EXTENT_BYTES, o.value.size - EXTENT_BYTES);
+    }
+    if (has_fields && !take_fields(&o)) {
+        return STATUS_CORRUPT;
     }
     *out_object = o;
     return STATUS_OK;

@@ -194,6 +194,19 @@ enum object_type {
     OBJECT_TYPE_END
 };
 
+/*
+ * A hash has this summary of its fields that expire. It is all zero if there are none.
+ *
+ * The fields that expire at or before the horizon are *hidden*: stored, but absent to commands. So
+ * any number of them expire by one change of the row (EXP-7).
+ */
+struct field_expiries {
+    uint64_t count;      /* including the hidden fields, like first_ms */
+    uint64_t first_ms;   /* the earliest expiry */
+    uint64_t last_ms;    /* the latest if every field has one, and otherwise 0 */
+    uint64_t horizon_ms; /* Invariant: this is 0, or at least first_ms. */
+};
+
 struct object {
     enum object_type type;
     uint64_t version;         /* the group's operation counter at the last change (ORD-3) */
@@ -202,9 +215,11 @@ struct object {
     struct extent extent;     /* the pages, if the object has any */
     uint64_t item_bytes;      /* of a collection with pages: about its items' size; 0 if unknown */
     struct bytes value;       /* the bytes of a string without pages; otherwise up to the type */
+    struct field_expiries fields;
 };
 
 #define OBJECT_HEADER_BYTES 32u
+#define OBJECT_FIELDS_BYTES 32u
 #define OBJECT_ITEM_BYTES_MAX ((UINT64_C(1) << 48) - 1)
 
 static inline bool object_has_pages(const struct object *o)
@@ -218,15 +233,43 @@ static inline bool object_is_plain(const struct object *o)
     return o->type == OBJECT_TYPE_STRING && !object_has_pages(o);
 }
 
+/* An expiry of 0 never comes. */
+static inline bool expiry_has_come(uint64_t expires_ms, uint64_t now_ms)
+{
+    return expires_ms != 0 && expires_ms <= now_ms;
+}
+
+/* A hash also expires with its last field. */
 static inline bool object_is_expired(const struct object *o, uint64_t now_ms)
 {
-    return o->expires_ms != 0 && o->expires_ms <= now_ms;
+    return expiry_has_come(o->expires_ms, now_ms) || expiry_has_come(o->fields.last_ms, now_ms);
+}
+
+/* Returns the earliest expiry of the key and its fields, or 0. The index has this time (EXP-1). */
+static inline uint64_t object_due_ms(const struct object *o)
+{
+    bool is_own = o->fields.count == 0 || expiry_has_come(o->expires_ms, o->fields.first_ms);
+    return is_own ? o->expires_ms : o->fields.first_ms;
+}
+
+/* Returns true if a field that is not hidden may have expired by now_ms. */
+static inline bool object_has_due_fields(const struct object *o, uint64_t now_ms)
+{
+    return expiry_has_come(o->fields.first_ms, now_ms) && o->fields.horizon_ms < now_ms;
+}
+
+static inline void object_hide_due_fields(struct object *o, uint64_t now_ms)
+{
+    if (object_has_due_fields(o, now_ms)) {
+        o->fields.horizon_ms = now_ms;
+    }
 }
 
 /* Returns the size of the object's row. */
 static inline size_t object_size(const struct object *o)
 {
-    return OBJECT_HEADER_BYTES + (object_has_pages(o) ? EXTENT_BYTES : 0) + o->value.size;
+    return OBJECT_HEADER_BYTES + (object_has_pages(o) ? EXTENT_BYTES : 0) +
+           (o->fields.count > 0 ? OBJECT_FIELDS_BYTES : 0) + o->value.size;
 }
 
 /* Writes object_size(o) bytes. */

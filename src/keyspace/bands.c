@@ -116,7 +116,7 @@ uint64_t bands_bytes_of(struct bytes key, const struct object *object)
 {
     uint64_t page_bytes = object->type == OBJECT_TYPE_STRING ? STRING_PAGE_BYTES : LIMIT_PAGE_BYTES;
     bool is_sized = object_has_pages(object) && object->item_bytes > 0;
-    uint64_t index_bytes = object->expires_ms != 0 ? ROW_KEY_EXPIRY_PREFIX_BYTES + key.size : 0;
+    uint64_t index_bytes = object_due_ms(object) != 0 ? ROW_KEY_EXPIRY_PREFIX_BYTES + key.size : 0;
     return ROW_KEY_PREFIX_BYTES + key.size + object_size(object) + index_bytes +
            (is_sized ? object->item_bytes : object->extent.count * page_bytes);
 }
@@ -154,8 +154,8 @@ void bands_change(struct view_local *v,
     struct database *d = local_database(v);
     uint64_t place = row_key_place(buf_bytes(&v->row_key));
     unsigned band = v->execution.has_pages ? database_band(d, place) : BAND_NONE;
-    struct expiry_point was = {.ms = old != NULL ? old->expires_ms : 0, .place = place};
-    struct expiry_point is = {.ms = new != NULL ? new->expires_ms : 0, .place = place};
+    struct expiry_point was = {.ms = old != NULL ? object_due_ms(old) : 0, .place = place};
+    struct expiry_point is = {.ms = new != NULL ? object_due_ms(new) : 0, .place = place};
     if (was.ms != is.ms) {
         index_remove(v, band, was, key);
         index_add(v, band, is, key);
@@ -236,7 +236,7 @@ static enum status collect(struct view_local *v, uint32_t count, uint64_t left, 
         struct old_key found = {
             .name = blob_copy(buf_bytes(&key)),
             .place = place,
-            .expires_ms = head.expires_ms,
+            .expires_ms = object_due_ms(&head),
         };
         buf_append(out, &found, sizeof found);
         bytes += key.size + sizeof head.expires_ms;

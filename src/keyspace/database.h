@@ -18,7 +18,7 @@ struct band {
 struct database {
     uint32_t epoch;    /* flush epoch, part of every row key of the database */
     uint64_t keys;     /* number of objects, including expired ones not yet deleted */
-    uint64_t expiring; /* number of objects with an expiry, and so of expiry index rows */
+    uint64_t expiring; /* number of objects with object_due_ms, and so of expiry index rows */
     /* This is the operation counter at the last flush. It is replicated from LEVEL_DELETIONS on. */
     uint64_t flushed_at;
     uint64_t pages;   /* number of pages that belong to objects */

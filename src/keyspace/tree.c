@@ -39,6 +39,7 @@ void tree_open(struct tree *t, struct view *view, struct bytes key, const struct
     bool has_sizes = view->execution != NULL && view->execution->has_sizes;
     *t = (struct tree){
         .type = object->type,
+        .expiries = object->fields,
         .expires_ms = object->expires_ms,
         .is_sized = object_has_pages(object) ? object->item_bytes > 0 : has_sizes,
         .free_page = TREE_NO_PAGE,
@@ -100,6 +101,7 @@ void tree_save(struct tree *t)
     encode_bytes(&e, root);
     struct object object = {
         .type = t->type,
+        .fields = t->expiries,
         .expires_ms = t->expires_ms,
         .value = bytes_of(value, (size_t)(encoder_advance(&e, 0) - value)),
     };

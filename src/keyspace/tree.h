@@ -33,8 +33,17 @@ enum tree_direction {
     TREE_BACKWARD,
 };
 
+/* While a hash with expiring fields is open, hash.c keeps these counts of its fields. */
+struct tree_fields {
+    uint64_t hidden;
+    uint64_t timed;  /* This command has given them an expiry. */
+    uint64_t purged; /* They were hidden, and this command has removed them. */
+};
+
 struct tree {
     enum object_type type;
+    struct field_expiries expiries; /* Its times are up to date only after hash_settle. */
+    struct tree_fields fields;
     uint64_t expires_ms;
     uint64_t count; /* number of items; 0 if the key is absent */
     uint32_t seed;  /* stored for the type, which may derive its keys from it */

@@ -16,8 +16,11 @@ static struct element_parts parts_of_value(struct tree *t, const struct item *it
 
 static struct element_parts parts_of_field(struct tree *t, const struct item *item)
 {
-    (void)t;
-    return (struct element_parts){.name = item->field, .value = item->value};
+    return (struct element_parts){
+        .name = item->field,
+        .value = item->value,
+        .expires_ms = hash_expiry(t, item),
+    };
 }
 
 static struct element_parts parts_of_scored(struct tree *t, const struct item *item)
@@ -44,7 +47,7 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .name = "hash",
             .small_encoding = "listpack",
             .large_encoding = "hashtable",
-            .count = count_items,
+            .count = hash_count,
             .decode = parts_of_field,
             .remove = hash_delete,
             .load = hash_load,

@@ -9,9 +9,10 @@
 
 /* This is one element of any collection. Its bytes are borrowed. */
 struct element_parts {
-    struct bytes name;  /* an element of a list, a field or a member */
-    struct bytes value; /* empty unless the type has values */
-    double score;       /* 0 unless the type has scores, and never NaN */
+    struct bytes name;   /* an element of a list, a field or a member */
+    uint64_t expires_ms; /* of a field, or 0 */
+    struct bytes value;  /* empty unless the type has values */
+    double score;        /* 0 unless the type has scores, and never NaN */
 };
 
 /* A string has no tree, and a stream no elements, so their rows have only names. */

@@ -51,7 +51,7 @@ struct view;
 /* Counts the keys of one database in this view. Expired keys count until they are deleted. */
 struct view_counts {
     uint64_t keys;
-    uint64_t expiring; /* keys that have an expiry */
+    uint64_t expiring; /* keys that have an expiry, or a field with one */
 };
 
 /*
@@ -66,6 +66,8 @@ enum touch_kind {
     TOUCH_CHANGED,
     TOUCH_DELETED,
     TOUCH_EXPIRED,
+    TOUCH_EMPTIED, /* The last fields of a hash have expired, and the key with them. */
+    TOUCH_PURGED,  /* The next change also removes expired fields. This has no database. */
     TOUCH_FLUSHED, /* has no key */
 };
 

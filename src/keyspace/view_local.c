@@ -224,6 +224,7 @@ static enum status meet_locked(struct view_local *v)
 static enum status need_expiry(struct view_local *v, struct bytes key)
 {
     v->is_due = true;
+    v->are_fields_due = false;
     buf_clear(&v->due_key, SIZE_MAX);
     buf_append_bytes(&v->due_key, key);
     return STATUS_NOT_CACHED;
@@ -234,6 +235,45 @@ static void note_change(struct view_local *v, uint64_t changed_at)
     if (changed_at > v->changed_at) {
         v->changed_at = changed_at;
     }
+}
+
+enum status view_local_hide_fields(struct view_local *v, struct bytes key)
+{
+    struct object old;
+    enum status s = local_find(v, key, &old);
+    if (s == STATUS_OK && object_has_due_fields(&old, v->now_ms) &&
+        !object_is_expired(&old, v->now_ms)) {
+        struct object new = old;
+        new.fields.horizon_ms = v->now_ms;
+        new.version = ++*v->operations;
+        put_row(v, key, &old, &new);
+    }
+    return s == STATUS_NOT_FOUND ? STATUS_OK : s;
+}
+
+/* Handles a hash that stores fields which have expired by fields_ms, hidden or not. */
+static enum status meet_fields(struct view_local *v, struct bytes key, struct object *inout_hash)
+{
+    if (v->operations == NULL && !v->wants_purge &&
+        !object_has_due_fields(inout_hash, v->fields_ms)) {
+        return STATUS_OK;
+    }
+    if (local_has_lock(v, key)) {
+        return meet_locked(v);
+    }
+    if (v->operations == NULL) {
+        enum status s = need_expiry(v, key);
+        v->are_fields_due = true;
+        return s;
+    }
+    enum status s = view_local_hide_fields(v, key);
+    return s == STATUS_OK ? local_find(v, key, inout_hash) : s;
+}
+
+static enum touch_kind touch_of_expired(const struct object *o)
+{
+    bool is_own = o->fields.last_ms == 0 || expiry_has_come(o->expires_ms, o->fields.last_ms);
+    return is_own ? TOUCH_EXPIRED : TOUCH_EMPTIED;
 }
 
 static enum status local_get(struct view *view, struct bytes key, struct object *out_object)
@@ -259,14 +299,19 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
             /* All replicas get here with the same entry and time, so all of them delete the key. */
             reached("shard: expired key deleted");
             (*v->operations)++;
-            v->stats->keys_expired++;
+            v->stats->keys_expired += touch_of_expired(&object) == TOUCH_EXPIRED ? 1 : 0;
             delete_row(v, key, &object);
-            view_tell(view, (struct touch){TOUCH_EXPIRED, v->space.database, key, NULL});
+            view_tell(view,
+                      (struct touch){touch_of_expired(&object), v->space.database, key, NULL});
         }
         return STATUS_NOT_FOUND;
     }
     if (is_due(v, &object)) {
         return need_expiry(v, key);
+    }
+    if (expiry_has_come(object.fields.first_ms, v->fields_ms) &&
+        (s = meet_fields(v, key, &object)) != STATUS_OK) {
+        return s;
     }
     pin_large(v);
     *out_object = object;
@@ -284,6 +329,7 @@ static enum status local_put(struct view *view, struct bytes key, const struct o
     }
     bool is_there = s == STATUS_OK && !object_is_expired(&old, v->now_ms);
     struct object row = *object;
+    object_hide_due_fields(&row, v->now_ms); /* Effects may be of an earlier time. */
     row.version = ++*v->operations;
     row.created_version = is_there ? old.created_version : row.version;
     put_row(v, key, s == STATUS_OK ? &old : NULL, &row);
@@ -311,7 +357,7 @@ static enum status local_delete(struct view *view, struct bytes key)
 
 /* ---- ranges ---------------------------------------------------------------------------------- */
 
-_Static_assert(STORE_HEAD_BYTES >= OBJECT_HEADER_BYTES + EXTENT_BYTES,
+_Static_assert(STORE_HEAD_BYTES >= OBJECT_HEADER_BYTES + EXTENT_BYTES + OBJECT_FIELDS_BYTES,
                "walks see what an object is");
 
 enum status local_next_row(struct view_local *v,
@@ -547,6 +593,7 @@ void view_local_begin(struct view_local *v,
     v->space = *space;
     v->now_ms = now_ms;
     v->wall_ms = wall_ms;
+    v->fields_ms = v->operations != NULL ? now_ms : 0;
     v->changed_at = 0;
     v->is_due = false;
     v->is_locked = false;
@@ -628,7 +675,7 @@ enum status view_local_has_expired(struct view_local *v, struct bytes key, bool 
 {
     struct object object;
     enum status s = local_find(v, key, &object);
-    *out_has = s == STATUS_OK && object_is_expired(&object, v->now_ms);
+    *out_has = s == STATUS_OK && expiry_has_come(object_due_ms(&object), v->now_ms);
     return s == STATUS_NOT_FOUND ? STATUS_OK : s;
 }
 

@@ -28,6 +28,11 @@ struct view_local {
     struct deletions *deletions; /* changed only during apply */
     struct keyspace space;       /* keyspace of the selected database */
     uint64_t now_ms;             /* group time; keys that expire at or before it are gone */
+    /*
+     * view_get returns no hash with fields that are due by this time: apply hides them first, and a
+     * read needs an expiry (EXP-7). view_local_begin sets it to now_ms for apply, and else to 0.
+     */
+    uint64_t fields_ms;
 
     /*
      * An expired key for which has_lock is true stays until its transaction is decided (TXN-3); a
@@ -84,6 +89,8 @@ struct view_local {
     uint64_t wall_ms;
     struct buf due_key;
     bool is_due;
+    bool wants_purge;    /* If the owner sets this, even hidden fields are due for a read. */
+    bool are_fields_due; /* With is_due: the key itself has not expired. */
 
     /*
      * These fields explain a NOT_CACHED without is_due or is_locked. If `damage` is not OK, a row
@@ -155,7 +162,9 @@ void view_local_take_missed(struct view_local *v, struct store_fetch *fetch);
 void view_local_take_fetched(struct view_local *v, struct store_fetch *fetch);
 /* Returns the pinned row that contains these bytes, which view_get returned in this command. */
 struct blob *view_local_large(const struct view_local *v, struct bytes bytes);
-/* Reports whether the key has an expired row, without deleting it. It may return NOT_CACHED. */
+/* Hides the fields that are due by group time, even under a lock. Returns OK or NOT_CACHED. */
+MUST_CHECK enum status view_local_hide_fields(struct view_local *v, struct bytes key);
+/* Reports whether the key or one of its stored fields has expired. It may return NOT_CACHED. */
 MUST_CHECK enum status view_local_has_expired(struct view_local *v,
                                               struct bytes key,
                                               bool *out_has);

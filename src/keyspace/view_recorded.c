@@ -43,6 +43,7 @@ enum status view_recorded_find(struct view_recorded *v,
         v->has_expired = true;
         return STATUS_NOT_FOUND;
     }
+    v->has_expired = v->has_expired || object_has_due_fields(&object, v->now_ms);
     *out_object = object;
     return STATUS_OK;
 }

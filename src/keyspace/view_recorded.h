@@ -63,7 +63,7 @@ struct view_recorded {
     uint32_t transfer_count; /* in this run */
     uint8_t database;
     uint64_t now_ms;  /* keys that expire at or before this time are absent (ORD-6) */
-    bool has_expired; /* a lookup has met such an expired key */
+    bool has_expired; /* a lookup has met such an expired key, or due fields */
     struct buf name;
 };
 

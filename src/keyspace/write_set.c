@@ -37,7 +37,11 @@ static enum status write_set_get(struct view *view, struct bytes key, struct obj
         *out_object = decode(item.value);
         return STATUS_OK;
     }
-    return is_flushed(v) ? STATUS_NOT_FOUND : view_get(v->below, key, out_object);
+    enum status status = is_flushed(v) ? STATUS_NOT_FOUND : view_get(v->below, key, out_object);
+    if (status == STATUS_OK) {
+        object_hide_due_fields(out_object, v->now_ms);
+    }
+    return status;
 }
 
 /* Updates the key counts when `after` replaces `before`. NULL means that the key is absent. */
@@ -45,8 +49,8 @@ static void count_change(struct write_set *v,
                          const struct object *before,
                          const struct object *after)
 {
-    int64_t expiring_before = before != NULL && before->expires_ms != 0 ? 1 : 0;
-    int64_t expiring_after = after != NULL && after->expires_ms != 0 ? 1 : 0;
+    int64_t expiring_before = before != NULL && object_due_ms(before) != 0 ? 1 : 0;
+    int64_t expiring_after = after != NULL && object_due_ms(after) != 0 ? 1 : 0;
     v->added[v->database].keys += (after != NULL ? 1 : 0) - (before != NULL ? 1 : 0);
     v->added[v->database].expiring += expiring_after - expiring_before;
 }

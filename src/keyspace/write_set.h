@@ -17,7 +17,7 @@ struct write_set {
     struct view base;
     /*
      * The owner sets this before commands run. Putting an object that has expired by now_ms deletes
-     * the key instead. 0 turns that off.
+     * the key instead, and the fields that have expired by then are hidden. 0 turns both off.
      */
     uint64_t now_ms;
     /*

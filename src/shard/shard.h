@@ -86,10 +86,11 @@ struct shard_request {
      */
     uint64_t round;
     uint64_t since_us;        /* follower read: start of the current wait */
-    uint64_t clock_ms;        /* follower read: the leader's clock after the read arrived */
+    uint64_t clock_ms;        /* read: the leader's clock just after the read arrived */
     uint64_t copied_bytes;    /* follower read: large replies so far for its order token */
     uint64_t proposal;        /* read: number of the expiry proposal it waits for */
     struct read_fetch *fetch; /* read: the fetch it waits for, or NULL */
+    unsigned expiries_met;    /* read: how often it has found a key or fields due */
     bool has_missed;          /* read: has needed a fetch before */
     struct read_copy *copy;   /* read: the copy of large values it waits for, or NULL */
     struct reader *reader;    /* read: the task that runs it in steps, or NULL */

@@ -198,7 +198,7 @@ static bool check_bands(struct audit *a, const struct omap_item *row)
     buf_init(&key, ROW_KEY_BYTES_MAX);
     bool is_sound = row_key_decode(row->key, &space, &key) == STATUS_OK &&
                     object_of_row(row->value, &object) == STATUS_OK &&
-                    claim_band(a, &space, buf_bytes(&key), object.expires_ms);
+                    claim_band(a, &space, buf_bytes(&key), object_due_ms(&object));
     if (is_sound) {
         count_size(a, space.database, buf_bytes(&key), &object);
     }

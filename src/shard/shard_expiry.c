@@ -1,7 +1,7 @@
 /*
- * Active expiry removes keys that no client asks for: the leader scans the expiry index and
- * proposes the due keys. The scan decides nothing (ORD-5). The entry carries the time, and each key
- * is checked again when the entry is applied.
+ * Active expiry removes keys and fields that no client asks for: the leader scans the expiry index
+ * and proposes the due keys. The scan decides nothing (ORD-5). The entry carries the time, and each
+ * key is checked again when the entry is applied.
  *
  * The leader scans ten times a second. If more keys are due than fit into one entry it continues
  * sooner, so that keys expire as fast as they can be written.
@@ -16,6 +16,8 @@
  * To leave the loop to other work, it first rests for this multiple of the last scan's duration.
  */
 #define SHARD_EXPIRY_REST 6u
+/* A row that is this late has outlived a scan, as that of a hash with many expired fields does. */
+#define OVERDUE_MS (2u * SHARD_EXPIRY_TICK_MS)
 
 /* A scan visits the bands of one database. The due keys that it finds become one EXPIREDUE. */
 struct scan {
@@ -30,6 +32,35 @@ struct scan {
     size_t ends[SHARD_EXPIRY_KEYS];
 };
 
+/* ---- proposals ------------------------------------------------------------------------------- */
+
+bool shard_expiry_must_wait(struct shard *s, uint8_t database, struct bytes key)
+{
+    return lock_queue_is_taken(s, database, key) ||
+           script_key_is_held(s, database, key, UINT64_MAX);
+}
+
+static uint64_t propose(struct shard *s, uint8_t database, const struct bytes *keys, size_t count)
+{
+    uint64_t proposal = shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, database, keys, count);
+    for (size_t i = 0; i < count; i++) {
+        script_keys_note_key(s, database, keys[i], proposal);
+    }
+    return proposal;
+}
+
+/* Each EXPIREDUE may purge, so the readers of one hash share one. */
+uint64_t shard_expire_fields(struct shard *s, uint8_t database, struct bytes key)
+{
+    uint64_t hash = omap_hash(key, database);
+    size_t at = hash % SHARD_EXPIRY_ASKED;
+    if (s->expiry.asked[at].hash != hash || s->expiry.asked[at].proposal <= s->proposals.applied) {
+        s->expiry.asked[at].hash = hash;
+        s->expiry.asked[at].proposal = propose(s, database, &key, 1);
+    }
+    return s->expiry.asked[at].proposal;
+}
+
 /* ---- one row of the index -------------------------------------------------------------------- */
 
 #ifdef DOUGONG_SLOW_CHECKS
@@ -41,7 +72,7 @@ static bool fits_object(struct shard *s, uint8_t database, struct bytes key, uin
     enum status status = store_get(s->store, shard_row_key(s, database, key), &row);
     return status == STATUS_NOT_CACHED ||
            (status == STATUS_OK && object_of_row(row, &object) == STATUS_OK &&
-            object.expires_ms == expires_ms);
+            object_due_ms(&object) == expires_ms);
 }
 #endif
 
@@ -107,12 +138,13 @@ static enum status scan_band(struct shard *s, struct scan *scan, unsigned band, 
             scan->keys.size = before;
             break;
         }
-        if (shard_has_lock(s, scan->space.database, key)) {
+        if (shard_expiry_must_wait(s, scan->space.database, key)) {
             reached("shard: a key that is due is locked");
             scan->keys.size = before;
             scan->locked++;
         } else {
             scan->ends[scan->count++] = scan->keys.size;
+            s->expiry.is_behind = s->expiry.is_behind || scan->now_ms - ms > OVERDUE_MS;
         }
     }
     return STATUS_OK;
@@ -148,8 +180,7 @@ static void propose_due(struct shard *s, const struct scan *scan)
     }
     reached("shard: keys due that nobody asked for");
     ensure(s->expiry.proposal <= s->proposals.applied);
-    s->expiry.proposal =
-        shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, scan->space.database, keys, scan->count);
+    s->expiry.proposal = propose(s, scan->space.database, keys, scan->count);
     s->expiry.is_behind = s->expiry.is_behind || scan->missed.size > 0; /* Those may be due too. */
     mem_free(keys);
 }

@@ -186,7 +186,7 @@ static void run_read(struct task *t, const struct shard_command *c)
     struct reader *reader = t->options.owner;
     bool is_kept = task_keep_keys(t, c);
     ensure(is_kept && reader->work == 0); /* shard_try_read has just found all these rows. */
-    reader->result = shard_read_on(t->shard, &reader->view, c, reader->wall_ms, &t->reply);
+    reader->result = shard_read_on(t->shard, &reader->view, c, reader->wall_ms, 0, &t->reply);
 }
 
 bool shard_start_reader(struct shard *s, struct shard_request *r)

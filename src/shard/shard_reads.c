@@ -70,11 +70,13 @@ enum command_result shard_read_on(struct shard *s,
                                   struct view_local *v,
                                   const struct shard_command *c,
                                   uint64_t wall_ms,
+                                  uint64_t fields_ms,
                                   struct buf *reply)
 {
     struct keyspace space = shard_keyspace(s, c->head.database);
     view_local_begin(v, &space, s->state.time_ms, wall_ms);
     struct command_call call = shard_call(s, c, &v->base, reply);
+    v->fields_ms = fields_ms;
     call.gaps = v == &s->reads.view ? &s->reads.gaps : NULL;
     call.now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
     call.seed = shard_read_seed(s);
@@ -100,6 +102,27 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
     return view_get(ctx, key, &object) != STATUS_NOT_CACHED;
 }
 
+static uint64_t at_least_group_time(const struct shard *s, uint64_t ms)
+{
+    return ms > s->state.time_ms ? ms : s->state.time_ms;
+}
+
+/*
+ * Returns the time by which a read must see fields expired. That is when it arrived, or it would
+ * never get a hash that loses a field every millisecond. A gateway hides fields itself (EXP-8).
+ */
+static uint64_t fields_time(const struct shard *s,
+                            const struct shard_request *r,
+                            const struct shard_command *c,
+                            uint64_t wall_ms)
+{
+    uint64_t now_ms = at_least_group_time(s, wall_ms);
+    if (c->command->id == COMMAND_ID_ROWS || c->command->id == COMMAND_ID_TXNREAD) {
+        return 0;
+    }
+    return replica_is_leader(s->replica) && r->clock_ms < now_ms ? r->clock_ms : now_ms;
+}
+
 /*
  * Runs the read on s->reads.view, which explains a NOT_CACHED. If that has execution.must_pause
  * set, all the read's keys are cached, and none is due.
@@ -107,13 +130,15 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
 static enum command_result run_on_view(struct shard *s,
                                        const struct shard_command *c,
                                        uint64_t wall_ms,
-                                       struct buf *reply)
+                                       const struct shard_request *r)
 {
     struct view_local *v = &s->reads.view;
     v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
     v->has_lock = c->command->id == COMMAND_ID_TXNREAD ? NULL : shard_has_lock;
+    v->wants_purge = c->command->id == COMMAND_ID_VERSIONS && r->expiries_met < SHARD_WATCH_PURGES;
     s->reads.gaps.count = 0;
-    enum command_result result = shard_read_on(s, v, c, wall_ms, reply);
+    enum command_result result =
+        shard_read_on(s, v, c, wall_ms, fields_time(s, r, c, wall_ms), r->reply);
     s->reads.work += v->execution.work;
     if (v->execution.must_pause) {
         ensure(result == COMMAND_NOT_CACHED);
@@ -162,11 +187,12 @@ enum read_step shard_try_read(struct shard *s,
     const struct view_local *v = &s->reads.view;
     size_t reply_before = r->reply->size;
     ensure_slow(!shard_read_is_busy(r));
-    if (run_on_view(s, c, wall_ms, r->reply) != COMMAND_NOT_CACHED) {
+    if (run_on_view(s, c, wall_ms, r) != COMMAND_NOT_CACHED) {
         r->changed_at = reads_only_objects(c->command) ? v->changed_at : VERSION_UNKNOWN;
         return finish(s, r, reply_before);
     }
     if (v->is_due || v->is_locked) {
+        r->expiries_met++;
         return READ_NEEDS_LEADER;
     }
     if (v->execution.must_pause) {
@@ -191,7 +217,9 @@ static enum read_step wait_for_expiry(struct shard *s, struct shard_request *r)
     }
     reached("shard: reader proposes an expiry");
     struct bytes key = buf_bytes(&v->due_key);
-    r->proposal = shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, v->space.database, &key, 1);
+    r->proposal = v->are_fields_due
+                      ? shard_expire_fields(s, v->space.database, key)
+                      : shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, v->space.database, &key, 1);
     return READ_WAITS_FOR_EXPIRY;
 }
 
@@ -225,7 +253,11 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
     if (step != READ_NEEDS_LEADER) {
         return step;
     }
-    if (s->reads.view.is_locked && lock_queue_read(s, r, &c, true)) {
+    const struct view_local *v = &s->reads.view;
+    bool is_busy =
+        v->is_locked ||
+        (v->are_fields_due && shard_expiry_must_wait(s, v->space.database, buf_bytes(&v->due_key)));
+    if (is_busy && lock_queue_read(s, r, &c, true)) {
         return READ_IS_QUEUED;
     }
     return wait_for_expiry(s, r);
@@ -427,6 +459,7 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
 {
     r->changed_at = VERSION_UNKNOWN;
     r->proposal = 0;
+    r->expiries_met = 0;
     r->fetch = NULL;
     r->has_missed = false;
     r->copy = NULL;
@@ -442,6 +475,7 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
         }
         return;
     }
+    r->clock_ms = at_least_group_time(s, env_wall_ms(s->env));
     bool is_next = list_is_empty(&s->reads.queue) && is_at_read_point(s, r);
     struct read_line *line = is_next ? find_line(s, r->order_token) : NULL;
     if (is_next && line == NULL) {

@@ -89,11 +89,12 @@ enum read_step shard_try_read(struct shard *s,
 void shard_refuse_each(struct list *reads);
 /* Refuses the reads in the queue and in the lines, because leadership has changed. */
 void shard_refuse_reads(struct shard *s);
-/* Runs the read in s->args on a view. wall_ms is the leader's clock. */
+/* Runs the read in s->args on a view, which has the two times (keyspace/view_local.h). */
 enum command_result shard_read_on(struct shard *s,
                                   struct view_local *v,
                                   const struct shard_command *c,
                                   uint64_t wall_ms,
+                                  uint64_t fields_ms,
                                   struct buf *reply);
 /* The seed of a read only has to differ from those of other reads. */
 uint64_t shard_read_seed(struct shard *s);

@@ -28,7 +28,7 @@ struct store_batch {
 };
 
 /* A scan over many rows may see only this many bytes of each value, the value's head. */
-#define STORE_HEAD_BYTES 64u
+#define STORE_HEAD_BYTES 96u
 /* A scan of heads stops after this many bytes. Whole values count, as they are read in full. */
 #define STORE_HEADS_READ_BYTES (4u * MIB)
 /* A larger value that the engine would have to copy counts as not cached, so a worker copies it. */

@@ -98,36 +98,13 @@ const struct command command_table_expire[] = {
 
 /* ---- EXPIRE and its relatives ---------------------------------------------------------------- */
 
-struct expire_condition {
-    bool is_nx; /* only if the key has no expiry */
-    bool is_xx; /* only if the key has an expiry */
-    bool is_gt; /* only to a later time; no expiry counts as infinitely late */
-    bool is_lt; /* only to an earlier time */
-};
-
-static bool take_condition(struct bytes word, struct expire_condition *c)
-{
-    if (bytes_equal_nocase(word, "nx")) {
-        c->is_nx = true;
-    } else if (bytes_equal_nocase(word, "xx")) {
-        c->is_xx = true;
-    } else if (bytes_equal_nocase(word, "gt")) {
-        c->is_gt = true;
-    } else if (bytes_equal_nocase(word, "lt")) {
-        c->is_lt = true;
-    } else {
-        return false;
-    }
-    return true;
-}
-
 /* Parses NX, XX, GT and LT. On error, writes the reply and returns false. */
-static bool parse_condition(struct command_call *call, struct expire_condition *out_condition)
+static bool parse_condition(struct command_call *call, struct expiry_condition *out_condition)
 {
-    struct expire_condition c = {0};
+    struct expiry_condition c = {0};
     for (size_t i = 3; i < call->arg_count; i++) {
         struct bytes word = call->args[i];
-        if (!take_condition(word, &c)) {
+        if (!expiry_take_condition(word, &c)) {
             size_t shown =
                 word.size < RESP_ERROR_TEXT_BYTES_MAX ? word.size : RESP_ERROR_TEXT_BYTES_MAX;
             resp_write_errorf(call->reply,
@@ -149,16 +126,6 @@ static bool parse_condition(struct command_call *call, struct expire_condition *
     return true;
 }
 
-/* old_ms is 0 if the key has no expiry. */
-static bool condition_holds(const struct expire_condition *c, int64_t new_ms, uint64_t old_ms)
-{
-    bool is_expiring = old_ms != 0;
-    bool is_later = is_expiring && new_ms > 0 && (uint64_t)new_ms > old_ms;
-    bool is_earlier = !is_expiring || new_ms < 0 || (uint64_t)new_ms < old_ms;
-    return (!c->is_nx || !is_expiring) && (!c->is_xx || is_expiring) && (!c->is_gt || is_later) &&
-           (!c->is_lt || is_earlier);
-}
-
 /* Returns true if the time is past, so the command only deletes. A future time rewrites the row. */
 static bool is_past(struct command_call *call)
 {
@@ -169,7 +136,7 @@ static bool is_past(struct command_call *call)
 
 static enum command_result expire_run(struct command_call *call)
 {
-    struct expire_condition condition;
+    struct expiry_condition condition;
     int64_t expires_ms = 0;
     if (!parse_condition(call, &condition) ||
         !expiry_parse(call, call->args[2], call->command->form, &expires_ms)) {
@@ -180,7 +147,8 @@ static enum command_result expire_run(struct command_call *call)
     if (s == STATUS_NOT_CACHED) {
         return COMMAND_NOT_CACHED;
     }
-    if (s == STATUS_NOT_FOUND || !condition_holds(&condition, expires_ms, object.expires_ms)) {
+    if (s == STATUS_NOT_FOUND ||
+        !expiry_condition_holds(&condition, expires_ms, object.expires_ms)) {
         resp_write_integer(call->reply, 0);
         return COMMAND_DONE;
     }

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/units.h"
 #include "command/argument.h"
+#include "keyspace/hash.h"
 #include "protocol/resp_writer.h"
 
 bool expiry_option(struct bytes word, enum expiry_form *out_form)
@@ -72,4 +73,45 @@ bool expiry_parse_positive(struct command_call *call,
         return false;
     }
     return value > 0 ? to_absolute(call, value, form, out_expires_ms) : fail_time(call);
+}
+
+bool expiry_take_condition(struct bytes word, struct expiry_condition *c)
+{
+    if (bytes_equal_nocase(word, "nx")) {
+        c->is_nx = true;
+    } else if (bytes_equal_nocase(word, "xx")) {
+        c->is_xx = true;
+    } else if (bytes_equal_nocase(word, "gt")) {
+        c->is_gt = true;
+    } else if (bytes_equal_nocase(word, "lt")) {
+        c->is_lt = true;
+    } else {
+        return false;
+    }
+    return true;
+}
+
+bool expiry_condition_holds(const struct expiry_condition *c, int64_t new_ms, uint64_t old_ms)
+{
+    bool is_expiring = old_ms != 0;
+    bool is_later = is_expiring && new_ms > 0 && (uint64_t)new_ms > old_ms;
+    bool is_earlier = !is_expiring || new_ms < 0 || (uint64_t)new_ms < old_ms;
+    return (!c->is_nx || !is_expiring) && (!c->is_xx || is_expiring) && (!c->is_gt || is_later) &&
+           (!c->is_lt || is_earlier);
+}
+
+bool expiry_parse_field(struct command_call *call,
+                        struct bytes text,
+                        enum expiry_form form,
+                        int64_t *out_expires_ms)
+{
+    int64_t value = 0;
+    if (!argument_integer(call, text, &value)) {
+        return false;
+    }
+    if (value < 0) {
+        return argument_refuse(call, "ERR invalid expire time, must be >= 0");
+    }
+    return to_absolute(call, value, form, out_expires_ms) &&
+           ((uint64_t)*out_expires_ms <= HASH_EXPIRY_MS_MAX || fail_time(call));
 }

@@ -31,4 +31,22 @@ bool expiry_parse_positive(struct command_call *call,
                            enum expiry_form form,
                            int64_t *out_expires_ms);
 
+/* Like expiry_parse, for a field of a hash: the result lies between 0 and HASH_EXPIRY_MS_MAX. */
+bool expiry_parse_field(struct command_call *call,
+                        struct bytes text,
+                        enum expiry_form form,
+                        int64_t *out_expires_ms);
+
+struct expiry_condition {
+    bool is_nx; /* only if there is no expiry */
+    bool is_xx; /* only if there is an expiry */
+    bool is_gt; /* only to a later time; no expiry counts as infinitely late */
+    bool is_lt; /* only to an earlier time */
+};
+
+/* Adds NX, XX, GT or LT to the condition. Returns false for any other word. */
+bool expiry_take_condition(struct bytes word, struct expiry_condition *c);
+/* old_ms is 0 if there is no expiry. */
+bool expiry_condition_holds(const struct expiry_condition *c, int64_t new_ms, uint64_t old_ms);
+
 #endif

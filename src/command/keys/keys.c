@@ -3,8 +3,16 @@
 #include "command/argument.h"
 #include "command/command.h"
 #include "keyspace/copy.h"
+#include "keyspace/hash.h"
 #include "keyspace/type.h"
 #include "protocol/resp_writer.h"
+
+/*
+ * EXPIREDUE takes no further key once purging has cost this much. A field costs 1, and a hash with
+ * pages more, because the group may have to wait for them. Replicas must agree on both numbers.
+ */
+#define PURGE_COST_MAX 2048u
+#define PURGE_PAGED_COST 64u
 
 static enum command_result del_run(struct command_call *call);
 static enum command_result exists_run(struct command_call *call);
@@ -169,7 +177,7 @@ const struct command command_table_internal[] = {
         .section = SECTION_GENERIC,
         .since = "1.0.0",
         .complexity = "O(N) where N is the number of keys",
-        .summary = "Delete keys that have expired",
+        .summary = "Delete keys and fields that have expired",
     },
     {.name = NULL},
 };
@@ -224,13 +232,56 @@ static enum command_result exists_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
+/* Appends the purged tree of a hash to `trees`, and adds what that has cost. */
+static enum status purge(struct command_call *call,
+                         struct bytes key,
+                         const struct object *hash,
+                         struct buf *trees,
+                         uint64_t *inout_cost)
+{
+    struct tree *t = (void *)buf_reserve(trees, sizeof *t);
+    buf_extend(trees, sizeof *t);
+    tree_open(t, call->view, key, hash);
+    hash_begin(t);
+    *inout_cost += hash_purge(t, HASH_PURGED_MAX) + (object_has_pages(hash) ? PURGE_PAGED_COST : 1);
+    hash_settle(t);
+    return tree_status(t);
+}
+
+/*
+ * The view itself deletes expired keys and hides due fields. Purging must not be repeated by a
+ * second start, so all trees are saved after the last pause (STEP-4). The leader proposes whatever
+ * is left again.
+ */
 static enum command_result expire_due_run(struct command_call *call)
 {
-    int64_t present = 0;
-    if (!count_present(call, &present)) {
-        return COMMAND_NOT_CACHED;
+    enum status status = STATUS_OK;
+    int64_t absent = 0;
+    uint64_t cost = 0;
+    struct buf trees;
+    buf_init(&trees, SIZE_MAX / 2);
+    for (size_t i = 1; i < call->arg_count && status == STATUS_OK && cost < PURGE_COST_MAX; i++) {
+        struct object object;
+        status = view_get(call->view, call->args[i], &object);
+        if (status == STATUS_NOT_FOUND) {
+            status = STATUS_OK;
+            absent++;
+        } else if (status == STATUS_OK && expiry_has_come(object.fields.first_ms, call->now_ms)) {
+            status = purge(call, call->args[i], &object, &trees, &cost);
+        }
     }
-    resp_write_integer(call->reply, (int64_t)call->arg_count - 1 - present);
+    for (size_t at = 0; at < trees.size; at += sizeof(struct tree)) {
+        struct tree *t = (void *)(trees.data + at);
+        if (status == STATUS_OK) {
+            hash_save(t);
+        }
+        tree_close(t);
+    }
+    buf_deinit(&trees);
+    if (status != STATUS_OK) {
+        return command_stop(call, status, call->reply->size);
+    }
+    resp_write_integer(call->reply, absent);
     return COMMAND_DONE;
 }
 

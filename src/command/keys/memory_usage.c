@@ -133,10 +133,10 @@ static int64_t rows_bytes(struct bytes key, const struct object *object)
     buf_init(&row_key, ROW_KEY_BYTES_MAX);
     row_key_append(&row_key, &space, key);
     size_t size = row_key.size + object_size(object) + ROW_BOOKKEEPING_BYTES;
-    if (object->expires_ms != 0) {
+    if (object_due_ms(object) != 0) {
         buf_clear(&row_key, SIZE_MAX);
         /* The byte of the band is left out, so that all builds give the same reply. */
-        row_key_append_expiry(&row_key, &space, BAND_NONE, object->expires_ms, key);
+        row_key_append_expiry(&row_key, &space, BAND_NONE, object_due_ms(object), key);
         size += row_key.size + ROW_BOOKKEEPING_BYTES;
     }
     buf_clear(&row_key, SIZE_MAX);

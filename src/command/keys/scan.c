@@ -197,26 +197,32 @@ const char *scan_options_read(const struct command_call *call, struct scan_optio
     if (!scan_cursor_read(call->args[cursor_at], &out->cursor)) {
         return scan_invalid_cursor;
     }
-    for (size_t i = cursor_at + 1; i < call->arg_count; i += 2) {
-        if (i + 1 == call->arg_count) {
+    for (size_t i = cursor_at + 1; i < call->arg_count; i++) {
+        struct bytes word = call->args[i];
+        if (call->command->id == COMMAND_ID_HSCAN_NOVALUES &&
+            bytes_equal_nocase(word, "novalues")) {
+            out->omits_values = true;
+            continue;
+        }
+        if (++i == call->arg_count) {
             return ERROR_SYNTAX;
         }
-        struct bytes value = call->args[i + 1];
-        if (bytes_equal_nocase(call->args[i], "count")) {
+        struct bytes value = call->args[i];
+        if (bytes_equal_nocase(word, "count")) {
             if (!bytes_to_i64(value, &out->count)) {
                 return ERROR_NOT_AN_INTEGER;
             }
             if (out->count < 1) {
                 return ERROR_SYNTAX;
             }
-        } else if (bytes_equal_nocase(call->args[i], "match")) {
+        } else if (bytes_equal_nocase(word, "match")) {
             if (value.size > LIMIT_PATTERN_BYTES) {
                 return PATTERN_TOO_LONG;
             }
             out->pattern = value;
             /* A lone "*" selects all keys, even the empty one, which glob_matches would reject. */
             out->has_pattern = !bytes_equal_text(value, "*");
-        } else if (!has_key && bytes_equal_nocase(call->args[i], "type")) {
+        } else if (!has_key && bytes_equal_nocase(word, "type")) {
             out->type = value;
             out->has_type = true;
         } else {

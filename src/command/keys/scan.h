@@ -26,6 +26,7 @@ struct scan_options {
     struct bytes type;
     bool has_pattern;
     bool has_type;
+    bool omits_values;
 };
 
 /* Parses the arguments of SCAN, or HSCAN and its kind, in the same order as Redis. Returns an error

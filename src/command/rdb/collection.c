@@ -1,9 +1,10 @@
 #include "command/rdb/collection.h"
 
-#include "keyspace/tree_loader.h"
+#include "keyspace/hash.h"
 
 /* The two lengths of an item, or its length and its score, take at most this much. */
 #define ITEM_EXTRA_BYTES 13u
+#define EXPIRY_EXTRA_BYTES 9u
 /*
  * A byte of an uncompressed payload becomes at most this many bytes of pages. The worst case is a
  * sorted set, which stores each member twice, with three bytes for a member and its score.
@@ -30,13 +31,22 @@ static void append_score(struct buf *out, double score)
     buf_append_u64(out, bits);
 }
 
+static bool has_expiries(const struct tree *t)
+{
+    return t->expiries.count > t->fields.hidden;
+}
+
 /* Returns false if the item might leave no room for the footer. */
 static bool append_item(struct tree *t, struct buf *out, struct item item)
 {
     const struct type_ops *ops = type_ops(t->type);
     struct element_parts e = ops->decode(t, &item);
-    if (e.name.size + e.value.size + ITEM_EXTRA_BYTES + RDB_FOOTER_BYTES > buf_room(out)) {
+    size_t extra = ITEM_EXTRA_BYTES + (has_expiries(t) ? EXPIRY_EXTRA_BYTES : 0);
+    if (e.name.size + e.value.size + extra + RDB_FOOTER_BYTES > buf_room(out)) {
         return false;
+    }
+    if (has_expiries(t)) {
+        rdb_append_length(out, e.expires_ms != 0 ? e.expires_ms - t->expiries.first_ms + 1 : 0);
     }
     append_string(t, out, e.name);
     if (ops->has_values) {
@@ -50,17 +60,20 @@ static bool append_item(struct tree *t, struct buf *out, struct item item)
 bool rdb_collection_dump(struct tree *t, struct buf *out)
 {
     uint64_t count = type_ops(t->type)->count(t);
-    uint8_t type = rdb_plain_type(t->type);
+    uint8_t type = has_expiries(t) ? RDB_TYPE_EXPIRING_HASH_2 : rdb_plain_type(t->type);
     struct item item;
     if (count + ITEM_EXTRA_BYTES + RDB_FOOTER_BYTES > buf_room(out)) {
         return false; /* Each element takes at least a byte. */
     }
     buf_append(out, &type, sizeof type);
+    if (has_expiries(t)) {
+        buf_append_u64(out, t->expiries.first_ms);
+    }
     rdb_append_length(out, count);
-    tree_range(t, 0, count, TREE_FORWARD);
+    tree_range(t, 0, count + t->fields.hidden, TREE_FORWARD);
     tree_expect_range(t);
     while (tree_next(t, &item)) {
-        if (!append_item(t, out, item)) {
+        if (!hash_hides(t, &item) && !append_item(t, out, item)) {
             return false;
         }
     }
@@ -103,7 +116,7 @@ static enum rdb_verdict gather(struct rdb_reader *r, struct worktable *w)
         if (e == NULL || w->count == count) {
             return RDB_BAD_FORMAT; /* The name is a duplicate, unless the tree has failed. */
         }
-        e->score = element.score;
+        e->score = r->expiries != RDB_EXPIRIES_NONE ? (double)element.expires_ms : element.score;
     }
     return verdict_of(r, w->tree);
 }
@@ -113,7 +126,9 @@ static enum rdb_verdict restore_named(struct rdb_reader *r, struct tree *t, uint
     struct worktable table;
     worktable_init(&table, t, r->count, seed);
     enum rdb_verdict verdict = gather(r, &table);
-    if (verdict == RDB_GOOD && tree_is_good(t)) {
+    if (verdict == RDB_GOOD && tree_is_good(t) && r->expiries != RDB_EXPIRIES_NONE) {
+        hash_load_expiring(&table);
+    } else if (verdict == RDB_GOOD && tree_is_good(t)) {
         type_ops(t->type)->load(&table);
     }
     worktable_deinit(&table);

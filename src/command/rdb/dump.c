@@ -276,6 +276,10 @@ static enum command_result restore_collection(struct command_call *call, uint64_
     struct stream stream;
     enum object_type type;
     enum rdb_verdict verdict = rdb_collection_type(call->args[3], &type);
+    if (verdict == RDB_GOOD && call->level < LEVEL_FIELD_EXPIRY &&
+        rdb_expiries_of(call->args[3]) != RDB_EXPIRIES_NONE) {
+        verdict = RDB_EXPIRING_FIELDS;
+    }
     if (verdict == RDB_STREAM && call->level >= LEVEL_STREAMS) {
         type = OBJECT_TYPE_STREAM;
         verdict = RDB_GOOD;
@@ -301,6 +305,7 @@ static enum command_result restore_collection(struct command_call *call, uint64_
         return restore_expired(call);
     }
     c.tree.expires_ms = expires_ms;
+    hash_hide(&c.tree, call->now_ms);
     return collection_finish(&c);
 }
 

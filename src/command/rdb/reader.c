@@ -5,8 +5,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "command/types/number.h"
-
-#define EXPIRING_HASH_VERSION_FIRST 12u
+#include "keyspace/hash.h"
 
 /* In RDB_TYPE_ZSET, these stand in the place of the size of a score's text. */
 #define SCORE_NAN 253u
@@ -40,6 +39,10 @@ static const struct rdb_layout layouts[] = {
     [RDB_TYPE_HASH_ZIPMAP] = {OBJECT_TYPE_HASH, SHAPE_PACKED, RDB_ZIPMAP},
     [RDB_TYPE_HASH_ZIPLIST] = {OBJECT_TYPE_HASH, SHAPE_PACKED, RDB_ZIPLIST},
     [RDB_TYPE_HASH_LISTPACK] = {OBJECT_TYPE_HASH, SHAPE_PACKED, RDB_LISTPACK},
+    [RDB_TYPE_EXPIRING_HASH] = {OBJECT_TYPE_HASH, SHAPE_PLAIN, RDB_SINGLE},
+    [RDB_TYPE_EXPIRING_LISTPACK] = {OBJECT_TYPE_HASH, SHAPE_PACKED, RDB_LISTPACK},
+    [RDB_TYPE_EXPIRING_HASH_2] = {OBJECT_TYPE_HASH, SHAPE_PLAIN, RDB_SINGLE},
+    [RDB_TYPE_EXPIRING_LISTPACK_2] = {OBJECT_TYPE_HASH, SHAPE_PACKED, RDB_LISTPACK},
     [RDB_TYPE_SET] = {OBJECT_TYPE_SET, SHAPE_PLAIN, RDB_SINGLE},
     [RDB_TYPE_SET_INTSET] = {OBJECT_TYPE_SET, SHAPE_PACKED, RDB_INTSET},
     [RDB_TYPE_SET_LISTPACK] = {OBJECT_TYPE_SET, SHAPE_PACKED, RDB_LISTPACK},
@@ -60,13 +63,19 @@ static enum rdb_verdict name_other_type(unsigned type, unsigned version)
     if (type == RDB_TYPE_STREAM || type == RDB_TYPE_STREAM_2 || type == RDB_TYPE_STREAM_3) {
         return RDB_STREAM;
     }
-    if (version < EXPIRING_HASH_VERSION_FIRST || type < RDB_TYPE_EXPIRING_HASH_FIRST) {
+    if (version < RDB_EXPIRING_HASH_VERSION || type < RDB_TYPE_EXPIRING_HASH) {
         return RDB_BAD_FORMAT;
     }
-    if (type <= (is_valkey ? RDB_TYPE_EXPIRING_HASH_FIRST : RDB_TYPE_EXPIRING_HASH_LAST)) {
-        return RDB_EXPIRING_FIELDS;
-    }
     return !is_valkey && type <= RDB_TYPE_STREAM_5 ? RDB_STREAM : RDB_OTHER_TYPE;
+}
+
+static bool has_layout(unsigned type, unsigned version)
+{
+    if ((type >= RDB_TYPE_EXPIRING_HASH && version < RDB_EXPIRING_HASH_VERSION) ||
+        (type > RDB_TYPE_EXPIRING_HASH && version >= RDB_VALKEY_VERSION_FIRST)) {
+        return false;
+    }
+    return type < sizeof layouts / sizeof layouts[0] && layouts[type].shape != SHAPE_NONE;
 }
 
 enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out_type)
@@ -77,11 +86,23 @@ enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out
         (type > RDB_TYPE_LAST_OF_VERSION_10 && version <= RDB_VERSION)) {
         return RDB_BAD_FORMAT;
     }
-    if (type >= sizeof layouts / sizeof layouts[0] || layouts[type].shape == SHAPE_NONE) {
+    if (!has_layout(type, version)) {
         return name_other_type(type, version);
     }
     *out_type = layouts[type].type;
     return RDB_GOOD;
+}
+
+enum rdb_expiries rdb_expiries_of(struct bytes payload)
+{
+    unsigned type = payload.data[0];
+    if (type < RDB_TYPE_EXPIRING_HASH || type > RDB_TYPE_EXPIRING_LISTPACK_2) {
+        return RDB_EXPIRIES_NONE;
+    }
+    if (rdb_version_of(payload) >= RDB_VALKEY_VERSION_FIRST) {
+        return RDB_EXPIRIES_BEHIND;
+    }
+    return layouts[type].shape == SHAPE_PACKED ? RDB_EXPIRIES_PACKED : RDB_EXPIRIES_BEFORE;
 }
 
 uint8_t rdb_plain_type(enum object_type type)
@@ -179,6 +200,30 @@ static bool take_score(struct rdb_reader *r, double *out_score)
     return take_text(r, &r->value_scratch, &text) && parse_score(r, text, out_score);
 }
 
+/* Valkey allows times beyond Redis' latest, which then takes their place. */
+static bool note_expiry(struct rdb_reader *r, uint64_t ms, struct element_parts *field)
+{
+    field->expires_ms = ms < HASH_EXPIRY_MS_MAX ? ms : HASH_EXPIRY_MS_MAX;
+    return require(r, ms <= INT64_MAX);
+}
+
+static bool take_expiry_before(struct rdb_reader *r, struct element_parts *field)
+{
+    uint64_t above = r->expiries == RDB_EXPIRIES_BEFORE ? rdb_decode_count(&r->left) : 0;
+    return above == 0 ||
+           (require(r, above <= INT64_MAX) && note_expiry(r, r->base_ms + above, field));
+}
+
+static bool take_expiry_behind(struct rdb_reader *r, struct element_parts *field)
+{
+    if (r->expiries == RDB_EXPIRIES_PACKED) {
+        struct rdb_entry entry = rdb_packed_next(&r->packed);
+        return require(r, entry.is_integer) && note_expiry(r, (uint64_t)entry.integer, field);
+    }
+    uint64_t ms = r->expiries == RDB_EXPIRIES_BEHIND ? decode_u64(&r->left) : UINT64_MAX;
+    return ms == UINT64_MAX || note_expiry(r, ms > 0 ? ms : 1, field);
+}
+
 /* ---- elements -------------------------------------------------------------------------------- */
 
 static bool open_packed(struct rdb_reader *r)
@@ -197,6 +242,7 @@ static void open_only_packed(struct rdb_reader *r)
 {
     const struct type_ops *ops = type_ops(r->layout->type);
     unsigned entries = ops->has_values || ops->has_scores ? 2 : 1;
+    entries += r->expiries == RDB_EXPIRIES_PACKED ? 1 : 0;
     r->parts = 1;
     if (open_packed(r) && require(r, r->packed.count % entries == 0)) {
         r->count = r->packed.count / entries;
@@ -206,6 +252,7 @@ static void open_only_packed(struct rdb_reader *r)
 void rdb_reader_open(struct rdb_reader *r, struct view *view, struct bytes payload)
 {
     *r = (struct rdb_reader){
+        .expiries = rdb_expiries_of(payload),
         .view = view,
         .layout = &layouts[payload.data[0]],
         .left = decoder_of(bytes_of(payload.data + 1, payload.size - 1 - RDB_FOOTER_BYTES)),
@@ -213,6 +260,9 @@ void rdb_reader_open(struct rdb_reader *r, struct view *view, struct bytes paylo
     buf_init(&r->packed_scratch, LIMIT_VALUE_BYTES);
     buf_init(&r->name_scratch, LIMIT_VALUE_BYTES);
     buf_init(&r->value_scratch, LIMIT_VALUE_BYTES);
+    if (r->expiries != RDB_EXPIRIES_NONE && payload.data[0] >= RDB_TYPE_EXPIRING_HASH_2) {
+        r->base_ms = decode_u64(&r->left) - 1; /* The payload starts with the earliest expiry. */
+    }
     if (r->layout->shape == SHAPE_PACKED) {
         open_only_packed(r);
         return;
@@ -241,12 +291,13 @@ static bool advance(struct rdb_reader *r)
 bool rdb_reader_next(struct rdb_reader *r, struct element_parts *out_element)
 {
     *out_element = (struct element_parts){0};
-    if (r->verdict != RDB_GOOD || !advance(r) ||
+    if (r->verdict != RDB_GOOD || !advance(r) || !take_expiry_before(r, out_element) ||
         !take_text(r, &r->name_scratch, &out_element->name)) {
         return false;
     }
     if (type_ops(r->layout->type)->has_values) {
-        return take_text(r, &r->value_scratch, &out_element->value);
+        return take_text(r, &r->value_scratch, &out_element->value) &&
+               take_expiry_behind(r, out_element);
     }
     return !type_ops(r->layout->type)->has_scores || take_score(r, &out_element->score);
 }

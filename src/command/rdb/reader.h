@@ -8,8 +8,17 @@
 #include "command/rdb/packed.h"
 #include "keyspace/type.h"
 
+/* These are the ways in which a payload has the expiry of each field. */
+enum rdb_expiries {
+    RDB_EXPIRIES_NONE,
+    RDB_EXPIRIES_BEFORE, /* a length before the field, above a base; 0 for none */
+    RDB_EXPIRIES_PACKED, /* an entry behind the value; 0 for none */
+    RDB_EXPIRIES_BEHIND, /* eight bytes behind the value; -1 for none */
+};
+
 struct rdb_reader {
     enum rdb_verdict verdict; /* The first failure sticks. */
+    enum rdb_expiries expiries;
     /* This many elements follow, unless they are a list's or the reader fails. */
     uint64_t count;
     uint64_t unpacked_bytes; /* of all strings so far */
@@ -17,6 +26,7 @@ struct rdb_reader {
     struct view *view;
     const struct rdb_layout *layout;
     struct decoder left;
+    uint64_t base_ms;
     uint64_t parts; /* plain elements or packed strings that are still in `left` */
     struct rdb_packed packed;
     struct buf packed_scratch;
@@ -29,6 +39,8 @@ struct rdb_reader {
  * says what the payload is instead.
  */
 enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out_type);
+/* The payload must be one for which rdb_collection_type returns GOOD. */
+enum rdb_expiries rdb_expiries_of(struct bytes payload);
 /* Returns the first byte of a payload without packing. Redis then chooses the encoding itself. */
 uint8_t rdb_plain_type(enum object_type type);
 

@@ -194,8 +194,9 @@ bool rdb_append_string(struct view *view, struct buf *out, struct bytes value)
 bool rdb_append_footer(struct view *view, struct buf *out, size_t start)
 {
     uint64_t crc = 0;
+    bool is_later = out->size > start && out->data[start] == RDB_TYPE_EXPIRING_HASH_2;
     struct encoder version = encoder_append(out, sizeof(uint16_t));
-    encode_u16(&version, RDB_VERSION);
+    encode_u16(&version, is_later ? RDB_EXPIRING_HASH_VERSION : RDB_VERSION);
     bool is_done = checksum(view, bytes_of(out->data + start, out->size - start), &crc);
     buf_append_u64(out, crc);
     return is_done;

@@ -11,6 +11,7 @@
 #include "keyspace/view.h"
 
 #define RDB_VERSION 10u
+#define RDB_EXPIRING_HASH_VERSION 12u
 #define RDB_VALKEY_VERSION_FIRST 80u
 #define RDB_FOOTER_BYTES 10u
 
@@ -39,8 +40,10 @@ enum rdb_type {
     RDB_TYPE_LAST_OF_VERSION_10 = RDB_TYPE_STREAM_2,
     RDB_TYPE_SET_LISTPACK = 20,
     RDB_TYPE_STREAM_3 = 21,
-    RDB_TYPE_EXPIRING_HASH_FIRST = 22, /* Valkey has only this one. */
-    RDB_TYPE_EXPIRING_HASH_LAST = 25,
+    RDB_TYPE_EXPIRING_HASH = 22, /* Valkey has only this one, in a form of its own. */
+    RDB_TYPE_EXPIRING_LISTPACK = 23,
+    RDB_TYPE_EXPIRING_HASH_2 = 24,
+    RDB_TYPE_EXPIRING_LISTPACK_2 = 25,
     RDB_TYPE_STREAM_4 = 26,
     RDB_TYPE_STREAM_5 = 27,
 };
@@ -66,7 +69,7 @@ void rdb_append_length(struct buf *out, uint64_t length);
 size_t rdb_append_open_length(struct buf *out);
 /* Appends a string without compressing it. Here and below, false is as in view_spend. */
 MUST_CHECK bool rdb_append_string(struct view *view, struct buf *out, struct bytes value);
-/* Completes the payload that begins at out->data[start]. */
+/* Completes the payload that begins at out->data[start], with the version that its type needs. */
 MUST_CHECK bool rdb_append_footer(struct view *view, struct buf *out, size_t start);
 
 enum rdb_verdict {

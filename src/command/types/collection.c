@@ -33,6 +33,7 @@ bool collection_open_object(struct collection *c,
 {
     c->object = *object;
     tree_open(&c->tree, call->view, key, object);
+    hash_begin(&c->tree);
     return begin(c, call);
 }
 
@@ -95,8 +96,9 @@ enum command_result collection_fail(struct collection *c)
 enum command_result collection_finish(struct collection *c)
 {
     enum command_result result = COMMAND_DONE;
+    hash_settle(&c->tree);
     if (collection_is_good(c)) {
-        tree_save(&c->tree);
+        hash_save(&c->tree);
     } else {
         result = collection_fail(c);
     }
@@ -224,6 +226,9 @@ void collection_write_range(struct collection *c, unsigned parts)
         collection_write_member(c, item.field, score, parts);
     }
     while (tree_next(&c->tree, &item)) {
+        if (hash_hides(&c->tree, &item)) {
+            continue;
+        }
         if ((parts & COLLECTION_NESTED) != 0) {
             resp_write_array(c->call->reply, 2);
         }

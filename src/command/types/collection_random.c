@@ -1,4 +1,5 @@
 /* Commands that choose elements of a hash, a set or a sorted set at random. */
+#include "base/codec.h"
 #include "base/prng.h"
 #include "command/argument.h"
 #include "command/types/collection.h"
@@ -53,6 +54,8 @@ const struct command command_table_collection_random[] = {
 #define SHUFFLE_ROUNDS 6u
 #define SHUFFLE_HALF_BITS_MIN 3u
 #define EMPTY_BULK_BYTES 6u
+/* Seeking one item costs about as much as passing over this many. */
+#define ITEMS_PER_SEEK 32u
 
 /*
  * Returns the i-th number of a random order of those below `count`, and needs no memory of the
@@ -75,13 +78,47 @@ static uint64_t shuffled(uint64_t i, uint64_t count, uint64_t seed)
     return i;
 }
 
-static void write_random(struct collection *c, uint64_t count, bool may_repeat, unsigned parts)
+static uint64_t draw(const struct collection *c, uint64_t i, uint64_t total, bool may_repeat)
 {
     uint64_t seed = prng_mix(c->call->seed);
-    uint64_t total = collection_count(c);
-    for (uint64_t i = 0; i < count && collection_is_good(c); i++) {
-        uint64_t rank = may_repeat ? prng_mix(seed + i) % total : shuffled(i, total, seed);
-        collection_write_at(c, rank, parts);
+    return may_repeat ? prng_mix(seed + i) % total : shuffled(i, total, seed);
+}
+
+/* Lists the ranks of the fields that are not hidden, and draws from those. */
+static void write_from_list(struct collection *c, uint64_t count, bool may_repeat, unsigned parts)
+{
+    struct tree *t = &c->tree;
+    struct buf ranks;
+    buf_init(&ranks, SIZE_MAX / 2); /* at most ITEMS_PER_SEEK for each element of the reply */
+    hash_range_from(t, 0);
+    for (struct item item; tree_next(t, &item);) {
+        if (!hash_hides(t, &item)) {
+            buf_append_u64(&ranks, t->rank);
+        }
+    }
+    if (ranks.size / sizeof t->rank != hash_count(t)) {
+        pages_damaged(&t->pages);
+    }
+    for (uint64_t i = 0; i < count && tree_is_good(t); i++) {
+        uint64_t at = draw(c, i, hash_count(t), may_repeat);
+        collection_write_at(c, get_u64_le(ranks.data + at * sizeof t->rank), parts);
+    }
+    buf_deinit(&ranks);
+}
+
+/* A draw that hits a hidden field writes nothing and does not count. */
+static void write_random(struct collection *c, uint64_t count, bool may_repeat, unsigned parts)
+{
+    uint64_t shown = collection_count(c);
+    uint64_t total = shown + c->tree.fields.hidden;
+    if (shown < total / 2 && shown < count * ITEMS_PER_SEEK) {
+        write_from_list(c, count, may_repeat, parts);
+        return;
+    }
+    for (uint64_t i = 0; count > 0 && collection_is_good(c); i++) {
+        size_t before = c->call->reply->size;
+        collection_write_at(c, draw(c, i, total, may_repeat), parts);
+        count -= c->call->reply->size > before ? 1 : 0;
     }
 }
 
@@ -97,7 +134,7 @@ static void write_random_array(struct collection *c, int64_t asked, unsigned par
     }
     collection_write_header(c, count, parts);
     if (is_all) {
-        tree_range(&c->tree, 0, count, TREE_FORWARD);
+        tree_range(&c->tree, 0, count + c->tree.fields.hidden, TREE_FORWARD);
         collection_write_range(c, parts);
     } else {
         write_random(c, count, asked < 0, parts);
@@ -137,7 +174,7 @@ static enum command_result choose_run(struct command_call *call)
         write_random_array(&c, count, collection_pairs(call));
     } else if (call->arg_count == 3) {
         write_random_array(&c, count, COLLECTION_FIELDS);
-    } else if (c.tree.count > 0) {
+    } else if (collection_count(&c) > 0) {
         write_random(&c, 1, true, COLLECTION_FIELDS);
     } else {
         resp_write_null(call->reply, call->resp);

@@ -5,22 +5,35 @@
 
 static enum command_result scan_run(struct command_call *call);
 
+#define HSCAN_ROW(id_, level_)                                                                     \
+    .name = "hscan", .handler = scan_run, .form = COLLECTION_PAIRS, .id = (id_),                   \
+    COLLECTION_COMMAND(SECTION_HASH, OBJECT_TYPE_HASH, level_), .arity = -3,                       \
+    .flags = COMMAND_READ, .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},      \
+    .since = "2.8.0",                                                                              \
+    .complexity = "O(1) for every call. O(N) for a complete iteration, including enough "          \
+                  "command calls for the cursor to return back to 0. N is the number of "          \
+                  "elements inside the collection..",                                              \
+    .summary = "Incrementally iterate hash fields and associated values",                          \
+    .tips = "nondeterministic_output"
+
+static const struct command hscan_novalues = {HSCAN_ROW(COMMAND_ID_HSCAN_NOVALUES, LEVEL_REDIS_8)};
+
+/* Every other option has a value, which may be this word too. */
+static bool has_novalues(const struct bytes *args, size_t arg_count)
+{
+    for (size_t i = 3; i < arg_count; i += 2) {
+        if (bytes_equal_nocase(args[i], "novalues")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const struct command command_table_collection_scan[] = {
     {
-        .name = "hscan",
-        .handler = scan_run,
-        .form = COLLECTION_PAIRS,
-        .id = COMMAND_ID_HSCAN,
-        HASH_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .since = "2.8.0",
-        .complexity = "O(1) for every call. O(N) for a complete iteration, including enough "
-                      "command calls for the cursor to return back to 0. N is the number of "
-                      "elements inside the collection..",
-        .summary = "Incrementally iterate hash fields and associated values",
-        .tips = "nondeterministic_output",
+        HSCAN_ROW(COMMAND_ID_HSCAN, LEVEL_PAGES),
+        .extension = &hscan_novalues,
+        .is_extended = has_novalues,
     },
     {
         .name = "sscan",
@@ -71,12 +84,13 @@ static uint32_t scan_ranks(struct tree *t, const struct scan_options *options, s
     for (uint64_t passed = 0; tree_next(t, &item); passed++) {
         bytes += item.field.size + item.value.size;
         bool is_enough = passed >= most || (passed > 0 && bytes > SCAN_REPLY_BYTES);
-        if (is_enough && hash_place(&item) != place) {
-            return hash_place(&item);
+        if (is_enough && hash_place(t, &item) != place) {
+            return hash_place(t, &item);
         }
-        place = hash_place(&item);
+        place = hash_place(t, &item);
         struct bytes name = type_ops(t->type)->decode(t, &item).name;
-        if (!options->has_pattern || element_matches(t, options->pattern, name)) {
+        if (!hash_hides(t, &item) &&
+            (!options->has_pattern || element_matches(t, options->pattern, name))) {
             buf_append(ranks, &t->rank, sizeof t->rank);
         }
     }
@@ -85,7 +99,6 @@ static uint32_t scan_ranks(struct tree *t, const struct scan_options *options, s
 
 static enum command_result scan_run(struct command_call *call)
 {
-    unsigned parts = call->command->form;
     struct scan_options options = {0};
     if (!scan_cursor_read(call->args[2], &options.cursor)) {
         return command_fail(call, scan_invalid_cursor);
@@ -99,6 +112,7 @@ static enum command_result scan_run(struct command_call *call)
     if (error != NULL) {
         return collection_refuse(&c, error);
     }
+    unsigned parts = options.omits_values ? COLLECTION_FIELDS : call->command->form;
     struct buf ranks;
     uint64_t rank = 0;
     buf_init(&ranks, SIZE_MAX / 2); /* at most SCAN_KEYS_MAX plus the fields of one place */

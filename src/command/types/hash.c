@@ -244,7 +244,7 @@ static enum command_result hincrby_run(struct command_call *call)
     }
     uint8_t text[NUMBER_INTEGER_TEXT_BYTES];
     struct bytes sum = bytes_of(text, number_integer_text(value, text));
-    (void)hash_set(&c.tree, call->args[2], sum, call->seed);
+    (void)hash_put(&c.tree, call->args[2], sum, HASH_SAME_EXPIRY, call->seed);
     resp_write_integer(call->reply, value);
     return collection_finish(&c);
 }
@@ -273,7 +273,7 @@ static enum command_result hincrbyfloat_run(struct command_call *call)
     }
     char text[NUMBER_FLOAT_TEXT_BYTES];
     struct bytes sum = bytes_of(text, number_float_text(value, text));
-    (void)hash_set(&c.tree, call->args[2], sum, call->seed);
+    (void)hash_put(&c.tree, call->args[2], sum, HASH_SAME_EXPIRY, call->seed);
     resp_write_bulk(call->reply, sum);
     return collection_finish(&c);
 }

@@ -70,11 +70,11 @@ static enum command_result all_run(struct command_call *call)
         return c.stop;
     }
     if (parts == COLLECTION_PAIRS) {
-        resp_write_map(call->reply, call->resp, c.tree.count);
+        resp_write_map(call->reply, call->resp, hash_count(&c.tree));
     } else {
-        resp_write_array(call->reply, c.tree.count);
+        resp_write_array(call->reply, hash_count(&c.tree));
     }
-    tree_range(&c.tree, 0, c.tree.count, TREE_FORWARD);
+    tree_range(&c.tree, 0, hash_stored(&c.tree), TREE_FORWARD);
     collection_write_range(&c, parts);
     return collection_finish(&c);
 }

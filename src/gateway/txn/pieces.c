@@ -83,7 +83,17 @@ static void measure_compare(struct division *d, uint8_t database, struct bytes k
     g->bytes += key.size;
 }
 
-/* A key needs no compare if its database is locked, and has one already if it is watched. */
+/* In a locked database, a compare serves only to have the group hide due fields too (EXP-8). */
+static bool needs_compare(struct txn *t, uint8_t database, struct bytes key)
+{
+    struct object object;
+    return !txn_large_has_locked(t, database) ||
+           (view_recorded_has_expired(&t->recorded) &&
+            view_recorded_find(&t->recorded, database, key, &object) == STATUS_OK &&
+            object_has_due_fields(&object, t->recorded.now_ms));
+}
+
+/* A watched key has a compare already. */
 static bool each_compared(struct division *d,
                           void (*fn)(struct division *d, uint8_t database, struct bytes key))
 {
@@ -93,7 +103,7 @@ static bool each_compared(struct division *d,
         if (!view_spend(&d->t->recorded.base, WORK_SEEK + key.size)) {
             return false;
         }
-        if (!txn_large_has_locked(d->t, database) && !has_name(d, &d->watched, database, key)) {
+        if (needs_compare(d->t, database, key) && !has_name(d, &d->watched, database, key)) {
             fn(d, database, key);
         }
     }

@@ -57,7 +57,8 @@ static bool settle(struct applying *a)
     }
     shard_view_begin(s, &s->apply.view, 0);
     for (size_t i = 0; i < a->count; i++) {
-        struct txn_work reads = {.compares = a->items[i].outcome.work.compares};
+        struct txn_work reads = {.flags = TXN_IS_EFFECTS,
+                                 .compares = a->items[i].outcome.work.compares};
         if (!shard_txn_settle_keys(s, &reads, &is_heavy)) {
             return false;
         }
@@ -155,6 +156,9 @@ enum status script_apply(struct shard *s, const struct command_call *call)
     enum status status = is_done ? shard_txn_do_effects(s, NULL) : shard_apply_stopped(s);
     write_set_clear(&s->apply.write_set);
     for (size_t i = 0; i < a.count && status == STATUS_OK; i++) {
+        if (a.items[i].is_good) {
+            shard_txn_hide_fields(s, &a.items[i].outcome.work);
+        }
         conclude(s, &a.items[i]);
     }
     mem_free(a.items);

@@ -23,6 +23,7 @@ struct script_queue {
     struct script_batch *batch; /* NULL before the first script */
     uint64_t seen_index;        /* applied index when the waiting jobs were last looked at */
     bool has_changed;           /* They must be looked at, even if that is unchanged. */
+    bool hides_fields;          /* The next outcomes also change a hash that they have only read. */
     bool is_timed;              /* The timer is running. */
     struct env_timer timer;
     struct buf name; /* scratch */
@@ -49,6 +50,8 @@ void script_queue_refuse(struct shard *s);
 void script_queue_refuse_unanswered(struct shard *s);
 /* Notes the keys of a write that has joined a proposal, while script_queue.flights is set. */
 void script_keys_note_write(struct shard *s, struct bytes write, uint64_t proposal);
+/* Does the same for one key, at any time. */
+void script_keys_note_key(struct shard *s, uint8_t database, struct bytes key, uint64_t proposal);
 /* Returns true if a script with this ticket or an earlier one waits for the key, or runs on it. */
 bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uint64_t ticket);
 /* Returns true if such a script waits for some key of the database. */

@@ -149,6 +149,9 @@ static struct script_key_use *load(struct script_batch *b,
         view_local_has_expired(&b->view, key, &has_expired) != STATUS_OK) {
         return NULL;
     }
+    if (status == STATUS_OK && has_expired) {
+        b->shard->script_queue.hides_fields = true;
+    }
     struct script_key_use use = {
         .version = status == STATUS_OK ? object.version : 0,
         .is_unsure = is_unsure || has_expired, /* Only the log decides about an expiry (ORD-5). */

@@ -6,6 +6,13 @@
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
 
+/*
+ * A transaction on plain strings within these sizes runs in one step and needs no write set. That
+ * changes the order of its versions, so the numbers are part of LEVEL_PAGES.
+ */
+#define LIGHT_COMMANDS 256u
+#define LIGHT_VALUE_BYTES (64u * KIB)
+
 /* ---- commands -------------------------------------------------------------------------------- */
 
 void exec_init(struct exec *e, struct view *view, uint64_t now_ms, uint64_t seed)
@@ -77,6 +84,79 @@ bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work)
     return true;
 }
 
+/* ---- expiry ---------------------------------------------------------------------------------- */
+
+struct settling {
+    struct view *view;
+    bool is_heavy;
+};
+
+static bool settle_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct settling *keys = ctx;
+    struct object object;
+    (void)is_written;
+    view_select(keys->view, database);
+    enum status status = view_get(keys->view, key, &object);
+    if (status == STATUS_OK &&
+        (!object_is_plain(&object) || object.value.size > LIGHT_VALUE_BYTES)) {
+        keys->is_heavy = true;
+    }
+    return status != STATUS_NOT_CACHED;
+}
+
+/* Returns the databases that earlier pieces of the same transaction have locked. */
+static uint32_t own_databases(const struct shard *s, const struct txn_work *work)
+{
+    if ((work->flags & TXN_IS_LARGE) == 0 || s->state.level < LEVEL_FIELD_EXPIRY) {
+        return 0;
+    }
+    struct txn_id head = txn_head_of(&work->id, work->piece);
+    return participant_own_databases(s->state.participant, &head);
+}
+
+/* Returns false on NOT_CACHED. */
+static bool hide_compared(struct shard *s, const struct txn_work *work, bool only_watched)
+{
+    struct bytes compares = work->compares;
+    uint32_t own = own_databases(s, work);
+    struct txn_compare c;
+    while (compares.size > 0 && txn_compare_take(&compares, &c) == STATUS_OK) {
+        if (s->state.databases[c.database].expiring == 0 || (only_watched && !c.is_watched) ||
+            ((own & 1u << c.database) == 0 && shard_has_lock(s, c.database, c.key))) {
+            continue;
+        }
+        view_select(&s->apply.view.base, c.database);
+        if (view_local_hide_fields(&s->apply.view, c.key) != STATUS_OK) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void shard_txn_hide_fields(struct shard *s, const struct txn_work *work)
+{
+    bool is_done = hide_compared(s, work, false);
+    ensure(is_done); /* All keys are cached or kept. */
+}
+
+bool shard_txn_settle_keys(struct shard *s, const struct txn_work *work, bool *out_is_heavy)
+{
+    struct settling keys = {
+        .view = &s->apply.view.base,
+        .is_heavy = work->command_count > LIGHT_COMMANDS || work->body.size > LIMIT_ENTRY_BYTES,
+    };
+    if ((work->flags & TXN_IS_EFFECTS) != 0) {
+        s->apply.view.fields_ms = 0;
+        if (!hide_compared(s, work, true)) {
+            return false;
+        }
+    }
+    bool is_done = s->state.level < LEVEL_PAGES || shard_each_work_key(s, work, settle_key, &keys);
+    *out_is_heavy = s->state.level >= LEVEL_PAGES && keys.is_heavy;
+    return is_done;
+}
+
 /* ---- versions -------------------------------------------------------------------------------- */
 
 /*
@@ -129,6 +209,7 @@ bool exec_compare(struct shard *s,
                   bool *out_is_watched)
 {
     struct bytes compares = work->compares;
+    uint32_t own = own_databases(s, work);
     *out_differs = false;
     *out_is_watched = false;
     for (uint32_t i = 0; i < work->compare_count; i++) {
@@ -136,6 +217,10 @@ bool exec_compare(struct shard *s,
         uint64_t version = 0;
         enum status status = txn_compare_take(&compares, &c);
         ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+        if (!c.is_watched && (own & 1u << c.database) != 0) {
+            continue; /* The key cannot have changed. It is named only for its due fields (EXP-8).
+                       */
+        }
         if (!version_of(s, view, c.database, c.key, &version)) {
             return false;
         }

@@ -135,8 +135,14 @@ struct bytes shard_commit_effects(const struct shard *s, struct bytes argument);
 /* Returns their size, together with that of the pages in pieces. */
 uint64_t shard_commit_bytes(const struct shard *s, struct bytes argument);
 /*
+ * Hides the due fields of keys whose compares have passed, as their run may have done (EXP-8). That
+ * changes versions, so the command must be past its last pause.
+ */
+void shard_txn_hide_fields(struct shard *s, const struct txn_work *work);
+/*
  * Deletes the transaction's expired keys before anything is compared or counted. A replica that
  * starts the transaction again would otherwise find fewer of them than one that does not (STEP-4).
+ * It hides due fields too, but for effects only those of watched keys (EXP-8).
  * Reports whether the transaction may have to pause, and returns false on NOT_CACHED.
  */
 MUST_CHECK bool shard_txn_settle_keys(struct shard *s,

@@ -8,13 +8,6 @@
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
 
-/*
- * A transaction on plain strings within these sizes runs in one step and needs no write set. That
- * changes the order of its versions, so the numbers are part of LEVEL_PAGES.
- */
-#define LIGHT_COMMANDS 256u
-#define LIGHT_VALUE_BYTES (64u * KIB)
-
 /* ---- answers --------------------------------------------------------------------------------- */
 
 static uint32_t count_replies(struct bytes replies)
@@ -106,36 +99,6 @@ static bool take_time(struct shard *s, uint64_t time_ms, struct buf *reply)
     }
     shard_advance_time(s, time_ms);
     return true;
-}
-
-struct settling {
-    struct view *view;
-    bool is_heavy;
-};
-
-static bool settle_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
-{
-    struct settling *keys = ctx;
-    struct object object;
-    (void)is_written;
-    view_select(keys->view, database);
-    enum status status = view_get(keys->view, key, &object);
-    if (status == STATUS_OK &&
-        (!object_is_plain(&object) || object.value.size > LIGHT_VALUE_BYTES)) {
-        keys->is_heavy = true;
-    }
-    return status != STATUS_NOT_CACHED;
-}
-
-bool shard_txn_settle_keys(struct shard *s, const struct txn_work *work, bool *out_is_heavy)
-{
-    struct settling keys = {
-        .view = &s->apply.view.base,
-        .is_heavy = work->command_count > LIGHT_COMMANDS || work->body.size > LIMIT_ENTRY_BYTES,
-    };
-    bool is_done = s->state.level < LEVEL_PAGES || shard_each_work_key(s, work, settle_key, &keys);
-    *out_is_heavy = s->state.level >= LEVEL_PAGES && keys.is_heavy;
-    return is_done;
 }
 
 enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects)
@@ -334,6 +297,7 @@ static enum status record_yes(struct shard *s,
         blob_unref(row);
         return shard_apply_stopped(s);
     }
+    shard_txn_hide_fields(s, v->work);
     shard_prepared_add(s, &v->work->id);
     shard_changes_prepare(s, v->work);
     participant_vote_row(s->state.participant, &v->work->id, row);

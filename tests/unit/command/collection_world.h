@@ -19,8 +19,10 @@ static struct world {
     struct omap rows;
     struct buf reply;
     struct command_lookups lookups;
+    struct bytes payload; /* The word "@" stands for this. */
     uint64_t seed;
     uint64_t now_ms;
+    unsigned level;
     enum command_result result;
 } world;
 
@@ -29,7 +31,12 @@ static inline enum status get_row(struct view *v, struct bytes key, struct objec
     (void)v;
     struct omap_item item;
     bool is_there = omap_get(&world.rows, key, &item) && item.value != NULL;
-    return is_there ? object_of_row(item.value, out_object) : STATUS_NOT_FOUND;
+    enum status status = is_there ? object_of_row(item.value, out_object) : STATUS_NOT_FOUND;
+    if (status != STATUS_OK) {
+        return status;
+    }
+    object_hide_due_fields(out_object, world.now_ms);
+    return object_is_expired(out_object, world.now_ms) ? STATUS_NOT_FOUND : STATUS_OK;
 }
 
 static inline enum status put_row(struct view *v, struct bytes key, const struct object *object)
@@ -82,12 +89,14 @@ __attribute__((format(printf, 1, 2))) static inline const char *ask(const char *
         .view = &world.p.view,
         .now_ms = world.now_ms,
         .seed = world.seed,
+        .level = world.level,
         .lookups = &world.lookups,
     };
     for (char *rest = text; rest != NULL;) {
         const char *word = strsep(&rest, " ");
+        struct bytes plain = strcmp(word, "@") == 0 ? world.payload : bytes_of_text(word);
         args[call.arg_count++] =
-            word[0] == '#' ? bytes_of(zeros, strtoul(word + 1, NULL, 10)) : bytes_of_text(word);
+            word[0] == '#' ? bytes_of(zeros, strtoul(word + 1, NULL, 10)) : plain;
     }
     world.reply.size = 0;
     world.p.writes = world.p.pauses = world.p.execution.work = 0;
