@@ -51,6 +51,7 @@ sim_lib = static_library(
         'clients/connection.c',
         'clients/disk_filler.c',
         'clients/dying.c',
+        'clients/fields.c',
         'clients/large.c',
         'clients/large_values.c',
         'clients/largest_value.c',

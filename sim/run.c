@@ -88,9 +88,9 @@ static bool is_idle(const struct run *r)
     bool is_lost = !is_cluster(r) && r->nodes[0].has_refused;
     return is_lost || (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
                        ghosts_is_idle(&r->ghosts) && writers_is_idle(&r->writers) &&
-                       large_is_idle(&r->large) && objects_is_idle(&r->objects) &&
-                       tenants_is_idle(&r->tenants) && bearers_are_idle(&r->bearers) &&
-                       subscribers_are_idle(&r->subscribers));
+                       fields_are_idle(&r->fields) && large_is_idle(&r->large) &&
+                       objects_is_idle(&r->objects) && tenants_is_idle(&r->tenants) &&
+                       bearers_are_idle(&r->bearers) && subscribers_are_idle(&r->subscribers));
 }
 
 static bool are_waiters_idle(const struct run *r)
@@ -459,6 +459,7 @@ static void heal(struct run *r)
     split_at_last(r);
     expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
     workload_drain(&r->workload);
+    fields_drain(&r->fields);
     tenants_drain(&r->tenants);
     bearers_drain(&r->bearers);
     subscribers_drain(&r->subscribers);
@@ -675,6 +676,7 @@ void run_phases(struct run *r)
     objects_start(&r->objects);
     waiters_start(&r->waiters);
     streams_start(&r->streams);
+    fields_start(&r->fields);
     tenants_start(&r->tenants);
     bearers_start(&r->bearers);
     subscribers_start(&r->subscribers);

@@ -5,6 +5,7 @@
 #include "sim/clients/busy_groups.h"
 #include "sim/clients/disk_filler.h"
 #include "sim/clients/dying.h"
+#include "sim/clients/fields.h"
 #include "sim/clients/large.h"
 #include "sim/clients/largest_value.h"
 #include "sim/clients/objects.h"
@@ -38,6 +39,7 @@ struct run {
     struct objects objects;
     struct waiters waiters;
     struct streams streams;
+    struct fields fields;
     struct tenants tenants;
     struct bearers bearers;
     struct subscribers subscribers;

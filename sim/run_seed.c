@@ -101,6 +101,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
     streams_init(&r->streams, &r->workload, &r->watch, plan->kind == PLAN_STREAMS);
+    fields_init(&r->fields, &r->workload, plan->kind == PLAN_STREAMS);
     tenants_init(&r->tenants, &r->workload, &r->faults, &plan->tenants);
     bearers_init(&r->bearers, &r->workload, &plan->bearers);
     subscribers_init(&r->subscribers, &r->workload, &plan->subscribers);
@@ -126,6 +127,7 @@ static void run_deinit(struct run *r)
     objects_deinit(&r->objects);
     waiters_deinit(&r->waiters);
     streams_deinit(&r->streams);
+    fields_deinit(&r->fields);
     tenants_deinit(&r->tenants);
     bearers_deinit(&r->bearers);
     subscribers_deinit(&r->subscribers);

@@ -181,13 +181,18 @@ static void check_late(const struct judge *j, size_t at)
     }
 }
 
-void expiry_check(struct world *world, const struct history_key *key)
+uint64_t expiry_spread_us(const struct world *world)
 {
     uint64_t jumps_ms = (uint64_t)(world->clock_most_ms - world->clock_least_ms);
+    return jumps_ms * MS_US + world->now_us / 1000000u * 2 * DRIFT_PPM + ROUNDING_US;
+}
+
+void expiry_check(struct world *world, const struct history_key *key)
+{
     struct judge j = {
         .world = world,
         .key = key,
-        .spread_us = jumps_ms * MS_US + world->now_us / 1000000u * 2 * DRIFT_PPM + ROUNDING_US,
+        .spread_us = expiry_spread_us(world),
     };
     for (size_t i = 0; i < key->count && !world->is_failed; i++) {
         if (saw_value(&key->operations[i])) {

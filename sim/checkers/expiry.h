@@ -10,6 +10,8 @@
 
 #include "sim/checkers/history.h"
 
+/* Returns the most that any two clocks have differed so far. */
+uint64_t expiry_spread_us(const struct world *world);
 /* Fails the run if a property is violated. */
 void expiry_check(struct world *world, const struct history_key *key);
 
