@@ -56,6 +56,17 @@ def near(tolerance, exact_points):
     return compare
 
 
+def each(comparer):
+    """Arrays with a time for each field."""
+
+    def compare(reference, subject):
+        if reference[0] != "*" or subject[0] != "*" or len(reference[1]) != len(subject[1]):
+            return reference == subject
+        return all(map(comparer, reference[1], subject[1]))
+
+    return compare
+
+
 def same_type(reference, subject):
     """The value is the server's own business."""
     if reference[0] != subject[0] or reference[0] == "-":
@@ -123,6 +134,8 @@ BY_COMMAND = {
     b"COMMAND INFO": unordered_deep,
     b"COMMAND LIST": unordered,
 }
+for _name in (b"TTL", b"PTTL", b"EXPIRETIME", b"PEXPIRETIME"):
+    BY_COMMAND[b"H" + _name] = each(BY_COMMAND[_name])
 
 
 def comparer_of(command):

@@ -185,6 +185,6 @@ class Generator:
 
 
 SPOILED_MODULES = {"grammar_strings", "grammar_keys", "grammar_lists", "grammar_hashes"}
-SPOILED_MODULES |= {"grammar_sets", "grammar_zsets"}
+SPOILED_MODULES |= {"grammar_sets", "grammar_zsets", "grammar_fields"}
 RANKS = {b"ZRANK", b"ZREVRANK"}  # They take one argument more than in Redis 7.0.
 NAMING_A_DATABASE = {b"SELECT", b"MOVE", b"COPY"}

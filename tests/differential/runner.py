@@ -16,6 +16,7 @@ from execute import Unsettled, run_sequence
 from generator import DATABASES_PER_LANE, Generator
 from grammar_blocking import Blocking
 from grammar_catalog import Catalog
+from grammar_fields import Fields
 from grammar_later import LATER
 from grammar_scripts import Scripted, count_called, count_calls
 from grammar_streams import LaterStreams, Streams
@@ -24,6 +25,7 @@ from shrink import shrink
 from suites import GENERAL, ON_COLLECTIONS, ON_OBJECTS, count_on_collections
 
 SUITES = {**ON_OBJECTS, "scripts": Scripted, "catalog": Catalog, "blocking": Blocking}
+SUITES["fields"] = Fields
 SUITES |= {"streams": Streams, "streams8": LaterStreams}
 SUITES |= LATER
 SUITES[

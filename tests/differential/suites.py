@@ -174,6 +174,7 @@ class Focused(Generator):
         EQUAL_SCORES: LEXICAL,
     }
     shares = [3, 3, 3, 5, 1]  # of the steps, for each family
+    around = AROUND
     family = b"list"
     keeps_order = False  # Redis keeps every hash and every sorted set as a listpack.
 
@@ -208,7 +209,7 @@ class Focused(Generator):
             if self.chance(SWITCH_CHANCE):
                 connection = RESP3 if connection == RESP2 else RESP2
             (self.family,) = self.random.choices(list(self.families), self.shares)
-            table = AROUND if self.chance(AROUND_CHANCE) else self.families[self.family]
+            table = self.around if self.chance(AROUND_CHANCE) else self.families[self.family]
             for step in self.steps_of(table):
                 step.connection = connection
                 steps.append(step)
