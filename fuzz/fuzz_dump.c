@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "command/rdb/collection.h"
+#include "command/rdb/stream.h"
 
 #define VERSION 12u
 #define PIECE_BYTES 100u /* Even short inputs are compressed in pieces. */
@@ -59,17 +60,22 @@ static bool rewrite(struct bytes payload, uint64_t work_max, struct buf *out)
     static const struct view_ops ops;
     struct execution execution = {.has_pages = true, .work_max = work_max};
     struct view view = {.ops = &ops, .execution = &execution};
-    enum object_type type;
+    enum object_type type = OBJECT_TYPE_STREAM;
+    struct stream stream;
     struct tree t;
-    if (rdb_collection_type(payload, &type) != RDB_GOOD) {
+    enum rdb_verdict verdict = rdb_collection_type(payload, &type);
+    bool is_stream = verdict == RDB_STREAM;
+    if (verdict != RDB_GOOD && !is_stream) {
         return false;
     }
     tree_open_new(&t, &view, bytes_of_text("k"), type);
-    bool is_good = rdb_collection_restore(&t, payload, SEED) == RDB_GOOD && tree_is_good(&t);
+    stream_open(&stream, &t);
+    verdict = is_stream ? rdb_stream_restore(&stream, payload) : rdb_collection_restore(&t, payload, SEED);
+    bool is_good = verdict == RDB_GOOD && tree_is_good(&t);
     if (is_good) {
         execution.work_max = UINT64_MAX;
         ensure(t.pages.charged_bytes <= rdb_collection_size_max(payload));
-        ensure(rdb_collection_dump(&t, out) && tree_is_good(&t));
+        ensure((is_stream ? rdb_stream_dump(&t, out) : rdb_collection_dump(&t, out)) && tree_is_good(&t));
     }
     tree_close(&t);
     return is_good;

@@ -170,11 +170,16 @@ def test_old_encodings(cluster: Any) -> None:
             check_eq(contents(node, "k", True), contents(other, "k", True), f"type {dump[0]}")
 
 
-def test_stream_is_named(cluster: Any) -> None:
+def test_stream_both_ways(cluster: Any) -> None:
     with cluster.nodes[0].client() as node, valkey().client() as other:
         other.call("XADD", "s", "*", "field", "value")
-        reply = node.call("RESTORE", "s", 0, other.call("DUMP", "s"))
-        check_eq(reply, "ERR the payload is a stream, which cannot be restored here", "RESTORE")
+        other.call("XGROUP", "CREATE", "s", "g", 0)
+        entries = other.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
+        for source, target in ((other, node), (node, other)):
+            dump = source.call("DUMP", "s")
+            check_eq(target.call("RESTORE", "s", 0, dump, "REPLACE"), "OK", "RESTORE")
+            again = target.call("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", 0)
+            check_eq(again, entries, "the pending entries")
 
 
 def test_versions(cluster: Any) -> None:
@@ -220,7 +225,7 @@ if __name__ == "__main__":
             test_collections_with_redis,
             test_collections_with_valkey,
             test_old_encodings,
-            test_stream_is_named,
+            test_stream_both_ways,
             test_versions,
             test_in_transactions,
             test_collections_in_transactions,

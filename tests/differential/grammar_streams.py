@@ -222,6 +222,7 @@ class Streams(Focused):
     reference = "redis74"
     productions = STREAMS
     hidden = OWN_FIELDS
+    long_strings = LONG_STRINGS
     steps = 500
     ms = FUTURE_MS
 
@@ -235,7 +236,7 @@ class Streams(Focused):
         return self.pick(CONSUMERS)
 
     def pairs(self) -> list[bytes]:
-        pool = LONG_STRINGS if self.chance(0.01) else STRINGS
+        pool = self.long_strings if self.chance(0.01) else STRINGS
         return self.random.choices(pool, k=self.pick([2, 2, 2, 6]))
 
     def next_id(self) -> bytes:
@@ -277,3 +278,4 @@ class LaterStreams(Streams):
     reference = "redis8"
     productions = STREAMS | LATER
     hidden = OWN_FIELDS + LAG_FIELDS
+    long_strings = LONG_STRINGS[:-1]  # Redis 7 and 8 disagree on listpacks with the last size.

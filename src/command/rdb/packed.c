@@ -309,7 +309,7 @@ static void append_byte(struct buf *out, uint64_t bits)
     buf_append(out, &byte, sizeof byte);
 }
 
-/* Ends the entry that starts at this offset. */
+/* Ends the entry that starts at this offset. A size of 16383 takes three bytes, as in Redis 7. */
 static void append_back_size(struct buf *out, size_t start)
 {
     uint64_t size = out->size - start;

@@ -184,7 +184,7 @@ TEST(commands_can_be_stopped_anywhere)
         "XINFO STREAM s FULL COUNT 2",
         "XREVRANGE s 300 - COUNT 2",
         "XGROUP DESTROY s g",
-        "XTRIM s MAXLEN 0",
+        "XTRIM s MAXLEN 1",
     };
     check_stops(prepare_groups, commands, sizeof commands / sizeof commands[0]);
 }
