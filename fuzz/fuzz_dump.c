@@ -70,12 +70,14 @@ static bool rewrite(struct bytes payload, uint64_t work_max, struct buf *out)
     }
     tree_open_new(&t, &view, bytes_of_text("k"), type);
     stream_open(&stream, &t);
-    verdict = is_stream ? rdb_stream_restore(&stream, payload) : rdb_collection_restore(&t, payload, SEED);
+    verdict = is_stream ? rdb_stream_restore(&stream, payload)
+                        : rdb_collection_restore(&t, payload, SEED);
     bool is_good = verdict == RDB_GOOD && tree_is_good(&t);
     if (is_good) {
         execution.work_max = UINT64_MAX;
         ensure(t.pages.charged_bytes <= rdb_collection_size_max(payload));
-        ensure((is_stream ? rdb_stream_dump(&t, out) : rdb_collection_dump(&t, out)) && tree_is_good(&t));
+        ensure((is_stream ? rdb_stream_dump(&t, out) : rdb_collection_dump(&t, out)) &&
+               tree_is_good(&t));
     }
     tree_close(&t);
     return is_good;

@@ -9,6 +9,9 @@
 #define SWEEP_IN_COMMAND 1024u
 #define SWEEP_BESIDE_CHORE 64u
 #define SWEEP_IN_CHORE 8192u
+/* A chore copies a rest of this size to new pages, if it fills only one in so many of the old. */
+#define REBUILT_BYTES_MAX (8u * MIB)
+#define REBUILT_ONE_IN 8u
 
 void stream_id_encode(struct encoder *e, struct stream_id id)
 {
@@ -119,6 +122,33 @@ bool stream_needs_chore(const struct object *object)
     return stream_summary(object, &summary) && summary.needs_chore;
 }
 
+/* A tree keeps the numbers of unused pages, and COPY would count those. */
+static void rebuild_if_sparse(struct tree *t)
+{
+    struct tree successor;
+    struct tree_loader loader;
+    struct item item;
+    uint64_t bytes = t->count * tree_mean_item_bytes(t);
+    if (bytes > REBUILT_BYTES_MAX ||
+        bytes / LIMIT_PAGE_BYTES >= t->pages.extent.count / REBUILT_ONE_IN) {
+        return;
+    }
+    tree_open_successor(t, &successor);
+    tree_set_annex(&successor, t->annex);
+    tree_loader_begin(&loader, &successor);
+    tree_range(t, 0, t->count, TREE_FORWARD);
+    while (tree_is_good(&successor) && tree_next(t, &item)) {
+        tree_loader_add(&loader, &item);
+    }
+    pages_fail(&successor.pages, tree_status(t));
+    tree_loader_end(&loader);
+    if (tree_status(&successor) == STATUS_TOO_LARGE) {
+        tree_close(&successor); /* The size was only an estimate. */
+    } else {
+        tree_adopt(t, &successor);
+    }
+}
+
 enum status stream_run_chore(struct view *view, struct bytes key, const struct object *object)
 {
     struct tree t;
@@ -126,6 +156,9 @@ enum status stream_run_chore(struct view *view, struct bytes key, const struct o
     tree_open(&t, view, key, object);
     stream_open(&s, &t);
     seal(&s, SWEEP_IN_CHORE);
+    if (!s.summary.needs_chore) {
+        rebuild_if_sparse(&t);
+    }
     enum status status = tree_status(&t);
     if (status == STATUS_OK) {
         tree_save(&t);

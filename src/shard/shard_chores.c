@@ -120,7 +120,7 @@ static void end_tick(struct shard *s)
     uint8_t database = 0;
     ensure(s->chores.is_watched);
     s->chores.is_watched = false;
-    s->chores.has_advanced = false;
+    s->chores.has_advanced = s->chores.has_swept = false;
     if (!s->is_stopped && replica_is_leader(s->replica) && !shard_is_out_of_space(s)) {
         propose(s);
         if (find_round(s, &database)) {
@@ -163,7 +163,10 @@ void shard_watch_chores(struct shard *s)
     }
     c->is_watched = true;
     c->timer.cb = on_tick;
-    env_timer_start(s->env, &c->timer, c->has_advanced ? TICK_MS : SLOW_TICK_MS);
+    /* Whoever compares the version of a stream needs time between two sweeps (STREAM-5). */
+    bool yields = c->has_swept && c->has_seen_conflict;
+    c->has_seen_conflict = false;
+    env_timer_start(s->env, &c->timer, c->has_advanced && !yields ? TICK_MS : SLOW_TICK_MS);
 }
 
 void shard_chores_deinit(struct shard *s)
@@ -178,8 +181,10 @@ enum status shard_chore_check(struct bytes argument)
 
 enum status shard_chore_apply(struct shard *s, const struct command_call *call)
 {
+    uint64_t operations = s->state.operations;
     enum status status = chores_run(&s->apply.view, call->args[1].data[0] == 1);
     s->chores.has_advanced = s->chores.has_advanced || status == STATUS_OK;
+    s->chores.has_swept = s->chores.has_swept || s->state.operations != operations;
     return status == STATUS_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
 }
 

@@ -9,6 +9,8 @@ struct chores {
     struct store_fetch fetch; /* reads the rows of the next BAND */
     bool is_watched;          /* The timer or that fetch runs. */
     bool has_advanced;        /* The last entry got some work done. */
+    bool has_swept;           /* It has changed the version of a stream. */
+    bool has_seen_conflict;   /* A script or a gateway has had to start again. */
     uint64_t proposal;        /* the last such entry; only one is in flight */
     uint64_t band_rounds;     /* BANDs that this process has applied */
 };

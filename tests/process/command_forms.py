@@ -21,6 +21,7 @@ FILLINGS = {
     "geo": "GEOADD K 1 1 1",
     "hyperloglog": "PFADD K K",
     "fields": "HSETEX K EX 9999 FIELDS 1 1 5",
+    "stream": "XADD K 1 f v; XGROUP CREATE K 1 0; XCLAIM K 1 1 0 1 FORCE TIME 1",
     "expiring": "SET K 5 EX 9999",
 }
 
@@ -131,6 +132,15 @@ FORMS = {
     "subscribe": "C C",
     "sunionstore": "N K K",
     "wait": "0 0",
+    "xackdel": "K 1 IDS 1 1",
+    "xadd": "K * f v",
+    "xdelex": "K IDS 1 1",
+    "xgroup|create": "K 2 0",
+    "xgroup|createconsumer": "K 1 2",
+    "xread": "COUNT 1 STREAMS K K 0 0",
+    "xreadgroup": "GROUP 1 streams STREAMS K K > >",
+    "xsetid": "K 2",
+    "xtrim": "K MAXLEN 0",
     "zadd": "K 3 3",
     "zdiff": "2 K K",
     "zdiffstore": "K 2 K K",
@@ -234,7 +244,11 @@ class Data:
     def fill(self) -> None:
         commands: list[list[Any]] = [["MULTI"], ["FLUSHALL"]]
         for kind, text in FILLINGS.items():
-            commands += [text.replace("K", key).split() for key in self.names(kind)]
+            commands += [
+                part.replace("K", key).split()
+                for key in self.names(kind)
+                for part in text.split(";")
+            ]
         commands += [["EXEC"], ["SCRIPT", "LOAD", "return"], ["ACL", "SETUSER", "spare", "off"]]
         commands += [["FUNCTION", "LOAD", "REPLACE", t] for t in (LIBRARY, SPARE % ("spare", "s"))]
         commands += [["LOCK.BREAK", f"rw:absent:{number}"] for number in range(2)]

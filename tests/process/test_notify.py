@@ -24,7 +24,7 @@ from resp import CLOSED, Connection, encode, show  # noqa: E402
 WATCHDOG_SECONDS = 280
 WAIT_SECONDS = 60
 GROUPS = 4
-SEQUENCES = int(os.environ.get("SEQUENCES", 2))
+SEQUENCES = int(os.environ.get("SEQUENCES", 3))
 STEPS = 120
 ROUNDS = 40
 # So much is written that a node which was away needs a snapshot.
@@ -61,6 +61,10 @@ COMMANDS = """SET S N; SET S N EX 999; SET S N KEEPTTL; SET S N NX; SET S N XX G
     GEOADD Z 0 0 g; GEORADIUS Z 0 0 1 km STORE Z; GEOSEARCHSTORE Z Z FROMLONLAT 0 0 BYRADIUS 1 km;
     GEORADIUSBYMEMBER Z g 1 km STOREDIST Z; BLPOP L L 0.002; BLMOVE L L RIGHT RIGHT 0.002;
     BLMPOP 0.002 2 L L RIGHT; BZPOPMAX Z 0.002"""
+STREAM_COMMANDS = """XADD X N f v; XADD X 1 f v; XADD X MAXLEN 1 N f v; XTRIM X MAXLEN 0; XDEL X 1;
+    XSETID X N; XGROUP CREATE X g 0 MKSTREAM; XGROUP CREATE X g $; XGROUP SETID X g 0; DEL X;
+    XGROUP DESTROY X g; XGROUP CREATECONSUMER X g c; XGROUP DELCONSUMER X g c; XACK X g 1;
+    XREADGROUP GROUP g c STREAMS X X 0 0"""
 SCRIPT = """local at = 1
     while at <= #ARGV do
         redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))
@@ -125,10 +129,11 @@ class Generator:
         self.random = random.Random(seed)
         self.payload = payload
         self.number = 10
+        self.commands = (STREAM_COMMANDS if seed % 10 == 2 else COMMANDS).split(";")
 
     def word(self, word: str) -> object:
         self.number += 1
-        if len(word) == 1 and word in "KSPLHTZ":
+        if len(word) == 1 and word in "KSPLHTZX":
             kind = self.random.choice("SLHTZ") if word == "K" else word
             return f"key:{kind}{self.random.randrange(3)}"
         return {"N": self.number, "U": f"key:{self.number}", "PAYLOAD": self.payload}.get(
@@ -136,7 +141,7 @@ class Generator:
         )
 
     def command(self) -> Words:
-        return [self.word(word) for word in self.random.choice(COMMANDS.split(";")).split()]
+        return [self.word(word) for word in self.random.choice(self.commands).split()]
 
     def step(self) -> list[Words]:
         body = [self.command() for _ in range(self.random.randint(1, 4))]

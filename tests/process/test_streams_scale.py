@@ -58,14 +58,13 @@ def test_a_million_pending() -> None:
 def test_a_sweep_yields_and_outlasts_a_kill() -> None:
     """Scripts compare the versions that a sweep raises, at a leader and at a gateway."""
     cluster = Cluster(count=1, groups=2).start()
-    node, key, far = cluster.nodes[0], cluster.keys[1], cluster.keys[2]
+    node, key, far = cluster.nodes[0], f"{{{cluster.keys[1]}}}", f"{{{cluster.keys[2]}}}"
     with node.client(WAIT_SECONDS) as c:
-        c.call("DEL", key, far)
         fill(c, key, 6 * BATCH)
         check_eq(deliver(c, key, "ann"), 6 * BATCH, "XREADGROUP")
         check_eq(c.call("XGROUP", "DELCONSUMER", key, "g", "ann"), 6 * BATCH, "DELCONSUMER")
         for count in range(1, 6):
-            for counter in (f"{{{key}}}near", far):
+            for counter in (f"{key}near", far):
                 check_eq(c.call("EVAL", ADD_AND_COUNT, 2, key, counter), count, "EVAL")
         c.pipeline([("XTRIM", key, "MAXLEN", 10), ("RENAME", key, far)])
     node.kill()

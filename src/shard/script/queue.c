@@ -467,6 +467,7 @@ static void take_waiting(struct shard *s, struct list *out_jobs)
     struct script_queue *q = &s->script_queue;
     q->has_changed = false;
     q->seen_index = replica_applied(s->replica);
+    s->chores.has_seen_conflict |= !list_is_empty(&q->failed);
     list_move_all(out_jobs, &q->failed);
     list_move_all(out_jobs, &q->waiting);
     omap_deinit(&q->held);

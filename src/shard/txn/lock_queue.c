@@ -129,6 +129,7 @@ void lock_queue_reserve(struct shard *s, const struct shard_command *c)
 {
     struct reserving r = {.shard = s, .node = c->head.request.node};
     (void)shard_each_key(s, c, reserve_key, &r);
+    s->chores.has_seen_conflict = true;
     s->lock_queue.is_needed = true;
     watch_lapses(s);
 }

@@ -48,13 +48,13 @@ TEST(a_large_trim_is_seen_at_once_and_swept_later)
     fill("s", 1, 12000);
     CHECK_TEXT(ask("XTRIM s MAXLEN ~ 11850"), ":100\r\n");
     CHECK_TEXT(ask("XTRIM s MAXLEN ~ 1 LIMIT 200"), ":200\r\n");
-    CHECK_TEXT(ask("XTRIM s MAXLEN 1"), ":11699\r\n");
+    CHECK_TEXT(ask("XTRIM s MAXLEN 200"), ":11500\r\n");
     CHECK(world.p.writes < 15);
-    CHECK_TEXT(ask("XRANGE s 5 11999"), "*0\r\n");
-    CHECK_TEXT(ask("XDEL s 11999"), ":0\r\n");
+    CHECK_TEXT(ask("XRANGE s 5 11800"), "*0\r\n");
+    CHECK_TEXT(ask("XDEL s 11800"), ":0\r\n");
     CHECK_EQ(run_chores(), 2);
-    CHECK_EQ(stored().extent.count, 0);
-    CHECK(starts(ask("XRANGE s - +"), "*1\r\n*2\r\n$7\r\n12000-0"));
+    CHECK_EQ(stored().extent.count, 2);
+    CHECK(starts(ask("XRANGE s - +"), "*200\r\n*2\r\n$7\r\n11801-0"));
     end();
 }
 
@@ -124,6 +124,35 @@ TEST(entries_that_are_delivered_anew_are_found)
         }
         end();
     }
+}
+
+TEST(the_row_has_its_documented_bytes)
+{
+#define LE(n) n "\0\0\0\0\0\0\0"
+#define ID(ms) "\0\0\0\0\0\0\0" ms "\0\0\0\0\0\0\0\0"
+#define OF_GROUP "\3\0\0\0\0\0\1"
+    static const char *const commands[] = {"XADD s 5 f v",
+                                           "XGROUP CREATE s g 0",
+                                           "XREADGROUP GROUP g c STREAMS s >"};
+    /* clang-format off */
+    static const char row[] =
+        LE("\6") "\377\377\377\377" "\0\0\0\0" "\132\0\0\0"
+        LE("\1") LE("\1") ID("\5") ID("\5") ID("\0") LE("\2") LE("\0") LE("\0") "\0\0"
+        "\0\0\6\0" "\0\0\45\0\111\0\173\0\214\0\254\0"
+        "\2\1" "\1g" "g" LE("\1") ID("\5") LE("\1")
+        "\11\1" OF_GROUP "\1c" "c" LE("\2") LE("\7") LE("\7")
+        "\30\0" OF_GROUP "\2" ID("\5") LE("\2") LE("\7") LE("\1")
+        "\16\1" OF_GROUP "\3\0\0\0\0\0\2" "c"
+        "\36\0" OF_GROUP "\3\0\0\0\0\0\2" ID("\5")
+        "\21\0" "\4" ID("\5") "\2\1f\1v";
+    /* clang-format on */
+    begin();
+    world.now_ms = 7;
+    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
+        (void)ask("%s", commands[i]);
+    }
+    CHECK_BYTES(stored().value, bytes_of(row, sizeof row - 1));
+    end();
 }
 
 TEST(polling_writes_once_a_second)

@@ -478,6 +478,43 @@ TEST(pages_move_only_while_the_disks_have_space)
     finish(&w, 0);
 }
 
+/* Leaves the stream s with a chore of two rounds, after which it has no pending entries. */
+static void start_sweep(struct shard_world *w)
+{
+    static struct ask asks[1500];
+    world_start_missing(w, NULL, ALL);
+    shard_raise_level(w->shard, LEVEL_STREAMS);
+    world_settle(w);
+    expect(w, "XGROUP CREATE s g 0 MKSTREAM", OK);
+    for (size_t i = 0; i < 1500; i++) {
+        ask(w, &asks[i], i < 1499 ? "XADD s 1-* f v" : "XREADGROUP GROUP g c STREAMS s >");
+    }
+    for (size_t i = 0; i < 1500; i++) {
+        await(w, &asks[i]);
+        buf_deinit(&asks[i].reply);
+    }
+    world_push_out(w);
+    expect(w, "XGROUP DELCONSUMER s g c", ":1499\r\n");
+    CHECK_EQ(shard_page_counts(w->shard).chores, 1);
+}
+
+TEST(a_sweep_waits_for_a_lock_but_not_for_space)
+{
+    struct shard_world w;
+    start_sweep(&w);
+    check_prepare(&w, 1, "XLEN s;XSETID s 2", TXN_STATE_YES, ":1499\r\n" OK);
+    idle(&w);
+    CHECK_EQ(shard_page_counts(w.shard).chores, 1);
+    check_order(&w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
+    w.space = SHARD_SPACE_TO_FREE;
+    for (unsigned i = 0; shard_page_counts(w.shard).chores > 0; i++) {
+        CHECK(i < 10);
+        idle(&w);
+    }
+    expect(&w, "XPENDING s g - + 1", "*0\r\n");
+    finish(&w, shard_page_counts(w.shard).pages);
+}
+
 TEST(a_new_leadership_takes_up_chores_that_were_only_gathered)
 {
     struct shard_world w;
