@@ -2,7 +2,7 @@
 
 #include "data/slot.h"
 #include "keyspace/pages.h"
-#include "keyspace/stream.h"
+#include "keyspace/stream/stream.h"
 #include "keyspace/view_local_internal.h"
 
 /* This is the first byte of a chore's row. The numbers are stored on disk, so only append to them.

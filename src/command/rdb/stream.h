@@ -3,7 +3,7 @@
 #define COMMAND_RDB_STREAM_H
 
 #include "command/rdb/packed.h"
-#include "keyspace/stream_group.h"
+#include "keyspace/stream/group.h"
 
 /* These are the flags of an entry in a listpack. */
 enum rdb_stream_flag {

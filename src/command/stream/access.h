@@ -8,7 +8,7 @@
 #include "command/argument.h"
 #include "command/events.h"
 #include "command/types/collection.h"
-#include "keyspace/stream_group.h"
+#include "keyspace/stream/group.h"
 #include "protocol/resp_writer.h"
 
 #define STREAM_COMMAND COLLECTION_COMMAND(SECTION_STREAM, OBJECT_TYPE_STREAM, LEVEL_STREAMS)

@@ -1,6 +1,6 @@
 #include "command/types/awaited.h"
 
-#include "keyspace/stream_group.h"
+#include "keyspace/stream/group.h"
 #include "keyspace/type.h"
 
 /* ---- names ----------------------------------------------------------------------------------- */

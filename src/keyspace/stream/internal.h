@@ -1,8 +1,8 @@
-/* stream.c and stream_group.c share one tree, whose keys are in docs/disk-format.md. */
+/* stream.c and group.c share one tree, whose keys are in docs/disk-format.md. */
 #ifndef KEYSPACE_STREAM_INTERNAL_H
 #define KEYSPACE_STREAM_INTERNAL_H
 
-#include "keyspace/stream.h"
+#include "keyspace/stream/stream.h"
 
 /* This is the first byte of an item's key. */
 enum stream_tag {

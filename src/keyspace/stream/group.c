@@ -1,7 +1,7 @@
-#include "keyspace/stream_group.h"
+#include "keyspace/stream/group.h"
 
 #include "keyspace/element.h"
-#include "keyspace/stream_internal.h"
+#include "keyspace/stream/internal.h"
 
 #define NUMBER_BYTES 6u
 /* A key has this much of a name. Longer names that agree in it are ordered by their items. */

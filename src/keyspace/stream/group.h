@@ -8,7 +8,7 @@
 #ifndef KEYSPACE_STREAM_GROUP_H
 #define KEYSPACE_STREAM_GROUP_H
 
-#include "keyspace/stream.h"
+#include "keyspace/stream/stream.h"
 
 #define STREAM_UNKNOWN (-1)
 

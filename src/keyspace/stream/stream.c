@@ -1,4 +1,4 @@
-#include "keyspace/stream_internal.h"
+#include "keyspace/stream/internal.h"
 
 #define KEY_BYTES (1u + STREAM_ID_BYTES)
 #define ERA_MAX (UINT8_MAX - STREAM_TAG_ENTRY)

@@ -1,12 +1,12 @@
 /*
  * A stream is one sorted tree, whose last items are the entries in the order of their ids. Those
- * before them belong to its consumer groups (stream_group.h). The counters are the tree's annex.
+ * before them belong to its consumer groups (group.h). The counters are the tree's annex.
  *
  * Trimming only moves the border of the live entries. What is thus dropped stays in the tree,
  * unseen, until a *sweep* removes it (STREAM-2). Failures stick in the tree.
  */
-#ifndef KEYSPACE_STREAM_H
-#define KEYSPACE_STREAM_H
+#ifndef KEYSPACE_STREAM_STREAM_H
+#define KEYSPACE_STREAM_STREAM_H
 
 #include "base/codec.h"
 #include "keyspace/tree_loader.h"
