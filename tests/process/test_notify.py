@@ -149,6 +149,8 @@ class Generator:
         if way == 0:
             return [["MULTI"], *body, [self.random.choice(["EXEC", "EXEC", "EXEC", "DISCARD"])]]
         if way == 1:
+            # Redis 7.0 lets scripts call only some of the blocking pops.
+            body = [words for words in body if not str(words[0]).startswith(("BL", "BZ"))]
             keys = [w for words in body for w in words if str(w).startswith("key:")][:1]
             flat = [w for words in body for w in [len(words), *words]]
             return [["EVAL", SCRIPT, len(keys), *keys, *flat]]

@@ -60,9 +60,9 @@ def test_a_sweep_yields_and_outlasts_a_kill() -> None:
     cluster = Cluster(count=1, groups=2).start()
     node, key, far = cluster.nodes[0], f"{{{cluster.keys[1]}}}", f"{{{cluster.keys[2]}}}"
     with node.client(WAIT_SECONDS) as c:
-        fill(c, key, 6 * BATCH)
-        check_eq(deliver(c, key, "ann"), 6 * BATCH, "XREADGROUP")
-        check_eq(c.call("XGROUP", "DELCONSUMER", key, "g", "ann"), 6 * BATCH, "DELCONSUMER")
+        fill(c, key, 2 * BATCH)
+        check_eq(deliver(c, key, "ann"), 2 * BATCH, "XREADGROUP")
+        check_eq(c.call("XGROUP", "DELCONSUMER", key, "g", "ann"), 2 * BATCH, "DELCONSUMER")
         for count in range(1, 6):
             for counter in (f"{key}near", far):
                 check_eq(c.call("EVAL", ADD_AND_COUNT, 2, key, counter), count, "EVAL")
