@@ -17,6 +17,7 @@ import socket
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from contextlib import contextmanager
 from pathlib import Path
@@ -175,8 +176,8 @@ class System:
 
     def __init__(self, count):
         self.count = count
-        self.folder = FOLDER / f"{self.name}-{count}"
-        self.folder.mkdir(parents=True)
+        FOLDER.mkdir(parents=True, exist_ok=True)
+        self.folder = Path(tempfile.mkdtemp(prefix=f"{self.name}-{count}-", dir=FOLDER))
         self.servers = []
 
     def start(self):
