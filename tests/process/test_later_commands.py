@@ -20,7 +20,7 @@ CALLS = [
     text.split()
     for text in """SET s v IFNE w; DIGEST s; BITOP ONE t s; BITOP DIFF t s u; DELEX t;
     MSETEX 2 t v u v EX 999; DELIFEQ t v; ZRANK z m WITHSCORE; ZREVRANK z m WITHSCORE;
-    XADD log * f v; XREAD BLOCK 1 STREAMS log 0""".split(
+    XADD log * f v; XREAD BLOCK 1 STREAMS log 0; HSCAN h 0 NOVALUES; HTTL h FIELDS 1 f""".split(
         ";"
     )
 ]
@@ -144,7 +144,7 @@ def test_they_wait_for_the_whole_upgrade() -> None:
     for node in cluster.nodes:
         node.binary = binary_of(max(level for level in levels() if level < LEVEL))
     with cluster.start().nodes[0].client() as client:
-        client.call("ZADD", "z", 1, "m")
+        client.pipeline([("ZADD", "z", 1, "m"), ("HSET", "h", "f", "v")])
     for number in (1, 2):
         exchange(cluster, number, BINARY)
         with cluster.nodes[0].client() as client:
