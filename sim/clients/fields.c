@@ -8,6 +8,8 @@
 #include "sim/checkers/expiry.h"
 
 #define PURPOSE_FIELDS 0x6669656c6400u
+/* Some scripts lock their database, which would delay the clients whose promptness is judged. */
+#define DATABASE (LIMIT_DATABASES - 1)
 /* The first hash also has large fields that stay. So it has pages, and the others come and go. */
 #define HASHES 2u
 #define LASTING_FIELDS 32u
@@ -121,6 +123,9 @@ static void fire_act(void *owner, void *item, uint64_t tag)
     if (!has_level(c->all)) {
         act_later(c);
         return;
+    }
+    if (!asker_is_connected(&c->asker)) {
+        asker_add(&c->asker, "SELECT %u", DATABASE);
     }
     c->ttl_ms = prng_between(&c->prng, 1, TTL_MS_MAX);
     if (field_count(c->all) < RECENT_FIELDS || prng_chance(&c->prng, 150)) {
