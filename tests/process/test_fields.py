@@ -12,6 +12,7 @@ from timed_cluster import ELEMENTS, WAIT_SECONDS, TimedCluster
 FIELDS = int(os.environ.get("FIELDS", ELEMENTS))
 FAR_MS = 4_000_000_000_000
 ROUNDS = 20
+AHEAD_MS = 3000
 CRC_POLYNOMIAL = 0x95AC9329AC4BC9B5
 WATCHDOG_SECONDS = 300
 
@@ -76,11 +77,14 @@ def test_nobody_starves_while_a_field_expires_each_millisecond():
                 check(not any(isinstance(r, ReplyError) for r in replies), f"{commands}: {replies}")
 
     with nodes[0].client(WAIT_SECONDS) as client, concurrent.futures.ThreadPoolExecutor(10) as pool:
-        start_ms = int(time.time() * 1000)
-        client.pipeline(
-            [("HSETEX", "h", "PXAT", start_ms + i, "FIELDS", 1, i, "v") for i in range(20_000)]
-        )
-        list(pool.map(repeat, range(10), writes + reads))
+        client.call("HSET", "h", "count", 0)
+        running, last_ms = [], int(time.time() * 1000)
+        while not running or concurrent.futures.wait(running, 0.5).not_done:
+            times = range(last_ms, last_ms := int(time.time() * 1000) + AHEAD_MS)
+            client.pipeline([("HSETEX", "h", "PXAT", ms, "FIELDS", 1, ms, "v") for ms in times])
+            running = running or [pool.submit(repeat, *each) for each in enumerate(writes + reads)]
+        for each in running:
+            each.result()
         check_eq(int(client.call("HGET", "h", "count")), ROUNDS * len(writes), "the count")
 
 

@@ -163,6 +163,45 @@ TEST(many_fields_are_purged_unasked_in_many_entries)
     end();
 }
 
+TEST(one_entry_purges_only_some_of_many_hashes)
+{
+    static const char *const names[] = {"h", "1", "2", "3", "4"};
+    struct bytes keys[5];
+    begin();
+    add_many("h");
+    for (unsigned i = 0; i < 5; i++) {
+        char text[16];
+        keys[i] = bytes_of_text(names[i]);
+        (void)snprintf(text, sizeof text, "COPY h %u", i);
+        expect(w, text, YES);
+    }
+    world_push_out(w);
+    w->env.wall_ms += TTL_MS;
+    (void)shard_gather_own(w->shard, COMMAND_ID_EXPIRE_DUE, 0, keys, 5);
+    expect(w, "SET behind 1", OK);
+    CHECK_EQ(stored("3").fields.count, MANY + 1 - HASH_PURGED_MAX);
+    CHECK_EQ(stored("4").fields.count, MANY + 1);
+    end();
+}
+
+TEST(a_read_waits_only_for_what_was_due_when_it_came)
+{
+    struct ask read;
+    begin();
+    expect(w, "HSETEX h PX 9000 FIELDS 1 b 1", YES);
+    w->env.wall_ms += TTL_MS;
+    uint64_t index = w->replica.index_last;
+    ask(w, &read, "HPTTL h FIELDS 2 a b");
+    for (unsigned i = 0; i < 9 && w->replica.index_last == index; i++) {
+        world_confirm(w);
+        world_turn(w);
+    }
+    w->env.wall_ms += TTL_MS;
+    await(w, &read);
+    check_reply(&read, "*2\r\n:-2\r\n:1\r\n");
+    end();
+}
+
 TEST(a_locked_hash_keeps_its_fields)
 {
     struct ask read;
