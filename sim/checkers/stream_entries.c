@@ -159,6 +159,11 @@ static uint64_t least(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+static uint64_t waited_until_us(const struct entries_read *r)
+{
+    return least(r->ended_us, r->over_us);
+}
+
 static uint64_t due_us_of(const struct entries_read *r)
 {
     return r->sent_us + r->timeout_ms * MS_US;
@@ -199,7 +204,7 @@ static void check_sleep(const struct stream_history *h,
                         const struct added_entry *e)
 {
     uint64_t from_us = e->seen_us > r->sent_us ? e->seen_us : r->sent_us;
-    uint64_t to_us = least(r->ended_us, e->trimmable_us);
+    uint64_t to_us = least(waited_until_us(r), e->trimmable_us);
     if (r->group != STREAM_NO_GROUP) {
         to_us = least(to_us, e->deliveries[r->group].given_us);
     }
@@ -234,7 +239,8 @@ static void check_read(const struct stream_history *h,
     if (r->blocks && r->is_nil && (r->timeout_ms == 0 || r->ended_us + EARLY_US < due_us_of(r))) {
         fail_read(h, r, "is told nil before its time is up");
     }
-    if (r->timeout_ms > 0 && weather_fair_for(weather, due_us_of(r), WAKE_US) < r->ended_us) {
+    if (r->timeout_ms > 0 &&
+        weather_fair_for(weather, due_us_of(r), WAKE_US) < waited_until_us(r)) {
         fail_read(h, r, "sleeps on after its time is up");
     }
 }

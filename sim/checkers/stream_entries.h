@@ -42,8 +42,9 @@ struct added_entry {
 struct entries_read {
     uint64_t sent_us;
     uint64_t ended_us;
-    uint64_t after; /* the id that XREAD names, or STREAM_DOLLAR */
-    uint64_t first; /* These two are ids from the reply, or 0. */
+    uint64_t over_us; /* when its node saw the connection end, or died unnoticed */
+    uint64_t after;   /* the id that XREAD names, or STREAM_DOLLAR */
+    uint64_t first;   /* These two are ids from the reply, or 0. */
     uint64_t last;
     unsigned key;
     unsigned group;

@@ -162,6 +162,7 @@ static void on_connected(void *owner)
     char asked[SHOWN_BYTES_MAX + 1];
     a->is_connected = true;
     a->sent_us = a->workload->world->now_us;
+    a->sent_on = a->conn;
     a->boot = a->workload->network->machines[a->node]->boot;
     world_trace(a->workload->world,
                 "c%" PRIu64 " asks n%u: %s",

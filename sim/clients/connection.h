@@ -11,10 +11,11 @@ struct asker {
     void (*done)(void *owner, enum fate fate, struct bytes replies);
     void *owner;
     bool is_busy;
-    bool is_patient;  /* It does not give up any more. */
-    unsigned node;    /* It stays the same as long as replies come. */
-    uint64_t sent_us; /* when the last batch left */
-    uint64_t boot;    /* that of the machine, at that time */
+    bool is_patient;                /* It does not give up any more. */
+    unsigned node;                  /* It stays the same as long as replies come. */
+    uint64_t sent_us;               /* when the last batch left */
+    uint64_t boot;                  /* that of the machine, at that time */
+    const struct sim_conn *sent_on; /* its connection, which may have ended */
     /* private */
     struct prng prng;
     struct sim_conn *conn;

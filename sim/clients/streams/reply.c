@@ -153,6 +153,7 @@ static void hear_read(struct stream_client *c, bool is_told, struct bytes *rest)
         r->consumer = c->number;
         r->sent_us = c->asker.sent_us;
         r->ended_us = s->history.world->now_us;
+        r->over_us = sim_conn_over_us(c->asker.sent_on);
         r->is_told = is_told;
         r->is_nil = is_nil;
         if (left > 0 && take_length(c, &ahead) == 2 && take_number(c, &ahead) == r->key) {

@@ -180,7 +180,7 @@ static struct stream_batch with_groups(const struct streams *s, struct stream_ba
 /* The shortest timeouts end before a leader can have answered. */
 static struct stream_batch pick_read(struct stream_client *c, unsigned group)
 {
-    static const unsigned most_ms[] = {0, 0, 0, 2, 500, 2000};
+    static const unsigned most_ms[] = {0, 0, 2, 500, 2000, 4000};
     static const unsigned counts[] = {0, 0, 1, 2, 5};
     struct streams *s = c->streams;
     struct stream_batch b = {.verb = STREAM_READ, .key = pick(s, STREAM_KEYS), .group = group};
