@@ -2,6 +2,7 @@
  * Tests commands that pause, and chores, on a shard that has to fetch every row. Each test ends by
  * comparing it with a replica that applies the same log and never misses.
  */
+#include "command/types/awaited.h"
 #include "keyspace/chores.h"
 #include "keyspace/tree.h"
 #include "shard/task.h"
@@ -257,6 +258,60 @@ TEST(a_rehearsal_saves_the_pause)
 }
 
 /* ---- reads ----------------------------------------------------------------------------------- */
+
+static bool is_stock_changed;
+
+static void on_key_changed(void *owner,
+                           uint8_t database,
+                           const struct bytes *key,
+                           enum object_type type)
+{
+    (void)owner;
+    is_stock_changed = database == 0 && bytes_equal_text(*key, "s") && type == OBJECT_TYPE_STREAM;
+}
+
+TEST(the_stock_of_a_consumer_group_is_found_without_a_cache)
+{
+    struct awaited_key awaited = {OBJECT_TYPE_STREAM,
+                                  .has_group = true,
+                                  .key = bytes_of_text("s"),
+                                  .group = bytes_of_text("g")};
+    static const uint8_t value[LIMIT_PAGE_BYTES * 3 / 4];
+    struct bytes add[] = {bytes_of_text("XADD"),
+                          awaited.key,
+                          bytes_of_text("0-*"),
+                          bytes_of_text("f"),
+                          bytes_of(value, sizeof value)};
+    struct shard_world w;
+    struct buf name;
+    world_start_missing(&w, NULL, ALL);
+    shard_raise_level(w.shard, LEVEL_STREAMS);
+    idle(&w);
+    for (unsigned i = 0; i < 6; i++) {
+        struct ask a;
+        ask_args(&w, &a, add, 5, (struct request_id){0}, 0);
+        await(&w, &a);
+        buf_deinit(&a.reply);
+    }
+    expect(&w, "XGROUP CREATE s g 0-4", "+OK\r\n");
+    world_push_out(&w);
+    w.shard->options.key_changed = on_key_changed;
+    buf_init(&name, KIB);
+    awaited_key_append(&name, &awaited);
+    /* The object, the page of the group and that of its last entry take a fetch each. */
+    for (unsigned i = 0; i < 3; i++) {
+        CHECK(shard_stock(w.shard, buf_bytes(&name)).is_unknown);
+        store_flush(&w.store);
+        for (is_stock_changed = false; !is_stock_changed;) {
+            CHECK(fake_env_run(&w.env));
+        }
+    }
+    struct shard_stock stock = shard_stock(w.shard, buf_bytes(&name));
+    CHECK(!stock.is_unknown && stock.count == 2);
+    CHECK(shard_stock(w.shard, bytes_of(name.data, name.size - 2)).is_wrong);
+    buf_deinit(&name);
+    world_stop(&w);
+}
 
 /* The read sleeps, with the last page still unread, while the write is applied. */
 static void read_across(const char *write, const char *reply, bool is_rerun, uint64_t pages)
