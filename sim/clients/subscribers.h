@@ -55,6 +55,7 @@ struct subscribers {
     struct tally heard;
     uint64_t dropped; /* subscribers that a running node has disconnected */
     uint64_t dropped_from_keys[SIM_NODES_MAX]; /* those of key events, by machine */
+    uint64_t copies_had[SIM_NODES_MAX];        /* also of groups that were born meanwhile */
     bool must_stay; /* Only `victim` may disconnect a subscriber of messages. */
     const struct sim_env *victim;
     struct publisher publishers[SIM_NODES_MAX];

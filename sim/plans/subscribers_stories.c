@@ -30,11 +30,24 @@ static bool is_whole(const struct run *r)
            watch_can_commit(&r->watch);
 }
 
+/* Returns a bit for each group of which the machine has a replica. */
+static uint64_t copies_of(const struct run *r, unsigned machine)
+{
+    uint64_t copies = 0;
+    for (uint32_t g = 1; g < r->watch.group_count; g++) {
+        copies |= watch_seen(&r->watch, g, machine)->is_here ? (uint64_t)1 << g : 0;
+    }
+    return copies;
+}
+
 static void await_whole(struct run *r)
 {
     uint64_t until_us = r->world.now_us + PATIENCE_US;
     for (unsigned ticks = 0; !r->world.is_failed && ticks < REST_US / TICK_US;) {
         run_for(r, TICK_US);
+        for (unsigned m = 0; m < r->plan.nodes; m++) {
+            r->subscribers.copies_had[m] |= copies_of(r, m);
+        }
         ticks = is_whole(r) ? ticks + 1 : 0;
         if (r->world.now_us > until_us) {
             world_fail(&r->world, "the cluster does not become whole again");
@@ -99,16 +112,6 @@ static void act(struct run *r)
     }
 }
 
-/* Returns a bit for each group of which the machine has a replica. */
-static uint64_t copies_of(const struct run *r, unsigned machine)
-{
-    uint64_t copies = 0;
-    for (uint32_t g = 1; g < r->watch.group_count; g++) {
-        copies |= watch_seen(&r->watch, g, machine)->is_here ? (uint64_t)1 << g : 0;
-    }
-    return copies;
-}
-
 /* Only a node that loses a copy may disconnect its subscribers of key events. */
 static void tell_spared(struct run *r)
 {
@@ -116,15 +119,14 @@ static void tell_spared(struct run *r)
     await_whole(r);
     s->must_stay = true;
     for (unsigned i = 0; i < ACTS && !r->world.is_failed; i++) {
-        uint64_t copies[SIM_NODES_MAX] = {0};
         for (unsigned m = 0; m < r->plan.nodes; m++) {
-            copies[m] = copies_of(r, m);
+            s->copies_had[m] = copies_of(r, m);
             s->dropped_from_keys[m] = 0;
         }
         act(r);
         await_whole(r);
         for (unsigned m = 0; m < r->plan.nodes; m++) {
-            bool has_lost_copy = (copies[m] & ~copies_of(r, m)) != 0;
+            bool has_lost_copy = (s->copies_had[m] & ~copies_of(r, m)) != 0;
             if (s->dropped_from_keys[m] > 0 && !has_lost_copy && &r->nodes[m] != s->victim) {
                 world_fail(&r->world,
                            "%s drops a subscriber of key events without need",
