@@ -94,6 +94,8 @@ void script_batch_begin(struct script_batch *b)
     b->work = 0;
     b->write_set.now_ms = b->now_ms;
     b->view.deletions = s->state.deletions;
+    /* Sizes decide what MAXLEN ~ trims, and the entry must repeat what the script has seen. */
+    b->view.execution.has_sizes = s->state.level >= LEVEL_SPLITS;
 }
 
 void script_batch_clear(struct script_batch *b)

@@ -443,3 +443,27 @@ TEST(a_script_that_only_reads_does_not_answer_from_a_guess)
     CHECK_EQ(w->replica.index_last, before);
     stop(&sw);
 }
+
+/* ---- streams --------------------------------------------------------------------------------- */
+
+static struct shard_world *start_with_streams(struct script_world *sw)
+{
+    struct shard_world *w = start(sw);
+    shard_raise_level(w->shard, LEVEL_STREAMS);
+    world_settle(w);
+    return w;
+}
+
+TEST(a_script_sees_the_trim_that_is_applied)
+{
+    static struct script_world sw;
+    struct shard_world *w = start_with_streams(&sw);
+    expect_script(w,
+                  "for i = 1, 20 do "
+                  "redis.call('xadd', 's', 'maxlen', '~', 9, '*', 'f', string.rep('v', 1000)) end "
+                  "return redis.call('xlen', 's')",
+                  "1 s",
+                  ":9\r\n");
+    expect(w, "XLEN s", ":9\r\n");
+    stop(&sw);
+}
