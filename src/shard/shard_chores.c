@@ -14,6 +14,8 @@
 #define TICK_MS 2u
 /* Chores that cannot go on, for lack of space or because of a lock, are tried at this interval. */
 #define SLOW_TICK_MS 100u
+/* A round of a sweep waits at most this long for a moment without reservations (STREAM-5). */
+#define PATIENCE_US 1000000u
 /* An entry has at most this many rounds of chores for each database, and for so many pages. */
 #define ENTRY_ROUNDS 256u
 #define ENTRY_PAGES 4096u
@@ -120,7 +122,8 @@ static void end_tick(struct shard *s)
     uint8_t database = 0;
     ensure(s->chores.is_watched);
     s->chores.is_watched = false;
-    s->chores.has_advanced = s->chores.has_swept = false;
+    s->chores.has_advanced = false;
+    s->chores.patient_until_us = 0;
     if (!s->is_stopped && replica_is_leader(s->replica) && !shard_is_out_of_space(s)) {
         propose(s);
         if (find_round(s, &database)) {
@@ -136,10 +139,27 @@ static void on_fetched(struct store_fetch *fetch)
     end_tick(container_of(fetch, struct shard, chores.fetch));
 }
 
+/* The wait is bounded however many scripts and reservations follow, so the sweep goes on too. */
+static bool would_spoil_a_run(struct shard *s)
+{
+    struct chores *c = &s->chores;
+    uint64_t now_us = env_now_us(s->env);
+    if (c->patient_until_us == 0) {
+        c->patient_until_us = now_us + PATIENCE_US;
+        c->ticket = s->script_queue.ticket_last;
+    }
+    bool is_reserved = s->lock_queue.reserved.names.count > 0 && now_us < c->patient_until_us;
+    return is_reserved || script_queue_has_long(s, c->ticket);
+}
+
 static void on_tick(struct env_timer *timer)
 {
     struct shard *s = container_of(timer, struct shard, chores.timer);
     uint8_t database = 0;
+    if (s->chores.has_swept && would_spoil_a_run(s)) {
+        env_timer_start(s->env, timer, TICK_MS);
+        return;
+    }
     if (!find_round(s, &database)) {
         end_tick(s);
         return;
@@ -183,8 +203,11 @@ enum status shard_chore_apply(struct shard *s, const struct command_call *call)
 {
     uint64_t operations = s->state.operations;
     enum status status = chores_run(&s->apply.view, call->args[1].data[0] == 1);
-    s->chores.has_advanced = s->chores.has_advanced || status == STATUS_OK;
-    s->chores.has_swept = s->chores.has_swept || s->state.operations != operations;
+    if (status == STATUS_OK) {
+        struct chores *c = &s->chores;
+        c->has_swept = (c->has_advanced && c->has_swept) || s->state.operations != operations;
+        c->has_advanced = true;
+    }
     return status == STATUS_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
 }
 

@@ -6,13 +6,15 @@
 
 struct chores {
     struct env_timer timer;
-    struct store_fetch fetch; /* reads the rows of the next BAND */
-    bool is_watched;          /* The timer or that fetch runs. */
-    bool has_advanced;        /* The last entry got some work done. */
-    bool has_swept;           /* It has changed the version of a stream. */
-    bool has_seen_conflict;   /* A script or a gateway has had to start again. */
-    uint64_t proposal;        /* the last such entry; only one is in flight */
-    uint64_t band_rounds;     /* BANDs that this process has applied */
+    struct store_fetch fetch;  /* reads the rows of the next BAND */
+    bool is_watched;           /* The timer or that fetch runs. */
+    bool has_advanced;         /* The last entry got some work done. */
+    bool has_swept;            /* The last one that did has changed the version of a stream. */
+    bool has_seen_conflict;    /* A script or a gateway has had to start again. */
+    uint64_t ticket;           /* The next sweep waits for long scripts up to this one. */
+    uint64_t patient_until_us; /* It waits for reservations until then; 0 before it is due. */
+    uint64_t proposal;         /* the last entry; only one is in flight */
+    uint64_t band_rounds;      /* BANDs that this process has applied */
 };
 
 void shard_chores_deinit(struct shard *s);

@@ -461,6 +461,23 @@ static void start_solos(struct shard *s)
     }
 }
 
+bool script_queue_has_long(struct shard *s, uint64_t ticket)
+{
+    struct script_queue *q = &s->script_queue;
+    struct list *lists[] = {&q->alone, &q->logged, &q->failed, &q->waiting};
+    uint64_t now_us = env_now_us(s->env);
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        list_each(link, lists[i]) {
+            const struct script_job *job = job_of(link);
+            if (job->needs_task && !job->is_reading && job->ticket <= ticket &&
+                (job->solo != NULL || now_us <= job->deadline_us)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Takes all waiting jobs, which hold their keys anew if they have to go on waiting. */
 static void take_waiting(struct shard *s, struct list *out_jobs)
 {

@@ -48,6 +48,8 @@ void script_queue_deliver(struct shard *s);
 void script_queue_refuse(struct shard *s);
 /* Does the same, but lets the jobs that have their reply deliver it. */
 void script_queue_refuse_unanswered(struct shard *s);
+/* Returns true if a writing script with at most this ticket needs a task and may still succeed. */
+bool script_queue_has_long(struct shard *s, uint64_t ticket);
 /* Notes the keys of a write that has joined a proposal, while script_queue.flights is set. */
 void script_keys_note_write(struct shard *s, struct bytes write, uint64_t proposal);
 /* Does the same for one key, at any time. */

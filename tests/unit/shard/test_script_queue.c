@@ -467,3 +467,61 @@ TEST(a_script_sees_the_trim_that_is_applied)
     expect(w, "XLEN s", ":9\r\n");
     stop(&sw);
 }
+
+/* Leaves the stream s after the first of the six rounds of a sweep. */
+static struct shard_world *start_sweep(struct script_world *sw)
+{
+    struct shard_world *w = start_with_streams(sw);
+    expect(w, "XGROUP CREATE s g 0 MKSTREAM", OK);
+    expect_script(w,
+                  "for i = 1, 6000 do redis.call('xadd', 's', '*', 'f', 'v') end "
+                  "return #redis.call('xreadgroup', 'group', 'g', 'c', 'streams', 's', '>')",
+                  "1 s",
+                  ":1\r\n");
+    expect(w, "XGROUP DELCONSUMER s g c", ":6000\r\n");
+    for (unsigned i = 0; !w->shard->chores.has_swept; i++) {
+        CHECK(i < TIMEOUT_MS);
+        tick(w);
+    }
+    return w;
+}
+
+static void end_sweep(struct script_world *sw)
+{
+    for (unsigned i = 0; shard_page_counts(sw->w.shard).chores > 0; i++) {
+        CHECK(i < TIMEOUT_MS);
+        tick(&sw->w);
+    }
+    stop(sw);
+}
+
+TEST(a_sweep_waits_for_a_long_script)
+{
+    static struct script_world sw;
+    struct shard_world *w = start_sweep(&sw);
+    struct ask a;
+    uint64_t rounds = w->shard->state.databases[0].chore_first;
+    eval(w, &a, "redis.call('xadd', 's', '*', 'f', 'v') " LONG LONG "return 1", "1 s");
+    expect_answer(w, &a, ":1\r\n");
+    CHECK_EQ(w->shard->state.databases[0].chore_first, rounds);
+    end_sweep(&sw);
+}
+
+TEST(a_sweep_waits_for_a_reservation)
+{
+    static struct script_world sw;
+    struct shard_world *w = start_sweep(&sw);
+    struct ask a;
+    struct buf keys;
+    uint64_t rounds = w->shard->state.databases[0].chore_first;
+    buf_init(&keys, KIB);
+    txn_key_append(&keys, &(struct txn_key){.key = bytes_of_text("s")});
+    ask_internal(w, &a, COMMAND_ID_TXNRESERVE, buf_bytes(&keys), (struct request_id){0}, 0);
+    expect_answer(w, &a, "");
+    for (unsigned i = 0; i < RESERVATION_MS * 3 / 4 / SHARD_RESUME_MS; i++) {
+        tick(w);
+    }
+    CHECK_EQ(w->shard->state.databases[0].chore_first, rounds);
+    buf_deinit(&keys);
+    end_sweep(&sw);
+}
