@@ -22,6 +22,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/units.h"
 #include "command/stream/read.h"
 #include "command/types/awaited.h"
 #include "data/slot.h"
@@ -59,6 +60,7 @@ struct session_block {
     struct blob *ids; /* holds the resolved ids among the arguments of XREAD, or is NULL */
     struct absence_use absence;
     struct pop_crowd *crowd; /* It counts there from its first pop over several groups on. */
+    uint64_t began_us;
     size_t reach; /* A narrow pop is about so many of the first keys. It is 0 for any other. */
     unsigned narrow_pops;
     uint32_t groups_seen; /* The absence lock was asked for when there were so many groups. */
@@ -353,6 +355,16 @@ static void after_pop(struct session_block *b, const struct resp_value *reply)
     }
 }
 
+/* The first run may have waited for an election, which must not prolong the timeout. */
+static uint64_t timeout_left_ms(const struct session_block *b)
+{
+    uint64_t spent_ms = (env_now_us(b->request->session->server->env) - b->began_us) / MS_US;
+    if (b->pop.timeout_ms == 0) {
+        return 0;
+    }
+    return b->pop.timeout_ms > spent_ms ? b->pop.timeout_ms - spent_ms : 1;
+}
+
 static void after_try(struct session_block *b, const struct resp_value *reply)
 {
     struct session *session = b->request->session;
@@ -370,6 +382,7 @@ static void after_try(struct session_block *b, const struct resp_value *reply)
         stream_read_set_ids(session->wait.args, &b->pop, blob_bytes(b->ids));
     }
     buf_clear(&b->request->reply, REPLY_BYTES_KEPT);
+    b->pop.timeout_ms = timeout_left_ms(b);
     session->wait.cause = AWAIT_KEY;
     fall_asleep(b);
     session_check_blocked_rights(session);
@@ -601,6 +614,7 @@ bool session_block(struct session_request *r, const struct txn_command *c)
     struct session_block *b = session->block = mem_alloc_zero(sizeof *b);
     b->request = r;
     b->pop = wanted;
+    b->began_us = env_now_us(session->server->env);
     b->absence.decided = on_absence_decided;
     session->wait.memory = sizeof *b + session_wait_block(r, is_pop ? AWAIT_KEY : AWAIT_READ, c);
     if (is_pop) {
