@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #define PURPOSE_STREAMS 9700u /* Each client has one of the following purposes. */
-#define THINK_US_MAX (400 * MS_US)
+#define THINK_US_MAX (600 * MS_US)
 #define AUDIT_GAP_US (5 * MS_US)
 #define PATIENCE_US (4500 * MS_US)
 #define VANISH_PER_MILLE 100
