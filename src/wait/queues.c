@@ -210,7 +210,8 @@ static void enqueue(struct waits *w, uint32_t node, const struct wait_record *re
         list_append(&w->offices[record->group].queues, &r->queue->office_link);
     }
     r->wanted = record->wanted;
-    put_u64_be(r->key + KEY_TICKET_TERM, is_fresh ? record->term : record->ticket.term);
+    uint64_t term = w->offices[r->queue->group].term;
+    put_u64_be(r->key + KEY_TICKET_TERM, is_fresh ? term : record->ticket.term);
     put_u64_be(r->key + KEY_TICKET_SERIAL, is_fresh ? ++w->serial_last : record->ticket.serial);
     omap_put_pointer(&w->registrations, write_id_key(r->key, node, record->id), r);
     omap_put_pointer(&r->queue->queued, ticket_key(r), r);
