@@ -7,6 +7,7 @@
 #include "sim/run_internal.h"
 
 #define ROUND_PATIENCE_US (15 * SECOND_US)
+#define LAGGARD_ENTRIES 200u
 #define CALM_US SECOND_US         /* how long clients continue after healing */
 #define SETTLE_US (2 * SECOND_US) /* wait after forming before elections are banned */
 #define CLOSE_US (100 * MS_US)    /* for a node to see a client go, in the short plans */
@@ -420,13 +421,37 @@ static bool is_splitter_idle(const struct run *r)
     return !r->splitter.asker.is_busy;
 }
 
-/* Faults or older builds may have let no split succeed so far. */
+static bool has_laggard(const struct run *r)
+{
+    for (uint32_t g = 1; g < r->watch.group_count; g++) {
+        uint64_t least = UINT64_MAX;
+        uint64_t most = 0;
+        for (unsigned i = 0; i < r->plan.nodes; i++) {
+            const struct node_group *seen = watch_seen(&r->watch, g, i);
+            least = seen->is_here && seen->last_index < least ? seen->last_index : least;
+            most = seen->is_here && seen->last_index > most ? seen->last_index : most;
+        }
+        if (most > least && most - least > LAGGARD_ENTRIES) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/*
+ * Faults or older builds may have let no split succeed so far. A split also waits for a voter whose
+ * link is slower than the clients, so those then stop.
+ */
 static void split_at_last(struct run *r)
 {
     if (r->plan.splitter.count > 0 && !has_split(r)) {
         r->splitter.options.may_crash = false;
         splitter_start(&r->splitter);
-        expect(r, has_split, REPAIR_PATIENCE_US, "no group splits after healing");
+        bool is_held_up = !run_until_true(r, has_split, REPAIR_PATIENCE_US) && has_laggard(r);
+        if (is_held_up) {
+            workload_drain(&r->workload);
+        }
+        expect(r, has_split, is_held_up ? REPAIR_PATIENCE_US : 0, "no group splits after healing");
         splitter_stop(&r->splitter);
     }
     expect(r, is_splitter_idle, ANSWER_PATIENCE_US, "DOUGONG SPLIT is not answered");
