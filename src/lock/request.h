@@ -9,6 +9,9 @@
 #include "base/bytes.h"
 #include "base/status.h"
 
+/* As the number of a CLOSE, this names whichever part of the session a group has. */
+#define LOCK_ANY_PART UINT64_MAX
+
 /* These numbers are stored on disk, so only append to them. The README says what each verb does. */
 enum lock_verb {
     LOCK_ACQUIRE = 1,

@@ -16,7 +16,8 @@ struct lock_session *lock_session_find(struct lock_table *t, struct bytes id)
 struct lock_session *lock_session_of_request(struct lock_table *t, const struct lock_request *r)
 {
     struct lock_session *s = lock_session_find(t, r->owner);
-    return s != NULL && (s->is_home || s->lease.number == r->number) ? s : NULL;
+    bool is_any = r->verb == LOCK_CLOSE && r->number == LOCK_ANY_PART;
+    return s != NULL && (s->is_home || is_any || s->lease.number == r->number) ? s : NULL;
 }
 
 static uint64_t session_bytes(const struct lock_session *s)

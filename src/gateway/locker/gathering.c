@@ -30,6 +30,7 @@ struct gathering {
     uint32_t part_count;      /* So many have answered. */
     uint32_t left_ms;
     bool is_paging;
+    bool has_asked_children;
 };
 
 static struct gathering *gathering_of(struct errand *e)
@@ -233,6 +234,26 @@ static void ask_again(struct gathering *g, size_t at)
     buf_append(&g->parts, stub, sizeof stub);
 }
 
+/* A lost part may have listed others, which only the splits of its group can have made. */
+static void ask_children(struct gathering *g, size_t at)
+{
+    const struct slot_table *slots = g->errand.locker->options.slots;
+    struct bytes stub = bytes_of(g->parts.data + at * LOCK_STUB_BYTES, LOCK_STUB_BYTES);
+    struct lock_stub lost;
+    if (g->has_asked_children || !lock_stub_take(&stub, &lost) ||
+        slots->versions[lost.group] == 0) {
+        return;
+    }
+    g->has_asked_children = true;
+    for (uint32_t group = 1; group <= slots->group_count; group++) {
+        if (slots->parents[group] != 0) {
+            lock_stub_append(
+                &g->parts,
+                &(struct lock_stub){.group = (uint16_t)group, .number = LOCK_ANY_PART});
+        }
+    }
+}
+
 /* A session that has lost its lease in any group counts as ended, so no loss goes unnoticed. */
 static void on_parts(struct errand *e)
 {
@@ -242,6 +263,9 @@ static void on_parts(struct errand *e)
         if (c->outcome == REPLY_NO_SESSION) {
             reached("locker: a session has lost its lease in one group");
             is_alive = is_alive && e->asked.verb == LOCK_CLOSE;
+            if (is_alive) {
+                ask_children(g, (size_t)(c - e->calls));
+            }
         } else if (c->outcome == REPLY_MOVED) {
             ask_again(g, (size_t)(c - e->calls));
         } else if (c->outcome != REPLY_VALUE) {
