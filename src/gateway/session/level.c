@@ -9,6 +9,9 @@
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
 
+/* A node has learned the level within this time after its start, unless others are down. */
+#define YOUNG_US ((uint64_t)3 * SECOND_US)
+
 /* The timer keeps running, so a command that has to wait again keeps its deadline. */
 static void try_all_again(struct server *s)
 {
@@ -88,10 +91,18 @@ bool session_level_wait(struct session *session)
     return true;
 }
 
+/* A script may call commands of any level, and those cannot wait. */
+static bool is_early_script(const struct server *s, const struct command *command)
+{
+    return s->level < s->level_possible && (command->flags & COMMAND_SCRIPT) != 0 &&
+           env_now_us(s->env) - s->started_us < YOUNG_US;
+}
+
 bool session_level_awaits(struct session *session, const struct command *command, bool listens)
 {
     struct server *s = session->server;
-    bool lacks_level = command->level > s->level && command->level <= s->level_possible;
+    bool lacks_level = (command->level > s->level && command->level <= s->level_possible) ||
+                       is_early_script(s, command);
     bool is_unlinked = lacks_links(s, command);
     bool is_deaf = lacks_changes(s, command, listens);
     if (!(lacks_level || is_unlinked || is_deaf) || !session_level_wait(session)) {
