@@ -558,6 +558,24 @@ static void learn_of_split(struct world *w, uint32_t node)
     settle(w);
 }
 
+TEST(a_gateway_that_hears_late_of_a_split_gets_no_earlier_ticket)
+{
+    struct world *w = world_start();
+    w->members[3].slots.group_count = 1;
+    waits_set_term(w->members[1].waits, 2, 2);
+    learn_of_split(w, 1);
+    learn_of_split(w, 2);
+    for (unsigned client = 0; client < 2; client++) {
+        struct waiter *waiter = prepare(w, client, 2 + client, 1);
+        struct wait_name name = {client == 0 ? 2 : 1, NAME};
+        CHECK(waits_begin(waits_of(w, client), waiter, &name, 1, 0));
+        settle(w);
+    }
+    push(w, 1);
+    CHECK_TEXT(happened(w), "0");
+    world_stop(w);
+}
+
 TEST(waiters_keep_their_order_across_a_split)
 {
     for (uint32_t leader = 1; leader <= 2; leader++) {
