@@ -135,6 +135,7 @@ bench: setup-bench build
 	@bench/run bull
 	@bench/run goals
 	@bench/run collections
+	@bench/run streams
 	@bench/run scripts
 	@bench/run pubsub
 	@bench/run blocking
