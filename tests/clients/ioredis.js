@@ -261,7 +261,7 @@ const tests = {
 
   async "server commands"() {
     const r = connect();
-    assert.match(await r.info(), /redis_version:7\.0\.15/);
+    assert.match(await r.info(), /redis_version:7\.4\.7/);
     assert.deepEqual(await r.config("GET", "databases"), ["databases", "16"]);
     assert.match(await r.client("LIST"), /^id=\d+ addr=127\.0\.0\.1:\d+ /);
     assert.ok((await r.command("COUNT")) >= 70);

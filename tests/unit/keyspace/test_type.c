@@ -6,7 +6,7 @@ TEST(every_collection_has_a_whole_row)
     for (enum object_type type = OBJECT_TYPE_LIST; type < OBJECT_TYPE_END; type++) {
         const struct type_ops *ops = type_ops(type);
         CHECK(ops->name != NULL && ops->small_encoding != NULL && ops->large_encoding != NULL);
-        CHECK(ops->count != NULL && ops->decode != NULL);
+        CHECK((ops->count != NULL && ops->decode != NULL) == (type != OBJECT_TYPE_STREAM));
         CHECK((ops->remove == NULL) == (ops->load == NULL));
         CHECK(!ops->has_values || !ops->has_scores);
     }

@@ -569,7 +569,7 @@ TEST(a_gateway_that_hears_late_of_a_split_gets_no_earlier_ticket)
         struct waiter *waiter = prepare(w, client, 2 + client, 1);
         struct wait_name name = {client == 0 ? 2 : 1, NAME};
         CHECK(waits_begin(waits_of(w, client), waiter, &name, 1, 0));
-        settle(w);
+        pass(w, WAIT_GATHER_MS);
     }
     push(w, 1);
     CHECK_TEXT(happened(w), "0");
