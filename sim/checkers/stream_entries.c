@@ -239,8 +239,10 @@ static void check_read(const struct stream_history *h,
     if (r->blocks && r->is_nil && (r->timeout_ms == 0 || r->ended_us + EARLY_US < due_us_of(r))) {
         fail_read(h, r, "is told nil before its time is up");
     }
-    if (r->timeout_ms > 0 &&
-        weather_fair_for(weather, due_us_of(r), WAKE_US) < waited_until_us(r)) {
+    /* The time runs from when the gateway reads the command, which a fault may delay. */
+    uint64_t read_us = weather_fair_for(weather, r->sent_us, 0);
+    if (r->timeout_ms > 0 && read_us != UINT64_MAX &&
+        weather_fair_for(weather, read_us + r->timeout_ms * MS_US, WAKE_US) < waited_until_us(r)) {
         fail_read(h, r, "sleeps on after its time is up");
     }
 }
