@@ -475,8 +475,10 @@ size_t sim_env_open_conns(const struct sim_env *e)
         const struct sim_conn *conn = sim_conn_of(l);
         const struct sim_end *end = &conn->end[1];
         bool is_open = end->env == e && end->socket != NULL && !end->is_closed;
-        /* A guest may have tried this port and lost power, which only a keepalive will show. */
-        count += is_open && conn->port == SIM_PORT_CLIENT && !conn->end[0].is_silent ? 1 : 0;
+        /* A guest may have tried this port and lost power, or its last bytes are still held up. */
+        bool is_unseen =
+            conn->end[0].is_silent || conn->end[0].out.held_until_us >= e->world->now_us;
+        count += is_open && conn->port == SIM_PORT_CLIENT && !is_unseen ? 1 : 0;
     }
     return count;
 }
