@@ -10,9 +10,8 @@
 
 #define OBJECT_ENCODING_RAW 0u
 #define OBJECT_ENCODING_PAGED 1u /* An extent precedes the value. */
-#define OBJECT_ENCODING_FIELDS                                                                     \
-    2u /* With this bit, the expiries of fields come between the two.                              \
-        */
+/* With this bit, the expiries of fields come right before the value. */
+#define OBJECT_ENCODING_FIELDS 2u
 
 /* 0x00 ends the key, so a zero inside it is written as 0x00 0xff and still sorts as a zero. */
 #define ESCAPE 0x00u
