@@ -75,7 +75,9 @@ enum level {
     LEVEL_STREAMS = 13,
     LEVEL_FIELD_EXPIRY = 13, /* The fields of a hash may expire. */
     LEVEL_REDIS_8 = 13,      /* There are the commands and options that came after Redis 7.0. */
-    LEVEL_NEWEST = LEVEL_STREAMS,
+    /* A transaction can freeze all groups for a backup, and a group can load one. */
+    LEVEL_BACKUP = 14,
+    LEVEL_NEWEST = LEVEL_BACKUP,
 };
 
 #endif

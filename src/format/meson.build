@@ -1,6 +1,13 @@
 format_lib = static_library(
     'room_format',
-    files('entry.c', 'script_message.c', 'state_row.c', 'txn_message.c', 'txn_record.c'),
+    files(
+        'backup_record.c',
+        'entry.c',
+        'script_message.c',
+        'state_row.c',
+        'txn_message.c',
+        'txn_record.c',
+    ),
     include_directories: root_inc,
     dependencies: [keyspace_dep],
 )

@@ -1,0 +1,32 @@
+/*
+ * A link is the port through which a tool talks to a cluster: one connection at a time, in RESP3,
+ * logged in. Its calls block. The program implements it with a socket, and the simulator on a
+ * fiber.
+ */
+#ifndef BACKUP_LINK_H
+#define BACKUP_LINK_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+struct backup_link {
+    /*
+     * Ends the connection, if there is one, and opens another to the next node that answers. IO may
+     * pass with time. Any other failure, such as a wrong password, will not.
+     */
+    enum status (*connect)(struct backup_link *l);
+    /* Sends one command. Several may be sent before their replies are received. */
+    enum status (*send)(struct backup_link *l, const struct bytes *args, size_t arg_count);
+    /*
+     * Lends the next whole reply, which may be an error reply, until the next call. After IO, from
+     * this or from send, the connection is lost.
+     */
+    enum status (*receive)(struct backup_link *l, struct bytes *out_reply);
+    void (*sleep)(struct backup_link *l, uint64_t duration_ms);
+    uint64_t (*now_ms)(struct backup_link *l); /* monotonic */
+    /* Reports how far the work has come, in bytes. It may be called often. */
+    void (*progress)(struct backup_link *l, uint64_t done, uint64_t total);
+    struct error error; /* of the last failure, whether the link's or its user's */
+};
+
+#endif

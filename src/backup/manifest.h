@@ -1,0 +1,28 @@
+/* A manifest says which state of which cluster a backup holds. It is in the file's header. */
+#ifndef BACKUP_MANIFEST_H
+#define BACKUP_MANIFEST_H
+
+#include "data/row.h"
+
+#define BACKUP_ID_BYTES 16u
+
+/* One group has owned these slots at the cut. */
+struct backup_range {
+    uint64_t operations; /* No version or token of the slots was higher. */
+    uint64_t time_ms;    /* the group time */
+    struct slot_range slots;
+};
+
+struct backup_manifest {
+    uint8_t id[BACKUP_ID_BYTES];   /* random */
+    uint8_t base[BACKUP_ID_BYTES]; /* all zeros unless the backup is incremental */
+    uint8_t cluster[BACKUP_ID_BYTES];
+    uint64_t time_ms;
+    uint8_t level;    /* A cluster needs this level to hold the records. */
+    bool is_rescued;  /* It may lack acknowledged writes, and even slots. */
+    bool has_catalog; /* This is false only if a rescue has found no copy of the metadata group. */
+    uint32_t range_count;
+    struct backup_range ranges[LIMIT_GROUPS]; /* ascending and disjoint */
+};
+
+#endif
