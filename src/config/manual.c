@@ -156,6 +156,47 @@ static const struct verb verbs[] = {
         .options = options_rebuild_table,
     },
     {
+        .name = "backup",
+        .usage = " FILE [options]",
+        .summary = "writes all data of a running cluster to a file",
+        .about = "writes all data, users and functions as of one moment to FILE, while the\n"
+                 "cluster serves. A FILE of - is a pipe.\n",
+        .options = options_backup_table,
+    },
+    {
+        .name = "restore",
+        .usage = " FILE... [options]",
+        .summary = "fills an empty cluster from a backup",
+        .about = "checks a full backup and the incremental ones behind it, and fills an empty\n"
+                 "cluster of any size from them. If it is interrupted, run it again.\n",
+        .options = options_restore_table,
+    },
+    {
+        .name = "rescue",
+        .usage = " --data DIR FILE --accept-loss [options]",
+        .summary = "makes a backup from the survivors of a lost majority",
+        .about = "for a cluster whose majority is lost for good: makes a backup from the\n"
+                 "directories of stopped nodes, and says what it may lack. It changes nothing\n"
+                 "in them. Restore the backup into a new cluster.\n",
+        .options = options_rescue_table,
+    },
+    {
+        .name = "import",
+        .usage = " [FILE.rdb...] [options]",
+        .summary = "fills an empty cluster from Redis or its dumps",
+        .about = "fills an empty cluster from dumps of Redis or Valkey, or from a running one.\n"
+                 "What cannot be stored is listed before anything is written.\n",
+        .options = options_import_table,
+    },
+    {
+        .name = "export",
+        .usage = " BACKUP... FILE.rdb [options]",
+        .summary = "turns a backup into a dump that Redis loads",
+        .about = "turns a full backup and the incremental ones behind it into a dump that Redis\n"
+                 "loads. It needs no cluster.\n",
+        .options = options_export_table,
+    },
+    {
         .name = "help",
         .usage = " [VERB]",
         .summary = "lists the verbs, or explains one, as does VERB --help",
@@ -420,7 +461,13 @@ void manual_bash(struct buf *out)
         for (const struct option *o = v->options; o->name != NULL; o++) {
             buf_printf(out, "%s ", o->name);
         }
-        buf_append_text(out, "--help' ;;\n");
+        buf_append_text(out, "--help'");
+        if (strstr(v->usage, "FILE") != NULL) {
+            buf_append_text(
+                out,
+                "\n            [[ $current == -* ]] || { words=; compopt -o default; }");
+        }
+        buf_append_text(out, " ;;\n");
     }
     buf_append_text(out,
                     "        *) words= ;;\n"

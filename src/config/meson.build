@@ -6,6 +6,7 @@ config_lib = static_library(
         'manual.c',
         'options.c',
         'options_access.c',
+        'options_backup.c',
         'options_ports.c',
         'options_table.c',
         'parser.c',

@@ -283,4 +283,85 @@ const struct option options_lock_table[] = {
     CONNECT_OPTIONS(options_lock),
     {.name = NULL},
 };
+
+static const char encrypt_help[] =
+    "encrypts and authenticates the backup with the secret in this file.";
+static const char decrypt_help[] = "the secret with which the backups were encrypted.";
+
+const struct option options_backup_table[] = {
+    {"--since", "FILE", OPTION_TEXT, offsetof(struct options_backup, since),
+     .help = "leave out the values that have not changed since this earlier backup."},
+    {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_backup, key_file),
+     .help = encrypt_help},
+    {"--verify", NULL, OPTION_FLAG, offsetof(struct options_backup, verifies),
+     .help = "check one or more existing backups instead, without a cluster."},
+    CONNECT_OPTIONS(options_backup),
+    {.name = NULL},
+};
+
+const struct option options_restore_table[] = {
+    {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_restore, key_file),
+     .help = decrypt_help},
+    {"--token-floor", "N", OPTION_COUNTER, offsetof(struct options_restore, token_floor),
+     .help = "all new fencing tokens and versions are above this number. It is needed only if\n"
+             "the old cluster's clocks were ahead of the new one's."},
+    {"--lock-delay", "TIME", OPTION_DURATION, offsetof(struct options_restore, lock_delay_ms),
+     .max = LIMIT_LEASE_MS, .fallback = "30s",
+     .help = "how long no named lock is granted afterwards, so that the leases of the old\n"
+             "cluster can lapse"},
+    {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_restore, accepts_loss),
+     .help = "go on even if a rescued backup lacks some slots."},
+    {"--abort", NULL, OPTION_FLAG, offsetof(struct options_restore, aborts),
+     .help = "give up an unfinished restore or import, and leave the cluster empty. No FILE."},
+    CONNECT_OPTIONS(options_restore),
+    {.name = NULL},
+};
+
+const struct option options_rescue_table[] = {
+    {"--data", "DIR", OPTION_PATHS, offsetof(struct options_rescue, data),
+     .help = "the directory of a stopped node, or a copy of it. Repeat it for each survivor.\n"
+             "Required."},
+    {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_rescue, accepts_loss),
+     .help = "accept that writes which only the lost nodes had are missing. Required."},
+    {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_rescue, key_file),
+     .help = encrypt_help},
+    {"--work-dir", "DIR", OPTION_TEXT, offsetof(struct options_rescue, work_dir),
+     .help = "where temporary files go. Default: beside FILE, or for a pipe in /var/tmp."},
+    {.name = NULL},
+};
+
+const struct option options_import_table[] = {
+    {"--skip", NULL, OPTION_FLAG, offsetof(struct options_import, skips),
+     .help = "leave out what cannot be stored, instead of stopping."},
+    {"--follow", "HOST:PORT", OPTION_TEXT, offsetof(struct options_import, follow),
+     .help = "instead of reading files, follow this running Redis as a replica. A URL such as\n"
+             "rediss://USER:PASSWORD@HOST:PORT works too."},
+    {"--switch", NULL, OPTION_FLAG, offsetof(struct options_import, switches),
+     .help = "pause the writes of that source, take the last of them, and open the cluster."},
+    {"--source-tls", NULL, OPTION_FLAG, offsetof(struct options_import, source.is_tls),
+     .help = "use TLS with the source."},
+    {"--source-cacert", "FILE", OPTION_TLS, offsetof(struct options_import, source.tls),
+     .setting = TLS_CA_CERT_FILE,
+     .help = "the authority of the source's certificate. Default: those of the system."},
+    {"--source-cert", "FILE", OPTION_TLS, offsetof(struct options_import, source.tls),
+     .setting = TLS_CLIENT_CERT_FILE,
+     .help = "a client's certificate for the source."},
+    {"--source-key", "FILE", OPTION_TLS, offsetof(struct options_import, source.tls),
+     .setting = TLS_CLIENT_KEY_FILE,
+     .help = "its key."},
+    {"--source-user", "NAME", OPTION_TEXT, offsetof(struct options_import, source.user),
+     .help = "the user at the source, if not `default`."},
+    {"--source-pass", "PASSWORD", OPTION_SECRET, offsetof(struct options_import, source.pass),
+     .help = "its password. Default: the environment variable " OPTIONS_SOURCE_AUTH_VARIABLE "."},
+    {"--source-pass-file", "FILE", OPTION_TEXT, offsetof(struct options_import, source.pass_file),
+     .help = "the same, from the first line of a file."},
+    CONNECT_OPTIONS(options_import),
+    {.name = NULL},
+};
+
+const struct option options_export_table[] = {
+    {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_export, key_file),
+     .help = decrypt_help},
+    {.name = NULL},
+};
 /* clang-format on */

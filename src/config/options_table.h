@@ -5,17 +5,20 @@
 #include <stddef.h>
 
 #include "config/options.h"
+#include "config/options_backup.h"
 
 enum option_type {
     OPTION_TEXT,         /* const char * */
     OPTION_SECRET,       /* char[LIMIT_PASSWORD_BYTES + 1]; a copy, and never shown */
     OPTION_BYTES,        /* uint64_t; a size (config/amount.h) */
     OPTION_NUMBER,       /* uint32_t from min to max */
+    OPTION_COUNTER,      /* uint64_t up to INT64_MAX */
     OPTION_DURATION,     /* uint32_t milliseconds; a time, in seconds if it has no unit */
     OPTION_MILLISECONDS, /* the same, but in milliseconds if it has no unit */
     OPTION_FLAG,         /* bool; takes no value */
     OPTION_ADDRESSES,    /* struct address_list; comma-separated, or given several times */
     OPTION_TEXTS,        /* struct options_texts; may be given several times */
+    OPTION_PATHS,        /* struct options_paths; may be given several times */
     OPTION_TLS,          /* one setting of a struct tls_settings */
 };
 
@@ -45,5 +48,10 @@ extern const struct option options_remove_table[];
 extern const struct option options_split_table[];
 extern const struct option options_ring_table[];
 extern const struct option options_lock_table[];
+extern const struct option options_backup_table[];
+extern const struct option options_restore_table[];
+extern const struct option options_rescue_table[];
+extern const struct option options_import_table[];
+extern const struct option options_export_table[];
 
 #endif

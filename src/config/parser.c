@@ -113,6 +113,24 @@ static enum status set_number(const struct option *o,
     return STATUS_OK;
 }
 
+static enum status set_counter(const struct option *o,
+                               const char *value,
+                               uint64_t *out_field,
+                               struct error *error)
+{
+    int64_t number = 0;
+    if (!bytes_to_i64(bytes_of_text(value), &number) || number < 0) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "%s %s: must be a number from 0 to %" PRId64,
+                         o->name,
+                         value,
+                         INT64_MAX);
+    }
+    *out_field = (uint64_t)number;
+    return STATUS_OK;
+}
+
 static enum status set_secret(const struct option *o,
                               const char *value,
                               char out_field[LIMIT_PASSWORD_BYTES + 1],
@@ -200,6 +218,21 @@ static enum status add_text(const struct option *o,
     return STATUS_OK;
 }
 
+static enum status add_path(const char *path, struct options_paths *list, struct error *error)
+{
+    if (path[0] == '\0') {
+        return error_set(error, STATUS_INVALID, "the name of a file or directory is empty");
+    }
+    if (list->count == OPTIONS_PATHS_MAX) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "more than %u files or directories",
+                         OPTIONS_PATHS_MAX);
+    }
+    list->path[list->count++] = path;
+    return STATUS_OK;
+}
+
 static enum status set_tls(const struct option *o,
                            const char *value,
                            struct tls_settings *settings,
@@ -224,6 +257,8 @@ static enum status set(const struct option *o, const char *value, void *to, stru
         return set_secret(o, value, field, error);
     case OPTION_NUMBER:
         return set_number(o, value, field, error);
+    case OPTION_COUNTER:
+        return set_counter(o, value, field, error);
     case OPTION_DURATION:
     case OPTION_MILLISECONDS:
         return set_duration(o, value, field, error);
@@ -231,6 +266,8 @@ static enum status set(const struct option *o, const char *value, void *to, stru
         return add_addresses(o, value, field, error);
     case OPTION_TEXTS:
         return add_text(o, value, field, error);
+    case OPTION_PATHS:
+        return add_path(value, field, error);
     case OPTION_TLS:
         return set_tls(o, value, field, error);
     case OPTION_BYTES:
@@ -265,7 +302,7 @@ static bool is_secret(const struct option *o)
 bool options_is_secret(const char *arg)
 {
     return is_secret(find(options_server_table, name_in(arg))) ||
-           is_secret(find(options_query_table, name_in(arg)));
+           is_secret(find(options_import_table, name_in(arg)));
 }
 
 bool parser_wants_help(const struct option *table, bool takes_word, int arg_count, char **args)
@@ -371,7 +408,8 @@ static enum status take_value(struct parser *p,
     struct given now = {.value = value, .unit = unit != NULL ? unit : ""};
     if (o->type == OPTION_ADDRESSES && given->value == NULL) {
         *(struct address_list *)(void *)((char *)p->to + o->offset) = (struct address_list){0};
-    } else if (o->type != OPTION_ADDRESSES && o->type != OPTION_TEXTS && given->value != NULL &&
+    } else if (o->type != OPTION_ADDRESSES && o->type != OPTION_TEXTS && o->type != OPTION_PATHS &&
+               given->value != NULL &&
                (strcmp(given->value, value) != 0 || strcmp(given->unit, now.unit) != 0)) {
         p->repeated = o->name;
     }
@@ -428,7 +466,9 @@ enum status parser_run(struct parser *p, int arg_count, char **args, struct erro
     for (int i = 0; i < arg_count && s == STATUS_OK; i++) {
         if (out_word != NULL && (has_ended || strncmp(args[i], "--", 2) != 0)) {
             s = take_word(p, args[i], error);
-        } else if (out_word != NULL && strcmp(args[i], "--") == 0) {
+        } else if (p->out_paths != NULL && (has_ended || args[i][0] != '-' || args[i][1] == '\0')) {
+            s = add_path(args[i], p->out_paths, error);
+        } else if ((out_word != NULL || p->out_paths != NULL) && strcmp(args[i], "--") == 0) {
             has_ended = true;
         } else {
             s = take_option(p, arg_count, args, &i, error);

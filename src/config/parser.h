@@ -11,10 +11,11 @@ struct given {
 
 struct parser {
     const struct option *table;
-    void *to;                      /* the options struct to fill in */
-    const char **out_word;         /* the single positional argument; NULL if the verb takes none */
-    const char *one_only;          /* what to say of a second one */
-    const struct option *previous; /* the last option that was taken */
+    void *to;              /* the options struct to fill in */
+    const char **out_word; /* the single positional argument; NULL if the verb takes none */
+    const char *one_only;  /* what to say of a second one */
+    struct options_paths *out_paths;     /* the positional arguments of a verb that takes files */
+    const struct option *previous;       /* the last option that was taken */
     struct given given[OPTION_ROWS_MAX]; /* the last value given for each option */
     const char *repeated;                /* see options_parse */
 };

@@ -92,7 +92,8 @@ void password_hide(int arg_count, char **args)
     for (int i = 0; i < arg_count && strcmp(args[i], "--") != 0; i++) {
         bool is_secret = options_is_secret(args[i]);
         char *equals = strchr(args[i], '=');
-        if (!is_secret && strncmp(args[i], "--connect", strlen("--connect")) != 0) {
+        if (!is_secret && strncmp(args[i], "--connect", strlen("--connect")) != 0 &&
+            strncmp(args[i], "--follow", strlen("--follow")) != 0) {
             continue;
         }
         char *value = equals != NULL ? equals + 1 : NULL;

@@ -18,7 +18,7 @@ unit_tests = {
     ],
     'env': ['timers'],
     'adapters': ['uv_connect', 'uv_env', 'uv_net'],
-    'config': ['amount', 'options', 'options_access', 'options_ports', 'parser'],
+    'config': ['amount', 'options', 'options_access', 'options_backup', 'options_ports', 'parser'],
     'protocol': ['resp_parser', 'resp_reply', 'resp_writer'],
     'acl': ['denials', 'hasher', 'rights', 'rules', 'users'],
     'store': [

@@ -1,0 +1,177 @@
+#include "config/options_backup.h"
+
+#include "config/options_access.h"
+#include "config/parser.h"
+
+#define SOURCE_PREFIX "--source-"
+
+static enum status refuse(const char *why, struct error *error)
+{
+    return error_set(error, STATUS_INVALID, "%s", why);
+}
+
+static enum status check_inputs(const struct options_paths *files, struct error *error)
+{
+    uint32_t pipes = 0;
+    for (uint32_t i = 0; i < files->count; i++) {
+        pipes += strcmp(files->path[i], "-") == 0 ? 1 : 0;
+    }
+    return pipes > 1 ? refuse("only one of the files can be -, the standard input", error)
+                     : STATUS_OK;
+}
+
+enum status options_parse_backup(int arg_count,
+                                 char **args,
+                                 struct options_backup *out,
+                                 struct error *error)
+{
+    *out = (struct options_backup){0};
+    struct parser p = {.table = options_backup_table, .to = out, .out_paths = &out->files};
+    enum status s = parser_run(&p, arg_count, args, error);
+    out->repeated = p.repeated;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (out->files.count == 0) {
+        return refuse("a FILE is required, or - for a pipe: `dougong backup FILE`", error);
+    }
+    if (out->files.count > 1 && !out->verifies) {
+        return refuse("one FILE only; --since names the base of an incremental backup", error);
+    }
+    if (out->verifies && out->since != NULL) {
+        return refuse("--verify needs no --since; list the base before the other files", error);
+    }
+    s = check_inputs(&out->files, error);
+    return s == STATUS_OK ? options_settle_access(out->connect, &out->access, error) : s;
+}
+
+enum status options_parse_restore(int arg_count,
+                                  char **args,
+                                  struct options_restore *out,
+                                  struct error *error)
+{
+    *out = (struct options_restore){0};
+    struct parser p = {.table = options_restore_table, .to = out, .out_paths = &out->files};
+    enum status s = parser_run(&p, arg_count, args, error);
+    out->repeated = p.repeated;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (out->aborts && out->files.count > 0) {
+        return refuse("--abort takes no FILE", error);
+    }
+    if (!out->aborts && out->files.count == 0) {
+        return refuse("a FILE is required: `dougong restore FILE`", error);
+    }
+    s = check_inputs(&out->files, error);
+    return s == STATUS_OK ? options_settle_access(out->connect, &out->access, error) : s;
+}
+
+enum status options_parse_rescue(int arg_count,
+                                 char **args,
+                                 struct options_rescue *out,
+                                 struct error *error)
+{
+    *out = (struct options_rescue){0};
+    struct options_paths files = {0};
+    struct parser p = {.table = options_rescue_table, .to = out, .out_paths = &files};
+    enum status s = parser_run(&p, arg_count, args, error);
+    out->repeated = p.repeated;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (out->data.count == 0 || files.count == 0) {
+        return refuse("a DIR and a FILE are required: `dougong rescue --data DIR FILE`", error);
+    }
+    if (files.count > 1) {
+        return refuse("one FILE only; write --data before each directory", error);
+    }
+    if (!out->accepts_loss) {
+        return refuse("writes that only the lost nodes had will be missing. If a majority cannot "
+                      "be started again, add --accept-loss",
+                      error);
+    }
+    out->file = files.path[0];
+    return STATUS_OK;
+}
+
+/* Rewrites an error about --connect and its companions as one about those of the source. */
+static enum status refuse_for_source(const char *why, struct error *error)
+{
+    struct buf text;
+    buf_init(&text, sizeof error->text * sizeof SOURCE_PREFIX);
+    for (const char *at = why; *at != '\0';) {
+        bool is_option = (at == why || at[-1] == ' ') && strncmp(at, "--", 2) == 0;
+        if (is_option && strncmp(at, "--connect", strlen("--connect")) == 0) {
+            buf_append_text(&text, "--follow");
+            at += strlen("--connect");
+        } else if (is_option) {
+            buf_append_text(&text, SOURCE_PREFIX);
+            at += 2;
+        } else {
+            buf_append(&text, at++, 1);
+        }
+    }
+    enum status s =
+        error_set(error, STATUS_INVALID, "%.*s", (int)text.size, (const char *)text.data);
+    buf_deinit(&text);
+    return s;
+}
+
+static enum status settle_source(const struct parser *p,
+                                 struct options_import *o,
+                                 struct error *error)
+{
+    if (o->follow != NULL) {
+        struct error why;
+        enum status s = options_settle_access(o->follow, &o->source, &why);
+        return s == STATUS_OK ? s : refuse_for_source(why.text, error);
+    }
+    bool is_described = o->switches || o->source.is_tls;
+    for (const struct option *row = p->table; row->name != NULL; row++) {
+        is_described =
+            is_described || (p->given[row - p->table].value != NULL &&
+                             strncmp(row->name, SOURCE_PREFIX, strlen(SOURCE_PREFIX)) == 0);
+    }
+    return is_described ? refuse("--switch and the options of the source need --follow", error)
+                        : STATUS_OK;
+}
+
+enum status options_parse_import(int arg_count,
+                                 char **args,
+                                 struct options_import *out,
+                                 struct error *error)
+{
+    *out = (struct options_import){0};
+    struct parser p = {.table = options_import_table, .to = out, .out_paths = &out->files};
+    enum status s = parser_run(&p, arg_count, args, error);
+    out->repeated = p.repeated;
+    s = s == STATUS_OK ? settle_source(&p, out, error) : s;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if ((out->follow != NULL) == (out->files.count > 0)) {
+        return refuse("give either FILE.rdb or --follow HOST:PORT", error);
+    }
+    s = check_inputs(&out->files, error);
+    return s == STATUS_OK ? options_settle_access(out->connect, &out->access, error) : s;
+}
+
+enum status options_parse_export(int arg_count,
+                                 char **args,
+                                 struct options_export *out,
+                                 struct error *error)
+{
+    *out = (struct options_export){0};
+    struct parser p = {.table = options_export_table, .to = out, .out_paths = &out->backups};
+    enum status s = parser_run(&p, arg_count, args, error);
+    out->repeated = p.repeated;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (out->backups.count < 2) {
+        return refuse("two files are required: `dougong export BACKUP FILE.rdb`", error);
+    }
+    out->file = out->backups.path[--out->backups.count];
+    return check_inputs(&out->backups, error);
+}

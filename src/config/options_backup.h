@@ -1,0 +1,93 @@
+/*
+ * The options of the verbs that move a whole data set in or out. They are parsed as options.h
+ * describes. A file that is not given is NULL, and "-" is standard input or output.
+ */
+#ifndef CONFIG_OPTIONS_BACKUP_H
+#define CONFIG_OPTIONS_BACKUP_H
+
+#include "config/options.h"
+
+#define OPTIONS_PATHS_MAX 1024u
+#define OPTIONS_SOURCE_AUTH_VARIABLE "DOUGONG_SOURCE_AUTH"
+
+struct options_paths {
+    uint32_t count;
+    const char *path[OPTIONS_PATHS_MAX];
+};
+
+/* `dougong backup FILE`, `dougong backup --verify FILE...` */
+struct options_backup {
+    const char *connect;
+    struct options_access access;
+    struct options_paths files; /* exactly one, unless it verifies */
+    const char *since;
+    const char *key_file;
+    bool verifies;
+    const char *repeated;
+};
+
+/* `dougong restore FILE...`, `dougong restore --abort` */
+struct options_restore {
+    const char *connect;
+    struct options_access access;
+    struct options_paths files; /* none if it aborts */
+    const char *key_file;
+    uint64_t token_floor; /* 0 if not given */
+    uint32_t lock_delay_ms;
+    bool accepts_loss;
+    bool aborts;
+    const char *repeated;
+};
+
+/* `dougong rescue --data DIR FILE --accept-loss` */
+struct options_rescue {
+    struct options_paths data;
+    const char *file;
+    const char *key_file;
+    const char *work_dir; /* NULL if not given */
+    bool accepts_loss;
+    const char *repeated;
+};
+
+/* `dougong import FILE.rdb...`, `dougong import --follow HOST:PORT` */
+struct options_import {
+    const char *connect;
+    struct options_access access;
+    struct options_paths files;   /* none if it follows */
+    const char *follow;           /* NULL if not given */
+    struct options_access source; /* from --follow and the --source-… options */
+    bool skips;
+    bool switches;
+    const char *repeated;
+};
+
+/* `dougong export BACKUP... FILE.rdb` */
+struct options_export {
+    struct options_paths backups;
+    const char *file;
+    const char *key_file;
+    const char *repeated;
+};
+
+MUST_CHECK enum status options_parse_backup(int arg_count,
+                                            char **args,
+                                            struct options_backup *out,
+                                            struct error *error);
+MUST_CHECK enum status options_parse_restore(int arg_count,
+                                             char **args,
+                                             struct options_restore *out,
+                                             struct error *error);
+MUST_CHECK enum status options_parse_rescue(int arg_count,
+                                            char **args,
+                                            struct options_rescue *out,
+                                            struct error *error);
+MUST_CHECK enum status options_parse_import(int arg_count,
+                                            char **args,
+                                            struct options_import *out,
+                                            struct error *error);
+MUST_CHECK enum status options_parse_export(int arg_count,
+                                            char **args,
+                                            struct options_export *out,
+                                            struct error *error);
+
+#endif
