@@ -61,10 +61,11 @@ endif
 
 # Libraries. Each is used by one room only (isa-l: base, libuv: adapters/uv, libraft: consensus,
 # RocksDB: store, liblzf: command, Lua and libmd: sandbox). The ring library has libmd, too.
-# OpenSSL is used by two: tls and acl.
+# libzstd belongs to backup. OpenSSL is used by three: tls, acl and backup.
 isal_dep = dependency('libisal')
 uv_dep = dependency('libuv', version: '>=1.44')
 xxhash_dep = dependency('libxxhash')
+zstd_dep = dependency('libzstd', version: '>=1.4')
 m_dep = cc.find_library('m')
 lzf_dep = dependency('liblzf', required: false)
 if not lzf_dep.found() or lzf_dep.version().version_compare('<3.6')
@@ -143,6 +144,7 @@ subdir('src/disk')
 subdir('src/front')
 subdir('src/cluster')
 subdir('src/node')
+subdir('src/backup')
 
 # Programs stand here, so that they land at the top of the build directory.
 if 'node' in programs or 'unit' in programs

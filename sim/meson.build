@@ -111,10 +111,10 @@ sim_lib = static_library(
         'plans/users.c',
     ),
     include_directories: root_inc,
-    dependencies: [node_dep],
+    dependencies: [node_dep, backup_dep],
 )
 sim_dep = declare_dependency(
     link_with: sim_lib,
     include_directories: root_inc,
-    dependencies: [node_dep],
+    dependencies: [node_dep, backup_dep],
 )

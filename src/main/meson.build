@@ -23,12 +23,12 @@ main_lib = static_library(
         'usage.c',
     ),
     include_directories: root_inc,
-    dependencies: [node_dep, adapters_dep],
+    dependencies: [node_dep, backup_dep, adapters_dep],
 )
 main_dep = declare_dependency(
     link_with: main_lib,
     include_directories: root_inc,
-    dependencies: [node_dep, adapters_dep],
+    dependencies: [node_dep, backup_dep, adapters_dep],
 )
 main_sources = files(
     'main.c',

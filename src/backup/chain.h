@@ -1,0 +1,62 @@
+/*
+ * A chain reads several files of one cluster as if they were one full backup: the catalog's
+ * records, and then objects with their pages, in order. It never yields UNCHANGED.
+ *
+ * The files, in any order, are a full backup with the incremental ones that lead from it to the
+ * latest, or rescued files, or both. Each slot comes from the file that has its highest operation
+ * counter, and the catalog from the latest file that has one.
+ *
+ * Errors are those of backup/reader.h, and INVALID for files that do not belong together.
+ */
+#ifndef BACKUP_CHAIN_H
+#define BACKUP_CHAIN_H
+
+#include "backup/reader.h"
+
+#define BACKUP_CHAIN_FILES_MAX 256u
+
+struct backup_summary {
+    /* It is the same for the same files in any order, and then so are the records. */
+    uint8_t id[BACKUP_ID_BYTES];
+    uint8_t cluster[BACKUP_ID_BYTES];
+    /* These three are the highest of all files. */
+    uint64_t operations;
+    uint64_t time_ms;
+    uint8_t level;
+    bool is_rescued; /* One of the files is. */
+    bool has_catalog;
+    uint32_t missing_slots; /* No file has them. */
+    /* The rest is known once a pass has reached the end. */
+    struct backup_counts counts;
+    uint64_t expiring_hashes; /* those that have fields with an expiry */
+};
+
+struct backup_chain;
+
+/* Reads the manifests. The sources must outlive the chain; their array need not. */
+MUST_CHECK enum status backup_chain_open(struct backup_source *const *sources,
+                                         size_t count,
+                                         struct bytes secret,
+                                         struct backup_chain **out_chain,
+                                         struct error *error);
+/* The chain may be NULL. */
+void backup_chain_close(struct backup_chain *c);
+
+const struct backup_summary *backup_chain_summary(const struct backup_chain *c);
+/* Returns the range that a slot's keys come from, with its group time, or NULL if there is none. */
+const struct backup_range *backup_chain_range(const struct backup_chain *c, uint16_t slot);
+/* Appends the slots that no file has, as in "0-1023, 4096-5119". */
+void backup_chain_append_missing(const struct backup_chain *c, struct buf *out);
+
+/* Lends a record until the next call. Returns NOT_FOUND once all files have proved to be whole. */
+MUST_CHECK enum status backup_chain_next(struct backup_chain *c,
+                                         struct backup_record *out_record,
+                                         struct error *error);
+/* Returns the bytes of the record that is lent. Their sizes add up to counts.bytes. */
+struct bytes backup_chain_encoded(const struct backup_chain *c);
+/* Reads to the end, and rewinds. */
+MUST_CHECK enum status backup_chain_check(struct backup_chain *c, struct error *error);
+/* Begins another pass, at any time. That fails, at the latest at its end, if a file has changed. */
+void backup_chain_rewind(struct backup_chain *c);
+
+#endif

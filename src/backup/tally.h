@@ -1,0 +1,40 @@
+/* A tally counts the records of a backup, and checks that each may follow those before it. */
+#ifndef BACKUP_TALLY_H
+#define BACKUP_TALLY_H
+
+#include "backup/manifest.h"
+#include "format/backup_record.h"
+
+struct backup_counts {
+    uint64_t keys[DATABASES_STORED];   /* including those that are unchanged or have expired */
+    uint64_t records[BACKUP_KIND_END]; /* by kind */
+    uint64_t bytes;                    /* of all records, uncompressed */
+};
+
+void backup_counts_add(struct backup_counts *c, const struct backup_record *record, size_t bytes);
+/* Returns the keys of the clients' databases, without the marks. */
+uint64_t backup_counts_keys(const struct backup_counts *c);
+/* Appends the counts as a file's trailer has them. */
+void backup_counts_append(struct buf *out, const struct backup_counts *c);
+
+/* A tally begins as all zeros. */
+struct backup_tally {
+    struct backup_counts counts;
+    uint64_t pages_due; /* The last object still lacks so many pages. */
+    /* The rest describes the last key, if there is one. */
+    bool has_key;
+    uint64_t position; /* its database and place in one number */
+    size_t name_size;
+    uint8_t name[LIMIT_KEY_BYTES];
+};
+
+/* Takes a record off the front of bytes that are not empty. Returns CORRUPT or UNSUPPORTED. */
+MUST_CHECK enum status backup_tally_take(struct backup_tally *t,
+                                         const struct backup_manifest *manifest,
+                                         struct bytes *records,
+                                         struct backup_record *out_record,
+                                         struct error *error);
+/* Returns CORRUPT unless the records may end here. */
+MUST_CHECK enum status backup_tally_end(const struct backup_tally *t, struct error *error);
+
+#endif

@@ -1,0 +1,19 @@
+/* The file of --key-file holds the secret of encrypted backups: a text, or random bytes. */
+#ifndef MAIN_KEY_FILE_H
+#define MAIN_KEY_FILE_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+#define KEY_FILE_BYTES_MAX 16384u
+#define KEY_FILE_SECRET_BYTES_MIN 8u
+
+struct key_file {
+    struct bytes secret; /* It lies in `memory`. */
+    uint8_t memory[2 * KEY_FILE_BYTES_MAX];
+};
+
+/* If the path is NULL or empty, so is the secret. */
+MUST_CHECK enum status key_file_read(struct key_file *k, const char *path, struct error *error);
+
+#endif
