@@ -2,6 +2,7 @@ format_lib = static_library(
     'room_format',
     files(
         'backup_record.c',
+        'cut_message.c',
         'entry.c',
         'script_message.c',
         'state_row.c',

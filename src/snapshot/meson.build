@@ -3,9 +3,11 @@ snapshot_lib = static_library(
     files(
         'backlog.c',
         'catch_up.c',
+        'cuts.c',
         'flow.c',
         'message.c',
         'receive.c',
+        'records.c',
         'rows.c',
         'send.c',
         'snapshots.c',

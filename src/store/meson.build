@@ -5,6 +5,7 @@ store_lib = static_library(
         'engine_rocks.c',
         'engine_rocks_compact.c',
         'engine_rocks_orphans.c',
+        'frozen.c',
         'row_cache.c',
         'store.c',
         'store_compact.c',

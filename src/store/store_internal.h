@@ -17,6 +17,21 @@ struct store_seen {
     bool is_end;
 };
 
+struct store_snapshot {
+    struct list link; /* in store.snapshots */
+    struct store_engine_snapshot *frozen;
+    struct omap buffered; /* from store_freeze; a NULL value hides a row */
+    uint32_t readers;     /* passes and range reads under way */
+    bool is_closed;
+};
+
+/* Runs the scan from a key on, and advances that past the last row. */
+MUST_CHECK enum status store_scan_on(struct store_engine *engine,
+                                     struct store_scan scan,
+                                     struct buf *inout_from,
+                                     struct omap *out_rows,
+                                     bool *out_is_end);
+
 void store_seen_destroy_all(struct list *seen);
 /* Appends the smallest key after all keys with the prefix `name`, or nothing if none exists. */
 void store_append_end(struct buf *out, struct bytes name);

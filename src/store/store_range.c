@@ -1,20 +1,15 @@
 /* Group snapshots move whole ranges: read from a frozen state, written directly to the engine. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "store/frozen.h"
 #include "store/store_internal.h"
 
 /* ---- snapshots ------------------------------------------------------------------------------- */
 
-struct store_snapshot {
-    struct list link; /* in store.snapshots */
-    struct store_engine_snapshot *frozen;
-    uint32_t readers; /* range reads under way */
-    bool is_closed;
-};
-
 struct store_snapshot *store_snapshot_open(struct store *s)
 {
     struct store_snapshot *snapshot = mem_alloc_zero(sizeof *snapshot);
+    snapshot->buffered.seed = s->seed;
     list_append(&s->snapshots, &snapshot->link);
     snapshot->frozen = s->engine->ops->snapshot_open(s->engine);
     return snapshot;
@@ -24,6 +19,7 @@ static void snapshot_destroy(struct store *s, struct store_snapshot *snapshot)
 {
     s->engine->ops->snapshot_close(s->engine, snapshot->frozen);
     list_remove(&snapshot->link);
+    omap_deinit(&snapshot->buffered);
     mem_free(snapshot);
 }
 
@@ -51,6 +47,60 @@ void store_snapshot_close(struct store *s, struct store_snapshot *snapshot)
     close_unread(s, snapshot);
 }
 
+/* The snapshot may be NULL. */
+static void start_reader(struct store *s, struct store_snapshot *snapshot, struct env_work *work)
+{
+    s->jobs++;
+    if (snapshot != NULL) {
+        ensure(!snapshot->is_closed);
+        snapshot->readers++;
+    }
+    env_work_submit(s->env, work);
+}
+
+/* Returns false if the node has halted. */
+static bool end_reader(struct store *s, struct store_snapshot *snapshot, bool has_failed)
+{
+    s->jobs--;
+    if (snapshot != NULL) {
+        ensure(snapshot->readers > 0);
+        snapshot->readers--;
+        close_unread(s, snapshot);
+    }
+    if (has_failed) {
+        store_fail(s, "read");
+    }
+    return !has_failed;
+}
+
+/* ---- passes ---------------------------------------------------------------------------------- */
+
+static void pass_run(struct env_work *w)
+{
+    struct store_pass *p = container_of(w, struct store_pass, work);
+    if (p->store->has_cache) {
+        p->status = p->run(p);
+    }
+}
+
+static void pass_done(struct env_work *w)
+{
+    struct store_pass *p = container_of(w, struct store_pass, work);
+    if (!p->store->has_cache) {
+        p->status = p->run(p); /* The mem engine has no locks, so only the loop may read it. */
+    }
+    if (end_reader(p->store, p->snapshot, p->status == STATUS_IO)) {
+        p->done(p);
+    }
+}
+
+void store_pass_start(struct store *s, struct store_pass *p)
+{
+    p->store = s;
+    p->work = (struct env_work){.run = pass_run, .done = pass_done, .crew = ENV_CREW_READ};
+    start_reader(s, p->snapshot, &p->work);
+}
+
 /* ---- range reads ----------------------------------------------------------------------------- */
 
 void store_range_init(struct store_range *r)
@@ -61,41 +111,41 @@ void store_range_init(struct store_range *r)
     omap_init(&r->rows);
 }
 
+enum status store_scan_on(struct store_engine *engine,
+                          struct store_scan scan,
+                          struct buf *inout_from,
+                          struct omap *out_rows,
+                          bool *out_is_end)
+{
+    struct omap_item last;
+    scan.from = buf_bytes(inout_from);
+    enum status status = engine->ops->read_range(engine, &scan, out_rows, out_is_end);
+    if (status == STATUS_OK && omap_last(out_rows, &last)) {
+        buf_clear(inout_from, SIZE_MAX);
+        buf_append_bytes(inout_from, last.key);
+        buf_append(inout_from, "", 1);
+    }
+    return status;
+}
+
 static void range_run(struct env_work *w)
 {
     struct store_range *r = container_of(w, struct store_range, work);
-    struct store_engine *engine = r->store->engine;
     struct store_scan scan = {
         .snapshot = r->snapshot != NULL ? r->snapshot->frozen : NULL,
-        .from = buf_bytes(&r->from),
         .to = buf_bytes(&r->to),
         .bytes_max = r->bytes_max,
     };
-    r->status = engine->ops->read_range(engine, &scan, &r->rows, &r->is_end);
-    struct omap_item last;
-    if (r->status == STATUS_OK && omap_last(&r->rows, &last)) {
-        buf_clear(&r->from, SIZE_MAX);
-        buf_append_bytes(&r->from, last.key);
-        buf_append(&r->from, "", 1);
-    }
+    r->status = store_scan_on(r->store->engine, scan, &r->from, &r->rows, &r->is_end);
 }
 
 static void range_done(struct env_work *w)
 {
     struct store_range *r = container_of(w, struct store_range, work);
-    struct store *s = r->store;
     r->is_running = false;
-    s->jobs--;
-    if (r->snapshot != NULL) {
-        ensure(r->snapshot->readers > 0);
-        r->snapshot->readers--;
-        close_unread(s, r->snapshot);
+    if (end_reader(r->store, r->snapshot, r->status != STATUS_OK)) {
+        r->done(r);
     }
-    if (r->status != STATUS_OK) {
-        store_fail(s, "read");
-        return;
-    }
-    r->done(r);
 }
 
 static void range_begin(struct store *s, struct store_range *r)
@@ -113,12 +163,7 @@ void store_range_start(struct store *s, struct store_range *r)
     range_begin(s, r);
     r->work = (struct env_work){.run = range_run, .done = range_done, .crew = ENV_CREW_READ};
     r->is_running = true;
-    s->jobs++;
-    if (r->snapshot != NULL) {
-        ensure(!r->snapshot->is_closed);
-        r->snapshot->readers++;
-    }
-    env_work_submit(s->env, &r->work);
+    start_reader(s, r->snapshot, &r->work);
 }
 
 enum status store_range_now(struct store *s, struct store_range *r)

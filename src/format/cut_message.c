@@ -1,0 +1,111 @@
+#include "format/cut_message.h"
+
+static void append_u8(struct buf *out, uint8_t value)
+{
+    buf_append(out, &value, sizeof value);
+}
+
+static void append_u16(struct buf *out, uint16_t value)
+{
+    put_u16_le(encoder_append(out, sizeof value).at, value);
+}
+
+void cut_name_append(struct buf *out, const struct cut_name *name)
+{
+    buf_append_u64(out, name->backup);
+    append_u16(out, name->group);
+    buf_append_u64(out, name->index);
+    buf_append_u32(out, name->command);
+}
+
+struct cut_name cut_name_decode(struct decoder *d)
+{
+    struct cut_name name = {.backup = decode_u64(d)};
+    name.group = decode_u16(d);
+    name.index = decode_u64(d);
+    name.command = decode_u32(d);
+    return name;
+}
+
+void cut_summary_append(struct buf *out, const struct cut_summary *summary)
+{
+    cut_name_append(out, &summary->name);
+    append_u8(out, summary->level);
+    append_u16(out, summary->slots.first);
+    append_u16(out, summary->slots.end);
+    buf_append_u64(out, summary->operations);
+    buf_append_u64(out, summary->time_ms);
+    buf_append_u64(out, summary->bytes);
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        buf_append_u64(out, summary->keys[i]);
+    }
+}
+
+struct cut_summary cut_summary_decode(struct decoder *d)
+{
+    struct cut_summary summary = {.name = cut_name_decode(d)};
+    summary.level = decode_u8(d);
+    summary.slots.first = decode_u16(d);
+    summary.slots.end = decode_u16(d);
+    summary.operations = decode_u64(d);
+    summary.time_ms = decode_u64(d);
+    summary.bytes = decode_u64(d);
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        summary.keys[i] = decode_u64(d);
+    }
+    decoder_require(d, summary.slots.first < summary.slots.end && summary.slots.end <= SLOT_COUNT);
+    return summary;
+}
+
+static void position_append(struct buf *out, const struct cut_position *at)
+{
+    append_u8(out, at->has_key);
+    buf_append_sized(out, at->key);
+    buf_append_u32(out, at->record);
+    buf_append_u32(out, at->offset);
+}
+
+static struct cut_position position_decode(struct decoder *d)
+{
+    struct cut_position at = {.has_key = decode_bool(d)};
+    at.key = decode_sized(d);
+    at.record = decode_u32(d);
+    at.offset = decode_u32(d);
+    decoder_require(d, at.key.size <= LIMIT_KEY_BYTES);
+    return at;
+}
+
+void cut_request_append(struct buf *out, const struct cut_request *request)
+{
+    cut_name_append(out, &request->name);
+    append_u8(out, request->database);
+    buf_append_u64(out, request->unchanged);
+    buf_append_u32(out, request->bytes);
+    position_append(out, &request->at);
+}
+
+bool cut_request_read(struct bytes bytes, struct cut_request *out_request)
+{
+    struct decoder d = decoder_of(bytes);
+    struct cut_request r = {.name = cut_name_decode(&d)};
+    r.database = decode_u8(&d);
+    r.unchanged = decode_u64(&d);
+    r.bytes = decode_u32(&d);
+    r.at = position_decode(&d);
+    *out_request = r;
+    return decoder_is_done(&d) && r.database < DATABASES_STORED && r.bytes > 0 &&
+           r.bytes <= CUT_CHUNK_BYTES_MAX;
+}
+
+void cut_reply_append(struct buf *out, const struct cut_reply *reply)
+{
+    position_append(out, &reply->next);
+    buf_append_u32(out, reply->keys);
+}
+
+struct cut_reply cut_reply_decode(struct decoder *d)
+{
+    struct cut_reply reply = {.next = position_decode(d)};
+    reply.keys = decode_u32(d);
+    return reply;
+}

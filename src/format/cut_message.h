@@ -1,0 +1,67 @@
+/* These messages pass between `dougong backup` and the frozen groups (docs/protocol.md). */
+#ifndef FORMAT_CUT_MESSAGE_H
+#define FORMAT_CUT_MESSAGE_H
+
+#include "base/codec.h"
+#include "format/backup_record.h"
+
+#define CUT_CHUNK_BYTES_MAX (1u * MIB)
+/* One reply has at most this many times the size asked for. A larger chunk comes in pieces. */
+#define CUT_PIECE_CHUNKS 4u
+
+/* A backup may need several attempts at its cut. This tells their states apart. */
+struct cut_name {
+    uint64_t backup;
+    uint64_t index;   /* of the entry that has frozen the group */
+    uint32_t command; /* its position in that entry */
+    uint16_t group;
+};
+
+void cut_name_append(struct buf *out, const struct cut_name *name);
+struct cut_name cut_name_decode(struct decoder *d);
+
+/* Each group answers DOUGONG CUT with this. */
+struct cut_summary {
+    struct cut_name name;
+    uint64_t operations;
+    uint64_t time_ms;
+    uint64_t bytes; /* of the keys that are counted by band */
+    uint64_t keys[DATABASES_STORED];
+    struct slot_range slots;
+    uint8_t level;
+};
+
+void cut_summary_append(struct buf *out, const struct cut_summary *summary);
+struct cut_summary cut_summary_decode(struct decoder *d);
+
+/* A position lies before a record of one database. That of all zeros is the first. */
+struct cut_position {
+    struct bytes key;
+    uint32_t record; /* 0 for the key's object, and n + 1 for its page n */
+    uint32_t offset; /* So many bytes of the chunk that starts here have been sent. */
+    bool has_key;
+};
+
+/* The chunk follows from the request and the state alone, so any replica can send any piece. */
+struct cut_request {
+    struct cut_name name;
+    uint64_t unchanged; /* Objects up to this version are sent as BACKUP_UNCHANGED. */
+    struct cut_position at;
+    uint32_t bytes; /* A chunk ends once it stands for so many bytes of rows. */
+    uint8_t database;
+};
+
+void cut_request_append(struct buf *out, const struct cut_request *request);
+/* The request borrows from the bytes. */
+MUST_CHECK bool cut_request_read(struct bytes bytes, struct cut_request *out_request);
+
+/* A reply is this header, and then records. They are whole once next.offset is 0. */
+struct cut_reply {
+    struct cut_position next; /* all zeros behind the last record */
+    uint32_t keys;            /* in the whole chunk */
+};
+
+void cut_reply_append(struct buf *out, const struct cut_reply *reply);
+struct cut_reply cut_reply_decode(struct decoder *d);
+
+#endif
