@@ -6,8 +6,7 @@
 #ifndef BACKUP_LINK_H
 #define BACKUP_LINK_H
 
-#include "base/bytes.h"
-#include "base/status.h"
+#include "protocol/resp_reply.h"
 
 struct backup_link {
     /*
@@ -28,5 +27,15 @@ struct backup_link {
     void (*progress)(struct backup_link *l, uint64_t done, uint64_t total);
     struct error error; /* of the last failure, whether the link's or its user's */
 };
+
+/*
+ * Receives a reply, and lends its first value and what follows that. An error reply gives BUSY if
+ * it may pass with time, and otherwise INVALID.
+ */
+MUST_CHECK enum status backup_link_value(struct backup_link *l,
+                                         struct resp_value *out_value,
+                                         struct bytes *out_rest);
+/* Returns MALFORMED, for a reply of the wrong shape. */
+MUST_CHECK enum status backup_link_refuse_reply(struct backup_link *l);
 
 #endif

@@ -70,6 +70,7 @@ enum command_merge {
     COMMAND_MERGE_ARRAY, /* one element per key, in the order of the keys */
     COMMAND_MERGE_OK,    /* all parts give the same reply, which is passed on */
     COMMAND_MERGE_WALK,  /* WALK: the original command's reply, built from all keys */
+    COMMAND_MERGE_EACH,  /* an array of the replies of all groups */
 };
 
 /* COMMAND DOCS calls the section of the manual to which a command belongs its "group". */

@@ -254,6 +254,7 @@ enum command_id {
     COMMAND_ID_HGETEX = 239,
     COMMAND_ID_HSETEX = 240,
     COMMAND_ID_HSCAN_NOVALUES = 241, /* an extension */
+    COMMAND_ID_CUT = 242,
     COMMAND_ID_COUNT
 };
 

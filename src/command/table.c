@@ -639,7 +639,7 @@ static void check_policy(const struct command *c)
         break;
     case COMMAND_ALL_GROUPS:
         ensure(c->merge == COMMAND_MERGE_SUM || c->merge == COMMAND_MERGE_OK ||
-               c->merge == COMMAND_MERGE_WALK);
+               c->merge == COMMAND_MERGE_WALK || c->merge == COMMAND_MERGE_EACH);
         break;
     case COMMAND_LOCKER:
         ensure((c->flags & COMMAND_NO_MULTI) != 0 && (c->flags & COMMAND_NO_SCRIPT) != 0);

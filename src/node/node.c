@@ -77,6 +77,7 @@ static void turn(void *owner)
     cluster_split_flush(&node->cluster);
     node_births_flush(node);
     cluster_lead_flush(&node->cluster);
+    cuts_flush(node->cuts, &node->stats, disk_is_full(&node->disk));
     front_resume(&node->front);
     node_waits_flush(node);
     txn_flush(node->txn);
@@ -276,6 +277,7 @@ static void create_members(struct node *node)
         node->snapshots =
             snapshots_create(node->env, &node->store, node->peers, &snapshots_options);
     }
+    node->cuts = cuts_create(node->env, &node->store, node->options.snapshot_rate);
     node_create_groups(node);
 }
 
@@ -328,6 +330,8 @@ static void create_catalog(struct node *node)
         .channels = &node->channels,
         .scripts = &node->scripts,
         .acl = &node->server.acl,
+        .cuts = node->cuts,
+        .cluster_id = bytes_of(node->cluster.identity.cluster, IDENTITY_ID_BYTES),
         .level = &node->cluster.level,
         .map_stored = cluster_map_stored,
         .order_split = cluster_order_split,
@@ -480,7 +484,8 @@ void node_destroy(struct node *node)
     scripts_deinit(&node->scripts);
     read_index_destroy(node->read_index);
     read_rounds_destroy(node->rounds);
-    /* This must precede store_deinit, as it holds resources of the store. */
+    /* These two must precede store_deinit, as they hold resources of the store. */
+    cuts_destroy(node->cuts);
     snapshots_destroy(node->snapshots);
     peers_destroy(node->peers);
     tls_destroy(node->tls);

@@ -109,6 +109,7 @@ static void create_group(struct node *node, uint16_t number, uint32_t placed)
         .owner = node,
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .snapshots = node->snapshots,
+        .cuts = node->cuts,
         .loans = &node->loans,
         .scripts = &node->scripts,
         .turn = &node->shard_turn,

@@ -21,6 +21,7 @@
 #include "peer/peers.h"
 #include "placement/map.h"
 #include "shard/shard.h"
+#include "snapshot/cuts.h"
 #include "snapshot/snapshots.h"
 #include "store/store.h"
 
@@ -93,6 +94,7 @@ struct node {
     struct loans loans;
     struct birth_wait birth_wait;
     struct snapshots *snapshots; /* NULL: the store is volatile */
+    struct cuts *cuts;
     struct disk disk;
 
     struct cluster cluster;

@@ -45,6 +45,7 @@ static void close_all(struct node *node)
     if (node->snapshots != NULL) {
         snapshots_stop(node->snapshots);
     }
+    cuts_stop(node->cuts);
     txn_stop(node->txn);
     catalog_stop(node->catalog);
     pubsub_stop(node->pubsub);

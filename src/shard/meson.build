@@ -9,6 +9,7 @@ shard_lib = static_library(
         'shard_changes.c',
         'shard_chores.c',
         'shard_copy.c',
+        'shard_cut.c',
         'shard_expiry.c',
         'shard_fetch.c',
         'shard_follow.c',

@@ -149,6 +149,7 @@ struct shard_options {
     /* An expiry scan stops after this time, once it has found a key. 0 means no limit. */
     uint64_t expiry_scan_us;
     struct snapshots *snapshots; /* NULL if snapshots are neither sent nor received */
+    struct cuts *cuts;           /* NULL if no backup is ever taken */
     struct loans *loans;         /* NULL if no group of the node ever splits */
     struct scripts *scripts;     /* NULL if no script is ever submitted */
     struct shard_turn *turn;     /* NULL if the shard has the loop to itself */

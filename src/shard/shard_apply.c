@@ -61,7 +61,7 @@ static enum status run(struct shard *s, const struct shard_command *c, struct bu
     shard_changes_begin(s, c->command);
     struct command_call call = shard_call(s, c, &v->base, reply);
     call.seed = s->progress.seed + own;
-    if (c->command->handler == NULL) {
+    if (c->command->handler == NULL || c->command->id == COMMAND_ID_CUT) {
         return shard_handlers[c->command->id].run(s, &call);
     }
     enum command_result result = command_run_named(&call);

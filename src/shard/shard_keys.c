@@ -348,6 +348,7 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_LEVEL] = {shard_level_apply, NULL},
     [COMMAND_ID_CHORE] = {shard_chore_apply, NULL},
     [COMMAND_ID_SPLIT] = {shard_split_apply, NULL},
+    [COMMAND_ID_CUT] = {shard_cut_apply, NULL},
     [COMMAND_ID_BAND] = {shard_band_apply, NULL},
     [COMMAND_ID_SCRIPTED] = {script_apply, each_used},
     [COMMAND_ID_LOCKTAKE] = {shard_locks_apply, shard_locks_each_key},
@@ -373,7 +374,9 @@ static void add_databases(const struct command *command,
     if (command->handler == NULL || command->keys.first != 0) {
         return;
     }
-    if ((command->flags & COMMAND_WRITE) != 0) {
+    if (command->id == COMMAND_ID_CUT) {
+        databases->read |= (1u << DATABASES_STORED) - 1;
+    } else if ((command->flags & COMMAND_WRITE) != 0) {
         bool is_one = command->id == COMMAND_ID_FLUSHDB;
         databases->written |= is_one ? own : (1u << LIMIT_DATABASES) - 1;
     } else {

@@ -32,6 +32,8 @@ MUST_CHECK enum status shard_read_args(struct shard_args *args,
  */
 typedef enum status shard_run_fn(struct shard *s, const struct command_call *call);
 
+shard_run_fn shard_cut_apply;
+
 /* Holds the code for a row of command/internal.c, which cannot name the functions of this room. */
 struct shard_handler {
     shard_run_fn *run;

@@ -231,7 +231,7 @@ static void on_read(struct store_pass *pass)
     c->is_reading = false;
     c->due_us += r->reply.size * SECOND_US / (c->yield.rate < c->rate ? c->yield.rate : c->rate);
     if (!c->is_stopped) {
-        r->asker.answer(&r->asker, &r->reply);
+        r->asker.answer(&r->asker, buf_bytes(&r->reply));
     }
     read_destroy(r);
 }
@@ -261,7 +261,8 @@ bool cuts_read(struct cuts *c, struct bytes request, const struct cut_asker *ask
     struct cut_read *r = mem_alloc_zero(sizeof *r + request.size);
     bytes_copy(r->encoded, request);
     if (c->read_count == CUTS_READS_MAX ||
-        !cut_request_read(bytes_of(r->encoded, request.size), &r->request)) {
+        !cut_request_read(bytes_of(r->encoded, request.size), &r->request) ||
+        find_cut(c, &r->request.name) == NULL) {
         mem_free(r);
         return false;
     }
@@ -270,7 +271,9 @@ bool cuts_read(struct cuts *c, struct bytes request, const struct cut_asker *ask
     r->pass = (struct store_pass){.run = read_piece, .done = on_read};
     buf_init(&r->reply, SIZE_MAX / 2);
     list_append(&c->reads, &r->link);
-    c->read_count++;
+    if (++c->read_count == 1) {
+        start_reads(c, env_now_us(c->env));
+    }
     return true;
 }
 

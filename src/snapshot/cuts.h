@@ -44,8 +44,8 @@ void cuts_end(struct cuts *c, uint64_t backup);
 uint32_t cuts_count_frozen(const struct cuts *c);
 
 struct cut_asker {
-    /* Gets an encoded reply, and may take its memory. It is empty if the state is not here. */
-    void (*answer)(const struct cut_asker *asker, struct buf *reply);
+    /* Borrows an encoded reply, which is empty if the state is not here. */
+    void (*answer)(const struct cut_asker *asker, struct bytes reply);
     void *owner;
     uint64_t ticket;
     uint32_t node;

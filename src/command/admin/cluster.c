@@ -17,6 +17,7 @@
 #define TRANSACTION_ID_BYTES 48u /* two u32, a u64, two dashes */
 
 static enum command_result report_run(struct command_call *call);
+static enum command_result cut_run(struct command_call *call);
 static enum command_result map_swap_run(struct command_call *call);
 
 #define DOUGONG_ROW(name_, what, arity_, complexity_, summary_)                                    \
@@ -34,6 +35,16 @@ static enum command_result map_swap_run(struct command_call *call);
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,          \
         .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
+    }
+
+#define DOUGONG_BACKUP(name_, arity_, summary_)                                                    \
+    {                                                                                              \
+        .name = (name_), .container = "dougong", .handler = command_reply_prepared,                \
+        .level = LEVEL_BACKUP, .arity = (arity_),                                                  \
+        .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |         \
+                 COMMAND_SKIP_SLOWLOG,                                                             \
+        .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
+        .complexity = "O(N) where N is the number of nodes", .summary = (summary_),                \
     }
 
 static const char *const help_lines[] = {
@@ -59,6 +70,10 @@ static const char *const help_lines[] = {
     "    Drain the node, and then take it out of the cluster for good.",
     "SPLIT [<group>]",
     "    Plan to give half of the group, or of the largest one, to a new group.",
+    "BACKUP BEGIN|END <id>",
+    "CUT <id>",
+    "PULL <request>",
+    "    Freeze all groups at one moment, and read them, for `dougong backup`.",
     NULL,
 };
 
@@ -118,6 +133,27 @@ static const struct command dougong_subcommands[] = {
                   3,
                   "Drains a node, and then takes it out of the cluster for good"),
     DOUGONG_ORDER("split", LEVEL_SPLITS, 2, "Plans to give half of a group to a new one"),
+    DOUGONG_BACKUP("backup", 4, "Announces a backup to all nodes, or ends it"),
+    {
+        /* It is logged like a write, but changes no key, and must work on full disks. */
+        .name = "cut",
+        .container = "dougong",
+        .handler = cut_run,
+        .id = COMMAND_ID_CUT,
+        .semantics = 1,
+        .level = LEVEL_BACKUP,
+        .arity = 3,
+        .flags =
+            COMMAND_WRITE | COMMAND_FREES | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,
+        .policy = COMMAND_ALL_GROUPS,
+        .merge = COMMAND_MERGE_EACH,
+        .section = SECTION_CLUSTER,
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the number of groups",
+        .summary = "Freezes all groups at one moment, for a backup",
+        .not_in = CATEGORY_WRITE,
+    },
+    DOUGONG_BACKUP("pull", 3, "Returns records of a frozen group"),
     {
         HELP_COMMAND(help_lines),
         .container = "dougong",
@@ -168,6 +204,23 @@ static enum command_result report_run(struct command_call *call)
     server->cluster(server->owner, what, key, call->resp, call->reply);
     ensure(call->reply->size > before);
     return COMMAND_DONE;
+}
+
+bool cluster_backup_id_read(struct bytes text, uint64_t *out_id, struct buf *reply)
+{
+    int64_t id = 0;
+    if (!bytes_to_i64(text, &id) || id <= 0) {
+        resp_write_error(reply, "ERR the id of a backup must be a positive integer");
+        return false;
+    }
+    *out_id = (uint64_t)id;
+    return true;
+}
+
+/* A shard that applies the command runs shard_cut_apply instead. */
+static enum command_result cut_run(struct command_call *call)
+{
+    return command_fail(call, "ERR only a group can be frozen");
 }
 
 static enum command_result map_swap_run(struct command_call *call)

@@ -135,4 +135,7 @@ void cluster_write_move(struct buf *reply, int resp, const struct cluster_move *
 /* Writes the whole reply to LOCATE. */
 void cluster_write_place(struct buf *reply, int resp, const struct cluster_place *place);
 
+/* Writes an error reply, and returns false, unless the text is the id of a backup. */
+bool cluster_backup_id_read(struct bytes text, uint64_t *out_id, struct buf *reply);
+
 #endif

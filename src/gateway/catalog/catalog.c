@@ -37,6 +37,8 @@ static const struct preparation {
     {"function", "load", catalog_function_load, true},
     {"function", "restore", catalog_function_restore, true},
     {"function", "stats", catalog_function_stats, false},
+    {"dougong", "backup", catalog_backup, true},
+    {"dougong", "pull", catalog_pull, true},
     {"dougong", "drain", catalog_drain, true},
     {"dougong", "remove", catalog_remove, true},
     {"dougong", "split", catalog_split, true},
@@ -226,7 +228,12 @@ bool job_ask_metadata(struct catalog_job *job,
         .id = id,
         .args = {bytes_of_text(key), args[0], args[1]},
     };
-    call_start(&job->call, job->catalog->options.router, &request);
+    return job_ask_group(job, &request);
+}
+
+bool job_ask_group(struct catalog_job *job, const struct call_request *request)
+{
+    call_start(&job->call, job->catalog->options.router, request);
     if (!fiber_pause(job->fiber)) {
         return false;
     }

@@ -20,7 +20,9 @@ struct catalog_options {
     struct router *router;
     struct channels *channels;
     struct scripts *scripts;
-    struct acl *acl;       /* not used before catalog_start */
+    struct acl *acl;   /* not used before catalog_start */
+    struct cuts *cuts; /* NULL if no backup is ever taken */
+    struct bytes cluster_id;
     const uint32_t *level; /* that all nodes have confirmed */
     /* Reports the text of a map that is stored in the metadata group. It may be NULL. */
     void (*map_stored)(void *owner, struct bytes text);

@@ -37,6 +37,11 @@ enum catalog_question {
     CATALOG_KILL_FUNCTIONS = 4,
     CATALOG_USERS = 5, /* There are users, of at least this version. */
     CATALOG_HOT_KEYS = 6,
+    /* The next three are about a cut_name (LEVEL_BACKUP). */
+    CATALOG_BACKUP_BEGIN = 7, /* Yes means that the node needs more time. */
+    CATALOG_BACKUP_KEEP = 8,  /* Who has this frozen group? */
+    CATALOG_BACKUP_END = 9,
+    CATALOG_CHUNK = 10, /* One node answers a cut_request, once it has read the rows. */
 };
 
 /*
@@ -67,10 +72,11 @@ struct catalog_job {
     struct execution execution;
     struct fiber *fiber;
     struct env_timer timer;
-    uint64_t ticket;  /* of the open question to the peers, or 0 */
-    uint32_t awaited; /* peers that have not answered it; above 0 while the job waits */
-    uint32_t claims;  /* its names in catalog.fetching */
-    bool is_running;  /* Nothing may wake a job from its own fiber. */
+    uint64_t ticket;   /* of the open question to the peers, or 0 */
+    uint32_t awaited;  /* peers that have not answered it; above 0 while the job waits */
+    uint32_t yes_node; /* that has said the first yes; 0 for this one */
+    uint32_t claims;   /* its names in catalog.fetching */
+    bool is_running;   /* Nothing may wake a job from its own fiber. */
     bool has_yes;
 };
 
@@ -95,6 +101,8 @@ MUST_CHECK bool job_ask_metadata(struct catalog_job *job,
                                  enum command_id id,
                                  const char *key,
                                  const struct bytes args[2]);
+/* Does the same for any call. */
+MUST_CHECK bool job_ask_group(struct catalog_job *job, const struct call_request *request);
 /*
  * Keeps many jobs from fetching the same text at once. If another has claimed the name, this waits
  * until it has released it, and returns false: the text is probably in memory then.
@@ -154,11 +162,17 @@ bool catalog_tell(struct catalog *c,
                   struct bytes about);
 /*
  * Asks this node and all connected ones. Afterwards job->has_yes says if one has said yes. FIND
- * ends with the first yes, whose text is then in job->answer.
+ * and BACKUP_KEEP end with the first yes, whose text is then in job->answer.
  */
 MUST_CHECK bool job_ask_nodes(struct catalog_job *job,
                               enum catalog_question question,
                               struct bytes about);
+/* In these two, node 0 is this one. job->answer gets the chunk, or stays empty. */
+MUST_CHECK bool job_ask_chunk(struct catalog_job *job,
+                              uint32_t node,
+                              struct bytes request,
+                              uint64_t wait_ms);
+void catalog_answer_late(struct catalog *c, uint32_t node, uint64_t ticket, struct bytes text);
 void catalog_kill(struct catalog_job *job);
 /* Prepares HOTKEYS with a bulk string for the answer of each node. */
 void catalog_hot_keys(struct catalog_job *job);
@@ -192,6 +206,13 @@ void catalog_function_delete(struct catalog_job *job);
 void catalog_function_flush(struct catalog_job *job);
 void catalog_function_load(struct catalog_job *job);
 void catalog_function_restore(struct catalog_job *job);
+
+/* backups.c */
+bool catalog_answer_backup(struct catalog *c, enum catalog_question question, struct bytes about);
+/* Returns true if catalog_answer_late is going to follow. */
+bool catalog_read_chunk(struct catalog *c, uint32_t node, uint64_t ticket, struct bytes request);
+void catalog_backup(struct catalog_job *job);
+void catalog_pull(struct catalog_job *job);
 
 /* nodes.c */
 void catalog_drain(struct catalog_job *job);

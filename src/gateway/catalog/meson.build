@@ -1,6 +1,7 @@
 catalog_lib = static_library(
     'room_catalog',
     files(
+        'backups.c',
         'catalog.c',
         'functions.c',
         'libraries.c',

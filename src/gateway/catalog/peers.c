@@ -1,16 +1,18 @@
 /*
- * Texts that came by EVAL, running scripts and hot keys exist only in the memory of single nodes.
- * This file puts a question about them to all nodes, and answers those of others
+ * Texts that came by EVAL, running scripts, hot keys and frozen groups exist only in the memory of
+ * single nodes. This file puts a question about them to all nodes, and answers those of others
  * (docs/protocol.md).
  */
 #include "base/codec.h"
 #include "base/level.h"
+#include "format/cut_message.h"
 #include "gateway/catalog/internal.h"
 
 /* A node that has not answered in this time counts as saying no. */
 #define ANSWER_MS 500u
 
 #define HEADER_BYTES 11u
+#define ANSWER_BYTES_MAX ((CUT_PIECE_CHUNKS + 1) * CUT_CHUNK_BYTES_MAX)
 
 struct message {
     uint8_t question; /* 0 in an answer */
@@ -65,6 +67,12 @@ static bool answer(struct catalog *c,
         }
         *out_text = buf_bytes(&c->hot_keys);
         return true;
+    case CATALOG_BACKUP_BEGIN:
+    case CATALOG_BACKUP_KEEP:
+    case CATALOG_BACKUP_END:
+        return catalog_answer_backup(c, question, about);
+    case CATALOG_CHUNK: /* catalog_read_chunk has refused it. */
+        return false;
     }
     return false; /* The question is of a newer build. */
 }
@@ -91,7 +99,16 @@ static void take_text(struct catalog_job *job, struct bytes text)
     }
 }
 
-static void take_answer(struct catalog *c, uint64_t ticket, bool is_yes, struct bytes text)
+static bool is_answered(const struct catalog_job *job)
+{
+    return job->awaited == 0 || job->answer.size > 0 || (job->has_yes && job->run == catalog_pull);
+}
+
+static void take_answer(struct catalog *c,
+                        uint32_t node,
+                        uint64_t ticket,
+                        bool is_yes,
+                        struct bytes text)
 {
     list_each(link, &c->jobs) {
         struct catalog_job *job = container_of(link, struct catalog_job, link);
@@ -99,12 +116,23 @@ static void take_answer(struct catalog *c, uint64_t ticket, bool is_yes, struct 
             continue;
         }
         ensure(job->awaited > 0);
+        job->awaited--;
+        job->yes_node = job->has_yes ? job->yes_node : node;
         job->has_yes = job->has_yes || is_yes;
         take_text(job, text);
-        if (--job->awaited == 0 || job->answer.size > 0) {
+        if (is_answered(job)) {
             job_wake(job);
         }
         return;
+    }
+}
+
+void catalog_answer_late(struct catalog *c, uint32_t node, uint64_t ticket, struct bytes text)
+{
+    if (node == 0) {
+        take_answer(c, node, ticket, true, text);
+    } else {
+        (void)send_to(c, node, (struct message){.is_yes = true, .ticket = ticket, .body = text});
     }
 }
 
@@ -116,12 +144,12 @@ static enum status on_received(struct channel *channel, uint32_t node, struct by
     uint8_t question = decode_u8(&d);
     bool is_yes = decode_u8(&d) != 0;
     struct message reply = {.ticket = decode_u64(&d)};
-    if (d.has_failed || d.rest.size > LIMIT_SCRIPT_BYTES) {
+    if (d.has_failed || d.rest.size > (question == 0 ? ANSWER_BYTES_MAX : LIMIT_SCRIPT_BYTES)) {
         return STATUS_MALFORMED;
     }
     if (question == 0) {
-        take_answer(c, reply.ticket, is_yes, d.rest);
-    } else {
+        take_answer(c, node, reply.ticket, is_yes, d.rest);
+    } else if (question != CATALOG_CHUNK || !catalog_read_chunk(c, node, reply.ticket, d.rest)) {
         reply.is_yes = answer(c, (enum catalog_question)question, d.rest, &reply.body);
         (void)send_to(c, node, reply);
     }
@@ -156,11 +184,32 @@ bool job_ask_nodes(struct catalog_job *job, enum catalog_question question, stru
     take_text(job, text);
     job->ticket = env_random(c->options.env) | 1;
     job->awaited = 0;
+    job->yes_node = 0;
     struct message m = {.question = (uint8_t)question, .ticket = job->ticket, .body = about};
     for (uint32_t node = 1; node <= c->channel.last && job->answer.size == 0; node++) {
         job->awaited += send_to(c, node, m) ? 1 : 0;
     }
-    bool goes_on = job->awaited == 0 || job_sleep(job, ANSWER_MS);
+    bool goes_on = is_answered(job) || job_sleep(job, ANSWER_MS);
+    job->ticket = 0;
+    return goes_on;
+}
+
+bool job_ask_chunk(struct catalog_job *job, uint32_t node, struct bytes request, uint64_t wait_ms)
+{
+    struct catalog *c = job->catalog;
+    const struct channel_link *link = &c->channel.links[node];
+    uint64_t connection = link->connection;
+    ensure(job->ticket == 0);
+    job->ticket = env_random(c->options.env) | 1;
+    struct message m = {.question = CATALOG_CHUNK, .ticket = job->ticket, .body = request};
+    job->awaited = node == 0 ? catalog_read_chunk(c, 0, m.ticket, request) : send_to(c, node, m);
+    bool goes_on = true;
+    for (uint64_t ms = 0; goes_on && job->awaited > 0 && ms < wait_ms; ms += ANSWER_MS) {
+        goes_on = job_sleep(job, ANSWER_MS);
+        if (node != 0 && (!link->is_up || link->connection != connection)) {
+            break;
+        }
+    }
     job->ticket = 0;
     return goes_on;
 }

@@ -177,6 +177,12 @@ bool fan_out_plan_merge(const struct fan_out_plan *plan,
         return merge_array(plan, replies, out);
     case COMMAND_MERGE_OK:
         return merge_same(plan, replies, out);
+    case COMMAND_MERGE_EACH:
+        resp_write_array(out, plan->part_count);
+        for (uint32_t i = 0; i < plan->part_count; i++) {
+            buf_append_bytes(out, replies[i]);
+        }
+        return true;
     case COMMAND_MERGE_FIRST:
     case COMMAND_MERGE_WALK:
         break;

@@ -8,7 +8,7 @@
 #define LINE_BYTES 400u
 #define ARGUMENT_BYTES 64u
 
-/* Monitoring calls these all the time, and they change nothing. */
+/* Monitoring and backups call these all the time, and they change nothing. */
 static bool only_looks(const struct txn_command *c)
 {
     static const char *const names[] = {
@@ -23,6 +23,7 @@ static bool only_looks(const struct txn_command *c)
         "latest",
         "len",
         "list",
+        "pull",
         "users",
     };
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {

@@ -233,6 +233,7 @@ static void write_snapshots(struct node *node, struct buf *out)
     buf_printf(out,
                "snapshots_throttled_seconds:%" PRIu64 "\r\n",
                s != NULL ? snapshots_stats(s)->throttled_s : 0);
+    buf_printf(out, "backup_frozen_groups:%" PRIu32 "\r\n", cuts_count_frozen(node->cuts));
 }
 
 /* These fields say in Redis' terms that every acknowledged write is on disk. */

@@ -217,7 +217,7 @@ static unsigned flags_of(const struct shard *s, const struct command *command)
 
 static bool would_overtake(struct shard *s, const struct shard_command *c, uint32_t databases)
 {
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0 && has_any_of(&s->lock_queue, &s->lock_queue.names, i)) {
             reached("shard: others wait for a key of a database that is to be locked");
             return true;
@@ -249,7 +249,7 @@ bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_c
     h->tail_count++;
     h->is_needed = true;
     (void)shard_each_key(s, c, expect_key, h);
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0) {
             buf_append_sized(&p->lock_names, database_name(h, i));
         }
@@ -328,7 +328,7 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
  */
 static bool are_databases_free(struct shard *s, uint32_t databases)
 {
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0 &&
             (participant_has_locks(s->state.participant, i) ||
              has_any_of(&s->lock_queue, index_tail(&s->lock_queue), i))) {
@@ -345,7 +345,7 @@ static bool are_databases_free(struct shard *s, uint32_t databases)
 static bool are_databases_wanted(struct shard *s, uint32_t databases)
 {
     struct lock_queue *h = &s->lock_queue;
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0 &&
             (has_any_of(h, &h->reserved.names, i) || script_database_is_awaited(s, i, h->ticket))) {
             return true;
@@ -419,7 +419,7 @@ static void enqueue_write(struct shard *s, struct shard_request *r, const struct
         omap_put(&h->names, order_token_name(h, r->order_token), NULL);
     }
     uint32_t databases = shard_any_database(shard_databases(s, c));
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0) {
             omap_put(&h->names, database_name(h, i), NULL);
         }
@@ -502,7 +502,7 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
 static bool are_databases_readable(struct shard *s, struct shard_request *r, uint32_t databases)
 {
     bool has_locks = false;
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         has_locks = has_locks ||
                     ((databases & 1u << i) != 0 && participant_has_locks(s->state.participant, i));
     }

@@ -734,7 +734,7 @@ bool shard_txn_blocks(struct shard *s, const struct shard_command *c)
         return false;
     }
     uint32_t databases = shard_any_database(shard_databases(s, c));
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0 && participant_has_locks(s->state.participant, i)) {
             return true;
         }

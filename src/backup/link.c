@@ -1,0 +1,34 @@
+#include "backup/link.h"
+
+#include "gateway/router/reply_kind.h"
+
+enum status backup_link_refuse_reply(struct backup_link *l)
+{
+    return error_set(&l->error, STATUS_MALFORMED, "the node's answer makes no sense");
+}
+
+enum status backup_link_value(struct backup_link *l,
+                              struct resp_value *out_value,
+                              struct bytes *out_rest)
+{
+    enum status status = l->receive(l, out_rest);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    enum reply_kind kind = reply_kind_of(*out_rest);
+    if (resp_value_read(out_rest, out_value) != STATUS_OK) {
+        return backup_link_refuse_reply(l);
+    }
+    if (out_value->type != RESP_TYPE_ERROR) {
+        return STATUS_OK;
+    }
+    status = kind == REPLY_TRANSIENT || kind == REPLY_UNKNOWN ? STATUS_BUSY : STATUS_INVALID;
+    struct bytes text = out_value->text;
+    (void)error_set(&l->error, status, "%.*s", (int)text.size, (const char *)text.data);
+    for (char *c = l->error.text; *c != '\0'; c++) {
+        if (*c < ' ' || *c > '~') {
+            *c = '?'; /* The text goes to a terminal (MAIN-3). */
+        }
+    }
+    return status;
+}

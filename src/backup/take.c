@@ -1,0 +1,338 @@
+#include "backup/take.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "backup/catalog.h"
+#include "base/mem.h"
+#include "format/cut_message.h"
+
+#define CHUNK_BYTES (512u * KIB)
+#define NUMBER_BYTES 24u
+/* Each attempt at a cut holds writes up, so the pauses between attempts grow. */
+#define PAUSE_MS_MIN 10u
+#define PAUSE_MS_MAX 1000u
+
+struct take {
+    struct backup_link *link;
+    struct backup_writer *writer;
+    struct backup_take_options options;
+    char id[NUMBER_BYTES];
+    struct backup_manifest manifest;
+    struct cut_summary groups[LIMIT_GROUPS]; /* one for each range of the manifest */
+    struct buf records;                      /* received, and not written yet */
+    uint64_t script_cursor;
+    struct cut_request request; /* Its position is valid only in `encoded`. */
+    struct buf encoded;
+    struct cut_reply reply; /* the last; its key is not kept */
+    uint64_t keys_done;
+    uint64_t keys_total;
+    uint64_t bytes_total;
+    bool is_connected;
+    bool is_asked; /* `encoded` has been sent on this connection, and the reply is outstanding. */
+};
+
+/* ---- asking ---------------------------------------------------------------------------------- */
+
+/* Runs a step until it succeeds, each time on the next node, which may reach what this cannot. */
+static enum status persist(struct take *t, enum status (*step)(struct take *t))
+{
+    struct backup_link *l = t->link;
+    uint64_t end_ms = 0;
+    for (uint64_t pause_ms = PAUSE_MS_MIN;; pause_ms += pause_ms < PAUSE_MS_MAX ? pause_ms : 0) {
+        enum status s = t->is_connected ? STATUS_OK : l->connect(l);
+        t->is_connected = s == STATUS_OK;
+        s = t->is_connected ? step(t) : s;
+        if (s != STATUS_IO && s != STATUS_BUSY && s != STATUS_NOT_FOUND) {
+            return s;
+        }
+        t->is_connected = t->is_connected && s != STATUS_IO;
+        end_ms = end_ms > 0 ? end_ms : l->now_ms(l) + t->options.patience_ms;
+        if (l->now_ms(l) >= end_ms) {
+            return s;
+        }
+        t->is_connected = false;
+        l->sleep(l, pause_ms);
+    }
+}
+
+static enum status send_words(struct take *t, const char *first, const char *second)
+{
+    struct bytes id = bytes_of_text(t->id);
+    struct bytes args[] = {bytes_of_text("DOUGONG"), bytes_of_text(first), id, id};
+    if (second != NULL) {
+        args[2] = bytes_of_text(second);
+    }
+    return t->link->send(t->link, args, second != NULL ? 4 : 3);
+}
+
+/* ---- the cut --------------------------------------------------------------------------------- */
+
+static enum status begin(struct take *t)
+{
+    const struct backup_manifest *base = t->options.base;
+    struct resp_value v;
+    struct bytes rest;
+    enum status s = send_words(t, "BACKUP", "BEGIN");
+    if (s != STATUS_OK || (s = backup_link_value(t->link, &v, &rest)) != STATUS_OK) {
+        return s;
+    }
+    if (v.text.size != BACKUP_ID_BYTES) {
+        return backup_link_refuse_reply(t->link);
+    }
+    if (base != NULL && memcmp(base->cluster, v.text.data, BACKUP_ID_BYTES) != 0) {
+        return error_set(&t->link->error,
+                         STATUS_INVALID,
+                         "the file of --since is from another cluster; take a full backup");
+    }
+    bytes_copy(t->manifest.cluster, v.text);
+    return STATUS_OK;
+}
+
+static int compare_slots(const void *left, const void *right)
+{
+    const struct cut_summary *a = left;
+    const struct cut_summary *b = right;
+    return a->slots.first - b->slots.first;
+}
+
+/* A cluster of one group answers without an array. The writer checks that no slot is missing. */
+static enum status freeze(struct take *t)
+{
+    struct resp_value v;
+    struct bytes rest;
+    enum status s = send_words(t, "CUT", NULL);
+    if (s != STATUS_OK || (s = backup_link_value(t->link, &v, &rest)) != STATUS_OK) {
+        return s;
+    }
+    bool is_array = v.type == RESP_TYPE_ARRAY;
+    int64_t count = is_array ? v.count : 1;
+    bool is_good = count > 0 && count <= LIMIT_GROUPS;
+    for (int64_t i = 0; is_good && i < count; i++) {
+        is_good = !is_array || resp_value_read(&rest, &v) == STATUS_OK;
+        struct decoder d = decoder_of(v.text);
+        t->groups[i] = cut_summary_decode(&d);
+        is_good = is_good && decoder_is_done(&d);
+    }
+    if (!is_good) {
+        return backup_link_refuse_reply(t->link);
+    }
+    t->manifest.range_count = (uint32_t)count;
+    qsort(t->groups, (size_t)count, sizeof t->groups[0], compare_slots);
+    return STATUS_OK;
+}
+
+/* The metadata group takes no part in transactions, so it is read before and after (BACKUP-4). */
+static enum status cut(struct take *t)
+{
+    struct backup_catalog before = {0};
+    struct backup_catalog after = {0};
+    buf_clear(&t->records, SIZE_MAX);
+    enum status s = begin(t);
+    s = s == STATUS_OK ? backup_catalog_read(t->link, &before, &t->records) : s;
+    s = s == STATUS_OK ? freeze(t) : s;
+    s = s == STATUS_OK ? backup_catalog_read(t->link, &after, NULL) : s;
+    if (s == STATUS_OK && !backup_catalog_is_same(before, after)) {
+        return error_set(&t->link->error, STATUS_BUSY, "users or functions change all the time");
+    }
+    return s;
+}
+
+static enum status write_manifest(struct take *t)
+{
+    struct backup_manifest *m = &t->manifest;
+    memcpy(m->id, t->options.id, BACKUP_ID_BYTES);
+    if (t->options.base != NULL) {
+        memcpy(m->base, t->options.base->id, BACKUP_ID_BYTES);
+    }
+    m->has_catalog = true;
+    for (uint32_t i = 0; i < m->range_count; i++) {
+        const struct cut_summary *g = &t->groups[i];
+        m->ranges[i] = (struct backup_range){g->operations, g->time_ms, g->slots};
+        m->time_ms = g->time_ms > m->time_ms ? g->time_ms : m->time_ms;
+        m->level = g->level > m->level ? g->level : m->level;
+        t->bytes_total += g->bytes;
+        for (unsigned database = 0; database < DATABASES_STORED; database++) {
+            t->keys_total += g->keys[database];
+        }
+    }
+    return backup_writer_begin(t->writer, m, &t->link->error);
+}
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+static enum status write_records(struct take *t)
+{
+    enum status s = backup_writer_add(t->writer, buf_bytes(&t->records), &t->link->error);
+    buf_clear(&t->records, CUT_PIECE_CHUNKS * CUT_CHUNK_BYTES_MAX);
+    /* Unchanged keys bring hardly any bytes, so an incremental backup goes by its keys. */
+    uint64_t done = t->options.base == NULL || t->keys_total == 0
+                        ? backup_writer_counts(t->writer)->bytes
+                        : t->bytes_total / t->keys_total * t->keys_done;
+    t->link->progress(t->link, done, done > t->bytes_total ? done : t->bytes_total);
+    return s;
+}
+
+static enum status pull_scripts(struct take *t)
+{
+    return backup_catalog_scripts(t->link, &t->script_cursor, &t->records);
+}
+
+static enum status copy_catalog(struct take *t)
+{
+    enum status s;
+    do {
+        s = persist(t, pull_scripts);
+        s = s == STATUS_OK ? write_records(t) : s;
+    } while (s == STATUS_OK && t->script_cursor != 0);
+    return s;
+}
+
+static bool is_at_end(const struct take *t)
+{
+    return !t->reply.next.has_key && t->reply.next.offset == 0;
+}
+
+static void move_to(struct take *t, struct cut_position at)
+{
+    t->request.at = at;
+    buf_clear(&t->encoded, SIZE_MAX);
+    cut_request_append(&t->encoded, &t->request);
+}
+
+static enum status send_request(struct take *t)
+{
+    struct bytes args[] = {bytes_of_text("DOUGONG"), bytes_of_text("PULL"), buf_bytes(&t->encoded)};
+    return t->link->send(t->link, args, sizeof args / sizeof args[0]);
+}
+
+static enum status pull(struct take *t)
+{
+    struct resp_value v;
+    struct bytes rest;
+    enum status s = t->is_asked ? STATUS_OK : send_request(t);
+    t->is_asked = false;
+    if (s != STATUS_OK || (s = backup_link_value(t->link, &v, &rest)) != STATUS_OK) {
+        return s;
+    }
+    if (resp_value_is_null(&v)) {
+        return error_set(&t->link->error,
+                         STATUS_NOT_FOUND,
+                         "no node that answers has kept group %u frozen: they have restarted, or "
+                         "their logs say why they gave the backup up",
+                         (unsigned)t->request.name.group);
+    }
+    struct decoder d = decoder_of(v.text);
+    t->reply = cut_reply_decode(&d);
+    if (d.has_failed || d.rest.size > buf_room(&t->records)) {
+        return backup_link_refuse_reply(t->link);
+    }
+    buf_append_bytes(&t->records, d.rest);
+    move_to(t, t->reply.next);
+    if (!is_at_end(t)) { /* The node reads the next chunk while this one is compressed. */
+        t->is_asked = send_request(t) == STATUS_OK;
+        t->is_connected = t->is_asked;
+    }
+    return STATUS_OK;
+}
+
+/* Groups only split, and a child counts on from its parent (BACKUP-5). */
+static uint64_t unchanged_up_to(const struct backup_manifest *base, struct slot_range slots)
+{
+    for (uint32_t i = 0; base != NULL && i < base->range_count; i++) {
+        const struct backup_range *range = &base->ranges[i];
+        if (range->slots.first <= slots.first && slots.end <= range->slots.end) {
+            return range->operations;
+        }
+    }
+    return 0;
+}
+
+static enum status copy_keys(struct take *t, const struct cut_summary *group, uint8_t database)
+{
+    uint64_t keys_before = t->keys_done;
+    enum status s;
+    t->request = (struct cut_request){
+        .name = group->name,
+        .unchanged = unchanged_up_to(t->options.base, group->slots),
+        .bytes = t->options.chunk_bytes,
+        .database = database,
+    };
+    move_to(t, (struct cut_position){0});
+    do {
+        s = persist(t, pull);
+        if (s == STATUS_OK && t->reply.next.offset == 0) {
+            t->keys_done += t->reply.keys;
+            s = write_records(t);
+        }
+    } while (s == STATUS_OK && !is_at_end(t));
+    if (s == STATUS_OK && t->keys_done - keys_before != group->keys[database]) {
+        return error_set(&t->link->error,
+                         STATUS_CORRUPT,
+                         "group %u counts %" PRIu64 " keys in database %u, but has sent %" PRIu64
+                         "; the store of one of its nodes is damaged",
+                         (unsigned)group->name.group,
+                         group->keys[database],
+                         (unsigned)database,
+                         t->keys_done - keys_before);
+    }
+    return s;
+}
+
+/* ---- the whole ------------------------------------------------------------------------------- */
+
+static enum status run(struct take *t)
+{
+    enum status s = t->link->connect(t->link); /* A wrong address is no reason to wait. */
+    t->is_connected = s == STATUS_OK;
+    s = s == STATUS_OK ? persist(t, cut) : s;
+    s = s == STATUS_OK ? write_manifest(t) : s;
+    s = s == STATUS_OK ? copy_catalog(t) : s;
+    for (uint8_t database = 0; database < DATABASES_STORED; database++) {
+        for (uint32_t i = 0; i < t->manifest.range_count && s == STATUS_OK; i++) {
+            s = t->groups[i].keys[database] > 0 ? copy_keys(t, &t->groups[i], database) : s;
+        }
+    }
+    return s == STATUS_OK ? backup_writer_finish(t->writer, &t->link->error) : s;
+}
+
+/* If this fails, the nodes forget the backup by themselves. */
+static void end(struct take *t)
+{
+    struct backup_link *l = t->link;
+    struct error error = l->error;
+    struct bytes reply;
+    if (t->is_connected && (!t->is_asked || l->receive(l, &reply) == STATUS_OK) &&
+        send_words(t, "BACKUP", "END") == STATUS_OK) {
+        (void)l->receive(l, &reply);
+    }
+    l->error = error;
+}
+
+enum status backup_take(struct backup_link *link,
+                        struct backup_writer *writer,
+                        const struct backup_take_options *options)
+{
+    if (options->base != NULL && options->base->is_rescued) {
+        return error_set(&link->error,
+                         STATUS_INVALID,
+                         "the file of --since comes from a rescue; take a full backup");
+    }
+    struct take *t = mem_alloc_zero(sizeof *t);
+    t->link = link;
+    t->writer = writer;
+    t->options = *options;
+    t->options.chunk_bytes = options->chunk_bytes > 0 ? options->chunk_bytes : CHUNK_BYTES;
+    t->options.patience_ms =
+        options->patience_ms > 0 ? options->patience_ms : BACKUP_TAKE_PATIENCE_MS;
+    (void)snprintf(t->id, sizeof t->id, "%" PRIu64, get_u64_le(options->id) >> 1 | 1);
+    buf_init(&t->records, BACKUP_RECORD_BYTES_MAX + CUT_CHUNK_BYTES_MAX);
+    buf_init(&t->encoded, SIZE_MAX / 2);
+    enum status s = run(t);
+    end(t);
+    buf_deinit(&t->records);
+    buf_deinit(&t->encoded);
+    mem_free(t);
+    return s;
+}

@@ -1,0 +1,25 @@
+/* Takes a backup of a running cluster: it makes the cut, and pulls the frozen groups. */
+#ifndef BACKUP_TAKE_H
+#define BACKUP_TAKE_H
+
+#include "backup/link.h"
+#include "backup/writer.h"
+
+#define BACKUP_TAKE_PATIENCE_MS 20000u
+
+struct backup_take_options {
+    uint8_t id[BACKUP_ID_BYTES];        /* random, and new for each call */
+    const struct backup_manifest *base; /* NULL for a full backup */
+    uint32_t chunk_bytes;               /* 0 for the default; at most CUT_CHUNK_BYTES_MAX */
+    uint32_t patience_ms;               /* A step is repeated for so long; 0 for the default. */
+};
+
+/*
+ * Connects, and writes a whole file with a new writer. A failure is in link->error. NOT_FOUND means
+ * that all replicas of a group have lost its frozen state, so that only a new backup can succeed.
+ */
+MUST_CHECK enum status backup_take(struct backup_link *link,
+                                   struct backup_writer *writer,
+                                   const struct backup_take_options *options);
+
+#endif

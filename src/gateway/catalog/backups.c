@@ -1,0 +1,117 @@
+/*
+ * This file carries out DOUGONG BACKUP and PULL. Any node relays to those that have the frozen
+ * groups, so a tool needs only one address.
+ */
+#include "command/admin/cluster.h"
+#include "gateway/catalog/internal.h"
+#include "snapshot/cuts.h"
+
+/* The nodes get so long to shrink their write buffers. A slower one only takes longer to freeze. */
+#define READY_US SECOND_US
+#define READY_PAUSE_MS 10u
+/* A chunk may have to wait for the rate limit, and for a slow disk. */
+#define CHUNK_MS 20000u
+
+/* ---- the node that has a replica ------------------------------------------------------------- */
+
+bool catalog_answer_backup(struct catalog *c, enum catalog_question question, struct bytes about)
+{
+    struct decoder d = decoder_of(about);
+    struct cut_name name = cut_name_decode(&d);
+    if (d.has_failed || c->options.cuts == NULL) {
+        return false;
+    }
+    if (question == CATALOG_BACKUP_END) {
+        cuts_end(c->options.cuts, name.backup);
+        return true;
+    }
+    return question == CATALOG_BACKUP_KEEP
+               ? cuts_keep(c->options.cuts, &name)
+               : cuts_expect(c->options.cuts, name.backup) == STATUS_BUSY;
+}
+
+static void on_chunk(const struct cut_asker *asker, struct bytes reply)
+{
+    catalog_answer_late(asker->owner, asker->node, asker->ticket, reply);
+}
+
+bool catalog_read_chunk(struct catalog *c, uint32_t node, uint64_t ticket, struct bytes request)
+{
+    struct cut_asker asker = {.answer = on_chunk, .owner = c, .ticket = ticket, .node = node};
+    return c->options.cuts != NULL && cuts_read(c->options.cuts, request, &asker);
+}
+
+/* ---- the gateway ----------------------------------------------------------------------------- */
+
+static bool ask_about(struct catalog_job *job, enum catalog_question question, struct cut_name name)
+{
+    struct buf about;
+    buf_init(&about, SIZE_MAX / 2);
+    cut_name_append(&about, &name);
+    bool goes_on = job_ask_nodes(job, question, buf_bytes(&about));
+    buf_deinit(&about);
+    return goes_on;
+}
+
+/* A cut that waited for a group without a majority would keep all others locked (BACKUP-2). */
+static bool do_all_groups_answer(struct catalog_job *job)
+{
+    const struct slot_table *slots = router_slots(job->catalog->options.router);
+    for (uint32_t group = 1; group <= slots->group_count; group++) {
+        if (!job_ask_group(job, &(struct call_request){group, .id = COMMAND_ID_VERSIONS})) {
+            return job->call.outcome == REPLY_MOVED ? job_fail(job, "TRYAGAIN a group has split")
+                                                    : false;
+        }
+    }
+    return true;
+}
+
+static void begin(struct catalog_job *job, struct cut_name name)
+{
+    const struct catalog_options *o = &job->catalog->options;
+    uint64_t end_us = env_now_us(o->env) + READY_US;
+    if (cuts_expect(o->cuts, name.backup) == STATUS_TOO_LARGE) {
+        resp_write_errorf(&job->out, "TRYAGAIN %u other backups are running", CUTS_BACKUPS_MAX);
+        return;
+    }
+    bool goes_on = ask_about(job, CATALOG_BACKUP_BEGIN, name);
+    while (goes_on && job->has_yes && env_now_us(o->env) < end_us) {
+        goes_on = job_sleep(job, READY_PAUSE_MS) && ask_about(job, CATALOG_BACKUP_BEGIN, name);
+    }
+    if (goes_on && do_all_groups_answer(job)) {
+        resp_write_bulk(&job->out, o->cluster_id);
+    }
+}
+
+void catalog_backup(struct catalog_job *job)
+{
+    struct cut_name name = {0};
+    if (!cluster_backup_id_read(job->args[3], &name.backup, &job->out)) {
+        return;
+    }
+    if (bytes_equal_nocase(job->args[2], "begin")) {
+        begin(job, name);
+    } else if (!bytes_equal_nocase(job->args[2], "end")) {
+        (void)job_fail(job, "ERR syntax error");
+    } else if (ask_about(job, CATALOG_BACKUP_END, name)) {
+        resp_write_simple(&job->out, "OK");
+    }
+}
+
+void catalog_pull(struct catalog_job *job)
+{
+    struct cut_request request;
+    if (!cut_request_read(job->args[2], &request)) {
+        (void)job_fail(job, "ERR this is no request of `dougong backup`");
+        return;
+    }
+    if (!ask_about(job, CATALOG_BACKUP_KEEP, request.name) ||
+        (job->has_yes && !job_ask_chunk(job, job->yes_node, job->args[2], CHUNK_MS))) {
+        return;
+    }
+    if (job->answer.size > 0) {
+        resp_write_bulk(&job->out, buf_bytes(&job->answer));
+    } else {
+        resp_write_null(&job->out, job->resp);
+    }
+}
