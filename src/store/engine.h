@@ -167,6 +167,7 @@ struct store_rocks_options {
     uint64_t room_bytes;  /* free space that a compaction should fit into; 0: no limit */
     /* This many tables stay open, plus a few during compaction. 0 means STORE_FILES_MAX. */
     uint32_t open_files;
+    bool is_temporary; /* The store is read once and discarded, so no table is ever rewritten. */
 };
 
 /*

@@ -598,7 +598,7 @@ enum status store_engine_rocks_create(const struct store_rocks_options *options,
     rocksdb_flushoptions_set_wait(e->flush, 1);
     char *failure = NULL;
     e->db = rocksdb_open(e->options, options->dir, &failure);
-    if (failure == NULL) {
+    if (failure == NULL && !options->is_temporary) {
         failure = rocks_compact_start(e);
     }
     if (failure != NULL) {
