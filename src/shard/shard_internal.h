@@ -29,6 +29,7 @@ struct shard {
     struct shard_options options;
     uint64_t led_since_us; /* when leadership was won */
     bool is_stopped;
+    bool is_rescued; /* It applies entries that may never have been committed. */
 
     struct group_state state;
     struct saved_state saved;
