@@ -31,7 +31,7 @@ MIB = 1 << 20
 STORM_SECONDS = float(os.environ.get("STORM_SECONDS", 5))
 STORMERS = 3  # processes
 CONNECTIONS = int(os.environ.get("CONNECTIONS", 10000))  # LIMIT_CONNECTIONS in src/base/limits.h
-BYTES_PER_CONNECTION_MAX = 8192
+BYTES_PER_CONNECTION_MAX = 4096
 STORM_GROWTH_MAX = 96 * MIB
 BUSY_SECONDS_MAX = 3.0  # what a node may compute before it answers somebody else
 VANISHED_MAX = 100  # of each stormer
@@ -66,19 +66,23 @@ def vanish(conn):
 
 @long("src/front/", "src/gateway/session/", "adapters/")
 def test_connections_cost_little():
-    """Each has said PING and written 1 KiB; so many, and not one more."""
+    """Each has said PING and written 1 KiB; so many, and not one more.
+
+    The writes themselves take more memory than their connections do. So a second node gets the same
+    ones through a single connection, and only the difference counts.
+    """
     files = allow_files(CONNECTIONS + 1000)
     count = min(CONNECTIONS, files - 700)
-    server = Server().start()
-    time.sleep(2)
-    before = server.memory_bytes()
+    server, control = Server().start(), Server().start()
+    single = control.client()
     clients = []
     for i in range(count):
         clients.append(server.client())
         check_eq(clients[-1].call("PING"), "PONG", f"PING of connection {i}")
         check_eq(clients[-1].call("SET", f"c{i}", b"x" * 1024), "OK", f"SET of connection {i}")
-    time.sleep(5)
-    each = (server.memory_bytes() - before) / count
+        check_eq(single.call("SET", f"c{i}", b"x" * 1024), "OK", "SET of the single connection")
+    single.close()
+    each = (server.memory_bytes() - control.memory_bytes()) / count
     print(f"    {count} connections: {each:.0f} bytes of memory each")
     check(each <= BYTES_PER_CONNECTION_MAX, f"a connection costs {each:.0f} bytes")
     if count == 10000:
