@@ -171,7 +171,8 @@ def test_everything_works_through_a_joined_node() -> None:
         library = "#!lua name=l\nredis.register_function('f', function() return 7 end)"
         check_eq(first.call("FUNCTION", "LOAD", library), b"l", "FUNCTION LOAD")
         check_eq(first.call("CONFIG", "SET", "notify-keyspace-events", "E$"), "OK", "CONFIG SET")
-        channels = ("news", "__keyevent@0__:set")
+        # A subscriber may still hear of the SETs that probed the new cluster.
+        channels = ("news", "__keyevent@0__:append")
         listeners, sleepers = [subscribe(first, *channels)], [first.client()]
         sleepers[0].send(Client.encode("BLPOP", "jobs", 0))
         joined = cluster.join()
@@ -182,7 +183,7 @@ def test_everything_works_through_a_joined_node() -> None:
         check_eq(listeners[1].call("SUBSCRIBE", channels[1])[2], 2, "SUBSCRIBE")
         for node in (first, joined):
             check_eq(node.call("PUBLISH", "news", node.number), 2, f"PUBLISH at node {node.number}")
-            check_eq(node.call("SET", node.number, 1), "OK", "SET")
+            check_eq(node.call("APPEND", node.number, 1), 1, "APPEND")
             for listener in listeners:
                 heard = [listener.read()[1:] for _ in channels]
                 check_eq(heard, [[c.encode(), b"%d" % node.number] for c in channels], "messages")

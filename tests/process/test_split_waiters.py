@@ -64,12 +64,14 @@ def test_a_split_waits_for_fewer_locks() -> None:
 
 @long("src/notify/")
 def test_each_event_comes_once() -> None:
+    """A subscriber may still hear of the writes that probed the new cluster, in database 0."""
     cluster = Members(6).start()
     cluster.nodes[0].call("CONFIG", "SET", "notify-keyspace-events", "E$")
     subscribers = [node.client() for node in cluster.nodes]
     for subscriber in subscribers:
-        subscriber.call("SUBSCRIBE", "__keyevent@0__:set")
+        subscriber.call("SUBSCRIBE", "__keyevent@1__:set")
     with ThreadPoolExecutor() as pool, cluster.nodes[1].client() as client:
+        client.call("SELECT", 1)
         splitting = pool.submit(split_all, cluster)
         count = 0
         while not splitting.done():
