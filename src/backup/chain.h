@@ -45,7 +45,7 @@ void backup_chain_close(struct backup_chain *c);
 const struct backup_summary *backup_chain_summary(const struct backup_chain *c);
 /* Returns the range that a slot's keys come from, with its group time, or NULL if there is none. */
 const struct backup_range *backup_chain_range(const struct backup_chain *c, uint16_t slot);
-/* Appends the slots that no file has, as in "0-1023, 4096-5119". */
+/* Appends the slots that no file has, as in "0-1023, 4096-5119", as far as `out` has room. */
 void backup_chain_append_missing(const struct backup_chain *c, struct buf *out);
 
 /* Lends a record until the next call. Returns NOT_FOUND once all files have proved to be whole. */

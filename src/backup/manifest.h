@@ -25,4 +25,22 @@ struct backup_manifest {
     struct backup_range ranges[LIMIT_GROUPS]; /* ascending and disjoint */
 };
 
+bool backup_manifest_is_incremental(const struct backup_manifest *m);
+/* Returns NULL if the backup lacks the slot. */
+const struct backup_range *backup_manifest_range(const struct backup_manifest *m, uint16_t slot);
+/* Returns how many slots the backup has. */
+uint32_t backup_manifest_slots(const struct backup_manifest *m);
+
+void backup_manifest_append(struct buf *out, const struct backup_manifest *m);
+/* Takes any bytes. After CORRUPT or UNSUPPORTED, the manifest is of no use. */
+MUST_CHECK enum status backup_manifest_decode(struct bytes bytes,
+                                              struct backup_manifest *m,
+                                              struct error *error);
+
+struct backup_id_text {
+    char text[2 * BACKUP_ID_BYTES + 1];
+};
+
+struct backup_id_text backup_id_text(const uint8_t id[BACKUP_ID_BYTES]);
+
 #endif

@@ -1,9 +1,15 @@
 backup_lib = static_library(
     'room_backup',
     files(
+        'chain.c',
+        'frames.c',
         'link.c',
+        'manifest.c',
         'ports.c',
+        'reader.c',
         'take.c',
+        'tally.c',
+        'writer.c',
     ),
     include_directories: root_inc,
     dependencies: [catalog_dep, snapshot_dep, libcrypto, zstd_dep],

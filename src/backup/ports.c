@@ -29,7 +29,8 @@ static enum status read_memory(struct backup_source *s,
 
 void backup_memory_init(struct backup_memory *m, const char *name)
 {
-    *m = (struct backup_memory){.sink = {write_memory}, .source = {read_memory, name}};
+    *m = (struct backup_memory){.sink = {write_memory},
+                                .source = {.read = read_memory, .name = name}};
     buf_init(&m->bytes, SIZE_MAX / 2);
 }
 

@@ -20,7 +20,8 @@ struct backup_source {
                         size_t size,
                         struct buf *out,
                         struct error *error);
-    const char *name; /* for errors */
+    const char *name; /* The caller of `read` adds it to errors. */
+    bool is_device;   /* Other bytes may follow those that were written. */
 };
 
 /* A file in memory. Its sink returns NO_SPACE beyond bytes.size_max. */

@@ -57,7 +57,9 @@ enum status backup_record_take(struct bytes *records, struct backup_record *out_
         if (status == STATUS_UNSUPPORTED) {
             return status;
         }
-        decoder_require(&d, status == STATUS_OK);
+        decoder_require(&d,
+                        status == STATUS_OK && r.object.created_version > 0 &&
+                            r.object.created_version <= r.object.version);
         r.object.extent = (struct extent){.count = r.object.extent.count};
     } else if (r.kind == BACKUP_UNCHANGED) {
         r.object.version = decode_u64(&d);

@@ -206,6 +206,7 @@ unit_tests = {
     'locker': ['acquisition', 'acquisition_random', 'gathering', 'splits'],
     'catalog': ['catalog', 'libraries', 'nodes', 'texts', 'users'],
     'node': ['map_exchange', 'rebuild'],
+    'backup': ['chain', 'reader'],
     'main': ['large_blocks', 'show'],
     'sim': [
         'disk',

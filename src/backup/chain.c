@@ -1,0 +1,413 @@
+/*
+ * A *tip* is a file that is no other's base. Each slot is owned by one tip, and so is the catalog.
+ * All files are in the order of their keys, so one pass through each is enough: the chain visits
+ * the *stretches* of slots with one owner, database by database, and skips what a tip does not own.
+ * A base is read only to find the object for an UNCHANGED, so keys that the tip lacks are gone.
+ */
+#include "backup/chain.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+
+/* A position counts the slots of all databases. The catalog comes before them. */
+#define POSITION_CATALOG 0u
+#define POSITION_KEYS 1u
+#define POSITION_END (POSITION_KEYS + DATABASES_STORED * SLOT_COUNT)
+
+struct file {
+    const char *name;
+    struct backup_reader *reader;
+    const struct backup_manifest *manifest;
+    struct file *base;
+    struct backup_record record; /* the last one that was read, except for pages */
+    uint32_t position;           /* of that record */
+    bool is_ahead;               /* A tip's record waits for a later stretch. */
+    bool is_base;
+};
+
+struct backup_chain {
+    struct backup_summary summary;
+    struct file *catalog_owner;
+    struct file *owners[SLOT_COUNT];
+    struct pass {
+        struct file *owner; /* of the stretch, or NULL */
+        uint32_t first;     /* its positions */
+        uint32_t end;
+        struct file *lender; /* of the last record */
+        uint64_t pages_due;  /* The lender has them next. */
+        uint64_t expiring_hashes;
+        struct backup_counts counts;
+    } pass;
+    size_t count;
+    struct file files[]; /* in the order of their ids */
+};
+
+static bool is_same_id(const uint8_t *a, const uint8_t *b)
+{
+    return memcmp(a, b, BACKUP_ID_BYTES) == 0;
+}
+
+static int compare_files(const void *a, const void *b)
+{
+    const struct file *first = a;
+    const struct file *second = b;
+    return memcmp(first->manifest->id, second->manifest->id, BACKUP_ID_BYTES);
+}
+
+static enum status refuse_pair(const struct file *a,
+                               const struct file *b,
+                               const char *fault,
+                               struct error *error)
+{
+    return error_set(error, STATUS_INVALID, "%s and %s %s", a->name, b->name, fault);
+}
+
+static enum status find_base(struct backup_chain *c, struct file *f, struct error *error)
+{
+    for (struct file *other = c->files; other < c->files + c->count; other++) {
+        /* A rescued file may have versions that its cluster has later given to other values. */
+        if (is_same_id(other->manifest->id, f->manifest->base) && !other->manifest->is_rescued) {
+            f->base = other;
+            other->is_base = true;
+            return STATUS_OK;
+        }
+    }
+    return error_set(error,
+                     STATUS_INVALID,
+                     "%s is incremental, and its base, the backup %s, is missing; name the full "
+                     "backup and each incremental one since",
+                     f->name,
+                     backup_id_text(f->manifest->base).text);
+}
+
+/* The files that are not rescued must form one line, from a tip down to a full backup. */
+static enum status check_line(const struct backup_chain *c, struct error *error)
+{
+    const struct file *tip = NULL;
+    size_t unvisited = 0;
+    for (const struct file *f = c->files; f < c->files + c->count; f++) {
+        if (f->manifest->is_rescued) {
+            continue;
+        }
+        unvisited++;
+        if (f->is_base) {
+            continue;
+        }
+        if (tip != NULL) {
+            return refuse_pair(tip, f, "do not build on each other; leave out one of them", error);
+        }
+        tip = f;
+    }
+    for (; tip != NULL && unvisited > 0; tip = tip->base) {
+        unvisited--;
+    }
+    if (tip != NULL || unvisited > 0) {
+        return error_set(error, STATUS_INVALID, "the bases of these backups form a cycle");
+    }
+    return STATUS_OK;
+}
+
+static enum status link_files(struct backup_chain *c, struct error *error)
+{
+    qsort(c->files, c->count, sizeof c->files[0], compare_files);
+    for (const struct file *f = c->files; f + 1 < c->files + c->count; f++) {
+        if (compare_files(f, f + 1) == 0) {
+            return refuse_pair(f, f + 1, "are the same backup", error);
+        }
+        if (!is_same_id(f->manifest->cluster, f[1].manifest->cluster)) {
+            return refuse_pair(f, f + 1, "are backups of different clusters", error);
+        }
+    }
+    for (struct file *f = c->files; f < c->files + c->count; f++) {
+        if (backup_manifest_is_incremental(f->manifest) && find_base(c, f, error) != STATUS_OK) {
+            return STATUS_INVALID;
+        }
+    }
+    return check_line(c, error);
+}
+
+/* Makes a tip the owner of all that it has in a later state than the owner so far. */
+static void claim(struct backup_chain *c, struct file *f)
+{
+    const struct backup_manifest *m = f->manifest;
+    if (m->has_catalog &&
+        (c->catalog_owner == NULL || m->time_ms > c->catalog_owner->manifest->time_ms)) {
+        c->catalog_owner = f;
+        c->summary.has_catalog = true;
+    }
+    for (const struct backup_range *r = m->ranges; r < m->ranges + m->range_count; r++) {
+        for (uint16_t slot = r->slots.first; slot < r->slots.end; slot++) {
+            const struct backup_range *rival = backup_chain_range(c, slot);
+            c->summary.missing_slots -= rival == NULL;
+            if (rival == NULL || r->operations > rival->operations) {
+                c->owners[slot] = f;
+            }
+        }
+    }
+}
+
+static uint64_t higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static void summarize(struct backup_summary *sum, const struct backup_manifest *m)
+{
+    for (size_t i = 0; i < BACKUP_ID_BYTES; i++) {
+        sum->id[i] ^= m->id[i];
+    }
+    memcpy(sum->cluster, m->cluster, sizeof sum->cluster);
+    sum->is_rescued |= m->is_rescued;
+    sum->level = (uint8_t)higher(sum->level, m->level);
+    sum->time_ms = higher(sum->time_ms, m->time_ms);
+    for (uint32_t i = 0; i < m->range_count; i++) {
+        sum->operations = higher(sum->operations, m->ranges[i].operations);
+        sum->time_ms = higher(sum->time_ms, m->ranges[i].time_ms);
+    }
+}
+
+static void begin_pass(struct backup_chain *c)
+{
+    c->pass =
+        (struct pass){.owner = c->catalog_owner, .first = POSITION_CATALOG, .end = POSITION_KEYS};
+}
+
+enum status backup_chain_open(struct backup_source *const *sources,
+                              size_t count,
+                              struct bytes secret,
+                              struct backup_chain **out_chain,
+                              struct error *error)
+{
+    ensure(count > 0 && count <= BACKUP_CHAIN_FILES_MAX);
+    struct backup_chain *c = mem_alloc_zero(sizeof *c + count * sizeof c->files[0]);
+    c->count = count;
+    enum status s = STATUS_OK;
+    for (size_t i = 0; i < count && s == STATUS_OK; i++) {
+        struct file *f = &c->files[i];
+        f->name = sources[i]->name;
+        s = backup_reader_open(sources[i], secret, &f->reader, error);
+        f->manifest = s == STATUS_OK ? backup_reader_manifest(f->reader) : NULL;
+    }
+    if (s == STATUS_OK) {
+        s = link_files(c, error);
+    }
+    if (s != STATUS_OK) {
+        backup_chain_close(c);
+        return s;
+    }
+    c->summary.missing_slots = SLOT_COUNT;
+    for (struct file *f = c->files; f < c->files + count; f++) {
+        summarize(&c->summary, f->manifest);
+        if (!f->is_base) {
+            claim(c, f);
+        }
+    }
+    begin_pass(c);
+    *out_chain = c;
+    return STATUS_OK;
+}
+
+void backup_chain_close(struct backup_chain *c)
+{
+    for (size_t i = 0; c != NULL && i < c->count; i++) {
+        backup_reader_close(c->files[i].reader);
+    }
+    mem_free(c);
+}
+
+const struct backup_summary *backup_chain_summary(const struct backup_chain *c)
+{
+    return &c->summary;
+}
+
+const struct backup_range *backup_chain_range(const struct backup_chain *c, uint16_t slot)
+{
+    ensure(slot < SLOT_COUNT);
+    return c->owners[slot] != NULL ? backup_manifest_range(c->owners[slot]->manifest, slot) : NULL;
+}
+
+static uint32_t end_of_stretch(const struct backup_chain *c, uint32_t first)
+{
+    if (c->count == 1 && c->summary.missing_slots == 0) {
+        return SLOT_COUNT;
+    }
+    uint32_t end = first + 1;
+    while (end < SLOT_COUNT && c->owners[end] == c->owners[first]) {
+        end++;
+    }
+    return end;
+}
+
+void backup_chain_append_missing(const struct backup_chain *c, struct buf *out)
+{
+    const char *comma = "";
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot = end_of_stretch(c, slot)) {
+        if (c->owners[slot] != NULL) {
+            continue;
+        }
+        if (buf_room(out) < sizeof ", 16383-16383, ...") {
+            buf_printf(out, "%s...", comma);
+            return;
+        }
+        buf_printf(out, "%s%u-%u", comma, slot, end_of_stretch(c, slot) - 1);
+        comma = ", ";
+    }
+}
+
+/* Reads a file's next record that is not a page. */
+static enum status step(struct file *f, struct error *error)
+{
+    enum status s = STATUS_OK;
+    do {
+        s = backup_reader_next(f->reader, &f->record, error);
+    } while (s == STATUS_OK && f->record.kind == BACKUP_PAGE);
+    if (s != STATUS_OK) {
+        f->position = POSITION_END;
+    } else if (backup_has_key(f->record.kind)) {
+        f->position =
+            POSITION_KEYS + f->record.key.database * SLOT_COUNT + slot_of_key(f->record.key.name);
+    } else {
+        f->position = POSITION_CATALOG;
+    }
+    return s == STATUS_NOT_FOUND ? STATUS_OK : s;
+}
+
+static int compare_records(const struct file *a, const struct file *b)
+{
+    if (a->position != b->position) {
+        return a->position < b->position ? -1 : 1;
+    }
+    return backup_key_compare(a->record.key, b->record.key);
+}
+
+/* Brings the base to the key that is unchanged in the file. */
+static enum status seek_base(const struct file *f, struct error *error)
+{
+    struct file *base = f->base;
+    ensure(base != NULL);
+    int order = -1;
+    while (order < 0) {
+        enum status s = step(base, error);
+        if (s != STATUS_OK) {
+            return s;
+        }
+        order = compare_records(base, f);
+    }
+    if (order != 0 || base->record.object.version != f->record.object.version) {
+        return error_set(error,
+                         STATUS_CORRUPT,
+                         "%s needs a value that its base %s does not have",
+                         f->name,
+                         base->name);
+    }
+    return STATUS_OK;
+}
+
+/* Brings the stretch's owner to its next record there. Returns NOT_FOUND if there is none. */
+static enum status step_in_stretch(struct pass *p, struct error *error)
+{
+    struct file *f = p->owner;
+    if (f == NULL) {
+        return STATUS_NOT_FOUND;
+    }
+    while (!f->is_ahead || f->position < p->first) {
+        enum status s = step(f, error);
+        if (s != STATUS_OK) {
+            return s;
+        }
+        f->is_ahead = true;
+    }
+    f->is_ahead = f->position >= p->end;
+    return f->is_ahead ? STATUS_NOT_FOUND : STATUS_OK;
+}
+
+/* Only its trailer proves a file, so each is read to its end, whether that is needed or not. */
+static enum status end_pass(struct backup_chain *c, struct error *error)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        enum status s = backup_reader_finish(c->files[i].reader, error);
+        if (s != STATUS_OK) {
+            return s;
+        }
+    }
+    c->summary.counts = c->pass.counts;
+    c->summary.expiring_hashes = c->pass.expiring_hashes;
+    return STATUS_NOT_FOUND;
+}
+
+static enum status find_lender(struct backup_chain *c, struct error *error)
+{
+    struct pass *p = &c->pass;
+    if (p->lender != NULL) {
+        backup_reader_release(p->lender->reader);
+    }
+    enum status s = STATUS_OK;
+    while ((s = step_in_stretch(p, error)) == STATUS_NOT_FOUND) {
+        if (p->end == POSITION_END) {
+            return end_pass(c, error);
+        }
+        uint32_t slot = (p->end - POSITION_KEYS) % SLOT_COUNT;
+        p->owner = c->owners[slot];
+        p->first = p->end;
+        p->end += end_of_stretch(c, slot) - slot;
+    }
+    p->lender = p->owner;
+    while (s == STATUS_OK && p->lender->record.kind == BACKUP_UNCHANGED) {
+        s = seek_base(p->lender, error);
+        p->lender = p->lender->base;
+    }
+    return s;
+}
+
+enum status backup_chain_next(struct backup_chain *c,
+                              struct backup_record *out_record,
+                              struct error *error)
+{
+    struct pass *p = &c->pass;
+    enum status s = p->pages_due > 0 ? backup_reader_next(p->lender->reader, out_record, error)
+                                     : find_lender(c, error);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (p->pages_due > 0) {
+        ensure(out_record->kind == BACKUP_PAGE);
+        p->pages_due--;
+    } else {
+        *out_record = p->lender->record;
+        p->pages_due = out_record->object.extent.count;
+        p->expiring_hashes += out_record->object.fields.count > 0;
+    }
+    backup_counts_add(&p->counts, out_record, backup_chain_encoded(c).size);
+    return STATUS_OK;
+}
+
+struct bytes backup_chain_encoded(const struct backup_chain *c)
+{
+    ensure(c->pass.lender != NULL);
+    return backup_reader_encoded(c->pass.lender->reader);
+}
+
+enum status backup_chain_check(struct backup_chain *c, struct error *error)
+{
+    struct backup_record record;
+    enum status s = STATUS_OK;
+    while (s == STATUS_OK) {
+        s = backup_chain_next(c, &record, error);
+    }
+    if (s != STATUS_NOT_FOUND) {
+        return s;
+    }
+    backup_chain_rewind(c);
+    return STATUS_OK;
+}
+
+void backup_chain_rewind(struct backup_chain *c)
+{
+    for (size_t i = 0; i < c->count; i++) {
+        backup_reader_rewind(c->files[i].reader);
+        c->files[i].is_ahead = false;
+    }
+    begin_pass(c);
+}

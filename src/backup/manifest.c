@@ -1,0 +1,119 @@
+#include "backup/manifest.h"
+
+#include "base/codec.h"
+#include "base/level.h"
+
+#define HEAD_BYTES (3u * BACKUP_ID_BYTES + 15u)
+#define RANGE_BYTES 20u
+
+bool backup_manifest_is_incremental(const struct backup_manifest *m)
+{
+    static const uint8_t none[BACKUP_ID_BYTES];
+    return memcmp(m->base, none, sizeof none) != 0;
+}
+
+const struct backup_range *backup_manifest_range(const struct backup_manifest *m, uint16_t slot)
+{
+    uint32_t low = 0;
+    uint32_t high = m->range_count;
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+        if (slot < m->ranges[middle].slots.first) {
+            high = middle;
+        } else if (slot >= m->ranges[middle].slots.end) {
+            low = middle + 1;
+        } else {
+            return &m->ranges[middle];
+        }
+    }
+    return NULL;
+}
+
+uint32_t backup_manifest_slots(const struct backup_manifest *m)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < m->range_count; i++) {
+        count += (uint32_t)(m->ranges[i].slots.end - m->ranges[i].slots.first);
+    }
+    return count;
+}
+
+void backup_manifest_append(struct buf *out, const struct backup_manifest *m)
+{
+    ensure(m->range_count <= LIMIT_GROUPS);
+    struct encoder e = encoder_append(out, HEAD_BYTES + (size_t)m->range_count * RANGE_BYTES);
+    encode_u8(&e, m->level);
+    encode_u8(&e, m->is_rescued);
+    encode_u8(&e, m->has_catalog);
+    encode_bytes(&e, bytes_of(m->id, sizeof m->id));
+    encode_bytes(&e, bytes_of(m->base, sizeof m->base));
+    encode_bytes(&e, bytes_of(m->cluster, sizeof m->cluster));
+    encode_u64(&e, m->time_ms);
+    encode_u32(&e, m->range_count);
+    for (uint32_t i = 0; i < m->range_count; i++) {
+        encode_u16(&e, m->ranges[i].slots.first);
+        encode_u16(&e, m->ranges[i].slots.end);
+        encode_u64(&e, m->ranges[i].operations);
+        encode_u64(&e, m->ranges[i].time_ms);
+    }
+    ensure(e.room == 0);
+}
+
+static void decode_ranges(struct decoder *d, struct backup_manifest *m)
+{
+    uint32_t count = decode_u32(d);
+    decoder_require(d, count <= LIMIT_GROUPS);
+    uint16_t end = 0;
+    for (m->range_count = 0; m->range_count < count && !d->has_failed; m->range_count++) {
+        struct backup_range *r = &m->ranges[m->range_count];
+        r->slots.first = decode_u16(d);
+        r->slots.end = decode_u16(d);
+        r->operations = decode_u64(d);
+        r->time_ms = decode_u64(d);
+        decoder_require(d, end <= r->slots.first && r->slots.first < r->slots.end);
+        decoder_require(d, r->operations <= INT64_MAX && r->time_ms <= INT64_MAX);
+        end = r->slots.end;
+    }
+    decoder_require(d, end <= SLOT_COUNT);
+}
+
+enum status backup_manifest_decode(struct bytes bytes,
+                                   struct backup_manifest *m,
+                                   struct error *error)
+{
+    struct decoder d = decoder_of(bytes);
+    m->level = decode_u8(&d);
+    if (m->level > LEVEL_NEWEST) {
+        return error_set(error,
+                         STATUS_UNSUPPORTED,
+                         "its level is %d, and this build's is %d",
+                         m->level,
+                         LEVEL_NEWEST);
+    }
+    m->is_rescued = decode_bool(&d);
+    m->has_catalog = decode_bool(&d);
+    decode_into(&d, m->id, sizeof m->id);
+    decode_into(&d, m->base, sizeof m->base);
+    decode_into(&d, m->cluster, sizeof m->cluster);
+    m->time_ms = decode_u64(&d);
+    decoder_require(&d, m->time_ms <= INT64_MAX);
+    decode_ranges(&d, m);
+    if (m->is_rescued) {
+        decoder_require(&d, !backup_manifest_is_incremental(m));
+    } else {
+        decoder_require(&d, m->has_catalog && backup_manifest_slots(m) == SLOT_COUNT);
+    }
+    return decoder_is_done(&d) ? STATUS_OK
+                               : error_set(error, STATUS_CORRUPT, "the manifest is invalid");
+}
+
+struct backup_id_text backup_id_text(const uint8_t id[BACKUP_ID_BYTES])
+{
+    static const char digits[] = "0123456789abcdef";
+    struct backup_id_text hex = {0};
+    for (size_t i = 0; i < BACKUP_ID_BYTES; i++) {
+        hex.text[2 * i] = digits[id[i] >> 4];
+        hex.text[2 * i + 1] = digits[id[i] & 0xf];
+    }
+    return hex;
+}
