@@ -22,6 +22,14 @@ uint64_t input_size(const struct input *in);
 /* The input may be NULL. */
 void input_close(struct input *in);
 
+struct input_progress {
+    uint64_t done;
+    uint64_t total;
+};
+
+/* Lets reads move the bar "checking", which several inputs may share. NULL ends that. */
+void input_watch(struct input *in, struct input_progress *progress);
+
 struct input_chain {
     struct backup_chain *chain;
     size_t count;
@@ -37,6 +45,10 @@ MUST_CHECK enum status input_chain_open(struct input_chain *c,
                                         size_t count,
                                         struct bytes secret,
                                         struct error *error);
+/* Does the same for inputs that are open already. */
+MUST_CHECK enum status input_chain_check(struct input_chain *c,
+                                         struct bytes secret,
+                                         struct error *error);
 void input_chain_close(struct input_chain *c);
 
 #endif

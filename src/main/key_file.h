@@ -13,7 +13,9 @@ struct key_file {
     uint8_t memory[2 * KEY_FILE_BYTES_MAX];
 };
 
-/* If the path is NULL or empty, so is the secret. */
+/* The secret is empty only if the path is NULL. */
 MUST_CHECK enum status key_file_read(struct key_file *k, const char *path, struct error *error);
+/* Takes the secret from a file's bytes. Returns NULL, or what is wrong with them. */
+const char *key_file_parse(struct key_file *k, struct bytes file);
 
 #endif

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include "format/backup_record.h"
+#include "main/progress.h"
 #include "main/remote.h"
 
 /* The largest reply may arrive while another is not yet taken. */
@@ -115,9 +116,7 @@ static uint64_t link_now_ms(struct backup_link *port)
 
 static void link_progress(struct backup_link *port, uint64_t done, uint64_t total)
 {
-    (void)port;
-    (void)done;
-    (void)total;
+    progress_show(link_of(port)->label, done, total);
 }
 
 void link_init(struct link *l, struct asker *a, const char *label)

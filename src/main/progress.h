@@ -12,4 +12,11 @@ void progress_show(const char *label, uint64_t done, uint64_t total);
 /* Erases the bar, if there is one. Call it before anything else is printed. */
 void progress_end(void);
 
+struct progress_size {
+    char text[32];
+};
+
+/* Writes a size as the bar does: "1.5 GiB". */
+struct progress_size progress_size(uint64_t bytes);
+
 #endif

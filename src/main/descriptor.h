@@ -1,0 +1,22 @@
+/* Blocking reads and writes of any kind of descriptor. After a failure, errno says why. */
+#ifndef MAIN_DESCRIPTOR_H
+#define MAIN_DESCRIPTOR_H
+
+#include <sys/types.h>
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+/* This offset stands for the descriptor's own position, which is all that a pipe has. */
+#define DESCRIPTOR_NEXT ((off_t)-1)
+
+/* Appends `size` bytes to `out`, or fewer if the file ends. */
+MUST_CHECK bool descriptor_read(int fd, off_t offset, size_t size, struct buf *out);
+MUST_CHECK bool descriptor_write(int fd, off_t offset, struct bytes bytes);
+
+/* Returns a new file without a name in $TMPDIR or /var/tmp, or -1. */
+int descriptor_open_temporary(void);
+/* Describes errno as a failure of such a file, and returns IO. */
+enum status descriptor_blame_temporary(struct error *error);
+
+#endif
