@@ -6,6 +6,7 @@ acl_lib = static_library(
         'hasher.c',
         'password.c',
         'patches.c',
+        'restored.c',
         'rights.c',
         'rules.c',
         'user_text.c',

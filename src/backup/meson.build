@@ -1,6 +1,7 @@
 backup_lib = static_library(
     'room_backup',
     files(
+        'catalog.c',
         'chain.c',
         'frames.c',
         'link.c',

@@ -31,6 +31,9 @@ bool command_arg_is_secret(const struct command *command,
                            size_t arg)
 {
     (void)arg_count;
+    if (strcmp(command->name, "catalog") == 0) {
+        return arg >= 4; /* These may be users, with the hashes of their passwords. */
+    }
     if (command->container != NULL) {
         bool is_config_set =
             strcmp(command->container, "config") == 0 && strcmp(command->name, "set") == 0;

@@ -57,6 +57,7 @@ FORMS = {
     "debug": "sleep 0",
     "delex": "K; K IFEQ 5",
     "delifeq": "K 5",
+    "dougong|catalog": "state",
     "dougong|drain": "99",
     "dougong|remove": "99",
     "dougong|split": "99",

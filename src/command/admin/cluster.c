@@ -74,6 +74,8 @@ static const char *const help_lines[] = {
     "CUT <id>",
     "PULL <request>",
     "    Freeze all groups at one moment, and read them, for `dougong backup`.",
+    "CATALOG (STATE | READ | SCRIPTS <cursor> | STORE <kind> <bytes>)",
+    "    Give or take users, libraries and scripts, for `dougong backup` and `restore`.",
     NULL,
 };
 
@@ -126,6 +128,20 @@ static const struct command dougong_subcommands[] = {
         .complexity = "O(N) where N is the number of locks",
         .summary = "Lists the named locks that are in use, each with its oldest holder",
         .also_in = CATEGORY_DANGEROUS,
+    },
+    {
+        .name = "catalog",
+        .container = "dougong",
+        .handler = command_reply_prepared,
+        .level = LEVEL_BACKUP,
+        .arity = -3,
+        .arity_max = 5,
+        .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
+                 COMMAND_STALE_OK | COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
+        .section = SECTION_CLUSTER,
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the size of the users, libraries or scripts",
+        .summary = "Gives or takes the users, libraries and scripts of a backup",
     },
     DOUGONG_ORDER("drain", LEVEL_MAP, 3, "Moves a node's replicas and leaderships to other nodes"),
     DOUGONG_ORDER("remove",

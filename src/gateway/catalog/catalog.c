@@ -39,6 +39,7 @@ static const struct preparation {
     {"function", "stats", catalog_function_stats, false},
     {"dougong", "backup", catalog_backup, true},
     {"dougong", "pull", catalog_pull, true},
+    {"dougong", "catalog", catalog_records, true},
     {"dougong", "drain", catalog_drain, true},
     {"dougong", "remove", catalog_remove, true},
     {"dougong", "split", catalog_split, true},
@@ -294,7 +295,7 @@ static void copy_args(struct catalog_job *job, const struct bytes *args, size_t 
     job->args = mem_alloc(count * sizeof job->args[0]);
     for (size_t i = 0; i < count; i++) {
         job->args[i].size =
-            args[i].size <= LIMIT_LIBRARIES_BYTES ? args[i].size : LIMIT_LIBRARIES_BYTES + 1;
+            args[i].size <= LIBRARIES_STORED_MAX ? args[i].size : LIBRARIES_STORED_MAX + 1;
         total += job->args[i].size;
     }
     (void)buf_reserve(&job->arg_bytes, total + 1);

@@ -45,6 +45,7 @@ void catalog_destroy(struct catalog *c);
 struct catalog_request {
     /* Set by the caller: */
     uint8_t resp;
+    bool is_loader;      /* The connection has begun to load the cluster. */
     struct buf prepared; /* receives a program, or a reply */
     void (*done)(struct catalog_request *r);
     /* private */

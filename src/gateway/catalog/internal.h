@@ -6,6 +6,7 @@
 #include "gateway/call/call.h"
 #include "gateway/catalog/catalog.h"
 #include "gateway/catalog/libraries.h"
+#include "gateway/catalog/records.h"
 #include "gateway/catalog/texts.h"
 #include "peer/channel.h"
 #include "protocol/resp_writer.h"
@@ -80,6 +81,11 @@ struct catalog_job {
     bool has_yes;
 };
 
+static inline struct bytes job_last_arg(const struct catalog_job *job)
+{
+    return job->args[job->arg_count - 1];
+}
+
 /* catalog.c */
 /* Creates a job without a request, which begins at its first job_wake. */
 struct catalog_job *job_create(struct catalog *c, void (*run)(struct catalog_job *job));
@@ -142,6 +148,7 @@ extern const struct series catalog_users;
 void catalog_set_user(struct catalog_job *job);
 void catalog_remove_users(struct catalog_job *job);
 void catalog_set_password(struct catalog_job *job);
+void catalog_restore_users(struct catalog_job *job);
 /* Reads the users, and gives the default one the password of --requirepass if that is new. */
 MUST_CHECK bool job_store_seed(struct catalog_job *job);
 
@@ -206,6 +213,10 @@ void catalog_function_delete(struct catalog_job *job);
 void catalog_function_flush(struct catalog_job *job);
 void catalog_function_load(struct catalog_job *job);
 void catalog_function_restore(struct catalog_job *job);
+void catalog_restore_libraries(struct catalog_job *job);
+
+/* records.c */
+void catalog_records(struct catalog_job *job);
 
 /* backups.c */
 bool catalog_answer_backup(struct catalog *c, enum catalog_question question, struct bytes about);

@@ -71,6 +71,13 @@ void libraries_deinit(struct libraries *set)
     omap_deinit(&set->functions);
 }
 
+void libraries_encode(const struct libraries *set, struct buf *out)
+{
+    static const uint8_t format = LIBRARIES_FORMAT;
+    buf_append(out, &format, sizeof format);
+    buf_append_bytes(out, buf_bytes(&set->bytes));
+}
+
 bool libraries_have(const struct libraries *set, struct bytes name)
 {
     return omap_has(&set->names, name);

@@ -11,6 +11,9 @@
 #include "base/status.h"
 #include "sandbox/sandbox.h"
 
+#define LIBRARIES_FORMAT 1u /* the first byte of the stored form */
+#define LIBRARIES_STORED_MAX (1u + LIMIT_LIBRARIES_BYTES)
+
 /* A library borrows from its encoded bytes. */
 struct library {
     struct bytes name;
@@ -34,6 +37,8 @@ struct libraries {
 
 void libraries_init(struct libraries *set);
 void libraries_deinit(struct libraries *set);
+/* Appends the stored form. */
+void libraries_encode(const struct libraries *set, struct buf *out);
 bool libraries_have(const struct libraries *set, struct bytes name);
 /*
  * Copies a library into the set. If it or one of its functions is there already, or a limit is

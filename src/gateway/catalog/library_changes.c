@@ -2,7 +2,6 @@
 #include "command/rdb/string.h"
 #include "gateway/catalog/internal.h"
 
-#define FORMAT 1u                      /* the first byte of a field */
 #define RDB_LIBRARY_OF_CANDIDATES 246u /* written by release candidates of Redis 7.0 */
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -27,7 +26,7 @@ static bool decode(struct catalog_job *job, struct bytes stored, int64_t version
     struct bytes rest = bytes_of(stored.data + 1, stored.size - 1);
     struct libraries set;
     struct library library;
-    bool is_good = stored.data[0] == FORMAT;
+    bool is_good = stored.data[0] == LIBRARIES_FORMAT;
     libraries_init(&set);
     while (is_good && rest.size > 0) {
         is_good = library_take(&rest, &library) && libraries_add(&set, &library, &job->out);
@@ -39,7 +38,7 @@ static bool decode(struct catalog_job *job, struct bytes stored, int64_t version
     return is_good || job_fail(job, "ERR the stored libraries make no sense");
 }
 
-static const struct series series = {.key = "libraries", .known = known, .take = decode};
+static const struct series series = {.key = CATALOG_KEY_LIBRARIES, .known = known, .take = decode};
 
 bool job_read_libraries(struct catalog_job *job)
 {
@@ -103,12 +102,10 @@ static bool build(const struct change *change, struct libraries *set)
 /* Returns true if the set has become the next version. If another has, the job has no reply. */
 static bool store(struct catalog_job *job, struct libraries *set)
 {
-    static const uint8_t format = FORMAT;
     int64_t version = job->catalog->libraries_version + 1;
     struct buf value;
     buf_init(&value, SIZE_MAX / 2);
-    buf_append(&value, &format, 1);
-    buf_append_bytes(&value, buf_bytes(&set->bytes));
+    libraries_encode(set, &value);
     bool is_stored = job_extend_series(job, &series, version, buf_bytes(&value));
     buf_deinit(&value);
     if (is_stored) {
@@ -248,6 +245,22 @@ static bool load_payload(struct change *change, struct bytes payload)
     return true;
 }
 
+/* Only the texts are believed: with a false digest, leaders would run another program. */
+static bool load_stored(struct change *change, struct bytes stored)
+{
+    struct decoder d = decoder_of(stored);
+    struct library library;
+    bool is_good = decode_u8(&d) == LIBRARIES_FORMAT && stored.size <= LIBRARIES_STORED_MAX;
+    while (is_good && d.rest.size > 0) {
+        is_good = library_take(&d.rest, &library);
+        if (is_good && !load(change, library.text)) {
+            return false;
+        }
+        job_renew(change->job);
+    }
+    return is_good || job_fail(change->job, "ERR the libraries of the backup make no sense");
+}
+
 /* ---- the commands ---------------------------------------------------------------------------- */
 
 static void refuse_arity(struct catalog_job *job)
@@ -272,7 +285,7 @@ void catalog_function_load(struct catalog_job *job)
         }
     }
     change_init(&change, job, job->arg_count > 3 ? POLICY_REPLACE : POLICY_LOAD);
-    conclude(&change, load(&change, job->args[job->arg_count - 1]));
+    conclude(&change, load(&change, job_last_arg(job)));
 }
 
 void catalog_function_restore(struct catalog_job *job)
@@ -298,6 +311,13 @@ void catalog_function_restore(struct catalog_job *job)
     resp_write_error(
         &job->out,
         "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
+}
+
+void catalog_restore_libraries(struct catalog_job *job)
+{
+    struct change change;
+    change_init(&change, job, POLICY_FLUSH);
+    conclude(&change, load_stored(&change, job_last_arg(job)));
 }
 
 void catalog_function_delete(struct catalog_job *job)

@@ -8,6 +8,7 @@ catalog_lib = static_library(
         'library_changes.c',
         'nodes.c',
         'peers.c',
+        'records.c',
         'scripts.c',
         'series.c',
         'texts.c',

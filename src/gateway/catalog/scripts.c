@@ -6,8 +6,6 @@
 
 #include "gateway/catalog/internal.h"
 
-/* This hash of the metadata group maps digests to the texts that SCRIPT LOAD has stored. */
-#define SCRIPTS_KEY "scripts"
 #define NO_SCRIPT "NOSCRIPT No matching script. Please use EVAL."
 
 /* A script under construction points into this, so it must not be copied. */
@@ -79,8 +77,10 @@ static bool fetch(struct catalog_job *job, struct found *f)
 {
     struct catalog *c = job->catalog;
     uint64_t flushes = c->flushes;
-    bool has_answer =
-        job_ask_metadata(job, COMMAND_ID_HGET, SCRIPTS_KEY, (struct bytes[2]){f->script.digest});
+    bool has_answer = job_ask_metadata(job,
+                                       COMMAND_ID_HGET,
+                                       CATALOG_KEY_SCRIPTS,
+                                       (struct bytes[2]){f->script.digest});
     if (has_answer && !resp_value_is_null(&job->call.value)) {
         f->script.text = job->call.value.text;
         return adopt(job, f, &c->loaded, flushes);
@@ -200,10 +200,10 @@ void catalog_script_load(struct catalog_job *job)
     struct catalog *c = job->catalog;
     uint64_t flushes = c->flushes;
     struct found f;
-    if (!compile_text(job, job->args[2], &f) ||
+    if (!compile_text(job, job_last_arg(job), &f) ||
         !job_ask_metadata(job,
                           COMMAND_ID_HSETNX,
-                          SCRIPTS_KEY,
+                          CATALOG_KEY_SCRIPTS,
                           (struct bytes[2]){f.script.digest, f.script.text})) {
         return;
     }
@@ -245,7 +245,7 @@ void catalog_script_flush(struct catalog_job *job)
 {
     if (!job_has_flush_mode(job)) {
         resp_write_error(&job->out, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
-    } else if (job_ask_metadata(job, COMMAND_ID_DEL, SCRIPTS_KEY, (struct bytes[2]){{0}}) &&
+    } else if (job_ask_metadata(job, COMMAND_ID_DEL, CATALOG_KEY_SCRIPTS, (struct bytes[2]){{0}}) &&
                job_ask_nodes(job, CATALOG_FORGET, (struct bytes){0})) {
         resp_write_simple(&job->out, "OK");
     }

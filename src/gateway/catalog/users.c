@@ -1,5 +1,6 @@
 /* This file changes the users, which are a series in the metadata group. */
 #include "acl/patches.h"
+#include "acl/restored.h"
 #include "acl/rules.h"
 #include "base/endian.h"
 #include "base/level.h"
@@ -81,7 +82,7 @@ static bool take(struct catalog_job *job, struct bytes stored, int64_t version)
     return base > 0 ? install(job, none, stored, version) : install(job, stored, none, version);
 }
 
-const struct series catalog_users = {.key = "users", .known = known, .take = take};
+const struct series catalog_users = {.key = CATALOG_KEY_USERS, .known = known, .take = take};
 
 /* ---- one change ------------------------------------------------------------------------------ */
 
@@ -362,6 +363,28 @@ void catalog_set_password(struct catalog_job *job)
     } else {
         change_and_confirm(job, set_password);
     }
+}
+
+static bool restore_users(struct change *change)
+{
+    struct catalog_job *job = change->job;
+    const struct acl *acl = job->catalog->options.acl;
+    struct digest seed;
+    if (!restored_decode(&change->patch, job_last_arg(job))) {
+        return job_fail(job, "ERR the users of the backup make no sense");
+    }
+    bool has_option = !digest_equal(&acl->seed, &(struct digest){0});
+    if (has_option &&
+        !hash(&change->host, &users_default(&change->patch)->salt, &acl->seed, &seed)) {
+        return job_fail(job, "ERR the node stops");
+    }
+    restored_to_patch(&change->patch, &acl->users, change->version, has_option ? &seed : NULL);
+    return true;
+}
+
+void catalog_restore_users(struct catalog_job *job)
+{
+    change_and_confirm(job, restore_users);
 }
 
 /* A node that restarts with the option as it was must not undo a later change (ACL-5). */

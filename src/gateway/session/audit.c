@@ -31,6 +31,12 @@ static bool only_looks(const struct txn_command *c)
             return true;
         }
     }
+    /* A backup may have many scripts, and SCRIPT LOAD gets no line either. */
+    if (strcmp(c->command->name, "catalog") == 0) {
+        return bytes_equal_nocase(c->args[2], "state") ||
+               bytes_equal_nocase(c->args[2], "scripts") ||
+               (c->arg_count > 3 && bytes_equal_nocase(c->args[3], "script"));
+    }
     return strcmp(c->command->name, "log") == 0 &&
            !bytes_equal_nocase(c->args[c->arg_count - 1], "reset");
 }

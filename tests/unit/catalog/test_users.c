@@ -50,6 +50,8 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
     w.asked = request;
     if (w.is_down) {
         resp_write_error(request->reply, "CLUSTERDOWN");
+    } else if (bytes_equal_text(request->args[1], CATALOG_KEY_LIBRARIES)) {
+        resp_write_integer(request->reply, 0);
     } else if (id == COMMAND_ID_HLEN) {
         w.reads++;
         resp_write_integer(request->reply, w.newest);
@@ -626,5 +628,145 @@ TEST(damaged_patches_give_no_lease)
         pass(1);
         CHECK(!is_current() && w.acl.version == 0);
     }
+    stop();
+}
+
+/* ---- backups --------------------------------------------------------------------------------- */
+
+/* Runs DOUGONG CATALOG. The reply is valid until the next call. */
+static struct bytes ask_catalog(const char *word, const struct buf *users, bool is_loader)
+{
+    struct bytes args[] = {bytes_of_text("DOUGONG"),
+                           bytes_of_text("CATALOG"),
+                           bytes_of_text(word),
+                           bytes_of_text("USERS"),
+                           users != NULL ? buf_bytes(users) : bytes_of_text("")};
+    struct catalog_request r = {.resp = 2, .is_loader = is_loader, .done = on_done};
+    size_t count = users != NULL ? 5 : 3;
+    buf_init(&r.prepared, MIB);
+    if (!catalog_prepare(w.catalog, &r, command_find(args, count), args, count)) {
+        while (r.job != NULL) {
+            pass(1);
+        }
+    }
+    size_t size = r.prepared.size;
+    return bytes_of(text_of(&r.prepared), size);
+}
+
+static struct bytes read_records(void)
+{
+    struct bytes rest = ask_catalog("READ", NULL, false);
+    struct resp_value v = {0};
+    while (rest.size > 0) {
+        CHECK_EQ(resp_value_read(&rest, &v), STATUS_OK);
+    }
+    CHECK_EQ(v.type, RESP_TYPE_BULK);
+    return v.text;
+}
+
+/* Takes the users out of the cluster, and founds another, whose salts differ. */
+static struct buf move_out(const char *requirepass)
+{
+    struct bytes records = read_records();
+    struct backup_record record;
+    struct buf users;
+    buf_init(&users, MIB);
+    CHECK(backup_record_take(&records, &record) == STATUS_OK && record.kind == BACKUP_USERS);
+    buf_append_bytes(&users, record.bytes);
+    stop();
+    start(ACL_OPEN, requirepass);
+    users_default(&w.acl.users)->salt.bytes[0]++;
+    return users;
+}
+
+static void move(const char *requirepass)
+{
+    struct buf users = move_out(requirepass);
+    CHECK(bytes_equal_text(ask_catalog("STORE", &users, true), "+OK\r\n"));
+    int64_t version = w.newest;
+    CHECK(bytes_equal_text(ask_catalog("STORE", &users, true), "+OK\r\n"));
+    CHECK_EQ(w.newest, version);
+    buf_deinit(&users);
+    restart(requirepass);
+    CHECK_EQ(w.newest, version);
+}
+
+TEST(a_backup_has_users_that_the_lease_has_not_seen_yet)
+{
+    start(ACL_GUARDED, NULL);
+    pass(1);
+    CHECK(is_current() && read_records().size == 0);
+    store_default("on >a");
+    move(NULL);
+    CHECK(has_password("a"));
+    stop();
+}
+
+TEST(a_stopped_node_gives_the_same_users)
+{
+    struct buf records;
+    buf_init(&records, MIB);
+    start_with_patches();
+    struct bytes newest = buf_bytes(&w.fields[w.newest]);
+    CHECK(!catalog_record_users(newest, w.newest, bytes_of_text(""), &records));
+    CHECK(catalog_record_users(newest, w.newest, buf_bytes(&w.fields[w.newest - 2]), &records));
+    CHECK(bytes_equal(read_records(), buf_bytes(&records)));
+    buf_deinit(&records);
+    stop();
+}
+
+TEST(a_restore_keeps_a_new_password_but_brings_back_no_changed_one)
+{
+    static const char *const cases[][4] = {
+        /* the old option, a later change, the new option, and the password in the end */
+        {"a", "ACL SETUSER ann", NULL, "a"},
+        {"a", "ACL SETUSER ann", "a", "a"},
+        {"a", "ACL SETUSER ann", "b", "b"},
+        {NULL, "ACL SETUSER ann", "b", "b"},
+        {"a", "ACL SETUSER default nopass", "a", "a"},
+        {"a", "CONFIG SET requirepass c", "a", "c"},
+        {"a", "CONFIG SET requirepass c", "c", "c"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        start(ACL_OPEN, cases[i][0]);
+        CHECK_TEXT(ask(cases[i][1]), "+OK\r\n");
+        CHECK_TEXT(ask("ACL SETUSER default -get"), "+OK\r\n");
+        move(cases[i][2]);
+        CHECK(has_password(cases[i][3]) && !user_is_open(users_default(&w.acl.users)));
+        CHECK(
+            bytes_equal_text(buf_bytes(&users_default(&w.acl.users)->rights), RIGHTS_ALL " -get"));
+        stop();
+    }
+}
+
+TEST(restored_users_replace_all_others_and_are_created_anew)
+{
+    start_with_patches();
+    CHECK_TEXT(ask("ACL SETUSER ann %R~a &b +get (~c +set)"), "+OK\r\n");
+    CHECK_TEXT(ask("ACL SETUSER bob"), "+OK\r\n");
+    struct buf users = move_out(NULL);
+    CHECK_TEXT(ask("ACL SETUSER bob"), "+OK\r\n");
+    CHECK_TEXT(ask("ACL SETUSER eve"), "+OK\r\n");
+    CHECK(bytes_equal_text(ask_catalog("STORE", &users, true), "+OK\r\n"));
+    CHECK_EQ(users_find(&w.acl.users, bytes_of_text("ann"))->born, 3);
+    CHECK_EQ(users_find(&w.acl.users, bytes_of_text("bob"))->born, 1);
+    CHECK(users_find(&w.acl.users, bytes_of_text("eve")) == NULL);
+    buf_deinit(&users);
+    stop();
+}
+
+TEST(only_a_loader_stores_users_and_only_sound_ones)
+{
+    start(ACL_OPEN, NULL);
+    CHECK_TEXT(ask("ACL SETUSER default -get"), "+OK\r\n");
+    struct buf users = move_out(NULL);
+    CHECK_EQ(ask_catalog("STORE", &users, false).data[0], '-');
+    users.data[users.size - strlen("-get")] = ' ';
+    for (; users.size > 0; users.size--) {
+        CHECK(bytes_equal_text(ask_catalog("STORE", &users, true),
+                               "-ERR the users of the backup make no sense\r\n"));
+    }
+    CHECK_EQ(w.newest, 0);
+    buf_deinit(&users);
     stop();
 }

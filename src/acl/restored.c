@@ -1,0 +1,80 @@
+#include "acl/restored.h"
+
+#include "acl/rights.h"
+#include "acl/rules.h"
+
+static bool are_words(struct bytes list, const char *firsts)
+{
+    struct bytes word;
+    while (rights_split(&list, ' ', &word)) {
+        if (word.size == 0 || word.data[0] == '\0' || strchr(firsts, word.data[0]) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_well_formed(const struct user *user)
+{
+    struct bytes rights = buf_bytes(&user->rights);
+    struct selector s;
+    bool is_good = user->flags < USER_REMOVED && rules_allow_word(buf_bytes(&user->name));
+    while (is_good && rights_next_selector(&rights, &s)) {
+        is_good = are_words(s.keys, RIGHTS_ANY "0123") && are_words(s.channels, RIGHTS_ANY "&") &&
+                  s.commands.size > 0 && are_words(s.commands, "+-");
+    }
+    return is_good;
+}
+
+bool restored_decode(struct users *restored, struct bytes stored)
+{
+    bool is_good = stored.size <= LIMIT_USERS_BYTES && users_decode(restored, stored);
+    for (size_t i = 0; is_good && i < restored->count; i++) {
+        is_good = is_well_formed(restored->all[i]);
+    }
+    return is_good;
+}
+
+static bool needs_password(const struct user *user)
+{
+    return (user->flags & USER_NOPASS) == 0;
+}
+
+/* Hashes with different salts cannot be merged, so one side gives all passwords and seeds. */
+static void mind_password(struct users *restored,
+                          const struct users *current,
+                          const struct digest *seed)
+{
+    struct user *user = users_default(restored);
+    const struct user *own = users_default(current);
+    bool knows_seed = seed != NULL && needs_password(user) &&
+                      (users_have_seed(restored, seed) || user_find_password(user, seed) != NULL);
+    if (knows_seed) {
+        (void)users_add_seed(restored, seed);
+    } else if (needs_password(own)) {
+        user->flags &= (uint8_t)~USER_NOPASS;
+        user->salt = own->salt;
+        user->password_count = own->password_count;
+        memcpy(user->passwords, own->passwords, sizeof user->passwords);
+        restored->seed_count = 0; /* A patch without seeds leaves the current ones. */
+    }
+}
+
+void restored_to_patch(struct users *restored,
+                       const struct users *current,
+                       int64_t version,
+                       const struct digest *seed)
+{
+    mind_password(restored, current, seed);
+    /* A version of the old cluster could come again here, and hide a namesake (ACL-4). */
+    for (size_t i = 0; i < restored->count; i++) {
+        const struct user *own = users_find(current, buf_bytes(&restored->all[i]->name));
+        restored->all[i]->born = own != NULL ? own->born : (uint64_t)version;
+    }
+    for (size_t i = 0; i < current->count; i++) {
+        struct bytes name = buf_bytes(&current->all[i]->name);
+        if (users_find(restored, name) == NULL) {
+            users_add(restored, name, 0, current->all[i]->salt)->flags = USER_REMOVED;
+        }
+    }
+}

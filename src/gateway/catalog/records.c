@@ -1,0 +1,157 @@
+/* DOUGONG CATALOG gives out the records of users, libraries and scripts, and takes them in. */
+#include "gateway/catalog/records.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "acl/patches.h"
+#include "gateway/catalog/internal.h"
+
+/* A piece of the scripts ends with the scan that reaches one of these. */
+#define PIECE_BYTES ((size_t)256 * KIB)
+#define PIECE_SCANS 32u
+#define NUMBER_BYTES 24u
+#define STATE_NUMBERS 4u
+
+static void append(struct buf *records, enum backup_kind kind, struct bytes bytes)
+{
+    backup_record_append(records, &(struct backup_record){.kind = kind, .bytes = bytes});
+}
+
+static void append_users(struct buf *records, const struct users *users)
+{
+    struct buf value;
+    buf_init(&value, SIZE_MAX / 2);
+    users_encode(users, &value);
+    append(records, BACKUP_USERS, buf_bytes(&value));
+    buf_deinit(&value);
+}
+
+static void append_libraries(struct buf *records, const struct libraries *set)
+{
+    struct buf value;
+    buf_init(&value, SIZE_MAX / 2);
+    libraries_encode(set, &value);
+    append(records, BACKUP_LIBRARIES, buf_bytes(&value));
+    buf_deinit(&value);
+}
+
+bool catalog_record_users(struct bytes newest,
+                          int64_t version,
+                          struct bytes base,
+                          struct buf *records)
+{
+    struct users users = {0};
+    struct users patch = {0};
+    bool is_whole = patches_base(newest) == 0;
+    bool is_good = users_decode(&users, is_whole ? newest : base) &&
+                   (is_whole || patches_decode(newest, version, 0, &patch));
+    if (is_good) {
+        users_patch(&users, &patch);
+        append_users(records, &users);
+    }
+    users_clear(&users);
+    users_clear(&patch);
+    return is_good;
+}
+
+/* A lease is not enough here, because it lets the node's users be 2 s old (ACL-8). */
+static void read_state(struct catalog_job *job, bool has_records, struct buf *records)
+{
+    const struct catalog *c = job->catalog;
+    const struct acl *acl = c->options.acl;
+    if (!(acl->has_seed ? job_store_seed(job) : job_read_series(job, &catalog_users)) ||
+        !job_read_libraries(job)) {
+        return;
+    }
+    if (has_records && c->libraries.names.count > 0) {
+        append_libraries(records, &c->libraries);
+    }
+    if (has_records && acl->version > 0) {
+        append_users(records, &acl->users);
+    }
+    resp_write_array(&job->out, STATE_NUMBERS + 1);
+    resp_write_integer(&job->out, acl->version);
+    resp_write_integer(&job->out, c->libraries_version);
+    resp_write_integer(&job->out, (int64_t)acl->users.count - 1);
+    resp_write_integer(&job->out, (int64_t)c->libraries.names.count);
+    resp_write_bulk(&job->out, buf_bytes(records));
+}
+
+static bool scan_scripts(struct catalog_job *job, int64_t *inout_cursor, struct buf *records)
+{
+    char cursor[NUMBER_BYTES];
+    (void)snprintf(cursor, sizeof cursor, "%" PRId64, *inout_cursor);
+    struct bytes args[2] = {bytes_of_text(cursor)};
+    if (!job_has_time(job) || !job_ask_metadata(job, COMMAND_ID_HSCAN, CATALOG_KEY_SCRIPTS, args)) {
+        return false;
+    }
+    struct bytes rest = job->call.rest;
+    struct resp_value v;
+    bool is_good = resp_value_read(&rest, &v) == STATUS_OK && bytes_to_i64(v.text, inout_cursor) &&
+                   resp_value_read(&rest, &v) == STATUS_OK;
+    for (bool is_text = false; is_good && rest.size > 0; is_text = !is_text) {
+        is_good = resp_value_read(&rest, &v) == STATUS_OK;
+        if (is_good && is_text) {
+            append(records, BACKUP_SCRIPT, v.text);
+        }
+    }
+    job_renew(job);
+    return is_good || job_fail(job, "ERR the stored scripts make no sense");
+}
+
+static void read_scripts(struct catalog_job *job, struct buf *records)
+{
+    int64_t cursor = 0;
+    unsigned scans = 0;
+    if (!bytes_to_i64(job->args[3], &cursor) || cursor < 0) {
+        (void)job_fail(job, "ERR invalid cursor");
+        return;
+    }
+    do {
+        if (!scan_scripts(job, &cursor, records)) {
+            return;
+        }
+    } while (cursor != 0 && records->size < PIECE_BYTES && ++scans < PIECE_SCANS);
+    resp_write_array(&job->out, 2);
+    resp_write_integer(&job->out, cursor);
+    resp_write_bulk(&job->out, buf_bytes(records));
+}
+
+static void store(struct catalog_job *job)
+{
+    struct bytes kind = job->args[3];
+    /* Otherwise whoever may use DOUGONG could make itself any user of a cluster that serves. */
+    if (!job->request->is_loader) {
+        (void)job_fail(job, "ERR only a connection that loads the cluster may store its catalog");
+    } else if (bytes_equal_nocase(kind, "script")) {
+        catalog_script_load(job);
+    } else if (bytes_equal_nocase(kind, "libraries")) {
+        catalog_restore_libraries(job);
+    } else if (bytes_equal_nocase(kind, "users")) {
+        catalog_restore_users(job);
+    } else {
+        (void)job_fail(job, "ERR syntax error");
+    }
+}
+
+static bool is_form(const struct catalog_job *job, const char *word, size_t arg_count)
+{
+    return job->arg_count == arg_count && bytes_equal_nocase(job->args[2], word);
+}
+
+void catalog_records(struct catalog_job *job)
+{
+    struct buf records;
+    buf_init(&records, SIZE_MAX / 2);
+    if (is_form(job, "state", 3) || is_form(job, "read", 3)) {
+        read_state(job, is_form(job, "read", 3), &records);
+    } else if (is_form(job, "scripts", 4)) {
+        read_scripts(job, &records);
+    } else if (is_form(job, "store", 5)) {
+        store(job);
+    } else {
+        (void)job_fail(job, "ERR syntax error");
+    }
+    buf_deinit(&records);
+}
