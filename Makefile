@@ -136,6 +136,7 @@ bench: setup-bench build
 	@bench/run goals
 	@bench/run collections
 	@bench/run streams
+	@bench/run backup --only rates
 	@bench/run scripts
 	@bench/run pubsub
 	@bench/run blocking

@@ -10,6 +10,7 @@
 #include "cluster/identity.h"
 #include "config/manual.h"
 #include "config/options.h"
+#include "main/backup.h"
 #include "main/cert.h"
 #include "main/local.h"
 #include "main/lock.h"
@@ -260,6 +261,7 @@ static const struct {
     {"lock", lock_run},
     {"ring", ring_run},
     {"split", split_run},
+    {"backup", backup_run},
 };
 
 static bool is_one_of(const char *word, const char *a, const char *b, const char *c)

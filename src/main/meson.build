@@ -3,6 +3,7 @@ main_lib = static_library(
     'room_main',
     files(
         'ask.c',
+        'backup.c',
         'cert.c',
         'descriptor.c',
         'guard.c',

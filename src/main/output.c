@@ -170,6 +170,11 @@ struct backup_writer *output_create_writer(struct output *o, struct bytes secret
     return backup_writer_create(&config);
 }
 
+bool output_is_direct(const struct output *o)
+{
+    return o->directory < 0;
+}
+
 uint64_t output_size(const struct output *o)
 {
     return o->size;

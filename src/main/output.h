@@ -14,6 +14,8 @@ MUST_CHECK enum status output_open(const char *path, struct output **out, struct
 struct backup_sink *output_sink(struct output *o);
 /* Returns a writer with a fresh salt, which the caller destroys. The secret may be empty. */
 struct backup_writer *output_create_writer(struct output *o, struct bytes secret);
+/* Returns true if what has been written cannot be taken back. */
+bool output_is_direct(const struct output *o);
 /* Returns how many bytes have been written. */
 uint64_t output_size(const struct output *o);
 /* Returns true if the output would take the place of this file, such as one of the verb's inputs.

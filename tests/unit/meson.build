@@ -218,7 +218,7 @@ unit_tests = {
         'sockets',
     ],
     'format': ['entry', 'script_message', 'state_row', 'txn_message', 'txn_record'],
-    'snapshot': ['catch_up', 'faults', 'flow', 'message', 'remove', 'snapshots'],
+    'snapshot': ['catch_up', 'cuts', 'faults', 'flow', 'message', 'remove', 'snapshots'],
     'metrics': ['error_counts', 'percentiles', 'rates'],
     'session': ['multi_queue', 'session', 'watch_list'],
     'cluster': [

@@ -1,0 +1,120 @@
+#include "main/backup.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+#include "backup/take.h"
+#include "config/options_backup.h"
+#include "main/input.h"
+#include "main/key_file.h"
+#include "main/link.h"
+#include "main/output.h"
+#include "main/progress.h"
+#include "main/usage.h"
+#include "main/verify.h"
+
+/* A rolling restart takes the frozen groups away, and the backup then starts over. */
+#define ATTEMPTS_MAX 3u
+
+struct job {
+    struct options_backup options;
+    struct key_file key;
+    struct backup_manifest base;
+    struct link link;
+    struct output *output;
+};
+
+/* The whole base is checked, because a backup that builds on a damaged one is worthless. */
+static enum status read_base(struct job *j, struct error *error)
+{
+    struct input *input = NULL;
+    struct backup_reader *reader = NULL;
+    struct input_progress progress = {0};
+    if (output_replaces(j->output, j->options.since)) {
+        return error_set(error, STATUS_INVALID, "a backup cannot replace the file of --since");
+    }
+    enum status s = input_open(j->options.since, INPUT_ONCE, &input, error);
+    s = s == STATUS_OK ? backup_reader_open(input_source(input), j->key.secret, &reader, error) : s;
+    if (s == STATUS_OK) {
+        input_watch(input, &progress);
+        j->base = *backup_reader_manifest(reader);
+        s = backup_reader_finish(reader, error);
+    }
+    backup_reader_close(reader);
+    input_close(input);
+    return s;
+}
+
+/* Standard output may be the backup itself. */
+static void report(const struct job *j, const struct backup_counts *counts)
+{
+    uint64_t keys = backup_counts_keys(counts);
+    (void)fprintf(stderr,
+                  "%s: %s backup of %" PRIu64 " key%s, %s%s\n",
+                  j->options.files.path[0],
+                  j->options.since != NULL ? "incremental" : "full",
+                  keys,
+                  keys == 1 ? "" : "s",
+                  progress_size(output_size(j->output)).text,
+                  j->key.secret.size > 0 ? ", encrypted" : "");
+}
+
+static enum status attempt(struct job *j, struct error *error)
+{
+    struct backup_take_options take = {.base = j->options.since != NULL ? &j->base : NULL};
+    if (getentropy(take.id, sizeof take.id) != 0) {
+        return error_set(error, STATUS_IO, "the system has no random numbers");
+    }
+    struct backup_writer *writer = output_create_writer(j->output, j->key.secret);
+    enum status s = backup_take(&j->link.port, writer, &take);
+    s = s == STATUS_OK ? output_commit(j->output, error) : s;
+    progress_end();
+    if (s == STATUS_OK) {
+        report(j, backup_writer_counts(writer));
+    }
+    backup_writer_destroy(writer);
+    return s;
+}
+
+static enum status run(struct job *j, struct error *error)
+{
+    const char *path = j->options.files.path[0];
+    enum status s = output_open(path, &j->output, error);
+    s = s == STATUS_OK && j->options.since != NULL ? read_base(j, error) : s;
+    for (unsigned count = 1; s == STATUS_OK; count++) {
+        s = attempt(j, error);
+        if (s != STATUS_NOT_FOUND || count == ATTEMPTS_MAX || output_is_direct(j->output)) {
+            break;
+        }
+        (void)fprintf(stderr, "dougong: %s; starting over\n", error->text);
+        output_close(j->output);
+        j->output = NULL;
+        s = output_open(path, &j->output, error);
+    }
+    output_close(j->output);
+    progress_end();
+    return s;
+}
+
+int backup_run(int arg_count, char **args)
+{
+    static struct job j;
+    struct asker a = {0};
+    if (options_parse_backup(arg_count, args, &j.options, &a.error) != STATUS_OK ||
+        key_file_read(&j.key, j.options.key_file, &a.error) != STATUS_OK) {
+        return usage_refuse(&a.error);
+    }
+    usage_note_repeated(j.options.repeated);
+    if (j.options.verifies) {
+        return verify_run(j.options.files.path, j.options.files.count, j.key.secret);
+    }
+    if (asker_init(&a, &j.options.access, arg_count, args) != STATUS_OK) {
+        return usage_refuse(&a.error);
+    }
+    link_init(&j.link, &a, "backing up");
+    int exit_status = usage_exit_status(run(&j, &j.link.port.error), &j.link.port.error);
+    link_deinit(&j.link);
+    asker_deinit(&a);
+    return exit_status;
+}
