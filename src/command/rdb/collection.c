@@ -1,5 +1,7 @@
 #include "command/rdb/collection.h"
 
+#include <math.h>
+
 #include "keyspace/hash.h"
 
 /* The two lengths of an item, or its length and its score, take at most this much. */
@@ -31,21 +33,33 @@ static void append_score(struct buf *out, double score)
     buf_append_u64(out, bits);
 }
 
-static bool has_expiries(const struct tree *t)
+/* Only a hash that needs it gets a form with expiries, because Redis 7.0 reads none of them. */
+static enum rdb_expiries needed_form(const struct tree *t, enum rdb_expiries form)
 {
-    return t->expiries.count > t->fields.hidden;
+    ensure(form != RDB_EXPIRIES_PACKED);
+    return t->expiries.count > t->fields.hidden ? form : RDB_EXPIRIES_NONE;
 }
 
-/* Returns false if the item might leave no room for the footer. */
-static bool append_item(struct tree *t, struct buf *out, struct item item)
+uint8_t rdb_collection_type_byte(const struct tree *t, enum rdb_expiries form)
+{
+    if (needed_form(t, form) == RDB_EXPIRIES_NONE) {
+        return rdb_plain_type(t->type);
+    }
+    return form == RDB_EXPIRIES_BEFORE ? RDB_TYPE_EXPIRING_HASH_2 : RDB_TYPE_EXPIRING_HASH;
+}
+
+/* Returns false if the element might leave no room for the footer. */
+static bool append_element(struct tree *t,
+                           enum rdb_expiries form,
+                           struct buf *out,
+                           struct element_parts e)
 {
     const struct type_ops *ops = type_ops(t->type);
-    struct element_parts e = ops->decode(t, &item);
-    size_t extra = ITEM_EXTRA_BYTES + (has_expiries(t) ? EXPIRY_EXTRA_BYTES : 0);
+    size_t extra = ITEM_EXTRA_BYTES + (form != RDB_EXPIRIES_NONE ? EXPIRY_EXTRA_BYTES : 0);
     if (e.name.size + e.value.size + extra + RDB_FOOTER_BYTES > buf_room(out)) {
         return false;
     }
-    if (has_expiries(t)) {
+    if (form == RDB_EXPIRIES_BEFORE) {
         rdb_append_length(out, e.expires_ms != 0 ? e.expires_ms - t->expiries.first_ms + 1 : 0);
     }
     append_string(t, out, e.name);
@@ -54,28 +68,53 @@ static bool append_item(struct tree *t, struct buf *out, struct item item)
     } else if (ops->has_scores) {
         append_score(out, e.score);
     }
+    if (form == RDB_EXPIRIES_BEHIND) {
+        buf_append_u64(out, e.expires_ms != 0 ? e.expires_ms : UINT64_MAX);
+    }
+    return true;
+}
+
+static bool is_sound(const struct tree *t, struct element_parts e)
+{
+    return !isnan(e.score) && (e.expires_ms == 0 ||
+                               (e.expires_ms >= t->expiries.first_ms && e.expires_ms <= INT64_MAX));
+}
+
+bool rdb_collection_append(struct tree *t, enum rdb_expiries form, struct rdb_output *out)
+{
+    uint64_t left = type_ops(t->type)->count(t);
+    struct item item;
+    form = needed_form(t, form);
+    if (form == RDB_EXPIRIES_BEFORE) {
+        buf_append_u64(out->buf, t->expiries.first_ms);
+    }
+    rdb_append_length(out->buf, left);
+    tree_range(t, 0, left + t->fields.hidden, TREE_FORWARD);
+    tree_expect_range(t);
+    while (tree_next(t, &item)) {
+        if (hash_hides(t, &item)) {
+            continue;
+        }
+        struct element_parts e = type_ops(t->type)->decode(t, &item);
+        out->is_unsound |= !is_sound(t, e);
+        if (!rdb_output_drain(out) || !append_element(t, form, out->buf, e)) {
+            return false;
+        }
+        left--;
+    }
+    out->is_unsound |= left != 0;
     return true;
 }
 
 bool rdb_collection_dump(struct tree *t, struct buf *out)
 {
-    uint64_t count = type_ops(t->type)->count(t);
-    uint8_t type = has_expiries(t) ? RDB_TYPE_EXPIRING_HASH_2 : rdb_plain_type(t->type);
-    struct item item;
-    if (count + ITEM_EXTRA_BYTES + RDB_FOOTER_BYTES > buf_room(out)) {
+    uint8_t type = rdb_collection_type_byte(t, RDB_EXPIRIES_BEFORE);
+    if (type_ops(t->type)->count(t) + ITEM_EXTRA_BYTES + RDB_FOOTER_BYTES > buf_room(out)) {
         return false; /* Each element takes at least a byte. */
     }
     buf_append(out, &type, sizeof type);
-    if (has_expiries(t)) {
-        buf_append_u64(out, t->expiries.first_ms);
-    }
-    rdb_append_length(out, count);
-    tree_range(t, 0, count + t->fields.hidden, TREE_FORWARD);
-    tree_expect_range(t);
-    while (tree_next(t, &item)) {
-        if (!hash_hides(t, &item) && !append_item(t, out, item)) {
-            return false;
-        }
+    if (!rdb_collection_append(t, RDB_EXPIRIES_BEFORE, &(struct rdb_output){.buf = out})) {
+        return false;
     }
     if (tree_is_good(t) && !rdb_append_footer(t->pages.view, out, 0)) {
         pages_fail(&t->pages, STATUS_NOT_CACHED);

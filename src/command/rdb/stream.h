@@ -2,6 +2,7 @@
 #ifndef COMMAND_RDB_STREAM_H
 #define COMMAND_RDB_STREAM_H
 
+#include "command/rdb/output.h"
 #include "command/rdb/packed.h"
 #include "keyspace/stream/group.h"
 
@@ -13,6 +14,8 @@ enum rdb_stream_flag {
 
 /* Works like rdb_collection_dump. */
 MUST_CHECK bool rdb_stream_dump(struct tree *t, struct buf *out);
+/* Works like rdb_collection_append. The type is STREAM_2, or STREAM_3 of Redis 7.2. */
+MUST_CHECK bool rdb_stream_append(struct tree *t, enum rdb_type type, struct rdb_output *out);
 /* Fills a new stream, which must outlive the saving of its tree. Check the tree's status first. */
 enum rdb_verdict rdb_stream_restore(struct stream *s, struct bytes payload);
 
