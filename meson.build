@@ -145,6 +145,7 @@ subdir('src/front')
 subdir('src/cluster')
 subdir('src/node')
 subdir('src/backup')
+subdir('src/migrate')
 
 # Programs stand here, so that they land at the top of the build directory.
 if 'node' in programs or 'unit' in programs

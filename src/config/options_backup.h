@@ -64,6 +64,7 @@ struct options_import {
 /* `dougong export BACKUP... FILE.rdb` */
 struct options_export {
     struct options_paths backups;
+    const char *field_expiry; /* NULL if not given */
     const char *file;
     const char *key_file;
     const char *repeated;

@@ -360,6 +360,10 @@ const struct option options_import_table[] = {
 };
 
 const struct option options_export_table[] = {
+    {"--field-expiry", "FORM", OPTION_TEXT, offsetof(struct options_export, field_expiry),
+     .help = "how to write fields of hashes that expire, if there are any: `redis` for Redis 7.4\n"
+             "and later, `valkey` for Valkey 9 and later, or `drop` for older ones, where the\n"
+             "fields then stay for good. Default: redis."},
     {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_export, key_file),
      .help = decrypt_help},
     {.name = NULL},

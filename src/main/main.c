@@ -12,6 +12,7 @@
 #include "config/options.h"
 #include "main/backup.h"
 #include "main/cert.h"
+#include "main/export.h"
 #include "main/local.h"
 #include "main/lock.h"
 #include "main/memory.h"
@@ -257,6 +258,7 @@ static const struct {
     {"server", serve},
     {"rebuild", rebuild_run},
     {"cert", cert_run},
+    {"export", export_run},
     {"local", local_run},
     {"lock", lock_run},
     {"ring", ring_run},

@@ -6,6 +6,7 @@ main_lib = static_library(
         'backup.c',
         'cert.c',
         'descriptor.c',
+        'export.c',
         'guard.c',
         'input.c',
         'key_file.c',
@@ -32,12 +33,12 @@ main_lib = static_library(
         'verify.c',
     ),
     include_directories: root_inc,
-    dependencies: [node_dep, backup_dep, adapters_dep],
+    dependencies: [node_dep, backup_dep, migrate_dep, adapters_dep],
 )
 main_dep = declare_dependency(
     link_with: main_lib,
     include_directories: root_inc,
-    dependencies: [node_dep, backup_dep, adapters_dep],
+    dependencies: [node_dep, backup_dep, migrate_dep, adapters_dep],
 )
 main_sources = files(
     'main.c',
