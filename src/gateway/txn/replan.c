@@ -153,6 +153,7 @@ static void forget_attempts(struct txn *t)
     view_recorded_init(&t->recorded);
     t->lookups = (struct command_lookups){0};
     t->has_error = false;
+    t->runner.end = SCRIPT_RETURNED; /* A direct plan has no run that would set this anew. */
     t->key_runs = 0;
 }
 

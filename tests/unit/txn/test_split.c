@@ -211,6 +211,20 @@ TEST(a_plan_outlasts_the_split_of_a_group_that_it_has_not_asked_yet)
     stop();
 }
 
+/* A FENCE fails in a run that guesses its lock, and a large transaction may then fall back. */
+TEST(a_new_plan_forgets_how_the_last_run_has_ended)
+{
+    start_with_keys();
+    uint64_t before = txn_counts(gw->m).committed;
+    split_shard(1);
+    say(0, "INCR b & INCR k");
+    container_of(gw->m->txns.prev, struct txn, link)->runner.end = SCRIPT_FENCED;
+    announce(1);
+    CHECK_TEXT(told(0), ":2:5");
+    CHECK_EQ(txn_counts(gw->m).committed, before + 1);
+    stop();
+}
+
 TEST(pages_in_pieces_are_written_with_their_head)
 {
     start_with_keys();
