@@ -23,7 +23,7 @@ static struct bytes rights_of(const struct session *session)
 /* If one of these failed for a moment, the commands behind it would mean something else. */
 static bool only_sets_context(const struct command *command)
 {
-    static const char *const names[] = {"multi", "discard", "select", "reset", "quit"};
+    static const char *const names[] = {"multi", "discard", "unwatch", "select", "reset", "quit"};
     for (size_t i = 0; command->container == NULL && i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(command->name, names[i]) == 0) {
             return true;

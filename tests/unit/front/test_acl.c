@@ -188,7 +188,7 @@ TEST(commands_wait_for_a_lease_and_are_then_refused)
     settle(&s);
     CHECK_TEXT(heard(&a), "+PONG\r\n");
     s.server.acl.version_heard = s.server.acl.version + 1;
-    CHECK_SAYS(&a, "SELECT 1\r\nMULTI\r\nSET a 1\r\nEXEC\r\n", OK OK);
+    CHECK_SAYS(&a, "SELECT 1\r\nUNWATCH\r\nMULTI\r\nSET a 1\r\nEXEC\r\n", OK OK OK);
     pass(&s, TIMEOUT_MS);
     CHECK_TEXT(heard(&a),
                UNKNOWN "-EXECABORT Transaction discarded because of: " SESSION_USERS_UNKNOWN
