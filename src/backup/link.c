@@ -1,5 +1,6 @@
 #include "backup/link.h"
 
+#include "base/glob.h"
 #include "gateway/router/reply_kind.h"
 
 enum status backup_link_refuse_reply(struct backup_link *l)
@@ -22,8 +23,11 @@ enum status backup_link_value(struct backup_link *l,
     if (out_value->type != RESP_TYPE_ERROR) {
         return STATUS_OK;
     }
-    status = kind == REPLY_TRANSIENT || kind == REPLY_UNKNOWN ? STATUS_BUSY : STATUS_INVALID;
     struct bytes text = out_value->text;
+    /* A gateway whose clock is ahead gets a plain ERR, but the next node may do better. */
+    bool may_pass = kind == REPLY_TRANSIENT || kind == REPLY_UNKNOWN ||
+                    glob_matches(bytes_of_text("ERR the clock of *"), text);
+    status = may_pass ? STATUS_BUSY : STATUS_INVALID;
     (void)error_set(&l->error, status, "%.*s", (int)text.size, (const char *)text.data);
     for (char *c = l->error.text; *c != '\0'; c++) {
         if (*c < ' ' || *c > '~') {
