@@ -104,6 +104,11 @@ static bool are_streams_idle(const struct run *r)
     return streams_are_idle(&r->streams);
 }
 
+static bool are_backups_idle(const struct run *r)
+{
+    return backups_are_idle(&r->backups);
+}
+
 static bool are_tenants_gone(const struct run *r)
 {
     return tenants_are_gone(&r->tenants);
@@ -483,6 +488,7 @@ static void heal(struct run *r)
     upgrade(r);
     split_at_last(r);
     expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
+    expect(r, are_backups_idle, REPAIR_PATIENCE_US, "no backup succeeds after healing");
     workload_drain(&r->workload);
     fields_drain(&r->fields);
     tenants_drain(&r->tenants);
@@ -722,6 +728,9 @@ void run_phases(struct run *r)
     } else if (r->plan.has_faults) {
         faults_start(&r->faults);
     }
+    if (r->plan.kind == PLAN_BACKUPS) {
+        backups_start(&r->backups);
+    }
     work(r);
     heal(r);
     read_everywhere(r, "at the end");
@@ -729,6 +738,10 @@ void run_phases(struct run *r)
     compare(r, false);
     if (r->plan.kind == PLAN_FULL) {
         fill_and_free(r);
+    } else if (r->plan.kind == PLAN_BACKUPS) {
+        r->network.lock_seen = NULL; /* The ledger knows only the tenants' locks. */
+        backups_finish(&r->backups);
+        expect(r, are_backups_idle, 2 * OPERATIONS_PATIENCE_US, "the last backup does not end");
     }
     bear_heavy(r);
     stop_all(r);

@@ -69,7 +69,9 @@ enum run_content {
     RUN_STREAMS, /* Readers and consumers have got entries. The next two count only beside this. */
     RUN_STREAMS_TOGETHER,
     RUN_CLAIMED,
-    RUN_RESTORES, /* Operations have succeeded around a restore. */
+    RUN_BACKUPS,        /* A backup has succeeded although a fault struck meanwhile. */
+    RUN_BACKUPS_ACROSS, /* A group has split between a backup and its base. */
+    RUN_RESTORES,       /* Operations have succeeded around a restore. */
     RUN_CLONES,
     RUN_COMBINED, /* Carriers have committed plain commands. */
     RUN_COMBINED_VOTES,

@@ -2,6 +2,7 @@
 #ifndef SIM_RUN_INTERNAL_H
 #define SIM_RUN_INTERNAL_H
 
+#include "sim/clients/backup/backups.h"
 #include "sim/clients/busy_groups.h"
 #include "sim/clients/disk_filler.h"
 #include "sim/clients/dying.h"
@@ -43,6 +44,7 @@ struct run {
     struct tenants tenants;
     struct bearers bearers;
     struct subscribers subscribers;
+    struct backups backups;
     struct admin admin;
     struct steps steps;
     struct splitter splitter;

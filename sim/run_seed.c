@@ -100,13 +100,14 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     large_init(&r->large, &r->workload, plan->has_large);
     objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
-    streams_init(&r->streams, &r->workload, &r->watch, plan->kind == PLAN_STREAMS);
-    fields_init(&r->fields, &r->workload, plan->kind == PLAN_STREAMS);
+    streams_init(&r->streams, &r->workload, &r->watch, plan->has_streams);
+    fields_init(&r->fields, &r->workload, plan->has_streams);
     tenants_init(&r->tenants, &r->workload, &r->faults, &plan->tenants);
     bearers_init(&r->bearers, &r->workload, &plan->bearers);
     subscribers_init(&r->subscribers, &r->workload, &plan->subscribers);
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     admin_init(&r->admin, &r->workload, &r->watch, &plan->admin);
+    backups_init(&r->backups, &r->deals, &r->objects, &r->faults, &r->admin);
     skew_init(&r->skew, &r->watch);
     steps_init(&r->steps, &r->admin);
     splitter_init(&r->splitter, &r->workload, &r->admin, &r->faults.links, &plan->splitter);
@@ -119,6 +120,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
 
 static void run_deinit(struct run *r)
 {
+    backups_deinit(&r->backups);
     splitter_deinit(&r->splitter);
     skew_deinit(&r->skew);
     admin_deinit(&r->admin);
@@ -348,6 +350,8 @@ static struct run_result run_result(const struct run *r)
     note_users(r, result.contains);
     note_subscribers(r, result.contains);
     note_streams(r, result.contains);
+    result.contains[RUN_BACKUPS] = r->backups.has_survived;
+    result.contains[RUN_BACKUPS_ACROSS] = r->backups.has_crossed;
     note_copies(r, result.contains);
     note_combinations(r, result.contains);
     note_splits(r, result.contains);

@@ -4,12 +4,13 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "protocol/resp_reply.h"
+#include "sim/checkers/backup_image.h"
 #include "sim/checkers/object_model.h"
 #include "sim/clients/client.h"
 #include "sim/clients/values.h"
 
 #define PURPOSE_OBJECTS 920u
-#define FAMILIES 4u
+#define FAMILIES OBJECTS_FAMILIES
 #define CLIENTS 3u
 #define KEEPER 0u
 #define FINAL_READER 1u
@@ -283,6 +284,55 @@ static void fail_reply(struct object_client *c, struct bytes reply)
                c->index,
                reply.size,
                text);
+}
+
+/* ---- backups --------------------------------------------------------------------------------- */
+
+struct objects_known objects_known(const struct objects *o)
+{
+    struct objects_known known;
+    for (unsigned i = 0; i < FAMILIES; i++) {
+        known.states[i] = o->families[i].sure;
+        known.names[i] = o->families[i].name;
+    }
+    return known;
+}
+
+static bool is_in_image(struct family *f, size_t state, struct image *m)
+{
+    struct buf command;
+    struct buf line;
+    bool is_there = true;
+    buf_init(&command, BUFFER_BYTES_MAX);
+    buf_init(&line, BUFFER_BYTES_MAX);
+    for (unsigned key = 0; is_there && key < MODEL_KEYS; key++) {
+        struct asked a = {.family = f, .request = model_read_whole(&f->states[state], key, 1)};
+        buf_clear(&command, SIZE_MAX);
+        model_put(&a.request, f->name, &command, &line);
+        is_there = shows(&a, state, image_run(m, 0, buf_bytes(&command)));
+    }
+    buf_deinit(&command);
+    buf_deinit(&line);
+    return is_there;
+}
+
+void objects_judge_backup(struct objects *o, struct image *m, const struct objects_known *known)
+{
+    for (unsigned i = 0; i < FAMILIES; i++) {
+        struct family *f = &o->families[i];
+        size_t state = known->states[i];
+        if (f->is_given_up || f->name != known->names[i]) {
+            continue;
+        }
+        while (state < f->count && !is_in_image(f, state, m)) {
+            state++;
+        }
+        if (state == f->count) {
+            world_fail(o->world, "no state of family %u explains a backup", f->name);
+        } else {
+            note_reached(o, f, state);
+        }
+    }
 }
 
 /* ---- connections ----------------------------------------------------------------------------- */

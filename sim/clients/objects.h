@@ -14,6 +14,10 @@
 #include "sim/checkers/tally.h"
 #include "sim/clients/workload.h"
 
+#define OBJECTS_FAMILIES 4u
+
+struct image;
+
 struct objects {
     struct world *world;
     struct workload *workload; /* decides which errors are allowed, and when clients stop */
@@ -37,5 +41,14 @@ void objects_start(struct objects *o);
 /* Starts a client that reads all keys through `node`, retrying until it has all answers. */
 void objects_read_all(struct objects *o, unsigned node);
 bool objects_is_idle(const struct objects *o);
+
+/* These are the states that the families are known to have reached. */
+struct objects_known {
+    size_t states[OBJECTS_FAMILIES];
+    unsigned names[OBJECTS_FAMILIES];
+};
+struct objects_known objects_known(const struct objects *o);
+/* Judges a backup that has just ended, by what was known at its start. */
+void objects_judge_backup(struct objects *o, struct image *m, const struct objects_known *known);
 
 #endif

@@ -121,7 +121,10 @@ static enum status sim_engine_read_range(struct store_engine *e,
                                          bool *out_is_end)
 {
     struct sim_engine *s = engine_of(e);
-    if (!may_read(s, scan->heads_max > 0 ? "store heads" : "store range")) {
+    /* An engine that never misses has no disk to wait for, so the loop may read its snapshots. */
+    bool is_at_hand =
+        !e->ops->may_miss && scan->snapshot != NULL && s->machine->place == SIM_PLACE_LOOP;
+    if (!is_at_hand && !may_read(s, scan->heads_max > 0 ? "store heads" : "store range")) {
         return STATUS_IO;
     }
     enum status status = s->inner->ops->read_range(s->inner, scan, out_rows, out_is_end);
@@ -210,12 +213,14 @@ static void sim_engine_written(struct store_engine *e, const struct store_batch 
 
 static struct store_engine_snapshot *sim_engine_snapshot_open(struct store_engine *e)
 {
+    engine_of(e)->machine->open_snapshots++;
     return inner_ops(e)->snapshot_open(engine_of(e)->inner);
 }
 
 static void sim_engine_snapshot_close(struct store_engine *e,
                                       struct store_engine_snapshot *snapshot)
 {
+    engine_of(e)->machine->open_snapshots--;
     inner_ops(e)->snapshot_close(engine_of(e)->inner, snapshot);
 }
 
@@ -334,6 +339,7 @@ enum status sim_engine_open(void *ctx,
     engine->inner = store_engine_mem_create(e->disk.medium);
     engine->machine = e;
     e->rows = engine->inner;
+    e->open_snapshots = 0;
     if (e->options.miss_per_mille > 0) {
         store_engine_mem_miss(engine->inner, 0, 0); /* this wrapper picks the misses */
     }

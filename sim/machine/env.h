@@ -162,6 +162,7 @@ struct sim_env {
     uint32_t number; /* of its node, even while that is down; 0 if it has none yet */
     uint64_t rebuilds;
     uint64_t twins_logged;
+    uint64_t open_snapshots;            /* of the running node's store */
     uint64_t passed_us[SIM_GROUPS_MAX]; /* when it last handed a group over to spread leaders */
     const char *seeds[SIM_NODES_MAX];   /* for --join, NULL-terminated */
     char addresses[SIM_PORT_COUNT][SIM_ADDRESS_BYTES];

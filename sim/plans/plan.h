@@ -52,6 +52,7 @@ enum plan_kind {
     PLAN_SPANS,       /* the same for pipelined reads over several groups */
     PLAN_COPIES,      /* the same for the stories of copies_stories.c */
     PLAN_STREAMS,     /* the same for streams, mostly with splits */
+    PLAN_BACKUPS,     /* the same for backups, one of which a second run restores */
     PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,     /* This and the next two are the scenarios of members_stories.h. */
     PLAN_HEIRS,
@@ -106,6 +107,7 @@ struct plan {
     bool has_large;   /* see clients/large.h */
     bool has_objects; /* see clients/objects.h */
     bool has_sets;    /* The objects include sets and sorted sets. */
+    bool has_streams; /* see clients/streams/streams.h and clients/fields.h */
     bool has_heavy;   /* see clients/largest_value.h */
     struct faults_options faults;
     struct admin_options admin;
@@ -146,6 +148,8 @@ void plan_pick_users(struct plan *plan, struct prng *p);
 void plan_pick_subscribers(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_STREAMS (streams.c). */
 void plan_pick_streams(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_BACKUPS (backups.c). */
+void plan_pick_backups(struct plan *plan, struct prng *p);
 /* Adds tenants to the plans of some seeds. It draws no number, so the other runs stay the same. */
 void plan_add_tenants(struct plan *plan, uint64_t seed, bool is_forced);
 /* Returns the kind of plan that PLAN_SPLITS stands for with this seed (splits.c). */

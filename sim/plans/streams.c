@@ -30,6 +30,7 @@ void plan_pick_streams(struct plan *plan, struct prng *p)
     } else {
         pick_fixed_members(plan, p);
     }
+    plan->has_streams = true;
     plan->env.is_expiry_off = prng_chance(p, 300);
     plan->faults.end_per_mille = (unsigned)prng_below(p, 40);
     plan->faults_us = FAULTS_US;

@@ -48,6 +48,7 @@ struct deals_options {
 };
 
 struct dealer; /* defined in client.h */
+struct image;
 
 struct deals {
     struct world *world;
@@ -96,6 +97,8 @@ uint64_t deals_waits_since(const struct deals *d);
 bool deals_know_deletions(const struct deals *d);
 /* Starts a client that reads everything through `node`, retrying until it has all answers. */
 void deals_read_all(struct deals *d, unsigned node);
+/* Takes in a backup that has just ended. */
+void deals_judge_backup(struct deals *d, struct image *m, uint64_t began_us);
 /* Checks the history. A violation fails the run and is explained in out_report. */
 void deals_check(struct deals *d, struct buf *out_report);
 

@@ -1,0 +1,67 @@
+/*
+ * A tool takes one backup after the other, full or incremental, while the other clients work. Each
+ * that succeeds enters their histories as a read of everything, between its start and its end.
+ */
+#ifndef SIM_CLIENTS_BACKUP_BACKUPS_H
+#define SIM_CLIENTS_BACKUP_BACKUPS_H
+
+#include "sim/clients/backup/relay.h"
+#include "sim/clients/objects.h"
+#include "sim/clients/txn/transactions.h"
+
+#define BACKUPS_MAX 24u
+
+struct backup_file {
+    struct backup_memory memory;
+    struct backup_file *base; /* NULL for a full backup */
+    struct bytes secret;
+    unsigned steps;  /* of the relay */
+    uint32_t groups; /* that the cluster had */
+};
+
+struct backups {
+    struct relay relay;
+    struct backup_file files[BACKUPS_MAX]; /* the whole ones */
+    unsigned count;
+    uint64_t version_max; /* In the end, no version or token of the cluster is higher. */
+    bool has_recovered;   /* One has succeeded that began after healing. */
+    bool has_survived;    /* One has succeeded although a fault struck meanwhile. */
+    bool has_crossed;     /* A group has split between one and its base. */
+    /* private */
+    struct tool tool;
+    struct deals *deals;
+    struct objects *objects;
+    struct buf ends; /* DOUGONG BACKUP END for each one that was begun */
+    size_t end_count;
+    unsigned cuts; /* attempts of the current one */
+};
+
+void backups_init(struct backups *b,
+                  struct deals *deals,
+                  struct objects *objects,
+                  struct faults *faults,
+                  const struct admin *admin);
+void backups_deinit(struct backups *b);
+/* Takes backups until it has recovered. */
+void backups_start(struct backups *b);
+/* Checks that nothing stays frozen, and takes a last backup. The cluster must be quiet. */
+void backups_finish(struct backups *b);
+bool backups_are_idle(const struct backups *b);
+
+/* The rest runs on a tool's fiber, and fails the run if something is wrong. */
+/* Fills a file whose base and secret are set. */
+MUST_CHECK enum status backup_file_take(struct backup_file *file, struct tool *t);
+/* Opens a file with its bases. Returns NULL after a failure. */
+struct backup_chain *backup_file_open(struct backup_file *file, struct tool *t);
+/* Fills an empty image. Returns false after a failure. */
+bool backup_file_read(struct backup_file *file, struct tool *t, struct image *out_image);
+/* Returns the time of the first machine's clock, which must not have jumped. */
+uint64_t backup_wall_ms(const struct tool *t);
+/* Reads all keys of a quiet cluster as a client, except for one database. */
+void backup_compare(struct image *m, struct tool *t, uint8_t ignored);
+/* Takes a lock for a moment and returns its token. Different numbers mostly ask different groups.
+ */
+uint64_t backup_draw_token(struct tool *t, unsigned number);
+#define BACKUP_TOKENS 8u
+
+#endif
