@@ -1,6 +1,7 @@
 #include "keyspace/hash.h"
 
 #include "keyspace/element.h"
+#include "keyspace/verify.h"
 
 /* In a sorted set this byte precedes each place, so that those keys follow the ones of scores. */
 #define ZSET_PREFIX 1u
@@ -75,6 +76,12 @@ uint32_t hash_place(const struct tree *t, const struct item *item)
 
 /* ---- timers ---------------------------------------------------------------------------------- */
 
+static struct timer timer_of_key(struct bytes key)
+{
+    const uint8_t *rest = key.data + TIMER_PREFIX_BYTES;
+    return (struct timer){.ms = get_u64_be(rest), .place = get_u32_be(rest + EXPIRY_BYTES)};
+}
+
 /* Returns the next timer of the range, which must have one. */
 static struct timer next_timer(struct tree *t)
 {
@@ -83,8 +90,7 @@ static struct timer next_timer(struct tree *t)
         pages_damaged(&t->pages);
         return (struct timer){0};
     }
-    const uint8_t *rest = item.key.data + TIMER_PREFIX_BYTES;
-    return (struct timer){.ms = get_u64_be(rest), .place = get_u32_be(rest + EXPIRY_BYTES)};
+    return timer_of_key(item.key);
 }
 
 static uint64_t expiry_at(struct tree *t, uint64_t rank)
@@ -439,4 +445,24 @@ void hash_load_expiring(struct worktable *w)
         }
     }
     tree_loader_end(&loader);
+}
+
+/* ---- verifying ------------------------------------------------------------------------------- */
+
+bool hash_verify(struct verifier *v, const struct item *item)
+{
+    struct tree *t = &v->tree;
+    uint8_t key[TIMER_KEY_BYTES];
+    if (item->key.size == TIMER_KEY_BYTES) {
+        struct timer timer = timer_of_key(item->key);
+        v->balance -= promise_hash(PROMISE_TWIN, timer.ms, timer.place);
+        v->balance -= promise_hash(PROMISE_TIMER, 0, 0);
+        return hash_is_sorted(t) && timer.ms <= HASH_EXPIRY_MS_MAX &&
+               bytes_equal(item->key, timer_key(timer, key));
+    }
+    struct timer timer = {.ms = hash_expiry(t, item), .place = place_of(t, item->field)};
+    if (timer.ms != 0) {
+        v->balance += promise_hash(PROMISE_TWIN, timer.ms, timer.place);
+    }
+    return bytes_equal(item->key, field_key(t, timer, key));
 }

@@ -24,6 +24,7 @@ keyspace_lib = static_library(
         'tree_edit.c',
         'tree_loader.c',
         'type.c',
+        'verify.c',
         'view.c',
         'view_local.c',
         'view_local_pages.c',

@@ -1,5 +1,7 @@
 #include "keyspace/set.h"
 
+#include "keyspace/verify.h"
+
 #define KEY_BYTES 8u
 
 /* Returns false unless the member is an integer. Flipping its sign bit makes it sort as bytes do.
@@ -100,4 +102,14 @@ void set_load(struct worktable *w)
         tree_loader_add(&loader, &item);
     }
     tree_loader_end(&loader);
+}
+
+bool set_verify(struct verifier *v, const struct item *item)
+{
+    uint8_t key[KEY_BYTES];
+    struct item due;
+    if (hash_is_sorted(&v->tree)) {
+        return hash_verify(v, item);
+    }
+    return small_item(item->field, key, &due) && bytes_equal(item->key, due.key);
 }

@@ -13,8 +13,6 @@
 #define MERGED_BYTES_MAX (BLOCK_BYTES_MAX * 3u / 4u)
 /* The lists of a stream grow at their ends, so a split there leaves this much behind. */
 #define APPENDED_BYTES (BLOCK_BYTES_MAX * 7u / 8u)
-/* An unused page holds only the number of the next one. */
-#define FREE_PAGE_BYTES 4u
 
 struct pieces {
     struct blob *blocks[PIECES_MAX];
@@ -48,7 +46,7 @@ static void pieces_add(struct tree *t, struct pieces *p, struct blob *block)
 /* Numbers are reused, or a queue would leave ever more pages to remove when it is deleted. */
 static void free_page(struct tree *t, uint32_t page)
 {
-    struct blob *unused = blob_create(FREE_PAGE_BYTES);
+    struct blob *unused = blob_create(TREE_FREE_PAGE_BYTES);
     put_u32_le(unused->data, t->free_page);
     pages_set(&t->pages, page, unused);
     t->free_page = page;
@@ -61,7 +59,7 @@ static uint32_t take_page(struct tree *t)
         return pages_add(&t->pages);
     }
     struct blob *unused = pages_get(&t->pages, page);
-    if (unused != NULL && unused->size == FREE_PAGE_BYTES) {
+    if (unused != NULL && unused->size == TREE_FREE_PAGE_BYTES) {
         t->free_page = get_u32_le(unused->data);
     } else {
         pages_damaged(&t->pages);

@@ -5,6 +5,8 @@
 #include "keyspace/tree.h"
 
 #define TREE_NO_PAGE UINT32_MAX
+/* An unused page holds only the number of the next one. */
+#define TREE_FREE_PAGE_BYTES 4u
 
 /* Replaces the block of a stop and takes over the reference. NULL leaves the stop without one. */
 void tree_stop_set(struct tree_stop *stop, struct blob *blob);

@@ -1,6 +1,7 @@
 #include "keyspace/type.h"
 
 #include "keyspace/set.h"
+#include "keyspace/verify.h"
 #include "keyspace/zset.h"
 
 static uint64_t count_items(const struct tree *t)
@@ -30,6 +31,11 @@ static struct element_parts parts_of_scored(struct tree *t, const struct item *i
     return parts;
 }
 
+static bool list_verify(struct verifier *v, const struct item *item)
+{
+    return item->key.size == 0 && item->field.size == 0 && v->tree.seed == 0;
+}
+
 const struct type_ops type_table[OBJECT_TYPE_END] = {
     [OBJECT_TYPE_STRING] = {.name = "string"},
     [OBJECT_TYPE_LIST] =
@@ -39,6 +45,7 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .large_encoding = "quicklist",
             .count = count_items,
             .decode = parts_of_value,
+            .verify = list_verify,
             .is_sortable = true,
             .is_awaited = true,
         },
@@ -51,6 +58,7 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .decode = parts_of_field,
             .remove = hash_delete,
             .load = hash_load,
+            .verify = hash_verify,
             .has_values = true,
         },
     [OBJECT_TYPE_SET] =
@@ -62,6 +70,7 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .decode = parts_of_field,
             .remove = set_remove,
             .load = set_load,
+            .verify = set_verify,
             .is_sortable = true,
         },
     [OBJECT_TYPE_ZSET] =
@@ -73,11 +82,16 @@ const struct type_ops type_table[OBJECT_TYPE_END] = {
             .decode = parts_of_scored,
             .remove = zset_remove,
             .load = zset_load,
+            .verify = zset_verify,
             .has_scores = true,
             .is_sortable = true,
             .is_awaited = true,
         },
-    [OBJECT_TYPE_STREAM] = {.name = "stream",
-                            .small_encoding = "stream",
-                            .large_encoding = "stream"},
+    [OBJECT_TYPE_STREAM] =
+        {
+            .name = "stream",
+            .small_encoding = "stream",
+            .large_encoding = "stream",
+            .verify = stream_verify,
+        },
 };

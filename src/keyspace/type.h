@@ -7,6 +7,8 @@
 
 #include "keyspace/worktable.h"
 
+struct verifier;
+
 /* This is one element of any collection. Its bytes are borrowed. */
 struct element_parts {
     struct bytes name;   /* an element of a list, a field or a member */
@@ -15,7 +17,7 @@ struct element_parts {
     double score;        /* 0 unless the type has scores, and never NaN */
 };
 
-/* A string has no tree, and a stream no elements, so their rows have only names. */
+/* A string has no tree, and a stream no elements, so their rows are nearly empty. */
 struct type_ops {
     const char *name; /* as TYPE answers it */
     /* OBJECT ENCODING answers these before and after the tree has got a seed. */
@@ -28,6 +30,7 @@ struct type_ops {
     /* The next two work like hash_delete and hash_load. They are NULL if names may repeat. */
     bool (*remove)(struct tree *t, struct bytes name);
     void (*load)(struct worktable *w);
+    bool (*verify)(struct verifier *v, const struct item *item);
     bool has_values;
     bool has_scores;  /* never together with values */
     bool is_sortable; /* SORT accepts it. */

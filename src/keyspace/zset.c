@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "keyspace/element.h"
+#include "keyspace/verify.h"
 
 /*
  * The key of a member's item is a zero byte, the order of its score and the *head* of the member.
@@ -428,4 +429,24 @@ void zset_remove_ranks(struct tree *t, uint64_t rank, uint64_t count)
         each_member(t, rank, count, delete_from_hash);
     }
     tree_remove(t, rank, count);
+}
+
+/* ---- verifying ------------------------------------------------------------------------------- */
+
+bool zset_verify(struct verifier *v, const struct item *item)
+{
+    struct tree *t = &v->tree;
+    struct key_room room;
+    struct bytes member;
+    double score = 0;
+    zset_decode(t, item, &member, &score);
+    if (item->key.size < HEAD_AT) {
+        v->balance -= promise_hash(PROMISE_TWIN, hash_place(t, item), element_score_order(score));
+        return hash_verify(v, item);
+    }
+    if (hash_is_sorted(t)) {
+        uint32_t place = element_hash(t, t->seed, member);
+        v->balance += promise_hash(PROMISE_TWIN, place, element_score_order(score));
+    }
+    return !isnan(score) && bytes_equal(item->key, item_of(member, score, &room).key);
 }

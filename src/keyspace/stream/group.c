@@ -628,3 +628,35 @@ void stream_sweep_groups(struct stream *s, uint64_t budget)
         used += cost > 0 ? cost : SWEEP_SINGLE_COST;
     }
 }
+
+/* ---- verifying ------------------------------------------------------------------------------- */
+
+static bool is_named(struct key prefix, const struct item *item, size_t value_bytes)
+{
+    struct key key = with_name(prefix, item->field);
+    return bytes_equal(item->key, key_bytes(&key)) && item->value.size == value_bytes;
+}
+
+bool stream_verify_of_group(struct verifier *v, const struct item *item)
+{
+    struct decoder d = decoder_of(item->key);
+    uint8_t tag = decode_u8(&d);
+    uint64_t group = decode_number(&d);
+    if (tag == STREAM_TAG_GROUP) {
+        return is_named(tag_key(STREAM_TAG_GROUP), item, GROUP_BYTES);
+    }
+    if (tag == STREAM_TAG_DROPPED) {
+        v->balance -= promise_hash(PROMISE_DROPPED, 0, 0);
+        return d.rest.size == NUMBER_BYTES;
+    }
+    switch (tag == STREAM_TAG_OF_GROUP ? decode_u8(&d) : 0) {
+    case PART_CONSUMER:
+        return is_named(part_key(group, PART_CONSUMER), item, CONSUMER_BYTES);
+    case PART_PENDING:
+        return d.rest.size == STREAM_ID_BYTES && item->value.size == PENDING_BYTES;
+    case PART_OWNED:
+        return d.rest.size == NUMBER_BYTES || d.rest.size == NUMBER_BYTES + STREAM_ID_BYTES;
+    default:
+        return false;
+    }
+}

@@ -3,6 +3,7 @@
 #define KEYSPACE_STREAM_INTERNAL_H
 
 #include "keyspace/stream/stream.h"
+#include "keyspace/verify.h"
 
 /* This is the first byte of an item's key. */
 enum stream_tag {
@@ -14,5 +15,7 @@ enum stream_tag {
 
 /* Removes about `budget` items of dropped groups and consumers. */
 void stream_sweep_groups(struct stream *s, uint64_t budget);
+/* Works like stream_verify for an item that is no entry. */
+bool stream_verify_of_group(struct verifier *v, const struct item *item);
 
 #endif

@@ -334,3 +334,32 @@ void stream_trim(struct stream *s, uint64_t count)
     m->trimmed += count;
     m->top = m->length > 0 ? m->top : STREAM_ID_MIN;
 }
+
+/* ---- verifying ------------------------------------------------------------------------------- */
+
+bool stream_verify_row(struct verifier *v)
+{
+    struct stream s;
+    const struct stream_summary *m = &s.summary;
+    stream_open(&s, &v->tree);
+    v->era = m->era;
+    v->balance += (m->length + m->trimmed) * promise_hash(PROMISE_ENTRY, 0, 0);
+    v->balance += m->dropped * promise_hash(PROMISE_DROPPED, 0, 0);
+    return s.exists && !stream_id_is_before(m->last, m->top);
+}
+
+bool stream_verify(struct verifier *v, const struct item *item)
+{
+    if (item->key.size == 0 || item->key.data[0] < STREAM_TAG_ENTRY) {
+        return stream_verify_of_group(v, item);
+    }
+    struct stream_entry entry = {.strings = decoder_of(item->value)};
+    uint32_t count = decode_size(&entry.strings);
+    for (; count > 0 && !entry.strings.has_failed && pages_spend(&v->tree.pages, WORK_ITEM);
+         count--) {
+        (void)stream_entry_string(&entry);
+    }
+    v->balance -= promise_hash(PROMISE_ENTRY, 0, 0);
+    return decoder_is_done(&entry.strings) && item->key.size == KEY_BYTES &&
+           item->key.data[0] <= STREAM_TAG_ENTRY + v->era;
+}
