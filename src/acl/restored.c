@@ -71,6 +71,10 @@ void restored_to_patch(struct users *restored,
         const struct user *own = users_find(current, buf_bytes(&restored->all[i]->name));
         restored->all[i]->born = own != NULL ? own->born : (uint64_t)version;
     }
+    if (user_is_open(users_default(current)) && !user_is_open(users_default(restored))) {
+        /* As a new user it loses the connections that were let in while the cluster was empty. */
+        users_default(restored)->born = (uint64_t)version;
+    }
     for (size_t i = 0; i < current->count; i++) {
         struct bytes name = buf_bytes(&current->all[i]->name);
         if (users_find(restored, name) == NULL) {

@@ -248,7 +248,8 @@ struct command_call {
     struct command_lookups *lookups; /* counters to add to, or NULL */
     struct command_walked *walked;   /* counters to add to; used only by WALK */
     struct script_runner *runner;    /* set for COMMAND_SCRIPT */
-    bool is_in_script; /* Only a reply may depend on this, because the log does not have it. */
+    bool is_in_script;  /* Only a reply may depend on this, because the log does not have it. */
+    bool keeps_expired; /* The cluster loads, so the view has expired keys too (LOAD-5). */
 
     /* These fields are set for LOCAL commands. */
     struct client *client;
@@ -256,6 +257,12 @@ struct command_call {
 
     struct lock_order *order; /* receives the result of a LOCKER command's handler */
 };
+
+/* Returns the time up to which a new expiry deletes its key or field at once. */
+static inline uint64_t command_expired_ms(const struct command_call *call)
+{
+    return call->keeps_expired ? 0 : call->now_ms;
+}
 
 typedef enum command_result (*command_fn)(struct command_call *call);
 

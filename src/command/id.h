@@ -255,6 +255,9 @@ enum command_id {
     COMMAND_ID_HSETEX = 240,
     COMMAND_ID_HSCAN_NOVALUES = 241, /* an extension */
     COMMAND_ID_CUT = 242,
+    COMMAND_ID_LOADSTEP = 243,
+    COMMAND_ID_LOADLOOK = 244,
+    COMMAND_ID_FILL = 245,
     COMMAND_ID_COUNT
 };
 

@@ -16,6 +16,7 @@ enum internal_argument {
     ARGUMENT_DEAD_START, /* struct txn_order about a start of a node that is over */
     ARGUMENT_SCRIPTS,    /* struct script_request */
     ARGUMENT_LOCKS,      /* struct lock_request */
+    ARGUMENT_LOAD,       /* struct loading_order */
     /* Only a leader proposes the rest. */
     ARGUMENT_OUTCOMES, /* a sequence of struct script_outcome */
     ARGUMENT_LEVEL,

@@ -46,7 +46,7 @@ static void put_header(uint8_t *p, const struct entry_command *c, size_t size)
     encode_u8(&e, c->resp);
     encode_u8(&e, c->database);
     encode_u8(&e, c->range_version);
-    encode_zeros(&e, 2);
+    encode_u16(&e, c->pass);
     encode_u32(&e, c->arg_count);
     encode_u32(&e, c->request.node);
     encode_u32(&e, c->request.start_number);
@@ -192,9 +192,7 @@ static inline enum status read_header(const struct entry_reader *r,
     c->resp = decode_u8(&d);
     c->database = decode_u8(&d);
     c->range_version = decode_u8(&d);
-    if (!decode_zeros(&d, 2)) {
-        return STATUS_UNSUPPORTED; /* A field that a newer build added must not be ignored. */
-    }
+    c->pass = decode_u16(&d);
     c->arg_count = decode_u32(&d);
     c->request.node = decode_u32(&d);
     c->request.start_number = decode_u32(&d);

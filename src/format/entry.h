@@ -42,6 +42,7 @@ struct entry_command {
     uint8_t resp; /* RESP version of the reply */
     uint8_t database;
     uint8_t range_version; /* of the group, as the command was routed */
+    uint16_t pass;         /* of a connection that loads the cluster (format/loading.h), or 0 */
     struct request_id request;
     uint64_t watermark; /* the gateway's acked watermark (DUP-3) */
     uint32_t arg_count; /* not counting the command name */

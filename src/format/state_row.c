@@ -203,6 +203,9 @@ void state_row_encode(struct buf *out, const struct state_row *row)
     if (row->level >= LEVEL_SPLITS) {
         append_range(out, row);
     }
+    if (row->level >= LEVEL_BACKUP) {
+        loading_state_append(out, &row->load);
+    }
     uint8_t count = append_databases(out, row->databases, row->level);
     out->data[count_at] = count;
     if (base->config.index > 0) {
@@ -236,6 +239,9 @@ static void decode_fields_of_levels(struct decoder *d, struct state_row *row)
                         row->range.end <= SLOT_COUNT && row->range_version < BAND_COUNT &&
                             (row->range.first < row->range.end ||
                              (row->range.end == 0 && row->split_epoch == 0)));
+    }
+    if (row->level >= LEVEL_BACKUP) {
+        loading_state_decode(d, &row->load);
     }
 }
 

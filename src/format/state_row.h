@@ -10,6 +10,7 @@
 #include "base/level.h"
 #include "base/limits.h"
 #include "consensus/replica.h"
+#include "format/loading.h"
 #include "keyspace/database.h"
 
 /* Counts a group's head rows by kind, excluding the group row. */
@@ -42,6 +43,7 @@ struct state_row {
     struct slot_range range;
     uint32_t split_epoch;
     uint8_t range_version;
+    struct loading_state load; /* from LEVEL_BACKUP on */
 };
 
 /* Appends the row's value. At LEVEL_FIRST it uses the format of the first released build. */

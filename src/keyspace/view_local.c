@@ -338,6 +338,15 @@ static enum status local_put(struct view *view, struct bytes key, const struct o
     return STATUS_OK;
 }
 
+void view_local_create(struct view_local *v, struct bytes key, const struct object *object)
+{
+    struct object created = *object;
+    created.version = created.created_version = ++*v->operations;
+    (void)row_key_of(v, key);
+    put_row(v, key, NULL, &created);
+    view_tell(&v->base, (struct touch){TOUCH_CREATED, v->space.database, key, &created});
+}
+
 static enum status local_delete(struct view *view, struct bytes key)
 {
     struct view_local *v = local_of(view);

@@ -39,7 +39,7 @@ enum status view_recorded_find(struct view_recorded *v,
     struct object object;
     enum status status = object_decode(blob_bytes(item.value), &object);
     ensure(status == STATUS_OK); /* checked by txn_answer_read */
-    if (object_is_expired(&object, v->now_ms)) {
+    if (!v->keeps_expired && object_is_expired(&object, v->now_ms)) {
         v->has_expired = true;
         return STATUS_NOT_FOUND;
     }

@@ -62,8 +62,9 @@ struct view_recorded {
     uint64_t wanted_before; /* size of `wanted` when this run began */
     uint32_t transfer_count; /* in this run */
     uint8_t database;
-    uint64_t now_ms;  /* keys that expire at or before this time are absent (ORD-6) */
-    bool has_expired; /* a lookup has met such an expired key, or due fields */
+    uint64_t now_ms;    /* keys that expire at or before this time are absent (ORD-6) */
+    bool keeps_expired; /* They are not, because the cluster loads (LOAD-5). */
+    bool has_expired;   /* a lookup has met such an expired key, or due fields */
     struct buf name;
 };
 

@@ -6,6 +6,7 @@ node_lib = static_library(
         'node_births.c',
         'node_disk.c',
         'node_groups.c',
+        'node_loading.c',
         'node_locks.c',
         'node_notify.c',
         'node_peers.c',

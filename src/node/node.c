@@ -110,6 +110,7 @@ static void turn(void *owner)
     node_note_rates(node);
     node_admin_flush(node);
     node_users_flush(node);
+    node_loading_flush(node);
     cluster_copies_flush(&node->cluster);
     node_stop_flush(node);
 }

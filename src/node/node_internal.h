@@ -249,6 +249,11 @@ void node_pubsub_create(struct node *node);
 struct acl_options node_users_options(struct node *node);
 void node_users_flush(struct node *node);
 
+/* node_loading.c */
+/* Returns the id of the load that keeps a replica of this node closed, or nothing. */
+struct bytes node_loading(const struct node *node);
+void node_loading_flush(struct node *node);
+
 /* node_notify.c */
 void node_notify_create(struct node *node);
 void node_notify_write(void *owner, uint32_t writer, uint32_t group, uint64_t sequence);

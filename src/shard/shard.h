@@ -301,6 +301,7 @@ unsigned shard_level(const struct shard *s);
 /* These return the group's slots, and how often it has split, as of the last entry applied here. */
 struct slot_range shard_range(const struct shard *s);
 uint8_t shard_range_version(const struct shard *s);
+const struct loading_state *shard_loading_state(const struct shard *s); /* format/loading.h */
 
 /* ---- state on disk --------------------------------------------------------------------------- */
 

@@ -53,6 +53,9 @@ enum status shard_apply_stopped(const struct shard *s)
 static enum status run(struct shard *s, const struct shard_command *c, struct buf *reply)
 {
     struct view_local *v = &s->apply.view;
+    if (shard_has_loaded(s) && shard_shuts_out_logged(s, c, reply)) {
+        return STATUS_OK;
+    }
     /* The commands of an entry share its seed, and each takes a range of its own from there. */
     uint64_t own = (uint64_t)s->progress.commands << 32;
     shard_view_begin(s, v, c->head.database);
@@ -61,7 +64,7 @@ static enum status run(struct shard *s, const struct shard_command *c, struct bu
     shard_changes_begin(s, c->command);
     struct command_call call = shard_call(s, c, &v->base, reply);
     call.seed = s->progress.seed + own;
-    if (c->command->handler == NULL || c->command->id == COMMAND_ID_CUT) {
+    if (shard_handlers[c->command->id].run != NULL) {
         return shard_handlers[c->command->id].run(s, &call);
     }
     enum command_result result = command_run_named(&call);
@@ -275,6 +278,7 @@ static enum status apply_command(struct shard *s,
     struct buf *reply = r != NULL ? r->reply : &s->scratch_reply;
     size_t before = reply->size;
     s->progress.request = c.head.request;
+    s->progress.pass = c.head.pass;
     s->progress.load = r != NULL ? load_of(s, c.command) : 0;
     s->progress.has_place = shard_has_place(&c);
     s->progress.is_blocked = false;

@@ -18,6 +18,7 @@ struct progress {
     /* These describe the running command. */
     struct request_id request;
     uint32_t load; /* the commands of clients that it stands for */
+    uint16_t pass;
     bool has_place;
     bool is_blocked;
     bool is_moved;

@@ -113,27 +113,34 @@ static bool check_pages(struct audit *a, const struct omap_item *row)
     return kind == ROW_KIND_OBJECT ? claim_pages(row, &a->owned) : kind != ROW_KIND_CHORE;
 }
 
+static void claim_extent(struct audit *a, uint8_t database, const struct extent *extent)
+{
+    struct keyspace space = shard_keyspace(a->shard, database);
+    struct buf key;
+    buf_init(&key, ROW_KEY_BYTES_MAX);
+    for (uint32_t i = 0; i < extent->count; i++) {
+        struct page_name name = extent_page(extent, i);
+        buf_clear(&key, SIZE_MAX);
+        row_key_append_page(&key, &space, &name);
+        omap_put(&a->owned, buf_bytes(&key), NULL);
+    }
+    buf_deinit(&key);
+}
+
 /* Adds the row keys of the pages that a piece has staged, unless a flush has dropped them. */
 static bool claim_staged(void *ctx, const struct txn_id *id, const struct txn_record *record)
 {
     struct audit *a = ctx;
     struct bytes effects = record->effects;
     struct effect stage;
-    struct buf key;
     (void)id;
     if (effect_take(&effects, &stage) != STATUS_OK || stage.kind != EFFECT_STAGE) {
         return true;
     }
-    struct keyspace space = shard_keyspace(a->shard, stage.database);
-    struct page_name name = stage.name;
-    buf_init(&key, ROW_KEY_BYTES_MAX);
-    for (uint32_t i = 0; stage.epoch == space.epoch && i <= stage.name.number; i++) {
-        name.number = i;
-        buf_clear(&key, SIZE_MAX);
-        row_key_append_page(&key, &space, &name);
-        omap_put(&a->owned, buf_bytes(&key), NULL);
+    if (stage.epoch == a->shard->state.databases[stage.database].epoch) {
+        struct extent extent = {stage.name.extent, stage.name.number + 1, .slot = stage.name.slot};
+        claim_extent(a, stage.database, &extent);
     }
-    buf_deinit(&key);
     return true;
 }
 
@@ -145,6 +152,9 @@ bool shard_audit_pages(const struct shard *s)
         return false;
     }
     participant_each_prepared(s->state.participant, claim_staged, &a);
+    const struct loading_progress *load = &s->state.load.progress;
+    claim_extent(&a, loading_last_database(load), &load->pages);
+    claim_extent(&a, 0, &load->pieces);
     uint64_t staged = a.owned.count;
     return each_row(&a, check_pages) && counts.garbage == staged &&
            a.found == counts.pages + staged;
@@ -257,6 +267,13 @@ uint64_t shard_hash(const struct shard *s)
                         client_sessions_hash(s->state.client_sessions));
     hash = mix(hash, participant_hash(s->state.participant));
     hash = mix(hash, lock_table_hash(s->state.locks));
+    if (shard_has_loaded(s)) {
+        struct buf load;
+        buf_init(&load, KIB);
+        loading_state_append(&load, &s->state.load);
+        hash = mix_bytes(hash, buf_bytes(&load));
+        buf_deinit(&load);
+    }
     if (s->state.split_epoch > 0) {
         hash = mix(mix(hash, s->state.split_epoch), s->state.range_version);
         hash = mix(mix(hash, s->state.range.first), s->state.range.end);

@@ -217,7 +217,7 @@ static void expire_database(struct shard *s, uint8_t database, bool may_fetch)
 
 static bool has_expiring(const struct shard *s)
 {
-    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+    for (unsigned i = 0; i < LIMIT_DATABASES && !loading_is_closed(&s->state.load); i++) {
         if (s->state.databases[i].expiring > 0) {
             return true;
         }
@@ -257,7 +257,7 @@ void shard_expiry_fetched(struct shard *s)
 {
     ensure(s->expiry.is_fetching);
     s->expiry.is_fetching = false;
-    if (may_expire(s)) {
+    if (has_expiring(s) && may_expire(s)) {
         expire(s, false); /* Any further fetch waits for the next tick. */
     }
     if (s->expiry.is_watched && s->expiry.is_behind) {

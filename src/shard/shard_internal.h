@@ -11,6 +11,7 @@
 #include "shard/shard_fetch.h"
 #include "shard/shard_keys.h"
 #include "shard/shard_level.h"
+#include "shard/shard_loading.h"
 #include "shard/shard_locks.h"
 #include "shard/shard_proposals.h"
 #include "shard/shard_reads.h"
@@ -115,11 +116,24 @@ static inline struct bytes shard_row_key(struct shard *s, uint8_t database, stru
     return buf_bytes(&s->row_key);
 }
 
+/* Returns the time by which keys have expired at now_ms. None has while the group loads (LOAD-5).
+ */
+static inline uint64_t shard_expired_ms(const struct shard *s, uint64_t now_ms)
+{
+    return loading_is_closed(&s->state.load) ? 0 : now_ms;
+}
+
+/* Most clusters never load, and their commands need no further look. */
+static inline bool shard_has_loaded(const struct shard *s)
+{
+    return s->state.load.order.number > 0;
+}
+
 /* Readies a view for one command at group time. No key is due in it. */
 static inline void shard_view_begin(const struct shard *s, struct view_local *v, uint8_t database)
 {
     struct keyspace space = shard_keyspace(s, database);
-    view_local_begin(v, &space, s->state.time_ms, 0);
+    view_local_begin(v, &space, shard_expired_ms(s, s->state.time_ms), 0);
 }
 
 /* Decodes into s->args a command that our router has encoded or validated. */
@@ -148,6 +162,7 @@ static inline struct command_call shard_call(struct shard *s,
         .now_ms = s->state.time_ms,
         .level = s->state.level,
         .lookups = &s->lookups,
+        .keeps_expired = loading_is_closed(&s->state.load),
     };
 }
 

@@ -238,6 +238,8 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
         return check_script_request(s, argument);
     case ARGUMENT_LOCKS:
         return shard_locks_check(command, argument);
+    case ARGUMENT_LOAD:
+        return shard_loading_check(argument);
     case ARGUMENT_OUTCOMES:
         return check_outcomes(s, argument);
     case ARGUMENT_LEVEL:
@@ -350,6 +352,9 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_SPLIT] = {shard_split_apply, NULL},
     [COMMAND_ID_CUT] = {shard_cut_apply, NULL},
     [COMMAND_ID_BAND] = {shard_band_apply, NULL},
+    [COMMAND_ID_LOADSTEP] = {shard_loading_step, NULL},
+    [COMMAND_ID_LOADLOOK] = {shard_loading_look, NULL},
+    [COMMAND_ID_FILL] = {shard_fill, NULL},
     [COMMAND_ID_SCRIPTED] = {script_apply, each_used},
     [COMMAND_ID_LOCKTAKE] = {shard_locks_apply, shard_locks_each_key},
     [COMMAND_ID_LOCKFREE] = {shard_locks_apply, shard_locks_each_key},

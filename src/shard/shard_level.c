@@ -84,10 +84,15 @@ static void begin_deletions(struct shard *s)
 }
 
 /* No group counts faster for long, so whatever was counted at an earlier time is lower. */
-static void count_from(struct shard *s, uint64_t time_ms)
+uint64_t shard_counter_at(const struct shard *s, uint64_t time_ms)
 {
     uint64_t least = (time_ms < COUNTED_MS_MAX ? time_ms : COUNTED_MS_MAX) * OPERATIONS_PER_MS;
-    s->state.operations = s->state.operations > least ? s->state.operations : least;
+    return s->state.operations > least ? s->state.operations : least;
+}
+
+static void count_from(struct shard *s, uint64_t time_ms)
+{
+    s->state.operations = shard_counter_at(s, time_ms);
 }
 
 /*

@@ -20,6 +20,8 @@ MUST_CHECK bool shard_level_permits(struct shard *s,
 bool shard_awaits_level(const struct shard *s);
 /* Raises the operation counter to the time of the entry that is being applied (LOCK-18). */
 void shard_count_from_stamp(struct shard *s);
+/* Returns what an entry with this time would raise it to. */
+uint64_t shard_counter_at(const struct shard *s, uint64_t time_ms);
 /* Validates the argument of LEVEL. Returns CORRUPT if invalid, UNSUPPORTED if too high. */
 MUST_CHECK enum status shard_level_check(const struct shard *s, struct bytes argument);
 /* Gives the state and its views another deletions table. The caller has freed the old one. */

@@ -132,6 +132,7 @@ static uint64_t gather_own(struct shard *s,
     c.semantics = command_by_id(c.id)->semantics;
     c.resp = 2;
     c.range_version = s->state.range_version;
+    c.pass = loading_pass(&s->state.load);
     entry_append(&p->bytes, &c, args);
     p->count++;
     p->arg_count += c.arg_count;

@@ -74,14 +74,20 @@ enum command_result shard_read_on(struct shard *s,
                                   struct buf *reply)
 {
     struct keyspace space = shard_keyspace(s, c->head.database);
-    view_local_begin(v, &space, s->state.time_ms, wall_ms);
+    view_local_begin(v,
+                     &space,
+                     shard_expired_ms(s, s->state.time_ms),
+                     shard_expired_ms(s, wall_ms));
     struct command_call call = shard_call(s, c, &v->base, reply);
-    v->fields_ms = fields_ms;
+    v->fields_ms = shard_expired_ms(s, fields_ms);
     call.gaps = v == &s->reads.view ? &s->reads.gaps : NULL;
     call.now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
     call.seed = shard_read_seed(s);
     s->lookups = (struct command_lookups){0};
     size_t reply_before = reply->size;
+    if (loading_is_closed(&s->state.load) && shard_shuts_out(s, c->command, c->head.pass, reply)) {
+        return COMMAND_ERROR;
+    }
     enum command_result result = COMMAND_DONE;
     if (c->command->handler != NULL) {
         result = c->command->handler(&call);
@@ -247,7 +253,8 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
         return READ_IS_QUEUED;
     }
     if (c.command->id == COMMAND_ID_LOCKREAD) {
-        return read_named_locks(s, r, &c.head);
+        bool is_shut_out = shard_shuts_out(s, c.command, c.head.pass, r->reply);
+        return is_shut_out ? READ_IS_ANSWERED : read_named_locks(s, r, &c.head);
     }
     enum read_step step = shard_try_read(s, r, &c, env_wall_ms(s->env));
     if (step != READ_NEEDS_LEADER) {

@@ -35,7 +35,9 @@ static bool is_divisible(const struct shard *s, uint16_t border)
             return false;
         }
     }
-    return slot_range_has_border(s->state.range, border);
+    /* No band counts the pages of an object that is half loaded. */
+    return slot_range_has_border(s->state.range, border) &&
+           !loading_is_inside_object(&s->state.load);
 }
 
 /* A vote or a chore may concern keys on both sides of the border (SPLIT-2). */
@@ -168,6 +170,8 @@ static void divide(struct birth *b, const struct split_order *order)
     for (unsigned i = 0; i < DATABASES_STORED; i++) {
         database_split(&parent->databases[i], order->border, &child->databases[i]);
     }
+    child->load = parent->load;
+    child->load.progress.bytes = 0;
     child->level = parent->level;
     child->time_ms = parent->time_ms;
     child->operations = parent->operations;

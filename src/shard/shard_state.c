@@ -130,6 +130,7 @@ static void put_head_rows(struct saving to,
         .range = state->range,
         .split_epoch = state->split_epoch,
         .range_version = state->range_version,
+        .load = state->load,
     };
     memcpy(row.databases, state->databases, sizeof row.databases);
     struct buf value;
@@ -484,6 +485,7 @@ enum status shard_restore(void *owner,
     s->state = to.state;
     shard_prepared_deinit(s);
     lock_queue_update(s);
+    s->state.load = to.row.load;
     s->state.level = to.row.level;
     s->state.time_ms = to.row.time_ms;
     s->state.operations = to.row.operations;

@@ -2,6 +2,7 @@
 #ifndef SHARD_SHARD_STATE_H
 #define SHARD_SHARD_STATE_H
 
+#include "format/loading.h"
 #include "keyspace/loans.h"
 #include "shard/shard.h"
 #include "shard/txn/participant.h"
@@ -14,6 +15,7 @@ struct group_state {
     struct slot_range range;
     uint8_t range_version; /* how often the group has split */
     uint32_t split_epoch;  /* The plans of the maps up to this one are carried out or called off. */
+    struct loading_state load;
 
     /*
      * This table is replicated from LEVEL_DELETIONS on. Below that level it is local: votes do not

@@ -61,6 +61,8 @@ FORMS = {
     "dougong|backup": "end 1",
     "dougong|cut": "1",
     "dougong|pull": "x",
+    "dougong|load": "end none",
+    "dougong|fill": "k x x",
     "dougong|drain": "99",
     "dougong|remove": "99",
     "dougong|split": "99",

@@ -17,7 +17,7 @@
 #define TRANSACTION_ID_BYTES 48u /* two u32, a u64, two dashes */
 
 static enum command_result report_run(struct command_call *call);
-static enum command_result cut_run(struct command_call *call);
+static enum command_result shards_own_run(struct command_call *call);
 static enum command_result map_swap_run(struct command_call *call);
 
 #define DOUGONG_ROW(name_, what, arity_, complexity_, summary_)                                    \
@@ -74,6 +74,11 @@ static const char *const help_lines[] = {
     "CUT <id>",
     "PULL <request>",
     "    Freeze all groups at one moment, and read them, for `dougong backup`.",
+    "LOAD BEGIN|END|ABORT <id>",
+    "    Close an empty cluster to all other clients; open it; empty and open it.",
+    "LOAD STATE",
+    "FILL <key> <head> <records>",
+    "    Return how far the groups are, and give one records, for `dougong restore`.",
     "CATALOG (STATE | READ | SCRIPTS <cursor> | STORE <kind> <bytes>)",
     "    Give or take users, libraries and scripts, for `dougong backup` and `restore`.",
     NULL,
@@ -154,7 +159,7 @@ static const struct command dougong_subcommands[] = {
         /* It is logged like a write, but changes no key, and must work on full disks. */
         .name = "cut",
         .container = "dougong",
-        .handler = cut_run,
+        .handler = shards_own_run,
         .id = COMMAND_ID_CUT,
         .semantics = 1,
         .level = LEVEL_BACKUP,
@@ -170,6 +175,23 @@ static const struct command dougong_subcommands[] = {
         .not_in = CATEGORY_WRITE,
     },
     DOUGONG_BACKUP("pull", 3, "Returns records of a frozen group"),
+    DOUGONG_BACKUP("load", -3, "Closes an empty cluster to other clients, or opens it again"),
+    {
+        .name = "fill",
+        .container = "dougong",
+        .handler = shards_own_run,
+        .id = COMMAND_ID_FILL,
+        ONE_SHARD_COMMAND(SECTION_CLUSTER),
+        .level = LEVEL_BACKUP,
+        .arity = 5,
+        .flags = COMMAND_WRITE | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
+                 COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
+        .keys = {.first = 2, .last = 2, .step = 1, .access = "OW insert"},
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the size of the records",
+        .summary = "Gives a loading group records of a backup",
+        .not_in = CATEGORY_WRITE,
+    },
     {
         HELP_COMMAND(help_lines),
         .container = "dougong",
@@ -233,10 +255,10 @@ bool cluster_backup_id_read(struct bytes text, uint64_t *out_id, struct buf *rep
     return true;
 }
 
-/* A shard that applies the command runs shard_cut_apply instead. */
-static enum command_result cut_run(struct command_call *call)
+/* A shard that applies the command runs its own handler instead. */
+static enum command_result shards_own_run(struct command_call *call)
 {
-    return command_fail(call, "ERR only a group can be frozen");
+    return command_fail(call, "ERR only a group can run this command");
 }
 
 static enum command_result map_swap_run(struct command_call *call)
@@ -297,7 +319,7 @@ static void write_nodes(struct buf *reply, const char *name, const struct cluste
 
 void cluster_write_status(struct buf *reply, int resp, const struct cluster_status *status)
 {
-    resp_write_map(reply, resp, 17);
+    resp_write_map(reply, resp, 18);
     resp_field_text(reply, "cluster_id", status->cluster_id);
     write_number(reply, "node", status->node);
     write_number(reply, "nodes", status->node_count);
@@ -315,6 +337,7 @@ void cluster_write_status(struct buf *reply, int resp, const struct cluster_stat
     write_number(reply, "moves", status->moves);
     resp_field_text(reply, "healing", status->healing);
     resp_field_text(reply, "splits", status->splits);
+    resp_field_bulk(reply, "loading", status->loading);
 }
 
 void cluster_write_count(struct buf *reply, size_t count)

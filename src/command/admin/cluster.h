@@ -44,8 +44,9 @@ struct cluster_status {
     struct cluster_node_list upgrades_awaited; /* nodes that keep the level below ours */
     uint32_t map_epoch;
     uint32_t moves;
-    const char *healing; /* what is wrong and what is being done about it, in words, or "" */
-    const char *splits;  /* which are planned, or why none is, in words */
+    const char *healing;  /* what is wrong and what is being done about it, in words, or "" */
+    const char *splits;   /* which are planned, or why none is, in words */
+    struct bytes loading; /* the id of the load that keeps the cluster closed, or nothing */
 };
 
 struct cluster_node {

@@ -152,7 +152,7 @@ static enum command_result expire_run(struct command_call *call)
         resp_write_integer(call->reply, 0);
         return COMMAND_DONE;
     }
-    if (expires_ms <= (int64_t)call->now_ms) {
+    if (expires_ms <= (int64_t)command_expired_ms(call)) {
         s = view_delete(call->view, call->args[1]);
         ensure(s == STATUS_OK);
     } else {

@@ -240,7 +240,7 @@ static uint64_t expiry_of(const struct command_call *call, const struct restore_
 /* A time above INT64_MAX counts as past, because it wraps around in Redis. */
 static bool is_past(const struct command_call *call, uint64_t expires_ms)
 {
-    return expires_ms != 0 && (expires_ms <= call->now_ms || expires_ms > INT64_MAX);
+    return expires_ms != 0 && (expires_ms <= command_expired_ms(call) || expires_ms > INT64_MAX);
 }
 
 /* A good payload whose expiry is already past only deletes the old value. */
@@ -305,7 +305,7 @@ static enum command_result restore_collection(struct command_call *call, uint64_
         return restore_expired(call);
     }
     c.tree.expires_ms = expires_ms;
-    hash_hide(&c.tree, call->now_ms);
+    hash_hide(&c.tree, command_expired_ms(call));
     return collection_finish(&c);
 }
 

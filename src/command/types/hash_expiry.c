@@ -372,7 +372,7 @@ static bool is_past(const struct collection *c, const struct request *r)
 {
     uint64_t ms = (uint64_t)r->expires_ms;
     return r->change == CHANGE_EXPIRE &&
-           (ms <= c->call->now_ms || ms <= c->tree.expiries.horizon_ms);
+           (ms <= command_expired_ms(c->call) || ms <= c->tree.expiries.horizon_ms);
 }
 
 static enum event event_of(const struct collection *c, const struct request *r)

@@ -145,7 +145,7 @@ static enum command_result getex_set_expiry(struct command_call *call,
                                             struct object *object,
                                             int64_t expires_ms)
 {
-    if (expires_ms <= (int64_t)call->now_ms) {
+    if (expires_ms <= (int64_t)command_expired_ms(call)) {
         string_delete(call, call->args[1]);
         return COMMAND_DONE;
     }

@@ -42,6 +42,7 @@ void call_start(struct call *c, struct router *router, const struct call_request
     buf_clear(&c->reply, REPLY_BYTES_KEPT);
     c->is_busy = true;
     c->stream.writer = request->writer;
+    c->stream.pass = request->pass;
     c->route = (struct router_request){
         .command = command,
         .args = args,

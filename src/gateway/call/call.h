@@ -17,6 +17,7 @@ struct call_request {
     /* These follow the name. As many are sent as the command needs at least. */
     struct bytes args[CALL_ARGS_MAX];
     uint8_t resp;                 /* 0 selects RESP2 */
+    uint16_t pass;                /* for the call's own stream, see router_stream.pass */
     uint32_t writer;              /* for the call's own stream, see router_stream.writer */
     struct router_stream *stream; /* a client's stream to take a place in, or NULL */
     struct buf *memory;           /* see router_request.memory */

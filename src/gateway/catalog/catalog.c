@@ -40,6 +40,7 @@ static const struct preparation {
     {"dougong", "backup", catalog_backup, true},
     {"dougong", "pull", catalog_pull, true},
     {"dougong", "catalog", catalog_records, true},
+    {"dougong", "load", catalog_load, true},
     {"dougong", "drain", catalog_drain, true},
     {"dougong", "remove", catalog_remove, true},
     {"dougong", "split", catalog_split, true},
@@ -154,6 +155,7 @@ static bool resume(struct catalog_job *job)
     if (job->request != NULL) {
         ensure(job->request->job == job);
         buf_take(&job->request->prepared, &job->out);
+        job->request->pass = job->pass;
         job->request->job = NULL;
     }
     job_destroy(job);
@@ -228,6 +230,7 @@ bool job_ask_metadata(struct catalog_job *job,
         .group = CLUSTER_GROUP_METADATA,
         .id = id,
         .args = {bytes_of_text(key), args[0], args[1]},
+        .pass = job->pass,
     };
     return job_ask_group(job, &request);
 }
@@ -355,6 +358,7 @@ bool catalog_prepare(struct catalog *c,
     r->job = job_create(c, preparation_of(command)->run);
     r->job->request = r;
     r->job->resp = r->resp;
+    r->job->pass = r->pass;
     r->job->command = command;
     r->job->arg_count = arg_count;
     copy_args(r->job, args, is_script ? SCRIPT_ARGS : arg_count);

@@ -36,6 +36,8 @@ struct catalog_options {
 struct catalog *catalog_create(const struct catalog_options *options);
 /* Begins to keep the users current. */
 void catalog_start(struct catalog *c);
+/* Soon finishes the phase of a load that its gateway may have left. Repeated calls are cheap. */
+void catalog_settle_load(struct catalog *c);
 /* Stops all timers, for a clean shutdown. */
 void catalog_stop(struct catalog *c);
 /* Frees memory and does nothing else. The router must be gone. Accepts NULL. */
@@ -45,7 +47,7 @@ void catalog_destroy(struct catalog *c);
 struct catalog_request {
     /* Set by the caller: */
     uint8_t resp;
-    bool is_loader;      /* The connection has begun to load the cluster. */
+    uint16_t pass;       /* of the connection (format/loading.h); DOUGONG LOAD changes it */
     struct buf prepared; /* receives a program, or a reply */
     void (*done)(struct catalog_request *r);
     /* private */

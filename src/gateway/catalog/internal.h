@@ -26,6 +26,7 @@ struct catalog {
     struct buf user_patches;     /* this node's version of the users; empty if it is stored whole */
     struct catalog_job *renewer; /* NULL while the users need no lease */
     bool is_renewer_asleep;
+    bool settles_load;              /* A job of catalog_settle_load lives. */
     bool was_away[LIMIT_NODES + 1]; /* That node has connected after this one learned of users. */
     bool is_stopped;                /* No job may use the env or the router any more. */
 };
@@ -61,12 +62,14 @@ struct catalog_job {
     struct bytes *args;
     size_t arg_count;
     uint8_t resp;
+    uint16_t pass;  /* that its writes carry, and that the request gets back */
     struct buf out; /* what the request gets */
     uint64_t deadline_us;
     struct view view;  /* only takes the job's work */
     struct call call;  /* to the metadata group */
     struct buf answer; /* the text in the first yes of a peer */
     struct hashing hashing;
+    struct bytes restored_users; /* borrowed during job_restore_users */
     /* private */
     void (*run)(struct catalog_job *job);
     struct buf arg_bytes;
@@ -148,7 +151,8 @@ extern const struct series catalog_users;
 void catalog_set_user(struct catalog_job *job);
 void catalog_remove_users(struct catalog_job *job);
 void catalog_set_password(struct catalog_job *job);
-void catalog_restore_users(struct catalog_job *job);
+/* Replaces all users with those of a backup. */
+MUST_CHECK bool job_restore_users(struct catalog_job *job, struct bytes stored);
 /* Reads the users, and gives the default one the password of --requirepass if that is new. */
 MUST_CHECK bool job_store_seed(struct catalog_job *job);
 
@@ -209,6 +213,7 @@ void catalog_script_load(struct catalog_job *job);
 /* library_changes.c */
 /* Brings catalog.libraries to the newest version that was stored before the call. */
 MUST_CHECK bool job_read_libraries(struct catalog_job *job);
+MUST_CHECK bool job_flush_libraries(struct catalog_job *job);
 void catalog_function_delete(struct catalog_job *job);
 void catalog_function_flush(struct catalog_job *job);
 void catalog_function_load(struct catalog_job *job);
@@ -224,6 +229,10 @@ bool catalog_answer_backup(struct catalog *c, enum catalog_question question, st
 bool catalog_read_chunk(struct catalog *c, uint32_t node, uint64_t ticket, struct bytes request);
 void catalog_backup(struct catalog_job *job);
 void catalog_pull(struct catalog_job *job);
+
+/* loading.c */
+void catalog_load(struct catalog_job *job);
+void catalog_stage_users(struct catalog_job *job);
 
 /* nodes.c */
 void catalog_drain(struct catalog_job *job);

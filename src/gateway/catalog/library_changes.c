@@ -150,6 +150,16 @@ static void conclude(struct change *change, bool is_complete)
     buf_deinit(&change->name);
 }
 
+bool job_flush_libraries(struct catalog_job *job)
+{
+    struct change change;
+    change_init(&change, job, POLICY_FLUSH);
+    bool is_done =
+        job_read_libraries(job) && (job->catalog->libraries.names.count == 0 || apply(&change));
+    conclude(&change, false);
+    return is_done;
+}
+
 /* ---- loading --------------------------------------------------------------------------------- */
 
 struct loading {

@@ -122,14 +122,14 @@ static void store(struct catalog_job *job)
 {
     struct bytes kind = job->args[3];
     /* Otherwise whoever may use DOUGONG could make itself any user of a cluster that serves. */
-    if (!job->request->is_loader) {
+    if (job->pass == 0) {
         (void)job_fail(job, "ERR only a connection that loads the cluster may store its catalog");
     } else if (bytes_equal_nocase(kind, "script")) {
         catalog_script_load(job);
     } else if (bytes_equal_nocase(kind, "libraries")) {
         catalog_restore_libraries(job);
     } else if (bytes_equal_nocase(kind, "users")) {
-        catalog_restore_users(job);
+        catalog_stage_users(job);
     } else {
         (void)job_fail(job, "ERR syntax error");
     }

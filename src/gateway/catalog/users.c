@@ -4,6 +4,7 @@
 #include "acl/rules.h"
 #include "base/endian.h"
 #include "base/level.h"
+#include "format/loading.h"
 #include "gateway/catalog/internal.h"
 
 /* Changes of one node take turns under this name, so that they do not undo each other's work. */
@@ -370,7 +371,7 @@ static bool restore_users(struct change *change)
     struct catalog_job *job = change->job;
     const struct acl *acl = job->catalog->options.acl;
     struct digest seed;
-    if (!restored_decode(&change->patch, job_last_arg(job))) {
+    if (!restored_decode(&change->patch, job->restored_users)) {
         return job_fail(job, "ERR the users of the backup make no sense");
     }
     bool has_option = !digest_equal(&acl->seed, &(struct digest){0});
@@ -382,9 +383,10 @@ static bool restore_users(struct change *change)
     return true;
 }
 
-void catalog_restore_users(struct catalog_job *job)
+bool job_restore_users(struct catalog_job *job, struct bytes stored)
 {
-    change_and_confirm(job, restore_users);
+    job->restored_users = stored;
+    return change_for_client(job, restore_users) >= 0;
 }
 
 /* A node that restarts with the option as it was must not undo a later change (ACL-5). */
@@ -408,7 +410,11 @@ static bool bring_seed(struct change *change)
 
 bool job_store_seed(struct catalog_job *job)
 {
-    if (change_users(job, bring_seed) < 0) {
+    uint16_t own_pass = job->pass;
+    job->pass = *job->catalog->options.level >= LEVEL_BACKUP ? LOAD_PASS_OF_NODE : 0;
+    bool is_stored = change_users(job, bring_seed) >= 0;
+    job->pass = own_pass;
+    if (!is_stored) {
         return false;
     }
     job->catalog->options.acl->has_seed = false;

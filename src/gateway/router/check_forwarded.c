@@ -297,6 +297,8 @@ static bool is_transact_good(struct router *r,
         return is_order_good(r, peer, command->argument, argument);
     case ARGUMENT_LOCKS:
         return is_lock_request_good(r, group, argument);
+    case ARGUMENT_LOAD:
+        return true; /* It has no keys, and the shard checks the rest. */
     default:
         return false; /* The rest, and EXPIREDUE, are for leaders and not for gateways. */
     }

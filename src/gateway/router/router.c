@@ -223,6 +223,7 @@ struct router_task *router_task_create(struct router *r,
     }
     struct entry_command c = {
         .range_version = t->range_version,
+        .pass = request->stream->pass,
         .id = (uint16_t)command->id,
         .semantics = command->semantics,
         .resp = request->resp,

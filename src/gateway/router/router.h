@@ -76,6 +76,7 @@ struct router_stream {
     uint32_t groups_seen;      /* The queue was last routed when there were so many groups. */
     bool is_paused;            /* no run of reads starts */
     bool is_dropped;           /* nothing starts any more; other rooms may read this field */
+    uint16_t pass;             /* The owner may set this; see entry_command.pass. */
     uint32_t writer;           /* The owner may set this; see router_options.wrote. */
     uint64_t combines_from_us; /* The combiner leaves its pipelines alone until then. */
     uint32_t carriers_apart;   /* So many of its next pipelines share no carrier with others. */

@@ -18,6 +18,7 @@ void router_stream_init(struct router_stream *stream)
     stream->is_paused = false;
     stream->is_dropped = false;
     stream->writer = 0;
+    stream->pass = 0;
     stream->combines_from_us = 0;
 }
 

@@ -301,7 +301,9 @@ static void follow_change(struct session *session)
     const struct user *user = users_find(&acl->users, buf_bytes(&old->name));
     bool was_let_in_wrongly = acl->has_missed_them && user != NULL && !user_is_open(user) &&
                               (c->login >= CLIENT_LOGIN_IMPLIED || c->is_monitor);
-    if (user == NULL || user->born != old->born || was_let_in_wrongly) {
+    /* A restore may replace the default user, which also stands for those who are not logged in. */
+    bool is_gone = user == NULL || (user->born != old->born && c->login >= CLIENT_LOGIN_IMPLIED);
+    if (is_gone || was_let_in_wrongly) {
         dismiss(session);
         return;
     }

@@ -44,7 +44,8 @@ static bool only_looks(const struct txn_command *c)
 static bool is_administrative(const struct txn_command *c)
 {
     if ((c->command->flags & COMMAND_ADMIN) != 0) {
-        return !only_looks(c);
+        return !only_looks(c) &&
+               c->command->id != COMMAND_ID_FILL; /* LOAD BEGIN stands for those. */
     }
     if ((c->command->flags & (COMMAND_PREPARED | COMMAND_SCRIPT)) == COMMAND_PREPARED) {
         return catalog_has_effect(c->command);

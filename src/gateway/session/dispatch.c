@@ -348,6 +348,9 @@ static bool needs_place(const struct session *session, const struct command *com
     if (is_queued(session, command)) {
         return false;
     }
+    if (command->section == SECTION_CLUSTER && strcmp(command->name, "load") == 0) {
+        return true; /* It changes the connection's pass, which earlier commands still need. */
+    }
     return is_of_pubsub(session, command) || session_is_blocking_pop(command) ||
            ((command->flags & COMMAND_NO_AUTH) != 0 &&
             !bytes_equal_text(buf_bytes(&session->client.user->rights), RIGHTS_ALL));

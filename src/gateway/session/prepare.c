@@ -61,6 +61,7 @@ bool session_prepare(struct session *session, struct txn_command *c)
     if (!p->has_begun) {
         struct catalog *catalog = session->server->options.catalog;
         p->request.resp = session->client.resp;
+        p->request.pass = session->stream.pass;
         p->has_effect = (c->command->flags & COMMAND_SCRIPT) == 0 && catalog_has_effect(c->command);
         bool is_done = catalog_prepare(catalog, &p->request, c->command, c->args, c->arg_count);
         p->has_begun = true;
@@ -88,6 +89,7 @@ void session_prepare_end(struct session *session)
 {
     struct preparation *p = session->preparation;
     p->has_begun = false;
+    session->stream.pass = p->request.pass;
     session->client.must_close = session->client.must_close || session->is_dismissed;
     buf_clear(&p->request.prepared, PREPARED_BYTES_KEPT);
     if (p->capacity > ARGS_KEPT) {

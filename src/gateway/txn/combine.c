@@ -48,6 +48,7 @@ struct combination {
     uint32_t vote_count;
     uint32_t rounds; /* of the member that has most */
     uint32_t writer;
+    uint16_t pass;
     bool is_holding;
     bool is_overdue;
     bool is_of_pipelines;  /* Its members need not have a key in common. */
@@ -397,6 +398,7 @@ static void carry(struct combination *c, bool is_contended)
     }
     router_stream_init(&c->stream);
     c->stream.writer = c->writer;
+    c->stream.pass = c->pass;
     c->observer = (struct txn_observer){.must_end = must_end, .ends = on_carrier_ends};
     c->request = (struct txn_request){
         .commands = commands,
@@ -551,6 +553,9 @@ static void find_buckets(struct combiner *k, const struct member *member)
 /* Returns true if there is such a combination, and its size now includes the member. */
 static bool admits(struct combination *c, const struct member *member)
 {
+    if (c != NULL && c->pass != member->stream->pass) {
+        return false;
+    }
     return c != NULL && c->writer == member->stream->writer && !member->is_apart &&
            !member_of(c->members.next)->is_apart && work_size_add(&c->size, &member->size);
 }
@@ -561,6 +566,7 @@ static struct combination *combination_create(struct combiner *k, const struct m
     c->combiner = k;
     c->size = member->size;
     c->writer = member->stream->writer;
+    c->pass = member->stream->pass;
     c->since_us = env_now_us(k->m->env);
     list_init(&c->members);
     list_append(&k->gathering, &c->link);

@@ -75,6 +75,7 @@ static void ask(struct txn *t, uint32_t place, enum command_id id, struct bytes 
         .groups_seen = t->plan.groups_seen,
         .id = id,
         .args = {argument},
+        .pass = t->pass,
     };
     call_start(txn_run_ask(t, place), t->m->router, &request);
 }

@@ -256,6 +256,7 @@ struct txn {
     bool is_resized; /* It has gone from a direct plan to a large one, or back, for its size. */
     uint8_t resp;
     uint32_t writer;     /* of the client's stream */
+    uint16_t pass;       /* likewise */
     uint32_t command_at; /* for GATEWAY: the index of the command that has run last */
     struct router_request barrier;
     struct list joined;    /* for SCRIPT: the later txns that its request in flight includes */

@@ -33,7 +33,8 @@ bool txn_allows(const struct command *command, unsigned level, const char **out_
 bool plan_may_combine(const struct command *command)
 {
     return is_keyed(command) && command->id != COMMAND_ID_OBJECT_VERSION &&
-           (command->flags & (COMMAND_GUARDS | COMMAND_INEXACT | COMMAND_INTERNAL)) == 0;
+           (command->flags &
+            (COMMAND_GUARDS | COMMAND_INEXACT | COMMAND_INTERNAL | COMMAND_ADMIN)) == 0;
 }
 
 static bool spans_groups(const struct router *router,

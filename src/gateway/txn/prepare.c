@@ -115,6 +115,7 @@ void txn_send_prepare(struct call *c,
         .id = COMMAND_ID_TXNPREPARE,
         .resp = attempt->txn->resp,
         .writer = attempt->txn->writer,
+        .pass = attempt->txn->pass,
     };
     txn_call(attempt->m, c, &request, argument);
 }

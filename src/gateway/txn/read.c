@@ -54,6 +54,7 @@ static void ask(struct txn_reading *reading, enum command_id command, struct byt
         .groups_seen = t->plan.groups_seen,
         .id = command,
         .args = {argument},
+        .pass = t->pass,
         .resp = t->resp,
     };
     call_start(&reading->call, t->m->router, &request);
@@ -475,6 +476,7 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
         .id = command,
         .resp = t->resp,
         .writer = t->writer,
+        .pass = t->pass,
         .stream = stream,
     };
     t->readings[0].call.done = t->plan.way == TXN_WAY_WATCH ? on_read : on_one;

@@ -129,6 +129,7 @@ static bool run_one(struct txn *t, struct view *view, const struct txn_command *
         .view = view,
         .database = c->database,
         .now_ms = t->recorded.now_ms,
+        .keeps_expired = t->recorded.keeps_expired,
         .seed = seed,
         .lookups = &t->lookups,
         .runner = &t->runner,
@@ -368,7 +369,8 @@ void txn_gateway_run_once(struct txn *t)
         .first_time_ms = t->runner.first_time_ms,
     };
     write_set_init(&write_set, &t->recorded.base);
-    write_set.now_ms = t->recorded.now_ms;
+    t->recorded.keeps_expired = t->pass != 0;
+    write_set.now_ms = t->recorded.keeps_expired ? 0 : t->recorded.now_ms;
     write_set.says_due = true;
     write_set.says_created = txn_has_level(t->m, LEVEL_LOCKS);
     changes_init(&events);

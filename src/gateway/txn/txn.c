@@ -555,6 +555,7 @@ static void start(struct txn *t, struct router_stream *stream)
 {
     count_memory(t);
     t->writer = stream->writer;
+    t->pass = stream->pass;
     bool is_watch_of_one = t->plan.way == TXN_WAY_WATCH && t->plan.group_count == 1;
     if (t->plan.way == TXN_WAY_ONE || is_watch_of_one) {
         txn_read_one(t, stream);

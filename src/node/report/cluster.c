@@ -84,6 +84,7 @@ static void write_status(struct node *node, int resp, struct buf *reply)
         .is_formed = is_formed,
         .version = DOUGONG_VERSION,
         .level = node_level(node),
+        .loading = node_loading(node),
         .uptime_s = (env_now_us(node->env) - node->server.started_us) / SECOND_US,
     };
     for (uint32_t g = 0; g < node_groups(node); g++) {

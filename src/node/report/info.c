@@ -240,7 +240,12 @@ static void write_snapshots(struct node *node, struct buf *out)
 static void write_saves(struct node *node, struct buf *out)
 {
     uint64_t now_s = node->admin.wall_us(node->admin.owner) / SECOND_US;
-    buf_printf(out, "loading:0\r\nasync_loading:0\r\nrdb_changes_since_last_save:0\r\n");
+    struct bytes load = node_loading(node);
+    buf_printf(out, "loading:%d\r\n", load.size > 0);
+    if (load.size > 0) {
+        buf_printf(out, "loading_id:%.*s\r\n", (int)load.size, (const char *)load.data);
+    }
+    buf_printf(out, "async_loading:0\r\nrdb_changes_since_last_save:0\r\n");
     buf_printf(out, "rdb_bgsave_in_progress:0\r\nrdb_last_save_time:%" PRIu64 "\r\n", now_s);
     buf_printf(out, "rdb_last_bgsave_status:ok\r\nrdb_last_bgsave_time_sec:-1\r\n");
     buf_printf(out, "rdb_current_bgsave_time_sec:-1\r\naof_enabled:1\r\n");

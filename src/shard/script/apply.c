@@ -97,7 +97,7 @@ static bool repeat_writes(struct shard *s, const struct script_outcome *o)
 {
     struct exec e;
     exec_init(&e, &s->apply.write_set.base, o->work.time_ms, o->seed);
-    s->apply.write_set.now_ms = o->work.time_ms;
+    s->apply.write_set.now_ms = shard_expired_ms(s, o->work.time_ms);
     s->apply.write_set.says_due = true;
     shard_changes_origin(s, &o->request);
     bool is_done = exec_run(s, &e, &o->work);
@@ -117,6 +117,7 @@ static bool try_outcome(struct applying *a, struct applied *item)
     item->is_good = judge(s, o, &reply) == REQUEST_NEW &&
                     !has_name(a, request_name(a, &o->request)) &&
                     shard_each_work_key(s, &reads, is_sound, a);
+    item->is_good = item->is_good && shard_admits_outcome(s, o->work.command_count > 0);
     if (item->is_good && !exec_compare(s, &s->apply.view, &o->work, &differs, &is_watched)) {
         return false;
     }

@@ -31,6 +31,7 @@ struct script_job {
     struct buf reply;      /* of the last run */
     struct command_lookups lookups;
     struct script_solo *solo; /* NULL unless it is running alone */
+    uint16_t pass;
     bool is_repeated;
     bool is_joined;
     bool is_reading; /* No command of the body can write. */

@@ -212,6 +212,7 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
     struct shard_request *earlier = job->request;
     job->request = r;
     job->watermark = c->watermark;
+    job->pass = c->pass;
     job->work = request.work;
     job->is_repeated = request.is_repeated;
     job->is_joined = request.is_joined;

@@ -82,7 +82,7 @@ void script_batch_deinit(struct script_batch *b)
 static void begin_view(struct script_batch *b)
 {
     struct keyspace space = shard_keyspace(b->shard, 0);
-    view_local_begin(&b->view, &space, b->now_ms, 0);
+    view_local_begin(&b->view, &space, shard_expired_ms(b->shard, b->now_ms), 0);
 }
 
 void script_batch_begin(struct script_batch *b)
@@ -92,7 +92,7 @@ void script_batch_begin(struct script_batch *b)
     b->now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
     b->operations = s->state.operations;
     b->work = 0;
-    b->write_set.now_ms = b->now_ms;
+    b->write_set.now_ms = shard_expired_ms(s, b->now_ms);
     b->view.deletions = s->state.deletions;
     /* Sizes decide what MAXLEN ~ trims, and the entry must repeat what the script has seen. */
     b->view.execution.has_sizes = s->state.level >= LEVEL_SPLITS;
@@ -571,7 +571,16 @@ static enum script_verdict log_outcome(const struct run *r)
 static enum script_verdict run_and_judge(struct run *r, const struct txn_work *work)
 {
     struct script_job *job = r->job;
+    const struct shard *s = r->batch->shard;
+    struct loading_order load = s->state.load.order;
+    if (shard_has_loaded(s) &&
+        shard_shuts_out(s, command_by_id(COMMAND_ID_SCRIPTRUN), job->pass, &job->reply)) {
+        return must_log(r) ? log_outcome(r) : SCRIPT_IS_READ;
+    }
     bool has_reply = run_work(r, work);
+    if (load.number != s->state.load.order.number || load.phase != s->state.load.order.phase) {
+        return SCRIPT_MUST_WAIT; /* A load has begun or ended during a pause. */
+    }
     bool goes_back = r->stop == STOP_GATEWAY || (r->stop == STOP_NONE && job->is_joined);
     if (!has_reply && !goes_back) {
         return r->stop == STOP_BUSY ? SCRIPT_MUST_WAIT : SCRIPT_MUST_PAUSE;

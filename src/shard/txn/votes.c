@@ -134,7 +134,7 @@ static enum status run_on_write_set(struct shard *s, struct exec *e, const struc
     enum status status = STATUS_OK;
     e->view = &s->apply.write_set.base;
     e->write_set = &s->apply.write_set;
-    s->apply.write_set.now_ms = e->now_ms;
+    s->apply.write_set.now_ms = shard_expired_ms(s, e->now_ms);
     s->apply.write_set.says_due = s->state.level >= LEVEL_DELETIONS;
     if (!exec_run(s, e, work)) {
         status = shard_apply_stopped(s);
@@ -340,7 +340,7 @@ static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t see
     enum status status = STATUS_OK;
     exec_init(&e, &s->apply.write_set.base, s->state.time_ms, seed);
     e.write_set = &s->apply.write_set;
-    s->apply.write_set.now_ms = s->state.time_ms;
+    s->apply.write_set.now_ms = shard_expired_ms(s, s->state.time_ms);
     s->apply.write_set.says_due = s->state.level >= LEVEL_DELETIONS;
     if (!exec_run(s, &e, v->work)) {
         status = shard_apply_stopped(s);

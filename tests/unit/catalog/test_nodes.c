@@ -22,6 +22,12 @@ uint32_t router_request_timeout_ms(const struct router *r)
     return TIMEOUT_MS;
 }
 
+const struct slot_table *router_slots(const struct router *r)
+{
+    (void)r;
+    return NULL;
+}
+
 void router_stream_init(struct router_stream *stream)
 {
     (void)stream;

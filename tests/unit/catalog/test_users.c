@@ -22,6 +22,7 @@ static struct world {
     struct buf fields[VERSIONS_MAX + 1];
     int64_t newest;
     unsigned reads;
+    bool is_restoring;
     bool is_down;       /* the metadata group */
     struct buf notices; /* for each: the newest version then, the one told, and if it is late */
 } w;
@@ -32,6 +33,12 @@ uint32_t router_request_timeout_ms(const struct router *r)
 {
     (void)r;
     return TIMEOUT_MS;
+}
+
+const struct slot_table *router_slots(const struct router *r)
+{
+    (void)r;
+    return NULL;
 }
 
 void router_stream_init(struct router_stream *stream)
@@ -641,7 +648,7 @@ static struct bytes ask_catalog(const char *word, const struct buf *users, bool 
                            bytes_of_text(word),
                            bytes_of_text("USERS"),
                            users != NULL ? buf_bytes(users) : bytes_of_text("")};
-    struct catalog_request r = {.resp = 2, .is_loader = is_loader, .done = on_done};
+    struct catalog_request r = {.resp = 2, .pass = is_loader, .done = on_done};
     size_t count = users != NULL ? 5 : 3;
     buf_init(&r.prepared, MIB);
     if (!catalog_prepare(w.catalog, &r, command_find(args, count), args, count)) {
@@ -679,12 +686,30 @@ static struct buf move_out(const char *requirepass)
     return users;
 }
 
+static void run_restore(struct catalog_job *job)
+{
+    CHECK(job_restore_users(job, job->restored_users));
+    w.is_restoring = false;
+}
+
+/* Does what the end of a load does. */
+static void restore(const struct buf *users)
+{
+    struct catalog_job *job = job_create(w.catalog, run_restore);
+    job->restored_users = buf_bytes(users);
+    w.is_restoring = true;
+    job_wake(job);
+    while (w.is_restoring) {
+        pass(1);
+    }
+}
+
 static void move(const char *requirepass)
 {
     struct buf users = move_out(requirepass);
-    CHECK(bytes_equal_text(ask_catalog("STORE", &users, true), "+OK\r\n"));
+    restore(&users);
     int64_t version = w.newest;
-    CHECK(bytes_equal_text(ask_catalog("STORE", &users, true), "+OK\r\n"));
+    restore(&users);
     CHECK_EQ(w.newest, version);
     buf_deinit(&users);
     restart(requirepass);
@@ -747,7 +772,7 @@ TEST(restored_users_replace_all_others_and_are_created_anew)
     struct buf users = move_out(NULL);
     CHECK_TEXT(ask("ACL SETUSER bob"), "+OK\r\n");
     CHECK_TEXT(ask("ACL SETUSER eve"), "+OK\r\n");
-    CHECK(bytes_equal_text(ask_catalog("STORE", &users, true), "+OK\r\n"));
+    restore(&users);
     CHECK_EQ(users_find(&w.acl.users, bytes_of_text("ann"))->born, 3);
     CHECK_EQ(users_find(&w.acl.users, bytes_of_text("bob"))->born, 1);
     CHECK(users_find(&w.acl.users, bytes_of_text("eve")) == NULL);

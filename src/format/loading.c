@@ -1,0 +1,166 @@
+#include "format/loading.h"
+
+_Static_assert((uint64_t)SLOT_COUNT << 32 == UINT64_C(1) << LOAD_PLACE_BITS, "a place fits");
+
+bool loading_id_is_valid(struct bytes id)
+{
+    for (size_t i = 0; i < id.size; i++) {
+        if (id.data[i] < ' ' || id.data[i] > '~') {
+            return false;
+        }
+    }
+    return id.size > 0 && id.size <= LOAD_ID_BYTES_MAX;
+}
+
+uint64_t loading_report_count(const struct loading_report *r)
+{
+    uint64_t count = r->leases;
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        count += r->keys[i];
+    }
+    return count;
+}
+
+static void append_u8(struct buf *out, uint8_t value)
+{
+    buf_append(out, &value, sizeof value);
+}
+
+/* ---- orders ---------------------------------------------------------------------------------- */
+
+void loading_order_append(struct buf *out, const struct loading_order *o)
+{
+    buf_append_u32(out, o->number);
+    if (o->number == 0) {
+        return;
+    }
+    append_u8(out, (uint8_t)o->phase);
+    buf_append_u64(out, o->floor);
+    buf_append_u64(out, o->time_ms);
+    buf_append_u32(out, o->lock_delay_ms);
+    buf_append_sized(out, loading_id(o));
+}
+
+void loading_order_decode(struct decoder *d, struct loading_order *out)
+{
+    *out = (struct loading_order){.number = decode_u32(d)};
+    if (out->number == 0) {
+        return;
+    }
+    uint8_t phase = decode_u8(d);
+    out->floor = decode_u64(d);
+    out->time_ms = decode_u64(d);
+    out->lock_delay_ms = decode_u32(d);
+    struct bytes id = decode_sized(d);
+    decoder_require(d,
+                    phase > LOAD_NONE && phase < LOAD_PHASE_END && loading_id_is_valid(id) &&
+                        out->floor <= LOAD_FLOOR_MAX && out->time_ms <= LOAD_TIME_MS_MAX);
+    if (!d->has_failed) {
+        out->phase = (enum loading_phase)phase;
+        out->id_size = (uint8_t)bytes_copy(out->id, id).size;
+    }
+}
+
+/* ---- states ---------------------------------------------------------------------------------- */
+
+static void append_extent(struct buf *out, const struct extent *e)
+{
+    append_u8(out, e->count > 0);
+    if (e->count > 0) {
+        extent_encode(e, encoder_append(out, EXTENT_BYTES).at);
+    }
+}
+
+static void decode_extent(struct decoder *d, struct extent *out)
+{
+    if (decode_bool(d)) {
+        decoder_require(d, extent_decode(decode_bytes(d, EXTENT_BYTES), out) == STATUS_OK);
+    }
+}
+
+void loading_state_append(struct buf *out, const struct loading_state *s)
+{
+    const struct loading_progress *p = &s->progress;
+    loading_order_append(out, &s->order);
+    if (s->order.number > 0) {
+        buf_append_u64(out, s->locks_from_ms);
+        append_u8(out, s->has_writes);
+    }
+    if (loading_is_closed(s)) {
+        buf_append_u64(out, p->position);
+        buf_append_u64(out, p->bytes);
+        buf_append_u64(out, p->last);
+        buf_append_u64(out, p->open_hash);
+        buf_append_u64(out, p->balance);
+        append_extent(out, &p->pages);
+        append_extent(out, &p->pieces);
+    }
+}
+
+void loading_state_decode(struct decoder *d, struct loading_state *out)
+{
+    struct loading_progress *p = &out->progress;
+    *out = (struct loading_state){0};
+    loading_order_decode(d, &out->order);
+    if (out->order.number > 0) {
+        out->locks_from_ms = decode_u64(d);
+        out->has_writes = decode_bool(d);
+    }
+    if (loading_is_closed(out)) {
+        p->position = decode_u64(d);
+        p->bytes = decode_u64(d);
+        p->last = decode_u64(d);
+        p->open_hash = decode_u64(d);
+        p->balance = decode_u64(d);
+        decode_extent(d, &p->pages);
+        decode_extent(d, &p->pieces);
+        decoder_require(d, p->last <= (uint64_t)DATABASES_STORED << LOAD_PLACE_BITS);
+    }
+}
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
+void loading_report_append(struct buf *out, const struct loading_report *r)
+{
+    loading_state_append(out, &r->state);
+    buf_append_u64(out, r->counter);
+    buf_append_u64(out, r->leases);
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        buf_append_u64(out, r->keys[i]);
+    }
+    struct encoder e = encoder_append(out, 2 * sizeof(uint16_t));
+    encode_u16(&e, r->range.first);
+    encode_u16(&e, r->range.end);
+    append_u8(out, r->level);
+}
+
+void loading_report_decode(struct decoder *d, struct loading_report *out)
+{
+    loading_state_decode(d, &out->state);
+    out->counter = decode_u64(d);
+    out->leases = decode_u64(d);
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        out->keys[i] = decode_u64(d);
+    }
+    out->range.first = decode_u16(d);
+    out->range.end = decode_u16(d);
+    out->level = decode_u8(d);
+    decoder_require(d, out->range.first <= out->range.end && out->range.end <= SLOT_COUNT);
+}
+
+void loading_fill_append(struct buf *out, const struct loading_fill *f)
+{
+    buf_append_u64(out, f->after);
+    buf_append_u64(out, f->first);
+    append_u8(out, f->is_piece);
+    buf_append_bytes(out, f->open);
+}
+
+void loading_fill_decode(struct decoder *d, struct loading_fill *out)
+{
+    out->after = decode_u64(d);
+    out->first = decode_u64(d);
+    out->is_piece = decode_bool(d);
+    out->open = decode_rest(d);
+    decoder_require(d, out->after <= out->first && out->first <= INT64_MAX);
+}

@@ -1,0 +1,147 @@
+/*
+ * A load fills an empty cluster that is closed to other clients. Each group has a state for it, in
+ * its group row. The metadata group decides, and the others follow it (LOAD-3):
+ *
+ *   CLOSING ─┬─► LOADING ─┬─► ENDING ───► ENDED
+ *            │            └─► ABORTING ─► ABORTED
+ *            └─► REFUSING ──────────────► ABORTED
+ *
+ * The bytes are in docs/disk-format.md.
+ */
+#ifndef FORMAT_LOADING_H
+#define FORMAT_LOADING_H
+
+#include "base/codec.h"
+#include "data/row.h"
+
+#define LOAD_ID_BYTES_MAX 64u
+/* Tokens must stay exact in a double, and the time must fit the expiry of a field. */
+#define LOAD_FLOOR_MAX ((UINT64_C(1) << 53) - 1)
+#define LOAD_TIME_MS_MAX ((UINT64_C(1) << 46) - 1)
+/* One DOUGONG FILL has at most so many bytes and records. A larger record comes in pieces. */
+#define LOAD_FILL_BYTES_MAX (4u * MIB)
+#define LOAD_FILL_RECORDS_MAX 2048u
+/* With this pass a node changes the users for itself, as --requirepass makes it do. */
+#define LOAD_PASS_OF_NODE UINT16_MAX
+#define LOAD_HAS_ENDED "ERR the load of this connection has ended"
+
+/* These numbers are stored, so only append to them. */
+enum loading_phase {
+    LOAD_NONE = 0,
+    LOAD_ENDED = 1,
+    LOAD_ABORTED = 2,
+    /* In the others, the group is closed. */
+    LOAD_CLOSING = 3,
+    LOAD_LOADING = 4,
+    LOAD_REFUSING = 5, /* Something was written before all groups had closed. */
+    LOAD_ENDING = 6,
+    LOAD_ABORTING = 7,
+    LOAD_PHASE_END
+};
+
+/* A gateway sends this to bring a group into the phase, and the group keeps it. */
+struct loading_order {
+    uint64_t floor;   /* The operation counter is raised to this as the group closes. */
+    uint64_t time_ms; /* Group time is raised to this as the group opens. */
+    uint32_t lock_delay_ms;
+    uint32_t number; /* It rises with each load of the cluster, and is 0 before the first. */
+    enum loading_phase phase;
+    uint8_t id_size;
+    uint8_t id[LOAD_ID_BYTES_MAX];
+};
+
+/* This says how far the records have come. It is all zeros while the group is open. */
+struct loading_progress {
+    /* The group has all bytes of its slots before this offset in the records, and no others. */
+    uint64_t position;
+    uint64_t bytes; /* that it has taken itself, without those of its parent */
+    uint64_t last;  /* 1 + the database and place of the last key; 0 before the first */
+    /* While that key lacks pages, these are the hash of its record and the sum of verify.h. */
+    uint64_t open_hash;
+    uint64_t balance;
+    /* No key leads to these pages, so they count as garbage. */
+    struct extent pages;  /* those that the last key has so far, in its database */
+    struct extent pieces; /* the start of a large record, in database 0 */
+};
+
+struct loading_state {
+    struct loading_order order;
+    struct loading_progress progress;
+    uint64_t locks_from_ms; /* No named lock is granted before the leader's clock shows this. */
+    bool has_writes;        /* An ordinary write has run in the phase LOADING or ENDED. */
+};
+
+/* A group answers this to LOADSTEP and LOADLOOK. */
+struct loading_report {
+    struct loading_state state;
+    uint64_t counter; /* The operation counter is at least about this, by the group's clock. */
+    uint64_t leases;
+    uint64_t keys[DATABASES_STORED];
+    struct slot_range range;
+    uint8_t level;
+};
+
+/* This is the argument of DOUGONG FILL that says where its bytes belong. */
+struct loading_fill {
+    uint64_t after;    /* The group must be at this position. */
+    uint64_t first;    /* the offset of the bytes; none between the two are for this group */
+    struct bytes open; /* the record of the object whose pages go on, or nothing */
+    bool is_piece;     /* The bytes are part of one record, and not its end. */
+};
+
+#define LOAD_PLACE_BITS 46u
+
+static inline uint8_t loading_last_database(const struct loading_progress *p)
+{
+    return p->last > 0 ? (uint8_t)((p->last - 1) >> LOAD_PLACE_BITS) : 0;
+}
+
+static inline bool loading_is_closed(const struct loading_state *s)
+{
+    return s->order.phase >= LOAD_CLOSING;
+}
+
+/* Returns true if the cluster goes on from this phase by itself. */
+static inline bool loading_is_unsettled(const struct loading_state *s)
+{
+    return loading_is_closed(s) && s->order.phase != LOAD_LOADING;
+}
+
+static inline bool loading_is_inside_object(const struct loading_state *s)
+{
+    return s->progress.open_hash != 0 || s->progress.pieces.count > 0;
+}
+
+/*
+ * Returns the pass that commands must carry (LOAD-1). It is 0 while the group is open. Only the
+ * phase LOADING has the one that connections get.
+ */
+static inline uint16_t loading_pass(const struct loading_state *s)
+{
+    if (!loading_is_closed(s)) {
+        return 0;
+    }
+    return (uint16_t)(2 * (s->order.number % INT16_MAX) + (loading_is_unsettled(s) ? 2 : 1));
+}
+
+static inline struct bytes loading_id(const struct loading_order *o)
+{
+    return bytes_of(o->id, o->id_size);
+}
+
+/* An id is printable ASCII, because errors and INFO show it. */
+bool loading_id_is_valid(struct bytes id);
+/* Returns the number of keys, marks and leases. */
+uint64_t loading_report_count(const struct loading_report *r);
+
+/* Each decoder fails for bytes that its encoder cannot have written. */
+void loading_order_append(struct buf *out, const struct loading_order *o);
+void loading_order_decode(struct decoder *d, struct loading_order *out);
+void loading_state_append(struct buf *out, const struct loading_state *s);
+void loading_state_decode(struct decoder *d, struct loading_state *out);
+void loading_report_append(struct buf *out, const struct loading_report *r);
+void loading_report_decode(struct decoder *d, struct loading_report *out);
+void loading_fill_append(struct buf *out, const struct loading_fill *f);
+void loading_fill_decode(struct decoder *d, struct loading_fill *out);
+
+#endif

@@ -1,0 +1,253 @@
+/* This file takes a group through the phases of a load, and keeps other clients out meanwhile. */
+#include <inttypes.h>
+
+#include "base/level.h"
+#include "protocol/resp_writer.h"
+#include "shard/shard_internal.h"
+
+/* ---- commands of clients --------------------------------------------------------------------- */
+
+/* Open transactions must end, and the nodes must go on reading the users and changing the map. */
+static bool needs_pass(const struct shard *s, const struct command *command)
+{
+    if (s->options.group == 0) {
+        return (command->flags & COMMAND_WRITE) != 0 &&
+               (command->type == OBJECT_TYPE_HASH || command->id == COMMAND_ID_DEL);
+    }
+    return !command_has_trait(command, TRAIT_ANY_RANGE) &&
+           !command_has_trait(command, TRAIT_IN_GROUP_0) && command->id != COMMAND_ID_EXPIRE_DUE;
+}
+
+static bool is_ordinary_write(const struct command *command)
+{
+    return (command->flags & COMMAND_WRITE) != 0 && command->id != COMMAND_ID_FILL;
+}
+
+static const char *refusal(const struct shard *s, const struct command *command, uint16_t pass)
+{
+    const struct loading_state *load = &s->state.load;
+    if ((pass == 0 && !loading_is_closed(load)) ||
+        (pass == LOAD_PASS_OF_NODE && s->options.group == 0) || !needs_pass(s, command)) {
+        return NULL;
+    }
+    if (pass != loading_pass(load) && pass != 0 && (command->flags & COMMAND_WRITE) != 0) {
+        return LOAD_HAS_ENDED;
+    }
+    if (loading_is_closed(load) &&
+        (pass != loading_pass(load) || command->argument == ARGUMENT_LOCKS)) {
+        /* Some clients know this error by its whole text. */
+        return "LOADING Redis is loading the dataset in memory";
+    }
+    if (load->progress.position > 0 && is_ordinary_write(command)) {
+        return "ERR a load takes either records or other writes";
+    }
+    return NULL;
+}
+
+bool shard_shuts_out(const struct shard *s,
+                     const struct command *command,
+                     uint16_t pass,
+                     struct buf *reply)
+{
+    const char *error = refusal(s, command, pass);
+    if (error != NULL) {
+        resp_write_error(reply, error);
+    }
+    return error != NULL;
+}
+
+/* Holders of the old cluster may still trust their leases (LOAD-7). */
+static bool delays_lock(struct shard *s, const struct command *command, struct buf *reply)
+{
+    struct loading_state *load = &s->state.load;
+    struct lock_request request;
+    if (s->progress.stamp_ms >= load->locks_from_ms) {
+        load->locks_from_ms = 0; /* A slower clock must not bring the delay back. */
+        return false;
+    }
+    if (command->id != COMMAND_ID_LOCKTAKE ||
+        lock_request_read(s->args.list[1], &request) != STATUS_OK || request.verb != LOCK_ACQUIRE) {
+        return false;
+    }
+    resp_write_errorf(reply,
+                      "TRYAGAIN the cluster was just restored, and grants no lock for %" PRIu64
+                      " ms more",
+                      load->locks_from_ms - s->progress.stamp_ms);
+    return true;
+}
+
+bool shard_shuts_out_logged(struct shard *s, const struct shard_command *c, struct buf *reply)
+{
+    if (c->command->id == COMMAND_ID_SCRIPTED) {
+        return false; /* Its jobs must hear of their outcomes, so script_apply checks the pass. */
+    }
+    if (shard_shuts_out(s, c->command, c->head.pass, reply) || delays_lock(s, c->command, reply)) {
+        return true;
+    }
+    if (!s->state.load.has_writes) {
+        s->state.load.has_writes = is_ordinary_write(c->command) && needs_pass(s, c->command);
+    }
+    return false;
+}
+
+bool shard_admits_outcome(struct shard *s, bool writes)
+{
+    struct loading_state *load = &s->state.load;
+    if (s->progress.pass != loading_pass(load) || (writes && load->progress.position > 0)) {
+        return false;
+    }
+    load->has_writes |= writes && shard_has_loaded(s);
+    return true;
+}
+
+/* ---- reports --------------------------------------------------------------------------------- */
+
+const struct loading_state *shard_loading_state(const struct shard *s)
+{
+    return &s->state.load;
+}
+
+static struct loading_report report_of(const struct shard *s, uint64_t now_ms)
+{
+    struct loading_report report = {
+        .state = s->state.load,
+        .counter = shard_counter_at(s, now_ms),
+        .leases = lock_table_rows(s->state.locks),
+        .range = s->state.range,
+        .level = (uint8_t)s->state.level,
+    };
+    for (unsigned i = 0; i < DATABASES_STORED && s->options.group != 0; i++) {
+        report.keys[i] = s->state.databases[i].keys;
+    }
+    return report;
+}
+
+enum status shard_loading_look(struct shard *s, const struct command_call *call)
+{
+    struct loading_report report = report_of(s, call->now_ms);
+    struct buf bytes;
+    buf_init(&bytes, KIB);
+    loading_report_append(&bytes, &report);
+    resp_write_bulk(call->reply, buf_bytes(&bytes));
+    buf_deinit(&bytes);
+    return STATUS_OK;
+}
+
+/* ---- phases ---------------------------------------------------------------------------------- */
+
+enum status shard_loading_check(struct bytes argument)
+{
+    struct decoder d = decoder_of(argument);
+    struct loading_order order;
+    loading_order_decode(&d, &order);
+    return decoder_is_done(&d) ? STATUS_OK : STATUS_CORRUPT;
+}
+
+/* A COMMIT needs no pass, so it could write into a group that was found or made empty (LOAD-2). */
+static bool has_open_votes(const struct shard *s)
+{
+    return participant_prepared_count(s->state.participant) > 0;
+}
+
+static void enter(struct shard *s, const struct loading_order *order)
+{
+    s->state.load.order = *order;
+    s->state.load.has_writes = false;
+}
+
+static void close_if_empty(struct shard *s, const struct loading_order *order)
+{
+    struct loading_report report = report_of(s, 0);
+    if (loading_report_count(&report) > 0 || has_open_votes(s)) {
+        return;
+    }
+    enter(s, order);
+    if (s->options.group == 0) {
+        return;
+    }
+    if (order->floor > s->state.operations) {
+        s->state.operations = order->floor;
+    }
+    /* Records have no events, so clients must forget that they have seen their keys absent. */
+    view_tell(&s->apply.view.base, (struct touch){.kind = TOUCH_FLUSHED});
+}
+
+static void end(struct shard *s, const struct loading_order *order)
+{
+    shard_fill_end(s);
+    enter(s, order);
+    if (order->time_ms > s->state.time_ms) {
+        shard_advance_time(s, order->time_ms);
+    }
+    if (order->lock_delay_ms > 0) {
+        s->state.load.locks_from_ms = s->progress.stamp_ms + order->lock_delay_ms;
+    }
+}
+
+/* The group was empty when it closed, so all that it has is the load's. */
+static void empty_and_open(struct shard *s, const struct loading_order *order)
+{
+    struct view *view = &s->apply.view.base;
+    s->state.load.order.phase = LOAD_ABORTING;
+    if (has_open_votes(s)) {
+        return;
+    }
+    shard_fill_end(s);
+    for (uint8_t i = 0; i < DATABASES_STORED && s->options.group != 0; i++) {
+        if (s->state.databases[i].keys > 0) {
+            view_select(view, i);
+            view_flush(view);
+        }
+    }
+    enter(s, order);
+}
+
+/* The other groups hear only of what the metadata group has decided, so they skip phases. */
+static bool may_follow(const struct shard *s, enum loading_phase next)
+{
+    static const unsigned deciding[LOAD_PHASE_END] = {
+        [LOAD_CLOSING] = 1u << LOAD_LOADING | 1u << LOAD_REFUSING,
+        [LOAD_LOADING] = 1u << LOAD_ENDING | 1u << LOAD_ABORTING,
+        [LOAD_REFUSING] = 1u << LOAD_ABORTED,
+        [LOAD_ABORTING] = 1u << LOAD_ABORTED,
+        [LOAD_ENDING] = 1u << LOAD_ENDED,
+    };
+    static const unsigned following[LOAD_PHASE_END] = {
+        [LOAD_LOADING] = 1u << LOAD_ENDED | 1u << LOAD_ABORTED,
+        [LOAD_ABORTING] = 1u << LOAD_ABORTED,
+    };
+    const unsigned *table = s->options.group == 0 ? deciding : following;
+    return (table[s->state.load.order.phase] & 1u << next) != 0;
+}
+
+static void follow(struct shard *s, const struct loading_order *order)
+{
+    const struct loading_state *load = &s->state.load;
+    if (order->number > load->order.number && !loading_is_closed(load)) {
+        if (order->phase == (s->options.group == 0 ? LOAD_CLOSING : LOAD_LOADING)) {
+            close_if_empty(s, order);
+        } else if (order->phase == LOAD_ABORTED) {
+            enter(s, order); /* A late order to close then has no effect. */
+        }
+    } else if (order->number == load->order.number && may_follow(s, order->phase)) {
+        if (order->phase == LOAD_ENDED) {
+            end(s, order);
+        } else if (order->phase == LOAD_ABORTED) {
+            empty_and_open(s, order);
+        } else {
+            enter(s, order);
+        }
+    }
+}
+
+/* An order that does not fit has no effect. Its sender learns from the report what holds. */
+enum status shard_loading_step(struct shard *s, const struct command_call *call)
+{
+    struct decoder d = decoder_of(call->args[1]);
+    struct loading_order order;
+    loading_order_decode(&d, &order);
+    if (s->state.level >= LEVEL_BACKUP) {
+        follow(s, &order);
+    }
+    return shard_loading_look(s, call);
+}
