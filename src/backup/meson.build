@@ -3,11 +3,13 @@ backup_lib = static_library(
     files(
         'catalog.c',
         'chain.c',
+        'feed.c',
         'frames.c',
         'link.c',
         'manifest.c',
         'ports.c',
         'reader.c',
+        'restore.c',
         'take.c',
         'tally.c',
         'writer.c',

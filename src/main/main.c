@@ -22,6 +22,7 @@
 #include "main/query.h"
 #include "main/quota.h"
 #include "main/rebuild.h"
+#include "main/restore.h"
 #include "main/ring.h"
 #include "main/split.h"
 #include "main/tls_files.h"
@@ -261,6 +262,7 @@ static const struct {
     {"export", export_run},
     {"local", local_run},
     {"lock", lock_run},
+    {"restore", restore_run},
     {"ring", ring_run},
     {"split", split_run},
     {"backup", backup_run},

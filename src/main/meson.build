@@ -24,6 +24,7 @@ main_lib = static_library(
         'query.c',
         'rebuild.c',
         'remote.c',
+        'restore.c',
         'ring.c',
         'ring_svg.c',
         'show.c',

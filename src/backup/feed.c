@@ -1,0 +1,242 @@
+#include "backup/feed.h"
+
+#include "backup/catalog.h"
+
+/* Four of these fit into one request batch of the router, and each into one entry. */
+#define BATCH_BYTES (240u * KIB)
+/* A record of more than so many batches is sent in pieces of that size. */
+#define PIECE_BATCHES 16u
+#define WINDOW_BYTES (4u * MIB)
+
+_Static_assert(BATCH_BYTES *PIECE_BATCHES <= LOAD_FILL_BYTES_MAX, "a group takes a piece");
+
+void feed_init(struct feed *f)
+{
+    if (f->batch_bytes == 0 || f->batch_bytes > BATCH_BYTES) {
+        f->batch_bytes = BATCH_BYTES;
+    }
+    buf_init(&f->window, SIZE_MAX / 2);
+    buf_init(&f->head, SIZE_MAX / 2);
+}
+
+/* Goes back to the first record that is not acknowledged. */
+static void recall_flights(struct feed *f)
+{
+    while (f->flight_count > 0) {
+        blob_unref(f->next.open);
+        f->next = f->flights[(f->oldest + --f->flight_count) % FEED_FLIGHTS_MAX].start;
+    }
+}
+
+void feed_deinit(struct feed *f)
+{
+    recall_flights(f);
+    blob_unref(f->next.open);
+    buf_deinit(&f->window);
+    buf_deinit(&f->head);
+}
+
+void feed_note(struct feed *f, const struct loading_report *report)
+{
+    for (uint32_t slot = report->range.first; slot < report->range.end; slot++) {
+        f->groups[slot] = report->range.first;
+        f->positions[slot] = report->state.progress.position;
+    }
+}
+
+/* ---- the window ------------------------------------------------------------------------------ */
+
+static struct bytes window_from(const struct feed *f, uint64_t offset)
+{
+    struct decoder d = decoder_of(buf_bytes(&f->window));
+    (void)decode_bytes(&d, offset - f->window_offset);
+    ensure(!d.has_failed);
+    return d.rest;
+}
+
+static uint64_t first_needed(const struct feed *f)
+{
+    return f->flight_count > 0 ? f->flights[f->oldest].start.offset : f->next.offset;
+}
+
+static void trim_window(struct feed *f)
+{
+    struct bytes kept = window_from(f, first_needed(f));
+    if (f->window.size - kept.size > kept.size + WINDOW_BYTES) {
+        memmove(f->window.data, kept.data, kept.size);
+        f->window.size = kept.size;
+        f->window_offset = first_needed(f);
+    }
+}
+
+/* The catalog's records come first, so no reply is outstanding when one is stored. */
+static enum status read_record(struct feed *f)
+{
+    struct backup_record *r = &f->catalog_record;
+    enum status s = STATUS_OK;
+    if (!f->has_catalog_record) {
+        s = backup_chain_next(f->chain, r, &f->link->error);
+    }
+    if (s != STATUS_OK) {
+        f->is_at_end = s == STATUS_NOT_FOUND;
+        f->has_bad_file = !f->is_at_end;
+        return s;
+    }
+    if (r->kind == BACKUP_OBJECT || r->kind == BACKUP_PAGE) {
+        buf_append_bytes(&f->window, backup_chain_encoded(f->chain));
+        return STATUS_OK;
+    }
+    s = backup_catalog_store(f->link, r);
+    f->has_catalog_record = s != STATUS_OK;
+    if (s == STATUS_OK) {
+        f->catalog_bytes += backup_chain_encoded(f->chain).size;
+        f->sent_bytes += backup_chain_encoded(f->chain).size;
+    }
+    return s;
+}
+
+/* This describes the record at the cursor. */
+struct ahead {
+    uint64_t size;
+    uint32_t pages;
+    uint16_t slot;
+    uint16_t group;
+};
+
+/* Returns NOT_FOUND at the end. */
+static enum status look_ahead(struct feed *f, struct ahead *out)
+{
+    struct backup_record r;
+    while (window_from(f, f->next.offset).size == 0) {
+        enum status s = f->is_at_end ? STATUS_NOT_FOUND : read_record(f);
+        if (s != STATUS_OK) {
+            return s;
+        }
+    }
+    struct bytes rest = window_from(f, f->next.offset);
+    size_t before = rest.size;
+    enum status s = backup_record_take(&rest, &r);
+    /* The chain has checked both. */
+    ensure(s == STATUS_OK && (r.kind == BACKUP_PAGE) == (f->next.pages_left > 0));
+    out->size = before - rest.size;
+    out->pages = r.object.extent.count;
+    out->slot = r.kind == BACKUP_OBJECT ? slot_of_key(r.key.name) : f->next.slot;
+    out->group = f->groups[out->slot];
+    return STATUS_OK;
+}
+
+static void pass(struct feed *f, const struct ahead *a)
+{
+    struct feed_cursor *c = &f->next;
+    if (a->pages > 0) {
+        c->open = blob_copy(bytes_of(window_from(f, c->offset).data, a->size));
+        c->pages_left = a->pages;
+    } else if (c->pages_left > 0 && --c->pages_left == 0) {
+        blob_unref(c->open);
+        c->open = NULL;
+    }
+    c->slot = a->slot;
+    c->offset += a->size;
+}
+
+/* ---- sending --------------------------------------------------------------------------------- */
+
+/* Passes the first record, and those that may share its command. */
+static enum status gather(struct feed *f, const struct ahead *first)
+{
+    uint64_t end = f->next.offset + f->batch_bytes;
+    struct ahead a = *first;
+    enum status s = STATUS_OK;
+    uint32_t count = 0;
+    do {
+        pass(f, &a);
+        s = look_ahead(f, &a);
+    } while (s == STATUS_OK && a.group == first->group && f->next.offset + a.size <= end &&
+             ++count < LOAD_FILL_RECORDS_MAX);
+    return s == STATUS_NOT_FOUND ? STATUS_OK : s;
+}
+
+static enum status send_fill(struct feed *f,
+                             const struct loading_fill *fill,
+                             uint64_t from,
+                             size_t size)
+{
+    struct backup_record owner;
+    struct bytes records = fill->open.size > 0 ? fill->open : window_from(f, from);
+    enum status s = backup_record_take(&records, &owner);
+    ensure(s == STATUS_OK && owner.kind == BACKUP_OBJECT);
+    buf_clear(&f->head, SIZE_MAX);
+    loading_fill_append(&f->head, fill);
+    struct bytes args[] = {
+        bytes_of_text("DOUGONG"),
+        bytes_of_text("FILL"),
+        owner.key.name,
+        buf_bytes(&f->head),
+        bytes_of(window_from(f, fill->first).data, size),
+    };
+    return f->link->send(f->link, args, sizeof args / sizeof args[0]);
+}
+
+static enum status launch(struct feed *f, const struct ahead *a)
+{
+    uint32_t flight = (f->oldest + f->flight_count++) % FEED_FLIGHTS_MAX;
+    uint64_t piece_bytes = (uint64_t)f->batch_bytes * PIECE_BATCHES;
+    uint64_t from = f->next.offset;
+    struct loading_fill fill = {.after = f->positions[a->group]};
+    enum status s = STATUS_OK;
+    f->flights[flight].start = f->next;
+    if (f->next.open != NULL) {
+        fill.open = blob_bytes(blob_ref(f->next.open));
+    }
+    fill.first = fill.after > from ? fill.after : from;
+    fill.is_piece = from + a->size - fill.first > piece_bytes;
+    if (!fill.is_piece) {
+        s = gather(f, a);
+    }
+    uint64_t size = fill.is_piece ? piece_bytes : f->next.offset - fill.first;
+    f->flights[flight].bytes = size;
+    f->positions[a->group] = fill.first + size;
+    return s == STATUS_OK ? send_fill(f, &fill, from, size) : s;
+}
+
+static enum status land(struct feed *f)
+{
+    struct resp_value value;
+    struct bytes rest;
+    enum status s = backup_link_value(f->link, &value, &rest);
+    if (s == STATUS_OK) {
+        blob_unref(f->flights[f->oldest].start.open);
+        f->sent_bytes += f->flights[f->oldest].bytes;
+        f->oldest = (f->oldest + 1) % FEED_FLIGHTS_MAX;
+        f->flight_count--;
+    }
+    return s;
+}
+
+/* The pieces of a record leave the cursor where it is. */
+static bool is_full(const struct feed *f)
+{
+    return f->flight_count == FEED_FLIGHTS_MAX || f->next.offset - first_needed(f) > WINDOW_BYTES ||
+           (f->flight_count > 1 && f->next.offset == first_needed(f));
+}
+
+enum status feed_run(struct feed *f)
+{
+    uint64_t total = backup_chain_summary(f->chain)->counts.bytes;
+    enum status s = STATUS_OK;
+    recall_flights(f);
+    while (s == STATUS_OK) {
+        struct ahead a;
+        trim_window(f);
+        f->link->progress(f->link, f->catalog_bytes + first_needed(f), total);
+        s = is_full(f) ? STATUS_NOT_FOUND : look_ahead(f, &a);
+        if (s == STATUS_NOT_FOUND && f->flight_count > 0) {
+            s = land(f);
+        } else if (s == STATUS_OK && f->next.offset + a.size <= f->positions[a.group]) {
+            pass(f, &a);
+        } else if (s == STATUS_OK) {
+            s = launch(f, &a);
+        }
+    }
+    return s == STATUS_NOT_FOUND ? STATUS_OK : s;
+}

@@ -1,0 +1,60 @@
+/*
+ * A feed cuts the records of keys into DOUGONG FILL commands, each for one group, and keeps several
+ * in flight. It holds all that is not acknowledged. So after any failure it needs only the groups'
+ * positions to go on, also if they have split meanwhile (LOAD-4).
+ */
+#ifndef BACKUP_FEED_H
+#define BACKUP_FEED_H
+
+#include "backup/chain.h"
+#include "backup/link.h"
+#include "format/loading.h"
+
+#define FEED_FLIGHTS_MAX 16u
+
+/* A cursor stands before a record. Offsets count from the first record of a key. */
+struct feed_cursor {
+    uint64_t offset;
+    struct blob *open; /* the record of the object, exactly while pages_left > 0 */
+    uint32_t pages_left;
+    uint16_t slot; /* of the last object */
+};
+
+/* A feed begins as all zeros but for the first three fields. */
+struct feed {
+    struct backup_link *link;
+    struct backup_chain *chain;
+    uint32_t batch_bytes;
+    uint64_t sent_bytes; /* that were acknowledged */
+    bool has_bad_file;   /* The last failure was the chain's, and will not pass. */
+    struct feed_cursor next;
+    /* private */
+    struct buf window; /* the records from window_offset on */
+    struct buf head;
+    uint64_t window_offset;
+    uint64_t catalog_bytes;
+    bool has_catalog_record; /* It is in catalog_record, and not stored yet. */
+    bool is_at_end;
+    struct backup_record catalog_record;
+    struct {
+        struct feed_cursor start;
+        uint64_t bytes;
+    } flights[FEED_FLIGHTS_MAX];
+    uint32_t oldest;
+    uint32_t flight_count;
+    /* A group is named by its first slot here. */
+    uint16_t groups[SLOT_COUNT];
+    uint64_t positions[SLOT_COUNT]; /* that the groups have once all flights have arrived */
+};
+
+void feed_init(struct feed *f);
+void feed_deinit(struct feed *f);
+/* Call this for every group before each feed_run. */
+void feed_note(struct feed *f, const struct loading_report *report);
+/*
+ * Stores the catalog's records, and sends all others that the groups lack. After a failure, replies
+ * may be outstanding on the link.
+ */
+MUST_CHECK enum status feed_run(struct feed *f);
+
+#endif

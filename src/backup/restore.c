@@ -1,0 +1,384 @@
+/*
+ * Each attempt opens a connection, asks the cluster how far it is, and goes on from there. So a
+ * lost node, a split and an earlier process that was killed are all the same case.
+ */
+#include "backup/restore.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "backup/catalog.h"
+#include "backup/feed.h"
+#include "base/level.h"
+#include "base/mem.h"
+
+#define PATIENCE_MS 60000u
+#define RETRY_PAUSE_MS 100u
+#define WORDS_MAX 6u
+#define GO_ON "run the same command again to go on, or give the restore up with --abort"
+
+/* This sums up the reports of all groups. */
+struct survey {
+    struct loading_state decided; /* by the metadata group */
+    uint64_t keys[DATABASES_STORED];
+    uint64_t count; /* of keys, marks and leases */
+    uint64_t bytes;
+    uint64_t counter; /* the highest */
+    unsigned level;   /* the highest; all nodes have confirmed it */
+    bool has_writes;
+};
+
+struct restore {
+    struct backup_link *link;
+    const struct restore_options *options;
+    const struct backup_summary *summary;
+    char id[LOAD_ID_BYTES_MAX + 1];
+    uint32_t number; /* of the load, once this call has had a part in it */
+    bool has_connected;
+    bool has_sent_end;
+    bool was_complete;
+    struct survey survey;
+    struct feed feed;
+};
+
+struct decimal {
+    char text[24];
+};
+
+static struct decimal decimal(uint64_t number)
+{
+    struct decimal d;
+    (void)snprintf(d.text, sizeof d.text, "%" PRIu64, number);
+    return d;
+}
+
+static uint64_t higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* ---- asking ---------------------------------------------------------------------------------- */
+
+/* Sends DOUGONG LOAD with the words up to the first NULL, and lends the text of the reply. */
+static enum status ask(struct restore *r, const char *const *words, struct bytes *out_text)
+{
+    struct bytes args[WORDS_MAX] = {bytes_of_text("DOUGONG"), bytes_of_text("LOAD")};
+    struct resp_value value = {0};
+    size_t count = 2;
+    while (*words != NULL) {
+        args[count++] = bytes_of_text(*words++);
+    }
+    enum status s = r->link->send(r->link, args, count);
+    s = s == STATUS_OK ? backup_link_value(r->link, &value, out_text) : s;
+    *out_text = value.text;
+    return s;
+}
+
+static enum status tell(struct restore *r, const char *const *words)
+{
+    struct bytes text;
+    return ask(r, words, &text);
+}
+
+static enum status take_survey(struct restore *r)
+{
+    struct survey *sum = &r->survey;
+    struct loading_report report;
+    struct bytes text;
+    enum status s = ask(r, (const char *[]){"STATE", NULL}, &text);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct decoder d = decoder_of(text);
+    loading_report_decode(&d, &report);
+    *sum = (struct survey){.decided = report.state, .has_writes = report.state.has_writes};
+    do {
+        loading_report_decode(&d, &report);
+        if (d.has_failed) {
+            return backup_link_refuse_reply(r->link);
+        }
+        feed_note(&r->feed, &report);
+        for (unsigned i = 0; i < DATABASES_STORED; i++) {
+            sum->keys[i] += report.keys[i];
+        }
+        sum->count += loading_report_count(&report);
+        sum->bytes += report.state.progress.bytes;
+        sum->counter = higher(sum->counter, report.counter);
+        sum->level = (unsigned)higher(sum->level, report.level);
+        sum->has_writes = sum->has_writes || report.state.has_writes;
+    } while (d.rest.size > 0);
+    return STATUS_OK;
+}
+
+/* Repeats an attempt while its failures may pass. A wrong address is reported at once. */
+static enum status persist(struct restore *r, enum status (*attempt)(struct restore *r))
+{
+    struct backup_link *l = r->link;
+    uint64_t patience_ms = r->options->patience_ms > 0 ? r->options->patience_ms : PATIENCE_MS;
+    uint64_t until_ms = 0;
+    for (;;) {
+        uint64_t sent_bytes = r->feed.sent_bytes;
+        enum status s = l->connect(l);
+        r->has_connected = r->has_connected || s == STATUS_OK;
+        s = s == STATUS_OK ? take_survey(r) : s;
+        s = s == STATUS_OK ? attempt(r) : s;
+        if (until_ms == 0 || r->feed.sent_bytes > sent_bytes) {
+            until_ms = l->now_ms(l) + patience_ms;
+        }
+        if ((s != STATUS_IO && s != STATUS_BUSY) || r->feed.has_bad_file || !r->has_connected ||
+            l->now_ms(l) >= until_ms) {
+            return s;
+        }
+        l->sleep(l, RETRY_PAUSE_MS);
+    }
+}
+
+/* ---- beginning ------------------------------------------------------------------------------- */
+
+/* The backup's users would replace them. */
+static enum status check_no_users(struct restore *r)
+{
+    struct backup_catalog catalog;
+    enum status s = backup_catalog_read(r->link, &catalog, NULL);
+    if (s == STATUS_OK && catalog.users > 0) {
+        return error_set(&r->link->error, STATUS_EXISTS, "the cluster is not empty: it has users");
+    }
+    return s;
+}
+
+/* The old cluster went on after the backup, and only a right clock is above its tokens (LOAD-6). */
+static enum status check_fit(struct restore *r)
+{
+    if (r->summary->level > higher(r->survey.level, LEVEL_BACKUP)) {
+        return error_set(&r->link->error,
+                         STATUS_BUSY,
+                         "the backup needs level %u of the cluster; upgrade all nodes",
+                         (unsigned)r->summary->level);
+    }
+    if (r->survey.count == 0 &&
+        higher(r->survey.counter, r->options->token_floor) < r->summary->operations) {
+        return error_set(&r->link->error,
+                         STATUS_INVALID,
+                         "the backup has tokens up to %" PRIu64 ", but this cluster's clocks give "
+                         "only %" PRIu64 "; set them right, or give a --token-floor above all "
+                         "tokens of the old cluster",
+                         r->summary->operations,
+                         r->survey.counter);
+    }
+    return r->survey.count == 0 ? check_no_users(r) : STATUS_OK;
+}
+
+static enum status begin(struct restore *r)
+{
+    const struct loading_order *order = &r->survey.decided.order;
+    uint64_t token_floor = r->options->token_floor;
+    struct decimal floor =
+        decimal(higher(higher(r->survey.counter, r->summary->operations), token_floor));
+    struct decimal time = decimal(r->summary->time_ms);
+    enum status s = loading_is_closed(&r->survey.decided) ? STATUS_OK : check_fit(r);
+    s = s == STATUS_OK ? tell(r, (const char *[]){"BEGIN", r->id, floor.text, time.text, NULL}) : s;
+    s = s == STATUS_OK ? take_survey(r) : s;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (order->phase != LOAD_LOADING || (r->number != 0 && r->number != order->number)) {
+        return error_set(&r->link->error, STATUS_BUSY, "somebody else has ended the restore");
+    }
+    if (token_floor > order->floor) {
+        return error_set(&r->link->error,
+                         STATUS_INVALID,
+                         "the restore was begun with a lower --token-floor; give it up with "
+                         "--abort first");
+    }
+    /* From now on no client can add a user, but one may have done so since the first look. */
+    s = check_no_users(r);
+    if (s == STATUS_EXISTS) {
+        enum status aborted = tell(r, (const char *[]){"ABORT", r->id, NULL});
+        return aborted == STATUS_OK ? s : aborted;
+    }
+    r->number = order->number;
+    return s;
+}
+
+/* ---- ending ---------------------------------------------------------------------------------- */
+
+static enum status compare_counts(struct restore *r)
+{
+    const struct backup_counts *counts = &r->summary->counts;
+    if (r->survey.bytes == r->feed.next.offset &&
+        memcmp(r->survey.keys, counts->keys, sizeof counts->keys) == 0) {
+        return STATUS_OK;
+    }
+    return error_set(&r->link->error,
+                     STATUS_CORRUPT,
+                     "the cluster has %" PRIu64 " objects of %" PRIu64 " bytes, and the backup "
+                     "%" PRIu64 " of %" PRIu64,
+                     r->survey.count,
+                     r->survey.bytes,
+                     counts->records[BACKUP_OBJECT],
+                     r->feed.next.offset);
+}
+
+static enum status end(struct restore *r)
+{
+    struct decimal delay = decimal(r->options->lock_delay_ms);
+    r->number = r->survey.decided.order.number;
+    r->has_sent_end = true;
+    return tell(r, (const char *[]){"END", r->id, delay.text, NULL});
+}
+
+static enum status try_restore(struct restore *r)
+{
+    const struct loading_order *order = &r->survey.decided.order;
+    bool is_ours = bytes_equal_text(loading_id(order), r->id);
+    if (r->number != 0 && (order->number != r->number || order->phase == LOAD_ABORTING ||
+                           order->phase == LOAD_ABORTED)) {
+        r->number = 0;
+        return error_set(&r->link->error, STATUS_INVALID, "somebody has given the restore up");
+    }
+    if (is_ours && order->phase == LOAD_ENDING) {
+        return end(r);
+    }
+    if (is_ours && order->phase == LOAD_ENDED && (r->number != 0 || !r->survey.has_writes)) {
+        r->was_complete = r->number == 0;
+        return STATUS_OK;
+    }
+    enum status s = begin(r);
+    s = s == STATUS_OK ? feed_run(&r->feed) : s;
+    s = s == STATUS_OK ? take_survey(r) : s;
+    s = s == STATUS_OK && order->phase == LOAD_LOADING ? compare_counts(r) : s;
+    return s == STATUS_OK ? end(r) : s;
+}
+
+/* ---- the whole ------------------------------------------------------------------------------- */
+
+/* Returns what follows the code of an error reply, or NULL if the error is another. */
+static const char *behind(const struct error *error, const char *code)
+{
+    return strncmp(error->text, code, strlen(code)) == 0 ? error->text + strlen(code) : NULL;
+}
+
+/* Says what a failure means for the operator. */
+static enum status explain(struct restore *r, enum status s)
+{
+    struct error *error = &r->link->error;
+    const struct error cause = *error;
+    const char *reason = behind(&cause, "NOTEMPTY ");
+    if (reason != NULL) {
+        return error_set(error, STATUS_EXISTS, "%s", reason);
+    }
+    if (behind(&cause, "LOADED ") != NULL) {
+        return error_set(error,
+                         STATUS_EXISTS,
+                         "the cluster is not empty: this backup was restored into it completely, "
+                         "and it has been in use since");
+    }
+    if (behind(&cause, "MISCONF ") != NULL) {
+        return error_set(error,
+                         STATUS_NO_SPACE,
+                         "the cluster's disks are full; make room, and " GO_ON);
+    }
+    if (behind(&cause, LOAD_HAS_ENDED) != NULL) {
+        return error_set(error, s, "somebody else has ended the restore, or given it up");
+    }
+    if (r->has_sent_end && s == STATUS_INVALID && r->summary->counts.records[BACKUP_USERS] > 0) {
+        return error_set(error,
+                         s,
+                         "%s; all is loaded, and once the backup's users are in force the cluster "
+                         "opens by itself: run this again as one of them to be sure",
+                         cause.text);
+    }
+    return r->number != 0 ? error_set(error, s, "%s; " GO_ON, cause.text) : s;
+}
+
+static enum status check_files(struct restore *r)
+{
+    const struct backup_summary *summary = r->summary;
+    struct backup_chain *chain = r->feed.chain;
+    struct error *error = &r->link->error;
+    enum status s = STATUS_OK;
+    backup_chain_rewind(chain);
+    if (summary->counts.bytes == 0) {
+        s = backup_chain_check(chain, error); /* No pass has reached the end yet. */
+    }
+    if (s != STATUS_OK || r->options->accepts_loss) {
+        return s;
+    }
+    if (summary->missing_slots > 0) {
+        struct buf slots;
+        buf_init(&slots, SIZE_MAX / 2);
+        backup_chain_append_missing(chain, &slots);
+        s = error_set(error,
+                      STATUS_INVALID,
+                      "add an older backup, or give --accept-loss: no file has the slots %.*s",
+                      (int)slots.size,
+                      (const char *)slots.data);
+        buf_deinit(&slots);
+    } else if (!summary->has_catalog) {
+        s = error_set(error,
+                      STATUS_INVALID,
+                      "add an older backup, or give --accept-loss: no file has the users, "
+                      "functions and scripts");
+    }
+    return s;
+}
+
+static struct restore *create(struct backup_link *link, const struct restore_options *options)
+{
+    struct restore *r = mem_alloc_zero(sizeof *r);
+    r->link = r->feed.link = link;
+    r->options = options;
+    r->feed.batch_bytes = options->batch_bytes;
+    feed_init(&r->feed);
+    return r;
+}
+
+static void destroy(struct restore *r)
+{
+    feed_deinit(&r->feed);
+    mem_free(r);
+}
+
+enum status backup_restore(struct backup_link *link,
+                           struct backup_chain *chain,
+                           const struct restore_options *options,
+                           struct restore_result *out_result)
+{
+    struct restore *r = create(link, options);
+    r->feed.chain = chain;
+    r->summary = backup_chain_summary(chain);
+    (void)snprintf(r->id,
+                   sizeof r->id,
+                   "restore-%016" PRIx64 "%016" PRIx64,
+                   get_u64_be(r->summary->id),
+                   get_u64_be(r->summary->id + sizeof(uint64_t)));
+    enum status s = check_files(r);
+    s = s == STATUS_OK ? persist(r, try_restore) : s;
+    s = s == STATUS_OK ? s : explain(r, s);
+    *out_result = (struct restore_result){r->feed.sent_bytes, r->was_complete};
+    destroy(r);
+    return s;
+}
+
+static enum status try_abort(struct restore *r)
+{
+    const struct loading_state *state = &r->survey.decided;
+    if (r->number != 0 &&
+        (state->order.number != r->number || state->order.phase == LOAD_ABORTED)) {
+        return STATUS_OK;
+    }
+    if (!loading_is_closed(state) || state->order.phase == LOAD_ENDING) {
+        return error_set(&r->link->error, STATUS_NOT_FOUND, "the cluster has no load to give up");
+    }
+    r->number = state->order.number;
+    r->id[bytes_copy((uint8_t *)r->id, loading_id(&state->order)).size] = '\0';
+    return tell(r, (const char *[]){"ABORT", r->id, NULL});
+}
+
+enum status backup_restore_abort(struct backup_link *link, const struct restore_options *options)
+{
+    struct restore *r = create(link, options);
+    enum status s = persist(r, try_abort);
+    destroy(r);
+    return s;
+}

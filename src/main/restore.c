@@ -1,0 +1,81 @@
+#include "main/restore.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "backup/restore.h"
+#include "config/options_backup.h"
+#include "main/input.h"
+#include "main/key_file.h"
+#include "main/link.h"
+#include "main/progress.h"
+#include "main/usage.h"
+
+static void report(const struct backup_summary *summary,
+                   const struct restore_options *options,
+                   const struct restore_result *result)
+{
+    uint64_t keys = backup_counts_keys(&summary->counts);
+    if (result->was_complete) {
+        (void)printf("the cluster has been restored from this backup already; nothing was done\n");
+        return;
+    }
+    (void)printf("restored %" PRIu64 " key%s; the cluster serves", keys, keys == 1 ? "" : "s");
+    if (options->lock_delay_ms > 0) {
+        (void)printf(", and grants locks in %g s", (double)options->lock_delay_ms / 1000);
+    }
+    (void)printf("\n");
+    if (summary->is_rescued) {
+        (void)printf("the data was rescued, so acknowledged writes may be missing\n");
+    }
+}
+
+static enum status restore(const struct options_restore *o,
+                           struct bytes secret,
+                           struct backup_link *link)
+{
+    struct restore_options options = {
+        .token_floor = o->token_floor,
+        .lock_delay_ms = o->lock_delay_ms,
+        .accepts_loss = o->accepts_loss,
+    };
+    struct restore_result result;
+    struct input_chain in;
+    enum status s = input_chain_open(&in, o->files.path, o->files.count, secret, &link->error);
+    s = s == STATUS_OK ? backup_restore(link, in.chain, &options, &result) : s;
+    progress_end();
+    if (s == STATUS_OK) {
+        report(backup_chain_summary(in.chain), &options, &result);
+    }
+    input_chain_close(&in);
+    return s;
+}
+
+static enum status give_up(struct backup_link *link)
+{
+    enum status s = backup_restore_abort(link, &(struct restore_options){0});
+    if (s == STATUS_OK) {
+        (void)printf("the load is given up, and what it had written is gone; the cluster serves\n");
+    }
+    return s;
+}
+
+int restore_run(int arg_count, char **args)
+{
+    static struct options_restore o;
+    static struct key_file key;
+    struct asker a = {0};
+    struct link l;
+    if (options_parse_restore(arg_count, args, &o, &a.error) != STATUS_OK ||
+        key_file_read(&key, o.key_file, &a.error) != STATUS_OK ||
+        asker_init(&a, &o.access, arg_count, args) != STATUS_OK) {
+        return usage_refuse(&a.error);
+    }
+    usage_note_repeated(o.repeated);
+    link_init(&l, &a, "restoring");
+    enum status s = o.aborts ? give_up(&l.port) : restore(&o, key.secret, &l.port);
+    int exit_status = usage_exit_status(s, &l.port.error);
+    link_deinit(&l);
+    asker_deinit(&a);
+    return exit_status;
+}
