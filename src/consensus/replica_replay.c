@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/replica_internal.h"
+#include "consensus/replica_rescue.h"
 
 static enum status contradiction(struct replica *r,
                                  const struct log_record *record,
@@ -101,14 +102,8 @@ static bool is_bootstrap(const struct log_record *record)
            record->index == 0;
 }
 
-/* Applies the entries known to be committed, unless a gap separates them from the state. */
-static enum status apply_known(struct replica *r, struct error *error)
+static enum status apply_up_to(struct replica *r, uint64_t last, struct error *error)
 {
-    uint64_t last = r->index_commit_noted < r->entry_last ? r->index_commit_noted : r->entry_last;
-    if (!r->replay.is_restored || last <= r->index_applied ||
-        !replica_has_entry(r, r->index_applied + 1)) {
-        return STATUS_OK;
-    }
     enum status s = replica_apply_up_to(r, last);
     if (s != STATUS_OK) {
         ensure(s != STATUS_NOT_CACHED); /* The store reads synchronously during replay. */
@@ -120,6 +115,17 @@ static enum status apply_known(struct replica *r, struct error *error)
                          status_text(s));
     }
     return STATUS_OK;
+}
+
+/* Applies the entries known to be committed, unless a gap separates them from the state. */
+static enum status apply_known(struct replica *r, struct error *error)
+{
+    uint64_t last = r->index_commit_noted < r->entry_last ? r->index_commit_noted : r->entry_last;
+    if (!r->replay.is_restored || last <= r->index_applied ||
+        !replica_has_entry(r, r->index_applied + 1)) {
+        return STATUS_OK;
+    }
+    return apply_up_to(r, last, error);
 }
 
 /* Entries written back during replay can be dropped just like those in the restored state. */
@@ -475,4 +481,35 @@ enum status replica_replay_end(struct replica *r, struct error *error)
     }
     replica_replay_deinit(r);
     return STATUS_OK;
+}
+
+/* ---- beyond the commit index ----------------------------------------------------------------- */
+
+enum status replica_rescue_begin(struct replica *r, struct error *error)
+{
+    return replica_replay_end(r, error);
+}
+
+enum status replica_rescue_adopt(struct replica *r, uint32_t generation, struct error *error)
+{
+    ensure(r->engine == NULL && r->index_applied == 0);
+    replica_replay_deinit(r);
+    replica_void(r, 1); /* It may have taken entries of an earlier replica on trial. */
+    enum status s = restore(r, generation, error);
+    replica_void(r, r->index_applied + 1);
+    return s;
+}
+
+void replica_rescue_append(struct replica *r, struct bytes entry)
+{
+    struct replica_base base;
+    ensure(r->engine == NULL && r->index_applied == r->entry_last);
+    replica_base(r, &base);
+    replica_keep(r, base.term, ENGINE_ENTRY_COMMAND, entry);
+}
+
+enum status replica_rescue_step(struct replica *r, struct error *error)
+{
+    ensure(r->engine == NULL);
+    return apply_up_to(r, r->index_applied + 1, error);
 }

@@ -212,7 +212,7 @@ struct node *node_create(struct env *env, const struct node_options *options)
     return node;
 }
 
-static void create_peers(struct node *node)
+void node_create_peers(struct node *node)
 {
     const struct node_options *o = &node->options;
     struct peer_options options = {
@@ -380,14 +380,19 @@ static enum status start_server(struct node *node, struct error *error)
     return front_start(&node->front, &node->server, &ports, error);
 }
 
-static enum status open_all(struct node *node, struct error *error)
+enum status node_replay(struct node *node, struct error *error)
 {
     enum status s = node_open_store(node, error);
     if (s != STATUS_OK) {
         return s;
     }
     create_members(node);
-    s = node_open_log(node, error);
+    return node_open_log(node, error);
+}
+
+static enum status open_all(struct node *node, struct error *error)
+{
+    enum status s = node_replay(node, error);
     if (s == STATUS_OK) {
         s = cluster_raise_start_number(&node->cluster, error);
     }
@@ -448,7 +453,7 @@ enum status node_start(struct node *node, struct error *error)
     if (s != STATUS_OK) {
         return s;
     }
-    create_peers(node);
+    node_create_peers(node);
     if (node->cluster.identity.number > 0) {
         return node_open_member(node, error);
     }

@@ -89,8 +89,7 @@ static void share_budgets(struct node *node)
     }
 }
 
-/* The caller shares the budgets anew afterwards. */
-static void create_group(struct node *node, uint16_t number, uint32_t placed)
+void node_create_group(struct node *node, uint16_t number, uint32_t placed)
 {
     struct router_group *group = &node->groups[number];
     struct slot_range range = slot_table_founding_range(node->cluster.identity.groups, number);
@@ -188,7 +187,7 @@ void node_create_groups(struct node *node)
         const struct map_replica *own =
             map_replica(node->cluster.map, g, node->cluster.identity.number);
         if (own != NULL) {
-            create_group(node, (uint16_t)g, own->placed);
+            node_create_group(node, (uint16_t)g, own->placed);
         }
         node_update_route(node, g);
     }
@@ -280,7 +279,7 @@ static void begin(struct node *node, uint32_t number, uint32_t placed)
         return;
     }
     uint32_t generation = first_generation(node, number);
-    create_group(node, (uint16_t)number, placed);
+    node_create_group(node, (uint16_t)number, placed);
     shard_begin(node->groups[number].shard, generation);
     replica_begin(node->groups[number].replica, generation);
     node_update_route(node, number);

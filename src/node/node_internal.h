@@ -132,6 +132,9 @@ struct node {
 
 /* node.c */
 void node_move(struct node *node, enum node_state to);
+void node_create_peers(struct node *node);
+/* Opens the store, creates the replicas, and replays the log into them. */
+MUST_CHECK enum status node_replay(struct node *node, struct error *error);
 /* Opens all that the identity of a member leads to, and starts serving. */
 MUST_CHECK enum status node_open_member(void *owner, struct error *error);
 
@@ -148,6 +151,8 @@ void node_channels_init(struct node *node);
 
 /* node_groups.c: the replicas on this node. */
 void node_create_groups(struct node *node);
+/* Creates one replica, which has no share of the budgets yet. */
+void node_create_group(struct node *node, uint16_t number, uint32_t placed);
 /* Lets go of the replicas of which the replayed log had nothing. */
 void node_drop_unbegun(struct node *node);
 /* Starts the replicas, which may then vote. Call it once the cluster is formed. */
@@ -185,6 +190,8 @@ static inline bool node_store_lasts(const struct node *node)
 {
     return !node->options.is_store_volatile;
 }
+/* Sets log_dir and store_dir. */
+MUST_CHECK enum status node_name_dirs(struct node *node, struct error *error);
 MUST_CHECK enum status node_open_dir(struct node *node, struct error *error);
 /* Appends advice for the operator to the error if s is CORRUPT. Returns s. */
 enum status node_add_hint(struct node *node, enum status s, struct error *error);

@@ -57,8 +57,7 @@ enum status node_add_hint(struct node *node, enum status s, struct error *error)
     return s;
 }
 
-/* Creates and locks DIR (NODE-1), and loads or creates the identity. */
-enum status node_open_dir(struct node *node, struct error *error)
+enum status node_name_dirs(struct node *node, struct error *error)
 {
     const char *dir = node->options.data_dir;
     if (strlen(dir) >= NODE_PATH_BYTES) {
@@ -66,7 +65,15 @@ enum status node_open_dir(struct node *node, struct error *error)
     }
     (void)snprintf(node->log_dir, sizeof node->log_dir, "%s/log", dir);
     (void)snprintf(node->store_dir, sizeof node->store_dir, "%s/store", dir);
-    enum status s = create_dir(node, dir, error);
+    return STATUS_OK;
+}
+
+/* Creates and locks DIR (NODE-1), and loads or creates the identity. */
+enum status node_open_dir(struct node *node, struct error *error)
+{
+    const char *dir = node->options.data_dir;
+    enum status s = node_name_dirs(node, error);
+    s = s == STATUS_OK ? create_dir(node, dir, error) : s;
     if (s != STATUS_OK) {
         return s;
     }

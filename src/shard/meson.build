@@ -24,6 +24,7 @@ shard_lib = static_library(
         'shard_proposals.c',
         'shard_readers.c',
         'shard_reads.c',
+        'shard_rescue.c',
         'shard_space.c',
         'shard_split.c',
         'shard_state.c',

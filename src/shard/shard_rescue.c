@@ -1,0 +1,161 @@
+#include "shard/shard_rescue.h"
+
+#include "consensus/replica_rescue.h"
+#include "shard/txn/internal.h"
+
+enum status shard_rescue_apply_tail(struct shard *s, struct error *error)
+{
+    if (s->saved.is_superseded) {
+        return error_set(error,
+                         STATUS_CORRUPT,
+                         "group %u: its state is gone",
+                         (unsigned)s->options.group);
+    }
+    s->is_rescued = true;
+    while (replica_applied(s->replica) < replica_last_index(s->replica)) {
+        enum status status = replica_rescue_step(s->replica, error);
+        if (status != STATUS_OK) {
+            return status;
+        }
+        status = store_flush_now(s->store);
+        if (status != STATUS_OK) {
+            return error_set(error, status, "the store could not be written");
+        }
+    }
+    shard_apply_restart(s, false, 0); /* A snapshot may end inside an entry that never came. */
+    return STATUS_OK;
+}
+
+/* The entry has no stamp, so group time stays where the log has left it. */
+static void encode_outcome(const struct txn_id *head, bool is_commit, struct buf *entry)
+{
+    const struct command *command =
+        command_by_id(is_commit ? COMMAND_ID_TXNCOMMIT : COMMAND_ID_TXNABORT);
+    struct entry_command c = {.id = (uint16_t)command->id,
+                              .semantics = command->semantics,
+                              .resp = 2,
+                              .arg_count = 1};
+    struct buf order;
+    buf_init(&order, KIB);
+    txn_order_append(&order, &(struct txn_order){.id = *head});
+    struct bytes argument = buf_bytes(&order);
+    entry_start(entry);
+    entry_append(entry, &c, &argument);
+    entry_finish(entry->data, &(struct entry_header){.count = 1});
+    buf_deinit(&order);
+}
+
+enum status shard_rescue_settle(struct shard *s,
+                                const struct txn_id *head,
+                                bool is_commit,
+                                struct error *error)
+{
+    const struct participant *votes = s->state.participant;
+    enum txn_state state = participant_state(votes, head);
+    enum status status = STATUS_OK;
+    struct txn_id piece;
+    struct buf entry;
+    buf_init(&entry, KIB);
+    /* Without a yes on the head, some of the pieces may be missing too (PIECE-1). */
+    encode_outcome(head,
+                   state == TXN_STATE_COMMITTED || (is_commit && state == TXN_STATE_YES),
+                   &entry);
+    while (status == STATUS_OK && (participant_state(votes, head) == TXN_STATE_YES ||
+                                   participant_next_piece(votes, head, 0, &piece))) {
+        uint64_t prepared = participant_prepared_count(votes);
+        replica_rescue_append(s->replica, buf_bytes(&entry));
+        status = shard_rescue_apply_tail(s, error);
+        ensure(status != STATUS_OK || participant_prepared_count(votes) < prepared);
+    }
+    buf_deinit(&entry);
+    return status;
+}
+
+/* ---- the state ------------------------------------------------------------------------------- */
+
+const struct group_state *shard_rescue_state(const struct shard *s)
+{
+    return &s->state;
+}
+
+struct frozen_group shard_rescue_freeze(struct shard *s)
+{
+    ensure(participant_prepared_count(s->state.participant) == 0);
+    return frozen_group_open(s->store, s->saved.home, s->state.databases);
+}
+
+struct view *shard_rescue_view(struct shard *s)
+{
+    struct view_local *v = &s->reads.view;
+    shard_view_begin(s, v, 0);
+    v->execution = (struct execution){.work_max = UINT64_MAX};
+    return &v->base;
+}
+
+/* ---- visiting transactions ------------------------------------------------------------------- */
+
+static bool visit_record(void *ctx, const struct txn_id *id, const struct txn_record *record)
+{
+    struct txn_visitor *v = ctx;
+    struct txn_id head = txn_head_of(id, record->piece);
+    struct bytes locks = record->locks;
+    struct txn_lock lock;
+    bool wants_keys = v->prepare(v, &head, record->participants, record->piece > 0);
+    while (wants_keys && txn_lock_next(&locks, &lock)) {
+        if (lock.is_exclusive) {
+            v->written(v, &lock);
+        }
+    }
+    return true;
+}
+
+void shard_rescue_visit_prepared(const struct shard *s, struct txn_visitor *v)
+{
+    participant_each_prepared(s->state.participant, visit_record, v);
+}
+
+static bool visit_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct txn_visitor *v = ctx;
+    if (is_written) {
+        v->written(v, &(struct txn_lock){.database = database, .key = key});
+    }
+    return true;
+}
+
+static void visit_prepare(struct shard *s, const struct shard_command *c, struct txn_visitor *v)
+{
+    struct txn_work work = shard_work_in(s->args.list[1]);
+    struct txn_id head = txn_head_of(&work.id, work.piece);
+    if (!v->prepare(v, &head, work.participants, work.piece > 0)) {
+        return;
+    }
+    uint32_t flushed = shard_databases(s, c).written;
+    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+        if ((flushed & 1u << i) != 0) {
+            v->written(v, &(struct txn_lock){.database = i, .is_database = true});
+        }
+    }
+    (void)shard_each_key(s, c, visit_key, v);
+}
+
+void shard_rescue_visit_entry(struct shard *s, struct bytes entry, struct txn_visitor *v)
+{
+    struct entry_reader reader;
+    struct shard_command c;
+    struct txn_order order;
+    bool is_good = entry_read(entry, &reader) == STATUS_OK;
+    while (is_good && !entry_is_read(&reader) &&
+           shard_read_command(s, &s->args, &reader, &c) == STATUS_OK) {
+        bool is_prepare = c.head.id == COMMAND_ID_TXNPREPARE;
+        if (!is_prepare && c.head.id != COMMAND_ID_TXNCOMMIT && c.head.id != COMMAND_ID_TXNABORT) {
+            continue;
+        }
+        is_good = shard_txn_check(s, c.command, s->args.list[1]) == STATUS_OK;
+        if (is_good && is_prepare) {
+            visit_prepare(s, &c, v);
+        } else if (is_good && txn_order_read(s->args.list[1], &order) == STATUS_OK) {
+            v->outcome(v, &order.id, c.head.id == COMMAND_ID_TXNCOMMIT);
+        }
+    }
+}
