@@ -146,6 +146,7 @@ subdir('src/cluster')
 subdir('src/node')
 subdir('src/backup')
 subdir('src/migrate')
+subdir('src/rescue')
 
 # Programs stand here, so that they land at the top of the build directory.
 if 'node' in programs or 'unit' in programs

@@ -220,15 +220,26 @@ enum status uv_disk_dir_lock(struct env *env, const char *path)
     return STATUS_OK;
 }
 
-bool uv_dir_is_locked(const char *path)
+int uv_dir_share(const char *path)
 {
     int fd = open_lock(path, O_RDONLY);
-    if (fd < 0) {
-        return false; /* no node has ever run there */
+    if (fd < 0 || flock_retry(fd, LOCK_SH) == 0) {
+        return fd;
     }
-    bool is_locked = flock_retry(fd, LOCK_SH) != 0 && errno == EWOULDBLOCK;
+    int reason = errno;
     (void)close(fd);
-    return is_locked;
+    errno = reason;
+    return -1;
+}
+
+bool uv_dir_is_locked(const char *path)
+{
+    int fd = uv_dir_share(path);
+    if (fd < 0) {
+        return errno == EWOULDBLOCK;
+    }
+    (void)close(fd);
+    return false;
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */

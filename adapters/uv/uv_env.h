@@ -1,6 +1,6 @@
 /*
  * Implements the env interface on libuv, with real clocks, sockets, files and threads. Only
- * src/main includes this header. All functions except uv_env_create and uv_dir_is_locked must be
+ * src/main includes this header. All functions except uv_env_create and uv_dir_… must be
  * called on the loop thread.
  */
 #ifndef UV_UV_ENV_H
@@ -34,6 +34,11 @@ unsigned uv_env_keep_files(struct uv_env *env, unsigned least, unsigned most);
  * running, starting or being rebuilt there. It may be called on any thread and needs no loop.
  */
 bool uv_dir_is_locked(const char *path);
+/*
+ * Keeps nodes out of the directory, without writing to it, until the returned descriptor is closed.
+ * On failure it returns -1: errno is EWOULDBLOCK if a node is there, and ENOENT if none ever was.
+ */
+int uv_dir_share(const char *path);
 
 /* Suppresses log lines below `level`. The default is ENV_LEVEL_INFO. */
 void uv_env_set_log_level(struct uv_env *env, enum env_level level);

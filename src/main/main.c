@@ -22,6 +22,7 @@
 #include "main/query.h"
 #include "main/quota.h"
 #include "main/rebuild.h"
+#include "main/rescue.h"
 #include "main/restore.h"
 #include "main/ring.h"
 #include "main/split.h"
@@ -258,6 +259,7 @@ static const struct {
 } verbs[] = {
     {"server", serve},
     {"rebuild", rebuild_run},
+    {"rescue", rescue_run},
     {"cert", cert_run},
     {"export", export_run},
     {"local", local_run},

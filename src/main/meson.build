@@ -24,6 +24,8 @@ main_lib = static_library(
         'query.c',
         'rebuild.c',
         'remote.c',
+        'rescue.c',
+        'rescue_report.c',
         'restore.c',
         'ring.c',
         'ring_svg.c',
@@ -32,14 +34,15 @@ main_lib = static_library(
         'tls_files.c',
         'usage.c',
         'verify.c',
+        'work_dir.c',
     ),
     include_directories: root_inc,
-    dependencies: [node_dep, backup_dep, migrate_dep, adapters_dep],
+    dependencies: [node_dep, backup_dep, migrate_dep, rescue_dep, adapters_dep],
 )
 main_dep = declare_dependency(
     link_with: main_lib,
     include_directories: root_inc,
-    dependencies: [node_dep, backup_dep, migrate_dep, adapters_dep],
+    dependencies: [node_dep, backup_dep, migrate_dep, rescue_dep, adapters_dep],
 )
 main_sources = files(
     'main.c',

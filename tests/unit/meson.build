@@ -205,6 +205,7 @@ unit_tests = {
     ],
     'locker': ['acquisition', 'acquisition_random', 'gathering', 'splits'],
     'catalog': ['catalog', 'libraries', 'nodes', 'texts', 'users'],
+    'rescue': ['choice', 'ledger', 'verdict'],
     'node': ['map_exchange', 'rebuild'],
     'backup': ['chain', 'reader'],
     'main': ['large_blocks', 'show'],

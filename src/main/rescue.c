@@ -1,0 +1,162 @@
+/* `dougong rescue` makes a backup from the directories of stopped nodes. */
+#include "main/rescue.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "adapters/uv/uv_env.h"
+#include "config/options_backup.h"
+#include "main/key_file.h"
+#include "main/memory.h"
+#include "main/output.h"
+#include "main/progress.h"
+#include "main/rescue_report.h"
+#include "main/usage.h"
+#include "main/work_dir.h"
+
+/* Unlike /tmp, this is not in memory. */
+#define WORK_DIR_FOR_PIPES "/var/tmp"
+
+struct job {
+    struct options_rescue options;
+    struct key_file key;
+    struct work_dir work;
+    struct error error;
+};
+
+static enum status check_outside(struct job *j, const char *dir)
+{
+    char path[PATH_MAX];
+    char data[PATH_MAX];
+    if (realpath(dir, path) == NULL) {
+        return error_set(&j->error, STATUS_IO, "%s: %s", dir, strerror(errno));
+    }
+    for (uint32_t i = 0; i < j->options.data.count; i++) {
+        const char *name = j->options.data.path[i];
+        if (realpath(name, data) == NULL) {
+            return error_set(&j->error, STATUS_IO, "%s: %s", name, strerror(errno));
+        }
+        size_t size = strlen(data);
+        if (strncmp(path, data, size) == 0 && (path[size] == '/' || path[size] == '\0')) {
+            return error_set(&j->error,
+                             STATUS_INVALID,
+                             "%s must stay as it is; put FILE and --work-dir elsewhere",
+                             name);
+        }
+    }
+    return STATUS_OK;
+}
+
+static enum status create_work_dir(struct job *j)
+{
+    const struct options_rescue *o = &j->options;
+    char file[PATH_MAX];
+    struct stat facts;
+    bool is_piped =
+        strcmp(o->file, "-") == 0 || (stat(o->file, &facts) == 0 && !S_ISREG(facts.st_mode));
+    if (realpath(o->file, file) == NULL) {
+        (void)snprintf(file, sizeof file, "%s", o->file);
+    }
+    const char *beside = is_piped ? WORK_DIR_FOR_PIPES : dirname(file);
+    const char *parent = o->work_dir != NULL ? o->work_dir : beside;
+    enum status s = is_piped ? STATUS_OK : check_outside(j, beside);
+    s = s == STATUS_OK ? check_outside(j, parent) : s;
+    return s == STATUS_OK ? work_dir_create(&j->work, parent, &j->error) : s;
+}
+
+static enum status keep_nodes_out(struct job *j, const char *dir)
+{
+    if (uv_dir_share(dir) >= 0 || errno == ENOENT) {
+        return STATUS_OK;
+    }
+    return errno == EWOULDBLOCK ? error_set(&j->error,
+                                            STATUS_BUSY,
+                                            "%s is in use by another process; stop it first. While "
+                                            "a cluster has a majority, use `dougong backup`",
+                                            dir)
+                                : error_set(&j->error, STATUS_IO, "%s: %s", dir, strerror(errno));
+}
+
+static enum status add_survivor(struct job *j, struct rescue *r, const char *dir)
+{
+    char mirror[PATH_MAX];
+    struct store_engine *engine = NULL;
+    struct store_rocks_options options = {
+        .dir = mirror,
+        .cache_bytes = RESCUE_CACHE_BYTES,
+        .open_files = STORE_FILES_MIN + STORE_FILES_MAX / j->options.data.count,
+        .is_temporary = true,
+    };
+    enum status s = work_dir_mirror(&j->work, dir, mirror, &j->error);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    s = store_engine_rocks_create(&options, &engine, &j->error);
+    return s == STATUS_OK ? rescue_add(r, dir, engine, &j->error)
+                          : error_wrap(&j->error, s, "%s", dir);
+}
+
+static void show_progress(uint64_t done, uint64_t total)
+{
+    progress_show("rescuing", done, total);
+}
+
+static enum status write_file(struct job *j, struct rescue *r, struct output *output)
+{
+    struct backup_writer *writer = output_create_writer(output, j->key.secret);
+    enum status s = rescue_write(r, writer, show_progress, &j->error);
+    s = s == STATUS_OK ? output_commit(output, &j->error) : s;
+    progress_end();
+    if (s == STATUS_OK) {
+        rescue_report(r, backup_writer_counts(writer));
+    }
+    backup_writer_destroy(writer);
+    return s;
+}
+
+static enum status run(struct job *j, struct rescue *r)
+{
+    const struct options_rescue *o = &j->options;
+    struct output *output = NULL;
+    enum status s = output_open(o->file, &output, &j->error);
+    if (s == STATUS_OK && o->key_file != NULL && output_replaces(output, o->key_file)) {
+        s = error_set(&j->error, STATUS_INVALID, "%s is the key file", o->file);
+    }
+    for (uint32_t i = 0; i < o->data.count && s == STATUS_OK; i++) {
+        s = keep_nodes_out(j, o->data.path[i]);
+    }
+    for (uint32_t i = 0; i < o->data.count && s == STATUS_OK; i++) {
+        s = add_survivor(j, r, o->data.path[i]);
+    }
+    s = s == STATUS_OK ? rescue_decide(r, &j->error) : s;
+    if (s == STATUS_NO_SPACE) {
+        (void)error_set(&j->error, s, "%s: no space is left; see --work-dir", j->work.path);
+    }
+    s = s == STATUS_OK ? write_file(j, r, output) : s;
+    output_close(output);
+    return s;
+}
+
+int rescue_run(int arg_count, char **args)
+{
+    struct job j = {0};
+    if (options_parse_rescue(arg_count, args, &j.options, &j.error) != STATUS_OK ||
+        key_file_read(&j.key, j.options.key_file, &j.error) != STATUS_OK) {
+        return usage_refuse(&j.error);
+    }
+    usage_note_repeated(j.options.repeated);
+    memory_set_heap();
+    enum status s = create_work_dir(&j);
+    if (s == STATUS_OK) {
+        struct uv_env *env = uv_env_create();
+        struct rescue *r = rescue_create(uv_env_port(env));
+        s = run(&j, r);
+        rescue_destroy(r);
+        uv_env_destroy(env);
+        work_dir_remove(&j.work);
+    }
+    return usage_exit_status(s, &j.error);
+}
