@@ -38,7 +38,8 @@ static const char *advice_for(const struct cluster *c)
     case 1:
         return "empty it and start it with --join, or restore all nodes from one backup";
     case 2:
-        return "restore all nodes from one backup, or accept the loss with dougong rebuild "
+        return "make a backup from the other node with dougong rescue, or accept the loss with "
+               "dougong rebuild "
                "--keep-data";
     default:
         return c->damage_hint;

@@ -111,6 +111,12 @@ enum status cluster_open_identity(struct cluster *c, struct error *error)
 /* A rebuild needs at least three nodes, so that the others are a majority (rebuild.c). */
 void cluster_set_damage_hint(struct cluster *c)
 {
+    if (identity_node_count(&c->identity) == 2) {
+        (void)snprintf(c->damage_hint,
+                       sizeof c->damage_hint,
+                       "restore a backup, or make one from the other node with dougong rescue");
+        return;
+    }
     bool can_rebuild = identity_node_count(&c->identity) > 2;
     (void)snprintf(c->damage_hint,
                    sizeof c->damage_hint,

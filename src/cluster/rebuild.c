@@ -59,13 +59,14 @@ static enum status check(const struct identity *identity, const char *dir, struc
     if (nodes >= NODES_MIN) {
         return STATUS_OK;
     }
-    return error_set(error,
-                     STATUS_INVALID,
-                     nodes <= 1
-                         ? "%s: a cluster of one has no peers to be rebuilt from; restore a backup"
-                         : "%s: of two nodes the other one alone is no majority and cannot "
-                           "rebuild this one; restore a backup of both",
-                     dir);
+    return error_set(
+        error,
+        STATUS_INVALID,
+        nodes <= 1
+            ? "%s: a cluster of one has no peers to be rebuilt from; restore a backup"
+            : "%s: of two nodes the other one alone is no majority and cannot "
+              "rebuild this one; restore a backup, or make one from the other with dougong rescue",
+        dir);
 }
 
 static enum status open_identity(struct env *env,
