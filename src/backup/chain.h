@@ -14,6 +14,7 @@
 #include "backup/reader.h"
 
 #define BACKUP_CHAIN_FILES_MAX 256u
+_Static_assert(BACKUP_CHAIN_FILES_MAX > BACKUP_DEPTH_MAX + 1, "a rescued file may come on top");
 
 struct backup_summary {
     /* It is the same for the same files in any order, and then so are the records. */

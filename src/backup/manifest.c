@@ -3,7 +3,7 @@
 #include "base/codec.h"
 #include "base/level.h"
 
-#define HEAD_BYTES (3u * BACKUP_ID_BYTES + 15u)
+#define HEAD_BYTES (3u * BACKUP_ID_BYTES + 16u)
 #define RANGE_BYTES 20u
 
 bool backup_manifest_is_incremental(const struct backup_manifest *m)
@@ -45,6 +45,7 @@ void backup_manifest_append(struct buf *out, const struct backup_manifest *m)
     encode_u8(&e, m->level);
     encode_u8(&e, m->is_rescued);
     encode_u8(&e, m->has_catalog);
+    encode_u8(&e, m->depth);
     encode_bytes(&e, bytes_of(m->id, sizeof m->id));
     encode_bytes(&e, bytes_of(m->base, sizeof m->base));
     encode_bytes(&e, bytes_of(m->cluster, sizeof m->cluster));
@@ -92,6 +93,7 @@ enum status backup_manifest_decode(struct bytes bytes,
     }
     m->is_rescued = decode_bool(&d);
     m->has_catalog = decode_bool(&d);
+    m->depth = decode_u8(&d);
     decode_into(&d, m->id, sizeof m->id);
     decode_into(&d, m->base, sizeof m->base);
     decode_into(&d, m->cluster, sizeof m->cluster);

@@ -5,6 +5,8 @@
 #include "data/row.h"
 
 #define BACKUP_ID_BYTES 16u
+/* All files of a chain are read at once, so no more incremental ones may follow a full backup. */
+#define BACKUP_DEPTH_MAX 250u
 
 /* One group has owned these slots at the cut. */
 struct backup_range {
@@ -19,6 +21,7 @@ struct backup_manifest {
     uint8_t cluster[BACKUP_ID_BYTES];
     uint64_t time_ms;
     uint8_t level;    /* A cluster needs this level to hold the records. */
+    uint8_t depth;    /* So many backups lie below it in its chain. */
     bool is_rescued;  /* It may lack acknowledged writes, and even slots. */
     bool has_catalog; /* This is false only if a rescue has found no copy of the metadata group. */
     uint32_t range_count;

@@ -145,6 +145,7 @@ static enum status write_manifest(struct take *t)
     memcpy(m->id, t->options.id, BACKUP_ID_BYTES);
     if (t->options.base != NULL) {
         memcpy(m->base, t->options.base->id, BACKUP_ID_BYTES);
+        m->depth = (uint8_t)(t->options.base->depth + 1);
     }
     m->has_catalog = true;
     for (uint32_t i = 0; i < m->range_count; i++) {
@@ -318,6 +319,13 @@ enum status backup_take(struct backup_link *link,
         return error_set(&link->error,
                          STATUS_INVALID,
                          "the file of --since comes from a rescue; take a full backup");
+    }
+    if (options->base != NULL && options->base->depth >= BACKUP_DEPTH_MAX) {
+        return error_set(&link->error,
+                         STATUS_TOO_LARGE,
+                         "the file of --since is the last of %u incremental backups in a row; "
+                         "name an earlier one, or take a full backup",
+                         BACKUP_DEPTH_MAX);
     }
     struct take *t = mem_alloc_zero(sizeof *t);
     t->link = link;

@@ -1,3 +1,4 @@
+#include "backup/take.h"
 #include "files.h"
 
 #define FILES 5u
@@ -138,6 +139,20 @@ TEST(files_that_do_not_belong_together_are_refused)
     m.cluster[15] = 1;
     make(m, "");
     check_refused("15", STATUS_INVALID, "different clusters");
+    clean_up();
+}
+
+TEST(no_backup_is_taken_whose_chain_would_be_too_long)
+{
+    struct backup_link link = {0};
+    struct backup_manifest m = manifest_of(2, 1);
+    struct backup_reader *base = NULL;
+    m.depth = BACKUP_DEPTH_MAX;
+    make(m, "");
+    CHECK_EQ(backup_reader_open(&files[1].source, NO_SECRET, &base, &error), STATUS_OK);
+    struct backup_take_options options = {.base = backup_reader_manifest(base)};
+    CHECK_EQ(backup_take(&link, NULL, &options), STATUS_TOO_LARGE);
+    backup_reader_close(base);
     clean_up();
 }
 
