@@ -138,6 +138,14 @@ static bool write_items(struct exporter *e, const struct backup_record *r, struc
     return type_ops(t->type)->count(t) > 0 && rdb_collection_append(t, d->expiries, &e->output);
 }
 
+/* A count that is too low would drop the last items without any other sign. */
+static bool has_true_count(struct tree *t)
+{
+    uint8_t behind_all[BLOCK_KEY_BYTES_MAX];
+    memset(behind_all, UINT8_MAX, sizeof behind_all);
+    return tree_rank_of(t, bytes_of(behind_all, sizeof behind_all)) == t->count && tree_is_good(t);
+}
+
 static bool write_tree(struct exporter *e, const struct backup_record *r, uint64_t record_bytes)
 {
     struct tree t;
@@ -145,7 +153,7 @@ static bool write_tree(struct exporter *e, const struct backup_record *r, uint64
     hash_begin(&t);
     /* Links that lead to the same pages again and again could make a tree of any size. */
     e->tree_end = e->flushed_bytes + e->pending.size + GROWTH_MAX * record_bytes;
-    bool is_done = tree_is_good(&t) && t.count <= record_bytes && write_items(e, r, &t) &&
+    bool is_done = has_true_count(&t) && t.count <= record_bytes && write_items(e, r, &t) &&
                    tree_is_good(&t) && !e->output.is_unsound;
     tree_close(&t);
     return is_done;
