@@ -1,6 +1,7 @@
 # fuzz/fuzz_<name>.c is one libFuzzer target over a room; its first inputs are in fuzz/corpus/<name>.
 fuzz_targets = {
     'acl': 'command',
+    'backup': 'migrate',
     'dump': 'command',
     'entry': 'format',
     'forward': 'router',

@@ -208,7 +208,8 @@ unit_tests = {
     'rescue': ['choice', 'ledger', 'verdict'],
     'node': ['map_exchange', 'rebuild'],
     'backup': ['chain', 'reader'],
-    'main': ['large_blocks', 'show'],
+    'migrate': ['export'],
+    'main': ['key_file', 'large_blocks', 'show'],
     'sim': [
         'disk',
         'linearizability',
@@ -218,7 +219,7 @@ unit_tests = {
         'script_chains',
         'sockets',
     ],
-    'format': ['entry', 'script_message', 'state_row', 'txn_message', 'txn_record'],
+    'format': ['backup_record', 'entry', 'script_message', 'state_row', 'txn_message', 'txn_record'],
     'snapshot': ['catch_up', 'cuts', 'faults', 'flow', 'message', 'remove', 'snapshots'],
     'metrics': ['error_counts', 'percentiles', 'rates'],
     'session': ['multi_queue', 'session', 'watch_list'],
