@@ -42,7 +42,7 @@ static bool append_copy(const struct rescue *r,
                copy->base.term);
     append_time(shard_rescue_state(copy->shard)->time_ms, out);
     bool is_outdated = slots.first != copy->slots.first || slots.end != copy->slots.end ||
-                       best->base.index != copy->base.index;
+                       (best != NULL && best->base.index != copy->base.index);
     if (is_outdated) {
         buf_append_text(out, ".\n  The group split after that, so later writes are missing.\n");
         return false;
@@ -56,7 +56,7 @@ static bool append_copy(const struct rescue *r,
     return quorum_needed_survivors(q);
 }
 
-/* Returns true if that holds for all slots. */
+/* Returns true if the copies of all slots have every acknowledged write. */
 static bool append_copies(const struct rescue *r, struct buf *out)
 {
     const struct choice *c = &r->choice;

@@ -78,6 +78,13 @@ static enum status rescue_group(struct node *node,
     return STATUS_OK;
 }
 
+/* In the other phases of a load, a group has all of its data, or only what clients have written. */
+static bool is_half_loaded(const struct shard *s)
+{
+    enum loading_phase phase = shard_rescue_state(s)->load.order.phase;
+    return phase == LOAD_LOADING || phase == LOAD_ENDING || phase == LOAD_ABORTING;
+}
+
 enum status node_rescue_open(struct node *node,
                              const char *hint,
                              struct buf *copies,
@@ -97,7 +104,7 @@ enum status node_rescue_open(struct node *node,
     struct node_copy *found = mem_alloc_zero((LIMIT_GROUPS + 1) * sizeof *found);
     for (uint16_t g = 0; g < node_groups_max(node) && s == STATUS_OK; g++) {
         s = rescue_group(node, g, found, error);
-        if (found[g].shard != NULL) {
+        if (found[g].shard != NULL && !is_half_loaded(found[g].shard)) {
             buf_append(copies, &found[g], sizeof found[g]);
         }
     }

@@ -130,7 +130,10 @@ enum status rescue_decide(struct rescue *r, struct error *error)
     struct choice *c = &r->choice;
     enum status s = STATUS_OK;
     if (r->copies.size == 0) {
-        return error_set(error, STATUS_INVALID, "no directory has a copy of any group");
+        return error_set(
+            error,
+            STATUS_INVALID,
+            "no directory has a copy of any group; those amid a restore or an import do not count");
     }
     choice_make(c, (const void *)r->copies.data, r->copies.size / sizeof(struct node_copy));
     ledger_init(&r->ledger, c, LEDGER_BYTES_MAX);

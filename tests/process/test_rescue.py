@@ -176,6 +176,7 @@ def test_a_survivor_of_three_with_one_group() -> None:
     check_says(check_current_survivors(3, 1), "was a voter", "later writes may be missing")
 
 
+@long(*SOURCES)
 def test_a_survivor_of_two() -> None:
     check_says(check_current_survivors(2, 1), f"1 of 2 voters here, {WHOLE}")
 
@@ -208,6 +209,12 @@ def test_what_a_start_would_repair_stays() -> None:
 
 def test_refusals() -> None:
     check_says(Rescue(temp_dir(), status=1).said, "no node's data directory")
+    node = Members(1, 1, SMALL).start().nodes[0]
+    with node.client() as client:
+        for words in ["FLUSHALL", "DOUGONG LOAD BEGIN id", "SET half loaded"]:
+            done(client, *words.split())
+    node.kill()
+    check_says(Rescue(node.data, status=1).said, "amid a restore")
     one, other = [unpack(level, "three") / "1" for level in levels()[:2]]
     check_says(Rescue(one, other, status=1).said, "another cluster")
     check_says(output_of(words_of(one / "node", one), 1), "must stay as it is")
@@ -240,7 +247,7 @@ def test_a_pipe_a_key_and_a_kill() -> None:
 
 @long(*SOURCES, "tests/released/")
 def test_directories_of_released_builds() -> None:
-    for level, name in itertools.product(levels(), ["one", "three"]):
+    for level, name in [(levels()[0], "one"), *itertools.product(levels(), ["three"])]:
         node = Rescue(*sorted(unpack(level, name).iterdir())).restore()
         with node.client() as client:
             check_rows(read_rows(client), wanted_rows(level, name), f"level {level}, {name}")

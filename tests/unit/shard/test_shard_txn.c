@@ -523,6 +523,19 @@ TEST(commit_onto_nothing_halts)
     world_stop(&w);
 }
 
+TEST(a_rescue_passes_over_a_commit_onto_nothing)
+{
+    struct shard_world w;
+    struct ask a;
+    world_start(&w);
+    w.shard->is_rescued = true;
+    ask_order(&w, &a, COMMIT, 1, 0);
+    world_settle(&w);
+    buf_deinit(&a.reply);
+    check_order(&w, CHECK_VOTE, 1, 0, TXN_STATE_NO_VOTE);
+    world_stop(&w);
+}
+
 TEST(commit_onto_aborted_halts)
 {
     struct shard_world w;
