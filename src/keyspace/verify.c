@@ -17,6 +17,12 @@ static void on_damaged(struct view *view)
     container_of(view, struct verifier, view)->is_damaged = true;
 }
 
+static enum status get_page(struct view *view, const struct page_name *name, struct blob **out_page)
+{
+    struct view *pages = container_of(view, struct verifier, view)->pages;
+    return pages->ops->get_page(pages, name, out_page);
+}
+
 static uint64_t link_hash(uint32_t page, unsigned height, uint64_t count)
 {
     return promise_hash(PROMISE_LINK, (uint64_t)height << 32 | page, count);
@@ -64,7 +70,7 @@ static void verify_root(struct verifier *v)
 
 void verifier_open(struct verifier *v, struct execution *execution, const struct object *object)
 {
-    static const struct view_ops ops = {.damaged = on_damaged};
+    static const struct view_ops ops = {.get_page = get_page, .damaged = on_damaged};
     v->balance = 0;
     v->is_damaged = object->expires_ms > INT64_MAX;
     v->view = (struct view){.ops = &ops, .execution = execution};
@@ -93,6 +99,45 @@ void verifier_page(struct verifier *v, uint32_t number, struct bytes page)
         verify_block(v, page);
     } else {
         require(v, false);
+    }
+}
+
+/* Each leaf is in order by itself, so only the keys between leaves are left. */
+static void verify_order(struct verifier *v)
+{
+    struct tree *t = &v->tree;
+    uint8_t memory[BLOCK_KEY_BYTES_MAX];
+    struct bytes previous = {0};
+    tree_range(t, 0, t->count, TREE_FORWARD);
+    for (struct item item; tree_next(t, &item);) {
+        const struct tree_stop *stop = t->path;
+        while (stop->at == 0 && stop < &t->path[t->height]) {
+            stop++;
+        }
+        if (stop > t->path && stop->at > 0) {
+            struct bytes between = block_item(stop->block, stop->at).key;
+            require(v,
+                    bytes_compare(previous, between) <= 0 && bytes_compare(between, item.key) <= 0);
+        }
+        if (t->path[0].at + 1 == block_count(t->path[0].block)) {
+            previous = bytes_copy(memory, item.key);
+        }
+    }
+}
+
+void verifier_finish(struct verifier *v, struct view *pages)
+{
+    enum object_type type = v->object->type;
+    if (type == OBJECT_TYPE_STRING) {
+        return;
+    }
+    v->pages = pages;
+    require(v, v->balance == 0);
+    if (type != OBJECT_TYPE_LIST && v->tree.height > 0) {
+        verify_order(v);
+    }
+    if (type == OBJECT_TYPE_STREAM && tree_is_good(&v->tree)) {
+        require(v, stream_verify_whole(v));
     }
 }
 

@@ -4,7 +4,8 @@
  *
  * That is the *balance*. Whatever one block promises of another adds a hash to it: a link, the
  * timer of a field, the twin of a member. What keeps the promise subtracts the same hash. So the
- * balance of a sound object ends at 0, in whichever order its pages lie.
+ * balance of a sound object ends at 0, in whichever order its pages lie. Only then is it safe to
+ * walk the tree, which shows whether its keys are in order.
  */
 #ifndef KEYSPACE_VERIFY_H
 #define KEYSPACE_VERIFY_H
@@ -15,12 +16,14 @@
 /* A verifier must not move while it is open. */
 struct verifier {
     uint64_t balance;
+    uint64_t serial; /* of a stream */
     bool is_damaged;
-    uint8_t era;      /* of a stream */
-    struct tree tree; /* It has only the root. */
+    uint8_t era; /* of a stream */
+    struct tree tree;
     /* private */
     struct view view;
     const struct object *object;
+    struct view *pages;
 };
 
 /* These numbers are part of balances that groups store, so only append to them. */
@@ -31,6 +34,7 @@ enum promise {
     PROMISE_TIMER = 4,
     PROMISE_ENTRY = 5,
     PROMISE_DROPPED = 6,
+    PROMISE_CONSUMER = 7,
 };
 
 static inline uint64_t promise_hash(enum promise promise, uint64_t a, uint64_t b)
@@ -41,7 +45,9 @@ static inline uint64_t promise_hash(enum promise promise, uint64_t a, uint64_t b
 /* Checks the row, and borrows the object. Work is spent on the execution, which may be NULL. */
 void verifier_open(struct verifier *v, struct execution *execution, const struct object *object);
 void verifier_page(struct verifier *v, uint32_t number, struct bytes page);
-/* Returns CORRUPT for what it has found so far, apart from the balance, or NOT_CACHED (view.h). */
+/* Call this after the last page. It may read them again, by their numbers, with get_page. */
+void verifier_finish(struct verifier *v, struct view *pages);
+/* Returns CORRUPT if it has found anything so far, or NOT_CACHED (view.h). */
 MUST_CHECK enum status verifier_close(struct verifier *v);
 
 /* The table of types has these. Each checks an item of a leaf. */
@@ -49,6 +55,8 @@ bool hash_verify(struct verifier *v, const struct item *item);
 bool set_verify(struct verifier *v, const struct item *item);
 bool zset_verify(struct verifier *v, const struct item *item);
 bool stream_verify(struct verifier *v, const struct item *item);
+/* These two come before and after all items of a stream. */
 bool stream_verify_row(struct verifier *v);
+bool stream_verify_whole(struct verifier *v);
 
 #endif

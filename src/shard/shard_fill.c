@@ -92,29 +92,63 @@ static bool check_page(struct fill *f, struct verifier *v, uint32_t number, stru
     return page != NULL;
 }
 
+/* The verifier reads an object through this: its staged pages, and then those of this command. */
+struct arrived {
+    struct view view;
+    struct fill *fill;
+    uint32_t staged;
+    size_t first; /* in fill.pages */
+};
+
+static enum status get_arrived(struct view *view,
+                               const struct page_name *name,
+                               struct blob **out_page)
+{
+    const struct arrived *a = container_of(view, struct arrived, view);
+    const struct fill *f = a->fill;
+    if (name->number >= a->staged) {
+        struct blob **pages = (void *)f->pages.data;
+        *out_page = pages[a->first + name->number - a->staged];
+        return STATUS_OK;
+    }
+    struct page_name stored = extent_page(&f->next.pages, name->number);
+    view_select(f->view, loading_last_database(&f->next));
+    enum status status = f->view->ops->get_page(f->view, &stored, out_page);
+    if (status == STATUS_NOT_FOUND) {
+        f->view->ops->damaged(f->view); /* That is this replica's fault, and not the records'. */
+        return STATUS_NOT_CACHED;
+    }
+    return status;
+}
+
 /* Checks an object, and takes as many of its pages as are there. */
 static bool check_object(struct fill *f,
                          const struct object *object,
                          struct bytes encoded,
                          struct bytes *records)
 {
+    static const struct view_ops ops = {.get_page = get_arrived};
+    struct arrived arrived = {{.ops = &ops}, f, .first = f->pages.size / sizeof(struct blob *)};
     struct verifier v;
     uint32_t number = 0;
     bool is_good = true;
     verifier_open(&v, f->view->execution, object);
     if (f->next.open_hash != 0) {
         v.balance = f->next.balance;
-        number = f->next.pages.count;
+        number = arrived.staged = f->next.pages.count;
     }
     while (is_good && number < object->extent.count && records->size > 0) {
         is_good = check_page(f, &v, number++, records);
     }
-    enum status status = verifier_close(&v);
     bool is_whole = number >= object->extent.count;
+    if (is_good && is_whole) {
+        verifier_finish(&v, &arrived.view);
+    }
+    enum status status = verifier_close(&v);
     if (status == STATUS_NOT_CACHED) {
         return fail(f, NULL); /* Which error comes first must not depend on pauses. */
     }
-    if (is_good && (status != STATUS_OK || (is_whole && v.balance != 0))) {
+    if (is_good && status != STATUS_OK) {
         return fail(f, UNSOUND);
     }
     f->next.open_hash = is_whole ? 0 : hash_of(encoded);

@@ -647,7 +647,7 @@ bool stream_verify_of_group(struct verifier *v, const struct item *item)
     }
     if (tag == STREAM_TAG_DROPPED) {
         v->balance -= promise_hash(PROMISE_DROPPED, 0, 0);
-        return d.rest.size == NUMBER_BYTES;
+        return d.rest.size == NUMBER_BYTES && group <= v->serial && decode_number(&d) <= v->serial;
     }
     switch (tag == STREAM_TAG_OF_GROUP ? decode_u8(&d) : 0) {
     case PART_CONSUMER:
@@ -658,5 +658,66 @@ bool stream_verify_of_group(struct verifier *v, const struct item *item)
         return d.rest.size == NUMBER_BYTES || d.rest.size == NUMBER_BYTES + STREAM_ID_BYTES;
     default:
         return false;
+    }
+}
+
+static uint64_t pending_hash(uint64_t consumer, struct decoder *key)
+{
+    struct stream_id id = stream_id_decode(key);
+    return promise_hash(PROMISE_TWIN, prng_mix(consumer) + id.ms, id.sequence);
+}
+
+/* Each consumer and each pending entry is there twice. The group's items begin at this rank. */
+static void verify_group(struct stream *s, uint64_t group, uint64_t rank)
+{
+    struct key prefix = group_key(STREAM_TAG_OF_GROUP, group);
+    uint64_t balance = 0;
+    uint64_t owner = UINT64_MAX;
+    struct item item;
+    tree_range(s->tree, rank, s->tree->count - rank, TREE_FORWARD);
+    while (next_under(s, &prefix, &item)) {
+        struct decoder key = decoder_of(item.key);
+        uint8_t part = decode_u8(&key);
+        uint64_t consumer = part == PART_OWNED ? decode_number(&key) : get_u64_le(item.value.data);
+        bool is_pending = part != PART_CONSUMER && key.rest.size > 0;
+        uint64_t hash =
+            is_pending ? pending_hash(consumer, &key) : promise_hash(PROMISE_CONSUMER, consumer, 0);
+        balance += part == PART_OWNED ? 0 - hash : hash;
+        rank++;
+        if (part == PART_OWNED && consumer != owner) {
+            /* Only a dropped consumer lacks the item with its name, which would come first. */
+            owner = consumer;
+            (void)require(s,
+                          owner > 0 && owner <= s->summary.serial &&
+                              is_dropped(s, group, owner) == is_pending);
+            tree_range(s->tree, rank, s->tree->count - rank, TREE_FORWARD);
+        }
+    }
+    (void)require(s, balance == 0);
+}
+
+void stream_verify_groups(struct stream *s)
+{
+    struct key of_groups = tag_key(STREAM_TAG_OF_GROUP);
+    struct stream_group live;
+    struct item item;
+    struct omap numbers;
+    omap_init(&numbers);
+    /* So no number wraps around, neither below nor when further ones are given. */
+    (void)require(s, s->summary.serial >> (8 * NUMBER_BYTES - 1) == 0);
+    for (uint64_t i = 0; stream_group_at(s, i, &live); i++) {
+        omap_put(&numbers, bytes_of(&live.number, sizeof live.number), NULL);
+        (void)require(s,
+                      numbers.count > i && live.number > 0 && live.number <= s->summary.serial &&
+                          !is_dropped(s, live.number, STREAM_ALL_CONSUMERS));
+    }
+    view_empty_map(s->tree->pages.view, &numbers);
+    for (uint64_t rank = rank_of(s, of_groups); item_under(s, of_groups, rank, &item);) {
+        struct decoder key = decoder_of(item.key);
+        uint64_t group = decode_number(&key);
+        if (require(s, group <= s->summary.serial) && !is_dropped(s, group, STREAM_ALL_CONSUMERS)) {
+            verify_group(s, group, rank);
+        }
+        rank = rank_of(s, group_key(STREAM_TAG_OF_GROUP, group + 1));
     }
 }

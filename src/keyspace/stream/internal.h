@@ -17,5 +17,7 @@ enum stream_tag {
 void stream_sweep_groups(struct stream *s, uint64_t budget);
 /* Works like stream_verify for an item that is no entry. */
 bool stream_verify_of_group(struct verifier *v, const struct item *item);
+/* Fails the tree unless groups, consumers and pending entries fit together. */
+void stream_verify_groups(struct stream *s);
 
 #endif

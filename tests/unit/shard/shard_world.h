@@ -47,6 +47,7 @@ struct shard_world {
     unsigned leader_changes;
     uint16_t group;
     uint8_t range_version; /* of what is asked from now on */
+    uint16_t pass;         /* likewise */
 };
 
 /* One command of a gateway. */
@@ -417,6 +418,7 @@ static inline void ask_args(struct shard_world *w,
         .request = a->id,
         .watermark = w->watermark,
         .range_version = w->range_version,
+        .pass = w->pass,
         .arg_count = (uint32_t)count - 1,
     };
     entry_append(&a->bytes, &c, args + 1);

@@ -106,6 +106,7 @@ static inline void ask_internal(struct shard_world *w,
         .resp = 2,
         .request = a->id,
         .watermark = w->watermark,
+        .pass = w->pass,
         .arg_count = 1,
     };
     entry_append(&a->bytes, &c, &argument);
