@@ -3,7 +3,7 @@
  * reported as damage. The input is a script, the object's value and the pages, each behind a u16
  * size.
  */
-#include "keyspace/tree.h"
+#include "keyspace/verify.h"
 
 #define PAGES_MAX 16u
 #define STEPS_MAX 32u
@@ -74,6 +74,24 @@ static void run_step(struct tree *t, const uint8_t *step)
     }
 }
 
+/* A load gives the verifier such bytes as any type. */
+static void verify(struct view *view, struct object object)
+{
+    while (object.extent.count > 0 && stored[object.extent.count - 1]->size == 0) {
+        object.extent.count--;
+    }
+    for (object.type = OBJECT_TYPE_STRING; object.type < OBJECT_TYPE_END; object.type++) {
+        struct verifier v;
+        verifier_open(&v, NULL, &object);
+        for (uint32_t i = 0; i < object.extent.count; i++) {
+            verifier_page(&v, i, blob_bytes(stored[i]));
+        }
+        verifier_finish(&v, view);
+        enum status status = verifier_close(&v);
+        ensure(status == STATUS_OK || status == STATUS_CORRUPT);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct view_ops ops = {.get_page = get_page, .damaged = damaged};
@@ -87,6 +105,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (unsigned i = 0; i < PAGES_MAX; i++) {
         stored[i] = blob_copy(take(&rest));
     }
+    verify(&view, object);
     is_damaged = false;
     tree_open(&t, &view, bytes_of_text("k"), &object);
     for (size_t i = 0; i < script.size / 3 && i < STEPS_MAX; i++) {

@@ -38,8 +38,7 @@ MUST_CHECK enum status backup_catalog_scripts(struct backup_link *link,
                                               uint64_t *inout_cursor,
                                               struct buf *records);
 /*
- * Stores a SCRIPT, LIBRARIES or USERS record, on a connection that loads. USERS must be the last
- * thing before the cluster opens, because the link may not be able to log in again afterwards.
+ * Stores a SCRIPT, LIBRARIES or USERS record, on a connection that loads. The users take effect as the load ends.
  */
 MUST_CHECK enum status backup_catalog_store(struct backup_link *link,
                                             const struct backup_record *record);

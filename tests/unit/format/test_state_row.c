@@ -354,3 +354,30 @@ TEST(databases_that_cannot_be)
     put_u32_le(bytes + ROW_BYTES + 4, 0); /* as at the beginning */
     CHECK_EQ(decode(bytes_of(bytes, sizeof bytes)), STATUS_CORRUPT);
 }
+
+TEST(a_load_has_these_bytes)
+{
+    static const char golden[] = "\1\0\0\0\4\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\1\0\0\0x"
+                                 "\5\0\0\0\0\0\0\0\1"
+                                 "\6\0\0\0\0\0\0\0\7\0\0\0\0\0\0\0\10\0\0\0\0\0\0\0"
+                                 "\11\0\0\0\0\0\0\0\12\0\0\0\0\0\0\0\0\0";
+    struct loading_state state = {
+        .order = {2, 3, 4, .number = 1, .phase = LOAD_LOADING, .id_size = 1, .id = "x"},
+        .progress = {.position = 6, .bytes = 7, .last = 8, .open_hash = 9, .balance = 10},
+        .locks_from_ms = 5,
+        .has_writes = true,
+    };
+    struct buf out;
+    buf_init(&out, KIB);
+    for (unsigned round = 0; round < 2; round++) {
+        buf_clear(&out, KIB);
+        loading_state_append(&out, &state);
+        CHECK_BYTES(buf_bytes(&out), bytes_of(golden, sizeof golden - 1));
+        for (size_t size = 0; size <= out.size; size++) {
+            struct decoder d = decoder_of(bytes_of(out.data, size));
+            loading_state_decode(&d, &state);
+            CHECK_EQ(decoder_is_done(&d), size == out.size);
+        }
+    }
+    buf_deinit(&out);
+}
