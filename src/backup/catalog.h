@@ -38,7 +38,8 @@ MUST_CHECK enum status backup_catalog_scripts(struct backup_link *link,
                                               uint64_t *inout_cursor,
                                               struct buf *records);
 /*
- * Stores a SCRIPT, LIBRARIES or USERS record, on a connection that loads. The users take effect as the load ends.
+ * Stores a SCRIPT, LIBRARIES or USERS record, on a connection that loads. The users take effect as
+ * the load ends.
  */
 MUST_CHECK enum status backup_catalog_store(struct backup_link *link,
                                             const struct backup_record *record);
