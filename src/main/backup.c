@@ -81,6 +81,9 @@ static enum status run(struct job *j, struct error *error)
 {
     const char *path = j->options.files.path[0];
     enum status s = output_open(path, &j->output, error);
+    if (s == STATUS_OK && output_replaces(j->output, j->options.key_file)) {
+        s = error_set(error, STATUS_EXISTS, "%s is the key; name another file", path);
+    }
     s = s == STATUS_OK && j->options.since != NULL ? read_base(j, error) : s;
     for (unsigned count = 1; s == STATUS_OK; count++) {
         s = attempt(j, error);

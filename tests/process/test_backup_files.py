@@ -9,7 +9,19 @@ import subprocess
 import threading
 from pathlib import Path
 
-from lib import BINARY, REDIS, Server, Skipped, check, check_eq, later_server, long, run, temp_dir
+from lib import (
+    BINARY,
+    REDIS,
+    Server,
+    Skipped,
+    check,
+    check_eq,
+    free_port,
+    later_server,
+    long,
+    run,
+    temp_dir,
+)
 from released_backups import KEY, SAMPLES, check_keys, contents_of, verb
 from released_state import check_scripts, check_users, done
 
@@ -115,6 +127,8 @@ def test_a_failure_harms_no_earlier_file() -> None:
     verb("export", INCREMENTAL, file, status=1, says="is missing")
     verb("export", FULL, file, "--key-file", file, status=1, says="is the key")
     verb("export", *[FULL] * 257, file, status=1, says="at most 256 backups")
+    nobody = ["--connect", f"127.0.0.1:{free_port()}"]
+    verb("backup", file, "--key-file", file, *nobody, status=1, says="is the key")
     verb("export", FULL, folder, status=1, says="Is a directory")
     piped = {"input": FULL.read_bytes(), "preexec_fn": limit_files}
     verb("export", "-", file, status=1, says="set TMPDIR", **piped)
