@@ -310,6 +310,19 @@ static enum status read_header(struct backup_frames *f, struct error *error)
     return STATUS_OK;
 }
 
+/* Such a text can look right and have other bytes, as with a pasted no-break space. */
+static bool is_text_beyond_ascii(struct bytes secret)
+{
+    bool is_beyond = false;
+    for (size_t i = 0; i < secret.size; i++) {
+        if (secret.data[i] < ' ') {
+            return false;
+        }
+        is_beyond |= secret.data[i] > '~';
+    }
+    return is_beyond;
+}
+
 static enum status unlock(struct backup_frames *f, struct bytes secret, struct error *error)
 {
     if (f->header[HEADER_CIPHER] == CIPHER_NONE) {
@@ -334,7 +347,10 @@ static enum status unlock(struct backup_frames *f, struct bytes secret, struct e
     if (CRYPTO_memcmp(check, f->header + HEADER_KEY_CHECK, sizeof check) != 0) {
         return error_set(error,
                          STATUS_INVALID,
-                         "it is encrypted with another key than that of --key-file");
+                         "it is encrypted with another key than that of --key-file%s",
+                         is_text_beyond_ascii(secret)
+                             ? "; its characters beyond ASCII may be encoded differently"
+                             : "");
     }
     return STATUS_OK;
 }

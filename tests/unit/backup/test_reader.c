@@ -228,6 +228,8 @@ TEST(the_key_must_be_that_of_the_file)
     check_error("it is encrypted; give its key");
     CHECK_EQ(verify(bytes_of_text("open sesamE")), STATUS_INVALID);
     check_error("another key");
+    CHECK_EQ(verify(bytes_of_text("open\xc2\xa0sesame")), STATUS_INVALID);
+    check_error("beyond ASCII");
     file.bytes.data[12] ^= 1; /* the salt */
     mend_checksums();
     CHECK_EQ(verify(SECRET), STATUS_INVALID);
