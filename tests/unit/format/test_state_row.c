@@ -357,7 +357,7 @@ TEST(databases_that_cannot_be)
 
 TEST(a_load_has_these_bytes)
 {
-    static const char golden[] = "\1\0\0\0\4\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\1\0\0\0x"
+    static const char wanted[] = "\1\0\0\0\4\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\1\0\0\0x"
                                  "\5\0\0\0\0\0\0\0\1"
                                  "\6\0\0\0\0\0\0\0\7\0\0\0\0\0\0\0\10\0\0\0\0\0\0\0"
                                  "\11\0\0\0\0\0\0\0\12\0\0\0\0\0\0\0\0\0";
@@ -372,7 +372,7 @@ TEST(a_load_has_these_bytes)
     for (unsigned round = 0; round < 2; round++) {
         buf_clear(&out, KIB);
         loading_state_append(&out, &state);
-        CHECK_BYTES(buf_bytes(&out), bytes_of(golden, sizeof golden - 1));
+        CHECK_BYTES(buf_bytes(&out), bytes_of(wanted, sizeof wanted - 1));
         for (size_t size = 0; size <= out.size; size++) {
             struct decoder d = decoder_of(bytes_of(out.data, size));
             loading_state_decode(&d, &state);
