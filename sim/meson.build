@@ -44,6 +44,7 @@ sim_lib = static_library(
         'checkers/user_rights.c',
         'clients/backup/backups.c',
         'clients/backup/relay.c',
+        'clients/backup/restorer.c',
         'clients/backup/tool.c',
         'clients/blocking/calls.c',
         'clients/blocking/client.c',

@@ -106,7 +106,7 @@ static bool are_streams_idle(const struct run *r)
 
 static bool are_backups_idle(const struct run *r)
 {
-    return backups_are_idle(&r->backups);
+    return backups_are_idle(&r->backups) && restorer_is_idle(&r->restorer);
 }
 
 static bool are_tenants_gone(const struct run *r)
@@ -462,6 +462,14 @@ static void split_at_last(struct run *r)
     expect(r, is_splitter_idle, ANSWER_PATIENCE_US, "DOUGONG SPLIT is not answered");
 }
 
+static void end_faults(struct run *r)
+{
+    steps_stop(&r->steps);
+    splitter_stop(&r->splitter);
+    admin_finish(&r->admin);
+    faults_heal(&r->faults);
+}
+
 static void heal(struct run *r)
 {
     failover_stop(&r->failover);
@@ -471,10 +479,7 @@ static void heal(struct run *r)
     large_stop(&r->large);
     expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
     waiters_heal(&r->waiters);
-    steps_stop(&r->steps);
-    splitter_stop(&r->splitter);
-    admin_finish(&r->admin);
-    faults_heal(&r->faults);
+    end_faults(r);
     workload_expect_answers(&r->workload);
     workload_expect_space(&r->workload, SPACE_PATIENCE_US);
     run_for(r, CALM_US);
@@ -600,6 +605,13 @@ static void stop_all(struct run *r)
     }
 }
 
+static void restart_all(struct run *r)
+{
+    stop_all(r);
+    run_for(r, SECOND_US);
+    expect(r, is_all_up, ANSWER_PATIENCE_US, "not all nodes are up after a clean stop of all");
+}
+
 /* Restarts all nodes with either realistic sizes or the plan's small ones. */
 static void resize(struct run *r, bool is_large)
 {
@@ -615,9 +627,7 @@ static void resize(struct run *r, bool is_large)
         o->has_small_steps = !is_large && r->plan.env.has_small_steps;
         o->payload_bytes = is_large ? 0 : r->plan.env.payload_bytes;
     }
-    stop_all(r);
-    run_for(r, SECOND_US);
-    expect(r, is_all_up, ANSWER_PATIENCE_US, "not all nodes are up after a clean stop of all");
+    restart_all(r);
 }
 
 /*
@@ -742,11 +752,10 @@ void run_phases(struct run *r)
         r->network.lock_seen = NULL; /* The ledger knows only the tenants' locks. */
         backups_finish(&r->backups);
         expect(r, are_backups_idle, 2 * OPERATIONS_PATIENCE_US, "the last backup does not end");
+        return; /* It is the new cluster that is restarted. */
     }
     bear_heavy(r);
-    stop_all(r);
-    run_for(r, SECOND_US);
-    expect(r, is_all_up, ANSWER_PATIENCE_US, "not all nodes are up after a clean stop of all");
+    restart_all(r);
     read_all(r, pick_reader(r), "after a clean restart");
     compare(r, true);
     if (is_running(r) && !is_cluster(r) && prng_chance(&r->prng, 500)) {
@@ -756,4 +765,27 @@ void run_phases(struct run *r)
     if (is_running(r) && r->plan.kind == PLAN_COPIES) {
         run_copies_restore_all(r);
     }
+}
+
+void run_restore_phases(struct run *r, struct backups *old)
+{
+    form(r);
+    if (r->plan.admin.is_on) {
+        change_members(r);
+    }
+    splitter_start(&r->splitter);
+    faults_start(&r->faults);
+    restorer_start(&r->restorer, old, r->plan.is_clock_behind);
+    (void)run_until_true(r, are_backups_idle, r->plan.faults_us);
+    end_faults(r);
+    expect(r, are_backups_idle, OPERATIONS_PATIENCE_US, "no restore succeeds after healing");
+    expect(r, is_admin_done, REPAIR_PATIENCE_US, "the changes of members do not come to an end");
+    scrub(r);
+    expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
+    run_for(r, CALM_US); /* Dropped replicas leave the stores. */
+    compare(r, false);
+    restart_all(r);
+    compare(r, true);
+    restorer_finish(&r->restorer);
+    expect(r, are_backups_idle, OPERATIONS_PATIENCE_US, "the restored cluster does not answer");
 }

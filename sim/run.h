@@ -71,7 +71,13 @@ enum run_content {
     RUN_CLAIMED,
     RUN_BACKUPS,        /* A backup has succeeded although a fault struck meanwhile. */
     RUN_BACKUPS_ACROSS, /* A group has split between a backup and its base. */
-    RUN_RESTORES,       /* Operations have succeeded around a restore. */
+    RUN_INTO_ONE,       /* A backup was restored into so many nodes. */
+    RUN_INTO_THREE,
+    RUN_INTO_SIX,
+    RUN_RESUMED,
+    RUN_ABORTED,
+    RUN_KEPT_OUT,
+    RUN_RESTORES, /* Operations have succeeded around a restore. */
     RUN_CLONES,
     RUN_COMBINED, /* Carriers have committed plain commands. */
     RUN_COMBINED_VOTES,

@@ -2,7 +2,7 @@
 #ifndef SIM_RUN_INTERNAL_H
 #define SIM_RUN_INTERNAL_H
 
-#include "sim/clients/backup/backups.h"
+#include "sim/clients/backup/restorer.h"
 #include "sim/clients/busy_groups.h"
 #include "sim/clients/disk_filler.h"
 #include "sim/clients/dying.h"
@@ -45,6 +45,7 @@ struct run {
     struct bearers bearers;
     struct subscribers subscribers;
     struct backups backups;
+    struct restorer restorer;
     struct admin admin;
     struct steps steps;
     struct splitter splitter;
@@ -57,6 +58,8 @@ struct run {
 
 /* Takes a run from its first boot to its last comparison of replicas. */
 void run_phases(struct run *r);
+/* Does the same for a new cluster, whose only work is to take in one of these backups. */
+void run_restore_phases(struct run *r, struct backups *old);
 void run_for(struct run *r, uint64_t us);
 /* Lets the cluster grow and shrink, and judges the shares after each change (plans/spread.c). */
 void run_spread(struct run *r);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/mem.h"
 #include "cluster/bootstrap.h"
 #include "sim/run_internal.h"
 
@@ -58,10 +59,8 @@ static void make_plan(struct run *r, enum plan_kind forced)
     plan_add_splits(&r->plan, seed, &r->prng, has_splits);
 }
 
-static void run_init(struct run *r, enum plan_kind forced_plan)
+static void run_init(struct run *r)
 {
-    r->prng = world_prng(&r->world, PURPOSE_OPTIONS);
-    make_plan(r, forced_plan);
     const struct plan *plan = &r->plan;
     world_trace(&r->world,
                 "plan %s nodes=%u groups=%" PRIu32 " clients=%u",
@@ -108,6 +107,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     admin_init(&r->admin, &r->workload, &r->watch, &plan->admin);
     backups_init(&r->backups, &r->deals, &r->objects, &r->faults, &r->admin);
+    restorer_init(&r->restorer, &r->faults, &r->admin);
     skew_init(&r->skew, &r->watch);
     steps_init(&r->steps, &r->admin);
     splitter_init(&r->splitter, &r->workload, &r->admin, &r->faults.links, &plan->splitter);
@@ -120,6 +120,7 @@ static void run_init(struct run *r, enum plan_kind forced_plan)
 
 static void run_deinit(struct run *r)
 {
+    restorer_deinit(&r->restorer);
     backups_deinit(&r->backups);
     splitter_deinit(&r->splitter);
     skew_deinit(&r->skew);
@@ -362,6 +363,30 @@ static struct run_result run_result(const struct run *r)
     return result;
 }
 
+/* The new cluster has a world of its own, with another seed, or it would draw the same ids. */
+static void restore(struct run *old, struct run_result *result)
+{
+    struct run *r = mem_alloc_zero(sizeof *r);
+    r->report = old->report;
+    world_init(&r->world, prng_next(&old->prng), old->world.is_trace_printed);
+    r->world.trace_hash = old->world.trace_hash;
+    r->prng = world_prng(&r->world, PURPOSE_OPTIONS);
+    plan_init_restore(&r->plan, &old->plan, old->world.now_us, &r->prng);
+    run_init(r);
+    run_restore_phases(r, &old->backups);
+    result->is_failed = r->world.is_failed;
+    memcpy(result->failure, r->world.failure, sizeof result->failure);
+    result->hash = r->world.trace_hash;
+    result->contains[RUN_INTO_ONE] = r->plan.founders == 1;
+    result->contains[RUN_INTO_THREE] = r->plan.founders == 3;
+    result->contains[RUN_INTO_SIX] = r->plan.founders == SIM_NODES_MAX;
+    result->contains[RUN_RESUMED] = r->restorer.has_resumed;
+    result->contains[RUN_ABORTED] = r->restorer.has_aborted;
+    result->contains[RUN_KEPT_OUT] = r->restorer.has_refused;
+    run_deinit(r);
+    mem_free(r);
+}
+
 void run_seed(uint64_t seed,
               enum plan_kind forced_plan,
               bool is_trace_printed,
@@ -370,7 +395,9 @@ void run_seed(uint64_t seed,
 {
     struct run r = {.report = out_report};
     world_init(&r.world, seed, is_trace_printed);
-    run_init(&r, forced_plan);
+    r.prng = world_prng(&r.world, PURPOSE_OPTIONS);
+    make_plan(&r, forced_plan);
+    run_init(&r);
     run_phases(&r);
     if (!r.world.is_failed) {
         workload_check(&r.workload, out_report);
@@ -378,5 +405,8 @@ void run_seed(uint64_t seed,
         large_check(&r.large, out_report);
     }
     *out_result = run_result(&r);
+    if (r.plan.kind == PLAN_BACKUPS && !r.world.is_failed) {
+        restore(&r, out_result);
+    }
     run_deinit(&r);
 }

@@ -120,6 +120,14 @@ PLANS = [
         quotas={"runs with streams": {"*": 30}},
     ),
     Plan(
+        "backups",
+        first(40),
+        sample=4,
+        checked=1,
+        sources=["src/backup/", "src/snapshot/", "src/shard/shard_loading", "sim/clients/backup/"],
+        quotas={"runs with backups": {"backups": 20, "kept_out": 20, "aborted": 1, "*": 3}},
+    ),
+    Plan(
         "locks",
         first(150),
         sample=12,

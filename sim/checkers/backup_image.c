@@ -39,6 +39,7 @@ static enum status get(struct view *v, struct bytes key, struct object *out_obje
         !is_live(m, &item, &object)) {
         return STATUS_NOT_FOUND;
     }
+    object_hide_due_fields(&object, m->now_ms);
     *out_object = object;
     return STATUS_OK;
 }

@@ -4,6 +4,9 @@
 
 #define FAULTS_US (8 * SECOND_US)
 #define MEMBERS_PER_MILLE 350
+/* The new cluster begins so much later that no jump of a clock matters, or else much earlier. */
+#define LATER_MS 10000
+#define BEHIND_MS 3600000
 
 /* Backups carry all data many times, so the nodes' other work is made cheap. */
 static void pick_nodes(struct plan *plan, struct prng *p)
@@ -73,4 +76,43 @@ void plan_pick_backups(struct plan *plan, struct prng *p)
     plan->env.groups = (uint32_t)prng_between(p, 1, 4);
     pick_nodes(plan, p);
     pick_clients(plan, p);
+}
+
+/* A node on its own has no links to lose. */
+static void keep_faults_of_machine(struct faults_options *o)
+{
+    memset(o->weight, 0, sizeof o->weight);
+    o->weight[SIM_FAULT_KILL] = o->weight[SIM_FAULT_POWER_LOSS] = o->weight[SIM_FAULT_BREAK] = 1;
+}
+
+void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_us, struct prng *p)
+{
+    static const unsigned sizes[] = {1, 3, SIM_NODES_MAX};
+    *plan = (struct plan){
+        .kind = PLAN_BACKUPS,
+        .nodes = sizes[prng_below(p, sizeof sizes / sizeof sizes[0])],
+        .faults_us = FAULTS_US,
+        .network = old->network,
+        .env = old->env,
+        .faults = old->faults,
+    };
+    plan_set_founders(plan, plan->nodes);
+    plan->env.groups = (uint32_t)prng_between(p, 1, 4);
+    plan->is_clock_behind = prng_chance(p, 200);
+    plan->env.wall_offset_ms +=
+        plan->is_clock_behind ? -BEHIND_MS : (int64_t)(old_us / MS_US) + LATER_MS;
+    plan->faults.gap_us_max = prng_between(p, 500, 2500) * MS_US;
+    if (plan->nodes == 1) {
+        plan->is_hard_start = true;
+        keep_faults_of_machine(&plan->faults);
+        return;
+    }
+    if (prng_chance(p, 500)) {
+        plan->splitter = (struct splitter_options){.count = 2, .gap_us_max = SECOND_US};
+        plan->splitter.may_crash = plan->splitter.may_cut = prng_chance(p, 500);
+    }
+    if (old->admin.is_on) {
+        plan->admin = old->admin;
+        plan->nodes += plan->nodes < SIM_NODES_MAX ? 1 : 0;
+    }
 }

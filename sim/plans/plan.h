@@ -86,9 +86,10 @@ struct plan {
     unsigned nodes;    /* machines */
     unsigned founders; /* The other machines are vacant at first. */
     bool has_faults;
-    bool is_shortened;  /* It has the minimums of a short plan, whatever its kind. */
-    bool is_hard_start; /* faults begin before the cluster has formed */
-    uint64_t faults_us; /* minimum length of the fault phase */
+    bool is_shortened;    /* It has the minimums of a short plan, whatever its kind. */
+    bool is_hard_start;   /* faults begin before the cluster has formed */
+    bool is_clock_behind; /* that of the cluster whose backup this one gets */
+    uint64_t faults_us;   /* minimum length of the fault phase */
     char cluster[PLAN_CLUSTER_BYTES];
     struct sim_network_options network;
     struct sim_env_options env; /* shared by all nodes, except for clock skew */
@@ -150,6 +151,8 @@ void plan_pick_subscribers(struct plan *plan, struct prng *p);
 void plan_pick_streams(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_BACKUPS (backups.c). */
 void plan_pick_backups(struct plan *plan, struct prng *p);
+/* Makes the plan of the cluster that takes over from one that has run for old_us. */
+void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_us, struct prng *p);
 /* Adds tenants to the plans of some seeds. It draws no number, so the other runs stay the same. */
 void plan_add_tenants(struct plan *plan, uint64_t seed, bool is_forced);
 /* Returns the kind of plan that PLAN_SPLITS stands for with this seed (splits.c). */

@@ -11,7 +11,8 @@
 
 #define GAP_US_MAX (800 * MS_US)
 #define PATIENCE_MS 4000u /* amid faults */
-#define CALLS 60u
+#define CALLS 40u
+#define STRUCK_PER_MILLE 300
 #define RELAY_STEPS 14u
 #define RELAY_CUTS 3u    /* Later attempts are left in peace. */
 #define FILES_SPARED 2u  /* for the time after healing */
@@ -48,7 +49,7 @@ enum status backup_file_take(struct backup_file *file, struct tool *t)
         options.base = backup_reader_manifest(base);
     }
     struct backup_writer *writer = backup_writer_create(&config);
-    tool_begin_process(t, CALLS);
+    tool_begin_process(t, CALLS, STRUCK_PER_MILLE);
     enum status status = backup_take(&t->link, writer, &options);
     status = tool_end_process(t) && status != STATUS_OK ? STATUS_IO : status;
     world_trace(t->world, "backup: %s", status == STATUS_OK ? "done" : t->link.error.text);
@@ -308,10 +309,12 @@ static void run_last(void *ctx)
     struct backups *b = ctx;
     struct tool *t = &b->tool;
     bool is_silent = t->world->seed % SILENCE_SEEDS == 0;
-    if (!is_silent) {
+    if (is_silent) {
+        (void)tool_insist(t, bytes_of_text("DOUGONG BACKUP BEGIN 2\nDOUGONG CUT 2\n"), 2);
+    } else {
         (void)tool_insist(t, buf_bytes(&b->ends), b->end_count);
     }
-    expect_thaw(t, is_silent ? (uint64_t)CUTS_SILENCE_MS * MS_US : SECOND_US);
+    expect_thaw(t, is_silent ? (uint64_t)CUTS_SILENCE_MS * MS_US + SECOND_US : SECOND_US);
     (void)take_one(b, true);
     expect_thaw(t, SECOND_US);
     for (unsigned i = 0; i < BACKUP_TOKENS; i++) {

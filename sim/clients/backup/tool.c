@@ -114,7 +114,6 @@ void tool_hang_up(struct tool *t)
 static enum status lose(struct tool *t)
 {
     tool_hang_up(t);
-    t->losses++;
     trace(t, "loses", bytes_of_text(t->is_killed ? "it is killed" : "no answer"));
     return error_set(&t->link.error, STATUS_IO, "the connection is lost");
 }
@@ -202,19 +201,16 @@ struct bytes tool_insist(struct tool *t, struct bytes commands, size_t count)
 
 /* ---- faults ---------------------------------------------------------------------------------- */
 
-/* Small numbers are likelier, because a driver's first calls all differ and its later ones repeat.
- */
 static uint64_t pick_call(struct tool *t, uint64_t calls, unsigned per_mille)
 {
-    uint64_t most = prng_between(&t->prng, 1, calls);
-    return prng_chance(&t->prng, per_mille) ? prng_between(&t->prng, 1, most) : 0;
+    return prng_chance(&t->prng, per_mille) ? prng_between(&t->prng, 1, calls) : 0;
 }
 
-void tool_begin_process(struct tool *t, uint64_t calls)
+void tool_begin_process(struct tool *t, uint64_t calls, unsigned per_mille)
 {
     tool_hang_up(t);
-    t->calls_until_kill = pick_call(t, calls, 300);
-    t->calls_until_fault = pick_call(t, calls, 400);
+    t->calls_until_kill = pick_call(t, calls, per_mille);
+    t->calls_until_fault = pick_call(t, calls, per_mille);
 }
 
 bool tool_end_process(struct tool *t)

@@ -16,7 +16,6 @@ struct tool {
     /* These may be NULL. They are told of the commands and the replies that pass the link. */
     void (*sent)(struct tool *t, const struct bytes *args, size_t arg_count);
     void (*received)(struct tool *t, struct bytes reply);
-    uint64_t losses; /* of connections */
     /* private */
     const char *name;
     struct faults *faults;
@@ -52,10 +51,10 @@ void tool_sleep(struct tool *t, uint64_t us);
 void tool_hang_up(struct tool *t);
 
 /*
- * These enclose a run of a driver. Amid faults, one of about its first `calls` calls may kill it,
+ * These enclose a run of a driver. Amid faults, one of its first `calls` calls may kill it,
  * or bring a fault. The second returns true if it was killed, so that all later calls have failed.
  */
-void tool_begin_process(struct tool *t, uint64_t calls);
+void tool_begin_process(struct tool *t, uint64_t calls, unsigned per_mille);
 bool tool_end_process(struct tool *t);
 /* Amid faults, crashes a node in a moment or cuts it off. It is often that of the connection. */
 void tool_strike(struct tool *t);
