@@ -61,6 +61,7 @@ command_lib = static_library(
         'rdb/packed.c',
         'rdb/reader.c',
         'rdb/stream_dump.c',
+        'rdb/stream_reader.c',
         'rdb/stream_restore.c',
         'rdb/string.c',
         'script/eval.c',

@@ -127,10 +127,10 @@ bool rdb_collection_dump(struct tree *t, struct buf *out)
 /* A stop fails the tree at once, so that nothing tries to pause after it. */
 static enum rdb_verdict verdict_of(const struct rdb_reader *r, struct tree *t)
 {
-    if (r->verdict == RDB_STOPPED) {
+    if (r->in.verdict == RDB_STOPPED) {
         pages_fail(&t->pages, STATUS_NOT_CACHED);
     }
-    return r->verdict;
+    return r->in.verdict;
 }
 
 static enum rdb_verdict restore_list(struct rdb_reader *r, struct tree *t)

@@ -52,6 +52,47 @@ static const struct rdb_layout layouts[] = {
     [RDB_TYPE_ZSET_LISTPACK] = {OBJECT_TYPE_ZSET, SHAPE_PACKED, RDB_LISTPACK},
 };
 
+/* ---- input ----------------------------------------------------------------------------------- */
+
+struct rdb_value rdb_value_of(struct bytes payload)
+{
+    ensure(payload.size > RDB_FOOTER_BYTES);
+    return (struct rdb_value){.bytes =
+                                  bytes_of(payload.data + 1, payload.size - 1 - RDB_FOOTER_BYTES),
+                              .version = rdb_version_of(payload),
+                              .type = payload.data[0]};
+}
+
+struct rdb_input rdb_input_of(struct view *view, const struct rdb_value *value)
+{
+    return (struct rdb_input){.view = view,
+                              .left = decoder_of(value->bytes),
+                              .is_of_file = value->is_of_file};
+}
+
+bool rdb_input_judge(struct rdb_input *in, enum rdb_verdict verdict)
+{
+    if (verdict == RDB_TOO_LARGE && in->is_of_file) {
+        in->is_too_large = true;
+    } else if (in->verdict == RDB_GOOD) {
+        in->verdict = verdict;
+    }
+    return in->verdict == RDB_GOOD;
+}
+
+enum rdb_verdict rdb_input_string(struct rdb_input *in,
+                                  struct buf *scratch,
+                                  struct bytes *out_string)
+{
+    enum rdb_verdict verdict = rdb_take_string(in->view, &in->left, scratch, out_string);
+    if (verdict != RDB_GOOD) {
+        *out_string = (struct bytes){0};
+        return verdict;
+    }
+    in->unpacked_bytes += out_string->size;
+    return in->is_of_file || in->unpacked_bytes <= LIMIT_WORKTABLE_BYTES ? RDB_GOOD : RDB_TOO_MUCH;
+}
+
 /* ---- types ----------------------------------------------------------------------------------- */
 
 static enum rdb_verdict name_other_type(unsigned type, unsigned version)
@@ -80,10 +121,18 @@ static bool has_layout(unsigned type, unsigned version)
 
 enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out_type)
 {
-    unsigned type = payload.data[0];
-    unsigned version = rdb_version_of(payload);
-    if (payload.size == RDB_FOOTER_BYTES ||
-        (type > RDB_TYPE_LAST_OF_VERSION_10 && version <= RDB_VERSION)) {
+    if (payload.size == RDB_FOOTER_BYTES) {
+        return RDB_BAD_FORMAT;
+    }
+    struct rdb_value value = rdb_value_of(payload);
+    return rdb_value_type(&value, out_type);
+}
+
+enum rdb_verdict rdb_value_type(const struct rdb_value *value, enum object_type *out_type)
+{
+    unsigned type = value->type;
+    unsigned version = value->version;
+    if (type > RDB_TYPE_LAST_OF_VERSION_10 && version <= RDB_VERSION) {
         return RDB_BAD_FORMAT;
     }
     if (!has_layout(type, version)) {
@@ -93,16 +142,20 @@ enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out
     return RDB_GOOD;
 }
 
-enum rdb_expiries rdb_expiries_of(struct bytes payload)
+static enum rdb_expiries expiries_of(unsigned type, unsigned version)
 {
-    unsigned type = payload.data[0];
     if (type < RDB_TYPE_EXPIRING_HASH || type > RDB_TYPE_EXPIRING_LISTPACK_2) {
         return RDB_EXPIRIES_NONE;
     }
-    if (rdb_version_of(payload) >= RDB_VALKEY_VERSION_FIRST) {
+    if (version >= RDB_VALKEY_VERSION_FIRST) {
         return RDB_EXPIRIES_BEHIND;
     }
     return layouts[type].shape == SHAPE_PACKED ? RDB_EXPIRIES_PACKED : RDB_EXPIRIES_BEFORE;
+}
+
+enum rdb_expiries rdb_expiries_of(struct bytes payload)
+{
+    return expiries_of(payload.data[0], rdb_version_of(payload));
 }
 
 uint8_t rdb_plain_type(enum object_type type)
@@ -120,19 +173,18 @@ uint8_t rdb_plain_type(enum object_type type)
 /* This and the following functions return true while the reader has not failed. */
 static bool judge(struct rdb_reader *r, enum rdb_verdict verdict)
 {
-    r->verdict = r->verdict == RDB_GOOD ? verdict : r->verdict;
-    return r->verdict == RDB_GOOD;
+    return rdb_input_judge(&r->in, verdict);
 }
 
 /* This also requires that all fields so far were there. */
 static bool require(struct rdb_reader *r, bool condition)
 {
-    return judge(r, condition && !r->left.has_failed ? RDB_GOOD : RDB_BAD_FORMAT);
+    return judge(r, condition && !r->in.left.has_failed ? RDB_GOOD : RDB_BAD_FORMAT);
 }
 
 static bool spend(struct rdb_reader *r, uint64_t work)
 {
-    return judge(r, view_spend(r->view, work) ? RDB_GOOD : RDB_STOPPED);
+    return judge(r, view_spend(r->in.view, work) ? RDB_GOOD : RDB_STOPPED);
 }
 
 static bool is_plain(const struct rdb_reader *r)
@@ -142,12 +194,7 @@ static bool is_plain(const struct rdb_reader *r)
 
 static bool take_string(struct rdb_reader *r, struct buf *scratch, struct bytes *out_string)
 {
-    if (!spend(r, WORK_ITEM) ||
-        !judge(r, rdb_take_string(r->view, &r->left, scratch, out_string))) {
-        return false;
-    }
-    r->unpacked_bytes += out_string->size;
-    return judge(r, r->unpacked_bytes <= LIMIT_WORKTABLE_BYTES ? RDB_GOOD : RDB_TOO_MUCH);
+    return spend(r, WORK_ITEM) && judge(r, rdb_input_string(&r->in, scratch, out_string));
 }
 
 static bool take_text(struct rdb_reader *r, struct buf *scratch, struct bytes *out_text)
@@ -172,18 +219,18 @@ static bool parse_score(struct rdb_reader *r, struct bytes text, double *out_sco
 
 static bool take_text_score(struct rdb_reader *r, double *out_score)
 {
-    unsigned size = decode_u8(&r->left);
+    unsigned size = decode_u8(&r->in.left);
     if (size == SCORE_INFINITY || size == SCORE_MINUS_INFINITY) {
         *out_score = size == SCORE_INFINITY ? INFINITY : -INFINITY;
         return true;
     }
-    struct bytes text = decode_bytes(&r->left, size);
+    struct bytes text = decode_bytes(&r->in.left, size);
     return require(r, size != SCORE_NAN) && parse_score(r, text, out_score);
 }
 
 static bool take_binary_score(struct rdb_reader *r, double *out_score)
 {
-    uint64_t bits = decode_u64(&r->left);
+    uint64_t bits = decode_u64(&r->in.left);
     memcpy(out_score, &bits, sizeof *out_score);
     return require(r, !isnan(*out_score));
 }
@@ -209,7 +256,7 @@ static bool note_expiry(struct rdb_reader *r, uint64_t ms, struct element_parts 
 
 static bool take_expiry_before(struct rdb_reader *r, struct element_parts *field)
 {
-    uint64_t above = r->expiries == RDB_EXPIRIES_BEFORE ? rdb_decode_count(&r->left) : 0;
+    uint64_t above = r->expiries == RDB_EXPIRIES_BEFORE ? rdb_decode_count(&r->in.left) : 0;
     return above == 0 ||
            (require(r, above <= INT64_MAX) && note_expiry(r, r->base_ms + above, field));
 }
@@ -220,7 +267,7 @@ static bool take_expiry_behind(struct rdb_reader *r, struct element_parts *field
         struct rdb_entry entry = rdb_packed_next(&r->packed);
         return require(r, entry.is_integer) && note_expiry(r, (uint64_t)entry.integer, field);
     }
-    uint64_t ms = r->expiries == RDB_EXPIRIES_BEHIND ? decode_u64(&r->left) : UINT64_MAX;
+    uint64_t ms = r->expiries == RDB_EXPIRIES_BEHIND ? decode_u64(&r->in.left) : UINT64_MAX;
     return ms == UINT64_MAX || note_expiry(r, ms > 0 ? ms : 1, field);
 }
 
@@ -229,13 +276,14 @@ static bool take_expiry_behind(struct rdb_reader *r, struct element_parts *field
 static bool open_packed(struct rdb_reader *r)
 {
     uint64_t node =
-        r->layout->shape == SHAPE_MIXED_NODES ? rdb_decode_count(&r->left) : NODE_PACKED;
+        r->layout->shape == SHAPE_MIXED_NODES ? rdb_decode_count(&r->in.left) : NODE_PACKED;
     struct bytes string;
     r->parts--;
     enum rdb_packing packing = node == NODE_PLAIN ? RDB_SINGLE : r->layout->packing;
     return require(r, node == NODE_PLAIN || node == NODE_PACKED) &&
            take_string(r, &r->packed_scratch, &string) &&
-           judge(r, rdb_packed_open(&r->packed, r->view, packing, string));
+           (r->in.is_too_large ||
+            judge(r, rdb_packed_open(&r->packed, r->in.view, packing, string)));
 }
 
 static void open_only_packed(struct rdb_reader *r)
@@ -251,24 +299,29 @@ static void open_only_packed(struct rdb_reader *r)
 
 void rdb_reader_open(struct rdb_reader *r, struct view *view, struct bytes payload)
 {
+    struct rdb_value value = rdb_value_of(payload);
+    rdb_reader_open_value(r, view, &value);
+}
+
+void rdb_reader_open_value(struct rdb_reader *r, struct view *view, const struct rdb_value *value)
+{
     *r = (struct rdb_reader){
-        .expiries = rdb_expiries_of(payload),
-        .view = view,
-        .layout = &layouts[payload.data[0]],
-        .left = decoder_of(bytes_of(payload.data + 1, payload.size - 1 - RDB_FOOTER_BYTES)),
+        .in = rdb_input_of(view, value),
+        .expiries = expiries_of(value->type, value->version),
+        .layout = &layouts[value->type],
     };
     buf_init(&r->packed_scratch, LIMIT_VALUE_BYTES);
     buf_init(&r->name_scratch, LIMIT_VALUE_BYTES);
     buf_init(&r->value_scratch, LIMIT_VALUE_BYTES);
-    if (r->expiries != RDB_EXPIRIES_NONE && payload.data[0] >= RDB_TYPE_EXPIRING_HASH_2) {
-        r->base_ms = decode_u64(&r->left) - 1; /* The payload starts with the earliest expiry. */
+    if (r->expiries != RDB_EXPIRIES_NONE && value->type >= RDB_TYPE_EXPIRING_HASH_2) {
+        r->base_ms = decode_u64(&r->in.left) - 1; /* The payload starts with the earliest expiry. */
     }
     if (r->layout->shape == SHAPE_PACKED) {
         open_only_packed(r);
         return;
     }
-    r->parts = rdb_decode_count(&r->left);
-    if (require(r, r->parts <= r->left.rest.size)) {
+    r->parts = rdb_decode_count(&r->in.left);
+    if (require(r, r->parts <= r->in.left.rest.size)) {
         r->count = r->parts; /* Each part takes a byte, so a short payload cannot claim many. */
     }
 }
@@ -291,7 +344,7 @@ static bool advance(struct rdb_reader *r)
 bool rdb_reader_next(struct rdb_reader *r, struct element_parts *out_element)
 {
     *out_element = (struct element_parts){0};
-    if (r->verdict != RDB_GOOD || !advance(r) || !take_expiry_before(r, out_element) ||
+    if (r->in.verdict != RDB_GOOD || !advance(r) || !take_expiry_before(r, out_element) ||
         !take_text(r, &r->name_scratch, &out_element->name)) {
         return false;
     }

@@ -16,16 +16,42 @@ enum rdb_expiries {
     RDB_EXPIRIES_BEHIND, /* eight bytes behind the value; -1 for none */
 };
 
-struct rdb_reader {
+/* A value stands in a payload or in an RDB file. Only reading it finds its end. */
+struct rdb_value {
+    struct bytes bytes; /* from behind the type, or behind the key in a file */
+    unsigned version;
+    uint8_t type;
+    bool is_of_file; /* It may have any size, and is read to its end even if it is too large. */
+};
+
+/* The payload must have a type and a checked footer. */
+struct rdb_value rdb_value_of(struct bytes payload);
+
+/* This much is common to the readers of collections, streams and files. */
+struct rdb_input {
+    struct view *view;
+    struct decoder left;
+    uint64_t unpacked_bytes;  /* of all strings so far */
     enum rdb_verdict verdict; /* The first failure sticks. */
+    bool is_of_file;
+    bool is_too_large; /* In a file this replaces that verdict. The contents then mean nothing. */
+};
+
+struct rdb_input rdb_input_of(struct view *view, const struct rdb_value *value);
+/* Records a verdict, and returns true while there has been no failure. */
+bool rdb_input_judge(struct rdb_input *in, enum rdb_verdict verdict);
+/* Works like rdb_take_string, but a bad string is empty. The caller records the verdict. */
+enum rdb_verdict rdb_input_string(struct rdb_input *in,
+                                  struct buf *scratch,
+                                  struct bytes *out_string);
+
+struct rdb_reader {
+    struct rdb_input in;
     enum rdb_expiries expiries;
     /* This many elements follow, unless they are a list's or the reader fails. */
     uint64_t count;
-    uint64_t unpacked_bytes; /* of all strings so far */
     /* private */
-    struct view *view;
     const struct rdb_layout *layout;
-    struct decoder left;
     uint64_t base_ms;
     uint64_t parts; /* plain elements or packed strings that are still in `left` */
     struct rdb_packed packed;
@@ -39,6 +65,7 @@ struct rdb_reader {
  * says what the payload is instead.
  */
 enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out_type);
+enum rdb_verdict rdb_value_type(const struct rdb_value *value, enum object_type *out_type);
 /* The payload must be one for which rdb_collection_type returns GOOD. */
 enum rdb_expiries rdb_expiries_of(struct bytes payload);
 /* Returns the first byte of a payload without packing. Redis then chooses the encoding itself. */
@@ -46,6 +73,7 @@ uint8_t rdb_plain_type(enum object_type type);
 
 /* Borrows a payload for which rdb_collection_type returns GOOD. */
 void rdb_reader_open(struct rdb_reader *r, struct view *view, struct bytes payload);
+void rdb_reader_open_value(struct rdb_reader *r, struct view *view, const struct rdb_value *value);
 /* Returns false at the end or after a failure. The element is borrowed until the next call. */
 bool rdb_reader_next(struct rdb_reader *r, struct element_parts *out_element);
 void rdb_reader_close(struct rdb_reader *r);

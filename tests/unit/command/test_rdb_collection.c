@@ -348,7 +348,7 @@ TEST(a_claimed_count_needs_bytes)
     set_hex("02 03 0161");
     seal(RDB_VERSION);
     rdb_reader_open(&r, &w.p.view, buf_bytes(&w.payload));
-    CHECK(r.verdict == RDB_BAD_FORMAT && r.count == 0);
+    CHECK(r.in.verdict == RDB_BAD_FORMAT && r.count == 0);
     rdb_reader_close(&r);
     end();
 }
@@ -361,10 +361,10 @@ TEST(unpacked_bytes_are_limited)
     struct rdb_reader r;
     struct element_parts element;
     rdb_reader_open(&r, &w.p.view, buf_bytes(&w.payload));
-    r.unpacked_bytes = LIMIT_WORKTABLE_BYTES - 1;
+    r.in.unpacked_bytes = LIMIT_WORKTABLE_BYTES - 1;
     CHECK(rdb_reader_next(&r, &element));
     CHECK(!rdb_reader_next(&r, &element));
-    CHECK_EQ(r.verdict, RDB_TOO_MUCH);
+    CHECK_EQ(r.in.verdict, RDB_TOO_MUCH);
     rdb_reader_close(&r);
     set_hex("01 01 c3 8000100000 8004000001"); /* One MiB claims a byte beyond the largest value. */
     memset(buf_reserve(&w.payload, MIB), 0, MIB);
