@@ -17,10 +17,14 @@ static enum command_result module_list_run(struct command_call *call);
     }
 
 #define HINT_REPLICAS                                                                              \
-    "ERR replicas follow their leaders by themselves here; see DOUGONG NODES and DOUGONG GROUPS"
-#define HINT_SAVE "ERR every acknowledged write is on disk already, there is nothing to save"
+    "ERR replicas follow their leaders by themselves here; see DOUGONG NODES and DOUGONG GROUPS; " \
+    "'dougong import --follow' copies a running Redis"
+#define HINT_SAVE                                                                                  \
+    "ERR every acknowledged write is on disk already, there is nothing to save; 'dougong backup' " \
+    "makes a copy, and 'dougong export' an RDB file of that"
 #define HINT_STREAM                                                                                \
-    "ERR this server has no replication stream of Redis; copy keys with SCAN, DUMP and RESTORE"
+    "ERR this server has no replication stream of Redis; copy keys with SCAN, DUMP and RESTORE, "  \
+    "or all data with 'dougong backup' and 'dougong export'"
 #define HINT_MODULES "ERR modules cannot be loaded into this server"
 /* A standalone Redis gives the same reply. */
 #define HINT_CLUSTER "ERR This instance has cluster support disabled"
@@ -110,7 +114,10 @@ const struct command command_table_refused[] = {
             "ERR groups elect their leaders by themselves here; see DOUGONG GROUPS"),
     NO_MULTI_ROW("save", 1, HINT_SAVE),
     REFUSED("bgsave", -1, HINT_SAVE),
-    REFUSED("bgrewriteaof", 1, "ERR the log is freed by itself here, see --log-size"),
+    REFUSED("bgrewriteaof",
+            1,
+            "ERR the log is freed by itself here, see --log-size; 'dougong backup' makes a copy of "
+            "the data"),
     NO_MULTI_ROW("sync", 1, HINT_STREAM),
     NO_MULTI_ROW("psync", -3, HINT_STREAM),
     REFUSED("replconf", -1, HINT_STREAM),
