@@ -15,6 +15,7 @@ fuzz_targets = {
     'notify': 'notify',
     'peer': 'peer',
     'pubsub': 'pubsub',
+    'rdb': 'migrate',
     'resp': 'protocol',
     'script': 'sandbox',
     'snapshot': 'snapshot',

@@ -95,9 +95,9 @@ enum status options_parse_rescue(int arg_count,
     return STATUS_OK;
 }
 
-/* Rewrites an error about --connect and its companions as one about those of the source. */
-static enum status refuse_for_source(const char *why, struct error *error)
+enum status options_blame_source(enum status s, struct error *error)
 {
+    const char *why = error->text;
     struct buf text;
     buf_init(&text, sizeof error->text * sizeof SOURCE_PREFIX);
     for (const char *at = why; *at != '\0';) {
@@ -105,6 +105,9 @@ static enum status refuse_for_source(const char *why, struct error *error)
         if (is_option && strncmp(at, "--connect", strlen("--connect")) == 0) {
             buf_append_text(&text, "--follow");
             at += strlen("--connect");
+        } else if (strncmp(at, "DOUGONG_AUTH", strlen("DOUGONG_AUTH")) == 0) {
+            buf_append_text(&text, OPTIONS_SOURCE_AUTH_VARIABLE);
+            at += strlen("DOUGONG_AUTH");
         } else if (is_option) {
             buf_append_text(&text, SOURCE_PREFIX);
             at += 2;
@@ -112,8 +115,7 @@ static enum status refuse_for_source(const char *why, struct error *error)
             buf_append(&text, at++, 1);
         }
     }
-    enum status s =
-        error_set(error, STATUS_INVALID, "%.*s", (int)text.size, (const char *)text.data);
+    (void)error_set(error, s, "%.*s", (int)text.size, (const char *)text.data);
     buf_deinit(&text);
     return s;
 }
@@ -123,9 +125,8 @@ static enum status settle_source(const struct parser *p,
                                  struct error *error)
 {
     if (o->follow != NULL) {
-        struct error why;
-        enum status s = options_settle_access(o->follow, &o->source, &why);
-        return s == STATUS_OK ? s : refuse_for_source(why.text, error);
+        enum status s = options_settle_access(o->follow, &o->source, error);
+        return s == STATUS_OK ? s : options_blame_source(s, error);
     }
     bool is_described = o->switches || o->source.is_tls;
     for (const struct option *row = p->table; row->name != NULL; row++) {

@@ -91,4 +91,7 @@ MUST_CHECK enum status options_parse_export(int arg_count,
                                             struct options_export *out,
                                             struct error *error);
 
+/* Makes an error about --connect and its companions name the options of the source. Returns s. */
+enum status options_blame_source(enum status s, struct error *error);
+
 #endif

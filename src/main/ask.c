@@ -87,13 +87,15 @@ enum status ask_refuse_reply(struct asker *a, const char *address)
 
 /* ---- access ---------------------------------------------------------------------------------- */
 
-static enum status find_password(struct asker *a, const struct options_access *options)
+static enum status find_password(struct asker *a,
+                                 const struct options_access *options,
+                                 const char *variable)
 {
     if (options->pass_file != NULL) {
         return password_read("--pass-file", options->pass_file, a->password, &a->error);
     }
     if (options->pass[0] == '\0') {
-        return password_from_variable(PASSWORD_VARIABLE, a->password, &a->error);
+        return password_from_variable(variable, a->password, &a->error);
     }
     memcpy(a->password, options->pass, sizeof a->password);
     return STATUS_OK;
@@ -105,9 +107,16 @@ enum status asker_init(struct asker *a,
                        char **args)
 {
     password_hide(arg_count, args);
+    return asker_init_with(a, options, PASSWORD_VARIABLE);
+}
+
+enum status asker_init_with(struct asker *a,
+                            const struct options_access *options,
+                            const char *variable)
+{
     *a = (struct asker){.nodes = &options->nodes, .user = options->user};
     buf_init(&a->reply, ASK_REPLY_BYTES_MAX);
-    enum status s = find_password(a, options);
+    enum status s = find_password(a, options, variable);
     if (s != STATUS_OK) {
         return s;
     }

@@ -55,6 +55,10 @@ MUST_CHECK enum status asker_init(struct asker *a,
                                   const struct options_access *options,
                                   int arg_count,
                                   char **args);
+/* Does the same with another variable, and hides nothing. */
+MUST_CHECK enum status asker_init_with(struct asker *a,
+                                       const struct options_access *options,
+                                       const char *variable);
 void asker_deinit(struct asker *a);
 
 /*

@@ -9,6 +9,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "main/descriptor.h"
+#include "main/mapping.h"
 #include "main/progress.h"
 
 struct input {
@@ -128,6 +129,24 @@ struct backup_source *input_source(struct input *in)
 uint64_t input_size(const struct input *in)
 {
     return in->has_ended ? in->size : 0;
+}
+
+enum status input_map(struct input *in, struct bytes *out_mapping, struct error *error)
+{
+    enum status s = STATUS_OK;
+    struct buf piece;
+    buf_init(&piece, MIB);
+    for (; s == STATUS_OK && !in->has_ended; buf_clear(&piece, MIB)) {
+        progress_show("reading", in->size, 0);
+        s = read_pipe(in, in->size, MIB, &piece, error);
+    }
+    buf_deinit(&piece);
+    if (s == STATUS_OK) {
+        s = in->spool >= 0
+                ? mapping_open(out_mapping, in->spool, 0, in->size, error)
+                : mapping_open(out_mapping, in->fd, (uint64_t)in->start, in->size, error);
+    }
+    return s == STATUS_OK ? s : error_wrap(error, s, "%s", in->source.name);
 }
 
 void input_watch(struct input *in, struct input_progress *progress)

@@ -19,6 +19,8 @@ MUST_CHECK enum status input_open(const char *path,
 struct backup_source *input_source(struct input *in);
 /* Returns 0 for a pipe that has not ended yet. */
 uint64_t input_size(const struct input *in);
+/* Gives all of an input of INPUT_AGAIN as a mapping (main/mapping.h), which outlives it. */
+MUST_CHECK enum status input_map(struct input *in, struct bytes *out_mapping, struct error *error);
 /* The input may be NULL. */
 void input_close(struct input *in);
 

@@ -13,6 +13,7 @@
 #include "main/backup.h"
 #include "main/cert.h"
 #include "main/export.h"
+#include "main/import.h"
 #include "main/local.h"
 #include "main/lock.h"
 #include "main/memory.h"
@@ -262,6 +263,7 @@ static const struct {
     {"rescue", rescue_run},
     {"cert", cert_run},
     {"export", export_run},
+    {"import", import_run},
     {"local", local_run},
     {"lock", lock_run},
     {"restore", restore_run},

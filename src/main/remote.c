@@ -270,7 +270,7 @@ enum status remote_receive(struct remote *c, struct bytes *out_reply)
     while (s == STATUS_OK) {
         struct bytes input = remote_input(c);
         size_t size = 0;
-        s = resp_reply_size(input, &size);
+        s = input.size > 0 ? resp_reply_size(input, &size) : STATUS_INCOMPLETE;
         c->taken += size;
         if (s == STATUS_INCOMPLETE) {
             s = await_bytes(c);

@@ -210,7 +210,7 @@ unit_tests = {
     'rescue': ['choice', 'ledger', 'verdict'],
     'node': ['map_exchange', 'rebuild'],
     'backup': ['chain', 'reader'],
-    'migrate': ['export'],
+    'migrate': ['export', 'import', 'rdb_file'],
     'main': ['key_file', 'large_blocks', 'show'],
     'sim': [
         'disk',

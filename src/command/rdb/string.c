@@ -12,9 +12,6 @@
 #include "base/crc.h"
 #include "base/limits.h"
 
-/* Redis 7.2 and Valkey 8 write version 11, Redis 8.10 writes 15, and Valkey 9 starts at 80. */
-#define RDB_REDIS_VERSION_LAST 15u
-#define RDB_VALKEY_VERSION_LAST 81u
 #define FOOTER_CRC_BYTES 8u
 #define CRC_PIECE_BYTES (256u * KIB)
 

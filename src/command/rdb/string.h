@@ -13,6 +13,9 @@
 #define RDB_VERSION 10u
 #define RDB_EXPIRING_HASH_VERSION 12u
 #define RDB_VALKEY_VERSION_FIRST 80u
+/* Redis 7.2 and Valkey 8 write version 11, Redis 8.10 writes 15, and Valkey 9 starts at 80. */
+#define RDB_REDIS_VERSION_LAST 15u
+#define RDB_VALKEY_VERSION_LAST 81u
 #define RDB_FOOTER_BYTES 10u
 
 /* This is the first byte of a payload. Redis and Valkey have gone different ways from 22 on. */

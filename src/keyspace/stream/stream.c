@@ -169,6 +169,11 @@ enum status stream_run_chore(struct view *view, struct bytes key, const struct o
 
 /* ---- bodies ---------------------------------------------------------------------------------- */
 
+size_t stream_size_bytes(uint64_t size)
+{
+    return sizeof(uint8_t) + (size < SIZE_LONG ? 0 : sizeof(uint32_t));
+}
+
 static void append_size(struct buf *body, uint64_t size)
 {
     uint8_t first = size < SIZE_LONG ? (uint8_t)size : SIZE_LONG;

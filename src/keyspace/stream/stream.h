@@ -89,6 +89,8 @@ MUST_CHECK enum status stream_run_chore(struct view *view,
 /* The body of an entry is the number of its strings, and then fields and values by turns. */
 void stream_body_begin(struct buf *body, uint64_t string_count);
 void stream_body_add(struct stream *s, struct buf *body, struct bytes string);
+/* Returns how many bytes that number, or the size of a string, takes in a body. */
+size_t stream_size_bytes(uint64_t size);
 
 struct stream_entry {
     struct stream_id id;

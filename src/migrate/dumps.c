@@ -1,0 +1,252 @@
+#include "migrate/dumps.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/crc.h"
+#include "base/mem.h"
+#include "migrate/recreate.h"
+
+/*
+ * A later run makes the same batches of the same files, and passes over those that are stored.
+ * Raise this number with any change of what goes into a batch (IMPORT-2).
+ */
+#define BATCHES_FORMAT 1u
+/* One round of the search for duplicates keeps about so much in memory. */
+#define ROUND_BYTES ((uint64_t)256 * MIB)
+#define KEPT_KEY_BYTES 96u
+
+/* Only a slot that several files have in the same database can have a key twice. */
+struct slot_use {
+    const struct import_dump *dump;
+    uint64_t bytes; /* that its keys take in the search */
+    bool is_shared;
+};
+
+struct pass {
+    struct target *target;
+    struct survey *survey;
+    struct master master; /* Its `all` is NULL for files. */
+    const struct import_dump *dump;
+    const char *label;
+    struct rdb_file file;
+    uint64_t items; /* before the current one, in all dumps */
+    uint64_t keys;  /* that are stored */
+    uint64_t batches;
+    uint64_t crc;
+    /* The rest is only for several files. */
+    struct slot_use *uses;
+    struct buf duplicates; /* a bit for each item */
+    struct omap seen[LIMIT_DATABASES];
+    uint64_t round;
+    uint64_t rounds;
+};
+
+typedef void (*visit_fn)(struct pass *p, const struct rdb_item *item);
+
+static void survey_item(struct pass *p, const struct rdb_item *item);
+
+static void on_progress(void *owner, uint64_t offset)
+{
+    struct pass *p = owner;
+    p->target->options->progress(p->label, p->dump->bytes, offset);
+    target_keep_alive(p->target);
+}
+
+static bool is_foreign(const struct pass *p, struct bytes key)
+{
+    return p->master.all != NULL && !master_owns(p->master, key);
+}
+
+static bool walk(struct pass *p, const struct import_dump *dumps, size_t count, visit_fn visit)
+{
+    struct rdb_item item;
+    p->items = 0;
+    for (p->dump = dumps; p->dump < dumps + count && target_is_good(p->target); p->dump++) {
+        rdb_file_open(&p->file, p->dump->bytes);
+        p->file.on_progress = on_progress;
+        p->file.owner = p;
+        for (; target_is_good(p->target) && rdb_file_next(&p->file, &item); p->items++) {
+            if (item.kind == RDB_ITEM_KEY && is_foreign(p, item.key)) {
+                item.obstacle = "its slot belongs to another master; let slots finish moving";
+            } else if (target_is_own_key(item.key)) {
+                item.obstacle = "the import needs this key itself";
+            }
+            visit(p, &item);
+        }
+        if (visit == survey_item && target_is_good(p->target)) {
+            uint8_t crc[sizeof p->crc];
+            put_u64_le(crc, rdb_file_verify(&p->file));
+            p->crc = crc64_jones(p->crc, crc, sizeof crc);
+        }
+        if (p->file.error.code != STATUS_OK) {
+            (void)target_fail(p->target, "%s: %s", p->dump->name, p->file.error.text);
+        }
+        on_progress(p, p->dump->bytes.size);
+        rdb_file_close(&p->file);
+    }
+    return target_is_good(p->target);
+}
+
+/* ---- checking -------------------------------------------------------------------------------- */
+
+static struct slot_use *use_of(const struct pass *p, const struct rdb_item *item)
+{
+    ensure(item->database < LIMIT_DATABASES);
+    return &p->uses[item->database * SLOT_COUNT + slot_of_key(item->key)];
+}
+
+static void survey_item(struct pass *p, const struct rdb_item *item)
+{
+    if (item->kind == RDB_ITEM_LIBRARY) {
+        survey_add_library(p->survey, p->dump->name, item->text);
+    } else if (item->kind == RDB_ITEM_OTHER) {
+        survey_list(p->survey, p->dump->name, item->obstacle);
+    } else if (item->obstacle != NULL) {
+        survey_list_key(p->survey, p->dump->name, item->database, item->key, item->obstacle);
+    } else if (p->uses != NULL) {
+        struct slot_use *use = use_of(p, item);
+        use->is_shared = use->is_shared || (use->dump != NULL && use->dump != p->dump);
+        use->dump = p->dump;
+        use->bytes += item->key.size + KEPT_KEY_BYTES;
+    }
+}
+
+static void compare_item(struct pass *p, const struct rdb_item *item)
+{
+    if (item->kind != RDB_ITEM_KEY || item->obstacle != NULL || !use_of(p, item)->is_shared ||
+        omap_hash(item->key, 1) % p->rounds != p->round) {
+        return;
+    }
+    if (!omap_has(&p->seen[item->database], item->key)) {
+        omap_put_later(&p->seen[item->database], item->key, NULL);
+        return;
+    }
+    while (p->duplicates.size <= p->items / 8) {
+        buf_append_u64(&p->duplicates, 0);
+    }
+    p->duplicates.data[p->items / 8] |= (uint8_t)(1u << p->items % 8);
+    survey_list_key(p->survey,
+                    p->dump->name,
+                    item->database,
+                    item->key,
+                    "an earlier file has it too");
+}
+
+static bool is_duplicate(const struct pass *p)
+{
+    return p->items / 8 < p->duplicates.size &&
+           (p->duplicates.data[p->items / 8] & 1u << p->items % 8) != 0;
+}
+
+static bool find_duplicates(struct pass *p, const struct import_dump *dumps, size_t count)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; p->uses != NULL && i < (size_t)LIMIT_DATABASES * SLOT_COUNT; i++) {
+        bytes += p->uses[i].is_shared ? p->uses[i].bytes : 0;
+    }
+    p->label = "comparing";
+    p->rounds = (bytes + ROUND_BYTES - 1) / ROUND_BYTES;
+    for (p->round = 0; p->round < p->rounds; p->round++) {
+        for (size_t d = 0; d < LIMIT_DATABASES; d++) {
+            omap_init(&p->seen[d]);
+        }
+        (void)walk(p, dumps, count, compare_item);
+        for (size_t d = 0; d < LIMIT_DATABASES; d++) {
+            omap_deinit(&p->seen[d]);
+        }
+    }
+    return target_is_good(p->target);
+}
+
+void dumps_survey(struct survey *s, struct master master, struct bytes dump)
+{
+    struct pass p = {.target = s->target, .survey = s, .master = master, .label = "checking"};
+    (void)walk(&p, &(struct import_dump){master_address(master), dump}, 1, survey_item);
+}
+
+/* ---- storing --------------------------------------------------------------------------------- */
+
+static bool flush(void *owner)
+{
+    struct pass *p = owner;
+    struct target *t = p->target;
+    if (p->master.all == NULL && ++p->batches <= t->checkpoint.batches) {
+        batch_clear(&t->batch);
+        return target_is_good(t);
+    }
+    t->checkpoint.batches = p->batches;
+    return target_commit(t);
+}
+
+static void store_item(struct pass *p, const struct rdb_item *item)
+{
+    struct target *t = p->target;
+    struct recreation r = {.file = &p->file,
+                           .batch = &t->batch,
+                           .flush = flush,
+                           .owner = p,
+                           .whole_weight = RECREATE_WHOLE_WEIGHT};
+    if (item->kind != RDB_ITEM_KEY || is_duplicate(p)) {
+        return;
+    }
+    if (item->obstacle == NULL) {
+        p->keys += recreate_key(&r, item) ? 1 : 0;
+    } else if (p->master.all != NULL) {
+        t->checkpoint.has_skipped = true;
+        if (!is_foreign(p, item->key) && (!batch_is_full(&t->batch) || flush(p))) {
+            target_skip_key(t, item->database, item->key);
+        }
+    }
+}
+
+static bool store(struct pass *p, const struct import_dump *dumps, size_t count)
+{
+    p->label = "importing";
+    return walk(p, dumps, count, store_item) && flush(p);
+}
+
+bool dumps_store(struct target *t, struct master master, struct bytes dump, uint64_t *out_database)
+{
+    struct pass p = {.target = t, .master = master};
+    if (!store(&p, &(struct import_dump){master_address(master), dump}, 1)) {
+        return false;
+    }
+    target_note(t, "%s: its dump is stored, keys: %" PRIu64, master_address(master), p.keys);
+    *out_database = p.file.stream_database;
+    return true;
+}
+
+enum status import_dumps(const struct import_options *options,
+                         const struct import_dump *dumps,
+                         size_t count)
+{
+    struct target *t = target_create(options);
+    struct survey survey;
+    struct pass p = {.target = t, .survey = &survey, .label = "checking"};
+    char id[48];
+    survey_init(&survey, t);
+    buf_init(&p.duplicates, SIZE_MAX);
+    p.uses = count > 1 ? mem_alloc_zero(sizeof *p.uses * LIMIT_DATABASES * SLOT_COUNT) : NULL;
+    bool is_good = walk(&p, dumps, count, survey_item) && find_duplicates(&p, dumps, count) &&
+                   survey_permits(&survey);
+    (void)snprintf(id, sizeof id, "import-%u-%016" PRIx64, BATCHES_FORMAT, p.crc);
+    is_good = is_good && target_connect(t) && target_begin(t, id) && target_take_over(t);
+    if (is_good && t->checkpoint.batches > 0) {
+        target_note(t, "going on where an earlier run has stopped");
+    }
+    if (is_good && survey_store_libraries(&survey) && store(&p, dumps, count) && target_open(t)) {
+        target_note(t,
+                    "imported keys: %" PRIu64 ", libraries: %" PRIu64 "; left out: %" PRIu64,
+                    p.keys,
+                    survey.libraries.count,
+                    survey.obstacles);
+    } else if (t->error.code == STATUS_EXISTS) {
+        target_note(t, "an earlier run has completed this import, so nothing was changed");
+        t->error.code = STATUS_OK;
+    }
+    mem_free(p.uses);
+    buf_deinit(&p.duplicates);
+    survey_deinit(&survey);
+    return target_destroy(t);
+}

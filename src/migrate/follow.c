@@ -1,0 +1,280 @@
+#include "migrate/follow.h"
+
+#include <inttypes.h>
+
+#include "base/mem.h"
+#include "migrate/dumps.h"
+#include "migrate/erase.h"
+#include "migrate/replay.h"
+
+/* The number is that of the checkpoint's format. A failover may change all else about a source. */
+#define LOAD_ID "import-1-follow"
+#define IDLE_MS 10u
+#define RETRY_MS 1000u
+/* A run that stores no checkpoint for so long counts as dead. If it is not, it only has to end. */
+#define DEAD_MS 5000u
+#define LAG_NOTE_MS 10000u
+
+static struct master master_of(const struct follower *f, uint32_t number)
+{
+    return (struct master){&f->masters, number};
+}
+
+static uint32_t count_at(const struct follower *f, enum follow_stage stage)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < f->masters.count; i++) {
+        count += f->stages[i] == stage ? 1 : 0;
+    }
+    return count;
+}
+
+static void disconnect(struct follower *f, uint32_t i)
+{
+    if (f->replications[i] != NULL) {
+        f->masters.source->close(f->replications[i]);
+    }
+    f->replications[i] = NULL;
+    f->stages[i] = FOLLOW_UNCONNECTED;
+    f->is_current = false;
+}
+
+static void note_loss(struct follower *f, const struct error *why)
+{
+    if (why->code == STATUS_IO) {
+        target_note(f->target, "%s; trying again", why->text);
+    } else {
+        (void)target_fail(f->target, "%s", why->text);
+    }
+}
+
+/* The masters are looked up again each time, because a replica may have taken the place of one. */
+static void connect_all(struct follower *f)
+{
+    struct import_source *source = f->masters.source;
+    struct error error;
+    enum status s = masters_find(&f->masters, &error);
+    f->retry_ms = target_now_ms(f->target) + RETRY_MS;
+    if (s != STATUS_OK) {
+        note_loss(f, &error);
+        return;
+    }
+    if (masters_layout(&f->masters) != f->layout) {
+        (void)replay_refuse_moves(f->target);
+        return;
+    }
+    for (uint32_t i = 0; i < f->masters.count; i++) {
+        if (f->stages[i] == FOLLOW_UNCONNECTED) {
+            f->replications[i] =
+                source->open(source, f->masters.address[i], &f->target->checkpoint.positions[i]);
+            f->stages[i] = FOLLOW_SYNCING;
+        }
+    }
+}
+
+static void await_sync(struct follower *f, uint32_t i)
+{
+    struct replication_state state = f->masters.source->state(f->replications[i]);
+    struct import_position *position = &f->target->checkpoint.positions[i];
+    if (state.is_ready && state.has_dump) {
+        f->stages[i] = FOLLOW_DUMPED;
+    } else if (state.is_ready) {
+        target_note(f->target,
+                    "%s: going on at offset %" PRIu64,
+                    f->masters.address[i],
+                    position->offset);
+        memcpy(position->id, state.start.id, sizeof position->id); /* A new master has a new id. */
+        f->stages[i] = FOLLOW_STREAMING;
+    } else if (state.end != NULL) {
+        note_loss(f, state.end);
+        disconnect(f, i);
+    }
+}
+
+static bool has_dump(struct follower *f, uint32_t i, struct bytes *out_dump)
+{
+    return f->stages[i] == FOLLOW_DUMPED && target_is_good(f->target) &&
+           f->masters.source->dump(f->replications[i], out_dump, &f->target->error) == STATUS_OK;
+}
+
+static void store_dump(struct follower *f, uint32_t i, struct bytes dump)
+{
+    struct target *t = f->target;
+    struct import_position start = f->masters.source->state(f->replications[i]).start;
+    if (t->checkpoint.positions[i].id[0] != '\0') {
+        target_note(t,
+                    "%s cannot go on where the copy ends, so a full sync replaces that; see its "
+                    "repl-backlog-size and client-output-buffer-limit",
+                    f->masters.address[i]);
+    }
+    if (erase_master(t, master_of(f, i), 0, LIMIT_DATABASES) &&
+        dumps_store(t, master_of(f, i), dump, &start.database)) {
+        t->checkpoint.positions[i] = start;
+        f->stages[i] = FOLLOW_STREAMING;
+        (void)target_commit(t);
+    }
+}
+
+/* The switch stores the libraries again. Doing it here shows early whether they load. */
+static void store_dumps(struct follower *f)
+{
+    struct survey survey;
+    struct bytes dump;
+    survey_init(&survey, f->target);
+    for (uint32_t i = 0; i < f->masters.count; i++) {
+        if (has_dump(f, i, &dump)) {
+            dumps_survey(&survey, master_of(f, i), dump);
+        }
+    }
+    bool is_good = survey_permits(&survey) && survey_store_libraries(&survey);
+    survey_deinit(&survey);
+    for (uint32_t i = 0; i < f->masters.count && is_good; i++) {
+        if (has_dump(f, i, &dump)) {
+            store_dump(f, i, dump);
+        }
+    }
+}
+
+/* Returns how many bytes were waiting, or 0 if there was nothing to do. */
+static uint64_t apply_stream(struct follower *f, uint32_t i)
+{
+    struct target *t = f->target;
+    const struct import_position *position = &t->checkpoint.positions[i];
+    const struct error *end = f->masters.source->state(f->replications[i]).end;
+    struct bytes stream = {0};
+    bool has_advanced =
+        f->masters.source->stream(f->replications[i], position->offset, &stream, &t->error) ==
+            STATUS_OK &&
+        replay_some(t, master_of(f, i), stream);
+    if (position->id[0] == '\0') {
+        disconnect(f, i);
+    } else if (!has_advanced && end != NULL) {
+        note_loss(f, end);
+        disconnect(f, i);
+    }
+    return has_advanced ? stream.size : 0;
+}
+
+static void note_lag(struct follower *f, uint64_t bytes)
+{
+    uint64_t now_ms = target_now_ms(f->target);
+    if (bytes < MIB) {
+        if (!f->is_current) {
+            target_note(f->target, "up to date, and following");
+        }
+        f->is_current = true;
+        f->noted_ms = now_ms;
+    } else if (now_ms - f->noted_ms >= LAG_NOTE_MS) {
+        target_note(f->target, "%" PRIu64 " MiB behind", bytes / MIB);
+        f->is_current = false;
+        f->noted_ms = now_ms;
+    }
+}
+
+bool follow_take_over(struct follower *f)
+{
+    struct target *t = f->target;
+    struct checkpoint *c = &t->checkpoint;
+    if (t->is_owner || !target_take_over(t) || c->layout == f->layout) {
+        return target_is_good(t);
+    }
+    if (c->master_count > 0) {
+        target_note(t, "slots have moved since the last run, so everything is copied anew");
+        batch_begin(&t->batch, 0, "FLUSHALL");
+    }
+    memset(c->positions, 0, sizeof c->positions);
+    c->layout = f->layout;
+    c->master_count = f->masters.count;
+    return target_commit(t);
+}
+
+/* Taking over at once would lose what the other run has received but not yet stored. */
+static bool watch_other_run(struct follower *f)
+{
+    struct target *t = f->target;
+    uint64_t sequence = t->checkpoint.sequence;
+    t->link->sleep(t->link, IDLE_MS);
+    if (!target_look(t)) {
+        return false;
+    }
+    f->quiet_ms = t->checkpoint.sequence == sequence ? f->quiet_ms + IDLE_MS : 0;
+    return f->quiet_ms < DEAD_MS || follow_take_over(f);
+}
+
+bool follow_step(struct follower *f)
+{
+    struct target *t = f->target;
+    uint64_t lag = 0;
+    if (!t->is_owner) {
+        return watch_other_run(f);
+    }
+    if (count_at(f, FOLLOW_UNCONNECTED) > 0 && target_now_ms(t) >= f->retry_ms) {
+        connect_all(f);
+    }
+    for (uint32_t i = 0; i < f->masters.count && target_is_good(t); i++) {
+        if (f->stages[i] == FOLLOW_SYNCING) {
+            await_sync(f, i);
+        }
+        lag += f->stages[i] == FOLLOW_STREAMING ? apply_stream(f, i) : 0;
+    }
+    uint32_t streaming = count_at(f, FOLLOW_STREAMING);
+    if (!target_is_good(t)) {
+        return false;
+    }
+    if (streaming == f->masters.count) {
+        note_lag(f, lag);
+    } else if (streaming + count_at(f, FOLLOW_DUMPED) == f->masters.count) {
+        store_dumps(f);
+    }
+    if (lag == 0) {
+        t->link->sleep(t->link, IDLE_MS);
+        target_keep_alive(t);
+    }
+    return target_is_good(t);
+}
+
+static bool begin(struct follower *f, bool switches)
+{
+    struct target *t = f->target;
+    struct error error;
+    if (masters_find(&f->masters, &error) != STATUS_OK) {
+        return target_fail(t, "%s", error.text);
+    }
+    f->layout = masters_layout(&f->masters);
+    if (!target_connect(t) || !target_begin(t, LOAD_ID) || !target_look(t)) {
+        return false;
+    }
+    if (f->masters.is_cluster) {
+        target_note(t, "the source is a Cluster of %u masters", f->masters.count);
+    }
+    return t->checkpoint.is_final || (switches && t->checkpoint.layout == f->layout) ||
+           follow_take_over(f);
+}
+
+enum status import_follow(const struct import_options *options,
+                          struct import_source *source,
+                          bool switches)
+{
+    struct target *t = target_create(options);
+    struct follower *f = mem_alloc_zero(sizeof *f);
+    f->target = t;
+    f->masters.source = source;
+    if (begin(f, switches) && switches) {
+        (void)follow_switch(f);
+    }
+    while (!switches && target_is_good(t) && follow_step(f)) {
+    }
+    if (!switches && t->error.code == STATUS_BUSY) {
+        target_note(t, "%s", t->error.text);
+        t->error.code = STATUS_OK;
+    } else if (t->error.code == STATUS_EXISTS) {
+        (void)error_set(&t->error,
+                        STATUS_EXISTS,
+                        "an earlier run has made the switch: the cluster is open, and not empty");
+    }
+    for (uint32_t i = 0; i < IMPORT_MASTERS_MAX; i++) {
+        disconnect(f, i);
+    }
+    mem_free(f);
+    return target_destroy(t);
+}

@@ -1,0 +1,458 @@
+#include "migrate/target.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "protocol/resp_reply.h"
+
+/* An import ends if one step keeps failing for this long. */
+#define PATIENCE_MS 120000u
+#define RETRY_MS 100u
+#define ALIVE_MS 1000u
+#define WORDS_MAX 8u
+#define WORDS(...) ((const char *[]){__VA_ARGS__, NULL})
+
+struct target *target_create(const struct import_options *options)
+{
+    struct target *t = mem_alloc_zero(sizeof *t);
+    t->options = options;
+    t->link = options->link;
+    batch_init(&t->batch);
+    buf_init(&t->stored, SIZE_MAX);
+    buf_init(&t->next, SIZE_MAX);
+    buf_init(&t->args, SIZE_MAX);
+    return t;
+}
+
+enum status target_destroy(struct target *t)
+{
+    enum status s = t->error.code;
+    t->link->error = t->error;
+    if (s != STATUS_OK && s != STATUS_BUSY && t->is_loading) {
+        (void)error_set(&t->link->error,
+                        s,
+                        "%s. The cluster stays closed: run the import again, or give it up with "
+                        "`dougong restore --abort`",
+                        t->error.text);
+    }
+    batch_deinit(&t->batch);
+    buf_deinit(&t->stored);
+    buf_deinit(&t->next);
+    buf_deinit(&t->args);
+    mem_free(t);
+    return s;
+}
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
+bool target_fail(struct target *t, const char *format, ...)
+{
+    if (target_is_good(t)) {
+        va_list args;
+        va_start(args, format);
+        (void)vsnprintf(t->error.text, sizeof t->error.text, format, args);
+        va_end(args);
+        t->error.code = STATUS_INVALID;
+    }
+    return false;
+}
+
+void target_note(const struct target *t, const char *format, ...)
+{
+    char line[2 * sizeof t->error.text];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(line, sizeof line, format, args);
+    va_end(args);
+    t->options->note(line);
+}
+
+struct quoted target_quote(struct bytes bytes)
+{
+    struct quoted q = {"\""};
+    size_t at = 1;
+    size_t i = 0;
+    for (; i < bytes.size && at + sizeof "\\xff\"..." <= sizeof q.text; i++) {
+        uint8_t c = bytes.data[i];
+        if (c < ' ' || c > '~' || c == '"' || c == '\\') {
+            at += (size_t)snprintf(q.text + at, sizeof q.text - at, "\\x%02x", c);
+        } else {
+            q.text[at++] = (char)c;
+        }
+    }
+    (void)snprintf(q.text + at, sizeof q.text - at, "\"%s", i < bytes.size ? "..." : "");
+    return q;
+}
+
+/* ---- attempts -------------------------------------------------------------------------------- */
+
+/* An attempt returns IO if another is worth making, and MALFORMED if a command has failed. */
+typedef enum status (*attempt_fn)(struct target *t, void *context);
+
+static enum status status_of(const struct resp_value *error)
+{
+    static const struct {
+        const char *code;
+        enum status status;
+    } codes[] = {
+        {"TRYAGAIN", STATUS_IO},
+        {"CLUSTERDOWN", STATUS_IO},
+        {"UNKNOWNRESULT", STATUS_IO},
+        {"LOADING", STATUS_INCOMPLETE},
+        {"LOADED", STATUS_EXISTS},
+        {"ERR", STATUS_MALFORMED},
+        {"EXECABORT", STATUS_MALFORMED},
+    };
+    /* A gateway's wrong clock is not the fault of a command, which --skip would leave out. */
+    if (resp_value_has_code(error, "ERR") &&
+        memmem(error->text.data, error->text.size, "the clock of", strlen("the clock of")) !=
+            NULL) {
+        return STATUS_IO;
+    }
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        if (resp_value_has_code(error, codes[i].code)) {
+            return codes[i].status;
+        }
+    }
+    return STATUS_INVALID;
+}
+
+static struct resp_value value_of(struct bytes reply)
+{
+    struct resp_value v = {0};
+    return resp_value_read(&reply, &v) == STATUS_OK ? v : (struct resp_value){0};
+}
+
+/* Takes so many replies and lends the last, but stops at an error. */
+static enum status receive(struct target *t, size_t count, struct bytes *out_reply)
+{
+    for (; count > 0; count--) {
+        enum status s = t->is_connected ? t->link->receive(t->link, out_reply) : STATUS_IO;
+        if (s != STATUS_OK) {
+            return s;
+        }
+        struct resp_value v = value_of(*out_reply);
+        if (v.type == RESP_TYPE_ERROR) {
+            return error_set(&t->link->error,
+                             status_of(&v),
+                             "the cluster answers %s",
+                             target_quote(v.text).text);
+        }
+    }
+    return STATUS_OK;
+}
+
+/* A failure shows when the reply is received. */
+static void send_args(struct target *t, const struct bytes *args, size_t count)
+{
+    t->is_connected = t->is_connected && t->link->send(t->link, args, count) == STATUS_OK;
+}
+
+static size_t args_of(const char *const *words, struct bytes out_args[WORDS_MAX])
+{
+    size_t count = 0;
+    for (; words[count] != NULL; count++) {
+        ensure(count < WORDS_MAX);
+        out_args[count] = bytes_of_text(words[count]);
+    }
+    return count;
+}
+
+static void send_words(struct target *t, const char *const *words)
+{
+    struct bytes args[WORDS_MAX];
+    send_args(t, args, args_of(words, args));
+}
+
+static enum status say(struct target *t, const char *const *words)
+{
+    struct bytes reply;
+    send_words(t, words);
+    return receive(t, 1, &reply);
+}
+
+static enum status yield(struct target *t)
+{
+    return error_set(&t->link->error,
+                     STATUS_BUSY,
+                     "another run has taken this import over, or has ended it");
+}
+
+/* A cluster that has been opened meanwhile must not be closed again, even if it is empty. */
+static enum status reconnect(struct target *t)
+{
+    enum status s = t->link->connect(t->link);
+    t->is_connected = s == STATUS_OK;
+    if (s == STATUS_OK && t->is_loading) {
+        s = say(t, WORDS("EXISTS", TARGET_CHECKPOINT_KEY));
+        if (s == STATUS_INCOMPLETE) {
+            s = say(t, WORDS("DOUGONG", "LOAD", "BEGIN", t->id));
+        } else if (s == STATUS_OK) {
+            s = STATUS_EXISTS;
+        }
+    }
+    if (s == STATUS_EXISTS) {
+        return yield(t);
+    }
+    return s == STATUS_MALFORMED ? STATUS_INVALID : s;
+}
+
+/* Each failure ends the connection, and with it an open MULTI and the replies that are unread. */
+static enum status persist(struct target *t, attempt_fn attempt, void *context)
+{
+    uint64_t end_ms = target_now_ms(t) + PATIENCE_MS;
+    while (target_is_good(t)) {
+        enum status s = t->is_connected ? STATUS_OK : reconnect(t);
+        s = s == STATUS_OK ? attempt(t, context) : s;
+        t->is_connected = s == STATUS_OK;
+        if ((s != STATUS_IO && s != STATUS_INCOMPLETE) || target_now_ms(t) > end_ms) {
+            return s;
+        }
+        t->link->sleep(t->link, RETRY_MS);
+    }
+    return t->error.code;
+}
+
+static bool settle(struct target *t, enum status s)
+{
+    if (s != STATUS_OK && target_is_good(t)) {
+        (void)error_set(&t->error, s, "%s", t->link->error.text);
+    }
+    return target_is_good(t);
+}
+
+/* ---- single commands ------------------------------------------------------------------------- */
+
+struct request {
+    char database[24];
+    const struct bytes *args;
+    size_t count;
+    struct bytes *reply;
+};
+
+static enum status attempt_call(struct target *t, void *context)
+{
+    const struct request *r = context;
+    send_words(t, WORDS("SELECT", r->database));
+    send_args(t, r->args, r->count);
+    return receive(t, 2, r->reply);
+}
+
+bool target_call(struct target *t,
+                 uint64_t database,
+                 const struct bytes *args,
+                 size_t count,
+                 struct bytes *out_reply)
+{
+    struct request r = {.args = args, .count = count, .reply = out_reply};
+    (void)snprintf(r.database, sizeof r.database, "%" PRIu64, database);
+    *out_reply = (struct bytes){0};
+    return settle(t, persist(t, attempt_call, &r));
+}
+
+bool target_ask(struct target *t,
+                uint64_t database,
+                const char *const *words,
+                struct bytes *out_reply)
+{
+    struct bytes args[WORDS_MAX];
+    return target_call(t, database, args, args_of(words, args), out_reply);
+}
+
+bool target_connect(struct target *t)
+{
+    return settle(t, reconnect(t));
+}
+
+bool target_begin(struct target *t, const char *id)
+{
+    struct bytes reply;
+    t->id = id;
+    t->is_loading = target_ask(t, 0, WORDS("DOUGONG", "LOAD", "BEGIN", id), &reply);
+    return t->is_loading;
+}
+
+bool target_open(struct target *t)
+{
+    struct bytes reply;
+    ensure(t->is_owner && target_is_good(t));
+    t->is_loading = false;
+    if (!target_ask(t, 0, WORDS("DOUGONG", "LOAD", "END", t->id), &reply)) {
+        (void)error_wrap(&t->error,
+                         STATUS_IO,
+                         "the cluster may or may not be open, so run this again");
+        return false;
+    }
+    /* The import's keys have expired. Deleting them only lets DBSIZE know that sooner. */
+    for (uint64_t d = 0; d < (t->checkpoint.has_skipped ? LIMIT_DATABASES : 1); d++) {
+        (void)target_ask(t, d, WORDS("DEL", TARGET_CHECKPOINT_KEY), &reply);
+        (void)target_ask(t, d, WORDS("DEL", TARGET_SKIPPED_KEY), &reply);
+    }
+    t->error.code = STATUS_OK;
+    return true;
+}
+
+/* ---- checkpoints ----------------------------------------------------------------------------- */
+
+static void encode_next(struct target *t)
+{
+    struct checkpoint *c = &t->checkpoint;
+    const uint8_t flags[] = {c->has_skipped, c->is_final};
+    c->run = t->options->run;
+    c->sequence++;
+    buf_clear(&t->next, SIZE_MAX);
+    buf_append_u64(&t->next, c->run);
+    buf_append_u64(&t->next, c->sequence);
+    buf_append_u64(&t->next, c->batches);
+    buf_append_u64(&t->next, c->layout);
+    buf_append(&t->next, flags, sizeof flags);
+    for (uint32_t i = 0; i < c->master_count; i++) {
+        buf_append_u64(&t->next, c->positions[i].offset);
+        buf_append_u64(&t->next, c->positions[i].database);
+        buf_append(&t->next, c->positions[i].id, REPLICATION_ID_BYTES);
+    }
+}
+
+static enum status adopt(struct target *t, struct bytes stored)
+{
+    struct checkpoint *c = &t->checkpoint;
+    struct decoder d = decoder_of(stored);
+    if (stored.size == 0 && t->stored.size > 0) {
+        return yield(t);
+    }
+    memset(c, 0, sizeof *c);
+    c->run = decode_u64(&d);
+    c->sequence = decode_u64(&d);
+    c->batches = decode_u64(&d);
+    c->layout = decode_u64(&d);
+    c->has_skipped = decode_bool(&d);
+    c->is_final = decode_bool(&d);
+    while (d.rest.size > 0 && c->master_count < IMPORT_MASTERS_MAX) {
+        struct import_position *p = &c->positions[c->master_count++];
+        p->offset = decode_u64(&d);
+        p->database = decode_u64(&d);
+        decode_into(&d, p->id, REPLICATION_ID_BYTES);
+    }
+    buf_clear(&t->stored, SIZE_MAX);
+    buf_append_bytes(&t->stored, stored);
+    return stored.size == 0 || decoder_is_done(&d)
+               ? STATUS_OK
+               : error_set(&t->link->error, STATUS_CORRUPT, "the import's checkpoint is damaged");
+}
+
+bool target_look(struct target *t)
+{
+    struct bytes reply;
+    ensure(!t->is_owner);
+    return target_ask(t, 0, WORDS("GET", TARGET_CHECKPOINT_KEY), &reply) &&
+           settle(t, adopt(t, value_of(reply).text));
+}
+
+static enum status execute(struct target *t, struct decoder commands)
+{
+    const struct bytes set[] = {bytes_of_text("SET"),
+                                bytes_of_text(TARGET_CHECKPOINT_KEY),
+                                buf_bytes(&t->next),
+                                bytes_of_text("PXAT"),
+                                bytes_of_text("1")};
+    struct bytes reply = {0};
+    size_t sent = 0;
+    /* Behind a refused MULTI, the commands would run one by one. */
+    enum status s = say(t, WORDS("MULTI", "STRICT"));
+    if (s != STATUS_OK) {
+        return s;
+    }
+    for (size_t count; (count = batch_next(&commands, &t->args)) > 0; sent++) {
+        send_args(t, (const void *)t->args.data, count);
+    }
+    send_words(t, WORDS("SELECT", "0"));
+    send_args(t, set, sizeof set / sizeof set[0]);
+    send_words(t, WORDS("EXEC"));
+    s = receive(t, sent + 3, &reply);
+    if (s == STATUS_OK && value_of(reply).count <= 0) {
+        return error_set(&t->link->error, STATUS_IO, "the import's checkpoint keeps changing");
+    }
+    return s;
+}
+
+static enum status attempt_commit(struct target *t, void *context)
+{
+    const struct decoder *commands = context;
+    struct bytes reply = {0};
+    send_words(t, WORDS("SELECT", "0"));
+    send_words(t, WORDS("WATCH", TARGET_CHECKPOINT_KEY));
+    send_words(t, WORDS("GET", TARGET_CHECKPOINT_KEY));
+    enum status s = receive(t, 3, &reply);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct bytes found = value_of(reply).text;
+    if (!t->is_owner) {
+        s = adopt(t, found);
+        t->checkpoint.is_final = false;
+        encode_next(t);
+    } else if (bytes_equal(found, buf_bytes(&t->next))) {
+        return say(t, WORDS("UNWATCH")); /* Only the reply to an earlier attempt was lost. */
+    } else if (!bytes_equal(found, buf_bytes(&t->stored))) {
+        return yield(t);
+    }
+    return s == STATUS_OK ? execute(t, *commands) : s;
+}
+
+static enum status commit(struct target *t, struct decoder commands)
+{
+    encode_next(t);
+    enum status s = persist(t, attempt_commit, &commands);
+    /* A second attempt tells a failing command from a load that has just been ended. */
+    if (s == STATUS_MALFORMED && commands.rest.size == 0) {
+        s = persist(t, attempt_commit, &commands);
+    }
+    if (s == STATUS_OK) {
+        buf_move(&t->stored, &t->next);
+        t->committed_ms = target_now_ms(t);
+    }
+    return s;
+}
+
+bool target_take_over(struct target *t)
+{
+    t->is_owner = settle(t, commit(t, (struct decoder){0}));
+    return t->is_owner;
+}
+
+bool target_try_commit(struct target *t)
+{
+    ensure(t->is_owner || !target_is_good(t));
+    enum status s = commit(t, batch_read(&t->batch));
+    batch_clear(&t->batch);
+    return s != STATUS_MALFORMED && settle(t, s);
+}
+
+bool target_commit(struct target *t)
+{
+    return target_try_commit(t) || settle(t, STATUS_INVALID);
+}
+
+void target_keep_alive(struct target *t)
+{
+    if (t->is_owner && target_now_ms(t) - t->committed_ms >= ALIVE_MS) {
+        (void)settle(t, commit(t, (struct decoder){0}));
+    }
+}
+
+bool target_is_own_key(struct bytes key)
+{
+    return bytes_equal_text(key, TARGET_CHECKPOINT_KEY) ||
+           bytes_equal_text(key, TARGET_SKIPPED_KEY);
+}
+
+void target_skip_key(struct target *t, uint64_t database, struct bytes key)
+{
+    if (database < LIMIT_DATABASES && key.size <= LIMIT_KEY_BYTES && !target_is_own_key(key)) {
+        batch_begin(&t->batch, database, "SADD " TARGET_SKIPPED_KEY);
+        batch_add(&t->batch, key);
+        batch_begin(&t->batch, database, "PEXPIREAT " TARGET_SKIPPED_KEY " 1");
+    }
+}

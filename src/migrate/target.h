@@ -1,0 +1,108 @@
+/*
+ * The cluster that an import fills. It is loading, so nobody else sees it, and nothing expires.
+ *
+ * Each batch is one transaction that watches and replaces the *checkpoint*, a key that says how far
+ * the import has come. So a batch runs once, whatever is lost or killed (IMPORT-1). The import's
+ * own keys have an expiry in the past, so they end at the instant at which the cluster opens.
+ */
+#ifndef MIGRATE_TARGET_H
+#define MIGRATE_TARGET_H
+
+#include "migrate/batch.h"
+#include "migrate/import.h"
+
+#define TARGET_CHECKPOINT_KEY "dougong:import:checkpoint"
+/* In each database, this set has the keys that --skip has left out while following. */
+#define TARGET_SKIPPED_KEY "dougong:import:skipped"
+#define IMPORT_MASTERS_MAX 1024u
+
+struct checkpoint {
+    uint64_t run;
+    uint64_t sequence; /* With the run it makes each checkpoint unique. It is 0 if there is none. */
+    uint64_t batches;  /* that an import of files has stored */
+    uint64_t layout;   /* a hash of how the masters share the slots */
+    uint32_t master_count;
+    bool has_skipped;
+    bool is_final; /* Its run is about to open the cluster. */
+    struct import_position positions[IMPORT_MASTERS_MAX];
+};
+
+struct target {
+    const struct import_options *options;
+    struct backup_link *link;
+    /*
+     * The first failure sticks, and the calls then return false. EXISTS means that this import was
+     * completed before, and BUSY that another run has taken it over or ended it.
+     */
+    struct error error;
+    struct checkpoint checkpoint; /* The next commit stores it. */
+    struct batch batch;
+    bool is_owner; /* This run has taken the import over. */
+    /* private */
+    bool is_connected;
+    bool is_loading; /* Each new connection has to join the load. */
+    const char *id;
+    uint64_t committed_ms;
+    struct buf stored; /* the checkpoint that the cluster has */
+    struct buf next;
+    struct buf args;
+};
+
+struct target *target_create(const struct import_options *options);
+/* Returns the status, and leaves the error in the link. */
+MUST_CHECK enum status target_destroy(struct target *t);
+
+static inline bool target_is_good(const struct target *t)
+{
+    return t->error.code == STATUS_OK;
+}
+
+static inline uint64_t target_now_ms(const struct target *t)
+{
+    return t->link->now_ms(t->link);
+}
+
+/* Ends the import with this error, unless it has one. Returns false. */
+__attribute__((format(printf, 2, 3))) bool target_fail(struct target *t, const char *format, ...);
+__attribute__((format(printf, 2, 3))) void target_note(const struct target *t,
+                                                       const char *format,
+                                                       ...);
+
+/* This is the start of some bytes, in quotes and with the escapes of redis-cli. */
+struct quoted {
+    char text[320];
+};
+struct quoted target_quote(struct bytes bytes);
+
+bool target_connect(struct target *t);
+/* Begins or joins the load of this id, which is borrowed. */
+bool target_begin(struct target *t, const char *id);
+/* Both read the checkpoint. The second also makes the commits of all earlier runs fail. */
+bool target_look(struct target *t);
+bool target_take_over(struct target *t);
+bool target_open(struct target *t);
+
+/* Stores the batch and the checkpoint, and clears the batch. */
+bool target_commit(struct target *t);
+/* The same, but the target stays good if a command has failed. The link's error then says why. */
+bool target_try_commit(struct target *t);
+/* Commits the checkpoint alone now and then, which shows other runs that this one lives. */
+void target_keep_alive(struct target *t);
+
+/* Runs a command that may be repeated, and lends its reply. An error reply is a failure. */
+bool target_call(struct target *t,
+                 uint64_t database,
+                 const struct bytes *args,
+                 size_t count,
+                 struct bytes *out_reply);
+/* The same, for words that end with NULL. */
+bool target_ask(struct target *t,
+                uint64_t database,
+                const char *const *words,
+                struct bytes *out_reply);
+
+bool target_is_own_key(struct bytes key);
+/* Adds to the batch that this key is left out, whatever later commands make of it (IMPORT-4). */
+void target_skip_key(struct target *t, uint64_t database, struct bytes key);
+
+#endif

@@ -1,0 +1,200 @@
+#!/usr/bin/python3
+"""`dougong import --follow` behind running servers, until the switch."""
+
+import contextlib
+import itertools
+import shlex
+import threading
+import time
+from collections.abc import Iterator
+
+import harness  # noqa: F401
+from certificates import client_files, node_files
+from cluster import Cluster
+from lib import Server, check, check_eq, free_port, long, run, wait_until
+from moving import (
+    SECONDS,
+    Import,
+    address,
+    call,
+    check_same,
+    contents,
+    done,
+    empty_cluster,
+    library,
+    redis,
+    stream_commands,
+)
+
+WATCHDOG_SECONDS = 400
+CURRENT = "up to date"
+RIGHTS = "+psync +replconf +info +cluster|slots +client|pause +client|unpause +function|dump"
+# A server that lacks one of these commands refuses it. Masters rewrite many of the others.
+WRITES = """
+set gone 1; flushall; select 1; set gone 1; flushdb async; set k 1; move k 15; select 0;
+set k v ex 9000; set k w get keepttl; getex k ex 8000; expire k 9999 gt; set k x ifeq w;
+setex e 9000 1; incrbyfloat e 0.1; copy e c db 1; increx n; msetex 2 m1 1 m2 2 ex 9000;
+delex m1 ifeq 1; delifeq m2 2; setbit b 9 1; bitop not nb b; bitfield b incrby u8 0 3;
+hset h a 1 b 2 c 3; hexpire h 9000 fields 1 a; hsetex h ex 9000 fields 1 b 3;
+hincrbyfloat h b 1.5; hgetex h persist fields 1 a; hgetdel h fields 1 c;
+sadd q 1 2 3 4; spop q 2; sunionstore u q; sort q store l; blmove l l2 left right 1;
+multi; rename l2 l3; select 15; flushdb; set k 2; select 0; lpush l3 x; exec;
+zadd z 1 a 2 b 3 c; bzmpop 1 1 z min; geoadd g 1 2 p; geosearchstore g2 g frommember p byradius 1 m;
+xadd s 1-1 limit 1; xadd s 2-1 a 1; xadd s nomkstream maxlen ~ 100 limit 10 * a 1;
+xadd s idmp p i * a 1; xadd s idmpauto p * a 1; xcfgset s idmp-duration 10; xgroup create s g 0;
+xreadgroup group g c count 2 streams s >; xreadgroup group g c count 1 noack streams s >;
+xautoclaim s g d 0 0 count 1; xnack s g fail ids 1 1-1; xnack s g fatal ids 1 2-1;
+xsetid s 9999999999999-0; xadd t * a 1; xtrim t maxlen ~ 0 limit 100;
+pfadd p a; pfcount p; del p; publish a b; spublish a b; script flush;
+eval "redis.call('incr', 'x') redis.call('set', 'y', redis.call('time')[2])" 0
+"""
+
+
+def follow(cluster: Cluster, source: Server, *words: object) -> Import:
+    return Import(cluster, "--follow", address(source), *words)
+
+
+def check_copy(cluster: Cluster, *sources: Server) -> None:
+    got = contents(cluster.living()[0], has_counters=False)
+    check_same(got, contents(*sources, has_counters=False))
+
+
+def await_stored(source: Server) -> None:
+    with source.client(SECONDS) as client:
+        done(client, ("INCR", "waited"), ("WAIT", 1, 0))
+
+
+@contextlib.contextmanager
+def under_load(source: Server) -> Iterator[None]:
+    """The writer ends up paused. Each WAIT keeps it from outrunning a slow machine."""
+
+    def write() -> None:
+        with contextlib.suppress(OSError, EOFError), source.client(None) as client:
+            for i in itertools.count():
+                block = [("INCR", f"n{i % 7}"), ("RPUSH", f"list{i % 5}", i), ("DECR", "sum")]
+                client.pipeline([("SELECT", i // 9 % 2), ("MULTI",), *block, ("EXEC",)] * 5)
+                client.call("WAIT", 1, 10)
+
+    writer = threading.Thread(target=write, daemon=True)
+    writer.start()
+    yield
+    source.kill()
+    writer.join()
+
+
+def check_killed_twice(cluster: Cluster, *options: object) -> None:
+    source = redis("--repl-backlog-size", "64mb", *options).start()
+    with under_load(source):
+        for _ in range(2):
+            follower = follow(cluster, source).says(CURRENT)
+            await_stored(source)
+            follower.kill()
+        follower = follow(cluster, source).says("going on at offset")
+        with cluster.nodes[0].client() as client:
+            check(client.call("GET", "sum").startswith("LOADING"), "the cluster is closed")
+        if len(cluster.nodes) > 1:
+            cluster.nodes[0].kill()
+            call(source, "CLIENT", "KILL", "TYPE", "replica")
+            follower.says("going on at offset", 2)
+        follow(cluster, source, "--switch").ends("switched")
+        follower.ends()
+        check(b"sync_full:1\r" in call(source, "INFO"), "one full sync was enough")
+        check_copy(cluster, source)
+
+
+def test_killed_twice_under_load() -> None:
+    check_killed_twice(empty_cluster(), "--repl-diskless-sync", "no")
+
+
+@long("src/migrate/", "src/main/replication.c")
+def test_killed_twice_with_16_groups_and_a_lost_node() -> None:
+    check_killed_twice(empty_cluster(3, 16))
+
+
+def check_all_writes(name: str, groups: int) -> None:
+    source, cluster = redis(name=name).start(), empty_cluster(1, groups)
+    call(source, "FUNCTION", "LOAD", library("old"))
+    follow(cluster, source).says(CURRENT)
+    with source.client() as client:
+        client.pipeline([shlex.split(line) for line in WRITES.split(";")])
+        done(client, ("FUNCTION", "DELETE", "old"), ("FUNCTION", "LOAD", library("new")))
+        done(client, *stream_commands("stream", "v"))
+    follow(cluster, source, "--switch").ends("switched")
+    check_copy(cluster, source)
+
+
+def test_the_writes_of_redis_7() -> None:
+    check_all_writes("", 16)
+
+
+@long("src/migrate/")
+def test_the_writes_of_redis_8() -> None:
+    check_all_writes("redis8", 1)
+
+
+@long("src/migrate/")
+def test_the_writes_of_valkey() -> None:
+    check_all_writes("valkey9", 1)
+
+
+@long("src/migrate/", "src/main/replication.c")
+def test_a_late_persist_obstacles_and_a_new_full_sync() -> None:
+    source, cluster = redis("--databases", 17).start(), empty_cluster()
+    call(source, "SET", "stale", 1)
+    follow(cluster, source).says(CURRENT).kill()
+    with source.client() as client:
+        done(client, ("DEL", "stale"), ("DEBUG", "CHANGE-REPL-ID"))
+        follower = follow(cluster, source).says("a full sync replaces").says(CURRENT)
+        done(client, ("SETRANGE", "huge", 64 << 20, "x"), ("APPEND", "huge", "y"))
+        follower.ends('"SETRANGE" to "huge"', "--skip", status=1)
+        done(client, ("MULTI",), ("SET", "kept", 1, "PX", 50), ("PERSIST", "kept"), ("EXEC",))
+        done(client, ("SELECT", 16), ("SET", "high", 1))
+    time.sleep(0.05)  # The first expiry of that key is past now.
+    follow(cluster, source, "--skip").says('leaving out "huge"').says('"high"')
+    follow(cluster, source, "--switch", "--skip").ends("switched")
+    wanted = [key for key in call(source, "KEYS", "*") if key != b"huge"]
+    check_eq(call(cluster.nodes[0], "KEYS", "*"), wanted, "keys")
+
+
+@long("src/migrate/", "src/main/replication.c", "src/main/remote.c")
+def test_tls_and_a_user() -> None:
+    port, cluster = free_port(), empty_cluster()
+    source = redis("--tls-port", port, *node_files(), "--requirepass", "other")
+    source.password = "other"
+    call(source.start(), "ACL", "SETUSER", "mover", "on", ">sesame", *RIGHTS.split())
+    call(source, "DEBUG", "POPULATE", 20)
+    words = ["--follow", f"127.0.0.1:{port}", "--switch"]
+    words += [f"--source{word[1:]}" if word[:2] == "--" else word for word in client_files()]
+    Import(cluster, *words).ends("DOUGONG_SOURCE_AUTH or with --source-pass", status=1)
+    Import(cluster, *words, "--source-user", "mover", "--source-pass", "sesame").ends("switched")
+    check_copy(cluster, source)
+    Import(cluster, *words, "--source-pass", "other").ends("has made the switch", status=1)
+
+
+@long("src/migrate/")
+def test_a_redis_cluster() -> None:
+    masters = [redis("--cluster-enabled", "yes").start() for _ in range(2)]
+    call(masters[0], "CLUSTER", "ADDSLOTSRANGE", 0, 4999, 12000, 16383)
+    call(masters[1], "CLUSTER", "ADDSLOTSRANGE", 5000, 11999)
+    call(masters[0], "CLUSTER", "MEET", "127.0.0.1", masters[1].port)
+    cluster = empty_cluster(1, 16)
+
+    def write(prefix: str) -> None:
+        for master in masters:
+            wait_until(lambda: b"state:ok" in call(master, "CLUSTER", "INFO"), SECONDS, "Cluster")
+            with master.client() as client:
+                client.pipeline([("INCR", f"{prefix}{i}") for i in range(50)])  # Half are MOVED.
+
+    write("dumped")
+    follower = follow(cluster, masters[1]).says("2 masters").says(CURRENT)
+    call(masters[0], "FLUSHALL")
+    call(masters[1], "FUNCTION", "LOAD", library("one"))
+    write("streamed")
+    follower.kill()
+    follow(cluster, masters[0]).says("going on at offset")
+    follow(cluster, masters[0], "--switch").ends("switched")
+    check_copy(cluster, *masters)
+
+
+if __name__ == "__main__":
+    run([test for name, test in globals().items() if name.startswith("test_")], WATCHDOG_SECONDS)
