@@ -62,7 +62,7 @@ FORMS = {
     "dougong|cut": "1",
     "dougong|pull": "x",
     "dougong|load": "end none",
-    "dougong|fill": "k x x",
+    "dougong|fill": "N x x",
     "dougong|drain": "99",
     "dougong|remove": "99",
     "dougong|split": "99",

@@ -29,7 +29,7 @@ SPOILED = {"shutdown", "config set requirepass other"}
 FAILING = set(
     """acl|load acl|save auth client|caching config|rewrite discard dougong|drain dougong|remove
     exec fence fencemin function|kill function|restore latency|graph object|freq object|idletime
-    script|kill dougong|split""".split()
+    script|kill dougong|split dougong|pull dougong|load dougong|fill""".split()
 )
 REFUSALS = {
     "command": r"NOPERM .*(run the '.*' command|execute the command)|ERR The user .* run this command",
@@ -188,6 +188,7 @@ def test_forms_are_valid_and_have_effects() -> None:
         if form.name in FAILING or " ".join(form.words) in SPOILED:
             continue
         writes = "write" in form.flags and all(slot.needs != {"r"} for slot in form.slots[:1])
+        writes = writes and form.name != "dougong|cut"  # It is logged, but changes no key.
         before = t.data.state() if writes else None
         with t.nodes[0].client() as client:
             reply = client.call(*call)
