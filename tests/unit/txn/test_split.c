@@ -334,3 +334,20 @@ TEST(an_absence_lock_is_refused_after_a_split)
     CHECK(use.lock == NULL);
     stop();
 }
+
+/* ---- BACKUP-1 -------------------------------------------------------------------------------- */
+
+TEST(a_cut_holds_back_marks_until_all_groups_have_voted)
+{
+    start_with_keys();
+    gw->is_frozen[GROUPS] = true;
+    say(0, "DOUGONG CUT 1 & DOUGONG CUT 1");
+    pass(MOMENTS);
+    say(1, "FENCEMIN b 1 & FENCEMIN b 2");
+    pass(MOMENTS);
+    CHECK_EQ(gw->clients[1].open, 1u);
+    gw->is_frozen[GROUPS] = false;
+    CHECK_TEXT(told(1), "+OK+OK");
+    (void)await(0);
+    stop();
+}
