@@ -237,6 +237,9 @@ bool job_ask_metadata(struct catalog_job *job,
 
 bool job_ask_group(struct catalog_job *job, const struct call_request *request)
 {
+    if (job->catalog->is_stopped) { /* A step may report success although its last wait was cut. */
+        return job_fail(job, "UNKNOWNRESULT the node stops");
+    }
     call_start(&job->call, job->catalog->options.router, request);
     if (!fiber_pause(job->fiber)) {
         return false;

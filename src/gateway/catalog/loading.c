@@ -44,9 +44,6 @@ static bool ask(struct catalog_job *job,
     buf_clear(&job->answer, SIZE_MAX);
     loading_order_append(&job->answer, order != NULL ? order : &(struct loading_order){0});
     request.args[0] = buf_bytes(&job->answer);
-    if (job->catalog->is_stopped) {
-        return false;
-    }
     while (!job_ask_group(job, &request)) {
         if (job->catalog->is_stopped || job->call.outcome != REPLY_MOVED) {
             return false;

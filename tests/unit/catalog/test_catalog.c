@@ -1,4 +1,4 @@
-/* This tests a job that waits for another one to fetch its script. */
+/* These tests let jobs wait: for another that fetches their script, or while the node stops. */
 #include "fake_env.h"
 #include "gateway/catalog/internal.h"
 #include "gateway/router/internal.h"
@@ -51,4 +51,24 @@ TEST(a_late_job_gives_either_its_script_or_an_error)
     CHECK_BYTES(buf_bytes(&got),
                 bytes_of_text("-TRYAGAIN the command has taken too long; nothing was changed\r\n"));
     buf_deinit(&got);
+}
+
+static void ask_after_a_wait(struct catalog_job *job)
+{
+    CHECK(!job_sleep(job, TIMEOUT_MS));
+    CHECK(!job_ask_metadata(job, COMMAND_ID_DEL, "key", (struct bytes[2]){{0}}));
+    CHECK(!job->call.is_busy);
+}
+
+TEST(a_job_asks_no_group_once_its_node_has_stopped)
+{
+    static struct router router = {.options.request_timeout_ms = TIMEOUT_MS};
+    struct fake_env env;
+    fake_env_init(&env);
+    struct catalog *c =
+        catalog_create(&(struct catalog_options){.env = &env.base, .router = &router});
+    job_wake(job_create(c, ask_after_a_wait));
+    catalog_stop(c);
+    catalog_destroy(c);
+    fake_env_deinit(&env);
 }
