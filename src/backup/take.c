@@ -8,7 +8,6 @@
 #include "base/mem.h"
 #include "format/cut_message.h"
 
-#define CHUNK_BYTES (512u * KIB)
 #define NUMBER_BYTES 24u
 /* Each attempt at a cut holds writes up, so the pauses between attempts grow. */
 #define PAUSE_MS_MIN 10u
@@ -331,7 +330,7 @@ enum status backup_take(struct backup_link *link,
     t->link = link;
     t->writer = writer;
     t->options = *options;
-    t->options.chunk_bytes = options->chunk_bytes > 0 ? options->chunk_bytes : CHUNK_BYTES;
+    t->options.chunk_bytes = options->chunk_bytes > 0 ? options->chunk_bytes : CUT_CHUNK_BYTES_MAX;
     t->options.patience_ms =
         options->patience_ms > 0 ? options->patience_ms : BACKUP_TAKE_PATIENCE_MS;
     (void)snprintf(t->id, sizeof t->id, "%" PRIu64, get_u64_le(options->id) >> 1 | 1);

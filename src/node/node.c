@@ -77,7 +77,7 @@ static void turn(void *owner)
     cluster_split_flush(&node->cluster);
     node_births_flush(node);
     cluster_lead_flush(&node->cluster);
-    cuts_flush(node->cuts, &node->stats, disk_is_full(&node->disk));
+    cuts_flush(node->cuts, disk_is_full(&node->disk));
     front_resume(&node->front);
     node_waits_flush(node);
     txn_flush(node->txn);

@@ -2,11 +2,12 @@
 
 #include "base/mem.h"
 #include "base/units.h"
-#include "snapshot/flow.h"
 #include "snapshot/snapshots.h"
 
 /* The vote of an attempt that was given up may come behind that of the one that has committed. */
 #define ATTEMPTS_KEPT 2u
+/* Reads may be this far ahead of the rate, so that quick ones make up for slow ones. */
+#define BURST_US (40u * MS_US)
 
 struct cut {
     struct list link; /* in backup.cuts, the newest first */
@@ -37,8 +38,7 @@ struct cuts {
     struct env *env;
     struct store *store;
     struct backup backups[CUTS_BACKUPS_MAX];
-    struct list reads; /* Only the first runs. */
-    struct yield yield;
+    struct list reads;      /* Only the first runs. */
     struct env_timer timer; /* causes the turn in which the next read is due */
     uint64_t rate;
     uint64_t due_us;
@@ -229,22 +229,23 @@ static void on_read(struct store_pass *pass)
         give_up(c, b, "its rows are damaged; stop it and run `dougong rebuild`");
     }
     c->is_reading = false;
-    c->due_us += r->reply.size * SECOND_US / (c->yield.rate < c->rate ? c->yield.rate : c->rate);
+    c->due_us += r->reply.size * SECOND_US / c->rate;
     if (!c->is_stopped) {
         r->asker.answer(&r->asker, buf_bytes(&r->reply));
     }
     read_destroy(r);
 }
 
-static void start_reads(struct cuts *c, uint64_t now_us)
+static void start_reads(struct cuts *c)
 {
     while (!c->is_reading && c->read_count > 0) {
         struct cut_read *r = container_of(c->reads.next, struct cut_read, link);
         const struct cut *cut = find_cut(c, &r->request.name);
+        uint64_t now_us = env_now_us(c->env);
         if (cut == NULL) {
             on_read(&r->pass);
-        } else if (now_us + MS_US <= c->due_us) {
-            env_timer_start_if_idle(c->env, &c->timer, (c->due_us - now_us) / MS_US);
+        } else if (now_us + BURST_US + MS_US <= c->due_us) {
+            env_timer_start_if_idle(c->env, &c->timer, (c->due_us - now_us - BURST_US) / MS_US);
             return;
         } else {
             c->due_us = c->due_us > now_us ? c->due_us : now_us;
@@ -272,7 +273,7 @@ bool cuts_read(struct cuts *c, struct bytes request, const struct cut_asker *ask
     buf_init(&r->reply, SIZE_MAX / 2);
     list_append(&c->reads, &r->link);
     if (++c->read_count == 1) {
-        start_reads(c, env_now_us(c->env));
+        start_reads(c);
     }
     return true;
 }
@@ -286,7 +287,6 @@ struct cuts *cuts_create(struct env *env, struct store *store, uint64_t rate)
     c->store = store;
     c->rate = rate > 0 ? rate : SNAPSHOT_RATE_DEFAULT;
     c->timer.cb = env_timer_do_nothing;
-    yield_init(&c->yield, rate > SNAPSHOT_RATE_DEFAULT ? rate : SNAPSHOT_RATE_DEFAULT);
     list_init(&c->reads);
     backups_each(b, c) {
         list_init(&b->cuts);
@@ -294,10 +294,8 @@ struct cuts *cuts_create(struct env *env, struct store *store, uint64_t rate)
     return c;
 }
 
-void cuts_flush(struct cuts *c, const struct stats *stats, bool is_disk_full)
+void cuts_flush(struct cuts *c, bool is_disk_full)
 {
-    uint64_t now_us = env_now_us(c->env);
-    bool is_sending = false;
     backups_each(b, c) {
         if (b->id == 0) {
             continue;
@@ -306,15 +304,12 @@ void cuts_flush(struct cuts *c, const struct stats *stats, bool is_disk_full)
             give_up(c, b, "the disk is nearly full");
         } else if (is_silent(c, b, CUTS_SILENCE_MS)) {
             give_up(c, b, "nobody has read it for a minute");
-        } else if (!b->awaits_cut) {
-            is_sending = true;
-        } else if (store_unwritten_rows(c->store) > CUTS_BUFFERED_ROWS) {
+        } else if (b->awaits_cut && store_unwritten_rows(c->store) > CUTS_BUFFERED_ROWS) {
             store_write_back_soon(c->store);
         }
     }
     c->is_disk_full = is_disk_full;
-    yield_update(&c->yield, stats, is_sending, now_us);
-    start_reads(c, now_us);
+    start_reads(c);
 }
 
 void cuts_stop(struct cuts *c)

@@ -5,7 +5,6 @@
 #ifndef SNAPSHOT_CUTS_H
 #define SNAPSHOT_CUTS_H
 
-#include "base/stat.h"
 #include "snapshot/records.h"
 
 #define CUTS_BACKUPS_MAX 4u
@@ -26,7 +25,7 @@ void cuts_stop(struct cuts *c);
 /* Accepts NULL. Call it before store_deinit, once no job runs or the env is dead. */
 void cuts_destroy(struct cuts *c);
 /* Call this in every turn, before store_flush. When the disk becomes full, all is forgotten. */
-void cuts_flush(struct cuts *c, const struct stats *stats, bool is_disk_full);
+void cuts_flush(struct cuts *c, bool is_disk_full);
 
 /*
  * Announces a backup. Returns BUSY while the write buffer is still large, and TOO_LARGE, without

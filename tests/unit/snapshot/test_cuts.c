@@ -8,7 +8,6 @@
 static struct {
     struct fake_env env;
     struct store store;
-    struct stats stats;
     struct cuts *cuts;
     struct database databases[DATABASE_COUNT];
     struct buf key;
@@ -52,7 +51,7 @@ static void end(void)
 static void turn(uint64_t ms)
 {
     fake_env_advance(&w.env, ms);
-    cuts_flush(w.cuts, &w.stats, false);
+    cuts_flush(w.cuts, false);
     store_flush(&w.store);
     fake_env_run_all(&w.env);
 }
@@ -223,7 +222,7 @@ TEST(silence_or_a_disk_that_fills_ends_a_backup)
     for (unsigned was_full = 0; was_full <= 1; was_full++) {
         CHECK_EQ(cuts_expect(w.cuts, first.backup), STATUS_OK);
         freeze(first);
-        cuts_flush(w.cuts, &w.stats, true);
+        cuts_flush(w.cuts, true);
         CHECK_EQ(cuts_count_frozen(w.cuts), was_full);
     }
     end();
