@@ -12,6 +12,7 @@ backup_lib = static_library(
         'restore.c',
         'take.c',
         'tally.c',
+        'versions.c',
         'writer.c',
     ),
     include_directories: root_inc,

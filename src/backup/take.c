@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "backup/catalog.h"
+#include "backup/versions.h"
 #include "base/mem.h"
 #include "format/cut_message.h"
 
@@ -21,6 +22,7 @@ struct take {
     struct backup_manifest manifest;
     struct cut_summary groups[LIMIT_GROUPS]; /* one for each range of the manifest */
     struct buf records;                      /* received, and not written yet */
+    struct backup_versions versions;
     uint64_t script_cursor;
     struct cut_request request; /* Its position is valid only in `encoded`. */
     struct buf encoded;
@@ -165,6 +167,9 @@ static enum status write_manifest(struct take *t)
 static enum status write_records(struct take *t)
 {
     enum status s = backup_writer_add(t->writer, buf_bytes(&t->records), &t->link->error);
+    if (s == STATUS_OK && t->options.base != NULL) {
+        s = backup_versions_check(&t->versions, buf_bytes(&t->records), &t->link->error);
+    }
     buf_clear(&t->records, CUT_PIECE_CHUNKS * CUT_CHUNK_BYTES_MAX);
     /* Unchanged keys bring hardly any bytes, so an incremental backup goes by its keys. */
     uint64_t done = t->options.base == NULL || t->keys_total == 0
@@ -336,8 +341,10 @@ enum status backup_take(struct backup_link *link,
     (void)snprintf(t->id, sizeof t->id, "%" PRIu64, get_u64_le(options->id) >> 1 | 1);
     buf_init(&t->records, BACKUP_RECORD_BYTES_MAX + CUT_CHUNK_BYTES_MAX);
     buf_init(&t->encoded, SIZE_MAX / 2);
+    backup_versions_init(&t->versions, options->versions);
     enum status s = run(t);
     end(t);
+    backup_versions_deinit(&t->versions);
     buf_deinit(&t->records);
     buf_deinit(&t->encoded);
     mem_free(t);

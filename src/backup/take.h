@@ -10,6 +10,7 @@
 struct backup_take_options {
     uint8_t id[BACKUP_ID_BYTES];        /* random, and new for each call */
     const struct backup_manifest *base; /* NULL for a full backup */
+    struct backup_source *versions;     /* the base's list (versions.h) */
     uint32_t chunk_bytes;               /* 0 for the default; at most CUT_CHUNK_BYTES_MAX */
     uint32_t patience_ms;               /* A step is repeated for so long; 0 for the default. */
 };

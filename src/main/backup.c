@@ -5,7 +5,9 @@
 #include <sys/random.h>
 
 #include "backup/take.h"
+#include "backup/versions.h"
 #include "config/options_backup.h"
+#include "main/descriptor.h"
 #include "main/input.h"
 #include "main/key_file.h"
 #include "main/link.h"
@@ -21,6 +23,7 @@ struct job {
     struct options_backup options;
     struct key_file key;
     struct backup_manifest base;
+    struct temporary versions; /* of the base */
     struct link link;
     struct output *output;
 };
@@ -36,10 +39,11 @@ static enum status read_base(struct job *j, struct error *error)
     }
     enum status s = input_open(j->options.since, INPUT_ONCE, &input, error);
     s = s == STATUS_OK ? backup_reader_open(input_source(input), j->key.secret, &reader, error) : s;
+    s = s == STATUS_OK ? temporary_open(&j->versions, error) : s;
     if (s == STATUS_OK) {
         input_watch(input, &progress);
         j->base = *backup_reader_manifest(reader);
-        s = backup_reader_finish(reader, error);
+        s = backup_versions_list(reader, &j->versions.sink, error);
     }
     backup_reader_close(reader);
     input_close(input);
@@ -62,7 +66,8 @@ static void report(const struct job *j, const struct backup_counts *counts)
 
 static enum status attempt(struct job *j, struct error *error)
 {
-    struct backup_take_options take = {.base = j->options.since != NULL ? &j->base : NULL};
+    struct backup_take_options take = {.base = j->options.since != NULL ? &j->base : NULL,
+                                       .versions = &j->versions.source};
     if (getentropy(take.id, sizeof take.id) != 0) {
         return error_set(error, STATUS_IO, "the system has no random numbers");
     }
@@ -80,6 +85,7 @@ static enum status attempt(struct job *j, struct error *error)
 static enum status run(struct job *j, struct error *error)
 {
     const char *path = j->options.files.path[0];
+    j->versions.fd = -1;
     enum status s = output_open(path, &j->output, error);
     if (s == STATUS_OK && output_replaces(j->output, j->options.key_file)) {
         s = error_set(error, STATUS_EXISTS, "%s is the key; name another file", path);
@@ -95,6 +101,7 @@ static enum status run(struct job *j, struct error *error)
         j->output = NULL;
         s = output_open(path, &j->output, error);
     }
+    temporary_close(&j->versions);
     output_close(j->output);
     progress_end();
     return s;

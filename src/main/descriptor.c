@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/list.h"
+
 /* The process at the other end of a pipe may have made it non-blocking. */
 static bool may_retry(int fd, short event)
 {
@@ -52,7 +54,7 @@ bool descriptor_write(int fd, off_t offset, struct bytes bytes)
 }
 
 /* These files may be as large as all data, and /tmp is often in memory. */
-static const char *temporary_directory(void)
+const char *descriptor_temporary_directory(void)
 {
     const char *chosen = getenv("TMPDIR");
     return chosen != NULL && chosen[0] != '\0' ? chosen : "/var/tmp";
@@ -61,7 +63,8 @@ static const char *temporary_directory(void)
 int descriptor_open_temporary(void)
 {
     char path[PATH_MAX];
-    if (snprintf(path, sizeof path, "%s/dougong-XXXXXX", temporary_directory()) >= PATH_MAX) {
+    if (snprintf(path, sizeof path, "%s/dougong-XXXXXX", descriptor_temporary_directory()) >=
+        PATH_MAX) {
         errno = ENAMETOOLONG;
         return -1;
     }
@@ -77,6 +80,39 @@ enum status descriptor_blame_temporary(struct error *error)
     return error_set(error,
                      STATUS_IO,
                      "a temporary file in %s: %s; set TMPDIR to another directory",
-                     temporary_directory(),
+                     descriptor_temporary_directory(),
                      strerror(errno));
+}
+
+static enum status write_temporary(struct backup_sink *s, struct bytes bytes, struct error *error)
+{
+    bool is_done =
+        descriptor_write(container_of(s, struct temporary, sink)->fd, DESCRIPTOR_NEXT, bytes);
+    return is_done ? STATUS_OK : descriptor_blame_temporary(error);
+}
+
+static enum status read_temporary(struct backup_source *s,
+                                  uint64_t offset,
+                                  size_t size,
+                                  struct buf *out,
+                                  struct error *error)
+{
+    int fd = container_of(s, struct temporary, source)->fd;
+    return descriptor_read(fd, (off_t)offset, size, out) ? STATUS_OK
+                                                         : descriptor_blame_temporary(error);
+}
+
+enum status temporary_open(struct temporary *s, struct error *error)
+{
+    *s = (struct temporary){{write_temporary},
+                            {.read = read_temporary},
+                            descriptor_open_temporary()};
+    return s->fd >= 0 ? STATUS_OK : descriptor_blame_temporary(error);
+}
+
+void temporary_close(struct temporary *s)
+{
+    if (s->fd >= 0) {
+        (void)close(s->fd);
+    }
 }

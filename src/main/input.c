@@ -15,9 +15,9 @@
 struct input {
     struct backup_source source;
     int fd;
-    int spool;     /* It has all that a pipe has given, or is -1. */
-    off_t start;   /* Standard input need not be at the front of its file. */
-    uint64_t size; /* of a file, or of what a pipe has given */
+    struct temporary spool; /* If it is open, it has all that a pipe has given. */
+    off_t start;            /* Standard input need not be at the front of its file. */
+    uint64_t size;          /* of a file, or of what a pipe has given */
     bool has_ended;
     struct input_progress *progress; /* NULL if none is shown */
 };
@@ -33,9 +33,9 @@ static enum status read_pipe(struct input *in,
                              struct buf *out,
                              struct error *error)
 {
-    ensure(offset == in->size || (offset < in->size && in->spool >= 0));
+    ensure(offset == in->size || (offset < in->size && in->spool.fd >= 0));
     size_t end = out->size + size;
-    if (offset < in->size && !descriptor_read(in->spool, (off_t)offset, size, out)) {
+    if (offset < in->size && !descriptor_read(in->spool.fd, (off_t)offset, size, out)) {
         return descriptor_blame_temporary(error);
     }
     size_t start = out->size;
@@ -48,10 +48,7 @@ static enum status read_pipe(struct input *in,
     struct bytes fresh = bytes_of(out->data + start, out->size - start);
     in->size += fresh.size;
     in->has_ended = out->size < end;
-    if (in->spool >= 0 && !descriptor_write(in->spool, DESCRIPTOR_NEXT, fresh)) {
-        return descriptor_blame_temporary(error);
-    }
-    return STATUS_OK;
+    return in->spool.fd >= 0 ? in->spool.sink.write(&in->spool.sink, fresh, error) : STATUS_OK;
 }
 
 static enum status read_input(struct backup_source *s,
@@ -90,11 +87,7 @@ static enum status examine(struct input *in, enum input_passes passes, struct er
         in->has_ended = true;
         return in->start >= 0 ? STATUS_OK : fail(error);
     }
-    if (passes == INPUT_AGAIN) {
-        in->spool = descriptor_open_temporary();
-        return in->spool >= 0 ? STATUS_OK : descriptor_blame_temporary(error);
-    }
-    return STATUS_OK;
+    return passes == INPUT_AGAIN ? temporary_open(&in->spool, error) : STATUS_OK;
 }
 
 enum status input_open(const char *path,
@@ -109,7 +102,7 @@ enum status input_open(const char *path,
         .source = {.read = read_input, .name = name},
         .fd = is_standard ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
                           : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY),
-        .spool = -1,
+        .spool.fd = -1,
         .start = DESCRIPTOR_NEXT,
     };
     enum status s = examine(in, passes, error);
@@ -142,8 +135,8 @@ enum status input_map(struct input *in, struct bytes *out_mapping, struct error 
     }
     buf_deinit(&piece);
     if (s == STATUS_OK) {
-        s = in->spool >= 0
-                ? mapping_open(out_mapping, in->spool, 0, in->size, error)
+        s = in->spool.fd >= 0
+                ? mapping_open(out_mapping, in->spool.fd, 0, in->size, error)
                 : mapping_open(out_mapping, in->fd, (uint64_t)in->start, in->size, error);
     }
     return s == STATUS_OK ? s : error_wrap(error, s, "%s", in->source.name);
@@ -162,8 +155,8 @@ void input_close(struct input *in)
     if (in != NULL && in->fd >= 0) {
         (void)close(in->fd);
     }
-    if (in != NULL && in->spool >= 0) {
-        (void)close(in->spool);
+    if (in != NULL) {
+        temporary_close(&in->spool);
     }
     mem_free(in);
 }

@@ -3,6 +3,7 @@
 
 import contextlib
 import random
+import shutil
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -224,6 +225,21 @@ def test_a_kill_leaves_nothing_and_a_rolling_restart_starts_it_over() -> None:
         check_eq(tool.wait(VERB_SECONDS), 0, "exit status")
         check_says(tool.stderr.read().decode(), "starting over")
     stock.verify(restored(1, [file]).nodes[0])
+
+
+def test_no_backup_builds_on_what_the_cluster_has_lost() -> None:
+    node = Members(1).start().nodes[0]
+    early, late, file, copy = (Path(temp_dir(), n) for n in ("early", "late", "file", "copy"))
+    done(node, "MSET", *range(3000))
+    node.verb("backup", early)
+    node.stop()
+    shutil.copytree(node.data, copy)
+    done(node.start(), "INCR", 2)
+    node.verb("backup", late, "--since", early)
+    node.kill()
+    node.data = str(copy)
+    check_says(node.start().verb("backup", file, "--since", late, status=1), "gone back")
+    node.verb("backup", file, "--since", early)
 
 
 def test_refusals() -> None:

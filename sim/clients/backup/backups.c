@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "backup/take.h"
+#include "backup/versions.h"
 #include "base/assert.h"
 #include "sim/clients/connection.h"
 #include "sim/clients/values.h"
@@ -39,12 +40,16 @@ enum status backup_file_take(struct backup_file *file, struct tool *t)
     };
     struct backup_take_options options = {.patience_ms = t->faults->is_on ? PATIENCE_MS : 0};
     struct backup_reader *base = NULL;
+    struct backup_memory versions;
+    backup_memory_init(&versions, "versions");
+    options.versions = &versions.source;
     options.chunk_bytes = KIB << prng_below(&t->prng, 7);
     fill_randomly(&t->prng, config.salt, sizeof config.salt);
     fill_randomly(&t->prng, options.id, sizeof options.id);
     if (file->base != NULL) {
         enum status s =
             backup_reader_open(&file->base->memory.source, file->secret, &base, &t->link.error);
+        s = s == STATUS_OK ? backup_versions_list(base, &versions.sink, &t->link.error) : s;
         ensure(s == STATUS_OK); /* It has been read before. */
         options.base = backup_reader_manifest(base);
     }
@@ -55,6 +60,7 @@ enum status backup_file_take(struct backup_file *file, struct tool *t)
     world_trace(t->world, "backup: %s", status == STATUS_OK ? "done" : t->link.error.text);
     backup_writer_destroy(writer);
     backup_reader_close(base);
+    backup_memory_deinit(&versions);
     return status;
 }
 
