@@ -50,6 +50,27 @@ static enum status read_base(struct job *j, struct error *error)
     return s;
 }
 
+/*
+ * Names that are used in turn would cut the chain. A manifest names only its own base, so any
+ * earlier backup that lies deeper than that may be needed.
+ */
+static bool may_be_needed(const struct job *j, const char *path)
+{
+    struct input *input = NULL;
+    struct backup_reader *reader = NULL;
+    bool is_needed = false;
+    if (!output_is_direct(j->output) && input_open(path, INPUT_ONCE, &input, NULL) == STATUS_OK &&
+        backup_reader_open(input_source(input), j->key.secret, &reader, NULL) == STATUS_OK) {
+        const struct backup_manifest *m = backup_reader_manifest(reader);
+        is_needed = memcmp(m->id, j->base.base, BACKUP_ID_BYTES) == 0 ||
+                    (memcmp(m->cluster, j->base.cluster, BACKUP_ID_BYTES) == 0 &&
+                     m->depth + 1 < j->base.depth && m->time_ms <= j->base.time_ms);
+    }
+    backup_reader_close(reader);
+    input_close(input);
+    return is_needed;
+}
+
 /* Standard output may be the backup itself. */
 static void report(const struct job *j, const struct backup_counts *counts)
 {
@@ -91,6 +112,13 @@ static enum status run(struct job *j, struct error *error)
         s = error_set(error, STATUS_EXISTS, "%s is the key; name another file", path);
     }
     s = s == STATUS_OK && j->options.since != NULL ? read_base(j, error) : s;
+    if (s == STATUS_OK && j->base.depth > 0 && may_be_needed(j, path)) {
+        s = error_set(
+            error,
+            STATUS_EXISTS,
+            "the file of --since may build on %s; name another file, or take a full backup",
+            path);
+    }
     for (unsigned count = 1; s == STATUS_OK; count++) {
         s = attempt(j, error);
         if (s != STATUS_NOT_FOUND || count == ATTEMPTS_MAX || output_is_direct(j->output)) {

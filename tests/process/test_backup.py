@@ -242,6 +242,16 @@ def test_no_backup_builds_on_what_the_cluster_has_lost() -> None:
     node.verb("backup", file, "--since", early)
 
 
+def test_names_that_take_turns_do_not_cut_a_chain() -> None:
+    node = Members(1).start().nodes[0]
+    sunday, monday, tuesday = (Path(temp_dir(), "backup") for _ in range(3))
+    for _ in "this week", "the next":
+        node.verb("backup", sunday)
+        for file, base in (monday, sunday), (tuesday, monday):
+            node.verb("backup", file, "--since", base)
+            check_says(node.verb("backup", sunday, "--since", file, status=1), "may build on")
+
+
 def test_refusals() -> None:
     node, other = (Members(1, more=m).start().nodes[0] for m in (PASSWORD, ["--store", "mem"]))
     file, next_file = Path(temp_dir(), "backup"), Path(temp_dir(), "next")
