@@ -156,6 +156,20 @@ TEST(no_backup_is_taken_whose_chain_would_be_too_long)
     clean_up();
 }
 
+TEST(a_stray_group_does_not_set_the_time)
+{
+    struct backup_manifest m = manifest_of(1, 0);
+    m.time_ms = 1001 + BACKUP_TIME_SPREAD_MS;
+    m.range_count = 3;
+    m.ranges[0] = (struct backup_range){1, m.time_ms, {0, 256}};
+    m.ranges[1] = (struct backup_range){1, m.time_ms - 1, {256, 512}};
+    m.ranges[2] = (struct backup_range){1, 1000, {512, SLOT_COUNT}};
+    make(m, "");
+    CHECK_EQ(check("1"), STATUS_OK);
+    CHECK_EQ(backup_chain_summary(chain)->time_ms, m.time_ms - 1);
+    clean_up();
+}
+
 TEST(an_older_backup_gives_only_what_a_rescue_lacks)
 {
     make(manifest_of(1, 0), "Uold 0f=1 0b+1 Pb.0 Pb.1 0c=1 0d=1 1f=1 1c=1 2a=1");
