@@ -149,6 +149,9 @@ static enum status check_no_users(struct restore *r)
 /* The old cluster went on after the backup, and only a right clock is above its tokens (LOAD-6). */
 static enum status check_fit(struct restore *r)
 {
+    if (r->options->token_floor > LOAD_FLOOR_MAX) {
+        return error_set(&r->link->error, STATUS_INVALID, "--token-floor must be below 2^53");
+    }
     if (r->summary->level > higher(r->survey.level, LEVEL_BACKUP)) {
         return error_set(&r->link->error,
                          STATUS_BUSY,
@@ -227,6 +230,20 @@ static enum status end(struct restore *r)
     return tell(r, (const char *[]){"END", r->id, delay.text, NULL});
 }
 
+/* The end has been decided, perhaps by a run with other options. */
+static enum status confirm(struct restore *r)
+{
+    const struct loading_order *order = &r->survey.decided.order;
+    if (r->options->token_floor > order->floor) {
+        return error_set(&r->link->error,
+                         STATUS_EXISTS,
+                         "this backup has been restored already, with a lower --token-floor; only "
+                         "an empty cluster can get another");
+    }
+    r->was_complete = order->phase == LOAD_ENDED && r->number == 0;
+    return order->phase == LOAD_ENDED ? STATUS_OK : end(r);
+}
+
 static enum status try_restore(struct restore *r)
 {
     const struct loading_order *order = &r->survey.decided.order;
@@ -236,12 +253,10 @@ static enum status try_restore(struct restore *r)
         r->number = 0;
         return error_set(&r->link->error, STATUS_INVALID, "somebody has given the restore up");
     }
-    if (is_ours && order->phase == LOAD_ENDING) {
-        return end(r);
-    }
-    if (is_ours && order->phase == LOAD_ENDED && (r->number != 0 || !r->survey.has_writes)) {
-        r->was_complete = r->number == 0;
-        return STATUS_OK;
+    bool is_decided = order->phase == LOAD_ENDING ||
+                      (order->phase == LOAD_ENDED && (r->number != 0 || !r->survey.has_writes));
+    if (is_ours && is_decided) {
+        return confirm(r);
     }
     enum status s = begin(r);
     s = s == STATUS_OK ? feed_run(&r->feed) : s;
