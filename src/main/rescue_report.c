@@ -95,6 +95,8 @@ static void append_doubt(const struct ledger_row *row, struct verdict verdict, s
                              "is missing.\nIts other parts wrote"},
         [DOUBT_OUTCOME_LOST] = {"is taken as committed, but group",
                                 "may have aborted it.\nIt wrote"},
+        [DOUBT_NO_UNPROVEN] = {"is left out for a vote against it, but group",
+                               "may have committed it.\nIt would have written"},
         [DOUBT_VOTE_LOST] = {"is left out, because the vote of group",
                              "is lost.\nIt would have written"},
     };

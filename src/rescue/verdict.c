@@ -4,6 +4,7 @@ void evidence_add_vote(struct evidence *e, uint16_t group, enum txn_state state)
 {
     e->was_committed = e->was_committed || state == TXN_STATE_COMMITTED;
     e->was_aborted = e->was_aborted || state == TXN_STATE_ABORTED;
+    e->has_no = e->has_no || txn_state_is_no(state);
     if (state == TXN_STATE_FINISHED) {
         e->forgetful = group;
     } else if (state == TXN_STATE_NONE || txn_state_is_no(state)) {
@@ -20,6 +21,10 @@ struct verdict verdict_of(const struct evidence *e)
     }
     if (e->was_aborted || !e->has_head || !e->is_prepared) {
         return (struct verdict){0};
+    }
+    if (e->forgetful != 0 && e->has_no) {
+        /* Only a no in a deposed leader's log can be wrong. */
+        return (struct verdict){DOUBT_NO_UNPROVEN, e->forgetful, false};
     }
     if (e->forgetful != 0) {
         return (struct verdict){DOUBT_OUTCOME_LOST, e->forgetful, true}; /* Most do commit. */

@@ -10,6 +10,7 @@ struct evidence {
     uint16_t forgetful;    /* one that has had the outcome, and keeps no record of it */
     uint16_t without_copy; /* one that is lost */
     bool has_head;         /* The participants have been looked up. */
+    bool has_no;           /* One of them has voted no. */
     bool is_prepared;      /* A chosen copy waits for the outcome. */
     bool was_committed;    /* Some record or entry has this outcome. */
     bool was_aborted;
@@ -21,6 +22,7 @@ enum doubt {
     DOUBT_NONE,
     DOUBT_PART_LOST,    /* It was committed, and this group's copy lacks its part. */
     DOUBT_OUTCOME_LOST, /* It is committed now, though this group may have aborted it. */
+    DOUBT_NO_UNPROVEN,  /* It is aborted now for a no, though this group may have committed it. */
     DOUBT_VOTE_LOST,    /* It is aborted now, though this lost group may have voted yes. */
 };
 

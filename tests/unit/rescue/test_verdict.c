@@ -34,6 +34,13 @@ TEST(a_known_outcome_outweighs_votes)
     CHECK(gives(aborted, TXN_STATE_YES, false, DOUBT_NONE));
 }
 
+TEST(a_no_outweighs_a_forgotten_outcome)
+{
+    struct evidence forgotten = {.forgetful = 3};
+    CHECK(gives(forgotten, TXN_STATE_NO_COMPARE, false, DOUBT_NO_UNPROVEN));
+    CHECK(gives(forgotten, TXN_STATE_NONE, true, DOUBT_OUTCOME_LOST));
+}
+
 TEST(a_lost_vote_is_no_yes)
 {
     struct evidence lost = {.without_copy = 3};
