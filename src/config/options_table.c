@@ -326,7 +326,8 @@ const struct option options_rescue_table[] = {
     {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_rescue, key_file),
      .help = encrypt_help},
     {"--work-dir", "DIR", OPTION_TEXT, offsetof(struct options_rescue, work_dir),
-     .help = "where temporary files go. Default: beside FILE, or for a pipe in /var/tmp."},
+     .help = "where temporary files go. Default: beside FILE, or for a pipe in $TMPDIR or\n"
+             "/var/tmp."},
     {.name = NULL},
 };
 

@@ -9,6 +9,7 @@
 
 #include "adapters/uv/uv_env.h"
 #include "config/options_backup.h"
+#include "main/descriptor.h"
 #include "main/key_file.h"
 #include "main/memory.h"
 #include "main/output.h"
@@ -16,9 +17,6 @@
 #include "main/rescue_report.h"
 #include "main/usage.h"
 #include "main/work_dir.h"
-
-/* Unlike /tmp, this is not in memory. */
-#define WORK_DIR_FOR_PIPES "/var/tmp"
 
 struct job {
     struct options_rescue options;
@@ -60,7 +58,7 @@ static enum status create_work_dir(struct job *j)
     if (realpath(o->file, file) == NULL) {
         (void)snprintf(file, sizeof file, "%s", o->file);
     }
-    const char *beside = is_piped ? WORK_DIR_FOR_PIPES : dirname(file);
+    const char *beside = is_piped ? descriptor_temporary_directory() : dirname(file);
     const char *parent = o->work_dir != NULL ? o->work_dir : beside;
     enum status s = is_piped ? STATUS_OK : check_outside(j, beside);
     s = s == STATUS_OK ? check_outside(j, parent) : s;
