@@ -1,26 +1,9 @@
 #include "backup/catalog.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "base/assert.h"
 #include "protocol/resp_reply.h"
-
-#define ARGS_MAX 5u
-#define NUMBER_BYTES 24u
-
-/* Sends DOUGONG CATALOG with these words, and lends what follows the reply's first value. */
-static enum status ask(struct backup_link *link,
-                       const struct bytes *words,
-                       size_t count,
-                       struct bytes *out_rest)
-{
-    struct bytes args[ARGS_MAX] = {bytes_of_text("DOUGONG"), bytes_of_text("CATALOG")};
-    struct resp_value v;
-    memcpy(args + 2, words, count * sizeof *words);
-    enum status status = link->send(link, args, count + 2);
-    return status == STATUS_OK ? backup_link_value(link, &v, out_rest) : status;
-}
 
 static bool take_number(struct bytes *rest, uint64_t *out_number)
 {
@@ -45,16 +28,16 @@ enum status backup_catalog_read(struct backup_link *link,
                                 struct backup_catalog *out_catalog,
                                 struct buf *records)
 {
-    struct bytes word = bytes_of_text(records != NULL ? "READ" : "STATE");
     struct backup_catalog c;
-    struct bytes rest;
-    enum status status = ask(link, &word, 1, &rest);
+    struct backup_reply r;
+    enum status status =
+        backup_link_ask(link, &r, NULL, "CATALOG %s", records != NULL ? "READ" : "STATE");
     if (status != STATUS_OK) {
         return status;
     }
-    if (!take_number(&rest, &c.users_version) || !take_number(&rest, &c.libraries_version) ||
-        !take_number(&rest, &c.users) || !take_number(&rest, &c.libraries) ||
-        (records != NULL && !take_records(rest, records))) {
+    if (!take_number(&r.rest, &c.users_version) || !take_number(&r.rest, &c.libraries_version) ||
+        !take_number(&r.rest, &c.users) || !take_number(&r.rest, &c.libraries) ||
+        (records != NULL && !take_records(r.rest, records))) {
         return backup_link_refuse_reply(link);
     }
     *out_catalog = c;
@@ -65,16 +48,13 @@ enum status backup_catalog_scripts(struct backup_link *link,
                                    uint64_t *inout_cursor,
                                    struct buf *records)
 {
-    char cursor[NUMBER_BYTES];
-    (void)snprintf(cursor, sizeof cursor, "%" PRIu64, *inout_cursor);
-    struct bytes words[] = {bytes_of_text("SCRIPTS"), bytes_of_text(cursor)};
-    struct bytes rest;
+    struct backup_reply r;
     uint64_t next = 0;
-    enum status status = ask(link, words, sizeof words / sizeof words[0], &rest);
+    enum status status = backup_link_ask(link, &r, NULL, "CATALOG SCRIPTS %" PRIu64, *inout_cursor);
     if (status != STATUS_OK) {
         return status;
     }
-    if (!take_number(&rest, &next) || !take_records(rest, records)) {
+    if (!take_number(&r.rest, &next) || !take_records(r.rest, records)) {
         return backup_link_refuse_reply(link);
     }
     *inout_cursor = next;
@@ -90,7 +70,6 @@ enum status backup_catalog_store(struct backup_link *link, const struct backup_r
     };
     const char *kind = kinds[record->kind];
     ensure(kind != NULL);
-    struct bytes words[] = {bytes_of_text("STORE"), bytes_of_text(kind), record->bytes};
-    struct bytes rest;
-    return ask(link, words, sizeof words / sizeof words[0], &rest);
+    struct backup_reply r;
+    return backup_link_ask(link, &r, &record->bytes, "CATALOG STORE %s", kind);
 }

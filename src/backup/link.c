@@ -1,7 +1,14 @@
 #include "backup/link.h"
 
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/assert.h"
 #include "base/glob.h"
 #include "gateway/router/reply_kind.h"
+
+#define ARGS_MAX 7u
+#define WORDS_BYTES_MAX 128u
 
 enum status backup_link_refuse_reply(struct backup_link *l)
 {
@@ -35,4 +42,28 @@ enum status backup_link_value(struct backup_link *l,
         }
     }
     return status;
+}
+
+enum status backup_link_ask(struct backup_link *l,
+                            struct backup_reply *out_reply,
+                            const struct bytes *last,
+                            const char *format,
+                            ...)
+{
+    struct bytes args[ARGS_MAX] = {bytes_of_text("DOUGONG")};
+    char words[WORDS_BYTES_MAX];
+    size_t count = 1;
+    va_list values;
+    va_start(values, format);
+    size_t size = (size_t)vsnprintf(words, sizeof words, format, values);
+    va_end(values);
+    for (size_t at = 0; at < size; at += args[count++].size + 1) {
+        ensure(size < sizeof words && count + 1 < ARGS_MAX);
+        args[count] = bytes_of(words + at, strcspn(words + at, " "));
+    }
+    if (last != NULL) {
+        args[count++] = *last;
+    }
+    enum status s = l->send(l, args, count);
+    return s == STATUS_OK ? backup_link_value(l, &out_reply->value, &out_reply->rest) : s;
 }

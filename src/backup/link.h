@@ -35,6 +35,21 @@ struct backup_link {
 MUST_CHECK enum status backup_link_value(struct backup_link *l,
                                          struct resp_value *out_value,
                                          struct bytes *out_rest);
+
+struct backup_reply {
+    struct resp_value value;
+    struct bytes rest;
+};
+
+/*
+ * Sends DOUGONG with the formatted words, and then `last` unless that is NULL. It goes on like
+ * backup_link_value.
+ */
+MUST_CHECK enum status backup_link_ask(struct backup_link *l,
+                                       struct backup_reply *out_reply,
+                                       const struct bytes *last,
+                                       const char *format,
+                                       ...) __attribute__((format(printf, 4, 5)));
 /* Returns MALFORMED, for a reply of the wrong shape. */
 MUST_CHECK enum status backup_link_refuse_reply(struct backup_link *l);
 

@@ -14,7 +14,6 @@
 
 #define PATIENCE_MS 60000u
 #define RETRY_PAUSE_MS 100u
-#define WORDS_MAX 6u
 #define GO_ON "run the same command again to go on, or give the restore up with --abort"
 
 /* This sums up the reports of all groups. */
@@ -41,17 +40,6 @@ struct restore {
     struct feed feed;
 };
 
-struct decimal {
-    char text[24];
-};
-
-static struct decimal decimal(uint64_t number)
-{
-    struct decimal d;
-    (void)snprintf(d.text, sizeof d.text, "%" PRIu64, number);
-    return d;
-}
-
 static uint64_t higher(uint64_t a, uint64_t b)
 {
     return a > b ? a : b;
@@ -59,37 +47,22 @@ static uint64_t higher(uint64_t a, uint64_t b)
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-/* Sends DOUGONG LOAD with the words up to the first NULL, and lends the text of the reply. */
-static enum status ask(struct restore *r, const char *const *words, struct bytes *out_text)
+static enum status give_up(struct restore *r, struct bytes id)
 {
-    struct bytes args[WORDS_MAX] = {bytes_of_text("DOUGONG"), bytes_of_text("LOAD")};
-    struct resp_value value = {0};
-    size_t count = 2;
-    while (*words != NULL) {
-        args[count++] = bytes_of_text(*words++);
-    }
-    enum status s = r->link->send(r->link, args, count);
-    s = s == STATUS_OK ? backup_link_value(r->link, &value, out_text) : s;
-    *out_text = value.text;
-    return s;
-}
-
-static enum status tell(struct restore *r, const char *const *words)
-{
-    struct bytes text;
-    return ask(r, words, &text);
+    struct backup_reply reply;
+    return backup_link_ask(r->link, &reply, &id, "LOAD ABORT");
 }
 
 static enum status take_survey(struct restore *r)
 {
     struct survey *sum = &r->survey;
     struct loading_report report;
-    struct bytes text;
-    enum status s = ask(r, (const char *[]){"STATE", NULL}, &text);
+    struct backup_reply reply;
+    enum status s = backup_link_ask(r->link, &reply, NULL, "LOAD STATE");
     if (s != STATUS_OK) {
         return s;
     }
-    struct decoder d = decoder_of(text);
+    struct decoder d = decoder_of(reply.value.text);
     loading_report_decode(&d, &report);
     *sum = (struct survey){.decided = report.state, .has_writes = report.state.has_writes};
     do {
@@ -175,11 +148,18 @@ static enum status begin(struct restore *r)
 {
     const struct loading_order *order = &r->survey.decided.order;
     uint64_t token_floor = r->options->token_floor;
-    struct decimal floor =
-        decimal(higher(higher(r->survey.counter, r->summary->operations), token_floor));
-    struct decimal time = decimal(r->summary->time_ms);
+    uint64_t floor = higher(higher(r->survey.counter, r->summary->operations), token_floor);
+    struct backup_reply reply;
     enum status s = loading_is_closed(&r->survey.decided) ? STATUS_OK : check_fit(r);
-    s = s == STATUS_OK ? tell(r, (const char *[]){"BEGIN", r->id, floor.text, time.text, NULL}) : s;
+    if (s == STATUS_OK) {
+        s = backup_link_ask(r->link,
+                            &reply,
+                            NULL,
+                            "LOAD BEGIN %s %" PRIu64 " %" PRIu64,
+                            r->id,
+                            floor,
+                            r->summary->time_ms);
+    }
     s = s == STATUS_OK ? take_survey(r) : s;
     if (s != STATUS_OK) {
         return s;
@@ -196,7 +176,7 @@ static enum status begin(struct restore *r)
     /* From now on no client can add a user, but one may have done so since the first look. */
     s = check_no_users(r);
     if (s == STATUS_EXISTS) {
-        enum status aborted = tell(r, (const char *[]){"ABORT", r->id, NULL});
+        enum status aborted = give_up(r, bytes_of_text(r->id));
         return aborted == STATUS_OK ? s : aborted;
     }
     r->number = order->number;
@@ -224,10 +204,11 @@ static enum status compare_counts(struct restore *r)
 
 static enum status end(struct restore *r)
 {
-    struct decimal delay = decimal(r->options->lock_delay_ms);
+    uint64_t delay_ms = r->options->lock_delay_ms;
+    struct backup_reply reply;
     r->number = r->survey.decided.order.number;
     r->has_sent_end = true;
-    return tell(r, (const char *[]){"END", r->id, delay.text, NULL});
+    return backup_link_ask(r->link, &reply, NULL, "LOAD END %s %" PRIu64, r->id, delay_ms);
 }
 
 /* The end has been decided, perhaps by a run with other options. */
@@ -386,8 +367,7 @@ static enum status try_abort(struct restore *r)
         return error_set(&r->link->error, STATUS_NOT_FOUND, "the cluster has no load to give up");
     }
     r->number = state->order.number;
-    r->id[bytes_copy((uint8_t *)r->id, loading_id(&state->order)).size] = '\0';
-    return tell(r, (const char *[]){"ABORT", r->id, NULL});
+    return give_up(r, loading_id(&state->order));
 }
 
 enum status backup_restore_abort(struct backup_link *link, const struct restore_options *options)

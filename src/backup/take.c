@@ -1,7 +1,6 @@
 #include "backup/take.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "backup/catalog.h"
@@ -9,7 +8,6 @@
 #include "base/mem.h"
 #include "format/cut_message.h"
 
-#define NUMBER_BYTES 24u
 /* Each attempt at a cut holds writes up, so the pauses between attempts grow. */
 #define PAUSE_MS_MIN 10u
 #define PAUSE_MS_MAX 1000u
@@ -18,7 +16,7 @@ struct take {
     struct backup_link *link;
     struct backup_writer *writer;
     struct backup_take_options options;
-    char id[NUMBER_BYTES];
+    uint64_t id;
     struct backup_manifest manifest;
     struct cut_summary groups[LIMIT_GROUPS]; /* one for each range of the manifest */
     struct buf records;                      /* received, and not written yet */
@@ -58,27 +56,17 @@ static enum status persist(struct take *t, enum status (*step)(struct take *t))
     }
 }
 
-static enum status send_words(struct take *t, const char *first, const char *second)
-{
-    struct bytes id = bytes_of_text(t->id);
-    struct bytes args[] = {bytes_of_text("DOUGONG"), bytes_of_text(first), id, id};
-    if (second != NULL) {
-        args[2] = bytes_of_text(second);
-    }
-    return t->link->send(t->link, args, second != NULL ? 4 : 3);
-}
-
 /* ---- the cut --------------------------------------------------------------------------------- */
 
 static enum status begin(struct take *t)
 {
     const struct backup_manifest *base = t->options.base;
-    struct resp_value v;
-    struct bytes rest;
-    enum status s = send_words(t, "BACKUP", "BEGIN");
-    if (s != STATUS_OK || (s = backup_link_value(t->link, &v, &rest)) != STATUS_OK) {
+    struct backup_reply reply;
+    enum status s = backup_link_ask(t->link, &reply, NULL, "BACKUP BEGIN %" PRIu64, t->id);
+    if (s != STATUS_OK) {
         return s;
     }
+    struct resp_value v = reply.value;
     if (v.text.size != BACKUP_ID_BYTES) {
         return backup_link_refuse_reply(t->link);
     }
@@ -101,17 +89,17 @@ static int compare_slots(const void *left, const void *right)
 /* A cluster of one group answers without an array. The writer checks that no slot is missing. */
 static enum status freeze(struct take *t)
 {
-    struct resp_value v;
-    struct bytes rest;
-    enum status s = send_words(t, "CUT", NULL);
-    if (s != STATUS_OK || (s = backup_link_value(t->link, &v, &rest)) != STATUS_OK) {
+    struct backup_reply reply;
+    enum status s = backup_link_ask(t->link, &reply, NULL, "CUT %" PRIu64, t->id);
+    if (s != STATUS_OK) {
         return s;
     }
+    struct resp_value v = reply.value;
     bool is_array = v.type == RESP_TYPE_ARRAY;
     int64_t count = is_array ? v.count : 1;
     bool is_good = count > 0 && count <= LIMIT_GROUPS;
     for (int64_t i = 0; is_good && i < count; i++) {
-        is_good = !is_array || resp_value_read(&rest, &v) == STATUS_OK;
+        is_good = !is_array || resp_value_read(&reply.rest, &v) == STATUS_OK;
         struct decoder d = decoder_of(v.text);
         t->groups[i] = cut_summary_decode(&d);
         is_good = is_good && decoder_is_done(&d);
@@ -307,10 +295,10 @@ static void end(struct take *t)
 {
     struct backup_link *l = t->link;
     struct error error = l->error;
-    struct bytes reply;
-    if (t->is_connected && (!t->is_asked || l->receive(l, &reply) == STATUS_OK) &&
-        send_words(t, "BACKUP", "END") == STATUS_OK) {
-        (void)l->receive(l, &reply);
+    struct backup_reply reply;
+    if (t->is_connected && (!t->is_asked || l->receive(l, &reply.rest) == STATUS_OK)) {
+        t->is_connected =
+            backup_link_ask(l, &reply, NULL, "BACKUP END %" PRIu64, t->id) != STATUS_IO;
     }
     l->error = error;
 }
@@ -338,7 +326,7 @@ enum status backup_take(struct backup_link *link,
     t->options.chunk_bytes = options->chunk_bytes > 0 ? options->chunk_bytes : CUT_CHUNK_BYTES_MAX;
     t->options.patience_ms =
         options->patience_ms > 0 ? options->patience_ms : BACKUP_TAKE_PATIENCE_MS;
-    (void)snprintf(t->id, sizeof t->id, "%" PRIu64, get_u64_le(options->id) >> 1 | 1);
+    t->id = get_u64_le(options->id) >> 1 | 1;
     buf_init(&t->records, BACKUP_RECORD_BYTES_MAX + CUT_CHUNK_BYTES_MAX);
     buf_init(&t->encoded, SIZE_MAX / 2);
     backup_versions_init(&t->versions, options->versions);
