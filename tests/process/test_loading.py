@@ -244,6 +244,25 @@ def test_a_full_disk_and_an_abort_of_a_living_restore() -> None:
         node.kill()
 
 
+@long(*SOURCES)
+def test_an_abort_on_a_full_disk_is_not_called_refused() -> None:
+    cluster = Members(1)
+    node = cluster.nodes[0]
+    with Disk(600) as disk:
+        node.data = disk.data
+        settled(cluster.start().nodes[0], "FLUSHALL")
+        with node.client() as loader:
+            check_eq(order(loader, "BEGIN", "move"), "OK", "BEGIN")
+            done(loader, "FUNCTION", "LOAD", LIBRARY)
+            disk.grow(600 - disk.free_bytes() // MIB + 48)
+            wait_until(lambda: info(node)["disk_full"], SETTLE_SECONDS, "a full disk")
+            check_refused(loader.call("DOUGONG", "LOAD", "ABORT"), "UNKNOWNRESULT", "ABORT")
+            disk.grow(1200)
+            check_eq(order(loader, "ABORT"), "OK", "ABORT with room")
+        check_eq(done(node, "FUNCTION", "LIST"), [], "the functions")
+        node.kill()
+
+
 run(
     [value for name, value in list(globals().items()) if name.startswith("test_")], WATCHDOG_SECONDS
 )

@@ -172,6 +172,10 @@ static bool settle(struct catalog_job *job, struct loading_state *state)
     if (!is_good && reply_kind_of(buf_bytes(&job->out)) == REPLY_TRANSIENT) {
         return job_fail(job, "UNKNOWNRESULT a group is down; the load goes on when it is back");
     }
+    /* The keys of an abort are gone by then, but their space takes a while to come back. */
+    if (!is_good && reply_kind_of(buf_bytes(&job->out)) == REPLY_NO_SPACE) {
+        return job_fail(job, "UNKNOWNRESULT the disks are full; this goes on when there is room");
+    }
     return is_good;
 }
 
