@@ -131,8 +131,7 @@ static enum status check_fit(struct restore *r)
                          "the backup needs level %u of the cluster; upgrade all nodes",
                          (unsigned)r->summary->level);
     }
-    if (r->survey.count == 0 &&
-        higher(r->survey.counter, r->options->token_floor) < r->summary->operations) {
+    if (higher(r->survey.counter, r->options->token_floor) < r->summary->operations) {
         return error_set(&r->link->error,
                          STATUS_INVALID,
                          "the backup has tokens up to %" PRIu64 ", but this cluster's clocks give "

@@ -376,12 +376,14 @@ static void add_databases(const struct command *command,
                           struct shard_databases *databases)
 {
     uint32_t own = 1u << database;
+    if (command->id == COMMAND_ID_CUT || command->id == COMMAND_ID_LOADLOOK) {
+        databases->read |= (1u << DATABASES_STORED) - 1;
+        return;
+    }
     if (command->handler == NULL || command->keys.first != 0) {
         return;
     }
-    if (command->id == COMMAND_ID_CUT) {
-        databases->read |= (1u << DATABASES_STORED) - 1;
-    } else if ((command->flags & COMMAND_WRITE) != 0) {
+    if ((command->flags & COMMAND_WRITE) != 0) {
         bool is_one = command->id == COMMAND_ID_FLUSHDB;
         databases->written |= is_one ? own : (1u << LIMIT_DATABASES) - 1;
     } else {

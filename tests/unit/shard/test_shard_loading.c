@@ -50,6 +50,30 @@ TEST(only_an_empty_group_closes_and_an_abort_spares_any_other)
     stop(&sw);
 }
 
+TEST(a_look_sees_a_flush_that_has_only_been_voted_on)
+{
+    struct shard_world *w = start_loads(&sw, 0);
+    const uint32_t no_order = 0;
+    struct ask a;
+    expect(w, "SET a 1", "+OK\r\n");
+    check_prepare(w, 1, "FLUSHALL", TXN_STATE_YES, "+OK\r\n");
+    ask_internal(w,
+                 &a,
+                 COMMAND_ID_LOADLOOK,
+                 bytes_of(&no_order, sizeof no_order),
+                 (struct request_id){0},
+                 0);
+    for (unsigned i = 0; i < 10; i++) {
+        tick(w);
+    }
+    CHECK(!a.is_done);
+    check_order(w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
+    await(w, &a);
+    CHECK_EQ(a.reply.data[0], '$');
+    buf_deinit(&a.reply);
+    stop(&sw);
+}
+
 TEST(an_abort_waits_for_votes_and_ends_the_pass)
 {
     struct shard_world *w = start_loads(&sw, 0);
