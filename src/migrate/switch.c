@@ -145,6 +145,20 @@ static bool has_same_masters(struct switching *s)
     return is_same;
 }
 
+/* The keys of a slot may be at a new master, which is not followed until it owns one (IMPORT-5). */
+static bool has_no_moving_slot(struct switching *s)
+{
+    static const char arrow[] = "->-";
+    struct bytes nodes;
+    for (uint32_t i = 0; i < s->masters.count && s->masters.is_cluster; i++) {
+        if (ask(s, i, (const char *[]){"CLUSTER", "NODES", NULL}, &nodes) && nodes.size > 0 &&
+            memmem(nodes.data, nodes.size, arrow, strlen(arrow)) != NULL) {
+            return replay_refuse_moves(s->target);
+        }
+    }
+    return target_is_good(s->target);
+}
+
 /* If the libraries cannot be fetched or are unfit, the run that has followed so far goes on. */
 static bool take_over_with_libraries(struct switching *s)
 {
@@ -208,7 +222,7 @@ static bool finish_copy(struct switching *s)
 {
     struct target *t = s->target;
     uint64_t lapse_ms = target_now_ms(t) + SHORT_PAUSE_MS;
-    return pause_all(s, SHORT_PAUSE_MS) && catch_up(s, CATCH_UP_MS) &&
+    return pause_all(s, SHORT_PAUSE_MS) && has_no_moving_slot(s) && catch_up(s, CATCH_UP_MS) &&
            take_over_with_libraries(s) && erase_skipped(t) && compare_counts(s) &&
            pause_all(s, LONG_PAUSE_MS) && target_now_ms(t) < lapse_ms && catch_up(s, CATCH_UP_MS) &&
            has_same_masters(s);

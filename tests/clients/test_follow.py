@@ -28,7 +28,7 @@ from moving import (
 
 WATCHDOG_SECONDS = 400
 CURRENT = "up to date"
-RIGHTS = "+psync +replconf +info +cluster|slots +client|pause +client|unpause +function|dump"
+RIGHTS = "+psync +replconf +info +client|pause +client|unpause +function|dump"
 # A server that lacks one of these commands refuses it. Masters rewrite many of the others.
 WRITES = """
 set gone 1; flushall; select 1; set gone 1; flushdb async; set k 1; move k 15; select 0;
@@ -194,6 +194,24 @@ def test_a_redis_cluster() -> None:
     follow(cluster, masters[0]).says("going on at offset")
     follow(cluster, masters[0], "--switch").ends("switched")
     check_copy(cluster, *masters)
+
+
+@long("src/migrate/")
+def test_a_slot_that_is_half_way_to_a_new_master() -> None:
+    """A master without slots is not followed, and the old one only reports a DEL."""
+    old, new = (redis("--cluster-enabled", "yes").start() for _ in range(2))
+    call(old, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    call(old, "CLUSTER", "MEET", "127.0.0.1", new.port)
+    cluster, slot = empty_cluster(), call(old, "CLUSTER", "KEYSLOT", "k")
+    for node, other, state in (new, old, "IMPORTING"), (old, new, "MIGRATING"):
+        name = call(other, "CLUSTER", "MYID")
+        wait_until(lambda: name in call(node, "CLUSTER", "NODES"), SECONDS, "they have met")
+        wait_until(lambda: b"state:ok" in call(node, "CLUSTER", "INFO"), SECONDS, "Cluster")
+        if node is old:
+            call(old, "SET", "k", 1)
+        call(node, "CLUSTER", "SETSLOT", slot, state, name)
+    call(old, "MIGRATE", "127.0.0.1", new.port, "k", 0, SECONDS * 1000)
+    follow(cluster, old, "--switch").ends("write again", "slots are moving", status=1)
 
 
 if __name__ == "__main__":
