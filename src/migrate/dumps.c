@@ -31,7 +31,7 @@ struct pass {
     const char *label;
     struct rdb_file file;
     uint64_t items; /* before the current one, in all dumps */
-    uint64_t keys;  /* that are stored */
+    uint64_t keys;  /* that are stored, or counted */
     uint64_t batches;
     uint64_t crc;
     /* The rest is only for several files. */
@@ -217,6 +217,31 @@ bool dumps_store(struct target *t, struct master master, struct bytes dump, uint
     return true;
 }
 
+static void count_lasting(struct pass *p, const struct rdb_item *item)
+{
+    p->keys += item->kind == RDB_ITEM_KEY && item->obstacle == NULL && item->expires_ms == 0 &&
+               !is_duplicate(p);
+}
+
+/* That run may have been a rehearsal, followed by a FLUSHALL, which leaves the functions. */
+static void confirm_earlier_run(struct pass *p, const struct import_dump *dumps, size_t count)
+{
+    struct target *t = p->target;
+    uint64_t keys = 0;
+    t->error.code = STATUS_OK;
+    for (unsigned d = 0; d < LIMIT_DATABASES; d++) {
+        keys += target_ask_number(t, d, (const char *[]){"DBSIZE", NULL});
+    }
+    if (walk(p, dumps, count, count_lasting) && keys >= p->keys && keys > 0) {
+        target_note(t, "an earlier run has completed this import, so nothing was changed");
+        return;
+    }
+    (void)target_fail(t,
+                      "an earlier run has completed this import, but the cluster has only %" PRIu64
+                      " keys now; to repeat it, first send FLUSHALL and FUNCTION FLUSH",
+                      keys);
+}
+
 enum status import_dumps(const struct import_options *options,
                          const struct import_dump *dumps,
                          size_t count)
@@ -242,8 +267,7 @@ enum status import_dumps(const struct import_options *options,
                     survey.libraries.count,
                     survey.obstacles);
     } else if (t->error.code == STATUS_EXISTS) {
-        target_note(t, "an earlier run has completed this import, so nothing was changed");
-        t->error.code = STATUS_OK;
+        confirm_earlier_run(&p, dumps, count);
     }
     mem_free(p.uses);
     buf_deinit(&p.duplicates);

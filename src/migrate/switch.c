@@ -16,7 +16,6 @@
 #include "migrate/follow.h"
 #include "migrate/replay.h"
 #include "migrate/survey.h"
-#include "protocol/resp_reply.h"
 
 #define NEAR_MS 1000u
 #define NOTE_MS 10000u
@@ -177,24 +176,15 @@ static bool take_over_with_libraries(struct switching *s)
     return is_good;
 }
 
-static uint64_t ask_number(struct target *t, uint64_t database, const char *const *words)
-{
-    struct resp_value v;
-    struct bytes reply;
-    return target_ask(t, database, words, &reply) && resp_value_read(&reply, &v) == STATUS_OK
-               ? (uint64_t)v.integer
-               : 0;
-}
-
 static bool compare_counts(struct switching *s)
 {
     static const char *const own[] = {"EXISTS", TARGET_CHECKPOINT_KEY, TARGET_SKIPPED_KEY, NULL};
     struct target *t = s->target;
     s->keys = 0;
     for (unsigned d = 0; d < LIMIT_DATABASES; d++) {
-        uint64_t here = ask_number(t, d, (const char *[]){"DBSIZE", NULL});
+        uint64_t here = target_ask_number(t, d, (const char *[]){"DBSIZE", NULL});
         uint64_t there = 0;
-        here -= here > 0 ? ask_number(t, d, own) : 0;
+        here -= here > 0 ? target_ask_number(t, d, own) : 0;
         for (uint32_t i = 0; i < s->masters.count; i++) {
             there += s->infos[i].keys[d];
         }

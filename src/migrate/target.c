@@ -261,6 +261,12 @@ bool target_ask(struct target *t,
     return target_call(t, database, args, args_of(words, args), out_reply);
 }
 
+uint64_t target_ask_number(struct target *t, uint64_t database, const char *const *words)
+{
+    struct bytes reply;
+    return target_ask(t, database, words, &reply) ? (uint64_t)value_of(reply).integer : 0;
+}
+
 bool target_connect(struct target *t)
 {
     return settle(t, reconnect(t));

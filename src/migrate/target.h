@@ -100,6 +100,8 @@ bool target_ask(struct target *t,
                 uint64_t database,
                 const char *const *words,
                 struct bytes *out_reply);
+/* The same, for a reply that is a number. Returns 0 after a failure. */
+uint64_t target_ask_number(struct target *t, uint64_t database, const char *const *words);
 
 bool target_is_own_key(struct bytes key);
 /* Adds to the batch that this key is left out, whatever later commands make of it (IMPORT-4). */

@@ -72,6 +72,11 @@ def test_nothing_is_lost_or_overwritten_in_silence() -> None:
     check_eq(call(node, "GETDEL", "twice"), b"0", "the cluster's own key")
     Import(cluster, *dumps, "--skip").ends(*listed, "keys: 3")
     check_eq(call(node, "MGET", "twice", "{twice}"), [b"1", b"2"], "the first file wins")
+    Import(cluster, *dumps, "--skip").ends("nothing was changed")
+    call(node, "FLUSHALL")
+    Import(cluster, *dumps, "--skip").ends("only 0 keys", "FUNCTION FLUSH", status=1)
+    call(node, "FUNCTION", "FLUSH")
+    Import(cluster, *dumps, "--skip").ends("keys: 3")
 
 
 @long("src/migrate/")
