@@ -22,6 +22,7 @@
 #define CATCH_UP_MS 30000u
 #define SHORT_PAUSE_MS 60000u
 #define LONG_PAUSE_MS (24u * 60u * 60u * 1000u)
+#define SENTINEL_CHANNEL "__sentinel__:hello"
 
 struct switching {
     struct follower *follower;
@@ -144,16 +145,39 @@ static bool has_same_masters(struct switching *s)
     return is_same;
 }
 
+static bool any_master_says(struct switching *s, const char *const *words, const char *text)
+{
+    struct import_source *source = s->masters.source;
+    struct target *t = s->target;
+    struct bytes reply;
+    for (uint32_t i = 0; i < s->masters.count && target_is_good(t); i++) {
+        if (source->ask(source, s->masters.address[i], words, &reply, &t->error) == STATUS_OK &&
+            memmem(reply.data, reply.size, text, strlen(text)) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The keys of a slot may be at a new master, which is not followed until it owns one (IMPORT-5). */
 static bool has_no_moving_slot(struct switching *s)
 {
-    static const char arrow[] = "->-";
-    struct bytes nodes;
-    for (uint32_t i = 0; i < s->masters.count && s->masters.is_cluster; i++) {
-        if (ask(s, i, (const char *[]){"CLUSTER", "NODES", NULL}, &nodes) && nodes.size > 0 &&
-            memmem(nodes.data, nodes.size, arrow, strlen(arrow)) != NULL) {
-            return replay_refuse_moves(s->target);
-        }
+    static const char *const words[] = {"CLUSTER", "NODES", NULL};
+    if (s->masters.is_cluster && any_master_says(s, words, "->-")) {
+        return replay_refuse_moves(s->target);
+    }
+    return target_is_good(s->target);
+}
+
+/* A pause holds up a Sentinel's PUBLISH, and so the PING behind it (IMPORT-6). */
+static bool has_no_sentinel(struct switching *s)
+{
+    static const char *const words[] = {"PUBSUB", "CHANNELS", SENTINEL_CHANNEL, NULL};
+    if (!s->masters.is_cluster && any_master_says(s, words, SENTINEL_CHANNEL)) {
+        return target_fail(s->target,
+                           "Sentinels watch %s, and would answer its pause with a failover to a "
+                           "replica that takes writes; stop them first",
+                           s->masters.address[0]);
     }
     return target_is_good(s->target);
 }
@@ -223,7 +247,7 @@ static bool prepare(struct switching *s)
     struct target *t = s->target;
     while (target_is_good(t) && find_masters(s)) {
         s->masters = s->follower->masters;
-        if (!catch_up(s, NEAR_MS)) {
+        if (!catch_up(s, NEAR_MS) || !has_no_sentinel(s)) {
             note_wait(s);
             continue;
         }

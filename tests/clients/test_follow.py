@@ -28,7 +28,7 @@ from moving import (
 
 WATCHDOG_SECONDS = 400
 CURRENT = "up to date"
-RIGHTS = "+psync +replconf +info +client|pause +client|unpause +function|dump"
+RIGHTS = "+psync +replconf +info +client|pause +client|unpause +pubsub|channels +function|dump"
 # A server that lacks one of these commands refuses it. Masters rewrite many of the others.
 WRITES = """
 set gone 1; flushall; select 1; set gone 1; flushdb async; set k 1; move k 15; select 0;
@@ -109,6 +109,18 @@ def test_killed_twice_under_load() -> None:
 @long("src/migrate/", "src/main/replication.c")
 def test_killed_twice_with_16_groups_and_a_lost_node() -> None:
     check_killed_twice(empty_cluster(3, 16))
+
+
+def test_sentinels_must_stop_first() -> None:
+    source, cluster = redis().start(), empty_cluster()
+    follow(cluster, source).says(CURRENT)
+    with source.client() as sentinel:
+        sentinel.call("SUBSCRIBE", "__sentinel__:hello")
+        follow(cluster, source, "--switch").ends("Sentinels watch", status=1)
+        call(source, "SET", "not paused", 1)
+        sentinel.call("UNSUBSCRIBE")
+    follow(cluster, source, "--switch").ends("switched")
+    check_copy(cluster, source)
 
 
 def check_all_writes(name: str, groups: int) -> None:

@@ -35,6 +35,7 @@ static struct world {
     struct buf replies, stream;
     size_t replied, arrived;
     const char *last_words; /* which the source writes just before it is paused */
+    const char *news;       /* which is part of each of its replies */
     uint64_t now_ms, watched, transactions, fault_at, source_keys;
     enum fault fault;
     bool is_dead, is_joined, is_open, is_paused, is_full_sync, is_doomed;
@@ -142,6 +143,10 @@ static enum status on_ask(struct import_source *s,
     static char reply[256];
     char info[200];
     (void)s, (void)address, (void)error;
+    if (strcmp(words[0], "CLUSTER") == 0 && strcmp(words[1], "SLOTS") == 0) {
+        *out_reply = bytes_of_text("*1\r\n*3\r\n:0\r\n:16383\r\n*2\r\n$0\r\n\r\n:1\r\n");
+        return STATUS_OK;
+    }
     if (strcmp(words[0], "CLIENT") == 0) {
         w.is_paused = strcmp(words[1], "PAUSE") == 0;
         buf_append_text(&w.stream, w.last_words);
@@ -150,9 +155,10 @@ static enum status on_ask(struct import_source *s,
     int size = snprintf(info,
                         sizeof info,
                         "\nredis_version:6.2.0\nrole:master\nmaster_replid:" ID
-                        "\nmaster_repl_offset:%zu\ndb0:keys=%u,",
+                        "\nmaster_repl_offset:%zu\ndb0:keys=%u,%s",
                         w.stream.size,
-                        (unsigned)w.source_keys);
+                        (unsigned)w.source_keys,
+                        w.news);
     (void)snprintf(reply, sizeof reply, "$%d\r\n%s\r\n", size, info);
     *out_reply = bytes_of_text(reply);
     return STATUS_OK;
@@ -222,6 +228,7 @@ static void begin(const char *stream, enum fault fault, uint64_t fault_at)
                                 .sleep = on_sleep,
                                 .now_ms = on_now},
                        .last_words = BLOCK,
+                       .news = "",
                        .fault = fault,
                        .fault_at = fault_at};
     buf_init(&w.replies, SIZE_MAX);
@@ -323,6 +330,18 @@ TEST(moving_slots_cannot_be_skipped)
     begin("*1\r\n$14\r\nRESTORE-ASKING\r\n", FAULT_NOT_RUN, 0);
     CHECK_EQ(run((struct bytes){0}, true), STATUS_INVALID);
     CHECK(strstr(w.link.error.text, "slots are moving") != NULL);
+    end();
+}
+
+TEST(a_source_that_could_have_writes_elsewhere_is_not_left)
+{
+    static const char *const news[] = {"__sentinel__:hello", "\ncluster_enabled:1 [7->-new]"};
+    for (size_t i = 0; i < sizeof news / sizeof news[0]; i++) {
+        begin(INCR, FAULT_NOT_RUN, 0);
+        w.news = news[i];
+        CHECK_EQ(run((struct bytes){0}, true), STATUS_INVALID);
+        CHECK(!w.is_open && !w.is_paused);
+    }
     end();
 }
 
