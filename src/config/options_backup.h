@@ -68,6 +68,7 @@ struct options_export {
     const char *file;
     const char *key_file;
     const char *repeated;
+    bool has_new_listpacks;
 };
 
 MUST_CHECK enum status options_parse_backup(int arg_count,

@@ -365,6 +365,8 @@ const struct option options_export_table[] = {
      .help = "how to write fields of hashes that expire, if there are any: `redis` for Redis 7.4\n"
              "and later, `valkey` for Valkey 9 and later, or `drop` for older ones, where the\n"
              "fields then stay for good. Default: redis."},
+    {"--new-listpacks", NULL, OPTION_FLAG, offsetof(struct options_export, has_new_listpacks),
+     .help = "write streams for Redis 8.8, Valkey 9.1 and later. The export says if that matters."},
     {"--key-file", "FILE", OPTION_TEXT, offsetof(struct options_export, key_file),
      .help = decrypt_help},
     {.name = NULL},

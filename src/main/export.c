@@ -139,6 +139,14 @@ static void print_report(const struct job *j, const struct export_report *r)
                "older servers --field-expiry drop\n",
                r->expiring_fields);
     }
+    if (r->strings_of_two_forms > 0) {
+        printf("warning: streams have strings of 16,378 or 2,097,146 bytes (%" PRIu64
+               "), on which %s\n",
+               r->strings_of_two_forms,
+               j->options.has_new_listpacks
+                   ? "Redis 7 may crash; for it, leave out --new-listpacks"
+                   : "Redis 8.8 and Valkey 9.1 may crash; for them, add --new-listpacks");
+    }
     print_count("keys that had expired", r->expired_keys);
     print_count("marks of FENCEMIN", sum->counts.keys[DATABASE_MARKS]);
     print_count("scripts of SCRIPT LOAD", sum->counts.records[BACKUP_SCRIPT]);
@@ -162,6 +170,7 @@ static enum status write_dump(struct job *j, struct error *error)
         .sink = output_sink(j->output),
         .port = &j->port,
         .dialect = j->dialect,
+        .has_new_listpacks = j->options.has_new_listpacks,
         .memory_bytes = SCRATCH_MEMORY_BYTES,
     };
     enum status s = export_write(&config, &report, error);

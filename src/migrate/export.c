@@ -252,7 +252,9 @@ enum status export_write(const struct export_config *config,
         .summary = backup_chain_summary(config->chain),
         .error = error,
         .database = LIMIT_DATABASES,
-        .output = {.buf = &e.pending, .drain = drain},
+        .output = {.buf = &e.pending,
+                   .drain = drain,
+                   .has_new_listpacks = config->has_new_listpacks},
     };
     e.report.dialect = e.summary->expiring_hashes > 0 ? config->dialect : EXPORT_REDIS_7_0;
     export_pages_init(&e.pages, config, error);
@@ -268,6 +270,7 @@ enum status export_write(const struct export_config *config,
     buf_deinit(&e.pending);
     buf_deinit(&e.record);
     export_pages_deinit(&e.pages);
+    e.report.strings_of_two_forms = e.output.strings_of_two_forms;
     *out_report = e.report;
     return e.status;
 }

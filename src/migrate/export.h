@@ -30,7 +30,8 @@ struct export_config {
     struct backup_sink *sink;
     struct export_port *port;
     enum export_dialect dialect; /* If no field expires, that of Redis 7.0 is written instead. */
-    size_t memory_bytes;         /* So much of the scratch file stays in memory. */
+    bool has_new_listpacks;
+    size_t memory_bytes; /* So much of the scratch file stays in memory. */
 };
 
 struct export_report {
@@ -39,6 +40,7 @@ struct export_report {
     uint64_t expired_keys; /* They had expired at the time of the backup, and are left out. */
     uint64_t expiring_fields;
     uint64_t libraries;
+    uint64_t strings_of_two_forms; /* Each server reads only one form of these. */
 };
 
 /* Returns CORRUPT for a value that makes no sense. After a failure, the dump has no end. */

@@ -22,7 +22,7 @@ from lib import (
     run,
     temp_dir,
 )
-from released_backups import KEY, SAMPLES, check_keys, contents_of, verb
+from released_backups import KEY, SAMPLES, check_keys, contents_of, describe, verb
 from released_state import check_scripts, check_users, done
 
 WATCHDOG_SECONDS = 400
@@ -93,6 +93,19 @@ def test_export_to_later_servers() -> None:
             raise Skipped(f"{name} is not installed")
         words = [FULL, INCREMENTAL, "--field-expiry", form]
         check_export(later_server(name), words, f"for {form.title()}", contents_of(FIRST)["later"])
+
+
+@long("src/migrate/export", "src/command/rdb/")
+def test_strings_that_servers_encode_differently() -> None:
+    node, backup = Server().start(), Path(temp_dir(), "backup")
+    strings = [b"w" * (size + more) for size in (16_378, 2_097_146) for more in (-1, 0, 1)]
+    with node.client() as client:
+        done(client, "XADD", "stream", 1, *strings)
+        wanted = describe(client)
+    verb("backup", backup, "--connect", f"127.0.0.1:{node.port}")
+    check_export(REDIS, [backup], "(2), on which Redis 8.8", wanted)
+    for server in filter(None, map(later_server, ("redis8", "valkey9"))):
+        check_export(server, [backup, "--new-listpacks"], "(2), on which Redis 7", wanted)
 
 
 def test_outputs_of_every_kind() -> None:

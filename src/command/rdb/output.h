@@ -8,6 +8,8 @@ struct rdb_output {
     struct buf *buf;
     /* If set, this is called between elements and may empty the buffer. False ends the dump. */
     bool (*drain)(struct rdb_output *out);
+    uint64_t strings_of_two_forms; /* See rdb_listpack_has_two_forms. */
+    bool has_new_listpacks;
     /* The tree's items contradict each other, as only those from outside of a node can. */
     bool is_unsound;
 };

@@ -309,14 +309,26 @@ static void append_byte(struct buf *out, uint64_t bits)
     buf_append(out, &byte, sizeof byte);
 }
 
-/* Ends the entry that starts at this offset. A size of 16383 takes three bytes, as in Redis 7. */
-static void append_back_size(struct buf *out, size_t start)
+static unsigned back_size_shift(uint64_t size, bool is_new)
 {
-    uint64_t size = out->size - start;
     unsigned shift = 0;
-    while (size >= BACK_SIZE_MORE && (size + 1) >> shift >= BACK_SIZE_MORE) {
+    while (size >= BACK_SIZE_MORE && (size + (is_new ? 0 : 1)) >> shift >= BACK_SIZE_MORE) {
         shift += BACK_SIZE_BITS;
     }
+    return shift;
+}
+
+bool rdb_listpack_has_two_forms(struct bytes text)
+{
+    uint64_t size = 1 + sizeof(uint32_t) + text.size;
+    return back_size_shift(size, true) != back_size_shift(size, false);
+}
+
+/* Ends the entry that starts at this offset. */
+static void append_back_size(struct buf *out, size_t start, bool is_new)
+{
+    uint64_t size = out->size - start;
+    unsigned shift = back_size_shift(size, is_new);
     append_byte(out, size >> shift);
     while (shift > 0) {
         shift -= BACK_SIZE_BITS;
@@ -341,10 +353,10 @@ void rdb_listpack_integer(struct buf *out, int64_t integer)
         append_byte(out, LISTPACK_INT64);
         buf_append_u64(out, (uint64_t)integer);
     }
-    append_back_size(out, start);
+    append_back_size(out, start, false);
 }
 
-bool rdb_listpack_text(struct view *view, struct buf *out, struct bytes text)
+bool rdb_listpack_text(struct view *view, struct buf *out, struct bytes text, bool is_new)
 {
     size_t start = out->size;
     if (text.size <= LOW_6_BITS) {
@@ -354,7 +366,7 @@ bool rdb_listpack_text(struct view *view, struct buf *out, struct bytes text)
         buf_append_u32(out, (uint32_t)text.size);
     }
     bool is_done = view_append(view, out, text);
-    append_back_size(out, start);
+    append_back_size(out, start, is_new);
     return is_done;
 }
 

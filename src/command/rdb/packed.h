@@ -45,7 +45,12 @@ struct rdb_entry rdb_packed_next(struct rdb_packed *p);
 /* These replace the contents of a buffer with a listpack. False is as in view_spend. */
 void rdb_listpack_begin(struct buf *out);
 void rdb_listpack_integer(struct buf *out, int64_t integer);
-MUST_CHECK bool rdb_listpack_text(struct view *view, struct buf *out, struct bytes text);
+MUST_CHECK bool rdb_listpack_text(struct view *view,
+                                  struct buf *out,
+                                  struct bytes text,
+                                  bool is_new);
 void rdb_listpack_end(struct buf *out);
+/* An entry's size of 2^14 - 1 or 2^21 - 1 takes a byte less in new servers than in Redis 7. */
+bool rdb_listpack_has_two_forms(struct bytes text);
 
 #endif

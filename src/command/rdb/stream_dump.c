@@ -103,7 +103,9 @@ static void append_node(struct writer *w, struct buf *node, uint64_t index, uint
         rdb_listpack_integer(node, (int64_t)(entry.id.sequence - base.sequence));
         rdb_listpack_integer(node, entry.string_count / 2);
         for (uint32_t j = 0; j < entry.string_count && pages_spend(p, WORK_MISS); j++) {
-            go_on_if(w, rdb_listpack_text(p->view, node, stream_entry_string(&entry)));
+            struct bytes string = stream_entry_string(&entry);
+            w->out->strings_of_two_forms += rdb_listpack_has_two_forms(string);
+            go_on_if(w, rdb_listpack_text(p->view, node, string, w->out->has_new_listpacks));
         }
         rdb_listpack_integer(node, (int64_t)entry.string_count + ENTRY_HEAD_ITEMS);
         expect(w, decoder_is_done(&entry.strings) && entry.string_count % 2 == 0);

@@ -46,7 +46,7 @@ static enum status export(enum export_dialect dialect) {
     struct backup_manifest m = manifest_of(1, 0); struct backup_memory file;
         struct backup_source *source = &file.source;
         struct export_port port = {.write_scratch = write_scratch, .read_scratch = read_scratch};
-        struct export_config config = {NULL, &dump.sink, &port, dialect, memory_bytes};
+        struct export_config config = {NULL, &dump.sink, &port, dialect, false, memory_bytes};
         m.ranges[0].time_ms = NOW_MS; memset(scratch, 0, sizeof scratch);
         backup_memory_init(&file, "f"); backup_memory_deinit(&dump);
         backup_memory_init(&dump, "dump"); buf_init(&dump.bytes, MIB);
