@@ -9,6 +9,7 @@ import harness  # noqa: F401
 from cluster import Cluster
 from lib import (
     BINARY,
+    REDIS,
     Client,
     ReplyError,
     Server,
@@ -44,7 +45,7 @@ def call(server: Server, *command: Any) -> Any:
 
 def redis(*options: object, name: str = "") -> Server:
     """Returns a server that is not started yet: Debian's, or a later one."""
-    binary = later_server(name) if name else "redis-server"
+    binary = later_server(name) if name else REDIS
     if binary is None:
         raise Skipped(f"{name} is not installed")
     fixed = "--appendonly no --repl-diskless-sync-delay 0 --enable-debug-command yes".split()
