@@ -97,7 +97,7 @@ def busy(nodes):
         with node.client() as client:
             done(client, "SELECT", BUSY_DATABASE)
             count = 0
-            while not end.is_set():
+            while not end.wait(0.002):
                 work(client, count := count + 1)
 
     with ThreadPoolExecutor() as pool:
