@@ -36,7 +36,8 @@ class Cost(NamedTuple):
 
 
 def resident_mib(pid: int) -> float:
-    return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGESIZE") / 2**20
+    pages = int(Path(f"/proc/{pid}/statm").read_text().split()[1])
+    return pages * os.sysconf("SC_PAGESIZE") / 2**20
 
 
 def run_verb(system: Dougong, verb: str, size: int = DATA_BYTES) -> Cost:

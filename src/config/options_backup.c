@@ -99,7 +99,7 @@ enum status options_blame_source(enum status s, struct error *error)
 {
     const char *why = error->text;
     struct buf text;
-    buf_init(&text, sizeof error->text * sizeof SOURCE_PREFIX);
+    buf_init(&text, SIZE_MAX / 2);
     for (const char *at = why; *at != '\0';) {
         bool is_option = (at == why || at[-1] == ' ') && strncmp(at, "--", 2) == 0;
         if (is_option && strncmp(at, "--connect", strlen("--connect")) == 0) {
