@@ -348,7 +348,9 @@ def test_a_transaction_makes_up_no_reply(_cluster: Any) -> None:
 
 
 def test_all_reads_are_known(_cluster: Any) -> None:
+    """The writes of backups and restores are refused in any transaction."""
     rows = [row for command in call("COMMAND") for row in (command, *command[9])]
+    rows = [row for row in rows if not {b"write", b"admin", b"no_multi"} <= set(row[2])]
 
     def flagged(flag: bytes) -> set[str]:
         return {row[0].decode().upper().partition("|")[0] for row in rows if flag in row[2]}
