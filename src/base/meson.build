@@ -6,6 +6,7 @@ base_lib = static_library(
         'bytes.c',
         'crc.c',
         'deadlines.c',
+        'escape.c',
         'fiber.c',
         'glob.c',
         'mem.c',
