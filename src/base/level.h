@@ -77,7 +77,9 @@ enum level {
     LEVEL_REDIS_8 = 13,      /* There are the commands and options that came after Redis 7.0. */
     /* A transaction can freeze all groups for a backup, and a group can load one. */
     LEVEL_BACKUP = 14,
-    LEVEL_NEWEST = LEVEL_BACKUP,
+    /* Nodes give each other health reports, and the cluster remembers its last backup. */
+    LEVEL_MONITORING = 15,
+    LEVEL_NEWEST = LEVEL_MONITORING,
 };
 
 #endif

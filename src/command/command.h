@@ -157,6 +157,7 @@ struct command_clients; /* command/admin/clients.h: the connections of this node
 struct command_admin;   /* command/admin/admin.h: the node, its settings */
 struct script_runner;   /* command/script/script.h */
 struct lock_order;      /* command/locks.h */
+struct command_call;
 
 /* Gives handlers of LOCAL commands access to the server and the node. */
 struct command_server {
@@ -180,6 +181,9 @@ struct command_server {
                      uint64_t count,
                      uint8_t resp,
                      struct buf *reply);
+    /* These write the replies to DOUGONG HEALTH and DOUGONG DOCTOR. */
+    void (*health)(void *owner, struct command_call *call);
+    void (*doctor)(void *owner, struct command_call *call);
     /* Returns true while the cluster lacks LEVEL_REDIS_8. NULL means that it never does. */
     bool (*is_held_back)(void *owner);
     void *owner;
