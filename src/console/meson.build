@@ -1,0 +1,20 @@
+console_page = custom_target(
+    'console_page',
+    input: files(
+        'page/index.html',
+    ),
+    output: 'page.c',
+    command: [find_program('../../tools/embed-console'), '@INPUT@'],
+    capture: true,
+)
+console_lib = static_library(
+    'room_console',
+    [files('assets.c'), console_page],
+    include_directories: root_inc,
+    dependencies: [base_dep],
+)
+console_dep = declare_dependency(
+    link_with: console_lib,
+    include_directories: root_inc,
+    dependencies: [base_dep],
+)
