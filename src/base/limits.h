@@ -245,6 +245,11 @@
 /* Each node contributes so many keys to HOTKEYS, which shows so much of each. */
 #define LIMIT_HOT_KEYS 32u
 #define LIMIT_HOT_KEY_BYTES 256u
+/* DOUGONG EVENTS keeps so many lines of the log, and so much of each. */
+#define LIMIT_EVENTS 128u
+#define LIMIT_EVENT_BYTES 256u
+/* DOUGONG SLOWLOG lists at most so many commands. */
+#define LIMIT_CLUSTER_SLOWLOG_ENTRIES 32u
 #define LIMIT_GROUPS 1024u /* data groups, not counting the metadata group 0 */
 
 #endif

@@ -35,6 +35,9 @@ void env_log(struct env *env, enum env_level level, const char *format, ...)
     (void)vsnprintf(line, sizeof line, format, args);
     va_end(args);
     env->ops->log(env, level, line);
+    if (env->logged != NULL) {
+        env->logged(env->turn_owner, level, line);
+    }
 }
 
 void env_halt(struct env *env, const char *format, ...)

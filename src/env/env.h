@@ -193,6 +193,8 @@ struct env {
     /* The loop calls this after each batch of events, before it waits again. The node sets it. */
     void (*turn)(void *owner);
     void *turn_owner;
+    /* If the node sets this, it sees each log line, whatever the log level. It gets turn_owner. */
+    void (*logged)(void *owner, enum env_level level, const char *line);
     /* The node sets how many peers it lacks. Clients leave a file descriptor for each (UV-5). */
     uint32_t peers_missing;
     bool is_halted; /* set by env_halt; only the simulator returns from it */
