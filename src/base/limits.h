@@ -223,6 +223,16 @@
 #define LIMIT_TLS_HANDSHAKE_BYTES (128u * KIB)
 /* Limits a file of certificates or keys, and also all files in a directory of authorities. */
 #define LIMIT_TLS_FILE_BYTES (4u * MIB)
+/* The HTTP port keeps so many connections. A further one replaces the one that has waited longest.
+ */
+#define LIMIT_HTTP_CONNECTIONS 128u
+/* Limits the line and the headers of a request, which has no body. */
+#define LIMIT_HTTP_REQUEST_BYTES (16u * KIB)
+/* A request has this long to arrive, from its first byte on. */
+#define LIMIT_HTTP_REQUEST_MS 10000u
+/* A connection has this long to read a response and ask again. It outlasts a minute between
+ * scrapes. */
+#define LIMIT_HTTP_IDLE_MS 75000u
 /*
  * Limits the input that is read before it can be executed. More is read only from a client that is
  * not reading its replies (it may write everything first), or from one that is waiting (it may

@@ -76,7 +76,10 @@ struct options {
     bool is_plain_closed;           /* Nothing listens at `listen` itself. */
     struct tls_settings tls;
     bool insecure;
-    const char *requirepass_file; /* NULL if not given */
+    const char *http;              /* NULL if not given, like the next two */
+    const char *http_hosts;        /* names with commas between them */
+    const char *http_auth_clients; /* "yes" or "no" */
+    const char *requirepass_file;  /* NULL if not given */
     /* This is empty if there is none. The caller fills it in from requirepass_file. */
     char requirepass[LIMIT_PASSWORD_BYTES + 1];
     bool resets_default_user;
@@ -103,8 +106,9 @@ struct options_rebuild {
 struct options_local {
     const char *data;
     uint32_t nodes;
-    uint32_t port;   /* first node's client port; the others count up from it */
-    uint32_t groups; /* 0 if not given */
+    uint32_t port;      /* first node's client port; the others count up from it */
+    uint32_t http_port; /* likewise; 0 for none, or OPTIONS_PORT_NOT_GIVEN */
+    uint32_t groups;    /* 0 if not given */
     const char *repeated;
 };
 

@@ -108,6 +108,11 @@ struct env_listener {
     void *owner;
     /* A reserved listener keeps accepting when clients have used up the file descriptors. */
     bool is_reserved;
+    /*
+     * If this is not 0, so many file descriptors were set aside for the listener's connections, and
+     * they use no others. One that is closing may be cut short to make room.
+     */
+    uint32_t own_files;
 };
 
 /* ---- files ----------------------------------------------------------------------------------- */
