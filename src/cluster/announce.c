@@ -69,8 +69,8 @@ void cluster_client_address(struct cluster *c, uint32_t number, struct buf *out)
     struct buf row;
     buf_init(&row, LIMIT_VALUE_BYTES);
     size_t skip = strlen(CLIENT_FIELD);
-    if (metadata != NULL && shard_peek(metadata, 0, key_of(number, key), &row) && row.size > skip &&
-        memcmp(row.data, CLIENT_FIELD, skip) == 0) {
+    if (metadata != NULL && shard_peek(metadata, 0, key_of(number, key), &row) == STATUS_OK &&
+        row.size > skip && memcmp(row.data, CLIENT_FIELD, skip) == 0) {
         const uint8_t *blank = memchr(row.data, ' ', row.size);
         size_t end = blank == NULL ? row.size : (size_t)(blank - row.data);
         buf_append(out, row.data + skip, end - skip);

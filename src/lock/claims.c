@@ -144,20 +144,31 @@ static uint32_t *count_of(const struct claim *c)
     return c->lease.kind == LEASE_HOLDER ? &l->holder_count : &l->waiter_count;
 }
 
-static void enlist(struct claim *c, enum lease_kind kind)
+static void enlist(struct lock_table *t, struct claim *c, enum lease_kind kind)
 {
     struct lock *l = c->lock;
     struct list *others = kind == LEASE_HOLDER ? &l->holders : &l->waiters;
     c->lease.kind = kind;
     list_append(kind == LEASE_DELAY ? &l->delays : others, &c->link);
     (*count_of(c))++;
+    t->claims[kind]++;
 }
 
-static void unlist(struct claim *c)
+static void unlist(struct lock_table *t, struct claim *c)
 {
     ensure(*count_of(c) > 0);
     list_remove(&c->link);
     (*count_of(c))--;
+    t->claims[c->lease.kind]--;
+}
+
+struct lock_counts lock_table_counts(const struct lock_table *t)
+{
+    return (struct lock_counts){
+        .holders = t->claims[LEASE_HOLDER],
+        .waiters = t->claims[LEASE_WAITER],
+        .sessions = t->sessions.count,
+    };
 }
 
 uint64_t claim_bytes(const struct claim *c)
@@ -172,7 +183,7 @@ struct claim *claim_create(struct lock_table *t, const struct claim *from)
     c->owner = bytes_copy(c + 1, from->owner);
     c->data = NULL;
     list_init(&c->session_link);
-    enlist(c, c->lease.kind);
+    enlist(t, c, c->lease.kind);
     lease_add(t, &c->lease);
     t->bytes += claim_bytes(c);
     if (c->lease.kind != LEASE_DELAY) {
@@ -247,8 +258,8 @@ void claim_keep(struct lock_table *t, struct claim *c, uint32_t final_ms, unsign
 void claim_grant(struct lock_table *t, struct claim *c, uint64_t time_ms)
 {
     ensure(c->lease.kind == LEASE_WAITER && fits(c->lock, c->is_shared));
-    unlist(c);
-    enlist(c, LEASE_HOLDER);
+    unlist(t, c);
+    enlist(t, c, LEASE_HOLDER);
     c->token = table_next_number(t);
     c->since_ms = time_ms;
     change_holders(c->lock, c, c->token);
@@ -293,7 +304,7 @@ static void note_departure(struct lock_table *t, struct lock *l)
 static void begin_delay(struct lock_table *t, struct claim *c)
 {
     reached("lock: a lost holder leaves a delay");
-    enlist(c, LEASE_DELAY);
+    enlist(t, c, LEASE_DELAY);
     c->lease.ttl_ms = c->delay_ms;
     c->lease.version = table_next_number(t);
     lease_clear(t, &c->lease);
@@ -311,7 +322,7 @@ static void destroy(struct lock_table *t, struct claim *c)
 
 void claim_remove(struct lock_table *t, struct claim *c)
 {
-    unlist(c);
+    unlist(t, c);
     if (c->lease.kind != LEASE_DELAY) {
         leave_owner(t, c);
     }
@@ -321,7 +332,7 @@ void claim_remove(struct lock_table *t, struct claim *c)
 void claim_end(struct lock_table *t, struct claim *c, bool is_lost)
 {
     enum lease_kind kind = c->lease.kind;
-    unlist(c);
+    unlist(t, c);
     if (kind == LEASE_WAITER) {
         tell(t, c, LOCK_EVENT_LEFT, true);
     } else if (kind == LEASE_HOLDER) {

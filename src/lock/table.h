@@ -45,6 +45,13 @@ void lock_table_destroy(struct lock_table *t);
 MUST_CHECK enum status lock_table_load(struct lock_table *t, uint64_t number, struct bytes value);
 /* Returns the number of leases, each of which has a row. */
 uint64_t lock_table_rows(const struct lock_table *t);
+
+struct lock_counts {
+    uint64_t holders;
+    uint64_t waiters;
+    uint64_t sessions; /* A session counts in each group in which it has a lease. */
+};
+struct lock_counts lock_table_counts(const struct lock_table *t);
 /* Returns a digest of the replicated state, for tests that compare replicas. */
 uint64_t lock_table_hash(const struct lock_table *t);
 

@@ -86,6 +86,7 @@ struct lock_table {
     struct omap owners;   /* waiters and holders, by the serial of the lock, and the owner */
     struct deadlines due; /* of struct lease; empty while term is 0 */
     uint64_t bytes;       /* as LIMIT_GROUP_LOCK_BYTES counts them; 0 without leases */
+    uint64_t claims[LEASE_SESSION]; /* by kind; the sums of the counts of all locks */
     uint64_t serial_last;
     uint64_t term;     /* 0 unless this replica leads */
     uint64_t clock_us; /* of the running call */

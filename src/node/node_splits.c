@@ -6,6 +6,7 @@
 void node_note_split(void *owner, uint32_t parent, uint32_t child)
 {
     struct node *node = owner;
+    node->stats.groups_split++;
     env_log(node->env,
             ENV_LEVEL_INFO,
             "split group=%" PRIu32 " child=%" PRIu32 " slot=%u",

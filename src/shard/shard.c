@@ -286,6 +286,7 @@ static void on_leadership(void *owner, bool is_leader)
     s->led_since_us = env_now_us(s->env);
     shard_watch_chores(s);
     if (is_leader) {
+        s->stats->elections_won++;
         shard_watch_leases(s);
     }
 }
@@ -346,6 +347,7 @@ static void on_leader_changed(void *owner)
 {
     struct shard *s = owner;
     shard_follow_refuse(s); /* The old leader will send no read index any more. */
+    s->stats->leader_changes += replica_leader(s->replica) != 0 ? 1 : 0;
     if (s->options.leader_changed != NULL) {
         s->options.leader_changed(s->options.owner, s->options.group);
     }

@@ -269,6 +269,7 @@ struct shard_stock shard_stock(struct shard *s, struct bytes name);
 bool shard_has_waited(const struct shard *s, uint64_t number);
 /* Counts the holders, waiters, delays and sessions. */
 uint64_t shard_lease_count(const struct shard *s);
+struct lock_counts shard_lock_counts(const struct shard *s);
 
 /*
  * A replica counts the commands of clients that it answers, and the bytes of those and of their
@@ -355,9 +356,9 @@ bool shard_band_bytes(const struct shard *s, uint64_t out_bytes[BAND_COUNT]);
 /* Returns a database's key counts for INFO, from this replica's possibly stale state. */
 struct view_counts shard_counts(const struct shard *s, uint8_t database);
 /*
- * Appends the string at `key` from this replica's possibly stale state. Returns false if the key is
- * absent or its row is not cached; in the latter case a fetch is running, so ask again later.
+ * Appends the string at `key` from this replica's possibly stale state. Returns NOT_FOUND if the
+ * key is absent. After NOT_CACHED a fetch is running, so ask again later.
  */
-bool shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value);
+enum status shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value);
 
 #endif

@@ -62,6 +62,11 @@ bool shard_has_waited(const struct shard *s, uint64_t number)
     return lock_table_has_waited(s->state.locks, number);
 }
 
+struct lock_counts shard_lock_counts(const struct shard *s)
+{
+    return lock_table_counts(s->state.locks);
+}
+
 uint64_t shard_lease_count(const struct shard *s)
 {
     return lock_table_rows(s->state.locks);

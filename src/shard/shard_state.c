@@ -562,7 +562,7 @@ struct view_counts shard_counts(const struct shard *s, uint8_t database)
     return (struct view_counts){.keys = d->keys, .expiring = d->expiring};
 }
 
-bool shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value)
+enum status shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value)
 {
     struct view_local *v = &s->reads.view;
     shard_view_begin(s, v, database);
@@ -575,5 +575,5 @@ bool shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf 
     } else if (status == STATUS_OK) {
         buf_append_bytes(out_value, object.value);
     }
-    return status == STATUS_OK;
+    return status;
 }

@@ -231,6 +231,12 @@ const struct tls_settings *tls_settings(const struct tls *t)
     return &t->settings;
 }
 
+uint64_t tls_expires_ms(const struct tls *t)
+{
+    bool has_end = t != NULL && t->context != NULL && t->context->expires_ms != UINT64_MAX;
+    return has_end ? t->context->expires_ms : 0;
+}
+
 enum tls_demand tls_cluster(const struct tls *t)
 {
     return t != NULL ? t->cluster : TLS_NO;

@@ -55,6 +55,8 @@ void tls_destroy(struct tls *t);
 const struct tls_settings *tls_settings(const struct tls *t);
 /* Returns tls-cluster. t may be NULL. */
 enum tls_demand tls_cluster(const struct tls *t);
+/* Returns the wall time at which the first of its certificates expires, or 0. t may be NULL. */
+uint64_t tls_expires_ms(const struct tls *t);
 /* Looks for changed files now rather than at the next interval. */
 void tls_look(struct tls *t);
 /*

@@ -672,7 +672,7 @@ static bool peek(struct shard_world *w, uint8_t database, const char *key, const
 {
     struct buf got;
     buf_init(&got, TEXT_BYTES);
-    bool is_there = shard_peek(w->shard, database, bytes_of_text(key), &got);
+    bool is_there = shard_peek(w->shard, database, bytes_of_text(key), &got) == STATUS_OK;
     CHECK_BYTES(buf_bytes(&got), bytes_of_text(is_there ? value : ""));
     buf_deinit(&got);
     return is_there;

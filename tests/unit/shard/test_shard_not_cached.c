@@ -420,11 +420,11 @@ TEST(peek_reads_ahead_for_the_next_one)
     world_start_missing(&w, NULL, ALL);
     check_command(&w, "SET k v", OK);
     world_push_out(&w);
-    CHECK(!shard_peek(w.shard, 0, bytes_of_text("k"), &value));
-    CHECK(!shard_peek(w.shard, 0, bytes_of_text("k"), &value));
+    CHECK(shard_peek(w.shard, 0, bytes_of_text("k"), &value) != STATUS_OK);
+    CHECK(shard_peek(w.shard, 0, bytes_of_text("k"), &value) != STATUS_OK);
     CHECK_EQ(fetches_under_way(&w), 1u); /* not one for each */
     fake_env_run_all(&w.env);
-    CHECK(shard_peek(w.shard, 0, bytes_of_text("k"), &value));
+    CHECK(shard_peek(w.shard, 0, bytes_of_text("k"), &value) == STATUS_OK);
     CHECK_BYTES(buf_bytes(&value), bytes_of_text("v"));
     buf_deinit(&value);
     world_stop(&w);
@@ -728,7 +728,7 @@ TEST(damaged_row_halts_a_peek)
     buf_init(&value, 64);
     world_start(&w);
     put_garbage(&w, "k");
-    CHECK(!shard_peek(w.shard, 0, bytes_of_text("k"), &value));
+    CHECK(shard_peek(w.shard, 0, bytes_of_text("k"), &value) != STATUS_OK);
     CHECK(w.env.base.is_halted);
     buf_deinit(&value);
     world_stop(&w);

@@ -116,7 +116,7 @@ static void print_group(struct group *g)
         struct bytes key = bytes_of(&letter, 1);
         buf_init(&value, SIZE_MAX / 2);
         if (router_group_of_slot(router, slot_of_key(key)) == g->number &&
-            shard_peek(g->shard, 0, key, &value)) {
+            shard_peek(g->shard, 0, key, &value) == STATUS_OK) {
             buf_printf(&line, " %c=", letter);
             buf_append_bytes(&line, buf_bytes(&value));
         }
