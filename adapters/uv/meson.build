@@ -1,4 +1,5 @@
 adapter_uv_sources = files(
+    'uv_address.c',
     'uv_disk.c',
     'uv_env.c',
     'uv_hangup.c',

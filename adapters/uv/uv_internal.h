@@ -7,6 +7,7 @@
 #include "env/env.h"
 #include "env/timers.h"
 
+#define UV_HOST_BYTES 256u
 #define UV_READ_BUFFER_BYTES (64u * 1024u)
 /* getrandom(2) always fills a request of up to 256 bytes completely. */
 #define UV_RANDOM_COUNT 32u
@@ -75,6 +76,19 @@ const char *uv_errno_text(int error);
 /* Writes one line to stderr in one piece. It may be called on any thread. */
 void uv_log_line(enum env_level level, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* uv_address.c converts addresses. */
+struct uv_address {
+    char host[UV_HOST_BYTES]; /* without brackets */
+    uint16_t port;
+    bool is_bracketed;
+};
+
+/* Splits "host:port" or "[v6]:port". Returns what is wrong with it, or NULL. */
+const char *uv_address_split(const char *text, struct uv_address *out_address);
+/* Parses a numeric address. The name service is not used: it blocks and its answers can change. */
+const char *uv_address_parse(const struct uv_address *a, struct sockaddr_storage *out_where);
+void uv_address_format(const struct sockaddr_storage *peer, char *out_text, size_t size);
 
 /* uv_net.c implements the socket operations. */
 enum status uv_net_listen(struct env *env,

@@ -8,7 +8,6 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -31,7 +30,6 @@
 #define CONNECT_LIMIT_MS 3000u
 /* Outgoing connections may use this much of UV_FILE_RESERVE when clients have taken the rest. */
 #define CONNECT_RESERVE 64u
-#define HOST_BYTES 256
 #define PEER_BYTES (INET6_ADDRSTRLEN + 16)
 
 /* A name lookup. It can outlive its connection, because a running lookup cannot be cancelled. */
@@ -364,23 +362,6 @@ void uv_net_close(struct env_conn *port)
 
 /* ---- accepting ------------------------------------------------------------------------------- */
 
-static void format_peer(const struct sockaddr_storage *peer, char *out_text, size_t size)
-{
-    char host[INET6_ADDRSTRLEN] = "?";
-    int port = 0;
-    if (peer->ss_family == AF_INET6) {
-        const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)(const void *)peer;
-        (void)uv_ip6_name(v6, host, sizeof host);
-        port = ntohs(v6->sin6_port);
-        (void)snprintf(out_text, size, "[%s]:%d", host, port);
-    } else {
-        const struct sockaddr_in *v4 = (const struct sockaddr_in *)(const void *)peer;
-        (void)uv_ip4_name(v4, host, sizeof host);
-        port = ntohs(v4->sin_port); /* NOLINT(clang-analyzer-core.CallAndMessage): accept4 set it */
-        (void)snprintf(out_text, size, "%s:%d", host, port);
-    }
-}
-
 static void set_option(struct uv_env *env, int fd, int level, int name, int value)
 {
     if (setsockopt(fd, level, name, &value, sizeof value) != 0) {
@@ -441,7 +422,7 @@ static void accept_conn(struct listener *l, int fd, const struct sockaddr_storag
     ensure(failed == 0);
 
     char text[PEER_BYTES];
-    format_peer(peer, text, sizeof text);
+    uv_address_format(peer, text, sizeof text);
     l->port->accepted(l->port, &c->port, text);
     ensure(c->port.events != NULL);
     watch_hangup(c, fd);
@@ -531,58 +512,6 @@ static void on_retry(struct env_timer *timer)
 
 /* ---- listening ------------------------------------------------------------------------------- */
 
-static bool parse_port(const char *text, uint16_t *out_port)
-{
-    int64_t port = 0;
-    if (!bytes_to_i64(bytes_of_text(text), &port) || port < 1 || port > UINT16_MAX) {
-        return false;
-    }
-    *out_port = (uint16_t)port;
-    return true;
-}
-
-struct address {
-    char host[HOST_BYTES]; /* without brackets */
-    uint16_t port;
-    bool is_bracketed;
-};
-
-/* Splits "host:port" or "[v6]:port". Returns what is wrong with it, or NULL. */
-static const char *split_address(const char *text, struct address *out_address)
-{
-    struct address a = {0};
-    const char *colon = strrchr(text, ':');
-    if (colon == NULL || colon == text) {
-        return "write it as HOST:PORT";
-    }
-    if (!parse_port(colon + 1, &a.port)) {
-        return "the port must be a number from 1 to 65535";
-    }
-    a.is_bracketed = text[0] == '[' && colon[-1] == ']';
-    const char *begin = text + (a.is_bracketed ? 1 : 0);
-    size_t size = (size_t)(colon - begin) - (a.is_bracketed ? 1 : 0);
-    if (size == 0 || size >= sizeof a.host) {
-        return "the host must be a numeric address or localhost";
-    }
-    memcpy(a.host, begin, size);
-    *out_address = a;
-    return NULL;
-}
-
-/* Parses a numeric address. The name service is not used: it blocks and its answers can change. */
-static const char *parse_address(const struct address *a, struct sockaddr_storage *out_where)
-{
-    memset(out_where, 0, sizeof *out_where);
-    if (a->is_bracketed) {
-        int failed = uv_ip6_addr(a->host, a->port, (struct sockaddr_in6 *)(void *)out_where);
-        return failed == 0 ? NULL : "what stands in brackets must be an IPv6 address";
-    }
-    const char *numeric = strcasecmp(a->host, "localhost") == 0 ? "127.0.0.1" : a->host;
-    int failed = uv_ip4_addr(numeric, a->port, (struct sockaddr_in *)(void *)out_where);
-    return failed == 0 ? NULL
-                       : "the host must be a numeric address (IPv6 in brackets) or localhost";
-}
-
 /* Returns the listening socket, or -1 with errno set. */
 static int open_listener(const struct sockaddr_storage *where)
 {
@@ -611,11 +540,11 @@ enum status uv_net_listen(struct env *port,
 {
     struct uv_env *env = uv_env_of(port);
     ensure(listener->accepted != NULL);
-    struct address parts;
+    struct uv_address parts;
     struct sockaddr_storage where;
-    const char *complaint = split_address(address, &parts);
+    const char *complaint = uv_address_split(address, &parts);
     if (complaint == NULL) {
-        complaint = parse_address(&parts, &where);
+        complaint = uv_address_parse(&parts, &where);
     }
     if (complaint != NULL) {
         return error_set(error, STATUS_INVALID, "listen %s: %s", address, complaint);
@@ -723,7 +652,7 @@ static void on_looked_up(uv_getaddrinfo_t *request, int status, struct addrinfo 
     uv_freeaddrinfo(found);
 }
 
-static int look_up(struct conn *c, const struct address *where)
+static int look_up(struct conn *c, const struct uv_address *where)
 {
     char port[8];
     (void)snprintf(port, sizeof port, "%u", where->port);
@@ -746,12 +675,12 @@ static int begin_connect(struct conn *c, const char *address)
     if (env->conn_count > env->conn_count_max + CONNECT_RESERVE) {
         return UV_EMFILE;
     }
-    struct address parts;
+    struct uv_address parts;
     struct sockaddr_storage where;
-    if (split_address(address, &parts) != NULL) {
+    if (uv_address_split(address, &parts) != NULL) {
         return UV_EINVAL;
     }
-    if (parse_address(&parts, &where) == NULL) {
+    if (uv_address_parse(&parts, &where) == NULL) {
         return connect_to(c, (const struct sockaddr *)&where);
     }
     return parts.is_bracketed ? UV_EINVAL : look_up(c, &parts);

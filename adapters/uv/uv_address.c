@@ -1,0 +1,66 @@
+/* Converts between the text "host:port" and socket addresses. */
+#include <stdio.h>
+#include <strings.h>
+
+#include "uv_internal.h"
+
+void uv_address_format(const struct sockaddr_storage *peer, char *out_text, size_t size)
+{
+    char host[INET6_ADDRSTRLEN] = "?";
+    int port = 0;
+    if (peer->ss_family == AF_INET6) {
+        const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)(const void *)peer;
+        (void)uv_ip6_name(v6, host, sizeof host);
+        port = ntohs(v6->sin6_port);
+        (void)snprintf(out_text, size, "[%s]:%d", host, port);
+    } else {
+        const struct sockaddr_in *v4 = (const struct sockaddr_in *)(const void *)peer;
+        (void)uv_ip4_name(v4, host, sizeof host);
+        port = ntohs(v4->sin_port); /* NOLINT(clang-analyzer-core.CallAndMessage): accept4 set it */
+        (void)snprintf(out_text, size, "%s:%d", host, port);
+    }
+}
+
+static bool parse_port(const char *text, uint16_t *out_port)
+{
+    int64_t port = 0;
+    if (!bytes_to_i64(bytes_of_text(text), &port) || port < 1 || port > UINT16_MAX) {
+        return false;
+    }
+    *out_port = (uint16_t)port;
+    return true;
+}
+
+const char *uv_address_split(const char *text, struct uv_address *out_address)
+{
+    struct uv_address a = {0};
+    const char *colon = strrchr(text, ':');
+    if (colon == NULL || colon == text) {
+        return "write it as HOST:PORT";
+    }
+    if (!parse_port(colon + 1, &a.port)) {
+        return "the port must be a number from 1 to 65535";
+    }
+    a.is_bracketed = text[0] == '[' && colon[-1] == ']';
+    const char *begin = text + (a.is_bracketed ? 1 : 0);
+    size_t size = (size_t)(colon - begin) - (a.is_bracketed ? 1 : 0);
+    if (size == 0 || size >= sizeof a.host) {
+        return "the host must be a numeric address or localhost";
+    }
+    memcpy(a.host, begin, size);
+    *out_address = a;
+    return NULL;
+}
+
+const char *uv_address_parse(const struct uv_address *a, struct sockaddr_storage *out_where)
+{
+    memset(out_where, 0, sizeof *out_where);
+    if (a->is_bracketed) {
+        int failed = uv_ip6_addr(a->host, a->port, (struct sockaddr_in6 *)(void *)out_where);
+        return failed == 0 ? NULL : "what stands in brackets must be an IPv6 address";
+    }
+    const char *numeric = strcasecmp(a->host, "localhost") == 0 ? "127.0.0.1" : a->host;
+    int failed = uv_ip4_addr(numeric, a->port, (struct sockaddr_in *)(void *)out_where);
+    return failed == 0 ? NULL
+                       : "the host must be a numeric address (IPv6 in brackets) or localhost";
+}
