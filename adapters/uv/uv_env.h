@@ -23,9 +23,9 @@ struct uv_env *uv_env_create(void);
 struct env *uv_env_port(struct uv_env *env);
 
 /*
- * Sets aside file descriptors for the store: a quarter of those available for connections, clamped
- * between `least` and `most`. Returns the number, or 0 if fewer than `least` would remain for
- * connections. Call it once, before any connection is accepted.
+ * Sets aside file descriptors for the store or a listener: a quarter of those available for
+ * connections, clamped between `least` and `most`. Returns the number, or 0 if fewer than `least`
+ * would remain for connections. Call it before any connection is accepted.
  */
 unsigned uv_env_keep_files(struct uv_env *env, unsigned least, unsigned most);
 

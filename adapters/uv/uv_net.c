@@ -19,6 +19,8 @@
 #define BACKLOG 511
 /* One wake-up accepts at most this many connections, so that a burst cannot stall the others. */
 #define ACCEPT_BATCH 64
+/* Where newcomers replace older connections, each must be read before many more have come. */
+#define ACCEPT_BATCH_OWN 4
 #define ACCEPT_PAUSE_MS 100u
 #define ACCEPT_LOG_INTERVAL_US (60u * 1000000u)
 #define KEEPALIVE_PROBES 3
@@ -49,7 +51,9 @@ struct conn {
     struct env_timer close_timer;
     uint64_t close_limit_us; /* deadline for closing the handle unconditionally */
     struct list link;
-    bool is_connecting; /* connected() or ended() is owed */
+    struct listener *lender; /* whose own_files it uses, or NULL */
+    struct list lender_link; /* in lender->closing, or in no list */
+    bool is_connecting;      /* connected() or ended() is owed */
     bool is_paused;
     bool has_output;       /* a uv_write is under way; drained() is owed */
     bool is_ended;         /* no more input: the peer closed, or the socket broke */
@@ -68,6 +72,8 @@ struct listener {
     struct env_timer retry;
     bool has_logged;
     uint64_t logged_us;
+    uint32_t files_lent;
+    struct list closing; /* struct conn that close and still have such a file, oldest first */
     struct list link;
 };
 
@@ -94,7 +100,7 @@ static void on_handle_closed(uv_handle_t *handle)
     struct conn *c = handle->data;
     struct uv_env *env = uv_env_of(c->port.env);
     list_remove(&c->link);
-    env->conn_count--;
+    env->conn_count -= c->lender == NULL ? 1 : 0;
     if (!env->is_closing) {
         c->port.events->closed(&c->port);
     }
@@ -123,6 +129,10 @@ static void close_handle(struct conn *c)
     c->is_handle_closed = true;
     end_connecting(c);
     env_timer_stop(c->port.env, &c->close_timer);
+    if (c->lender != NULL) {
+        c->lender->files_lent--; /* uv_close frees the descriptor at once. */
+        list_remove(&c->lender_link);
+    }
     uv_close((uv_handle_t *)&c->tcp, on_handle_closed);
 }
 
@@ -340,6 +350,9 @@ void uv_net_close(struct env_conn *port)
         return;
     }
     c->is_closing = true;
+    if (c->lender != NULL) {
+        list_append(&c->lender->closing, &c->lender_link);
+    }
     if (c->is_connecting || c->is_broken || (c->is_ended && !c->has_output)) {
         close_handle(c);
         return;
@@ -400,7 +413,7 @@ static void set_options(struct uv_env *env, int fd)
 }
 
 /* Creates a connection that has no socket yet. */
-static struct conn *conn_create(struct uv_env *env)
+static struct conn *conn_create(struct uv_env *env, struct listener *lender)
 {
     struct conn *c = mem_alloc_zero(sizeof *c);
     c->port.env = &env->port;
@@ -409,7 +422,13 @@ static struct conn *conn_create(struct uv_env *env)
     ensure(failed == 0);
     c->tcp.data = c;
     list_append(&env->conns, &c->link);
-    env->conn_count++;
+    list_init(&c->lender_link);
+    c->lender = lender;
+    if (lender != NULL) {
+        lender->files_lent++;
+    } else {
+        env->conn_count++;
+    }
     return c;
 }
 
@@ -417,7 +436,7 @@ static void accept_conn(struct listener *l, int fd, const struct sockaddr_storag
 {
     struct uv_env *env = l->env;
     set_options(env, fd);
-    struct conn *c = conn_create(env);
+    struct conn *c = conn_create(env, l->port->own_files > 0 ? l : NULL);
     int failed = uv_tcp_open(&c->tcp, fd);
     ensure(failed == 0);
 
@@ -470,6 +489,20 @@ static bool is_error_of_peer(int error)
     }
 }
 
+/* Returns false if no file descriptor is left for this listener. */
+static bool make_room(struct listener *l)
+{
+    if (l->port->own_files == 0) {
+        unsigned reserve = l->port->is_reserved ? CONNECT_RESERVE : 0;
+        unsigned promised = l->port->is_reserved ? 0 : l->env->port.peers_missing;
+        return l->env->conn_count + promised < l->env->conn_count_max + reserve;
+    }
+    if (l->files_lent == l->port->own_files && !list_is_empty(&l->closing)) {
+        close_handle(container_of(l->closing.next, struct conn, lender_link));
+    }
+    return l->files_lent < l->port->own_files;
+}
+
 static void on_acceptable(uv_poll_t *poll, int status, int events)
 {
     (void)events;
@@ -478,10 +511,9 @@ static void on_acceptable(uv_poll_t *poll, int status, int events)
         pause_accepting(l, status);
         return;
     }
-    for (int i = 0; i < ACCEPT_BATCH && !l->env->is_closing; i++) {
-        unsigned reserve = l->port->is_reserved ? CONNECT_RESERVE : 0;
-        unsigned promised = l->port->is_reserved ? 0 : l->env->port.peers_missing;
-        if (l->env->conn_count + promised >= l->env->conn_count_max + reserve) {
+    int batch = l->port->own_files > 0 ? ACCEPT_BATCH_OWN : ACCEPT_BATCH;
+    for (int i = 0; i < batch && !l->env->is_closing; i++) {
+        if (!make_room(l)) {
             pause_accepting(l, EMFILE);
             return;
         }
@@ -559,6 +591,7 @@ enum status uv_net_listen(struct env *port,
     l->env = env;
     l->fd = fd;
     l->retry.cb = on_retry;
+    list_init(&l->closing);
     int failed = uv_poll_init(&env->loop, &l->poll, fd);
     ensure(failed == 0);
     l->poll.data = l;
@@ -692,7 +725,7 @@ struct env_conn *uv_net_connect(struct env *port,
                                 void *owner)
 {
     ensure(events->connected != NULL);
-    struct conn *c = conn_create(uv_env_of(port));
+    struct conn *c = conn_create(uv_env_of(port), NULL);
     c->port.events = events;
     c->port.owner = owner;
     c->is_connecting = true;
