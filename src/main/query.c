@@ -128,7 +128,7 @@ enum status query_show(struct asker *a, bool is_json, bool is_watching)
     if (is_watching && !is_json && isatty(STDOUT_FILENO)) {
         buf_append_text(&out, CLEAR_SCREEN);
     }
-    enum status s = is_json ? show_json(reply, &out) : show_table(reply, &out);
+    enum status s = is_json ? resp_to_json(reply, &out) : show_table(reply, &out);
     if (s != STATUS_OK) {
         s = error_set(&a->error,
                       s,

@@ -1,7 +1,6 @@
 #include "main/show.h"
 
 #include <inttypes.h>
-#include <math.h>
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -10,124 +9,6 @@
 #define COLUMNS_MAX 32u
 #define COLUMN_GAP 2u
 #define HEADER_BYTES_MAX 64u
-
-static bool is_text(const struct resp_value *v)
-{
-    switch (v->type) {
-    case RESP_TYPE_SIMPLE:
-    case RESP_TYPE_ERROR:
-    case RESP_TYPE_BULK:
-    case RESP_TYPE_BIG_NUMBER: /* a JSON parser would lose digits */
-    case RESP_TYPE_BULK_ERROR:
-    case RESP_TYPE_VERBATIM:
-        return !resp_value_is_null(v);
-    case RESP_TYPE_INTEGER:
-    case RESP_TYPE_ARRAY:
-    case RESP_TYPE_NULL:
-    case RESP_TYPE_BOOL:
-    case RESP_TYPE_DOUBLE:
-    case RESP_TYPE_MAP:
-    case RESP_TYPE_SET:
-    case RESP_TYPE_PUSH:
-        return false;
-    }
-    unreachable("every type of reply is handled");
-}
-
-static bool is_list(const struct resp_value *v)
-{
-    return !resp_value_is_null(v) &&
-           (v->type == RESP_TYPE_ARRAY || v->type == RESP_TYPE_SET || v->type == RESP_TYPE_PUSH);
-}
-
-static bool is_map(const struct resp_value *v)
-{
-    return v->type == RESP_TYPE_MAP;
-}
-
-/* ---- JSON ------------------------------------------------------------------------------------ */
-
-/* An array or map whose end was not written yet. */
-struct open_value {
-    int64_t left; /* values still to come, including map keys */
-    bool is_map;
-    bool has_any;
-};
-
-static void append_json_scalar(struct buf *out, const struct resp_value *v)
-{
-    if (is_text(v)) {
-        escape_json(out, v->text);
-    } else if (v->type == RESP_TYPE_INTEGER) {
-        buf_printf(out, "%" PRId64, v->integer);
-    } else if (v->type == RESP_TYPE_BOOL) {
-        buf_append_text(out, v->integer != 0 ? "true" : "false");
-    } else if (v->type == RESP_TYPE_DOUBLE && isfinite(v->number)) {
-        buf_printf(out, "%.17g", v->number);
-    } else {
-        buf_append_text(out, "null");
-    }
-}
-
-static void append_separator(struct buf *out, struct open_value *within)
-{
-    bool is_value_of_key = within->is_map && within->left % 2 != 0;
-    buf_append_text(out, is_value_of_key ? ":" : within->has_any ? "," : "");
-    within->has_any = true;
-    within->left--;
-}
-
-/* Returns false if the key is not a scalar. */
-static bool append_json_key(struct buf *out, const struct resp_value *v)
-{
-    if (is_list(v) || is_map(v)) {
-        return false;
-    }
-    if (is_text(v)) {
-        append_json_scalar(out, v);
-        return true;
-    }
-    buf_append_text(out, "\"");
-    append_json_scalar(out, v);
-    buf_append_text(out, "\"");
-    return true;
-}
-
-enum status show_json(struct bytes reply, struct buf *out)
-{
-    struct open_value open[RESP_REPLY_LEVELS_MAX];
-    size_t depth = 0;
-    struct bytes rest = reply;
-    do {
-        struct resp_value v = {0};
-        if (resp_value_read(&rest, &v) != STATUS_OK) {
-            return STATUS_MALFORMED;
-        }
-        bool is_key = false;
-        if (depth > 0) {
-            is_key = open[depth - 1].is_map && open[depth - 1].left % 2 == 0;
-            append_separator(out, &open[depth - 1]);
-        }
-        if (is_key) {
-            if (!append_json_key(out, &v)) {
-                return STATUS_MALFORMED;
-            }
-        } else if (is_list(&v) || is_map(&v)) {
-            if (depth == RESP_REPLY_LEVELS_MAX) {
-                return STATUS_MALFORMED;
-            }
-            buf_append_text(out, is_map(&v) ? "{" : "[");
-            open[depth++] = (struct open_value){.is_map = is_map(&v), .left = v.count};
-        } else {
-            append_json_scalar(out, &v);
-        }
-        for (; depth > 0 && open[depth - 1].left == 0; depth--) {
-            buf_append_text(out, open[depth - 1].is_map ? "}" : "]");
-        }
-    } while (depth > 0);
-    buf_append_text(out, "\n");
-    return rest.size == 0 ? STATUS_OK : STATUS_MALFORMED;
-}
 
 /* ---- table ----------------------------------------------------------------------------------- */
 
@@ -170,7 +51,7 @@ static void widen(size_t *width, size_t wanted)
 
 static void append_cell_scalar(struct buf *out, const struct resp_value *v)
 {
-    if (is_text(v) && v->text.size > 0) {
+    if (resp_value_is_text(v) && v->text.size > 0) {
         escape_for_terminal(out, v->text);
     } else if (v->type == RESP_TYPE_INTEGER) {
         buf_printf(out, "%" PRId64, v->integer);
@@ -188,15 +69,16 @@ static enum status add_cell(struct table *t, struct bytes *inout_rest)
 {
     size_t before = t->text.size;
     struct resp_value v = {0};
-    if (resp_value_read(inout_rest, &v) != STATUS_OK || is_map(&v)) {
+    if (resp_value_read(inout_rest, &v) != STATUS_OK || resp_value_is_map(&v)) {
         return STATUS_MALFORMED;
     }
-    if (!is_list(&v) || v.count == 0) {
+    if (!resp_value_is_list(&v) || v.count == 0) {
         append_cell_scalar(&t->text, &v);
     }
-    for (int64_t i = 0; is_list(&v) && i < v.count; i++) {
+    for (int64_t i = 0; resp_value_is_list(&v) && i < v.count; i++) {
         struct resp_value part = {0};
-        if (resp_value_read(inout_rest, &part) != STATUS_OK || is_list(&part) || is_map(&part)) {
+        if (resp_value_read(inout_rest, &part) != STATUS_OK || resp_value_is_list(&part) ||
+            resp_value_is_map(&part)) {
             return STATUS_MALFORMED;
         }
         buf_append_text(&t->text, i > 0 ? "," : "");
@@ -225,8 +107,8 @@ static void add_column(struct table *t, struct bytes name)
 static enum status add_row(struct table *t, struct bytes *inout_rest)
 {
     struct resp_value map = {0};
-    if (resp_value_read(inout_rest, &map) != STATUS_OK || !is_map(&map) || map.count == 0 ||
-        map.count > 2 * (int64_t)COLUMNS_MAX) {
+    if (resp_value_read(inout_rest, &map) != STATUS_OK || !resp_value_is_map(&map) ||
+        map.count == 0 || map.count > 2 * (int64_t)COLUMNS_MAX) {
         return STATUS_MALFORMED;
     }
     size_t count = (size_t)map.count / 2;
@@ -237,7 +119,7 @@ static enum status add_row(struct table *t, struct bytes *inout_rest)
         for (size_t i = 0; i < count; i++) {
             struct resp_value name = {0};
             struct bytes value;
-            if (resp_value_read(&ahead, &name) != STATUS_OK || !is_text(&name) ||
+            if (resp_value_read(&ahead, &name) != STATUS_OK || !resp_value_is_text(&name) ||
                 !resp_reply_take(&ahead, &value)) {
                 return STATUS_MALFORMED;
             }
@@ -249,7 +131,7 @@ static enum status add_row(struct table *t, struct bytes *inout_rest)
     }
     for (size_t i = 0; i < count; i++) {
         struct resp_value name = {0};
-        if (resp_value_read(inout_rest, &name) != STATUS_OK || !is_text(&name) ||
+        if (resp_value_read(inout_rest, &name) != STATUS_OK || !resp_value_is_text(&name) ||
             !bytes_equal(name.text, t->names[i]) || add_cell(t, inout_rest) != STATUS_OK) {
             return STATUS_MALFORMED;
         }
@@ -261,15 +143,16 @@ static enum status read_table(struct table *t, struct bytes reply)
 {
     struct bytes rest = reply;
     struct resp_value top = {0};
-    if (resp_value_read(&rest, &top) != STATUS_OK || (!is_list(&top) && !is_map(&top))) {
+    if (resp_value_read(&rest, &top) != STATUS_OK ||
+        (!resp_value_is_list(&top) && !resp_value_is_map(&top))) {
         return STATUS_MALFORMED;
     }
-    if (is_map(&top)) {
+    if (resp_value_is_map(&top)) {
         add_column(t, bytes_of_text("field"));
         add_column(t, bytes_of_text("value"));
     }
     for (int64_t i = 0; i < top.count; i++) {
-        if ((is_map(&top) ? add_cell(t, &rest) : add_row(t, &rest)) != STATUS_OK) {
+        if ((resp_value_is_map(&top) ? add_cell(t, &rest) : add_row(t, &rest)) != STATUS_OK) {
             return STATUS_MALFORMED;
         }
     }
@@ -339,18 +222,19 @@ enum status show_field(struct bytes reply, const char *name, struct resp_value *
 {
     struct bytes rest = reply;
     struct resp_value map = {0};
-    if (resp_value_read(&rest, &map) != STATUS_OK || !is_map(&map)) {
+    if (resp_value_read(&rest, &map) != STATUS_OK || !resp_value_is_map(&map)) {
         return STATUS_NOT_FOUND;
     }
     for (int64_t i = 0; i < map.count; i += 2) {
         struct resp_value key = {0};
         struct bytes value;
-        if (resp_value_read(&rest, &key) != STATUS_OK || !is_text(&key) ||
+        if (resp_value_read(&rest, &key) != STATUS_OK || !resp_value_is_text(&key) ||
             !resp_reply_take(&rest, &value)) {
             return STATUS_NOT_FOUND;
         }
         if (bytes_equal_text(key.text, name)) {
-            return resp_value_read(&value, out) == STATUS_OK && !is_list(out) && !is_map(out)
+            return resp_value_read(&value, out) == STATUS_OK && !resp_value_is_list(out) &&
+                           !resp_value_is_map(out)
                        ? STATUS_OK
                        : STATUS_NOT_FOUND;
         }

@@ -1,6 +1,6 @@
 /*
- * Formats a node's reply as a table or as JSON. `reply` must be one complete RESP3 reply. The
- * formatters return MALFORMED if it is not, or if its shape cannot be shown. `out` may then hold
+ * Formats a node's reply as a table. `reply` must be one complete RESP3 reply. The
+ * formatter returns MALFORMED if it is not, or if its shape cannot be shown. `out` may then hold
  * partial output.
  */
 #ifndef MAIN_SHOW_H
@@ -8,13 +8,8 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "protocol/resp_json.h"
 #include "protocol/resp_reply.h"
-
-/*
- * Appends one JSON value and a newline. Valid UTF-8 is kept, while control characters and invalid
- * bytes become \u00XX. Non-finite numbers become null, and map keys always become strings.
- */
-MUST_CHECK enum status show_json(struct bytes reply, struct buf *out);
 
 /*
  * Appends a table. An array of maps gives a header of field names and one line per map. A single

@@ -1,6 +1,7 @@
 protocol_lib = static_library(
     'room_protocol',
     files(
+        'resp_json.c',
         'resp_parser.c',
         'resp_reply.c',
         'resp_writer.c',

@@ -258,3 +258,37 @@ bool resp_value_has_code(const struct resp_value *v, const char *code)
     return v->type == RESP_TYPE_ERROR && v->text.size > size && v->text.data[size] == ' ' &&
            memcmp(v->text.data, code, size) == 0;
 }
+
+bool resp_value_is_text(const struct resp_value *v)
+{
+    switch (v->type) {
+    case RESP_TYPE_SIMPLE:
+    case RESP_TYPE_ERROR:
+    case RESP_TYPE_BULK:
+    case RESP_TYPE_BIG_NUMBER: /* a JSON parser would lose digits */
+    case RESP_TYPE_BULK_ERROR:
+    case RESP_TYPE_VERBATIM:
+        return !resp_value_is_null(v);
+    case RESP_TYPE_INTEGER:
+    case RESP_TYPE_ARRAY:
+    case RESP_TYPE_NULL:
+    case RESP_TYPE_BOOL:
+    case RESP_TYPE_DOUBLE:
+    case RESP_TYPE_MAP:
+    case RESP_TYPE_SET:
+    case RESP_TYPE_PUSH:
+        return false;
+    }
+    unreachable("every type of reply is handled");
+}
+
+bool resp_value_is_list(const struct resp_value *v)
+{
+    return !resp_value_is_null(v) &&
+           (v->type == RESP_TYPE_ARRAY || v->type == RESP_TYPE_SET || v->type == RESP_TYPE_PUSH);
+}
+
+bool resp_value_is_map(const struct resp_value *v)
+{
+    return v->type == RESP_TYPE_MAP;
+}

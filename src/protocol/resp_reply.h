@@ -52,6 +52,11 @@ static inline bool resp_value_is_null(const struct resp_value *v)
     return v->count < 0;
 }
 
+/* These three return false for null. */
+bool resp_value_is_text(const struct resp_value *v);
+bool resp_value_is_list(const struct resp_value *v);
+bool resp_value_is_map(const struct resp_value *v);
+
 /* Returns true if the value is an error whose first word is this code, followed by more. */
 bool resp_value_has_code(const struct resp_value *v, const char *code);
 

@@ -60,7 +60,7 @@ TEST(json_of_each_type)
         {"?\r\n", MALFORMED},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        check_shown(show_json, bytes_of_text(cases[i].reply), cases[i].json);
+        check_shown(resp_to_json, bytes_of_text(cases[i].reply), cases[i].json);
     }
 }
 
@@ -110,7 +110,7 @@ TEST(text_is_escaped)
         buf_init(&wanted, 1024);
         buf_printf(&wanted, "\"%s\"\n", cases[i].json);
         buf_append(&wanted, "", 1);
-        check_shown(show_json, buf_bytes(&text), (const char *)wanted.data);
+        check_shown(resp_to_json, buf_bytes(&text), (const char *)wanted.data);
 
         buf_clear(&wanted, 0);
         buf_printf(&wanted, "FIELD  VALUE\nk      %s\n", cases[i].cell);
@@ -137,7 +137,7 @@ TEST(json_has_a_depth)
         buf_append_text(&reply, ":1\r\n");
         struct buf out;
         buf_init(&out, 4096);
-        CHECK_EQ(show_json(buf_bytes(&reply), &out),
+        CHECK_EQ(resp_to_json(buf_bytes(&reply), &out),
                  levels <= RESP_REPLY_LEVELS_MAX ? STATUS_OK : STATUS_MALFORMED);
         buf_deinit(&out);
         buf_deinit(&reply);
