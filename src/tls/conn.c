@@ -298,7 +298,7 @@ const struct env_ops tls_conn_ops = {
 
 const struct env_conn_events *tls_conn_inner_events(const struct tls_conn *c)
 {
-    static const struct env_conn_events events[TLS_PORT_COUNT] = {
+    static const struct env_conn_events events[] = {
         [TLS_PORT_CLIENTS] =
             {
                 .read = on_read,
@@ -316,7 +316,7 @@ const struct env_conn_events *tls_conn_inner_events(const struct tls_conn *c)
                 .closed = on_closed,
             },
     };
-    return &events[tls_conn_port(c)];
+    return &events[tls_conn_port(c) == TLS_PORT_PEERS ? TLS_PORT_PEERS : TLS_PORT_CLIENTS];
 }
 
 struct tls_conn *tls_conn_create(struct tls *t, struct tls_listener *listener, const char *address)
@@ -327,6 +327,7 @@ struct tls_conn *tls_conn_create(struct tls *t, struct tls_listener *listener, c
     c->listener = listener;
     list_append(&t->conns, &c->link);
     list_init(&c->queue_link);
+    list_init(&c->place_link);
     buf_init(&c->input, TLS_BUFFER_BYTES_MAX);
     buf_init(&c->output, TLS_BUFFER_BYTES_MAX);
     buf_init(&c->flight, TLS_BUFFER_BYTES_MAX);
@@ -338,6 +339,7 @@ void tls_conn_destroy(struct tls_conn *c)
 {
     list_remove(&c->link);
     list_remove(&c->queue_link);
+    list_remove(&c->place_link);
     tls_stream_destroy(c->stream);
     buf_deinit(&c->input);
     buf_deinit(&c->output);
@@ -356,6 +358,20 @@ bool tls_conn_is_encrypted(const struct env_conn *conn)
 {
     const struct tls_conn *c = filter_of(conn);
     return c != NULL && c->stream != NULL;
+}
+
+bool tls_conn_lacks_certificate(const struct env_conn *conn)
+{
+    const struct tls_conn *c = filter_of(conn);
+    return c != NULL && c->stream != NULL &&
+           tls_settings_auth_clients(&c->tls->settings) == TLS_YES &&
+           !tls_stream_has_certificate(c->stream);
+}
+
+bool tls_conn_is_own_host(const struct env_conn *conn, const char *address)
+{
+    const struct tls_conn *c = filter_of(conn);
+    return c != NULL && c->stream != NULL && tls_stream_is_own_host(c->stream, address);
 }
 
 enum tls_answer tls_conn_answer(const struct env_conn *conn)

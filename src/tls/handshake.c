@@ -20,6 +20,9 @@ static struct gate_limits limits_of(enum tls_port port)
     if (port == TLS_PORT_PEERS) {
         return (struct gate_limits){.shaking = TLS_PEER_HANDSHAKES_MAX, .working = workers};
     }
+    if (port == TLS_PORT_HTTP) {
+        return (struct gate_limits){.shaking = LIMIT_TLS_HANDSHAKES, .working = 1};
+    }
     return (struct gate_limits){
         .shaking = LIMIT_TLS_HANDSHAKES,
         .waiting = LIMIT_CONNECTIONS,
@@ -43,7 +46,7 @@ static struct tls_conn *take_first(struct list *queue)
 static void give_place(struct tls_conn *c)
 {
     c->state = TLS_STATE_SHAKING;
-    c->has_place = true;
+    list_append(&gate_of(c)->placed, &c->place_link);
     gate_of(c)->shaking++;
 }
 
@@ -54,10 +57,10 @@ void tls_handshake_leave(struct tls_conn *c)
         gate->waiting_count--;
     }
     list_remove(&c->queue_link);
-    if (!c->has_place) {
+    if (list_is_empty(&c->place_link)) {
         return;
     }
-    c->has_place = false;
+    list_remove(&c->place_link);
     gate->shaking--;
     struct tls_conn *next = take_first(&gate->waiting);
     if (next != NULL) {
@@ -101,7 +104,7 @@ static void hand_over(struct tls_conn *c)
         c->listener->owner->accepted(c->listener->owner, &c->outer, c->address);
         bool has_broken = c->outer.events->broken != NULL;
         ensure(c->state == TLS_STATE_CLOSING ||
-               has_broken == (c->listener->kind == TLS_PORT_CLIENTS));
+               has_broken == (c->listener->kind != TLS_PORT_PEERS));
     }
     tls_conn_go_on(c);
 }
@@ -117,7 +120,7 @@ static const char *note_cut_off(const struct tls_conn *c, const char *reason)
 {
     struct tls *t = c->tls;
     uint64_t now_us = env_now_us(t->env);
-    if (tls_conn_port(c) == TLS_PORT_CLIENTS) {
+    if (tls_conn_port(c) != TLS_PORT_PEERS) {
         return reason;
     }
     if (t->cut_offs == 0 || now_us - t->last_cut_off_us >= TLS_LOG_INTERVAL_MS * 1000u) {
@@ -234,8 +237,12 @@ void tls_handshake_read(struct tls_conn *c, struct bytes bytes)
     if (c->stream == NULL && bytes.data[0] != TLS_FIRST_BYTE) {
         take_plain_text(c);
     } else {
-        bool is_client = tls_conn_port(c) == TLS_PORT_CLIENTS;
-        want_step(c, is_client ? TLS_ROLE_SERVE_CLIENT : TLS_ROLE_SERVE_PEER);
+        static const enum tls_role roles[TLS_PORT_COUNT] = {
+            [TLS_PORT_CLIENTS] = TLS_ROLE_SERVE_CLIENT,
+            [TLS_PORT_PEERS] = TLS_ROLE_SERVE_PEER,
+            [TLS_PORT_HTTP] = TLS_ROLE_SERVE_HTTP,
+        };
+        want_step(c, roles[tls_conn_port(c)]);
     }
 }
 
@@ -285,6 +292,11 @@ static void on_accepted(struct env_listener *port, struct env_conn *inner, const
     inner->events = tls_conn_inner_events(c);
     inner->owner = c;
     start_clock(c);
+    if (l->kind == TLS_PORT_HTTP && gate->shaking > 0 && gate->shaking >= port->own_files / 2) {
+        /* A probe cannot wait until silent connections have timed out (HTTP-3). */
+        fail(container_of(gate->placed.next, struct tls_conn, place_link),
+             "too many handshakes are under way");
+    }
     if (gate->shaking < limits.shaking) {
         give_place(c);
     } else if (gate->waiting_count < limits.waiting) {
@@ -311,7 +323,10 @@ enum status tls_listen(struct tls *t,
     ensure(port == TLS_PORT_PEERS || t->options.has_port);
     struct tls_listener *l = mem_alloc(sizeof *l);
     *l = (struct tls_listener){
-        .port = {.accepted = on_accepted, .owner = l, .is_reserved = listener->is_reserved},
+        .port = {.accepted = on_accepted,
+                 .owner = l,
+                 .is_reserved = listener->is_reserved,
+                 .own_files = listener->own_files},
         .tls = t,
         .kind = port,
         .owner = listener,

@@ -200,6 +200,9 @@ struct tls_stream *tls_stream_create(const struct tls_context *context,
     SSL_set_bio(s->ssl, bio, bio);
     X509_VERIFY_PARAM_set_time(SSL_get0_param(s->ssl), (time_t)(wall_ms / 1000u));
     enum tls_demand demand = role == TLS_ROLE_SERVE_CLIENT ? context->auth_clients : TLS_YES;
+    if (role == TLS_ROLE_SERVE_HTTP) {
+        demand = context->auth_clients == TLS_NO ? TLS_NO : TLS_OPTIONAL;
+    }
     SSL_set_verify(s->ssl, verify_mode(demand), NULL);
     if (role == TLS_ROLE_DIAL) {
         SSL_set_connect_state(s->ssl);
@@ -302,6 +305,17 @@ bool tls_stream_fits(const struct tls_stream *s, const char *address)
 {
     X509 *certificate = SSL_get0_peer_certificate(s->ssl);
     return certificate != NULL && tls_certificate_fits(certificate, address);
+}
+
+bool tls_stream_is_own_host(const struct tls_stream *s, const char *address)
+{
+    X509 *certificate = SSL_get_certificate(s->ssl);
+    return certificate != NULL && tls_certificate_fits(certificate, address);
+}
+
+bool tls_stream_has_certificate(const struct tls_stream *s)
+{
+    return SSL_get0_peer_certificate(s->ssl) != NULL;
 }
 
 static bool names_a_host(const X509 *certificate)

@@ -15,6 +15,7 @@ enum tls_role {
     TLS_ROLE_DIAL,
     TLS_ROLE_SERVE_CLIENT,
     TLS_ROLE_SERVE_PEER,
+    TLS_ROLE_SERVE_HTTP, /* Probes have no certificate, so the handshake never demands one. */
 };
 
 enum tls_step {
@@ -55,7 +56,11 @@ bool tls_stream_has_failed(const struct tls_stream *s);
 const char *tls_stream_reason(const struct tls_stream *s);
 /* After the handshake, returns whether the other side's certificate names the host of `address`. */
 bool tls_stream_fits(const struct tls_stream *s, const char *address);
-/* After the handshake, returns why that certificate is not one of a node (TLS-2), or NULL. */
+/* Does the same for this side's certificate. */
+bool tls_stream_is_own_host(const struct tls_stream *s, const char *address);
+/* After the handshake, returns whether the other side has sent a valid certificate. */
+bool tls_stream_has_certificate(const struct tls_stream *s);
+/* After the handshake, returns why its certificate is not one of a node (TLS-2), or NULL. */
 const char *tls_stream_why_no_node(const struct tls_stream *s);
 
 #endif

@@ -11,6 +11,12 @@
 
 /* ---- refusals -------------------------------------------------------------------------------- */
 
+static const char *const port_names[TLS_PORT_COUNT] = {
+    [TLS_PORT_CLIENTS] = "clients",
+    [TLS_PORT_PEERS] = "peers",
+    [TLS_PORT_HTTP] = "http",
+};
+
 /* Returns the complaint with this reason, or else one that may be reused, or else NULL. */
 static struct tls_complaint *find_complaint(struct tls *t,
                                             enum tls_port port,
@@ -48,7 +54,7 @@ void tls_complain(const struct tls_conn *conn, const char *reason)
     env_log(t->env,
             ENV_LEVEL_WARNING,
             "tls_refused port=%s %s=%s count=%" PRIu64 " reason=%s",
-            c->port == TLS_PORT_CLIENTS ? "clients" : "peers",
+            port_names[c->port],
             conn->listener != NULL ? "from" : "to",
             conn->address,
             c->count,
@@ -254,6 +260,7 @@ struct tls *tls_create(struct env *env, const struct tls_options *options)
     list_init(&t->listeners);
     list_init(&t->conns);
     for (unsigned i = 0; i < TLS_PORT_COUNT; i++) {
+        list_init(&t->gates[i].placed);
         list_init(&t->gates[i].waiting);
         list_init(&t->gates[i].ready);
     }

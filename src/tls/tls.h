@@ -32,6 +32,7 @@ struct tls_options {
 enum tls_port {
     TLS_PORT_CLIENTS,
     TLS_PORT_PEERS,
+    TLS_PORT_HTTP, /* Half of the listener's own_files may be in their handshake. */
     TLS_PORT_COUNT,
 };
 
@@ -73,7 +74,7 @@ MUST_CHECK enum status tls_change(struct tls *t,
 /*
  * Works like env_listen, but accepted() comes only after the handshake. A caller that speaks plain
  * text is sent `plain_answer`, which is copied, and closed. For peers, tls-cluster may let it in.
- * Connections of clients must get a broken() callback, and those of peers must not.
+ * Connections of peers must get no broken() callback, and all others must.
  */
 MUST_CHECK enum status tls_listen(struct tls *t,
                                   enum tls_port port,
@@ -95,6 +96,10 @@ struct env_conn *tls_connect(struct tls *t,
 /* The functions below accept any connection, also one of the env itself. */
 
 bool tls_conn_is_encrypted(const struct env_conn *conn);
+/* Returns true if tls-auth-clients demands a certificate, and the other side has sent none. */
+bool tls_conn_lacks_certificate(const struct env_conn *conn);
+/* Returns true if this side has shown a certificate for the address's host. */
+bool tls_conn_is_own_host(const struct env_conn *conn, const char *address);
 enum tls_answer tls_conn_answer(const struct env_conn *conn);
 /* Returns false only if the other side has a certificate that does not fit the address's host. */
 bool tls_conn_fits(const struct env_conn *conn, const char *address);

@@ -37,11 +37,11 @@ struct tls_conn {
     enum tls_answer answer;
     struct list link;       /* in tls.conns */
     struct list queue_link; /* in one of the queues of its gate, or in none */
+    struct list place_link; /* in its gate's `placed`, or in none */
     struct env_timer timer; /* limits the handshake, resumes reading, or limits closing */
     struct buf input;       /* has arrived and is not read yet; `inner` is paused meanwhile */
     struct buf output;      /* waits until `inner` has drained */
     size_t alert_bytes;     /* the part of `output` that reading has caused */
-    bool has_place;         /* It counts among its gate's handshakes. */
     bool has_heard;
     bool is_paused;
     bool is_blocked; /* `inner` owes drained() */
@@ -60,6 +60,7 @@ struct tls_gate {
     unsigned shaking;
     unsigned working;
     unsigned waiting_count;
+    struct list placed;  /* the struct tls_conn that `shaking` counts, oldest first */
     struct list waiting; /* struct tls_conn that want a place */
     struct list ready;   /* struct tls_conn that want a worker */
 };

@@ -97,7 +97,7 @@ static void flip_last_bit(void *owner, struct env_conn *reader, uint8_t *data, s
 
 TEST(a_damaged_record_ends_the_connection_after_the_good_ones)
 {
-    for (unsigned port = 0; port < TLS_PORT_COUNT; port++) {
+    for (unsigned port = 0; port < WORLD_PORTS; port++) {
         open_world((enum tls_port)port);
         CHECK(env_conn_write(w.a.end.conn, bytes_of_text("good")));
         CHECK(env_conn_write(w.a.end.conn, bytes_of_text("bad")));

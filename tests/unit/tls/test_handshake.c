@@ -36,7 +36,7 @@ TEST(peers_need_a_trusted_certificate_even_if_clients_do_not)
 {
     struct tls_pair other = {0};
     issue(&other, TLS_HOLDER_AUTHORITY, "ca", NULL, NOW_MS + VALID_MS);
-    for (unsigned port = 0; port < TLS_PORT_COUNT; port++) {
+    for (unsigned port = 0; port < WORLD_PORTS; port++) {
         world_init(&w, (enum tls_port)port);
         issue(&w.a.pair, TLS_HOLDER_NODE, "a", &other, NOW_MS + VALID_MS);
         set(&w.b.settings, TLS_AUTH_CLIENTS, "no");
@@ -74,8 +74,8 @@ TEST(a_caller_is_only_the_node_that_its_certificate_names)
 TEST(plain_text_gets_in_only_while_the_cluster_switches)
 {
     for (unsigned i = 0; i < 4; i++) {
-        bool is_optional = i >= TLS_PORT_COUNT;
-        world_init(&w, (enum tls_port)(i % TLS_PORT_COUNT));
+        bool is_optional = i >= WORLD_PORTS;
+        world_init(&w, (enum tls_port)(i % WORLD_PORTS));
         set(&w.b.settings, TLS_CLUSTER, is_optional ? "optional" : "yes");
         world_start(&w);
         struct env_conn *conn = dial_plain(&w);

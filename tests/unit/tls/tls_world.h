@@ -75,7 +75,10 @@ static void on_closed(struct env_conn *conn)
     ((struct end *)conn->owner)->closes++;
 }
 
-static const struct env_conn_events end_events[TLS_PORT_COUNT] = {
+/* The HTTP port has its own rules for certificates, which tests/process/test_http.py tries. */
+#define WORLD_PORTS (TLS_PORT_PEERS + 1u)
+
+static const struct env_conn_events end_events[WORLD_PORTS] = {
     [TLS_PORT_CLIENTS] = {on_connected, on_read, on_ended, on_broken, on_drained, on_closed},
     [TLS_PORT_PEERS] = {on_connected, on_read, on_ended, NULL, on_drained, on_closed},
 };
