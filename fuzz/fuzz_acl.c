@@ -71,7 +71,7 @@ static void judge(struct bytes rights)
         }
         ensure(command_may(rights, command_find(args, 3), args, 3).reason != DENIAL_AUTH);
     }
-    (void)rights_allow_all_keys(rights);
+    (void)rights_allow_all_keys(rights, KEY_READ | KEY_WRITE);
 }
 
 /* Whatever decodes must be stored as the same bytes, and survive being shown and changed. */

@@ -128,11 +128,11 @@ bool rights_allow_topic(struct bytes rights, struct topic_name topic)
     return false;
 }
 
-bool rights_allow_all_keys(struct bytes rights)
+bool rights_allow_all_keys(struct bytes rights, unsigned uses)
 {
     struct selector s;
     while (rights_next_selector(&rights, &s)) {
-        if (selector_has_all_keys(&s, KEY_WRITE)) {
+        if (selector_has_all_keys(&s, uses)) {
             return true;
         }
     }

@@ -20,8 +20,8 @@ struct verdict command_may(struct bytes rights,
                            size_t arg_count);
 /* Returns whether a subscription may go on. */
 bool rights_allow_topic(struct bytes rights, struct topic_name topic);
-/* Returns whether the rights include writing to every key. */
-bool rights_allow_all_keys(struct bytes rights);
+/* Returns whether the rights include KEY_READ or KEY_WRITE for every key. */
+bool rights_allow_all_keys(struct bytes rights, unsigned uses);
 
 /* Redis has a text for each place where a command can be refused. */
 enum verdict_place {

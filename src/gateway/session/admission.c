@@ -157,7 +157,7 @@ uint32_t session_user_mark(const struct session *session)
 /* Whoever may read a lock sees its owner, so the id of a session cannot serve as its password. */
 bool session_may_use_owner(const struct session *session, struct bytes owner, struct buf *reply)
 {
-    if (lock_session_ttl(owner) == 0 || rights_allow_all_keys(rights_of(session)) ||
+    if (lock_session_ttl(owner) == 0 || rights_allow_all_keys(rights_of(session), KEY_WRITE) ||
         lock_session_is_of(owner, session_user_mark(session))) {
         return true;
     }
@@ -318,6 +318,9 @@ static void on_changed(void *owner)
 {
     struct server *s = owner;
     list_each(link, &s->sessions) {
+        follow_change(session_of(link));
+    }
+    list_each(link, &s->inquiries) {
         follow_change(session_of(link));
     }
 }

@@ -67,7 +67,7 @@ void session_audit(const struct session *session, const struct txn_command *c)
 {
     struct buf line;
     size_t i = 0;
-    if (!is_administrative(c)) {
+    if (!is_administrative(c) || session->is_inquiry) {
         return;
     }
     buf_init(&line, SIZE_MAX / 2);

@@ -193,7 +193,7 @@ static void submit(struct session_request *r, const struct txn_command *c)
     struct buf *given = NULL;
     buf_init(&memory, SIZE_MAX / 2);
     if (may_give(session, variant.command)) {
-        session->server->front->give(session, &memory);
+        session->front->give(session, &memory);
         session->command_bytes = 0;
         given = &memory;
     }
@@ -201,11 +201,12 @@ static void submit(struct session_request *r, const struct txn_command *c)
     buf_deinit(&memory);
 }
 
-/* CLIENT PAUSE exempts monitors and CLIENT UNPAUSE. Invalid commands are refused before this. */
+/* CLIENT PAUSE exempts monitors, inquiries and CLIENT UNPAUSE. Invalid commands are refused before
+ * this. */
 static bool must_postpone(const struct session *session, const struct command *command)
 {
     const struct server *s = session->server;
-    if (!s->is_pausing || session->client.is_monitor) {
+    if (!s->is_pausing || session->client.is_monitor || session->is_inquiry) {
         return false;
     }
     bool is_unpause = command->container != NULL && strcmp(command->name, "unpause") == 0;
@@ -228,7 +229,9 @@ static void take_note(struct session_request *r, const struct bytes *args, size_
 static bool reject(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    command_stats_reject(&session->server->command_stats, command_find(c->args, c->arg_count));
+    if (!session->is_inquiry) {
+        command_stats_reject(&session->server->command_stats, command_find(c->args, c->arg_count));
+    }
     session_multi_rejected(session, c, &r->reply);
     mind_client(r);
     session_finish(r, session->taken_us);
@@ -256,7 +259,8 @@ static bool start(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
     size_t own_count = command_own_arg_count(c->command, c->arg_count);
-    if (c->command->policy != COMMAND_LOCAL && hot_keys_is_due(&session->server->hot_keys)) {
+    bool is_traffic = c->command->policy != COMMAND_LOCAL && !session->is_inquiry;
+    if (is_traffic && hot_keys_is_due(&session->server->hot_keys)) {
         hot_keys_sample(&session->server->hot_keys,
                         c->command,
                         c->args,
@@ -268,7 +272,7 @@ static bool start(struct session_request *r, const struct txn_command *c)
     }
     r->command = c->command;
     take_note(r, c->args, own_count);
-    if (c->command->policy != COMMAND_LOCAL && server_sample_is_due(session->server)) {
+    if (is_traffic && server_sample_is_due(session->server)) {
         server_sample(session->server, &(struct txn_request){.commands = c, .command_count = 1});
     }
     if (tracker_has(session->client.tracker, TRACKING_ON)) {

@@ -26,7 +26,7 @@ static inline struct session *session_of_queue(struct list *link)
 static inline void session_destroy_if_unused(struct session *session)
 {
     if (session->is_released && session->request_count == 0) {
-        session->server->front->destroy(session);
+        session->front->destroy(session);
     }
 }
 

@@ -18,6 +18,9 @@ static void try_all_again(struct server *s)
     list_each(link, &s->sessions) {
         session_wait_resume(session_of(link), AWAIT_CLUSTER);
     }
+    list_each(link, &s->inquiries) {
+        session_wait_resume(session_of(link), AWAIT_CLUSTER);
+    }
 }
 
 void server_set_level(struct server *s, unsigned level, unsigned level_possible)

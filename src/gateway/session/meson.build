@@ -7,6 +7,7 @@ session_lib = static_library(
         'clients.c',
         'dispatch.c',
         'exec.c',
+        'inquiry.c',
         'level.c',
         'lock.c',
         'monitor.c',

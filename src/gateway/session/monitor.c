@@ -60,7 +60,7 @@ void session_monitor_feed(struct session *from, const struct txn_command *c)
     /* Redis flags a script as skipped only because it shows it earlier than other commands. */
     bool is_hidden = (c->command->flags & (COMMAND_ADMIN | COMMAND_SKIP_MONITOR)) != 0 &&
                      (c->command->flags & COMMAND_SCRIPT) == 0;
-    if (list_is_empty(&s->monitors) || is_hidden) {
+    if (list_is_empty(&s->monitors) || is_hidden || from->is_inquiry) {
         return;
     }
     struct command_call call = {

@@ -85,7 +85,7 @@ static void move_replies(struct session *session)
             break;
         }
         session->reply_bytes -= r->reply.size;
-        session->server->front->reply(session, r);
+        session->front->reply(session, r);
         if (r->starts_monitor) {
             session_monitor_start(session); /* monitor lines must follow the +OK */
         }
@@ -131,11 +131,9 @@ static void note_time(struct session_request *r, uint64_t now_us, bool has_faile
     }
 }
 
-void session_finish(struct session_request *r, uint64_t now_us)
+static void count(struct session_request *r, uint64_t now_us)
 {
-    struct session *session = r->session;
-    struct server *s = session->server;
-    r->is_done = true;
+    struct server *s = r->session->server;
     s->stats->commands_processed += r->command != NULL ? 1 : 0; /* NULL means it did not run */
     bool has_failed = r->reply.size > 0 && r->reply.data[0] == '-';
     if (has_failed) {
@@ -143,12 +141,21 @@ void session_finish(struct session_request *r, uint64_t now_us)
         error_counts_note(&s->errors, buf_bytes(&r->reply));
     }
     note_time(r, now_us, has_failed);
+}
+
+void session_finish(struct session_request *r, uint64_t now_us)
+{
+    struct session *session = r->session;
+    r->is_done = true;
+    if (!session->is_inquiry) {
+        count(r, now_us);
+    }
     if (session->is_closing || session->is_cut || r->is_silent) {
         buf_clear(&r->reply, 0);
     }
     session->reply_bytes += r->reply.size;
     move_replies(session);
-    s->front->answered(session);
+    session->front->answered(session);
     session_mark_dirty(session);
 }
 
@@ -158,6 +165,6 @@ void session_forget(struct session_request *r)
     ensure(session->is_gone);
     session_request_release(r);
     move_replies(session); /* finished requests may have been waiting for this one */
-    session->server->front->answered(session);
+    session->front->answered(session);
     session_destroy_if_unused(session);
 }

@@ -25,6 +25,7 @@ void server_init(struct server *s,
         s->options.buffer_memory = LIMIT_BUFFER_MEMORY_BYTES;
     }
     list_init(&s->sessions);
+    list_init(&s->inquiries);
     list_init(&s->dirty);
     list_init(&s->deferred);
     list_init(&s->ticketed);
@@ -84,12 +85,18 @@ void server_stop(struct server *s)
         session_wake(session);
         session_mark_dirty(session); /* It is closed as soon as it is answered. */
     }
+    list_each(link, &s->inquiries) {
+        session_close(session_of(link));
+    }
 }
 
 void server_deinit(struct server *s)
 {
     while (!list_is_empty(&s->sessions)) {
         s->front->destroy(session_of(s->sessions.next));
+    }
+    list_drain(link, &s->inquiries) {
+        session_of(link)->front->destroy(session_of(link));
     }
     omap_deinit(&s->claimants);
     list_drain(link, &s->free_requests) {

@@ -59,6 +59,7 @@ struct server {
     struct latency latency;
     struct command_stats command_stats;
     struct list sessions;  /* struct session */
+    struct list inquiries; /* struct session that are no clients */
     struct list dirty;     /* sessions that the front has to visit in this turn */
     struct list deferred;  /* connections whose input waits for a turn with steps left, in order */
     struct list ticketed;  /* connections that wait for the backlog of pub/sub, in order */

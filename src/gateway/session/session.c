@@ -7,6 +7,7 @@
 void session_init(struct session *session, struct server *s, const char *peer, const char *local)
 {
     session->server = s;
+    session->front = s->front;
     client_init(&session->client, ++s->client_id_last, peer, local);
     client_log_out(&session->client, &s->acl);
     session->client.created_us = env_now_us(s->env);
@@ -17,8 +18,8 @@ void session_init(struct session *session, struct server *s, const char *peer, c
     list_init(&session->dirty_link);
     list_init(&session->wait.link);
     list_init(&session->monitor_link);
-    list_append(&s->sessions, &session->link);
-    s->session_count++;
+    list_append(session->is_inquiry ? &s->inquiries : &s->sessions, &session->link);
+    s->session_count += session->is_inquiry ? 0 : 1;
 }
 
 void session_deinit(struct session *session)
@@ -28,7 +29,7 @@ void session_deinit(struct session *session)
         session_request_destroy(session_request_of(link));
     }
     s->memory -= session->memory;
-    s->session_count--;
+    s->session_count -= session->is_inquiry ? 0 : 1;
     list_remove(&session->link);
     list_remove(&session->dirty_link);
     list_remove(&session->wait.link);
@@ -60,7 +61,7 @@ void session_measure(struct session *session, uint64_t now_us)
     c->is_postponed = session_is_waiting(session);
     c->multi_count = session->multi.queue.count;
     c->multi_bytes = c->multi_count > 0 ? multi_queue_memory(&session->multi.queue) : 0;
-    session->server->front->measure(session);
+    session->front->measure(session);
 }
 
 void session_end_input(struct session *session)
@@ -83,7 +84,7 @@ void session_evict(struct session *session)
     struct server *s = session->server;
     ensure(session->is_cut);
     drop_work(session);
-    s->front->answered(session);
+    session->front->answered(session);
     router_stream_drop(s->router, &session->stream);
 }
 
@@ -96,7 +97,7 @@ void session_close(struct session *session)
         session->client.tracker = NULL;
         session_forget_password(session);
         drop_work(session);
-        session->server->front->close(session);
+        session->front->close(session);
         router_stream_drop(session->server->router, &session->stream);
     }
 }

@@ -53,10 +53,11 @@ struct session_pubsub {
 };
 
 struct session {
-    struct list link;         /* server.sessions */
+    struct list link;         /* server.sessions, or server.inquiries */
     struct list dirty_link;   /* server.dirty, or a list of the front */
     struct list monitor_link; /* server.monitors */
     struct server *server;
+    const struct session_front *front;
     struct client client;
     size_t command_bytes; /* size of the current command in the front's input; 0 once given */
     /* The last command that was offered. Its arguments stay valid while client.names_done > 0. */
@@ -75,6 +76,7 @@ struct session {
     uint64_t taken_us;    /* The front sets this to the time before it offers commands. */
     struct session_wait wait;
     struct session_deadline deadline;
+    bool is_inquiry;   /* no client, and so in no list or figure of clients (inquiry.h) */
     bool is_cut;       /* a final error was queued; all further replies are dropped */
     bool has_ended;    /* the client has ended its input */
     bool is_gone;      /* closing, evicted or ended while blocked; no more commands start */
@@ -105,7 +107,7 @@ struct session_front {
     void (*destroy)(struct session *session);
 };
 
-/* The session must be zeroed, and must not move. */
+/* The session must be zeroed except for is_inquiry, and must not move. */
 void session_init(struct session *session, struct server *s, const char *peer, const char *local);
 /* Only frees memory. The session must be closed, unless its env is gone. */
 void session_deinit(struct session *session);
@@ -140,9 +142,14 @@ void session_reset_deadline(struct session *session);
 
 /* ---- turns ----------------------------------------------------------------------------------- */
 
+/* An inquiry has no front that would visit it. */
+void session_wake_inquiry(struct session *session);
+
 static inline void session_mark_dirty(struct session *session)
 {
-    if (list_is_empty(&session->dirty_link)) {
+    if (session->is_inquiry) {
+        session_wake_inquiry(session);
+    } else if (list_is_empty(&session->dirty_link)) {
         list_append(&session->server->dirty, &session->dirty_link);
     }
 }
