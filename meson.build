@@ -64,6 +64,7 @@ endif
 # libzstd belongs to backup. OpenSSL is used by three: tls, acl and backup.
 isal_dep = dependency('libisal')
 uv_dep = dependency('libuv', version: '>=1.44')
+microhttpd_dep = dependency('libmicrohttpd', version: '>=0.9.75') # for adapters/mhd
 xxhash_dep = dependency('libxxhash')
 zstd_dep = dependency('libzstd', version: '>=1.4')
 m_dep = cc.find_library('m')
@@ -148,10 +149,12 @@ subdir('src/node')
 subdir('src/backup')
 subdir('src/migrate')
 subdir('src/rescue')
+subdir('src/http')
 
 # Programs stand here, so that they land at the top of the build directory.
 if 'node' in programs or 'unit' in programs
     subdir('adapters/uv')
+    subdir('adapters/mhd')
     subdir('src/main')
 endif
 if 'node' in programs

@@ -289,6 +289,7 @@ static enum status check_server(struct options *o, struct error *error)
     s = check_peer(o, error);
     spell_as_in_cluster(o);
     s = s == STATUS_OK ? options_check_exposure(o, error) : s;
+    s = s == STATUS_OK ? options_check_http(o, error) : s;
     if (s == STATUS_OK && o->cluster != NULL) {
         s = check_cluster(o, error);
     }

@@ -1,7 +1,9 @@
 #include "config/options_ports.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
 
 static bool is_listed(const struct address_list *list, const char *address)
 {
@@ -80,6 +82,67 @@ static bool is_exposed(const char *address)
     return host.size > 0 && !address_host_is_loopback(host);
 }
 
+static bool is_password_given(const struct options *o)
+{
+    return o->requirepass[0] != '\0' || o->requirepass_file != NULL;
+}
+
+/* A star must be a whole first label, or `*example.com` would admit a stranger's domain. */
+static bool are_host_names(const char *list)
+{
+    for (const char *at = list; *at != '\0'; at++) {
+        bool is_star = *at == '*' && (at == list || strchr(", ", at[-1]) != NULL) &&
+                       strchr("., ", at[1]) != NULL;
+        if (!is_star && !isalnum((unsigned char)*at) && strchr("-_., ", *at) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum status options_check_http(const struct options *o, struct error *error)
+{
+    const char *when = o->http_auth_clients;
+    if (when != NULL && strcasecmp(when, "yes") != 0 && strcasecmp(when, "no") != 0) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--http-auth-clients %s: there are yes and no",
+                         when);
+    }
+    if (o->http_hosts != NULL && !are_host_names(o->http_hosts)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--http-hosts %s: write NAME,*.NAME without schemes or ports",
+                         o->http_hosts);
+    }
+    if (o->http == NULL) {
+        return STATUS_OK;
+    }
+    if (address_host(bytes_of_text(o->http)).size == 0) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--http %s: write it as HOST:PORT, IPv6 in brackets",
+                         o->http);
+    }
+    if ((!o->is_plain_closed && is_listed(&o->listen, o->http)) ||
+        is_listed(&o->listen_tls, o->http) ||
+        address_is_same(bytes_of_text(o->http), bytes_of_text(o->peer_listen))) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--http %s: that port is for clients or peers; take another",
+                         o->http);
+    }
+    if (o->insecure || !is_exposed(o->http) || (is_password_given(o) && o->tls_port != 0)) {
+        return STATUS_OK;
+    }
+    return error_set(error,
+                     STATUS_INVALID,
+                     "--http %s: beyond loopback this node needs %s%sor else --insecure",
+                     o->http,
+                     is_password_given(o) ? "" : "a password (--requirepass-file), ",
+                     o->tls_port != 0 ? "" : "TLS (--tls-port), ");
+}
+
 enum status options_check_exposure(const struct options *o, struct error *error)
 {
     if (is_listed(&o->listen_tls, o->peer_listen)) {
@@ -95,7 +158,7 @@ enum status options_check_exposure(const struct options *o, struct error *error)
     if (o->insecure || (for_clients == NULL && !is_exposed(o->peer_listen))) {
         return STATUS_OK;
     }
-    bool has_password = o->requirepass[0] != '\0' || o->requirepass_file != NULL;
+    bool has_password = is_password_given(o);
     bool is_plain = for_clients != NULL && !o->is_plain_closed;
     bool has_plain_peers = o->peer_listen[0] != '\0' && tls_settings_cluster(&o->tls) != TLS_YES;
     if (has_password && !is_plain && !has_plain_peers) {

@@ -8,5 +8,7 @@
 MUST_CHECK enum status options_settle_ports(struct options *o, struct error *error);
 /* Once peer_listen is known, refuses a node that would be open to others (TLS-1). */
 MUST_CHECK enum status options_check_exposure(const struct options *o, struct error *error);
+/* Checks the options of the HTTP port, once the other addresses are settled. */
+MUST_CHECK enum status options_check_http(const struct options *o, struct error *error);
 
 #endif

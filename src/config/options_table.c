@@ -137,9 +137,18 @@ const struct option options_server_table[] = {
     {"--tls-ciphersuites", "LIST", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_CIPHERSUITES,
      .help = "ciphers for TLS 1.3, separated by colons. Default: those of OpenSSL."},
+    {"--http", "HOST:PORT", OPTION_TEXT, offsetof(struct options, http),
+     .help = "address for the console, /metrics, /healthz and /readyz. With --tls-port it\n"
+             "speaks HTTPS. Default: none."},
+    {"--http-hosts", "NAME,NAME", OPTION_TEXT, offsetof(struct options, http_hosts),
+     .help = "names by which that port may be called, besides IP addresses, localhost, --host\n"
+             "and those of the certificate. `*.NAME` stands for all below NAME, and `*` for any."},
+    {"--http-auth-clients", "WHEN", OPTION_TEXT, offsetof(struct options, http_auth_clients),
+     .help = "yes: --tls-auth-clients holds at that port too, except for probes. no: browsers\n"
+             "and Prometheus need no certificate. Default: yes."},
     {"--insecure", NULL, OPTION_FLAG, offsetof(struct options, insecure),
-     .help = "allow --listen and --peer beyond loopback without all of these: a password, no\n"
-             "plain port for clients there, and --tls-cluster yes."},
+     .help = "allow --listen, --peer and --http beyond loopback without all of these: a password,\n"
+             "no plain port for clients there, and --tls-cluster yes."},
     {.name = NULL},
 };
 

@@ -13,6 +13,7 @@
 #include "main/backup.h"
 #include "main/cert.h"
 #include "main/export.h"
+#include "main/http_port.h"
 #include "main/import.h"
 #include "main/local.h"
 #include "main/lock.h"
@@ -182,6 +183,9 @@ static int run(const struct options *options)
         return EXIT_FAILURE;
     }
     node_options.stop_wanted_owner = &program;
+    struct http_port http = {.env = program.env, .options = options};
+    node_options.open_ports = http_port_open;
+    node_options.open_ports_ctx = &http;
     program.node = node_create(uv_env_port(program.env), &node_options);
     struct error error;
     enum status s = node_start(program.node, &error);
@@ -192,6 +196,7 @@ static int run(const struct options *options)
     }
     int exit_status = usage_exit_status(s, &error);
     uv_env_destroy(program.env);
+    http_port_deinit(&http);
     node_destroy(program.node);
     return exit_status;
 }

@@ -8,6 +8,7 @@ main_lib = static_library(
         'descriptor.c',
         'export.c',
         'guard.c',
+        'http_port.c',
         'import.c',
         'input.c',
         'key_file.c',
@@ -40,12 +41,12 @@ main_lib = static_library(
         'work_dir.c',
     ),
     include_directories: root_inc,
-    dependencies: [node_dep, backup_dep, migrate_dep, rescue_dep, adapters_dep],
+    dependencies: [node_dep, backup_dep, migrate_dep, rescue_dep, http_dep, adapters_dep, adapter_mhd_dep],
 )
 main_dep = declare_dependency(
     link_with: main_lib,
     include_directories: root_inc,
-    dependencies: [node_dep, backup_dep, migrate_dep, rescue_dep, adapters_dep],
+    dependencies: [node_dep, backup_dep, migrate_dep, rescue_dep, http_dep, adapters_dep, adapter_mhd_dep],
 )
 main_sources = files(
     'main.c',

@@ -18,6 +18,7 @@ node_lib = static_library(
         'node_tls.c',
         'node_users.c',
         'node_waits.c',
+        'readiness.c',
         'report/cluster.c',
         'report/info.c',
         'report/info_commands.c',

@@ -450,6 +450,9 @@ enum status node_start(struct node *node, struct error *error)
     ensure(node->cluster.state == NODE_STATE_CREATED);
     enum status s = node_tls_start(node, error);
     s = s == STATUS_OK ? node_open_dir(node, error) : s;
+    if (s == STATUS_OK && node->options.open_ports != NULL) {
+        s = node->options.open_ports(node->options.open_ports_ctx, node, node->tls, error);
+    }
     if (s != STATUS_OK) {
         return s;
     }

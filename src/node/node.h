@@ -22,6 +22,7 @@ struct peers;
 struct sighting;
 struct waits;
 struct store_engine;
+struct tls;
 struct tls_reader;
 struct tls_settings;
 
@@ -91,6 +92,9 @@ struct node_options {
     const struct tls_settings *tls;
     const struct tls_reader *tls_reader;
     const char *const *listen_tls; /* addresses with TLS, NULL-terminated; NULL if there are none */
+    /* node_start lets the owner open its own ports, once DIR is locked. It may be NULL. */
+    enum status (*open_ports)(void *ctx, struct node *node, struct tls *tls, struct error *error);
+    void *open_ports_ctx;
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
     /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and

@@ -13,7 +13,10 @@ struct gate_limits {
     unsigned working;
 };
 
-/* Clients leave one worker free, so that a flood of them cannot keep nodes apart (TLS-3). */
+/*
+ * Clients leave one worker free, so that a flood of them cannot keep nodes apart (TLS-3). HTTP has
+ * one step at a time, and so delays a node by no more than that.
+ */
 static struct gate_limits limits_of(enum tls_port port)
 {
     unsigned workers = env_crew_size(ENV_CREW_TLS);

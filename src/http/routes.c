@@ -1,0 +1,34 @@
+#include "http/routes.h"
+
+#include <string.h>
+
+static const struct route routes[] = {
+    {"/metrics",
+     .words = {"DOUGONG", "METRICS"},
+     .text_type = "text/plain; version=0.0.4; charset=utf-8"},
+    {"/api/status", .words = {"DOUGONG", "STATUS"}},
+    {"/api/nodes", .words = {"DOUGONG", "NODES"}},
+    {"/api/groups", .words = {"DOUGONG", "GROUPS"}},
+    {"/api/moves", .words = {"DOUGONG", "MOVES"}},
+    {"/api/transactions", .words = {"DOUGONG", "TRANSACTIONS"}},
+    {"/api/doctor", .words = {"DOUGONG", "DOCTOR"}},
+    {"/api/events", .words = {"DOUGONG", "EVENTS"}},
+    {"/api/hotkeys", .words = {"HOTKEYS"}, .shows_keys = true},
+    {"/api/slowlog", .words = {"DOUGONG", "SLOWLOG"}, .shows_keys = true},
+    {"/api/locks",
+     .words = {"DOUGONG", "LOCKS"},
+     .parameter = "count",
+     .keyword = "COUNT",
+     .shows_keys = true},
+    {"/api/lock", .words = {"LOCK.INFO"}, .parameter = "name"},
+};
+
+const struct route *route_find(const char *path)
+{
+    for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++) {
+        if (strcmp(routes[i].path, path) == 0) {
+            return &routes[i];
+        }
+    }
+    return NULL;
+}

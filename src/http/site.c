@@ -1,0 +1,151 @@
+#include "http/site.h"
+
+#include <assert.h>
+
+#include "acl/users.h"
+#include "console/assets.h"
+#include "gateway/session/inquiry.h"
+#include "http/routes.h"
+#include "node/readiness.h"
+#include "protocol/resp_json.h"
+#include "protocol/resp_reply.h"
+#include "tls/tls.h"
+
+static_assert(ROUTE_WORDS_MAX + 2 <= INQUIRY_ARGS_MAX, "a keyword and a value follow the words");
+
+static void refuse(struct http_request *r, enum http_status status, const char *why)
+{
+    r->refuse(r, status, bytes_of_text(why));
+}
+
+/* ---- replies --------------------------------------------------------------------------------- */
+
+/* A browser asks its user for credentials only after 401. */
+static void pass_error(struct http_request *r, const struct resp_value *error)
+{
+    if (resp_value_has_code(error, "NOAUTH")) {
+        refuse(r, HTTP_UNAUTHORIZED, "NOAUTH give a user and a password, by Basic authentication");
+    } else if (resp_value_has_code(error, "WRONGPASS")) {
+        r->refuse(r, HTTP_UNAUTHORIZED, error->text);
+    } else if (resp_value_has_code(error, "NOPERM")) {
+        r->refuse(r, r->user != NULL ? HTTP_FORBIDDEN : HTTP_UNAUTHORIZED, error->text);
+    } else {
+        r->refuse(r,
+                  resp_value_has_code(error, "ERR") ? HTTP_BAD_REQUEST : HTTP_UNAVAILABLE,
+                  error->text);
+    }
+}
+
+static void pass_as_json(struct http_request *r, struct bytes reply)
+{
+    struct buf json;
+    buf_init(&json, SIZE_MAX / 2);
+    if (resp_to_json(reply, &json) == STATUS_OK) {
+        r->respond(r, HTTP_TYPE_JSON, buf_bytes(&json));
+    } else {
+        refuse(r, HTTP_INTERNAL_ERROR, "the reply has no form in JSON");
+    }
+    buf_deinit(&json);
+}
+
+static void send_asset(struct http_request *r)
+{
+    const struct console_asset *asset = console_asset_find(r->path);
+    if (asset != NULL) {
+        r->respond(r, asset->type, asset->content);
+    } else {
+        refuse(r, HTTP_NOT_FOUND, "there is no such page; try /, /metrics, /healthz or /readyz");
+    }
+}
+
+static void on_reply(void *owner, struct bytes reply)
+{
+    struct http_request *r = owner;
+    const struct route *route = route_find(r->path);
+    struct bytes rest = reply;
+    struct resp_value first = {0};
+    if (resp_value_read(&rest, &first) != STATUS_OK) {
+        refuse(r, HTTP_INTERNAL_ERROR, "the command has ended without a reply");
+    } else if (first.type == RESP_TYPE_ERROR) {
+        pass_error(r, &first);
+    } else if (route == NULL) {
+        send_asset(r);
+    } else if (route->text_type != NULL) {
+        r->respond(r, route->text_type, first.text);
+    } else {
+        pass_as_json(r, reply);
+    }
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+static void add_command(struct inquiry_options *o,
+                        const struct route *route,
+                        struct http_request *r)
+{
+    struct bytes value;
+    o->shows_keys = route->shows_keys;
+    for (size_t i = 0; i < ROUTE_WORDS_MAX && route->words[i] != NULL; i++) {
+        o->args[o->arg_count++] = bytes_of_text(route->words[i]);
+    }
+    if (route->parameter != NULL && r->parameter(r, route->parameter, &value)) {
+        if (route->keyword != NULL) {
+            o->args[o->arg_count++] = bytes_of_text(route->keyword);
+        }
+        o->args[o->arg_count++] = value;
+    }
+}
+
+/* A path without a route only logs in, so even the console's files need a user (HTTP-1). */
+static void inquire(const struct site *site, struct http_request *r)
+{
+    const struct route *route = route_find(r->path);
+    struct inquiry_options o = {
+        .peer = r->peer,
+        .local = site->address,
+        .user = r->user != NULL && r->user[0] == '\0' ? USER_DEFAULT : r->user,
+        .password = r->password,
+        .done = on_reply,
+        .owner = r,
+    };
+    if (route != NULL) {
+        add_command(&o, route, r);
+    }
+    r->work = inquiry_start(node_server(site->node), &o);
+}
+
+static void answer_probe(struct http_request *r, const char *objection)
+{
+    if (objection == NULL) {
+        r->respond(r, "text/plain; charset=utf-8", bytes_of_text("ok\n"));
+    } else {
+        refuse(r, HTTP_UNAVAILABLE, objection);
+    }
+}
+
+static void handle(struct http_handler *handler, struct http_request *r)
+{
+    const struct site *site = container_of(handler, struct site, handler);
+    if (strcmp(r->path, "/healthz") == 0) {
+        answer_probe(r, NULL);
+    } else if (strcmp(r->path, "/readyz") == 0) {
+        answer_probe(r, node_why_not_ready(site->node));
+    } else if (r->host == NULL) {
+        refuse(r, HTTP_BAD_REQUEST, "the request has no Host header");
+    } else if (!hosts_admit(&site->hosts, r->conn, r->host)) {
+        refuse(r, HTTP_MISDIRECTED, "the Host header does not name this node; see --http-hosts");
+    } else if (!site->waives_certificates && tls_conn_lacks_certificate(r->conn)) {
+        refuse(r, HTTP_FORBIDDEN, "a client certificate is needed; see --http-auth-clients");
+    } else if (node_server(site->node) == NULL) {
+        refuse(r, HTTP_UNAVAILABLE, node_why_not_ready(site->node));
+    } else {
+        inquire(site, r);
+    }
+}
+
+static void abandon(struct http_request *r)
+{
+    inquiry_cancel(r->work);
+}
+
+const struct http_handler site_handler = {.handle = handle, .abandon = abandon};

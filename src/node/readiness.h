@@ -1,0 +1,13 @@
+/* Tells the HTTP port whether a started node can serve. */
+#ifndef NODE_READINESS_H
+#define NODE_READINESS_H
+
+struct node;
+struct server;
+
+/* Returns NULL if clients should be sent here. Anybody may read the reason. */
+const char *node_why_not_ready(const struct node *node);
+/* Returns NULL while the node joins or stops, and so is not ready. */
+struct server *node_server(struct node *node);
+
+#endif
