@@ -11,6 +11,8 @@
 /* Each attempt at a cut holds writes up, so the pauses between attempts grow. */
 #define PAUSE_MS_MIN 10u
 #define PAUSE_MS_MAX 1000u
+/* The file is complete when its success is told, so that is not worth a long wait. */
+#define DONE_PATIENCE_MS 2000u
 
 struct take {
     struct backup_link *link;
@@ -303,6 +305,29 @@ static void end(struct take *t)
     l->error = error;
 }
 
+static uint64_t id_of(const struct backup_take_options *options)
+{
+    return get_u64_le(options->id) >> 1 | 1;
+}
+
+static enum status tell_done(struct take *t)
+{
+    struct backup_reply reply;
+    return backup_link_ask(t->link, &reply, NULL, "BACKUP DONE %" PRIu64, t->id);
+}
+
+enum status backup_take_done(struct backup_link *link, const struct backup_take_options *options)
+{
+    struct take *t = mem_alloc_zero(sizeof *t);
+    t->link = link;
+    t->id = id_of(options);
+    t->options.patience_ms = DONE_PATIENCE_MS;
+    enum status s = persist(t, tell_done);
+    mem_free(t);
+    /* Builds before LEVEL_MONITORING keep no such time, so nothing is missing there. */
+    return s == STATUS_INVALID && strcmp(link->error.text, "ERR syntax error") == 0 ? STATUS_OK : s;
+}
+
 enum status backup_take(struct backup_link *link,
                         struct backup_writer *writer,
                         const struct backup_take_options *options)
@@ -326,7 +351,7 @@ enum status backup_take(struct backup_link *link,
     t->options.chunk_bytes = options->chunk_bytes > 0 ? options->chunk_bytes : CUT_CHUNK_BYTES_MAX;
     t->options.patience_ms =
         options->patience_ms > 0 ? options->patience_ms : BACKUP_TAKE_PATIENCE_MS;
-    t->id = get_u64_le(options->id) >> 1 | 1;
+    t->id = id_of(options);
     buf_init(&t->records, BACKUP_RECORD_BYTES_MAX + CUT_CHUNK_BYTES_MAX);
     buf_init(&t->encoded, SIZE_MAX / 2);
     backup_versions_init(&t->versions, options->versions);

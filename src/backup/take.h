@@ -22,5 +22,8 @@ struct backup_take_options {
 MUST_CHECK enum status backup_take(struct backup_link *link,
                                    struct backup_writer *writer,
                                    const struct backup_take_options *options);
+/* Has the cluster note the time for its metrics. Call it once the file is durable. */
+MUST_CHECK enum status backup_take_done(struct backup_link *link,
+                                        const struct backup_take_options *options);
 
 #endif

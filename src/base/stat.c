@@ -29,12 +29,11 @@ uint64_t stat_stage_quantile(const struct stat_stage *s, unsigned per_mille)
     return 0;
 }
 
-void stats_each(const struct stats *s,
-                void (*counter)(void *ctx, const char *name, uint64_t value),
-                void (*stage)(void *ctx, const char *name, const struct stat_stage *stage),
-                void *ctx)
+void stats_each_stage(const struct stats *s,
+                      void (*stage)(void *ctx, const char *name, const struct stat_stage *stage),
+                      void *ctx)
 {
-#define COUNTER(name, text) counter(ctx, #name, s->name);
+#define COUNTER(name, text)
 #define STAGE(name, text) stage(ctx, #name, &s->name);
 #include "base/stat.def"
 #undef COUNTER

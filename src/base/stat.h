@@ -28,10 +28,9 @@ void stat_stage_add(struct stat_stage *s, uint64_t value_us);
 /* Returns an upper bound for the given quantile, taken from its bucket, or 0 if s is empty. */
 uint64_t stat_stage_quantile(const struct stat_stage *s, unsigned per_mille);
 
-/* Calls counter or stage for each statistic, in the order of stat.def. */
-void stats_each(const struct stats *s,
-                void (*counter)(void *ctx, const char *name, uint64_t value),
-                void (*stage)(void *ctx, const char *name, const struct stat_stage *stage),
-                void *ctx);
+/* Calls stage for each histogram, in the order of stat.def. */
+void stats_each_stage(const struct stats *s,
+                      void (*stage)(void *ctx, const char *name, const struct stat_stage *stage),
+                      void *ctx);
 
 #endif

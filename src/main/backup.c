@@ -99,6 +99,11 @@ static enum status attempt(struct job *j, struct error *error)
     if (s == STATUS_OK) {
         report(j, backup_writer_counts(writer));
     }
+    if (s == STATUS_OK && backup_take_done(&j->link.port, &take) != STATUS_OK) {
+        (void)fprintf(stderr,
+                      "the backup is good, but the cluster's metrics may not show it: %s\n",
+                      j->link.port.error.text);
+    }
     backup_writer_destroy(writer);
     return s;
 }

@@ -14,7 +14,7 @@ static struct bytes word_of(struct bytes reply, char word[ERROR_COUNTS_WORD_BYTE
         if (c == '\r') {
             break;
         }
-        word[i - 1] = (char)(c == ':' || c == '#' ? '_' : c);
+        word[i - 1] = (char)(c == ':' || c == '#' || c == '\0' ? '_' : c);
     }
     return bytes_of_text("ERR");
 }

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "node/node_internal.h"
 #include "node/report/info.h"
+#include "node/report/readings.h"
 #include "node/version.h"
 #include "tls/tls.h"
 
@@ -111,6 +112,7 @@ static void turn(void *owner)
     node_admin_flush(node);
     node_users_flush(node);
     node_loading_flush(node);
+    node_last_backup_flush(node);
     cluster_copies_flush(&node->cluster);
     node_stop_flush(node);
 }
@@ -423,7 +425,7 @@ enum status node_open_member(void *owner, struct error *error)
         return s;
     }
     node->ready_us = env_now_us(node->env) - started_us;
-    info_start(node);
+    readings_start(node);
     node->env->turn = turn;
     node->env->turn_owner = node;
     node_move(node, NODE_STATE_RUNNING);

@@ -71,6 +71,12 @@ struct birth_wait {
     uint64_t until_us;
 };
 
+struct last_backup {
+    uint64_t wall_ms;
+    bool is_known;
+    bool is_fetching; /* A worker reads its row. */
+};
+
 struct node {
     struct env *env;
     struct node_options options;
@@ -95,6 +101,7 @@ struct node {
     struct birth_wait birth_wait;
     struct snapshots *snapshots; /* NULL: the store is volatile */
     struct cuts *cuts;
+    struct last_backup last_backup;
     struct disk disk;
 
     struct cluster cluster;
@@ -125,7 +132,7 @@ struct node {
     struct front front;
 
     uint64_t ready_us;      /* how long node_start took */
-    uint64_t startup_bytes; /* see info_start */
+    uint64_t startup_bytes; /* see readings_start */
     void (*stopped)(void *owner);
     void *stopped_owner;
 };
@@ -213,6 +220,14 @@ void node_write_cluster(void *owner,
                         struct bytes key,
                         uint8_t resp,
                         struct buf *reply);
+
+/* report/metrics.c */
+void node_write_metrics(struct node *node, int resp, struct buf *reply);
+
+/* report/last_backup.c */
+/* Gets when the last good backup ended, or 0 for never. Returns false if this node cannot tell. */
+bool node_last_backup(struct node *node, uint64_t *out_wall_ms);
+void node_last_backup_flush(struct node *node);
 
 /* node_tls.c */
 MUST_CHECK enum status node_tls_start(struct node *node, struct error *error);

@@ -2,6 +2,9 @@
  * This file carries out DOUGONG BACKUP and PULL. Any node relays to those that have the frozen
  * groups, so a tool needs only one address.
  */
+#include <inttypes.h>
+
+#include "base/level.h"
 #include "command/admin/cluster.h"
 #include "gateway/catalog/internal.h"
 #include "snapshot/cuts.h"
@@ -83,6 +86,22 @@ static void begin(struct catalog_job *job, struct cut_name name)
     }
 }
 
+/* END comes after a failure too, and before the file is on its disk. */
+static void note_success(struct catalog_job *job, struct cut_name name)
+{
+    const struct catalog_options *o = &job->catalog->options;
+    if (*o->level < LEVEL_MONITORING) {
+        (void)job_fail(job, "ERR all nodes must be up and upgraded first");
+        return;
+    }
+    buf_printf(&job->answer, "%" PRIu64, env_wall_ms(o->env));
+    struct bytes args[2] = {buf_bytes(&job->answer)};
+    if (job_ask_metadata(job, COMMAND_ID_SET, CATALOG_BACKUP_KEY, args)) {
+        env_log(o->env, ENV_LEVEL_INFO, "backup_done backup=%" PRIu64, name.backup);
+        resp_write_simple(&job->out, "OK");
+    }
+}
+
 void catalog_backup(struct catalog_job *job)
 {
     struct cut_name name = {0};
@@ -91,6 +110,8 @@ void catalog_backup(struct catalog_job *job)
     }
     if (bytes_equal_nocase(job->args[2], "begin")) {
         begin(job, name);
+    } else if (bytes_equal_nocase(job->args[2], "done")) {
+        note_success(job, name);
     } else if (!bytes_equal_nocase(job->args[2], "end")) {
         (void)job_fail(job, "ERR syntax error");
     } else if (ask_about(job, CATALOG_BACKUP_END, name)) {

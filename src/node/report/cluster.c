@@ -320,6 +320,9 @@ void node_write_cluster(void *owner,
     case COMMAND_CLUSTER_TRANSACTIONS:
         write_transactions(node, resp, reply);
         return;
+    case COMMAND_CLUSTER_METRICS:
+        node_write_metrics(node, resp, reply);
+        return;
     case COMMAND_CLUSTER_MOVES:
         write_moves(node, resp, reply);
         return;

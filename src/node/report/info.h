@@ -4,9 +4,6 @@
 
 #include "node/node_internal.h"
 
-/* Call this at the end of startup. Resident memory not accounted for becomes the baseline. */
-void info_start(struct node *node);
-
 /*
  * Appends the named sections, each once, in a fixed order; "default" (also if none is named), "all"
  * and "everything" stand for several. Unknown names add nothing.

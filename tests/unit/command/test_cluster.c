@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*36\r\n"                                                                                      \
+    "*38\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -22,6 +22,8 @@
     "+    Return the group and the nodes that hold <key>.\r\n"                                     \
     "+TRANSACTIONS\r\n"                                                                            \
     "+    Return the transactions over groups that are open, as far as this node knows.\r\n"       \
+    "+METRICS\r\n"                                                                                 \
+    "+    Return this node's figures in the text format of Prometheus.\r\n"                        \
     "+MOVES\r\n"                                                                                   \
     "+    Return the replicas that are being copied, changed or dropped.\r\n"                      \
     "+LOCKS\r\n"                                                                                   \
@@ -34,7 +36,7 @@
     "+    Drain the node, and then take it out of the cluster for good.\r\n"                       \
     "+SPLIT [<group>]\r\n"                                                                         \
     "+    Plan to give half of the group, or of the largest one, to a new group.\r\n"              \
-    "+BACKUP BEGIN|END <id>\r\n"                                                                   \
+    "+BACKUP BEGIN|END|DONE <id>\r\n"                                                              \
     "+CUT <id>\r\n"                                                                                \
     "+PULL <request>\r\n"                                                                          \
     "+    Freeze all groups at one moment, and read them, for `dougong backup`.\r\n"               \
@@ -122,6 +124,7 @@ TEST(each_subcommand_asks_its_question)
         {"nodes", NULL, COMMAND_CLUSTER_NODES, ""},
         {"Groups", NULL, COMMAND_CLUSTER_GROUPS, ""},
         {"Transactions", NULL, COMMAND_CLUSTER_TRANSACTIONS, ""},
+        {"metrics", NULL, COMMAND_CLUSTER_METRICS, ""},
         {"moves", NULL, COMMAND_CLUSTER_MOVES, ""},
         {"map", NULL, COMMAND_CLUSTER_MAP, ""},
         {"LOCATE", "a key", COMMAND_CLUSTER_LOCATE, "a key"},

@@ -1,0 +1,114 @@
+/* This file expands figures.def twice: into a function for each value, and into the table. */
+#include "node/report/figures.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/redis_version.h"
+#include "base/units.h"
+#include "node/report/lines.h"
+#include "node/report/series.h"
+#include "node/version.h"
+#include "placement/moves.h"
+
+#define DAY_SECONDS 86400u
+/* Redis ids have this many hexadecimal digits. Ours are shorter and are padded with zeros. */
+#define REDIS_ID_DIGITS 40u
+
+struct redis_id {
+    char text[REDIS_ID_DIGITS + 1];
+};
+
+static struct redis_id redis_id(const uint8_t id[IDENTITY_ID_BYTES])
+{
+    struct redis_id padded;
+    for (size_t i = 0; i < REDIS_ID_DIGITS / 2; i++) {
+        (void)snprintf(padded.text + 2 * i, 3, "%02x", i < IDENTITY_ID_BYTES ? id[i] : 0u);
+    }
+    return padded;
+}
+
+static const char *port_of(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+    return colon != NULL ? colon + 1 : "0";
+}
+
+static uint64_t wall_us(const struct node *node)
+{
+    return node->admin.wall_us(node->admin.owner);
+}
+
+static uint64_t uptime_s(const struct node *node)
+{
+    return (env_now_us(node->env) - node->server.started_us) / SECOND_US;
+}
+
+static uint64_t loop_cpu_us(const struct node *node)
+{
+    return node->options.loop_cpu_us != NULL ? node->options.loop_cpu_us(node->env) : 0;
+}
+
+static double percent(uint64_t part, uint64_t whole)
+{
+    return whole > 0 ? 100.0 * (double)part / (double)whole : 0;
+}
+
+/* ---- the functions --------------------------------------------------------------------------- */
+
+#define TEXT(field, ...)                                                                           \
+    static void text_of_##field(const struct readings *r, struct buf *out)                         \
+    {                                                                                              \
+        struct node *node = r->node;                                                               \
+        (void)node;                                                                                \
+        buf_append_text(out, #field ":");                                                          \
+        buf_printf(out, __VA_ARGS__);                                                              \
+        buf_append_text(out, "\r\n");                                                              \
+    }
+#define NUMBER(field, value)                                                                       \
+    static uint64_t value_of_##field(const struct readings *r)                                     \
+    {                                                                                              \
+        struct node *node = r->node;                                                               \
+        (void)node;                                                                                \
+        return (value);                                                                            \
+    }
+#define GAUGE(field, unit, value, ...) NUMBER(field, value)
+#define TOTAL(field, unit, value, ...) NUMBER(field, value)
+#define SECTION(...)
+#define LINES(...)
+#define SERIES(...)
+#include "node/report/figures.def"
+#undef TEXT
+#undef NUMBER
+#undef GAUGE
+#undef TOTAL
+#undef SECTION
+#undef LINES
+#undef SERIES
+
+/* ---- the table ------------------------------------------------------------------------------- */
+
+#define UNIT_PLAIN .metric.unit = METRIC_PLAIN
+#define UNIT_MS .metric.unit = METRIC_MS
+#define UNIT_US .metric.unit = METRIC_US
+#define UNIT_HUMAN UNIT_PLAIN, .style = STYLE_HUMAN
+#define UNIT_FRACTION UNIT_US, .style = STYLE_FRACTION
+#define FIELD(name) .field = #name, .value = value_of_##name
+#define METRIC(type_, unit, name_, help_)                                                          \
+    .metric.name = "dougong_" name_, .metric.help = (help_), .metric.type = METRIC_##type_,        \
+    UNIT_##unit
+
+#define SECTION(word, title_, shown_, read_)                                                       \
+    {.section = #word, .title = (title_), .shown = SHOWN_##shown_, .read = (read_)},
+#define TEXT(field, ...) {.text = text_of_##field},
+#define NUMBER(field, value) {FIELD(field)},
+#define LINES(write) {.text = (write)},
+#define GAUGE(field, unit, value, name, help) {FIELD(field), METRIC(GAUGE, unit, name, help)},
+#define TOTAL(field, unit, value, name, help)                                                      \
+    {FIELD(field), METRIC(COUNTER, unit, name "_total", help)},
+#define SERIES(type, unit, write, name, help) {.series = (write), METRIC(type, unit, name, help)},
+
+const struct figure figures[] = {
+#include "node/report/figures.def"
+};
+const size_t figure_count = sizeof figures / sizeof figures[0];

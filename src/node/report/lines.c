@@ -1,0 +1,95 @@
+#include "node/report/lines.h"
+
+#include <inttypes.h>
+
+static void write_command(void *ctx, const struct command_stat *stat)
+{
+    struct buf *out = ctx;
+    uint64_t calls = stat->time.count + stat->scripted;
+    double average_us = calls > 0 ? (double)stat->time.sum_us / (double)calls : 0;
+    buf_append_text(out, "cmdstat_");
+    buf_append_text(out, command_name(stat->command).text);
+    buf_printf(out, ":calls=%" PRIu64 ",usec=%" PRIu64, calls, stat->time.sum_us);
+    buf_printf(out, ",usec_per_call=%.2f", average_us);
+    buf_printf(out, ",rejected_calls=%" PRIu64, stat->rejected);
+    buf_printf(out, ",failed_calls=%" PRIu64 "\r\n", stat->failed);
+}
+
+static void write_latency(void *ctx, const struct command_stat *stat)
+{
+    static const struct {
+        const char *name;
+        unsigned per_mille;
+    } shown[] = {{":p50", 500}, {",p99", 990}, {",p99.9", 999}};
+    struct buf *out = ctx;
+    if (stat->time.count == 0) {
+        return;
+    }
+    buf_append_text(out, "latency_percentiles_usec_");
+    buf_append_text(out, command_name(stat->command).text);
+    for (size_t i = 0; i < sizeof shown / sizeof shown[0]; i++) {
+        uint64_t time_us = percentiles_at(&stat->percentiles, shown[i].per_mille);
+        time_us = time_us < stat->time.max_us ? time_us : stat->time.max_us;
+        buf_printf(out, "%s=%.3f", shown[i].name, (double)time_us);
+    }
+    buf_append_text(out, "\r\n");
+}
+
+void lines_commands(const struct readings *r, struct buf *out)
+{
+    command_stats_each(&r->node->server.command_stats, write_command, out);
+}
+
+void lines_latencies(const struct readings *r, struct buf *out)
+{
+    command_stats_each(&r->node->server.command_stats, write_latency, out);
+}
+
+static void write_stage(void *ctx, const char *name, const struct stat_stage *stage)
+{
+    buf_printf(ctx,
+               "%s:count=%" PRIu64 ",sum_us=%" PRIu64 ",p50_us=%" PRIu64 ",p99_us=%" PRIu64
+               ",max_us=%" PRIu64 "\r\n",
+               name,
+               stage->count,
+               stage->sum_us,
+               stat_stage_quantile(stage, 500),
+               stat_stage_quantile(stage, 990),
+               stage->max_us);
+}
+
+void lines_stages(const struct readings *r, struct buf *out)
+{
+    stats_each_stage(&r->node->stats, write_stage, out);
+}
+
+void lines_errors(const struct readings *r, struct buf *out)
+{
+    const struct error_counts *errors = &r->node->server.errors;
+    for (size_t i = 0; i < errors->size; i++) {
+        buf_printf(out,
+                   "errorstat_%s:count=%" PRIu64 "\r\n",
+                   errors->rows[i].word,
+                   errors->rows[i].count);
+    }
+}
+
+void lines_loading_id(const struct readings *r, struct buf *out)
+{
+    struct bytes load = node_loading(r->node);
+    if (load.size > 0) {
+        buf_printf(out, "loading_id:%.*s\r\n", (int)load.size, (const char *)load.data);
+    }
+}
+
+/* Counts only the groups with a replica here. With one group, that is all or nothing. */
+void lines_keyspace(const struct readings *r, struct buf *out)
+{
+    for (unsigned database = 0; database < LIMIT_DATABASES; database++) {
+        const struct view_counts *counts = &r->keys_here[database];
+        if (counts->keys > 0) {
+            buf_printf(out, "db%u:keys=%" PRIu64, database, counts->keys);
+            buf_printf(out, ",expires=%" PRIu64 ",avg_ttl=0\r\n", counts->expiring);
+        }
+    }
+}

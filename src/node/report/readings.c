@@ -1,0 +1,148 @@
+#include "node/report/readings.h"
+
+#include "command/admin/cluster.h"
+
+static struct node_process process_of(const struct node *node)
+{
+    struct node_process process = {0};
+    if (node->options.describe_process != NULL) {
+        node->options.describe_process(&process);
+    }
+    return process;
+}
+
+void readings_of_process(struct readings *r)
+{
+    r->process = process_of(r->node);
+}
+
+void readings_of_clients(struct readings *r)
+{
+    server_count_clients(&r->node->server, &r->clients);
+}
+
+/* The row cache's hash table is allocated at full size, but touched only as rows arrive. */
+static uint64_t memory_of_tables(const struct node *node)
+{
+    return node->store.cache.bucket_count * sizeof(void *);
+}
+
+/* Returns the memory of rows and engine blocks. */
+static uint64_t memory_of_data(struct node *node)
+{
+    return store_memory(&node->store) - memory_of_tables(node) + store_engine_memory(&node->store);
+}
+
+/* Returns all memory that the node accounts for, including buffers and entries. */
+static uint64_t memory_used(struct node *node)
+{
+    return memory_of_data(node) + memory_of_tables(node) + server_memory(&node->server) +
+           disk_entries_bytes(&node->disk) + sandbox_memory(node->scripts.sandbox) +
+           catalog_counts(node->catalog).script_bytes;
+}
+
+void readings_start(struct node *node)
+{
+    uint64_t resident = process_of(node).resident_bytes;
+    uint64_t used = memory_used(node);
+    node->startup_bytes = resident > used ? resident - used : 0;
+}
+
+/* Untouched memory does not count as used, so used_memory is capped at the resident size. */
+void readings_of_memory(struct readings *r)
+{
+    struct node *node = r->node;
+    readings_of_process(r);
+    uint64_t used = node->startup_bytes + memory_used(node);
+    uint64_t resident = r->process.resident_bytes > 0 ? r->process.resident_bytes : used;
+    used = used < resident ? used : resident;
+    uint64_t since_start = used - (used < node->startup_bytes ? used : node->startup_bytes);
+    uint64_t dataset = memory_of_data(node);
+    r->memory.used = used;
+    r->memory.resident = resident;
+    r->memory.peak = r->process.resident_bytes_max > used ? r->process.resident_bytes_max : used;
+    r->memory.since_start = since_start;
+    r->memory.dataset = dataset < since_start ? dataset : since_start;
+    r->memory.fragmentation = used > 0 ? (double)resident / (double)used : 1.0;
+}
+
+void readings_of_disk(struct readings *r)
+{
+    r->pages = disk_page_counts(&r->node->disk);
+    if (r->node->snapshots != NULL) {
+        r->snapshots = *snapshots_stats(r->node->snapshots);
+        r->spool_bytes = snapshots_spool_bytes(r->node->snapshots);
+    }
+}
+
+void readings_of_rates(struct readings *r)
+{
+    node_note_rates(r->node);
+    for (enum rate rate = 0; rate < RATE_COUNT; rate++) {
+        r->rates[rate] = rates_per_second(&r->node->rates, rate);
+    }
+}
+
+void readings_of_replicas(struct readings *r)
+{
+    for (uint32_t g = 0; g < node_group_count(r->node); g++) {
+        struct node_group group;
+        node_group(r->node, g, &group);
+        r->replicas.all += group.is_here ? 1 : 0;
+        r->replicas.settled += group.is_settled ? 1 : 0;
+        r->replicas.applied += group.applied_index;
+        if (group.commit_index > group.applied_index) {
+            r->replicas.unapplied += group.commit_index - group.applied_index;
+        }
+        if (group.is_leader) {
+            struct lock_counts locks = shard_lock_counts(r->node->groups[g].shard);
+            r->replicas.leading++;
+            r->replicas.prepared += group.prepared;
+            r->replicas.locks.holders += locks.holders;
+            r->replicas.locks.waiters += locks.waiters;
+            r->replicas.locks.sessions += locks.sessions;
+        }
+    }
+}
+
+void readings_of_transactions(struct readings *r)
+{
+    r->transactions = txn_counts(r->node->txn);
+}
+
+static void add_keys(struct view_counts sums[LIMIT_DATABASES], const struct shard *shard)
+{
+    for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {
+        struct view_counts counts = shard_counts(shard, database);
+        sums[database].keys += counts.keys;
+        sums[database].expiring += counts.expiring;
+    }
+}
+
+void readings_of_keys(struct readings *r)
+{
+    for (uint32_t g = NODE_GROUP_METADATA + 1; g < node_groups(r->node); g++) {
+        const struct router_group *group = &r->node->groups[g];
+        if (group->shard == NULL) {
+            continue;
+        }
+        add_keys(r->keys_here, group->shard);
+        if (replica_is_leader(group->replica)) {
+            add_keys(r->keys_led, group->shard);
+        }
+    }
+}
+
+static void note_age(void *ctx, const struct txn_shown *shown)
+{
+    uint64_t *oldest_us = ctx;
+    *oldest_us = shown->age_us > *oldest_us ? shown->age_us : *oldest_us;
+}
+
+void readings_of_cluster(struct readings *r)
+{
+    for (uint32_t g = 0; g < node_groups(r->node); g++) {
+        r->cluster.leaderless += router_leader_of(r->node->router, g) == CLUSTER_NODE_NONE ? 1 : 0;
+    }
+    txn_each_open(r->node->txn, note_age, &r->cluster.oldest_transaction_us);
+}

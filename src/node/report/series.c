@@ -1,0 +1,213 @@
+#include "node/report/series.h"
+
+#include "node/version.h"
+#include "placement/moves.h"
+#include "placement/words.h"
+#include "tls/tls.h"
+
+#define STAGE_PREFIX "stage_"
+
+/* ---- this node ------------------------------------------------------------------------------- */
+
+void series_identity(const struct readings *r, struct exposition *e)
+{
+    const struct node *node = r->node;
+    struct buf id;
+    buf_init(&id, KIB);
+    words_print_id(node->cluster.identity.cluster, &id);
+    buf_append(&id, "", 1);
+    exposition_label(e, "cluster_id", (const char *)id.data);
+    exposition_label_number(e, "number", node->cluster.identity.number);
+    exposition_label(e, "address", node->options.listen);
+    exposition_label(e, "version", DOUGONG_VERSION);
+    exposition_value(e, 1);
+    buf_deinit(&id);
+}
+
+void series_backup(const struct readings *r, struct exposition *e)
+{
+    uint64_t wall_ms = 0;
+    if (node_last_backup(r->node, &wall_ms)) {
+        exposition_value(e, wall_ms);
+    }
+}
+
+void series_certificate(const struct readings *r, struct exposition *e)
+{
+    uint64_t expires_ms = tls_expires_ms(r->node->tls);
+    if (expires_ms > 0) {
+        exposition_value(e, expires_ms);
+    }
+}
+
+/* ---- commands -------------------------------------------------------------------------------- */
+
+static void write_stage(void *ctx, const char *name, const struct stat_stage *stage)
+{
+    exposition_label(ctx, "stage", name + strlen(STAGE_PREFIX));
+    exposition_histogram(ctx, stage);
+}
+
+void series_stages(const struct readings *r, struct exposition *e)
+{
+    stats_each_stage(&r->node->stats, write_stage, e);
+}
+
+static struct exposition *of_command(struct exposition *e, const struct command_stat *stat)
+{
+    exposition_label(e, "command", command_name(stat->command).text);
+    return e;
+}
+
+static void write_calls(void *ctx, const struct command_stat *stat)
+{
+    exposition_value(of_command(ctx, stat), stat->time.count + stat->scripted);
+}
+
+void series_calls(const struct readings *r, struct exposition *e)
+{
+    command_stats_each(&r->node->server.command_stats, write_calls, e);
+}
+
+static void write_failures(void *ctx, const struct command_stat *stat)
+{
+    exposition_value(of_command(ctx, stat), stat->failed);
+}
+
+void series_failures(const struct readings *r, struct exposition *e)
+{
+    command_stats_each(&r->node->server.command_stats, write_failures, e);
+}
+
+static void write_rejections(void *ctx, const struct command_stat *stat)
+{
+    exposition_value(of_command(ctx, stat), stat->rejected);
+}
+
+void series_rejections(const struct readings *r, struct exposition *e)
+{
+    command_stats_each(&r->node->server.command_stats, write_rejections, e);
+}
+
+static void write_latency(void *ctx, const struct command_stat *stat)
+{
+    if (stat->time.count > 0) {
+        exposition_histogram(of_command(ctx, stat), &stat->time);
+    }
+}
+
+void series_latencies(const struct readings *r, struct exposition *e)
+{
+    command_stats_each(&r->node->server.command_stats, write_latency, e);
+}
+
+void series_errors(const struct readings *r, struct exposition *e)
+{
+    const struct error_counts *errors = &r->node->server.errors;
+    for (size_t i = 0; i < errors->size; i++) {
+        exposition_label(e, "error", errors->rows[i].word);
+        exposition_value(e, errors->rows[i].count);
+    }
+}
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+static void write_databases(const struct readings *r, struct exposition *e, bool is_expiring)
+{
+    for (unsigned database = 0; database < LIMIT_DATABASES; database++) {
+        const struct view_counts *counts = &r->keys_led[database];
+        if (database == 0 || r->keys_here[database].keys > 0) {
+            exposition_label_number(e, "db", database);
+            exposition_value(e, is_expiring ? counts->expiring : counts->keys);
+        }
+    }
+}
+
+void series_keys(const struct readings *r, struct exposition *e)
+{
+    write_databases(r, e, false);
+}
+
+void series_expiring(const struct readings *r, struct exposition *e)
+{
+    write_databases(r, e, true);
+}
+
+/* ---- the cluster ----------------------------------------------------------------------------- */
+
+/* A rebuilt node may be a member twice for a while, but no series may occur twice. */
+static bool is_replaced(const struct engine_config *config, uint64_t id)
+{
+    for (unsigned i = 0; i < config->count; i++) {
+        uint64_t other = config->members[i].id;
+        if (other > id && replica_node(other) == replica_node(id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void write_lags(const struct replica *leader, struct exposition *e)
+{
+    struct engine_config config;
+    replica_config(leader, &config);
+    uint64_t committed = replica_commit_index(leader);
+    for (unsigned i = 0; i < config.count; i++) {
+        uint64_t id = config.members[i].id;
+        if (id != replica_id(leader) && !is_replaced(&config, id)) {
+            uint64_t match = replica_match(leader, id);
+            exposition_label_number(e, "group", replica_group(leader));
+            exposition_label_number(e, "peer", replica_node(id));
+            exposition_label(e, "role", config.members[i].is_voter ? "voter" : "learner");
+            exposition_value(e, committed > match ? committed - match : 0);
+        }
+    }
+}
+
+void series_lags(const struct readings *r, struct exposition *e)
+{
+    for (uint32_t g = 0; g < node_group_count(r->node); g++) {
+        const struct replica *replica = r->node->groups[g].replica;
+        if (replica != NULL && replica_is_leader(replica)) {
+            write_lags(replica, e);
+        }
+    }
+}
+
+static void count_move(void *ctx, const struct move *m)
+{
+    uint32_t *counts = ctx;
+    counts[m->action]++;
+}
+
+void series_moves(const struct readings *r, struct exposition *e)
+{
+    uint32_t counts[MOVE_ACTION_COUNT] = {0};
+    (void)moves_each(r->node->cluster.map, count_move, counts);
+    for (enum move_action action = 0; action < MOVE_ACTION_COUNT; action++) {
+        exposition_label(e, "action", move_action_name(action));
+        exposition_value(e, counts[action]);
+    }
+}
+
+void series_connected(const struct readings *r, struct exposition *e)
+{
+    const struct cluster *c = &r->node->cluster;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (map_has_node(c->map, n) && n != c->identity.number) {
+            exposition_label_number(e, "peer", n);
+            exposition_value(e, cluster_reaches(c, n));
+        }
+    }
+}
+
+void series_stalled(const struct readings *r, struct exposition *e)
+{
+    const struct cluster *c = &r->node->cluster;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (map_has_node(c->map, n)) {
+            exposition_label_number(e, "peer", n);
+            exposition_value(e, stalls_count(c->stalls, n));
+        }
+    }
+}
