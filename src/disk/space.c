@@ -9,6 +9,7 @@
 
 #define CHUNK_BYTES (256u * KIB)
 #define FILE_NAME "reserve"
+#define LAST_FILE_NAME "reserve.last"
 /* A check starts early once 1/WRITTEN_PART of the reserve was written since the last one. */
 #define WRITTEN_PART 8u
 /* A full disk is checked sooner, so that the spent threshold is noticed in time. */
@@ -32,12 +33,12 @@ enum level {
 static enum level level_of(const struct disk_look *look)
 {
     if (look->free < look->reserve) {
-        uint64_t free = look->free + (look->has_file ? look->file_bytes : 0);
+        uint64_t free = look->free + (look->file.exists ? look->file.bytes : 0);
         uint64_t threshold = look->reserve / DISK_SPENT_PART;
         enum level more = free < threshold + threshold / 2 ? LEVEL_SCARCE : LEVEL_LOW;
         return free < threshold ? LEVEL_SPENT : more;
     }
-    uint64_t high = look->reserve + look->reserve / 4 + (look->has_file ? 0 : look->file_bytes);
+    uint64_t high = look->reserve + look->reserve / 4 + (look->file.exists ? 0 : look->file.bytes);
     return look->free > high ? LEVEL_HIGH : LEVEL_BETWEEN;
 }
 
@@ -76,8 +77,8 @@ enum disk_state disk_judge(enum disk_state state,
     };
     enum level level = level_of(look);
     enum disk_action action = table[state][level].action;
-    bool is_needless = (action == DISK_ACTION_RESERVE && look->has_file) ||
-                       (action == DISK_ACTION_RELEASE && !look->has_file);
+    bool is_needless = (action == DISK_ACTION_RESERVE && look->file.exists) ||
+                       (action == DISK_ACTION_RELEASE && !look->file.exists);
     *out_action = is_needless ? DISK_ACTION_NONE : action;
     return table[state][level].next;
 }
@@ -101,13 +102,12 @@ uint64_t disk_start_bytes(uint64_t reserve, uint64_t total)
     return bytes < DISK_START_BYTES_MAX ? bytes : DISK_START_BYTES_MAX;
 }
 
-static uint64_t file_bytes_of(uint64_t reserve)
+static struct reserve_file file_of(const char *name, uint64_t bytes, uint64_t most)
 {
-    uint64_t half = reserve / 2;
-    return half < DISK_RESERVE_FILE_BYTES_MAX ? half : DISK_RESERVE_FILE_BYTES_MAX;
+    return (struct reserve_file){.name = name, .bytes = bytes < most ? bytes : most};
 }
 
-/* ---- the file -------------------------------------------------------------------------------- */
+/* ---- the files ------------------------------------------------------------------------------- */
 
 void disk_path(char out_path[DISK_PATH_BYTES], const char *dir, const char *name)
 {
@@ -116,13 +116,13 @@ void disk_path(char out_path[DISK_PATH_BYTES], const char *dir, const char *name
 }
 
 /* Appends zeros up to the full size, which also completes a file left by an earlier process. */
-static enum status fill(struct disk_watch *w, struct env_file *file)
+static enum status fill(struct disk_watch *w, struct env_file *file, uint64_t bytes)
 {
     uint64_t size = 0;
     enum status s = env_file_size(w->env, file, &size);
     uint8_t *zeros = mem_alloc_zero(CHUNK_BYTES);
-    while (s == STATUS_OK && size < w->look.file_bytes) {
-        uint64_t left = w->look.file_bytes - size;
+    while (s == STATUS_OK && size < bytes) {
+        uint64_t left = bytes - size;
         size_t chunk = left < CHUNK_BYTES ? (size_t)left : CHUNK_BYTES;
         s = env_file_write(w->env, file, size, bytes_of(zeros, chunk));
         size += chunk;
@@ -131,44 +131,44 @@ static enum status fill(struct disk_watch *w, struct env_file *file)
     return s == STATUS_OK ? env_file_sync(w->env, file) : s;
 }
 
-static enum status release_file(struct disk_watch *w)
+static enum status release_file(struct disk_watch *w, struct reserve_file *f)
 {
     char path[DISK_PATH_BYTES];
-    disk_path(path, w->dir, FILE_NAME);
+    disk_path(path, w->dir, f->name);
     enum status s = env_file_remove(w->env, path);
     if (s == STATUS_OK || s == STATUS_NOT_FOUND) {
-        w->look.has_file = false;
+        f->exists = false;
         return STATUS_OK;
     }
     return s;
 }
 
-static enum status make_file(struct disk_watch *w)
+static enum status make_file(struct disk_watch *w, struct reserve_file *f)
 {
     char path[DISK_PATH_BYTES];
-    disk_path(path, w->dir, FILE_NAME);
+    disk_path(path, w->dir, f->name);
     struct env_file *file = NULL;
     enum status s = env_file_open(w->env, path, ENV_OPEN_CREATE, &file);
     if (s == STATUS_EXISTS) {
         s = env_file_open(w->env, path, ENV_OPEN_WRITE, &file);
     }
     if (s == STATUS_OK) {
-        s = fill(w, file);
+        s = fill(w, file, f->bytes);
     }
     env_file_close(w->env, file);
     if (s == STATUS_OK) {
-        w->look.has_file = true;
+        f->exists = true;
         return s;
     }
-    enum status released = release_file(w);
+    enum status released = release_file(w, f);
     return released == STATUS_OK ? s : released;
 }
 
 /* Keeps the reserve file of an earlier process if it is complete, and deletes it otherwise. */
-static enum status find_file(struct disk_watch *w)
+static enum status find_file(struct disk_watch *w, struct reserve_file *f)
 {
     char path[DISK_PATH_BYTES];
-    disk_path(path, w->dir, FILE_NAME);
+    disk_path(path, w->dir, f->name);
     struct env_file *file = NULL;
     uint64_t size = 0;
     enum status s = env_file_open(w->env, path, ENV_OPEN_READ, &file);
@@ -180,13 +180,46 @@ static enum status find_file(struct disk_watch *w)
     }
     s = env_file_size(w->env, file, &size);
     env_file_close(w->env, file);
-    w->look.has_file = s == STATUS_OK && size >= w->look.file_bytes;
-    return s == STATUS_OK && !w->look.has_file ? release_file(w) : s;
+    f->exists = s == STATUS_OK && size >= f->bytes;
+    return s == STATUS_OK && !f->exists ? release_file(w, f) : s;
 }
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
-/* Without may_reserve, the check may delete the reserve file but does not create it. */
+static enum status find_files(struct disk_watch *w)
+{
+    w->look.file = file_of(FILE_NAME, w->look.reserve / 2, DISK_RESERVE_FILE_BYTES_MAX);
+    w->last = file_of(LAST_FILE_NAME, w->look.reserve / DISK_SPENT_PART, DISK_LAST_FILE_BYTES_MAX);
+    enum status s = find_file(w, &w->look.file);
+    return s == STATUS_OK ? find_file(w, &w->last) : s;
+}
+
+static uint64_t missing_bytes(const struct reserve_file *f)
+{
+    return f->exists ? 0 : f->bytes;
+}
+
+/* A node that starts on a spent disk cannot wait, so it gets the last file at once. */
+static enum status mind_last_file(struct disk_watch *w, bool may_reserve)
+{
+    bool is_spent = w->next == DISK_STATE_SPENT;
+    w->spent_looks = is_spent ? w->spent_looks + 1 : 0;
+    if (w->last.exists && is_spent && (!may_reserve || w->spent_looks >= DISK_LAST_FILE_LOOKS)) {
+        w->look_released = w->last.bytes;
+        return release_file(w, &w->last);
+    }
+    bool is_wanted = w->look.free > 2 * w->look.reserve &&
+                     w->look.free / DISK_LAST_FILE_RESERVES < w->look.reserve;
+    if (w->last.exists || !is_wanted || !may_reserve || w->from != DISK_STATE_OK ||
+        w->has_given_up) {
+        return STATUS_OK;
+    }
+    enum status s = make_file(w, &w->last);
+    w->has_given_up = s != STATUS_OK;
+    return s;
+}
+
+/* Without may_reserve, the check may delete a reserve file but creates none. */
 static void look(struct disk_watch *w, bool may_reserve)
 {
     w->next = w->from;
@@ -197,22 +230,24 @@ static void look(struct disk_watch *w, bool may_reserve)
     }
     if (w->look.reserve == 0) {
         w->look.reserve = disk_reserve(w->asked, w->look_total);
-        w->look.file_bytes = file_bytes_of(w->look.reserve);
-        w->status = find_file(w);
+        w->status = find_files(w);
         if (w->status != STATUS_OK) {
             return;
         }
     }
+    w->look_missing = missing_bytes(&w->look.file) + missing_bytes(&w->last);
     enum disk_action action = DISK_ACTION_NONE;
     w->next = disk_judge(w->from, &w->look, &action);
     w->has_given_up = w->has_given_up && w->next == DISK_STATE_OK;
     if (action == DISK_ACTION_RELEASE) {
-        w->status = release_file(w);
-        w->look_released = w->status == STATUS_OK ? w->look.file_bytes : 0;
+        w->status = release_file(w, &w->look.file);
+        w->look_released = w->status == STATUS_OK ? w->look.file.bytes : 0;
     } else if (action == DISK_ACTION_RESERVE && may_reserve && !w->has_given_up) {
-        w->status = make_file(w);
+        w->status = make_file(w, &w->look.file);
         w->has_given_up = w->status != STATUS_OK && w->from == DISK_STATE_OK;
         w->next = w->status == STATUS_OK ? w->next : w->from;
+    } else {
+        w->status = mind_last_file(w, may_reserve);
     }
 }
 
@@ -251,6 +286,7 @@ static void take_look(struct disk_watch *w)
     w->total = w->look_total;
     w->reserve = w->look.reserve;
     w->released = w->look_released;
+    w->missing = w->look_missing;
     w->looks++;
     if (w->status != STATUS_OK && w->status != STATUS_NO_SPACE) {
         env_halt(w->env, "%s: the disk cannot be used: %s", w->dir, status_text(w->status));
@@ -312,7 +348,7 @@ void disk_watch_init(struct disk_watch *w,
         .work = {.run = look_run, .done = look_done},
     };
     int size = snprintf(w->dir, sizeof w->dir, "%s", dir);
-    ensure(size > 0 && (size_t)size + sizeof "/" FILE_NAME <= sizeof w->dir);
+    ensure(size > 0 && (size_t)size + sizeof "/" LAST_FILE_NAME <= sizeof w->dir);
 }
 
 void disk_watch_look(struct disk_watch *w)
@@ -329,7 +365,8 @@ void disk_watch_look(struct disk_watch *w)
 bool disk_watch_release(struct disk_watch *w)
 {
     ensure(!w->is_started);
-    return w->look.has_file && release_file(w) == STATUS_OK;
+    bool has_freed = w->last.exists && release_file(w, &w->last) == STATUS_OK;
+    return (w->look.file.exists && release_file(w, &w->look.file) == STATUS_OK) || has_freed;
 }
 
 void disk_watch_start(struct disk_watch *w)

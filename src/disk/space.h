@@ -14,6 +14,9 @@
  *   any          below the spent threshold, counting the file   SPENT; delete the file
  *   SPENT        at least 1.5 x the spent threshold             FULL
  *   FULL, SPENT  above 1.25 x the reserve, besides the file     create the file, then OK
+ *
+ * Whatever fills the disk may take the space of that file, too, and freeing space takes some first.
+ * So a second file, DIR/reserve.last, is deleted only when the disk has stayed spent for a while.
  */
 #ifndef DISK_SPACE_H
 #define DISK_SPACE_H
@@ -38,6 +41,12 @@
 #define DISK_START_RESERVE_PART 16u
 /* The reserve file is half the reserve, capped at this size so that it is quick to write. */
 #define DISK_RESERVE_FILE_BYTES_MAX (64u * 1024u * 1024u)
+/* The last file has the size of the spent threshold, which holds the store's memtables. */
+#define DISK_LAST_FILE_BYTES_MAX (DISK_RESERVE_BYTES_MAX / DISK_SPENT_PART)
+/* It is made only once fewer than this many reserves are free. */
+#define DISK_LAST_FILE_RESERVES 4u
+/* It is deleted when this many checks in a row have found the disk spent. */
+#define DISK_LAST_FILE_LOOKS 12u
 
 enum disk_state {
     DISK_STATE_OK,
@@ -51,12 +60,17 @@ enum disk_action {
     DISK_ACTION_RESERVE, /* Create the reserve file; on failure, keep the old state. */
 };
 
+struct reserve_file {
+    const char *name;
+    uint64_t bytes; /* its size, whether or not it exists */
+    bool exists;
+};
+
 /* This is the result of one check of the disk. */
 struct disk_look {
     uint64_t free;
     uint64_t reserve;
-    uint64_t file_bytes; /* size of the reserve file, whether or not it exists */
-    bool has_file;
+    struct reserve_file file;
 };
 
 /* This pure function implements the table at the top of this file. */
@@ -80,7 +94,8 @@ struct disk_watch {
     uint64_t total;
     uint64_t reserve;  /* 0 before the first check */
     uint64_t looks;    /* number of completed checks */
-    uint64_t released; /* size of the reserve file if the last check deleted it; not in `free` */
+    uint64_t released; /* size of a reserve file that the last check deleted; not in `free` */
+    uint64_t missing;  /* how much of `free` the reserve files have yet to take */
     /* private */
     struct env *env;
     char dir[DISK_PATH_BYTES];
@@ -95,6 +110,9 @@ struct disk_watch {
     struct disk_look look;
     uint64_t look_total;
     uint64_t look_released;
+    uint64_t look_missing;
+    struct reserve_file last;
+    uint64_t spent_looks;
     bool has_given_up; /* Creating the reserve file failed although there was space. */
     enum status status;
     bool is_started;
@@ -116,7 +134,7 @@ void disk_watch_init(struct disk_watch *w,
  * necessary, never creates it, and does not call changed.
  */
 void disk_watch_look(struct disk_watch *w);
-/* Deletes the reserve file whatever the free space is, blocking. Returns whether there was one. */
+/* Deletes the reserve files whatever the free space is, blocking. Returns whether there was one. */
 bool disk_watch_release(struct disk_watch *w);
 /* Starts checking every DISK_WATCH_MS. */
 void disk_watch_start(struct disk_watch *w);

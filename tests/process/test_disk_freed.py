@@ -143,7 +143,8 @@ def test_a_node_starts_whose_last_compaction_took_all_space():
             for key, value in values.items():
                 check_eq(client.call("SET", key, value), "OK", "SET")
         check_eq(node.stop(), 0, "exit status")
-        Path(disk.data, "reserve").unlink(missing_ok=True)
+        for reserve in Path(disk.data).glob("reserve*"):
+            reserve.unlink()
         tables = set(Path(disk.data).glob("store/*.sst"))
         check(tables, "the store has no tables")
         disk.fill()

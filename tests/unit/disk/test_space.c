@@ -105,8 +105,7 @@ TEST(table)
         struct disk_look look = {
             .free = rows[i].free,
             .reserve = RESERVE,
-            .file_bytes = FILE_BYTES,
-            .has_file = rows[i].has_file,
+            .file = {.bytes = FILE_BYTES, .exists = rows[i].has_file},
         };
         enum disk_action action = DISK_ACTION_NONE;
         CHECK_EQ(disk_judge(rows[i].state, &look, &action), rows[i].next);
@@ -192,6 +191,47 @@ TEST(start_on_a_full_disk)
     end();
 }
 
+/* Fills the disk as a program does that also takes the space of the first file. */
+static void fill_twice(void)
+{
+    begin(1024u * KIB, RESERVE);
+    disk_watch_start(&watch);
+    fake_env_run_all(&env);
+    look();
+    CHECK_EQ(watch.missing, MARK);
+    fill_to(1024u * KIB - 4 * RESERVE);
+    look();
+    look();
+    CHECK_EQ(watch.missing, 0u);
+    fill_to(1024u * KIB - MARK - FILE_BYTES);
+    look();
+    fill_to(1024u * KIB - MARK);
+}
+
+TEST(a_disk_that_stays_spent_gets_the_last_file)
+{
+    fill_twice();
+    for (unsigned i = 0; i < DISK_LAST_FILE_LOOKS; i++) {
+        look();
+        CHECK_EQ(watch.free, 0u);
+    }
+    look();
+    CHECK_EQ(watch.free, MARK);
+    CHECK(disk_watch_is_spent(&watch)); /* The space is not for clients. */
+    end();
+}
+
+TEST(a_start_gets_the_last_file)
+{
+    fill_twice();
+    disk_watch_stop(&watch);
+    disk_watch_init(&watch, &env.base, DIR, RESERVE, on_changed, &env);
+    disk_watch_look(&watch);
+    CHECK_EQ(watch.released, MARK);
+    CHECK(fake_env_file(&env, DIR "/reserve.last") == NULL);
+    end();
+}
+
 /* A file that an earlier process did not finish is finished. */
 TEST(half_a_file)
 {
@@ -247,7 +287,7 @@ TEST(failing_writer)
 /* One that fails is not used any more (LOG-16). */
 TEST(failing_disk)
 {
-    for (uint64_t operation = 1; operation <= 6; operation++) {
+    for (uint64_t operation = 1; operation <= 7; operation++) {
         begin(1024u * KIB, RESERVE);
         disk_watch_start(&watch);
         env.fail_at = env.operations + operation;
@@ -264,7 +304,7 @@ TEST(file_cannot_be_made)
     begin(1024u * KIB, RESERVE);
     disk_watch_start(&watch);
     env.fail_as = STATUS_NO_SPACE;
-    env.fail_at = env.operations + 5; /* space, open, open, size, write */
+    env.fail_at = env.operations + 6; /* space, open, open, open, size, write */
     fake_env_run_all(&env);
     CHECK(!has_reserve());
     uint64_t before = env.operations;
