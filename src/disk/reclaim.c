@@ -19,6 +19,9 @@
 #define DELETED_PART 8u
 /* Compaction continues for this many disk checks after writes are accepted again. */
 #define LOOKS_WITH_SPACE_MAX (60000u / DISK_WATCH_MS)
+/* A table that is being compacted cannot be removed, so that is tried again after so many checks.
+ */
+#define EARLY_LOOKS 8u
 
 void disk_reclaim_recount(struct disk *d)
 {
@@ -51,6 +54,29 @@ static void append_retired_rows(const struct disk *d, uint32_t group, struct buf
                         generation_order(group, first),
                         generation_order(group, d->generation_ends[group]),
                         drops);
+}
+
+/*
+ * The sync may fit only once the rows of retired replicas are gone. They need not wait for it,
+ * since the durable map already lacks those replicas (MOVE-1). The home of a loan must wait: after
+ * a crash its child could replay entries on it.
+ */
+static void free_retired_early(struct disk *d)
+{
+    struct buf drops;
+    buf_init(&drops, SIZE_MAX / 2);
+    for (uint32_t g = 0; g < d->group_count; g++) {
+        if (d->groups[g].replica == NULL) {
+            loans_append_unlent(d->loans,
+                                generation_order(g, loans_generation_floor(d->loans, g)),
+                                generation_order(g, d->generation_ends[g]),
+                                &drops);
+        }
+    }
+    if (drops.size > 0) {
+        (void)store_compact(d->store, &drops);
+    }
+    buf_deinit(&drops);
 }
 
 static void begin(struct disk *d)
@@ -113,6 +139,8 @@ void disk_reclaim(struct disk *d)
             r->state = RECLAIM_COMPACTING;
             r->refusals = d->store->stats.refusals;
             r->looks_alike = 0;
+        } else if (store_lacks_space(d->store) && r->looks % EARLY_LOOKS == 0) {
+            free_retired_early(d);
         }
         return;
     case RECLAIM_COMPACTING:

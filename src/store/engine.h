@@ -84,7 +84,7 @@ struct store_engine_ops {
      * Worker: asks the engine to free, gradually and in the background, the space of rows deleted
      * or overwritten before the last sync. Call it repeatedly until it returns true, meaning that
      * nothing is left to free; the work ends soon after the calls stop. drops lists ranges (as in
-     * store_batch) that are durably dropped and have no rows in any snapshot. After a write or
+     * store_batch) that no restart reads and have no rows in any snapshot. After a write or
      * sync has returned NO_SPACE, the engine may compact nothing at all until this is called. This
      * is NULL if the engine needs no compaction.
      */

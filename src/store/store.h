@@ -301,8 +301,8 @@ bool store_lacks_space(const struct store *s);
 MUST_CHECK enum status store_flush_now(struct store *s);
 /*
  * Asks the engine to free the space of rows deleted before the last sync. That takes time, so call
- * it periodically until it returns true. drops lists ranges (store_drops_append) dropped before
- * that sync, whose keys are never used again, whatever happens to this node. drops is emptied once
+ * it periodically until it returns true. drops lists ranges (store_drops_append) that were dropped,
+ * and whose keys are never read again, whatever happens to this node. drops is emptied once
  * the ranges are passed to the engine, which waits until no snapshot that may need them is open.
  */
 bool store_compact(struct store *s, struct buf *drops);
