@@ -217,12 +217,28 @@ uint64_t disk_room(const struct disk *d)
     return d->watch.reserve > usual ? d->watch.reserve : usual;
 }
 
-uint64_t disk_capacity(const struct disk *d)
+static uint64_t measure_capacity(const struct disk *d)
 {
     uint64_t own = d->watch.free + store_disk_bytes(d->store) + log_disk_bytes(d->log);
-    uint64_t usable = own > d->watch.reserve ? own - d->watch.reserve : 0;
+    uint64_t kept = d->watch.reserve + d->watch.missing;
+    uint64_t usable = own > kept ? own - kept : 0;
     uint64_t log = (segments_max(d) + LOG_SEGMENTS_OPEN) * d->options.log_segment_bytes;
     return usable - (log < usable / LOG_CAPACITY_PART ? log : usable / LOG_CAPACITY_PART);
+}
+
+/*
+ * The output of a running compaction looks like another program's files. If the capacity followed
+ * it, the planner would give up copies that fit, and then begin them again.
+ */
+uint64_t disk_capacity(struct disk *d)
+{
+    uint64_t now = measure_capacity(d);
+    uint64_t change = now > d->capacity ? now - d->capacity : d->capacity - now;
+    bool is_passing = d->capacity > 0 && !disk_is_full(d) && change <= disk_room(d);
+    if (!is_passing) {
+        d->capacity = now;
+    }
+    return d->capacity;
 }
 
 /* Shrinks segments on a small disk, so that a preallocated one cannot use up the freed reserve. */

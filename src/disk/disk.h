@@ -65,6 +65,7 @@ struct disk {
     struct disk_pace pace;
     struct log_garbage garbage;
     struct reclaim reclaim;
+    uint64_t capacity;        /* the last result of disk_capacity */
     uint64_t looks_seen;      /* watch.looks at the last flush */
     uint64_t log_bytes_seen;  /* reported to the watch; never more than the log has written */
     uint64_t entries_bytes;   /* lowest disk_entries_bytes since the last write-back */
@@ -100,7 +101,7 @@ uint64_t disk_log_bytes_max(const struct disk *d);
  */
 uint64_t disk_room(const struct disk *d);
 /* Returns how large the store may grow beside the log, the reserve and other programs' files. */
-uint64_t disk_capacity(const struct disk *d);
+uint64_t disk_capacity(struct disk *d);
 /* Returns the bytes of the entries that the replicas keep in memory. */
 uint64_t disk_entries_bytes(const struct disk *d);
 /* Sums over the groups with a replica here. */

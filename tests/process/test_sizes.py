@@ -86,7 +86,8 @@ def test_a_small_disk_gets_less() -> None:
     least = len(stock.keys) * stock.size
     cluster.wait_all(lambda n: sum(filter(None, sizes(n))) > least, "all bytes", SETTLE_SECONDS)
     wait_until(lambda: b"sizes" in first.call("DOUGONG", "MAP"), SETTLE_SECONDS, "figures")
-    with Disk(44) as disk:
+    # Two copies fit, with room for a compaction that rewrites both.
+    with Disk(38) as disk:
         small = cluster.guest(first.peer())
         small.data = disk.data
         small.start()
@@ -96,6 +97,9 @@ def test_a_small_disk_gets_less() -> None:
         check_eq(len(re.findall("replica created group=[1-9]", log)), copies, "copies begun")
         disk.grow(200)
         copies = wait_copies(small, SHARE - 1, SHARE)
+        disk.fill()
+        reserve = Path(disk.data, "reserve")
+        wait_until(lambda: not reserve.exists(), SETTLE_SECONDS, "the node gives up its reserve")
         disk.fill()
         wait_copies(small, 2, copies - 1)
         cluster.wait_healthy()
