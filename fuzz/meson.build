@@ -2,6 +2,7 @@
 fuzz_targets = {
     'acl': 'command',
     'backup': 'migrate',
+    'doctor': 'doctor',
     'dump': 'command',
     'entry': 'format',
     'forward': 'router',

@@ -207,6 +207,7 @@ unit_tests = {
     ],
     'locker': ['acquisition', 'acquisition_random', 'gathering', 'splits'],
     'catalog': ['catalog', 'libraries', 'nodes', 'texts', 'users'],
+    'doctor': ['diagnosis'],
     'rescue': ['choice', 'ledger', 'verdict'],
     'node': ['map_exchange', 'rebuild'],
     'backup': ['chain', 'reader'],

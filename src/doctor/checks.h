@@ -1,0 +1,68 @@
+/* The checks, and what they share. This header is private to src/doctor. */
+#ifndef DOCTOR_CHECKS_H
+#define DOCTOR_CHECKS_H
+
+#include <inttypes.h>
+
+#include "base/units.h"
+#include "doctor/diagnosis.h"
+
+/* All but the first two count for majorities. */
+enum attendance {
+    ATTENDANCE_NONE,   /* The number has no node that should run. */
+    ATTENDANCE_DOWN,   /* Nobody hears it. */
+    ATTENDANCE_SILENT, /* Others still hear it, but it has not answered in time. */
+    ATTENDANCE_OLDER,  /* Others hear it, and its build gives no reports. */
+    ATTENDANCE_REPORTED,
+};
+
+/* An exam is a checkup with the conclusions that several checks need. Arrays are by node number. */
+struct exam {
+    const struct checkup *checkup;
+    const struct map *map;
+    enum attendance attendance[LIMIT_NODES + 1];
+    uint32_t stalled_groups[LIMIT_NODES + 1];
+    bool is_formed;
+};
+
+/* Returns the next node that has reported, or 0. */
+uint32_t exam_next(const struct exam *e, uint32_t after);
+// NOLINTNEXTLINE(bugprone-macro-parentheses): n is the name that the loop declares.
+#define exam_each(n, e) for (uint32_t n = exam_next(e, 0); (n) != 0; (n) = exam_next(e, n))
+
+static inline const struct health *exam_health(const struct exam *e, uint32_t node)
+{
+    ensure(e->attendance[node] == ATTENDANCE_REPORTED);
+    return e->checkup->nodes[node].health;
+}
+
+static inline uint64_t exam_figure(const struct exam *e, uint32_t node, enum health_figure figure)
+{
+    return exam_health(e, node)->figures[figure];
+}
+
+/* Returns true if some group has a majority only with the help of the finding's nodes. */
+bool exam_needs_nodes(const struct exam *e, const struct finding *f);
+
+/* Adds a node, and the sentence "Node 3 <text>.". Only the first few nodes get a sentence. */
+__attribute__((format(printf, 3, 4))) void finding_add(struct finding *f,
+                                                       uint32_t node,
+                                                       const char *format,
+                                                       ...);
+uint32_t finding_count_nodes(const struct finding *f);
+/* Appends "node 3" or "nodes 2, 3" to f->what. */
+void finding_name_nodes(struct finding *f);
+
+/* A check that finds something writes f->what. It may change the severity. */
+typedef void check_fn(const struct exam *e, struct finding *f);
+
+/* checks_cluster.c */
+check_fn check_not_formed, check_majority_lost, check_no_leader, check_loading, check_node_down,
+    check_node_silent, check_link_down, check_no_spare, check_replica_lags, check_port_unreachable;
+/* checks_machines.c */
+check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew, check_mixed_builds,
+    check_shared_host, check_certificate;
+/* checks_load.c */
+check_fn check_hot_key, check_cross_group, check_old_transaction;
+
+#endif

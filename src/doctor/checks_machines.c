@@ -1,0 +1,219 @@
+/* These checks look at what the nodes run on: disks, clocks, builds, hosts and certificates. */
+#include <stdlib.h>
+
+#include "config/address.h"
+#include "doctor/checks.h"
+#include "placement/domains.h"
+
+/* A disk is filling below twice its reserve, or below a tenth of its size up to this. */
+#define FILLING_BYTES_MAX ((uint64_t)10 * KIB * MIB)
+#define FILLING_PART 10u
+/* A sync is slow from the first time on, or from the second if most disks are much faster. */
+#define SYNC_SLOW_US (100 * MS_US)
+#define SYNC_SUSPECT_US (20 * MS_US)
+#define SYNC_SUSPECT_TIMES 4u
+/* This is half of the skew at which leaders refuse transactions. */
+#define SKEW_MS 250u
+#define HOUR_MS ((uint64_t)3600 * SECOND_MS)
+#define DAY_MS (24 * HOUR_MS)
+#define CERTIFICATE_LEFT_MS (14 * DAY_MS)
+
+struct spread {
+    uint64_t least;
+    uint64_t median;
+    uint64_t most;
+};
+
+static int compare_figures(const void *left, const void *right)
+{
+    const uint64_t *a = left;
+    const uint64_t *b = right;
+    return *a < *b ? -1 : *a > *b;
+}
+
+/* Leaves out the merged reports, which are of other moments. */
+static struct spread spread_of(const struct exam *e, enum health_figure figure)
+{
+    uint64_t values[LIMIT_NODES];
+    size_t count = 0;
+    exam_each(n, e) {
+        if (!e->checkup->nodes[n].is_merged) {
+            values[count++] = exam_figure(e, n, figure);
+        }
+    }
+    if (count == 0) {
+        return (struct spread){0};
+    }
+    qsort(values, count, sizeof values[0], compare_figures);
+    return (struct spread){values[0], values[(count - 1) / 2], values[count - 1]};
+}
+
+/* ---- disks ----------------------------------------------------------------------------------- */
+
+static void add_disk(const struct exam *e, uint32_t node, const char *state, struct finding *f)
+{
+    finding_add(f,
+                node,
+                "has a disk that is %s: %" PRIu64 " of %" PRIu64
+                " MiB are free, and the reserve is %" PRIu64 " MiB",
+                state,
+                exam_figure(e, node, HEALTH_DISK_FREE_BYTES) / MIB,
+                exam_figure(e, node, HEALTH_DISK_TOTAL_BYTES) / MIB,
+                exam_figure(e, node, HEALTH_DISK_RESERVE_BYTES) / MIB);
+}
+
+void check_disk_full(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        if (exam_figure(e, n, HEALTH_IS_DISK_FULL) != 0) {
+            add_disk(e, n, "full", f);
+        }
+    }
+    if (exam_needs_nodes(e, f)) {
+        f->severity = SEVERITY_BROKEN;
+    }
+}
+
+void check_disk_filling(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        uint64_t left = exam_figure(e, n, HEALTH_DISK_FREE_BYTES);
+        bool is_little = left < exam_figure(e, n, HEALTH_DISK_TOTAL_BYTES) / FILLING_PART &&
+                         left < FILLING_BYTES_MAX;
+        bool nears_reserve = left < 2 * exam_figure(e, n, HEALTH_DISK_RESERVE_BYTES);
+        if ((is_little || nears_reserve) && exam_figure(e, n, HEALTH_IS_DISK_FULL) == 0) {
+            add_disk(e, n, "filling up", f);
+        }
+    }
+}
+
+/* A node finds its own disk slow only while it leads, so the times are compared here too. */
+void check_disk_slow(const struct exam *e, struct finding *f)
+{
+    uint64_t usual_us = spread_of(e, HEALTH_SYNC_US).median;
+    exam_each(n, e) {
+        uint64_t us = exam_figure(e, n, HEALTH_SYNC_US);
+        if (exam_figure(e, n, HEALTH_IS_DISK_SLOW) != 0 || us >= SYNC_SLOW_US ||
+            (us >= SYNC_SUSPECT_US && us >= SYNC_SUSPECT_TIMES * usual_us)) {
+            finding_add(f, n, "has a slow disk: a sync takes %" PRIu64 " ms", us / MS_US);
+        }
+    }
+}
+
+/* ---- clocks and certificates ----------------------------------------------------------------- */
+
+/* Equal clocks differ by up to the checkup's span, so a slow answer is never taken for skew. */
+void check_clock_skew(const struct exam *e, struct finding *f)
+{
+    struct spread clocks = spread_of(e, HEALTH_WALL_MS);
+    uint64_t allowed_ms = (uint64_t)e->checkup->span_ms + SKEW_MS;
+    if (clocks.most - clocks.least <= allowed_ms) {
+        return;
+    }
+    exam_each(n, e) {
+        uint64_t ms = exam_figure(e, n, HEALTH_WALL_MS);
+        bool is_ahead = ms > clocks.median;
+        uint64_t off_ms = is_ahead ? ms - clocks.median : clocks.median - ms;
+        if (!e->checkup->nodes[n].is_merged && off_ms > allowed_ms / 2) {
+            finding_add(f,
+                        n,
+                        "has a clock that is %.1f s %s the others",
+                        (double)off_ms / SECOND_MS,
+                        is_ahead ? "ahead of" : "behind");
+        }
+    }
+}
+
+void check_certificate(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        uint64_t end_ms = exam_figure(e, n, HEALTH_CERTIFICATE_END_MS);
+        uint64_t now_ms = exam_figure(e, n, HEALTH_WALL_MS);
+        if (end_ms == 0 || end_ms >= now_ms + CERTIFICATE_LEFT_MS) {
+            continue;
+        }
+        if (end_ms <= now_ms) {
+            f->severity = SEVERITY_BROKEN;
+            finding_add(f, n, "has a certificate that has expired");
+        } else if (end_ms - now_ms < 2 * DAY_MS) {
+            finding_add(f,
+                        n,
+                        "has a certificate that expires in %" PRIu64 " h",
+                        (end_ms - now_ms) / HOUR_MS);
+        } else {
+            finding_add(f,
+                        n,
+                        "has a certificate that expires in %" PRIu64 " days",
+                        (end_ms - now_ms) / DAY_MS);
+        }
+    }
+}
+
+/* ---- builds and hosts ------------------------------------------------------------------------ */
+
+void check_mixed_builds(const struct exam *e, struct finding *f)
+{
+    uint32_t newest = exam_next(e, 0);
+    exam_each(n, e) {
+        if (exam_figure(e, n, HEALTH_LEVEL) > exam_figure(e, newest, HEALTH_LEVEL)) {
+            newest = n;
+        }
+    }
+    const struct health *model = exam_health(e, newest);
+    for (uint32_t n = 1; n <= e->map->node_count; n++) {
+        if (e->attendance[n] == ATTENDANCE_OLDER) {
+            finding_add(f, n, "runs an older build, which cannot be examined");
+        }
+    }
+    exam_each(n, e) {
+        const struct health *h = exam_health(e, n);
+        if (h->figures[HEALTH_LEVEL] != model->figures[HEALTH_LEVEL] ||
+            !bytes_equal(h->version, model->version)) {
+            finding_add(f,
+                        n,
+                        "runs %.*s (level %" PRIu64 "), but node %" PRIu32
+                        " runs %.*s (level %" PRIu64 ")",
+                        (int)h->version.size,
+                        (const char *)h->version.data,
+                        h->figures[HEALTH_LEVEL],
+                        newest,
+                        (int)model->version.size,
+                        (const char *)model->version.data,
+                        model->figures[HEALTH_LEVEL]);
+        }
+    }
+}
+
+/* Returns true if the node's host has several voters of the group, and no majority is elsewhere. */
+static bool has_crucial_host(const struct domains *d, const struct map_group *row, uint32_t node)
+{
+    uint32_t count = 0;
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        count += r->role == MAP_VOTER && d->of[DOMAIN_HOST][r->node] == d->of[DOMAIN_HOST][node];
+    }
+    return count > 1 && 2 * count >= map_count_voters(row);
+}
+
+/* A cluster on loopback addresses, such as that of `dougong local`, is on one host by design. */
+void check_shared_host(const struct exam *e, struct finding *f)
+{
+    struct domains d;
+    uint32_t groups[LIMIT_NODES + 1] = {0};
+    domains_init(&d, e->map);
+    for (uint32_t g = 0; g < e->map->group_count; g++) {
+        const struct map_group *row = &e->map->groups[g];
+        for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+            groups[r->node] += r->role == MAP_VOTER && has_crucial_host(&d, row, r->node);
+        }
+    }
+    for (uint32_t n = 1; n <= e->map->node_count; n++) {
+        const char *host = map_node(e->map, n)->profile.host;
+        if (groups[n] > 0 && !address_host_is_loopback(bytes_of_text(host))) {
+            finding_add(f,
+                        n,
+                        "shares the host %s with other copies in %" PRIu32 " of its groups",
+                        host,
+                        groups[n]);
+        }
+    }
+}

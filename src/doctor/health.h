@@ -1,0 +1,81 @@
+/* A health report is what one node says about itself, for the doctor (docs/protocol.md). */
+#ifndef DOCTOR_HEALTH_H
+#define DOCTOR_HEALTH_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+/* Larger numbers are read as this, so that sums over all nodes cannot overflow. */
+#define HEALTH_FIGURE_MAX (((uint64_t)1 << 52) - 1)
+#define HEALTH_VERSION_BYTES_MAX 64u
+/* The buckets are those of base/stat.h. The last one also has all longer times. */
+#define HEALTH_BUCKETS 32u
+
+/* These are sent by position, so only append to them. One that the sender lacks is 0. */
+enum health_figure {
+    HEALTH_NODE,
+    HEALTH_LEVEL, /* the newest that the build understands */
+    HEALTH_IS_FORMED,
+    HEALTH_IS_LOADING,
+    HEALTH_WALL_MS,
+    HEALTH_UPTIME_MS,
+    HEALTH_COMMANDS,
+    HEALTH_READS,
+    HEALTH_WRITES,
+    HEALTH_ERRORS,
+    HEALTH_CPU_US,
+    HEALTH_CLIENTS,
+    HEALTH_MEMORY_BYTES,
+    HEALTH_DISK_FREE_BYTES,
+    HEALTH_DISK_TOTAL_BYTES,
+    HEALTH_DISK_RESERVE_BYTES,
+    HEALTH_IS_DISK_FULL,
+    HEALTH_IS_DISK_SLOW,
+    HEALTH_SYNC_US,            /* the recent mean of a small write to the log */
+    HEALTH_CERTIFICATE_END_MS, /* 0 without TLS */
+    HEALTH_TRANSACTION_AGE_MS, /* of the oldest that is open */
+    /* The rates are per second, and count what this node's clients send. */
+    HEALTH_REQUEST_RATE,
+    HEALTH_CROSSING_RATE, /* requests with keys in several groups */
+    HEALTH_KEY_RATE,      /* uses of all keys */
+    HEALTH_HOT_KEY_RATE,  /* uses of the most used one */
+    HEALTH_HOT_KEY_SLOT,
+    HEALTH_FIGURE_COUNT
+};
+
+/* The bytes are borrowed. */
+struct health {
+    uint64_t figures[HEALTH_FIGURE_COUNT];
+    uint64_t read_latency[HEALTH_BUCKETS];
+    uint64_t write_latency[HEALTH_BUCKETS];
+    struct bytes version;
+    struct bytes hot_key;  /* empty if it is too long, or the asker may not see it */
+    struct bytes peers;    /* health_peer records, for the nodes from 1 on */
+    struct bytes replicas; /* health_replica records */
+};
+
+/* This is what the reporter knows of a node, which may be itself. */
+struct health_peer {
+    bool is_heard;
+    uint8_t level; /* the newest that its build understands; only valid if it is heard */
+    uint16_t stalled_groups;
+};
+
+struct health_replica {
+    uint16_t group;
+    uint16_t leaderless_ms; /* for how long it has known no leader; it stops at its maximum */
+    uint64_t applied;
+};
+
+void health_add_peer(struct buf *peers, struct health_peer peer);
+void health_add_replica(struct buf *replicas, struct health_replica replica);
+void health_write(const struct health *h, struct buf *out);
+
+/* Accepts figures and sections that a newer build has added. The node's number is in range. */
+MUST_CHECK enum status health_read(struct bytes bytes, struct health *out);
+/* Returns zeros for a node that the reporter does not know. */
+struct health_peer health_peer(const struct health *h, uint32_t node);
+/* Returns false after the last. The group may be any number. */
+bool health_next_replica(struct bytes *inout_replicas, struct health_replica *out);
+
+#endif

@@ -1,0 +1,19 @@
+doctor_lib = static_library(
+    'room_doctor',
+    files(
+        'checks_cluster.c',
+        'checks_load.c',
+        'checks_machines.c',
+        'checkup.c',
+        'diagnosis.c',
+        'health.c',
+        'output.c',
+    ),
+    include_directories: root_inc,
+    dependencies: [config_dep, placement_dep, protocol_dep],
+)
+doctor_dep = declare_dependency(
+    link_with: doctor_lib,
+    include_directories: root_inc,
+    dependencies: [config_dep, placement_dep, protocol_dep],
+)

@@ -1,0 +1,204 @@
+/* Each threshold is tried from both sides. tests/process/test_doctor.py has real faults. */
+#include <stdio.h>
+
+#include "base/level.h"
+#include "base/units.h"
+#include "doctor/diagnosis.h"
+#include "harness.h"
+
+#define NODES 3u
+#define NOW_MS ((uint64_t)1800000000000)
+#define FORTNIGHT_MS ((uint64_t)14 * 86400 * SECOND_MS)
+#define APPLIED 1000000u
+
+/* A healthy cluster, but for what this says of its last nodes. */
+struct story {
+    uint32_t more_nodes; /* It holds for so many besides the last. */
+    enum health_figure figure;
+    uint64_t value;
+    uint32_t span_ms;
+    uint32_t behind;
+    uint16_t leaderless_ms;
+    uint16_t stalled_groups;
+    bool is_silent;
+    const char *problem;
+    const char *host;
+};
+
+static bool is_about(const struct story *s, uint32_t node)
+{
+    return node + s->more_nodes >= NODES;
+}
+
+static void write_report(const struct story *s, uint32_t node, struct buf *out)
+{
+    struct health h = {.figures = {
+                           [HEALTH_LEVEL] = LEVEL_NEWEST,
+                           [HEALTH_IS_FORMED] = 1,
+                           [HEALTH_WALL_MS] = NOW_MS,
+                           [HEALTH_DISK_FREE_BYTES] = 500,
+                           [HEALTH_DISK_TOTAL_BYTES] = 1000,
+                           [HEALTH_SYNC_US] = 1000,
+                           [HEALTH_KEY_RATE] = 1000,
+                           [HEALTH_REQUEST_RATE] = 1000,
+                       }};
+    struct health_replica replica = {.group = 1, .applied = APPLIED};
+    struct buf peers;
+    struct buf replicas;
+    buf_init(&peers, KIB);
+    buf_init(&replicas, KIB);
+    if (is_about(s, node)) {
+        h.figures[s->figure] = s->value;
+        replica.applied -= s->behind;
+        replica.leaderless_ms = s->leaderless_ms;
+    }
+    for (uint32_t n = 1; n <= NODES; n++) {
+        health_add_peer(
+            &peers,
+            (struct health_peer){true, LEVEL_NEWEST, is_about(s, n) ? s->stalled_groups : 0});
+    }
+    health_add_replica(&replicas, replica);
+    h.figures[HEALTH_NODE] = node;
+    h.peers = buf_bytes(&peers);
+    h.replicas = buf_bytes(&replicas);
+    health_write(&h, out);
+    buf_deinit(&peers);
+    buf_deinit(&replicas);
+}
+
+/* Returns the verdict as a number, and the ids of the findings. */
+static const char *found(struct story s)
+{
+    static char text[KIB];
+    struct map *map = map_create(NODES, 2);
+    struct checkup checkup = {.map = map, .span_ms = s.span_ms};
+    struct diagnosis d;
+    struct buf reports[NODES + 1];
+    for (uint32_t n = 1; n <= NODES; n++) {
+        buf_init(&reports[n], MIB);
+        write_report(&s, n, &reports[n]);
+        if (is_about(&s, n)) {
+            checkup.nodes[n].problem = s.problem;
+            map_set_word(map_node(map, n)->profile.host, s.host);
+        }
+        CHECK((is_about(&s, n) && s.is_silent) ||
+              checkup_add(&checkup, buf_bytes(&reports[n])) != NULL);
+    }
+    diagnosis_init(&d, &checkup);
+    size_t size = (size_t)snprintf(text, sizeof text, "%d", (int)d.verdict);
+    for (uint32_t i = 0; i < d.count; i++) {
+        size += (size_t)snprintf(text + size, sizeof text - size, " %s", d.findings[i].id);
+    }
+    diagnosis_deinit(&d);
+    checkup_deinit(&checkup);
+    map_destroy(map);
+    for (uint32_t n = 1; n <= NODES; n++) {
+        buf_deinit(&reports[n]);
+    }
+    return text;
+}
+
+#define FINDS(text, ...) CHECK_TEXT(found((struct story){__VA_ARGS__}), text)
+
+TEST(a_figure_is_a_finding_from_its_threshold_on)
+{
+    static const struct {
+        uint32_t more_nodes;
+        enum health_figure figure;
+        uint64_t good;
+        uint64_t bad;
+        const char *text;
+    } rows[] = {
+        {0, HEALTH_DISK_FREE_BYTES, 100, 99, "1 disk-filling"},
+        {0, HEALTH_DISK_RESERVE_BYTES, 250, 251, "1 disk-filling"},
+        {0, HEALTH_IS_DISK_FULL, 0, 1, "1 disk-full"},
+        {1, HEALTH_IS_DISK_FULL, 0, 1, "2 disk-full"},
+        {0, HEALTH_SYNC_US, 19999, 20000, "1 disk-slow"},
+        {2, HEALTH_SYNC_US, 99999, 100000, "1 disk-slow"},
+        {0, HEALTH_WALL_MS, NOW_MS + 250, NOW_MS + 251, "1 clock-skew"},
+        {0, HEALTH_WALL_MS, NOW_MS - 250, NOW_MS - 251, "1 clock-skew"},
+        {0,
+         HEALTH_CERTIFICATE_END_MS,
+         NOW_MS + FORTNIGHT_MS,
+         NOW_MS + FORTNIGHT_MS - 1,
+         "1 certificate-expiry"},
+        {0, HEALTH_CERTIFICATE_END_MS, 0, NOW_MS, "2 certificate-expiry"},
+        {0, HEALTH_LEVEL, LEVEL_NEWEST, LEVEL_NEWEST + 1, "1 mixed-builds"},
+        {0, HEALTH_TRANSACTION_AGE_MS, 9999, 10000, "1 old-transaction"},
+        {2, HEALTH_HOT_KEY_RATE, 299, 300, "1 hot-key"},
+        {2, HEALTH_CROSSING_RATE, 499, 500, "1 cross-group"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct story s = {.more_nodes = rows[i].more_nodes,
+                          .figure = rows[i].figure,
+                          .value = rows[i].good};
+        CHECK_TEXT(found(s), "0");
+        s.value = rows[i].bad;
+        CHECK_TEXT(found(s), rows[i].text);
+    }
+}
+
+TEST(slow_answers_are_neither_skew_nor_lag)
+{
+    FINDS("0", .figure = HEALTH_WALL_MS, .value = NOW_MS + 750, .span_ms = 500);
+    FINDS("0", .behind = 1000);
+    FINDS("1 replica-lags", .behind = 1001);
+    FINDS("0", .behind = 1001, .span_ms = 1);
+}
+
+TEST(a_stalled_majority_is_broken)
+{
+    FINDS("1 replica-lags", .stalled_groups = 1, .behind = 5000);
+    FINDS("2 replica-lags", .stalled_groups = 1, .more_nodes = 1);
+}
+
+TEST(an_election_is_no_finding)
+{
+    FINDS("0", .leaderless_ms = 4999, .more_nodes = 2);
+    FINDS("0", .leaderless_ms = 5000);
+    FINDS("2 no-leader", .leaderless_ms = 5000, .more_nodes = 2);
+}
+
+TEST(a_node_that_others_hear_is_down_only_if_it_was_asked_directly)
+{
+    FINDS("1 node-silent", .is_silent = true, .more_nodes = 1);
+    FINDS("1 node-down no-spare", .is_silent = true, .problem = "late");
+    FINDS("2 majority-lost node-down", .is_silent = true, .problem = "late", .more_nodes = 1);
+    FINDS("0 port-unreachable", .problem = "refused");
+}
+
+TEST(only_a_real_host_with_several_voters_is_shared)
+{
+    FINDS("0", .host = "box");
+    FINDS("1 shared-host", .host = "box", .more_nodes = 1);
+    FINDS("0", .host = "127.0.0.1", .more_nodes = 2);
+}
+
+TEST(the_worst_finding_comes_first)
+{
+    FINDS("2 certificate-expiry replica-lags",
+          .behind = 5000,
+          .figure = HEALTH_CERTIFICATE_END_MS,
+          .value = 1);
+}
+
+TEST(a_report_may_grow_but_not_be_cut_or_name_any_node)
+{
+    struct health h;
+    struct buf report;
+    buf_init(&report, MIB);
+    write_report(&(struct story){.figure = HEALTH_READS, .value = UINT64_MAX},
+                 LIMIT_NODES,
+                 &report);
+    for (size_t size = 0; size < report.size; size++) {
+        CHECK(health_read(bytes_of(report.data, size), &h) == STATUS_MALFORMED);
+    }
+    buf_append_text(&report, "a section of a later build");
+    CHECK(health_read(buf_bytes(&report), &h) == STATUS_OK);
+    CHECK_EQ(h.figures[HEALTH_READS], HEALTH_FIGURE_MAX);
+    CHECK(health_peer(&h, NODES).is_heard && !health_peer(&h, NODES + 1).is_heard);
+    buf_clear(&report, 0);
+    write_report(&(struct story){0}, LIMIT_NODES + 1, &report);
+    CHECK(health_read(buf_bytes(&report), &h) == STATUS_MALFORMED);
+    buf_deinit(&report);
+}
