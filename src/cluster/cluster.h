@@ -81,7 +81,8 @@ struct seat {
     uint64_t round;          /* read round that proves its leadership for a report to the map */
     uint64_t round_term;     /* 0 if no round was asked for since the group's row changed */
     uint64_t term_logged;    /* the last term whose leader the log has */
-    uint32_t row_epoch; /* Invariant: all maps from this one to the newest have the same row. */
+    uint32_t row_epoch;     /* Invariant: all maps from this one to the newest have the same row. */
+    uint16_t leaderless_ms; /* The replica here has known no leader for at least so long. */
 };
 
 /* A node keeps this for each other node, besides its struct node_fact. */
@@ -372,6 +373,8 @@ bool cluster_are_most_full(const struct cluster *c, uint32_t group);
 void cluster_lead_update(struct cluster *c);
 /* Does the same if a leadership has just begun or ended, or the node stops. Call it every turn. */
 void cluster_lead_flush(struct cluster *c);
+/* Returns the average duration of a small log write, or 0 if it is unknown. */
+uint64_t cluster_lead_pace_us(const struct cluster *c);
 /* Returns true if this node leads a group, or knows no leader of it, while another could lead. */
 bool cluster_lead_awaits_heirs(const struct cluster *c);
 /* Returns true if this node and those connected to it are a majority of the group's voters. */
@@ -404,6 +407,8 @@ struct disk_use cluster_disk_use(const struct cluster *c, uint32_t number);
 /* outages.c: what the log and the status say about lost peers, majorities and leaders. */
 /* Logs the leader, unless the log has that term already. */
 void cluster_outages_note_leader(struct cluster *c, uint32_t group, uint32_t leader, uint64_t term);
+/* Returns true if that node is not connected, or has been silent for a while. */
+bool cluster_misses(const struct cluster *c, uint32_t number);
 /* Returns the number of groups of which this node has not heard a majority for a while. */
 uint32_t cluster_groups_lost(const struct cluster *c);
 

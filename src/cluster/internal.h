@@ -188,8 +188,6 @@ bool cluster_lead_needs(const struct cluster *c, uint32_t number);
 bool cluster_lead_is_fit(const struct cluster *c, uint32_t number);
 /* Hands the group over to that node, if this one leads it and the other is ready. */
 void cluster_lead_pass(struct cluster *c, uint32_t group, uint32_t number);
-/* Returns the average duration of a small log write, or 0 if it is unknown. */
-uint64_t cluster_lead_pace_us(const struct cluster *c);
 
 /* load.c */
 void cluster_load_create(struct cluster *c);

@@ -81,7 +81,7 @@ uint32_t cluster_groups_lost(const struct cluster *c)
     return count;
 }
 
-static bool is_missing(const struct cluster *c, uint32_t number)
+bool cluster_misses(const struct cluster *c, uint32_t number)
 {
     return is_silent(c, number) || (map_has_node(c->map, number) && !cluster_reaches(c, number));
 }
@@ -91,7 +91,7 @@ static void list_missing(const struct cluster *c, char out_list[NODE_REASON_BYTE
     size_t size = 0;
     out_list[0] = '\0';
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
-        if (!is_missing(c, n)) {
+        if (!cluster_misses(c, n)) {
             continue;
         }
         if (size + sizeof ",256" LIST_CUT > NODE_REASON_BYTES) {
@@ -119,6 +119,17 @@ static void log_majorities(struct cluster *c)
     c->has_lost_majority = lost > 0;
 }
 
+static void count_leaderless(struct cluster *c, uint32_t group)
+{
+    const struct replica *r = c->groups[group].replica;
+    uint16_t *ms = &c->seats[group].leaderless_ms;
+    if (r == NULL || replica_leader(r) != 0) {
+        *ms = 0;
+    } else if (*ms <= UINT16_MAX - NODE_MEMBERS_MS) {
+        *ms += NODE_MEMBERS_MS;
+    }
+}
+
 void cluster_outages_tick(struct cluster *c)
 {
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
@@ -126,6 +137,9 @@ void cluster_outages_tick(struct cluster *c)
             log_peer(c, n);
             count_silence(c, n);
         }
+    }
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        count_leaderless(c, g);
     }
     list_missing(c, c->missing);
     log_majorities(c);

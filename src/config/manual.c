@@ -27,7 +27,7 @@ static const char about_all[] =
 static const char exit_status[] =
     "0: done, or stopped on request. 1: a node could not start, a query or an order\n"
     "failed, or a node of local ended by itself. 2: wrong arguments. 70: halted to protect\n"
-    "the data. The verb lock returns the status of its command.\n";
+    "the data. The verb lock returns the status of its command, and doctor its verdict.\n";
 
 static const char about_values[] =
     "An option's value follows a blank or an equals sign. A size may have a unit, as in 512M,\n"
@@ -88,6 +88,14 @@ static const struct verb verbs[] = {
         .summary = "lists the most used keys",
         .about = "lists the ten most used keys of the whole cluster, with their reads and writes\n"
                  "per second.\n",
+        .options = options_query_table,
+    },
+    {
+        .name = "doctor",
+        .usage = " [options]",
+        .summary = "says what is wrong with the cluster, and what mends it",
+        .about = "asks all nodes, and says what is wrong, why, and what mends it. It exits with 0\n"
+                 "(healthy), 1 (warning) or 2 (broken, or `no verdict` on standard error).\n",
         .options = options_query_table,
     },
     {

@@ -12,6 +12,7 @@
 #include "config/options.h"
 #include "main/backup.h"
 #include "main/cert.h"
+#include "main/doctor.h"
 #include "main/export.h"
 #include "main/http_port.h"
 #include "main/import.h"
@@ -267,6 +268,7 @@ static const struct {
     {"rebuild", rebuild_run},
     {"rescue", rescue_run},
     {"cert", cert_run},
+    {"doctor", doctor_run},
     {"export", export_run},
     {"import", import_run},
     {"local", local_run},

@@ -6,6 +6,7 @@ main_lib = static_library(
         'backup.c',
         'cert.c',
         'descriptor.c',
+        'doctor.c',
         'export.c',
         'guard.c',
         'http_port.c',

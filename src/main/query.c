@@ -11,11 +11,9 @@
 #include "main/usage.h"
 #include "placement/map.h"
 
-#define WATCH_SECONDS 1u
 #define CLEAR_SCREEN "\033[H\033[2J"
 
-/* If the node sent an error reply, turns it into a printable error. */
-static enum status check_reply(struct asker *a, const char *address)
+enum status query_check_reply(struct asker *a, const char *address)
 {
     struct bytes rest = buf_bytes(&a->reply);
     struct resp_value v = {0};
@@ -48,7 +46,7 @@ static enum status advise(struct asker *a, enum status s)
 enum status query_ask(struct asker *a, const char *address, const struct question *q)
 {
     enum status s = ask_node(a, address, q);
-    return s == STATUS_OK ? check_reply(a, address) : advise(a, s);
+    return s == STATUS_OK ? query_check_reply(a, address) : advise(a, s);
 }
 
 enum status query_ask_any(struct asker *a, const struct question *q)
@@ -56,7 +54,7 @@ enum status query_ask_any(struct asker *a, const struct question *q)
     struct error all = {0};
     for (uint32_t i = 0; i < a->nodes->count; i++) {
         enum status s = ask_node(a, ask_current(a), q);
-        s = s == STATUS_OK ? check_reply(a, ask_current(a)) : s;
+        s = s == STATUS_OK ? query_check_reply(a, ask_current(a)) : s;
         if (s == STATUS_OK) {
             return s;
         }
@@ -120,22 +118,30 @@ enum status query_find_node(struct bytes rows,
                                              : "several nodes have had this address");
 }
 
+enum status query_print(struct bytes text, bool clears_screen, struct error *error)
+{
+    if (clears_screen && isatty(STDOUT_FILENO)) {
+        (void)fputs(CLEAR_SCREEN, stdout);
+    }
+    if (fwrite(text.data, 1, text.size, stdout) != text.size || fflush(stdout) != 0) {
+        return error_set(error, STATUS_IO, "standard output takes nothing more");
+    }
+    return STATUS_OK;
+}
+
 enum status query_show(struct asker *a, bool is_json, bool is_watching)
 {
     struct bytes reply = buf_bytes(&a->reply);
     struct buf out;
     buf_init(&out, SIZE_MAX / 2);
-    if (is_watching && !is_json && isatty(STDOUT_FILENO)) {
-        buf_append_text(&out, CLEAR_SCREEN);
-    }
     enum status s = is_json ? resp_to_json(reply, &out) : show_table(reply, &out);
     if (s != STATUS_OK) {
         s = error_set(&a->error,
                       s,
                       "%s: this reply cannot be shown; is it a dougong node of this version?",
                       ask_current(a));
-    } else if (fwrite(out.data, 1, out.size, stdout) != out.size || fflush(stdout) != 0) {
-        s = error_set(&a->error, STATUS_IO, "standard output takes nothing more");
+    } else {
+        s = query_print(buf_bytes(&out), is_watching && !is_json, &a->error);
     }
     buf_deinit(&out);
     return s;
@@ -163,7 +169,7 @@ int query_run(const struct query *query, int arg_count, char **args)
     do {
         s = query_ask_any(&a, &q);
         s = s == STATUS_OK ? query_show(&a, options.is_json, options.is_watching) : s;
-    } while (s == STATUS_OK && options.is_watching && sleep(WATCH_SECONDS) == 0);
+    } while (s == STATUS_OK && options.is_watching && sleep(QUERY_WATCH_SECONDS) == 0);
     asker_deinit(&a);
     return usage_exit_status(s, &a.error);
 }

@@ -20,6 +20,7 @@ node_lib = static_library(
         'node_waits.c',
         'readiness.c',
         'report/cluster.c',
+        'report/doctor.c',
         'report/figures.c',
         'report/info.c',
         'report/inspect.c',
@@ -30,10 +31,10 @@ node_lib = static_library(
         'report/series.c',
     ),
     include_directories: root_inc,
-    dependencies: [cluster_dep, disk_dep, front_dep],
+    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep],
 )
 node_dep = declare_dependency(
     link_with: node_lib,
     include_directories: root_inc,
-    dependencies: [cluster_dep, disk_dep, front_dep],
+    dependencies: [cluster_dep, disk_dep, doctor_dep, front_dep],
 )

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "node/node_internal.h"
+#include "node/report/doctor.h"
 #include "node/report/info.h"
 #include "node/report/readings.h"
 #include "node/version.h"
@@ -339,6 +340,7 @@ static void create_catalog(struct node *node)
         .map_stored = cluster_map_stored,
         .order_split = cluster_order_split,
         .hot_keys = cluster_load_report_hot_keys,
+        .health = node_report_health,
         .owner = &node->cluster,
     };
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
@@ -370,6 +372,8 @@ static enum status start_server(struct node *node, struct error *error)
         .info = info_write,
         .cluster = node_write_cluster,
         .hot_keys = write_hot_keys,
+        .health = node_write_checkup,
+        .doctor = node_write_diagnosis,
         .is_held_back = is_held_back,
         .owner = node,
         .admin = &node->admin,

@@ -38,6 +38,8 @@ void node_note_rates(struct node *node)
         [RATE_COMMANDS] = node->stats.commands_processed,
         [RATE_INPUT_BYTES] = node->stats.input_bytes,
         [RATE_OUTPUT_BYTES] = node->stats.output_bytes,
+        [RATE_KEYED_REQUESTS] = node->server.keyed_requests,
+        [RATE_CROSSING_REQUESTS] = node->server.crossing_requests,
     };
     rates_note(&node->rates, env_now_us(node->env), totals);
 }
@@ -48,6 +50,8 @@ static void reset_stats(void *owner)
     disk_reclaim_recount(&node->disk);
     node->stats = (struct stats){0};
     node->rates = (struct rates){0};
+    node->server.keyed_requests = 0;
+    node->server.crossing_requests = 0;
     node->server.errors = (struct error_counts){0};
     memset(node->server.acl.denials.totals, 0, sizeof node->server.acl.denials.totals);
     command_stats_reset(&node->server.command_stats);

@@ -17,6 +17,8 @@
 #define TRANSACTION_ID_BYTES 48u /* two u32, a u64, two dashes */
 
 static enum command_result report_run(struct command_call *call);
+static enum command_result health_run(struct command_call *call);
+static enum command_result doctor_run(struct command_call *call);
 static enum command_result shards_own_run(struct command_call *call);
 static enum command_result map_swap_run(struct command_call *call);
 
@@ -25,6 +27,15 @@ static enum command_result map_swap_run(struct command_call *call);
         .name = (name_), .container = "dougong", .handler = report_run, .form = (what),            \
         .arity = (arity_), .flags = COMMAND_STALE_OK, .section = SECTION_CLUSTER,                  \
         .since = "7.0.0", .complexity = (complexity_), .summary = (summary_),                      \
+    }
+
+/* The catalog gathers the health reports of all nodes for these. */
+#define DOUGONG_CHECKUP(name_, handler_, summary_)                                                 \
+    {                                                                                              \
+        .name = (name_), .container = "dougong", .handler = (handler_), .arity = 2,                \
+        .flags = COMMAND_PREPARED | COMMAND_STALE_OK | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,       \
+        .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
+        .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
     }
 
 /* The catalog carries these out, because they wait for the metadata group. */
@@ -50,6 +61,10 @@ static enum command_result map_swap_run(struct command_call *call);
 static const char *const help_lines[] = {
     "STATUS",
     "    Return who this node is, and whether the cluster is healthy.",
+    "DOCTOR",
+    "    Ask all nodes, and return what is wrong, why, and what mends it.",
+    "HEALTH",
+    "    Return the nodes' health reports in binary, for `dougong doctor`.",
     "NODES",
     "    Return the nodes, their addresses, and how many groups each leads.",
     "GROUPS",
@@ -92,6 +107,10 @@ static const struct command dougong_subcommands[] = {
                 2,
                 "O(N) where N is the number of groups",
                 "Tells who this node is, and whether the cluster is healthy"),
+    DOUGONG_CHECKUP("doctor",
+                    doctor_run,
+                    "Tells what is wrong with the cluster, and what mends it"),
+    DOUGONG_CHECKUP("health", health_run, "Returns the map and the health reports of all nodes"),
     DOUGONG_ROW("nodes",
                 COMMAND_CLUSTER_NODES,
                 2,
@@ -256,6 +275,18 @@ static enum command_result report_run(struct command_call *call)
     size_t before = call->reply->size;
     server->cluster(server->owner, what, key, call->resp, call->reply);
     ensure(call->reply->size > before);
+    return COMMAND_DONE;
+}
+
+static enum command_result health_run(struct command_call *call)
+{
+    call->server->health(call->server->owner, call);
+    return COMMAND_DONE;
+}
+
+static enum command_result doctor_run(struct command_call *call)
+{
+    call->server->doctor(call->server->owner, call);
     return COMMAND_DONE;
 }
 

@@ -167,6 +167,16 @@ static int compare_heats(const void *left, const void *right)
     return order != 0 ? order : compare_names(a, b);
 }
 
+/* A key that takes a place inherits its rank, so the ranks add up to all that was counted. */
+uint64_t hot_keys_total(const struct hot_keys *h, uint64_t now_ms)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < HOT_KEYS_PLACES; i++) {
+        sum += h->ranks[i];
+    }
+    return sum * SECOND_MS / (h->span_ms + (now_ms - h->ticked_ms));
+}
+
 /* The inherited part of a rank is left out, or keys that pass through would all look hot. */
 size_t hot_keys_top(const struct hot_keys *h, uint64_t now_ms, struct hot_key out[LIMIT_HOT_KEYS])
 {

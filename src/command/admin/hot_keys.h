@@ -61,6 +61,8 @@ void hot_keys_sample(struct hot_keys *h,
                      uint8_t database);
 /* Lets the counts decay. Call it about once a second. */
 void hot_keys_tick(struct hot_keys *h, uint64_t now_ms);
+/* Returns the rate of all keys together, in HOT_KEYS_UNITs. */
+uint64_t hot_keys_total(const struct hot_keys *h, uint64_t now_ms);
 /* Lists the hottest keys, hottest first, and returns their count. The next sample voids them. */
 size_t hot_keys_top(const struct hot_keys *h, uint64_t now_ms, struct hot_key out[LIMIT_HOT_KEYS]);
 

@@ -37,6 +37,8 @@ static const struct preparation {
     {"function", "load", catalog_function_load, true},
     {"function", "restore", catalog_function_restore, true},
     {"function", "stats", catalog_function_stats, false},
+    {"dougong", "doctor", catalog_health, false},
+    {"dougong", "health", catalog_health, false},
     {"dougong", "backup", catalog_backup, true},
     {"dougong", "pull", catalog_pull, true},
     {"dougong", "catalog", catalog_records, true},
@@ -83,7 +85,7 @@ struct catalog *catalog_create(const struct catalog_options *options)
     texts_init(&c->loaded);
     omap_init(&c->fetching);
     libraries_init(&c->libraries);
-    buf_init(&c->hot_keys, LIMIT_SCRIPT_BYTES);
+    buf_init(&c->report, LIMIT_SCRIPT_BYTES);
     buf_init(&c->user_patches, SIZE_MAX / 2);
     return c;
 }
@@ -126,7 +128,7 @@ void catalog_destroy(struct catalog *c)
     omap_deinit(&c->fetching);
     channel_deinit(&c->channel);
     libraries_deinit(&c->libraries);
-    buf_deinit(&c->hot_keys);
+    buf_deinit(&c->report);
     buf_deinit(&c->user_patches);
     mem_free(c);
 }

@@ -33,6 +33,8 @@ struct catalog_options {
     enum status (*order_split)(void *owner, struct map *draft, uint32_t group, struct error *error);
     /* Writes this node's answer to a HOTKEYS on any node. It may be NULL. */
     void (*hot_keys)(void *owner, struct buf *out);
+    /* Writes this node's health report. It may be NULL. */
+    void (*health)(void *owner, struct buf *out);
     void *owner;
 };
 

@@ -14,7 +14,7 @@
 struct catalog {
     struct catalog_options options;
     struct channel channel; /* A link has a gap until its node is told that there are users. */
-    struct buf hot_keys;    /* scratch for an answer */
+    struct buf report;      /* scratch for an answer */
     struct list jobs;
     uint32_t job_count;   /* the length of `jobs` */
     struct texts seen;    /* came by EVAL, and may exist nowhere else */
@@ -44,6 +44,7 @@ enum catalog_question {
     CATALOG_BACKUP_KEEP = 8,  /* Who has this frozen group? */
     CATALOG_BACKUP_END = 9,
     CATALOG_CHUNK = 10, /* One node answers a cut_request, once it has read the rows. */
+    CATALOG_HEALTH = 11,
 };
 
 /*
@@ -82,6 +83,7 @@ struct catalog_job {
     uint32_t claims;   /* its names in catalog.fetching */
     bool is_running;   /* Nothing may wake a job from its own fiber. */
     bool has_yes;
+    bool gathers; /* `out` gets the answer of each node, as a bulk string. */
 };
 
 static inline struct bytes job_last_arg(const struct catalog_job *job)
@@ -185,8 +187,9 @@ MUST_CHECK bool job_ask_chunk(struct catalog_job *job,
                               uint64_t wait_ms);
 void catalog_answer_late(struct catalog *c, uint32_t node, uint64_t ticket, struct bytes text);
 void catalog_kill(struct catalog_job *job);
-/* Prepares HOTKEYS with a bulk string for the answer of each node. */
+/* These prepare a command with a bulk string for the answer of each node. */
 void catalog_hot_keys(struct catalog_job *job);
+void catalog_health(struct catalog_job *job);
 
 /* scripts.c */
 /* Returns the error for the number of keys in args[2], or NULL. */

@@ -37,6 +37,15 @@ static void on_connected(struct channel *channel, uint32_t node)
     catalog_users_connected(c, node);
 }
 
+static struct bytes report(struct catalog *c, void (*write)(void *owner, struct buf *out))
+{
+    buf_clear(&c->report, 0);
+    if (write != NULL) {
+        write(c->options.owner, &c->report);
+    }
+    return buf_bytes(&c->report);
+}
+
 static bool answer(struct catalog *c,
                    enum catalog_question question,
                    struct bytes about,
@@ -61,11 +70,10 @@ static bool answer(struct catalog *c,
         return catalog_take_notice(c, about) &&
                c->options.acl->version < c->options.acl->version_heard;
     case CATALOG_HOT_KEYS:
-        buf_clear(&c->hot_keys, 0);
-        if (c->options.hot_keys != NULL) {
-            c->options.hot_keys(c->options.owner, &c->hot_keys);
-        }
-        *out_text = buf_bytes(&c->hot_keys);
+        *out_text = report(c, c->options.hot_keys);
+        return true;
+    case CATALOG_HEALTH:
+        *out_text = report(c, c->options.health);
         return true;
     case CATALOG_BACKUP_BEGIN:
     case CATALOG_BACKUP_KEEP:
@@ -89,10 +97,10 @@ static bool send_to(struct catalog *c, uint32_t node, struct message m)
            channel_send(&c->channel, node, bytes_of(header, sizeof header), m.body);
 }
 
-/* HOTKEYS needs the texts of all nodes. Any other job ends with the first, in job->answer. */
+/* A job that does not gather the texts of all nodes ends with the first, in job->answer. */
 static void take_text(struct catalog_job *job, struct bytes text)
 {
-    if (job->run == catalog_hot_keys) {
+    if (job->gathers) {
         resp_write_bulk(&job->out, text);
     } else {
         buf_append_bytes(&job->answer, text);
@@ -229,9 +237,20 @@ void catalog_kill(struct catalog_job *job)
     }
 }
 
-void catalog_hot_keys(struct catalog_job *job)
+static void job_gather(struct catalog_job *job, enum catalog_question question)
 {
-    if (!job_ask_nodes(job, CATALOG_HOT_KEYS, (struct bytes){0})) {
+    job->gathers = true;
+    if (!job_ask_nodes(job, question, (struct bytes){0})) {
         buf_clear(&job->out, 0);
     }
+}
+
+void catalog_hot_keys(struct catalog_job *job)
+{
+    job_gather(job, CATALOG_HOT_KEYS);
+}
+
+void catalog_health(struct catalog_job *job)
+{
+    job_gather(job, CATALOG_HEALTH);
 }

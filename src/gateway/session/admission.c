@@ -32,13 +32,20 @@ static bool only_sets_context(const struct command *command)
     return false;
 }
 
+/* The catalog prepares these from the memory of the nodes, without any group. */
+static bool only_asks_nodes(const struct command *command)
+{
+    return strcmp(command->name, "hotkeys") == 0 ||
+           (command->section == SECTION_CLUSTER && !catalog_has_effect(command));
+}
+
 /* A node that has never heard of users lets operators look at it, even without a majority. */
 static bool stays_on_node(const struct acl *acl, const struct txn_command *c)
 {
     struct credentials credentials;
     return c->command->policy == COMMAND_LOCAL &&
            ((c->command->flags & (COMMAND_PUBSUB | COMMAND_PREPARED)) == 0 ||
-            strcmp(c->command->name, "hotkeys") == 0) &&
+            only_asks_nodes(c->command)) &&
            (c->command->container == NULL || strcmp(c->command->container, "acl") != 0) &&
            !command_credentials(c->command, c->args, c->arg_count, &credentials) &&
            !command_sets_password(c->command, c->args, c->arg_count, acl) &&

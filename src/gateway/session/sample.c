@@ -1,4 +1,4 @@
-/* This file samples which bands the requests of clients use together, for planning splits. */
+/* This file samples which slots the requests of clients use together, for splits and the doctor. */
 #include "gateway/session/internal.h"
 
 /* So many keys say enough about a request, however large it is. */
@@ -6,15 +6,15 @@
 
 struct sample {
     uint32_t keys;
-    uint32_t lowest;
-    uint32_t highest;
+    uint16_t lowest;
+    uint16_t highest;
 };
 
 static void add_key(struct sample *s, struct bytes key)
 {
-    uint32_t band = slot_of_key(key) / BAND_SLOTS;
-    s->lowest = band < s->lowest ? band : s->lowest;
-    s->highest = band > s->highest ? band : s->highest;
+    uint16_t slot = slot_of_key(key);
+    s->lowest = slot < s->lowest ? slot : s->lowest;
+    s->highest = slot > s->highest ? slot : s->highest;
     s->keys++;
 }
 
@@ -29,7 +29,7 @@ static void add_command(struct sample *s, const struct txn_command *c)
 
 void server_sample(struct server *server, const struct txn_request *r)
 {
-    struct sample s = {.lowest = BAND_COUNT};
+    struct sample s = {.lowest = UINT16_MAX};
     /* A fixed distance could meet the same command of a client's loop every time. */
     server->traffic_countdown = prng_below(&server->traffic_prng, 2 * TRAFFIC_STRIDE - 1);
     for (size_t i = 0; i < r->watch_count && i < SAMPLE_KEYS_MAX / 2; i++) {
@@ -39,6 +39,11 @@ void server_sample(struct server *server, const struct txn_request *r)
         add_command(&s, &r->commands[i]);
     }
     if (s.keys > 0) {
-        traffic_add(&server->traffic, s.lowest, s.highest, 1);
+        traffic_add(&server->traffic, s.lowest / BAND_SLOTS, s.highest / BAND_SLOTS, 1);
+        server->keyed_requests += TRAFFIC_STRIDE;
+        if (router_group_of_slot(server->router, s.lowest) !=
+            router_group_of_slot(server->router, s.highest)) {
+            server->crossing_requests += TRAFFIC_STRIDE;
+        }
     }
 }

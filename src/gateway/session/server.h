@@ -92,7 +92,9 @@ struct server {
     struct traffic traffic;     /* The node takes this, and clears it. */
     uint64_t traffic_countdown; /* requests before the next sample */
     struct prng traffic_prng;
-    struct acl acl; /* The catalog keeps this current. */
+    uint64_t keyed_requests;    /* estimated from the same samples */
+    uint64_t crossing_requests; /* those of them with keys in several groups */
+    struct acl acl;             /* The catalog keeps this current. */
 };
 
 /* INFO shows these counts of connections. */

@@ -10,10 +10,14 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*38\r\n"                                                                                      \
+    "*42\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
+    "+DOCTOR\r\n"                                                                                  \
+    "+    Ask all nodes, and return what is wrong, why, and what mends it.\r\n"                    \
+    "+HEALTH\r\n"                                                                                  \
+    "+    Return the nodes' health reports in binary, for `dougong doctor`.\r\n"                   \
     "+NODES\r\n"                                                                                   \
     "+    Return the nodes, their addresses, and how many groups each leads.\r\n"                  \
     "+GROUPS\r\n"                                                                                  \

@@ -1,0 +1,199 @@
+#include "node/report/doctor.h"
+
+#include "base/units.h"
+#include "command/rights.h"
+#include "doctor/diagnosis.h"
+#include "node/node_internal.h"
+#include "node/version.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+#include "tls/tls.h"
+
+static uint64_t uptime_ms(const struct node *node)
+{
+    return (env_now_us(node->env) - node->server.started_us) / MS_US;
+}
+
+/* ---- this node's report ---------------------------------------------------------------------- */
+
+static void note_machine(const struct node *node, uint64_t *figures)
+{
+    struct node_process process = {0};
+    if (node->options.describe_process != NULL) {
+        node->options.describe_process(&process);
+    }
+    figures[HEALTH_WALL_MS] = env_wall_ms(node->env);
+    figures[HEALTH_CPU_US] = process.user_us + process.system_us;
+    figures[HEALTH_MEMORY_BYTES] = process.resident_bytes;
+    figures[HEALTH_DISK_FREE_BYTES] = node->disk.watch.free;
+    figures[HEALTH_DISK_TOTAL_BYTES] = node->disk.watch.total;
+    figures[HEALTH_DISK_RESERVE_BYTES] = node->disk.watch.reserve;
+    figures[HEALTH_IS_DISK_FULL] = node_is_out_of_space(node);
+    figures[HEALTH_IS_DISK_SLOW] = node->disk.pace.is_slow;
+    figures[HEALTH_SYNC_US] = cluster_lead_pace_us(&node->cluster);
+    figures[HEALTH_CERTIFICATE_END_MS] = tls_expires_ms(node->tls);
+}
+
+/* Commands that wait for an element or a lock would show their clients' patience as latency. */
+static void note_command(void *ctx, const struct command_stat *stat)
+{
+    struct health *h = ctx;
+    unsigned flags = stat->command->flags;
+    bool is_write = (flags & COMMAND_WRITE) != 0;
+    if ((flags & (COMMAND_READ | COMMAND_WRITE)) == 0) {
+        return;
+    }
+    h->figures[is_write ? HEALTH_WRITES : HEALTH_READS] += stat->time.count;
+    if ((flags & COMMAND_BLOCKING) != 0 || stat->command->policy == COMMAND_LOCKER) {
+        return;
+    }
+    uint64_t *buckets = is_write ? h->write_latency : h->read_latency;
+    for (unsigned b = 0; b < STAT_BUCKETS; b++) {
+        buckets[b < HEALTH_BUCKETS ? b : HEALTH_BUCKETS - 1] += stat->time.buckets[b];
+    }
+}
+
+static void note_transaction(void *ctx, const struct txn_shown *shown)
+{
+    uint64_t *oldest_ms = ctx;
+    if (shown->age_us / MS_US > *oldest_ms) {
+        *oldest_ms = shown->age_us / MS_US;
+    }
+}
+
+static void note_clients(struct node *node, struct health *h)
+{
+    struct server_client_counts counts;
+    server_count_clients(&node->server, &counts);
+    node_note_rates(node);
+    h->figures[HEALTH_CLIENTS] = counts.connected;
+    h->figures[HEALTH_COMMANDS] = node->stats.commands_processed;
+    h->figures[HEALTH_ERRORS] = node->stats.commands_failed;
+    h->figures[HEALTH_REQUEST_RATE] = rates_per_second(&node->rates, RATE_KEYED_REQUESTS);
+    h->figures[HEALTH_CROSSING_RATE] = rates_per_second(&node->rates, RATE_CROSSING_REQUESTS);
+    command_stats_each(&node->server.command_stats, note_command, h);
+    txn_each_open(node->txn, note_transaction, &h->figures[HEALTH_TRANSACTION_AGE_MS]);
+}
+
+/* Rights cannot be checked on the start of a key, so a truncated one gets no name. */
+static void note_hot_key(const struct node *node, struct health *h)
+{
+    struct hot_key keys[LIMIT_HOT_KEYS];
+    uint64_t now_ms = env_now_us(node->env) / MS_US;
+    h->figures[HEALTH_KEY_RATE] = hot_keys_total(&node->server.hot_keys, now_ms) / HOT_KEYS_UNIT;
+    if (hot_keys_top(&node->server.hot_keys, now_ms, keys) == 0) {
+        return;
+    }
+    h->figures[HEALTH_HOT_KEY_RATE] = (keys[0].reads + keys[0].writes) / HOT_KEYS_UNIT;
+    h->figures[HEALTH_HOT_KEY_SLOT] = keys[0].slot;
+    if (keys[0].size == keys[0].start.size) {
+        h->hot_key = keys[0].start;
+    }
+}
+
+static void list_peers(const struct cluster *c, struct buf *out)
+{
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        struct health_peer peer = {
+            .is_heard = map_has_node(c->map, n) && !cluster_misses(c, n),
+            .level = (uint8_t)peers_level(c->peers, n),
+            .stalled_groups = (uint16_t)stalls_count(c->stalls, n),
+        };
+        health_add_peer(out, peer);
+    }
+}
+
+static void list_replicas(const struct node *node, struct buf *out)
+{
+    group_set_each(g, &node->held) {
+        struct health_replica replica = {
+            .group = (uint16_t)g,
+            .leaderless_ms = node->cluster.seats[g].leaderless_ms,
+            .applied = replica_applied(node->groups[g].replica),
+        };
+        health_add_replica(out, replica);
+    }
+}
+
+void node_report_health(void *owner, struct buf *out)
+{
+    struct cluster *c = owner;
+    struct node *node = container_of(c, struct node, cluster);
+    struct health h = {.version = bytes_of_text(DOUGONG_VERSION)};
+    struct buf peers;
+    struct buf replicas;
+    h.figures[HEALTH_NODE] = c->identity.number;
+    h.figures[HEALTH_LEVEL] = c->options.level_newest;
+    h.figures[HEALTH_IS_FORMED] = bootstrap_is_formed(&c->bootstrap);
+    h.figures[HEALTH_IS_LOADING] = node_loading(node).size > 0;
+    h.figures[HEALTH_UPTIME_MS] = uptime_ms(node);
+    note_machine(node, h.figures);
+    note_clients(node, &h);
+    note_hot_key(node, &h);
+    buf_init(&peers, MIB);
+    buf_init(&replicas, MIB);
+    list_peers(c, &peers);
+    list_replicas(node, &replicas);
+    h.peers = buf_bytes(&peers);
+    h.replicas = buf_bytes(&replicas);
+    health_write(&h, out);
+    buf_deinit(&peers);
+    buf_deinit(&replicas);
+}
+
+/* ---- the reports of all nodes ---------------------------------------------------------------- */
+
+static bool may_run(const struct client *client, const struct bytes *args, size_t count)
+{
+    struct bytes rights = buf_bytes(&client->user->rights);
+    return command_may(rights, command_find(args, count), args, count).reason == DENIAL_NONE;
+}
+
+static bool may_see_hot_key(const struct client *client, struct bytes key)
+{
+    struct bytes list[] = {bytes_of_text("hotkeys")};
+    struct bytes get[] = {bytes_of_text("get"), key};
+    return may_run(client, list, 1) && may_run(client, get, 2);
+}
+
+/* The catalog has appended the reports. This node's own was taken before the others were asked. */
+static void take_checkup(const struct node *node,
+                         const struct command_call *call,
+                         struct checkup *out)
+{
+    struct bytes answers = call->args[call->arg_count - 1];
+    struct resp_value answer;
+    *out = (struct checkup){.map = node->cluster.map, .asker = node->cluster.identity.number};
+    while (resp_value_read(&answers, &answer) == STATUS_OK) {
+        struct health *h = checkup_add(out, answer.text);
+        if (h != NULL && !may_see_hot_key(call->client, h->hot_key)) {
+            h->hot_key = (struct bytes){0};
+        }
+    }
+    const struct health *own = out->nodes[out->asker].health;
+    ensure(own != NULL);
+    out->span_ms = (uint32_t)(uptime_ms(node) - own->figures[HEALTH_UPTIME_MS]) + 1;
+}
+
+void node_write_checkup(void *owner, struct command_call *call)
+{
+    struct checkup checkup;
+    struct buf bytes;
+    buf_init(&bytes, SIZE_MAX / 2);
+    take_checkup(owner, call, &checkup);
+    checkup_write(&checkup, &bytes);
+    resp_write_bulk(call->reply, buf_bytes(&bytes));
+    checkup_deinit(&checkup);
+    buf_deinit(&bytes);
+}
+
+void node_write_diagnosis(void *owner, struct command_call *call)
+{
+    struct checkup checkup;
+    struct diagnosis diagnosis;
+    take_checkup(owner, call, &checkup);
+    diagnosis_init(&diagnosis, &checkup);
+    diagnosis_write(&diagnosis, call->resp, call->reply);
+    diagnosis_deinit(&diagnosis);
+    checkup_deinit(&checkup);
+}

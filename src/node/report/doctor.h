@@ -1,0 +1,13 @@
+/* This node's health report, and the commands that examine the reports of all nodes. */
+#ifndef NODE_REPORT_DOCTOR_H
+#define NODE_REPORT_DOCTOR_H
+
+#include "command/command.h"
+
+/* This implements catalog_options.health, whose owner is the node's struct cluster. */
+void node_report_health(void *owner, struct buf *out);
+/* These implement command_server.health and .doctor. */
+void node_write_checkup(void *owner, struct command_call *call);
+void node_write_diagnosis(void *owner, struct command_call *call);
+
+#endif
