@@ -146,6 +146,7 @@ bench: setup-bench build
 	@bench/run nodes
 	@bench/run growth
 	@bench/run idle
+	@bench/run monitoring
 	@bench/run ring
 
 fmt: setup-lint

@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""The CPU time that scraping and an open console cost, with one group and with 1,024.
+
+    bench/run monitoring [--seconds 4] [--repeats 3] [--only "1 group"]
+
+Three nodes are scraped, and the first also gets the requests of a console. The cost is what a node
+uses beyond its idle CPU just before. A run lasts for whole periods of the rarest request.
+The last lines name what is missed. A whole run is saved in build/bench-results.
+"""
+
+import argparse
+import math
+import shutil
+import statistics
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from http.client import HTTPConnection
+
+from idle import REST_SECONDS, percents
+from lib import RUN_SECONDS_MAX, Dougong, free_port, run_bench, run_together
+from nodes import wait_healthy
+
+NODES = 3
+PERCENT_MAX = 2.0
+SCRAPE_SECONDS = 5  # Most installations scrape less often.
+
+
+def console_periods(groups: int) -> dict[str, float]:
+    """Returns the seconds between the requests of src/console/page."""
+    return {
+        **dict.fromkeys(["doctor", "nodes"], 1),
+        **dict.fromkeys(["status", "moves", "events", "hotkeys"], 2),
+        **dict.fromkeys(["slowlog", "transactions"], 5),
+        "groups": max(2, groups * 0.01),
+        "locks?count=200": max(3, groups * 0.06),
+    }
+
+
+class Watched(Dougong):
+    def __init__(self, groups: int) -> None:
+        super().__init__(NODES)
+        self.groups = groups
+        self.http_ports: list[int] = []
+
+    def options_of(self, port: int) -> tuple[str, ...]:
+        self.http_ports.append(free_port())
+        return ("--groups", str(self.groups), "--http", f"127.0.0.1:{self.http_ports[-1]}")
+
+
+def poll(port: int, path: str, period: float, seconds: float) -> None:
+    started = time.monotonic()
+    for turn in range(math.ceil(seconds / period)):
+        time.sleep(max(0, started + turn * period - time.monotonic()))
+        with closing(HTTPConnection("127.0.0.1", port, timeout=RUN_SECONDS_MAX)) as connection:
+            connection.request("GET", path)
+            reply = connection.getresponse()
+            body = reply.read()
+        if reply.status != 200:
+            raise RuntimeError(f"{path}: {reply.status} {body[:200]!r}")
+
+
+def one_run(system: Watched, seconds: float) -> list[tuple[float, float]]:
+    """Returns the idle CPU and the cost of each node, in percent of a core."""
+    periods = console_periods(system.groups)
+    polls = [(system.http_ports[0], f"/api/{name}", period) for name, period in periods.items()]
+    polls += [(port, "/metrics", SCRAPE_SECONDS) for port in system.http_ports]
+    longest = max(period for _, _, period in polls)
+    seconds = longest * math.ceil(seconds / longest)
+    idle = percents(system, seconds)
+    with ThreadPoolExecutor(1 + len(polls)) as pool:
+        watched = pool.submit(percents, system, seconds)
+        time.sleep(0.05)  # The first requests must not come before the first reading.
+        list(pool.map(lambda request: poll(*request, seconds), polls))
+    return [(before, after - before) for before, after in zip(idle, watched.result())]
+
+
+def medians(groups: int, options: argparse.Namespace) -> list[list[float]]:
+    system = Watched(groups)
+    try:
+        system.start()
+        system.wait_ready()
+        wait_healthy(system, NODES, RUN_SECONDS_MAX)
+        for server in system.servers:  # Each command that has run adds a histogram.
+            run_together([f"redis-benchmark -q -n 20 -c 1 -p {server.port}".split()])
+        time.sleep(REST_SECONDS)
+        runs = [one_run(system, options.seconds) for _ in range(options.repeats)]
+        system.check_alive()
+    finally:
+        system.stop()
+        shutil.rmtree(system.folder, ignore_errors=True)
+    return [[statistics.median(figures) for figures in zip(*of_node)] for of_node in zip(*runs)]
+
+
+def measure(options: argparse.Namespace) -> list[str]:
+    head = "| % of a core | idle | more on the console's node | on another | required |"
+    lines = ["", head, "|---|---:|---:|---:|---:|"]
+    missed = []
+    for name, groups in ("1 group", 1), ("1,024 groups", 1024):
+        if options.only in name:
+            idle, costs = zip(*medians(groups, options))
+            figures = f"{statistics.mean(idle):.2f} | {costs[0]:.2f} | {max(costs[1:]):.2f}"
+            lines.append(f"| {name} | {figures} | ≤ {PERCENT_MAX:.0f} |")
+            missed += [f"- {name}: {max(costs):.2f} %"] if max(costs) > PERCENT_MAX else []
+    return [*lines, "", *(["Missed:", "", *missed] if missed else ["All that is required is met."])]
+
+
+if __name__ == "__main__":
+    run_bench("Monitoring", "monitoring", __doc__, measure)
