@@ -28,3 +28,8 @@ install_data(
     install_dir: get_option('prefix') / 'lib/sysusers.d',
 )
 install_data('dougong.default', install_dir: get_option('datadir') / 'doc/dougong')
+install_data(
+    'monitoring/alerts.yml',
+    'monitoring/dashboard.json',
+    install_dir: get_option('datadir') / 'dougong',
+)

@@ -36,6 +36,8 @@ INSTALLED = [
     "share/bash-completion/completions/dougong",
     "share/doc/dougong/dougong.default",
     "share/doc/dougong/examples/example.c",
+    "share/dougong/alerts.yml",
+    "share/dougong/dashboard.json",
     "share/man/man1/dougong.1",
     "share/man/man3/dougong-ring.3",
 ]

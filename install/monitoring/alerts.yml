@@ -1,0 +1,155 @@
+# Alert rules for Prometheus. Give each cluster a job of its own, whose name begins with "dougong".
+groups:
+  - name: dougong
+    rules:
+      # One node that is cut off misses majorities too, so all must agree. Nodes that cannot check a
+      # password give no metrics, so failed scrapes count as well.
+      - alert: DougongMajorityLost
+        expr: |
+          min by (job) (dougong_cluster_groups_without_majority) > 0
+          or avg by (job) (up{job=~"dougong.*"}) <= 0.5
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has groups without a majority."
+          description: Their keys are not served. Start the missing nodes, which `dougong doctor` names.
+
+      - alert: DougongNoLeader
+        expr: dougong_cluster_groups_without_leader > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader for some groups."
+          description: It cannot serve their keys. Run `dougong doctor`.
+
+      - alert: DougongDiskFull
+        expr: dougong_disk_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full."
+          description: Free space, delete keys, or add a node.
+
+      - alert: DougongNodeDown
+        expr: up{job=~"dougong.*"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gives no metrics."
+          description: Start the node, or take it out with `dougong remove`.
+
+      - alert: DougongPeerUnreachable
+        expr: count by (job, peer) (dougong_peer_connected == 0)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Other nodes of {{ $labels.job }} do not reach node {{ $labels.peer }}."
+          description: If it runs, check the network to its peer port, and its certificate.
+
+      - alert: DougongReplicaLagging
+        expr: |
+          max by (job, peer) (dougong_replica_lag_entries{role="voter"}) > 1000
+          or max by (job, peer) (dougong_peer_stalled_groups) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.peer }} of {{ $labels.job }} lags behind its leaders."
+          description: Check its disk and its network. `dougong drain` moves its replicas away.
+
+      # A rolling restart has left the window before the alert fires.
+      - alert: DougongFrequentElections
+        expr: increase(dougong_leader_changes_total[10m]) / (dougong_replicas > 0) > 3
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The groups of {{ $labels.instance }} keep changing their leaders."
+          description: Look for overload and lost packets, or raise --election-timeout.
+
+      - alert: DougongUnavailable
+        expr: |
+          sum by (job) (rate(dougong_error_replies_total{error=~"CLUSTERDOWN|UNKNOWNRESULT"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Commands of {{ $labels.job }} keep timing out."
+          description: Run `dougong doctor`.
+
+      - alert: DougongDiskFilling
+        expr: |
+          dougong_disk_free_bytes / dougong_disk_size_bytes < 0.1
+          or (
+            dougong_disk_free_bytes / dougong_disk_size_bytes < 0.4
+            and predict_linear(dougong_disk_free_bytes[1h], 4 * 3600) < dougong_disk_reserve_bytes
+          )
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is nearly full, or will be within four hours."
+          description: Free space, delete keys, or add a node.
+
+      - alert: DougongSlowSyncs
+        expr: |
+          histogram_quantile(0.99, rate(dougong_stage_duration_seconds_bucket{stage="log"}[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Syncs of the log take more than 250 ms on {{ $labels.instance }}."
+          description: Writes wait for them. Give the node a faster disk, or one of its own.
+
+      - alert: DougongLoopBusy
+        expr: rate(dougong_cpu_loop_seconds_total[5m]) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The thread that runs commands on {{ $labels.instance }} is at its limit."
+          description: Spread the clients over the nodes, look for a hot key, or add a node.
+
+      - alert: DougongClientsNearLimit
+        expr: dougong_clients / dougong_clients_limit > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} will soon refuse connections."
+          description: Look for a leak with CLIENT LIST, or spread the clients over the nodes.
+
+      - alert: DougongOldTransaction
+        expr: dougong_transactions_oldest_age_seconds > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction has been open on {{ $labels.instance }} for over a minute."
+          description: Its keys stay locked. `dougong transactions` shows its groups.
+
+      - alert: DougongMoveStuck
+        expr: max by (job) (dougong_cluster_moves{action="stuck"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has replicas that no node can take."
+          description: Add a node. `dougong moves` lists them.
+
+      - alert: DougongMixedBuilds
+        expr: count by (job) (count by (job, version) (dougong_node_info)) > 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes of {{ $labels.job }} run different versions."
+          description: Finish the upgrade.
+
+      - alert: DougongCertificateExpiring
+        expr: dougong_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires within 14 days."
+          description: Replace its files; the node loads them by itself.
+
+      # Remove "> 0" to be told also of a cluster that has never had a backup.
+      - alert: DougongBackupOld
+        expr: |
+          time() - (max by (job) (dougong_backup_last_success_timestamp_seconds) > 0) > 26 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last good backup of {{ $labels.job }} is over 26 hours old."
+          description: Check the job that runs `dougong backup`.
