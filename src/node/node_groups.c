@@ -13,6 +13,8 @@
 static void on_leader_changed(void *owner, uint32_t group)
 {
     struct node *node = owner;
+    const struct replica *replica = node->groups[group].replica;
+    node->stats.leader_changes += replica != NULL && replica_leader(replica) != 0 ? 1 : 0;
     if (node->router != NULL && group < node_groups(node)) {
         router_leader_changed(node->router, group);
     }

@@ -347,7 +347,6 @@ static void on_leader_changed(void *owner)
 {
     struct shard *s = owner;
     shard_follow_refuse(s); /* The old leader will send no read index any more. */
-    s->stats->leader_changes += replica_leader(s->replica) != 0 ? 1 : 0;
     if (s->options.leader_changed != NULL) {
         s->options.leader_changed(s->options.owner, s->options.group);
     }
