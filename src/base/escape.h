@@ -1,5 +1,6 @@
 /* Writes any bytes as valid UTF-8 without control characters, so that they stay text. */
-#pragma once
+#ifndef BASE_ESCAPE_H
+#define BASE_ESCAPE_H
 
 #include "base/bytes.h"
 
@@ -11,3 +12,5 @@ void escape_json(struct buf *out, struct bytes text);
 
 /* Control characters and bytes that are not UTF-8 become \xXX. */
 void escape_for_terminal(struct buf *out, struct bytes text);
+
+#endif

@@ -12,6 +12,7 @@ base_lib = static_library(
         'mem.c',
         'omap.c',
         'prng.c',
+        'quoted.c',
         'shared.c',
         'stat.c',
         'status.c',
