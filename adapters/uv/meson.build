@@ -3,6 +3,7 @@ adapter_uv_sources = files(
     'uv_disk.c',
     'uv_env.c',
     'uv_hangup.c',
+    'uv_log.c',
     'uv_net.c',
     'uv_work.c',
 )

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <sys/random.h>
 #include <sys/resource.h>
@@ -15,7 +14,6 @@
 #include "uv_internal.h"
 
 #define HALT_EXIT_STATUS 70 /* EX_SOFTWARE */
-#define LINE_BYTES 1024
 #define FILE_LIMIT_USED_MAX 1048576u
 
 /* ---- log and halt ---------------------------------------------------------------------------- */
@@ -23,82 +21,6 @@
 const char *uv_errno_text(int error)
 {
     return uv_strerror(error < 0 ? error : uv_translate_sys_error(error));
-}
-
-static const char *level_name(enum env_level level)
-{
-    switch (level) {
-    case ENV_LEVEL_DEBUG:
-        return "debug";
-    case ENV_LEVEL_INFO:
-        return "info";
-    case ENV_LEVEL_WARNING:
-        return "warning";
-    case ENV_LEVEL_ERROR:
-        return "error";
-    }
-    unreachable("log level");
-}
-
-static void write_stderr(const char *data, size_t size)
-{
-    while (size > 0) {
-        ssize_t written = write(STDERR_FILENO, data, size);
-        if (written < 0 && errno == EINTR) {
-            continue;
-        }
-        if (written <= 0) {
-            return; /* there is nowhere to report this error */
-        }
-        data += written;
-        size -= (size_t)written;
-    }
-}
-
-/* Control characters would let a client's bytes forge lines. */
-static void make_printable(char *text, size_t size)
-{
-    for (size_t i = 0; i < size; i++) {
-        if ((unsigned char)text[i] < ' ' || text[i] == '\x7f') {
-            text[i] = '?';
-        }
-    }
-}
-
-__attribute__((format(printf, 2, 0))) static void log_line_v(enum env_level level,
-                                                             const char *format,
-                                                             va_list args)
-{
-    struct timespec now;
-    struct tm utc;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    (void)gmtime_r(&now.tv_sec, &utc);
-
-    char line[LINE_BYTES];
-    size_t size = strftime(line, sizeof line, "%Y-%m-%dT%H:%M:%S", &utc);
-    int more = snprintf(line + size,
-                        sizeof line - size,
-                        ".%03ldZ %s ",
-                        now.tv_nsec / 1000000,
-                        level_name(level));
-    ensure(more > 0 && (size_t)more < sizeof line - size);
-    size += (size_t)more;
-    size_t room = sizeof line - size; /* the last byte is for the newline */
-    more = vsnprintf(line + size, room, format, args);
-    ensure(more >= 0);
-    size_t text = (size_t)more < room ? (size_t)more : room - 1;
-    make_printable(line + size, text);
-    size += text;
-    line[size++] = '\n';
-    write_stderr(line, size);
-}
-
-void uv_log_line(enum env_level level, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    log_line_v(level, format, args);
-    va_end(args);
 }
 
 static void op_log(struct env *port, enum env_level level, const char *line)

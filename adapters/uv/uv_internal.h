@@ -6,6 +6,7 @@
 
 #include "env/env.h"
 #include "env/timers.h"
+#include "uv_log.h"
 
 #define UV_HOST_BYTES 256u
 #define UV_READ_BUFFER_BYTES (64u * 1024u)
@@ -73,9 +74,6 @@ static inline struct uv_env *uv_env_of(struct env *env)
 
 /* Returns the message for a libuv error code or an errno, in static memory. */
 const char *uv_errno_text(int error);
-/* Writes one line to stderr in one piece. It may be called on any thread. */
-void uv_log_line(enum env_level level, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
 
 /* uv_address.c converts addresses. */
 struct uv_address {

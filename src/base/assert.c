@@ -1,5 +1,6 @@
 #include "base/assert.h"
 
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,9 +11,27 @@
 extern struct coverage_point __start_coverage_points[] __attribute__((weak));
 extern struct coverage_point __stop_coverage_points[] __attribute__((weak));
 
+#define REPORT_BYTES 1024
+
+static void (*reporter)(const char *text);
+
+void assert_report_to(void (*report)(const char *text))
+{
+    reporter = report;
+}
+
 _Noreturn void assert_fail(const char *what, const char *file, int line, const char *function)
 {
-    (void)fprintf(stderr, "%s:%d: %s: broken promise: %s\n", file, line, function, what);
+    /* The reporter may fail in turn, as when memory has run out. */
+    static _Thread_local bool is_reporting;
+    char text[REPORT_BYTES];
+    (void)snprintf(text, sizeof text, "%s:%d: %s: broken promise: %s", file, line, function, what);
+    if (reporter != NULL && !is_reporting) {
+        is_reporting = true;
+        reporter(text);
+    } else {
+        (void)fprintf(stderr, "%s\n", text);
+    }
     (void)fflush(NULL);
     abort();
 }

@@ -21,6 +21,8 @@
 
 /* Prints the failed assertion and aborts. */
 _Noreturn void assert_fail(const char *what, const char *file, int line, const char *function);
+/* Lets `report` print it instead. Call this before threads exist. */
+void assert_report_to(void (*report)(const char *text));
 
 /*
  * reached("log: segment rotated") declares a coverage point: a rare state that tests should hit.

@@ -1,0 +1,15 @@
+/* Writes the log lines of the process to stderr, as text or as JSON. */
+#ifndef UV_UV_LOG_H
+#define UV_UV_LOG_H
+
+#include "env/env.h"
+
+/* Writes one line in one piece. It may be called on any thread. */
+void uv_log_line(enum env_level level, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Makes each line a JSON object, also that of a failed assertion. Call it before threads exist. */
+void uv_log_use_json(void);
+bool uv_log_is_json(void);
+
+#endif
