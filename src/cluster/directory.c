@@ -87,13 +87,13 @@ static enum status create_identity(struct cluster *c, struct error *error)
     return identity_store(c->env, c->options.data_dir, &c->identity, error);
 }
 
-enum status cluster_open_identity(struct cluster *c, struct error *error)
+enum status cluster_read_identity(struct cluster *c, struct error *error)
 {
     const char *dir = c->options.data_dir;
     struct identity *identity = &c->identity;
     enum status s = identity_load(c->env, dir, c->options.level_newest, identity, error);
     if (s != STATUS_OK) {
-        return s == STATUS_NOT_FOUND ? create_identity(c, error) : s;
+        return s;
     }
     if (identity->map != NULL && cluster_is_dismissed(identity->map, identity->number)) {
         return error_set(error,
@@ -106,6 +106,12 @@ enum status cluster_open_identity(struct cluster *c, struct error *error)
         return cluster_ban_error(c, identity->ban, error);
     }
     return check_flags(c, error);
+}
+
+enum status cluster_open_identity(struct cluster *c, struct error *error)
+{
+    enum status s = cluster_read_identity(c, error);
+    return s == STATUS_NOT_FOUND ? create_identity(c, error) : s;
 }
 
 /* A rebuild needs at least three nodes, so that the others are a majority (rebuild.c). */

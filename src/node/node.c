@@ -202,7 +202,8 @@ struct node *node_create(struct env *env, const struct node_options *options)
     shard_turn_init(&node->shard_turn);
     node->env = env;
     node->options = *options;
-    node->settings = (struct settings)SETTINGS_DEFAULT;
+    node->settings =
+        options->settings != NULL ? *options->settings : (struct settings)SETTINGS_DEFAULT;
     node->settings.is_expiring = !options->is_expiry_off;
     if (node->options.election_timeout_ms == 0) {
         node->options.election_timeout_ms = NODE_ELECTION_TIMEOUT_MS_DEFAULT;
@@ -240,17 +241,23 @@ void node_create_peers(struct node *node)
     map_set_word(node->cluster.profile.host, o->host);
 }
 
-/* A cluster of one needs its peer port only to be joined, so it also runs without. */
-static enum status start_peers(struct node *node, struct error *error)
+static enum status check_peer_address(const struct node *node, struct error *error)
 {
-    bool is_alone = identity_node_count(&node->cluster.identity) == 1;
-    if (!is_alone && node->options.peer_listen == NULL) {
+    if (identity_node_count(&node->cluster.identity) != 1 && node->options.peer_listen == NULL) {
         return error_set(
             error,
             STATUS_INVALID,
             "this node has peers, so it needs an address for them; give --peer HOST:PORT");
     }
-    enum status s = peers_start(node->peers, error);
+    return STATUS_OK;
+}
+
+/* A cluster of one needs its peer port only to be joined, so it also runs without. */
+static enum status start_peers(struct node *node, struct error *error)
+{
+    bool is_alone = identity_node_count(&node->cluster.identity) == 1;
+    enum status s = check_peer_address(node, error);
+    s = s == STATUS_OK ? peers_start(node->peers, error) : s;
     if (s != STATUS_OK && is_alone) {
         env_log(node->env, ENV_LEVEL_WARNING, "%s; no other node can join this one", error->text);
         map_set_word(node->cluster.profile.peer, "");
@@ -449,6 +456,16 @@ enum status node_open_member(void *owner, struct error *error)
             node->log.stats.cut_bytes,
             node->ready_us / 1000);
     return STATUS_OK;
+}
+
+enum status node_check(struct node *node, struct error *error)
+{
+    ensure(node->cluster.state == NODE_STATE_CREATED);
+    enum status s = node_tls_start(node, error);
+    s = s == STATUS_OK ? node_name_dirs(node, error) : s;
+    s = s == STATUS_OK ? cluster_read_identity(&node->cluster, error) : s;
+    s = s == STATUS_OK ? check_peer_address(node, error) : s;
+    return s == STATUS_NOT_FOUND ? STATUS_OK : s;
 }
 
 enum status node_start(struct node *node, struct error *error)

@@ -19,6 +19,7 @@ struct lock_notice;
 struct map;
 struct node;
 struct peers;
+struct settings;
 struct sighting;
 struct waits;
 struct store_engine;
@@ -95,6 +96,9 @@ struct node_options {
     /* node_start lets the owner open its own ports, once DIR is locked. It may be NULL. */
     enum status (*open_ports)(void *ctx, struct node *node, struct tls *tls, struct error *error);
     void *open_ports_ctx;
+    const struct settings *settings; /* those at the start; NULL: the defaults */
+    const char *config_file;         /* INFO and CONFIG only show these two, which may be NULL. */
+    const char *log_level;
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
     /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and
@@ -171,6 +175,11 @@ struct node *node_create(struct env *env, const struct node_options *options);
  * that has yet to join only calls its seeds here, and does the rest on the loop.
  */
 MUST_CHECK enum status node_start(struct node *node, struct error *error);
+/*
+ * Checks the certificates, and the options against DIR's identity, as node_start would. It only
+ * reads, so another process may run on DIR. Afterwards the node may only be destroyed.
+ */
+MUST_CHECK enum status node_check(struct node *node, struct error *error);
 
 /*
  * Stops reading client input, answers the accepted commands, closes the connections, and syncs the

@@ -73,6 +73,8 @@ void node_admin_init(struct node *node)
         .listen = node->options.listen,
         .listen_also = node->options.listen_also,
         .data_dir = node->options.data_dir,
+        .has_config_file = node->options.config_file != NULL,
+        .log_level = node->options.log_level,
         .wall_us = wall_us,
         .acknowledged_replicas = acknowledged_replicas,
         .applied_entries = node_applied_entries,

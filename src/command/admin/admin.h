@@ -14,6 +14,8 @@ struct command_admin {
     const char *listen;             /* "host:port" for clients */
     const char *const *listen_also; /* further addresses, NULL-terminated; may be NULL */
     const char *data_dir;           /* this node's data directory */
+    bool has_config_file;
+    const char *log_level;          /* NULL for the default */
     const char *listen_tls;         /* the first address with TLS, or NULL */
     bool is_plain_closed;           /* `listen` is an address with TLS too. */
     const struct tls_settings *tls; /* those in force; may be NULL, and change_tls is then too */

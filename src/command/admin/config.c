@@ -310,8 +310,12 @@ static enum command_result resetstat_run(struct command_call *call)
     return command_ok(call);
 }
 
-/* Options come from the command line, so this fails like a Redis started without a config file. */
+/* The file is the operator's, and under the service it is read-only. */
 static enum command_result rewrite_run(struct command_call *call)
 {
+    if (admin_of(call)->has_config_file) {
+        return command_fail(call,
+                            "ERR Rewriting config file: a node never writes it; edit the file");
+    }
     return command_fail(call, "ERR The server is running without a config file");
 }

@@ -27,6 +27,7 @@ static void show_query_limit(const struct command_admin *admin, struct buf *out)
 static void show_output_limit(const struct command_admin *admin, struct buf *out);
 static void show_databases(const struct command_admin *admin, struct buf *out);
 static void show_password(const struct command_admin *admin, struct buf *out);
+static void show_log_level(const struct command_admin *admin, struct buf *out);
 
 #define HINT_ADDRESS "addresses are given at the start, see --listen"
 #define HINT_LIMIT "limits are part of the program"
@@ -141,7 +142,8 @@ const struct setting setting_table[] = {
     IMMUTABLE("slaveof", ""),
     IMMUTABLE("supervised", "no"),
     IMMUTABLE("syslog-enabled", "no"),
-    FIXED_CHOICE("loglevel", "notice", "debug, verbose, notice, warning", NULL),
+    {.name = "loglevel", .type = SETTING_CHOICE, .show = show_log_level,
+     .choices = "debug, verbose, notice, warning"},
 
     /* Limits. */
     {.name = "client-output-buffer-limit", .type = SETTING_OUTPUT, .change = SETTING_LIVE,
@@ -270,6 +272,11 @@ static void show_databases(const struct command_admin *admin, struct buf *out)
 {
     (void)admin;
     buf_printf(out, "%u", LIMIT_DATABASES);
+}
+
+static void show_log_level(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, admin->log_level != NULL ? admin->log_level : "notice");
 }
 
 /* ---- showing --------------------------------------------------------------------------------- */
@@ -534,4 +541,48 @@ void setting_apply(const struct setting *s, const struct command_admin *admin, i
     if (s->change == SETTING_LIVE) {
         memcpy((uint8_t *)admin->settings + s->offset, &value, sizeof value);
     }
+}
+
+/* ---- at the start ---------------------------------------------------------------------------- */
+
+static bool is_threshold(const struct setting *s)
+{
+    size_t first = offsetof(struct settings, thresholds);
+    return s->offset >= first && s->offset < first + sizeof(struct settings_thresholds);
+}
+
+enum status setting_preset(struct settings *settings,
+                           const char *name,
+                           const char *text,
+                           struct error *error)
+{
+    const struct command_admin admin = {.settings = settings};
+    const struct setting *s = setting_find(bytes_of_text(name));
+    if (s == NULL) {
+        return STATUS_NOT_FOUND;
+    }
+    if (s->change == SETTING_IMMUTABLE) {
+        return is_its_value(s, &admin, bytes_of_text(text), 0)
+                   ? STATUS_OK
+                   : error_set(error, STATUS_UNSUPPORTED, "it cannot be changed in this server");
+    }
+    char problem[SETTING_PROBLEM_BYTES];
+    int64_t value = 0;
+    if (setting_accepts(s, &admin, bytes_of_text(text), &value, problem)) {
+        setting_apply(s, &admin, value);
+        return is_threshold(s)
+                   ? error_set(error, STATUS_UNSUPPORTED, "all replicas must store the same bytes")
+                   : STATUS_OK;
+    }
+    if (s->type == SETTING_NUMBER && s->limit > 0 && value > s->limit) {
+        return error_set(error, STATUS_INVALID, "must be at most %" PRId64, s->limit);
+    }
+    /* Every redis.conf has limits of output that this server lacks. */
+    bool is_wrong = s->change == SETTING_LIVE && s->type != SETTING_OUTPUT;
+    return error_set(error, is_wrong ? STATUS_INVALID : STATUS_UNSUPPORTED, "%s", problem);
+}
+
+const char *setting_name_at(size_t index)
+{
+    return setting_table[index].name;
 }

@@ -65,4 +65,12 @@ bool setting_accepts(const struct setting *s,
 /* Stores the value of a LIVE setting. Any other setting already has the accepted value. */
 void setting_apply(const struct setting *s, const struct command_admin *admin, int64_t value);
 
+/* These two serve a struct sources_host (config/sources.h). `name` must not be that of an option.
+ */
+MUST_CHECK enum status setting_preset(struct settings *settings,
+                                      const char *name,
+                                      const char *text,
+                                      struct error *error);
+const char *setting_name_at(size_t index);
+
 #endif
