@@ -252,6 +252,11 @@
 /* MONITOR shows about this much of what the scripts of one transaction call. */
 #define LIMIT_MONITOR_SCRIPT_BYTES (1u * MIB)
 #define LIMIT_SLOWLOG_ENTRIES 4096u
+/* A configuration has so many files, counting each include, of this size each. */
+#define LIMIT_CONFIG_FILES 16u
+#define LIMIT_CONFIG_FILE_BYTES (1u * MIB)
+/* Reading ends after so many wrong lines, as it is probably some other file. */
+#define LIMIT_CONFIG_ERRORS 50u
 /* Each node contributes so many keys to HOTKEYS, which shows so much of each. */
 #define LIMIT_HOT_KEYS 32u
 #define LIMIT_HOT_KEY_BYTES 256u

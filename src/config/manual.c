@@ -48,6 +48,8 @@ static const struct verb verbs[] = {
         .summary = "runs one node",
         .options = options_server_table,
         .behind =
+            "Each option is also a variable, such as DOUGONG_CACHE_MEMORY. Flags win over\n"
+            "variables, and variables over the file of --config.\n"
             "SIGTERM or SIGINT stops it, once the accepted commands are answered and its groups\n"
             "are handed over. SIGHUP makes it load changed certificates.\n",
     },
@@ -458,6 +460,10 @@ void manual_bash(struct buf *out)
                     "        mapfile -t COMPREPLY < <(compgen -d -- \"$current\")\n"
                     "        return\n"
                     "    fi\n"
+                    "    if [[ ${COMP_WORDS[COMP_CWORD - 1]} == --config ]]; then\n"
+                    "        compopt -o default\n"
+                    "        return\n"
+                    "    fi\n"
                     "    case $COMP_CWORD:${COMP_WORDS[1]} in\n"
                     "        1:* | 2:help) words='");
     append_names(verbs, VERBS_END, " ", out);
@@ -491,8 +497,8 @@ void manual_markdown(struct buf *out)
 {
     buf_printf(out,
                "# Configuration\n\n"
-               "All options are given on the command line; there is no configuration file.\n"
-               "The service takes them from `DOUGONG_OPTIONS` in `/etc/default/dougong`.\n"
+               "`dougong server` also takes its options from [a file and from "
+               "variables](config-file.md).\n"
                "If an option is repeated, the last value counts, except that each `--listen` or\n"
                "`--join` adds an address.\n\n%s\n"
                "This page is made by `tools/configuration-doc` from the table that the "

@@ -3,6 +3,8 @@ config_lib = static_library(
     files(
         'address.c',
         'amount.c',
+        'directive.c',
+        'foreign.c',
         'manual.c',
         'options.c',
         'options_access.c',
@@ -10,6 +12,8 @@ config_lib = static_library(
         'options_ports.c',
         'options_table.c',
         'parser.c',
+        'sources.c',
+        'sources_report.c',
         'spelling.c',
         'tls_settings.c',
     ),

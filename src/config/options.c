@@ -258,7 +258,7 @@ static enum status check_place(const char *zone,
     return STATUS_OK;
 }
 
-static enum status check_server(struct options *o, struct error *error)
+enum status options_settle(struct options *o, struct error *error)
 {
     if (!is_given(o->data)) {
         return error_set(error, STATUS_INVALID, "--data DIR is required");
@@ -307,7 +307,7 @@ enum status options_parse(int arg_count,
     o.repeated = p.repeated;
     if (s == STATUS_OK) {
         parser_find_small_sizes(&p, &o.small_sizes);
-        s = check_server(&o, error);
+        s = options_settle(&o, error);
     }
     if (s == STATUS_OK) {
         *out_options = o;

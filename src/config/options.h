@@ -49,6 +49,10 @@ struct options_small_sizes {
 /* `dougong server` */
 struct options {
     const char *data;
+    const char *config; /* the file that was read, or NULL */
+    bool only_checks;
+    const char *log_format;
+    const char *log_level;
     struct address_list listen; /* the first address is advertised to others */
     const char *cluster;        /* peer addresses of all initial members, or NULL */
     const char *peer;           /* --peer as given, or NULL */
@@ -214,6 +218,8 @@ MUST_CHECK enum status options_parse(int arg_count,
                                      char **args,
                                      struct options *out_options,
                                      struct error *error);
+/* This is the last step of options_parse: it checks the combination, and derives the rest. */
+MUST_CHECK enum status options_settle(struct options *o, struct error *error);
 /*
  * Returns INVALID if --cluster lacks this node, or if it is to found a cluster and to join one.
  * Only a node that has moved may start like that.

@@ -3,10 +3,19 @@
 
 #include "base/limits.h"
 
+static const char *const log_formats[] = {"text", "json", NULL};
+static const char *const log_levels[] = {"debug", "verbose", "notice", "warning", "nothing", NULL};
+
 /* clang-format off */
 const struct option options_server_table[] = {
     {"--data", "DIR", OPTION_TEXT, offsetof(struct options, data),
      .help = "where this node keeps everything; created if missing. Required."},
+    {"--config", "FILE", OPTION_TEXT, offsetof(struct options, config),
+     .help = "reads options from this file, one on a line and without the dashes, as in\n"
+             "redis.conf. With a dash before its name, the file may be missing."},
+    {"--check", NULL, OPTION_FLAG, offsetof(struct options, only_checks),
+     .help = "checks the options and certificates, prints each value with its source, and\n"
+             "exits. It changes nothing, so the node may be running."},
     {"--listen", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, listen),
      .fallback = "127.0.0.1:7379",
      .help = "address for clients. Give up to 16, separated by commas or in repeated\n"
@@ -80,6 +89,13 @@ const struct option options_server_table[] = {
      .fallback = OPTIONS_STORE_ROCKS,
      .help = "rocks: data is on disk. mem: all data is in memory, for comparisons and tests;\n"
              "each start rebuilds it from the log, which is never freed"},
+    {"--log-format", "FORM", OPTION_CHOICE, offsetof(struct options, log_format),
+     .choices = log_formats, .fallback = "text",
+     .help = "text, or json for one object on each line of the standard error"},
+    {"--loglevel", "LEVEL", OPTION_CHOICE, offsetof(struct options, log_level),
+     .choices = log_levels, .fallback = "notice",
+     .help = "debug or verbose: all log lines. notice: info and above. warning: warnings and\n"
+             "errors. nothing: only errors"},
     {"--requirepass", "PASSWORD", OPTION_SECRET, offsetof(struct options, requirepass),
      .help = "the password of the user `default`, at most 512 bytes. Other users of this\n"
              "machine can see it while the node starts, so prefer the next option."},

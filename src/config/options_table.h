@@ -15,6 +15,7 @@ enum option_type {
     OPTION_COUNTER,      /* uint64_t up to INT64_MAX */
     OPTION_DURATION,     /* uint32_t milliseconds; a time, in seconds if it has no unit */
     OPTION_MILLISECONDS, /* the same, but in milliseconds if it has no unit */
+    OPTION_CHOICE,       /* const char *; one of `choices`, which may be typed in any case */
     OPTION_FLAG,         /* bool; takes no value */
     OPTION_ADDRESSES,    /* struct address_list; comma-separated, or given several times */
     OPTION_TEXTS,        /* struct options_texts; may be given several times */
@@ -22,20 +23,25 @@ enum option_type {
     OPTION_TLS,          /* one setting of a struct tls_settings */
 };
 
-/* A row gives the first four members in this order, and the others by name. */
+/*
+ * A row gives the first four members in this order, and the others by name. The placeholder also
+ * says how a file's value is read: FILE and DIR are paths, WHEN and ENGINE have no case, and one
+ * with a comma is a list.
+ */
 struct option {
     const char *name;
     const char *value; /* the value's placeholder in --help; NULL for a flag */
     enum option_type type;
-    uint32_t offset;          /* of the field in the verb's options */
-    uint32_t min;             /* for numbers, sizes and times */
-    uint32_t max;             /* for numbers and times */
-    enum tls_setting setting; /* for TLS */
-    const char *fallback;     /* the default as typed; NULL if none, or if `help` describes it */
+    uint32_t offset;            /* of the field in the verb's options */
+    uint32_t min;               /* for numbers, sizes and times */
+    uint32_t max;               /* for numbers and times */
+    enum tls_setting setting;   /* for TLS */
+    const char *const *choices; /* NULL-terminated */
+    const char *fallback;       /* the default as typed; NULL if none, or if `help` describes it */
     const char *help;
 };
 
-#define OPTION_ROWS_MAX 48u
+#define OPTION_ROWS_MAX 64u
 
 /* Each table ends with an option whose name is NULL. */
 extern const struct option options_server_table[];

@@ -9,11 +9,10 @@
 
 /* This holds a number and the unit that the shell has made a word of its own. */
 #define AMOUNT_BYTES 64u
-#define TIME_BYTES 16u
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-static bool is_amount(const struct option *o)
+bool parser_is_amount(const struct option *o)
 {
     return o->type == OPTION_BYTES || o->type == OPTION_DURATION || o->type == OPTION_MILLISECONDS;
 }
@@ -26,14 +25,14 @@ static enum amount_kind kind_of(const struct option *o)
     return o->type == OPTION_DURATION ? AMOUNT_SECONDS : AMOUNT_MILLISECONDS;
 }
 
-static const char *show_time(uint32_t ms, char out_text[TIME_BYTES])
+const char *parser_show_time(uint32_t ms, char out_text[PARSER_TIME_BYTES])
 {
     if (ms > 0 && ms % 3600000 == 0) {
-        (void)snprintf(out_text, TIME_BYTES, "%" PRIu32 "h", ms / 3600000);
+        (void)snprintf(out_text, PARSER_TIME_BYTES, "%" PRIu32 "h", ms / 3600000);
     } else if (ms % 1000 == 0) {
-        (void)snprintf(out_text, TIME_BYTES, "%" PRIu32 "s", ms / 1000);
+        (void)snprintf(out_text, PARSER_TIME_BYTES, "%" PRIu32 "s", ms / 1000);
     } else {
-        (void)snprintf(out_text, TIME_BYTES, "%" PRIu32 "ms", ms);
+        (void)snprintf(out_text, PARSER_TIME_BYTES, "%" PRIu32 "ms", ms);
     }
     return out_text;
 }
@@ -58,15 +57,15 @@ static enum status set_duration(const struct option *o,
                          o->min,
                          o->max);
     }
-    char min[TIME_BYTES];
-    char max[TIME_BYTES];
+    char min[PARSER_TIME_BYTES];
+    char max[PARSER_TIME_BYTES];
     return error_set(error,
                      STATUS_INVALID,
                      "%s %s: must be from %s to %s; say a number with s, m or h",
                      o->name,
                      value,
-                     show_time(o->min, min),
-                     show_time(o->max, max));
+                     parser_show_time(o->min, min),
+                     parser_show_time(o->max, max));
 }
 
 static enum status set_bytes(const struct option *o,
@@ -129,6 +128,49 @@ static enum status set_counter(const struct option *o,
     }
     *out_field = (uint64_t)number;
     return STATUS_OK;
+}
+
+static enum status set_choice(const struct option *o,
+                              const char *value,
+                              const char **out_field,
+                              struct error *error)
+{
+    for (const char *const *choice = o->choices; *choice != NULL; choice++) {
+        if (bytes_equal_nocase(bytes_of_text(value), *choice)) {
+            *out_field = *choice;
+            return STATUS_OK;
+        }
+    }
+    struct buf all;
+    buf_init(&all, sizeof error->text);
+    for (const char *const *choice = o->choices; *choice != NULL; choice++) {
+        buf_printf(&all, "%s%s", all.size == 0 ? "" : choice[1] != NULL ? ", " : " and ", *choice);
+    }
+    (void)error_set(error,
+                    STATUS_INVALID,
+                    "%s %s: there are %.*s",
+                    o->name,
+                    value,
+                    (int)all.size,
+                    (const char *)all.data);
+    buf_deinit(&all);
+    return STATUS_INVALID;
+}
+
+/* Only a file or a variable can give a flag a value. */
+static enum status set_flag(const struct option *o,
+                            const char *value,
+                            bool *out_field,
+                            struct error *error)
+{
+    static const char *const words[] = {"no", "yes", "false", "true", "off", "on", "0", "1"};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (bytes_equal_nocase(bytes_of_text(value), words[i])) {
+            *out_field = i % 2 == 1;
+            return STATUS_OK;
+        }
+    }
+    return error_set(error, STATUS_INVALID, "%s %s: there are yes and no", o->name, value);
 }
 
 static enum status set_secret(const struct option *o,
@@ -248,8 +290,9 @@ static enum status set(const struct option *o, const char *value, void *to, stru
     void *field = (char *)to + o->offset;
     switch (o->type) {
     case OPTION_FLAG:
-        *(bool *)field = true;
-        return STATUS_OK;
+        return set_flag(o, value, field, error);
+    case OPTION_CHOICE:
+        return set_choice(o, value, field, error);
     case OPTION_TEXT:
         *(const char **)field = value;
         return STATUS_OK;
@@ -293,7 +336,7 @@ static const struct option *find(const struct option *table, struct bytes name)
     return NULL;
 }
 
-static bool is_secret(const struct option *o)
+bool parser_is_secret(const struct option *o)
 {
     return o != NULL && (o->type == OPTION_SECRET ||
                          (o->type == OPTION_TLS && tls_setting_is_secret(o->setting)));
@@ -301,8 +344,8 @@ static bool is_secret(const struct option *o)
 
 bool options_is_secret(const char *arg)
 {
-    return is_secret(find(options_server_table, name_in(arg))) ||
-           is_secret(find(options_import_table, name_in(arg)));
+    return parser_is_secret(find(options_server_table, name_in(arg))) ||
+           parser_is_secret(find(options_import_table, name_in(arg)));
 }
 
 bool parser_wants_help(const struct option *table, bool takes_word, int arg_count, char **args)
@@ -346,6 +389,9 @@ static const char *guess(const struct option *table, const char *arg)
             return habits[i][1];
         }
     }
+    if (arg[0] != '-' && strstr(arg, ".conf") != NULL && table == options_server_table) {
+        return "--config";
+    }
     if (arg[0] != '-' && strchr(arg, ':') != NULL) {
         return find(table, bytes_of_text("--connect")) != NULL ? "--connect" : NULL;
     }
@@ -362,7 +408,7 @@ static enum status refuse_word(const struct parser *p,
                                const char *why,
                                struct error *error)
 {
-    if (is_secret(p->previous)) {
+    if (parser_is_secret(p->previous)) {
         return error_set(error,
                          STATUS_INVALID,
                          "an unknown option follows the value of %s; quote a password with blanks",
@@ -397,8 +443,7 @@ static enum status take_word(const struct parser *p, const char *word, struct er
     return STATUS_OK;
 }
 
-/* `unit` is NULL unless it has come as a word of its own. */
-static enum status take_value(struct parser *p,
+enum status parser_take_value(struct parser *p,
                               const struct option *o,
                               const char *value,
                               const char *unit,
@@ -439,7 +484,7 @@ static enum status take_option(struct parser *p,
     p->previous = o;
     const char *equals = strchr(arg, '=');
     if (o->type == OPTION_FLAG) {
-        return equals == NULL ? set(o, NULL, p->to, error)
+        return equals == NULL ? parser_take_value(p, o, "yes", NULL, error)
                               : error_set(error, STATUS_INVALID, "%s takes no value", o->name);
     }
     if (equals == NULL && *index + 1 == arg_count) {
@@ -447,23 +492,28 @@ static enum status take_option(struct parser *p,
     }
     const char *value = equals != NULL ? equals + 1 : args[++*index];
     /* In `--down-out 5 min` the last word is a unit, unless the verb still lacks a word. */
-    bool has_unit = is_amount(o) && amount_is_bare(value) && *index + 1 < arg_count &&
+    bool has_unit = parser_is_amount(o) && amount_is_bare(value) && *index + 1 < arg_count &&
                     amount_is_unit(args[*index + 1], kind_of(o)) &&
                     (p->out_word == NULL || *p->out_word != NULL);
-    return take_value(p, o, value, has_unit ? args[++*index] : NULL, error);
+    return parser_take_value(p, o, value, has_unit ? args[++*index] : NULL, error);
 }
 
-enum status parser_run(struct parser *p, int arg_count, char **args, struct error *error)
+void parser_set_defaults(struct parser *p)
 {
-    const char **out_word = p->out_word;
     for (const struct option *o = p->table; o->name != NULL; o++) {
         ensure(o - p->table < (ptrdiff_t)OPTION_ROWS_MAX);
         enum status s = o->fallback != NULL ? set(o, o->fallback, p->to, NULL) : STATUS_OK;
         ensure(s == STATUS_OK);
     }
+}
+
+enum status parser_take_args(struct parser *p, int arg_count, char **args, struct error *error)
+{
+    const char **out_word = p->out_word;
     bool has_ended = false; /* "--" was seen */
-    enum status s = STATUS_OK;
-    for (int i = 0; i < arg_count && s == STATUS_OK; i++) {
+    enum status first = STATUS_OK;
+    for (int i = 0; i < arg_count; i++) {
+        enum status s = STATUS_OK;
         if (out_word != NULL && (has_ended || strncmp(args[i], "--", 2) != 0)) {
             s = take_word(p, args[i], error);
         } else if (p->out_paths != NULL && (has_ended || args[i][0] != '-' || args[i][1] == '\0')) {
@@ -473,8 +523,18 @@ enum status parser_run(struct parser *p, int arg_count, char **args, struct erro
         } else {
             s = take_option(p, arg_count, args, &i, error);
         }
+        if (s != STATUS_OK && first == STATUS_OK) {
+            first = s;
+            error = NULL;
+        }
     }
-    return s;
+    return first;
+}
+
+enum status parser_run(struct parser *p, int arg_count, char **args, struct error *error)
+{
+    parser_set_defaults(p);
+    return parser_take_args(p, arg_count, args, error);
 }
 
 void parser_find_small_sizes(const struct parser *p, struct options_small_sizes *out)

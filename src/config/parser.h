@@ -4,6 +4,8 @@
 
 #include "config/options_table.h"
 
+#define PARSER_TIME_BYTES 16u
+
 struct given {
     const char *value;
     const char *unit; /* empty unless it was a word of its own */
@@ -25,7 +27,23 @@ MUST_CHECK enum status parser_run(struct parser *p,
                                   int arg_count,
                                   char **args,
                                   struct error *error);
+void parser_set_defaults(struct parser *p);
+/* Returns the first error but goes on behind it, because --log-format says how to print it. */
+MUST_CHECK enum status parser_take_args(struct parser *p,
+                                        int arg_count,
+                                        char **args,
+                                        struct error *error);
+/* `unit` is NULL unless it has come as a word of its own. */
+MUST_CHECK enum status parser_take_value(struct parser *p,
+                                         const struct option *o,
+                                         const char *value,
+                                         const char *unit,
+                                         struct error *error);
 void parser_find_small_sizes(const struct parser *p, struct options_small_sizes *out);
+
+bool parser_is_amount(const struct option *o);
+bool parser_is_secret(const struct option *o);
+const char *parser_show_time(uint32_t ms, char out_text[PARSER_TIME_BYTES]);
 
 /* Returns true if --help stands where an option may. */
 bool parser_wants_help(const struct option *table, bool takes_word, int arg_count, char **args);

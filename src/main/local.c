@@ -28,6 +28,7 @@
 #include "base/mem.h"
 #include "config/options.h"
 #include "main/ask.h"
+#include "main/configuration.h"
 #include "main/loopback.h"
 #include "main/memory.h"
 #include "main/show.h"
@@ -592,6 +593,7 @@ int local_run(int arg_count, char **args)
         return usage_refuse(&error);
     }
     usage_note_repeated(options.repeated);
+    configuration_drop_variables(); /* Ports or a password would not fit the nodes' flags. */
     struct local *l = mem_alloc_zero(sizeof *l);
     l->options = options;
     buf_init(&l->asker.reply, ASK_REPLY_BYTES_MAX);

@@ -1,18 +1,17 @@
 /* The entry point. It dispatches the verbs, and for `server` runs one node on the real env. */
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "adapters/uv/uv_env.h"
 #include "base/assert.h"
-#include "cluster/identity.h"
 #include "config/manual.h"
 #include "config/options.h"
 #include "main/backup.h"
 #include "main/cert.h"
+#include "main/configuration.h"
 #include "main/doctor.h"
+#include "main/exit.h"
 #include "main/export.h"
 #include "main/http_port.h"
 #include "main/import.h"
@@ -20,7 +19,6 @@
 #include "main/lock.h"
 #include "main/memory.h"
 #include "main/order.h"
-#include "main/password.h"
 #include "main/process.h"
 #include "main/query.h"
 #include "main/quota.h"
@@ -123,8 +121,9 @@ static void point_at(const struct address_list *list, const char **out_texts)
     out_texts[list->count] = NULL;
 }
 
-static struct node_options node_options_of(const struct options *options, struct addresses *lists)
+static struct node_options node_options_of(const struct configuration *c, struct addresses *lists)
 {
+    const struct options *options = &c->options;
     static const struct tls_reader tls_reader = {.read = tls_files_read};
     point_at(options->is_plain_closed ? &options->listen_tls : &options->listen, lists->listen);
     point_at(&options->listen_tls, lists->listen_tls);
@@ -138,9 +137,11 @@ static struct node_options node_options_of(const struct options *options, struct
         .is_plain_closed = options->is_plain_closed,
         .tls = &options->tls,
         .tls_reader = &tls_reader,
-        .buffer_memory = options->buffer_memory > 0 ? options->buffer_memory : memory_of_buffers(),
-        .cache_memory = options->cache_memory > 0 ? memory_of_wanted_cache(options->cache_memory)
-                                                  : memory_of_cache(1),
+        .settings = &c->settings,
+        .config_file = c->file,
+        .log_level = options->log_level,
+        .buffer_memory = options->buffer_memory,
+        .cache_memory = options->cache_memory,
         .log_segment_bytes = options->log_segment_bytes,
         .log_segments = options->log_segments,
         .snapshot_rate = options->snapshot_rate,
@@ -170,16 +171,18 @@ static struct node_options node_options_of(const struct options *options, struct
     };
 }
 
-static int run(const struct options *options)
+static int run(const struct configuration *c)
 {
+    const struct options *options = &c->options;
     struct addresses lists;
-    struct node_options node_options = node_options_of(options, &lists);
+    struct node_options node_options = node_options_of(c, &lists);
     struct program program = {.env = uv_env_create()};
+    uv_env_set_log_level(program.env, c->log_level);
     node_options.store_files = uv_env_keep_files(program.env, STORE_FILES_MIN, STORE_FILES_MAX);
     if (node_options.store_files == 0) {
-        (void)fprintf(stderr,
-                      "dougong: too few files may be open; raise `ulimit -n` to %u or more\n",
-                      UV_FILE_RESERVE + 2 * STORE_FILES_MIN);
+        usage_say(ENV_LEVEL_ERROR,
+                  "too few files may be open; raise `ulimit -n` to %u or more",
+                  UV_FILE_RESERVE + 2 * STORE_FILES_MIN);
         uv_env_destroy(program.env);
         return EXIT_FAILURE;
     }
@@ -189,8 +192,11 @@ static int run(const struct options *options)
     node_options.open_ports_ctx = &http;
     program.node = node_create(uv_env_port(program.env), &node_options);
     struct error error;
-    enum status s = node_start(program.node, &error);
-    if (s == STATUS_OK) {
+    enum status s = options->only_checks ? configuration_check(c, program.node, &error)
+                                         : node_start(program.node, &error);
+    if (s != STATUS_OK) {
+        sources_locate(c->sources, &error);
+    } else if (!options->only_checks) {
         uv_env_on_signal(program.env, on_signal, &program);
         uv_env_catch_sighup(program.env);
         uv_env_run(program.env);
@@ -200,13 +206,6 @@ static int run(const struct options *options)
     http_port_deinit(&http);
     node_destroy(program.node);
     return exit_status;
-}
-
-static bool has_identity(const char *dir)
-{
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/" IDENTITY_FILE, dir);
-    return access(path, F_OK) == 0;
 }
 
 static void never_accepted(struct env_listener *listener, struct env_conn *conn, const char *peer)
@@ -240,24 +239,17 @@ static int serve(int arg_count, char **args)
     uv_block_sighup();
     memory_set_heap();
     quota_report_as_full_disk();
-    struct options options;
-    struct error error;
-    if (options_parse(arg_count, args, &options, &error) != STATUS_OK ||
-        (!has_identity(options.data) && options_check_founder(&options, &error) != STATUS_OK)) {
-        return usage_refuse(&error);
+    struct configuration c;
+    int exit_status = EXIT_USAGE;
+    if (configuration_load(&c, arg_count, args)) {
+        struct error error;
+        bool is_joining =
+            c.options.join.count > 0 && !c.options.only_checks && configuration_is_new(&c);
+        enum status s = is_joining ? try_listening(&c.options, &error) : STATUS_OK;
+        exit_status = s == STATUS_OK ? run(&c) : usage_exit_status(s, &error);
     }
-    password_hide(arg_count, args);
-    if (options.requirepass_file != NULL && password_read("--requirepass-file",
-                                                          options.requirepass_file,
-                                                          options.requirepass,
-                                                          &error) != STATUS_OK) {
-        return usage_refuse(&error);
-    }
-    usage_note_repeated(options.repeated);
-    usage_note_small_sizes(&options.small_sizes);
-    bool is_joining = options.join.count > 0 && !has_identity(options.data);
-    enum status s = is_joining ? try_listening(&options, &error) : STATUS_OK;
-    return s == STATUS_OK ? run(&options) : usage_exit_status(s, &error);
+    configuration_deinit(&c);
+    return exit_status;
 }
 
 static const struct {

@@ -5,6 +5,7 @@ main_lib = static_library(
         'ask.c',
         'backup.c',
         'cert.c',
+        'configuration.c',
         'descriptor.c',
         'doctor.c',
         'export.c',

@@ -4,6 +4,11 @@
 
 #include "base/status.h"
 #include "config/options.h"
+#include "env/env.h"
+
+/* Prints one line to stderr, as a log line if those are in JSON. */
+void usage_say(enum env_level level, const char *format, ...) __attribute__((format(printf, 2, 3)));
+#define usage_warn(...) usage_say(ENV_LEVEL_WARNING, __VA_ARGS__)
 
 /* Prints the error and returns EXIT_USAGE. */
 int usage_refuse(const struct error *error);

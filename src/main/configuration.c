@@ -1,0 +1,217 @@
+#include "main/configuration.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "adapters/uv/uv_log.h"
+#include "base/mem.h"
+#include "cluster/identity.h"
+#include "command/admin/settings_table.h"
+#include "main/descriptor.h"
+#include "main/memory.h"
+#include "main/password.h"
+#include "main/usage.h"
+
+/* ---- the machine ----------------------------------------------------------------------------- */
+
+static enum status read_file(const char *path, struct buf *out, struct error *error)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    enum status s = STATUS_OK;
+    if (fd < 0 || !descriptor_read(fd, DESCRIPTOR_NEXT, buf_room(out), out)) {
+        s = errno == ENOENT ? STATUS_NOT_FOUND : STATUS_IO;
+        (void)error_set(error, s, "%s", strerror(errno));
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return s;
+}
+
+/* This neither looks up a name nor takes the address' port. */
+static bool has_address(const char *address)
+{
+    char host[ADDRESS_BYTES] = {0};
+    (void)bytes_copy(host, address_host(bytes_of_text(address)));
+    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM};
+    struct addrinfo *found = NULL;
+    if (getaddrinfo(host, NULL, &hints, &found) != 0) {
+        return true;
+    }
+    int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool is_missing =
+        fd < 0 ? errno == EAFNOSUPPORT
+               : bind(fd, found->ai_addr, found->ai_addrlen) != 0 && errno == EADDRNOTAVAIL;
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    freeaddrinfo(found);
+    return !is_missing;
+}
+
+/* Links stay as they are, because Kubernetes replaces their targets. */
+static char *absolute(const char *path)
+{
+    char here[PATH_MAX];
+    bool is_joined = path[0] != '/' && getcwd(here, sizeof here) != NULL;
+    size_t size = sizeof here + strlen(path) + 1;
+    char *whole = mem_alloc(size);
+    (void)snprintf(whole,
+                   size,
+                   "%s%s%s",
+                   is_joined ? here : "",
+                   is_joined && here[1] != '\0' ? "/" : "",
+                   path);
+    return whole;
+}
+
+bool configuration_is_new(const struct configuration *c)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" IDENTITY_FILE, c->options.data);
+    return access(path, F_OK) != 0;
+}
+
+void configuration_drop_variables(void)
+{
+    char **kept = environ;
+    for (char **entry = environ; *entry != NULL; entry++) {
+        if (sources_is_variable(*entry)) {
+            usage_warn("%.*s is ignored; only `dougong server` reads it",
+                       (int)strcspn(*entry, "="),
+                       *entry);
+        } else {
+            *kept++ = *entry;
+        }
+    }
+    *kept = NULL;
+}
+
+/* ---- loading --------------------------------------------------------------------------------- */
+
+static void say(bool is_error, const char *text)
+{
+    if (is_error) {
+        usage_say(ENV_LEVEL_ERROR, "%s", text);
+    } else {
+        usage_warn("%s", text);
+    }
+}
+
+static enum env_level level_of(const char *name)
+{
+    if (strcmp(name, "notice") == 0) {
+        return ENV_LEVEL_INFO;
+    }
+    if (strcmp(name, "warning") == 0) {
+        return ENV_LEVEL_WARNING;
+    }
+    return strcmp(name, "nothing") == 0 ? ENV_LEVEL_ERROR : ENV_LEVEL_DEBUG;
+}
+
+bool configuration_load(struct configuration *c, int arg_count, char **args)
+{
+    *c = (struct configuration){.settings = SETTINGS_DEFAULT};
+    const struct sources_host host = {
+        .variables = environ,
+        .read = read_file,
+        .has_address = has_address,
+        .preset = setting_preset,
+        .setting_name = setting_name_at,
+        .settings = &c->settings,
+    };
+    struct options *o = &c->options;
+    c->sources = sources_read(&host, arg_count, args, o);
+    password_hide(arg_count, args);
+    if (strcmp(o->log_format, "json") == 0) {
+        uv_log_use_json();
+    }
+    sources_each_note(c->sources, say);
+    if (sources_have_failed(c->sources)) {
+        return false;
+    }
+    struct error error;
+    enum status s = configuration_is_new(c) ? options_check_founder(o, &error) : STATUS_OK;
+    if (s == STATUS_OK && o->requirepass_file != NULL) {
+        s = password_read("--requirepass-file", o->requirepass_file, o->requirepass, &error);
+    }
+    if (s != STATUS_OK) {
+        sources_locate(c->sources, &error);
+        say(true, error.text);
+        return false;
+    }
+    usage_note_repeated(o->repeated);
+    usage_note_small_sizes(&o->small_sizes);
+    o->buffer_memory = o->buffer_memory > 0 ? o->buffer_memory : memory_of_buffers();
+    o->cache_memory =
+        o->cache_memory > 0 ? memory_of_wanted_cache(o->cache_memory) : memory_of_cache(1);
+    c->file = o->config != NULL ? absolute(o->config) : NULL;
+    c->log_level = level_of(o->log_level);
+    return true;
+}
+
+void configuration_deinit(struct configuration *c)
+{
+    sources_destroy(c->sources);
+    mem_free(c->file);
+}
+
+/* ---- --check --------------------------------------------------------------------------------- */
+
+static enum status check_directory(const char *dir, struct error *error)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/", dir);
+    if (access(path, R_OK | W_OK | X_OK) == 0) {
+        return STATUS_OK;
+    }
+    bool is_missing = errno == ENOENT;
+    if (is_missing && access(dirname(path), R_OK | W_OK | X_OK) == 0) {
+        return STATUS_OK;
+    }
+    return error_set(error,
+                     STATUS_IO,
+                     "--data %s: cannot %s the directory: %s",
+                     dir,
+                     is_missing ? "create" : "use",
+                     strerror(errno));
+}
+
+/* It is only a warning, so that a file can be checked before it goes to its machine. */
+static void check_address(const char *address)
+{
+    if (address != NULL && !has_address(address)) {
+        usage_warn("%s is no address of this machine, so a node cannot listen there", address);
+    }
+}
+
+enum status configuration_check(const struct configuration *c,
+                                struct node *node,
+                                struct error *error)
+{
+    const struct options *o = &c->options;
+    enum status s = check_directory(o->data, error);
+    s = s == STATUS_OK ? node_check(node, error) : s;
+    if (s != STATUS_OK) {
+        return s;
+    }
+    for (uint32_t i = 0; i < o->listen.count; i++) {
+        check_address(o->listen.text[i]);
+    }
+    check_address(o->peer);
+    check_address(o->http);
+    struct buf text;
+    buf_init(&text, SIZE_MAX / 2);
+    sources_describe(c->sources, &text);
+    if (!descriptor_write(STDOUT_FILENO, DESCRIPTOR_NEXT, buf_bytes(&text))) {
+        s = error_set(error, STATUS_IO, "the standard output: %s", strerror(errno));
+    }
+    buf_deinit(&text);
+    return s;
+}
