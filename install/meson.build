@@ -27,9 +27,9 @@ install_data(
     rename: 'dougong.conf',
     install_dir: get_option('prefix') / 'lib/sysusers.d',
 )
-install_data('dougong.default', install_dir: get_option('datadir') / 'doc/dougong')
 install_data(
     'monitoring/alerts.yml',
     'monitoring/dashboard.json',
     install_dir: get_option('datadir') / 'dougong',
 )
+install_data('dougong.conf', 'dougong.default', install_dir: get_option('datadir') / 'doc/dougong')

@@ -130,6 +130,7 @@ def test_installing_starts_nothing() -> None:
 
 def test_systemd_accepts_the_unit() -> None:
     check_eq(machine.sh("systemd-analyze verify dougong.service"), "", "complaints")
+    machine.sh("dougong server --config /etc/dougong/dougong.conf --check")
     check("--cluster" in machine.sh("man dougong"), "the manual page lacks an option")
 
 
@@ -187,6 +188,7 @@ def test_removal_and_purge_leave_the_data() -> None:
     before = machine.sh(listing)
     check(all(f"{DATA}/{name}" in before for name in ("node", "log/", "store/")), before)
     machine.sh("apt-get purge -y -q dougong; test ! -e /etc/default/dougong")
+    machine.sh("test ! -e /etc/dougong/dougong.conf")
     check_eq(machine.sh(listing), before, "files after the purge")
     machine.sh("dpkg --install /root/dougong_*.deb")
     check_eq(machine.service("UnitFileState"), "disabled", "start at boot after a new install")

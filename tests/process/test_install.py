@@ -34,6 +34,7 @@ INSTALLED = [
     "lib/systemd/system/dougong.service",
     "lib/sysusers.d/dougong.conf",
     "share/bash-completion/completions/dougong",
+    "share/doc/dougong/dougong.conf",
     "share/doc/dougong/dougong.default",
     "share/doc/dougong/examples/example.c",
     "share/dougong/alerts.yml",

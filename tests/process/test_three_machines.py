@@ -36,7 +36,7 @@ MACHINE = """
     rm -rf /etc/dougong /etc/group
     echo dougong:x:0: >/etc/group
     sudo() { "$@"; }
-    systemctl() { . /etc/default/dougong; COMMAND >log 2>&1 & }
+    systemctl() { COMMAND >log 2>&1 & }
 """
 AWAIT = """
     for try in $(seq 200); do
@@ -72,6 +72,7 @@ def test_the_commands_work() -> None:
     command = re.findall(r"(?m)^ExecStart=@bindir@/(.*)", unit)[0].replace(
         "/var/lib/dougong", "data"
     )
+    command = " ".join([*re.findall(r"(?m)^Environment=(.*)", unit), command])
     script = make
     for n in (1, 2, 3):
         typed = install.replace("ME=10.0.0.1", f"ME=10.0.0.{n}")
