@@ -59,10 +59,14 @@ void spelling_offer(struct spelling *s, const char *name)
     if (typed_size == 0 || meant_size == 0) {
         return;
     }
-    size_t cost = count_slips(typed, typed_size, meant, meant_size);
     bool is_part = typed_size >= PART_BYTES_MIN &&
                    (strstr(meant, typed) != NULL || strncmp(typed, meant, meant_size) == 0);
-    bool is_close = is_part || cost <= 1 + typed_size / LETTERS_PER_SLIP;
+    size_t slips_max = 1 + typed_size / LETTERS_PER_SLIP;
+    if (!is_part && (typed_size > meant_size + slips_max || meant_size > typed_size + slips_max)) {
+        return;
+    }
+    size_t cost = count_slips(typed, typed_size, meant, meant_size);
+    bool is_close = is_part || cost <= slips_max;
     if (is_close && (s->best == NULL || cost < s->best_cost)) {
         s->best = name;
         s->best_cost = cost;
