@@ -151,6 +151,7 @@ enum command_cluster {
     COMMAND_CLUSTER_METRICS,
     COMMAND_CLUSTER_MOVES,
     COMMAND_CLUSTER_MAP,
+    COMMAND_CLUSTER_EVENTS,
 };
 
 struct acl;             /* acl/acl.h */

@@ -314,7 +314,7 @@ enum command_result locks_summary_run(struct command_call *call)
     *call->order = (struct lock_order){
         .request = {.verb = LOCK_LIST, .flags = LOCK_IS_SUMMARY, .count = UINT32_MAX},
     };
-    return COMMAND_DONE;
+    return take_options(call, 2, BIT(OPTION_COUNT));
 }
 
 /* ---- sessions -------------------------------------------------------------------------------- */

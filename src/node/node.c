@@ -333,6 +333,12 @@ static void create_txn(struct node *node)
     node->combiner = combiner_create(node->txn);
 }
 
+static void report_slowlog(void *owner, struct buf *out)
+{
+    const struct cluster *c = owner;
+    slowlog_report(&c->server->slowlog, c->identity.number, out);
+}
+
 static void create_catalog(struct node *node)
 {
     struct catalog_options options = {
@@ -348,6 +354,7 @@ static void create_catalog(struct node *node)
         .order_split = cluster_order_split,
         .hot_keys = cluster_load_report_hot_keys,
         .health = node_report_health,
+        .slowlog = report_slowlog,
         .owner = &node->cluster,
     };
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
@@ -438,7 +445,6 @@ enum status node_open_member(void *owner, struct error *error)
     node->ready_us = env_now_us(node->env) - started_us;
     readings_start(node);
     node->env->turn = turn;
-    node->env->turn_owner = node;
     node_move(node, NODE_STATE_RUNNING);
     disk_start(&node->disk);
     catalog_start(node->catalog);
@@ -468,9 +474,20 @@ enum status node_check(struct node *node, struct error *error)
     return s == STATUS_NOT_FOUND ? STATUS_OK : s;
 }
 
+static void note_log_line(void *owner, enum env_level level, const char *line)
+{
+    struct node *node = owner;
+    recent_events_note(&node->recent_events,
+                       env_wall_ms(node->env),
+                       level >= ENV_LEVEL_WARNING,
+                       line);
+}
+
 enum status node_start(struct node *node, struct error *error)
 {
     ensure(node->cluster.state == NODE_STATE_CREATED);
+    node->env->turn_owner = node;
+    node->env->logged = note_log_line;
     enum status s = node_tls_start(node, error);
     s = s == STATUS_OK ? node_open_dir(node, error) : s;
     if (s == STATUS_OK && node->options.open_ports != NULL) {
@@ -486,7 +503,6 @@ enum status node_start(struct node *node, struct error *error)
     s = start_peers(node, error);
     if (s == STATUS_OK) {
         node->env->turn = turn_of_guest;
-        node->env->turn_owner = node;
         node_move(node, NODE_STATE_JOINING);
         cluster_join_start(&node->cluster);
     }

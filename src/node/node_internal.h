@@ -15,6 +15,7 @@
 #include "keyspace/loans.h"
 #include "log/log.h"
 #include "metrics/rates.h"
+#include "metrics/recent_events.h"
 #include "node/node.h"
 #include "peer/channel.h"
 #include "peer/peer_frame.h"
@@ -95,6 +96,7 @@ struct node {
     char store_dir[NODE_PATH_BYTES + 8];
     struct stats stats;
     struct rates rates; /* per-second rates of some of the stats */
+    struct recent_events recent_events;
     struct log log;
     struct store store;
     struct loans loans;

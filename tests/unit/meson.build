@@ -224,7 +224,7 @@ unit_tests = {
     ],
     'format': ['backup_record', 'entry', 'script_message', 'state_row', 'txn_message', 'txn_record'],
     'snapshot': ['catch_up', 'cuts', 'faults', 'flow', 'message', 'remove', 'snapshots'],
-    'metrics': ['error_counts', 'exposition', 'percentiles', 'rates'],
+    'metrics': ['error_counts', 'exposition', 'percentiles', 'rates', 'recent_events'],
     'session': ['multi_queue', 'session', 'watch_list'],
     'cluster': [
         'bootstrap',

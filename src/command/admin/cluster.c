@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/level.h"
+#include "command/admin/slowlog.h"
 #include "command/command.h"
 #include "command/help.h"
 #include "command/locks.h"
@@ -19,6 +20,7 @@
 static enum command_result report_run(struct command_call *call);
 static enum command_result health_run(struct command_call *call);
 static enum command_result doctor_run(struct command_call *call);
+static enum command_result slowlog_run(struct command_call *call);
 static enum command_result shards_own_run(struct command_call *call);
 static enum command_result map_swap_run(struct command_call *call);
 
@@ -77,7 +79,11 @@ static const char *const help_lines[] = {
     "    Return this node's figures in the text format of Prometheus.",
     "MOVES",
     "    Return the replicas that are being copied, changed or dropped.",
-    "LOCKS",
+    "EVENTS",
+    "    Return what this node has lately seen happen to the cluster.",
+    "SLOWLOG",
+    "    Return the latest slow commands of all nodes.",
+    "LOCKS [COUNT <count>]",
     "    Return the named locks that are in use, each with its oldest holder.",
     "MAP",
     "    Return the table of nodes and replicas as text.",
@@ -155,11 +161,36 @@ static const struct command dougong_subcommands[] = {
                 "O(N) where N is the number of groups",
                 "Returns the table of nodes and replicas as text"),
     {
+        .name = "events",
+        .container = "dougong",
+        .handler = report_run,
+        .form = COMMAND_CLUSTER_EVENTS,
+        .arity = 2,
+        .flags = COMMAND_STALE_OK | COMMAND_NO_SCRIPT,
+        .section = SECTION_CLUSTER,
+        .since = "7.0.0",
+        .complexity = "O(1)",
+        .summary = "Lists what this node has lately seen happen to the cluster",
+        .also_in = CATEGORY_DANGEROUS, /* Like INFO, it shows the paths of files. */
+    },
+    {
+        .name = "slowlog",
+        .container = "dougong",
+        .handler = slowlog_run,
+        .arity = 2,
+        .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_STALE_OK | COMMAND_NO_SCRIPT |
+                 COMMAND_NO_MULTI | COMMAND_SKIP_SLOWLOG,
+        .section = SECTION_CLUSTER,
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the number of nodes",
+        .summary = "Lists the latest slow commands of all nodes",
+    },
+    {
         .name = "locks",
         .container = "dougong",
         .handler = locks_summary_run,
         .level = LEVEL_LOCKS,
-        .arity = 2,
+        .arity = -2,
         .flags = COMMAND_READ | COMMAND_NO_MULTI | COMMAND_NO_SCRIPT,
         .policy = COMMAND_LOCKER,
         .section = SECTION_CLUSTER,
@@ -287,6 +318,13 @@ static enum command_result health_run(struct command_call *call)
 static enum command_result doctor_run(struct command_call *call)
 {
     call->server->doctor(call->server->owner, call);
+    return COMMAND_DONE;
+}
+
+/* The catalog has appended the nodes' answers. */
+static enum command_result slowlog_run(struct command_call *call)
+{
+    slowlog_write_merged(call->args[call->arg_count - 1], call->resp, call->reply);
     return COMMAND_DONE;
 }
 

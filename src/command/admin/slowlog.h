@@ -43,4 +43,13 @@ void slowlog_clear(struct slowlog *s);
 /* Writes the reply to SLOWLOG GET, with up to count of the newest commands. */
 void slowlog_write(const struct slowlog *s, uint64_t count, struct buf *reply);
 
+/* Appends this node's share of DOUGONG SLOWLOG, in which a command is one line of text. */
+#define SLOWLOG_LINE_BYTES_MAX 256u
+void slowlog_report(const struct slowlog *s, uint32_t node, struct buf *out);
+/*
+ * Writes the reply to DOUGONG SLOWLOG from the nodes' reports, each a bulk string. A report counts
+ * as far as it is valid.
+ */
+void slowlog_write_merged(struct bytes reports, int resp, struct buf *reply);
+
 #endif

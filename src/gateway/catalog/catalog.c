@@ -39,6 +39,7 @@ static const struct preparation {
     {"function", "stats", catalog_function_stats, false},
     {"dougong", "doctor", catalog_health, false},
     {"dougong", "health", catalog_health, false},
+    {"dougong", "slowlog", catalog_slowlog, false},
     {"dougong", "backup", catalog_backup, true},
     {"dougong", "pull", catalog_pull, true},
     {"dougong", "catalog", catalog_records, true},

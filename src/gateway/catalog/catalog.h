@@ -35,6 +35,8 @@ struct catalog_options {
     void (*hot_keys)(void *owner, struct buf *out);
     /* Writes this node's health report. It may be NULL. */
     void (*health)(void *owner, struct buf *out);
+    /* Writes this node's share of DOUGONG SLOWLOG. It may be NULL. */
+    void (*slowlog)(void *owner, struct buf *out);
     void *owner;
 };
 

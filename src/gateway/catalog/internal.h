@@ -45,6 +45,7 @@ enum catalog_question {
     CATALOG_BACKUP_END = 9,
     CATALOG_CHUNK = 10, /* One node answers a cut_request, once it has read the rows. */
     CATALOG_HEALTH = 11,
+    CATALOG_SLOWLOG = 12,
 };
 
 /*
@@ -190,6 +191,7 @@ void catalog_kill(struct catalog_job *job);
 /* These prepare a command with a bulk string for the answer of each node. */
 void catalog_hot_keys(struct catalog_job *job);
 void catalog_health(struct catalog_job *job);
+void catalog_slowlog(struct catalog_job *job);
 
 /* scripts.c */
 /* Returns the error for the number of keys in args[2], or NULL. */

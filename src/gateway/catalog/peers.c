@@ -75,6 +75,9 @@ static bool answer(struct catalog *c,
     case CATALOG_HEALTH:
         *out_text = report(c, c->options.health);
         return true;
+    case CATALOG_SLOWLOG:
+        *out_text = report(c, c->options.slowlog);
+        return true;
     case CATALOG_BACKUP_BEGIN:
     case CATALOG_BACKUP_KEEP:
     case CATALOG_BACKUP_END:
@@ -253,4 +256,9 @@ void catalog_hot_keys(struct catalog_job *job)
 void catalog_health(struct catalog_job *job)
 {
     job_gather(job, CATALOG_HEALTH);
+}
+
+void catalog_slowlog(struct catalog_job *job)
+{
+    job_gather(job, CATALOG_SLOWLOG);
 }

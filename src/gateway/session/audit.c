@@ -24,6 +24,7 @@ static bool only_looks(const struct txn_command *c)
         "len",
         "list",
         "pull",
+        "slowlog",
         "users",
     };
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {

@@ -329,6 +329,9 @@ void node_write_cluster(void *owner,
     case COMMAND_CLUSTER_MAP:
         write_map(node, reply);
         return;
+    case COMMAND_CLUSTER_EVENTS:
+        recent_events_write(&node->recent_events, resp, reply);
+        return;
     case COMMAND_CLUSTER_LOCATE:
         write_place(node, key, resp, reply);
         return;

@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*42\r\n"                                                                                      \
+    "*46\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -30,7 +30,11 @@
     "+    Return this node's figures in the text format of Prometheus.\r\n"                        \
     "+MOVES\r\n"                                                                                   \
     "+    Return the replicas that are being copied, changed or dropped.\r\n"                      \
-    "+LOCKS\r\n"                                                                                   \
+    "+EVENTS\r\n"                                                                                  \
+    "+    Return what this node has lately seen happen to the cluster.\r\n"                        \
+    "+SLOWLOG\r\n"                                                                                 \
+    "+    Return the latest slow commands of all nodes.\r\n"                                       \
+    "+LOCKS [COUNT <count>]\r\n"                                                                   \
     "+    Return the named locks that are in use, each with its oldest holder.\r\n"                \
     "+MAP\r\n"                                                                                     \
     "+    Return the table of nodes and replicas as text.\r\n"                                     \

@@ -6,6 +6,7 @@
 #include "command/secret.h"
 #include "harness.h"
 #include "metrics/latency.h"
+#include "protocol/resp_writer.h"
 
 #define MANY 100u
 
@@ -155,4 +156,71 @@ TEST(latency_keeps_the_worst_of_each_second)
     CHECK_EQ(latency_at(e, 0)->wall_s, 2 + LATENCY_SAMPLES);
     CHECK_EQ(latency_at(e, LATENCY_SAMPLES - 1)->wall_s, 1 + 2 * LATENCY_SAMPLES);
     CHECK_EQ(e->max_ms, 1 + 2 * LATENCY_SAMPLES);
+}
+
+/* Node 1 gets the odd times from 101 on, and node 2 the even ones. */
+static void report(uint32_t node, unsigned count, size_t last_arg_size, struct buf *out)
+{
+    static const struct client client = {.peer = "host:1"};
+    char word[128];
+    memset(word, 'x', sizeof word);
+    struct bytes args[] = {bytes_of_text("del"),
+                           bytes_of(word, 128),
+                           bytes_of(word, last_arg_size)};
+    struct buf note;
+    struct slowlog s;
+    buf_init(&note, MIB);
+    slowlog_init(&s);
+    slowlog_note(find("del", NULL), args, 3, &note);
+    for (unsigned i = 0; i < count; i++) {
+        slowlog_add(&s,
+                    &(struct slowlog_fact){100 + node + 2 * i, 7, buf_bytes(&note), &client},
+                    MANY);
+    }
+    buf_clear(out, 0);
+    slowlog_report(&s, node, out);
+    slowlog_deinit(&s);
+    buf_deinit(&note);
+}
+
+static bool merged_has(struct bytes first, struct bytes second, const char *part)
+{
+    struct buf reports;
+    struct buf reply;
+    buf_init(&reports, MIB);
+    buf_init(&reply, MIB);
+    resp_write_bulk(&reports, first);
+    resp_write_bulk(&reports, second);
+    slowlog_write_merged(buf_bytes(&reports), 3, &reply);
+    bool has = memmem(reply.data, reply.size, part, strlen(part)) != NULL;
+    buf_deinit(&reply);
+    buf_deinit(&reports);
+    return has;
+}
+
+TEST(the_newest_of_all_nodes_are_merged)
+{
+    struct buf a;
+    struct buf b;
+    buf_init(&a, MIB);
+    buf_init(&b, MIB);
+    report(1, LIMIT_CLUSTER_SLOWLOG_ENTRIES + 1, 123, &a);
+    report(2, LIMIT_CLUSTER_SLOWLOG_ENTRIES + 1, 124, &b);
+    CHECK(merged_has(buf_bytes(&a),
+                     buf_bytes(&b),
+                     "*32\r\n%5\r\n$7\r\ntime_ms\r\n:166\r\n$4\r\nnode\r\n:2\r\n"
+                     "$11\r\nduration_us\r\n:7\r\n$7\r\ncommand\r\n$256\r\ndel xx"));
+    CHECK(merged_has(buf_bytes(&a), buf_bytes(&b), ":135\r\n"));
+    CHECK(merged_has(buf_bytes(&b), buf_bytes(&b), "x...\r\n$6\r\nclient\r\n$6\r\nhost:1\r\n"));
+    CHECK(!merged_has(buf_bytes(&a), buf_bytes(&a), "..."));
+
+    /* An older build answers with nothing. Neither that nor a broken report hides the others. */
+    report(1, 1, 1, &a);
+    for (size_t size = 0; size < a.size; size++) {
+        CHECK(merged_has(bytes_of(a.data, size), buf_bytes(&a), "*1\r\n"));
+    }
+    memset(b.data + sizeof(uint32_t), 0xff, sizeof(uint64_t));
+    CHECK(merged_has(buf_bytes(&b), buf_bytes(&a), "*1\r\n"));
+    buf_deinit(&a);
+    buf_deinit(&b);
 }
