@@ -30,8 +30,9 @@ def console_periods(groups: int) -> dict[str, float]:
     """Returns the seconds between the requests of src/console/page."""
     return {
         **dict.fromkeys(["doctor", "nodes"], 1),
-        **dict.fromkeys(["status", "moves", "events", "hotkeys"], 2),
+        **dict.fromkeys(["status", "events", "hotkeys"], 2),
         **dict.fromkeys(["slowlog", "transactions"], 5),
+        "moves": max(1, groups * 0.002),
         "groups": max(2, groups * 0.01),
         "locks?count=200": max(3, groups * 0.06),
     }
