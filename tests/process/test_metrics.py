@@ -9,7 +9,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import urlencode
 
-from certificates import TlsNode, must, path, tool
+from certificates import TlsNode, must, node_files, path, tool
 from cluster import Cluster
 from lib import BINARY, ROOT, Server, check, check_eq, free_port, long, run, temp_dir, wait_until
 
@@ -213,6 +213,7 @@ def watch_failures(groups, user):
     targets = [f"127.0.0.1:{free_port()}" for _ in cluster.nodes]
     for node, target in zip(cluster.nodes, targets):
         node.more = ["--http", target]
+        node.more += ["--tls-port", str(free_port()), *node_files()] if user else []
     first, second, third = cluster.start().nodes
     must(BINARY, "backup", "--connect", f"127.0.0.1:{first.port}", Path(temp_dir()) / "file")
     must("promtool", "check", "metrics", given=text_of(first))
@@ -220,6 +221,9 @@ def watch_failures(groups, user):
     with first.client() as client:
         client.call("GET")  # This gives the panel of errors a series.
         if user:
+            files = {"ca_file": "ca.crt", "cert_file": "app.crt", "key_file": "app.key"}
+            job["scheme"] = "https"
+            job["tls_config"] = {setting: path(name) for setting, name in files.items()}
             job["basic_auth"] = {"username": user, "password": "secret"}
             client.call("ACL", "SETUSER", user, "on", ">secret", "+dougong|metrics")
             check_eq(client.call("CONFIG", "SET", "requirepass", "other"), "OK", "requirepass")
@@ -227,7 +231,8 @@ def watch_failures(groups, user):
     prometheus.spawn()
     prometheus.await_result("sum(up) == 3")
     for query in dashboard_queries():
-        prometheus.await_result(query + " or vector(0)" if EXPIRY in query else query)
+        if user or EXPIRY not in query:
+            prometheus.await_result(query)
     prometheus.await_alerts(lambda names: not names, "no alert")
     third.kill()
     prometheus.await_alerts(lambda names: names == ["DougongNodeDown"], "only a dead node")
@@ -246,7 +251,7 @@ def test_prometheus_alerts_for_a_dead_node_and_a_lost_majority():
 
 
 @long("install/monitoring/")
-def test_prometheus_alerts_as_a_user_with_one_right():
+def test_prometheus_alerts_over_tls_as_a_user_with_one_right():
     watch_failures(1, "prometheus")
 
 
