@@ -1,7 +1,10 @@
 /* Converts between the text "host:port" and socket addresses. */
+#include <errno.h>
 #include <stdio.h>
 #include <strings.h>
+#include <unistd.h>
 
+#include "uv_env.h"
 #include "uv_internal.h"
 
 void uv_address_format(const struct sockaddr_storage *peer, char *out_text, size_t size)
@@ -63,4 +66,26 @@ const char *uv_address_parse(const struct uv_address *a, struct sockaddr_storage
     int failed = uv_ip4_addr(numeric, a->port, (struct sockaddr_in *)(void *)out_where);
     return failed == 0 ? NULL
                        : "the host must be a numeric address (IPv6 in brackets) or localhost";
+}
+
+enum status uv_address_check(const char *address, struct error *error)
+{
+    struct uv_address parts;
+    struct sockaddr_storage where;
+    const char *complaint = uv_address_split(address, &parts);
+    if (complaint == NULL) {
+        parts.port = 0;
+        complaint = uv_address_parse(&parts, &where);
+    }
+    if (complaint != NULL) {
+        return error_set(error, STATUS_INVALID, "%s", complaint);
+    }
+    int fd = socket(where.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool has_failed = fd < 0 || bind(fd, (const struct sockaddr *)&where, sizeof where) != 0;
+    bool is_missing = has_failed && (errno == EAFNOSUPPORT || errno == EADDRNOTAVAIL);
+    if (fd >= 0) {
+        (void)close(fd);
+    }
+    return is_missing ? error_set(error, STATUS_NOT_FOUND, "this machine has no such address")
+                      : STATUS_OK;
 }

@@ -40,6 +40,12 @@ bool uv_dir_is_locked(const char *path);
  */
 int uv_dir_share(const char *path);
 
+/*
+ * Returns INVALID if env_listen would refuse the form of the address, and NOT_FOUND if its host is
+ * not this machine. It leaves the port alone, and needs no loop.
+ */
+MUST_CHECK enum status uv_address_check(const char *address, struct error *error);
+
 /* Suppresses log lines below `level`. The default is ENV_LEVEL_INFO. */
 void uv_env_set_log_level(struct uv_env *env, enum env_level level);
 

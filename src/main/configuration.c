@@ -4,11 +4,11 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "adapters/uv/uv_env.h"
 #include "adapters/uv/uv_log.h"
 #include "base/mem.h"
 #include "cluster/identity.h"
@@ -34,25 +34,9 @@ static enum status read_file(const char *path, struct buf *out, struct error *er
     return s;
 }
 
-/* This neither looks up a name nor takes the address' port. */
 static bool has_address(const char *address)
 {
-    char host[ADDRESS_BYTES] = {0};
-    (void)bytes_copy(host, address_host(bytes_of_text(address)));
-    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *found = NULL;
-    if (getaddrinfo(host, NULL, &hints, &found) != 0) {
-        return true;
-    }
-    int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool is_missing =
-        fd < 0 ? errno == EAFNOSUPPORT
-               : bind(fd, found->ai_addr, found->ai_addrlen) != 0 && errno == EADDRNOTAVAIL;
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    freeaddrinfo(found);
-    return !is_missing;
+    return uv_address_check(address, NULL) != STATUS_NOT_FOUND;
 }
 
 /* Links stay as they are, because Kubernetes replaces their targets. */
@@ -183,12 +167,30 @@ static enum status check_directory(const char *dir, struct error *error)
                      strerror(errno));
 }
 
-/* It is only a warning, so that a file can be checked before it goes to its machine. */
-static void check_address(const char *address)
+/* Another machine's address gets a warning, so that a file can be checked before it goes there. */
+static enum status check_address(const char *option,
+                                 const char *address,
+                                 bool is_needed,
+                                 struct error *error)
 {
-    if (address != NULL && !has_address(address)) {
-        usage_warn("%s is no address of this machine, so a node cannot listen there", address);
+    enum status s = address != NULL ? uv_address_check(address, error) : STATUS_OK;
+    if (s == STATUS_INVALID && is_needed) {
+        return error_wrap(error, s, "%s %s", option, address);
     }
+    if (s != STATUS_OK) {
+        usage_warn("%s %s: %s", option, address, error->text);
+    }
+    return STATUS_OK;
+}
+
+static enum status check_addresses(const struct options *o, struct error *error)
+{
+    enum status s =
+        check_address("--peer", o->peer, o->cluster != NULL || o->join.count > 0, error);
+    for (uint32_t i = 0; i < o->listen.count && s == STATUS_OK; i++) {
+        s = check_address("--listen", o->listen.text[i], true, error);
+    }
+    return s == STATUS_OK ? check_address("--http", o->http, true, error) : s;
 }
 
 enum status configuration_check(const struct configuration *c,
@@ -197,15 +199,11 @@ enum status configuration_check(const struct configuration *c,
 {
     const struct options *o = &c->options;
     enum status s = check_directory(o->data, error);
+    s = s == STATUS_OK ? check_addresses(o, error) : s;
     s = s == STATUS_OK ? node_check(node, error) : s;
     if (s != STATUS_OK) {
         return s;
     }
-    for (uint32_t i = 0; i < o->listen.count; i++) {
-        check_address(o->listen.text[i]);
-    }
-    check_address(o->peer);
-    check_address(o->http);
     struct buf text;
     buf_init(&text, SIZE_MAX / 2);
     sources_describe(c->sources, &text);
