@@ -119,11 +119,13 @@ static void log_majorities(struct cluster *c)
     c->has_lost_majority = lost > 0;
 }
 
+/* A follower whose disk hangs cannot campaign, and so keeps naming a leader that is gone. */
 static void count_leaderless(struct cluster *c, uint32_t group)
 {
     const struct replica *r = c->groups[group].replica;
     uint16_t *ms = &c->seats[group].leaderless_ms;
-    if (r == NULL || replica_leader(r) != 0) {
+    uint32_t leader = r != NULL ? replica_node(replica_leader(r)) : 0;
+    if (r == NULL || (leader != 0 && !cluster_misses(c, leader))) {
         *ms = 0;
     } else if (*ms <= UINT16_MAX - NODE_MEMBERS_MS) {
         *ms += NODE_MEMBERS_MS;
