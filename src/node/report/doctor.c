@@ -9,12 +9,22 @@
 #include "protocol/resp_writer.h"
 #include "tls/tls.h"
 
+/* Only writes renew the pace of a disk, so an idle node would show one hiccup for ever. */
+#define PACE_KEPT_US (30 * SECOND_US)
+
 static uint64_t uptime_ms(const struct node *node)
 {
     return (env_now_us(node->env) - node->server.started_us) / MS_US;
 }
 
 /* ---- this node's report ---------------------------------------------------------------------- */
+
+static bool has_written_lately(const struct node *node)
+{
+    const struct log *log = &node->log;
+    return log_writing_us(log) > 0 ||
+           env_now_us(node->env) < log->write_started_us + log->last_write_us + PACE_KEPT_US;
+}
 
 static void note_machine(const struct node *node, uint64_t *figures)
 {
@@ -29,8 +39,10 @@ static void note_machine(const struct node *node, uint64_t *figures)
     figures[HEALTH_DISK_TOTAL_BYTES] = node->disk.watch.total;
     figures[HEALTH_DISK_RESERVE_BYTES] = node->disk.watch.reserve;
     figures[HEALTH_IS_DISK_FULL] = node_is_out_of_space(node);
-    figures[HEALTH_IS_DISK_SLOW] = node->disk.pace.is_slow;
-    figures[HEALTH_SYNC_US] = cluster_lead_pace_us(&node->cluster);
+    if (has_written_lately(node)) {
+        figures[HEALTH_IS_DISK_SLOW] = node->disk.pace.is_slow;
+        figures[HEALTH_SYNC_US] = cluster_lead_pace_us(&node->cluster);
+    }
     figures[HEALTH_CERTIFICATE_END_MS] = tls_expires_ms(node->tls);
 }
 
