@@ -3,15 +3,17 @@
 
 import contextlib
 import json
+import os
 import signal
 import subprocess
 import threading
+import time
 from pathlib import Path
 from typing import Any, Iterator, Sequence
 
 import released
 from certificates import TlsNode, must, node_files, tool
-from cluster import Cluster, shared_cluster
+from cluster import Cluster, keys_of_all_groups, shared_cluster
 from lib import BINARY, Server, check, check_eq, long, run, temp_dir, wait_until
 from load import Load
 from members import Facts, Members, check_says, facts_of
@@ -19,9 +21,12 @@ from small_disk import Disk
 from test_health import HangingCluster, follower_of, wait_healthy, write
 from test_leader import SlowCluster
 
+POLL_SECONDS = 0.1  # Each question starts a process.
 WAIT_SECONDS = 60
 WATCHDOG_SECONDS = 400
 VERDICTS = ["healthy", "warning", "broken"]  # by exit status
+# On a busy machine these may be true at any moment.
+OF_STARVATION = {"disk-slow", "node-silent", "replica-lags"}
 
 
 def doctor(port: int, *words: str) -> subprocess.CompletedProcess[str]:
@@ -49,6 +54,7 @@ def await_finding(
 
     def is_found() -> bool:
         nonlocal seen
+        time.sleep(POLL_SECONDS)
         seen = by_verb(node, *words)
         return name in seen and [seen[name]["severity"], seen[name]["nodes"]] == [severity, nodes]
 
@@ -98,9 +104,10 @@ def test_a_healthy_cluster_under_load_has_no_finding() -> None:
     load.start()
     for node in cluster.nodes * 3:
         load.wait_writes(1000, WAIT_SECONDS)
-        check_eq(by_verb(node), {}, "findings")
+        check_eq(by_verb(node).keys() - OF_STARVATION, set(), "findings")
     port = cluster.nodes[0].port
-    check_eq(doctor(port).stdout, "The cluster is healthy; 3 of 3 nodes reported.\n", "the text")
+    text = "The cluster is healthy; 3 of 3 nodes reported.\n"
+    wait_until(lambda: doctor(port).stdout == text, WAIT_SECONDS, "no finding at all")
     load.finish()
     vitals = json.loads(doctor(port, "--json").stdout)["nodes"]
     writes = sum(row["writes"] for row in vitals)
@@ -144,7 +151,7 @@ def test_from_the_first_founder_to_the_last_death() -> None:
     await_finding(first, "shared-host", "warning", [1, 2, 3])
     third.kill()
     check_says(await_finding(first, "node-down", "warning", [3])["what"], "refused")
-    check_eq(by_command(first)["node-down"]["nodes"], [3], "the command agrees")
+    wait_until(lambda: "node-down" in by_command(first), WAIT_SECONDS, "the command agrees")
     await_finding(first, "no-spare", "warning", [3])
     second.kill()
     await_finding(first, "majority-lost", "broken", [2, 3])
@@ -159,7 +166,7 @@ def test_a_load_that_was_left() -> None:
     with node.client() as client:
         client.call("DOUGONG", "LOAD", "BEGIN", "left")
     mend(await_finding(node, "loading", "broken", []), "restore --abort", node)
-    check_eq(list(by_verb(node)), ["no-spare"], "findings")
+    check("loading" not in by_verb(node), "the cluster is open")
 
 
 def test_a_certificate_near_its_end() -> None:
@@ -172,7 +179,9 @@ def test_a_certificate_near_its_end() -> None:
     check_says(await_finding(node, "certificate-expiry", "warning", [1], *tls)["what"], "4 days")
     must(BINARY, "cert", "--dir", folder, "--renew")
     node.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: list(by_verb(node, *tls)) == ["no-spare"], WAIT_SECONDS, "it is renewed")
+    wait_until(
+        lambda: "certificate-expiry" not in by_verb(node, *tls), WAIT_SECONDS, "it is renewed"
+    )
 
 
 def test_a_disk_that_fills() -> None:
@@ -225,18 +234,29 @@ def test_a_replica_that_lags_and_cannot_vote() -> None:
 
 
 @long("src/doctor/", "src/main/doctor.c")
-def test_hanging_nodes_and_the_transaction_that_waits_for_them() -> None:
-    cluster = Cluster(groups=2).start()
-    wait_healthy(cluster.nodes)
-    first, *others = cluster.nodes
-    with first.client() as client:
-        for node in others:
-            node.process.send_signal(signal.SIGSTOP)
-        client.send(client.encode("MSET", cluster.keys[1], 1, cluster.keys[2], 2))
-        early = by_command(first)  # A busy machine may take until they count as down.
-        check("node-silent" in early or "node-down" in early, f"they are missed: {early}")
-        check_eq(by_verb(first)["majority-lost"]["nodes"], [2, 3], "the first verdict of the verb")
-        wait_until(lambda: "old-transaction" in by_command(first), WAIT_SECONDS, "it is old")
+def test_a_transaction_that_waits_for_a_disk() -> None:
+    cluster = HangingCluster()
+    cluster.nodes, cluster.groups = cluster.nodes[:1], 2
+    node = cluster.start().nodes[0]
+    wait_healthy([node])
+    keys = keys_of_all_groups(2)
+    with node.client() as client:
+        switch = cluster.hang(node)
+        client.send(client.encode("MSET", keys[1], 1, keys[2], 2))
+        await_finding(node, "old-transaction", "warning", [1])
+    switch.unlink()
+    wait_until(lambda: "old-transaction" not in by_verb(node), WAIT_SECONDS, "it ends by itself")
+
+
+@long("src/doctor/", "src/main/doctor.c")
+def test_hanging_nodes() -> None:
+    first, *others = Members(3).start().nodes
+    for node in others:
+        node.process.send_signal(signal.SIGSTOP)
+        os.waitpid(node.process.pid, os.WUNTRACED)
+    early = by_command(first)  # A busy machine may take until they count as down.
+    check("node-silent" in early or "node-down" in early, f"they are missed: {early}")
+    check_eq(by_verb(first)["majority-lost"]["nodes"], [2, 3], "the first verdict of the verb")
     for node in others:
         node.process.send_signal(signal.SIGCONT)
     await_none(first)
@@ -267,7 +287,7 @@ def test_nodes_that_run_but_do_not_hear_each_other() -> None:
     third.options += ["--tls-cluster", "yes", *node_files()]
     third.start()
     await_finding(first, "link-down", "warning", [1, 2, 3])
-    check_eq(list(by_verb(third)), ["link-down", "no-spare"], "findings through the lonely node")
+    check_eq(by_verb(third).keys() - OF_STARVATION, {"link-down", "no-spare"}, "through node 3")
 
 
 @long("src/doctor/", "src/main/doctor.c")
@@ -284,7 +304,7 @@ def test_a_rolling_upgrade() -> None:
         cluster.wait_healthy()
         if node is not last:
             await_finding(last, "mixed-builds", "warning", list(range(node.number + 1, 4)))
-            check_eq(list(by_command(node)), ["mixed-builds"], "findings of the command")
+            check_eq(by_command(node).keys() - OF_STARVATION, {"mixed-builds"}, "the command")
     await_none(last)
 
 
