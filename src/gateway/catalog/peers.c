@@ -37,11 +37,11 @@ static void on_connected(struct channel *channel, uint32_t node)
     catalog_users_connected(c, node);
 }
 
-static struct bytes report(struct catalog *c, void (*write)(void *owner, struct buf *out))
+static struct bytes report(struct catalog *c, void (*append)(void *owner, struct buf *out))
 {
     buf_clear(&c->report, 0);
-    if (write != NULL) {
-        write(c->options.owner, &c->report);
+    if (append != NULL) {
+        append(c->options.owner, &c->report);
     }
     return buf_bytes(&c->report);
 }
