@@ -5,6 +5,9 @@
 #include "base/assert.h"
 #include "cluster/load_report.h"
 #include "cluster/size_report.h"
+#include "command/admin/slowlog.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -26,10 +29,27 @@ static void check_sizes(struct bytes body)
     buf_deinit(&out);
 }
 
+/* Any report of slow commands must give exactly one valid reply. */
+static void check_slow_commands(struct bytes body)
+{
+    struct buf reports;
+    struct buf reply;
+    size_t size = 0;
+    buf_init(&reports, SIZE_MAX / 2);
+    buf_init(&reply, MIB);
+    resp_write_bulk(&reports, body);
+    slowlog_write_merged(buf_bytes(&reports), 3, &reply);
+    enum status status = resp_reply_size(buf_bytes(&reply), &size);
+    ensure(status == STATUS_OK && size == reply.size);
+    buf_deinit(&reply);
+    buf_deinit(&reports);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct load_report report;
     check_sizes(bytes_of(data, size));
+    check_slow_commands(bytes_of(data, size));
     if (load_report_read(bytes_of(data, size), LIMIT_GROUPS + 1, &report) != STATUS_OK) {
         return 0;
     }
