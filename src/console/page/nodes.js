@@ -25,7 +25,8 @@ function stateOf({ node, connected, disk_full, state }) {
 /** @type {(member: Member) => Element} */
 function nameOf({ node, client, peer, zone, host }) {
   const own = vitals.get(node);
-  const facts = [zone || host, own?.version, own && `up ${millis(own.uptime_ms)}`].filter(Boolean);
+  const place = zone || (client.includes(host) ? "" : host);
+  const facts = [place, own?.version, own && `up ${millis(own.uptime_ms)}`].filter(Boolean);
   return h(
     "button",
     { type: "button", class: "node", "data-node": node, "aria-pressed": selected.node === node },
