@@ -486,6 +486,24 @@ def test_lists_and_the_verb() -> None:
     check_eq(table.split()[:4], ["NAME", "MODE", "OWNER", "TOKEN"], "dougong locks")
 
 
+def test_lists_that_ask_groups_ahead() -> None:
+    node = Cluster(count=1, groups=64).start().nodes[0]
+    crowded = keys_of_all_groups(64)[40]  # Its names take more than one answer.
+    names = [f"{number}:job".encode() for number in range(60)]
+    names += [f"{{{crowded}}}:{number}:{'x' * 4000}".encode() for number in range(300)]
+    with node.client() as client:
+        client.pipeline([("LOCK.ACQUIRE", name, "me", "TTL", LONG) for name in names])
+        listed = [as_dict(row)["name"] for row in client.call("DOUGONG", "LOCKS")]
+        check_eq(sorted(listed), sorted(names), "DOUGONG LOCKS")
+        for count in 3, 7, 25, 1000:
+            found, cursor = [], b"0"
+            while not found or cursor != b"0":
+                cursor, page = client.call("LOCK.LIST", cursor, "COUNT", count)
+                check(len(page) <= count, f"{len(page)} names for COUNT {count}")
+                found += page
+            check_eq(found, listed, f"the pages of {count}")
+
+
 def test_notices() -> None:
     cluster = start()
     leader = leader_of(cluster, NAME)

@@ -1,9 +1,10 @@
 /*
  * These errands gather the answers of several groups. One about a session asks its home, and then
  * all the groups that the home names at once, and then those that they name (SPLIT-14). A list goes
- * through the groups in turn.
+ * through the groups in the order of their slots.
  */
 #include "command/keys/scan.h"
+#include "data/slot.h"
 #include "gateway/locker/internal.h"
 #include "protocol/resp_writer.h"
 
@@ -11,6 +12,8 @@
 #define PARTS_MAX (2u * LIMIT_GROUPS)
 /* Another gateway may have used a group of which this node hears only so much later. */
 #define PARKED_US_MAX ((uint64_t)5 * SECOND_US)
+/* A list asks at most so many groups at once. Each may answer with a MiB. */
+#define LIST_CALLS_MAX 16u
 
 /* These are the values of a RESP array, without its header. */
 struct values {
@@ -29,6 +32,9 @@ struct gathering {
     uint64_t parked_until_us; /* 0 until it is parked */
     uint32_t part_count;      /* So many have answered. */
     uint32_t left_ms;
+    /* Each call of a list begins at one of these cursors, and its group ends at the next. */
+    uint64_t cursors[LIST_CALLS_MAX + 1];
+    uint32_t short_count; /* So many answers in a row have reached the end of their group. */
     bool is_paging;
     bool has_asked_children;
 };
@@ -316,13 +322,75 @@ void gathering_start_session(struct locker *l,
 
 static void on_listed(struct errand *e);
 
+/* Returns the first cursor of the next group in the order of the slots, or 0 after the last. */
+static uint64_t cursor_behind(const struct locker *l, uint32_t group)
+{
+    uint64_t end = l->options.slots->ranges[group].end;
+    return end < SLOT_COUNT ? end << SCAN_CURSOR_SLOT_SHIFT : 0;
+}
+
+/*
+ * Each step costs some turns of the loop, and each turn visits all replicas. So while groups turn
+ * out to have few names, more and more of the following ones are asked in the same step.
+ */
 static void list_on(struct gathering *g)
 {
     struct errand *e = &g->errand;
     struct lock_request request = e->asked;
+    uint32_t width = 1 + g->short_count / 2;
+    width = width < LIST_CALLS_MAX ? width : LIST_CALLS_MAX;
     request.count -= (uint32_t)g->listed.count;
-    errand_step(e, 1, on_listed);
-    errand_call(e, router_group_of_cursor(e->locker->options.router, request.number), request);
+    errand_step(e, width, on_listed);
+    g->cursors[0] = request.number;
+    do {
+        uint32_t group = router_group_of_cursor(e->locker->options.router, request.number);
+        errand_call(e, group, request);
+        request.number = cursor_behind(e->locker, group);
+        g->cursors[e->call_count] = request.number;
+    } while (request.number != 0 && e->call_count < width);
+}
+
+static bool wants_more(const struct gathering *g)
+{
+    const struct errand *e = &g->errand;
+    bool is_full = g->listed.count >= e->asked.count ||
+                   (g->is_paging && g->listed.bytes.size >= SCAN_REPLY_BYTES);
+    return e->asked.number != 0 && !is_full && !e->request->stream->is_dropped;
+}
+
+/* Returns true if an answer that was asked for ahead goes on at the cursor, and fits the count. */
+static bool follows_on(const struct gathering *g, uint32_t at)
+{
+    const struct errand *e = &g->errand;
+    struct bytes rest = e->calls[at].rest;
+    struct resp_value cursor;
+    struct resp_value names;
+    if (g->cursors[at] != e->asked.number || e->calls[at].outcome == REPLY_MOVED) {
+        return false;
+    }
+    bool has_names =
+        resp_value_read(&rest, &cursor) == STATUS_OK && resp_value_read(&rest, &names) == STATUS_OK;
+    return !has_names || (uint64_t)names.count <= e->asked.count - g->listed.count;
+}
+
+/* Returns false if the answer has finished the errand with an error. */
+static bool take_listed(struct gathering *g, uint32_t at)
+{
+    struct errand *e = &g->errand;
+    struct bytes rest = e->calls[at].rest;
+    struct resp_value cursor;
+    if (e->calls[at].outcome != REPLY_VALUE) {
+        errand_finish(e, buf_bytes(&e->calls[at].reply));
+        return false;
+    }
+    if (resp_value_read(&rest, &cursor) != STATUS_OK || !take_values(g, &rest, &g->listed) ||
+        (cursor.integer != 0 && (uint64_t)cursor.integer <= e->asked.number)) {
+        errand_finish(e, bytes_of_text(LOCKER_STRANGE));
+        return false;
+    }
+    e->asked.number = (uint64_t)cursor.integer;
+    g->short_count = e->asked.number == g->cursors[at + 1] ? g->short_count + 1 : 0;
+    return !is_too_much(g);
 }
 
 /* A page goes on into further groups, so that few locks take one call however many groups there
@@ -330,28 +398,17 @@ static void list_on(struct gathering *g)
 static void on_listed(struct errand *e)
 {
     struct gathering *g = gathering_of(e);
-    struct bytes rest = e->calls[0].rest;
-    struct resp_value cursor;
-    if (errand_was_moved(e)) {
+    if (e->calls[0].outcome == REPLY_MOVED) {
         list_on(g);
         return;
     }
-    if (e->calls[0].outcome != REPLY_VALUE) {
-        errand_finish(e, buf_bytes(&e->calls[0].reply));
-        return;
-    }
-    if (resp_value_read(&rest, &cursor) != STATUS_OK || !take_values(g, &rest, &g->listed) ||
-        (cursor.integer != 0 && (uint64_t)cursor.integer <= e->asked.number)) {
-        errand_finish(e, bytes_of_text(LOCKER_STRANGE));
-        return;
-    }
-    e->asked.number = (uint64_t)cursor.integer;
-    if (is_too_much(g)) {
-        return;
-    }
-    bool is_full = g->listed.count >= e->asked.count ||
-                   (g->is_paging && g->listed.bytes.size >= SCAN_REPLY_BYTES);
-    if (e->asked.number != 0 && !is_full && !e->request->stream->is_dropped) {
+    uint32_t at = 0;
+    do {
+        if (!take_listed(g, at)) {
+            return;
+        }
+    } while (++at < e->call_count && wants_more(g) && follows_on(g, at));
+    if (wants_more(g)) {
         list_on(g);
         return;
     }
