@@ -3,31 +3,31 @@
 
     bench/run monitoring [--seconds 4] [--repeats 3] [--only "1 group"]
 
-Three nodes are scraped, and the first also gets the requests of a console. The cost is what a node
-uses beyond its idle CPU just before. A run lasts for whole periods of the rarest request.
+Three nodes are scraped, and the first also gets the requests of a console. With many groups, the CPU
+of an idle node drifts by more than these cost. So the requests of each second are made in a short
+window, and compared with an idle window just before. A run covers the rarest request's period.
 The last lines name what is missed. A whole run is saved in build/bench-results.
 """
 
 import argparse
-import math
 import shutil
 import statistics
 import time
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from collections.abc import Callable
 from http.client import HTTPConnection
 
-from idle import REST_SECONDS, percents
+from idle import REST_SECONDS, percents, run_seconds
 from lib import RUN_SECONDS_MAX, Dougong, free_port, run_bench, run_together
 from nodes import wait_healthy
 
 NODES = 3
 PERCENT_MAX = 2.0
 SCRAPE_SECONDS = 5  # Most installations scrape less often.
+WINDOW_SECONDS = 0.3
 
 
 def console_periods(groups: int) -> dict[str, float]:
-    """Returns the seconds between the requests of src/console/page."""
+    """Returns the seconds between the requests of src/console/page/state.js."""
     return {
         **dict.fromkeys(["doctor", "nodes"], 1),
         **dict.fromkeys(["status", "events", "hotkeys"], 2),
@@ -49,31 +49,42 @@ class Watched(Dougong):
         return ("--groups", str(self.groups), "--http", f"127.0.0.1:{self.http_ports[-1]}")
 
 
-def poll(port: int, path: str, period: float, seconds: float) -> None:
-    started = time.monotonic()
-    for turn in range(math.ceil(seconds / period)):
-        time.sleep(max(0, started + turn * period - time.monotonic()))
-        with closing(HTTPConnection("127.0.0.1", port, timeout=RUN_SECONDS_MAX)) as connection:
-            connection.request("GET", path)
-            reply = connection.getresponse()
-            body = reply.read()
-        if reply.status != 200:
-            raise RuntimeError(f"{path}: {reply.status} {body[:200]!r}")
+def get(connection: HTTPConnection, path: str) -> None:
+    connection.request("GET", path)
+    reply = connection.getresponse()
+    body = reply.read()
+    if reply.status != 200:
+        raise RuntimeError(f"{path}: {reply.status} {body[:200]!r}")
 
 
-def one_run(system: Watched, seconds: float) -> list[tuple[float, float]]:
+def one_second(system: Watched, due: list[tuple[HTTPConnection, str]]) -> list[tuple[float, float]]:
     """Returns the idle CPU and the cost of each node, in percent of a core."""
-    periods = console_periods(system.groups)
-    polls = [(system.http_ports[0], f"/api/{name}", period) for name, period in periods.items()]
-    polls += [(port, "/metrics", SCRAPE_SECONDS) for port in system.http_ports]
-    longest = max(period for _, _, period in polls)
-    seconds = longest * math.ceil(seconds / longest)
-    idle = percents(system, seconds)
-    with ThreadPoolExecutor(1 + len(polls)) as pool:
-        watched = pool.submit(percents, system, seconds)
-        time.sleep(0.05)  # The first requests must not come before the first reading.
-        list(pool.map(lambda request: poll(*request, seconds), polls))
-    return [(before, after - before) for before, after in zip(idle, watched.result())]
+    idle = percents(system, WINDOW_SECONDS)
+    started, before = time.monotonic(), [run_seconds(server) for server in system.servers]
+    for request in due:
+        get(*request)
+    time.sleep(max(0, started + WINDOW_SECONDS - time.monotonic()))
+    used = [run_seconds(server) - earlier for server, earlier in zip(system.servers, before)]
+    took = time.monotonic() - started
+    return [(percent, 100 * seconds - percent * took) for percent, seconds in zip(idle, used)]
+
+
+def by_node(average: Callable, rows: list) -> list[list[float]]:
+    return [[average(figures) for figures in zip(*of_node)] for of_node in zip(*rows)]
+
+
+def one_run(system: Watched, seconds: float) -> list[list[float]]:
+    """It keeps its connections, as browsers and Prometheus do."""
+    ends = [HTTPConnection("127.0.0.1", port, RUN_SECONDS_MAX) for port in system.http_ports]
+    periods = {(ends[0], f"/api/{name}"): s for name, s in console_periods(system.groups).items()}
+    periods |= {(end, "/metrics"): SCRAPE_SECONDS for end in ends}
+    rows = [
+        one_second(system, [request for request, period in periods.items() if second % period < 1])
+        for second in range(int(max(seconds, *periods.values())))
+    ]
+    for end in ends:
+        end.close()
+    return by_node(statistics.mean, rows)
 
 
 def medians(groups: int, options: argparse.Namespace) -> list[list[float]]:
@@ -90,7 +101,7 @@ def medians(groups: int, options: argparse.Namespace) -> list[list[float]]:
     finally:
         system.stop()
         shutil.rmtree(system.folder, ignore_errors=True)
-    return [[statistics.median(figures) for figures in zip(*of_node)] for of_node in zip(*runs)]
+    return by_node(statistics.median, runs)
 
 
 def measure(options: argparse.Namespace) -> list[str]:
