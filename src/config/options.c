@@ -340,7 +340,7 @@ enum status options_parse_local(int arg_count,
                                 struct options_local *out_options,
                                 struct error *error)
 {
-    struct options_local o = {0};
+    struct options_local o = {.http_port = OPTIONS_PORT_NOT_GIVEN};
     struct parser p = {.table = options_local_table, .to = &o};
     enum status s = parser_run(&p, arg_count, args, error);
     o.repeated = p.repeated;

@@ -187,6 +187,10 @@ const struct option options_local_table[] = {
      .min = 1, .max = UINT16_MAX - ADDRESS_PEER_PORT_DISTANCE, .fallback = "7379",
      .help = "client port of node 1, on 127.0.0.1 and [::1]; node 2 has the next, and so on.\n"
              "Peer ports are 10000 higher"},
+    {"--http-port", "PORT", OPTION_NUMBER, offsetof(struct options_local, http_port),
+     .max = UINT16_MAX - OPTIONS_INITIAL_MEMBERS_MAX,
+     .help = "port of node 1 for the console and /metrics, and so on; 0 for none. Default: 7879,\n"
+             "or with another --port any that are free"},
     {"--groups", "G", OPTION_NUMBER, offsetof(struct options_local, groups),
      .min = 1, .max = LIMIT_GROUPS,
      .help = "groups that share the keys, as for server"},

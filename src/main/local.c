@@ -36,6 +36,8 @@
 
 #define HOST "127.0.0.1"
 #define HOST_IPV6 "[::1]" /* some clients resolve `localhost` to this */
+#define USUAL_PORT 7379u
+#define USUAL_HTTP_PORT 7879u
 #define PATH_BYTES 400u
 #define DIR_MODE 0700
 #define LOG_MODE 0600
@@ -51,7 +53,7 @@
 #define KILL_LIMIT_MS 5000u
 #define STOP_POLL_MS 100u
 #define LAST_LINE_BYTES 1024
-#define ARGV_WORDS 14 /* a node's program name, verb and options */
+#define ARGV_WORDS 16 /* a node's program name, verb and options */
 
 struct local_node {
     uint32_t number;
@@ -60,6 +62,7 @@ struct local_node {
     char client[ADDRESS_BYTES];
     char listen[ADDRESS_BYTES]; /* the client address, plus the same port on IPv6 */
     char peer[ADDRESS_BYTES];
+    char http[ADDRESS_BYTES]; /* empty if there is none */
     char data[PATH_BYTES];
     char log[PATH_BYTES];
 };
@@ -146,6 +149,9 @@ static _Noreturn void become_node(const struct local *l, const struct local_node
     if (l->options.groups > 0) {
         add_option(&argv, "--groups", l->groups);
     }
+    if (n->http[0] != '\0') {
+        add_option(&argv, "--http", n->http);
+    }
     int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     int log = open(n->log, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, LOG_MODE);
     if (null < 0 || log < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(log, STDERR_FILENO) < 0 ||
@@ -184,9 +190,46 @@ static void choose_listen(struct local_node *n, uint32_t port)
     }
 }
 
+static bool is_port_of_cluster(const struct local *l, uint32_t port)
+{
+    uint32_t first = l->options.port;
+    first += port >= first + ADDRESS_PEER_PORT_DISTANCE ? ADDRESS_PEER_PORT_DISTANCE : 0;
+    return port >= first && port < first + l->options.nodes;
+}
+
+/* Whoever gives --port has other things running, so no further fixed ports are taken unasked. */
+static void choose_http(const struct local *l, struct local_node *n)
+{
+    uint32_t first = l->options.http_port;
+    if (first == 0) {
+        return;
+    }
+    if (first == OPTIONS_PORT_NOT_GIVEN) {
+        first = l->options.port == USUAL_PORT ? USUAL_HTTP_PORT : 0;
+    }
+    uint32_t wanted = first > 0 ? first + n->number - 1 : 0;
+    uint32_t port = wanted > 0 ? loopback_reserve((uint16_t)wanted) : 0;
+    if (port == 0 || is_port_of_cluster(l, port)) {
+        do {
+            port = loopback_reserve(0);
+        } while (is_port_of_cluster(l, port));
+    }
+    if (wanted > 0 && port != wanted) {
+        (void)fprintf(stderr,
+                      "dougong: node %" PRIu32 ": port %" PRIu32
+                      " is not free; its console gets another\n",
+                      n->number,
+                      wanted);
+    }
+    if (port > 0) {
+        (void)snprintf(n->http, sizeof n->http, HOST ":%" PRIu32, port);
+    }
+}
+
 static bool start_node(const struct local *l, struct local_node *n)
 {
     choose_listen(n, l->options.port + n->number - 1);
+    choose_http(l, n);
     pid_t parent = getpid();
     pid_t pid = fork();
     if (pid == 0) {
@@ -261,6 +304,18 @@ static bool start_nodes(struct local *l)
     return is_started;
 }
 
+static void print_consoles(const struct local *l)
+{
+    bool has_any = false;
+    for (uint32_t i = 0; i < l->options.nodes; i++) {
+        if (l->nodes[i].http[0] != '\0') {
+            (void)printf("%s http://%s/", has_any ? "" : "console:", l->nodes[i].http);
+            has_any = true;
+        }
+    }
+    (void)fputs(has_any ? "\n" : "", stdout);
+}
+
 static void print_nodes(const struct local *l)
 {
     (void)printf("node  clients                peers                  data, log lines\n");
@@ -273,6 +328,7 @@ static void print_nodes(const struct local *l)
                      n->data,
                      n->log);
     }
+    print_consoles(l);
     (void)printf("Ctrl-C stops %s\n", l->options.nodes > 1 ? "all" : "it");
 }
 

@@ -29,3 +29,25 @@ enum loopback loopback_try_ipv6(uint16_t port)
     (void)close(fd);
     return found;
 }
+
+uint16_t loopback_reserve(uint16_t port)
+{
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return 0;
+    }
+    struct sockaddr_in where = {
+        .sin_family = AF_INET,
+        .sin_port = htons(port),
+        .sin_addr.s_addr = htonl(INADDR_LOOPBACK),
+    };
+    socklen_t size = sizeof where;
+    int on = 1;
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+        bind(fd, (const struct sockaddr *)&where, size) != 0 ||
+        getsockname(fd, (struct sockaddr *)&where, &size) != 0) {
+        (void)close(fd);
+        return 0;
+    }
+    return ntohs(where.sin_port);
+}
