@@ -21,6 +21,7 @@ from lib import (
     REPLY_SECONDS,
     START_SECONDS,
     Server,
+    allow_files,
     check,
     check_eq,
     free_port,
@@ -288,12 +289,13 @@ def test_https_has_the_nodes_certificates():
 def test_bad_options_are_refused():
     port = free_port()
     with socket.create_server((HOST, 0)) as taken:
+        taken_port = taken.getsockname()[1]
         for words, hint in [
-            ("--http 192.0.2.1:80", "a password (--requirepass-file), TLS"),
-            ("--http 192.0.2.1:80 --requirepass p", "needs TLS"),
+            (f"--http 0.0.0.0:{taken_port}", "a password (--requirepass-file), TLS"),
+            (f"--http 0.0.0.0:{taken_port} --requirepass p", "needs TLS"),
             ("--http 7879", "HOST:PORT"),
             (f"--http localhost:{port}", "for clients or peers"),
-            (f"--http {HOST}:{taken.getsockname()[1]}", "--http: listen"),
+            (f"--http {HOST}:{taken_port}", "--http: listen"),
             ("--http-hosts *test", "*.NAME"),
             ("--http-hosts db:80", "ports"),
             ("--http-auth-clients maybe", "yes and no"),
@@ -341,7 +343,7 @@ def test_local_prints_its_consoles_and_avoids_a_taken_port():
     local.argv = lambda: [BINARY, *words.split(), local.data]
     with socket.create_server((HOST, port + 3)):
         local.spawn()
-        await_line(local, "ready:")
+        wait_until(lambda: "ready:" in local.said(), START_SECONDS, "the cluster is ready")
         ports = [int(p) for p in re.findall(r":(\d+)/", await_line(local, "console:")[0])]
         check_eq(ports[0], port + 2, "the port that was free")
         numbers = [json.loads(Web(p).expect(200, "/api/status"))["node"] for p in ports]
@@ -393,4 +395,5 @@ def test_waiting_requests_outlast_their_callers_an_outage_and_restarts():
 
 
 if __name__ == "__main__":
+    allow_files(8192)
     run([test for name, test in list(globals().items()) if name.startswith("test_")], 280)
