@@ -140,6 +140,7 @@ static bool is_for_others(const struct directive *d)
     static const char *const names[] = {
         /* The other verbs, the service and the test suite have these. */
         "auth", "source-auth", "lock", "token", "options", "ports", "references", "tier",
+        "build", "seed",
         /* Kubernetes sets these for each service whose name begins with "dougong". */
         "*service-host", "*service-port*", "*port-[0-9]*",
     };
@@ -161,6 +162,7 @@ bool directive_from_variable(const char *entry, struct buf *scratch, struct dire
     if (!skip(&q, "DOUGONG_")) {
         return false;
     }
+    (void)skip(&q, "NODE_"); /* This sets an option apart from an application's variable. */
     take_name(&q, out->name);
     if (!skip(&q, "=")) {
         return false;

@@ -357,11 +357,34 @@ static bool enter_variable(struct sources *s, const char *entry, struct directiv
     return out->word_count > 0 || strstr(out->name, "requirepass") == out->name;
 }
 
+/*
+ * With these an application says where its server is, and how long it waits. As options they would
+ * put all nodes into one failure domain, move the port, and close idle connections.
+ */
+static bool is_for_application(const struct sources *s, const char *variable)
+{
+    bool has_host = false;
+    for (char *const *entry = s->host.variables; *entry != NULL; entry++) {
+        has_host =
+            has_host || (strstr(*entry, "DOUGONG_HOST=") == *entry && !is(*entry, "DOUGONG_HOST="));
+    }
+    return is(variable, "DOUGONG_HOST") || is(variable, "DOUGONG_TIMEOUT") ||
+           (has_host && is(variable, "DOUGONG_PORT"));
+}
+
 static void read_variables(struct sources *s)
 {
     for (char *const *entry = s->host.variables; *entry != NULL; entry++) {
         struct directive d;
-        if (enter_variable(s, *entry, &d) && !is(d.name, "config")) {
+        if (!enter_variable(s, *entry, &d) || is(d.name, "config")) {
+            continue;
+        }
+        if (is_for_application(s, s->at.name)) {
+            warn(s,
+                 "ignored, since it may be an application's; the option is DOUGONG_NODE%s%s",
+                 strchr(s->at.name, '_'),
+                 is(d.name, "host") ? ", and the node's address is DOUGONG_LISTEN" : "");
+        } else {
             take(s, &d);
         }
     }

@@ -74,13 +74,13 @@ def test_files_as_people_save_them_mean_the_same():
 def test_flags_win_over_variables_and_those_over_the_file():
     text = "data d\nzone f\nhost f\nweight 2\njoin 127.0.0.1:1 127.0.0.1:2\ninsecure\ntimeout 1\n"
     variables = dict(
-        ZONE="v", HOST="v\n", WEIGHT="", JOIN="127.0.0.1:3", INSECURE="no", TIMEOUT="2"
+        ZONE="v", NODE_HOST="v\n", WEIGHT="", JOIN="127.0.0.1:3", INSECURE="no", NODE_TIMEOUT="2"
     )
     c = Checked(text, "--zone=flag", **variables).says()
     c.holds(zone="flag", host="v", weight="2", join="127.0.0.1:3", insecure="no", timeout="2")
     check_eq(
         [c.sources[name] for name in ("zone", "host", "weight", "store")],
-        ["flag, over DOUGONG_ZONE", "DOUGONG_HOST, over etc/c:3", "etc/c:4", "default"],
+        ["flag, over DOUGONG_ZONE", "DOUGONG_NODE_HOST, over etc/c:3", "etc/c:4", "default"],
         "sources",
     )
     text = "data d\nbind *\nbind 127.0.0.2\nport 6379\nrequirepass-file missing\n"
@@ -94,6 +94,11 @@ def test_variables_of_others_do_no_harm():
     link = "tcp://127.0.0.1:7379"
     others = dict(PORT=link, TLS_PORT=link, PORT_7379_TCP_PORT="1", SERVICE_HOST="a", AUTH=SECRET)
     Checked("data d", **others).says().holds(listen="127.0.0.1:7379", requirepass="-")
+    c = Checked("data d", HOST="db.example", PORT="6380", TIMEOUT="2.5")
+    c.says("is DOUGONG_NODE_HOST", "is DOUGONG_NODE_PORT", "is DOUGONG_NODE_TIMEOUT")
+    check_eq(c.values, Checked("data d").values, "values beside an application's variables")
+    Checked("data d", HOST="db.example", NODE_PORT="9").holds(listen="127.0.0.1:9")
+    Checked("data d", HOST="", PORT="9").says().holds(listen="127.0.0.1:9")
     Checked("data d", PASSWORD=SECRET, USER="u").says("mean requirepass?", "warning: DOUGONG_USER")
     Checked("data d", REQUIREPASS="", PORT="x", status=2).says("_REQUIREPASS: ", "_PORT: port x")
 
