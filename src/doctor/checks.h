@@ -53,12 +53,13 @@ uint32_t finding_count_nodes(const struct finding *f);
 /* Appends "node 3" or "nodes 2, 3" to f->what. */
 void finding_name_nodes(struct finding *f);
 
-/* A check that finds something writes f->what. It may change the severity. */
+/* A check that finds something writes f->what. It may change the severity and the mend. */
 typedef void check_fn(const struct exam *e, struct finding *f);
 
 /* checks_cluster.c */
 check_fn check_not_formed, check_majority_lost, check_no_leader, check_loading, check_node_down,
-    check_node_silent, check_link_down, check_no_spare, check_replica_lags, check_port_unreachable;
+    check_node_joining, check_node_silent, check_link_down, check_no_spare, check_replica_lags,
+    check_port_unreachable;
 /* checks_machines.c */
 check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew, check_mixed_builds,
     check_shared_host, check_certificate;

@@ -1,8 +1,11 @@
 /* These checks ask whether the nodes reach each other, and whether each group can serve. */
+#include "config/address.h"
 #include "doctor/checks.h"
 
 /* Elections and hand-overs end well within this time. */
 #define LEADERLESS_MS 5000u
+/* A node that has started is connected to all others within this time. */
+#define CONNECTING_MS 3000u
 #define LAG_ENTRIES 1000u
 /* Reports are not of one instant, and a group may apply so many entries between two of them. */
 #define ENTRIES_PER_MS 20u
@@ -10,7 +13,8 @@
 static const char *address_of(const struct exam *e, uint32_t node)
 {
     const struct map_profile *profile = &map_node(e->map, node)->profile;
-    return profile->client[0] != '\0' ? profile->client : profile->peer;
+    struct bytes host = address_host(bytes_of_text(profile->client));
+    return host.size == 0 || address_host_is_any(host) ? profile->peer : profile->client;
 }
 
 void check_not_formed(const struct exam *e, struct finding *f)
@@ -38,11 +42,32 @@ void check_loading(const struct exam *e, struct finding *f)
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
+/* A new node is in the map before it is connected. If it stays away, the map soon says so. */
+static bool may_be_joining(const struct map *map, uint32_t node)
+{
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        const struct map_replica *r = map_replica(map, g, node);
+        if (r != NULL && r->role != MAP_NONE) {
+            return false;
+        }
+    }
+    return map_node(map, node)->state == MAP_MEMBER && map_node(map, node)->health == MAP_UP;
+}
+
+void check_node_joining(const struct exam *e, struct finding *f)
+{
+    for (uint32_t n = 1; n <= e->map->node_count; n++) {
+        if (e->attendance[n] == ATTENDANCE_DOWN && may_be_joining(e->map, n)) {
+            finding_add(f, n, "(%s) has no copies yet, and is not connected", address_of(e, n));
+        }
+    }
+}
+
 void check_node_down(const struct exam *e, struct finding *f)
 {
     for (uint32_t n = 1; n <= e->map->node_count; n++) {
         const char *problem = e->checkup->nodes[n].problem;
-        if (e->attendance[n] == ATTENDANCE_DOWN) {
+        if (e->attendance[n] == ATTENDANCE_DOWN && !may_be_joining(e->map, n)) {
             finding_add(f, n, "is down (%s)", problem != NULL ? problem : address_of(e, n));
         }
     }
@@ -81,13 +106,18 @@ static bool are_linked(const struct exam *e, uint32_t a, uint32_t b)
            !misses(e, a, b) && !misses(e, b, a);
 }
 
+static bool is_connecting(const struct exam *e, uint32_t node)
+{
+    return exam_figure(e, node, HEALTH_UPTIME_MS) < CONNECTING_MS;
+}
+
 void check_link_down(const struct exam *e, struct finding *f)
 {
     exam_each(n, e) {
         uint32_t count = 0;
         uint32_t last = 0;
         exam_each(other, e) {
-            if (misses(e, n, other)) {
+            if (misses(e, n, other) && !is_connecting(e, n) && !is_connecting(e, other)) {
                 count++;
                 last = other;
             }
@@ -164,9 +194,27 @@ void check_majority_lost(const struct exam *e, struct finding *f)
     say_of_groups(e, "majority", count, " without ", f);
 }
 
+/* Returns true if the moves that are planned give the group a spare voter. */
+static bool awaits_spare(const struct exam *e, uint32_t group)
+{
+    const struct map_group *row = &e->map->groups[group];
+    uint32_t wished = 0;
+    uint32_t running = 0;
+    bool is_moving = false;
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        if (r->wish == MAP_VOTER) {
+            wished++;
+            running += e->attendance[r->node] > ATTENDANCE_DOWN || may_be_joining(e->map, r->node);
+        }
+        is_moving = is_moving || r->role != r->wish;
+    }
+    return is_moving && running > wished / 2 + 1;
+}
+
 void check_no_spare(const struct exam *e, struct finding *f)
 {
     uint32_t count = 0;
+    bool is_passing = true;
     if (map_count_nodes(e->map) == 1) {
         f->severity = SEVERITY_NOTE; /* Whoever runs a single node has chosen that. */
         buf_append_text(&f->what,
@@ -176,12 +224,17 @@ void check_no_spare(const struct exam *e, struct finding *f)
     for (uint32_t g = 0; g < e->map->group_count; g++) {
         if (spare_voters(e, g) == 0) {
             add_voters(e, g, true, f);
+            is_passing = is_passing && awaits_spare(e, g);
             count++;
         }
     }
     say_of_groups(e, "spare voter", count, " without ", f);
     if (count > 0) {
         buf_append_text(&f->what, " One more failure stops them.");
+    }
+    if (count > 0 && is_passing) {
+        buf_append_text(&f->mend,
+                        "Wait for the copies that are being made; `dougong moves` shows them.");
     }
 }
 

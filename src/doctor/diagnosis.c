@@ -12,7 +12,8 @@
 #define NODE_WORD "NODE"
 
 #define MEND_MAJORITY                                                                              \
-    "Start the missing nodes again, or repair the network; that loses nothing. Only if they are "  \
+    "Name all nodes with `dougong doctor --connect A,B,C`: the missing ones may only be cut off. " \
+    "Start them again, or repair the network; that loses nothing. Only if they are "               \
     "gone for good, stop the others, run `dougong rescue --data DIR FILE --accept-loss`, and "     \
     "fill a new cluster with `dougong restore FILE`."
 
@@ -138,6 +139,11 @@ static const struct check {
      "Such a request needs several rounds between nodes, and one that writes locks its keys.",
      "Give keys that are used together a common tag, as in {user:1}:name and {user:1}:cart. "
      "`dougong locate KEY` shows the group of a key."},
+    {"node-joining",
+     SEVERITY_NOTE,
+     check_node_joining,
+     "It is joining, or has just stopped. No group depends on it.",
+     "Run `dougong doctor` again in some seconds; by then it serves, or counts as down."},
     {"port-unreachable",
      SEVERITY_NOTE,
      check_port_unreachable,
@@ -284,7 +290,9 @@ static void write_mend(struct finding *f, const char *text)
 static void insert(struct diagnosis *d, const struct check *check, struct finding *f)
 {
     uint32_t at = d->count++;
-    write_mend(f, check->mend);
+    if (f->mend.size == 0) {
+        write_mend(f, check->mend);
+    }
     for (; at > 0 && d->findings[at - 1].severity < f->severity; at--) {
         d->findings[at] = d->findings[at - 1];
     }

@@ -21,6 +21,10 @@ struct story {
     uint16_t leaderless_ms;
     uint16_t stalled_groups;
     bool is_silent;
+    bool is_unheard;
+    bool is_filling;
+    enum map_health health;
+    const char *mend; /* The first finding's must contain this. */
     const char *problem;
     const char *host;
 };
@@ -35,6 +39,7 @@ static void write_report(const struct story *s, uint32_t node, struct buf *out)
     struct health h = {.figures = {
                            [HEALTH_LEVEL] = LEVEL_NEWEST,
                            [HEALTH_IS_FORMED] = 1,
+                           [HEALTH_UPTIME_MS] = FORTNIGHT_MS,
                            [HEALTH_WALL_MS] = NOW_MS,
                            [HEALTH_DISK_FREE_BYTES] = 500,
                            [HEALTH_DISK_TOTAL_BYTES] = 1000,
@@ -53,9 +58,10 @@ static void write_report(const struct story *s, uint32_t node, struct buf *out)
         replica.leaderless_ms = s->leaderless_ms;
     }
     for (uint32_t n = 1; n <= NODES; n++) {
-        health_add_peer(
-            &peers,
-            (struct health_peer){true, LEVEL_NEWEST, is_about(s, n) ? s->stalled_groups : 0});
+        health_add_peer(&peers,
+                        (struct health_peer){n == node || !is_about(s, n) || !s->is_unheard,
+                                             LEVEL_NEWEST,
+                                             is_about(s, n) ? s->stalled_groups : 0});
     }
     health_add_replica(&replicas, replica);
     h.figures[HEALTH_NODE] = node;
@@ -80,6 +86,10 @@ static const char *found(struct story s)
         if (is_about(&s, n)) {
             checkup.nodes[n].problem = s.problem;
             map_set_word(map_node(map, n)->profile.host, s.host);
+            map_node(map, n)->health = s.health;
+            for (uint32_t g = 0; g < map->group_count && s.is_filling; g++) {
+                map_replica(map, g, n)->role = MAP_NONE;
+            }
         }
         CHECK((is_about(&s, n) && s.is_silent) ||
               checkup_add(&checkup, buf_bytes(&reports[n])) != NULL);
@@ -88,6 +98,10 @@ static const char *found(struct story s)
     size_t size = (size_t)snprintf(text, sizeof text, "%d", (int)d.verdict);
     for (uint32_t i = 0; i < d.count; i++) {
         size += (size_t)snprintf(text + size, sizeof text - size, " %s", d.findings[i].id);
+    }
+    if (s.mend != NULL) {
+        buf_append(&d.findings[0].mend, "", 1);
+        CHECK(strstr((const char *)d.findings[0].mend.data, s.mend) != NULL);
     }
     diagnosis_deinit(&d);
     checkup_deinit(&checkup);
@@ -165,6 +179,26 @@ TEST(a_node_that_others_hear_is_down_only_if_it_was_asked_directly)
     FINDS("1 node-down no-spare", .is_silent = true, .problem = "late");
     FINDS("2 majority-lost node-down", .is_silent = true, .problem = "late", .more_nodes = 1);
     FINDS("0 port-unreachable", .problem = "refused");
+}
+
+TEST(a_join_is_no_failure)
+{
+    struct story s = {.is_filling = true, .mend = "`dougong moves`"};
+    CHECK_TEXT(found(s), "1 no-spare");
+    s.is_silent = s.is_unheard = true;
+    CHECK_TEXT(found(s), "1 no-spare node-joining");
+    s.health = MAP_DOWN;
+    s.mend = "Start it again";
+    CHECK_TEXT(found(s), "1 node-down no-spare");
+}
+
+TEST(a_node_has_time_to_connect)
+{
+    struct story s = {.is_unheard = true, .figure = HEALTH_UPTIME_MS, .value = 3000};
+    CHECK_TEXT(found(s), "1 link-down no-spare");
+    s.value--;
+    s.mend = "Bring back";
+    CHECK_TEXT(found(s), "1 no-spare");
 }
 
 TEST(only_a_real_host_with_several_voters_is_shared)
