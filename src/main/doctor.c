@@ -18,8 +18,9 @@
 
 enum outcome {
     OUTCOME_UNREACHABLE,
-    OUTCOME_REFUSED,     /* It answers, but not to this user, or not like a node of this version. */
+    OUTCOME_REFUSED,     /* It answers, but gives no report. */
     OUTCOME_NO_MAJORITY, /* Nobody can log in (ACL-7). */
+    OUTCOME_DENIED,      /* It has judged the user, so it has a majority. */
     OUTCOME_ANSWERED,
 };
 
@@ -73,6 +74,9 @@ static enum outcome ask_for_checkup(struct visit *v)
             *consequence = '\0'; /* The finding explains that. */
         }
         return OUTCOME_NO_MAJORITY;
+    }
+    if (strstr(error->text, "WRONGPASS ") != NULL || strstr(error->text, "NOPERM ") != NULL) {
+        return OUTCOME_DENIED;
     }
     if (strstr(error->text, "unknown subcommand") != NULL) {
         v->map = ask_for_text(v, "MAP", &text) == STATUS_OK ? map_parse(text) : NULL;
@@ -129,14 +133,15 @@ static void free_visits(struct visits *all)
     }
 }
 
-static bool is_loopback(const char *address)
+static bool leads_here(const char *address)
 {
-    return address_host_is_loopback(address_host(bytes_of_text(address)));
+    struct bytes host = address_host(bytes_of_text(address));
+    return address_host_is_loopback(host) || address_host_is_any(host);
 }
 
 /*
- * A node that listens on all its addresses is called at its host for peers. A loopback address in
- * the map of a distant node would lead to this machine, which must not get the password.
+ * A node that listens on all its addresses is called at its host for peers. The loopback address
+ * of a distant node would lead to some program on this machine, which must not get the password.
  */
 static bool find_address(const struct visit *guide, uint32_t node, char out[ADDRESS_BYTES])
 {
@@ -148,7 +153,7 @@ static bool find_address(const struct visit *guide, uint32_t node, char out[ADDR
     return host_end != NULL && port != NULL &&
            snprintf(out, ADDRESS_BYTES, "%.*s%s", (int)(host_end - host), host, port) <
                (int)ADDRESS_BYTES &&
-           (!is_loopback(out) || is_loopback(guide->address));
+           (!leads_here(out) || (leads_here(guide->address) && leads_here(p->peer)));
 }
 
 static void visit_member(struct visits *all, const struct visit *guide, uint32_t node)
@@ -264,6 +269,7 @@ static enum status diagnose(struct visits *all, struct diagnosis *out, struct er
         diagnosis_init(out, &best->checkup);
         return STATUS_OK;
     case OUTCOME_REFUSED:
+    case OUTCOME_DENIED:
         break;
     }
     *error = best->asker.error;

@@ -20,6 +20,7 @@ from members import Facts, Members, check_says, facts_of
 from small_disk import Disk
 from test_health import HangingCluster, follower_of, wait_healthy, write
 from test_leader import SlowCluster
+from test_three_machines import isolated, machines_folder
 
 POLL_SECONDS = 0.1  # Each question starts a process.
 WAIT_SECONDS = 60
@@ -107,7 +108,11 @@ def test_a_healthy_cluster_under_load_has_no_finding() -> None:
         check_eq(by_verb(node).keys() - OF_STARVATION, set(), "findings")
     port = cluster.nodes[0].port
     text = "The cluster is healthy; 3 of 3 nodes reported.\n"
-    wait_until(lambda: doctor(port).stdout == text, WAIT_SECONDS, "no finding at all")
+    wait_until(
+        lambda: all(doctor(node.port).stdout == text for node in cluster.nodes),
+        WAIT_SECONDS,
+        "no finding at all, through each node in a row",
+    )
     load.finish()
     vitals = json.loads(doctor(port, "--json").stdout)["nodes"]
     writes = sum(row["writes"] for row in vitals)
@@ -288,6 +293,40 @@ def test_nodes_that_run_but_do_not_hear_each_other() -> None:
     third.start()
     await_finding(first, "link-down", "warning", [1, 2, 3])
     check_eq(by_verb(third).keys() - OF_STARVATION, {"link-down", "no-spare"}, "through node 3")
+
+
+@long("src/doctor/", "src/main/doctor.c")
+def test_machines_with_wildcard_addresses_and_one_that_is_cut_off() -> None:
+    """Node 2 takes clients only on its own loopback address, which must not be called from afar."""
+    script = """
+        n=0
+        for listen in 0.0.0.0:7379 127.0.0.1:7380 0.0.0.0:7379; do
+            n=$((n + 1))
+            ip netns exec m$n dougong server --data d$n --listen $listen --peer 10.0.0.$n:17379 \\
+                --cluster 10.0.0.1:17379,10.0.0.2:17379,10.0.0.3:17379 --groups 1 \\
+                --insecure --requirepass secret >log$n 2>&1 &
+        done
+        export DOUGONG_AUTH=secret REDISCLI_AUTH=secret
+        await() {
+            until "${@:2}" >said 2>&1; grep -q "$1" said; do
+                [ $SECONDS -lt 70 ] || { echo "no $1 in $(cat said)"; exit 1; }
+                sleep 0.1
+            done
+        }
+        # Only a cluster that has its users and its client addresses behaves as below.
+        await '^OK' redis-cli -h 10.0.0.3 -p 7379 acl setuser app
+        await '^2 .*127.0.0.1:7380' dougong nodes --connect 10.0.0.1:7379
+        await '^3 .*0.0.0.0:7379' dougong nodes --connect 10.0.0.1:7379
+        await '"findings": *..,' dougong doctor --json --connect 10.0.0.1:7379
+        await '"findings": *..,' ip netns exec m1 dougong doctor --json
+        ip -n m3 route add blackhole 10.0.0.1
+        ip -n m3 route add blackhole 10.0.0.2
+        await 'No node that was named reaches' dougong doctor --connect 10.0.0.3:7379
+        await 'Node 3 is down (10.0.0.3:7379: CLUSTERDOWN' dougong doctor --connect 10.0.0.1:7379
+        await 'no verdict.*WRONGPASS' dougong doctor --connect 10.0.0.3:7379,10.0.0.1:7379 --pass x
+    """
+    done = isolated(script, machines_folder())
+    check_eq(done.returncode, 0, f"status; {done.stdout} {done.stderr}")
 
 
 @long("src/doctor/", "src/main/doctor.c")

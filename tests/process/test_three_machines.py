@@ -59,11 +59,16 @@ def isolated(script: str, folder: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_the_commands_work() -> None:
+def machines_folder() -> Path:
     folder = Path(temp_dir())
     trial = isolated("true", folder)
     if trial.returncode != 0:
         raise Skipped(f"this machine does not allow the namespaces: {trial.stderr}")
+    return folder
+
+
+def test_the_commands_work() -> None:
+    folder = machines_folder()
     page = (ROOT / "docs/operations.md").read_text()
     section = re.findall(r"(?ms)^## Three machines\n(.*?)^## ", page)[0]
     make, install, use = re.findall(r"(?ms)^```sh\n(.*?)^```", section)
