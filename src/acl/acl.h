@@ -42,8 +42,9 @@ struct acl {
     int64_t version;       /* of those users; at 0 they are only the default user */
     int64_t version_heard; /* Another node has said that this one is stored. */
     uint64_t lease_until_us;
-    bool has_missed_them; /* The first users were stored while this node was away. */
-    bool has_seed;        /* --requirepass has yet to be brought into the stored users. */
+    uint64_t open_until_us; /* when the node left ACL_OPEN, or 0 */
+    bool has_missed_them;   /* The first users were stored while this node was away. */
+    bool has_seed;          /* --requirepass has yet to be brought into the stored users. */
     struct digest seed;
     enum acl_seeding seeding;
     uint8_t cost;

@@ -16,6 +16,20 @@ static bool is_cut_off(const struct node *node)
     return 2 * unreached > groups - 1 || 2 * cluster_groups_lost(&node->cluster) > groups;
 }
 
+/*
+ * A change of the users, or an election in group 0, lets commands wait at all nodes at once. That
+ * counts only when they begin to fail (HTTP-4).
+ */
+static bool lacks_users(const struct node *node)
+{
+    const struct acl *acl = &node->server.acl;
+    uint64_t now_us = env_now_us(node->env);
+    uint64_t known_us =
+        acl->lease_until_us > 0 && !acl->has_seed ? acl->lease_until_us : acl->open_until_us;
+    uint64_t wait_us = (uint64_t)router_request_timeout_ms(node->router) * MS_US;
+    return !acl_is_current(acl, now_us) && (known_us == 0 || now_us >= known_us + wait_us);
+}
+
 const char *node_why_not_ready(const struct node *node)
 {
     if (node->cluster.state == NODE_STATE_JOINING) {
@@ -33,7 +47,7 @@ const char *node_why_not_ready(const struct node *node)
     if (node_loading(node).size > 0) {
         return "a restore or an import is loading the cluster";
     }
-    if (!acl_is_current(&node->server.acl, env_now_us(node->env))) {
+    if (lacks_users(node)) {
         return "the node cannot confirm the users";
     }
     return NULL;

@@ -31,7 +31,7 @@ from lib import (
     temp_dir,
     wait_until,
 )
-from logins import ask, ok, paused, say
+from logins import ask, ok, paused, say, tell
 
 REQUEST_BYTES = 16 * 1024
 CONNECTIONS = 128
@@ -334,6 +334,21 @@ def test_readiness_follows_the_life_of_a_node():
     first.process.send_signal(signal.SIGTERM)
     await_readiness(first, "stopping")
     Web(first.http).expect(200, "/healthz")
+
+
+def test_a_change_of_the_users_leaves_nodes_ready():
+    cluster = Cluster(groups=1)
+    webs = [Web(with_http(node).http) for node in cluster.nodes]
+    for node in cluster.start().nodes:
+        await_readiness(node, "ok")
+    client = cluster.nodes[0].client()
+    for i in range(10):
+        tell(client, f"ACL SETUSER user{i} on")
+        while not has_input(client.socket):
+            for web in webs:
+                said = web.send("/readyz").link.getresponse().read()
+                check(b"users" not in said, f"change {i}: {said}")
+        check_eq(client.read(), "OK", "the change")
 
 
 def test_local_prints_its_consoles_and_avoids_a_taken_port():

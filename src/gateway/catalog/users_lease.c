@@ -130,6 +130,7 @@ void catalog_guard(struct catalog *c, int64_t version, bool is_late)
     bool is_news = acl->state != ACL_GUARDED || version > acl->version;
     if (acl->state != ACL_GUARDED) {
         acl->has_missed_them = is_late;
+        acl->open_until_us = acl->state == ACL_OPEN ? env_now_us(acl->env) : 0;
         acl->state = ACL_GUARDED;
     }
     acl->version_heard = version > acl->version_heard ? version : acl->version_heard;
