@@ -22,6 +22,8 @@ struct verdict command_may(struct bytes rights,
 bool rights_allow_topic(struct bytes rights, struct topic_name topic);
 /* Returns whether the rights include KEY_READ or KEY_WRITE for every key. */
 bool rights_allow_all_keys(struct bytes rights, unsigned uses);
+#define RIGHTS_NEED_ALL_KEYS                                                                       \
+    "NOPERM this may show any key, so the user needs the right to read all keys"
 
 /* Redis has a text for each place where a command can be refused. */
 enum verdict_place {

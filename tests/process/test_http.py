@@ -31,7 +31,7 @@ from lib import (
     temp_dir,
     wait_until,
 )
-from logins import ask, ok, paused, say, tell
+from logins import ask, check_error, log_in, ok, paused, say, tell
 
 REQUEST_BYTES = 16 * 1024
 CONNECTIONS = 128
@@ -174,6 +174,7 @@ def test_users_see_only_what_they_may():
     for target in WITH_KEYS:
         check("secret" in web.expect(200, target, ADMIN), f"{target} has something to hide")
         web.expect(403, target, "some:p")
+    check_error(say(log_in(node, "some p"), "DOUGONG SLOWLOG"), "NOPERM", "at the client port")
     for target in WITHOUT_KEYS:
         check("secret" not in web.expect(200, target, "some:p"), f"{target} names no key")
     for target in WITHOUT_KEYS + WITH_KEYS + ["/nothing"]:

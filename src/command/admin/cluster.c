@@ -4,12 +4,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "acl/users.h"
 #include "base/assert.h"
 #include "base/level.h"
 #include "command/admin/slowlog.h"
 #include "command/command.h"
 #include "command/help.h"
 #include "command/locks.h"
+#include "command/rights.h"
 #include "command/types/string_access.h"
 #include "placement/map.h"
 #include "protocol/resp_writer.h"
@@ -324,6 +326,9 @@ static enum command_result doctor_run(struct command_call *call)
 /* The catalog has appended the nodes' answers. */
 static enum command_result slowlog_run(struct command_call *call)
 {
+    if (!rights_allow_all_keys(buf_bytes(&call->client->user->rights), KEY_READ)) {
+        return command_fail(call, RIGHTS_NEED_ALL_KEYS);
+    }
     slowlog_write_merged(call->args[call->arg_count - 1], call->resp, call->reply);
     return COMMAND_DONE;
 }

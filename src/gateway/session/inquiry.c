@@ -53,7 +53,7 @@ static bool offer(struct inquiry *q)
     }
     if (q->options.shows_keys &&
         !rights_allow_all_keys(buf_bytes(&session->client.user->rights), KEY_READ)) {
-        fail(q, "NOPERM this may show any key, so the user needs the right to read all keys");
+        fail(q, RIGHTS_NEED_ALL_KEYS);
         return true;
     }
     return session_run(session, q->options.args, q->options.arg_count, 0);
