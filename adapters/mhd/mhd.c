@@ -19,6 +19,8 @@
 #define PIECE_BYTES (64u * KIB)
 /* The library keeps a request, its parsed headers and those of the response in so much memory. */
 #define POOL_BYTES ((size_t)4 * LIMIT_HTTP_REQUEST_BYTES)
+/* The port handles so many requests in a turn, which is as many as it accepts connections. */
+#define TURN_REQUESTS 4u
 
 enum stage {
     STAGE_ARRIVING, /* The connection is new, or has sent a part of a request. */
@@ -64,6 +66,7 @@ struct mhd {
     struct list queues[QUEUE_COUNT];
     unsigned counts[QUEUE_COUNT];
     unsigned connections_max;
+    struct env_timer turn; /* runs while a request is due */
     uint8_t piece[PIECE_BYTES];
 };
 
@@ -320,14 +323,18 @@ static bool pass_output(struct connection *c)
     return true;
 }
 
+static bool is_due(const struct connection *c)
+{
+    return c->stage == STAGE_PARSED && !c->is_blocked;
+}
+
 static void advance(struct connection *c)
 {
     bool is_open = c->near_fd >= 0 && pass_output(c);
     if (!is_open || (c->has_ended && !c->is_blocked && c->suspended == NULL)) {
         close_connection(c);
-    } else if (c->stage == STAGE_PARSED && !c->is_blocked) {
-        enter(c, STAGE_HANDLED);
-        c->mhd->handler->handle(c->mhd->handler, &c->request);
+    } else if (is_due(c)) {
+        env_timer_start_if_idle(c->mhd->env, &c->mhd->turn, 0);
     }
 }
 
@@ -380,6 +387,31 @@ static void on_again(struct env_timer *timer)
     advance(container_of(timer, struct connection, again));
 }
 
+static struct connection *find_due(struct mhd *m)
+{
+    list_each(link, &m->queues[QUEUE_BUSY]) {
+        if (is_due(connection_of(link))) {
+            return connection_of(link);
+        }
+    }
+    return NULL;
+}
+
+/* The oldest requests go first, and clients never wait for a whole crowd of them (HTTP-3). */
+static void on_turn(struct env_timer *timer)
+{
+    struct mhd *m = container_of(timer, struct mhd, turn);
+    for (unsigned i = 0; i < TURN_REQUESTS; i++) {
+        struct connection *c = find_due(m);
+        if (c == NULL) {
+            return;
+        }
+        enter(c, STAGE_HANDLED);
+        m->handler->handle(m->handler, &c->request);
+    }
+    env_timer_start(m->env, timer, 0);
+}
+
 static void on_deadline(struct env_timer *timer)
 {
     close_connection(container_of(timer, struct connection, deadline));
@@ -430,6 +462,7 @@ struct mhd *mhd_create(struct env *env, struct http_handler *handler, unsigned f
     struct mhd *m = mem_alloc_zero(sizeof *m);
     m->env = env;
     m->handler = handler;
+    m->turn.cb = on_turn;
     m->connections_max = files / MHD_FILES_PER_CONNECTION;
     /* A newcomer needs one more socket before it can replace another. */
     m->listener = (struct env_listener){.accepted = on_accepted,

@@ -245,6 +245,25 @@ def test_a_connection_beyond_the_limit_replaces_the_oldest():
     webs[1].expect(200, "/healthz")
 
 
+def test_a_crowd_of_requests_takes_turns_with_the_clients():
+    node = with_http(Server()).start()
+    client, webs = node.client(), [Web(node.http) for _ in range(100)]
+    for web in webs:
+        web.expect(200, "/healthz")
+    # The node finds all this at once. The pipeline takes several turns, and has an INFO in each.
+    with paused(node):
+        for web in webs:
+            web.send("/", "nobody:p")
+        silent = b"CLIENT REPLY OFF\n" + b"X\n" * 1000 + b"CLIENT REPLY ON\n"
+        client.send((b"INFO stats\n" + silent) * 25)
+    infos = [client.read() for _ in range(50)][::2]
+    counts = [int(re.search(rb"denied_auth:(\d+)", info)[1]) for info in infos]
+    most = max(after - before for before, after in zip(counts, counts[1:]))
+    check(most < len(webs) / 2, f"the client has waited for {most} requests at once")
+    for web in webs:
+        web.read(401, "a request of the crowd")
+
+
 def test_a_thousand_idle_connections_keep_nobody_out():
     for node, context in (Server(), None), (TlsNode(), client_context()):
 
