@@ -194,7 +194,8 @@ def test_a_disk_that_fills() -> None:
         node = Server(data=disk.data, node_options=["--disk-reserve", "32mb"]).start()
         disk.fill()
         await_finding(node, "disk-full", "broken", [1])
-        disk.give_back(56)  # This is between the reserve and twice that.
+        # This leaves 60 MiB beside the reserve file, or 44 if the filler took its space too.
+        disk.give_back(60)
         await_finding(node, "disk-filling", "warning", [1])
         node.kill()
 
