@@ -31,6 +31,9 @@
 #define OPTIONS_LOG_SIZE_MIN (2u * OPTIONS_LOG_SEGMENT_BYTES_MIN)
 #define OPTIONS_LOG_SIZE_MAX ((uint64_t)1024u * 1024u * 1024u * 1024u)
 
+/* A configuration of Valkey may ask for this many, though fewer are used. */
+#define OPTIONS_IO_THREADS_MAX 256u
+
 #define OPTIONS_PORT_NOT_GIVEN UINT32_MAX
 /* The authority of `dougong cert` lasts this long. */
 #define OPTIONS_CERT_DAYS_MAX 3650u
@@ -68,6 +71,8 @@ struct options {
     uint32_t request_timeout_ms;
     uint32_t script_time_ms;
     uint32_t election_timeout_ms;
+    uint32_t io_threads; /* including the loop; 0 if not given */
+    bool are_io_threads_always_active;
     uint64_t buffer_memory; /* bytes; 0 means an eighth of the machine's memory */
     uint64_t cache_memory;  /* bytes; 0 means an eighth of the machine's memory */
     uint64_t log_size;      /* bytes; determines log_segment_bytes and log_segments */

@@ -1,7 +1,8 @@
 /*
  * The deterministic core reaches the outside world only through this interface: clocks, random
  * numbers, timers, sockets, files, worker threads, log lines, and ending the process. One loop
- * thread owns all state of a node; every callback runs on it, except env_work.run.
+ * thread owns all state of a node; every callback runs on it, except env_work.run and the
+ * two conversions of an env_cipher.
  *
  * There are two implementations: adapters/uv (libuv, real time) and sim (virtual time, one seed,
  * injected faults).
@@ -100,6 +101,18 @@ struct env_conn_events {
     void (*closed)(struct env_conn *conn);
 };
 
+/*
+ * A cipher converts the bytes of one connection on their way from and to the socket. Both
+ * conversions append to their buffers. They run on any thread, one at a time, and return false if
+ * something has happened that the owner must handle.
+ */
+struct env_cipher {
+    bool (*open)(struct env_cipher *c, struct bytes input, struct buf *plain, struct buf *output);
+    bool (*seal)(struct env_cipher *c, struct bytes plain, struct buf *output);
+    /* This follows a false on the loop, after read() got all plain text. The cipher is unset. */
+    void (*returned)(struct env_cipher *c);
+};
+
 /* The caller owns a listener and keeps it alive as long as the env. */
 struct env_listener {
     /* A connection has arrived. The callee must set conn->events and conn->owner. peer is a
@@ -113,6 +126,8 @@ struct env_listener {
      * they use no others. One that is closing may be cut short to make room.
      */
     uint32_t own_files;
+    /* I/O threads may serve its connections (UV-12), which must then have broken(). */
+    bool allows_threads;
 };
 
 /* ---- files ----------------------------------------------------------------------------------- */
@@ -156,6 +171,7 @@ struct env_ops {
     void (*conn_pause)(struct env_conn *conn);
     void (*conn_resume)(struct env_conn *conn);
     void (*conn_close)(struct env_conn *conn);
+    bool (*conn_set_cipher)(struct env_conn *conn, struct env_cipher *cipher); /* may be NULL */
 
     enum status (*dir_create)(struct env *env, const char *path);
     enum status (*dir_sync)(struct env *env, const char *path);
@@ -203,6 +219,12 @@ struct env {
     /* The node sets how many peers it lacks. Clients leave a file descriptor for each (UV-5). */
     uint32_t peers_missing;
     bool is_halted; /* set by env_halt; only the simulator returns from it */
+    /* The adapter reports on its I/O threads here, for INFO. */
+    struct {
+        bool is_active;
+        uint64_t reads;
+        uint64_t writes;
+    } io_threads;
 };
 
 /*
@@ -280,7 +302,8 @@ static inline struct env_conn *env_connect(struct env *env,
 /*
  * Accepts all bytes and copies those that the socket does not take. Returns true if the socket took
  * everything. Otherwise the caller must wait for drained() before writing again, so the adapter
- * never buffers more than one call's bytes.
+ * never buffers more than one call's bytes. A little output that an I/O thread is about to send
+ * counts as taken (UV-14).
  */
 static inline bool env_conn_write(struct env_conn *conn, struct bytes bytes)
 {
@@ -308,6 +331,16 @@ static inline void env_conn_resume(struct env_conn *conn)
 static inline void env_conn_keep_alive(struct env_conn *conn, uint32_t silence_s)
 {
     conn->env->ops->conn_keep_alive(conn, silence_s);
+}
+
+/*
+ * Returns whether the env takes the cipher, as it does only where I/O threads can run it. Then
+ * read() and env_conn_write carry plain text. NULL takes it back, just before env_conn_close.
+ */
+static inline bool env_conn_set_cipher(struct env_conn *conn, struct env_cipher *cipher)
+{
+    const struct env_ops *ops = conn->env->ops;
+    return ops->conn_set_cipher != NULL && ops->conn_set_cipher(conn, cipher);
 }
 
 /*
