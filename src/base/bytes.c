@@ -145,11 +145,14 @@ void buf_printf(struct buf *b, const char *format, ...)
     va_start(args, format);
     va_list again;
     va_copy(again, args);
-    int size = vsnprintf(NULL, 0, format, args);
+    size_t room = b->capacity - b->size;
+    int size = vsnprintf(room > 0 ? (char *)b->data + b->size : NULL, room, format, args);
     va_end(args);
     ensure(size >= 0);
     char *to = (char *)buf_reserve(b, (size_t)size + 1);
-    (void)vsnprintf(to, (size_t)size + 1, format, again);
+    if ((size_t)size >= room) {
+        (void)vsnprintf(to, (size_t)size + 1, format, again);
+    }
     va_end(again);
     b->size += (size_t)size;
 }

@@ -6,6 +6,7 @@ base_lib = static_library(
         'bytes.c',
         'crc.c',
         'deadlines.c',
+        'decimal.c',
         'escape.c',
         'fiber.c',
         'glob.c',

@@ -6,32 +6,14 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/decimal.h"
 
-/* An int64_t needs at most a sign and 19 digits. */
-#define INTEGER_DIGITS_MAX 20u
 /* "%.17g" writes an integer below this without an exponent. */
 #define PLAIN_DOUBLE_END 1e17
 
 static bool is_version(int version)
 {
     return version == 2 || version == 3;
-}
-
-/* Writes value to the end of digits and returns where it begins. */
-static const char *integer_text(int64_t value, char digits[INTEGER_DIGITS_MAX], size_t *out_size)
-{
-    uint64_t magnitude = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
-    char *first = digits + INTEGER_DIGITS_MAX;
-    do {
-        *--first = (char)('0' + magnitude % 10);
-        magnitude /= 10;
-    } while (magnitude > 0);
-    if (value < 0) {
-        *--first = '-';
-    }
-    ensure(first >= digits);
-    *out_size = (size_t)(digits + INTEGER_DIGITS_MAX - first);
-    return first;
 }
 
 /* Writes the type byte, the text and CRLF. */
@@ -47,10 +29,9 @@ static void write_line(struct buf *out, char type_byte, const char *text, size_t
 
 static void write_number_line(struct buf *out, char type_byte, int64_t value)
 {
-    char digits[INTEGER_DIGITS_MAX];
-    size_t size = 0;
-    const char *text = integer_text(value, digits, &size);
-    write_line(out, type_byte, text, size);
+    uint8_t room[DECIMAL_BYTES];
+    struct bytes text = decimal_of_i64(value, room);
+    write_line(out, type_byte, (const char *)text.data, text.size);
 }
 
 static void write_count_line(struct buf *out, char type_byte, size_t count)
@@ -100,16 +81,15 @@ void resp_write_integer(struct buf *out, int64_t value)
 /* Writes "<type byte><size>CRLF<prefix><bytes>CRLF". The size includes the prefix. */
 static void write_framed(struct buf *out, char type_byte, struct bytes prefix, struct bytes bytes)
 {
-    char digits[INTEGER_DIGITS_MAX];
-    size_t digits_size = 0;
+    uint8_t room[DECIMAL_BYTES];
     ensure(bytes.size <= INT64_MAX - prefix.size);
-    const char *text = integer_text((int64_t)(prefix.size + bytes.size), digits, &digits_size);
-    size_t size = digits_size + prefix.size + bytes.size + 5;
+    struct bytes digits = decimal_of_u64(prefix.size + bytes.size, room);
+    size_t size = digits.size + prefix.size + bytes.size + 5;
 
     uint8_t *to = buf_reserve(out, size);
     *to++ = (uint8_t)type_byte;
-    memcpy(to, text, digits_size);
-    to += digits_size;
+    memcpy(to, digits.data, digits.size);
+    to += digits.size;
     *to++ = '\r';
     *to++ = '\n';
     if (prefix.size > 0) {
@@ -185,14 +165,14 @@ void resp_write_double(struct buf *out, int version, double value)
 {
     ensure(is_version(version));
     char text[40];
-    const char *first = text;
     int size = 0;
     if (value > -PLAIN_DOUBLE_END && value < PLAIN_DOUBLE_END && value == (double)(int64_t)value &&
         (value != 0 || !signbit(value))) {
-        size_t digits = 0; /* Most scores are integers, for which printf is ten times as slow. */
-        first = integer_text((int64_t)value, text, &digits);
-        size = (int)digits;
-    } else if (isnan(value)) {
+        /* Most scores are integers, for which printf is ten times as slow. */
+        resp_write_double_text(out, version, decimal_of_i64((int64_t)value, (uint8_t *)text));
+        return;
+    }
+    if (isnan(value)) {
         size = snprintf(text, sizeof(text), "nan");
     } else if (isinf(value)) {
         size = snprintf(text, sizeof(text), "%s", value > 0 ? "inf" : "-inf");
@@ -201,7 +181,7 @@ void resp_write_double(struct buf *out, int version, double value)
     }
     ensure(size > 0);
     ensure((size_t)size < sizeof(text));
-    resp_write_double_text(out, version, bytes_of(first, (size_t)size));
+    resp_write_double_text(out, version, bytes_of(text, (size_t)size));
 }
 
 void resp_write_double_text(struct buf *out, int version, struct bytes text)

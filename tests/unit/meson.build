@@ -8,6 +8,7 @@ unit_tests = {
         'codec',
         'crc',
         'deadlines',
+        'decimal',
         'fiber',
         'glob',
         'list',

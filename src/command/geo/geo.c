@@ -129,7 +129,7 @@ void geo_write_point(struct collection *c, struct geo_point point)
 
 void geo_write_distance(struct collection *c, double distance)
 {
-    char text[2 * NUMBER_INTEGER_TEXT_BYTES];
+    char text[DECIMAL_BYTES + sizeof "." + DECIMAL_BYTES];
     long long scaled = llrint(distance * DISTANCE_SCALE);
     if (pages_spend(&c->tree.pages, NUMBER_FORMAT_WORK)) {
         (void)snprintf(text,

@@ -109,9 +109,7 @@ bool rdb_stream_next_string(struct rdb_stream_reader *r, struct bytes *out_strin
     struct rdb_entry item =
         take_item(r, r->is_at_value || r->has_fields ? &r->node.items : &r->fields);
     r->is_at_value = !r->is_at_value;
-    *out_string = item.is_integer
-                      ? bytes_of(r->digits, number_integer_text(item.integer, r->digits))
-                      : item.text;
+    *out_string = item.is_integer ? decimal_of_i64(item.integer, r->digits) : item.text;
     return true;
 }
 

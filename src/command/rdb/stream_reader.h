@@ -35,7 +35,7 @@ struct rdb_stream_reader {
     struct rdb_stream_node node;
     struct rdb_packed fields;
     struct buf scratch;
-    uint8_t digits[NUMBER_INTEGER_TEXT_BYTES];
+    uint8_t digits[DECIMAL_BYTES];
 };
 
 void rdb_stream_open(struct rdb_stream_reader *r, struct view *view, const struct rdb_value *value);

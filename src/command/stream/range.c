@@ -137,13 +137,13 @@ static void write_owners(struct stream_access *a)
     struct stream_array owners = stream_array_begin(reply, 1);
     struct stream_consumer consumer;
     for (uint64_t i = 0; stream_consumer_at(&a->stream, a->group.number, i, &consumer); i++) {
-        uint8_t text[NUMBER_INTEGER_TEXT_BYTES];
+        uint8_t text[DECIMAL_BYTES];
         uint64_t count = stream_pending_count(&a->stream, a->group.number, consumer.number);
         if (count > 0) {
             resp_write_array(reply, 2);
             collection_write(&a->c,
                              stream_consumer_name(&a->stream, a->group.number, consumer.number));
-            resp_write_bulk(reply, bytes_of(text, number_integer_text((int64_t)count, text)));
+            resp_write_bulk(reply, decimal_of_i64((int64_t)count, text));
             owners.count++;
         }
     }

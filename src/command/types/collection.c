@@ -182,12 +182,12 @@ void collection_write_score(struct collection *c, double score)
 /* ZSCAN of Redis returns the score of a small sorted set as its listpack holds it. */
 static void write_score_text(struct collection *c, double score)
 {
-    uint8_t text[NUMBER_INTEGER_TEXT_BYTES];
+    uint8_t text[DECIMAL_BYTES];
     if (hash_is_sorted(&c->tree) || fabs(score) < SCORE_EXPONENT_MIN ||
         fabs(score) > SCORE_PACKED_INTEGER_MAX) {
         write_score(c, 2, score);
     } else {
-        collection_write(c, bytes_of(text, number_integer_text((int64_t)score, text)));
+        collection_write(c, decimal_of_i64((int64_t)score, text));
     }
 }
 

@@ -242,8 +242,8 @@ static enum command_result hincrby_run(struct command_call *call)
     if (__builtin_add_overflow(value, increment, &value)) {
         return collection_refuse(&c, NUMBER_OVERFLOW);
     }
-    uint8_t text[NUMBER_INTEGER_TEXT_BYTES];
-    struct bytes sum = bytes_of(text, number_integer_text(value, text));
+    uint8_t text[DECIMAL_BYTES];
+    struct bytes sum = decimal_of_i64(value, text);
     (void)hash_put(&c.tree, call->args[2], sum, HASH_SAME_EXPIRY, call->seed);
     resp_write_integer(call->reply, value);
     return collection_finish(&c);

@@ -91,17 +91,6 @@ static struct bytes number_text(const struct string *string)
 
 /* ---- integers -------------------------------------------------------------------------------- */
 
-size_t number_integer_text(int64_t value, uint8_t out_text[NUMBER_INTEGER_TEXT_BYTES])
-{
-    struct buf text;
-    buf_init(&text, NUMBER_INTEGER_TEXT_BYTES);
-    buf_printf(&text, "%lld", (long long)value);
-    size_t size = text.size;
-    memcpy(out_text, text.data, size);
-    buf_deinit(&text);
-    return size;
-}
-
 /* Adds increment to the key's integer value. An absent key counts as 0. */
 static enum command_result add(struct command_call *call, int64_t increment)
 {
@@ -117,8 +106,8 @@ static enum command_result add(struct command_call *call, int64_t increment)
     if (__builtin_add_overflow(value, increment, &value)) {
         return command_fail(call, NUMBER_OVERFLOW);
     }
-    uint8_t text[NUMBER_INTEGER_TEXT_BYTES];
-    string.object.value = bytes_of(text, number_integer_text(value, text));
+    uint8_t text[DECIMAL_BYTES];
+    string.object.value = decimal_of_i64(value, text);
     resp_write_integer(call->reply, value);
     return string_put(call, call->args[1], &string.object);
 }

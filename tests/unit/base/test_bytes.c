@@ -132,6 +132,20 @@ TEST(buf_prints_longer_than_its_first_memory)
     buf_deinit(&b);
 }
 
+TEST(buf_prints_up_to_the_end_of_its_memory_and_beyond)
+{
+    for (int beyond = -1; beyond <= 1; beyond++) {
+        struct buf b;
+        buf_init(&b, 4096);
+        buf_append_text(&b, "x");
+        int width = (int)(b.capacity - b.size) + beyond;
+        buf_printf(&b, "%0*d", width, 7);
+        CHECK_EQ(b.size, (size_t)width + 1);
+        CHECK_EQ(b.data[width], '7');
+        buf_deinit(&b);
+    }
+}
+
 TEST(buf_reserve_of_nothing_is_a_valid_pointer)
 {
     struct buf b;
