@@ -465,8 +465,20 @@ static size_t stored_at(const struct command *command, const struct bytes *args,
     return command->keys.stored_at != NULL ? command->keys.stored_at(args, arg_count) : 0;
 }
 
+/* Returns true if args[1] is the command's only key, whatever the others say. Most are like that.
+ */
+static bool has_one_key(const struct command *command, size_t arg_count)
+{
+    const struct command_keys *k = &command->keys;
+    return k->first == 1 && k->last == 1 && k->stored_at == NULL && arg_count > 1;
+}
+
 size_t command_key_count(const struct command *command, const struct bytes *args, size_t arg_count)
 {
+    if (has_one_key(command, arg_count)) {
+        ensure_slow(ranged_key_count(command, args, arg_count) == 1);
+        return 1;
+    }
     bool has_another =
         (command->keys.has_destination && arg_count > 1) || stored_at(command, args, arg_count) > 0;
     return ranged_key_count(command, args, arg_count) + (has_another ? 1 : 0);
@@ -477,7 +489,7 @@ size_t command_key_at(const struct command *command,
                       size_t arg_count,
                       size_t i)
 {
-    if (command->keys.has_destination && i-- == 0) {
+    if ((command->keys.first == 1 && i == 0) || (command->keys.has_destination && i-- == 0)) {
         return 1;
     }
     size_t first_stream = streams_at(command, args, arg_count);
@@ -498,8 +510,11 @@ bool command_each_key(const struct command *command,
                       command_key_fn fn,
                       void *ctx)
 {
-    size_t count = command_key_count(command, args, arg_count);
     bool is_written = (command->flags & COMMAND_WRITE) != 0;
+    if (has_one_key(command, arg_count) && command->database_of == NULL) {
+        return fn(ctx, command_database(command, selected), args[1], is_written);
+    }
+    size_t count = command_key_count(command, args, arg_count);
     for (size_t i = 0; i < count; i++) {
         size_t at = command_key_at(command, args, arg_count, i);
         uint8_t other = selected;
@@ -689,6 +704,8 @@ static void check_row(const struct command *c)
                (c->flags & (COMMAND_SCRIPT | COMMAND_PUBSUB)) != 0);
         ensure(c->keys.step > 0 && c->keys.access != NULL);
     }
+    /* A count of keys, or the word STREAMS, stands before the first key. */
+    ensure(c->keys.first > 1 || (!c->keys.is_counted && c->keys.streams_at == NULL));
     ensure(c->keys.is_counted || !c->keys.has_destination);
     ensure((c->keys.stored_at != NULL) == (c->keys.reader != COMMAND_ID_NONE));
     /* A fast read may be placed in the log. */
