@@ -52,9 +52,8 @@ static void put_generation(uint8_t *p, uint16_t group, uint32_t generation)
     put_u32_be(p + 2, generation);
 }
 
-void row_key_append_space(struct buf *out, const struct keyspace *space, enum row_kind kind)
+static inline void put_space(uint8_t *p, const struct keyspace *space, enum row_kind kind)
 {
-    uint8_t *p = buf_reserve(out, ROW_KEY_SPACE_BYTES);
     if (kind == ROW_KIND_CHORE && space->borrower != 0) {
         put_generation(p, space->borrower, GENERATION_BIRTH);
     } else {
@@ -63,7 +62,11 @@ void row_key_append_space(struct buf *out, const struct keyspace *space, enum ro
     p[6] = (uint8_t)kind;
     p[7] = space->database;
     put_u32_be(p + 8, space->epoch);
-    buf_extend(out, ROW_KEY_SPACE_BYTES);
+}
+
+void row_key_append_space(struct buf *out, const struct keyspace *space, enum row_kind kind)
+{
+    put_space(encoder_append(out, ROW_KEY_SPACE_BYTES).at, space, kind);
 }
 
 void row_key_range(const struct keyspace *space,
@@ -102,12 +105,10 @@ bool row_key_is_beyond(const struct keyspace *space, struct bytes row_key)
            place_slot(row_key_place(row_key)) >= space->bounds.end;
 }
 
-static void append_place(struct buf *out, uint16_t slot, uint32_t hash)
+static void put_place(uint8_t *p, uint16_t slot, uint32_t hash)
 {
-    uint8_t *p = buf_reserve(out, PLACE_BYTES);
     put_u16_be(p, slot);
     put_u32_be(p + 2, hash);
-    buf_extend(out, PLACE_BYTES);
 }
 
 void row_key_append_prefix(struct buf *out,
@@ -116,34 +117,36 @@ void row_key_append_prefix(struct buf *out,
                            uint32_t hash)
 {
     row_key_append_space(out, space, ROW_KIND_OBJECT);
-    append_place(out, slot, hash);
+    put_place(encoder_append(out, PLACE_BYTES).at, slot, hash);
 }
 
-static void append_escaped(struct buf *out, struct bytes key)
+/* Appends `front` bytes, which it returns for the caller to fill, and then the key. */
+static inline uint8_t *append_escaped(struct buf *out, size_t front, struct bytes key)
 {
-    static const uint8_t end[] = {ESCAPE, 0x00};
-    if (key.size == 0 || memchr(key.data, ESCAPE, key.size) == NULL) {
-        buf_append_bytes(out, key);
-        buf_append(out, end, sizeof end);
-        return;
-    }
-    uint8_t *start = buf_reserve(out, 2 * key.size + 2);
-    uint8_t *p = start;
-    for (size_t i = 0; i < key.size; i++) {
-        *p++ = key.data[i];
-        if (key.data[i] == ESCAPE) {
-            *p++ = ESCAPED_ZERO;
+    bool has_zero = key.size > 0 && memchr(key.data, ESCAPE, key.size) != NULL;
+    uint8_t *start = buf_reserve(out, front + (has_zero ? 2 * key.size : key.size) + 2);
+    uint8_t *p = start + front;
+    if (has_zero) {
+        for (size_t i = 0; i < key.size; i++) {
+            *p++ = key.data[i];
+            if (key.data[i] == ESCAPE) {
+                *p++ = ESCAPED_ZERO;
+            }
         }
+    } else {
+        p += bytes_copy(p, key).size;
     }
     *p++ = ESCAPE;
     *p++ = 0x00;
     buf_extend(out, (size_t)(p - start));
+    return start;
 }
 
 void row_key_append(struct buf *out, const struct keyspace *space, struct bytes key)
 {
-    row_key_append_prefix(out, space, slot_of_key(key), row_key_hash(key));
-    append_escaped(out, key);
+    uint8_t *p = append_escaped(out, ROW_KEY_PREFIX_BYTES, key);
+    put_space(p, space, ROW_KIND_OBJECT);
+    put_place(p + ROW_KEY_SPACE_BYTES, slot_of_key(key), row_key_hash(key));
 }
 
 static struct keyspace space_of(const uint8_t *row_key)
@@ -231,7 +234,7 @@ void row_key_append_expiry_from(struct buf *out,
     }
     put_u64_be(buf_reserve(out, EXPIRY_BYTES), point.ms);
     buf_extend(out, EXPIRY_BYTES);
-    append_place(out, place_slot(point.place), (uint32_t)point.place);
+    put_place(encoder_append(out, PLACE_BYTES).at, place_slot(point.place), (uint32_t)point.place);
 }
 
 void row_key_append_expiry(struct buf *out,
@@ -242,7 +245,7 @@ void row_key_append_expiry(struct buf *out,
 {
     struct expiry_point point = {.ms = expires_ms, .place = place_of_key(key)};
     row_key_append_expiry_from(out, space, band, point);
-    append_escaped(out, key);
+    (void)append_escaped(out, 0, key);
 }
 
 enum status row_key_decode_expiry(struct bytes row_key,
@@ -463,25 +466,22 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
         (encoding == OBJECT_ENCODING_RAW && item_bytes > 0)) {
         return STATUS_UNSUPPORTED; /* a newer build's type, encoding or reserved bytes */
     }
-    struct object o = {
-        .type = (enum object_type)bytes.data[OBJECT_TYPE],
-        .version = get_u64_le(bytes.data + OBJECT_VERSION),
-        .created_version = get_u64_le(bytes.data + OBJECT_CREATED_VERSION),
-        .expires_ms = get_u64_le(bytes.data + OBJECT_EXPIRY),
-        .item_bytes = item_bytes,
-        .value = bytes_of(bytes.data + OBJECT_HEADER_BYTES, bytes.size - OBJECT_HEADER_BYTES),
-    };
+    struct object *o = out_object;
+    o->type = (enum object_type)bytes.data[OBJECT_TYPE];
+    o->version = get_u64_le(bytes.data + OBJECT_VERSION);
+    o->created_version = get_u64_le(bytes.data + OBJECT_CREATED_VERSION);
+    o->expires_ms = get_u64_le(bytes.data + OBJECT_EXPIRY);
+    o->extent = (struct extent){0};
+    o->item_bytes = item_bytes;
+    o->value = bytes_of(bytes.data + OBJECT_HEADER_BYTES, bytes.size - OBJECT_HEADER_BYTES);
+    o->fields = (struct field_expiries){0};
     if (encoding == OBJECT_ENCODING_PAGED) {
-        if (extent_decode(o.value, &o.extent) != STATUS_OK) {
+        if (extent_decode(o->value, &o->extent) != STATUS_OK) {
             return STATUS_CORRUPT;
         }
-        o.value = bytes_of(o.value.data + EXTENT_BYTES, o.value.size - EXTENT_BYTES);
+        o->value = bytes_of(o->value.data + EXTENT_BYTES, o->value.size - EXTENT_BYTES);
     }
-    if (has_fields && !take_fields(&o)) {
-        return STATUS_CORRUPT;
-    }
-    *out_object = o;
-    return STATUS_OK;
+    return !has_fields || take_fields(o) ? STATUS_OK : STATUS_CORRUPT;
 }
 
 /* Sharing pins the whole allocation, so the value must fill at least half of it. */

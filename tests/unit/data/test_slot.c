@@ -61,3 +61,24 @@ TEST(any_bytes)
         CHECK(slot_of_key(bytes_of(&key, 1)) < SLOT_COUNT);
     }
 }
+
+static uint16_t crc_bit_by_bit(const uint8_t *data, size_t size)
+{
+    uint16_t crc = 0;
+    for (size_t i = 0; i < 8 * size; i++) {
+        bool is_odd = ((crc >> 15 ^ data[i / 8] >> (7 - i % 8)) & 1) != 0;
+        crc = (uint16_t)(crc << 1 ^ (is_odd ? 0x1021 : 0));
+    }
+    return crc;
+}
+
+TEST(each_byte_at_each_position_counts_as_the_polynomial_says)
+{
+    for (size_t size = 1; size <= 17; size++) {
+        for (size_t i = 0; i < 256 * size; i++) {
+            uint8_t key[] = "seventeen letters";
+            key[i / 256] = (uint8_t)i;
+            CHECK_EQ(slot_of_key(bytes_of(key, size)), crc_bit_by_bit(key, size) % SLOT_COUNT);
+        }
+    }
+}
