@@ -33,14 +33,22 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static enum status read_command(struct entry_reader *r, struct buf *again)
 {
     struct entry_command c;
-    enum status status = entry_next(r, &c);
+    struct entry_reader behind = *r;
+    enum status status = entry_skip(&behind, &c);
     if (status != STATUS_OK) {
         return status;
     }
     struct bytes *args = mem_alloc((c.arg_count + (size_t)1) * sizeof args[0]);
+    status = entry_args(bytes_of(r->at, (size_t)(behind.at - r->at)), c.arg_count, args);
+    ensure(entry_next(r, &c) == status);
+    if (status != STATUS_OK) {
+        mem_free(args);
+        return status;
+    }
     for (uint32_t i = 0; i < c.arg_count; i++) {
-        enum status s = entry_next_arg(r, &args[i]);
-        ensure(s == STATUS_OK);
+        struct bytes arg;
+        enum status s = entry_next_arg(r, &arg);
+        ensure(s == STATUS_OK && bytes_equal(arg, args[i]));
     }
     size_t before = again->size;
     entry_append(again, &c, args);

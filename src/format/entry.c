@@ -199,7 +199,9 @@ static inline enum status read_header(const struct entry_reader *r,
     size_t size = decode_u32(&d); /* It includes the header. */
     c->request.sequence = decode_u64(&d);
     c->watermark = decode_u64(&d);
-    if (size < ENTRY_COMMAND_HEADER_BYTES || size > left(r)) {
+    /* This rejects an absurd count before it is used to size an allocation. */
+    if (size < ENTRY_COMMAND_HEADER_BYTES || size > left(r) ||
+        c->arg_count > (size - ENTRY_COMMAND_HEADER_BYTES) / ARG_HEADER_BYTES) {
         return STATUS_CORRUPT;
     }
     *out_args = bytes_of(d.rest.data, size - ENTRY_COMMAND_HEADER_BYTES);
@@ -213,7 +215,6 @@ enum status entry_next(struct entry_reader *r, struct entry_command *out_command
     if (status != STATUS_OK) {
         return status;
     }
-    /* This rejects an absurd count before it is used to size an allocation. */
     if (!args_fill(args, out_command->arg_count)) {
         return STATUS_CORRUPT;
     }
@@ -237,4 +238,14 @@ enum status entry_next_arg(struct entry_reader *r, struct bytes *out_arg)
     *out_arg = decode_sized(&d);
     r->at = d.rest.data;
     return d.has_failed ? STATUS_CORRUPT : STATUS_OK;
+}
+
+enum status entry_args(struct bytes command, uint32_t count, struct bytes *out_args)
+{
+    struct decoder d = decoder_of(command);
+    (void)decode_bytes(&d, ENTRY_COMMAND_HEADER_BYTES);
+    for (uint32_t i = 0; i < count; i++) {
+        out_args[i] = decode_sized(&d);
+    }
+    return decoder_is_done(&d) ? STATUS_OK : STATUS_CORRUPT;
 }

@@ -90,6 +90,8 @@ MUST_CHECK enum status entry_next(struct entry_reader *r, struct entry_command *
 MUST_CHECK enum status entry_next_arg(struct entry_reader *r, struct bytes *out_arg);
 /* Reads the header of the next command, and steps over its arguments without validating them. */
 MUST_CHECK enum status entry_skip(struct entry_reader *r, struct entry_command *out_command);
+/* Validates and lists the `count` arguments of a command that entry_skip has stepped over. */
+MUST_CHECK enum status entry_args(struct bytes command, uint32_t count, struct bytes *out_args);
 /* Returns true once the last byte has been read. */
 static inline bool entry_is_read(const struct entry_reader *r)
 {

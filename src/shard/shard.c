@@ -219,7 +219,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
     struct shard_command c;
     list_init(&r->link);
     entry_reader_of(r->bytes, &reader);
-    enum status status = entry_next(&reader, &c.head);
+    enum status status = entry_skip(&reader, &c.head);
     ensure(status == STATUS_OK);
     c.command = command_by_id(c.head.id);
     if (!shard_fits_range(s, &c)) {

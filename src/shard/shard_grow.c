@@ -108,12 +108,8 @@ uint64_t shard_rows_bytes(struct shard *s, const struct command *command, struct
     if (command->handler != NULL && !is_growing(command)) {
         return 0;
     }
-    struct entry_reader reader;
-    struct shard_command c = {.command = command};
-    entry_reader_of(write, &reader);
-    bool is_read = entry_next(&reader, &c.head) == STATUS_OK &&
-                   shard_read_args(&s->args, &reader, &c) == STATUS_OK;
-    ensure(is_read); /* Our router encoded or validated it. */
+    struct shard_command c;
+    shard_decode(s, write, &c);
     return command->handler == NULL ? transact_rows_bytes(s, command)
                                     : command_rows_bytes(s, &c, s->args.list);
 }

@@ -26,24 +26,36 @@ static enum status check_command(const struct shard_command *c,
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 
-enum status shard_read_args(struct shard_args *args,
-                            struct entry_reader *reader,
-                            const struct shard_command *c)
+/* Decodes the next command as the row `as`, or as that of its id if this is NULL. */
+static enum status read_as(const struct shard *s,
+                           const struct command *as,
+                           struct shard_args *args,
+                           struct entry_reader *reader,
+                           struct shard_command *out)
 {
     const uint8_t *start = reader->at;
-    size_t needed = (size_t)c->head.arg_count + 1;
+    enum status status = entry_skip(reader, &out->head);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    size_t needed = (size_t)out->head.arg_count + 1;
     if (needed > args->capacity) {
         args->list = mem_realloc(args->list, needed * sizeof args->list[0]);
         args->capacity = needed;
     }
-    args->list[0] = bytes_of_text(c->command->name);
-    for (size_t i = 1; i < needed; i++) {
-        enum status status = entry_next_arg(reader, &args->list[i]);
-        if (status != STATUS_OK) {
-            return status;
-        }
+    struct bytes encoded = bytes_of(start, (size_t)(reader->at - start));
+    status = entry_args(encoded, out->head.arg_count, args->list + 1);
+    if (status != STATUS_OK) {
+        return status;
     }
-    return check_command(c, args->list, (size_t)(reader->at - start));
+    const struct command *command = as != NULL ? as : command_by_id(out->head.id);
+    if (as == NULL && (command == NULL || out->head.semantics > command->semantics ||
+                       command->level > s->options.level_newest)) {
+        return STATUS_UNSUPPORTED; /* A newer build wrote it. */
+    }
+    out->command = command;
+    args->list[0] = bytes_of_text(command->name);
+    return check_command(out, args->list, encoded.size - ENTRY_COMMAND_HEADER_BYTES);
 }
 
 enum status shard_read_command(const struct shard *s,
@@ -51,17 +63,7 @@ enum status shard_read_command(const struct shard *s,
                                struct entry_reader *reader,
                                struct shard_command *out)
 {
-    enum status status = entry_next(reader, &out->head);
-    if (status != STATUS_OK) {
-        return status;
-    }
-    const struct command *command = command_by_id(out->head.id);
-    if (command == NULL || out->head.semantics > command->semantics ||
-        command->level > s->options.level_newest) {
-        return STATUS_UNSUPPORTED; /* A newer build wrote it. */
-    }
-    out->command = command;
-    return shard_read_args(args, reader, out);
+    return read_as(s, NULL, args, reader, out);
 }
 
 /* ---- commands of a body ---------------------------------------------------------------------- */
@@ -128,11 +130,8 @@ enum status shard_read_scan(struct shard *s, const struct txn_look *look, struct
 {
     struct entry_reader reader;
     entry_reader_of(look->body, &reader);
-    if (entry_next(&reader, &out->head) != STATUS_OK || out->head.id != COMMAND_ID_SCAN) {
-        return STATUS_CORRUPT;
-    }
-    out->command = scan_command();
-    return shard_read_args(&s->body_args, &reader, out);
+    enum status status = read_as(s, scan_command(), &s->body_args, &reader, out);
+    return status == STATUS_OK && out->head.id == COMMAND_ID_SCAN ? STATUS_OK : STATUS_CORRUPT;
 }
 
 /* ---- arguments ------------------------------------------------------------------------------- */

@@ -21,10 +21,6 @@ MUST_CHECK enum status shard_read_command(const struct shard *s,
                                           struct shard_args *args,
                                           struct entry_reader *reader,
                                           struct shard_command *out);
-/* Decodes the arguments of the reader's current command, repeating the gateway's checks. */
-MUST_CHECK enum status shard_read_args(struct shard_args *args,
-                                       struct entry_reader *reader,
-                                       const struct shard_command *c);
 
 /*
  * Runs a validated internal command on call->view, which is a local view. A write returns the

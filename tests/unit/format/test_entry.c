@@ -59,7 +59,14 @@ static struct buf sample(void)
 static enum status read_command(struct entry_reader *reader, uint64_t *sum)
 {
     struct entry_command c;
-    enum status s = entry_next(reader, &c);
+    struct entry_reader behind = *reader;
+    enum status s = entry_skip(&behind, &c);
+    if (s == STATUS_OK) {
+        struct bytes *args = mem_alloc((c.arg_count + (size_t)1) * sizeof args[0]);
+        s = entry_args(bytes_of(reader->at, (size_t)(behind.at - reader->at)), c.arg_count, args);
+        mem_free(args);
+    }
+    CHECK_EQ(entry_next(reader, &c), s);
     if (s != STATUS_OK) {
         return s;
     }
