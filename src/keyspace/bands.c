@@ -225,8 +225,7 @@ static enum status collect(struct view_local *v, uint32_t count, uint64_t left, 
     uint64_t bytes = 0;
     struct buf key;
     buf_init(&key, ROW_KEY_BYTES_MAX);
-    buf_clear(&v->row_key, SIZE_MAX);
-    row_key_append_prefix(&v->row_key, &v->space, place_slot(end), (uint32_t)end);
+    row_key_append_prefix(local_new_row_key(v), &v->space, place_slot(end), (uint32_t)end);
     v->base.range_keys = count;
     for (uint64_t i = 0; i < left && (status = await_row(v, &key, &head)) == STATUS_OK; i++) {
         uint64_t place = row_key_place(buf_bytes(&v->row_key));

@@ -8,11 +8,16 @@
 
 static const struct extent no_extent;
 
-static struct bytes row_key_of(struct view_local *v, struct bytes key)
+struct buf *local_new_row_key(struct view_local *v)
 {
+    v->is_known = false;
     buf_clear(&v->row_key, SIZE_MAX);
-    row_key_append(&v->row_key, &v->space, key);
-    return buf_bytes(&v->row_key);
+    return &v->row_key;
+}
+
+static void set_row_key(struct view_local *v, struct bytes key)
+{
+    row_key_append(local_new_row_key(v), &v->space, key);
 }
 
 /*
@@ -89,15 +94,34 @@ static enum status object_row_of(struct view_local *v, struct bytes key, struct 
     return *out_row != NULL ? STATUS_OK : STATUS_NOT_FOUND;
 }
 
+/* Returns true if the last lookup was of this key, and still holds (DATA-6). */
+static bool is_known(const struct view_local *v, struct bytes key)
+{
+    return v->is_known && bytes_equal(key, buf_bytes(&v->known_key));
+}
+
+__attribute__((unused)) static bool is_at_row_of(const struct view_local *v, struct bytes key)
+{
+    struct buf row_key;
+    buf_init(&row_key, ROW_KEY_BYTES_MAX);
+    row_key_append(&row_key, &v->space, key);
+    bool is_same = bytes_equal(buf_bytes(&row_key), buf_bytes(&v->row_key));
+    buf_deinit(&row_key);
+    return is_same;
+}
+
 /* The row key is left in v->row_key. */
 enum status local_find(struct view_local *v, struct bytes key, struct object *out_object)
 {
-    struct bytes row_key = row_key_of(v, key);
-    if (!v->is_known || !bytes_equal(row_key, buf_bytes(&v->known_key))) {
+    if (is_known(v, key)) {
+        reached("keyspace: a lookup is used again");
+        ensure_slow(is_at_row_of(v, key));
+    } else {
+        set_row_key(v, key);
         v->known_status = object_row_of(v, key, &v->known_row);
         v->is_known = true;
         buf_clear(&v->known_key, SIZE_MAX);
-        buf_append_bytes(&v->known_key, row_key);
+        buf_append_bytes(&v->known_key, key);
     }
     if (v->known_status == STATUS_OK) {
         keep_row(v, v->known_row);
@@ -145,7 +169,7 @@ void local_rewrite(struct view_local *v,
                    const struct object *new)
 {
     ensure(new->version == old->version);
-    (void)row_key_of(v, key);
+    set_row_key(v, key);
     put_row(v, key, old, new);
 }
 
@@ -342,7 +366,7 @@ void view_local_create(struct view_local *v, struct bytes key, const struct obje
 {
     struct object created = *object;
     created.version = created.created_version = ++*v->operations;
-    (void)row_key_of(v, key);
+    set_row_key(v, key);
     put_row(v, key, NULL, &created);
     view_tell(&v->base, (struct touch){TOUCH_CREATED, v->space.database, key, &created});
 }
@@ -392,8 +416,7 @@ enum status local_next_row(struct view_local *v,
     }
     *out_is_deleted = item.value == NULL;
     s = *out_is_deleted ? STATUS_OK : decode(v, item.value, out_object);
-    buf_clear(&v->row_key, SIZE_MAX);
-    buf_append_bytes(&v->row_key, item.key);
+    buf_append_bytes(local_new_row_key(v), item.key);
     buf_append(&v->row_key, "", 1); /* the next possible row */
     return s;
 }
@@ -444,8 +467,7 @@ static enum status local_range(struct view *view,
         hash = 0;
     }
     buf_init(&key, ROW_KEY_BYTES_MAX);
-    buf_clear(&v->row_key, SIZE_MAX);
-    row_key_append_prefix(&v->row_key, &v->space, slot, hash);
+    row_key_append_prefix(local_new_row_key(v), &v->space, slot, hash);
     buf_clear(&v->range_key, SIZE_MAX);
     buf_append_bytes(&v->range_key, buf_bytes(&v->row_key));
     if (v->is_walking) {
@@ -483,6 +505,9 @@ static void local_select(struct view *view, uint8_t database)
 {
     struct view_local *v = local_of(view);
     ensure(database < DATABASE_COUNT);
+    if (database != v->space.database || v->databases[database].epoch != v->space.epoch) {
+        v->is_known = false;
+    }
     v->space.database = database;
     v->space.epoch = v->databases[database].epoch;
 }
@@ -500,7 +525,7 @@ static void drop_rows(struct view_local *v, enum row_kind kind)
     if (v->space.borrower != 0) {
         reached("split: a flush keeps to its slots");
     }
-    row_key_range(&v->space, kind, &v->row_key, &v->index_key);
+    row_key_range(&v->space, kind, local_new_row_key(v), &v->index_key);
     store_drop(v->store, buf_bytes(&v->row_key), buf_bytes(&v->index_key));
 }
 

@@ -16,6 +16,8 @@ static inline struct database *local_database(const struct view_local *v)
 
 /* ---- view_local.c ---------------------------------------------------------------------------- */
 
+/* Empties and returns v->row_key. All who change it begin with this (DATA-6). */
+struct buf *local_new_row_key(struct view_local *v);
 /* Works like store_get, but prefers kept rows, notes a miss, and turns damage into NOT_CACHED. */
 MUST_CHECK enum status local_row(struct view_local *v, struct bytes row_key, struct blob **out_row);
 /* Looks up a key's object, expired or not. */

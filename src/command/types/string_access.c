@@ -30,7 +30,7 @@ bool string_get(struct command_call *call,
                 struct string *out_string,
                 enum command_result *out_stop)
 {
-    struct object object = {0};
+    struct object object;
     enum status s = view_get(call->view, key, &object);
     return take(call, s, key, &object, out_string, out_stop);
 }
@@ -40,7 +40,7 @@ bool string_look_up(struct command_call *call,
                     struct string *out_string,
                     enum command_result *out_stop)
 {
-    struct object object = {0};
+    struct object object;
     enum status s = command_look_up(call, key, &object);
     return take(call, s, key, &object, out_string, out_stop);
 }

@@ -92,7 +92,10 @@ static bool has_comparison(const struct bytes *args, size_t arg_count)
     return false;
 }
 
-/* Reads the old value, which has to be a string only for SET with GET or a comparison. */
+/*
+ * Reads the old value, which has to be a string only for SET with GET or a comparison. Otherwise
+ * this sets only is_there and, if that is true, the object.
+ */
 static bool set_read(struct command_call *call,
                      bool must_be_string,
                      struct string *out_old,
@@ -101,9 +104,8 @@ static bool set_read(struct command_call *call,
     if (must_be_string) {
         return string_look_up(call, call->args[1], out_old, out_stop);
     }
-    struct object object = {0};
-    enum status s = view_get(call->view, call->args[1], &object);
-    *out_old = (struct string){.is_there = s == STATUS_OK, .object = object};
+    enum status s = view_get(call->view, call->args[1], &out_old->object);
+    out_old->is_there = s == STATUS_OK;
     *out_stop = COMMAND_NOT_CACHED;
     return s != STATUS_NOT_CACHED;
 }

@@ -138,6 +138,32 @@ TEST(select_is_about_another_database)
     world_stop(&w);
 }
 
+static bool pass_key(void *ctx, struct bytes key, const struct object *object)
+{
+    (void)ctx;
+    (void)key;
+    (void)object;
+    return true;
+}
+
+TEST(a_lookup_holds_for_no_other_database_and_not_beyond_a_range)
+{
+    struct shard_world w;
+    world_start(&w);
+    struct view *v = writer(&w, NOW_MS);
+    put(v, "k", 0);
+    CHECK_EQ(get(v, "k"), STATUS_OK);
+    view_select(v, 1);
+    CHECK_EQ(get(v, "k"), STATUS_NOT_FOUND);
+    view_select(v, 0);
+    CHECK_EQ(get(v, "k"), STATUS_OK);
+    CHECK_EQ(view_range(v, 0, 0, pass_key, NULL), STATUS_OK);
+    CHECK_EQ(view_delete(v, bytes_of_text("k")), STATUS_OK);
+    CHECK_EQ(get(v, "k"), STATUS_NOT_FOUND);
+    check_counts(&w, 0, 0, 0);
+    world_stop(&w);
+}
+
 /* One database goes, and stays usable, within the same command; the others are as before. */
 TEST(flush_empties_one_database)
 {
