@@ -19,6 +19,12 @@
 /* An inline request reserves scratch space for its line and the terminator. */
 #define SCRATCH_BYTES_MAX (LINE_END_OFFSET_MAX + 1)
 
+/* A length of so many digits is below every limit, even in each of ARGS_KEPT_MAX arguments. */
+#define SHORT_DIGITS_MAX 5u
+_Static_assert(ARGS_KEPT_MAX * 100000u <= LIMIT_VALUE_BYTES &&
+                   LIMIT_VALUE_BYTES <= LIMIT_COMMAND_BYTES,
+               "a short request needs no check of its size");
+
 enum line {
     LINE_FOUND,
     LINE_MORE,
@@ -272,6 +278,52 @@ static enum resp_parse next_multibulk(struct resp_parser *p, struct bytes input,
     return parse;
 }
 
+/* Reads a complete header with a small number. Returns where it ends, or NULL for anything else. */
+static inline const uint8_t *short_header(const uint8_t *at,
+                                          const uint8_t *end,
+                                          uint8_t type_byte,
+                                          size_t *out_number)
+{
+    /* Even the last header of a request with an empty argument has this much behind its start. */
+    if (end - at < (ptrdiff_t)strlen("$0\r\n\r\n") || *at != type_byte) {
+        return NULL;
+    }
+    const uint8_t *digits = ++at;
+    size_t number = 0;
+    while (at < digits + SHORT_DIGITS_MAX && *at >= '0' && *at <= '9') {
+        number = number * 10 + (size_t)(*at++ - '0');
+    }
+    *out_number = number;
+    bool is_number = at == digits + 1 || (at > digits && *digits != '0');
+    return is_number && end - at >= 2 && *at == '\r' ? at + 2 : NULL;
+}
+
+/*
+ * Nearly all requests are short, valid and complete, so they need no state to resume from. This
+ * returns the size of such a request, and leaves any other to the state machine with 0 (PROTO-1).
+ */
+static size_t next_short(struct resp_parser *p, struct bytes input)
+{
+    const uint8_t *end = input.data + input.size;
+    size_t count = 0;
+    const uint8_t *at = short_header(input.data, end, '*', &count);
+    bool must_shrink = p->args_capacity > ARGS_KEPT_MAX || p->scratch.capacity > SCRATCH_KEPT_MAX;
+    if (at == NULL || count > p->args_capacity || must_shrink) {
+        return 0;
+    }
+    for (size_t i = 0; i < count; i++) {
+        size_t size = 0;
+        at = short_header(at, end, '$', &size);
+        if (at == NULL || (size_t)(end - at) < size + 2) {
+            return 0;
+        }
+        p->args[i] = bytes_of(at, size);
+        at += size + 2;
+    }
+    p->args_count = count;
+    return (size_t)(at - input.data);
+}
+
 static void start(struct resp_parser *p, uint8_t first)
 {
     p->offset = 0;
@@ -302,6 +354,14 @@ enum resp_parse resp_parser_next(struct resp_parser *p,
             args_shrink(p, 0);
             buf_clear(&p->scratch, SCRATCH_KEPT_MAX);
             return RESP_PARSE_MORE;
+        }
+        size_t size = next_short(p, input);
+        if (size > 0) {
+            reached("protocol: a short request is parsed at once");
+            *out_used = size;
+            *out_args = p->args;
+            *out_count = p->args_count;
+            return RESP_PARSE_COMMAND;
         }
         start(p, input.data[0]);
     }

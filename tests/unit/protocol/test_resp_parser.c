@@ -224,6 +224,26 @@ TEST(each_example_in_one_piece)
     }
 }
 
+/* Only a parser that already has room for the arguments takes a short request at once. */
+TEST(each_example_after_another_request)
+{
+    for (size_t i = 0; i < COUNT_OF(examples); i++) {
+        for (size_t at = 0; at <= examples[i].size; at++) {
+            struct buf out;
+            struct feed f;
+            buf_init(&out, TEXT_MAX);
+            feed_init(&f, &out);
+            feed_piece(&f, bytes_of_text("PING\n"));
+            buf_clear(&out, 0);
+            feed_piece(&f, bytes_of(examples[i].input, at));
+            feed_piece(&f, bytes_of(examples[i].input + at, examples[i].size - at));
+            feed_end(&f);
+            CHECK_BYTES(buf_bytes(&out), bytes_of_text(examples[i].expected));
+            buf_deinit(&out);
+        }
+    }
+}
+
 TEST(each_example_split_at_every_byte)
 {
     for (size_t i = 0; i < COUNT_OF(examples); i++) {
