@@ -25,12 +25,21 @@ static bool is_behind(const struct bytes *args, size_t arg, const char *word, si
     return arg > distance && bytes_equal_nocase(args[arg - distance], word);
 }
 
+/* Only the gateway handles passwords. */
+bool command_may_have_secret(const struct command *command)
+{
+    return command->policy == COMMAND_LOCAL && command->section != SECTION_TRANSACTIONS;
+}
+
 bool command_arg_is_secret(const struct command *command,
                            const struct bytes *args,
                            size_t arg_count,
                            size_t arg)
 {
     (void)arg_count;
+    if (!command_may_have_secret(command)) {
+        return false;
+    }
     if (strcmp(command->name, "catalog") == 0) {
         return arg >= 4; /* These may be users, with the hashes of their passwords. */
     }

@@ -11,4 +11,7 @@ bool command_arg_is_secret(const struct command *command,
                            size_t arg_count,
                            size_t arg);
 
+/* Returns false if no argument of this command is ever secret. */
+bool command_may_have_secret(const struct command *command);
+
 #endif

@@ -17,16 +17,26 @@
 #define ENTRY_FIELDS 6u
 #define MORE_BYTES 64u /* "... (n more bytes)" */
 
+/* Every command gets a note and few are ever shown, so it is formatted only then. */
+struct note {
+    size_t arg_count;
+    /* These are the arguments to show, with their full sizes. The bytes to show follow them. */
+    struct bytes args[];
+};
+
 static_assert(ARGS_SHOWN * (ARG_BYTES_SHOWN + MORE_BYTES + RESP_FRAME_BYTES_MAX) <
                   SLOWLOG_NOTE_BYTES_MAX,
-              "a note fits");
+              "a note fits, and so does its text");
 
+/* One allocation has the entry, its note, and the client's name. */
 struct slowlog_entry {
     struct list link;
     uint64_t id;
     uint64_t wall_ms;
     uint64_t took_us;
-    struct buf rest; /* the remaining fields as RESP: arguments, address, name */
+    const struct note *note; /* a copy, whose pointers are not valid */
+    struct bytes name;
+    char peer[CLIENT_ADDRESS_BYTES];
 };
 
 void slowlog_init(struct slowlog *s)
@@ -38,7 +48,6 @@ void slowlog_init(struct slowlog *s)
 static void entry_destroy(struct slowlog_entry *e)
 {
     list_remove(&e->link);
-    buf_deinit(&e->rest);
     mem_free(e);
 }
 
@@ -74,37 +83,74 @@ static void write_arg(struct bytes arg, struct buf *out)
     buf_deinit(&text);
 }
 
-void slowlog_note(const struct command *command,
-                  const struct bytes *args,
-                  size_t arg_count,
-                  struct buf *out)
+static size_t shown_count(size_t arg_count)
 {
-    bool is_cut = arg_count > ARGS_SHOWN;
-    size_t shown = is_cut ? ARGS_SHOWN - 1 : arg_count;
-    resp_write_array(out, is_cut ? ARGS_SHOWN : arg_count);
-    for (size_t i = 0; i < shown; i++) {
-        bool is_secret = command_arg_is_secret(command, args, arg_count, i);
-        write_arg(is_secret ? bytes_of_text(COMMAND_SECRET_SHOWN) : args[i], out);
+    return arg_count > ARGS_SHOWN ? ARGS_SHOWN - 1 : arg_count;
+}
+
+static size_t shown_size(struct bytes arg)
+{
+    return arg.size < ARG_BYTES_SHOWN ? arg.size : ARG_BYTES_SHOWN;
+}
+
+static void write_note(const struct note *note, struct buf *out)
+{
+    size_t shown = shown_count(note->arg_count);
+    const uint8_t *at = (const uint8_t *)(note->args + shown);
+    resp_write_array(out, shown < note->arg_count ? shown + 1 : shown);
+    for (size_t i = 0; i < shown; at += shown_size(note->args[i++])) {
+        write_arg(bytes_of(at, note->args[i].size), out);
     }
-    if (is_cut) {
+    if (shown < note->arg_count) {
         char text[MORE_BYTES];
-        (void)snprintf(text, sizeof text, "... (%zu more arguments)", arg_count - shown);
+        (void)snprintf(text, sizeof text, "... (%zu more arguments)", note->arg_count - shown);
         resp_write_bulk_text(out, text);
     }
 }
 
+const struct bytes *slowlog_note(const struct command *command,
+                                 const struct bytes *args,
+                                 size_t arg_count,
+                                 struct buf *out)
+{
+    struct bytes redacted[ARGS_SHOWN];
+    size_t shown = shown_count(arg_count);
+    bool is_whole = shown == arg_count;
+    if (command_may_have_secret(command)) {
+        for (size_t i = 0; i < shown; i++) {
+            bool is_secret = command_arg_is_secret(command, args, arg_count, i);
+            redacted[i] = is_secret ? bytes_of_text(COMMAND_SECRET_SHOWN) : args[i];
+            is_whole = is_whole && !is_secret;
+        }
+        args = redacted;
+    }
+    size_t size = sizeof(struct note) + shown * sizeof args[0];
+    for (size_t i = 0; i < shown; i++) {
+        size += shown_size(args[i]);
+        is_whole = is_whole && args[i].size <= ARG_BYTES_SHOWN;
+    }
+    ensure(out->size == 0);
+    struct note *note = (void *)buf_reserve(out, size);
+    buf_extend(out, size);
+    note->arg_count = arg_count;
+    uint8_t *at = (uint8_t *)(note->args + shown);
+    for (size_t i = 0; i < shown; i++) {
+        note->args[i] = bytes_of(at, args[i].size);
+        at += bytes_copy(at, bytes_of(args[i].data, shown_size(args[i]))).size;
+    }
+    return is_whole ? note->args : NULL;
+}
+
 void slowlog_add(struct slowlog *s, const struct slowlog_fact *fact, uint64_t entries_max)
 {
-    struct slowlog_entry *e = mem_alloc_zero(sizeof *e);
+    struct slowlog_entry *e = mem_alloc(sizeof *e + fact->note.size + fact->client->name.size);
+    uint8_t *rest = (uint8_t *)(e + 1);
     e->id = s->id_next++;
     e->wall_ms = fact->wall_ms;
     e->took_us = fact->took_us;
-    buf_init(&e->rest,
-             SLOWLOG_NOTE_BYTES_MAX + CLIENT_ADDRESS_BYTES + LIMIT_CLIENT_NAME_BYTES +
-                 2 * RESP_FRAME_BYTES_MAX);
-    buf_append_bytes(&e->rest, fact->note);
-    resp_write_bulk_text(&e->rest, fact->client->peer);
-    resp_write_bulk(&e->rest, buf_bytes(&fact->client->name));
+    e->note = memcpy(rest, fact->note.data, fact->note.size);
+    e->name = bytes_copy(rest + fact->note.size, buf_bytes(&fact->client->name));
+    memcpy(e->peer, fact->client->peer, sizeof e->peer);
     list_insert_before(s->entries.next, &e->link);
     s->count++;
     cut_to(s, entries_max < LIMIT_SLOWLOG_ENTRIES ? entries_max : LIMIT_SLOWLOG_ENTRIES);
@@ -123,7 +169,9 @@ void slowlog_write(const struct slowlog *s, uint64_t count, struct buf *reply)
         resp_write_integer(reply, (int64_t)e->id);
         resp_write_integer(reply, (int64_t)(e->wall_ms / SECOND_MS));
         resp_write_integer(reply, (int64_t)e->took_us);
-        buf_append_bytes(reply, buf_bytes(&e->rest));
+        write_note(e->note, reply);
+        resp_write_bulk_text(reply, e->peer);
+        resp_write_bulk(reply, e->name);
     }
 }
 
@@ -147,13 +195,16 @@ static struct resp_value take_value(struct bytes *inout_rest)
 {
     struct resp_value value = {0};
     enum status status = resp_value_read(inout_rest, &value);
-    ensure(status == STATUS_OK); /* slowlog_add has written it. */
+    ensure(status == STATUS_OK); /* write_note has written it. */
     return value;
 }
 
 static void report_entry(const struct slowlog_entry *e, uint32_t node, struct buf *out)
 {
-    struct bytes rest = buf_bytes(&e->rest);
+    struct buf args;
+    buf_init(&args, (size_t)SLOWLOG_NOTE_BYTES_MAX);
+    write_note(e->note, &args);
+    struct bytes rest = buf_bytes(&args);
     struct buf line;
     buf_init(&line, (size_t)SLOWLOG_NOTE_BYTES_MAX);
     for (int64_t left = take_value(&rest).count; left > 0; left--) {
@@ -168,7 +219,8 @@ static void report_entry(const struct slowlog_entry *e, uint32_t node, struct bu
     buf_append_u64(out, e->wall_ms);
     buf_append_u64(out, e->took_us);
     buf_append_sized(out, buf_bytes(&line));
-    buf_append_sized(out, take_value(&rest).text);
+    buf_append_sized(out, bytes_of_text(e->peer));
+    buf_deinit(&args);
     buf_deinit(&line);
 }
 

@@ -27,15 +27,16 @@ void slowlog_init(struct slowlog *s);
 void slowlog_deinit(struct slowlog *s);
 
 /*
- * slowlog_note appends the arguments to out as a RESP array of at most SLOWLOG_NOTE_BYTES_MAX
- * bytes. It redacts passwords and truncates long arguments and long argument lists. The caller
- * keeps the note until the command's reply is ready.
+ * slowlog_note copies the arguments into an empty buffer, as a note of at most
+ * SLOWLOG_NOTE_BYTES_MAX bytes. It redacts passwords and truncates long arguments and long argument
+ * lists. The caller keeps the note until the command's reply is ready. If nothing was redacted or
+ * truncated, this returns the copies, which live as long as the note; otherwise NULL.
  */
 #define SLOWLOG_NOTE_BYTES_MAX (8u * KIB)
-void slowlog_note(const struct command *command,
-                  const struct bytes *args,
-                  size_t arg_count,
-                  struct buf *out);
+const struct bytes *slowlog_note(const struct command *command,
+                                 const struct bytes *args,
+                                 size_t arg_count,
+                                 struct buf *out);
 
 /* Adds a command, and drops the oldest ones beyond entries_max or LIMIT_SLOWLOG_ENTRIES. */
 void slowlog_add(struct slowlog *s, const struct slowlog_fact *fact, uint64_t entries_max);

@@ -16,6 +16,26 @@ static const struct command *find(const char *name, const char *sub)
     return command_find(words, sub != NULL ? 2 : 1);
 }
 
+/* Writes what SLOWLOG GET shows of the arguments. Returns true if the note had them all. */
+static bool show(const struct bytes *args, size_t count, struct buf *out)
+{
+    struct client client = {0};
+    struct slowlog s;
+    slowlog_init(&s);
+    const struct bytes *copies = slowlog_note(find("del", NULL), args, count, out);
+    bool is_whole = copies != NULL;
+    for (size_t i = 0; is_whole && i < count; i++) {
+        CHECK_BYTES(copies[i], args[i]);
+    }
+    slowlog_add(&s, &(struct slowlog_fact){.note = buf_bytes(out), .client = &client}, 1);
+    buf_clear(out, 0);
+    slowlog_write(&s, 1, out);
+    buf_drop_front(out, strlen("*1\r\n*6\r\n:0\r\n:0\r\n:0\r\n"));
+    out->size -= 2 * strlen("$0\r\n\r\n");
+    slowlog_deinit(&s);
+    return is_whole;
+}
+
 TEST(arguments_are_cut)
 {
     struct bytes args[MANY];
@@ -28,23 +48,24 @@ TEST(arguments_are_cut)
     buf_init(&out, SLOWLOG_NOTE_BYTES_MAX);
 
     args[1] = bytes_of(word, 128);
-    slowlog_note(find("del", NULL), args, 2, &out);
+    CHECK(show(args, 2, &out));
     CHECK_EQ(out.size, strlen("*2\r\n$1\r\na\r\n$128\r\n\r\n") + 128);
     buf_clear(&out, 0);
 
     args[1] = bytes_of(word, 129);
-    slowlog_note(find("del", NULL), args, 2, &out);
+    CHECK(!show(args, 2, &out));
     const char *end = "... (1 more bytes)\r\n";
     CHECK_BYTES(bytes_of(out.data + out.size - strlen(end), strlen(end)), bytes_of_text(end));
     CHECK_BYTES(bytes_of(out.data, 17), bytes_of_text("*2\r\n$1\r\na\r\n$146\r\n"));
     buf_clear(&out, 0);
 
-    slowlog_note(find("del", NULL), args, 32, &out);
+    args[1] = args[0];
+    CHECK(show(args, 32, &out));
     CHECK_BYTES(bytes_of(out.data, 5), bytes_of_text("*32\r\n"));
     CHECK(memmem(out.data, out.size, "more arguments", 14) == NULL);
     buf_clear(&out, 0);
 
-    slowlog_note(find("del", NULL), args, 33, &out);
+    CHECK(!show(args, 33, &out));
     end = "... (2 more arguments)\r\n";
     CHECK_BYTES(bytes_of(out.data, 5), bytes_of_text("*32\r\n"));
     CHECK_BYTES(bytes_of(out.data + out.size - strlen(end), strlen(end)), bytes_of_text(end));
@@ -53,15 +74,17 @@ TEST(arguments_are_cut)
     for (size_t i = 0; i < MANY; i++) {
         args[i] = bytes_of(word, sizeof word);
     }
-    slowlog_note(find("del", NULL), args, MANY, &out); /* fits */
+    CHECK(!show(args, MANY, &out)); /* fits */
     buf_deinit(&out);
 }
 
 static void add(struct slowlog *s, const struct client *client, uint64_t max)
 {
-    struct slowlog_fact fact = {.wall_ms = 1999, .took_us = 5, .note = bytes_of_text("*0\r\n")};
-    fact.client = client;
-    slowlog_add(s, &fact, max);
+    struct buf note;
+    buf_init(&note, SLOWLOG_NOTE_BYTES_MAX);
+    (void)slowlog_note(find("del", NULL), NULL, 0, &note);
+    slowlog_add(s, &(struct slowlog_fact){1999, 5, buf_bytes(&note), client}, max);
+    buf_deinit(&note);
 }
 
 TEST(entries_are_bounded)
@@ -171,7 +194,7 @@ static void report(uint32_t node, unsigned count, size_t last_arg_size, struct b
     struct slowlog s;
     buf_init(&note, MIB);
     slowlog_init(&s);
-    slowlog_note(find("del", NULL), args, 3, &note);
+    (void)slowlog_note(find("del", NULL), args, 3, &note);
     for (unsigned i = 0; i < count; i++) {
         slowlog_add(&s,
                     &(struct slowlog_fact){100 + node + 2 * i, 7, buf_bytes(&note), &client},
