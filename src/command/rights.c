@@ -24,9 +24,16 @@ struct question {
 
 static unsigned uses_of(struct bytes access)
 {
-    bool writes = words_have(access, "update") || words_have(access, "insert") ||
-                  words_have(access, "delete");
-    return (words_have(access, "access") ? KEY_READ : 0u) | (writes ? KEY_WRITE : 0u);
+    unsigned uses = 0;
+    for (struct bytes word; words_next(&access, &word);) {
+        if (bytes_equal_text(word, "access")) {
+            uses |= KEY_READ;
+        } else if (bytes_equal_text(word, "update") || bytes_equal_text(word, "insert") ||
+                   bytes_equal_text(word, "delete")) {
+            uses |= KEY_WRITE;
+        }
+    }
+    return uses;
 }
 
 /* The names of locks count as keys. */

@@ -24,14 +24,3 @@ size_t words_count(struct bytes words)
     }
     return count;
 }
-
-bool words_have(struct bytes words, const char *word)
-{
-    struct bytes next;
-    while (words_next(&words, &next)) {
-        if (bytes_equal_text(next, word)) {
-            return true;
-        }
-    }
-    return false;
-}

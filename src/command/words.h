@@ -7,6 +7,5 @@
 /* Removes the first word from *inout_rest. Returns false if there is none. */
 bool words_next(struct bytes *inout_rest, struct bytes *out_word);
 size_t words_count(struct bytes words);
-bool words_have(struct bytes words, const char *word);
 
 #endif
