@@ -62,7 +62,9 @@ static void drop_taken(struct input *in)
     struct bytes rest = input_front(in);
     bool is_wide = in->front.capacity > 4 * (size_t)INPUT_BLOCK_BYTES &&
                    rest.size <= INPUT_BLOCK_BYTES && in->taken > INPUT_ROOM_BYTES;
-    if (is_wide || in->taken < INPUT_ROOM_BYTES) {
+    if (in->front.size == 0 && in->front.capacity > INPUT_ROOM_BYTES) {
+        buf_extend(&in->front, INPUT_ROOM_BYTES); /* input_take has kept this buffer for reuse. */
+    } else if (is_wide || in->taken < INPUT_ROOM_BYTES) {
         struct buf fresh = fresh_front(rest);
         buf_deinit(&in->front);
         in->front = fresh;

@@ -8,7 +8,7 @@
 /* These words mean that a browser was tricked into connecting. Its request body must not run. */
 static bool is_http(struct bytes name)
 {
-    return bytes_equal_nocase(name, "post") || bytes_equal_nocase(name, "host:");
+    return bytes_equal_nocase(name, name.size == strlen("post") ? "post" : "host:");
 }
 
 /* A node that looks for the peer port asks this. It is answered and closed. */
