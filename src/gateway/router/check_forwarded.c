@@ -56,7 +56,8 @@ static bool is_place_good(const struct router *r,
     if (command_judge_keys(command, args, arg_count) != COMMAND_KEYS_FIT) {
         return false;
     }
-    size_t count = group > 0 ? command_key_count(command, args, arg_count) : 0;
+    bool has_all_slots = group == 0 || r->options.slots->group_count == 1;
+    size_t count = has_all_slots ? 0 : command_key_count(command, args, arg_count);
     for (size_t i = 0; i < count; i++) {
         size_t at = command_key_at(command, args, arg_count, i);
         if (!is_owner(r, group, router_group_of_slot(r, slot_of_key(args[at])))) {
