@@ -87,6 +87,7 @@ struct shard_request {
     uint64_t round;
     uint64_t since_us;        /* follower read: start of the current wait */
     uint64_t clock_ms;        /* read: the leader's clock just after the read arrived */
+    uint64_t ran_ms;          /* read: that clock if it is answered as it runs; else 0 */
     uint64_t copied_bytes;    /* follower read: large replies so far for its order token */
     uint64_t proposal;        /* read: number of the expiry proposal it waits for */
     struct read_fetch *fetch; /* read: the fetch it waits for, or NULL */
@@ -195,6 +196,29 @@ void shard_submit(struct shard *s, struct shard_request *r);
  * submitting a read with may_follow.
  */
 bool shard_can_follow(const struct shard *s);
+
+/* A rider is a small, validated read of keys that shares the read index of another (READ-9). */
+struct shard_rider {
+    const struct command *command;
+    const struct bytes *args; /* args[0] is the name */
+    size_t arg_count;
+    uint8_t resp;
+    uint8_t database;
+    uint16_t pass;
+    struct buf *reply;
+};
+#define SHARD_RIDERS_MAX STORE_PREFETCH_MAX
+/* Returns true if riders would probably be answered here. */
+bool shard_takes_riders(const struct shard *s);
+/*
+ * Answers riders in order, up to the first that would have to wait, and returns how many. Call it
+ * only inside the done() of a read that was submitted after they had arrived, for the same range.
+ */
+uint32_t shard_run_riders(struct shard *s,
+                          const struct shard_request *with,
+                          const struct shard_rider *riders,
+                          uint32_t count);
+
 /* Returns the group's operation counter as of the last command applied here. */
 uint64_t shard_operations(const struct shard *s);
 

@@ -287,6 +287,19 @@ static enum status add_keys(struct shard *s,
     return p.damage == STATUS_OK ? prefetch_gathered(&p) : p.damage;
 }
 
+void shard_prefetch_riders(struct shard *s, const struct shard_rider *riders, uint32_t count)
+{
+    struct gathered_keys g;
+    struct bytes keys[STORE_PREFETCH_MAX];
+    gather_start(&g, s);
+    for (const struct shard_rider *r = riders; r < riders + count; r++) {
+        if (!command_each_key(r->command, r->args, r->arg_count, r->database, gather_key, &g)) {
+            break;
+        }
+    }
+    (void)gather_end(&g, keys);
+}
+
 unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_t round)
 {
     struct gathered_keys g;

@@ -136,7 +136,8 @@ static uint64_t fields_time(const struct shard *s,
 static enum command_result run_on_view(struct shard *s,
                                        const struct shard_command *c,
                                        uint64_t wall_ms,
-                                       const struct shard_request *r)
+                                       const struct shard_request *r,
+                                       struct buf *reply)
 {
     struct view_local *v = &s->reads.view;
     v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
@@ -144,7 +145,7 @@ static enum command_result run_on_view(struct shard *s,
     v->wants_purge = c->command->id == COMMAND_ID_VERSIONS && r->expiries_met < SHARD_WATCH_PURGES;
     s->reads.gaps.count = 0;
     enum command_result result =
-        shard_read_on(s, v, c, wall_ms, fields_time(s, r, c, wall_ms), r->reply);
+        shard_read_on(s, v, c, wall_ms, fields_time(s, r, c, wall_ms), reply);
     s->reads.work += v->execution.work;
     if (v->execution.must_pause) {
         ensure(result == COMMAND_NOT_CACHED);
@@ -193,9 +194,11 @@ enum read_step shard_try_read(struct shard *s,
     const struct view_local *v = &s->reads.view;
     size_t reply_before = r->reply->size;
     ensure_slow(!shard_read_is_busy(r));
-    if (run_on_view(s, c, wall_ms, r) != COMMAND_NOT_CACHED) {
+    if (run_on_view(s, c, wall_ms, r, r->reply) != COMMAND_NOT_CACHED) {
         r->changed_at = reads_only_objects(c->command) ? v->changed_at : VERSION_UNKNOWN;
-        return finish(s, r, reply_before);
+        enum read_step step = finish(s, r, reply_before);
+        r->ran_ms = step == READ_IS_ANSWERED ? wall_ms : 0;
+        return step;
     }
     if (v->is_due || v->is_locked) {
         r->expiries_met++;
@@ -313,6 +316,80 @@ static enum read_step take_read(struct shard *s, struct shard_request *r)
         r->done(r, step == READ_IS_FULL ? SHARD_FULL : SHARD_DONE);
     }
     return step;
+}
+
+/* ---- riders ---------------------------------------------------------------------------------- */
+
+/* After cache misses a leader needs to see each read, so that it can fetch their rows together. */
+bool shard_takes_riders(const struct shard *s)
+{
+    return replica_is_leader(s->replica) ? s->fetches.early_reads == 0 : shard_can_follow(s);
+}
+
+/* Works like shard_decode. */
+static void take_rider(struct shard *s, const struct shard_rider *rider, struct shard_command *out)
+{
+    if (rider->arg_count > s->args.capacity) {
+        s->args.capacity = rider->arg_count;
+        s->args.list = mem_realloc(s->args.list, s->args.capacity * sizeof s->args.list[0]);
+    }
+    s->args.list[0] = bytes_of_text(rider->command->name);
+    for (size_t i = 1; i < rider->arg_count; i++) {
+        s->args.list[i] = rider->args[i];
+    }
+    *out = (struct shard_command){
+        .command = rider->command,
+        .head.arg_count = (uint32_t)rider->arg_count - 1,
+        .head.resp = rider->resp,
+        .head.database = rider->database,
+        .head.pass = rider->pass,
+    };
+}
+
+static bool run_rider(struct shard *s,
+                      const struct shard_request *with,
+                      const struct shard_rider *rider)
+{
+    struct shard_command c;
+    struct buf *reply = rider->reply;
+    ensure_slow(reply->size == 0 && (rider->command->flags & COMMAND_READ) != 0);
+    take_rider(s, rider, &c);
+    if (shard_is_turn_full(s) || c.command->level > s->state.level || !lock_queue_permits(s, &c)) {
+        return false;
+    }
+    if (run_on_view(s, &c, with->ran_ms, with, reply) == COMMAND_NOT_CACHED ||
+        s->reads.gaps.count > 0) {
+        buf_clear(reply, 0);
+        return false;
+    }
+    reached("shard: a rider is answered");
+    shard_count_read(s, reply->size);
+    s->load.reads++;
+    s->load.bytes += entry_command_size(rider->args + 1, c.head.arg_count) + reply->size;
+    return true;
+}
+
+uint32_t shard_run_riders(struct shard *s,
+                          const struct shard_request *with,
+                          const struct shard_rider *riders,
+                          uint32_t count)
+{
+    uint32_t answered = 0;
+    if (with->ran_ms == 0) {
+        return 0;
+    }
+    bool leads = replica_is_leader(s->replica);
+    ensure(with->index <= replica_applied(s->replica));
+    shard_prefetch_riders(s, riders, count);
+    while (answered < count && run_rider(s, with, &riders[answered])) {
+        answered++;
+    }
+    if (answered < count) {
+        reached("shard: a rider is left behind");
+    }
+    s->stats->reads_followed += leads ? 0 : answered;
+    s->stats->reads_waited += leads && with->round > 0 ? answered : 0;
+    return answered;
 }
 
 /* ---- lines ----------------------------------------------------------------------------------- */
@@ -465,6 +542,7 @@ void shard_run_reads(struct shard *s)
 void shard_submit_read(struct shard *s, struct shard_request *r)
 {
     r->changed_at = VERSION_UNKNOWN;
+    r->ran_ms = 0;
     r->proposal = 0;
     r->expiries_met = 0;
     r->fetch = NULL;

@@ -183,6 +183,7 @@ unit_tests = {
         'moved',
         'place',
         'random',
+        'riders',
         'serve_forwarded',
         'space',
         'span',

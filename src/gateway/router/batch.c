@@ -282,12 +282,18 @@ static void on_shard_done(struct shard_request *shard, enum shard_verdict verdic
         struct router_batch *b = t->batch;
         ensure(b->state == BATCH_STATE_LOCAL && b->in_shard > 0);
         b->in_shard--;
+        const struct router_request *request = t->request;
+        uint32_t riders = 0;
         if (verdict == SHARD_DONE && !t->is_write && t->request->task->next_part == NULL) {
             t->request->read_index = shard->index;
             t->changed_at = shard->changed_at;
+            riders = router_run_riders(t);
         }
         judge(r, t, verdict, replica_node(replica_leader(b->route->where->replica)));
         router_batch_settle(r, b);
+        if (riders > 0) {
+            router_finish_riders(r, request, riders);
+        }
     }
     router_leave(r);
 }

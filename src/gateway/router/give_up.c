@@ -26,7 +26,7 @@ void router_leave_batch(struct router *r, struct router_task *t)
  * CLUSTERDOWN promises that the command was not executed and never will be (DUP-6). Silence is not
  * enough: every copy given to a peer or shard must have been refused, and no part executed.
  */
-void router_give_up(struct router *r, struct router_request *request)
+static void give_up(struct router *r, struct router_request *request)
 {
     bool may_have_executed = false;
     bool is_named = false;
@@ -66,6 +66,18 @@ void router_give_up(struct router *r, struct router_request *request)
     router_finish_request(r, request);
 }
 
+/* Riders share the timeout of their read, as if they were in its run. */
+void router_give_up(struct router *r, struct router_request *request)
+{
+    struct router_stream *stream = request->stream;
+    uint32_t riders = stream->riders;
+    router_create_deferred(r, stream);
+    give_up(r, request);
+    for (; riders > 0; riders--) {
+        give_up(r, router_request_of(stream->queue.next));
+    }
+}
+
 /* ---- the client is gone ---------------------------------------------------------------------- */
 
 void router_drop(struct router *r, struct router_request *request)
@@ -88,6 +100,7 @@ void router_stream_drop(struct router *r, struct router_stream *stream)
 {
     router_enter(r);
     stream->is_dropped = true;
+    router_create_deferred(r, stream);
     while (!list_is_empty(&stream->queue)) {
         reached("router: dropped before its run");
         router_drop(r, container_of(stream->queue.next, struct router_request, link));

@@ -234,6 +234,7 @@ struct router {
     /* During the done() of a moved request, requests for its stream go before this link. */
     const struct router_stream *resumed;
     struct list *resumed_at;
+    uint64_t starting_us; /* when router_flush last began to start runs */
     uint64_t attempt_last;
     uint64_t order_token_last; /* the last shard_request.order_token; one per attempt run here */
     uint64_t memory;
@@ -338,6 +339,18 @@ void router_task_end(struct router_task *t);
 void router_dequeue(struct router_request *request);
 /* Returns the sequence up to which all writes to the group are answered or given up. */
 uint64_t router_acked_watermark(const struct route *route);
+
+/* riders.c */
+/* Notes that a read which is about to be queued gets its task later, or never. */
+void router_defer_task(struct router *r, uint32_t group, struct router_request *request);
+/* Gives all queued reads their tasks, after which none is a rider. */
+void router_create_deferred(struct router *r, struct router_stream *stream);
+/* Returns true if the first read must start alone. Otherwise all queued reads have their tasks. */
+bool router_choose_riders(struct router *r, struct router_stream *stream);
+/* Runs the riders of a read inside the shard's done(). Returns how many have their replies. */
+uint32_t router_run_riders(const struct router_task *t);
+/* Finishes those, after the read that they came with. */
+void router_finish_riders(struct router *r, const struct router_request *first, uint32_t count);
 
 /* span.c */
 /* Extends a run of reads, whose commands have `bytes`, by those of other groups, if it can. */

@@ -12,6 +12,7 @@ router_lib = static_library(
         'lend.c',
         'moved.c',
         'reply_kind.c',
+        'riders.c',
         'router.c',
         'serve_forwarded.c',
         'span.c',

@@ -314,7 +314,9 @@ static void start_request(struct router *r, struct router_request *request)
     request->is_queued = false;
     request->is_barrier = false;
     request->outcome = ROUTER_DONE;
-    request->submitted_us = env_now_us(r->env);
+    request->deferred_group = 0;
+    request->answered_us = 0;
+    request->submitted_us = request->arrived_us != 0 ? request->arrived_us : env_now_us(r->env);
 }
 
 /* Starts a request that may become several tasks, so none of them may take over its memory. */
@@ -340,8 +342,7 @@ static void enqueue(struct router *r, struct router_request *request)
  */
 void router_start_deadline(struct router *r, struct router_request *request, bool has_leader)
 {
-    uint64_t now_us = env_now_us(r->env);
-    uint64_t since_us = has_leader ? now_us : request->submitted_us;
+    uint64_t since_us = has_leader ? r->starting_us : request->submitted_us;
     uint64_t timeout_ms =
         r->options.request_timeout_ms + request->task->command.size / ROUTER_BYTES_PER_MS;
     request->deadline_us = since_us + timeout_ms * 1000;
@@ -396,6 +397,12 @@ static void submit_keys(struct router *r, struct router_request *request)
     if (r->options.slots->group_count > 1) {
         size_t count = command_key_count(request->command, request->args, request->arg_count);
         group = router_group_of_keys(r, request->command, request->args, request->arg_count, count);
+    }
+    if (group != 0 && request->keeps_args && (request->command->flags & COMMAND_READ) != 0) {
+        start_request(r, request);
+        router_defer_task(r, group, request);
+        enqueue(r, request);
+        return;
     }
     if (group != 0) {
         router_submit_to_group(r, group, request);
@@ -507,6 +514,9 @@ bool router_is_ready(const struct router *r)
 
 static void start_streams(struct router *r)
 {
+    if (router_is_ready(r)) {
+        r->starting_us = env_now_us(r->env);
+    }
     list_drain(link, &r->dirty) {
         router_stream_start(r, container_of(link, struct router_stream, dirty_link));
     }

@@ -72,6 +72,8 @@ struct router_stream {
     struct list dirty_link; /* in a router list only while `queue` is not empty */
     struct router_span span;
     uint32_t outstanding;      /* requests of the current run, or parts of the current command */
+    uint32_t deferred;         /* queued reads that have no task yet */
+    uint32_t riders;           /* So many at the front may run with the last read that started. */
     uint32_t reads_max;        /* most reads in the next run */
     uint32_t groups_seen;      /* The queue was last routed when there were so many groups. */
     bool is_paused;            /* no run of reads starts */
@@ -110,18 +112,22 @@ struct router_request {
     struct buf *memory;
     /* If not 0, the group was chosen when the slot table had so many groups. */
     uint32_t groups_seen;
-    bool is_reading; /* for a barrier: wait while the stream is paused, as reads do */
+    bool keeps_args;     /* `args` stay valid until done(), which allows a read to be a rider. */
+    uint64_t arrived_us; /* the present time, or 0 to have the router read the clock */
+    bool is_reading;     /* for a barrier: wait while the stream is paused, as reads do */
     void (*done)(struct router_request *r);
     /* Set before done(): */
     enum router_outcome outcome;
     /* A read that one shard of this node has answered has seen this entry. Others leave it. */
     uint64_t read_index;
+    uint64_t answered_us; /* the present time, or 0 if the router has not read the clock */
     /* private */
     struct list link;          /* in stream->queue, its span or router.finished, or unlinked */
     struct list deadline_link; /* in router.deadlines, once its run has started */
     uint64_t submitted_us;
     uint64_t deadline_us;
     struct router_task *task; /* the first part; NULL once answered */
+    uint32_t deferred_group;  /* of a queued read that has no task yet; otherwise 0 */
     bool is_queued;
     bool is_barrier;
 };

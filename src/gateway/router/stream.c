@@ -14,6 +14,8 @@ void router_stream_init(struct router_stream *stream)
     list_init(&stream->span.link);
     stream->outstanding = 0;
     stream->reads_max = ROUTER_RUN_READS_FIRST;
+    stream->deferred = 0;
+    stream->riders = 0;
     stream->groups_seen = 0;
     stream->is_paused = false;
     stream->is_dropped = false;
@@ -29,6 +31,9 @@ static struct router_request *first_of(const struct router_stream *stream)
 
 static bool is_read(const struct router_request *request)
 {
+    if (request->deferred_group != 0) {
+        return true;
+    }
     return request->is_barrier ? request->is_reading : !request->task->is_write;
 }
 
@@ -309,6 +314,10 @@ static void start_barrier(struct router *r, struct router_request *request)
 void router_stream_start(struct router *r, struct router_stream *stream)
 {
     ensure(stream->outstanding == 0 && !list_is_empty(&stream->queue));
+    if (router_choose_riders(r, stream)) {
+        start_parts(r, first_of(stream));
+        return;
+    }
     if (router_reroute_stream(r, stream) ||
         (r->offer != NULL && r->offer(r->offer_owner, stream))) {
         return;

@@ -22,7 +22,8 @@ static void on_routed(struct router_request *route)
 {
     struct session_request *r = container_of(route, struct session_request, route);
     struct session *session = r->session;
-    uint64_t now_us = env_now_us(session->server->env);
+    uint64_t now_us =
+        route->answered_us != 0 ? route->answered_us : env_now_us(session->server->env);
     if (route->outcome == ROUTER_MOVED) {
         struct txn_command c = {route->command,
                                 route->args,
@@ -141,10 +142,14 @@ void session_route(struct session_request *r,
                    void (*done)(struct router_request *route))
 {
     struct session *session = r->session;
+    /* A command that comes again, after a wait or a split, has its arguments elsewhere. */
+    bool is_from_note = c->args == r->kept_args;
     r->route = (struct router_request){
         .command = c->command,
         .args = c->args,
         .arg_count = c->arg_count,
+        .keeps_args = is_from_note,
+        .arrived_us = is_from_note ? r->started_us : 0,
         .resp = session->client.resp,
         .database = c->database,
         .stream = &session->stream,
@@ -189,16 +194,20 @@ static void submit(struct session_request *r, const struct txn_command *c)
     }
     struct txn_command variant = *c;
     variant.command = command_variant(c->command, c->args, c->arg_count);
-    struct buf memory;
-    struct buf *given = NULL;
-    buf_init(&memory, SIZE_MAX / 2);
     if (may_give(session, variant.command)) {
+        struct buf memory;
+        buf_init(&memory, SIZE_MAX / 2);
         session->front->give(session, &memory);
         session->command_bytes = 0;
-        given = &memory;
+        send_on(r, &variant, session->client.resp, &memory);
+        buf_deinit(&memory);
+        return;
     }
-    send_on(r, &variant, session->client.resp, given);
-    buf_deinit(&memory);
+    /* A note lacks the argument that the catalog has added. */
+    if (r->kept_args != NULL && (c->command->flags & COMMAND_PREPARED) == 0) {
+        variant.args = r->kept_args;
+    }
+    send_on(r, &variant, session->client.resp, NULL);
 }
 
 /* CLIENT PAUSE exempts monitors, inquiries and CLIENT UNPAUSE. Invalid commands are refused before
@@ -214,13 +223,17 @@ static bool must_postpone(const struct session *session, const struct command *c
            (command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0;
 }
 
-/* Copies the arguments for SLOWLOG, because they are gone by the time the reply arrives. */
+/*
+ * Copies the arguments for SLOWLOG, because they are gone by the time the reply arrives. The same
+ * copy lets a read be a rider (ROUTER-22).
+ */
 static void take_note(struct session_request *r, const struct bytes *args, size_t arg_count)
 {
     const struct settings *settings = server_settings(r->session->server);
-    bool is_wanted = settings->slowlog_slower_than_us >= 0 && settings->slowlog_max_len > 0;
+    bool is_wanted = (r->command->flags & COMMAND_READ) != 0 ||
+                     (settings->slowlog_slower_than_us >= 0 && settings->slowlog_max_len > 0);
     if (is_wanted && (r->command->flags & COMMAND_SKIP_SLOWLOG) == 0) {
-        slowlog_note(r->command, args, arg_count, &r->note);
+        r->kept_args = slowlog_note(r->command, args, arg_count, &r->note);
         r->session->note_bytes += r->note.size;
     }
 }

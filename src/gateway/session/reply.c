@@ -24,6 +24,7 @@ struct session_request *session_request_create(struct session *session)
     }
     r->session = session;
     r->command = NULL;
+    r->kept_args = NULL;
     r->is_done = false;
     r->is_silent = false;
     r->starts_monitor = false;
@@ -115,7 +116,8 @@ static void note_time(struct session_request *r, uint64_t now_us, bool has_faile
         return;
     }
     command_stats_add(&s->command_stats, r->command, took_us, has_failed);
-    if (r->note.size > 0 && settings->slowlog_slower_than_us >= 0 &&
+    if (r->note.size > 0 && settings->slowlog_max_len > 0 &&
+        settings->slowlog_slower_than_us >= 0 &&
         took_us >= (uint64_t)settings->slowlog_slower_than_us) {
         struct slowlog_fact fact = {
             .wall_ms = env_wall_ms(s->env),

@@ -19,9 +19,10 @@ struct session_request {
     struct session *session;
     const struct command *command; /* NULL if the command was refused or only queued */
     struct buf reply;
-    struct buf note;             /* the arguments as SLOWLOG shows them; empty if not needed */
-    struct session_exec *exec;   /* the request's transaction, or NULL */
-    struct session_watch *watch; /* the request's WATCH, or NULL */
+    struct buf note;               /* the arguments as SLOWLOG shows them; empty if not needed */
+    const struct bytes *kept_args; /* all arguments, in the note; or NULL */
+    struct session_exec *exec;     /* the request's transaction, or NULL */
+    struct session_watch *watch;   /* the request's WATCH, or NULL */
     struct pubsub_waiter waiter;
     uint64_t published_cost;
     uint64_t held_bytes;   /* of messages that wait behind the unfinished reply */

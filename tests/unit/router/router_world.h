@@ -47,6 +47,7 @@ struct shard {
     bool may_hold;        /* shard_may_queue */
     bool gives_place;     /* shard_gives_place */
     bool can_follow;      /* shard_can_follow */
+    unsigned riders_left; /* So many more riders are answered, each with its first key. */
     uint64_t order_token; /* of the last request */
     uint64_t operations;  /* shard_operations */
 };
@@ -75,6 +76,7 @@ struct world {
     struct router *router;
     struct router_stream streams[STREAMS];
     unsigned answered;
+    bool keeps_args; /* of all requests */
 };
 
 /* One command of a client. */
@@ -83,6 +85,8 @@ struct ask {
     struct world *world;
     struct buf reply;
     const char *name;
+    char text[128];
+    struct bytes words[WORDS_MAX];
     bool is_done;
     void (*then)(struct ask *a); /* called inside done(); may be NULL */
 };
@@ -216,6 +220,25 @@ bool shard_gives_place(struct shard *s, struct bytes command)
 bool shard_can_follow(const struct shard *s)
 {
     return s->can_follow;
+}
+
+bool shard_takes_riders(const struct shard *s)
+{
+    return s->riders_left > 0;
+}
+
+uint32_t shard_run_riders(struct shard *s,
+                          const struct shard_request *with,
+                          const struct shard_rider *riders,
+                          uint32_t count)
+{
+    uint32_t i = 0;
+    (void)with;
+    for (; i < count && s->riders_left > 0; i++, s->riders_left--) {
+        struct bytes key = riders[i].args[1];
+        buf_printf(riders[i].reply, "+%.*s\r\n", (int)key.size, (const char *)key.data);
+    }
+    return i;
 }
 
 uint64_t shard_operations(const struct shard *s)
@@ -471,19 +494,18 @@ static inline size_t words_of(char *text, struct bytes words[WORDS_MAX])
 /* Submits a command, words between blanks, on a stream. */
 static inline void submit(struct world *w, struct ask *a, unsigned stream, const char *name)
 {
-    char text[128];
-    ensure(strlen(name) < sizeof text);
-    memcpy(text, name, strlen(name) + 1);
-    struct bytes words[WORDS_MAX];
     void (*then)(struct ask *) = a->then;
     *a = (struct ask){.world = w, .name = name, .then = then};
     buf_init(&a->reply, SIZE_MAX / 2);
-    size_t count = words_of(text, words);
-    const struct command *command = command_find(words, count);
+    ensure(strlen(name) < sizeof a->text);
+    memcpy(a->text, name, strlen(name) + 1);
+    size_t count = words_of(a->text, a->words);
+    const struct command *command = command_find(a->words, count);
     ensure(command != NULL);
     a->request = (struct router_request){
         .command = command,
-        .args = words,
+        .args = a->words,
+        .keeps_args = w->keeps_args,
         .arg_count = count,
         .resp = 2,
         .stream = &w->streams[stream],
@@ -491,7 +513,9 @@ static inline void submit(struct world *w, struct ask *a, unsigned stream, const
         .done = on_done,
     };
     router_submit(w->router, &a->request);
-    memset(text, 'X', sizeof text); /* borrowed for the call only */
+    if (!w->keeps_args) {
+        memset(a->text, 'X', sizeof a->text); /* borrowed for the call only */
+    }
     ensure(!a->is_done);
 }
 

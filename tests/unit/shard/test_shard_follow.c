@@ -125,6 +125,64 @@ TEST(locked_key_is_the_leaders)
     world_stop(&w);
 }
 
+/* Offers GET l, the command and GET l as riders. Returns how many are answered. */
+static uint32_t ride(struct shard_world *w, const struct ask *with, const char *text)
+{
+    struct bytes args[3][ARGS_MAX];
+    struct buf replies[3];
+    struct shard_rider riders[3];
+    for (size_t i = 0; i < 3; i++) {
+        size_t count = words_of(i == 1 ? text : "GET l", args[i]);
+        buf_init(&replies[i], SIZE_MAX / 2);
+        riders[i] = (struct shard_rider){command_find(args[i], count),
+                                         args[i],
+                                         count,
+                                         .resp = 2,
+                                         .reply = &replies[i]};
+    }
+    uint32_t answered = shard_run_riders(w->shard, &with->request, riders, 3);
+    for (size_t i = 0; i < 3; i++) {
+        CHECK_BYTES(buf_bytes(&replies[i]), bytes_of_text(i < answered ? VALUE("w") : ""));
+        buf_deinit(&replies[i]);
+    }
+    return answered;
+}
+
+static void offer_riders(struct shard_request *r, enum shard_verdict verdict)
+{
+    struct ask *a = container_of(r, struct ask, request);
+    struct shard_world *w = a->world;
+    CHECK_EQ(ride(w, a, "GET m"), 3u);
+    CHECK_EQ(w->stats.reads_followed, 4u);
+    CHECK_EQ(ride(w, a, "GET locked"), 1u);
+    CHECK_EQ(ride(w, a, "GET due"), 1u);
+    CHECK_EQ(ride(w, a, "GET large"), 1u);
+    w->shard->reads.reply_bytes = SHARD_TURN_REPLY_BYTES;
+    CHECK_EQ(ride(w, a, "GET m"), 1u);
+    on_done(r, verdict);
+}
+
+/* READ-9 */
+TEST(riders_end_where_a_read_would_wait)
+{
+    struct shard_world w;
+    struct ask a;
+    world_start(&w);
+    check_command(&w, "MSET l w m w locked w", OK);
+    check_command(&w, "SET due w PX 1000", OK);
+    check_command(&w, "SETRANGE large 299999 w", ":300000\r\n");
+    check_prepare(&w, 1, "SET locked n", TXN_STATE_YES, OK);
+    world_lose(&w);
+    w.replica.question = 1;
+    ask(&w, &a, "GET l");
+    CHECK_EQ(ride(&w, &a, "GET m"), 0u);
+    a.request.done = offer_riders;
+    uint64_t clock_ms = env_wall_ms(&w.env.base) + 1000;
+    shard_replica_events()->read_index(w.shard, 1, w.replica.index_applied, clock_ms);
+    check_reply(&a, VALUE("w"));
+    world_stop(&w);
+}
+
 /* Without an answer, or with a slow disk, the leader reads: also what comes a while later. */
 TEST(slow_follower_gives_up)
 {

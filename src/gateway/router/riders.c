@@ -1,0 +1,124 @@
+/*
+ * This file lets pipelined reads share one trip through the local shard (ROUTER-22).
+ *
+ * A read whose owner keeps its arguments is queued without a task. If a stream has only such reads,
+ * all for one group, the first starts alone. The others are its riders: they stay in the queue, and
+ * run in the instant in which it is answered. Those that cannot get their tasks after all.
+ */
+#include "base/assert.h"
+#include "gateway/router/internal.h"
+
+/* A read is charged for its task beforehand, because no budget is checked when it gets that. */
+#define RIDER_BYTES sizeof(struct router_task)
+
+void router_defer_task(struct router *r, uint32_t group, struct router_request *request)
+{
+    request->deferred_group = group;
+    request->groups_seen = r->options.slots->group_count;
+    request->stream->deferred++;
+    r->memory += RIDER_BYTES;
+}
+
+static void end_deferral(struct router *r, struct router_request *request)
+{
+    ensure(request->deferred_group != 0);
+    request->deferred_group = 0;
+    request->stream->deferred--;
+    r->memory -= RIDER_BYTES;
+}
+
+static void create_task(struct router *r, struct router_request *request)
+{
+    request->task = router_task_create(r,
+                                       request,
+                                       request->command,
+                                       &r->routes[request->deferred_group],
+                                       request->args + 1,
+                                       request->arg_count - 1);
+    end_deferral(r, request);
+}
+
+/* The search goes backwards, so that it only visits what was submitted since the last one. */
+void router_create_deferred(struct router *r, struct router_stream *stream)
+{
+    stream->riders = 0;
+    for (struct list *link = stream->queue.prev; stream->deferred > 0; link = link->prev) {
+        ensure(link != &stream->queue);
+        if (router_request_of(link)->deferred_group != 0) {
+            create_task(r, router_request_of(link));
+        }
+    }
+}
+
+/* Any other queue is better off with spans, logged reads or the combiner. */
+static bool is_of_group(const struct router *r, const struct router_stream *stream, uint32_t group)
+{
+    list_each(link, &stream->queue) {
+        const struct router_request *request = router_request_of(link);
+        if (request->deferred_group != group ||
+            request->groups_seen != r->options.slots->group_count) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool router_choose_riders(struct router *r, struct router_stream *stream)
+{
+    struct router_request *first = router_request_of(stream->queue.next);
+    uint32_t group = first->deferred_group;
+    const struct route *route = &r->routes[group];
+    /* Riders that were left behind do not ride again, or each might cost a round trip. */
+    if (stream->deferred < 2 || stream->riders > 0 || group == 0 ||
+        !router_hears_of_leaders(route) || !is_of_group(r, stream, group) ||
+        !shard_takes_riders(route->where->shard)) {
+        router_create_deferred(r, stream);
+        return false;
+    }
+    create_task(r, first);
+    stream->riders = stream->deferred;
+    return true;
+}
+
+uint32_t router_run_riders(const struct router_task *t)
+{
+    const struct router_stream *stream = t->request->stream;
+    const struct router_request *request = NULL;
+    uint32_t offered = 0;
+    uint32_t answered = 0;
+    while (answered == offered && offered < stream->riders) {
+        struct shard_rider riders[SHARD_RIDERS_MAX];
+        uint32_t count = 0;
+        for (; count < SHARD_RIDERS_MAX && offered < stream->riders; offered++) {
+            request = router_next_queued(stream, request);
+            ensure(request != NULL && request->deferred_group == t->route->group);
+            riders[count++] = (struct shard_rider){
+                .command = request->command,
+                .args = request->args,
+                .arg_count = request->arg_count,
+                .resp = request->resp,
+                .database = request->database,
+                .pass = stream->pass,
+                .reply = request->reply,
+            };
+        }
+        answered += shard_run_riders(t->route->where->shard, &t->shard, riders, count);
+    }
+    return answered;
+}
+
+void router_finish_riders(struct router *r, const struct router_request *first, uint32_t count)
+{
+    struct router_stream *stream = first->stream;
+    uint64_t now_us = env_now_us(r->env);
+    for (uint32_t i = 0; i < count; i++) {
+        struct router_request *request = router_request_of(stream->queue.next);
+        end_deferral(r, request);
+        request->read_index = first->read_index;
+        request->answered_us = now_us;
+        router_dequeue(request);
+        router_finish_request(r, request);
+    }
+    stream->riders -= count;
+    router_stream_changed(r, stream);
+}
