@@ -96,6 +96,9 @@ if not libssl.found() or libssl.version().version_compare('<3.0')
     error('OpenSSL must be 3.0 or newer, found ' + ssl_found + '; run `make setup`')
 endif
 libcrypto = dependency('libcrypto')
+if not dependency('jemalloc', version: '>=5.3', required: false).found() # for main
+    error('jemalloc 5.3 or newer not found; run `make setup`')
+endif
 threads_dep = dependency('threads')
 if not cc.has_header('bsd/sys/tree.h')
     error('header bsd/sys/tree.h (libbsd) not found; run `make setup`')

@@ -1,8 +1,12 @@
 #include "base/mem.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/assert.h"
+
+/* Only malloc has a fast path in jemalloc. calloc pays where it can leave whole pages untouched. */
+#define CLEARED_BYTES_MAX 4096u
 
 static void *check(void *memory, size_t size)
 {
@@ -20,12 +24,19 @@ void *mem_alloc(size_t size)
 
 void *mem_alloc_zero(size_t size)
 {
-    size_t at_least = size > 0 ? size : 1;
-    return check(calloc(1, at_least), at_least);
+    if (size > CLEARED_BYTES_MAX) {
+        return check(calloc(1, size), size);
+    }
+    void *memory = mem_alloc(size);
+    __asm__("" : : "r"(memory) : "memory"); /* The compiler would merge both calls into calloc. */
+    return memset(memory, 0, size);
 }
 
 void *mem_realloc(void *memory, size_t size)
 {
+    if (memory == NULL) {
+        return mem_alloc(size);
+    }
     size_t at_least = size > 0 ? size : 1;
     return check(realloc(memory, at_least), at_least);
 }

@@ -1,10 +1,10 @@
 /*
  * Replaces malloc so that large blocks use huge pages where the system offers them. Smaller blocks
- * go to glibc.
+ * go to the next malloc in the order of linking, which is jemalloc's.
  *
- * glibc would map and unmap each large block and fault in every 4 KiB page separately. That takes
- * longer than filling the block, and many times longer in a virtual machine. A value of a few MiB
- * would stall the loop, and stall RocksDB for seconds.
+ * jemalloc would fault in every 4 KiB page of a new large block separately, and copy a block that
+ * cannot grow in place. The faults take longer than filling the block, and many times longer in a
+ * virtual machine. A value of a few MiB would stall the loop, and stall RocksDB for seconds.
  *
  * This file is not linked into the tests or the simulator. Sanitizer builds use their own malloc.
  */
@@ -19,17 +19,9 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#if defined(__has_feature)
-#if __has_feature(address_sanitizer)
-#define __SANITIZE_ADDRESS__ 1
-#endif
-#endif
-#if !defined(__SANITIZE_ADDRESS__) || defined(LARGE_BLOCKS_TESTED)
+#if defined(DOUGONG_JEMALLOC) || defined(LARGE_BLOCKS_TESTED)
 
-/*
- * Blocks below LARGE_BYTES go to glibc. Ours are aligned to UNIT_BYTES, which glibc's are only by
- * chance.
- */
+/* Large blocks are aligned to UNIT_BYTES, which small ones are only by chance. */
 #define LARGE_BYTES ((size_t)256 * 1024)
 #define UNIT_BYTES ((size_t)64 * 1024)
 
@@ -44,15 +36,6 @@
 #define UNITS (SLOT_BYTES / UNIT_BYTES)
 #define SHARED_BYTES_MAX (4u * 1024u * 1024u)
 #define HUGE_PAGE_BYTES ((size_t)2 * 1024 * 1024)
-
-#define UNSORTED_MAX 1024u
-#define UNCACHED_BYTES ((size_t)3000)
-
-/* glibc exports its allocator under these names for programs that replace malloc. */
-void *__libc_malloc(size_t size);
-void *__libc_calloc(size_t count, size_t size);
-void *__libc_realloc(void *memory, size_t size);
-void __libc_free(void *memory);
 
 struct region {
     uint8_t *base;
@@ -70,7 +53,7 @@ static _Atomic(struct region *) slots[SLOTS];
 static struct region *shared;
 /*
  * Region descriptors are recycled through this list and never freed, because a thread that frees a
- * glibc block may be reading one without the lock.
+ * small block may be reading one without the lock.
  */
 static struct region *spare;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -111,7 +94,7 @@ static struct region *describe(void)
 {
     struct region *r = spare;
     if (r == NULL) {
-        return __libc_calloc(1, sizeof *r);
+        return calloc(1, sizeof *r);
     }
     spare = r->next;
     memset(r, 0, sizeof *r);
@@ -272,17 +255,49 @@ static void *grow_alone(struct region *r, size_t size)
     return base;
 }
 
+/* ---- small blocks ---------------------------------------------------------------------------- */
+
+/* If rare cases were inlined, each small block would pay for their stack frames. */
+#define RARE __attribute__((noinline))
+
+struct allocator {
+    void *(*alloc)(size_t size);
+    void (*release)(void *memory);
+    size_t (*size)(void *memory);
+};
+
+static void find_next(const char *name, void *out_function)
+{
+    void *symbol = dlsym(RTLD_NEXT, name);
+    memcpy(out_function, &symbol, sizeof symbol);
+}
+
+RARE static void find_allocator(struct allocator *out)
+{
+    find_next("free", &out->release);
+    find_next("malloc_usable_size", &out->size);
+    find_next("malloc", &out->alloc);
+}
+
+/* The first call comes while the libraries start: before our constructors, and before any thread.
+ */
+static const struct allocator *small(void)
+{
+    static struct allocator next;
+    if (__builtin_expect(next.alloc == NULL, false)) {
+        find_allocator(&next);
+    }
+    return &next;
+}
+
 /* ---- malloc ---------------------------------------------------------------------------------- */
 
 /* calloc is not replaced, because large tables rely on untouched pages using no memory. */
 
-#define EXPORTED __attribute__((visibility("default")))
+#define EXPORTED __attribute__((visibility("default"), used))
 
-EXPORTED void *malloc(size_t size)
+RARE static void *alloc_or_fail(size_t size)
 {
-    if (size < LARGE_BYTES) {
-        return __libc_malloc(size);
-    }
     void *memory = size <= PTRDIFF_MAX ? large_alloc(size) : NULL;
     if (memory == NULL) {
         errno = ENOMEM;
@@ -290,60 +305,48 @@ EXPORTED void *malloc(size_t size)
     return memory;
 }
 
-/*
- * glibc sorts freed blocks into its bins only when a later malloc finds none that fits. After a
- * large map was freed in many short steps, that would all be left to one turn. A request that is
- * too large for glibc's caches makes it sort now. The size varies, since an exact fit ends that.
- */
-static void sort_freed(void)
+EXPORTED void *malloc(size_t size)
 {
-    static _Thread_local unsigned frees;
-    if (++frees % UNSORTED_MAX == 0) {
-        __libc_free(__libc_malloc(UNCACHED_BYTES + frees / UNSORTED_MAX % 2 * UNCACHED_BYTES));
-    }
+    return size < LARGE_BYTES ? small()->alloc(size) : alloc_or_fail(size);
+}
+
+RARE static void free_aligned(void *memory)
+{
+    (large_size(memory) > 0 ? large_free : small()->release)(memory);
 }
 
 EXPORTED void free(void *memory)
 {
-    if (large_size(memory) > 0) {
-        large_free(memory);
-    } else {
-        __libc_free(memory);
-        sort_freed();
+    if ((uintptr_t)memory % UNIT_BYTES != 0) {
+        small()->release(memory);
+    } else if (memory != NULL) {
+        free_aligned(memory);
     }
 }
 
 EXPORTED size_t malloc_usable_size(void *memory)
 {
-    typedef size_t (*size_fn)(void *memory);
-    static _Atomic(size_fn) of_glibc;
     size_t size = large_size(memory);
-    if (size > 0) {
-        return size;
-    }
-    size_fn fn = atomic_load(&of_glibc);
-    if (fn == NULL) {
-        void *symbol = dlsym(RTLD_NEXT, "malloc_usable_size");
-        memcpy(&fn, &symbol, sizeof fn);
-        atomic_store(&of_glibc, fn);
-    }
-    return fn(memory);
+    return size > 0 ? size : small()->size(memory);
 }
 
+/* jemalloc's realloc has no fast path, and takes longer than the calls below. */
 EXPORTED void *realloc(void *memory, size_t size)
 {
-    size_t old_size = large_size(memory);
-    if (old_size == 0 && (size < LARGE_BYTES || memory == NULL)) {
-        return memory != NULL ? __libc_realloc(memory, size) : malloc(size);
+    if (memory == NULL) {
+        return malloc(size);
     }
+    if (size == 0) {
+        free(memory);
+        return NULL;
+    }
+    size_t old_size = malloc_usable_size(memory);
     if (size <= old_size && size > old_size / 2) {
         return memory;
     }
-    struct region *r = old_size > 0 ? atomic_load(slot_of(memory)) : NULL;
-    if (r != NULL && r->alone > 0 && size > old_size) {
-        return grow_alone(r, size);
+    if (size > old_size && large_size(memory) > SHARED_BYTES_MAX) {
+        return grow_alone(atomic_load(slot_of(memory)), size);
     }
-    old_size = old_size > 0 ? old_size : malloc_usable_size(memory);
     void *changed = malloc(size);
     if (changed != NULL) {
         memcpy(changed, memory, old_size < size ? old_size : size);

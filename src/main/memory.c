@@ -1,19 +1,17 @@
 #include "main/memory.h"
 
-#include <malloc.h>
+#include <stdbool.h>
 #include <unistd.h>
+
+#ifdef DOUGONG_JEMALLOC
+#include <jemalloc/jemalloc.h>
+#endif
 
 #include "base/limits.h"
 
 /* Buffers and cache each default to 1/SHARE of the machine's memory. */
 #define SHARE 8u
 #define CACHE_BYTES_MIN (64u * MIB)
-/* Blocks of at least this size are returned to the system when they are freed. */
-#define HEAP_LARGE_BYTES ((int)(256u * KIB))
-/* One arena is for the loop, and the other for the workers and RocksDB. */
-#define HEAP_ARENAS 2
-/* Up to this much free memory stays at the top of the heap, ready for the next burst. */
-#define HEAP_FREE_BYTES ((int)(16u * MIB))
 
 uint64_t memory_of_buffers(void)
 {
@@ -34,16 +32,19 @@ uint64_t memory_of_cache(uint32_t nodes)
     return share > CACHE_BYTES_MIN ? share : CACHE_BYTES_MIN;
 }
 
+#ifdef DOUGONG_JEMALLOC
 /*
- * By default, glibc raises its mmap threshold to the largest block ever freed, up to 32 MiB. Rows
- * of a MiB then lie between small blocks, and the holes they leave cannot be returned to the
- * system: the process grows to ten times the memory in use. Fast bins are disabled because glibc
- * consolidates them inside free(), which stalls the loop for milliseconds.
+ * Rows are allocated by one thread and freed by another, so many arenas would each keep their own
+ * holes. Free pages stay for a moment, ready for the next burst.
  */
+__attribute__((visibility("default"), used)) const char *malloc_conf =
+    "narenas:2,dirty_decay_ms:2000,max_background_threads:1";
+#endif
+
 void memory_set_heap(void)
 {
-    (void)mallopt(M_MXFAST, 0);
-    (void)mallopt(M_MMAP_THRESHOLD, HEAP_LARGE_BYTES);
-    (void)mallopt(M_TRIM_THRESHOLD, HEAP_FREE_BYTES);
-    (void)mallopt(M_ARENA_MAX, HEAP_ARENAS);
+#ifdef DOUGONG_JEMALLOC
+    bool is_on = true;
+    (void)mallctl("background_thread", NULL, NULL, &is_on, sizeof is_on);
+#endif
 }

@@ -11,7 +11,7 @@ uint64_t memory_of_wanted_cache(uint64_t wanted);
 /* Returns the default cache size per node when `nodes` nodes share the machine. */
 uint64_t memory_of_cache(uint32_t nodes);
 
-/* Tunes glibc's allocator. Call it before any thread starts. */
+/* Has a thread return free pages to the system, so that the loop need not, and idle nodes do. */
 void memory_set_heap(void);
 
 #endif

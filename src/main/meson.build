@@ -1,3 +1,13 @@
+main_needs = [node_dep, backup_dep, migrate_dep, rescue_dep, http_dep, adapters_dep, adapter_mhd_dep]
+if get_option('b_sanitize') == 'none'
+    # jemalloc has an operator new, which would take RocksDB past large_blocks.c. That of libstdc++
+    # calls malloc, so it must come first. Meson would reorder separate arguments.
+    main_needs += declare_dependency(
+        compile_args: '-DDOUGONG_JEMALLOC',
+        link_args: '-Wl,--push-state,--no-as-needed,-lstdc++,-ljemalloc,--pop-state',
+    )
+endif
+
 # All but main() itself, so that tests can link it.
 main_lib = static_library(
     'room_main',
@@ -14,7 +24,6 @@ main_lib = static_library(
         'import.c',
         'input.c',
         'key_file.c',
-        'large_blocks.c',
         'link.c',
         'local.c',
         'lock.c',
@@ -43,14 +52,15 @@ main_lib = static_library(
         'work_dir.c',
     ),
     include_directories: root_inc,
-    dependencies: [node_dep, backup_dep, migrate_dep, rescue_dep, http_dep, adapters_dep, adapter_mhd_dep],
+    dependencies: main_needs,
 )
 main_dep = declare_dependency(
     link_with: main_lib,
     include_directories: root_inc,
-    dependencies: [node_dep, backup_dep, migrate_dep, rescue_dep, http_dep, adapters_dep, adapter_mhd_dep],
+    dependencies: main_needs,
 )
 main_sources = files(
+    'large_blocks.c',
     'main.c',
     'quota.c',
 )

@@ -74,7 +74,7 @@ TEST(blocks_of_all_sizes)
         size_t size = bounds[i / 3] + i % 3 - 1;
         blocks[i] = blocks_malloc(size);
         CHECK(blocks[i] != NULL);
-        CHECK((uintptr_t)blocks[i] % 16 == 0);
+        CHECK((uintptr_t)blocks[i] % (size > 8 ? 16 : 8) == 0);
         CHECK(blocks_usable_size(blocks[i]) >= size);
         CHECK_EQ(large_size(blocks[i]) > 0, size >= LARGE_BYTES);
         mark(blocks[i], blocks_usable_size(blocks[i]), (uint8_t)(i + 1));
