@@ -10,6 +10,7 @@ base_lib = static_library(
         'escape.c',
         'fiber.c',
         'glob.c',
+        'hash_index.c',
         'mem.c',
         'omap.c',
         'prng.c',

@@ -2,17 +2,19 @@
 
 #include <stdlib.h>
 
+/* xxhash.h expects this from <assert.h>, which the header of this room hides. */
+#define static_assert _Static_assert
+#define XXH_INLINE_ALL
 #include <bsd/sys/tree.h>
 #include <xxhash.h>
 
 #include "base/assert.h"
 #include "base/endian.h"
+#include "base/list.h"
 #include "base/mem.h"
 
 /* The hash table is built above this many rows. With fewer, the tree is shallow enough. */
 #define INDEX_ROWS_MIN 16u
-/* It starts with this many buckets, and grows by as many. This must be a power of two. */
-#define BUCKETS_AT_ONCE 32u
 /* If more than 1/REBUILD_PART of the rows are waiting, omap_order rebuilds the whole tree. */
 #define REBUILD_PART 8u
 /* Keys up to this size are compared without a call of memcmp. */
@@ -31,10 +33,8 @@ struct omap_node {
         RB_ENTRY(omap_node) link;
         struct neighbours beside; /* while is_waiting */
     };
-    struct omap_node *chain; /* next node in the hash bucket */
-    uint64_t hash;
+    struct hash_link hashed;
     struct blob *value;
-    uint32_t key_size;
     bool is_waiting;
     uint8_t key[];
 };
@@ -48,7 +48,7 @@ RB_HEAD(tree, omap_node);
 
 static struct bytes key_of(const struct omap_node *n)
 {
-    return bytes_of(n->key, n->key_size);
+    return bytes_of(n->key, n->hashed.key_size);
 }
 
 /* Orders like bytes_compare. The last word may overlap the one before it, which was equal. */
@@ -91,7 +91,7 @@ static struct tree *tree_of(struct omap *m)
 
 static uint64_t item_bytes(const struct omap_node *n)
 {
-    return n->key_size + (n->value != NULL ? (uint64_t)n->value->size : 0);
+    return n->hashed.key_size + (n->value != NULL ? (uint64_t)n->value->size : 0);
 }
 
 uint64_t omap_hash(struct bytes key, uint64_t seed)
@@ -101,78 +101,29 @@ uint64_t omap_hash(struct bytes key, uint64_t seed)
 
 /* ---- the hash table over the nodes ----------------------------------------------------------- */
 
-static struct omap_node **bucket_of(const struct omap *m, uint64_t hash)
+static struct omap_node *node_of(struct hash_link *link)
 {
-    ensure(m->bucket_count > 0);
-    size_t at = hash & (m->bucket_capacity - 1);
-    return &m->buckets[at < m->bucket_count ? at : at - m->bucket_capacity / 2];
-}
-
-static void chain_add(struct omap *m, struct omap_node *n)
-{
-    struct omap_node **bucket = bucket_of(m, n->hash);
-    n->chain = *bucket;
-    *bucket = n;
-}
-
-/*
- * The table grows by linear hashing: each new bucket takes its nodes from one old bucket. Rehashing
- * all nodes of a large map at once would stall the loop.
- */
-static void index_grow(struct omap *m)
-{
-    if (m->bucket_count == m->bucket_capacity) {
-        m->bucket_capacity *= 2;
-        m->buckets = mem_realloc(m->buckets, m->bucket_capacity * sizeof(void *));
-    }
-    struct omap_node **old = m->buckets + m->bucket_count - m->bucket_capacity / 2;
-    for (size_t i = 0; i < BUCKETS_AT_ONCE; i++) {
-        m->buckets[m->bucket_count++] = NULL;
-        struct omap_node *n = old[i];
-        old[i] = NULL;
-        for (struct omap_node *next = NULL; n != NULL; n = next) {
-            next = n->chain;
-            chain_add(m, n);
-        }
-    }
+    return container_of(link, struct omap_node, hashed);
 }
 
 /* Builds the hash table from the tree, which holds all nodes as long as there is no table. */
 static void index_begin(struct omap *m)
 {
     ensure(m->waiting_count == 0);
-    m->bucket_count = m->bucket_capacity = BUCKETS_AT_ONCE;
-    m->buckets = mem_alloc_zero(m->bucket_capacity * sizeof(void *));
     for (struct omap_node *n = RB_MIN(tree, tree_of(m)); n != NULL;
          n = RB_NEXT(tree, tree_of(m), n)) {
-        chain_add(m, n);
+        hash_index_add(&m->index, &n->hashed, m->count);
     }
 }
 
 /* n must already be in the tree or on the waiting list, and be counted. */
 static void index_add(struct omap *m, struct omap_node *n)
 {
-    if (m->bucket_count > 0) {
-        if (m->count + m->count / 2 > m->bucket_count) {
-            index_grow(m);
-        }
-        chain_add(m, n);
+    if (m->index.bucket_count > 0) {
+        hash_index_add(&m->index, &n->hashed, m->count);
     } else if (m->count > INDEX_ROWS_MIN) {
         index_begin(m); /* This also adds n. */
     }
-}
-
-static void index_remove(struct omap *m, const struct omap_node *n)
-{
-    if (m->bucket_count == 0) {
-        return;
-    }
-    struct omap_node **at = bucket_of(m, n->hash);
-    while (*at != n) {
-        ensure(*at != NULL);
-        at = &(*at)->chain;
-    }
-    *at = n->chain;
 }
 
 /* ---- waiting rows ---------------------------------------------------------------------------- */
@@ -446,7 +397,7 @@ static struct omap_node *seek(const struct omap *m, struct bytes from)
 
 static struct omap_node *find_hashed(const struct omap *m, struct bytes key, uint64_t hash)
 {
-    if (m->bucket_count == 0) {
+    if (m->index.bucket_count == 0) {
         struct omap_node *n = m->root;
         int order = 0;
         while (n != NULL && (order = compare_keys(key, key_of(n))) != 0) {
@@ -454,9 +405,9 @@ static struct omap_node *find_hashed(const struct omap *m, struct bytes key, uin
         }
         return n;
     }
-    for (struct omap_node *n = *bucket_of(m, hash); n != NULL; n = n->chain) {
-        if (n->hash == hash && bytes_equal(key_of(n), key)) {
-            return n;
+    for (struct hash_link *l = *hash_index_bucket(&m->index, hash); l != NULL; l = l->next) {
+        if (l->hash == (uint32_t)hash && bytes_equal(key_of(node_of(l)), key)) {
+            return node_of(l);
         }
     }
     return NULL;
@@ -467,7 +418,7 @@ static struct omap_node *find(const struct omap *m, struct bytes key)
     if (m->count == 0) {
         return NULL;
     }
-    return find_hashed(m, key, m->bucket_count > 0 ? omap_hash(key, m->seed) : 0);
+    return find_hashed(m, key, m->index.bucket_count > 0 ? omap_hash(key, m->seed) : 0);
 }
 
 static void node_destroy(struct omap_node *n)
@@ -480,7 +431,9 @@ static void detach(struct omap *m, struct omap_node *n)
 {
     m->count--;
     m->bytes -= item_bytes(n);
-    index_remove(m, n);
+    if (m->index.bucket_count > 0) {
+        hash_index_remove(&m->index, &n->hashed);
+    }
     if (n->is_waiting) {
         wait_remove(m, n);
     } else {
@@ -525,13 +478,11 @@ static void destroy_tree(struct omap *m)
 void omap_deinit(struct omap *m)
 {
     destroy_tree(m);
-    if (m->buckets == NULL) {
+    if (m->index.bucket_count == 0) {
         ensure(m->count == 0 && m->bytes == 0 && m->lanes == NULL); /* Only hashed rows wait. */
         return;
     }
-    mem_free(m->buckets);
-    m->buckets = NULL;
-    m->bucket_count = 0;
+    hash_index_deinit(&m->index);
     for (struct omap_node *n = any(m); n != NULL; n = any(m)) {
         remove_node(m, n);
     }
@@ -553,7 +504,7 @@ static void replace_value(struct omap *m, struct omap_node *n, struct blob *valu
 /* Takes ownership of n, whose key must not be in the map. */
 static void add_node(struct omap *m, struct omap_node *n, bool may_wait)
 {
-    n->is_waiting = may_wait && m->bucket_count > 0 && wait_add(m, n);
+    n->is_waiting = may_wait && m->index.bucket_count > 0 && wait_add(m, n);
     if (!n->is_waiting) {
         struct omap_node *there = RB_INSERT(tree, tree_of(m), n);
         ensure(there == NULL);
@@ -572,10 +523,11 @@ static void put(struct omap *m, struct bytes key, struct blob *value, bool may_w
         replace_value(m, there, value);
         return;
     }
-    struct omap_node *n = mem_alloc(sizeof *n + key.size);
+    size_t size = offsetof(struct omap_node, key) + key.size;
+    struct omap_node *n = mem_alloc(size > sizeof *n ? size : sizeof *n);
     n->value = value;
-    n->hash = hash;
-    n->key_size = (uint32_t)key.size;
+    n->hashed.hash = (uint32_t)hash;
+    n->hashed.key_size = (uint32_t)key.size;
     bytes_copy(n->key, key);
     add_node(m, n, may_wait);
 }
@@ -619,27 +571,10 @@ bool omap_get_hashed(const struct omap *m,
     return answer(m->count > 0 ? find_hashed(m, key, hash) : NULL, out_item);
 }
 
-void omap_prefetch(const struct omap *m, uint64_t hash, unsigned step)
+void omap_prefetch(const struct omap *m, const uint64_t *hashes, unsigned count)
 {
-    if (m->bucket_count == 0) {
-        return;
-    }
-    struct omap_node **bucket = bucket_of(m, hash);
-    if (step == 0) {
-        __builtin_prefetch(bucket);
-        return;
-    }
-    const struct omap_node *n = *bucket;
-    if (step == 1 && n != NULL) {
-        __builtin_prefetch(&n->chain);
-        __builtin_prefetch(n->key + sizeof(uint64_t));
-        return;
-    }
-    while (n != NULL && n->hash != hash) {
-        n = n->chain;
-    }
-    if (n != NULL) {
-        __builtin_prefetch(n->value);
+    if (m->count > 0) {
+        hash_index_prefetch(&m->index, hashes, count);
     }
 }
 
@@ -670,7 +605,7 @@ bool omap_seek(const struct omap *m, struct bytes from, struct omap_item *out_it
 uint64_t omap_memory(const struct omap *m)
 {
     return m->bytes + m->count * (sizeof(struct omap_node) + sizeof(struct blob)) +
-           m->bucket_count * sizeof(void *);
+           m->index.bucket_count * sizeof(void *);
 }
 
 bool omap_last(const struct omap *m, struct omap_item *out_item)
@@ -699,12 +634,12 @@ bool omap_next(const struct omap *m, const struct omap_node **at, struct omap_it
 static void collect(const struct omap *m, struct place *out_places)
 {
     size_t count = 0;
-    for (size_t i = 0; i < m->bucket_count; i++) {
-        for (struct omap_node *n = m->buckets[i]; n != NULL; n = n->chain) {
-            out_places[count++] = place_of(n);
+    for (size_t i = 0; i < m->index.bucket_count; i++) {
+        for (struct hash_link *l = m->index.buckets[i]; l != NULL; l = l->next) {
+            out_places[count++] = place_of(node_of(l));
         }
     }
-    struct tree tree = {.rbh_root = m->bucket_count == 0 ? m->root : NULL};
+    struct tree tree = {.rbh_root = m->index.bucket_count == 0 ? m->root : NULL};
     for (struct omap_node *n = RB_MIN(tree, &tree); n != NULL; n = RB_NEXT(tree, &tree, n)) {
         out_places[count++] = place_of(n);
     }
@@ -774,7 +709,7 @@ void omap_merge(struct omap *m, struct omap *from)
         if (n->value == NULL) {
             node_destroy(n);
         } else {
-            n->hash = omap_hash(key_of(n), m->seed);
+            n->hashed.hash = (uint32_t)omap_hash(key_of(n), m->seed);
             add_node(m, n, false); /* The node is moved, not copied. */
         }
     }

@@ -15,6 +15,7 @@
 #define BASE_OMAP_H
 
 #include "base/blob.h"
+#include "base/hash_index.h"
 
 /* A row that would need a further lane does not wait. */
 #define OMAP_LANES_MAX 4096u
@@ -29,9 +30,7 @@ struct omap {
     uint64_t seed;  /* hash seed; set it while the map is empty */
     bool has_lanes; /* set it while the map is empty */
     /* private */
-    struct omap_node **buckets; /* none while there are few rows */
-    size_t bucket_count;
-    size_t bucket_capacity;  /* the least power of two that is not below bucket_count */
+    struct hash_index index; /* empty while there are few rows */
     struct omap_lane *lanes; /* sorted; none is empty */
     uint32_t lane_count;
     uint32_t lane_capacity;
@@ -75,11 +74,8 @@ bool omap_get_hashed(const struct omap *m,
                      struct bytes key,
                      uint64_t hash,
                      struct omap_item *out_item);
-/*
- * Prefetches into the CPU cache what one step of a lookup will touch, so that the memory latency of
- * many keys overlaps. Call it with steps 0, 1 and 2 in order, then call omap_get_hashed.
- */
-void omap_prefetch(const struct omap *m, uint64_t hash, unsigned step);
+/* Loads the CPU cache for lookups of these hashes, so that their waits for memory overlap. */
+void omap_prefetch(const struct omap *m, const uint64_t *hashes, unsigned count);
 /* Finds the first item with a key >= from. */
 bool omap_seek(const struct omap *m, struct bytes from, struct omap_item *out_item);
 /* Works like omap_seek, and sets *at so that omap_next continues after the item. */

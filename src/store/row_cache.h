@@ -8,9 +8,8 @@
 #define STORE_ROW_CACHE_H
 
 #include "base/blob.h"
+#include "base/hash_index.h"
 #include "base/list.h"
-
-struct row_cache_entry;
 
 struct row_cache {
     uint64_t bytes; /* keys, values and overhead */
@@ -18,8 +17,7 @@ struct row_cache {
     uint64_t count;
     uint64_t seed; /* seed for omap_hash; set it while the cache is empty */
     /* private */
-    struct row_cache_entry **buckets;
-    size_t bucket_count;
+    struct hash_index index;
     struct list used; /* roughly most recently used first */
     uint32_t places;  /* number of moves to the front of `used` */
 };
@@ -34,13 +32,11 @@ bool row_cache_get_hashed(struct row_cache *c,
                           uint64_t hash,
                           struct blob **out_value);
 /* Works like omap_prefetch. */
-void row_cache_prefetch(const struct row_cache *c, uint64_t hash, unsigned step);
+void row_cache_prefetch(const struct row_cache *c, const uint64_t *hashes, unsigned count);
 /* Inserts or replaces a row. Copies the key and takes over the reference to value. */
 void row_cache_put(struct row_cache *c, struct bytes key, struct blob *value);
 void row_cache_remove(struct row_cache *c, struct bytes key);
 /* Evicts the least recently used rows until bytes <= bytes_max. */
 void row_cache_trim(struct row_cache *c);
-/* Returns true while a new row is likely to cost page faults in the table, some 10 µs in all. */
-bool row_cache_is_young(const struct row_cache *c);
 
 #endif

@@ -249,20 +249,30 @@ enum status store_peek(struct store *s, struct bytes key, struct blob **out_valu
     return s->has_cache ? STATUS_NOT_CACHED : get_behind(s, key, out_value);
 }
 
-void store_warm_cpu_cache(const struct store *s, const struct bytes *keys, unsigned count)
+uint32_t store_warm_cpu_cache(struct store *s, const struct bytes *keys, unsigned count)
 {
     ensure(count <= STORE_PREFETCH_MAX);
     uint64_t hashes[STORE_PREFETCH_MAX];
     for (unsigned i = 0; i < count; i++) {
         hashes[i] = omap_hash(keys[i], s->seed);
     }
-    for (unsigned step = 0; step < 3; step++) {
-        for (unsigned i = 0; i < count; i++) {
-            omap_prefetch(&s->active, hashes[i], step);
-            omap_prefetch(&s->writing_back, hashes[i], step);
-            row_cache_prefetch(&s->cache, hashes[i], step);
+    if (count > 1) {
+        omap_prefetch(&s->active, hashes, count);
+        omap_prefetch(&s->writing_back, hashes, count);
+        row_cache_prefetch(&s->cache, hashes, count);
+    }
+    uint32_t cached = 0;
+    _Static_assert(STORE_PREFETCH_MAX <= 8 * sizeof cached, "each key has a bit");
+    for (unsigned i = 0; i < count; i++) {
+        struct blob *value = NULL;
+        if (get_buffered(s, keys[i], hashes[i], &value) ||
+            row_cache_get_hashed(&s->cache, keys[i], hashes[i], &value)) {
+            __builtin_prefetch(value);
+            __builtin_prefetch((const void *)((uintptr_t)value + CPU_LINE_BYTES - 1));
+            cached |= 1u << i;
         }
     }
+    return cached;
 }
 
 /* ---- statistics ------------------------------------------------------------------------------ */
@@ -277,7 +287,7 @@ bool store_is_busy(const struct store *s)
 uint64_t store_memory(const struct store *s)
 {
     return omap_memory(&s->active) + omap_memory(&s->writing_back) + s->cache.bytes +
-           s->cache.bucket_count * sizeof(void *);
+           s->cache.index.bucket_count * sizeof(void *);
 }
 
 uint64_t store_engine_memory(struct store *s)

@@ -181,9 +181,10 @@ MUST_CHECK enum status store_get(struct store *s, struct bytes key, struct blob 
 MUST_CHECK enum status store_peek(struct store *s, struct bytes key, struct blob **out_value);
 /*
  * Warms the CPU cache for up to STORE_PREFETCH_MAX keys that are about to be looked up. A lookup
- * mostly waits for memory, and this overlaps the waits. It reads nothing from disk.
+ * mostly waits for memory, and this overlaps the waits. It reads nothing from disk. If bit i of the
+ * result is set, store_get would not return NOT_CACHED for keys[i]; otherwise only it can tell.
  */
-void store_warm_cpu_cache(const struct store *s, const struct bytes *keys, unsigned count);
+uint32_t store_warm_cpu_cache(struct store *s, const struct bytes *keys, unsigned count);
 /*
  * Finds the first row with a key >= from that shares its first same_bytes bytes with from. This
  * prefix keeps a worker from scanning deleted rows beyond the range. Results, and the lifetime of

@@ -110,14 +110,29 @@ static void retire_row(struct store *s, struct bytes key, struct blob *value)
     }
 }
 
-/* Moves up to rows_max written-back rows out of the write buffer. */
+/* Retires up to STORE_PREFETCH_MAX rows together, so that their waits for memory overlap. */
+static void retire_some(struct store *s)
+{
+    struct blob *values[STORE_PREFETCH_MAX];
+    uint64_t hashes[STORE_PREFETCH_MAX] = {0};
+    size_t at[STORE_PREFETCH_MAX + 1] = {0};
+    unsigned n = 0;
+    buf_clear(&s->key, SIZE_MAX);
+    for (; n < STORE_PREFETCH_MAX && omap_take(&s->writing_back, &s->key, &values[n]); n++) {
+        at[n + 1] = s->key.size;
+        hashes[n] = omap_hash(bytes_of(s->key.data + at[n], at[n + 1] - at[n]), s->seed);
+    }
+    row_cache_prefetch(&s->cache, hashes, n);
+    for (unsigned i = 0; i < n; i++) {
+        retire_row(s, bytes_of(s->key.data + at[i], at[i + 1] - at[i]), values[i]);
+    }
+}
+
+/* Moves about rows_max written-back rows out of the write buffer. */
 static void retire(struct store *s, uint64_t rows_max)
 {
-    struct blob *value = NULL;
-    buf_clear(&s->key, SIZE_MAX);
-    for (uint64_t i = 0; i < rows_max && omap_take(&s->writing_back, &s->key, &value); i++) {
-        retire_row(s, buf_bytes(&s->key), value);
-        buf_clear(&s->key, SIZE_MAX);
+    for (uint64_t i = 0; i < rows_max && s->writing_back.count > 0; i += STORE_PREFETCH_MAX) {
+        retire_some(s);
     }
 }
 
@@ -130,8 +145,7 @@ static void end_turn(struct store *s)
     if (!s->is_writing_back) {
         buf_clear(&s->writing_back_drops, 0);
         bool is_hurried = s->is_write_back_wanted || s->is_sync_wanted || is_beyond(s, 2);
-        bool is_cheap = !s->has_cache || !row_cache_is_young(&s->cache);
-        retire(s, is_hurried && is_cheap ? RETIRE_ROWS_HURRIED : RETIRE_ROWS);
+        retire(s, is_hurried ? RETIRE_ROWS_HURRIED : RETIRE_ROWS);
     }
     row_cache_trim(&s->cache);
 }

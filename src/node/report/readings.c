@@ -21,10 +21,10 @@ void readings_of_clients(struct readings *r)
     server_count_clients(&r->node->server, &r->clients);
 }
 
-/* The row cache's hash table is allocated at full size, but touched only as rows arrive. */
+/* The row cache's hash table counts as overhead, as in Redis. */
 static uint64_t memory_of_tables(const struct node *node)
 {
-    return node->store.cache.bucket_count * sizeof(void *);
+    return node->store.cache.index.bucket_count * sizeof(void *);
 }
 
 /* Returns the memory of rows and engine blocks. */

@@ -383,7 +383,7 @@ static void next_generation(struct world *w)
     w->drops++;
 }
 
-/* Changes nothing that anybody sees. */
+/* Changes nothing that anybody sees, and tells which rows are cached. */
 static void random_prefetch(struct world *w)
 {
     char names[STORE_PREFETCH_MAX][KEY_BYTES + 1];
@@ -393,7 +393,12 @@ static void random_prefetch(struct world *w)
         random_key(w, names[i]);
         keys[i] = bytes_of_text(names[i]);
     }
-    store_warm_cpu_cache(&w->store, keys, count);
+    uint32_t cached = store_warm_cpu_cache(&w->store, keys, count);
+    for (unsigned i = 0; i < count && store_may_miss(&w->store); i++) {
+        struct blob *value = NULL;
+        bool is_cached = store_peek(&w->store, keys[i], &value) != STATUS_NOT_CACHED;
+        CHECK(is_cached == ((cached >> i & 1u) != 0));
+    }
 }
 
 static void random_read(struct world *w)
