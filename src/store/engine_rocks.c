@@ -15,7 +15,13 @@
 #define CACHE_PART_BYTES (16u * MIB)
 #define CACHE_PART_BITS_MAX 6
 #define BLOCK_BYTES (4u * KIB)
-#define BLOOM_BITS_PER_KEY 10.0
+/*
+ * Each new key asks the filters of several tables. A false match holds up its entry for a fetch,
+ * and caches a useless block. These bits give 0.2 % of them, and the usual ten give 1 %.
+ */
+#define BLOOM_BITS_PER_KEY 14.0
+/* This part of a memtable is a filter, which spares new keys the search of its skip list. */
+#define MEMTABLE_FILTER_RATIO 0.02
 /* These are one flush and one compaction. */
 #define BACKGROUND_JOBS 2
 /* With this many tables in level 0 of a large disk, RocksDB delays writes, and then stops them. */
@@ -26,6 +32,11 @@
 #define MEMTABLES_MAX 3
 /* The active memtable gets 1/MEMTABLE_SHARE of the engine's memory. */
 #define MEMTABLE_SHARE 8u
+/*
+ * A memtable grows in this many blocks. Those of a large one are then mapped singly and go back to
+ * the system after its flush, whereas RocksDB's blocks of 1 MiB would leave holes between others.
+ */
+#define MEMTABLE_BLOCKS 8u
 #define MEMTABLE_BYTES_MIN (1u * MIB)
 #define MEMTABLE_BYTES_MAX (64u * MIB)
 /* Tables are sized so that about this many fit into room_bytes, up to RocksDB's default size. */
@@ -47,6 +58,9 @@
 #define READ_AHEAD_BYTES (2u * MIB)
 /* With rocksdb::kBlockCacheTier, a read that would need I/O fails, which we map to NOT_CACHED. */
 #define READ_TIER_MEMORY 1
+/* A write loads the start of a row into the CPU cache this long before it copies it. */
+#define ROWS_AHEAD 8u
+#define VALUE_LINES_AHEAD 3u
 
 enum failure_state {
     FAILURE_NONE,
@@ -348,6 +362,16 @@ static void put(rocksdb_writebatch_t *b, struct bytes key, const struct blob *va
     rocksdb_writebatch_putv(b, 1, keys, &key.size, value->is_joined ? 2 : 1, values, sizes);
 }
 
+/* In the order of their keys, the rows of a batch lie all over the heap. gcc would drop a call
+ * of a function that only prefetches. */
+__attribute__((always_inline)) static inline void warm_cpu_cache(const struct omap_item *row)
+{
+    __builtin_prefetch(row->key.data);
+    for (uintptr_t line = 0; line < VALUE_LINES_AHEAD; line++) {
+        __builtin_prefetch((const void *)((uintptr_t)row->value + line * CPU_LINE_BYTES));
+    }
+}
+
 static enum status settle_write(struct engine_rocks *e, char *failure)
 {
     enum status status = rocks_settle(e, failure);
@@ -369,6 +393,9 @@ static enum status rocks_write(struct store_engine *base, const struct store_bat
     }
     struct omap_item *items = omap_items(batch->rows); /* Sorted rows are written faster. */
     for (size_t i = 0; i < batch->rows->count; i++) {
+        if (i + ROWS_AHEAD < batch->rows->count) {
+            warm_cpu_cache(&items[i + ROWS_AHEAD]);
+        }
         if (items[i].value == NULL) {
             rocksdb_writebatch_delete(b, chars(items[i].key), items[i].key.size);
         } else {
@@ -503,7 +530,10 @@ static void set_memory(rocksdb_options_t *options, uint64_t cache_bytes, uint64_
     memtable = memtable < MEMTABLE_BYTES_MIN ? MEMTABLE_BYTES_MIN : memtable;
     memtable = memtable > MEMTABLE_BYTES_MAX ? MEMTABLE_BYTES_MAX : memtable;
     rocksdb_options_set_write_buffer_size(options, (size_t)memtable);
+    rocksdb_options_set_arena_block_size(options, (size_t)memtable / MEMTABLE_BLOCKS);
     rocksdb_options_set_max_write_buffer_number(options, MEMTABLES_MAX);
+    rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_FILTER_RATIO);
+    rocksdb_options_set_memtable_whole_key_filtering(options, 1);
     /* Usually one memtable takes writes while a second one is being flushed. */
     set_tables(options, bytes - 2 * memtable);
 }
