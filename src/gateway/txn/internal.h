@@ -99,7 +99,7 @@ struct plan_group {
     uint32_t key_count;
     uint32_t compare_count;
     struct buf body;           /* the group's commands; for GATEWAY, their effects */
-    struct buf keys;           /* the keys that the commands name; for GATEWAY, without repeats */
+    struct buf keys;           /* of the commands; for GATEWAY once each; none for ONE, SCRIPT */
     struct buf compares;       /* for watched keys; GATEWAY appends those for the keys it read */
     struct buf watched;        /* the watched keys, encoded like `keys` */
     struct buf watch_versions; /* one u64 per watched key */
@@ -539,6 +539,8 @@ void plan_make_watch(struct txn_plan *plan,
 MUST_CHECK bool plan_add_keys(struct txn_plan *plan,
                               struct txn_manager *m,
                               const struct omap *names);
+/* Turns a SCRIPT plan, which the leader cannot run, into a GATEWAY plan. */
+void plan_take_back(struct txn_plan *plan, struct txn_manager *m);
 /* Leaves a GATEWAY plan only its watched keys and their groups. */
 void plan_drop_keys(struct txn_plan *plan);
 /* Turns a GATEWAY plan into a large one. That changes the places of its groups. */
@@ -639,9 +641,9 @@ void txn_create_reads(struct txn *t);
 void txn_forget_reads(struct txn *t);
 
 /* join_scripts.c */
-/* Appends the commands of a SCRIPT txn, and of the later ones that join it. Returns their number.
- */
-uint32_t txn_join(struct txn *t, struct buf *body);
+/* Lets later txns join a SCRIPT txn, and returns their number. */
+uint32_t txn_join(struct txn *t);
+void txn_append_joined(const struct txn *t, struct buf *body);
 /* Restarts a txn whose joined request was not executed, with fewer scripts. */
 void txn_split(struct txn *t);
 /* Finishes t and those that have joined it: each with the next reply, or all with one error. */

@@ -21,28 +21,35 @@ static bool is_lone_script(const struct txn *t)
            t->plan.groups[0].watch_count == 0 && !plan_is_outdated(&t->plan, t->m);
 }
 
-uint32_t txn_join(struct txn *t, struct buf *body)
+uint32_t txn_join(struct txn *t)
 {
     uint32_t count = 1;
     uint32_t count_max = is_lone_script(t) ? JOINED_MAX >> t->splits : 1;
     const struct router_request *last = &t->barrier;
     struct router_request *next = NULL;
-    buf_append_bytes(body, buf_bytes(&t->plan.flat));
+    size_t bytes = t->plan.flat.size;
     while (count < count_max && (next = router_next_queued(last->stream, last)) != NULL &&
            next->done == t->barrier.done) {
         struct txn *other = container_of(next, struct txn, barrier);
         if (!is_lone_script(other) || other->plan.groups[0].group != t->plan.groups[0].group ||
-            body->size + other->plan.flat.size > JOINED_BYTES_MAX) {
+            bytes + other->plan.flat.size > JOINED_BYTES_MAX) {
             break;
         }
         reached("txn: a script joins the one before it");
-        buf_append_bytes(body, buf_bytes(&other->plan.flat));
+        bytes += other->plan.flat.size;
         list_append(&t->joined, &other->join_link);
         last = next;
         count++;
     }
     t->joined_count = count - 1;
     return count - 1;
+}
+
+void txn_append_joined(const struct txn *t, struct buf *body)
+{
+    list_each(link, &t->joined) {
+        buf_append_bytes(body, buf_bytes(&joined_of(link)->plan.flat));
+    }
 }
 
 void txn_split(struct txn *t)

@@ -71,7 +71,7 @@ bool txn_needs(const struct router *router,
 
 static uint32_t group_of(const struct txn_plan *plan, const struct txn_manager *m, struct bytes key)
 {
-    return plan_owner(plan, m, slot_of_key(key));
+    return plan->groups_seen == 1 ? 1 : plan_owner(plan, m, slot_of_key(key));
 }
 
 /* Returns the i-th key of a command together with its database. */
@@ -166,7 +166,7 @@ static void create_groups(struct txn_plan *plan, struct txn_manager *m, uint32_t
 static void find_groups(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
 {
     for (size_t i = 0; i < r->command_count; i++) {
-        for (size_t k = 0; k < key_count(&r->commands[i]); k++) {
+        for (size_t k = 0, count = key_count(&r->commands[i]); k < count; k++) {
             include_key(plan, m, key_of(&r->commands[i], k).key);
         }
     }
@@ -259,15 +259,17 @@ static void add_command(struct txn_plan *plan, struct txn_manager *m, const stru
         add_whole(plan, p, c);
         return;
     }
-    p->place = plan_place(plan, group_of(plan, m, key_of(c, 0).key));
-    if (spans_groups(m->router, c->command, c->args, c->arg_count)) {
+    /* A lone group needs no list of keys, because nothing is validated or reserved there. */
+    bool is_divided = plan->way != TXN_WAY_ONE;
+    p->place = is_divided ? plan_place(plan, group_of(plan, m, key_of(c, 0).key)) : 0;
+    if (is_divided && spans_groups(m->router, c->command, c->args, c->arg_count)) {
         fan_out_plan_init(&p->fan_out, m->router, c->command, c->args, c->arg_count);
         add_fan_out(plan, p, c);
     } else {
         append_command(&plan->groups[p->place].body, c, plan->resp, c->args + 1, c->arg_count - 1);
         plan->groups[p->place].command_count++;
     }
-    for (size_t k = 0; k < key_count(c); k++) {
+    for (size_t k = 0, count = is_divided ? key_count(c) : 0; k < count; k++) {
         struct txn_key key = key_of(c, k);
         add_key(&plan->groups[plan_place(plan, group_of(plan, m, key.key))], &key);
     }
@@ -286,7 +288,22 @@ static void add_once(struct txn_plan *plan,
     }
 }
 
-/* Plans a run at the gateway: the commands stay whole, and each key is fetched once. */
+static void add_fetched(struct txn_plan *plan,
+                        struct txn_manager *m,
+                        struct omap *seen,
+                        const struct txn_command *c)
+{
+    for (size_t k = 0, count = key_count(c); k < count; k++) {
+        struct txn_key key = key_of(c, k);
+        struct txn_key here = {command_database(c->command, c->database), .key = key.key};
+        add_once(plan, m, seen, &key);
+        if (here.database != key.database) {
+            add_once(plan, m, seen, &here); /* MOVE reads the key in both databases. */
+        }
+    }
+}
+
+/* Keeps the commands whole. If they run at the gateway, each key is fetched once. */
 static void add_flat(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
 {
     struct omap seen;
@@ -298,11 +315,8 @@ static void add_flat(struct txn_plan *plan, struct txn_manager *m, const struct 
         ensure(skipped > 0 || plan->is_large);
         append_command(&plan->flat, c, r->resp, c->args + skipped, c->arg_count - skipped);
         plan->command_count++;
-        for (size_t k = 0; !plan->is_large && k < key_count(c); k++) {
-            struct txn_key key = key_of(c, k);
-            struct txn_key here = {command_database(c->command, c->database), .key = key.key};
-            add_once(plan, m, &seen, &key);
-            add_once(plan, m, &seen, &here); /* MOVE reads the key in both databases */
+        if (plan->way == TXN_WAY_GATEWAY && !plan->is_large) {
+            add_fetched(plan, m, &seen, c);
         }
     }
     omap_deinit(&seen);
@@ -352,6 +366,21 @@ bool plan_read_command(struct entry_reader *flat, struct view *view, struct txn_
 void plan_free_command(struct txn_command *c)
 {
     mem_free((void *)(uintptr_t)c->args);
+}
+
+void plan_take_back(struct txn_plan *plan, struct txn_manager *m)
+{
+    struct entry_reader flat;
+    struct omap seen;
+    ensure(plan->way == TXN_WAY_SCRIPT);
+    plan->way = TXN_WAY_GATEWAY;
+    entry_reader_of(buf_bytes(&plan->flat), &flat);
+    omap_init(&seen);
+    for (struct txn_command c; !entry_is_read(&flat) && plan_read_command(&flat, NULL, &c);) {
+        add_fetched(plan, m, &seen, &c);
+        plan_free_command(&c);
+    }
+    omap_deinit(&seen);
 }
 
 void plan_add_watches(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)

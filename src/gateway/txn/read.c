@@ -79,14 +79,12 @@ static void append_work(struct txn *t,
         txn_append_work(out, &work);
         return;
     }
-    struct buf body;
-    buf_init(&body, SIZE_MAX / 2);
-    work.command_count = (uint32_t)t->plan.command_count + txn_join(t, &body);
-    work.body = buf_bytes(&body);
+    work.command_count = (uint32_t)t->plan.command_count + txn_join(t);
+    work.body = buf_bytes(&t->plan.flat);
     work.time_ms = txn_script_time_ms(t->m);
     script_request_append(out,
                           &(struct script_request){.is_joined = t->joined_count > 0, .work = work});
-    buf_deinit(&body);
+    txn_append_joined(t, out); /* The body is the rest of the request. */
 }
 
 void txn_read(struct txn *t)
@@ -413,7 +411,7 @@ static void one_answered(struct txn *t, const struct txn_answer *answer)
     if (t->joined_count > 0) {
         joined_answered(t, answer);
     } else if (answer->state == TXN_STATE_NONE && t->plan.way == TXN_WAY_SCRIPT) {
-        t->plan.way = TXN_WAY_GATEWAY;
+        plan_take_back(&t->plan, t->m);
         txn_begin(t);
     } else if (answer->state == TXN_STATE_NO_COMPARE) {
         txn_finish(t, TXN_CHANGED);
