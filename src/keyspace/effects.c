@@ -190,7 +190,7 @@ static bool copy_pages(struct bytes effects, struct view *view, struct copies *c
     return true;
 }
 
-static enum status apply_one(const struct effect *e, struct view *view, struct copies *c)
+enum status effect_apply(const struct effect *e, struct view *view)
 {
     view_select(view, e->database);
     enum status status = STATUS_OK;
@@ -205,14 +205,23 @@ static enum status apply_one(const struct effect *e, struct view *view, struct c
         view_flush(view);
         return STATUS_OK;
     case EFFECT_PAGE:
-        ensure(c->taken < c->count);
-        view->ops->put_page(view, &e->name, c->pages[c->taken++]);
-        return STATUS_OK;
+        unreachable("a page is put as a blob");
     case EFFECT_EVENT:
     case EFFECT_STAGE:
         return STATUS_OK;
     }
     unreachable("every kind of effect is applied");
+}
+
+static enum status apply_one(const struct effect *e, struct view *view, struct copies *c)
+{
+    if (e->kind != EFFECT_PAGE) {
+        return effect_apply(e, view);
+    }
+    ensure(c->taken < c->count);
+    view_select(view, e->database);
+    view->ops->put_page(view, &e->name, c->pages[c->taken++]);
+    return STATUS_OK;
 }
 
 enum status effects_apply(struct bytes effects, struct view *view)

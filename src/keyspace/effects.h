@@ -59,5 +59,7 @@ bool effects_are_plain(struct bytes effects);
  * could not, and has changed nothing.
  */
 MUST_CHECK enum status effects_apply(struct bytes effects, struct view *view);
+/* Applies one effect other than a PAGE. The caller has spared the extents that stay. */
+MUST_CHECK enum status effect_apply(const struct effect *effect, struct view *view);
 
 #endif

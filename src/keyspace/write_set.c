@@ -26,14 +26,19 @@ static struct object decode(const struct blob *blob)
     return object;
 }
 
-static enum status write_set_get(struct view *view, struct bytes key, struct object *out_object)
+/* Also lends the write set's own row, or NULL, and leaves the key's name in v->row_key. */
+static enum status find(struct write_set *v,
+                        struct bytes key,
+                        struct object *out_object,
+                        const struct blob **out_own)
 {
-    struct write_set *v = write_set_of(view);
     struct omap_item item;
+    *out_own = NULL;
     if (omap_get(&v->rows, row_key(v, key), &item)) {
         if (item.value == NULL) {
             return STATUS_NOT_FOUND;
         }
+        *out_own = item.value;
         *out_object = decode(item.value);
         return STATUS_OK;
     }
@@ -42,6 +47,12 @@ static enum status write_set_get(struct view *view, struct bytes key, struct obj
         object_hide_due_fields(out_object, v->now_ms);
     }
     return status;
+}
+
+static enum status write_set_get(struct view *view, struct bytes key, struct object *out_object)
+{
+    const struct blob *own = NULL;
+    return find(write_set_of(view), key, out_object, &own);
 }
 
 /* Updates the key counts when `after` replaces `before`. NULL means that the key is absent. */
@@ -56,31 +67,29 @@ static void count_change(struct write_set *v,
 }
 
 /*
- * Takes over a key's new row, or NULL. Only a plain string stays counted when it is replaced, as
- * every level must agree on that; a list could otherwise take only a few thousand pushes.
+ * Takes over the new row, or NULL, of the key that was just found. Only a plain string stays
+ * counted when it is replaced, as every level must agree on that; a list could otherwise take only
+ * a few thousand pushes.
  */
 static void replace_row(struct write_set *v,
-                        struct bytes key,
+                        const struct blob *own,
                         const struct object *before,
                         struct blob *row)
 {
-    struct bytes name = row_key(v, key);
-    struct omap_item item;
-    if (before != NULL && !object_is_plain(before) && omap_get(&v->rows, name, &item)) {
-        v->written_bytes -= item.value->size;
-    }
+    v->written_bytes -= own != NULL && !object_is_plain(before) ? own->size : 0;
     v->written_bytes += row != NULL ? row->size : 0;
     v->changes++;
-    omap_put(&v->rows, name, row);
+    omap_put(&v->rows, buf_bytes(&v->row_key), row);
 }
 
 static enum status remove_key(struct write_set *v, struct bytes key)
 {
     struct object before;
-    enum status status = write_set_get(&v->base, key, &before);
+    const struct blob *own = NULL;
+    enum status status = find(v, key, &before, &own);
     if (status == STATUS_OK) {
         count_change(v, &before, NULL);
-        replace_row(v, key, &before, NULL);
+        replace_row(v, own, &before, NULL);
     }
     return status;
 }
@@ -109,7 +118,8 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     if (object_is_expired(object, v->now_ms)) {
         return put_due(v, key, object);
     }
-    enum status status = write_set_get(view, key, &before);
+    const struct blob *own = NULL;
+    enum status status = find(v, key, &before, &own);
     if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
         return status;
     }
@@ -123,7 +133,7 @@ static enum status write_set_put(struct view *view, struct bytes key, const stru
     struct blob *blob = blob_create(object_size(&row));
     /* Encode before replacing the old row, because the value may borrow from it. */
     object_encode(&row, blob->data);
-    replace_row(v, key, status == STATUS_OK ? &before : NULL, blob);
+    replace_row(v, own, &before, blob);
     enum touch_kind kind = status == STATUS_OK ? TOUCH_CHANGED : TOUCH_CREATED;
     view_tell(view, (struct touch){kind, v->database, key, &row});
     return STATUS_OK;
@@ -492,19 +502,36 @@ static void commit_page(void *ctx,
     below->ops->put_page(below, name, blob_ref(page));
 }
 
+/* Keys are committed in their order, so a renamed object may go before it is put again. */
+static void spare_extents(const struct write_set *v)
+{
+    struct omap_item item;
+    for (const struct omap_node *at = NULL; omap_next(&v->rows, &at, &item);) {
+        if (item.value != NULL) {
+            struct object object = decode(item.value);
+            view_spare(v->below, &object.extent);
+        }
+    }
+}
+
+static bool commit_key(void *ctx, const struct effect *e)
+{
+    return effect_apply(e, ctx) == STATUS_OK;
+}
+
 enum status write_set_commit(const struct write_set *v)
 {
-    struct buf effects;
-    buf_init(&effects, SIZE_MAX / 2);
-    struct appending appending = {v->below, &effects};
-    struct visit to = {.fn = append_effect, .ctx = &appending, .goes_on = true};
-    visit_keys(v, &to);
-    enum status status = to.goes_on ? effects_apply(buf_bytes(&effects), v->below) : STATUS_BUSY;
-    buf_deinit(&effects);
-    if (status == STATUS_OK) {
-        each_live_page(v, commit_page, v->below);
+    struct visit to = {.fn = commit_key, .ctx = v->below, .goes_on = true};
+    if (!view_spend(v->below, v->rows.bytes)) {
+        return STATUS_BUSY;
     }
-    return status;
+    spare_extents(v);
+    visit_keys(v, &to);
+    if (!to.goes_on) {
+        return STATUS_NOT_CACHED;
+    }
+    each_live_page(v, commit_page, v->below);
+    return STATUS_OK;
 }
 
 uint64_t write_set_bytes(const struct write_set *v)
