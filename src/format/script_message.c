@@ -9,6 +9,8 @@
 /* The work and the reply follow. The id and the watermark are in those fields of the work. */
 #define OUTCOME_HEADER_BYTES 16u
 
+typedef enum status work_fn(struct bytes argument, struct txn_work *out_work);
+
 void script_request_append(struct buf *out, const struct script_request *request)
 {
     uint8_t flags = (uint8_t)((request->is_repeated ? REQUEST_REPEATED : 0) |
@@ -17,7 +19,9 @@ void script_request_append(struct buf *out, const struct script_request *request
     txn_work_append(out, &request->work);
 }
 
-enum status script_request_read(struct bytes argument, struct script_request *out_request)
+static enum status request_of(struct bytes argument,
+                              work_fn *read,
+                              struct script_request *out_request)
 {
     struct decoder d = decoder_of(argument);
     uint8_t flags = decode_u8(&d);
@@ -26,9 +30,19 @@ enum status script_request_read(struct bytes argument, struct script_request *ou
     }
     out_request->is_repeated = (flags & REQUEST_REPEATED) != 0;
     out_request->is_joined = (flags & REQUEST_JOINED) != 0;
-    enum status status = txn_work_read(d.rest, &out_request->work);
+    enum status status = read(d.rest, &out_request->work);
     bool is_strange = status == STATUS_OK && (out_request->work.flags & ~(unsigned)TXN_STRICT) != 0;
     return is_strange ? STATUS_MALFORMED : status;
+}
+
+enum status script_request_read(struct bytes argument, struct script_request *out_request)
+{
+    return request_of(argument, txn_work_read, out_request);
+}
+
+enum status script_request_open(struct bytes argument, struct script_request *out_request)
+{
+    return request_of(argument, txn_work_open, out_request);
 }
 
 void script_request_repeat(uint8_t *command)
@@ -50,7 +64,9 @@ void script_outcome_append(struct buf *out, const struct script_outcome *o)
     buf_append_bytes(out, o->reply);
 }
 
-enum status script_outcome_take(struct bytes *outcomes, struct script_outcome *out_outcome)
+static enum status next_outcome(struct bytes *outcomes,
+                                work_fn *read,
+                                struct script_outcome *out_outcome)
 {
     struct decoder d = decoder_of(*outcomes);
     struct script_outcome o = {.seed = decode_u64(&d)};
@@ -61,7 +77,7 @@ enum status script_outcome_take(struct bytes *outcomes, struct script_outcome *o
     if (d.has_failed || reply_bytes > CLIENT_SESSION_REPLY_BYTES_MAX) {
         return STATUS_MALFORMED;
     }
-    enum status status = txn_work_read(work, &o.work);
+    enum status status = read(work, &o.work);
     if (status != STATUS_OK) {
         return status;
     }
@@ -73,4 +89,14 @@ enum status script_outcome_take(struct bytes *outcomes, struct script_outcome *o
     *out_outcome = o;
     *outcomes = d.rest;
     return STATUS_OK;
+}
+
+enum status script_outcome_take(struct bytes *outcomes, struct script_outcome *out_outcome)
+{
+    return next_outcome(outcomes, txn_work_read, out_outcome);
+}
+
+enum status script_outcome_open(struct bytes *outcomes, struct script_outcome *out_outcome)
+{
+    return next_outcome(outcomes, txn_work_open, out_outcome);
 }

@@ -26,6 +26,9 @@ void script_request_append(struct buf *out, const struct script_request *request
 /* Errors are as for txn_work_read. */
 MUST_CHECK enum status script_request_read(struct bytes argument,
                                            struct script_request *out_request);
+/* Like txn_work_open, this does not check the compares and the body. */
+MUST_CHECK enum status script_request_open(struct bytes argument,
+                                           struct script_request *out_request);
 /* Sets is_repeated in a whole SCRIPTRUN, as entry_append has encoded it. */
 void script_request_repeat(uint8_t *command);
 
@@ -45,6 +48,9 @@ struct script_outcome {
 void script_outcome_append(struct buf *out, const struct script_outcome *outcome);
 /* Takes the next outcome off the front of *outcomes. Errors are as for txn_work_read. */
 MUST_CHECK enum status script_outcome_take(struct bytes *outcomes,
+                                           struct script_outcome *out_outcome);
+/* Does the same, but does not check the compares and the body. */
+MUST_CHECK enum status script_outcome_open(struct bytes *outcomes,
                                            struct script_outcome *out_outcome);
 
 #endif

@@ -61,6 +61,22 @@ static uint64_t command_rows_bytes(struct shard *s,
     return total;
 }
 
+/* Looks only at the headers of a validated body. */
+static bool has_command(const struct txn_work *work, bool (*is_wanted)(const struct command *))
+{
+    struct entry_reader reader;
+    struct entry_command c;
+    entry_reader_of(work->body, &reader);
+    for (uint32_t i = 0; i < work->command_count; i++) {
+        enum status status = entry_skip(&reader, &c);
+        ensure(status == STATUS_OK);
+        if (is_wanted(command_by_id(c.id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /*
  * A command in a transaction may rewrite rows that earlier commands created, so each growing
  * command is charged as much as the largest of all.
@@ -80,17 +96,16 @@ static uint64_t work_rows_bytes(struct shard *s, const struct txn_work *work)
     return count * largest;
 }
 
-bool shard_work_grows(struct shard *s, const struct txn_work *work)
+/* Only without a write set can OBJECT VERSION see a key that its transaction creates. */
+static bool needs_write_set(const struct command *command)
 {
-    for (struct body b = body_of(work); body_next(s, &b);) {
-        /* Only without a write set can OBJECT VERSION see a key that its transaction creates. */
-        bool is_light =
-            b.c.command->level < LEVEL_PAGES || b.c.head.id == COMMAND_ID_OBJECT_VERSION;
-        if (is_growing(b.c.command) || !is_light) {
-            return true;
-        }
-    }
-    return false;
+    return is_growing(command) ||
+           (command->level >= LEVEL_PAGES && command->id != COMMAND_ID_OBJECT_VERSION);
+}
+
+bool shard_work_grows(const struct txn_work *work)
+{
+    return has_command(work, needs_write_set);
 }
 
 /* Estimates the bytes written by the internal command in s->args. */
@@ -98,7 +113,7 @@ static uint64_t transact_rows_bytes(struct shard *s, const struct command *comma
 {
     if (command->argument == ARGUMENT_WORK) {
         struct txn_work work = shard_work_in(s->args.list[1]);
-        return work_rows_bytes(s, &work);
+        return has_command(&work, is_growing) ? work_rows_bytes(s, &work) : 0;
     }
     return command->id == COMMAND_ID_TXNCOMMIT ? shard_commit_bytes(s, s->args.list[1]) : 0;
 }

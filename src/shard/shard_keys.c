@@ -309,9 +309,11 @@ static bool each_prepared(struct shard *s, struct bytes argument, command_key_fn
 /* An outcome has a compare for each key that it writes, so none is reported as written. */
 static bool each_used(struct shard *s, struct bytes outcomes, command_key_fn fn, void *ctx)
 {
-    struct script_outcome o;
-    while (outcomes.size > 0 && script_outcome_take(&outcomes, &o) == STATUS_OK) {
-        if (!shard_each_work_key(s, &(struct txn_work){.compares = o.work.compares}, fn, ctx)) {
+    struct txn_work reads = {0};
+    for (struct script_outcome o; script_outcome_open(&outcomes, &o) == STATUS_OK;) {
+        bool is_repeat = bytes_equal(o.work.compares, reads.compares);
+        reads.compares = o.work.compares;
+        if (!is_repeat && !shard_each_work_key(s, &reads, fn, ctx)) {
             return false;
         }
     }

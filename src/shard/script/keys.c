@@ -73,7 +73,7 @@ void script_keys_note_outcomes(struct shard *s, struct bytes outcomes, uint64_t 
     script_keys_follow_writes(s);
     struct noting noting = {s->script_queue.flights, proposal, s->script_queue.hides_fields};
     s->script_queue.hides_fields = false;
-    while (outcomes.size > 0 && script_outcome_take(&outcomes, &o) == STATUS_OK) {
+    while (outcomes.size > 0 && script_outcome_open(&outcomes, &o) == STATUS_OK) {
         (void)shard_each_work_key(s, &o.work, note_key, &noting);
     }
 }

@@ -199,7 +199,7 @@ static struct script_job *job_create(struct shard *s, const struct request_id *i
 void script_queue_submit(struct shard *s, struct shard_request *r, const struct entry_command *c)
 {
     struct script_request request;
-    enum status status = script_request_read(s->args.list[1], &request);
+    enum status status = script_request_open(s->args.list[1], &request);
     ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     struct script_job *job = request.is_repeated ? find_job(&s->script_queue, &c->request) : NULL;
     struct bytes remembered;

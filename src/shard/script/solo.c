@@ -30,7 +30,7 @@ static void run(struct task *t, const struct shard_command *c)
     struct script_solo *solo = t->options.owner;
     struct script_request request;
     (void)c;
-    enum status status = script_request_read(t->shard->args.list[1], &request);
+    enum status status = script_request_open(t->shard->args.list[1], &request);
     ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
     task_limit_fetches(t);
     solo->verdict = script_run(&solo->batch, solo->job, &request.work);

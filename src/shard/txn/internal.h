@@ -162,7 +162,7 @@ bool shard_has_space_for_work(struct shard *s, const struct txn_work *work);
 /* ---- shard_grow.c ---------------------------------------------------------------------------- */
 
 /* Returns true if some command may write more than its own size. All replicas agree on this. */
-bool shard_work_grows(struct shard *s, const struct txn_work *work);
+bool shard_work_grows(const struct txn_work *work);
 
 /* ---- execute.c ------------------------------------------------------------------------------- */
 

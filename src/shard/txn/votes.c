@@ -155,7 +155,7 @@ static enum status run_exec(struct shard *s,
     bool is_strict = (work->flags & TXN_STRICT) != 0;
     enum status status = STATUS_OK;
     exec_init(&e, &s->apply.view.base, s->state.time_ms, seed);
-    if (is_strict || is_heavy || shard_work_grows(s, work)) {
+    if (is_strict || is_heavy || shard_work_grows(work)) {
         status = run_on_write_set(s, &e, work);
     } else {
         s->apply.view.execution.work_max = UINT64_MAX;
