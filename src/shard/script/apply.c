@@ -8,9 +8,12 @@
 
 /* A name is that of a key, or this tag followed by the id of a request. */
 #define NAME_REQUEST 0xffu
+/* may_have_copies tells this many gateways apart. */
+#define GATEWAY_BUCKETS 64u
 
 struct applied {
     struct script_outcome outcome;
+    struct comparison found;
     bool is_good;
 };
 
@@ -18,6 +21,8 @@ struct applying {
     struct shard *shard;
     struct applied *items;
     size_t count;
+    bool may_have_copies; /* Otherwise `names` needs no requests. */
+    bool has_failures;
     struct omap names; /* keys that failed outcomes have written, and the requests of good ones */
     struct buf name;
 };
@@ -35,6 +40,30 @@ static void read_outcomes(struct applying *a, struct bytes outcomes)
     }
 }
 
+/* No request can be there twice if those of each gateway ascend, as they nearly always do. */
+static bool may_have_copies(const struct applying *a)
+{
+    uint64_t last[GATEWAY_BUCKETS] = {0};
+    for (size_t i = 0; i < a->count; i++) {
+        const struct request_id *id = &a->items[i].outcome.request;
+        if (id->sequence <= last[id->node % GATEWAY_BUCKETS]) {
+            return true;
+        }
+        last[id->node % GATEWAY_BUCKETS] = id->sequence;
+    }
+    return false;
+}
+
+static bool has_watches(struct bytes compares)
+{
+    for (struct txn_compare c; txn_compare_take(&compares, &c) == STATUS_OK;) {
+        if (c.is_watched) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum client_sessions_verdict judge(struct shard *s,
                                           const struct script_outcome *o,
                                           struct bytes *out_reply)
@@ -44,22 +73,41 @@ static enum client_sessions_verdict judge(struct shard *s,
 
 /*
  * Raises time and watermarks and deletes expired keys before anything is decided. A replica that
- * starts the command again would otherwise decide differently (STEP-4).
+ * starts the command again would otherwise decide differently (STEP-4). Only a watched key's
+ * compare can depend on that of another, so without any, `compare` deletes them as it goes.
  */
 static bool settle(struct applying *a)
 {
     struct shard *s = a->shard;
     struct bytes reply;
     bool is_heavy = false;
+    bool is_watching = false;
     for (size_t i = 0; i < a->count; i++) {
         shard_advance_time(s, a->items[i].outcome.work.time_ms);
         (void)judge(s, &a->items[i].outcome, &reply);
+        is_watching = is_watching || has_watches(a->items[i].outcome.work.compares);
     }
     shard_view_begin(s, &s->apply.view, 0);
-    for (size_t i = 0; i < a->count; i++) {
+    s->apply.view.fields_ms = 0; /* Each run has hidden the fields of its own time (EXP-8). */
+    for (size_t i = 0; i < a->count && is_watching; i++) {
         struct txn_work reads = {.flags = TXN_IS_EFFECTS,
                                  .compares = a->items[i].outcome.work.compares};
         if (!shard_txn_settle_keys(s, &reads, &is_heavy)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Scripts on the same keys, such as the workers of a queue, have the same compares (SCRIPT-3). */
+static bool compare(struct applying *a)
+{
+    struct shard *s = a->shard;
+    for (size_t i = 0; i < a->count; i++) {
+        const struct txn_work *work = &a->items[i].outcome.work;
+        if (i > 0 && bytes_equal(work->compares, a->items[i - 1].outcome.work.compares)) {
+            a->items[i].found = a->items[i - 1].found;
+        } else if (!exec_compare(s, &s->apply.view, work, &a->items[i].found)) {
             return false;
         }
     }
@@ -81,7 +129,7 @@ static bool is_sound(void *ctx, uint8_t database, struct bytes key, bool is_writ
     struct applying *a = ctx;
     (void)is_written;
     return !shard_has_lock(a->shard, database, key) &&
-           !has_name(a, key_name(&a->name, database, key));
+           !(a->has_failures && has_name(a, key_name(&a->name, database, key)));
 }
 
 static bool spoil(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -93,41 +141,42 @@ static bool spoil(void *ctx, uint8_t database, struct bytes key, bool is_written
     return true;
 }
 
-static bool repeat_writes(struct shard *s, const struct script_outcome *o)
-{
-    struct exec e;
-    exec_init(&e, &s->apply.write_set.base, o->work.time_ms, o->seed);
-    s->apply.write_set.now_ms = shard_expired_ms(s, o->work.time_ms);
-    s->apply.write_set.says_due = true;
-    shard_changes_origin(s, &o->request);
-    bool is_done = exec_run(s, &e, &o->work);
-    exec_deinit(&e);
-    return is_done;
-}
-
-/* Decides about one outcome, and adds its writes to the write set. False means NOT_CACHED. */
-static bool try_outcome(struct applying *a, struct applied *item)
+static void decide(struct applying *a, struct applied *item)
 {
     struct shard *s = a->shard;
     const struct script_outcome *o = &item->outcome;
     struct txn_work reads = {.compares = o->work.compares};
     struct bytes reply;
-    bool differs = false;
-    bool is_watched = false;
     item->is_good = judge(s, o, &reply) == REQUEST_NEW &&
-                    !has_name(a, request_name(a, &o->request)) &&
+                    !(a->may_have_copies && has_name(a, request_name(a, &o->request))) &&
                     shard_each_work_key(s, &reads, is_sound, a);
     item->is_good = item->is_good && shard_admits_outcome(s, o->work.command_count > 0);
-    if (item->is_good && !exec_compare(s, &s->apply.view, &o->work, &differs, &is_watched)) {
-        return false;
-    }
-    item->is_good = item->is_good && !differs;
+    item->is_good = item->is_good && !item->found.differs;
     if (!item->is_good) {
         reached("shard: the outcome of a script has no effect");
-        return shard_each_work_key(s, &o->work, spoil, a);
+        a->has_failures = true;
+        (void)shard_each_work_key(s, &o->work, spoil, a);
+    } else if (a->may_have_copies) {
+        omap_put(&a->names, request_name(a, &o->request), NULL);
     }
-    omap_put(&a->names, request_name(a, &o->request), NULL);
-    return repeat_writes(s, o);
+}
+
+/* Runs the commands of the good outcomes on the write set. False means NOT_CACHED. */
+static bool repeat_writes(const struct applying *a)
+{
+    struct shard *s = a->shard;
+    bool is_done = true;
+    s->apply.write_set.says_due = true;
+    for (size_t i = 0; i < a->count && is_done; i++) {
+        const struct script_outcome *o = &a->items[i].outcome;
+        struct exec e;
+        exec_init(&e, &s->apply.write_set.base, o->work.time_ms, o->seed);
+        s->apply.write_set.now_ms = shard_expired_ms(s, o->work.time_ms);
+        shard_changes_origin(s, &o->request);
+        is_done = !a->items[i].is_good || exec_run(s, &e, &o->work);
+        exec_deinit(&e);
+    }
+    return is_done;
 }
 
 static void conclude(struct shard *s, const struct applied *item)
@@ -150,14 +199,16 @@ enum status script_apply(struct shard *s, const struct command_call *call)
     omap_init(&a.names);
     buf_init(&a.name, 1 + LIMIT_KEY_BYTES);
     read_outcomes(&a, call->args[1]);
-    bool is_done = settle(&a);
+    a.may_have_copies = may_have_copies(&a);
+    bool is_done = settle(&a) && compare(&a);
     for (size_t i = 0; i < a.count && is_done; i++) {
-        is_done = try_outcome(&a, &a.items[i]);
+        decide(&a, &a.items[i]);
     }
+    is_done = is_done && repeat_writes(&a);
     enum status status = is_done ? shard_txn_do_effects(s, NULL) : shard_apply_stopped(s);
     write_set_clear(&s->apply.write_set);
     for (size_t i = 0; i < a.count && status == STATUS_OK; i++) {
-        if (a.items[i].is_good) {
+        if (a.items[i].is_good && a.items[i].found.has_due_fields) {
             shard_txn_hide_fields(s, &a.items[i].outcome.work);
         }
         conclude(s, &a.items[i]);

@@ -483,13 +483,12 @@ static bool are_watches_settled(struct run *r, struct bytes compares)
 static bool run_work(struct run *r, const struct txn_work *work)
 {
     struct script_batch *b = r->batch;
-    bool differs = false;
-    bool is_watched = false;
+    struct comparison found;
     if (!use_known_keys(r) || !are_watches_settled(r, work->compares) ||
-        !exec_compare(b->shard, &b->view, work, &differs, &is_watched)) {
+        !exec_compare(b->shard, &b->view, work, &found)) {
         return false;
     }
-    if (differs) {
+    if (found.differs) {
         return answer(r, TXN_STATE_NO_COMPARE, 0, 0);
     }
     buf_append_bytes(&b->compares, work->compares);

@@ -174,21 +174,19 @@ static uint64_t absent_version(const struct shard *s, struct view_local *view, s
     return TXN_VERSION_ABSENT | agreed | view_local_last_version(view, key);
 }
 
-/* Returns false if the view reports NOT_CACHED. */
-static bool version_of(const struct shard *s,
-                       struct view_local *view,
-                       uint8_t database,
-                       struct bytes key,
-                       uint64_t *out_version)
+/* An absent key yields an object with only a version. Returns false on NOT_CACHED. */
+static bool look_up(const struct shard *s,
+                    struct view_local *view,
+                    uint8_t database,
+                    struct bytes key,
+                    struct object *out_object)
 {
-    struct object object;
     view_select(&view->base, database);
-    enum status status = view_get(&view->base, key, &object);
-    if (status == STATUS_NOT_CACHED) {
-        return false;
+    enum status status = view_get(&view->base, key, out_object);
+    if (status != STATUS_OK && status != STATUS_NOT_CACHED) {
+        *out_object = (struct object){.version = absent_version(s, view, key)};
     }
-    *out_version = status == STATUS_OK ? object.version : absent_version(s, view, key);
-    return true;
+    return status != STATUS_NOT_CACHED;
 }
 
 /*
@@ -209,28 +207,27 @@ static bool differs(const struct shard *s, const struct txn_compare *c, uint64_t
 bool exec_compare(struct shard *s,
                   struct view_local *view,
                   const struct txn_work *work,
-                  bool *out_differs,
-                  bool *out_is_watched)
+                  struct comparison *out)
 {
     struct bytes compares = work->compares;
     uint32_t own = own_databases(s, work);
-    *out_differs = false;
-    *out_is_watched = false;
+    *out = (struct comparison){0};
     for (uint32_t i = 0; i < work->compare_count; i++) {
         struct txn_compare c;
-        uint64_t version = 0;
+        struct object object;
         enum status status = txn_compare_take(&compares, &c);
         ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
         if (!c.is_watched && (own & 1u << c.database) != 0) {
             continue; /* The key cannot have changed. It is named only for its due fields (EXP-8).
                        */
         }
-        if (!version_of(s, view, c.database, c.key, &version)) {
+        if (!look_up(s, view, c.database, c.key, &object)) {
             return false;
         }
-        if (differs(s, &c, version)) {
-            *out_differs = true;
-            *out_is_watched = *out_is_watched || c.is_watched;
+        out->has_due_fields |= object_has_due_fields(&object, view->now_ms);
+        if (differs(s, &c, object.version)) {
+            out->differs = true;
+            out->is_watched = out->is_watched || c.is_watched;
         }
     }
     return true;
@@ -278,12 +275,12 @@ static struct versions versions_of(struct shard *s, const struct command_call *c
 static bool add_version(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct versions *v = ctx;
-    uint64_t version = 0;
+    struct object object;
     (void)is_written;
-    if (!version_of(v->shard, v->view, database, key, &version)) {
+    if (!look_up(v->shard, v->view, database, key, &object)) {
         return false;
     }
-    buf_append_u64(&v->out, version);
+    buf_append_u64(&v->out, object.version);
     return true;
 }
 
@@ -306,13 +303,12 @@ enum status shard_read_exec(struct shard *s, const struct command_call *call)
 {
     struct txn_work work = shard_work_in(call->args[1]);
     struct exec e;
-    bool differs = false;
-    bool is_watched = false;
-    if (!exec_compare(s, view_of(call), &work, &differs, &is_watched)) {
+    struct comparison found;
+    if (!exec_compare(s, view_of(call), &work, &found)) {
         return STATUS_NOT_CACHED;
     }
-    if (differs) {
-        struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = is_watched};
+    if (found.differs) {
+        struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = found.is_watched};
         exec_answer(call->reply, &answer);
         return STATUS_OK;
     }

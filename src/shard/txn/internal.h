@@ -195,15 +195,18 @@ void exec_init(struct exec *e, struct view *view, uint64_t now_ms, uint64_t seed
 void exec_deinit(struct exec *e);
 /* Runs the commands of the body. Returns false if the view reports NOT_CACHED. */
 MUST_CHECK bool exec_run(struct shard *s, struct exec *e, const struct txn_work *work);
-/*
- * Evaluates the compares: reports whether any version differs, and whether that of a watched key
- * does. Returns false if the view reports NOT_CACHED.
- */
+
+struct comparison {
+    bool differs;        /* Some version does. */
+    bool is_watched;     /* That of a watched key does. */
+    bool has_due_fields; /* Some key has fields that are due and not hidden. */
+};
+
+/* Looks up the keys of all compares, in order. Returns false if the view reports NOT_CACHED. */
 MUST_CHECK bool exec_compare(struct shard *s,
                              struct view_local *view,
                              const struct txn_work *work,
-                             bool *out_differs,
-                             bool *out_is_watched);
+                             struct comparison *out);
 /* Returns true if the transaction must have no effect, and answer with exec_error. */
 static inline bool exec_is_undone(const struct exec *e, const struct txn_work *work)
 {

@@ -182,19 +182,18 @@ static bool has_lost_absence_lock(const struct shard *s, const struct txn_work *
 enum status shard_exec_apply(struct shard *s, const struct command_call *call)
 {
     struct txn_work work = shard_work_in(call->args[1]);
-    bool differs = false;
-    bool is_watched = false;
+    struct comparison found;
     bool is_heavy = false;
     if (!take_time(s, work.time_ms, call->reply)) {
         return STATUS_OK;
     }
     shard_view_begin(s, &s->apply.view, 0);
     if (!shard_txn_settle_keys(s, &work, &is_heavy) ||
-        !exec_compare(s, &s->apply.view, &work, &differs, &is_watched)) {
+        !exec_compare(s, &s->apply.view, &work, &found)) {
         return shard_apply_stopped(s);
     }
-    if (differs || has_lost_absence_lock(s, &work)) {
-        struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = is_watched};
+    if (found.differs || has_lost_absence_lock(s, &work)) {
+        struct txn_answer answer = {.state = TXN_STATE_NO_COMPARE, .is_watched = found.is_watched};
         exec_answer(call->reply, &answer);
         return STATUS_OK;
     }
@@ -362,8 +361,7 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
     static const uint8_t one = 1;
     bool meets = false;
     bool is_heavy = false;
-    bool differs = false;
-    bool is_watched = false;
+    struct comparison found;
     if ((v->work->flags & TXN_MUST_NOT_OVERTAKE) != 0) {
         reached("shard: a PREPARE does not overtake what waits");
         give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
@@ -401,11 +399,11 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         return STATUS_OK;
     }
     if ((may_expire && !shard_txn_settle_keys(s, v->work, &is_heavy)) ||
-        !exec_compare(s, &s->apply.view, v->work, &differs, &is_watched)) {
+        !exec_compare(s, &s->apply.view, v->work, &found)) {
         return shard_apply_stopped(s);
     }
-    if (differs) {
-        give(s, v, TXN_STATE_NO_COMPARE, bytes_of(&one, is_watched ? 1 : 0));
+    if (found.differs) {
+        give(s, v, TXN_STATE_NO_COMPARE, bytes_of(&one, found.is_watched ? 1 : 0));
         return STATUS_OK;
     }
     return vote_by_running(s, v, seed);

@@ -91,6 +91,22 @@ TEST(a_script_runs_again_if_its_key_has_changed_and_so_do_those_built_on_it)
     stop(&sw);
 }
 
+TEST(each_outcome_is_judged_by_its_own_compares)
+{
+    static struct script_world sw;
+    struct shard_world *w = start(&sw);
+    struct ask write, apart, first, second;
+    ask(w, &write, "SET b 10");
+    eval(w, &apart, INCR, "1 a");
+    eval(w, &first, INCR, "1 b");
+    eval(w, &second, INCR, "1 b");
+    expect_answer(w, &apart, ":1\r\n");
+    expect_answer(w, &first, ":11\r\n");
+    expect_answer(w, &second, ":12\r\n");
+    check_reply(&write, OK);
+    stop(&sw);
+}
+
 TEST(nobody_sees_what_a_failed_strict_transaction_has_written)
 {
     static struct script_world sw;
