@@ -15,6 +15,7 @@
 /* A job is a SCRIPTRUN at the leader, from its arrival to its answer, over all its runs. */
 struct script_job {
     struct list link; /* in one of the lists of script_queue */
+    struct list unindexed_link;
     struct shard *shard;
     struct shard_request *request;
     struct request_id id;
@@ -49,11 +50,14 @@ struct script_batch {
     uint64_t work;       /* 0 before the first run */
     uint64_t runs;
     struct buf outcomes;
+    struct buf written; /* the keys that the outcomes may change, as txn_key_append writes them */
     /* The rest is scratch for a run. */
     struct buf name;
     struct buf compares;
     struct buf commands;
     struct buf replies;
+    struct buf untraced; /* the replies without traces, as far as they might be remembered */
+    struct buf remembered;
 };
 
 enum script_verdict {
@@ -77,6 +81,8 @@ void script_batch_clear(struct script_batch *b);
 enum script_verdict script_run(struct script_batch *b,
                                struct script_job *job,
                                const struct txn_work *work);
+/* Notes the keys that the outcomes write as in flight with this proposal. */
+void script_batch_note_writes(const struct script_batch *b, uint64_t proposal);
 void script_job_add_key(struct script_job *job, uint8_t database, struct bytes key);
 
 /* ---- keys.c ---------------------------------------------------------------------------------- */
@@ -91,8 +97,6 @@ bool script_keys_are_free(struct shard *s, const struct script_job *job);
 void script_keys_hold(struct shard *s, const struct script_job *job);
 /* Has the keys of writes noted from now on. That ends by itself when scripts no longer come. */
 void script_keys_follow_writes(struct shard *s);
-/* Notes the keys that outcomes write, which have joined this proposal. */
-void script_keys_note_outcomes(struct shard *s, struct bytes outcomes, uint64_t proposal);
 
 /* ---- solo.c ---------------------------------------------------------------------------------- */
 

@@ -31,13 +31,12 @@ void script_keys_follow_writes(struct shard *s)
 struct noting {
     struct flight *flights;
     uint64_t proposal;
-    bool takes_reads;
 };
 
 static bool note_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     const struct noting *n = ctx;
-    if (is_written || n->takes_reads) {
+    if (is_written) {
         uint64_t hash = omap_hash(key, database);
         n->flights[hash % FLIGHTS] = (struct flight){.hash = hash, .proposal = n->proposal};
     }
@@ -47,10 +46,7 @@ static bool note_key(void *ctx, uint8_t database, struct bytes key, bool is_writ
 void script_keys_note_key(struct shard *s, uint8_t database, struct bytes key, uint64_t proposal)
 {
     if (s->script_queue.flights != NULL) {
-        (void)note_key(&(struct noting){s->script_queue.flights, proposal, false},
-                       database,
-                       key,
-                       true);
+        (void)note_key(&(struct noting){s->script_queue.flights, proposal}, database, key, true);
     }
 }
 
@@ -64,18 +60,7 @@ void script_keys_note_write(struct shard *s, struct bytes write, uint64_t propos
         return;
     }
     shard_decode(s, write, &c);
-    (void)shard_each_key(s, &c, note_key, &(struct noting){q->flights, proposal, false});
-}
-
-void script_keys_note_outcomes(struct shard *s, struct bytes outcomes, uint64_t proposal)
-{
-    struct script_outcome o;
-    script_keys_follow_writes(s);
-    struct noting noting = {s->script_queue.flights, proposal, s->script_queue.hides_fields};
-    s->script_queue.hides_fields = false;
-    while (outcomes.size > 0 && script_outcome_open(&outcomes, &o) == STATUS_OK) {
-        (void)shard_each_work_key(s, &o.work, note_key, &noting);
-    }
+    (void)shard_each_key(s, &c, note_key, &(struct noting){q->flights, proposal});
 }
 
 static bool is_in_flight(const struct shard *s, uint8_t database, struct bytes key)

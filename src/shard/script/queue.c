@@ -48,6 +48,7 @@ void script_queue_init(struct shard *s)
     list_init(&q->alone);
     list_init(&q->logged);
     list_init(&q->answered);
+    list_init(&q->unindexed);
     omap_init(&q->by_id);
     omap_init(&q->held);
     buf_init(&q->name, 1 + LIMIT_KEY_BYTES);
@@ -59,7 +60,7 @@ static struct bytes name_of(const struct request_id *id)
     return bytes_of(id, sizeof *id);
 }
 
-static struct script_job *find_job(const struct script_queue *q, const struct request_id *id)
+static struct script_job *find_indexed(const struct script_queue *q, const struct request_id *id)
 {
     struct omap_item item;
     void *job = NULL;
@@ -69,10 +70,22 @@ static struct script_job *find_job(const struct script_queue *q, const struct re
     return job;
 }
 
+/* Only a repeated request looks for its job, so most jobs end without having been indexed. */
+static struct script_job *find_job(struct script_queue *q, const struct request_id *id)
+{
+    list_drain(link, &q->unindexed) {
+        const struct script_job *job = container_of(link, struct script_job, unindexed_link);
+        const void *address = job;
+        omap_put_later(&q->by_id, name_of(&job->id), blob_copy(bytes_of(&address, sizeof address)));
+    }
+    return find_indexed(q, id);
+}
+
 static void forget_id(struct script_job *job)
 {
     struct script_queue *q = &job->shard->script_queue;
-    if (find_job(q, &job->id) == job) {
+    list_remove(&job->unindexed_link);
+    if (find_indexed(q, &job->id) == job) {
         omap_remove(&q->by_id, name_of(&job->id));
     }
 }
@@ -80,6 +93,7 @@ static void forget_id(struct script_job *job)
 static void job_destroy(struct script_job *job)
 {
     script_solo_cancel(job);
+    forget_id(job);
     list_remove(&job->link);
     buf_deinit(&job->keys);
     buf_deinit(&job->reply);
@@ -90,7 +104,6 @@ static void finish(struct script_job *job, enum shard_verdict verdict)
 {
     struct shard_request *r = job->request;
     shard_forget_fetch(r);
-    forget_id(job);
     job_destroy(job);
     r->done(r, verdict);
 }
@@ -178,8 +191,7 @@ static struct script_job *job_create(struct shard *s, const struct request_id *i
     struct script_queue *q = &s->script_queue;
     struct script_job *job = mem_alloc_zero(sizeof *job);
     uint64_t timeout_ms = 2 * (uint64_t)s->options.scripts->time_limit_ms;
-    const void *address = job;
-    omap_put_later(&q->by_id, name_of(id), blob_copy(bytes_of(&address, sizeof address)));
+    list_append(&q->unindexed, &job->unindexed_link);
     job->shard = s;
     job->id = *id;
     job->index = replica_read_index(s->replica);
@@ -297,7 +309,7 @@ static void gather(struct script_batch *b)
         return;
     }
     uint64_t proposal = shard_gather_outcomes(s, outcomes, b->write_set.written_bytes);
-    script_keys_note_outcomes(s, outcomes, proposal);
+    script_batch_note_writes(b, proposal);
     for (struct list *l = logged->prev; l != logged && job_of(l)->proposal == 0; l = l->prev) {
         job_of(l)->proposal = proposal;
     }

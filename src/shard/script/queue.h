@@ -12,9 +12,10 @@ struct script_queue {
     struct list alone;
     struct list logged; /* in log order */
     struct list answered;
-    struct omap by_id;    /* request id → the newest job for it, unless that is answered */
-    uint32_t alone_count; /* length of `alone` */
-    uint64_t reply_bytes; /* of the logged and answered jobs */
+    struct list unindexed; /* by unindexed_link: jobs that are yet to enter by_id */
+    struct omap by_id;     /* request id → the newest job for it, unless that is answered */
+    uint32_t alone_count;  /* length of `alone` */
+    uint64_t reply_bytes;  /* of the logged and answered jobs */
     uint64_t ticket_last;
     /* Maps a key to the ticket of the oldest job that waits for it; 0 if that runs alone. */
     struct omap held;
@@ -23,7 +24,6 @@ struct script_queue {
     struct script_batch *batch; /* NULL before the first script */
     uint64_t seen_index;        /* applied index when the waiting jobs were last looked at */
     bool has_changed;           /* They must be looked at, even if that is unchanged. */
-    bool hides_fields;          /* The next outcomes also change a hash that they have only read. */
     bool is_timed;              /* The timer is running. */
     struct env_timer timer;
     struct buf name; /* scratch */

@@ -6,7 +6,6 @@
 #include "base/level.h"
 #include "base/prng.h"
 #include "data/slot.h"
-#include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "shard/script/internal.h"
 
@@ -24,6 +23,7 @@ struct script_key_use {
     uint64_t writer;  /* the last run that has written it, or 0 */
     bool is_unsure;   /* What was read is not known to be of the moment when the batch began. */
     bool is_guessed;  /* Its row is not cached, and is taken to be absent. */
+    bool is_listed;   /* It is in the batch's `written`. */
     bool is_spoiled;  /* The write set has changes of a run that was given up. */
 };
 
@@ -65,6 +65,9 @@ void script_batch_init(struct script_batch *b, struct shard *s)
     buf_init(&b->compares, SIZE_MAX / 2);
     buf_init(&b->commands, SIZE_MAX / 2);
     buf_init(&b->replies, SIZE_MAX / 2);
+    buf_init(&b->written, SIZE_MAX / 2);
+    buf_init(&b->untraced, SIZE_MAX / 2);
+    buf_init(&b->remembered, SIZE_MAX / 2);
 }
 
 void script_batch_deinit(struct script_batch *b)
@@ -77,6 +80,9 @@ void script_batch_deinit(struct script_batch *b)
     buf_deinit(&b->compares);
     buf_deinit(&b->commands);
     buf_deinit(&b->replies);
+    buf_deinit(&b->written);
+    buf_deinit(&b->untraced);
+    buf_deinit(&b->remembered);
 }
 
 static void begin_view(struct script_batch *b)
@@ -103,6 +109,7 @@ void script_batch_clear(struct script_batch *b)
     write_set_clear(&b->write_set);
     omap_deinit(&b->keys);
     buf_clear(&b->outcomes, SCRATCH_BYTES_KEPT);
+    buf_clear(&b->written, SCRATCH_BYTES_KEPT);
     begin_view(b); /* This releases the large rows that the view has pinned. */
 }
 
@@ -112,6 +119,15 @@ void script_job_add_key(struct script_job *job, uint8_t database, struct bytes k
 {
     txn_key_append(&job->keys, &(struct txn_key){.database = database, .key = key});
     job->key_count++;
+}
+
+void script_batch_note_writes(const struct script_batch *b, uint64_t proposal)
+{
+    struct bytes keys = buf_bytes(&b->written);
+    script_keys_follow_writes(b->shard);
+    for (struct txn_key k; txn_key_take(&keys, &k) == STATUS_OK;) {
+        script_keys_note_key(b->shard, k.database, k.key, proposal);
+    }
 }
 
 static bool stop(struct run *r, enum stop why)
@@ -133,7 +149,7 @@ static struct script_key_use *add_use(struct script_batch *b,
                                       struct script_key_use use)
 {
     struct blob *blob = blob_copy(bytes_of(&use, sizeof use));
-    omap_put(&b->keys, key_name(&b->name, database, key), blob);
+    omap_put_later(&b->keys, key_name(&b->name, database, key), blob);
     return (struct script_key_use *)(void *)blob->data;
 }
 
@@ -144,15 +160,16 @@ static struct script_key_use *load(struct script_batch *b,
                                    bool is_unsure)
 {
     struct object object;
-    bool has_expired = false;
     view_select(&b->view.base, database);
     enum status status = view_get(&b->view.base, key, &object);
-    if (status == STATUS_NOT_CACHED ||
-        view_local_has_expired(&b->view, key, &has_expired) != STATUS_OK) {
-        return NULL;
+    bool has_expired =
+        status == STATUS_OK && expiry_has_come(object_due_ms(&object), b->view.now_ms);
+    if (has_expired) { /* Even an outcome that only reads the hash hides its due fields. */
+        txn_key_append(&b->written, &(struct txn_key){database, .key = key});
     }
-    if (status == STATUS_OK && has_expired) {
-        b->shard->script_queue.hides_fields = true;
+    if (status == STATUS_NOT_CACHED ||
+        (status != STATUS_OK && view_local_has_expired(&b->view, key, &has_expired) != STATUS_OK)) {
+        return NULL;
     }
     struct script_key_use use = {
         .version = status == STATUS_OK ? object.version : 0,
@@ -296,8 +313,12 @@ static bool admit_key(void *ctx, uint8_t database, struct bytes key, bool is_wri
 static bool note_written(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     const struct run *r = ctx;
-    (void)is_written;
-    find_use(r->batch, database, key)->writer = r->number;
+    struct script_key_use *use = find_use(r->batch, database, key);
+    if (is_written && !use->is_listed) {
+        use->is_listed = true;
+        txn_key_append(&r->batch->written, &(struct txn_key){database, .key = key});
+    }
+    use->writer = r->number;
     return true;
 }
 
@@ -428,6 +449,15 @@ static bool refuse(struct run *r, size_t from)
     return true;
 }
 
+/* Copies the last reply from behind its trace. The copy ends once it is too long to be remembered.
+ */
+static void note_untraced(struct script_batch *b, size_t from)
+{
+    size_t size = b->replies.size - from;
+    size_t room = (size_t)CLIENT_SESSION_REPLY_BYTES_MAX - b->untraced.size;
+    buf_append(&b->untraced, b->replies.data + from, size < room ? size : room);
+}
+
 /* Runs the commands and writes the job's reply. Returns false if the run has stopped. */
 static bool run_body(struct run *r, const struct txn_work *work)
 {
@@ -440,6 +470,7 @@ static bool run_body(struct run *r, const struct txn_work *work)
         work->time_ms > 0 && work->time_ms < own_ms ? (uint32_t)work->time_ms : own_ms;
     for (uint32_t i = 0; body_next(r->batch->shard, &body); i++) {
         size_t before = replies->size;
+        size_t traced = r->runner.traces.envelope_bytes;
         r->runner.published_steps = r->job->is_joined ? 0 : r->runner.published_steps;
         enum command_result result = run_next(r, &body.c, i);
         if (result == COMMAND_NOT_CACHED) {
@@ -464,6 +495,7 @@ static bool run_body(struct run *r, const struct txn_work *work)
             drop_writes(r);
             return answer(r, TXN_STATE_NO_ERROR, 1, before);
         }
+        note_untraced(r->batch, before + r->runner.traces.envelope_bytes - traced);
     }
     return answer(r, TXN_STATE_COMMITTED, work->command_count, 0);
 }
@@ -518,26 +550,14 @@ static bool must_log(const struct run *r)
  * Returns the reply for the client session table, which is empty if it is too large. Traces are
  * left out, so that watching a script neither loses its reply nor makes the log grow.
  */
-static struct bytes reply_to_remember(const struct run *r, struct buf *scratch)
+static struct bytes reply_to_remember(const struct run *r)
 {
     struct txn_answer a = r->answer;
     struct bytes reply = buf_bytes(&r->job->reply);
-    size_t traces = a.state == TXN_STATE_COMMITTED ? r->runner.traces.envelope_bytes : 0;
-    if (traces > 0 && reply.size - traces <= 2 * (size_t)CLIENT_SESSION_REPLY_BYTES_MAX) {
-        struct buf plain;
-        buf_init(&plain, SIZE_MAX / 2);
-        while (a.replies.size > 0) {
-            size_t size = 0;
-            (void)script_trace_unwrap(&a.replies);
-            enum status status = resp_reply_size(a.replies, &size);
-            ensure(status == STATUS_OK); /* Our own handlers wrote the replies. */
-            buf_append(&plain, a.replies.data, size);
-            a.replies = bytes_of(a.replies.data + size, a.replies.size - size);
-        }
-        a.replies = buf_bytes(&plain);
-        exec_answer(scratch, &a);
-        buf_deinit(&plain);
-        reply = buf_bytes(scratch);
+    if (a.state == TXN_STATE_COMMITTED) {
+        a.replies = buf_bytes(&r->batch->untraced);
+        exec_answer(&r->batch->remembered, &a);
+        reply = buf_bytes(&r->batch->remembered);
     }
     return reply.size <= (size_t)CLIENT_SESSION_REPLY_BYTES_MAX ? reply : (struct bytes){0};
 }
@@ -559,11 +579,8 @@ static enum script_verdict log_outcome(const struct run *r)
     if (!shard_has_space_for_work(b->shard, &outcome.work)) {
         return SCRIPT_HAS_NO_SPACE;
     }
-    struct buf scratch;
-    buf_init(&scratch, SIZE_MAX / 2);
-    outcome.reply = reply_to_remember(r, &scratch);
+    outcome.reply = reply_to_remember(r);
     script_outcome_append(&b->outcomes, &outcome);
-    buf_deinit(&scratch);
     return SCRIPT_IS_LOGGED;
 }
 
@@ -623,5 +640,7 @@ enum script_verdict script_run(struct script_batch *b,
     buf_clear(&b->compares, SCRATCH_BYTES_KEPT);
     buf_clear(&b->commands, SCRATCH_BYTES_KEPT);
     buf_clear(&b->replies, SCRATCH_BYTES_KEPT);
+    buf_clear(&b->untraced, SCRATCH_BYTES_KEPT);
+    buf_clear(&b->remembered, SCRATCH_BYTES_KEPT);
     return verdict;
 }
