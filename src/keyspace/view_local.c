@@ -169,6 +169,7 @@ void local_rewrite(struct view_local *v,
                    const struct object *new)
 {
     ensure(new->version == old->version);
+    v->rewrites++;
     set_row_key(v, key);
     put_row(v, key, old, new);
 }

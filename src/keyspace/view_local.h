@@ -53,6 +53,7 @@ struct view_local {
     uint64_t changed_at;
 
     uint64_t *operations; /* the group's operation counter; NULL in a view for reads */
+    uint64_t rewrites;    /* how often an object has changed without getting a new version */
     /* This optional callback runs right before a page is written or deleted. */
     void (*page_changes)(void *owner, const struct page_name *name, struct bytes row_key);
     uint64_t pages_put; /* by the current command */

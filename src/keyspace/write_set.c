@@ -395,6 +395,21 @@ void write_set_clear(struct write_set *v)
     memset(v->added, 0, sizeof v->added);
 }
 
+void write_set_move(struct write_set *to, struct write_set *from)
+{
+    write_set_clear(to);
+    to->rows = from->rows;
+    to->pages = from->pages;
+    to->recreated = from->recreated;
+    to->flushed = from->flushed;
+    to->written_bytes = from->written_bytes;
+    memcpy(to->added, from->added, sizeof to->added);
+    omap_init(&from->rows);
+    omap_init(&from->pages);
+    omap_init(&from->recreated);
+    write_set_clear(from);
+}
+
 void write_set_empty(struct write_set *v)
 {
     view_empty_map(&v->base, &v->rows);
@@ -490,6 +505,20 @@ bool write_set_effects(const struct write_set *v, struct buf *out_effects)
         (void)buf_reserve(out_effects, keys_bytes); /* Growing would copy them again. */
     }
     return write_set_each_effect(v, append_effect, &(struct appending){v->below, out_effects});
+}
+
+bool write_set_equal(const struct write_set *a, const struct write_set *b)
+{
+    struct buf of_a;
+    struct buf of_b;
+    buf_init(&of_a, SIZE_MAX / 2);
+    buf_init(&of_b, SIZE_MAX / 2);
+    bool is_equal = write_set_each_effect(a, append_effect, &(struct appending){NULL, &of_a}) &&
+                    write_set_each_effect(b, append_effect, &(struct appending){NULL, &of_b}) &&
+                    bytes_equal(buf_bytes(&of_a), buf_bytes(&of_b));
+    buf_deinit(&of_a);
+    buf_deinit(&of_b);
+    return is_equal;
 }
 
 static void commit_page(void *ctx,

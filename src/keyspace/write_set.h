@@ -54,6 +54,10 @@ void write_set_init(struct write_set *v, struct view *below);
 void write_set_deinit(struct write_set *v);
 /* Forgets all changes. */
 void write_set_clear(struct write_set *v);
+/* Replaces the changes of `to` with those of `from`, which is left without any. */
+void write_set_move(struct write_set *to, struct write_set *from);
+/* Returns true if both have the same changes. */
+bool write_set_equal(const struct write_set *a, const struct write_set *b);
 /* Frees the changed keys in steps, before write_set_deinit. */
 void write_set_empty(struct write_set *v);
 /* Returns true if the key of the selected database has been put or deleted. */

@@ -32,6 +32,7 @@ shard_lib = static_library(
         'shard_turn.c',
         'task.c',
         'script/apply.c',
+        'script/draft.c',
         'script/keys.c',
         'script/queue.c',
         'script/run.c',

@@ -139,6 +139,7 @@ unit_tests = {
         'client_sessions_rows',
         'lock_queue',
         'participant',
+        'script_draft',
         'script_queue',
         'shard',
         'shard_active',

@@ -179,6 +179,29 @@ static bool repeat_writes(const struct applying *a)
     return is_done;
 }
 
+/* Fills the write set, from the leader's draft if that holds. False means NOT_CACHED. */
+static bool write_all(const struct applying *a)
+{
+    struct shard *s = a->shard;
+    const struct script_outcome *first = &a->items[0].outcome;
+    struct script_draft *draft = script_queue_take_draft(s, &first->request);
+    if (draft == NULL || a->has_failures || !script_draft_holds(s, draft, first->work.time_ms)) {
+        script_draft_destroy(s, draft);
+        return repeat_writes(a);
+    }
+    reached("shard: the leader commits the draft of a batch");
+    bool is_done = true;
+#ifdef DOUGONG_SLOW_CHECKS
+    if (first->seed % 2 == 0) { /* The other half must do without the pages that this fetches. */
+        is_done = repeat_writes(a);
+        ensure(!is_done || write_set_equal(&s->apply.write_set, &draft->write_set));
+    }
+#endif
+    write_set_move(&s->apply.write_set, &draft->write_set);
+    script_draft_destroy(s, draft);
+    return is_done;
+}
+
 static void conclude(struct shard *s, const struct applied *item)
 {
     const struct script_outcome *o = &item->outcome;
@@ -204,7 +227,7 @@ enum status script_apply(struct shard *s, const struct command_call *call)
     for (size_t i = 0; i < a.count && is_done; i++) {
         decide(&a, &a.items[i]);
     }
-    is_done = is_done && repeat_writes(&a);
+    is_done = is_done && (a.count == 0 || write_all(&a));
     enum status status = is_done ? shard_txn_do_effects(s, NULL) : shard_apply_stopped(s);
     write_set_clear(&s->apply.write_set);
     for (size_t i = 0; i < a.count && status == STATUS_OK; i++) {

@@ -11,6 +11,8 @@
  * in steps.
  */
 #define SCRIPT_LOGGED_BYTES (16u * MIB)
+/* A group keeps no further drafts beyond this size, as its log may stand still. */
+#define SCRIPT_DRAFTS_BYTES ((uint64_t)4u * MIB)
 
 /* A job is a SCRIPTRUN at the leader, from its arrival to its answer, over all its runs. */
 struct script_job {
@@ -31,7 +33,8 @@ struct script_job {
     unsigned guessed_runs; /* runs that have taken a key to be absent without reading it */
     struct buf reply;      /* of the last run */
     struct command_lookups lookups;
-    struct script_solo *solo; /* NULL unless it is running alone */
+    struct script_solo *solo;   /* NULL unless it is running alone */
+    struct script_draft *draft; /* may be set while it is the first logged job of its batch */
     uint16_t pass;
     bool is_repeated;
     bool is_joined;
@@ -49,6 +52,7 @@ struct script_batch {
     uint64_t operations; /* the group's counter at the start */
     uint64_t work;       /* 0 before the first run */
     uint64_t runs;
+    bool has_unlogged; /* The write set has changes that no outcome has. */
     struct buf outcomes;
     struct buf written; /* the keys that the outcomes may change, as txn_key_append writes them */
     /* The rest is scratch for a run. */
@@ -85,6 +89,24 @@ enum script_verdict script_run(struct script_batch *b,
 void script_batch_note_writes(const struct script_batch *b, uint64_t proposal);
 void script_job_add_key(struct script_job *job, uint8_t database, struct bytes key);
 
+/* ---- draft.c --------------------------------------------------------------------------------- */
+
+struct script_draft {
+    struct write_set write_set;
+    uint64_t bytes;
+    /* Besides the versions of their keys, the commands have depended on these. */
+    unsigned level;
+    uint64_t expired_ms;
+    uint64_t rewrites;
+};
+
+/* Takes the changes of a batch that has not paused. Returns NULL if they cannot be used again. */
+struct script_draft *script_draft_create(struct script_batch *b);
+/* Accepts NULL. */
+void script_draft_destroy(struct shard *s, struct script_draft *d);
+/* Returns true if it may be committed now, given that all its outcomes, of this time, are good. */
+bool script_draft_holds(const struct shard *s, const struct script_draft *d, uint64_t time_ms);
+
 /* ---- keys.c ---------------------------------------------------------------------------------- */
 
 /* Returns true if the job may use the key now: nobody has locked it, is writing it or is ahead. */
@@ -110,6 +132,8 @@ void script_solo_cancel(struct script_job *job);
 
 /* Takes back a job that has run alone, in a batch of its own. */
 void script_queue_ran(struct script_batch *b, struct script_job *job, enum script_verdict verdict);
+/* Hands over the draft, or NULL, of the SCRIPTED being applied, which begins with this request. */
+struct script_draft *script_queue_take_draft(struct shard *s, const struct request_id *id);
 /*
  * These report an applied outcome to its job, if that waits here. `reply` is NULL if the outcome
  * has taken effect; otherwise it is what the client session table says about the request.

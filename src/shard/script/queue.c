@@ -95,6 +95,7 @@ static void job_destroy(struct script_job *job)
     script_solo_cancel(job);
     forget_id(job);
     list_remove(&job->link);
+    script_draft_destroy(job->shard, job->draft);
     buf_deinit(&job->keys);
     buf_deinit(&job->reply);
     mem_free(job);
@@ -299,20 +300,26 @@ static void follow_verdict(struct script_batch *b,
     unreachable("every verdict is followed");
 }
 
-/* Adds the batch's outcomes to the next entry. Their jobs are the last logged ones. */
-static void gather(struct script_batch *b)
+/*
+ * Adds the batch's outcomes to the next entry. Their jobs are the last logged ones. Returns the
+ * first of them, or NULL.
+ */
+static struct script_job *gather(struct script_batch *b)
 {
     struct shard *s = b->shard;
     struct list *logged = &s->script_queue.logged;
     struct bytes outcomes = buf_bytes(&b->outcomes);
+    struct script_job *first = NULL;
     if (outcomes.size == 0) {
-        return;
+        return NULL;
     }
     uint64_t proposal = shard_gather_outcomes(s, outcomes, b->write_set.written_bytes);
     script_batch_note_writes(b, proposal);
     for (struct list *l = logged->prev; l != logged && job_of(l)->proposal == 0; l = l->prev) {
-        job_of(l)->proposal = proposal;
+        first = job_of(l);
+        first->proposal = proposal;
     }
+    return first;
 }
 
 void script_queue_ran(struct script_batch *b, struct script_job *job, enum script_verdict verdict)
@@ -322,12 +329,12 @@ void script_queue_ran(struct script_batch *b, struct script_job *job, enum scrip
     ensure(q->alone_count > 0);
     q->alone_count--;
     follow_verdict(b, job, verdict);
-    gather(b);
+    (void)gather(b);
     q->has_changed = true;
 }
 
-/* Takes the job that waits for this outcome of the entry being applied, if there is one. */
-static struct script_job *take_logged(struct shard *s, const struct request_id *id)
+/* Finds the job that waits for this outcome of the entry being applied, if there is one. */
+static struct script_job *find_logged(struct shard *s, const struct request_id *id)
 {
     struct script_queue *q = &s->script_queue;
     if (list_is_empty(&q->logged) || list_is_empty(&s->proposals.proposed)) {
@@ -338,8 +345,28 @@ static struct script_job *take_logged(struct shard *s, const struct request_id *
         return NULL;
     }
     ensure(is_same_request(&job->id, id)); /* The entry must be the one we proposed. */
-    list_remove(&job->link);
     return job;
+}
+
+static struct script_job *take_logged(struct shard *s, const struct request_id *id)
+{
+    struct script_job *job = find_logged(s, id);
+    if (job != NULL) {
+        ensure(job->draft == NULL);
+        list_remove(&job->link);
+    }
+    return job;
+}
+
+struct script_draft *script_queue_take_draft(struct shard *s, const struct request_id *id)
+{
+    struct script_job *job = find_logged(s, id);
+    if (job == NULL) {
+        return NULL;
+    }
+    struct script_draft *draft = job->draft;
+    job->draft = NULL;
+    return draft;
 }
 
 void script_queue_answer(struct shard *s, const struct request_id *id, const struct bytes *reply)
@@ -441,7 +468,10 @@ static bool run_batch(struct script_batch *b, struct list *jobs)
             run_in_batch(b, job);
         }
     }
-    gather(b);
+    struct script_job *first = gather(b);
+    if (first != NULL) {
+        first->draft = script_draft_create(b);
+    }
     script_batch_clear(b);
     return has_solo;
 }

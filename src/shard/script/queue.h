@@ -16,6 +16,7 @@ struct script_queue {
     struct omap by_id;     /* request id → the newest job for it, unless that is answered */
     uint32_t alone_count;  /* length of `alone` */
     uint64_t reply_bytes;  /* of the logged and answered jobs */
+    uint64_t draft_bytes;
     uint64_t ticket_last;
     /* Maps a key to the ticket of the oldest job that waits for it; 0 if that runs alone. */
     struct omap held;

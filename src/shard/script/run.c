@@ -98,6 +98,9 @@ void script_batch_begin(struct script_batch *b)
     b->now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
     b->operations = s->state.operations;
     b->work = 0;
+    b->has_unlogged = false;
+    b->view.execution.extent_next.serial = 0;
+    b->write_set.says_created = s->state.level >= LEVEL_LOCKS;
     b->write_set.now_ms = shard_expired_ms(s, b->now_ms);
     b->view.deletions = s->state.deletions;
     /* Sizes decide what MAXLEN ~ trims, and the entry must repeat what the script has seen. */
@@ -252,6 +255,7 @@ static struct script_key_use *find_in_batch(struct run *r, uint8_t database, str
         return use;
     }
     reached("shard: a script guesses that a key is absent");
+    b->has_unlogged = true;
     write_set_assume_absent(&b->write_set, database, key);
     return add_use(b,
                    database,
@@ -332,6 +336,7 @@ static void drop_writes(struct run *r)
         struct script_key_use *use = find_use(r->batch, c.database, c.key);
         use->is_spoiled = use->is_spoiled || use->writer == r->number;
     }
+    r->batch->has_unlogged |= r->command_count > 0;
     r->command_count = 0;
     r->batch->commands.size = 0;
 }
