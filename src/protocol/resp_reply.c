@@ -20,18 +20,20 @@ static enum status read_line(struct reading *r, struct bytes *out_line)
     size_t left = r->input.size - r->offset;
     size_t searched = left < RESP_REPLY_LINE_BYTES_MAX ? left : RESP_REPLY_LINE_BYTES_MAX;
     const uint8_t *line = r->input.data + r->offset;
-    const uint8_t *cr = searched > 0 ? memchr(line, '\r', searched) : NULL;
-    size_t size = cr != NULL ? (size_t)(cr - line) : searched;
-    if (size > 0 && memchr(line, '\n', size) != NULL) {
-        return STATUS_MALFORMED;
+    size_t size = 0;
+    while (size < searched && line[size] != '\r' && line[size] != '\n') {
+        size++; /* Nearly all lines are too short for memchr to pay. */
     }
-    if (cr == NULL) {
+    if (size == searched) {
         return searched == RESP_REPLY_LINE_BYTES_MAX ? STATUS_MALFORMED : STATUS_INCOMPLETE;
+    }
+    if (line[size] != '\r') {
+        return STATUS_MALFORMED;
     }
     if (left == size + 1) {
         return STATUS_INCOMPLETE;
     }
-    if (cr[1] != '\n') {
+    if (line[size + 1] != '\n') {
         return STATUS_MALFORMED;
     }
     *out_line = bytes_of(line, size);

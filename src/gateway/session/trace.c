@@ -21,6 +21,9 @@ struct bytes session_trace_unwrap(struct session_request *r,
 {
     struct session *session = r->session;
     struct tracker *t = session->client.tracker;
+    if ((command->flags & COMMAND_SCRIPT) == 0 && (reply.size == 0 || reply.data[0] != '>')) {
+        return reply; /* It is in no envelope. */
+    }
     struct bytes records = script_trace_unwrap(&reply);
     bool awaits_reads =
         r->marks_late && (command->flags & COMMAND_SCRIPT) != 0 && tracker_has(t, TRACKING_ON);
