@@ -256,7 +256,7 @@ void router_task_release(struct router_task *t)
     t->command = bytes_of(NULL, 0);
     buf_clear(&t->bytes, ROUTER_COMMAND_BYTES_KEPT);
     buf_clear(&t->reply, ROUTER_REPLY_BYTES_KEPT);
-    list_append(&r->free_tasks, &t->link);
+    list_insert_before(r->free_tasks.next, &t->link); /* It is still in the CPU's cache. */
     r->free_task_count++;
 }
 

@@ -59,7 +59,7 @@ static void served_release(struct router *r, struct served *s)
     s->memory = NULL;
     buf_clear(&s->bytes, ROUTER_COMMAND_BYTES_KEPT);
     buf_clear(&s->reply, ROUTER_REPLY_BYTES_KEPT);
-    list_append(&r->free_served, &s->link);
+    list_insert_before(r->free_served.next, &s->link);
     r->free_served_count++;
 }
 

@@ -72,7 +72,7 @@ void session_request_release(struct session_request *r)
     }
     buf_clear(&r->reply, REPLY_BYTES_KEPT);
     buf_clear(&r->note, NOTE_BYTES_KEPT);
-    list_append(&s->free_requests, &r->link);
+    list_insert_before(s->free_requests.next, &r->link); /* It is still in the CPU's cache. */
     s->free_request_count++;
 }
 
