@@ -1,14 +1,19 @@
 #!/usr/bin/env python3
 """Reads on a node that follows see all that was acknowledged before, on any node, at once."""
 
+import re
 import threading
+from itertools import product
 
 from cluster import shared_cluster
-from lib import check, check_eq, run
+from command_forms import Data, all_forms
+from lib import Client, check, check_eq, run
 
 ROUNDS = 2000
 PIPELINES = 100
 WATCHDOG_SECONDS = 120
+# The replies of these depend on chance or on the time.
+VARYING = re.compile("rand|ttl|idletime|xinfo|xpending|lock")
 
 
 def leader_and_follower(cluster):
@@ -75,12 +80,39 @@ def test_no_read_is_older_than_one_before_it():
     check(newest > 0, "nothing was written")
 
 
+class RawClient(Client):
+    def lines(self, *commands):
+        """Returns the replies to a pipeline as lines, in either protocol."""
+        self.send(b"".join(self.encode(*command) for command in [*commands, ("PING",)]))
+        return list(iter(self._line, b"+PONG"))
+
+
+def test_each_read_has_the_same_reply_as_a_rider():
+    """The forms also store a user and libraries, so this test comes last."""
+    cluster = shared_cluster(groups=1)
+    with cluster.nodes[0].client() as admin:
+        data = Data(admin, ["rw"])
+        data.fill()
+        reads = [
+            form.call(data)
+            for form in all_forms(admin)
+            if "readonly" in form.flags and form.slots and not VARYING.search(form.name)
+        ]
+    check(len(reads) > 70, f"only {len(reads)} reads")
+    for node, protocol, database in product(leader_and_follower(cluster), (2, 3), (0, 1)):
+        with RawClient(node.port) as client:
+            client.lines(("HELLO", protocol), ("SELECT", database))
+            for read in reads:
+                check_eq(client.lines(read, read), 2 * client.lines(read), f"{read} twice")
+
+
 if __name__ == "__main__":
     run(
         [
             test_get_at_a_follower_behind_a_set_through_the_leader,
             test_a_client_of_a_follower_reads_its_own_writes,
             test_no_read_is_older_than_one_before_it,
+            test_each_read_has_the_same_reply_as_a_rider,
         ],
         WATCHDOG_SECONDS,
     )

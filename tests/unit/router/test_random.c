@@ -15,6 +15,7 @@
 #include "fake_env.h"
 #include "gateway/router/internal.h"
 #include "harness.h"
+#include "no_riders.h"
 
 #define GROUPS 2u
 #define NODES 3u
@@ -344,24 +345,6 @@ bool shard_gives_place(struct shard *s, struct bytes command)
 }
 
 /* Node 1 follows now and then, and answers reads as late as the leader (READ-7). */
-bool shard_takes_riders(const struct shard *s)
-{
-    (void)s;
-    return false;
-}
-
-uint32_t shard_run_riders(struct shard *s,
-                          const struct shard_request *with,
-                          const struct shard_rider *riders,
-                          uint32_t count)
-{
-    (void)s;
-    (void)with;
-    (void)riders;
-    (void)count;
-    unreachable("no shard takes riders");
-}
-
 bool shard_can_follow(const struct shard *s)
 {
     return s->model->leader > 1 && chance(500);
