@@ -67,14 +67,15 @@ static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
     return g->count < STORE_PREFETCH_MAX;
 }
 
-static void gather_end(const struct gathered_keys *g, struct bytes out_keys[STORE_PREFETCH_MAX])
+/* Returns the bit mask of the keys that are known to be cached. */
+static uint32_t gather_end(const struct gathered_keys *g, struct bytes out_keys[STORE_PREFETCH_MAX])
 {
     size_t at = 0;
     for (unsigned i = 0; i < g->count; i++) {
         out_keys[i] = bytes_of(g->shard->fetches.row_keys.data + at, g->ends[i] - at);
         at = g->ends[i];
     }
-    store_warm_cpu_cache(g->shard->store, out_keys, g->count);
+    return store_warm_cpu_cache(g->shard->store, out_keys, g->count);
 }
 
 enum prefetch_mode {
@@ -107,9 +108,9 @@ static enum status prefetch_gathered(struct prefetch *p)
     struct shard *s = p->gathered.shard;
     struct bytes keys[STORE_PREFETCH_MAX];
     enum status damage = STATUS_OK;
-    gather_end(&p->gathered, keys);
+    uint32_t cached = gather_end(&p->gathered, keys);
     for (unsigned i = 0; i < p->gathered.count && damage == STATUS_OK; i++) {
-        bool is_missing = is_lacking_row(s, keys[i], &damage);
+        bool is_missing = (cached >> i & 1) == 0 && is_lacking_row(s, keys[i], &damage);
         bool is_beside = is_missing && p->mode == PREFETCH_BESIDE && shard_ahead_await(s, keys[i]);
         if (p->mode == PREFETCH_ALL || (is_missing && !is_beside)) {
             store_fetch_add(p->fetch, keys[i]);
@@ -321,7 +322,7 @@ unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_
             break;
         }
     }
-    gather_end(&g, keys);
+    (void)gather_end(&g, keys);
     buf_clear(&s->fetches.row_keys, ROW_KEYS_BYTES_KEPT);
     return count;
 }
