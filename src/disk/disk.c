@@ -47,6 +47,10 @@
  */
 #define ENTRIES_GROWTH_MIN (32u * MIB)
 #define ENTRIES_GROWTH_MAX (64u * MIB)
+/* A burst has logged at least BURST_BYTES. It ends when LULL_US pass with less than LULL_BYTES. */
+#define BURST_BYTES (64u * MIB)
+#define LULL_BYTES (64u * KIB)
+#define LULL_US (2u * SECOND_US)
 
 /* ---- all replicas ---------------------------------------------------------------------------- */
 
@@ -414,6 +418,26 @@ static uint64_t entries_growth(const struct disk *d)
     return share < ENTRIES_GROWTH_MAX ? share : ENTRIES_GROWTH_MAX;
 }
 
+/*
+ * The last rows of a burst would stay in memory two or three times, also as entries and in a
+ * memtable, until the next burst pushes them out. A sync frees those, and shortens a restart.
+ */
+static void sync_after_burst(struct disk *d)
+{
+    uint64_t logged = d->log->stats.bytes;
+    if (logged - d->burst_from < BURST_BYTES) {
+        return;
+    }
+    uint64_t now_us = env_now_us(d->watch.env);
+    if (logged - d->lull_from >= LULL_BYTES || d->is_behind) {
+        d->lull_from = logged;
+        d->lull_since_us = now_us;
+    } else if (now_us - d->lull_since_us >= LULL_US && !disk_is_full(d)) {
+        d->burst_from = logged;
+        store_sync_soon(d->store);
+    }
+}
+
 void disk_flush(struct disk *d)
 {
     if (d->options.is_store_volatile) {
@@ -424,6 +448,7 @@ void disk_flush(struct disk *d)
     if (bytes - d->entries_bytes > entries_growth(d)) {
         store_write_back_soon(d->store);
     }
+    sync_after_burst(d);
     if (has_room_to_sync(d)) {
         log_garbage_flush(&d->garbage);
         disk_reclaim(d);

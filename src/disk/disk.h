@@ -65,10 +65,13 @@ struct disk {
     struct disk_pace pace;
     struct log_garbage garbage;
     struct reclaim reclaim;
-    uint64_t capacity;        /* the last result of disk_capacity */
-    uint64_t looks_seen;      /* watch.looks at the last flush */
-    uint64_t log_bytes_seen;  /* reported to the watch; never more than the log has written */
-    uint64_t entries_bytes;   /* lowest disk_entries_bytes since the last write-back */
+    uint64_t capacity;       /* the last result of disk_capacity */
+    uint64_t looks_seen;     /* watch.looks at the last flush */
+    uint64_t log_bytes_seen; /* reported to the watch; never more than the log has written */
+    uint64_t entries_bytes;  /* lowest disk_entries_bytes since the last write-back */
+    uint64_t burst_from;     /* what the log had written when the last burst ended */
+    uint64_t lull_from;      /* what it had written at lull_since_us */
+    uint64_t lull_since_us;
     uint64_t first_room;      /* free bytes at the first of looks_with_room */
     unsigned looks_with_room; /* consecutive checks of a full disk with space for a sync */
     bool is_behind;           /* New entries wait until the log or the write buffer has shrunk. */

@@ -9,7 +9,7 @@ import random
 import threading
 import time
 
-from lib import Server, check, check_eq, long, run, seed, use_the_disk
+from lib import Server, check, check_eq, long, run, seed, use_the_disk, wait_until
 from load import Load, info, value_of
 
 MIB = 1 << 20
@@ -19,6 +19,8 @@ VALUE_BYTES = 4096
 MEMORY_MAX = 320 * MIB  # caches, what is being written out, trailing entries of 16 groups, code
 LOG_MAX = 400 * MIB  # eight segments of 32 MiB, the one written to, the next, some that go
 SMALL_KEYS = 200_000
+CACHED_KEYS = 1_000_000
+CACHED_KEY_BYTES_MAX = 350
 READY_CPU_SECONDS_MAX = 10  # to read what the log holds, and apply it
 WATCHDOG_SECONDS = 240
 
@@ -127,6 +129,29 @@ def test_restart_with_many_keys():
     check_eq(node.stop(), 0, "exit status")
 
 
+@long("src/store/", "src/disk/", "src/base/", "src/main/large_blocks.c", "src/main/memory.c")
+def test_memory_of_a_cached_key():
+    """Keys have 16 bytes and values 128. What only their writing needed must go back."""
+    node = Server(node_options=["--cache-memory", "1gb"]).start()
+    before = node.memory_bytes()
+    with node.client(60) as client:
+        for at in range(0, CACHED_KEYS, 500):
+            pairs = ((b"key:%012d" % i, b"x" * 128) for i in range(at, at + 500))
+            check_eq(client.call("MSET", *(word for pair in pairs for word in pair)), "OK", "MSET")
+
+    def each():
+        return (node.memory_bytes() - before) // CACHED_KEYS
+
+    wait_until(lambda: info(node, "all")["entries_memory"] < 8 * MIB, 60, "entries are freed")
+    wait_until(lambda: each() <= CACHED_KEY_BYTES_MAX, 60, "memory goes back to the system")
+    print(f"    at most {each()} bytes for a key")
+    check(info(node, "all")["store_memory"] > CACHED_KEYS * (16 + 128), "the keys are not cached")
+    check_eq(node.stop(), 0, "exit status")
+
+
 if __name__ == "__main__":
     use_the_disk()
-    run([test_more_data_than_memory, test_restart_with_many_keys], WATCHDOG_SECONDS)
+    run(
+        [test_more_data_than_memory, test_restart_with_many_keys, test_memory_of_a_cached_key],
+        WATCHDOG_SECONDS,
+    )
