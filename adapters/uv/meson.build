@@ -3,6 +3,8 @@ adapter_uv_sources = files(
     'uv_disk.c',
     'uv_env.c',
     'uv_hangup.c',
+    'uv_io_conn.c',
+    'uv_io_thread.c',
     'uv_log.c',
     'uv_net.c',
     'uv_work.c',

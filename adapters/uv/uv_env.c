@@ -121,6 +121,7 @@ static void take_turn(struct uv_env *env)
     if (env->port.turn != NULL && !env->is_closing) {
         env->port.turn(env->port.turn_owner);
     }
+    uv_io_flush(env->io);
 }
 
 /* Output produced by the poll's events is sent here, before libuv finishes closing handles. */
@@ -350,6 +351,7 @@ void uv_env_destroy(struct uv_env *env)
     }
     env->is_closing = true;
     uv_work_close(env);
+    uv_io_close(env);
     uv_net_close_all(env);
     uv_close((uv_handle_t *)&env->alarm, NULL);
     uv_close((uv_handle_t *)&env->before_poll, NULL);

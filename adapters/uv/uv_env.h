@@ -13,6 +13,7 @@
  * tables, so that accepting clients can never make the log fail.
  */
 #define UV_FILE_RESERVE 128u
+#define UV_IO_THREADS_MAX 15u
 
 struct uv_env;
 
@@ -28,6 +29,12 @@ struct env *uv_env_port(struct uv_env *env);
  * would remain for connections. Call it before any connection is accepted.
  */
 unsigned uv_env_keep_files(struct uv_env *env, unsigned least, unsigned most);
+
+/*
+ * Starts I/O threads beside the loop, and returns how many: fewer than `count` if that exceeds
+ * UV_IO_THREADS_MAX or file descriptors are scarce. Call it at most once, before the loop runs.
+ */
+unsigned uv_env_start_io_threads(struct uv_env *env, unsigned count, bool is_always_active);
 
 /*
  * Returns whether a process has locked the directory (env_dir_lock), that is, whether a node is
@@ -65,7 +72,7 @@ void uv_env_stop(struct uv_env *env);
 
 /*
  * Closes everything and waits for running jobs. It calls none of the node's callbacks, because the
- * node may already be freed. env may be NULL.
+ * node may already be freed; only a cipher that is still set must outlive this. env may be NULL.
  */
 void uv_env_destroy(struct uv_env *env);
 

@@ -47,6 +47,7 @@ struct uv_env {
     bool is_closing; /* uv_env_destroy has begun, so the node gets no more callbacks */
 
     struct uv_workers workers;
+    struct uv_io *io; /* NULL without I/O threads */
 
     uv_signal_t signals[UV_SIGNALS_MAX];
     unsigned signal_count;
@@ -98,6 +99,8 @@ struct env_conn *uv_net_connect(struct env *env,
                                 const struct env_conn_events *events,
                                 void *owner);
 bool uv_net_write(struct env_conn *conn, struct bytes bytes);
+/* This writes even while output waits. One drained() follows when all of it is sent. */
+bool uv_net_append(struct env_conn *conn, struct bytes bytes);
 size_t uv_net_unsent(struct env_conn *conn);
 void uv_net_keep_alive(struct env_conn *conn, uint32_t silence_s);
 void uv_net_pause(struct env_conn *conn);
@@ -105,7 +108,7 @@ void uv_net_resume(struct env_conn *conn);
 void uv_net_close(struct env_conn *conn);
 /* Closes all sockets. uv_env_destroy calls it before it runs the loop for the last time. */
 void uv_net_close_all(struct uv_env *env);
-/* uv_hangup.c calls this when a connection has broken. The connection may already be closed. */
+/* Reports that a connection has broken. It may already be closed. */
 void uv_net_hung_up(struct env_conn *conn);
 
 /* uv_hangup.c detects a broken connection even while it is paused. */
@@ -113,6 +116,13 @@ void uv_hangup_init(struct uv_env *env);
 /* Watches the socket until it is closed. */
 void uv_hangup_watch(struct uv_env *env, int fd, struct env_conn *conn);
 void uv_hangup_close(struct uv_env *env);
+
+/* uv_io_conn.c lends sockets to I/O threads. This returns the connection for the owner. */
+struct env_conn *uv_io_wrap(struct uv_io *io, struct env_conn *inner, int fd);
+/* Gives the threads the output of a turn. io may be NULL. */
+void uv_io_flush(struct uv_io *io);
+/* Ends the threads. It must precede uv_net_close_all. */
+void uv_io_close(struct uv_env *env);
 
 /* uv_work.c runs jobs on worker threads. */
 void uv_work_init(struct uv_env *env);

@@ -53,9 +53,9 @@ struct conn {
     struct list link;
     struct listener *lender; /* whose own_files it uses, or NULL */
     struct list lender_link; /* in lender->closing, or in no list */
+    unsigned writes;         /* calls of uv_write that are under way; drained() is owed */
     bool is_connecting;      /* connected() or ended() is owed */
     bool is_paused;
-    bool has_output;       /* a uv_write is under way; drained() is owed */
     bool is_ended;         /* no more input: the peer closed, or the socket broke */
     bool is_broken;        /* output can no longer be sent */
     bool is_closing;       /* env_conn_close was called: only closed() may follow */
@@ -287,23 +287,22 @@ static void on_written(uv_write_t *request, int status)
     struct output *output = container_of(request, struct output, request);
     struct conn *c = request->data;
     mem_free(output);
-    c->has_output = false;
+    c->writes--;
     if (status < 0 && !c->is_handle_closed) {
         write_failed(c, status);
     }
-    if (!is_silent(c)) {
+    if (!is_silent(c) && c->writes == 0) {
         c->port.events->drained(&c->port);
     }
 }
 
 /* A broken socket discards output. broken() reports the break, or ended() at the next read. */
-bool uv_net_write(struct env_conn *port, struct bytes bytes)
+bool uv_net_append(struct env_conn *port, struct bytes bytes)
 {
     struct conn *c = conn_of(port);
     uv_stream_t *stream = (uv_stream_t *)&c->tcp;
     ensure(!c->is_closing);
     ensure(!c->is_connecting);
-    ensure(!c->has_output);
     if (c->is_broken || bytes.size == 0) {
         return true;
     }
@@ -328,8 +327,14 @@ bool uv_net_write(struct env_conn *port, struct bytes bytes)
         write_failed(c, failed);
         return true;
     }
-    c->has_output = true;
+    c->writes++;
     return false;
+}
+
+bool uv_net_write(struct env_conn *port, struct bytes bytes)
+{
+    ensure(conn_of(port)->writes == 0);
+    return uv_net_append(port, bytes);
 }
 
 size_t uv_net_unsent(struct env_conn *port)
@@ -353,7 +358,7 @@ void uv_net_close(struct env_conn *port)
     if (c->lender != NULL) {
         list_append(&c->lender->closing, &c->lender_link);
     }
-    if (c->is_connecting || c->is_broken || (c->is_ended && !c->has_output)) {
+    if (c->is_connecting || c->is_broken || (c->is_ended && c->writes == 0)) {
         close_handle(c);
         return;
     }
@@ -442,8 +447,11 @@ static void accept_conn(struct listener *l, int fd, const struct sockaddr_storag
 
     char text[PEER_BYTES];
     uv_address_format(peer, text, sizeof text);
-    l->port->accepted(l->port, &c->port, text);
-    ensure(c->port.events != NULL);
+    bool has_threads = l->port->allows_threads && env->io != NULL;
+    struct env_conn *port = has_threads ? uv_io_wrap(env->io, &c->port, fd) : &c->port;
+    l->port->accepted(l->port, port, text);
+    ensure(port->events != NULL);
+    ensure(!has_threads || c->is_closing || port->events->broken != NULL);
     watch_hangup(c, fd);
     if (!c->is_closing && !c->is_paused) {
         start_reading(c);

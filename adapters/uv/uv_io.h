@@ -1,0 +1,121 @@
+/*
+ * What the loop (uv_io_conn.c) and the I/O threads (uv_io_thread.c) share. A thread makes only the
+ * small reads and writes that succeed at once, and leaves all else to the loop (UV-12).
+ */
+#ifndef UV_UV_IO_H
+#define UV_UV_IO_H
+
+#include <stdatomic.h>
+
+#include "base/limits.h"
+#include "uv_internal.h"
+
+/*
+ * A thread adds two wake-ups to a command, which pays only if the loop has other clients to serve
+ * meanwhile. So the threads work after a period with so many reads and writes, on so many sockets.
+ * They go on until the calls fall to a quarter, because moving a socket has a cost too.
+ */
+#define IO_PERIOD_MS 100u
+#define IO_ACTIVE_CALLS 1000u
+#define IO_ACTIVE_CONNS 8u
+/* The loop gives a thread at most this much output of one socket. */
+#define IO_OUTPUT_BYTES_MAX (16u * KIB)
+/* A thread takes no more work while the grown buffers of its sockets hold this much (UV-14). */
+#define IO_HELD_BYTES_MAX (1u * MIB)
+/* An empty buffer of a socket keeps up to this much memory. */
+#define IO_BYTES_KEPT 512u
+/* What passes through a buffer is bounded by the limits above, or by one write of the owner. */
+#define IO_BUFFER_BYTES_MAX (SIZE_MAX / 2)
+
+/*
+ * Its memory is reused, but not freed while the threads run. So an outdated event or list entry
+ * only makes somebody look at a socket that needs nothing (UV-13).
+ */
+struct io_socket {
+    struct io_thread *thread;
+    struct list send_link;   /* in a list on its way to the thread while is_queued */
+    struct list report_link; /* in a list on its way to the loop while is_reported */
+    struct list spare_link;  /* This and `conn` belong to the loop. */
+    struct io_conn *conn;    /* NULL while it is spare */
+
+    uv_mutex_t lock; /* guards the fields below, and the thread's use of the descriptor */
+    int fd;
+    struct env_cipher *cipher;
+    struct buf input;    /* plain text for the owner */
+    struct buf unsealed; /* follows `output`, once the cipher has sealed it */
+    struct buf output;
+    size_t held_bytes; /* its part of thread->held_bytes */
+    bool is_queued;
+    bool is_reported;
+    bool may_read; /* It is in the thread's epoll set. */
+    bool may_send;
+    bool has_ended;
+    bool has_broken;
+    bool has_cipher_stopped;
+};
+
+struct io_thread {
+    struct uv_io *io;
+    uv_thread_t id;
+    int epoll_fd;
+    int wake_fd;
+    atomic_size_t held_bytes;
+    struct list sends; /* guarded by io->lock */
+
+    /* These belong to the loop. */
+    struct list gathered; /* the sends of this turn */
+    struct list spares;
+    unsigned socket_count;
+
+    /* These belong to the thread. */
+    struct list reports; /* those of this batch of events */
+    char read_buffer[UV_READ_BUFFER_BYTES];
+    struct buf scratch;
+};
+
+struct uv_io {
+    struct env filter; /* the env of the connections that owners see */
+    struct uv_env *env;
+    struct io_thread *threads;
+    unsigned thread_count;
+    struct list conns;  /* struct io_conn */
+    struct buf input;   /* what read() borrows */
+    struct buf scratch; /* for the loop's own use of a cipher */
+
+    bool is_always_active;
+    struct env_timer period_timer;
+    uint64_t period;
+    unsigned period_calls; /* reads and writes */
+    unsigned period_conns; /* the connections that had any */
+
+    uv_async_t wake;
+    uv_mutex_t lock;     /* guards the fields below; no other lock is taken under it */
+    struct list reports; /* struct io_socket that the loop should look at */
+    bool is_ending;
+};
+
+void io_thread_start(struct io_thread *t, struct uv_io *io);
+/* Passes the gathered sends on. */
+void io_thread_flush(struct io_thread *t);
+bool io_thread_has_room(struct io_thread *t);
+void io_thread_stop(struct io_thread *t);
+/* The thread must have stopped, and all its sockets must be released. */
+void io_thread_deinit(struct io_thread *t);
+
+struct io_socket *io_socket_acquire(struct io_thread *t, int fd, struct io_conn *conn);
+void io_socket_release(struct io_socket *s);
+void io_socket_lock(struct io_socket *s);
+void io_socket_unlock(struct io_socket *s);
+
+/* The callers of these hold the socket's lock. */
+/* Sets may_read, unless the kernel has no room to watch the socket. */
+void io_socket_start_reading(struct io_socket *s);
+void io_socket_stop_reading(struct io_socket *s);
+/* Adds bytes from the network to `input`, through the cipher if there is one. */
+void io_socket_add_input(struct io_socket *s, struct bytes bytes, struct buf *scratch);
+/* Moves `unsealed` to `output`. */
+void io_socket_seal(struct io_socket *s);
+/* Makes the loop look at the socket after its next poll. */
+void io_socket_report(struct io_socket *s);
+
+#endif

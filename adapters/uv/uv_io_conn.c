@@ -1,0 +1,486 @@
+/*
+ * The loop's side of the I/O threads. It is a filter between a connection of uv_net.c, `inner`, and
+ * its owner, who sees `outer`. While the socket is lent to a thread for reading, `inner` is paused.
+ */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "uv_env.h"
+#include "uv_io.h"
+
+#define THREAD_FILES 2u
+/* The threads may take one in so many of the file descriptors for connections. */
+#define FILES_PARTS 32u
+
+struct io_conn {
+    struct env_conn outer; /* must be first */
+    struct env_conn *inner;
+    struct uv_io *io;
+    struct io_socket *socket;
+    struct list link;
+    uint64_t period; /* the last one in which it was counted */
+    bool has_cipher;
+    bool is_lent; /* The thread reads it, or has stopped and will report that. */
+    bool is_paused;
+    bool is_blocked; /* `inner` owes drained(), so the thread must not write. */
+    bool owes_drained;
+    bool is_ended;
+    bool is_closing;
+};
+
+/* What the loop has found when it looked at a socket. The input is in uv_io.input. */
+struct news {
+    struct env_cipher *stopped_cipher;
+    bool has_ended;
+    bool has_broken;
+};
+
+static struct io_conn *conn_of(struct env_conn *outer)
+{
+    return container_of(outer, struct io_conn, outer);
+}
+
+/* ---- load ------------------------------------------------------------------------------------ */
+
+static void on_period_over(struct env_timer *timer)
+{
+    struct uv_io *io = container_of(timer, struct uv_io, period_timer);
+    struct env *env = &io->env->port;
+    unsigned calls = env->io_threads.is_active ? IO_ACTIVE_CALLS / 4 : IO_ACTIVE_CALLS;
+    bool is_busy = io->period_calls >= calls && io->period_conns >= IO_ACTIVE_CONNS;
+    env->io_threads.is_active = is_busy || io->is_always_active;
+    io->period++;
+    io->period_calls = 0;
+    io->period_conns = 0;
+    if (is_busy) {
+        env_timer_start(env, timer, IO_PERIOD_MS);
+    }
+}
+
+/* Counts a read or a write, and returns whether the connection's thread is to be used. */
+static bool count_call(struct io_conn *c)
+{
+    struct uv_io *io = c->io;
+    io->period_calls++;
+    if (c->period != io->period) {
+        c->period = io->period;
+        io->period_conns++;
+        env_timer_start_if_idle(&io->env->port, &io->period_timer, IO_PERIOD_MS);
+    }
+    return io->env->port.io_threads.is_active && io_thread_has_room(c->socket->thread);
+}
+
+/* ---- output, under the socket's lock --------------------------------------------------------- */
+
+static void send_inner(struct io_conn *c, struct bytes bytes)
+{
+    c->is_blocked |= !uv_net_append(c->inner, bytes);
+}
+
+/* Takes back what the thread has not sent, and sends it. */
+static void recall_output(struct io_conn *c)
+{
+    struct io_socket *s = c->socket;
+    s->may_send = false;
+    io_socket_seal(s);
+    if (s->output.size > 0) {
+        send_inner(c, buf_bytes(&s->output));
+        buf_clear(&s->output, IO_BYTES_KEPT);
+    }
+}
+
+static void send_on_loop(struct io_conn *c, struct bytes bytes)
+{
+    struct io_socket *s = c->socket;
+    recall_output(c); /* Earlier output goes first (UV-12). */
+    if (s->cipher != NULL) {
+        c->io->scratch.size = 0;
+        s->has_cipher_stopped |= !s->cipher->seal(s->cipher, bytes, &c->io->scratch);
+        bytes = buf_bytes(&c->io->scratch);
+    }
+    send_inner(c, bytes);
+    if (s->has_cipher_stopped) {
+        io_socket_report(s);
+    }
+}
+
+static void send_on_thread(struct io_conn *c, struct bytes bytes)
+{
+    struct io_socket *s = c->socket;
+    buf_append_bytes(s->cipher != NULL ? &s->unsealed : &s->output, bytes);
+    s->may_send = true;
+    if (!s->is_queued) {
+        s->is_queued = true;
+        list_append(&s->thread->gathered, &s->send_link);
+    }
+    c->io->env->port.io_threads.writes++;
+}
+
+/* Afterwards the thread uses neither the descriptor nor the cipher (UV-13). */
+static void recall_all(struct io_conn *c)
+{
+    struct io_socket *s = c->socket;
+    io_socket_stop_reading(s);
+    recall_output(c);
+    s->cipher = NULL;
+    s->has_cipher_stopped = false;
+    c->has_cipher = false;
+    c->is_lent = false;
+}
+
+/* ---- input ----------------------------------------------------------------------------------- */
+
+static bool wants_input(const struct io_conn *c)
+{
+    return !c->is_paused && !c->is_closing && !c->is_ended;
+}
+
+static void lend(struct io_conn *c)
+{
+    struct io_socket *s = c->socket;
+    io_socket_lock(s);
+    if (s->input.size == 0 && !s->has_cipher_stopped) {
+        io_socket_start_reading(s);
+    }
+    c->is_lent = s->may_read;
+    io_socket_unlock(s);
+    if (c->is_lent) {
+        uv_net_pause(c->inner);
+    }
+}
+
+/* The loop reads on only after the owner has got what the thread has read (UV-12). */
+static void recall_input(struct io_conn *c)
+{
+    struct io_socket *s = c->socket;
+    io_socket_lock(s);
+    io_socket_stop_reading(s);
+    c->is_lent = false;
+    if (!c->is_paused && (s->input.size > 0 || s->has_cipher_stopped || s->has_broken)) {
+        io_socket_report(s);
+    } else if (wants_input(c)) {
+        uv_net_resume(c->inner);
+    }
+    io_socket_unlock(s);
+}
+
+/* The caller holds the socket's lock. The input of a paused connection stays where it is. */
+static struct news take_news(struct io_conn *c)
+{
+    struct io_socket *s = c->socket;
+    struct news news = {.has_ended = s->has_ended, .has_broken = s->has_broken};
+    c->is_lent = s->may_read;
+    if (!s->may_send) {
+        recall_output(c);
+    }
+    if (c->is_paused) {
+        return news;
+    }
+    struct buf empty = c->io->input;
+    c->io->input = s->input;
+    s->input = empty;
+    if (s->has_cipher_stopped) {
+        news.stopped_cipher = s->cipher;
+        recall_all(c);
+    }
+    return news;
+}
+
+static void tell_ended(struct io_conn *c)
+{
+    c->is_ended = true;
+    uv_net_pause(c->inner);
+    c->outer.events->ended(&c->outer);
+}
+
+/* Any callback may pause or close. An end that is not told now, the loop reads again later. */
+static void tell_news(struct io_conn *c, struct news news)
+{
+    if (c->io->input.size > 0) {
+        c->outer.events->read(&c->outer, buf_bytes(&c->io->input));
+        buf_clear(&c->io->input, IO_BYTES_KEPT);
+    }
+    if (news.stopped_cipher != NULL && !c->is_closing) {
+        news.stopped_cipher->returned(news.stopped_cipher);
+    }
+    if (news.has_broken) {
+        uv_net_hung_up(c->inner);
+    } else if (news.has_ended && wants_input(c)) {
+        tell_ended(c);
+    }
+}
+
+static void take_report(struct io_socket *s)
+{
+    struct io_conn *c = s->conn;
+    io_socket_lock(s);
+    s->is_reported = false;
+    if (c == NULL || c->is_closing) {
+        io_socket_unlock(s);
+        return;
+    }
+    struct news news = take_news(c);
+    io_socket_unlock(s);
+    c->io->env->port.io_threads.reads += c->io->input.size > 0 ? 1 : 0;
+    tell_news(c, news);
+    if (wants_input(c) && (!count_call(c) || !c->is_lent)) {
+        recall_input(c);
+    }
+}
+
+static void on_reports(uv_async_t *wake)
+{
+    struct uv_io *io = wake->data;
+    struct list reports;
+    uv_mutex_lock(&io->lock);
+    list_take_all(&reports, &io->reports);
+    uv_mutex_unlock(&io->lock);
+    list_drain(link, &reports) {
+        take_report(container_of(link, struct io_socket, report_link));
+    }
+}
+
+/* ---- events of the inner connection ---------------------------------------------------------- */
+
+static void on_read(struct env_conn *inner, struct bytes bytes)
+{
+    struct io_conn *c = inner->owner;
+    ensure(!c->is_lent && wants_input(c));
+    if (c->has_cipher) {
+        io_socket_lock(c->socket);
+        io_socket_add_input(c->socket, bytes, &c->io->scratch);
+        struct news news = take_news(c);
+        io_socket_unlock(c->socket);
+        tell_news(c, news);
+    } else {
+        c->outer.events->read(&c->outer, bytes);
+    }
+    /* A thread would only add a copy to bulk input. */
+    if (count_call(c) && wants_input(c) && bytes.size < UV_READ_BUFFER_BYTES / 2) {
+        lend(c);
+    }
+}
+
+static void on_ended(struct env_conn *inner)
+{
+    tell_ended(inner->owner);
+}
+
+static void on_broken(struct env_conn *inner)
+{
+    struct io_conn *c = inner->owner;
+    c->outer.events->broken(&c->outer);
+}
+
+static void on_drained(struct env_conn *inner)
+{
+    struct io_conn *c = inner->owner;
+    c->is_blocked = false;
+    if (c->owes_drained) {
+        c->owes_drained = false;
+        c->outer.events->drained(&c->outer);
+    }
+}
+
+static void conn_destroy(struct io_conn *c)
+{
+    io_socket_release(c->socket);
+    list_remove(&c->link);
+    mem_free(c);
+}
+
+static void on_closed(struct env_conn *inner)
+{
+    struct io_conn *c = inner->owner;
+    ensure(c->is_closing);
+    c->outer.events->closed(&c->outer);
+    conn_destroy(c);
+}
+
+static const struct env_conn_events inner_events = {
+    .read = on_read,
+    .ended = on_ended,
+    .broken = on_broken,
+    .drained = on_drained,
+    .closed = on_closed,
+};
+
+/* ---- calls of the owner ---------------------------------------------------------------------- */
+
+static bool conn_write(struct env_conn *outer, struct bytes bytes)
+{
+    struct io_conn *c = conn_of(outer);
+    struct io_socket *s = c->socket;
+    ensure(!c->is_closing && !c->owes_drained);
+    if (bytes.size == 0) {
+        return true;
+    }
+    io_socket_lock(s);
+    bool is_small = s->output.size + s->unsealed.size + bytes.size <= IO_OUTPUT_BYTES_MAX;
+    if (count_call(c) && is_small && !c->is_blocked) {
+        send_on_thread(c, bytes);
+    } else {
+        send_on_loop(c, bytes);
+    }
+    io_socket_unlock(s);
+    c->owes_drained = c->is_blocked;
+    return !c->is_blocked;
+}
+
+static size_t conn_unsent(struct env_conn *outer)
+{
+    return uv_net_unsent(conn_of(outer)->inner);
+}
+
+static void conn_keep_alive(struct env_conn *outer, uint32_t silence_s)
+{
+    uv_net_keep_alive(conn_of(outer)->inner, silence_s);
+}
+
+static void conn_pause(struct env_conn *outer)
+{
+    struct io_conn *c = conn_of(outer);
+    if (!c->is_paused && !c->is_closing) {
+        c->is_paused = true;
+        uv_net_pause(c->inner);
+        recall_input(c);
+    }
+}
+
+static void conn_resume(struct env_conn *outer)
+{
+    struct io_conn *c = conn_of(outer);
+    if (c->is_paused && !c->is_closing) {
+        c->is_paused = false;
+        recall_input(c);
+    }
+}
+
+/* A cipher is refused while input that has not passed through it is on its way. */
+static bool conn_set_cipher(struct env_conn *outer, struct env_cipher *cipher)
+{
+    struct io_conn *c = conn_of(outer);
+    struct io_socket *s = c->socket;
+    ensure(!c->is_closing && (cipher == NULL || !c->has_cipher));
+    io_socket_lock(s);
+    if (cipher == NULL) {
+        recall_all(c);
+    } else if (s->input.size == 0) {
+        s->cipher = cipher;
+        c->has_cipher = true;
+    }
+    io_socket_unlock(s);
+    return c->has_cipher;
+}
+
+static void conn_close(struct env_conn *outer)
+{
+    struct io_conn *c = conn_of(outer);
+    if (!c->is_closing) {
+        c->is_closing = true;
+        io_socket_lock(c->socket);
+        recall_all(c);
+        io_socket_unlock(c->socket);
+        uv_net_close(c->inner);
+    }
+}
+
+static const struct env_ops outer_ops = {
+    .conn_write = conn_write,
+    .conn_unsent = conn_unsent,
+    .conn_keep_alive = conn_keep_alive,
+    .conn_pause = conn_pause,
+    .conn_resume = conn_resume,
+    .conn_close = conn_close,
+    .conn_set_cipher = conn_set_cipher,
+};
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+struct env_conn *uv_io_wrap(struct uv_io *io, struct env_conn *inner, int fd)
+{
+    struct io_thread *least = &io->threads[0];
+    for (unsigned i = 1; i < io->thread_count; i++) {
+        least = io->threads[i].socket_count < least->socket_count ? &io->threads[i] : least;
+    }
+    struct io_conn *c = mem_alloc(sizeof *c);
+    *c = (struct io_conn){.outer.env = &io->filter, .inner = inner, .io = io};
+    c->socket = io_socket_acquire(least, fd, c);
+    list_append(&io->conns, &c->link);
+    inner->events = &inner_events;
+    inner->owner = c;
+    return &c->outer;
+}
+
+void uv_io_flush(struct uv_io *io)
+{
+    for (unsigned i = 0; io != NULL && i < io->thread_count; i++) {
+        io_thread_flush(&io->threads[i]);
+    }
+}
+
+unsigned uv_env_start_io_threads(struct uv_env *env, unsigned count, bool is_always_active)
+{
+    unsigned affordable = env->conn_count_max / FILES_PARTS / THREAD_FILES;
+    count = count < affordable ? count : affordable;
+    count = count < UV_IO_THREADS_MAX ? count : UV_IO_THREADS_MAX;
+    ensure(env->io == NULL);
+    if (count == 0) {
+        return 0;
+    }
+    struct uv_io *io = mem_alloc(sizeof *io);
+    *io = (struct uv_io){
+        .filter.ops = &outer_ops,
+        .env = env,
+        .threads = mem_alloc_zero(count * sizeof *io->threads),
+        .thread_count = count,
+        .is_always_active = is_always_active,
+        .period_timer.cb = on_period_over,
+        .period = 1,
+    };
+    list_init(&io->conns);
+    list_init(&io->reports);
+    buf_init(&io->input, IO_BUFFER_BYTES_MAX);
+    buf_init(&io->scratch, IO_BUFFER_BYTES_MAX);
+    int failed = uv_mutex_init(&io->lock);
+    ensure(failed == 0);
+    failed = uv_async_init(&env->loop, &io->wake, on_reports);
+    ensure(failed == 0);
+    io->wake.data = io;
+    for (unsigned i = 0; i < count; i++) {
+        io_thread_start(&io->threads[i], io);
+    }
+    env->io = io;
+    env->conn_count_max -= count * THREAD_FILES;
+    env->port.io_threads.is_active = is_always_active;
+    return count;
+}
+
+static void on_wake_closed(uv_handle_t *handle)
+{
+    struct uv_io *io = handle->data;
+    list_drain(link, &io->conns) {
+        conn_destroy(container_of(link, struct io_conn, link));
+    }
+    for (unsigned i = 0; i < io->thread_count; i++) {
+        io_thread_deinit(&io->threads[i]);
+    }
+    uv_mutex_destroy(&io->lock);
+    buf_deinit(&io->input);
+    buf_deinit(&io->scratch);
+    mem_free(io->threads);
+    mem_free(io);
+}
+
+void uv_io_close(struct uv_env *env)
+{
+    struct uv_io *io = env->io;
+    if (io == NULL) {
+        return;
+    }
+    env->io = NULL;
+    for (unsigned i = 0; i < io->thread_count; i++) {
+        io_thread_stop(&io->threads[i]);
+    }
+    env_timer_stop(&env->port, &io->period_timer);
+    uv_close((uv_handle_t *)&io->wake, on_wake_closed);
+}
