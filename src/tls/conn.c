@@ -20,6 +20,11 @@ static struct tls_conn *conn_of(struct env_conn *outer)
     return container_of(outer, struct tls_conn, outer);
 }
 
+static bool is_inner_plain(const struct tls_conn *c)
+{
+    return c->stream == NULL || c->is_cipher_set;
+}
+
 /* ---- output ---------------------------------------------------------------------------------- */
 
 void tls_conn_send(struct tls_conn *c, struct bytes bytes)
@@ -47,13 +52,13 @@ static bool conn_write(struct env_conn *outer, struct bytes bytes)
     if (c->state == TLS_STATE_FAILED || bytes.size == 0) {
         return true;
     }
-    if (c->stream == NULL) {
+    if (is_inner_plain(c)) {
         tls_conn_send(c, bytes);
     } else {
         tls_stream_write(c->stream, bytes, &c->tls->sealed);
         send_sealed(c);
     }
-    if (c->stream != NULL && tls_stream_has_failed(c->stream)) {
+    if (!is_inner_plain(c) && tls_stream_has_failed(c->stream)) {
         c->state = TLS_STATE_FAILED;
         c->timer.cb = on_failure_due;
         env_timer_start(c->tls->env, &c->timer, 0);
@@ -124,7 +129,7 @@ static void on_failure_due(struct env_timer *timer)
 static void take_input(struct tls_conn *c, struct bytes bytes)
 {
     struct tls *t = c->tls;
-    if (c->stream == NULL) {
+    if (is_inner_plain(c)) {
         c->outer.events->read(&c->outer, bytes);
         return;
     }
@@ -182,6 +187,51 @@ static void on_broken(struct env_conn *inner)
     close_inner(c);
 }
 
+/* ---- the cipher for I/O threads (TLS-5) ------------------------------------------------------ */
+
+/* An answer to a record ends the cipher's work too, because take_input must limit such answers. */
+static bool cipher_open(struct env_cipher *cipher,
+                        struct bytes input,
+                        struct buf *plain,
+                        struct buf *output)
+{
+    struct tls_conn *c = container_of(cipher, struct tls_conn, cipher);
+    size_t size_before = output->size;
+    c->step = tls_stream_read(c->stream, input, plain, output);
+    return c->step == TLS_STEP_WAITS && output->size == size_before;
+}
+
+static bool cipher_seal(struct env_cipher *cipher, struct bytes plain, struct buf *output)
+{
+    struct tls_conn *c = container_of(cipher, struct tls_conn, cipher);
+    tls_stream_write(c->stream, plain, output);
+    return !tls_stream_has_failed(c->stream);
+}
+
+static void on_cipher_returned(struct env_cipher *cipher)
+{
+    struct tls_conn *c = container_of(cipher, struct tls_conn, cipher);
+    c->is_cipher_set = false;
+    c->has_end = c->has_end || c->step == TLS_STEP_ENDED;
+    if (tls_stream_has_failed(c->stream)) {
+        break_off(c, tls_stream_reason(c->stream));
+    } else {
+        tell_end_if_due(c);
+    }
+}
+
+/* `output` must stay empty while the env seals, so a blocked connection makes no offer. */
+static void offer_cipher(struct tls_conn *c)
+{
+    if (!c->was_cipher_offered && c->stream != NULL && !c->is_blocked && !c->has_end) {
+        c->was_cipher_offered = true;
+        c->cipher = (struct env_cipher){cipher_open, cipher_seal, on_cipher_returned};
+        c->is_cipher_set = env_conn_set_cipher(c->inner, &c->cipher);
+    }
+}
+
+/* ---- pausing --------------------------------------------------------------------------------- */
+
 void tls_conn_go_on(struct tls_conn *c)
 {
     if (c->state == TLS_STATE_OPEN && !c->is_paused && c->input.size > 0) {
@@ -192,6 +242,7 @@ void tls_conn_go_on(struct tls_conn *c)
     }
     tell_end_if_due(c);
     if (c->state == TLS_STATE_OPEN && !c->is_paused) {
+        offer_cipher(c);
         env_conn_resume(c->inner);
     }
 }
@@ -247,6 +298,9 @@ void tls_conn_close(struct tls_conn *c)
 {
     if (c->state == TLS_STATE_CLOSING) {
         return;
+    }
+    if (c->is_cipher_set) {
+        c->is_cipher_set = env_conn_set_cipher(c->inner, NULL);
     }
     if (c->state == TLS_STATE_OPEN && c->stream != NULL && (!c->is_blocked || c->output.size > 0)) {
         tls_stream_end(c->stream, &c->tls->sealed);

@@ -48,6 +48,9 @@ struct tls_conn {
     bool owes_drained;
     bool has_end;
     bool is_end_told;
+    bool was_cipher_offered;
+    bool is_cipher_set; /* The env owns `stream` and `step`, and `inner` carries plain text. */
+    struct env_cipher cipher;
     bool is_working; /* A worker owns `stream`, `input` and the fields below. */
     struct env_work work;
     struct buf flight; /* the output of one step of the handshake */
