@@ -66,6 +66,14 @@ const struct option options_server_table[] = {
     {"--election-timeout", "MS", OPTION_MILLISECONDS, offsetof(struct options, election_timeout_ms),
      .min = 50, .max = 60000, .fallback = "300",
      .help = "how long a leader may be silent before the others elect one"},
+    {"--io-threads", "N", OPTION_NUMBER, offsetof(struct options, io_threads),
+     .min = 1, .max = OPTIONS_IO_THREADS_MAX,
+     .help = "threads that read, write and encrypt for clients under load. As in Redis, the\n"
+             "main thread counts. At most 16 are used. Default: three quarters of the usable\n"
+             "cores, up to 6"},
+    {"--io-threads-always-active", NULL, OPTION_FLAG,
+     offsetof(struct options, are_io_threads_always_active),
+     .help = "uses those threads without load too, which is slower. It is meant for tests."},
     {"--buffer-memory", "SIZE", OPTION_BYTES, offsetof(struct options, buffer_memory),
      .min = OPTIONS_BUFFER_MEMORY_MIN,
      .help = "memory for the input, replies and pending writes of all clients. At most 1gb\n"

@@ -59,7 +59,10 @@ static enum status listen_at(struct front *f,
 {
     ensure(f->listener_count < sizeof f->listeners / sizeof f->listeners[0]);
     struct front_listener *l = &f->listeners[f->listener_count++];
-    *l = (struct front_listener){{.accepted = on_accepted, .owner = f}, address};
+    *l = (struct front_listener){
+        .port = {.accepted = on_accepted, .owner = f, .allows_threads = true},
+        .address = address,
+    };
     if (!has_tls) {
         return env_listen(f->env, address, &l->port, error);
     }

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "cluster/identity.h"
 #include "command/admin/settings_table.h"
+#include "main/cores.h"
 #include "main/descriptor.h"
 #include "main/memory.h"
 #include "main/password.h"
@@ -135,6 +136,7 @@ bool configuration_load(struct configuration *c, int arg_count, char **args)
     o->buffer_memory = o->buffer_memory > 0 ? o->buffer_memory : memory_of_buffers();
     o->cache_memory =
         o->cache_memory > 0 ? memory_of_wanted_cache(o->cache_memory) : memory_of_cache(1);
+    o->io_threads = o->io_threads > 0 ? o->io_threads : cores_io_threads(cores_usable());
     c->file = o->config != NULL ? absolute(o->config) : NULL;
     c->log_level = level_of(o->log_level);
     return true;

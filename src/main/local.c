@@ -29,6 +29,7 @@
 #include "config/options.h"
 #include "main/ask.h"
 #include "main/configuration.h"
+#include "main/cores.h"
 #include "main/loopback.h"
 #include "main/memory.h"
 #include "main/show.h"
@@ -53,7 +54,7 @@
 #define KILL_LIMIT_MS 5000u
 #define STOP_POLL_MS 100u
 #define LAST_LINE_BYTES 1024
-#define ARGV_WORDS 16 /* a node's program name, verb and options */
+#define ARGV_WORDS 18 /* a node's program name, verb and options */
 
 struct local_node {
     uint32_t number;
@@ -73,6 +74,7 @@ struct local {
     char cluster[OPTIONS_INITIAL_MEMBERS_MAX * (sizeof HOST + sizeof ":65535")];
     char groups[16];
     char cache_memory[32];
+    char io_threads[16];
     sigset_t signals;        /* the signals that the loop waits for */
     sigset_t signals_before; /* our original signal mask with SIGHUP, for the children */
     bool has_terminal;       /* The output went to one at the start. */
@@ -142,6 +144,7 @@ static _Noreturn void become_node(const struct local *l, const struct local_node
     add_option(&argv, "--data", n->data);
     add_option(&argv, "--listen", n->listen);
     add_option(&argv, "--cache-memory", l->cache_memory);
+    add_option(&argv, "--io-threads", l->io_threads);
     if (l->options.nodes > 1) {
         add_option(&argv, "--cluster", l->cluster);
         add_option(&argv, "--peer", n->peer);
@@ -253,6 +256,10 @@ static bool lay_out(struct local *l)
                    sizeof l->cache_memory,
                    "%" PRIu64,
                    memory_of_cache(l->options.nodes));
+    (void)snprintf(l->io_threads,
+                   sizeof l->io_threads,
+                   "%" PRIu32,
+                   cores_io_threads(cores_usable() / l->options.nodes));
     for (uint32_t i = 0; i < l->options.nodes; i++) {
         struct local_node *n = &l->nodes[i];
         uint32_t port = l->options.port + i;

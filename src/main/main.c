@@ -171,7 +171,7 @@ static struct node_options node_options_of(const struct configuration *c, struct
     };
 }
 
-static int run(const struct configuration *c)
+static int run(struct configuration *c)
 {
     const struct options *options = &c->options;
     struct addresses lists;
@@ -186,6 +186,9 @@ static int run(const struct configuration *c)
         uv_env_destroy(program.env);
         return EXIT_FAILURE;
     }
+    c->settings.io_threads = uv_env_start_io_threads(program.env,
+                                                     options->io_threads - 1,
+                                                     options->are_io_threads_always_active);
     node_options.stop_wanted_owner = &program;
     struct http_port http = {.env = program.env, .options = options};
     node_options.open_ports = http_port_open;

@@ -16,6 +16,7 @@ main_lib = static_library(
         'backup.c',
         'cert.c',
         'configuration.c',
+        'cores.c',
         'descriptor.c',
         'doctor.c',
         'export.c',

@@ -50,6 +50,8 @@ static void reset_stats(void *owner)
     disk_reclaim_recount(&node->disk);
     node->stats = (struct stats){0};
     node->rates = (struct rates){0};
+    node->env->io_threads.reads = 0;
+    node->env->io_threads.writes = 0;
     node->server.keyed_requests = 0;
     node->server.crossing_requests = 0;
     node->server.errors = (struct error_counts){0};

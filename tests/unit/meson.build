@@ -215,7 +215,7 @@ unit_tests = {
     'node': ['map_exchange', 'rebuild'],
     'backup': ['chain', 'reader'],
     'migrate': ['export', 'import', 'rdb_file'],
-    'main': ['key_file', 'large_blocks', 'show'],
+    'main': ['cores', 'key_file', 'large_blocks', 'show'],
     'sim': [
         'disk',
         'linearizability',

@@ -28,6 +28,7 @@ static void show_output_limit(const struct command_admin *admin, struct buf *out
 static void show_databases(const struct command_admin *admin, struct buf *out);
 static void show_password(const struct command_admin *admin, struct buf *out);
 static void show_log_level(const struct command_admin *admin, struct buf *out);
+static void show_io_threads(const struct command_admin *admin, struct buf *out);
 
 #define HINT_ADDRESS "addresses are given at the start, see --listen"
 #define HINT_LIMIT "limits are part of the program"
@@ -135,7 +136,7 @@ const struct setting setting_table[] = {
     IMMUTABLE("enable-debug-command", "yes"),
     IMMUTABLE("enable-module-command", "no"),
     IMMUTABLE("enable-protected-configs", "no"),
-    IMMUTABLE("io-threads", "1"),
+    SHOWN("io-threads", SETTING_IMMUTABLE, show_io_threads),
     IMMUTABLE("logfile", ""),
     IMMUTABLE("pidfile", ""),
     IMMUTABLE("replicaof", ""),
@@ -277,6 +278,11 @@ static void show_databases(const struct command_admin *admin, struct buf *out)
 static void show_log_level(const struct command_admin *admin, struct buf *out)
 {
     buf_append_text(out, admin->log_level != NULL ? admin->log_level : "notice");
+}
+
+static void show_io_threads(const struct command_admin *admin, struct buf *out)
+{
+    buf_printf(out, "%" PRIu32, admin->settings->io_threads + 1);
 }
 
 /* ---- showing --------------------------------------------------------------------------------- */

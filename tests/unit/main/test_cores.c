@@ -1,0 +1,58 @@
+#include <ftw.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "harness.h"
+#include "main/cores.h"
+
+static void put(const char *root, const char *name, const char *text)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/%s", root, name);
+    for (char *slash = path + strlen(root); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        (void)mkdir(path, 0700);
+        *slash = '/';
+    }
+    FILE *file = fopen(path, "we");
+    CHECK(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
+}
+
+static int remove_one(const char *path, const struct stat *about, int kind, struct FTW *walk)
+{
+    (void)about;
+    (void)kind;
+    (void)walk;
+    return remove(path);
+}
+
+TEST(the_tightest_quota_counts)
+{
+    char root[] = "/tmp/dougong-cores-XXXXXX";
+    CHECK(mkdtemp(root) != NULL);
+    CHECK_EQ(cores_of_quota(root), UINT32_MAX);
+    put(root, "proc/self/cgroup", "4:cpu,cpuacct:/docker/1\n3:cpuset:/\n0::/a/b\n");
+    put(root, "sys/fs/cgroup/a/b/cpu.max", "max 100000\n");
+    put(root, "sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n");
+    put(root, "sys/fs/cgroup/cpu/cpu.cfs_period_us", "50000\n");
+    CHECK_EQ(cores_of_quota(root), UINT32_MAX);
+    put(root, "sys/fs/cgroup/a/b/cpu.max", "850000 100000\n");
+    put(root, "sys/fs/cgroup/cpu.max", "900000 100000\n");
+    CHECK_EQ(cores_of_quota(root), 8u);
+    put(root, "sys/fs/cgroup/a/cpu.max", "40000 10000\n");
+    CHECK_EQ(cores_of_quota(root), 4u);
+    put(root, "sys/fs/cgroup/cpu/cpu.cfs_quota_us", "25000\n");
+    CHECK_EQ(cores_of_quota(root), 0u);
+    CHECK_EQ(nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
+TEST(two_cores_get_only_the_loop)
+{
+    static const uint32_t threads[] = {1, 1, 1, 2, 3, 3, 4, 5, 6, 6, 6};
+    for (uint32_t cores = 0; cores < sizeof threads / sizeof threads[0]; cores++) {
+        CHECK_EQ(cores_io_threads(cores), threads[cores]);
+    }
+}
