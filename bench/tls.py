@@ -57,9 +57,13 @@ class Plain(Dougong):
                 raise RuntimeError(f"{self.name} does not get {count} clients")
             time.sleep(0.02)
 
-    def sample(self) -> tuple[float, int, float]:
+    def cpu_clocks(self) -> dict[str, float]:
+        """A run is judged by the one of these that advances most."""
+        return {"all": self.cpu_seconds()}
+
+    def sample(self) -> tuple[float, int, dict[str, float]]:
         commands = self.figure("stats", "total_commands_processed")
-        return time.monotonic(), commands, self.cpu_seconds()
+        return time.monotonic(), commands, self.cpu_clocks()
 
     def run(self, cell: Cell, seconds: float) -> tuple[float, float]:
         """Returns the commands per second, and the microseconds of CPU time for each."""
@@ -73,11 +77,13 @@ class Plain(Dougong):
                 self.await_clients(cell.clients)
                 before = self.sample()
                 time.sleep(seconds)
-                took, commands, cpu = (b - a for a, b in zip(before, self.sample()))
+                after = self.sample()
                 if load.poll() is not None:
                     raise RuntimeError(f"redis-benchmark of {self.name} has ended")
             finally:
                 load.terminate()
+        took, commands = after[0] - before[0], after[1] - before[1]
+        cpu = max(now - before[2].get(name, 0) for name, now in after[2].items())
         rate, cpu_us = commands / took, cpu * 1e6 / commands
         print(
             f"{cell.name} | {self.name} x{self.count}: {rate:.0f}/s, {cpu_us:.2f} µs",
@@ -127,9 +133,13 @@ def compare(count: int, options: argparse.Namespace, missed: list[str]) -> list[
     return lines
 
 
-def measure(options: argparse.Namespace) -> list[str]:
+def make_certificates() -> None:
     words = ["cert", "--dir", str(FILES), "--node", HOST, "--client", "bench"]
     subprocess.run([BINARY, *words], check=True, stdout=subprocess.DEVNULL)
+
+
+def measure(options: argparse.Namespace) -> list[str]:
+    make_certificates()
     lines = ["", "| | nodes | plain /s | TLS /s | plain CPU µs | TLS CPU µs | TLS : plain |"]
     lines.append("|---|" + "---:|" * 6)
     missed: list[str] = []
