@@ -3,6 +3,7 @@
 #   build/check/   tests and simulator (clang, sanitizers, slow checks)
 #   build/fuzz/    fuzzing (the same, and coverage marks)
 #   build/sim/     simulator, and programs for planted defects (gcc, slow checks)
+#   build/threads/ the program with the thread sanitizer (clang)
 SEED ?= 1
 SEEDS ?= 1-20000
 PORT ?= 7379
@@ -15,6 +16,8 @@ CONFIGURE_release = CC=gcc meson setup build -Dprograms=node
 CONFIGURE_check = CC=clang CC_LD=lld meson setup build/check \
 	-Dprograms=node,sim,unit,fuzz $(SANITIZED)
 CONFIGURE_fuzz = CC=clang CC_LD=lld meson setup build/fuzz -Dprograms=fuzz $(SANITIZED)
+CONFIGURE_threads = CC=clang CC_LD=lld meson setup build/threads -Dprograms=node,unit \
+	-Doptimization=1 -Db_sanitize=thread -Db_lundef=false
 CONFIGURE_sim = CC=gcc meson setup build/sim -Dprograms=sim,node,unit -Dslow_checks=true \
 	-Dwerror=false
 
@@ -33,7 +36,7 @@ endef
 .DEFAULT_GOAL = help
 .PHONY: help setup build build-check build-sim build-all install run quick test test-long test-changed \
 	sim soak mutants fuzz bench fmt lint clean deb package-test build-for-prefix build-fuzz build-scale \
-	build-released
+	build-released test-threads
 
 help:
 	@echo 'make run                  build, then run three nodes on 127.0.0.1:$(PORT) and up'
@@ -44,6 +47,7 @@ help:
 	@echo 'make test                 every feature once: at most 10 minutes on two cores'
 	@echo 'make test-long            many seeds, fuzzing, scale, old builds, planted defects'
 	@echo 'make test-changed         of those, what the last commits touch and a quarter of the rest'
+	@echo 'make test-threads         the tests of sockets, with I/O threads and the thread sanitizer'
 	@echo 'make mutants              plant all defects that some test must catch'
 	@echo 'make lint                 formatters, linters, types of all that is written here'
 	@echo 'make fmt                  format it'
@@ -116,6 +120,10 @@ test-long: setup-test build-all
 test-changed: setup-test build-all
 	@tools/run-tests changed
 
+test-threads: setup-test setup-check
+	$(call build,build/threads,threads,dougong tests/unit/test_adapters_uv_io)
+	@tools/test-threads
+
 sim: build-sim
 	@exec build/sim/dougong-sim run --seed $(SEED) $(if $(PLAN),--plan $(PLAN)) --trace
 
@@ -143,6 +151,7 @@ bench: setup-bench build
 	@bench/run locks
 	@bench/run users
 	@bench/run tls
+	@bench/run threads
 	@bench/run nodes
 	@bench/run growth
 	@bench/run idle
