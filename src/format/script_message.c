@@ -20,7 +20,7 @@ void script_request_append(struct buf *out, const struct script_request *request
 }
 
 static enum status request_of(struct bytes argument,
-                              work_fn *read,
+                              work_fn *decode,
                               struct script_request *out_request)
 {
     struct decoder d = decoder_of(argument);
@@ -30,7 +30,7 @@ static enum status request_of(struct bytes argument,
     }
     out_request->is_repeated = (flags & REQUEST_REPEATED) != 0;
     out_request->is_joined = (flags & REQUEST_JOINED) != 0;
-    enum status status = read(d.rest, &out_request->work);
+    enum status status = decode(d.rest, &out_request->work);
     bool is_strange = status == STATUS_OK && (out_request->work.flags & ~(unsigned)TXN_STRICT) != 0;
     return is_strange ? STATUS_MALFORMED : status;
 }
@@ -65,7 +65,7 @@ void script_outcome_append(struct buf *out, const struct script_outcome *o)
 }
 
 static enum status next_outcome(struct bytes *outcomes,
-                                work_fn *read,
+                                work_fn *decode,
                                 struct script_outcome *out_outcome)
 {
     struct decoder d = decoder_of(*outcomes);
@@ -77,7 +77,7 @@ static enum status next_outcome(struct bytes *outcomes,
     if (d.has_failed || reply_bytes > CLIENT_SESSION_REPLY_BYTES_MAX) {
         return STATUS_MALFORMED;
     }
-    enum status status = read(work, &o.work);
+    enum status status = decode(work, &o.work);
     if (status != STATUS_OK) {
         return status;
     }
