@@ -1,6 +1,7 @@
 #include "keyspace/pages.h"
 
 #include "base/endian.h"
+#include "base/mem.h"
 #include "data/slot.h"
 
 #define NUMBER_BYTES 4u
@@ -11,28 +12,66 @@ static struct bytes key_of(uint32_t number, uint8_t out_key[NUMBER_BYTES])
     return bytes_of(out_key, NUMBER_BYTES);
 }
 
+/* Returns the index of the page in p->few, or p->few_count. */
+static uint32_t find_few(const struct pages *p, uint32_t number)
+{
+    uint32_t i = 0;
+    while (i < p->few_count && p->few_numbers[i] != number) {
+        i++;
+    }
+    return i;
+}
+
 static struct blob *find_changed(const struct pages *p, uint32_t number)
 {
     uint8_t key[NUMBER_BYTES];
     struct omap_item item;
-    return omap_get(&p->changed, key_of(number, key), &item) ? item.value : NULL;
+    uint32_t i = find_few(p, number);
+    if (i < p->few_count) {
+        return p->few[i];
+    }
+    return p->more != NULL && omap_get(p->more, key_of(number, key), &item) ? item.value : NULL;
+}
+
+static void put_changed(struct pages *p, uint32_t number, struct blob *page)
+{
+    uint8_t key[NUMBER_BYTES];
+    uint32_t i = find_few(p, number);
+    if (i < p->few_count) {
+        blob_unref(p->few[i]);
+        p->few[i] = page;
+    } else if (i < PAGES_FEW) {
+        p->few_numbers[i] = number;
+        p->few[p->few_count++] = page;
+    } else {
+        if (p->more == NULL) {
+            p->more = mem_alloc(sizeof *p->more);
+            omap_init(p->more);
+        }
+        omap_put(p->more, key_of(number, key), page);
+    }
 }
 
 void pages_open(struct pages *p, struct view *view, struct bytes key, const struct extent *extent)
 {
     *p = (struct pages){.view = view, .key = key, .extent = *extent};
-    omap_init(&p->changed);
 }
 
 void pages_close(struct pages *p)
 {
-    omap_deinit(&p->changed);
+    while (p->few_count > 0) {
+        blob_unref(p->few[--p->few_count]);
+    }
+    if (p->more != NULL) {
+        omap_deinit(p->more);
+        mem_free(p->more);
+        p->more = NULL;
+    }
 }
 
 void pages_abandon(struct pages *p)
 {
-    omap_deinit(&p->changed);
-    omap_init(&p->changed);
+    pages_close(p);
     p->charged_bytes = 0;
     p->extent = (struct extent){0};
 }
@@ -128,13 +167,12 @@ uint32_t pages_add(struct pages *p)
 
 void pages_set(struct pages *p, uint32_t number, struct blob *page)
 {
-    uint8_t key[NUMBER_BYTES];
     if (number >= p->extent.count) {
         pages_damaged(p);
     }
     p->charged_bytes -= view_page_charge(find_changed(p, number));
     p->charged_bytes += view_page_charge(page);
-    omap_put(&p->changed, key_of(number, key), page);
+    put_changed(p, number, page);
     if (pages_spend(p, WORK_PAGE) && p->charged_bytes > LIMIT_CHANGED_PAGES_BYTES) {
         p->status = STATUS_TOO_LARGE;
     }
@@ -145,14 +183,22 @@ bool pages_is_own(const struct pages *p, uint32_t number, const struct blob *pag
     return page->refs == 2 && find_changed(p, number) == page;
 }
 
+static void save_page(struct pages *p, uint32_t number, struct blob *page)
+{
+    struct page_name name = extent_page(&p->extent, number);
+    p->view->ops->put_page(p->view, &name, blob_ref(page));
+}
+
 void pages_save(struct pages *p, const struct object *object)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
     ensure(p->status == STATUS_OK);
-    while (omap_next(&p->changed, &at, &item)) {
-        struct page_name name = extent_page(&p->extent, get_u32_be(item.key.data));
-        p->view->ops->put_page(p->view, &name, blob_ref(item.value));
+    for (uint32_t i = 0; i < p->few_count; i++) {
+        save_page(p, p->few_numbers[i], p->few[i]);
+    }
+    while (p->more != NULL && omap_next(p->more, &at, &item)) {
+        save_page(p, get_u32_be(item.key.data), item.value);
     }
     struct object saved = *object;
     saved.extent = p->extent;

@@ -13,6 +13,8 @@
 
 /* A command that misses a page has at most this many of the following ones fetched with it. */
 #define PAGES_AHEAD_MAX 64u
+/* Most commands change no more pages than this, and so allocate nothing to remember them. */
+#define PAGES_FEW 6u
 
 struct pages {
     enum status status;
@@ -21,7 +23,10 @@ struct pages {
     struct extent extent; /* includes the pages added so far */
     bool has_waited;      /* A page was not cached. The caller may reset this. */
     /* private */
-    struct omap changed; /* page number → page */
+    uint32_t few_count; /* The first pages that were changed are in these arrays. */
+    uint32_t few_numbers[PAGES_FEW];
+    struct blob *few[PAGES_FEW];
+    struct omap *more; /* page number → page, for all further ones; may be NULL */
     uint64_t charged_bytes;
 };
 
