@@ -136,28 +136,88 @@ static inline struct bytes key_at(struct bytes block, uint32_t at)
     return take(&rest, sizes[0]);
 }
 
-/* Most keys differ within their first bytes, for which a call of memcmp takes too long. */
-static inline bool is_below(struct bytes a, struct bytes b)
+/* Returns the first eight bytes of a key, padded with zeros, as a number that sorts like them. */
+static uint64_t head_of(struct bytes key)
 {
-    if (least(a.size, b.size) >= sizeof(uint32_t) && get_u32_be(a.data) != get_u32_be(b.data)) {
-        return get_u32_be(a.data) < get_u32_be(b.data);
+    if (key.size >= sizeof(uint64_t)) {
+        return get_u64_be(key.data);
     }
-    return bytes_compare(a, b) < 0;
+    uint64_t head = 0;
+    for (size_t i = 0; i < key.size; i++) {
+        head |= (uint64_t)key.data[i] << (56 - 8 * i);
+    }
+    return head;
+}
+
+/* Works like start_of for an item that exists, but damage may put the result beyond the block. */
+static inline size_t stored_start(struct bytes block, uint32_t at)
+{
+    return table_at(block_count(block)) + get_u16_le(block.data + table_at(at));
+}
+
+/* Most keys differ in their heads, for which a call of memcmp takes too long. */
+static inline bool is_below(struct bytes block, uint32_t at, struct bytes key, uint64_t head)
+{
+    size_t start = stored_start(block, at);
+    if (start + SIZES_BYTES + sizeof head <= block.size && block.data[start + 1] != FIELD_LONG) {
+        size_t size = block.data[start];
+        uint64_t its = get_u64_be(block.data + start + SIZES_BYTES);
+        its &= size < sizeof its ? ~(UINT64_MAX >> 8 * size) : UINT64_MAX;
+        if (its != head) {
+            ensure_slow((its < head) == (bytes_compare(key_at(block, at), key) < 0));
+            return its < head;
+        }
+    }
+    return bytes_compare(key_at(block, at), key) < 0;
+}
+
+static inline void prefetch(struct bytes block, uint32_t at)
+{
+    __builtin_prefetch(block.data + least(stored_start(block, at), block.size));
 }
 
 uint32_t block_find_key(struct bytes block, uint32_t first, struct bytes key)
 {
+    uint64_t head = head_of(key);
     uint32_t end = block_count(block);
+    bool is_leaf = block_height(block) == 0;
     while (first < end) {
-        uint32_t middle = first + (end - first) / 2;
-        /* Both items that may come next are loaded meanwhile, as a search mostly waits for memory.
-         */
-        __builtin_prefetch(block.data + start_of(block, first + (middle - first) / 2));
-        __builtin_prefetch(block.data + start_of(block, middle + 1 + (end - middle - 1) / 2));
-        if (is_below(key_at(block, middle), key)) {
+        uint32_t middle = (first + end) / 2;
+        /* A leaf is seldom in the processor's cache, so both possible next items load meanwhile. */
+        if (is_leaf) {
+            prefetch(block, (first + middle) / 2);
+            prefetch(block, (middle + end) / 2);
+        }
+        if (is_below(block, middle, key, head)) {
             first = middle + 1;
         } else {
             end = middle;
+        }
+    }
+    return first;
+}
+
+bool block_brackets_key(struct bytes block, uint32_t at, struct bytes key)
+{
+    uint64_t head = head_of(key);
+    return at > 0 && at < block_count(block) && is_below(block, at - 1, key, head) &&
+           !is_below(block, at, key, head);
+}
+
+uint32_t block_skip_to_name(struct bytes block, uint32_t first, size_t name_at, struct bytes name)
+{
+    size_t size = name_at + name.size;
+    if (name.size == 0 || size >= FIELD_LONG) {
+        return first;
+    }
+    uint8_t last = name.data[name.size - 1];
+    for (uint32_t count = block_count(block); first < count; first++) {
+        size_t end = stored_start(block, first) + SIZES_BYTES + size;
+        if (end > block.size || block.data[end - 1] != last) {
+            continue;
+        }
+        if (memcmp(block.data + end - name.size, name.data, name.size) == 0) {
+            break;
         }
     }
     return first;
@@ -235,6 +295,9 @@ static struct bytes span_of(struct bytes block, uint32_t first, uint32_t end)
 /* Copies the items from `first` up to `end` without decoding them. */
 static void write_span(struct writer *w, struct bytes block, uint32_t first, uint32_t end)
 {
+    if (first == end) {
+        return;
+    }
     /* Four offsets are shifted by one addition. No result leaves its 16 bits. */
     static const uint64_t lanes = UINT64_C(0x0001000100010001);
     uint64_t shift = w->used - (start_of(block, first) - table_at(block_count(block)));
@@ -242,6 +305,10 @@ static void write_span(struct writer *w, struct bytes block, uint32_t first, uin
     uint8_t *to = w->offset;
     size_t size = (size_t)(end - first) * OFFSET_BYTES;
     size_t i = 0;
+    if (shift == 0) {
+        memcpy(to, from, size);
+        i = size;
+    }
     for (; i + sizeof lanes <= size; i += sizeof lanes) {
         put_u64_le(to + i, get_u64_le(from + i) + shift * lanes);
     }

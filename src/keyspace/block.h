@@ -64,6 +64,14 @@ uint64_t block_elements(struct bytes block, uint32_t end);
 uint32_t block_find_rank(struct bytes block, uint64_t total, uint64_t *inout_rank);
 /* Returns the first item from `first` on whose key is not below `key`, or the number of items. */
 uint32_t block_find_key(struct bytes block, uint32_t first, struct bytes key);
+/* Returns true if the item `at` is the first whose key is not below `key`, and has one before it.
+ */
+bool block_brackets_key(struct bytes block, uint32_t at, struct bytes key);
+/*
+ * Returns the first item from `first` on that may have this name (see tree_find_name), or the
+ * number of items. It decodes none of those that it passes.
+ */
+uint32_t block_skip_to_name(struct bytes block, uint32_t first, size_t name_at, struct bytes name);
 
 /* Returns how much the item adds to the size of a block. */
 size_t block_item_bytes(const struct item *item);

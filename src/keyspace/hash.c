@@ -139,7 +139,7 @@ static void remove_found(struct tree *t, const struct item *item)
     uint8_t key[TIMER_KEY_BYTES];
     struct timer timer = {.ms = hash_expiry(t, item), .place = hash_place(t, item)};
     count_purged(t, hash_hides(t, item) ? 1 : 0);
-    tree_remove(t, t->rank, 1);
+    tree_remove_found(t);
     if (timer.ms != 0) {
         (void)remove_key(t, timer_key(timer, key));
         t->expiries.count--;
@@ -240,16 +240,15 @@ void hash_range_from(struct tree *t, uint32_t place)
     tree_range(t, rank, rank < hash_stored(t) ? hash_stored(t) - rank : 0, TREE_FORWARD);
 }
 
-/* Finds even a hidden field, and leaves its rank in t->rank. */
+/* Finds even a hidden field. To the tree, a timer looks like an empty field at the last place. */
 static bool find(struct tree *t, uint32_t place, struct bytes field, struct item *out_item)
 {
-    hash_range_from(t, place);
-    while (tree_next(t, out_item) && hash_place(t, out_item) == place) {
-        if (element_equal(t, out_item->field, field)) {
-            return true;
-        }
+    uint8_t key[KEY_BYTES];
+    if (!hash_is_sorted(t)) {
+        return tree_find_name(t, 0, field, out_item);
     }
-    return false;
+    return tree_find(t, key_of(t, place, key), field, out_item) &&
+           out_item->key.size != TIMER_KEY_BYTES;
 }
 
 bool hash_find(struct tree *t, struct bytes field, struct item *out_item)
@@ -297,7 +296,7 @@ void hash_replace(struct tree *t, struct bytes field, struct bytes value)
 {
     uint8_t key[KEY_BYTES];
     struct item item = {.key = key_of(t, place_of(t, field), key), .field = field, .value = value};
-    tree_replace(t, t->rank, &item);
+    tree_replace_found(t, &item);
 }
 
 /* The seed keeps clients from choosing fields that share a place. */
@@ -342,7 +341,7 @@ bool hash_put(struct tree *t,
     }
     struct item item = {.key = field_key(t, timer, key), .field = field, .value = value};
     if (is_stored && hash_expiry(t, &old) == timer.ms) {
-        tree_replace(t, t->rank, &item);
+        tree_replace_found(t, &item);
         return false;
     }
     if (is_stored) {

@@ -65,10 +65,7 @@ void hash_hide(struct tree *t, uint64_t now_ms);
  */
 uint64_t hash_purge(struct tree *t, uint64_t most);
 
-/*
- * Returns false if the field is absent. Otherwise t->rank is its rank, and the value is borrowed
- * until the next call on the tree.
- */
+/* Returns false if the field is absent. The value is borrowed until the next call on the tree. */
 bool hash_get(struct tree *t, struct bytes field, struct bytes *out_value);
 /* Works like hash_get for the whole item. */
 bool hash_find(struct tree *t, struct bytes field, struct item *out_item);

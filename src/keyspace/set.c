@@ -32,12 +32,7 @@ bool set_has(struct tree *t, struct bytes member)
     if (hash_is_sorted(t)) {
         return hash_get(t, member, &found.value);
     }
-    if (!small_item(member, key, &wanted)) {
-        return false;
-    }
-    uint64_t rank = tree_rank_of(t, wanted.key);
-    tree_range(t, rank, t->count - rank, TREE_FORWARD);
-    return tree_next(t, &found) && bytes_equal(found.key, wanted.key);
+    return small_item(member, key, &wanted) && tree_find(t, wanted.key, member, &found);
 }
 
 bool set_add(struct tree *t, struct bytes member, uint64_t seed)
@@ -63,7 +58,7 @@ bool set_remove(struct tree *t, struct bytes member)
     if (!set_has(t, member)) {
         return false;
     }
-    tree_remove(t, t->rank, 1);
+    tree_remove_found(t);
     return true;
 }
 

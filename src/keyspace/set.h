@@ -13,7 +13,6 @@
 /* This is Redis' default limit of an intset. As a setting it could differ between replicas. */
 #define SET_SMALL_MEMBERS_MAX 512u
 
-/* If this returns true, t->rank is the rank of the member. */
 bool set_has(struct tree *t, struct bytes member);
 /* Returns true if the member is new. `seed` is as for hash_set. */
 bool set_add(struct tree *t, struct bytes member, uint64_t seed);

@@ -1,4 +1,5 @@
 #include "base/codec.h"
+#include "keyspace/element.h"
 #include "keyspace/tree_internal.h"
 
 /* The value of the object is a header with count, free page and seed, an annex, and the root. */
@@ -8,6 +9,8 @@
 #define AHEAD_GROWTH 8u
 /* A gateway fetches all pages of a tree for a range with at least one in so many of its items. */
 #define WHOLE_ONE_IN 8u
+/* This is the work of passing an item without decoding it. */
+#define WORK_SKIP 8u
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
@@ -141,6 +144,17 @@ void tree_stop_set(struct tree_stop *stop, struct blob *blob)
     stop->block = blob != NULL ? blob_bytes(blob) : (struct bytes){0};
 }
 
+bool tree_is_at_edge(const struct tree *t, unsigned height, bool is_first)
+{
+    while (++height <= t->height) {
+        const struct tree_stop *stop = &t->path[height];
+        if (stop->at != (is_first ? 0 : block_count(stop->block) - 1)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Asks for the leaves that the range will enter after the one at `at`. */
 static void read_ahead(struct tree *t, uint32_t at)
 {
@@ -185,6 +199,7 @@ static bool descend(struct tree *t, unsigned height)
     const struct tree_stop *stop = &t->path[height];
     struct tree_stop *below = &t->path[height - 1];
     uint32_t page = block_link(stop->block, stop->at).page;
+    t->has_leaf_rank = false;
     if (below->blob == NULL || below->page != page) {
         tree_stop_set(below, tree_child(t, height, stop->at));
         below->page = page;
@@ -198,12 +213,30 @@ static bool start_seek(struct tree *t)
     return pages_spend(&t->pages, WORK_SEEK);
 }
 
+/* An edit above a leaf unloads it, so the path to a loaded one is still right (PAGE-5). */
+static bool has_leaf(const struct tree *t)
+{
+    return t->height > 0 && t->path[0].blob != NULL;
+}
+
+static void note_rank(struct tree *t, uint64_t rank)
+{
+    t->has_leaf_rank = true;
+    t->leaf_rank = rank - t->path[0].at;
+}
+
 bool tree_seek_rank(struct tree *t, uint64_t rank)
 {
+    uint64_t wanted = rank;
     uint64_t total = t->count;
     bool is_behind = rank == total;
     if (!start_seek(t)) {
         return false;
+    }
+    if (has_leaf(t) && t->has_leaf_rank && rank - t->leaf_rank < block_count(t->path[0].block)) {
+        reached("keyspace: a rank lies in the loaded leaf");
+        t->path[0].at = (uint32_t)(rank - t->leaf_rank);
+        return true;
     }
     for (unsigned height = t->height; height > 0; height--) {
         struct tree_stop *stop = &t->path[height];
@@ -217,6 +250,7 @@ bool tree_seek_rank(struct tree *t, uint64_t rank)
         pages_damaged(&t->pages);
     }
     t->path[0].at = (uint32_t)rank;
+    note_rank(t, wanted);
     return tree_is_good(t);
 }
 
@@ -228,6 +262,10 @@ bool tree_seek_key(struct tree *t, struct bytes key)
 {
     if (!start_seek(t)) {
         return false;
+    }
+    if (has_leaf(t) && block_brackets_key(t->path[0].block, t->path[0].at, key)) {
+        reached("keyspace: a key belongs where the last search ended");
+        return true;
     }
     for (unsigned height = t->height; height > 0; height--) {
         t->path[height].at = block_find_key(t->path[height].block, 1, key) - 1;
@@ -274,6 +312,7 @@ uint64_t tree_rank_of(struct tree *t, struct bytes key)
         pages_damaged(&t->pages);
         return 0;
     }
+    note_rank(t, rank);
     return rank;
 }
 
@@ -380,4 +419,58 @@ bool tree_next(struct tree *t, struct item *out_item)
 struct blob *tree_hold(struct tree *t)
 {
     return t->path[0].blob != NULL ? blob_ref(t->path[0].blob) : NULL;
+}
+
+/* ---- finding --------------------------------------------------------------------------------- */
+
+/* Moves a path that ends behind its leaf on to the next item. Returns false if there is none. */
+static bool reach_item(struct tree *t)
+{
+    return t->path[0].at < block_count(t->path[0].block) ||
+           (!tree_is_at_edge(t, 0, false) && enter_next_leaf(t, true));
+}
+
+bool tree_find(struct tree *t, struct bytes prefix, struct bytes field, struct item *out_item)
+{
+    t->range.left = 0;
+    if (!tree_seek_key(t, prefix)) {
+        return false;
+    }
+    for (; pages_spend(&t->pages, WORK_ITEM) && reach_item(t); t->path[0].at++) {
+        *out_item = block_item(t->path[0].block, t->path[0].at);
+        struct bytes key = out_item->key;
+        if (key.size < prefix.size || !bytes_equal(bytes_of(key.data, prefix.size), prefix)) {
+            return false;
+        }
+        if (element_equal(t, out_item->field, field)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_name(struct tree *t, const struct item *item, size_t name_at, struct bytes name)
+{
+    return item->key.size + item->field.size == name_at + name.size &&
+           (name.size == 0 ||
+            element_equal(t, bytes_of(item->key.data + name_at, name.size), name));
+}
+
+bool tree_find_name(struct tree *t, size_t name_at, struct bytes name, struct item *out_item)
+{
+    struct tree_stop *leaf = &t->path[0];
+    tree_range(t, 0, t->count, TREE_FORWARD);
+    while (tree_next(t, out_item)) {
+        if (has_name(t, out_item, name_at, name)) {
+            return true;
+        }
+        uint32_t next = leaf->at + 1;
+        uint32_t skipped = block_skip_to_name(leaf->block, next, name_at, name) - next;
+        if (!pages_spend(&t->pages, (uint64_t)skipped * WORK_SKIP) || skipped >= t->range.left) {
+            return false;
+        }
+        leaf->at += skipped;
+        t->range.left -= skipped;
+    }
+    return false;
 }

@@ -58,6 +58,8 @@ struct tree {
     uint32_t free_page;  /* first of the chain of unused pages */
     unsigned height;     /* The root is path[height]. */
     struct tree_stop path[TREE_HEIGHT_MAX];
+    bool has_leaf_rank;
+    uint64_t leaf_rank; /* rank of the first item of the path's leaf */
     struct {
         enum tree_direction direction;
         uint64_t left;   /* items still to return */
@@ -125,6 +127,16 @@ static inline uint64_t tree_left(const struct tree *t)
 struct blob *tree_hold(struct tree *t);
 /* Returns the number of items whose key is below this one. The tree must be sorted. */
 uint64_t tree_rank_of(struct tree *t, struct bytes key);
+/*
+ * Finds the first item with this field among those whose keys start with `prefix`. The tree must be
+ * sorted. The item is borrowed as from tree_next, but its rank is not computed.
+ */
+bool tree_find(struct tree *t, struct bytes prefix, struct bytes field, struct item *out_item);
+/*
+ * Works like tree_find, but searches all items of a small tree. The *name* of an item is its key
+ * and its field without the first name_at bytes.
+ */
+bool tree_find_name(struct tree *t, size_t name_at, struct bytes name, struct item *out_item);
 /* Has the next missing page on the way to this key fetched as well, when the command next waits. */
 void tree_expect(struct tree *t, struct bytes key);
 
@@ -145,5 +157,8 @@ void tree_insert_behind(struct tree *t, uint64_t rank, const struct item *item);
 void tree_replace(struct tree *t, uint64_t rank, const struct item *item);
 /* Removes items, all of which must exist. Most leaves that go as a whole are not read. */
 void tree_remove(struct tree *t, uint64_t rank, uint64_t count);
+/* These change the item that the last call on the tree has returned, without another search. */
+void tree_replace_found(struct tree *t, const struct item *item);
+void tree_remove_found(struct tree *t);
 
 #endif

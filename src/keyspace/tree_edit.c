@@ -96,18 +96,6 @@ static struct item *decode_items(struct bytes block, uint32_t first, uint32_t en
     return out;
 }
 
-/* Returns true if the path's block at this height is the first, or the last, of that height. */
-static bool is_at_edge(const struct tree *t, unsigned height, bool is_first)
-{
-    while (++height <= t->height) {
-        const struct tree_stop *stop = &t->path[height];
-        if (stop->at != (is_first ? 0 : block_count(stop->block) - 1)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /*
  * Returns true if a new item should get a leaf of its own beside the unchanged one. That fills the
  * leaves of a list that grows at its ends, and it avoids copying a huge neighbour.
@@ -117,7 +105,7 @@ static bool goes_beside(const struct tree *t, const struct block_edit *edit)
     struct bytes leaf = t->path[0].block;
     bool is_outside = edit->at == 0 || edit->at == block_count(leaf);
     return t->height > 0 && edit->removed == 0 && is_outside &&
-           (block_count(leaf) == 1 || is_at_edge(t, 0, edit->at == 0));
+           (block_count(leaf) == 1 || tree_is_at_edge(t, 0, edit->at == 0));
 }
 
 static void split(struct tree *t,
@@ -190,8 +178,8 @@ static bool should_merge(const struct tree *t, unsigned height, const struct pie
         return false;
     }
     uint32_t siblings = block_count(t->path[height + 1].block) - 1;
-    return siblings == 1 ||
-           (siblings > 1 && !is_at_edge(t, height, true) && !is_at_edge(t, height, false));
+    return siblings == 1 || (siblings > 1 && !tree_is_at_edge(t, height, true) &&
+                             !tree_is_at_edge(t, height, false));
 }
 
 /* Joins the only piece with a neighbour if they fit, and widens the parent's edit to both links. */
@@ -462,6 +450,20 @@ static uint64_t remove_leaves(struct tree *t, uint64_t count)
     return removed;
 }
 
+/* Removes up to `count` items from the path's one on, and returns how many. */
+static uint64_t remove_some(struct tree *t, uint64_t count)
+{
+    uint32_t at = t->path[0].at;
+    uint32_t rest = block_count(t->path[0].block) - at;
+    if (at == 0 && rest <= count && t->height > 0) {
+        return remove_leaves(t, count);
+    }
+    struct block_edit edit = {.at = at, .removed = count < rest ? (uint32_t)count : rest};
+    subtract_items(t, edit.removed);
+    edit_path(t, 0, edit, -(int64_t)edit.removed);
+    return edit.removed;
+}
+
 void tree_remove(struct tree *t, uint64_t rank, uint64_t count)
 {
     ensure((rank <= t->count && count <= t->count - rank) || !tree_is_good(t));
@@ -473,15 +475,22 @@ void tree_remove(struct tree *t, uint64_t rank, uint64_t count)
         return;
     }
     while (count > 0 && tree_seek_rank(t, rank)) {
-        uint32_t at = t->path[0].at;
-        uint32_t rest = block_count(t->path[0].block) - at;
-        if (at == 0 && rest <= count && t->height > 0) {
-            count -= remove_leaves(t, count);
-            continue;
-        }
-        struct block_edit edit = {.at = at, .removed = count < rest ? (uint32_t)count : rest};
-        subtract_items(t, edit.removed);
-        edit_path(t, 0, edit, -(int64_t)edit.removed);
-        count -= edit.removed;
+        count -= remove_some(t, count);
+    }
+}
+
+void tree_replace_found(struct tree *t, const struct item *item)
+{
+    if (tree_is_good(t)) {
+        put_items(t, item, 1, 1);
+    }
+}
+
+void tree_remove_found(struct tree *t)
+{
+    if (t->count == 1) {
+        tree_remove(t, 0, 1);
+    } else if (tree_is_good(t) && (t->count == 0 || remove_some(t, 1) != 1)) {
+        pages_damaged(&t->pages);
     }
 }

@@ -12,6 +12,8 @@
 void tree_stop_set(struct tree_stop *stop, struct blob *blob);
 /* Returns a new reference to a child of path[height], or NULL after a failure. */
 struct blob *tree_child(struct tree *t, unsigned height, uint32_t at);
+/* Returns true if the path's block at this height is the first, or the last, of that height. */
+bool tree_is_at_edge(const struct tree *t, unsigned height, bool is_first);
 /*
  * These set the path to an item or to the place behind the last one of a leaf. They return false
  * after a failure.

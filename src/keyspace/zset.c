@@ -107,13 +107,12 @@ bool zset_score(struct tree *t, struct bytes member, double *out_score)
         *out_score = is_there ? score_of(t, found) : 0;
         return is_there;
     }
-    tree_range(t, 0, t->count, TREE_FORWARD);
-    while (zset_next(t, &found, out_score)) {
-        if (bytes_equal(found, member)) {
-            return true;
-        }
+    struct item item;
+    if (!tree_find_name(t, HEAD_AT, member, &item)) {
+        return false;
     }
-    return false;
+    zset_decode(t, &item, &found, out_score);
+    return true;
 }
 
 /* Fails the tree unless the rank is below `end`. */
@@ -227,6 +226,21 @@ static void insert(struct tree *t, struct bytes member, double score)
     }
 }
 
+/* Removes that item. Any number of long members may share a key, so those need a bisection. */
+static void withdraw(struct tree *t, struct bytes member, double score)
+{
+    struct key_room room;
+    struct item item = item_of(member, score, &room);
+    struct item found;
+    if (item.field.size > 0) {
+        tree_remove(t, zset_rank(t, member, score), 1);
+    } else if (tree_find(t, item.key, item.field, &found) && found.key.size == item.key.size) {
+        tree_remove_found(t);
+    } else {
+        pages_damaged(&t->pages);
+    }
+}
+
 /* After a wait, has the hash's pages for some of the `count` members from `rank` on fetched
  * together. */
 static void expect_members(struct tree *t, uint64_t rank, uint64_t count)
@@ -295,7 +309,7 @@ static void move(struct tree *t, struct bytes member, double old, double score)
     if (hash_is_sorted(t)) {
         hash_replace(t, member, value_of(score, value));
     }
-    tree_remove(t, zset_rank(t, member, old), 1);
+    withdraw(t, member, old);
     insert(t, member, score);
 }
 
@@ -336,13 +350,10 @@ bool zset_remove(struct tree *t, struct bytes member)
     if (!zset_score(t, member, &score)) {
         return false;
     }
-    uint64_t found = t->rank; /* In a large sorted set, that is the member's item in the hash. */
+    tree_remove_found(t); /* In a large sorted set, that is the member's item in the hash. */
     if (hash_is_sorted(t)) {
-        uint64_t rank = checked(t, zset_rank(t, member, score), found);
-        tree_remove(t, found, 1);
-        found = rank;
+        withdraw(t, member, score);
     }
-    tree_remove(t, found, 1);
     return true;
 }
 

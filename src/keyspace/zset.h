@@ -20,9 +20,10 @@ enum zset_side {
     ZSET_BEHIND,
 };
 
+/* A member that is being moved or removed counts while it has one of its two items. */
 static inline uint64_t zset_count(const struct tree *t)
 {
-    return hash_is_sorted(t) ? t->count / 2 : t->count;
+    return hash_is_sorted(t) ? t->count - t->count / 2 : t->count;
 }
 
 /* Decodes any item of the tree, from which the member then borrows. */

@@ -93,7 +93,7 @@ unit_tests = {
         'values',
         'vm',
     ],
-    'keyspace': ['deletions', 'effects', 'page_formats', 'pages', 'string', 'tree', 'type'],
+    'keyspace': ['deletions', 'effects', 'finding', 'page_formats', 'pages', 'string', 'tree', 'type'],
     'command': [
         'bitfield',
         'bitmap',
