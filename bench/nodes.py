@@ -40,6 +40,8 @@ FILL = Cell("SET", "set", CLIENTS, 16, False)
 READS = [
     Cell("GET, 60 clients", "get", 60, 1, True),
     Cell("GET, 60 clients, pipeline 16", "get", 60, 16, True),
+    # With few clients for each node, few reads share a request for the read index.
+    Cell("GET, 600 clients", "get", 600, 1, True),
 ]
 
 
