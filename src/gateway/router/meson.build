@@ -11,6 +11,7 @@ router_lib = static_library(
         'leader.c',
         'lend.c',
         'moved.c',
+        'renewals.c',
         'reply_kind.c',
         'riders.c',
         'router.c',

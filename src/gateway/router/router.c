@@ -63,6 +63,7 @@ struct router *router_create(struct env *env,
     r->wake.cb = env_timer_do_nothing;
     struct list *lists[] = {
         &r->dirty,
+        &r->lingering,
         &r->resting,
         &r->waiting_routes,
         &r->staged_peers,
@@ -96,6 +97,8 @@ void router_stop(struct router *r)
     r->is_stopped = true;
     env_timer_stop(r->env, &r->tick);
     env_timer_stop(r->env, &r->wake);
+    env_timer_stop(r->env, &r->linger);
+    router_end_lingering(r);
 }
 
 static void destroy_extras(struct router_task *t)

@@ -22,6 +22,8 @@ void router_stream_init(struct router_stream *stream)
     stream->writer = 0;
     stream->pass = 0;
     stream->combines_from_us = 0;
+    stream->is_lingering = false;
+    stream->leisure_from_us = 0;
 }
 
 static struct router_request *first_of(const struct router_stream *stream)
@@ -42,6 +44,10 @@ static bool is_read(const struct router_request *request)
  */
 void router_stream_changed(struct router *r, struct router_stream *stream)
 {
+    if (stream->is_lingering) {
+        stream->is_lingering = false;
+        list_remove(&stream->dirty_link);
+    }
     bool may_start =
         !list_is_empty(&stream->queue) && (!stream->is_paused || !is_read(first_of(stream)));
     if (!may_start) {
