@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "keyspace/string.h"
-#include "keyspace/tree.h"
+#include "keyspace/tree/tree.h"
 #include "keyspace/view_local_internal.h"
 
 /* Pages with single large elements end a collection's sampling, and the round, at this size. */

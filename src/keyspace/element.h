@@ -5,7 +5,7 @@
 #ifndef KEYSPACE_ELEMENT_H
 #define KEYSPACE_ELEMENT_H
 
-#include "keyspace/tree.h"
+#include "keyspace/tree/tree.h"
 
 bool element_equal(struct tree *t, struct bytes a, struct bytes b);
 /* Works like bytes_compare. */

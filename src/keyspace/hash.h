@@ -18,7 +18,7 @@
 #ifndef KEYSPACE_HASH_H
 #define KEYSPACE_HASH_H
 
-#include "keyspace/tree_loader.h"
+#include "keyspace/tree/tree_loader.h"
 #include "keyspace/worktable.h"
 
 /* These are Redis' default limits of a listpack. As settings they could differ between replicas. */

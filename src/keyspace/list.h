@@ -5,7 +5,7 @@
 #ifndef KEYSPACE_LIST_H
 #define KEYSPACE_LIST_H
 
-#include "keyspace/tree.h"
+#include "keyspace/tree/tree.h"
 
 enum list_end {
     LIST_END_HEAD,

@@ -2,7 +2,7 @@
 
 #include "base/list.h"
 #include "keyspace/string.h"
-#include "keyspace/tree_internal.h"
+#include "keyspace/tree/tree_internal.h"
 #include "keyspace/type.h"
 
 static void require(struct verifier *v, bool is_sound)

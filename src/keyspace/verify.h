@@ -11,7 +11,7 @@
 #define KEYSPACE_VERIFY_H
 
 #include "base/prng.h"
-#include "keyspace/tree.h"
+#include "keyspace/tree/tree.h"
 
 /* A verifier must not move while it is open. */
 struct verifier {

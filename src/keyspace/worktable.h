@@ -8,7 +8,7 @@
 #ifndef KEYSPACE_WORKTABLE_H
 #define KEYSPACE_WORKTABLE_H
 
-#include "keyspace/tree.h"
+#include "keyspace/tree/tree.h"
 
 struct element {
     const uint8_t *data; /* the name, followed by the value */

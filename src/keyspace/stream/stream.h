@@ -9,7 +9,7 @@
 #define KEYSPACE_STREAM_STREAM_H
 
 #include "base/codec.h"
-#include "keyspace/tree_loader.h"
+#include "keyspace/tree/tree_loader.h"
 
 struct stream_id {
     uint64_t ms;

@@ -1,7 +1,7 @@
 /* These are the golden bytes of all that is stored for objects with pages. */
 #include "keyspace/effects.h"
 #include "keyspace/page_view.h"
-#include "keyspace/tree.h"
+#include "keyspace/tree/tree.h"
 
 #define LITERAL(text) bytes_of(text, sizeof(text) - 1)
 #define U32(low) low "\0\0\0"

@@ -1,7 +1,7 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "keyspace/page_view.h"
-#include "keyspace/tree_internal.h"
+#include "keyspace/tree/tree_internal.h"
 
 #define ELEMENTS_MAX 4096u
 #define EDITS_MAX 8u

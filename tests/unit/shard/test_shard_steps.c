@@ -4,7 +4,7 @@
  */
 #include "command/types/awaited.h"
 #include "keyspace/chores.h"
-#include "keyspace/tree.h"
+#include "keyspace/tree/tree.h"
 #include "shard/task.h"
 #include "txn_world.h"
 

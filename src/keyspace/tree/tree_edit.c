@@ -4,7 +4,7 @@
  * edited block only the counts change.
  */
 #include "base/mem.h"
-#include "keyspace/tree_internal.h"
+#include "keyspace/tree/tree_internal.h"
 
 /* The most pieces are: half a block, the items before a large one, that one, and the rest. */
 #define PIECES_MAX 4u

@@ -1,6 +1,6 @@
-#include "keyspace/tree_loader.h"
+#include "keyspace/tree/tree_loader.h"
 
-#include "keyspace/tree_internal.h"
+#include "keyspace/tree/tree_internal.h"
 
 /* The key borrows from the block's page, which the tree holds until it is saved. */
 struct loaded_link {

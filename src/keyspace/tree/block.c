@@ -1,4 +1,4 @@
-#include "keyspace/block.h"
+#include "keyspace/tree/block.h"
 
 #define OFFSET_BYTES 2u
 /* An item starts with the sizes of its key and field, one byte each. The value takes the rest. */

@@ -1,6 +1,6 @@
 #include "base/codec.h"
 #include "keyspace/element.h"
-#include "keyspace/tree_internal.h"
+#include "keyspace/tree/tree_internal.h"
 
 /* The value of the object is a header with count, free page and seed, an annex, and the root. */
 #define HEADER_BYTES 16u

@@ -11,8 +11,8 @@
 #ifndef KEYSPACE_TREE_H
 #define KEYSPACE_TREE_H
 
-#include "keyspace/block.h"
 #include "keyspace/pages.h"
+#include "keyspace/tree/block.h"
 
 /* No tree gets this high with 2^32 pages, even if all keys have the maximum size. */
 #define TREE_HEIGHT_MAX 12u

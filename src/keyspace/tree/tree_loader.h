@@ -5,7 +5,7 @@
 #ifndef KEYSPACE_TREE_LOADER_H
 #define KEYSPACE_TREE_LOADER_H
 
-#include "keyspace/tree.h"
+#include "keyspace/tree/tree.h"
 
 struct tree_loader {
     struct tree *tree;

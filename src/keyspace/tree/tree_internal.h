@@ -2,7 +2,7 @@
 #ifndef KEYSPACE_TREE_INTERNAL_H
 #define KEYSPACE_TREE_INTERNAL_H
 
-#include "keyspace/tree.h"
+#include "keyspace/tree/tree.h"
 
 #define TREE_NO_PAGE UINT32_MAX
 /* An unused page holds only the number of the next one. */
