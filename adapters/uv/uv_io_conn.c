@@ -180,7 +180,7 @@ static struct news take_news(struct io_conn *c)
     s->input = empty;
     if (s->has_cipher_stopped) {
         news.stopped_cipher = s->cipher;
-        recall_all(c);
+        io_socket_stop_reading(s);
     }
     return news;
 }
@@ -200,6 +200,10 @@ static void tell_news(struct io_conn *c, struct news news)
         buf_clear(&c->io->input, IO_BYTES_KEPT);
     }
     if (news.stopped_cipher != NULL && !c->is_closing) {
+        /* The cipher has stayed until now, because the owner may write plain text in read(). */
+        io_socket_lock(c->socket);
+        recall_all(c);
+        io_socket_unlock(c->socket);
         news.stopped_cipher->returned(news.stopped_cipher);
     }
     if (news.has_broken) {

@@ -17,6 +17,7 @@ struct pair {
     struct buf read;     /* by the server */
     struct buf received; /* by the client */
     size_t read_at_return;
+    bool echoes;
     bool is_paused;
     bool is_blocked;
     bool is_ended;
@@ -36,6 +37,9 @@ static void on_read(struct env_conn *conn, struct bytes bytes)
     struct pair *p = conn->owner;
     CHECK(!p->is_paused && !p->is_ended);
     buf_append_bytes(&p->read, bytes);
+    if (p->echoes) {
+        CHECK(env_conn_write(conn, bytes));
+    }
 }
 
 static void on_ended(struct env_conn *conn)
@@ -351,6 +355,18 @@ TEST(a_cipher_that_stops_returns_after_its_plain_text)
     CHECK(env_conn_write(p->conn, bytes_of_text("five!")));
     RUN_UNTIL(receive(p) == 15 && p->read_at_return > 0);
     CHECK_BYTES(buf_bytes(&p->received), bytes_of_text("?THREEfourFIVE!"));
+    end();
+}
+
+TEST(a_cipher_seals_until_its_owner_hears_of_the_return)
+{
+    begin(1);
+    struct pair *p = open_lent();
+    set_cipher(p);
+    p->echoes = true;
+    say(p, "one!");
+    RUN_UNTIL(receive(p) == 5);
+    CHECK_BYTES(buf_bytes(&p->received), bytes_of_text("?one!"));
     end();
 }
 
