@@ -315,12 +315,11 @@ static bool conn_write(struct env_conn *outer, struct bytes bytes)
     struct io_conn *c = conn_of(outer);
     struct io_socket *s = c->socket;
     ensure(!c->is_closing && !c->owes_drained);
-    if (bytes.size == 0) {
-        return true;
-    }
     io_socket_lock(s);
     bool is_small = s->output.size + s->unsealed.size + bytes.size <= IO_OUTPUT_BYTES_MAX;
-    if (count_call(c) && is_small && !c->is_blocked) {
+    if (bytes.size == 0) {
+        recall_output(c); /* The owner asks whether the socket has taken everything (UV-15). */
+    } else if (count_call(c) && is_small && !c->is_blocked) {
         send_on_thread(c, bytes);
     } else {
         send_on_loop(c, bytes);

@@ -345,7 +345,7 @@ bool sim_net_write(struct env_conn *port, struct bytes bytes)
     struct sim_end *end = end_of(port);
     struct sim_env *e = end->env;
     struct sim_network *n = end->conn->network;
-    if (is_bad_write(end)) {
+    if (is_bad_write(end) || bytes.size == 0) {
         return true;
     }
     world_trace(e->world,
@@ -355,9 +355,6 @@ bool sim_net_write(struct env_conn *port, struct bytes bytes)
                 bytes.size,
                 crc32c(0, bytes.data, bytes.size));
     sim_pipe_send(end, bytes);
-    if (bytes.size == 0) {
-        return true;
-    }
     bool is_full = end->out.bytes > n->options.window_bytes;
     if (!is_full && !prng_chance(&e->prng, n->options.short_write_per_mille)) {
         return true;

@@ -108,7 +108,12 @@ void connection_flush(struct connection *c)
         send_output(c);
     }
     connection_mind_stream(c);
-    if (is_finished(c)) {
+    if (!is_finished(c)) {
+        return;
+    }
+    /* Closing has a time limit, so what an I/O thread holds must reach the socket first (UV-15). */
+    c->is_sending = !env_conn_write(c->conn, bytes_of_text(""));
+    if (!c->is_sending) {
         session_close(&c->session);
     }
 }

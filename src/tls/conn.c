@@ -49,10 +49,12 @@ static bool conn_write(struct env_conn *outer, struct bytes bytes)
     struct tls_conn *c = conn_of(outer);
     ensure(c->state == TLS_STATE_OPEN || c->state == TLS_STATE_FAILED);
     ensure(!c->owes_drained);
-    if (c->state == TLS_STATE_FAILED || bytes.size == 0) {
+    if (c->state == TLS_STATE_FAILED) {
         return true;
     }
-    if (is_inner_plain(c)) {
+    if (bytes.size == 0) {
+        c->is_blocked = c->is_blocked || !env_conn_write(c->inner, bytes); /* See UV-15. */
+    } else if (is_inner_plain(c)) {
         tls_conn_send(c, bytes);
     } else {
         tls_stream_write(c->stream, bytes, &c->tls->sealed);

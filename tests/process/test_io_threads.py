@@ -5,6 +5,7 @@ import contextlib
 import os
 import random
 import socket
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from cluster import Cluster
 from lib import BINARY, REPLY_SECONDS, Client, Server, check, check_eq, run, temp_dir, wait_until
 
 WATCHDOG_SECONDS = 200
+CLOSE_LIMIT_SECONDS = 2
 THREADS = ["--io-threads", "3", "--io-threads-always-active"]
 
 
@@ -94,6 +96,37 @@ def test_tls_ends_and_fails_on_a_thread() -> None:
         await_line(node, "a record from it is damaged")
         with contextlib.suppress(OSError):
             check_eq(damaged.socket.recv(1), b"", "the end")
+    check_eq(node.stop(), 0, "exit status")
+
+
+def fill_sockets(admin: Client, clients: list[Client]) -> list[int]:
+    """Each asks once less than the one before, so one's last reply is the first not to fit."""
+    ids = [client.call("CLIENT", "ID") for client in clients]
+    counts = [0] * len(clients)
+    while b"events=rw" not in admin.call("CLIENT", "LIST", "ID", ids[0]):
+        for i, client in enumerate(clients[: counts[0] + 1]):
+            client.send(client.encode("GET", "value"))
+            counts[i] += 1
+        admin.call("GET", "value")
+    return counts
+
+
+def test_a_late_reader_that_has_ended_its_input_gets_the_last_reply() -> None:
+    node = tls_node()
+    value = b"v" * 16000
+    owed = {}
+    with node.client() as admin:
+        admin.call("SET", "value", value)
+        for connect in (node.client, lambda: TlsClient(node.tls_port)):
+            clients = [connect() for _ in range(4)]
+            owed.update(zip(clients, fill_sockets(admin, clients)))
+    for client in owed:
+        socket.socket.shutdown(client.socket, socket.SHUT_WR)  # That of ssl would stop decrypting.
+    time.sleep(CLOSE_LIMIT_SECONDS + 0.5)
+    for client, count in owed.items():
+        with client:
+            check(all(client.read() == value for _ in range(count)), "a reply is wrong")
+            check_eq(client.socket.recv(1), b"", "the end")
     check_eq(node.stop(), 0, "exit status")
 
 
