@@ -11,7 +11,7 @@ PREFIX ?= /usr/local
 LEVELS = $(shell ls tests/released/*/commit | cut -d / -f 3 | sort -n)
 
 SANITIZED = -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Dslow_checks=true
-CONFIGURE_release = CC=gcc meson setup build -Dprograms=node
+CONFIGURE_release = CC=gcc meson setup build -Dprograms=node -Db_lto=true
 # A change low in src/ links 160 programs anew: lld needs a third of the time.
 CONFIGURE_check = CC=clang CC_LD=lld meson setup build/check \
 	-Dprograms=node,sim,unit,fuzz $(SANITIZED)

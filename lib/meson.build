@@ -4,6 +4,8 @@ ring_inc = include_directories('.')
 ring_args = host_machine.cpu_family() == 'x86' ? ['-msse2', '-mfpmath=sse'] : []
 # Meson would list pkg-config dependencies in ours, and all users would need their -dev packages.
 ring_args += '-I' + xxhash_dep.get_variable('includedir')
+# The installed archive must link with any compiler.
+ring_args += '-fno-lto'
 ring_md_dep = cc.find_library('md')
 ring_libs = both_libraries(
     'dougong-ring',
