@@ -66,25 +66,27 @@ def set_(_):
     return [("SET", any_of("key"), VALUE)]
 
 
+# A budget is a tenth above the figure, plus the heartbeats of a slow run. Scripts get more, because
+# the leader starts one anew that outlasts its turn.
 WORKLOADS = {
-    "get": Workload(get, 1, (20500, 3000)),
-    "get-16": Workload(get, 16, (16100, 2200)),
-    "get-16-follower": Workload(get, 16, (2200, 15600), True),
-    "set": Workload(set_, 1, (27500, 11600)),
-    "set-16": Workload(set_, 16, (23600, 11200)),
-    "set-16-follower": Workload(set_, 16, (15000, 23100), True),
-    "incr-16": Workload(lambda _: [("INCR", any_of("counter"))], 16, (23700, 12600)),
-    "multi": Workload(lambda i: [("MULTI",), *set_(i), *set_(i), ("EXEC",)], 1, (84500, 33000)),
-    "lpush": Workload(lambda _: [("LPUSH", "list", VALUE)], 1, (33300, 17400)),
-    "hset": Workload(lambda _: [("HSET", "hash", any_of("element"), VALUE)], 1, (39500, 23500)),
-    "sadd": Workload(lambda _: [("SADD", "set", any_of("other"))], 1, (35100, 21200)),
+    "get": Workload(get, 1, (15000, 3200)),
+    "get-16": Workload(get, 16, (7300, 700)),
+    "get-16-follower": Workload(get, 16, (700, 7100), True),
+    "set": Workload(set_, 1, (18500, 8600)),
+    "set-16": Workload(set_, 16, (13700, 6400)),
+    "set-16-follower": Workload(set_, 16, (9800, 13600), True),
+    "incr-16": Workload(lambda _: [("INCR", any_of("counter"))], 16, (12600, 6300)),
+    "multi": Workload(lambda i: [("MULTI",), *set_(i), *set_(i), ("EXEC",)], 1, (57000, 22200)),
+    "lpush": Workload(lambda _: [("LPUSH", "list", VALUE)], 1, (21500, 12900)),
+    "hset": Workload(lambda _: [("HSET", "hash", any_of("element"), VALUE)], 1, (23900, 14800)),
+    "sadd": Workload(lambda _: [("SADD", "set", any_of("other"))], 1, (21800, 13800)),
     "zadd": Workload(
-        lambda i: [("ZADD", "zset", random.randrange(KEYS), any_of("element"))], 1, (53400, 39300)
+        lambda i: [("ZADD", "zset", random.randrange(KEYS), any_of("element"))], 1, (31600, 23500)
     ),
-    "xadd": Workload(lambda _: [("XADD", "stream", "*", "field", VALUE)], 1, (36900, 21400)),
-    "release": Workload(lambda i: [script(RELEASE, 1, f"lock:{i}", "token")], 1, (104700, 28800)),
+    "xadd": Workload(lambda _: [("XADD", "stream", "*", "field", VALUE)], 1, (24300, 15300)),
+    "release": Workload(lambda i: [script(RELEASE, 1, f"lock:{i}", "token")], 1, (70000, 17700)),
     "take": Workload(
-        lambda i: [script(TAKE, 3, "list", "active", "deadlines", i)], 1, (314000, 129300)
+        lambda i: [script(TAKE, 3, "list", "active", "deadlines", i)], 1, (140000, 35200)
     ),
 }
 
@@ -104,7 +106,7 @@ class CountedNode(Node):
         subprocess.run(argv, capture_output=True, timeout=PATIENCE_SECONDS, check=True)
 
     def count(self, name):
-        """Returns the instructions of the loop since the counters were last set to zero."""
+        """Returns the instructions of the loop since the last call."""
         self.tell("dump")
         [profile] = self.folder.glob("out.*-01")
         total = int(re.search(r"^totals: (\d+)", profile.read_text(), re.MULTILINE)[1])
@@ -167,8 +169,8 @@ def measure(name, leader, follower):
     numbers = iter(range((ROUNDS + 1) * CLIENTS * workload.pipeline))
     run_round(gateway, clients, workload, numbers)
     wait_applied(leader, follower)
-    leader.tell("zero")
-    follower.tell("zero")
+    for node in (leader, follower):
+        node.count("before")  # Callgrind's own "zero" leaves some counters standing.
     for _ in range(ROUNDS):
         run_round(gateway, clients, workload, numbers)
     with follower.client(PATIENCE_SECONDS) as reader:
