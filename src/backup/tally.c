@@ -26,12 +26,15 @@ uint64_t backup_counts_keys(const struct backup_counts *c)
 
 void backup_counts_append(struct buf *out, const struct backup_counts *c)
 {
-    _Static_assert(DATABASES_STORED == 17, "another database needs another format");
-    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+    _Static_assert(DATABASES_STORED == 19, "another database needs another format");
+    for (unsigned i = 0; i <= DATABASE_MARKS; i++) {
         buf_append_u64(out, c->keys[i]);
     }
     buf_append_u64(out, c->records[BACKUP_PAGE]);
     buf_append_u64(out, c->bytes);
+    if (c->keys[DATABASE_ZNODES] > 0) {
+        buf_append_u64(out, c->keys[DATABASE_ZNODES]);
+    }
 }
 
 /* These return NULL, or what is wrong with the record. */

@@ -83,7 +83,9 @@ enum level {
     LEVEL_EVICTION = 16,
     /* The map has all addresses for clients. A node may ask another to try its peer address. */
     LEVEL_ENDPOINTS = 17,
-    LEVEL_NEWEST = LEVEL_ENDPOINTS,
+    /* Group 1 has a tree and sessions for ZooKeeper's clients. */
+    LEVEL_ZOOKEEPER = 18,
+    LEVEL_NEWEST = LEVEL_ZOOKEEPER,
 };
 
 #endif

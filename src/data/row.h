@@ -35,12 +35,19 @@ enum row_kind {
 #define ROW_GROUP_BYTES 2u
 #define ROW_GENERATION_BYTES 6u
 
-/* Behind the databases that clients can select and flush, a group has two of its own. */
+/* Behind the databases that clients can select and flush, a group has three of its own. */
 #define DATABASE_MARKS LIMIT_DATABASES /* the tokens that FENCEMIN has seen, by key */
 /* Here a lock's name has the tokens of its holders. The lock table supplies them; no row does. */
 #define DATABASE_HOLDERS (DATABASE_MARKS + 1u)
-#define DATABASES_STORED DATABASE_HOLDERS
-#define DATABASE_COUNT (DATABASE_HOLDERS + 1u)
+#define DATABASE_ZNODES (DATABASE_HOLDERS + 1u) /* ZooKeeper's tree, all in slot 0 */
+#define DATABASE_COUNT (DATABASE_ZNODES + 1u)
+/* The databases with rows lie below this number. DATABASE_HOLDERS counts as an empty one. */
+#define DATABASES_STORED DATABASE_COUNT
+
+static inline bool database_has_rows(uint32_t database)
+{
+    return database < DATABASES_STORED && database != DATABASE_HOLDERS;
+}
 
 /* A group that a split has made begins in this generation, and never has a snapshot in it. */
 #define GENERATION_BIRTH 1u

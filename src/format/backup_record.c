@@ -50,7 +50,7 @@ enum status backup_record_take(struct bytes *records, struct backup_record *out_
         r.key.database = decode_u8(&d);
         r.key.name = decode_sized(&d);
         decoder_require(&d,
-                        r.key.database < DATABASES_STORED && r.key.name.size <= LIMIT_KEY_BYTES);
+                        database_has_rows(r.key.database) && r.key.name.size <= LIMIT_KEY_BYTES);
     }
     if (r.kind == BACKUP_OBJECT) {
         enum status status = object_decode(decode_sized(&d), &r.object);

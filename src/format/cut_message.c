@@ -36,8 +36,12 @@ void cut_summary_append(struct buf *out, const struct cut_summary *summary)
     buf_append_u64(out, summary->operations);
     buf_append_u64(out, summary->time_ms);
     buf_append_u64(out, summary->bytes);
-    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+    for (unsigned i = 0; i <= DATABASE_MARKS; i++) {
         buf_append_u64(out, summary->keys[i]);
+    }
+    /* An older tool refuses the longer form, and so never leaves the tree out. */
+    if (summary->keys[DATABASE_ZNODES] > 0) {
+        buf_append_u64(out, summary->keys[DATABASE_ZNODES]);
     }
 }
 
@@ -50,8 +54,12 @@ struct cut_summary cut_summary_decode(struct decoder *d)
     summary.operations = decode_u64(d);
     summary.time_ms = decode_u64(d);
     summary.bytes = decode_u64(d);
-    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+    for (unsigned i = 0; i <= DATABASE_MARKS; i++) {
         summary.keys[i] = decode_u64(d);
+    }
+    if (d->rest.size > 0) {
+        summary.keys[DATABASE_ZNODES] = decode_u64(d);
+        decoder_require(d, summary.keys[DATABASE_ZNODES] > 0);
     }
     decoder_require(d, summary.slots.first < summary.slots.end && summary.slots.end <= SLOT_COUNT);
     return summary;
@@ -93,7 +101,7 @@ bool cut_request_read(struct bytes bytes, struct cut_request *out_request)
     r.bytes = decode_u32(&d);
     r.at = position_decode(&d);
     *out_request = r;
-    return decoder_is_done(&d) && r.database < DATABASES_STORED && r.bytes > 0 &&
+    return decoder_is_done(&d) && database_has_rows(r.database) && r.bytes > 0 &&
            r.bytes <= CUT_CHUNK_BYTES_MAX;
 }
 

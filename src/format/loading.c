@@ -1,5 +1,8 @@
 #include "format/loading.h"
 
+/* This bit of a report's level says that the tree's count follows. Older builds know neither. */
+#define REPORT_HAS_ZNODES 0x80u
+
 _Static_assert((uint64_t)SLOT_COUNT << 32 == UINT64_C(1) << LOAD_PLACE_BITS, "a place fits");
 
 bool loading_id_is_valid(struct bytes id)
@@ -125,13 +128,17 @@ void loading_report_append(struct buf *out, const struct loading_report *r)
     loading_state_append(out, &r->state);
     buf_append_u64(out, r->counter);
     buf_append_u64(out, r->leases);
-    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+    for (unsigned i = 0; i <= DATABASE_MARKS; i++) {
         buf_append_u64(out, r->keys[i]);
     }
     struct encoder e = encoder_append(out, 2 * sizeof(uint16_t));
     encode_u16(&e, r->range.first);
     encode_u16(&e, r->range.end);
-    append_u8(out, r->level);
+    bool has_znodes = r->keys[DATABASE_ZNODES] > 0;
+    append_u8(out, (uint8_t)(r->level | (has_znodes ? REPORT_HAS_ZNODES : 0)));
+    if (has_znodes) {
+        buf_append_u64(out, r->keys[DATABASE_ZNODES]);
+    }
 }
 
 void loading_report_decode(struct decoder *d, struct loading_report *out)
@@ -140,11 +147,16 @@ void loading_report_decode(struct decoder *d, struct loading_report *out)
     out->counter = decode_u64(d);
     out->leases = decode_u64(d);
     for (unsigned i = 0; i < DATABASES_STORED; i++) {
-        out->keys[i] = decode_u64(d);
+        out->keys[i] = i <= DATABASE_MARKS ? decode_u64(d) : 0;
     }
     out->range.first = decode_u16(d);
     out->range.end = decode_u16(d);
     out->level = decode_u8(d);
+    if ((out->level & REPORT_HAS_ZNODES) != 0) {
+        out->level ^= REPORT_HAS_ZNODES;
+        out->keys[DATABASE_ZNODES] = decode_u64(d);
+        decoder_require(d, out->keys[DATABASE_ZNODES] > 0);
+    }
     decoder_require(d, out->range.first <= out->range.end && out->range.end <= SLOT_COUNT);
 }
 

@@ -151,7 +151,7 @@ static bool decode_databases(struct decoder *in, uint8_t count, struct state_row
             d.sorted_to = decode_u64(in);
             mask = decode_u64(in);
         }
-        if (number < next || number >= DATABASES_STORED || is_untouched(&d) ||
+        if (number < next || !database_has_rows(number) || is_untouched(&d) ||
             !decode_bands(in, mask, &d) || (d.epoch == 0 && d.flushed_at > 0) ||
             d.chore_first > d.chore_end || (row->level >= LEVEL_SPLITS && !decode_sizes(in, &d))) {
             return false;

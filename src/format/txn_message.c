@@ -64,7 +64,7 @@ enum status txn_compare_take(struct bytes *compares, struct txn_compare *out_com
     c.version = decode_u64(&d);
     c.key = decode_bytes(&d, key_bytes);
     c.is_watched = is_watched == 1;
-    if (d.has_failed || c.database >= DATABASE_COUNT || is_watched > 1 ||
+    if (d.has_failed || c.database > DATABASE_HOLDERS || is_watched > 1 ||
         key_bytes > LIMIT_KEY_BYTES) {
         return STATUS_MALFORMED;
     }
@@ -287,7 +287,7 @@ enum status txn_key_take(struct bytes *keys, struct txn_key *out_key)
         key.pages = decode_sized(&d);
         decoder_require(&d, key.pages.size > 0 && key.pages.size % sizeof(uint32_t) == 0);
     }
-    if (d.has_failed || database >= DATABASE_COUNT || wants > WANTS_ALL ||
+    if (d.has_failed || database > DATABASE_HOLDERS || wants > WANTS_ALL ||
         key.key.size > LIMIT_KEY_BYTES) {
         return STATUS_MALFORMED;
     }

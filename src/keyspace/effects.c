@@ -24,7 +24,7 @@ static void append_header(struct buf *out,
                           size_t key_bytes,
                           size_t object_bytes)
 {
-    ensure(e->database < DATABASES_STORED && key_bytes <= LIMIT_KEY_BYTES);
+    ensure(e->database <= DATABASE_MARKS && key_bytes <= LIMIT_KEY_BYTES);
     ensure(object_bytes <= UINT32_MAX);
     (void)buf_reserve(out, EFFECT_BYTES + key_bytes + object_bytes);
     struct encoder header = encoder_append(out, EFFECT_BYTES);
@@ -104,7 +104,7 @@ enum status effect_take(struct bytes *effects, struct effect *out_effect)
     uint32_t object_bytes = decode_u32(&d);
     e.key = decode_bytes(&d, key_bytes);
     struct bytes object = decode_bytes(&d, object_bytes);
-    if (d.has_failed || e.database >= DATABASES_STORED ||
+    if (d.has_failed || e.database > DATABASE_MARKS ||
         !is_consistent(e.kind, key_bytes, object_bytes)) {
         return STATUS_MALFORMED;
     }

@@ -59,7 +59,7 @@ static void propose(struct shard *s)
 {
     uint8_t may_move = shard_space(s) == SHARD_SPACE_ENOUGH ? 1 : 0;
     struct bytes argument = bytes_of(&may_move, 1);
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         const struct database *d = &s->state.databases[i];
         bool has_work = database_chores(d) > 0 && (may_move == 1 || d->garbage > 0);
         for (uint64_t rounds = has_work ? rounds_for(d) : 0; rounds > 0; rounds--) {
@@ -275,7 +275,7 @@ bool shard_is_counted(const struct shard *s)
 struct shard_page_counts shard_page_counts(const struct shard *s)
 {
     struct shard_page_counts counts = {.chores = count_chores(s)};
-    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
         counts.pages += s->state.databases[i].pages;
         counts.garbage += s->state.databases[i].garbage;
     }

@@ -37,7 +37,7 @@ static bool is_lacking_row(struct shard *s, struct bytes row_key, enum status *o
 bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum status *out_damage)
 {
     struct bytes row_key = shard_row_key(s, database, key);
-    return database < DATABASES_STORED && is_lacking_row(s, row_key, out_damage);
+    return database_has_rows(database) && is_lacking_row(s, row_key, out_damage);
 }
 
 /* Collects row keys for one call of store_warm_cpu_cache. */
@@ -67,7 +67,7 @@ static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
     struct gathered_keys *g = ctx;
     struct keyspace space = shard_keyspace(g->shard, database);
     (void)is_written;
-    if (database < DATABASES_STORED) {
+    if (database_has_rows(database)) {
         row_key_append(&g->shard->fetches.row_keys, &space, key);
         g->ends[g->count++] = g->shard->fetches.row_keys.size;
     }

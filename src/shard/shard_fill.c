@@ -8,6 +8,7 @@
  * their own.
  */
 #include "base/crc.h"
+#include "base/level.h"
 #include "format/backup_record.h"
 #include "keyspace/chores.h"
 #include "keyspace/verify.h"
@@ -160,11 +161,21 @@ static bool check_object(struct fill *f,
     return is_good;
 }
 
+/* Nothing expires in the group's own databases. */
+static bool fits_database(const struct fill *f, const struct backup_record *r)
+{
+    if (r->key.database == DATABASE_ZNODES) {
+        return f->shard->state.level >= LEVEL_ZOOKEEPER && slot_of_key(r->key.name) == 0 &&
+               r->object.expires_ms == 0 && r->object.fields.count == 0;
+    }
+    return r->key.database != DATABASE_MARKS ||
+           (object_is_plain(&r->object) && r->object.expires_ms == 0);
+}
+
 static bool take_object(struct fill *f, struct bytes *records, struct backup_record *out)
 {
     bool is_good = backup_record_take(records, out) == STATUS_OK && out->kind == BACKUP_OBJECT &&
-                   (out->key.database != DATABASE_MARKS ||
-                    (object_is_plain(&out->object) && out->object.expires_ms == 0));
+                   fits_database(f, out);
     return is_good || fail(f, MALFORMED);
 }
 

@@ -20,8 +20,10 @@ static enum status check_command(const struct shard_command *c,
     _Static_assert(LIMIT_OPTION_ARGUMENTS <= LIMIT_COMMAND_KEYS, "a short command's keys fit");
     size_t arg_count = (size_t)c->head.arg_count + 1;
     bool is_short = args_bytes <= LIMIT_KEY_BYTES && arg_count < LIMIT_OPTION_ARGUMENTS;
+    bool has_database = c->head.database < LIMIT_DATABASES ||
+                        (c->head.database == DATABASE_ZNODES && c->command->id == COMMAND_ID_CHORE);
     bool is_good =
-        c->head.database < LIMIT_DATABASES && (c->head.resp == 2 || c->head.resp == 3) &&
+        has_database && (c->head.resp == 2 || c->head.resp == 3) &&
         command_arity_fits(c->command, arg_count) &&
         (is_short || command_judge_keys(c->command, args, arg_count) == COMMAND_KEYS_FIT);
     return is_good ? STATUS_OK : STATUS_CORRUPT;
@@ -388,7 +390,7 @@ static void add_databases(const struct command *command,
 {
     uint32_t own = 1u << database;
     if (command->id == COMMAND_ID_CUT || command->id == COMMAND_ID_LOADLOOK) {
-        databases->read |= (1u << DATABASES_STORED) - 1;
+        databases->read |= ((1u << DATABASES_STORED) - 1) & ~(1u << DATABASE_HOLDERS);
         return;
     }
     if (command->handler == NULL || command->keys.first != 0) {

@@ -232,7 +232,9 @@ static bool looks_empty(struct catalog_job *job, const struct loading_state *sta
         if (!ask(job, group, NULL, &report)) {
             return false;
         }
-        if (loading_report_count(&report) > report.leases + report.keys[DATABASE_MARKS]) {
+        if (report.keys[DATABASE_ZNODES] > 0) {
+            found = "znodes, which the first client of ZooKeeper brings about";
+        } else if (loading_report_count(&report) > report.leases + report.keys[DATABASE_MARKS]) {
             found = "keys";
         } else if (loading_report_count(&report) > 0) {
             found = report.leases > 0 ? "named locks" : "marks of FENCEMIN";

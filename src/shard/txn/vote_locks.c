@@ -1,6 +1,7 @@
 /* This file finds the locks that a PREPARE needs, in the order in which its record lists them. */
 #include <stdlib.h>
 
+#include "base/level.h"
 #include "base/mem.h"
 #include "shard/txn/internal.h"
 
@@ -74,6 +75,9 @@ uint32_t shard_collect_locks(struct shard *s,
                              uint32_t *out_databases)
 {
     struct shard_databases databases = shard_work_databases(work);
+    if (s->state.level < LEVEL_ZOOKEEPER) {
+        databases.read &= ~(1u << DATABASE_ZNODES); /* An older build could not read the record. */
+    }
     struct locks l = {
         .capacity = (size_t)work->compare_count + work->command_count + 1,
         .databases = shard_any_database(databases),

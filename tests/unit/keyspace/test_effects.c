@@ -79,6 +79,7 @@ TEST(contradictions_are_refused)
         {0, 7, STATUS_UNSUPPORTED, "a kind of a newer build"},
         {0, 2, STATUS_OK, "whole, and still no such effect: a delete of the empty key is one"},
         {1, DATABASES_STORED, STATUS_MALFORMED, "unknown database"},
+        {1, DATABASE_ZNODES, STATUS_MALFORMED, "the tree, which no transaction changes"},
         {2, 1, STATUS_UNSUPPORTED, "something where this build has zeros"},
         {4, 1, STATUS_MALFORMED, "a flush with a key"},
         {8, 1, STATUS_MALFORMED, "a flush with an object"},

@@ -1,0 +1,82 @@
+/*
+ * An order is the single argument of the internal commands ZKWRITE, ZKFREE and ZKREAD, which serve
+ * ZooKeeper's clients. The first two are logged, so this is a format on disk (docs/disk-format.md;
+ * golden bytes in tests/unit/format/test_zk_message.c).
+ */
+#ifndef FORMAT_ZK_MESSAGE_H
+#define FORMAT_ZK_MESSAGE_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+/* This group has slot 0, and keeps it in every split (ZK-4). */
+#define ZK_GROUP 1u
+#define ZK_SECRET_BYTES 16u
+
+/* These numbers are stored on disk, so only append to them. */
+enum zk_verb {
+    ZK_VERB_OPEN = 1,   /* begins a session */
+    ZK_VERB_ATTACH = 2, /* gives a session to a new connection */
+    ZK_VERB_WRITE = 3,
+    ZK_VERB_CLOSE = 4,
+    ZK_VERB_READ = 5, /* Without a request, it only tells the zxid. */
+    /* Only a leader proposes the rest. */
+    ZK_VERB_EXPIRE = 6,
+    ZK_VERB_SWEEP = 7,
+    ZK_VERB_END
+};
+
+/* All bytes are borrowed. */
+struct zk_order {
+    enum zk_verb verb;
+    bool is_super;       /* The caller passes all ACLs. */
+    uint32_t timeout_ms; /* for OPEN and ATTACH */
+    uint64_t session;
+    uint64_t version; /* of the session's lease, as OPEN or ATTACH has answered */
+    /*
+     * WRITE and CLOSE count from 1 on each connection (ZK-6). OPEN and ATTACH have the last zxid
+     * that the client has seen, and EXPIRE has the leader's term.
+     */
+    uint64_t number;
+    struct bytes identities;
+    /* This is a request from its opcode on, or for OPEN and ATTACH a hash of the password. */
+    struct bytes body;
+};
+
+void zk_order_append(struct buf *out, const struct zk_order *order);
+/* Returns MALFORMED for invalid bytes and UNSUPPORTED for those of a newer build. */
+MUST_CHECK enum status zk_order_read(struct bytes bytes, struct zk_order *out);
+
+/* An order that is not DONE has had no effect. These numbers are stored too. */
+enum zk_verdict {
+    ZK_VERDICT_DONE = 0,
+    ZK_VERDICT_EXPIRED = 1, /* The session has ended, or the password is wrong. */
+    ZK_VERDICT_MOVED = 2,   /* A later connection has the session. */
+    ZK_VERDICT_HOLE = 3,    /* An earlier write of the connection is missing. */
+    ZK_VERDICT_AHEAD = 4,   /* The client has seen a zxid that this tree has not reached. */
+    ZK_VERDICT_BUSY = 5,    /* No session can begin now. */
+    ZK_VERDICT_END
+};
+
+struct zk_answer {
+    enum zk_verdict verdict;
+    uint64_t zxid;
+    int32_t error; /* ZooKeeper's */
+    struct bytes body;
+};
+
+/* This is the body of the answer to OPEN and ATTACH. */
+struct zk_grant {
+    uint64_t session;
+    uint64_t version;
+    uint32_t timeout_ms;
+};
+
+/* Appends the answer as a bulk string. */
+void zk_answer_append(struct buf *reply, const struct zk_answer *answer);
+/* Decodes a whole reply. Returns false for any other, such as an error of the router. */
+MUST_CHECK bool zk_answer_read(struct bytes reply, struct zk_answer *out);
+void zk_grant_append(struct buf *out, const struct zk_grant *grant);
+MUST_CHECK bool zk_grant_read(struct bytes body, struct zk_grant *out);
+
+#endif
