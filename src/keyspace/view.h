@@ -108,6 +108,7 @@ struct view_ops {
     void (*damaged)(struct view *v);
     void (*expect_all)(struct view *v, const struct extent *extent);    /* may be NULL */
     bool (*transfer)(struct view *v, struct extent_transfer *transfer); /* may be NULL */
+    void (*know_absent)(struct view *v, struct bytes key);              /* may be NULL */
 };
 
 struct view {
@@ -213,6 +214,14 @@ static inline void view_expect_all(struct view *v, const struct extent *extent)
 {
     if (v->ops->expect_all != NULL && extent->count > 0) {
         v->ops->expect_all(v, extent);
+    }
+}
+
+/* Says that other rows prove the key absent, so this command need not wait for a look-up of it. */
+static inline void view_know_absent(struct view *v, struct bytes key)
+{
+    if (v->ops->know_absent != NULL) {
+        v->ops->know_absent(v, key);
     }
 }
 

@@ -66,6 +66,9 @@ enum status local_row(struct view_local *v, struct bytes row_key, struct blob **
         store_fetch_add(v->looked_up, row_key);
     }
     enum status s = (is_passing(v) ? store_peek : store_get)(v->store, row_key, out_row);
+    if (s == STATUS_NOT_CACHED && omap_has(&v->absent, row_key)) {
+        return STATUS_NOT_FOUND;
+    }
     if (s == STATUS_NOT_CACHED && v->is_keeping) {
         if (v->missed_first.size == 0) {
             buf_append_bytes(&v->missed_first, row_key);
@@ -383,6 +386,13 @@ void view_local_create(struct view_local *v, struct bytes key, const struct obje
     view_tell(&v->base, (struct touch){TOUCH_CREATED, v->space.database, key, &created});
 }
 
+static void local_know_absent(struct view *view, struct bytes key)
+{
+    struct view_local *v = local_of(view);
+    set_row_key(v, key);
+    omap_put(&v->absent, buf_bytes(&v->row_key), NULL);
+}
+
 static enum status local_delete(struct view *view, struct bytes key)
 {
     struct view_local *v = local_of(view);
@@ -611,6 +621,7 @@ static const struct view_ops local_ops = {
     .get_page = local_get_page,
     .put_page = local_put_page,
     .damaged = local_damaged,
+    .know_absent = local_know_absent,
 };
 
 void view_local_init(struct view_local *v, struct store *store, struct database *databases)
@@ -620,6 +631,7 @@ void view_local_init(struct view_local *v, struct store *store, struct database 
     v->base.execution = &v->execution;
     v->execution.work_max = UINT64_MAX;
     omap_init(&v->spared);
+    omap_init(&v->absent);
     omap_init(&v->kept);
     omap_init(&v->kept_extents);
     omap_init(&v->missed);
@@ -669,6 +681,9 @@ void view_local_begin(struct view_local *v,
     v->pages_put = 0;
     v->page_bytes_put = 0;
     forget_large(v);
+    if (v->absent.count > 0) {
+        omap_deinit(&v->absent);
+    }
     if (v->spared.count > 0) {
         omap_deinit(&v->spared);
     }
@@ -765,6 +780,7 @@ void view_local_deinit(struct view_local *v)
     omap_deinit(&v->walked_rows);
     view_local_set_keeping(v, false);
     omap_deinit(&v->spared);
+    omap_deinit(&v->absent);
     buf_deinit(&v->missed_first);
     mem_free(v->large);
     buf_deinit(&v->due_key);

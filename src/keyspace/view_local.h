@@ -59,6 +59,7 @@ struct view_local {
     uint64_t pages_put; /* by the current command */
     uint64_t page_bytes_put;
     struct omap spared; /* ids of the extents that the command has passed to view_spare */
+    struct omap absent; /* row keys of what the command has passed to view_know_absent */
     struct stats *stats;
     struct fronts *fronts[DATABASE_COUNT]; /* NULL until bands_fronts is called */
     /* If not NULL, this memory holds the entry being applied, and new rows may share it. */

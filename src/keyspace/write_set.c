@@ -235,6 +235,11 @@ static void write_set_expect_all(struct view *view, const struct extent *extent)
     view_expect_all(write_set_of(view)->below, extent);
 }
 
+static void write_set_know_absent(struct view *view, struct bytes key)
+{
+    view_know_absent(write_set_of(view)->below, key);
+}
+
 /* The pages that the transaction has changed so far go over to the new extent. */
 static bool write_set_transfer(struct view *view, struct extent_transfer *transfer)
 {
@@ -367,6 +372,7 @@ static const struct view_ops write_set_ops = {
     .damaged = write_set_damaged,
     .expect_all = write_set_expect_all,
     .transfer = write_set_transfer,
+    .know_absent = write_set_know_absent,
 };
 
 void write_set_init(struct write_set *v, struct view *below)
