@@ -193,6 +193,22 @@
  */
 #define LIMIT_GROUP_LEASES 262144u
 #define LIMIT_GROUP_LOCK_BYTES (32u * MIB)
+/* Limits a packet of a ZooKeeper client, and with it a znode's data, as ZooKeeper does. */
+#define LIMIT_ZNODE_REQUEST_BYTES (MIB - 1u)
+/* Limits the reply to a read of znodes, such as a list of children. */
+#define LIMIT_ZNODE_REPLY_BYTES (32u * MIB)
+#define LIMIT_ZNODE_PATH_BYTES (4u * KIB)
+/* Limits the names in a path, because a new znode is counted in each of its ancestors. */
+#define LIMIT_ZNODE_DEPTH 256u
+/* Each request compares the entries of an ACL with the identities of its connection. */
+#define LIMIT_ZNODE_ACL_ENTRIES 256u
+#define LIMIT_ZNODE_ACL_BYTES (16u * KIB)
+#define LIMIT_ZNODE_IDENTITIES 32u
+#define LIMIT_ZNODE_IDENTITIES_BYTES (4u * KIB)
+/* Limits the rows that one multi, or one step of a session's end, holds in memory. */
+#define LIMIT_ZNODE_WRITE_BYTES (64u * MIB)
+/* A session with more ephemerals loses them in several steps. */
+#define LIMIT_ZNODES_AT_ONCE 16384u
 /*
  * Limits the changes of keys that wait in one place for listeners: in a transaction, in a group's
  * turn or on a node. Each counts with its key and 22 bytes. More make a gap.

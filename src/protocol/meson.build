@@ -1,6 +1,7 @@
 protocol_lib = static_library(
     'room_protocol',
     files(
+        'jute.c',
         'resp_json.c',
         'resp_parser.c',
         'resp_reply.c',
