@@ -226,6 +226,10 @@
 #define LIMIT_PREFIX_BYTES 1024u
 #define LIMIT_CLIENT_PREFIXES 256u
 #define LIMIT_PREFIXES 16384u
+/* Limits the paths that one ZooKeeper connection watches. */
+#define LIMIT_WATCHED_PATHS 1048576u
+/* A connection is closed if more events than this wait for its replies. */
+#define LIMIT_HELD_EVENTS_BYTES (16u * MIB)
 #define LIMIT_CLIENT_NAME_BYTES 256u
 /* Limits a password that comes from the command line, a file or the environment. */
 #define LIMIT_PASSWORD_BYTES 512u

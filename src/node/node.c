@@ -107,6 +107,7 @@ static void turn(void *owner)
     }
     router_flush_replies(node->router);
     notify_flush(node->notify);
+    notify_flush(node->znode_feed);
     sentinel_flush(node->sentinel);
     pubsub_flush(node->pubsub);
     cluster_sightings_tell(&node->cluster);
@@ -596,6 +597,7 @@ void node_destroy(struct node *node)
     }
     catalog_destroy(node->catalog);
     notify_destroy(node->notify);
+    notify_destroy(node->znode_feed);
     node_topology_destroy(node);
     recency_destroy(node->recency);
     sentinel_destroy(node->sentinel);

@@ -178,6 +178,9 @@ void node_update_route(void *owner, uint32_t number)
     if (node->notify != NULL && number != NODE_GROUP_METADATA) {
         notify_group_changed(node->notify, number);
     }
+    if (node->znode_feed != NULL && number == node->slots.owners[0]) {
+        notify_group_changed(node->znode_feed, number);
+    }
 }
 
 void node_create_groups(struct node *node)

@@ -142,6 +142,8 @@ struct node {
     struct buf filled_name; /* scratch */
     struct locker *locker;
     struct notify *notify;
+    struct notify *znode_feed;
+    struct slot_table znode_slots;  /* has only group 1, which keeps ZooKeeper's tree for good */
     struct topology *topologies[2]; /* at [is_tls]; NULL without such a port for Cluster clients */
     struct server server;
     struct front front;

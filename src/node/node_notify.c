@@ -35,6 +35,24 @@ static void watch(void *owner, uint32_t group, struct changes *out)
     }
 }
 
+/* A node that knows no leader confirms no session either, so a long election need not be a gap. */
+static struct notify_replica look_at_znodes(void *owner, uint32_t group)
+{
+    const struct node *node = owner;
+    struct notify_replica r = look(owner, group);
+    r.has_leader =
+        r.has_leader || (node->router != NULL && router_leader_of(node->router, group) == 0);
+    return r;
+}
+
+static void watch_znodes(void *owner, uint32_t group, struct changes *out)
+{
+    struct node *node = owner;
+    if (node->groups[group].shard != NULL) {
+        shard_watch_znodes(node->groups[group].shard, out);
+    }
+}
+
 static void hasten(void *owner, uint32_t group)
 {
     struct node *node = owner;
@@ -75,6 +93,14 @@ void node_notify_create(struct node *node)
         .owner = node,
     };
     node->notify = notify_create(&options);
+
+    slot_table_init(&node->znode_slots, 1);
+    node->znode_slots.group_max = 1;
+    options.is_for_znodes = true;
+    options.slots = &node->znode_slots;
+    options.look = look_at_znodes;
+    options.watch = watch_znodes;
+    node->znode_feed = notify_create(&options);
 }
 
 void node_notify_write(void *owner, uint32_t writer, uint32_t group, uint64_t sequence)

@@ -128,6 +128,7 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return receive_snapshot(node, from, message);
     case MESSAGE_SCRIPTS:
     case MESSAGE_CHANGES:
+    case MESSAGE_ZNODE_CHANGES:
         return channels_received(&node->channels, (uint8_t)kind, from, message);
     case MESSAGE_MAP:
         return cluster_map_receive(&node->cluster, from, message);

@@ -55,6 +55,7 @@ static void close_all(struct node *node)
     locker_stop(node->locker);
     waits_stop(node->waits);
     notify_stop(node->notify);
+    notify_stop(node->znode_feed);
     recency_stop(node->recency);
     router_stop(node->router);
     front_close_all(&node->front);

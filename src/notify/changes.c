@@ -29,11 +29,10 @@ void changes_lose(struct changes *c)
     c->has_gap = true;
 }
 
-void changes_add(struct changes *c, const struct key_change *change)
+bool changes_begin(struct changes *c, const struct key_change *change)
 {
     if (CHANGE_HEADER_BYTES + change->key.size > buf_room(&c->records)) {
-        changes_lose(c);
-        return;
+        return false;
     }
     struct encoder e = encoder_append(&c->records, CHANGE_HEADER_BYTES);
     encode_u8(&e, (uint8_t)change->event);
@@ -41,7 +40,16 @@ void changes_add(struct changes *c, const struct key_change *change)
     encode_u32(&e, (uint32_t)change->key.size);
     encode_u64(&e, change->index);
     encode_u64(&e, change->origin);
-    buf_append_bytes(&c->records, change->key);
+    return true;
+}
+
+void changes_add(struct changes *c, const struct key_change *change)
+{
+    if (changes_begin(c, change)) {
+        buf_append_bytes(&c->records, change->key);
+    } else {
+        changes_lose(c);
+    }
 }
 
 void changes_add_records(struct changes *c, struct bytes records)

@@ -28,6 +28,8 @@ void changes_lose(struct changes *c);
 /* Where they would exceed LIMIT_CHANGES_BYTES, these two leave a gap instead. */
 void changes_add(struct changes *c, const struct key_change *change);
 void changes_add_records(struct changes *c, struct bytes records);
+/* Adds all of a record but its key, which the caller appends. Returns false if there is no room. */
+MUST_CHECK bool changes_begin(struct changes *c, const struct key_change *change);
 
 /* Takes the next record, which borrows from the input. Returns false if there is no valid one. */
 MUST_CHECK bool change_take(struct bytes *inout_rest, struct key_change *out_change);

@@ -55,7 +55,7 @@ static bool send_message(struct notify *n, uint32_t node, const struct message *
 {
     uint8_t head[HEADER_BYTES_MAX];
     struct encoder e = encoder_of(head, sizeof head);
-    encode_u8(&e, MESSAGE_CHANGES);
+    encode_u8(&e, (uint8_t)n->channel.protocol->kind);
     encode_u8(&e, (uint8_t)m->type);
     encode_u16(&e, (uint16_t)m->group);
     encode_u64(&e, m->token);
@@ -650,6 +650,13 @@ static enum status on_received(struct channel *c, uint32_t node, struct bytes me
 const struct channel_protocol feeds_protocol = {
     .kind = MESSAGE_CHANGES,
     .level = LEVEL_CHANGES,
+    .disconnected = on_disconnected,
+    .received = on_received,
+};
+
+const struct channel_protocol feeds_znodes_protocol = {
+    .kind = MESSAGE_ZNODE_CHANGES,
+    .level = LEVEL_ZOOKEEPER,
     .disconnected = on_disconnected,
     .received = on_received,
 };

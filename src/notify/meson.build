@@ -9,6 +9,7 @@ notify_lib = static_library(
         'notify.c',
         'prefixes.c',
         'trackers.c',
+        'znodes.c',
     ),
     include_directories: root_inc,
     dependencies: pubsub_dep,

@@ -12,18 +12,19 @@
 
 static bool has_subscribers(const struct notify *n)
 {
-    return pubsub_has_key_subscribers(n->options.pubsub);
+    return !n->options.is_for_znodes && pubsub_has_key_subscribers(n->options.pubsub);
 }
 
 static bool is_announcing(const struct notify *n)
 {
-    return (*n->options.event_flags & (EVENTS_KEYSPACE | EVENTS_KEYEVENT)) != 0 &&
-           has_subscribers(n);
+    return has_subscribers(n) &&
+           (*n->options.event_flags & (EVENTS_KEYSPACE | EVENTS_KEYEVENT)) != 0;
 }
 
 bool notify_has_audience(const struct notify *n)
 {
-    return n->tracking.active_count > 0 || n->asked_ticks > 0 || is_announcing(n);
+    return n->tracking.active_count > 0 || n->asked_ticks > 0 || n->reader != NULL ||
+           is_announcing(n);
 }
 
 static void publish(struct notify *n,
@@ -63,6 +64,9 @@ static void clear_queue(struct notify *n)
 static void announce_gap(struct notify *n)
 {
     clear_queue(n);
+    if (n->reader != NULL) {
+        n->reader->gap(n->reader);
+    }
     tracking_invalidate_all(n);
     if (is_announcing(n)) {
         pubsub_drop_key_subscribers(n->options.pubsub);
@@ -82,6 +86,10 @@ static void drain(struct notify *n)
     bool has_flushed = false;
     for (struct key_change c; n->steps < NOTIFY_TURN_STEPS && change_take(&rest, &c);) {
         n->steps += CHANGE_STEPS + c.key.size;
+        if (n->options.is_for_znodes) {
+            n->steps += n->reader != NULL ? n->reader->changed(n->reader, &c) : 0;
+            continue;
+        }
         announce(n, &c);
         if (c.event == EVENT_FLUSHED && !has_flushed) {
             has_flushed = true; /* No read can begin before the next flush in this loop. */
@@ -108,7 +116,7 @@ static void update(struct notify *n)
     bool was_wanted = n->is_wanted;
     bool was_active = n->is_active;
     /* Subscribers want the feeds even while events are off, so that CONFIG SET need not wait. */
-    n->is_wanted = n->tracking.active_count > 0 || n->asked_ticks > 0 || has_subscribers(n);
+    n->is_wanted = notify_has_audience(n) || has_subscribers(n);
     n->is_active = n->is_wanted || n->listener_count > 0;
     if (n->is_wanted != was_wanted) {
         n->is_ready = false;
@@ -131,6 +139,19 @@ bool notify_ask(struct notify *n)
 bool notify_is_ready(const struct notify *n)
 {
     return n->is_ready;
+}
+
+void notify_read(struct notify *n, struct notify_reader *reader)
+{
+    ensure(n->options.is_for_znodes);
+    n->reader = reader;
+}
+
+void notify_hasten(struct notify *n)
+{
+    if (!n->is_stopped && feeds_await_commit(n, true)) {
+        env_timer_start(n->options.env, &n->again, 0); /* The question leaves with a turn. */
+    }
 }
 
 static void tick_due(struct env_timer *timer)
@@ -174,6 +195,9 @@ static void pass_on(struct notify *n)
         n->is_ready = true;
         env_timer_start(env, &n->again, 0);
     }
+    if (n->reader != NULL) {
+        n->reader->flushed(n->reader);
+    }
 }
 
 void notify_flush(struct notify *n)
@@ -199,7 +223,9 @@ struct notify *notify_create(const struct notify_options *options)
 {
     struct notify *n = mem_alloc_zero(sizeof *n + options->slots->group_max * sizeof n->feeds[0]);
     n->options = *options;
-    channel_init(&n->channel, options->channels, &feeds_protocol);
+    channel_init(&n->channel,
+                 options->channels,
+                 options->is_for_znodes ? &feeds_znodes_protocol : &feeds_protocol);
     tracking_init(&n->tracking, options->hash_seed);
     changes_init(&n->queue);
     buf_init(&n->topic, SIZE_MAX / 2);

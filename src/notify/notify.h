@@ -1,7 +1,9 @@
 /*
- * Each node has one struct notify. While a client listens, it gathers the changes of all groups:
- * from this node's replicas as they apply entries, and otherwise from a replica on another node. It
- * turns them into keyspace notifications and invalidations for this node's clients.
+ * A node has one struct notify for keys. While a client listens, it gathers the changes of all
+ * groups: from this node's replicas as they apply entries, and otherwise from a replica on another
+ * node. It turns them into keyspace notifications and invalidations for this node's clients.
+ *
+ * A second one follows ZooKeeper's tree in the same way, and hands the records to a reader.
  */
 #ifndef NOTIFY_NOTIFY_H
 #define NOTIFY_NOTIFY_H
@@ -35,6 +37,7 @@ struct notify_replica {
 struct notify_options {
     struct env *env;
     struct channels *channels;
+    bool is_for_znodes; /* It then needs none of the next four. */
     struct pubsub *pubsub;
     const struct pubsub_events *events; /* Invalidations reach a client as messages do. */
     const uint64_t *event_flags;        /* `notify-keyspace-events`, read anew each time */
@@ -65,6 +68,19 @@ void notify_destroy(struct notify *n);
  */
 MUST_CHECK bool notify_ask(struct notify *n);
 bool notify_is_ready(const struct notify *n);
+
+struct notify_reader {
+    /* Returns the work done, in the steps of src/pubsub. */
+    uint64_t (*changed)(struct notify_reader *reader, const struct key_change *change);
+    void (*gap)(struct notify_reader *reader);
+    /* Ends each turn's changes. notify_is_ready may have changed. */
+    void (*flushed)(struct notify_reader *reader);
+};
+
+/* Gives the reader all changes from when notify_is_ready. NULL ends that. */
+void notify_read(struct notify *n, struct notify_reader *reader);
+/* Makes the followers here ask at once whether their last entries are committed. */
+void notify_hasten(struct notify *n);
 
 /* Says that the slot table has got this child. Call it before its replica here gets a state. */
 void notify_group_split(struct notify *n, uint32_t child);

@@ -93,6 +93,7 @@ struct tracking {
 struct notify {
     struct notify_options options;
     struct tracking tracking;
+    struct notify_reader *reader;
     struct changes queue; /* of all groups, for this node's clients */
     /* So much of the queue has waited for owed marks. It goes before further tracked reads. */
     size_t delayed_bytes;
@@ -115,6 +116,7 @@ struct notify {
 
 /* feeds.c */
 extern const struct channel_protocol feeds_protocol;
+extern const struct channel_protocol feeds_znodes_protocol;
 /* Starts and ends feeds as they are needed. */
 void feeds_update(struct notify *n);
 /* Moves the changes of the replicas here into the queue, and sends them to their listeners. */

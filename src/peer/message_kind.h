@@ -24,6 +24,7 @@ enum message_kind {
     MESSAGE_LINEAGE = 18, /* node: sightings, and questions about twins (LEVEL_LINEAGE) */
     MESSAGE_USES = 19,    /* evict: keys that clients have used (LEVEL_EVICTION) */
     MESSAGE_CENSUS = 20, /* evict: the bytes of the groups that the sender leads (LEVEL_EVICTION) */
+    MESSAGE_ZNODE_CHANGES = 21, /* notify: changes of ZooKeeper's tree (LEVEL_ZOOKEEPER) */
 };
 
 #endif

@@ -316,6 +316,7 @@ void shard_retire(struct shard *s)
     on_leadership(s, false);
     shard_readers_deinit(s);
     shard_watch(s, NULL);
+    shard_watch_znodes(s, NULL);
     shard_stop(s);
     replica_retire(s->replica);
     shard_drop_state(s);

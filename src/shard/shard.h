@@ -237,6 +237,8 @@ uint64_t shard_operations(const struct shard *s);
  * buffer must stay valid as long as the shard applies entries.
  */
 void shard_watch(struct shard *s, struct changes *out);
+/* Does the same for the changes of ZooKeeper's tree. */
+void shard_watch_znodes(struct shard *s, struct changes *out);
 
 /* Stops all timers of the shard for good. */
 void shard_stop(struct shard *s);

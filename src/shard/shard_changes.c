@@ -45,11 +45,26 @@ void shard_watch(struct shard *s, struct changes *out)
     s->changes.out = out;
 }
 
+void shard_watch_znodes(struct shard *s, struct changes *out)
+{
+    s->changes.znodes = out;
+}
+
+void shard_changes_znode(struct shard *s, const struct znode_change *change)
+{
+    if (s->changes.znodes != NULL) {
+        changes_add_znode(s->changes.znodes, s->progress.index, change);
+    }
+}
+
 void shard_changes_lose(struct shard *s)
 {
     omap_deinit(&s->changes.prepared);
     if (s->changes.out != NULL) {
         changes_lose(s->changes.out);
+    }
+    if (s->changes.znodes != NULL) {
+        changes_lose(s->changes.znodes);
     }
 }
 

@@ -4,11 +4,13 @@
 
 #include "command/events.h"
 #include "format/txn_message.h"
+#include "notify/znodes.h"
 #include "shard/shard.h"
 
 /* Holds the changes of keys that are still to be reported (shard_changes.c). */
 struct shard_changes {
     struct changes *out;         /* NULL while nobody listens */
+    struct changes *znodes;      /* likewise, for ZooKeeper's tree */
     struct event_namer direct;   /* observes apply.view, and adds to `out` */
     struct event_namer deferred; /* observes the write set, and adds to `pending` */
     struct changes pending;
@@ -34,6 +36,8 @@ void shard_changes_origin(struct shard *s, const struct request_id *id);
 void shard_changes_mute(struct shard *s);
 /* Reports the changes of the write set, which has been committed. */
 void shard_changes_commit(struct shard *s);
+/* Reports a change of the tree that has taken effect (ZK-13). */
+void shard_changes_znode(struct shard *s, const struct znode_change *change);
 /* These keep the changes of a yes vote, report them at COMMIT, and free them at either outcome. */
 void shard_changes_prepare(struct shard *s, const struct txn_work *work);
 void shard_changes_release(struct shard *s, const struct txn_id *id, struct bytes effects);

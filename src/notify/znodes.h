@@ -1,0 +1,32 @@
+/* These are the records of the feed of ZooKeeper's tree (docs/protocol.md). Their origin is a zxid.
+ */
+#ifndef NOTIFY_ZNODES_H
+#define NOTIFY_ZNODES_H
+
+#include "notify/changes.h"
+
+/* These numbers are on the wire. Those from 1 to 4 are ZooKeeper's types of events. */
+enum znode_change_type {
+    ZNODE_CHANGE_END = 0, /* All changes of the zxid have been reported. */
+    ZNODE_CHANGE_CREATED = 1,
+    ZNODE_CHANGE_DELETED = 2,
+    ZNODE_CHANGE_DATA = 3,
+    ZNODE_CHANGE_CHILDREN = 4,
+    ZNODE_CHANGE_SESSION = 5,
+};
+
+struct znode_change {
+    enum znode_change_type type;
+    uint64_t zxid;
+    struct bytes path;
+    struct bytes acl; /* of that node; may be empty if anybody can read it */
+    uint64_t session; /* Only ZNODE_CHANGE_SESSION has these two. */
+    uint64_t version; /* 0 if the session has ended */
+};
+
+/* `index` is that of the entry. A change that does not fit leaves a gap. */
+void changes_add_znode(struct changes *c, uint64_t index, const struct znode_change *change);
+/* The result borrows from the record. Returns false if that is malformed. */
+MUST_CHECK bool znode_change_of(const struct key_change *record, struct znode_change *out_change);
+
+#endif
