@@ -1,0 +1,206 @@
+#include "znode/rows.h"
+
+#include "znode/acl.h"
+
+struct bytes znode_key(struct znode_key *key, enum znode_row row, struct bytes name)
+{
+    struct encoder e = encoder_of(key->memory, sizeof key->memory);
+    encode_bytes(&e, bytes_of_text(ZNODE_KEY_TAG));
+    encode_u8(&e, (uint8_t)row);
+    encode_bytes(&e, name);
+    return bytes_of(key->memory, sizeof key->memory - e.room);
+}
+
+/* ---- values ---------------------------------------------------------------------------------- */
+
+void znode_encode(const struct znode *node, struct buf *out)
+{
+    struct zk_stat stat = node->stat;
+    stat.cversion = (int32_t)node->creates;
+    jute_put_stat(out, &stat);
+    jute_put_i64(out, node->descendants);
+    jute_put_i64(out, node->ttl_ms);
+    jute_put_i64(out, (int64_t)node->due_ms);
+    jute_put_bytes(out, node->acl);
+    jute_put_nullable(out, node->data);
+}
+
+static bool decode_node(struct bytes value, struct znode *node)
+{
+    struct decoder d = decoder_of(value);
+    node->stat = jute_stat(&d);
+    node->creates = (uint32_t)node->stat.cversion;
+    node->stat.cversion = (int32_t)(2 * node->creates - (uint32_t)node->stat.children);
+    node->descendants = jute_i64(&d);
+    node->ttl_ms = jute_i64(&d);
+    node->due_ms = (uint64_t)jute_i64(&d);
+    node->acl = jute_bytes(&d);
+    node->data = jute_bytes(&d);
+    return decoder_is_done(&d) && node->acl.size <= LIMIT_ZNODE_ACL_BYTES;
+}
+
+void znode_summary_encode(const struct znode_summary *summary, struct buf *out)
+{
+    jute_put_i64(out, (int64_t)summary->zxid);
+    jute_put_i64(out, (int64_t)summary->nodes);
+    jute_put_i64(out, (int64_t)summary->ephemerals);
+    jute_put_i64(out, (int64_t)summary->bytes);
+    jute_put_i64(out, (int64_t)summary->due_ms);
+    jute_put_i64(out, (int64_t)summary->import);
+}
+
+bool znode_summary_decode(struct bytes value, struct znode_summary *out_summary)
+{
+    struct decoder d = decoder_of(value);
+    out_summary->zxid = (uint64_t)jute_i64(&d);
+    out_summary->nodes = (uint64_t)jute_i64(&d);
+    out_summary->ephemerals = (uint64_t)jute_i64(&d);
+    out_summary->bytes = (uint64_t)jute_i64(&d);
+    out_summary->due_ms = (uint64_t)jute_i64(&d);
+    out_summary->import = (uint64_t)jute_i64(&d);
+    return decoder_is_done(&d);
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+bool znode_spend(struct znode_rows *r, uint64_t work)
+{
+    r->has_stopped = r->has_stopped || !view_spend(r->view, work);
+    return !r->has_stopped;
+}
+
+bool znode_require(struct znode_rows *r, bool condition)
+{
+    if (!condition && !r->has_stopped) {
+        r->view->ops->damaged(r->view);
+        r->has_stopped = true;
+    }
+    return !r->has_stopped;
+}
+
+static bool get_object(struct znode_rows *r, struct bytes key, struct object *out_object)
+{
+    while (znode_spend(r, WORK_SEEK + key.size)) {
+        enum status status = view_get(r->view, key, out_object);
+        if (status != STATUS_NOT_CACHED) {
+            return status == STATUS_OK;
+        }
+        r->has_stopped = !r->may_wait || !view_pause(r->view);
+    }
+    return false;
+}
+
+static bool get_string(struct znode_rows *r,
+                       enum znode_row row,
+                       struct bytes name,
+                       struct bytes *out_value)
+{
+    struct object object;
+    if (!get_object(r, znode_key(&r->key, row, name), &object)) {
+        return false;
+    }
+    *out_value = object.value;
+    r->read_bytes += name.size + object.value.size;
+    return znode_require(r, object_is_plain(&object)) && znode_spend(r, object.value.size);
+}
+
+void znode_rows_open(struct znode_rows *r, struct znode_call *call, struct view *v, bool may_wait)
+{
+    struct bytes value;
+    r->call = call;
+    r->view = v;
+    r->may_wait = may_wait;
+    r->has_stopped = false;
+    r->read_bytes = 0;
+    call->summary = (struct znode_summary){0};
+    call->has_new_zxid = false;
+    call->is_unfinished = false;
+    if (get_string(r, ZNODE_ROW_SUMMARY, (struct bytes){0}, &value)) {
+        znode_require(r, znode_summary_decode(value, &call->summary));
+    }
+}
+
+bool znode_find(struct znode_rows *r, struct bytes path, struct znode *out_node)
+{
+    struct bytes value;
+    *out_node = (struct znode){.path = path};
+    return path.size <= LIMIT_ZNODE_PATH_BYTES && get_string(r, ZNODE_ROW_NODE, path, &value) &&
+           znode_require(r, decode_node(value, out_node));
+}
+
+enum zk_error znode_reach(struct znode_rows *r,
+                          struct bytes path,
+                          unsigned permissions,
+                          struct znode *out_node)
+{
+    if (!znode_find(r, path, out_node) || !znode_spend(r, WORK_ITEM * out_node->acl.size)) {
+        return ZK_NO_NODE;
+    }
+    return znode_acl_allows(out_node->acl, r->call->identities, permissions) ? ZK_OK : ZK_NO_AUTH;
+}
+
+struct bytes znode_data(struct znode_rows *r, const struct znode *node)
+{
+    struct bytes data = node->data;
+    if (znode_has_data_row(node)) {
+        znode_require(r, get_string(r, ZNODE_ROW_DATA, node->path, &data));
+    }
+    return data;
+}
+
+void znode_open_set(struct znode_rows *r, enum znode_row row, struct bytes name, struct tree *t)
+{
+    struct bytes key = znode_key(&r->key, row, name);
+    enum object_type type = row == ZNODE_ROW_DUE ? OBJECT_TYPE_ZSET : OBJECT_TYPE_SET;
+    struct object object;
+    if (!get_object(r, key, &object) || !znode_require(r, object.type == type)) {
+        object = (struct object){.type = type};
+    }
+    tree_open(t, r->view, key, &object);
+    pages_fail(&t->pages, r->has_stopped ? STATUS_NOT_CACHED : STATUS_OK);
+}
+
+void znode_close_set(struct znode_rows *r, struct tree *t)
+{
+    ensure(tree_status(t) != STATUS_TOO_LARGE); /* Only one member changes at a time. */
+    r->has_stopped = r->has_stopped || !tree_is_good(t);
+    if (!r->has_stopped) {
+        tree_save(t);
+    }
+    tree_close(t);
+}
+
+void znode_expect_row(struct znode_rows *r, enum znode_row row, struct bytes name)
+{
+    struct object object;
+    if (!r->has_stopped) {
+        enum status status = view_get(r->view, znode_key(&r->key, row, name), &object);
+        (void)status; /* The view notes what it has missed. */
+    }
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+void znode_know_absent(struct znode_rows *r, enum znode_row row, struct bytes name)
+{
+    if (!r->has_stopped) {
+        view_know_absent(r->view, znode_key(&r->key, row, name));
+    }
+}
+
+void znode_put_row(struct znode_rows *r, enum znode_row row, struct bytes name, struct bytes value)
+{
+    struct object object = {.type = OBJECT_TYPE_STRING, .value = value};
+    if (znode_spend(r, WORK_PAGE + name.size + value.size)) {
+        enum status status = view_put(r->view, znode_key(&r->key, row, name), &object);
+        ensure(status == STATUS_OK);
+    }
+}
+
+void znode_delete_row(struct znode_rows *r, enum znode_row row, struct bytes name)
+{
+    if (znode_spend(r, WORK_PAGE + name.size)) {
+        enum status status = view_delete(r->view, znode_key(&r->key, row, name));
+        ensure(status == STATUS_OK);
+    }
+}
