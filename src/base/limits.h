@@ -192,6 +192,7 @@
  * data. Every replica keeps them in memory.
  */
 #define LIMIT_GROUP_LEASES 262144u
+#define LIMIT_ZOOKEEPER_SESSIONS (LIMIT_GROUP_LEASES / 2u) /* The rest is left to named locks. */
 #define LIMIT_GROUP_LOCK_BYTES (32u * MIB)
 /* Limits a packet of a ZooKeeper client, and with it a znode's data, as ZooKeeper does. */
 #define LIMIT_ZNODE_REQUEST_BYTES (MIB - 1u)

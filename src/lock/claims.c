@@ -168,6 +168,7 @@ struct lock_counts lock_table_counts(const struct lock_table *t)
         .holders = t->claims[LEASE_HOLDER],
         .waiters = t->claims[LEASE_WAITER],
         .sessions = t->sessions.count,
+        .zk_sessions = t->zk_sessions,
     };
 }
 

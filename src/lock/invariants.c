@@ -23,6 +23,10 @@ static void check_session(const struct lock_session *s)
 void lease_check(const struct lease *l)
 {
     ensure(l->ttl_ms <= LIMIT_LEASE_MS && !(l->is_ending && l->filed.is_set));
+    if (l->kind == LEASE_ZOOKEEPER) {
+        ensure(l->ttl_ms > 0 && l->danger_us == 0);
+        return;
+    }
     if (l->kind == LEASE_SESSION) {
         check_session(session_of_lease(l));
         return;

@@ -13,6 +13,7 @@ lock_lib = static_library(
         'show.c',
         'split.c',
         'table.c',
+        'zk_sessions.c',
     ),
     include_directories: root_inc,
     dependencies: lock_needs,

@@ -38,6 +38,7 @@ static const struct verb {
     [LOCK_LIST] = {LOCK_READS, .names_max = 0},
     [LOCK_SESSION_INFO] = {LOCK_READS, .is_of_session = true},
     [LOCK_SESSION_LIST] = {LOCK_READS, .names_max = 0},
+    [LOCK_RENEW] = {LOCK_READS, .stubs_max = LOCK_STUBS_MAX},
 };
 
 enum lock_effect lock_verb_effect(enum lock_verb verb)

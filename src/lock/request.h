@@ -32,6 +32,7 @@ enum lock_verb {
     LOCK_LIST = 16,
     LOCK_SESSION_INFO = 17,
     LOCK_SESSION_LIST = 18,
+    LOCK_RENEW = 19,
     LOCK_VERB_END
 };
 

@@ -50,10 +50,22 @@ static struct lease_row row_of_session(const struct lock_session *s)
     };
 }
 
+static struct lease_row row_of(const struct lease *l)
+{
+    if (l->kind == LEASE_ZOOKEEPER) {
+        const struct zk_session *s = zk_session_of_lease(l);
+        return (struct lease_row){
+            .claim = {.lease = *l, .token = s->writes},
+            .data = bytes_of(s->secret, sizeof s->secret),
+        };
+    }
+    return l->kind == LEASE_SESSION ? row_of_session(session_of_lease(l))
+                                    : row_of_claim(claim_of_lease(l));
+}
+
 static struct bytes encode(const struct lease *l, struct buf *row)
 {
-    struct lease_row r = l->kind == LEASE_SESSION ? row_of_session(session_of_lease(l))
-                                                  : row_of_claim(claim_of_lease(l));
+    struct lease_row r = row_of(l);
     const struct claim *c = &r.claim;
     buf_clear(row, SIZE_MAX);
     struct encoder e = encoder_append(row, HEADER_BYTES);
@@ -121,6 +133,17 @@ static bool load_session(struct lock_table *t, const struct lease_row *r)
     return true;
 }
 
+static bool load_zk_session(struct lock_table *t, const struct lease_row *r)
+{
+    if (r->claim.lease.ttl_ms == 0 || r->data.size != ZK_LEASE_SECRET_BYTES) {
+        return false;
+    }
+    struct zk_session *s = zk_session_create(t, r->claim.lease.number, r->data.data);
+    s->lease = r->claim.lease;
+    s->writes = r->claim.token;
+    return true;
+}
+
 static bool is_claim_good(struct lock_table *t, const struct claim *c, uint32_t permits)
 {
     enum lease_kind kind = c->lease.kind;
@@ -174,7 +197,7 @@ enum status lock_table_load(struct lock_table *t, uint64_t number, struct bytes 
     if (d.has_failed || c->lease.kind == 0 || lease_find(t, number) != NULL) {
         return STATUS_CORRUPT;
     }
-    if (c->lease.kind > LEASE_SESSION || r.flags > ROW_FLAGS_ALL) {
+    if (c->lease.kind > LEASE_ZOOKEEPER || r.flags > ROW_FLAGS_ALL) {
         return STATUS_UNSUPPORTED;
     }
     r.name = decode_bytes(&d, name_bytes);
@@ -183,6 +206,9 @@ enum status lock_table_load(struct lock_table *t, uint64_t number, struct bytes 
     if (d.has_failed || c->lease.ttl_ms > LIMIT_LEASE_MS || owner_bytes > LIMIT_LOCK_OWNER_BYTES ||
         r.data.size > LIMIT_LOCK_DATA_BYTES) {
         return STATUS_CORRUPT;
+    }
+    if (c->lease.kind == LEASE_ZOOKEEPER) {
+        return load_zk_session(t, &r) ? STATUS_OK : STATUS_CORRUPT;
     }
     bool is_good = c->lease.kind == LEASE_SESSION ? load_session(t, &r) : load_claim(t, &r);
     return is_good ? STATUS_OK : STATUS_CORRUPT;

@@ -33,6 +33,8 @@ void lock_table_destroy(struct lock_table *t)
         struct lease *l = omap_pointer_of(&item);
         if (l->kind == LEASE_SESSION) {
             lock_session_free(session_of_lease(l));
+        } else if (l->kind == LEASE_ZOOKEEPER) {
+            mem_free(zk_session_of_lease(l));
         } else {
             claim_free(claim_of_lease(l));
         }
@@ -190,7 +192,7 @@ static void end(struct lock_table *t, const struct lock_request *r, const struct
 {
     struct lock_stub stub = request_stub(r);
     struct lease *l = r->number == call->term ? lease_of_stub(t, &stub) : NULL;
-    if (l == NULL) {
+    if (l == NULL || l->kind == LEASE_ZOOKEEPER) {
         reached("lock: an END is void");
     } else if (l->kind == LEASE_SESSION) {
         lock_session_end(t, session_of_lease(l), true, call->time_ms);
@@ -246,7 +248,7 @@ static bool each_of_lease(const struct lease *l,
                           bool (*fn)(void *ctx, struct bytes name),
                           void *ctx)
 {
-    if (l == NULL || l->kind == LEASE_DELAY) {
+    if (l == NULL || l->kind == LEASE_DELAY || l->kind == LEASE_ZOOKEEPER) {
         return true;
     }
     if (l->kind != LEASE_SESSION) {
@@ -393,6 +395,9 @@ enum lock_reading lock_table_read(struct lock_table *t,
     case LOCK_TIMES:
         leases_take_times(t, r);
         resp_write_simple(call->reply, "OK");
+        break;
+    case LOCK_RENEW:
+        zk_sessions_renew(t, r, call->reply);
         break;
     case LOCK_INFO:
         lock_show(t, r, call);

@@ -50,6 +50,7 @@ struct lock_counts {
     uint64_t holders;
     uint64_t waiters;
     uint64_t sessions; /* A session counts in each group in which it has a lease. */
+    uint64_t zk_sessions;
 };
 struct lock_counts lock_table_counts(const struct lock_table *t);
 /* Returns a digest of the replicated state, for tests that compare replicas. */

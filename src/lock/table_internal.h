@@ -6,7 +6,7 @@
 #include "base/limits.h"
 #include "base/list.h"
 #include "base/omap.h"
-#include "lock/table.h"
+#include "lock/zk_sessions.h"
 
 /* These numbers are stored on disk, so only append to them. */
 enum lease_kind {
@@ -14,6 +14,7 @@ enum lease_kind {
     LEASE_HOLDER = 2,
     LEASE_DELAY = 3, /* a former holder that keeps everybody out for a while */
     LEASE_SESSION = 4,
+    LEASE_ZOOKEEPER = 5,
 };
 
 /* A lease is the part of a claim or a session that can run out. */
@@ -59,6 +60,12 @@ struct lock_session {
     struct bytes name; /* so does this */
 };
 
+struct zk_session {
+    struct lease lease;
+    uint64_t writes;
+    uint8_t secret[ZK_LEASE_SECRET_BYTES];
+};
+
 /* A claim is one owner's place in the queue of a lock, and then its hold. */
 struct claim {
     struct lease lease;
@@ -87,6 +94,7 @@ struct lock_table {
     struct deadlines due; /* of struct lease; empty while term is 0 */
     uint64_t bytes;       /* as LIMIT_GROUP_LOCK_BYTES counts them; 0 without leases */
     uint64_t claims[LEASE_SESSION]; /* by kind; the sums of the counts of all locks */
+    uint64_t zk_sessions;
     uint64_t serial_last;
     uint64_t term;     /* 0 unless this replica leads */
     uint64_t clock_us; /* of the running call */
@@ -108,6 +116,11 @@ static inline struct claim *claim_of_lease(const struct lease *l)
 static inline struct lock_session *session_of_lease(const struct lease *l)
 {
     return container_of(l, struct lock_session, lease);
+}
+
+static inline struct zk_session *zk_session_of_lease(const struct lease *l)
+{
+    return container_of(l, struct zk_session, lease);
 }
 
 static inline struct claim *claim_of_session(const struct list *link)
@@ -214,6 +227,12 @@ void lock_session_open(struct lock_table *t,
 void lock_session_join(struct lock_table *t,
                        const struct lock_request *r,
                        const struct lock_call *call);
+
+/* ---- zk_sessions.c --------------------------------------------------------------------------- */
+
+/* The caller gives the lease its TTL and its version. */
+struct zk_session *zk_session_create(struct lock_table *t, uint64_t id, const uint8_t *secret);
+void zk_sessions_renew(struct lock_table *t, const struct lock_request *r, struct buf *reply);
 
 /* ---- invariants.c ---------------------------------------------------------------------------- */
 

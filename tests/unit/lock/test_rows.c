@@ -110,7 +110,7 @@ TEST(rows_that_cannot_be)
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
         CHECK_EQ(load(row, wrong[i][0], wrong[i][1]), STATUS_CORRUPT);
     }
-    CHECK_EQ(load(row, 0, 5), STATUS_UNSUPPORTED);
+    CHECK_EQ(load(row, 0, 6), STATUS_UNSUPPORTED);
     CHECK_EQ(load(row, 1, 16), STATUS_UNSUPPORTED);
 }
 
