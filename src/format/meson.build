@@ -9,12 +9,13 @@ format_lib = static_library(
         'state_row.c',
         'txn_message.c',
         'txn_record.c',
+        'zk_message.c',
     ),
     include_directories: root_inc,
-    dependencies: [evict_dep, keyspace_dep],
+    dependencies: [evict_dep, keyspace_dep, protocol_dep],
 )
 format_dep = declare_dependency(
     link_with: format_lib,
     include_directories: root_inc,
-    dependencies: [evict_dep, keyspace_dep],
+    dependencies: [evict_dep, keyspace_dep, protocol_dep],
 )

@@ -29,7 +29,6 @@ enum zk_verb {
 /* All bytes are borrowed. */
 struct zk_order {
     enum zk_verb verb;
-    bool is_super;       /* The caller passes all ACLs. */
     uint32_t timeout_ms; /* for OPEN and ATTACH */
     uint64_t session;
     uint64_t version; /* of the session's lease, as OPEN or ATTACH has answered */
@@ -38,7 +37,7 @@ struct zk_order {
      * that the client has seen, and EXPIRE has the leader's term.
      */
     uint64_t number;
-    struct bytes identities;
+    struct bytes identities; /* see znode/acl.h */
     /* This is a request from its opcode on, or for OPEN and ATTACH a hash of the password. */
     struct bytes body;
 };
