@@ -2,8 +2,8 @@
  * Internal commands that the shard runs itself, without a handler. Most are sent by a transaction's
  * coordinator to its groups (docs/transactions.md). Each of those has one argument, encoded by
  * format/txn_message.h. It contains the keys, so there is no key spec. A leader proposes LEVEL,
- * CHORE, BAND, SPLIT, EVICT and SCRIPTED by itself. The last three carry the requests of
- * lock/request.h.
+ * CHORE, BAND, SPLIT, EVICT and SCRIPTED by itself. The last six carry the requests of
+ * lock/request.h and the orders of format/zk_message.h.
  */
 #include "base/level.h"
 #include "command/command.h"
@@ -96,5 +96,17 @@ const struct command command_table_transact[] = {
      .summary = "Free named locks"},
     {ROW("lockread", COMMAND_ID_LOCKREAD, LEVEL_LOCKS, COMMAND_READ, ARGUMENT_LOCKS),
      .summary = "Renew or show them"},
+    {ROW("zkwrite", COMMAND_ID_ZKWRITE, LEVEL_ZOOKEEPER, COMMAND_WRITE, ARGUMENT_ZNODES),
+     .traits = TRAITS_ORDINARY,
+     .summary = "Change znodes"},
+    {ROW("zkfree",
+         COMMAND_ID_ZKFREE,
+         LEVEL_ZOOKEEPER,
+         COMMAND_WRITE | COMMAND_FREES,
+         ARGUMENT_ZNODES),
+     .traits = TRAITS_ORDINARY,
+     .summary = "Delete znodes, or change a session"},
+    {ROW("zkread", COMMAND_ID_ZKREAD, LEVEL_ZOOKEEPER, COMMAND_READ, ARGUMENT_ZNODES),
+     .summary = "Read znodes"},
     {.name = NULL},
 };

@@ -18,6 +18,7 @@ enum internal_argument {
     ARGUMENT_LOCKS,      /* struct lock_request */
     ARGUMENT_LOAD,       /* struct loading_order */
     ARGUMENT_LIMIT,      /* struct evict_settings */
+    ARGUMENT_ZNODES,     /* struct zk_order */
     /* Only a leader proposes the rest. */
     ARGUMENT_OUTCOMES, /* a sequence of struct script_outcome */
     ARGUMENT_LEVEL,

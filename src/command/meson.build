@@ -1,12 +1,14 @@
 command_needs = [
     acl_dep,
     evict_dep,
+    format_dep,
     keyspace_dep,
     lock_dep,
     metrics_dep,
     notify_dep,
     placement_dep,
     sandbox_dep,
+    znode_dep,
     lzf_dep,
     m_dep,
 ]

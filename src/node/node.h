@@ -28,6 +28,8 @@ struct store_engine;
 struct tls;
 struct tls_reader;
 struct tls_settings;
+struct zk_answer;
+struct zk_order;
 
 /* INFO shows these facts about the process that runs the node. */
 struct node_process {
@@ -135,6 +137,11 @@ struct node_options {
                           uint8_t database,
                           struct bytes key,
                           const struct object *object);
+    void (*zk_applied)(struct env *env,
+                       uint64_t index,
+                       uint64_t time_ms,
+                       const struct zk_order *order,
+                       const struct zk_answer *answer);
 };
 
 /* This is a node's view of one group, for tests and tools. */

@@ -105,6 +105,7 @@ void node_create_group(struct node *node, uint16_t number, uint32_t placed)
         .lock_notice = node_lock_notice,
         .lock_seen = node->options.lock_seen,
         .eviction_seen = node->options.eviction_seen,
+        .zk_applied = node->options.zk_applied,
         .leases_passed = node_leases_passed,
         .expects_level = node_expects_locks,
         .awaits_floor = node_awaits_floor,

@@ -52,6 +52,8 @@ shard_lib = static_library(
         'txn/vote_locks.c',
         'txn/votes.c',
         'txn/walk.c',
+        'znodes/apply.c',
+        'znodes/sweeper.c',
     ),
     include_directories: root_inc,
     dependencies: [command_dep, snapshot_dep],

@@ -67,6 +67,7 @@ void shard_stop(struct shard *s)
     env_timer_stop(s->env, &s->chores.timer);
     env_timer_stop(s->env, &s->eviction.rest_timer);
     env_timer_stop(s->env, &s->leases.timer);
+    env_timer_stop(s->env, &s->sweeper.timer);
     env_timer_stop(s->env, &s->lock_queue.lapse_timer);
     env_timer_stop(s->env, &s->script_queue.timer);
     tasks_stop(s);
@@ -293,6 +294,7 @@ static void on_leadership(void *owner, bool is_leader)
     shard_eviction_resign(s);
     s->led_since_us = env_now_us(s->env);
     shard_watch_chores(s);
+    sweeper_forget(s);
     if (is_leader) {
         s->stats->elections_won++;
         shard_watch_leases(s);

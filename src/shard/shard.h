@@ -17,6 +17,7 @@
 #include "env/env.h"
 #include "format/entry.h"
 #include "format/txn_record.h"
+#include "format/zk_message.h"
 #include "keyspace/view_local.h"
 #include "lock/table.h"
 #include "notify/changes.h"
@@ -144,6 +145,12 @@ struct shard_options {
                           uint8_t database,
                           struct bytes key,
                           const struct object *object);
+    /* They are also shown each logged order for ZooKeeper's tree, once it has run. */
+    void (*zk_applied)(struct env *env,
+                       uint64_t index,
+                       uint64_t time_ms,
+                       const struct zk_order *order,
+                       const struct zk_answer *answer);
     /* Returns true if the cluster is about to reach LEVEL_LOCKS. It may be NULL. */
     bool (*expects_level)(void *owner);
     /* Returns true if a write must wait for LEVEL_TERM_FLOOR (LOCK-18). It may be NULL. */

@@ -250,7 +250,8 @@ static bool is_cached(void *ctx, uint8_t database, struct bytes key, bool is_wri
 /* A transaction counts as the commands in its body, and the rest of its protocol as none. */
 static uint32_t load_of(const struct shard *s, const struct command *command)
 {
-    if (command->handler != NULL || command->argument == ARGUMENT_LOCKS) {
+    if (command->handler != NULL || command->argument == ARGUMENT_LOCKS ||
+        command->argument == ARGUMENT_ZNODES) {
         return 1;
     }
     if (command->argument != ARGUMENT_WORK) {
@@ -376,6 +377,7 @@ static void finish_entry(struct shard *s, struct proposal *p)
     }
     shard_watch_expiry(s);
     shard_watch_chores(s);
+    sweeper_watch(s);
     s->stats->entries_applied++;
 }
 

@@ -9,6 +9,9 @@
 static void on_applied(struct view_observer *observer, const struct touch *t)
 {
     struct shard *s = container_of(observer, struct shard, changes.direct.observer);
+    if (t->database == DATABASE_ZNODES) {
+        return; /* The tree has a feed of its own. */
+    }
     if (t->object != NULL && t->object->expires_ms != 0) {
         s->eviction.timed |= 1u << t->database;
     }

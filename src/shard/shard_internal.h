@@ -22,6 +22,7 @@
 #include "shard/shard_turn.h"
 #include "shard/txn/lock_queue.h"
 #include "shard/txn/prepared.h"
+#include "shard/znodes/znodes.h"
 
 /* A part may be read anywhere in the room, but only the files behind its header change it. */
 struct shard {
@@ -51,6 +52,7 @@ struct shard {
     struct vote_ages votes;
     struct script_queue script_queue;
     struct lease_watch leases;
+    struct znode_sweeper sweeper;
     struct active_expiry expiry;
     struct eviction eviction;
     struct chores chores;

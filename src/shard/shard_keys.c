@@ -240,6 +240,8 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
         return check_script_request(s, argument);
     case ARGUMENT_LOCKS:
         return shard_locks_check(command, argument);
+    case ARGUMENT_ZNODES:
+        return shard_znodes_check(s, command, argument);
     case ARGUMENT_LOAD:
         return shard_loading_check(argument);
     case ARGUMENT_LIMIT:
@@ -371,6 +373,9 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_SCRIPTED] = {script_apply, each_used},
     [COMMAND_ID_LOCKTAKE] = {shard_locks_apply, shard_locks_each_key},
     [COMMAND_ID_LOCKFREE] = {shard_locks_apply, shard_locks_each_key},
+    [COMMAND_ID_ZKWRITE] = {shard_znodes_run, shard_znodes_each_key},
+    [COMMAND_ID_ZKFREE] = {shard_znodes_run, shard_znodes_each_key},
+    [COMMAND_ID_ZKREAD] = {shard_znodes_run, shard_znodes_each_key},
 };
 
 bool shard_each_key(struct shard *s, const struct shard_command *c, command_key_fn fn, void *ctx)

@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "command/locks.h"
+#include "command/znodes.h"
+#include "lock/zk_sessions.h"
 #include "shard/shard_internal.h"
 
 /* The timer fires at least this often while there are leases, because stalls show in its delay. */
@@ -61,9 +63,32 @@ static void on_gathered(struct shard_request *r, enum shard_verdict verdict)
     ending_destroy(e);
 }
 
+/* Returns the command that ends a lease, and initializes its argument. */
+static const struct command *end_of(const struct shard *s,
+                                    const struct lock_stub *stub,
+                                    struct buf *out_argument)
+{
+    uint64_t term = lock_table_term(s->state.locks);
+    struct zk_lease session;
+    if (!zk_lease_find(s->state.locks, stub->number, &session)) {
+        shard_lease_argument(out_argument, (struct lock_request){LOCK_END, .number = term}, stub);
+        return lock_carrier(LOCK_END);
+    }
+    struct zk_order order = {
+        .verb = ZK_VERB_EXPIRE,
+        .session = stub->number,
+        .version = stub->version,
+        .number = term,
+    };
+    buf_init(out_argument, KIB);
+    zk_order_append(out_argument, &order);
+    return zk_carrier(&order);
+}
+
 static void end_lease(struct shard *s, const struct lock_stub *stub)
 {
-    const struct command *carrier = lock_carrier(LOCK_END);
+    struct buf argument;
+    const struct command *carrier = end_of(s, stub, &argument);
     struct entry_command c = {
         .id = (uint16_t)carrier->id,
         .semantics = carrier->semantics,
@@ -72,9 +97,6 @@ static void end_lease(struct shard *s, const struct lock_stub *stub)
         .arg_count = 1,
     };
     struct ending *e = mem_alloc_zero(sizeof *e);
-    struct buf argument;
-    struct lock_request end = {LOCK_END, .number = lock_table_term(s->state.locks)};
-    shard_lease_argument(&argument, end, stub);
     buf_init(&e->command, SIZE_MAX / 2);
     entry_append(&e->command, &c, &(struct bytes){argument.data, argument.size});
     buf_deinit(&argument);

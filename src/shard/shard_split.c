@@ -83,7 +83,7 @@ void shard_split(struct shard *s, const struct split_order *order)
     }
     a->until_us = now_us + HOLD_US;
     if (is_divisible(s, order->border) && shard_page_counts(s).garbage <= GARBAGE_PAGES_MAX &&
-        lock_table_rows(s->state.locks) <= LEASES_MAX) {
+        lock_table_rows(s->state.locks) - shard_lock_counts(s).zk_sessions <= LEASES_MAX) {
         /* An earlier SPLIT of this plan has failed because a write before it left a chore. */
         bool has_failed = a->order.epoch == order->epoch && a->proposal > 0;
         a->proposal = has_failed ? a->proposal : 0;

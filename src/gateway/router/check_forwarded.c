@@ -276,6 +276,13 @@ static bool is_lock_request_good(const struct router *r, uint32_t group, struct 
     return request.verb != LOCK_OPEN || is_key_good(r, group, request.owner);
 }
 
+static bool is_zk_order_good(struct bytes argument)
+{
+    struct zk_order order;
+    return zk_order_read(argument, &order) == STATUS_OK && order.verb != ZK_VERB_EXPIRE &&
+           order.verb != ZK_VERB_SWEEP;
+}
+
 /* Checks that a coordinator on the peer could have sent this argument of an internal command. */
 static bool is_transact_good(struct router *r,
                              const struct router_peer *peer,
@@ -298,6 +305,8 @@ static bool is_transact_good(struct router *r,
         return is_order_good(r, peer, command->argument, argument);
     case ARGUMENT_LOCKS:
         return is_lock_request_good(r, group, argument);
+    case ARGUMENT_ZNODES:
+        return group == ZK_GROUP && is_zk_order_good(argument);
     case ARGUMENT_LOAD:
     case ARGUMENT_LIMIT:
         return true; /* It has no keys, and the shard checks the rest. */

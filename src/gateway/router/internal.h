@@ -464,7 +464,8 @@ static inline bool router_is_plain(const struct router_task *t)
 static inline bool router_reads_keys(const struct router_task *t)
 {
     const struct command *command = t->request->command;
-    return !t->is_write && t->cluster_scan == NULL && command->handler != NULL &&
+    return !t->is_write && t->cluster_scan == NULL &&
+           (command->handler != NULL || command->id == COMMAND_ID_ZKREAD) &&
            (command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_FAN_OUT_BY_KEY);
 }
 

@@ -1,0 +1,72 @@
+/* The leader proposes a SWEEP while containers, TTL nodes or restored sessions are due (ZK-8). */
+#include "shard/shard_internal.h"
+#include "znode/znode.h"
+
+#define TICK_MS 100u
+/* Each SWEEP ends one restored session, and an entry has at most this many. */
+#define ENTRY_SWEEPS_MAX 1024u
+
+static bool is_due(const struct znode_sweeper *w, uint64_t now_ms)
+{
+    return !w->is_informed || w->orphans > 0 || expiry_has_come(w->due_ms, now_ms);
+}
+
+/* A sweep does not pass the lock queue, so it keeps clear of a backup's cut by itself. */
+static bool may_propose(struct shard *s)
+{
+    return replica_is_leader(s->replica) && replica_is_settled(s->replica) &&
+           s->sweeper.proposal <= s->proposals.applied && !shard_is_out_of_space(s) &&
+           !loading_is_closed(&s->state.load) &&
+           !lock_queue_is_taken(s, DATABASE_ZNODES, bytes_of_text(ZNODE_SUMMARY_KEY));
+}
+
+static void propose(struct shard *s)
+{
+    struct buf order;
+    buf_init(&order, KIB);
+    zk_order_append(&order, &(struct zk_order){.verb = ZK_VERB_SWEEP});
+    struct bytes argument = buf_bytes(&order);
+    for (uint64_t i = 0; i <= s->sweeper.orphans && i < ENTRY_SWEEPS_MAX; i++) {
+        s->sweeper.proposal = shard_gather_own(s, COMMAND_ID_ZKFREE, 0, &argument, 1);
+    }
+    buf_deinit(&order);
+}
+
+static void on_tick(struct env_timer *timer)
+{
+    struct shard *s = container_of(timer, struct shard, sweeper.timer);
+    uint64_t wall_ms = env_wall_ms(s->env);
+    s->sweeper.is_watched = false;
+    if (is_due(&s->sweeper, wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms) &&
+        may_propose(s)) {
+        propose(s);
+    }
+    sweeper_watch(s);
+}
+
+void sweeper_watch(struct shard *s)
+{
+    struct znode_sweeper *w = &s->sweeper;
+    if (s->state.databases[DATABASE_ZNODES].keys == 0 || loading_is_closed(&s->state.load)) {
+        w->is_informed = false; /* A restore may fill it. */
+    } else if (!w->is_watched && !s->is_stopped && replica_is_leader(s->replica) &&
+               is_due(w, UINT64_MAX)) {
+        w->is_watched = true;
+        w->timer.cb = on_tick;
+        env_timer_start(s->env, &w->timer, TICK_MS);
+    }
+}
+
+void sweeper_inform(struct shard *s, uint64_t due_ms, uint64_t orphans)
+{
+    s->sweeper.due_ms = due_ms;
+    s->sweeper.orphans = orphans;
+    s->sweeper.is_informed = true;
+}
+
+void sweeper_forget(struct shard *s)
+{
+    s->sweeper.is_informed = false;
+    s->sweeper.orphans = 0;
+    sweeper_watch(s);
+}
