@@ -172,6 +172,7 @@ unit_tests = {
         'shard_watch',
         'shard_whole',
         'shard_whole_long',
+        'shard_znodes',
         'view_local',
     ],
     'router': [
@@ -230,7 +231,7 @@ unit_tests = {
         'script_chains',
         'sockets',
     ],
-    'format': ['backup_record', 'entry', 'script_message', 'state_row', 'txn_message', 'txn_record'],
+    'format': ['backup_record', 'entry', 'script_message', 'state_row', 'txn_message', 'txn_record', 'zk_message'],
     'snapshot': ['catch_up', 'cuts', 'faults', 'flow', 'message', 'remove', 'rows', 'snapshots'],
     'metrics': ['error_counts', 'exposition', 'percentiles', 'rates', 'recent_events'],
     'session': ['multi_queue', 'session', 'watch_list'],

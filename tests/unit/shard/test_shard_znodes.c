@@ -1,0 +1,414 @@
+/* Tests the sessions of ZooKeeper's clients, and the tree's place in a group (ZK-4 to ZK-8). */
+#include "command/znodes.h"
+#include "lock/zk_sessions.h"
+#include "locks_world.h"
+
+#define SECRET "sixteen bytes..."
+
+static struct shard_world world;
+static struct shard_world *const here = &world;
+static struct buf packet;
+static struct buf last_reply;
+
+static void begin_on(struct store_medium *medium, unsigned misses, unsigned level)
+{
+    buf_init(&packet, SIZE_MAX / 2);
+    buf_init(&last_reply, SIZE_MAX / 2);
+    world_start_as(here, ZK_GROUP, medium, misses);
+    shard_raise_level(here->shard, level);
+    world_settle(here);
+}
+
+static void begin(void)
+{
+    begin_on(NULL, 0, LEVEL_ZOOKEEPER);
+}
+
+static void end(void)
+{
+    uint64_t estimates = 0;
+    CHECK(shard_audit_pages(here->shard) && shard_audit_bands(here->shard));
+    CHECK(shard_audit_bytes(here->shard, &estimates));
+    world_stop(here);
+    buf_deinit(&packet);
+    buf_deinit(&last_reply);
+}
+
+static void send_as(struct ask *a, struct zk_order order, struct request_id id)
+{
+    struct buf argument;
+    buf_init(&argument, SIZE_MAX / 2);
+    zk_order_append(&argument, &order);
+    ask_internal(here, a, zk_carrier(&order)->id, buf_bytes(&argument), id, 0);
+    buf_deinit(&argument);
+}
+
+static void send_order(struct ask *a, struct zk_order order)
+{
+    send_as(a, order, (struct request_id){0});
+}
+
+static struct zk_answer await_answer(struct ask *a)
+{
+    struct zk_answer answer = {0};
+    for (unsigned turns = 0; !a->is_done; turns++) {
+        CHECK(turns < 10000);
+        fake_env_advance(&here->env, here->replica.is_held ? 1 : 0);
+        world_turn(here);
+        world_apply_all(here);
+        world_confirm(here);
+    }
+    buf_deinit(&last_reply);
+    last_reply = a->reply;
+    CHECK(zk_answer_read(buf_bytes(&last_reply), &answer));
+    return answer;
+}
+
+static struct zk_answer run_order(struct zk_order order)
+{
+    struct ask a;
+    send_order(&a, order);
+    return await_answer(&a);
+}
+
+static struct zk_order hello(uint64_t session)
+{
+    return (struct zk_order){
+        .verb = session == 0 ? ZK_VERB_OPEN : ZK_VERB_ATTACH,
+        .timeout_ms = TTL_MS,
+        .session = session,
+        .body = bytes_of_text(SECRET),
+    };
+}
+
+/* A connection is the last order that it has sent. */
+static struct zk_order connection_of(struct zk_answer answer)
+{
+    struct zk_grant grant = {0};
+    CHECK(answer.verdict == ZK_VERDICT_DONE && zk_grant_read(answer.body, &grant));
+    return (struct zk_order){ZK_VERB_WRITE, .session = grant.session, .version = grant.version};
+}
+
+static struct zk_order connect_to(uint64_t session)
+{
+    return connection_of(run_order(hello(session)));
+}
+
+static void begin_packet(enum zk_opcode opcode, const char *path)
+{
+    buf_clear(&packet, SIZE_MAX);
+    jute_put_i32(&packet, opcode);
+    if (path != NULL) {
+        jute_put_bytes(&packet, bytes_of_text(path));
+    }
+}
+
+static struct zk_order next_write(struct zk_order *c)
+{
+    c->number++;
+    c->body = buf_bytes(&packet);
+    return *c;
+}
+
+static void put_contents(enum zk_mode mode)
+{
+    jute_put_i32(&packet, 0);
+    jute_put_i32(&packet, 1);
+    jute_put_i32(&packet, ZK_MAY_ALL);
+    jute_put_bytes(&packet, bytes_of_text("world"));
+    jute_put_bytes(&packet, bytes_of_text("anyone"));
+    jute_put_i32(&packet, (int32_t)mode);
+}
+
+static struct zk_order creation(struct zk_order *c, const char *path, enum zk_mode mode)
+{
+    begin_packet(mode == ZK_MODE_TTL ? ZK_CREATE_TTL : ZK_CREATE, path);
+    put_contents(mode);
+    if (mode == ZK_MODE_TTL) {
+        jute_put_i64(&packet, 3 * TTL_MS);
+    }
+    return next_write(c);
+}
+
+static struct zk_order closing(struct zk_order *c)
+{
+    c->verb = ZK_VERB_CLOSE;
+    buf_clear(&packet, SIZE_MAX);
+    return next_write(c);
+}
+
+static void check_done(struct zk_order order)
+{
+    struct zk_answer answer = run_order(order);
+    CHECK_EQ(answer.verdict, ZK_VERDICT_DONE);
+    CHECK_EQ(answer.error, ZK_OK);
+}
+
+/* Counts the nodes that clients have made. */
+static uint64_t count_nodes(void)
+{
+    struct znode_summary summary = {0};
+    begin_packet(ZK_SUMMARY, NULL);
+    struct zk_order order = {ZK_VERB_READ, .body = buf_bytes(&packet)};
+    CHECK(znode_summary_decode(run_order(order).body, &summary));
+    return summary.nodes - ZNODE_BUILT_IN;
+}
+
+static struct lock_stub renew(const struct zk_order *c)
+{
+    struct ask a;
+    struct buf items;
+    buf_init(&items, KIB);
+    lock_stub_append(&items, &(struct lock_stub){.number = c->session, .version = c->version});
+    ask_lock(here, &a, NULL, (struct lock_request){LOCK_RENEW, .items = buf_bytes(&items)});
+    buf_deinit(&items);
+    world_confirm(here);
+    return stub_of(&a);
+}
+
+static void check_lasts(uint64_t ms)
+{
+    pass(here, ms - STEP_MS);
+    CHECK_EQ(count_nodes(), 1);
+    pass(here, 3 * STEP_MS);
+    CHECK_EQ(count_nodes(), 0);
+    CHECK_EQ(shard_lease_count(here->shard), 0);
+}
+
+static struct zk_order begin_with_ephemeral(void)
+{
+    begin();
+    struct zk_order c = connect_to(0);
+    check_done(creation(&c, "/e", ZK_MODE_EPHEMERAL));
+    return c;
+}
+
+/* ---- writes ---------------------------------------------------------------------------------- */
+
+TEST(a_write_runs_once_and_only_in_its_turn)
+{
+    struct ask a;
+    begin();
+    struct zk_order c = connect_to(0);
+    send_order(&a, creation(&c, "/n", ZK_MODE_SEQUENTIAL));
+    uint64_t zxid = await_answer(&a).zxid;
+    send_as(&a, c, a.id);
+    struct zk_answer again = await_answer(&a);
+    CHECK(again.verdict == ZK_VERDICT_DONE && again.zxid == zxid);
+    CHECK_EQ(run_order(creation(&c, "/no/parent", ZK_MODE_PLAIN)).error, ZK_NO_NODE);
+    check_done(creation(&c, "/a", ZK_MODE_PLAIN));
+    c.number++;
+    CHECK_EQ(run_order(creation(&c, "/b", ZK_MODE_PLAIN)).verdict, ZK_VERDICT_HOLE);
+    CHECK_EQ(count_nodes(), 2);
+    end();
+}
+
+TEST(a_new_connection_shuts_the_old_one_out)
+{
+    struct zk_order old = begin_with_ephemeral();
+    struct zk_order wrong = hello(old.session);
+    wrong.body = bytes_of_text("sixteen bytes..!");
+    CHECK_EQ(run_order(wrong).verdict, ZK_VERDICT_EXPIRED);
+    wrong = hello(old.session);
+    wrong.number = INT64_MAX;
+    CHECK_EQ(run_order(wrong).verdict, ZK_VERDICT_AHEAD);
+    CHECK_EQ(renew(&old).left_ms, TTL_MS);
+    struct zk_order c = connect_to(old.session);
+    check_done(creation(&c, "/f", ZK_MODE_EPHEMERAL));
+    CHECK_EQ(run_order(creation(&old, "/a", ZK_MODE_PLAIN)).verdict, ZK_VERDICT_MOVED);
+    CHECK_EQ(run_order(closing(&old)).verdict, ZK_VERDICT_MOVED);
+    CHECK(renew(&old).left_ms == 0 && renew(&old).version == c.version);
+    check_done(closing(&c));
+    CHECK(count_nodes() == 0 && renew(&c).number == 0);
+    CHECK_EQ(run_order(hello(c.session)).verdict, ZK_VERDICT_EXPIRED);
+    end();
+}
+
+/* ---- the end of a session -------------------------------------------------------------------- */
+
+TEST(a_session_lasts_from_its_last_renewal)
+{
+    struct zk_order c = begin_with_ephemeral();
+    pass(here, TTL_MS / 2);
+    CHECK_EQ(renew(&c).left_ms, TTL_MS);
+    check_lasts(TTL_MS);
+    CHECK_EQ(run_order(creation(&c, "/e", ZK_MODE_EPHEMERAL)).verdict, ZK_VERDICT_EXPIRED);
+    end();
+}
+
+TEST(an_attach_voids_the_expiry_behind_it)
+{
+    struct ask a;
+    struct zk_order c = begin_with_ephemeral();
+    pass(here, TTL_MS - STEP_MS);
+    send_order(&a, hello(c.session));
+    fake_env_advance(&here->env, STEP_MS);
+    CHECK(renew(&c).number == c.session && renew(&c).left_ms == 0);
+    (void)connection_of(await_answer(&a));
+    check_lasts(TTL_MS);
+    end();
+}
+
+TEST(an_expiry_counts_only_in_its_term)
+{
+    (void)begin_with_ephemeral();
+    pass(here, TTL_MS - STEP_MS);
+    fake_env_advance(&here->env, STEP_MS);
+    world_turn(here);
+    CHECK_EQ(here->replica.index_last, here->replica.index_applied + 1);
+    world_lose(here);
+    here->replica.terms_passed++;
+    here->replica.barrier = here->replica.index_last;
+    world_win(here);
+    world_apply_all(here);
+    check_lasts(TTL_MS);
+    end();
+}
+
+TEST(too_many_ephemerals_for_one_entry_go_in_the_next)
+{
+    begin();
+    struct zk_order patient = hello(0);
+    patient.timeout_ms = LIMIT_LEASE_MS;
+    struct zk_order c = connection_of(run_order(patient));
+    check_done(creation(&c, "/e", ZK_MODE_EPHEMERAL));
+    begin_packet(ZK_MULTI, NULL);
+    for (unsigned i = 0; i < LIMIT_ZNODES_AT_ONCE / 64; i++) {
+        jute_put_part(&packet, ZK_CREATE, -1);
+        jute_put_bytes(&packet, bytes_of_text("/"));
+        put_contents(ZK_MODE_EPHEMERAL_SEQUENTIAL);
+    }
+    jute_put_parts_end(&packet);
+    for (unsigned i = 0; i < 64; i++) {
+        check_done(next_write(&c));
+    }
+    check_done(closing(&c));
+    CHECK(shard_lease_count(here->shard) == 1 && renew(&c).number == 0);
+    CHECK_EQ(run_order(hello(c.session)).verdict, ZK_VERDICT_EXPIRED);
+    pass(here, TTL_MS);
+    CHECK(count_nodes() == 0 && shard_lease_count(here->shard) == 0);
+    CHECK_EQ(shard_page_counts(here->shard).chores, 0);
+    end();
+}
+
+TEST(sessions_have_a_limit)
+{
+    begin();
+    for (uint64_t id = 1; id < LIMIT_ZOOKEEPER_SESSIONS; id++) {
+        static const uint8_t row[68 + ZK_SECRET_BYTES] = {5, [8] = 1, [36] = 1};
+        CHECK_EQ(lock_table_load(here->shard->state.locks, id, bytes_of(row, sizeof row)),
+                 STATUS_OK);
+    }
+    struct zk_order c = connect_to(0);
+    CHECK_EQ(run_order(hello(0)).verdict, ZK_VERDICT_BUSY);
+    (void)connect_to(c.session);
+    CHECK(take(here, "a", "me", 0).token != 0);
+    end();
+}
+
+/* ---- sweeps ---------------------------------------------------------------------------------- */
+
+TEST(sessions_without_leases_end_before_another_begins)
+{
+    struct zk_order first = begin_with_ephemeral();
+    struct zk_order second = connect_to(0);
+    check_done(creation(&second, "/f", ZK_MODE_EPHEMERAL));
+    check_done(creation(&second, "/stays", ZK_MODE_PLAIN));
+    zk_lease_remove(here->shard->state.locks, first.session);
+    zk_lease_remove(here->shard->state.locks, second.session);
+    world_lose(here);
+    world_win(here);
+    CHECK_EQ(run_order(hello(0)).verdict, ZK_VERDICT_BUSY);
+    CHECK_EQ(run_order(hello(first.session)).verdict, ZK_VERDICT_EXPIRED);
+    pass(here, TTL_MS);
+    CHECK_EQ(count_nodes(), 1);
+    (void)connect_to(0);
+    end();
+}
+
+TEST(sessions_and_sweeps_outlast_a_restart_with_cold_rows)
+{
+    struct store_medium *medium = store_medium_create();
+    struct replica_base base;
+    struct error error;
+    begin_on(medium, 1000, LEVEL_ZOOKEEPER);
+    struct zk_order c = connect_to(0);
+    check_done(creation(&c, "/t", ZK_MODE_TTL));
+    check_done(creation(&c, "/e", ZK_MODE_EPHEMERAL));
+    world_restart(here);
+    CHECK_EQ(shard_replica_events()->restore(here->shard, 0, &base, &error), STATUS_OK);
+    store_ready(&here->store);
+    world_win(here);
+    uint64_t paused = here->stats.commands_paused;
+    check_done(creation(&c, "/e", ZK_MODE_EPHEMERAL_SEQUENTIAL));
+    CHECK_EQ(here->stats.commands_paused, paused);
+    (void)connect_to(c.session);
+    pass(here, 3 * TTL_MS - 10 * STEP_MS);
+    CHECK_EQ(count_nodes(), 1);
+    pass(here, TTL_MS);
+    CHECK(count_nodes() == 0 && !here->shard->sweeper.is_watched);
+    end();
+    store_medium_destroy(medium);
+}
+
+/* ---- the rest of the group ------------------------------------------------------------------- */
+
+TEST(nearly_full_disks_let_a_client_connect_and_delete)
+{
+    struct ask a;
+    struct zk_order c = begin_with_ephemeral();
+    here->space = SHARD_SPACE_TO_FREE;
+    send_order(&a, creation(&c, "/a", ZK_MODE_PLAIN));
+    check_verdict(&a, SHARD_NO_SPACE);
+    c = connect_to(0);
+    begin_packet(ZK_DELETE, "/e");
+    jute_put_i32(&packet, ZK_ANY_VERSION);
+    check_done(next_write(&c));
+    here->space = SHARD_SPACE_NONE;
+    pass(here, 2 * TTL_MS);
+    CHECK_EQ(shard_lease_count(here->shard), 2);
+    here->space = SHARD_SPACE_TO_FREE;
+    pass(here, TTL_MS);
+    CHECK_EQ(shard_lease_count(here->shard), 0);
+    end();
+}
+
+static void prepare_cut(void)
+{
+    struct ask a;
+    struct work k;
+    work_init(&k);
+    k.participants[0] = ZK_GROUP;
+    work_add(&k, 0, "DOUGONG CUT 1");
+    ask_work(here, &a, COMMAND_ID_TXNPREPARE, &k, 1);
+    world_settle(here);
+    CHECK(participant_has_locks(here->shard->state.participant, DATABASE_MARKS));
+    CHECK(!participant_has_locks(here->shard->state.participant, DATABASE_HOLDERS));
+    buf_deinit(&a.reply);
+    work_deinit(&k);
+}
+
+TEST(a_cut_holds_writes_and_sweeps_back)
+{
+    struct ask a;
+    struct zk_order c = begin_with_ephemeral();
+    check_done(creation(&c, "/t", ZK_MODE_TTL));
+    prepare_cut();
+    uint64_t entries = here->replica.index_last;
+    send_order(&a, creation(&c, "/a", ZK_MODE_PLAIN));
+    pass(here, 4 * TTL_MS);
+    CHECK(count_nodes() == 2 && here->replica.index_last == entries);
+    check_order(here, COMMAND_ID_TXNABORT, 1, 0, TXN_STATE_ABORTED);
+    CHECK_EQ(await_answer(&a).verdict, ZK_VERDICT_DONE);
+    pass(here, TTL_MS);
+    CHECK_EQ(count_nodes(), 1);
+    end();
+}
+
+TEST(a_cut_of_an_earlier_level_does_not_name_the_tree)
+{
+    begin_on(NULL, 0, LEVEL_ZOOKEEPER - 1);
+    prepare_cut();
+    CHECK(!participant_has_locks(here->shard->state.participant, DATABASE_ZNODES));
+    end();
+}
