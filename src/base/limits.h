@@ -228,7 +228,7 @@
 #define LIMIT_CLIENT_PREFIXES 256u
 #define LIMIT_PREFIXES 16384u
 /* Limits the paths that one ZooKeeper connection watches. */
-#define LIMIT_WATCHED_PATHS 1048576u
+#define LIMIT_WATCHED_PATHS 262144u
 /* A connection is closed if more events than this wait for its replies. */
 #define LIMIT_HELD_EVENTS_BYTES (16u * MIB)
 #define LIMIT_CLIENT_NAME_BYTES 256u

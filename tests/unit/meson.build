@@ -253,6 +253,7 @@ unit_tests = {
     ],
     'disk': ['disk', 'log_garbage', 'pace', 'space'],
     'call': ['call'],
+    'watches': ['watches'],
     'front': [
         'acl',
         'connection',
