@@ -426,6 +426,7 @@ extern const struct command command_table_diagnose[];
 extern const struct command command_table_hot_keys[];
 extern const struct command command_table_sentinel[];
 extern const struct command command_table_refused[];
+extern const struct command command_table_tree_rights[];
 extern const struct command command_table_cluster[];
 extern const struct command command_table_transactions[];
 extern const struct command command_table_internal[];

@@ -52,6 +52,7 @@ command_lib = static_library(
         'admin/server.c',
         'admin/settings_table.c',
         'admin/slowlog.c',
+        'admin/tree_rights.c',
         'geo/area.c',
         'geo/geo.c',
         'geo/geohash.c',

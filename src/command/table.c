@@ -31,6 +31,7 @@ static const struct command *const families[] = {
     command_table_hot_keys,
     command_table_sentinel,
     command_table_refused,
+    command_table_tree_rights,
     command_table_cluster,
     command_table_string_set,
     command_table_string_multi,

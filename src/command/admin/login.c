@@ -33,7 +33,9 @@ bool credentials_digest(const struct credentials *c, struct digest *out_digest)
     return fits;
 }
 
-static bool are_right(const struct acl *acl, const struct user *user, const struct credentials *c)
+bool credentials_are_right(const struct acl *acl,
+                           const struct user *user,
+                           const struct credentials *c)
 {
     struct digest digest;
     bool is_sure = false;
@@ -46,7 +48,7 @@ bool client_log_in(struct command_call *call, const struct credentials *credenti
 {
     struct client *c = call->client;
     const struct user *user = users_find(&call->server->acl->users, credentials->user);
-    if (!are_right(call->server->acl, user, credentials)) {
+    if (!credentials_are_right(call->server->acl, user, credentials)) {
         struct verdict v = {.reason = DENIAL_AUTH, .object = call->args[0]};
         verdict_log(&v,
                     call->server,

@@ -17,6 +17,10 @@ bool command_credentials(const struct command *command,
                          struct credentials *out);
 /* Returns false for a password that is too long to be right. */
 bool credentials_digest(const struct credentials *c, struct digest *out_digest);
+/* The user may be NULL. Scrypt must have run before, if that was needed. */
+bool credentials_are_right(const struct acl *acl,
+                           const struct user *user,
+                           const struct credentials *c);
 
 /* Returns false after writing the error. The server has run scrypt before, if that was needed. */
 MUST_CHECK bool client_log_in(struct command_call *call, const struct credentials *credentials);

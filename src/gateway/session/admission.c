@@ -205,16 +205,19 @@ static uint32_t source_of(const struct client *c, struct bytes user)
 
 bool session_awaits_password(struct session *session, const struct txn_command *c)
 {
+    struct credentials credentials;
+    return command_credentials(c->command, c->args, c->arg_count, &credentials) &&
+           session_awaits_scrypt(session, &credentials);
+}
+
+bool session_awaits_scrypt(struct session *session, const struct credentials *credentials)
+{
     struct acl *acl = &session->server->acl;
     struct password_check *check = session->password_check;
-    struct credentials credentials;
     struct digest digest;
     bool is_sure = true;
-    if (!command_credentials(c->command, c->args, c->arg_count, &credentials)) {
-        return false;
-    }
-    struct user *user = users_find(&acl->users, credentials.user);
-    if (user != NULL && credentials_digest(&credentials, &digest)) {
+    struct user *user = users_find(&acl->users, credentials->user);
+    if (user != NULL && credentials_digest(credentials, &digest)) {
         if (check != NULL && salt_equal(&check->hashing.salt, &user->salt)) {
             acl_remember(acl, user, &check->hashing.digest, &check->hashing.hash);
         } else {
@@ -229,7 +232,7 @@ bool session_awaits_password(struct session *session, const struct txn_command *
         check->hashing = (struct hashing){
             .salt = user->salt,
             .digest = digest,
-            .source = source_of(&session->client, credentials.user),
+            .source = source_of(&session->client, credentials->user),
             .done = on_hashed,
         };
         session_wait_begin(session, AWAIT_PASSWORD, NULL);
@@ -291,7 +294,8 @@ void session_check_blocked_rights(struct session *session)
 static void mind_other_rights(struct session *session)
 {
     session->multi.has_other_rights = session->multi.queue.count > 0;
-    if (!may_go_on_listening(session)) {
+    /* A ZooKeeper client comes back by itself, and its watches are then judged anew (ZK-12). */
+    if (session->is_foreign || !may_go_on_listening(session)) {
         reached("server: a listener has lost its rights");
         session_close(session);
     } else {

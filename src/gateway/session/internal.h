@@ -2,6 +2,7 @@
 #ifndef GATEWAY_SESSION_INTERNAL_H
 #define GATEWAY_SESSION_INTERNAL_H
 
+#include "command/admin/login.h"
 #include "command/rights.h"
 #include "gateway/session/session.h"
 
@@ -57,11 +58,6 @@ void session_finish_local(struct session_request *r);
 #define SESSION_NO_USERS ", so it cannot tell who may do what; the command was not executed"
 #define SESSION_USERS_UNKNOWN SESSION_NO_MAJORITY SESSION_NO_USERS
 void server_acl_init(struct server *s);
-enum admission {
-    ADMISSION_GRANTED,
-    ADMISSION_REFUSED, /* The reply has the error. */
-    ADMISSION_WAITS,   /* The command must be run again. */
-};
 enum admission session_admit(struct session *session,
                              const struct txn_command *c,
                              struct buf *reply);
@@ -75,6 +71,7 @@ uint32_t session_user_mark(const struct session *session);
 void session_log_denial(struct session *session, const struct verdict *v, const char *context);
 /* Returns true if the command has to wait for scrypt, and must be run again. */
 bool session_awaits_password(struct session *session, const struct txn_command *c);
+bool session_awaits_scrypt(struct session *session, const struct credentials *credentials);
 void session_forget_password(struct session *session);
 /* Interrupts a blocked command that its user may not run any more. */
 void session_check_blocked_rights(struct session *session);

@@ -8,6 +8,7 @@ session_lib = static_library(
         'cluster_mode.c',
         'dispatch.c',
         'exec.c',
+        'foreign.c',
         'inquiry.c',
         'level.c',
         'lock.c',

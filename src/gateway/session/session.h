@@ -88,6 +88,7 @@ struct session {
     struct session_wait wait;
     struct session_deadline deadline;
     bool is_inquiry;   /* no client, and so in no list or figure of clients (inquiry.h) */
+    bool is_foreign;   /* a ZooKeeper client (foreign.h) */
     bool is_cut;       /* a final error was queued; all further replies are dropped */
     bool has_ended;    /* the client has ended its input */
     bool is_gone;      /* closing, evicted or ended while blocked; no more commands start */
@@ -126,6 +127,12 @@ void session_set_topology(struct session *session, struct topology *topology);
 void session_deinit(struct session *session);
 
 /* ---- offering commands ----------------------------------------------------------------------- */
+
+enum admission {
+    ADMISSION_GRANTED,
+    ADMISSION_REFUSED, /* A command's reply has the error. */
+    ADMISSION_WAITS,   /* The command must be run again. */
+};
 
 /* Returns whether the earlier commands are answered, given how many requests the next one has. */
 bool session_is_in_place(const struct session *session, uint64_t own_requests);

@@ -22,6 +22,7 @@ enum await {
     AWAIT_CLUSTER,  /* a level, a majority, the changes of all groups, or current users */
     AWAIT_CATALOG,  /* the prepared argument */
     AWAIT_PASSWORD, /* scrypt */
+    AWAIT_FRONT,    /* what only the front of a foreign session knows */
     /* The last command has started, and the next must not overtake it. */
     AWAIT_EXEC,   /* a transaction whose LOCAL commands may change the session (SERVER-14) */
     AWAIT_SLEEP,  /* DEBUG SLEEP, or a CONFIG SET that loads certificates */

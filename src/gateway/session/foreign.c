@@ -1,0 +1,97 @@
+#include "gateway/session/foreign.h"
+
+#include "base/assert.h"
+#include "gateway/session/internal.h"
+
+/* A request takes as many steps as a short command. */
+#define REQUEST_STEPS 500u
+
+enum admission session_await_cluster(struct session *session, unsigned level)
+{
+    struct server *s = session->server;
+    bool has_users = acl_is_current(&s->acl, session->taken_us);
+    if (has_users && s->level >= level) {
+        session_reset_deadline(session);
+        return ADMISSION_GRANTED;
+    }
+    s->awaits_users = s->awaits_users || !has_users;
+    return s->level_possible >= level && session_level_wait(session) ? ADMISSION_WAITS
+                                                                     : ADMISSION_REFUSED;
+}
+
+/* ---- users ----------------------------------------------------------------------------------- */
+
+void session_assume_user(struct session *session, const char *name)
+{
+    struct client *c = &session->client;
+    const struct user *user =
+        name != NULL ? users_find(&session->server->acl.users, bytes_of_text(name)) : c->user;
+    bool is_let_in =
+        name != NULL ? user != NULL && (user->flags & USER_ON) != 0 : user_is_open(user);
+    c->user = is_let_in ? user : c->user;
+    c->login = is_let_in ? CLIENT_LOGIN_IMPLIED : CLIENT_LOGIN_NONE;
+}
+
+enum admission session_log_in(struct session *session, const struct credentials *credentials)
+{
+    struct server *s = session->server;
+    if (session_awaits_scrypt(session, credentials)) {
+        return ADMISSION_WAITS;
+    }
+    const struct user *user = users_find(&s->acl.users, credentials->user);
+    if (user == NULL || user_is_open(user)) {
+        return ADMISSION_REFUSED;
+    }
+    if (!credentials_are_right(&s->acl, user, credentials)) {
+        struct verdict v = {.reason = DENIAL_AUTH, .object = bytes_of_text("AUTH")};
+        session_measure(session, session->taken_us);
+        verdict_log(&v, &s->facts, &session->client, "toplevel", &credentials->user);
+        return ADMISSION_REFUSED;
+    }
+    session->client.user = user;
+    session->client.login = CLIENT_LOGIN_PROVED;
+    return ADMISSION_GRANTED;
+}
+
+bool session_has_right(const struct session *session, enum tree_right right)
+{
+    return tree_right_judge(buf_bytes(&session->client.user->rights), right).reason == DENIAL_NONE;
+}
+
+bool session_use_right(struct session *session, enum tree_right right)
+{
+    if (session_is_stranger(session)) {
+        return false;
+    }
+    struct verdict v = tree_right_judge(buf_bytes(&session->client.user->rights), right);
+    session->client.last_command = v.command;
+    if (v.reason != DENIAL_NONE) {
+        session_log_denial(session, &v, "toplevel");
+    }
+    return v.reason == DENIAL_NONE;
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+void session_hold(struct session *session)
+{
+    ensure(session->is_foreign);
+    session->server->steps += REQUEST_STEPS;
+    session->request_count++;
+}
+
+void session_let_go(struct session *session)
+{
+    ensure(session->request_count > 0);
+    session->request_count--;
+}
+
+void session_settle(struct session *session)
+{
+    if (session->is_cut && !session->is_gone) {
+        session_evict(session); /* Nobody would get the replies to the queued requests. */
+    }
+    session->front->answered(session);
+    session_mark_dirty(session);
+    session_destroy_if_unused(session);
+}
