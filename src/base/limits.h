@@ -246,6 +246,13 @@
 #define LIMIT_RIGHTS_STEPS 32000000u
 /* Limits a command of a client that has yet to log in. */
 #define LIMIT_STRANGER_BYTES (64u * KIB)
+/* A ZooKeeper client has this long for its handshake and its login. */
+#define LIMIT_ZOOKEEPER_LOGIN_MS 10000u
+/* Limits a node's handshakes in a minute that no login follows, because each takes a lease. */
+#define LIMIT_ZOOKEEPER_STRANGERS 16384u
+/* The timeout of a session is brought into this range, as by ZooKeeper's defaults. */
+#define LIMIT_ZOOKEEPER_TIMEOUT_MIN_MS 4000u
+#define LIMIT_ZOOKEEPER_TIMEOUT_MAX_MS 40000u
 #define LIMIT_DENIALS 16384u
 /* So many clients may be in their TLS handshake at once, each for so long. */
 #define LIMIT_TLS_HANDSHAKES 1024u

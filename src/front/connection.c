@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "front/resp/requests.h"
+#include "front/zookeeper/client.h"
 #include "protocol/resp_writer.h"
 
 /* These bound the size of a socket write, which env may have to copy, and the writes per turn. */
@@ -15,9 +16,8 @@
 
 static void count_memory(struct connection *c)
 {
-    session_count_memory(&c->session,
-                         c->input.memory + c->output.memory + c->sending_bytes +
-                             resp_parser_memory(&c->parser));
+    uint64_t own = c->zk != NULL ? zk_client_memory(c->zk) : resp_parser_memory(&c->parser);
+    session_count_memory(&c->session, c->input.memory + c->output.memory + c->sending_bytes + own);
 }
 
 void connection_trim(struct connection *c)
@@ -48,6 +48,11 @@ static bool is_corked(const struct connection *c)
            container_of(c->session.requests.next, struct session_request, link)->exec != NULL;
 }
 
+static bool holds_output(const struct connection *c)
+{
+    return c->zk != NULL ? zk_lease_holds_output(c->zk) : is_corked(c);
+}
+
 /*
  * Reads are paused because they would produce replies that the client is not reading. Writes
  * continue, because finishing them frees memory.
@@ -57,6 +62,7 @@ void connection_mind_stream(struct connection *c)
     const struct front *f = c->front;
     /* reply_bytes does not count: those replies may be waiting for a read that this would pause. */
     uint64_t held = output_waiting(&c->output);
+    held += c->zk != NULL && zk_awaits_feed(c->zk) ? c->session.reply_bytes : 0;
     bool must_pause =
         held >= LIMIT_OUTPUT_PAUSE_BYTES || (f->is_over_budget && held > 0) || f->is_above_max;
     must_pause = must_pause && !c->session.is_gone;
@@ -103,11 +109,17 @@ static void send_output(struct connection *c)
 void connection_flush(struct connection *c)
 {
     session_end_turn(&c->session);
+    if (c->zk != NULL) {
+        zk_client_end_turn(c->zk);
+    }
     if (c->session.is_closing) {
         return;
     }
-    if (!is_corked(c)) {
+    if (!holds_output(c)) {
         send_output(c);
+    }
+    if (c->zk != NULL) {
+        zk_lease_mind(c->zk);
     }
     connection_mind_stream(c);
     if (!is_finished(c)) {
@@ -135,7 +147,8 @@ bool connection_has_work(const struct connection *c)
     if (c->session.is_closing) {
         return false; /* its requests finish on their own, and its output is discarded */
     }
-    bool can_send = c->output.size > 0 && !c->is_sending && !is_corked(c);
+    bool can_send = c->output.size > 0 && !c->is_sending && !holds_output(c);
+    can_send = can_send || (c->zk != NULL && zk_lease_is_due(c->zk));
     return can_send || (connection_has_unrun_input(c) && can_take_more(c));
 }
 
@@ -159,12 +172,17 @@ void connection_pause_or_resume(struct connection *c)
     }
 }
 
+static bool take_next(struct connection *c)
+{
+    return c->zk != NULL ? zk_take_next(c->zk) : resp_take_next(c);
+}
+
 void connection_take_input(struct connection *c)
 {
     if (connection_has_unrun_input(c)) {
         c->session.taken_us = env_now_us(c->front->env);
     }
-    while (connection_has_unrun_input(c) && can_take_more(c) && resp_take_next(c)) {
+    while (connection_has_unrun_input(c) && can_take_more(c) && take_next(c)) {
     }
     if (c->session.is_closing) {
         return; /* a command closed the connection and freed its input */
@@ -189,6 +207,10 @@ void connection_take_input(struct connection *c)
 static void cut(struct connection *c, enum status status, const char *why)
 {
     session_cut(&c->session);
+    if (c->zk != NULL) {
+        zk_client_drop(c->zk, why); /* Its protocol has no such error. */
+        return;
+    }
     struct buf last;
     buf_init(&last, RESP_ERROR_TEXT_BYTES_MAX + RESP_FRAME_BYTES_MAX);
     resp_write_errorf(&last,
@@ -228,7 +250,8 @@ void connection_abandon(struct connection *c)
         reached("server: stopped with commands undecided");
         cut(c, STATUS_OUTCOME_UNKNOWN, "the node stops");
     }
-    while (c->output.size > 0 && !c->is_sending && !c->session.is_closing) {
+    while (c->output.size > 0 && !c->is_sending && !c->session.is_closing &&
+           (c->zk == NULL || !holds_output(c))) {
         connection_flush(c); /* the loop ends when the socket is full */
     }
     session_close(&c->session);
@@ -252,8 +275,7 @@ static void on_answered(struct session *session)
     uint64_t held = output_waiting(&c->output) + session->reply_bytes;
     bool is_too_much = held > LIMIT_OUTPUT_BYTES ||
                        (held > LIMIT_OUTPUT_PAUSE_BYTES && server_memory(s) > server_memory_max(s));
-    if (is_too_much && !session->is_closing && !session->is_cut &&
-        !list_is_empty(&session->requests)) {
+    if (is_too_much && !session->is_closing && !session->is_cut && session->request_count > 0) {
         reached("server: output overflow");
         s->stats->output_overflows++;
         cut(c, STATUS_OUTCOME_UNKNOWN, "more replies wait than a connection may hold");
@@ -303,6 +325,9 @@ static void give(struct session *session, struct buf *out_memory)
 static void on_close(struct session *session)
 {
     struct connection *c = connection_of(&session->link);
+    if (c->zk != NULL) {
+        zk_client_closed(c->zk);
+    }
     input_clear(&c->input);
     output_clear(&c->output);
     count_memory(c);
@@ -313,6 +338,9 @@ static void on_close(struct session *session)
 static void destroy(struct session *session)
 {
     struct connection *c = connection_of(&session->link);
+    if (c->zk != NULL) {
+        zk_client_destroy(c->zk);
+    }
     session_deinit(session);
     resp_parser_deinit(&c->parser);
     input_clear(&c->input);
@@ -408,6 +436,9 @@ void connection_accept(struct front *f,
     c->session.client.is_tls = listener->is_tls;
     if (listener->topology != NULL) {
         session_set_topology(&c->session, listener->topology);
+    }
+    if (listener->is_zookeeper) {
+        c->zk = zk_client_create(f->zookeeper, c);
     }
     resp_parser_init(&c->parser);
     input_init(&c->input);

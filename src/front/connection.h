@@ -12,6 +12,7 @@ struct connection {
     struct session session;
     struct front *front;
     struct env_conn *conn; /* NULL once closed() was called, which implies session.is_closing */
+    struct zk_client *zk;  /* NULL if the client speaks RESP */
     struct resp_parser parser;
     struct resp_outlined outlined; /* empty except during read() */
     struct input input;

@@ -16,7 +16,13 @@ enum status front_start(struct front *f,
     list_init(&f->unflushed);
     f->again.cb = env_timer_do_nothing;
     server->front = &connection_front;
+    f->zookeeper = zk_port_create(server, &options->zookeeper);
     return front_listen(f, error);
+}
+
+void front_deinit(struct front *f)
+{
+    zk_port_destroy(f->zookeeper);
 }
 
 /* ---- turns ----------------------------------------------------------------------------------- */

@@ -9,6 +9,7 @@
 #ifndef FRONT_FRONT_H
 #define FRONT_FRONT_H
 
+#include "front/zookeeper/port.h"
 #include "gateway/session/server.h"
 
 #define SERVER_STOP_LIMIT_MS 5000u
@@ -32,6 +33,7 @@ struct front_options {
     struct tls *tls;                /* borrowed; needed for listen_tls */
     struct front_cluster_ports cluster;
     struct front_cluster_ports cluster_tls;
+    struct zk_port_options zookeeper;
 };
 
 struct front_listener {
@@ -39,14 +41,16 @@ struct front_listener {
     const char *address;
     struct topology *topology; /* NULL unless it is for clients in Cluster mode */
     bool is_tls;
+    bool is_zookeeper;
 };
 
 struct front {
+    struct zk_port *zookeeper; /* NULL unless the node listens for ZooKeeper's clients */
     /* private */
     struct env *env;
     struct server *server; /* All its sessions are part of a struct connection. */
     struct front_options options;
-    struct front_listener listeners[4 * LIMIT_LISTEN_ADDRESSES]; /* of all four kinds */
+    struct front_listener listeners[6 * LIMIT_LISTEN_ADDRESSES]; /* of all six kinds */
     size_t listener_count;
     struct list unflushed;  /* dirty connections for which earlier turns had no write left */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
@@ -82,5 +86,7 @@ bool front_is_stopped(const struct front *f);
 void front_close_all(struct front *f);
 /* Returns whether all connections are closed. The router may still have requests of theirs. */
 bool front_is_closed(const struct front *f);
+/* Only frees memory, after server_deinit. Accepts a front that is zeroed. */
+void front_deinit(struct front *f);
 
 #endif

@@ -44,7 +44,8 @@ static void idle_due(struct env_timer *timer)
     list_each(link, &f->server->sessions) {
         struct connection *c = connection_of(link);
         note_progress(c, now_us);
-        if (timeout_us > 0 && is_idle(c, now_us, timeout_us)) {
+        /* A ZooKeeper client has agreed on a timeout of its own. */
+        if (timeout_us > 0 && c->zk == NULL && is_idle(c, now_us, timeout_us)) {
             reached("server: idle connection closed");
             session_close(&c->session);
         }

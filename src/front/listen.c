@@ -24,13 +24,13 @@ static const struct env_conn_events refused_events = {
     .closed = ignore_event,
 };
 
-static void refuse(struct front *f, struct env_conn *conn)
+static void refuse(struct front *f, struct env_conn *conn, const struct front_listener *l)
 {
     reached("server: connection refused");
     conn->events = &refused_events;
     conn->owner = f;
     f->server->stats->connections_rejected++;
-    if (!f->server->is_stopping) {
+    if (!f->server->is_stopping && !l->is_zookeeper) {
         (void)env_conn_write(conn, bytes_of_text(RESP_TOO_MANY_CLIENTS));
     }
     env_conn_close(conn);
@@ -39,17 +39,18 @@ static void refuse(struct front *f, struct env_conn *conn)
 static void on_accepted(struct env_listener *listener, struct env_conn *conn, const char *peer)
 {
     struct front *f = listener->owner;
+    const struct front_listener *l = container_of(listener, struct front_listener, port);
     uint64_t max = server_settings(f->server)->max_clients;
     max = max < LIMIT_CONNECTIONS ? max : LIMIT_CONNECTIONS;
     if (f->server->session_count >= max || f->server->is_stopping) {
-        refuse(f, conn);
+        refuse(f, conn, l);
         return;
     }
     f->server->stats->connections_received++;
     if (server_settings(f->server)->keepalive_s != LIMIT_SILENCE_S) {
         env_conn_keep_alive(conn, (uint32_t)server_settings(f->server)->keepalive_s);
     }
-    connection_accept(f, conn, peer, container_of(listener, struct front_listener, port));
+    connection_accept(f, conn, peer, l);
 }
 
 /* `wanted` has all but its port. */
@@ -62,12 +63,12 @@ static enum status listen_at(struct front *f, struct front_listener wanted, stru
         .accepted = on_accepted,
         .owner = f,
         .allows_threads = true,
-        .outline = resp_outline,
+        .outline = l->is_zookeeper ? NULL : resp_outline,
     };
     if (!l->is_tls) {
         return env_listen(f->env, l->address, &l->port, error);
     }
-    struct bytes answer = bytes_of_text(RESP_NEEDS_TLS);
+    struct bytes answer = bytes_of_text(l->is_zookeeper ? "" : RESP_NEEDS_TLS);
     tls_set_peer_address(f->options.tls, f->options.peer_address);
     return tls_listen(f->options.tls, TLS_PORT_CLIENTS, l->address, &l->port, answer, error);
 }
@@ -78,20 +79,25 @@ enum status front_listen(struct front *f, struct error *error)
     const struct {
         const char *name;
         const char *const *addresses;
-        struct topology *topology;
-        bool is_tls;
+        struct front_listener wanted;
     } kinds[] = {
-        {"also", o->is_plain_closed ? NULL : o->listen_also, NULL, false},
-        {"with TLS", o->listen_tls, NULL, true},
-        {"for Cluster clients", o->cluster.listen, o->cluster.topology, false},
-        {"for Cluster clients with TLS", o->cluster_tls.listen, o->cluster_tls.topology, true},
+        {"also", o->is_plain_closed ? NULL : o->listen_also, {.is_tls = false}},
+        {"with TLS", o->listen_tls, {.is_tls = true}},
+        {"for Cluster clients", o->cluster.listen, {.topology = o->cluster.topology}},
+        {"for Cluster clients with TLS",
+         o->cluster_tls.listen,
+         {.topology = o->cluster_tls.topology, .is_tls = true}},
+        {"for ZooKeeper clients", o->zookeeper.listen, {.is_zookeeper = true}},
+        {"for ZooKeeper clients with TLS",
+         o->zookeeper.listen_tls,
+         {.is_zookeeper = true, .is_tls = true}},
     };
     enum status status = STATUS_OK;
     if (!o->is_plain_closed) {
         status = listen_at(f, (struct front_listener){.address = o->listen}, error);
     }
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0] && status == STATUS_OK; i++) {
-        struct front_listener wanted = {.topology = kinds[i].topology, .is_tls = kinds[i].is_tls};
+        struct front_listener wanted = kinds[i].wanted;
         for (const char *const *at = kinds[i].addresses; at != NULL && *at != NULL; at++) {
             wanted.address = *at;
             status = listen_at(f, wanted, error);

@@ -10,12 +10,18 @@ front_lib = static_library(
         'output.c',
         'read_ahead.c',
         'resp/requests.c',
+        'zookeeper/client.c',
+        'zookeeper/handshake.c',
+        'zookeeper/port.c',
+        'zookeeper/renewals.c',
+        'zookeeper/replies.c',
+        'zookeeper/requests.c',
     ),
     include_directories: root_inc,
-    dependencies: [session_dep],
+    dependencies: [session_dep, watches_dep],
 )
 front_dep = declare_dependency(
     link_with: front_lib,
     include_directories: root_inc,
-    dependencies: [session_dep],
+    dependencies: [session_dep, watches_dep],
 )

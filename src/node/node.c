@@ -435,6 +435,10 @@ static enum status start_server(struct node *node, struct error *error)
         .tls = node->tls,
         .cluster = node_topology_create(node, false),
         .cluster_tls = node_topology_create(node, true),
+        .zookeeper.listen = node->options.listen_zookeeper,
+        .zookeeper.listen_tls = node->options.listen_zookeeper_tls,
+        .zookeeper.user = node->options.zookeeper_user,
+        .zookeeper.feed = node->znode_feed,
     };
     struct server_options options = {
         .buffer_memory = node->options.buffer_memory,
@@ -594,6 +598,7 @@ void node_destroy(struct node *node)
     locker_destroy(node->locker);
     if (node->server.env != NULL) {
         server_deinit(&node->server);
+        front_deinit(&node->front);
     }
     catalog_destroy(node->catalog);
     notify_destroy(node->notify);

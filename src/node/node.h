@@ -101,6 +101,9 @@ struct node_options {
     const char *const *listen_tls; /* addresses with TLS, NULL-terminated; NULL if there are none */
     const char *const *listen_cluster; /* likewise, for clients in Cluster mode */
     const char *const *listen_cluster_tls;
+    const char *const *listen_zookeeper; /* likewise, for ZooKeeper's clients */
+    const char *const *listen_zookeeper_tls;
+    const char *zookeeper_user;      /* They have its rights without a login. It may be NULL. */
     const char *const *listen_peers; /* likewise; they are bound instead of peer_listen */
     const char *announce_host;       /* Clients are told this host, unless it is NULL. */
     const uint32_t *announce_ports;  /* at [enum endpoint]; NULL or 0: the bound port */

@@ -217,7 +217,7 @@ unit_tests = {
     'catalog': ['catalog', 'libraries', 'nodes', 'texts', 'users'],
     'doctor': ['diagnosis'],
     'rescue': ['choice', 'ledger', 'verdict'],
-    'node': ['map_exchange', 'rebuild'],
+    'node': ['map_exchange', 'rebuild', 'zookeeper'],
     'backup': ['chain', 'reader'],
     'migrate': ['export', 'import', 'rdb_file'],
     'main': ['cores', 'key_file', 'large_blocks', 'show'],

@@ -1,0 +1,115 @@
+/*
+ * These are the parts of a connection that depend on its client speaking ZooKeeper's protocol. In
+ * this folder's comments a session is ZooKeeper's, which outlives connections.
+ */
+#ifndef FRONT_ZOOKEEPER_CLIENT_H
+#define FRONT_ZOOKEEPER_CLIENT_H
+
+#include "format/zk_message.h"
+#include "front/connection.h"
+#include "front/zookeeper/port.h"
+#include "gateway/watches/watches.h"
+#include "protocol/jute.h"
+
+/* A lease lasts this much longer than its session's timeout, so most packets need no renewal. */
+#define ZK_LEASE_SLACK_MS 1000u
+#define ZK_SCRATCH_BYTES_KEPT (64u * KIB)
+
+enum zk_phase {
+    ZK_PHASE_NEW,
+    ZK_PHASE_ATTACHING, /* The handshake is under way. */
+    ZK_PHASE_ATTACHED,
+    ZK_PHASE_LEAVING,  /* The client's close is under way. */
+    ZK_PHASE_DETACHED, /* The last reply says that there is no session. */
+};
+
+struct zk_client {
+    struct connection *connection;
+    struct zk_port *port;
+    enum zk_phase phase;
+    uint64_t id;      /* of the session, from ATTACHED on */
+    uint64_t version; /* of its lease */
+    uint32_t timeout_ms;
+    uint8_t password[ZK_PASSWORD_BYTES];
+    struct buf identities; /* see znode/acl.h */
+    struct watcher watcher;
+    struct list requests; /* struct zk_request, in order of arrival */
+    uint64_t zxid;        /* the newest that the client has been told */
+    uint64_t writes_sent; /* numbers the writes (ZK-6) */
+    uint64_t writes_done;
+    uint64_t heard_us;   /* when the last packet was taken */
+    uint64_t renewed_us; /* when the last confirmed renewal was sent */
+    struct list renewal_link;
+    uint32_t renewal_place; /* among the stubs of the current call */
+    struct env_timer timer;
+    const char *failure;  /* If not NULL, this is why the connection ends with this turn. */
+    bool knows_read_only; /* The handshake had the flag that old clients lack. */
+    bool is_stranger;     /* It counts in zk_port.strangers. */
+    bool has_hole;        /* A full disk has refused a write, and so will the tree those behind. */
+    bool has_reply;       /* The output has more than events. */
+};
+
+struct zk_request {
+    struct router_request route;
+    struct list link;
+    struct zk_client *client;
+    struct buf reply;  /* the group's, or else the body */
+    enum zk_verb verb; /* 0 if this node answers by itself */
+    int32_t xid;
+    int32_t error; /* of such an answer */
+    bool is_done;
+};
+
+/* client.c */
+struct zk_client *zk_client_create(struct zk_port *port, struct connection *c);
+void zk_client_attach(struct zk_client *z, const struct zk_grant *grant);
+void zk_client_closed(struct zk_client *z);
+/* Only frees memory. */
+void zk_client_destroy(struct zk_client *z);
+uint64_t zk_client_memory(const struct zk_client *z);
+/* Call this before output is sent. It may close the connection. */
+void zk_client_end_turn(struct zk_client *z);
+/* Closes the connection at once. Its session stays, and the client tries the next node. */
+void zk_client_drop(struct zk_client *z, const char *why);
+/* Drops the connection at the end of the turn, unless it is about to be told that anyway. */
+void zk_client_lose_session(struct zk_client *z);
+
+/* port.c */
+void zk_port_attach(struct zk_port *port, struct zk_client *z);
+void zk_port_detach(struct zk_port *port, const struct zk_client *z);
+/* Counts a handshake of a client that has yet to log in. Returns false if there are too many. */
+bool zk_port_admit_stranger(struct zk_port *port);
+void zk_port_log_drop(struct zk_port *port, const char *peer, struct bytes why);
+
+/* handshake.c */
+/* Returns false if the packet has to wait, or the connection is closed. */
+bool zk_handshake_begin(struct zk_client *z, struct bytes packet);
+/* Appends the answer to the output, and returns false if there can be none. */
+bool zk_handshake_end(struct zk_client *z, const struct zk_answer *answer);
+
+/* requests.c */
+/* Starts the next request of a ready connection. Returns false if no more can in this turn. */
+bool zk_take_next(struct zk_client *z);
+/* Returns false if the next packet has to wait for the cluster, or the connection is closed. */
+bool zk_await_cluster(struct zk_client *z);
+
+/* replies.c */
+/* These two add a request. The group answers the first, and this node the second. */
+void zk_submit(struct zk_client *z, int32_t xid, const struct zk_order *order);
+void zk_answer(struct zk_client *z, int32_t xid, int32_t error, struct bytes body);
+/* Moves finished replies to the output, up to the first that has to wait. */
+void zk_move_replies(struct zk_client *z);
+/* Returns whether the next reply is there, and waits only for the feed. */
+bool zk_awaits_feed(const struct zk_client *z);
+void zk_destroy_requests(struct zk_client *z);
+
+/* renewals.c */
+void zk_renewals_init(struct zk_renewals *all);
+/* Returns whether the client must hear nothing until its lease has been renewed (ZK-9). */
+bool zk_lease_holds_output(const struct zk_client *z);
+/* Returns whether the last packet or the output needs a renewal that is not asked for yet. */
+bool zk_lease_is_due(const struct zk_client *z);
+/* Asks for it, if so. */
+void zk_lease_mind(struct zk_client *z);
+
+#endif

@@ -1,0 +1,100 @@
+#include "front/zookeeper/port.h"
+
+#include "base/mem.h"
+#include "base/units.h"
+#include "front/zookeeper/client.h"
+
+#define STRANGERS_PERIOD_US ((uint64_t)60 * SECOND_US)
+#define QUIET_US ((uint64_t)10 * SECOND_US)
+
+static struct zk_client *find(const struct zk_port *port, uint64_t id)
+{
+    return omap_get_pointer(&port->attached, bytes_of(&id, sizeof id));
+}
+
+/* This only hastens what the connection's next write or renewal would find out. */
+static void on_session_changed(void *owner, uint64_t id, uint64_t version)
+{
+    struct zk_client *z = find(owner, id);
+    if (z != NULL && (version == 0 || version > z->version)) {
+        zk_client_lose_session(z);
+    }
+}
+
+/* The answers to two handshakes for one session may arrive in either order. */
+void zk_port_attach(struct zk_port *port, struct zk_client *z)
+{
+    struct zk_client *other = find(port, z->id);
+    if (other != NULL && other->version > z->version) {
+        zk_client_lose_session(z);
+        return;
+    }
+    on_session_changed(port, z->id, z->version);
+    omap_put_pointer(&port->attached, bytes_of(&z->id, sizeof z->id), z);
+}
+
+void zk_port_detach(struct zk_port *port, const struct zk_client *z)
+{
+    if (find(port, z->id) == z) {
+        omap_remove(&port->attached, bytes_of(&z->id, sizeof z->id));
+    }
+}
+
+bool zk_port_admit_stranger(struct zk_port *port)
+{
+    uint64_t now_us = env_now_us(port->server->env);
+    if (now_us >= port->period_end_us) {
+        port->period_end_us = now_us + STRANGERS_PERIOD_US;
+        port->strangers = 0;
+    }
+    bool has_room = port->strangers < LIMIT_ZOOKEEPER_STRANGERS;
+    port->strangers += has_room ? 1 : 0;
+    return has_room;
+}
+
+/* The protocol cannot tell a client why it is dropped, so only the log can. */
+void zk_port_log_drop(struct zk_port *port, const char *peer, struct bytes why)
+{
+    struct env *env = port->server->env;
+    bool is_quiet = env_now_us(env) < port->quiet_until_us;
+    if (!is_quiet) {
+        port->quiet_until_us = env_now_us(env) + QUIET_US;
+    }
+    env_log(env,
+            is_quiet ? ENV_LEVEL_DEBUG : ENV_LEVEL_INFO,
+            "ZooKeeper connection dropped: %.*s client=%s",
+            (int)why.size,
+            (const char *)why.data,
+            peer);
+}
+
+struct zk_port *zk_port_create(struct server *server, const struct zk_port_options *options)
+{
+    if (options->listen == NULL && options->listen_tls == NULL) {
+        return NULL;
+    }
+    struct zk_port *port = mem_alloc_zero(sizeof *port);
+    port->server = server;
+    port->user = options->user;
+    port->watches = watches_create(&(struct watches_options){
+        .feed = options->feed,
+        .hash_seed = env_random(server->env),
+        .session_changed = on_session_changed,
+        .owner = port,
+    });
+    omap_init(&port->attached);
+    zk_renewals_init(&port->renewals);
+    buf_init(&port->scratch, SIZE_MAX / 2);
+    return port;
+}
+
+void zk_port_destroy(struct zk_port *port)
+{
+    if (port != NULL) {
+        watches_destroy(port->watches);
+        omap_deinit(&port->attached);
+        call_deinit(&port->renewals.call);
+        buf_deinit(&port->scratch);
+        mem_free(port);
+    }
+}

@@ -1,0 +1,46 @@
+/* This is what the ZooKeeper connections of a node share. */
+#ifndef FRONT_ZOOKEEPER_PORT_H
+#define FRONT_ZOOKEEPER_PORT_H
+
+#include "gateway/call/call.h"
+#include "gateway/session/server.h"
+
+struct watches;
+
+/* All fields are borrowed. */
+struct zk_port_options {
+    const char *const *listen; /* NULL-terminated, or NULL */
+    const char *const *listen_tls;
+    const char *user;    /* Connections have its rights without a login. NULL if there is none. */
+    struct notify *feed; /* of the tree's changes */
+};
+
+/* One call at a time renews the leases of all sessions that need it. */
+struct zk_renewals {
+    struct call call;
+    struct env_timer timer;
+    struct list wanted; /* struct zk_client, for the next call */
+    struct list asked;  /* those in the current call, in its order */
+    uint64_t asked_us;
+};
+
+struct zk_port {
+    uint64_t connections;
+    struct watches *watches;
+    /* private */
+    struct server *server;
+    const char *user;
+    struct omap attached; /* struct zk_client, by the id of its session */
+    struct zk_renewals renewals;
+    struct buf scratch;
+    uint64_t strangers; /* handshakes of the current period that no login has followed */
+    uint64_t period_end_us;
+    uint64_t quiet_until_us; /* No further dropped connection is logged until then. */
+};
+
+/* Returns NULL if the options name no address. */
+struct zk_port *zk_port_create(struct server *server, const struct zk_port_options *options);
+/* Only frees memory, after server_deinit. Accepts NULL. */
+void zk_port_destroy(struct zk_port *port);
+
+#endif

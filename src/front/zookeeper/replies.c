@@ -1,0 +1,215 @@
+/* This file sends requests to the tree's group, and keeps their replies in order (ZK-11). */
+#include "base/assert.h"
+#include "base/endian.h"
+#include "base/mem.h"
+#include "command/znodes.h"
+#include "front/zookeeper/client.h"
+#include "gateway/session/foreign.h"
+
+/* A reply starts with its length, xid, zxid and error. */
+#define HEAD_BYTES 20u
+
+static struct zk_request *request_of(struct list *link)
+{
+    return container_of(link, struct zk_request, link);
+}
+
+static struct zk_request *create(struct zk_client *z, int32_t xid)
+{
+    struct zk_request *r = mem_alloc(sizeof *r);
+    *r = (struct zk_request){.client = z, .xid = xid};
+    buf_init(&r->reply, SIZE_MAX / 2); /* The router bounds replies. */
+    list_append(&z->requests, &r->link);
+    session_hold(&z->connection->session);
+    return r;
+}
+
+static void destroy(struct zk_request *r)
+{
+    list_remove(&r->link);
+    buf_deinit(&r->reply);
+    mem_free(r);
+}
+
+void zk_destroy_requests(struct zk_client *z)
+{
+    list_drain(link, &z->requests) {
+        destroy(request_of(link));
+    }
+}
+
+static void finish(struct zk_request *r)
+{
+    r->is_done = true;
+    r->client->connection->session.reply_bytes += r->reply.size;
+}
+
+/* ---- replies --------------------------------------------------------------------------------- */
+
+static void write_reply(struct zk_client *z, int32_t xid, const struct watcher_reply *reply)
+{
+    uint8_t head[HEAD_BYTES];
+    put_u32_be(head, (uint32_t)(HEAD_BYTES - sizeof(int32_t) + reply->body.size));
+    put_u32_be(head + 4, (uint32_t)xid);
+    put_u64_be(head + 8, reply->zxid);
+    put_u32_be(head + 16, (uint32_t)reply->error);
+    output_append(&z->connection->output, bytes_of(head, sizeof head));
+    output_append(&z->connection->output, reply->body);
+    z->port->server->stats->zookeeper_sent++;
+    z->has_reply = true;
+}
+
+/* A lost connection is the protocol's only way to say "unknown". The earlier replies still leave.
+ */
+static void cut(const struct zk_request *r, enum zk_verdict verdict)
+{
+    static const char *const reasons[ZK_VERDICT_END + 1] = {
+        [ZK_VERDICT_DONE] = "the answer to its handshake is malformed",
+        [ZK_VERDICT_EXPIRED] = "its session has ended",
+        [ZK_VERDICT_MOVED] = "its session has moved",
+        [ZK_VERDICT_HOLE] = "an earlier write is missing",
+        [ZK_VERDICT_AHEAD] = "it has seen a later zxid, perhaps of another cluster",
+        [ZK_VERDICT_BUSY] = "no session can begin now",
+        [ZK_VERDICT_END] = "a reply is lost",
+    };
+    struct zk_client *z = r->client;
+    struct session *session = &z->connection->session;
+    struct bytes reply = buf_bytes(&r->reply);
+    struct resp_value error;
+    bool has_text = reply_is_error(reply) && resp_value_read(&reply, &error) == STATUS_OK;
+    zk_port_log_drop(z->port,
+                     session->client.peer,
+                     has_text ? error.text : bytes_of_text(reasons[verdict]));
+    session_cut(session);
+    z->phase = z->phase == ZK_PHASE_LEAVING ? ZK_PHASE_ATTACHED : z->phase;
+}
+
+/* Such a write has certainly had no effect, so its client can stay, and delete something. */
+static bool lacks_space(const struct zk_request *r, enum zk_verdict verdict)
+{
+    return r->verb == ZK_VERB_WRITE && r->route.outcome != ROUTER_UNKNOWN &&
+           (reply_kind_of(buf_bytes(&r->reply)) == REPLY_NO_SPACE ||
+            (verdict == ZK_VERDICT_HOLE && r->client->has_hole));
+}
+
+/* Returns false if the reply has to wait for the events that come before it. */
+static bool deliver(struct zk_client *z, const struct zk_request *r)
+{
+    struct watcher_reply reply = {z->zxid, r->error, buf_bytes(&r->reply)};
+    struct zk_answer answer;
+    if (r->verb == 0) {
+        write_reply(z, r->xid, &reply);
+        return true;
+    }
+    if (!zk_answer_read(buf_bytes(&r->reply), &answer)) {
+        answer = (struct zk_answer){.verdict = ZK_VERDICT_END};
+    }
+    if (z->phase == ZK_PHASE_ATTACHING) {
+        if (!zk_handshake_end(z, &answer)) {
+            cut(r, answer.verdict);
+        }
+        return true;
+    }
+    if (answer.verdict == ZK_VERDICT_DONE) {
+        reply = (struct watcher_reply){answer.zxid, answer.error, answer.body};
+    } else if (lacks_space(r, answer.verdict)) {
+        reply = (struct watcher_reply){.zxid = z->zxid, .error = ZK_SYSTEM_ERROR};
+        z->has_hole = true;
+    } else {
+        cut(r, answer.verdict);
+        return true;
+    }
+    if (!watcher_reply(&z->watcher, &reply)) {
+        return false;
+    }
+    z->zxid = reply.zxid;
+    z->writes_done += r->verb == ZK_VERB_WRITE && answer.verdict == ZK_VERDICT_DONE ? 1 : 0;
+    z->phase = r->verb == ZK_VERB_CLOSE ? ZK_PHASE_DETACHED : z->phase;
+    write_reply(z, r->xid, &reply);
+    return true;
+}
+
+static bool is_listening(const struct session *session)
+{
+    return !session->is_closing && !session->is_cut;
+}
+
+bool zk_awaits_feed(const struct zk_client *z)
+{
+    return !list_is_empty(&z->requests) && request_of(z->requests.next)->is_done;
+}
+
+void zk_move_replies(struct zk_client *z)
+{
+    struct session *session = &z->connection->session;
+    uint64_t count = session->request_count;
+    while (!list_is_empty(&z->requests)) {
+        struct zk_request *r = request_of(z->requests.next);
+        if (!r->is_done || (is_listening(session) && !deliver(z, r))) {
+            break;
+        }
+        session->reply_bytes -= r->reply.size;
+        destroy(r);
+        session_let_go(session);
+    }
+    if (session->request_count == count || !is_listening(session) || z->id == 0) {
+        return;
+    }
+    watcher_flush(&z->watcher);
+    if (list_is_empty(&z->requests)) {
+        z->writes_sent = z->writes_done;
+        z->has_hole = false;
+        session_wait_resume(session, AWAIT_FRONT);
+    }
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+static void on_routed(struct router_request *route)
+{
+    struct zk_request *r = container_of(route, struct zk_request, route);
+    struct zk_client *z = r->client;
+    struct session *session = &z->connection->session;
+    if (route->outcome == ROUTER_MOVED) {
+        route->groups_seen = 0;
+        route->arrived_us = 0;
+        router_submit_to_group(session->server->router, ZK_GROUP, route);
+        return;
+    }
+    finish(r);
+    zk_move_replies(z);
+    session_settle(session);
+}
+
+void zk_submit(struct zk_client *z, int32_t xid, const struct zk_order *order)
+{
+    struct session *session = &z->connection->session;
+    struct zk_request *r = create(z, xid);
+    struct buf *encoded = &z->port->scratch;
+    const struct command *command = zk_carrier(order);
+    zk_order_append(encoded, order);
+    struct bytes args[] = {bytes_of_text(command->name), buf_bytes(encoded)};
+    r->verb = order->verb;
+    r->route = (struct router_request){
+        .command = command,
+        .args = args,
+        .arg_count = sizeof args / sizeof args[0],
+        .resp = 2,
+        .stream = &session->stream,
+        .reply = &r->reply,
+        .arrived_us = session->taken_us,
+        .done = on_routed,
+    };
+    router_submit_to_group(session->server->router, ZK_GROUP, &r->route);
+    r->route.args = NULL;
+    buf_clear(encoded, ZK_SCRATCH_BYTES_KEPT);
+}
+
+void zk_answer(struct zk_client *z, int32_t xid, int32_t error, struct bytes body)
+{
+    struct zk_request *r = create(z, xid);
+    r->error = error;
+    buf_append_bytes(&r->reply, body);
+    finish(r);
+    zk_move_replies(z);
+}

@@ -1,0 +1,216 @@
+/* This file cuts the input into packets, admits them, and starts a request for each. */
+#include "base/level.h"
+#include "front/zookeeper/client.h"
+#include "gateway/session/foreign.h"
+#include "znode/acl.h"
+#include "znode/znode.h"
+
+#define LENGTH_BYTES sizeof(int32_t)
+
+struct packet {
+    int32_t xid;
+    int32_t opcode;
+    struct bytes request; /* from the opcode on */
+    struct bytes body;
+};
+
+/* The functions that take a packet return false if it has to wait, or the connection is closed. */
+
+static bool refuse_input(struct zk_client *z, const char *why)
+{
+    struct session *session = &z->connection->session;
+    z->port->server->stats->protocol_errors++;
+    zk_port_log_drop(z->port, session->client.peer, bytes_of_text(why));
+    session->client.must_close = true;
+    return false;
+}
+
+static bool answer(struct zk_client *z, const struct packet *p, enum zk_error error)
+{
+    zk_answer(z, p->xid, error, bytes_of(NULL, 0));
+    return true;
+}
+
+static bool answer_last(struct zk_client *z, const struct packet *p, enum zk_error error)
+{
+    z->connection->session.client.must_close = true;
+    return answer(z, p, error);
+}
+
+bool zk_await_cluster(struct zk_client *z)
+{
+    struct session *session = &z->connection->session;
+    enum admission admission = session_await_cluster(session, LEVEL_ZOOKEEPER);
+    if (admission == ADMISSION_REFUSED) {
+        zk_client_drop(z,
+                       session->server->level < LEVEL_ZOOKEEPER
+                           ? "not all nodes have confirmed that they know the protocol"
+                           : "this node does not reach a majority of group 0");
+    }
+    return admission == ADMISSION_GRANTED;
+}
+
+/* ---- identities ------------------------------------------------------------------------------ */
+
+/* Only the first login counts, so that all rights of a connection end with one user (ZK-12). */
+static bool log_in(struct zk_client *z, struct bytes secret)
+{
+    struct session *session = &z->connection->session;
+    struct credentials credentials = {.password = secret};
+    if (session->client.login == CLIENT_LOGIN_PROVED ||
+        !rights_split(&credentials.password, ':', &credentials.user)) {
+        return true;
+    }
+    enum admission admission = session_log_in(session, &credentials);
+    if (admission == ADMISSION_GRANTED) {
+        z->port->strangers -= z->is_stranger && z->port->strangers > 0 ? 1 : 0;
+        z->is_stranger = false;
+        if (session_has_right(session, TREE_RIGHT_SUPER)) {
+            (void)znode_identity_add(&z->identities, "super", bytes_of_text(""));
+        }
+    }
+    return admission != ADMISSION_WAITS;
+}
+
+/* As in ZooKeeper, a wrong password is no error, but just another identity. */
+static bool take_auth(struct zk_client *z, const struct packet *p)
+{
+    struct decoder d = decoder_of(p->body);
+    (void)jute_i32(&d);
+    struct bytes scheme = jute_bytes(&d);
+    struct bytes secret = jute_bytes(&d);
+    if (d.has_failed) {
+        return refuse_input(z, "its login is malformed");
+    }
+    if (bytes_equal_text(scheme, "ip")) {
+        return answer(z, p, ZK_OK);
+    }
+    if (!bytes_equal_text(scheme, "digest") || secret.data == NULL) {
+        return answer_last(z, p, ZK_AUTH_FAILED);
+    }
+    if (!zk_await_cluster(z) || !log_in(z, secret)) {
+        return false;
+    }
+    return znode_identity_add_digest(&z->identities, secret) ? answer(z, p, ZK_OK)
+                                                             : answer_last(z, p, ZK_AUTH_FAILED);
+}
+
+static bool take_who_am_i(struct zk_client *z, const struct packet *p)
+{
+    struct buf body;
+    buf_init(&body, SIZE_MAX / 2);
+    znode_who_am_i(buf_bytes(&z->identities), &body);
+    zk_answer(z, p->xid, ZK_OK, buf_bytes(&body));
+    buf_deinit(&body);
+    return true;
+}
+
+/* ---- the tree -------------------------------------------------------------------------------- */
+
+static bool forward(struct zk_client *z, const struct packet *p, enum zk_verb verb)
+{
+    if (!watcher_request(&z->watcher, p->opcode, p->body)) {
+        session_wait_begin(&z->connection->session, AWAIT_FRONT, NULL);
+        return false;
+    }
+    struct zk_order order = {.verb = verb, .session = z->id, .version = z->version};
+    if (verb == ZK_VERB_READ) {
+        z->port->server->stats->zookeeper_reads++;
+    } else {
+        z->port->server->stats->zookeeper_writes++;
+        order.number = ++z->writes_sent;
+    }
+    if (verb == ZK_VERB_CLOSE) {
+        z->phase = ZK_PHASE_LEAVING;
+        z->connection->session.client.must_close = true;
+    } else {
+        order.identities = buf_bytes(&z->identities);
+        order.body = p->request;
+    }
+    zk_submit(z, p->xid, &order);
+    return true;
+}
+
+static bool take_for_tree(struct zk_client *z, const struct packet *p)
+{
+    enum znode_access access = p->opcode < ZK_LOAD ? znode_access_of(p->request) : ZNODE_FOREIGN;
+    if (access == ZNODE_FOREIGN) {
+        return answer_last(z, p, ZK_UNIMPLEMENTED);
+    }
+    if (!zk_await_cluster(z)) {
+        return false;
+    }
+    bool reads = access == ZNODE_READS;
+    if (session_use_right(&z->connection->session, reads ? TREE_RIGHT_READ : TREE_RIGHT_WRITE)) {
+        return forward(z, p, reads ? ZK_VERB_READ : ZK_VERB_WRITE);
+    }
+    /* Clients ignore the reply to setWatches, and would wait for their events for ever. */
+    bool restores = p->opcode == ZK_SET_WATCHES || p->opcode == ZK_SET_WATCHES2;
+    return restores ? answer_last(z, p, ZK_NO_AUTH) : answer(z, p, ZK_NO_AUTH);
+}
+
+/* ---- packets --------------------------------------------------------------------------------- */
+
+static bool take_request(struct zk_client *z, struct bytes bytes)
+{
+    struct decoder d = decoder_of(bytes);
+    struct packet p = {.xid = jute_i32(&d)};
+    p.request = d.rest;
+    p.opcode = jute_i32(&d);
+    p.body = d.rest;
+    if (d.has_failed) {
+        return refuse_input(z, "a request has no header");
+    }
+    switch (p.opcode) {
+    case ZK_PING:
+        z->port->server->stats->zookeeper_pings++;
+        p.xid = ZK_XID_PING;
+        return answer(z, &p, ZK_OK);
+    case ZK_CLOSE:
+        return forward(z, &p, ZK_VERB_CLOSE);
+    case ZK_AUTH:
+        return take_auth(z, &p);
+    case ZK_SASL:
+        return answer_last(z, &p, ZK_AUTH_FAILED);
+    case ZK_WHO_AM_I:
+        return take_who_am_i(z, &p);
+    case ZK_RECONFIG:
+        return answer(z, &p, ZK_RECONFIG_DISABLED);
+    default:
+        return take_for_tree(z, &p);
+    }
+}
+
+static size_t packet_bytes_max(const struct zk_client *z)
+{
+    bool is_known = z->id != 0 && !session_is_stranger(&z->connection->session);
+    return is_known ? LIMIT_ZNODE_REQUEST_BYTES : LIMIT_STRANGER_BYTES;
+}
+
+bool zk_take_next(struct zk_client *z)
+{
+    struct connection *c = z->connection;
+    if (z->phase == ZK_PHASE_ATTACHING || z->has_hole) {
+        session_wait_begin(&c->session, AWAIT_FRONT, NULL);
+        return false;
+    }
+    if (!session_take_turn(&c->session)) {
+        return false;
+    }
+    struct decoder d = decoder_of(input_front(&c->input));
+    size_t size = (uint32_t)jute_i32(&d);
+    if (!d.has_failed && size > packet_bytes_max(z)) {
+        return refuse_input(z, "a packet is too long, or of another protocol");
+    }
+    if (d.has_failed || d.rest.size < size) {
+        (void)input_refill(&c->input);
+        return false;
+    }
+    struct bytes packet = bytes_of(d.rest.data, size);
+    if (!(z->phase == ZK_PHASE_NEW ? zk_handshake_begin(z, packet) : take_request(z, packet))) {
+        return false;
+    }
+    z->heard_us = c->session.taken_us;
+    input_take(&c->input, LENGTH_BYTES + size);
+    return true;
+}

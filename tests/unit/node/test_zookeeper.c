@@ -1,0 +1,154 @@
+/* These tests show what the ZooKeeper port does as time passes. */
+#include "harness.h"
+#include "node/zookeeper_world.h"
+
+#define TIMEOUT_MS 30000
+#define NO_REPLY 1
+#define BYTES(text) bytes_of(text, sizeof(text) - 1)
+#define ASK(c, opcode, body) ask(c, opcode, BYTES(body), 1)
+#define PATH "\0\0\0\2/e"
+#define ANY "\377\377\377\377"
+#define EPHEMERAL PATH ANY "\0\0\0\1\0\0\0\37\0\0\0\5world\0\0\0\6anyone\0\0\0\1"
+#define LOGIN "\0\0\0\0\0\0\0\6digest\0\0\0\11default:p"
+#define ERROR_BYTES 20u
+
+/* Sends a request so many times, and returns the error in the first packet that comes. */
+static int32_t ask(struct caller *c, int32_t opcode, struct bytes body, unsigned times)
+{
+    struct buf out;
+    buf_init(&out, KIB);
+    for (unsigned i = 0; i < times; i++) {
+        size_t begin = jute_begin_packet(&out);
+        jute_put_i32(&out, 1);
+        jute_put_i32(&out, opcode);
+        buf_append_bytes(&out, body);
+        jute_end_packet(&out, begin);
+    }
+    say(c, buf_bytes(&out));
+    buf_deinit(&out);
+    struct decoder d = decoder_of(buf_bytes(&c->got));
+    (void)jute_i64(&d);
+    (void)jute_i64(&d);
+    int32_t error = jute_i32(&d);
+    return d.has_failed ? NO_REPLY : error;
+}
+
+static struct caller owner; /* has the ephemeral node, and a persistent watch on it */
+static struct caller other;
+
+static struct world *start(void)
+{
+    struct world *w = world_start(NULL);
+    caller_open(&owner, w, TIMEOUT_MS);
+    CHECK_EQ(ASK(&owner, ZK_CREATE, EPHEMERAL), ZK_OK);
+    CHECK_EQ(ASK(&owner, ZK_ADD_WATCH, PATH "\0\0\0\0"), ZK_OK);
+    buf_clear(&owner.got, 0);
+    return w;
+}
+
+static void stop(struct world *w)
+{
+    caller_leave(&owner);
+    caller_leave(&other);
+    world_stop(w);
+}
+
+static void hold_renewals(struct world *w, bool are_held)
+{
+    router_stream_pause(w->node->router, &w->node->front.zookeeper->renewals.call.stream, are_held);
+    settle(w);
+}
+
+TEST(a_session_lasts_for_its_timeout_after_the_last_packet)
+{
+    for (unsigned gap_ms = 850; gap_ms < 2000; gap_ms += 1000) {
+        struct world *w = start();
+        pass(w, gap_ms);
+        CHECK_EQ(ASK(&owner, ZK_PING, ""), ZK_OK);
+        pass(w, TIMEOUT_MS);
+        caller_open(&other, w, TIMEOUT_MS);
+        CHECK_EQ(ASK(&other, ZK_EXISTS, PATH "\0"), ZK_OK);
+        pass(w, 1200);
+        CHECK_EQ(ASK(&other, ZK_EXISTS, PATH "\0"), ZK_NO_NODE);
+        CHECK(owner.conn == NULL);
+        stop(w);
+    }
+}
+
+TEST(replies_and_events_wait_for_a_renewal)
+{
+    struct world *w = start();
+    hold_renewals(w, true);
+    pass(w, TIMEOUT_MS / 5 + 900);
+    caller_open(&other, w, TIMEOUT_MS);
+    CHECK_EQ(ASK(&other, ZK_SET_DATA, PATH ANY ANY), ZK_OK);
+    pass(w, 100);
+    CHECK_EQ(owner.got.size, 0u);
+    CHECK_EQ(ASK(&owner, ZK_PING, ""), NO_REPLY);
+    hold_renewals(w, false);
+    CHECK(owner.got.size > 2 * ERROR_BYTES);
+    stop(w);
+}
+
+TEST(events_reach_an_idle_client_but_do_not_keep_a_silent_one)
+{
+    struct world *w = start();
+    caller_open(&other, w, TIMEOUT_MS);
+    for (int ms = 0; ASK(&other, ZK_SET_DATA, PATH ANY ANY) == ZK_OK; ms += 1000) {
+        CHECK(ms <= TIMEOUT_MS * 3 / 2 + 1000);
+        pass(w, 1000);
+        CHECK(ms >= TIMEOUT_MS / 2 || owner.got.size > 0);
+        buf_clear(&owner.got, 0);
+    }
+    stop(w);
+}
+
+TEST(a_full_disk_refuses_writes_and_keeps_the_connection)
+{
+    struct world *w = start();
+    caller_open(&other, w, TIMEOUT_MS);
+    w->env.space = MIB;
+    pass(w, 5000);
+    CHECK_EQ(ask(&other, ZK_SET_DATA, BYTES(PATH ANY ANY), 3), ZK_SYSTEM_ERROR);
+    CHECK_EQ(other.got.size, 3 * ERROR_BYTES);
+    CHECK_EQ(ASK(&other, ZK_DELETE, PATH ANY), ZK_OK);
+    w->env.space = 0;
+    pass(w, 5000);
+    CHECK_EQ(ASK(&other, ZK_CREATE, EPHEMERAL), ZK_OK);
+    stop(w);
+}
+
+TEST(a_handshake_and_a_login_must_come_in_time)
+{
+    struct world *w = world_start("p");
+    struct caller mute;
+    caller_start(&mute, w);
+    caller_open(&owner, w, TIMEOUT_MS);
+    caller_open(&other, w, TIMEOUT_MS);
+    pass(w, LIMIT_ZOOKEEPER_LOGIN_MS - 100);
+    CHECK_EQ(ASK(&owner, ZK_AUTH, LOGIN), ZK_OK);
+    CHECK_EQ(ASK(&other, ZK_PING, ""), ZK_OK);
+    CHECK(mute.conn != NULL);
+    pass(w, 200);
+    CHECK(mute.conn == NULL && other.conn == NULL && owner.conn != NULL);
+    caller_leave(&mute);
+    stop(w);
+}
+
+TEST(strangers_get_only_so_many_sessions)
+{
+    struct world *w = world_start("p");
+    caller_open(&owner, w, TIMEOUT_MS);
+    w->node->front.zookeeper->strangers += LIMIT_ZOOKEEPER_STRANGERS - 1;
+    caller_open(&other, w, TIMEOUT_MS);
+    CHECK(other.conn == NULL && other.got.size == 0);
+    caller_leave(&other);
+    CHECK_EQ(ASK(&owner, ZK_AUTH, LOGIN), ZK_OK);
+    caller_open(&other, w, TIMEOUT_MS);
+    CHECK(other.got.size > 0);
+    caller_leave(&other);
+    pass(w, 60000);
+    caller_open(&other, w, TIMEOUT_MS);
+    CHECK(other.got.size > 0);
+    stop(w);
+}
