@@ -26,7 +26,9 @@ fuzz_targets = {
     'tree': 'keyspace',
     'uses': 'evict',
     'waits': 'wait',
+    'zookeeper': 'node',
 }
+fuzz_helpers = {'zookeeper': files('../tests/unit/fake_env.c', '../tests/unit/fake_net.c')}
 
 # Only a build of nothing else has coverage marks. Other builds only replay the corpora.
 fuzzers = []
@@ -34,7 +36,8 @@ foreach name, room : fuzz_targets
     fuzzers += executable(
         'fuzz_' + name,
         'fuzz_' + name + '.c',
-        include_directories: root_inc,
+        fuzz_helpers.get(name, []),
+        include_directories: [root_inc, include_directories('../tests/unit')],
         dependencies: get_variable(room + '_dep'),
         c_args: ['-Wno-missing-prototypes'],
         link_args: ['-fsanitize=fuzzer'],

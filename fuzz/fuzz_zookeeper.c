@@ -1,0 +1,96 @@
+/*
+ * Sends any bytes to the ZooKeeper port of a whole node. Each complete request must get its reply,
+ * or the connection a close, within the memory budget. Nothing may stay behind, and the node must
+ * still serve the next client. The first byte has the modes below.
+ */
+#include "front/zookeeper/port.h"
+#include "node/zookeeper_world.h"
+
+enum mode {
+    HAS_SESSION = 1,   /* A good handshake comes first. */
+    SHORT_LENGTHS = 2, /* A length is one byte, so that most mutations leave whole packets. */
+    TRICKLES = 4,
+    HAS_PASSWORD = 8,
+};
+
+static void widen_lengths(struct bytes input, struct buf *out)
+{
+    for (size_t at = 0; at < input.size;) {
+        size_t size = input.data[at++];
+        size = size < input.size - at ? size : input.size - at;
+        jute_put_bytes(out, bytes_of(input.data + at, size));
+        at += size;
+    }
+}
+
+/* Takes the next whole packet that does not have the xid of events, which a request may share. */
+static bool next_xid(struct decoder *stream, int32_t *out_xid)
+{
+    do {
+        struct decoder packet = decoder_of(jute_bytes(stream));
+        *out_xid = jute_i32(&packet);
+    } while (!stream->has_failed && *out_xid == ZK_XID_EVENT);
+    return !stream->has_failed;
+}
+
+static void check_replies(const struct caller *c, struct bytes sent)
+{
+    struct decoder requests = decoder_of(sent);
+    struct decoder replies = decoder_of(buf_bytes(&c->got));
+    for (;;) {
+        struct decoder request = decoder_of(jute_bytes(&requests));
+        int32_t wanted = jute_i32(&request);
+        int32_t xid = 0;
+        wanted = jute_i32(&request) == ZK_PING ? ZK_XID_PING : wanted;
+        if (request.has_failed) {
+            ensure(!next_xid(&replies, &xid) && (requests.has_failed || c->conn == NULL));
+            return;
+        }
+        ensure(wanted == ZK_XID_EVENT ||
+               (next_xid(&replies, &xid) ? xid == wanted : c->conn == NULL));
+    }
+}
+
+static void check_memory(void *owner, struct env_conn *reader, uint8_t *data, size_t size)
+{
+    (void)reader;
+    (void)data;
+    (void)size;
+    ensure(server_memory(owner) <= server_memory_max(owner));
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    if (size < 2) {
+        return 0;
+    }
+    struct world *w = world_start((data[0] & HAS_PASSWORD) != 0 ? "p" : NULL);
+    struct caller c;
+    struct buf sent;
+    buf_init(&sent, SIZE_MAX / 2);
+    if ((data[0] & SHORT_LENGTHS) != 0) {
+        widen_lengths(bytes_of(data + 1, size - 1), &sent);
+    } else {
+        buf_append(&sent, data + 1, size - 1);
+    }
+    w->net.tap = check_memory;
+    w->net.tap_owner = &w->node->server;
+    if ((data[0] & HAS_SESSION) != 0) {
+        caller_open(&c, w, 0);
+    } else {
+        caller_start(&c, w);
+    }
+    w->net.piece_bytes = (data[0] & TRICKLES) != 0 ? 7 + size / 16 : w->net.piece_bytes;
+    say(&c, buf_bytes(&sent));
+    pass(w, WORLD_STEP_MS);
+    if ((data[0] & HAS_SESSION) != 0) {
+        check_replies(&c, buf_bytes(&sent));
+    }
+    caller_leave(&c);
+    caller_open(&c, w, 0);
+    ensure(c.conn != NULL && c.got.size > 0);
+    caller_leave(&c);
+    buf_deinit(&sent);
+    world_stop(w);
+    return 0;
+}
