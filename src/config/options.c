@@ -365,6 +365,35 @@ enum status options_parse_rebuild(int arg_count,
     return s;
 }
 
+static enum status check_local_ports(const struct options_local *o, struct error *error)
+{
+    const struct {
+        const char *option;
+        uint32_t first;
+    } ranges[] = {
+        {"--port", o->port},
+        {"--port", o->port + ADDRESS_PEER_PORT_DISTANCE},
+        {"--cluster-clients-port", o->cluster_clients_port},
+        {"--zookeeper-port", o->zookeeper_port},
+    };
+    for (size_t i = 0; i < sizeof ranges / sizeof ranges[0]; i++) {
+        uint32_t port = ranges[i].first;
+        for (size_t k = 0; k < i && port != 0; k++) {
+            uint32_t first = ranges[k].first;
+            if (first != 0 && port < first + o->nodes && first < port + o->nodes) {
+                return error_set(error,
+                                 STATUS_INVALID,
+                                 "%s %" PRIu32 ": the nodes use %" PRIu32 " to %" PRIu32 " already",
+                                 ranges[i].option,
+                                 port,
+                                 first,
+                                 first + o->nodes - 1);
+            }
+        }
+    }
+    return STATUS_OK;
+}
+
 enum status options_parse_local(int arg_count,
                                 char **args,
                                 struct options_local *out_options,
@@ -390,20 +419,11 @@ enum status options_parse_local(int arg_count,
                          o.nodes,
                          peer_port_last);
     }
-    uint32_t other = o.cluster_clients_port;
-    for (uint32_t first = o.port; first <= peer_port_last; first += ADDRESS_PEER_PORT_DISTANCE) {
-        if (other != 0 && other < first + o.nodes && first < other + o.nodes) {
-            return error_set(error,
-                             STATUS_INVALID,
-                             "--cluster-clients-port %" PRIu32 ": the nodes use %" PRIu32
-                             " to %" PRIu32 " already",
-                             other,
-                             first,
-                             first + o.nodes - 1);
-        }
+    if (o.has_zookeeper && o.zookeeper_port == 0) {
+        o.zookeeper_port = OPTIONS_ZOOKEEPER_PORT;
     }
     *out_options = o;
-    return STATUS_OK;
+    return check_local_ports(&o, error);
 }
 
 enum status options_parse_cert(int arg_count,

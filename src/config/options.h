@@ -36,6 +36,7 @@
 #define OPTIONS_IO_THREADS_MAX 256u
 
 #define OPTIONS_PORT_NOT_GIVEN UINT32_MAX
+#define OPTIONS_ZOOKEEPER_PORT 2181u
 /* The authority of `dougong cert` lasts this long. */
 #define OPTIONS_CERT_DAYS_MAX 3650u
 
@@ -66,6 +67,9 @@ struct options {
     struct address_list listen_peers; /* empty if the peer address itself is bound */
     struct address_list listen_cluster;
     struct address_list listen_cluster_tls;
+    struct address_list listen_zookeeper;
+    struct address_list listen_zookeeper_tls;
+    const char *zookeeper_user;              /* NULL if not given */
     const char *announce_host;               /* NULL if not given */
     uint32_t announce_ports[ENDPOINT_COUNT]; /* 0 if not given */
     const char *sentinel_masters;            /* comma-separated; NULL if not given */
@@ -130,7 +134,9 @@ struct options_local {
     uint32_t port;                 /* first node's client port; the others count up from it */
     uint32_t http_port;            /* likewise; 0 for none, or OPTIONS_PORT_NOT_GIVEN */
     uint32_t cluster_clients_port; /* likewise; 0 for none */
-    uint32_t groups;               /* 0 if not given */
+    uint32_t zookeeper_port;       /* likewise */
+    bool has_zookeeper;
+    uint32_t groups; /* 0 if not given */
     const char *repeated;
 };
 

@@ -51,18 +51,41 @@ static enum status check_tls(const struct options *o, struct error *error)
 }
 
 /* --port 0 promises that no client is served without TLS. */
-static enum status settle_cluster_ports(struct options *o, struct error *error)
+static enum status settle_pair(const struct options *o,
+                               const char *option,
+                               struct address_list *plain,
+                               struct address_list *tls,
+                               struct error *error)
 {
-    if (o->listen_cluster_tls.count > 0 && o->tls_port == 0) {
-        return error_set(error, STATUS_INVALID, "--listen-cluster-clients-tls needs --tls-port");
+    if (tls->count > 0 && o->tls_port == 0) {
+        return error_set(error, STATUS_INVALID, "%s-tls needs --tls-port", option);
     }
+    if (o->is_plain_closed && tls->count == 0) {
+        *tls = *plain;
+    }
+    plain->count = o->is_plain_closed ? 0 : plain->count;
+    return STATUS_OK;
+}
+
+static enum status settle_further_ports(struct options *o, struct error *error)
+{
     if (o->is_plain_closed && o->listen_cluster_tls.count == 0) {
         uint32_t *port = &o->announce_ports[ENDPOINT_CLUSTER_TLS];
         *port = *port != 0 ? *port : o->announce_ports[ENDPOINT_CLUSTER];
-        o->listen_cluster_tls = o->listen_cluster;
     }
-    o->listen_cluster.count = o->is_plain_closed ? 0 : o->listen_cluster.count;
-    return STATUS_OK;
+    enum status s = settle_pair(o,
+                                "--listen-cluster-clients",
+                                &o->listen_cluster,
+                                &o->listen_cluster_tls,
+                                error);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    return settle_pair(o,
+                       "--listen-zookeeper",
+                       &o->listen_zookeeper,
+                       &o->listen_zookeeper_tls,
+                       error);
 }
 
 static bool is_callable_host(const char *given)
@@ -112,7 +135,7 @@ enum status options_settle_ports(struct options *o, struct error *error)
                          "--announce-host %s: name one host that clients can call, without a port",
                          o->announce_host);
     }
-    enum status s = settle_cluster_ports(o, error);
+    enum status s = settle_further_ports(o, error);
     return s == STATUS_OK ? check_tls(o, error) : s;
 }
 
@@ -139,7 +162,8 @@ static int count_uses(const struct options *o, const char *address)
     bool is_peer = address_is_same(bytes_of_text(address), bytes_of_text(o->peer_listen));
     return (!o->is_plain_closed && is_listed(&o->listen, address)) +
            is_listed(&o->listen_tls, address) + is_listed(&o->listen_cluster, address) +
-           is_listed(&o->listen_cluster_tls, address) +
+           is_listed(&o->listen_cluster_tls, address) + is_listed(&o->listen_zookeeper, address) +
+           is_listed(&o->listen_zookeeper_tls, address) +
            (o->listen_peers.count > 0 ? is_listed(&o->listen_peers, address) : is_peer);
 }
 
@@ -244,7 +268,26 @@ static enum status check_list(const struct options *o,
                              list->text[i]);
         }
     }
-    return check_guards(o, option, find_exposed(list), list == &o->listen_cluster, error);
+    bool is_plain = list == &o->listen_cluster || list == &o->listen_zookeeper;
+    return check_guards(o, option, find_exposed(list), is_plain, error);
+}
+
+/* --zookeeper-user waives the password, so only certificates can keep strangers out. */
+static enum status check_zookeeper(const struct options *o, struct error *error)
+{
+    const char *with_tls = o->is_plain_closed ? "--listen-zookeeper" : "--listen-zookeeper-tls";
+    enum status s = check_list(o, "--listen-zookeeper", &o->listen_zookeeper, error);
+    s = s == STATUS_OK ? check_list(o, with_tls, &o->listen_zookeeper_tls, error) : s;
+    if (s == STATUS_OK && o->zookeeper_user != NULL && !o->insecure &&
+        find_exposed(&o->listen_zookeeper_tls) != NULL &&
+        tls_settings_auth_clients(&o->tls) != TLS_YES) {
+        return error_set(
+            error,
+            STATUS_INVALID,
+            "--zookeeper-user: beyond loopback this node needs certificates of clients "
+            "(--tls-auth-clients yes), or else --insecure");
+    }
+    return s;
 }
 
 enum status options_check_exposure(const struct options *o, struct error *error)
@@ -262,6 +305,7 @@ enum status options_check_exposure(const struct options *o, struct error *error)
         check_guards(o, "--listen", find_exposed(&o->listen), !o->is_plain_closed, error);
     s = s == STATUS_OK ? check_list(o, "--listen-cluster-clients", &o->listen_cluster, error) : s;
     s = s == STATUS_OK ? check_list(o, with_tls, &o->listen_cluster_tls, error) : s;
+    s = s == STATUS_OK ? check_zookeeper(o, error) : s;
     s = s == STATUS_OK ? check_list(o, "--listen-peers", &o->listen_peers, error) : s;
     return s == STATUS_OK ? check_guards(o, "--peer", peer, false, error) : s;
 }

@@ -45,6 +45,16 @@ const struct option options_server_table[] = {
     {"--listen-cluster-clients-tls", "HOST:PORT", OPTION_ADDRESSES,
      offsetof(struct options, listen_cluster_tls),
      .help = "the same with TLS. It needs --tls-port"},
+    {"--listen-zookeeper", "HOST:PORT", OPTION_ADDRESSES,
+     offsetof(struct options, listen_zookeeper),
+     .help = "address for ZooKeeper's clients. Give up to 16. With --port 0 it speaks TLS, or\n"
+             "is closed if the next option is given"},
+    {"--listen-zookeeper-tls", "HOST:PORT", OPTION_ADDRESSES,
+     offsetof(struct options, listen_zookeeper_tls),
+     .help = "the same with TLS. It needs --tls-port"},
+    {"--zookeeper-user", "NAME", OPTION_TEXT, offsetof(struct options, zookeeper_user),
+     .help = "the user whose rights those clients have without a login. Default: the default\n"
+             "user, while that has no password."},
     {"--announce-host", "HOST", OPTION_TEXT, offsetof(struct options, announce_host),
      .help = "the host that clients are told for this node. Default: the first that is bound\n"
              "for them, loopback last, or that of --peer in place of 0.0.0.0 or [::]."},
@@ -252,6 +262,11 @@ const struct option options_local_table[] = {
      offsetof(struct options_local, cluster_clients_port),
      .max = UINT16_MAX - OPTIONS_INITIAL_MEMBERS_MAX,
      .help = "port of node 1 for clients in Cluster mode, and so on. Default: none"},
+    {"--zookeeper", NULL, OPTION_FLAG, offsetof(struct options_local, has_zookeeper),
+     .help = "also serves ZooKeeper's clients, from port 2181 on, and prints the connect string"},
+    {"--zookeeper-port", "PORT", OPTION_NUMBER, offsetof(struct options_local, zookeeper_port),
+     .min = 1, .max = UINT16_MAX - OPTIONS_INITIAL_MEMBERS_MAX,
+     .help = "the same from this port on"},
     {"--groups", "G", OPTION_NUMBER, offsetof(struct options_local, groups),
      .min = 1, .max = LIMIT_GROUPS,
      .help = "groups that share the keys, as for server"},

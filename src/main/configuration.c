@@ -226,6 +226,8 @@ static enum status check_addresses(const struct options *o, struct error *error)
     s = s == STATUS_OK ? check_list("--listen-cluster-clients", &o->listen_cluster, error) : s;
     s = s == STATUS_OK ? check_list("--listen-cluster-clients-tls", &o->listen_cluster_tls, error)
                        : s;
+    s = s == STATUS_OK ? check_list("--listen-zookeeper", &o->listen_zookeeper, error) : s;
+    s = s == STATUS_OK ? check_list("--listen-zookeeper-tls", &o->listen_zookeeper_tls, error) : s;
     return s == STATUS_OK ? check_address("--http", o->http, true, error) : s;
 }
 

@@ -54,7 +54,7 @@
 #define KILL_LIMIT_MS 5000u
 #define STOP_POLL_MS 100u
 #define LAST_LINE_BYTES 1024
-#define ARGV_WORDS 20 /* a node's program name, verb and options */
+#define ARGV_WORDS 22 /* a node's program name, verb and options */
 
 struct local_node {
     uint32_t number;
@@ -65,6 +65,7 @@ struct local_node {
     char peer[ADDRESS_BYTES];
     char http[ADDRESS_BYTES];            /* empty if there is none */
     char cluster_clients[ADDRESS_BYTES]; /* likewise */
+    char zookeeper[ADDRESS_BYTES];       /* likewise, and also on IPv6 */
     char data[PATH_BYTES];
     char log[PATH_BYTES];
 };
@@ -159,6 +160,9 @@ static _Noreturn void become_node(const struct local *l, const struct local_node
     if (n->cluster_clients[0] != '\0') {
         add_option(&argv, "--listen-cluster-clients", n->cluster_clients);
     }
+    if (n->zookeeper[0] != '\0') {
+        add_option(&argv, "--listen-zookeeper", n->zookeeper);
+    }
     int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     int log = open(n->log, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, LOG_MODE);
     if (null < 0 || log < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(log, STDERR_FILENO) < 0 ||
@@ -178,16 +182,14 @@ static _Noreturn void become_node(const struct local *l, const struct local_node
 }
 
 /* A node also listens on IPv6, unless the machine lacks it or the port is taken there. */
-static void choose_listen(struct local_node *n, uint32_t port)
+static void choose_listen(const struct local_node *n, uint32_t first, char out[ADDRESS_BYTES])
 {
+    uint32_t port = first + n->number - 1;
     enum loopback ipv6 = loopback_try_ipv6((uint16_t)port);
-    int size = snprintf(n->listen, sizeof n->listen, "%s", n->client);
-    ensure(size > 0 && (size_t)size < sizeof n->listen);
+    int size = snprintf(out, ADDRESS_BYTES, HOST ":%" PRIu32, port);
+    ensure(size > 0 && (size_t)size < ADDRESS_BYTES);
     if (ipv6 == LOOPBACK_FREE) {
-        (void)snprintf(n->listen + size,
-                       sizeof n->listen - (size_t)size,
-                       "," HOST_IPV6 ":%" PRIu32,
-                       port);
+        (void)snprintf(out + size, ADDRESS_BYTES - (size_t)size, "," HOST_IPV6 ":%" PRIu32, port);
     } else if (ipv6 == LOOPBACK_TAKEN) {
         (void)fprintf(stderr,
                       "dougong: node %" PRIu32 ": another program listens at " HOST_IPV6 ":%" PRIu32
@@ -197,15 +199,17 @@ static void choose_listen(struct local_node *n, uint32_t port)
     }
 }
 
+static bool is_in_range(const struct local *l, uint32_t first, uint32_t port)
+{
+    return first != 0 && port >= first && port < first + l->options.nodes;
+}
+
 static bool is_port_of_cluster(const struct local *l, uint32_t port)
 {
-    uint32_t first = l->options.cluster_clients_port;
-    if (first != 0 && port >= first && port < first + l->options.nodes) {
-        return true;
-    }
-    first = l->options.port;
-    first += port >= first + ADDRESS_PEER_PORT_DISTANCE ? ADDRESS_PEER_PORT_DISTANCE : 0;
-    return port >= first && port < first + l->options.nodes;
+    const struct options_local *o = &l->options;
+    return is_in_range(l, o->port, port) ||
+           is_in_range(l, o->port + ADDRESS_PEER_PORT_DISTANCE, port) ||
+           is_in_range(l, o->cluster_clients_port, port) || is_in_range(l, o->zookeeper_port, port);
 }
 
 /* Whoever gives --port has other things running, so no further fixed ports are taken unasked. */
@@ -239,7 +243,10 @@ static void choose_http(const struct local *l, struct local_node *n)
 
 static bool start_node(const struct local *l, struct local_node *n)
 {
-    choose_listen(n, l->options.port + n->number - 1);
+    choose_listen(n, l->options.port, n->listen);
+    if (l->options.zookeeper_port != 0) {
+        choose_listen(n, l->options.zookeeper_port, n->zookeeper);
+    }
     choose_http(l, n);
     pid_t parent = getpid();
     pid_t pid = fork();
@@ -353,6 +360,12 @@ static void print_nodes(const struct local *l)
     if (l->options.cluster_clients_port != 0) {
         (void)printf("Cluster mode: redis-cli -c -p %" PRIu32 "\n",
                      l->options.cluster_clients_port);
+    }
+    for (uint32_t i = 0; i < l->options.nodes && l->options.zookeeper_port != 0; i++) {
+        (void)printf("%s" HOST ":%" PRIu32 "%s",
+                     i == 0 ? "ZooKeeper: " : "",
+                     l->options.zookeeper_port + i,
+                     i + 1 < l->options.nodes ? "," : "\n");
     }
     (void)printf("Ctrl-C stops %s\n", l->options.nodes > 1 ? "all" : "it");
 }

@@ -113,6 +113,8 @@ struct addresses {
     const char *listen_tls[LIMIT_LISTEN_ADDRESSES + 1];
     const char *listen_cluster[LIMIT_LISTEN_ADDRESSES + 1];
     const char *listen_cluster_tls[LIMIT_LISTEN_ADDRESSES + 1];
+    const char *listen_zookeeper[LIMIT_LISTEN_ADDRESSES + 1];
+    const char *listen_zookeeper_tls[LIMIT_LISTEN_ADDRESSES + 1];
     const char *listen_peers[LIMIT_LISTEN_ADDRESSES + 1];
     const char *join[LIMIT_LISTEN_ADDRESSES + 1];
 };
@@ -141,6 +143,10 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .listen_tls = point_at(&options->listen_tls, lists->listen_tls),
         .listen_cluster = point_at(&options->listen_cluster, lists->listen_cluster),
         .listen_cluster_tls = point_at(&options->listen_cluster_tls, lists->listen_cluster_tls),
+        .listen_zookeeper = point_at(&options->listen_zookeeper, lists->listen_zookeeper),
+        .listen_zookeeper_tls =
+            point_at(&options->listen_zookeeper_tls, lists->listen_zookeeper_tls),
+        .zookeeper_user = options->zookeeper_user,
         .listen_peers = point_at(&options->listen_peers, lists->listen_peers),
         .announce_host = options->announce_host,
         .announce_ports = options->announce_ports,
@@ -240,11 +246,13 @@ static enum status try_listening(const struct options *options, struct error *er
     struct uv_env *env = uv_env_create();
     struct env_listener listener = {.accepted = never_accepted};
     enum status s = STATUS_OK;
-    const struct address_list *lists[ENDPOINT_COUNT] = {&options->listen,
-                                                        &options->listen_tls,
-                                                        &options->listen_cluster,
-                                                        &options->listen_cluster_tls};
-    for (unsigned k = options->is_plain_closed ? ENDPOINT_TLS : 0; k < ENDPOINT_COUNT; k++) {
+    const struct address_list *lists[] = {&options->listen,
+                                          &options->listen_tls,
+                                          &options->listen_cluster,
+                                          &options->listen_cluster_tls,
+                                          &options->listen_zookeeper,
+                                          &options->listen_zookeeper_tls};
+    for (size_t k = options->is_plain_closed ? 1 : 0; k < sizeof lists / sizeof lists[0]; k++) {
         for (uint32_t i = 0; i < lists[k]->count && s == STATUS_OK; i++) {
             s = env_listen(uv_env_port(env), lists[k]->text[i], &listener, error);
         }

@@ -15,6 +15,7 @@ import termios
 import threading
 from pathlib import Path
 
+import zk
 from lib import (
     BINARY,
     PEER_DISTANCE,
@@ -597,6 +598,17 @@ def test_local_with_ports_for_cluster_clients():
         check_eq(client.call("CLUSTER", "SLOTS")[0][2][1], local.port + 1, "the master's port")
 
 
+def test_local_prints_the_connect_string_for_zookeeper():
+    local = Local(nodes=2, port=free_ports(4))
+    words = [*local.argv(), "--zookeeper-port", str(local.port + 2)]
+    local.argv = lambda: words
+    local.start()
+    wait_until(lambda: "ready:" in local.said(), READY_SECONDS, "ready")
+    line = f"ZooKeeper: 127.0.0.1:{local.port + 2},127.0.0.1:{local.port + 3}"
+    check(line in local.said(), local.said())
+    zk.Client(local.port + 3).close()
+
+
 def test_local_of_one_node():
     cluster = Local(nodes=1).start().wait_ready()
     check_eq(query_json(cluster.port, "status")["nodes"], 1, "nodes")
@@ -754,6 +766,7 @@ if __name__ == "__main__":
             test_local_answers_on_every_node,
             test_local_starts_again_on_its_data,
             test_local_outlives_sighup_but_not_its_terminal,
+            test_local_prints_the_connect_string_for_zookeeper,
             test_local_of_one_node,
             test_local_with_ports_for_cluster_clients,
             test_local_goes_on_with_a_majority,

@@ -78,6 +78,13 @@ TEST(wrong_options_of_tls_and_passwords_are_explained)
         {"--listen-cluster-clients a:1 --requirepass p --tls-cluster yes" FILES, "plain port"},
         {"--listen-cluster-clients-tls [::1]:1", "needs --tls-port"},
         {"--listen-cluster-clients-tls a:1 --tls-port 2" FILES, "needs a password"},
+        {"--listen-zookeeper localhost:7379", "has another use"},
+        {"--listen-zookeeper a:1 --requirepass p --tls-cluster yes" FILES, "plain port"},
+        {"--listen-zookeeper-tls [::1]:1", "needs --tls-port"},
+        {"--listen-zookeeper-tls a:1 --tls-port 2" FILES, "needs a password"},
+        {"--listen-zookeeper a:1 --port 0 --tls-port 2 --requirepass p --tls-cluster yes "
+         "--zookeeper-user u --tls-auth-clients no" FILES,
+         "certificates of clients"},
         {"--announce-host a:1", "without a port"},
         {"--announce-host ::", "clients can call"},
         {"--announce-host $(POD)", "clients can call"},
