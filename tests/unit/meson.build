@@ -95,6 +95,7 @@ unit_tests = {
         'vm',
     ],
     'keyspace': ['deletions', 'effects', 'finding', 'page_formats', 'pages', 'string', 'tree', 'type'],
+    'znode': ['acl', 'limits', 'path', 'znode'],
     'command': [
         'bitfield',
         'bitmap',
