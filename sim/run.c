@@ -91,7 +91,7 @@ static bool is_idle(const struct run *r)
                        fields_are_idle(&r->fields) && large_is_idle(&r->large) &&
                        objects_is_idle(&r->objects) && tenants_is_idle(&r->tenants) &&
                        bearers_are_idle(&r->bearers) && subscribers_are_idle(&r->subscribers) &&
-                       cache_is_idle(&r->cache));
+                       cache_is_idle(&r->cache) && znodes_are_idle(&r->znodes));
 }
 
 static bool are_waiters_idle(const struct run *r)
@@ -107,6 +107,11 @@ static bool are_streams_idle(const struct run *r)
 static bool are_backups_idle(const struct run *r)
 {
     return backups_are_idle(&r->backups) && restorer_is_idle(&r->restorer);
+}
+
+static bool are_znodes_at_rest(const struct run *r)
+{
+    return znodes_are_at_rest(&r->znodes);
 }
 
 static bool are_tenants_gone(const struct run *r)
@@ -463,6 +468,7 @@ static void heal(struct run *r)
     large_stop(&r->large);
     expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
     waiters_heal(&r->waiters);
+    r->znodes.options.has_elections = false;
     end_faults(r);
     workload_expect_answers(&r->workload);
     workload_expect_space(&r->workload, SPACE_PATIENCE_US);
@@ -481,6 +487,7 @@ static void heal(struct run *r)
     workload_drain(&r->workload);
     fields_drain(&r->fields);
     cache_drain(&r->cache);
+    znodes_drain(&r->znodes);
     tenants_drain(&r->tenants);
     bearers_drain(&r->bearers);
     subscribers_drain(&r->subscribers);
@@ -496,6 +503,7 @@ static void heal(struct run *r)
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "a waiter is not served after healing");
     run_for(r, EXPIRY_PATIENCE_US - WAITERS_LINGER_US);
     expect(r, are_streams_idle, ANSWER_PATIENCE_US, "a reader of streams does not give up");
+    expect(r, are_znodes_at_rest, REPAIR_PATIENCE_US, "a session or a znode outlives its time");
     expect(r, are_tenants_gone, LEASES_PATIENCE_US, "a lease outlives its client");
 }
 
@@ -523,6 +531,7 @@ static void read_all(struct run *r, unsigned node, const char *what)
     tenants_read_all(&r->tenants, node);
     bearers_read_all(&r->bearers, node);
     cache_read_all(&r->cache, node);
+    znodes_read_all(&r->znodes, node);
     expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
     expect(r, are_streams_idle, OPERATIONS_PATIENCE_US, "the streams cannot be read");
@@ -705,6 +714,7 @@ void run_phases(struct run *r)
     streams_start(&r->streams);
     fields_start(&r->fields);
     cache_start(&r->cache);
+    znodes_start(&r->znodes);
     tenants_start(&r->tenants);
     bearers_start(&r->bearers);
     subscribers_start(&r->subscribers);

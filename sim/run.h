@@ -77,6 +77,20 @@ enum run_content {
     RUN_EVICTIONS_MOVED,
     RUN_EVICTIONS_FULL,
     RUN_EVICTIONS_UPGRADED,
+    RUN_ZNODES, /* It has writes, reads and events of the tree. The rest counts only beside this. */
+    RUN_ZNODES_MISSED,
+    RUN_ZNODES_EXPIRED,
+    RUN_ZNODES_SWEPT,
+    RUN_ZNODES_FENCED,
+    RUN_ZNODES_HOLES,
+    RUN_ZNODES_ELECTIONS,
+    RUN_ZNODES_SPLIT,
+    RUN_ZNODES_MOVED,
+    RUN_ZNODES_SNAPSHOTS,
+    RUN_ZNODES_FLUSHED,
+    RUN_ZNODES_EVICTED,
+    RUN_ZNODES_FULL,
+    RUN_ZNODES_UPGRADED,
     RUN_BACKUPS,        /* A backup has succeeded although a fault struck meanwhile. */
     RUN_BACKUPS_ACROSS, /* A group has split between a backup and its base. */
     RUN_INTO_ONE,       /* A backup was restored into so many nodes. */

@@ -42,6 +42,7 @@ struct run {
     struct streams streams;
     struct fields fields;
     struct cache cache;
+    struct znodes znodes;
     struct tenants tenants;
     struct bearers bearers;
     struct subscribers subscribers;

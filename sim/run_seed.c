@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "cluster/bootstrap.h"
 #include "sim/run_internal.h"
@@ -55,7 +56,21 @@ static void on_eviction_seen(void *owner,
                              struct bytes key,
                              const struct object *o)
 {
-    cache_see(&((struct run *)owner)->cache, database, key, o);
+    struct run *r = owner;
+    if (r->plan.znodes.has_flushes && database < LIMIT_DATABASES) {
+        r->znodes.evictions++;
+    } else {
+        cache_see(&r->cache, database, key, o);
+    }
+}
+
+static void on_zk_applied(void *owner,
+                          uint64_t index,
+                          uint64_t time_ms,
+                          const struct zk_order *order,
+                          const struct zk_answer *answer)
+{
+    zk_history_see(&((struct run *)owner)->znodes.history, index, time_ms, order, answer);
 }
 
 static void make_plan(struct run *r, enum plan_kind forced)
@@ -95,7 +110,7 @@ static void run_init(struct run *r)
     deals_init(&r->deals, &r->workload, &plan->deals);
     r->deals.sent = on_deal_sent;
     r->deals.owner = r;
-    unsigned clients = r->workload.client_count + r->deals.dealer_count;
+    unsigned clients = r->workload.client_count + r->deals.dealer_count + plan->znodes.clients;
     faults_init(&r->faults, &r->network, &r->watch, clients, &plan->faults);
     failover_init(&r->failover, &r->network, &r->watch);
     glut_init(&r->glut, &r->network);
@@ -111,6 +126,7 @@ static void run_init(struct run *r)
     streams_init(&r->streams, &r->workload, &r->watch, plan->has_streams);
     fields_init(&r->fields, &r->workload, plan->has_streams);
     cache_init(&r->cache, &r->workload, &plan->cache);
+    znodes_init(&r->znodes, &r->workload, &r->watch, &plan->znodes);
     tenants_init(&r->tenants, &r->workload, &r->faults, &plan->tenants);
     bearers_init(&r->bearers, &r->workload, &plan->bearers);
     subscribers_init(&r->subscribers, &r->workload, &plan->subscribers);
@@ -126,6 +142,7 @@ static void run_init(struct run *r)
     r->network.crashing = on_crashing;
     r->network.lock_seen = on_lock_seen;
     r->network.eviction_seen = on_eviction_seen;
+    r->network.zk_applied = on_zk_applied;
     r->network.owner = r;
 }
 
@@ -143,6 +160,7 @@ static void run_deinit(struct run *r)
     streams_deinit(&r->streams);
     fields_deinit(&r->fields);
     cache_deinit(&r->cache);
+    znodes_deinit(&r->znodes);
     tenants_deinit(&r->tenants);
     bearers_deinit(&r->bearers);
     subscribers_deinit(&r->subscribers);
@@ -264,6 +282,28 @@ static void note_evictions(const struct run *r, bool out_contains[RUN_CONTENT_CO
     }
 }
 
+static void note_znodes(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    const struct zk_history *h = &r->znodes.history;
+    if (tally_is_contained(&h->writes) && tally_is_contained(&h->reads) &&
+        tally_is_contained(&h->events)) {
+        out_contains[RUN_ZNODES] = true;
+        out_contains[RUN_ZNODES_MISSED] = h->missed > 0;
+        out_contains[RUN_ZNODES_EXPIRED] = h->expired > 0;
+        out_contains[RUN_ZNODES_SWEPT] = h->swept > 0;
+        out_contains[RUN_ZNODES_FENCED] = h->verdicts[ZK_VERDICT_MOVED] > 0;
+        out_contains[RUN_ZNODES_HOLES] = h->verdicts[ZK_VERDICT_HOLE] > 0;
+        out_contains[RUN_ZNODES_ELECTIONS] = r->plan.znodes.has_elections;
+        out_contains[RUN_ZNODES_SPLIT] = splitter_count(&r->splitter) > 0;
+        out_contains[RUN_ZNODES_MOVED] = out_contains[RUN_CHANGES];
+        out_contains[RUN_ZNODES_SNAPSHOTS] = r->watch.snapshots > 0;
+        out_contains[RUN_ZNODES_FLUSHED] = r->znodes.flushes > 0;
+        out_contains[RUN_ZNODES_EVICTED] = r->znodes.evictions > 0;
+        out_contains[RUN_ZNODES_FULL] = r->world.fault_count[SIM_FAULT_FILL] > 0;
+        out_contains[RUN_ZNODES_UPGRADED] = r->plan.env.older_build_per_mille > 0;
+    }
+}
+
 /* A run of this plan fails unless its clients have had enough answers. */
 static void note_copies(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
 {
@@ -380,6 +420,7 @@ static struct run_result run_result(const struct run *r)
     result.contains[RUN_BACKUPS] = r->backups.has_survived;
     result.contains[RUN_BACKUPS_ACROSS] = r->backups.has_crossed;
     note_evictions(r, result.contains);
+    note_znodes(r, result.contains);
     note_copies(r, result.contains);
     note_combinations(r, result.contains);
     note_splits(r, result.contains);

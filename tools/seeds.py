@@ -151,6 +151,22 @@ PLANS = [
         quotas={"runs with evictions": {"evictions": 1}},
     ),
     Plan(
+        "znodes",
+        first(100),
+        sample=6,
+        checked=2,
+        sources=[
+            "src/znode/",
+            "src/shard/znodes/",
+            "src/lock/zk_",
+            "src/front/zookeeper/",
+            "src/gateway/watches/",
+            "sim/clients/znodes/",
+            "sim/checkers/znodes/",
+        ],
+        quotas={"runs with znodes": {"znodes": 70, "holes": 1, "upgraded": 1, "*": 3}},
+    ),
+    Plan(
         "locks",
         first(150),
         sample=12,

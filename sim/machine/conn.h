@@ -22,6 +22,7 @@ enum sim_chunk_kind {
 struct sim_chunk {
     struct list link;
     enum sim_chunk_kind kind;
+    uint64_t ready_us;
     size_t size;
     uint8_t data[];
 };
@@ -58,7 +59,10 @@ struct sim_end {
     struct sim_socket *socket; /* exists from connect or accept to closed() */
     struct buf received;       /* arrived but not yet read */
     uint64_t over_us;          /* see sim_conn_over_us; 0 until then */
-    bool is_connected;         /* writing is allowed */
+    uint64_t written_us;
+    uint64_t drained_us;
+    uint64_t ready_us; /* The node cannot have had the bytes of its last write before this. */
+    bool is_connected; /* writing is allowed */
     bool has_end;
     bool is_end_told;
     bool is_broken;

@@ -104,6 +104,7 @@ struct sim_env_options {
     uint32_t piece_keys;  /* If not 0, transactions with more keys are large. */
     bool has_small_steps; /* Each start picks how soon the node's commands pause. */
     bool has_large_values;
+    bool has_zookeeper;
     int64_t wall_offset_ms;
     const char *cluster; /* peer addresses of all machines; NULL for a single node */
     uint32_t groups;
@@ -199,7 +200,8 @@ struct sim_env {
     bool is_powerless; /* down since a power loss */
     bool pauses_jobs;
     struct env_listener *listeners[SIM_PORT_COUNT];
-    struct env_listener *tls_listener; /* takes those connections of clients that use TLS */
+    struct env_listener *tls_listener;  /* takes those connections of clients that use TLS */
+    const char *zookeeper_addresses[2]; /* NULL-terminated */
     char seed_texts[SIM_NODES_MAX][SIM_ADDRESS_BYTES];
     unsigned moves;            /* how often its addresses have changed */
     struct store_engine *rows; /* the running node's store, without the faults */

@@ -38,12 +38,25 @@ static void on_eviction_seen(struct env *env,
     }
 }
 
+static void on_zk_applied(struct env *env,
+                          uint64_t index,
+                          uint64_t time_ms,
+                          const struct zk_order *order,
+                          const struct zk_answer *answer)
+{
+    const struct sim_network *n = sim_env_of(env)->network;
+    if (n->zk_applied != NULL) {
+        n->zk_applied(n->owner, index, time_ms, order, answer);
+    }
+}
+
 struct node_options sim_env_node_options(struct sim_env *e)
 {
     const struct sim_env_options *o = &e->options;
     return (struct node_options){
         .data_dir = e->dir,
         .listen = e->addresses[SIM_PORT_CLIENT],
+        .listen_zookeeper = o->has_zookeeper && !e->is_older ? e->zookeeper_addresses : NULL,
         .log_segment_bytes = o->log_segment_bytes,
         .log_segments = o->log_segments,
         .store_write_back_rows = o->store_write_back_rows,
@@ -81,6 +94,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .piece_keys = o->piece_keys,
         .lock_seen = on_lock_seen,
         .eviction_seen = on_eviction_seen,
+        .zk_applied = on_zk_applied,
     };
 }
 

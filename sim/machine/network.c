@@ -160,6 +160,7 @@ static void client_receives(struct sim_end *end, const struct sim_chunk *chunk)
         return;
     case SIM_CHUNK_BYTES:
         end->conn->network->answering = end->conn->target;
+        end->conn->network->answered_us = chunk->ready_us;
         client_reads(end, bytes_of(chunk->data, chunk->size));
         return;
     case SIM_CHUNK_END:
@@ -219,7 +220,8 @@ struct sim_conn *sim_connect(struct sim_network *n,
     struct sim_conn *conn = sim_conn_create(n, host, address);
     conn->end[0].events = events;
     conn->end[0].owner = owner;
-    conn->is_tls = n->tls != NULL && sim_tls_picks_client(n->tls);
+    conn->is_tls =
+        n->tls != NULL && conn->port != SIM_PORT_ZOOKEEPER && sim_tls_picks_client(n->tls);
     return conn;
 }
 

@@ -23,10 +23,13 @@ struct lock_notice;
 struct object;
 struct sim_env;
 struct sim_tls;
+struct zk_answer;
+struct zk_order;
 
 enum sim_port {
-    SIM_PORT_CLIENT, /* "n1:7379" */
-    SIM_PORT_PEER,   /* "n1:17379" */
+    SIM_PORT_CLIENT,    /* "n1:7379" */
+    SIM_PORT_PEER,      /* "n1:17379" */
+    SIM_PORT_ZOOKEEPER, /* "n1:2181" */
     SIM_PORT_COUNT,
 };
 
@@ -61,8 +64,14 @@ struct sim_network {
     /* If set, this is called whenever any replica changes a named lock. */
     void (*lock_seen)(void *owner, const struct lock_notice *notice);
     void (*eviction_seen)(void *owner, uint8_t database, struct bytes key, const struct object *o);
-    void *owner;                     /* passed to these three */
+    void (*zk_applied)(void *owner,
+                       uint64_t index,
+                       uint64_t time_ms,
+                       const struct zk_order *order,
+                       const struct zk_answer *answer);
+    void *owner;                     /* passed to all of these */
     const struct sim_env *answering; /* the machine whose bytes a client has last been given */
+    uint64_t answered_us;            /* when it had them ready */
     /* Up to this time, some data is on its way for longer than the usual latency. */
     uint64_t late_until_us;
     /* These say when the first machine last accepted, made or closed a connection to the second. */

@@ -76,7 +76,7 @@ static void schedule_arrival(struct sim_end *from, uint64_t delay_us)
 void sim_pipe_put(struct sim_end *from, enum sim_chunk_kind kind, struct bytes bytes)
 {
     struct sim_chunk *chunk = mem_alloc(sizeof *chunk + bytes.size);
-    *chunk = (struct sim_chunk){.kind = kind, .size = bytes.size};
+    *chunk = (struct sim_chunk){.kind = kind, .ready_us = from->ready_us, .size = bytes.size};
     if (bytes.size > 0) {
         memcpy(chunk->data, bytes.data, bytes.size);
     }

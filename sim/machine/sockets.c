@@ -221,6 +221,7 @@ static void fire_read(struct sim_end *end)
 
 static void fire_drained(struct sim_end *end)
 {
+    end->drained_us = end->env->world->now_us;
     end->owes_drained = false;
     if (!end->is_closed) {
         trace(end, "drained");
@@ -371,6 +372,8 @@ bool sim_net_write(struct env_conn *port, struct bytes bytes)
                 end->conn->id,
                 bytes.size,
                 crc32c(0, bytes.data, bytes.size));
+    end->ready_us = end->drained_us == e->world->now_us ? end->written_us : e->world->now_us;
+    end->written_us = e->world->now_us;
     sim_pipe_send(end, bytes);
     bool is_full = end->out.bytes > n->options.window_bytes;
     if (!is_full && !prng_chance(&e->prng, n->options.short_write_per_mille)) {
@@ -492,7 +495,7 @@ size_t sim_env_open_conns(const struct sim_env *e)
         /* A guest may have tried this port and lost power, or its last bytes are still held up. */
         bool is_unseen =
             conn->end[0].is_silent || conn->end[0].out.held_until_us >= e->world->now_us;
-        count += is_open && conn->port == SIM_PORT_CLIENT && !is_unseen ? 1 : 0;
+        count += is_open && conn->port != SIM_PORT_PEER && !is_unseen ? 1 : 0;
     }
     return count;
 }

@@ -76,7 +76,7 @@ static void pick_extras(struct plan *plan, struct prng *p)
     }
 }
 
-static void calm_down(struct plan *plan)
+void plan_calm_down(struct plan *plan)
 {
     memset(plan->faults.weight, 0, sizeof plan->faults.weight);
     plan->has_faults = false;
@@ -88,7 +88,7 @@ static void calm_down(struct plan *plan)
 
 static void be_gentle(struct plan *plan)
 {
-    calm_down(plan);
+    plan_calm_down(plan);
     plan->admin.is_gentle = plan->workload.is_gentle = true;
     plan->admin.may_force = false;
     plan->workload.timeout_us = 0;
@@ -101,7 +101,7 @@ static void pick_scenario(struct plan *plan)
         [PLAN_HEIRS] = SCENARIO_HEIRS,
         [PLAN_LEARNERS] = SCENARIO_LEARNERS,
     };
-    calm_down(plan);
+    plan_calm_down(plan);
     plan->scenario = scenarios[plan->kind];
     plan->nodes = plan->kind == PLAN_REJOINS ? 3 : 4;
     plan_set_founders(plan, plan->nodes);
@@ -160,7 +160,7 @@ static void pick_spread(struct plan *plan, struct prng *p)
 static void pick_restarts(struct plan *plan, struct prng *p)
 {
     struct sim_env_options *o = &plan->env;
-    calm_down(plan);
+    plan_calm_down(plan);
     plan->nodes = prng_chance(p, 700) ? 3 : (unsigned)prng_between(p, 4, 5);
     plan_set_founders(plan, plan->nodes);
     plan->faults_us = 0;

@@ -10,6 +10,7 @@
 #include "sim/clients/txn/transactions.h"
 #include "sim/clients/users.h"
 #include "sim/clients/workload.h"
+#include "sim/clients/znodes/znodes.h"
 #include "sim/faults/faults.h"
 #include "sim/faults/splits.h"
 #include "sim/plans/members_stories.h"
@@ -55,6 +56,7 @@ enum plan_kind {
     PLAN_STREAMS,     /* the same for streams, mostly with splits */
     PLAN_BACKUPS,     /* the same for backups, one of which a second run restores */
     PLAN_EVICTIONS,   /* the same for a cache with a limit */
+    PLAN_ZNODES,      /* the same for ZooKeeper's clients */
     PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,     /* This and the next two are the scenarios of members_stories.h. */
     PLAN_HEIRS,
@@ -104,6 +106,7 @@ struct plan {
     struct waiters_options waiters;
     struct tenants_options tenants;
     struct cache_options cache;
+    struct znodes_options znodes;
     struct bearers_options bearers;
     struct subscribers_options subscribers; /* Any plan may set is_on. */
     enum plan_story story;
@@ -136,6 +139,8 @@ const char *plan_name(enum plan_kind kind);
 void plan_set_founders(struct plan *plan, unsigned count);
 /* Turns a plan into one whose operator changes the members (members.c). */
 void plan_pick_members(struct plan *plan, struct prng *p);
+/* Takes the random faults and the odd timeouts out of a plan. */
+void plan_calm_down(struct plan *plan);
 /* Turns a plan into PLAN_COMBINED (combined.c). */
 void plan_pick_combined(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_SPANS (spans.c). */
@@ -156,6 +161,8 @@ void plan_pick_streams(struct plan *plan, struct prng *p);
 void plan_pick_backups(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_EVICTIONS (evictions.c). */
 void plan_pick_evictions(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_ZNODES (znodes.c). */
+void plan_pick_znodes(struct plan *plan, struct prng *p);
 /* Adds a cache to the other plans of some seeds. It draws no number. */
 void plan_add_cache(struct plan *plan, uint64_t seed);
 /* Makes the plan of the cluster that takes over from one that has run for old_us. */

@@ -25,6 +25,9 @@ static bool has_splits(const struct plan *plan, uint64_t seed)
     if (plan->kind == PLAN_STREAMS || plan->kind == PLAN_BACKUPS || plan->kind == PLAN_EVICTIONS) {
         return seed % 3 != 0;
     }
+    if (plan->kind == PLAN_ZNODES) {
+        return seed % 3 == 0;
+    }
     bool is_base = false;
     for (size_t i = 0; i < BASE_COUNT; i++) {
         is_base = is_base || plan->kind == bases[i];

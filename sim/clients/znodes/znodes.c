@@ -1,0 +1,166 @@
+#include "sim/clients/znodes/znodes.h"
+
+#include <inttypes.h>
+
+#include "sim/clients/cache/cache.h"
+
+#define PURPOSE_ZNODES 0x7a6e6f646500u
+#define TICK_US (100 * MS_US)
+#define FLUSHES_PER_MILLE 200 /* of the ticks */
+#define FLUSH_PATIENCE_US (3 * SECOND_US)
+#define ELECTION_GAP_US SECOND_US
+
+bool znodes_is_overdue(const struct znodes *z, uint64_t due_us)
+{
+    return weather_fair_for(&z->weather, due_us, ZNODES_PATIENCE_US) != UINT64_MAX;
+}
+
+/* A new leader begins each lease anew, so the weather must be fair for all of it. */
+static bool check_sessions(struct znodes *z)
+{
+    bool is_any_alive = false;
+    list_each(link, &z->history.sessions) {
+        const struct zk_past_session *s = container_of(link, struct zk_past_session, link);
+        uint64_t us = (uint64_t)s->talk->timeout_ms * MS_US * 3 / 2 + ZNODES_PATIENCE_US;
+        if (s->ended_us == 0 && weather_fair_for(&z->weather, s->touched_us, us) != UINT64_MAX) {
+            world_fail(z->workload->world, "the silent session %" PRIu64 " does not end", s->id);
+        }
+        is_any_alive = is_any_alive || s->ended_us == 0;
+    }
+    return is_any_alive;
+}
+
+/* ---- what happens around the tree ------------------------------------------------------------ */
+
+/* The keys have the names of the tree's own rows. */
+static void flush_or_evict(struct znodes *z)
+{
+    struct asker *a = &z->flusher;
+    asker_add(a, "%s", prng_chance(&z->prng, 700) ? "FLUSHALL" : "SWAPDB 0 2");
+    asker_add(a, "CONFIG SET maxmemory 0");
+    asker_add(a, "MSET {06S}z 1 {06S}n/a 1 other 1");
+    asker_add(a, "EXPIRE {06S}z 1000");
+    if (prng_chance(&z->prng, 500)) {
+        asker_add(a, "CONFIG SET maxmemory 1 maxmemory-policy %s", cache_pick_policy(&z->prng));
+    }
+    asker_send(a, FLUSH_PATIENCE_US);
+}
+
+static void on_flushed(void *owner, enum fate fate, struct bytes replies)
+{
+    struct znodes *z = owner;
+    z->flushes += fate == FATE_TOLD && asker_take(&replies).type != RESP_TYPE_ERROR ? 1 : 0;
+    asker_hang_up(&z->flusher);
+}
+
+static void kill_leader(struct znodes *z)
+{
+    struct world *world = z->workload->world;
+    uint32_t leader = watch_leader(z->weather.watch, ZK_GROUP);
+    if (leader != WATCH_NOBODY &&
+        weather_fair_for(&z->weather, z->killed_us, ELECTION_GAP_US) != UINT64_MAX) {
+        z->killed_us = world->now_us;
+        world_fault(world, SIM_FAULT_KILL_LEADER);
+        sim_env_crash(z->workload->network->machines[leader],
+                      prng_chance(&z->prng, 500) ? SIM_CRASH_KILL : SIM_CRASH_POWER_LOSS);
+    }
+}
+
+static void fire_tick(void *owner, void *item, uint64_t tag)
+{
+    struct znodes *z = owner;
+    (void)item;
+    (void)tag;
+    z->is_at_rest = !check_sessions(z) && !model_tree_awaits_sweep(&z->history.tree);
+    if (z->options.has_flushes && !z->is_draining && !z->flusher.is_busy &&
+        prng_chance(&z->prng, FLUSHES_PER_MILLE)) {
+        flush_or_evict(z);
+    }
+    if (z->options.has_elections) {
+        kill_leader(z);
+    }
+    world_schedule(z->workload->world, TICK_US, fire_tick, z, NULL, 0);
+}
+
+/* ---- lifecycle ------------------------------------------------------------------------------- */
+
+void znodes_init(struct znodes *z,
+                 struct workload *workload,
+                 const struct watch *watch,
+                 const struct znodes_options *options)
+{
+    uint64_t purpose = PURPOSE_ZNODES;
+    *z = (struct znodes){.workload = workload, .options = *options, .is_at_rest = true};
+    z->prng = world_prng(workload->world, purpose++);
+    zk_history_init(&z->history, workload->world);
+    z->history.may_lack_space = workload->options.has_full_disks;
+    weather_init(&z->weather, watch);
+    asker_init(&z->flusher, workload, purpose++, on_flushed, z);
+    for (struct znodes_client *c = z->clients; c < z->clients + options->clients; c++) {
+        c->all = z;
+        c->author.prng = world_prng(workload->world, purpose++);
+        c->author.tree = &z->history.tree;
+        c->author.has_pages = options->has_pages;
+        c->node = (unsigned)prng_below(&z->prng, workload->network->machine_count);
+        c->current = c->conns;
+        for (unsigned i = 0; i < 2; i++) {
+            c->conns[i].client = c;
+            buf_init(&c->conns[i].input, SIZE_MAX / 2);
+            buf_init(&c->conns[i].output, SIZE_MAX / 2);
+        }
+    }
+}
+
+void znodes_deinit(struct znodes *z)
+{
+    for (struct znodes_client *c = z->clients; c < z->clients + z->options.clients; c++) {
+        for (unsigned i = 0; i < 2; i++) {
+            buf_deinit(&c->conns[i].input);
+            buf_deinit(&c->conns[i].output);
+        }
+    }
+    asker_deinit(&z->flusher);
+    weather_deinit(&z->weather);
+    zk_history_deinit(&z->history);
+}
+
+void znodes_start(struct znodes *z)
+{
+    if (z->options.clients == 0) {
+        return;
+    }
+    weather_start(&z->weather);
+    fire_tick(z, NULL, 0);
+    for (unsigned i = 0; i < z->options.clients; i++) {
+        znodes_client_start(&z->clients[i]);
+    }
+}
+
+void znodes_drain(struct znodes *z)
+{
+    z->is_draining = z->flusher.is_patient = true;
+}
+
+bool znodes_are_idle(const struct znodes *z)
+{
+    for (const struct znodes_client *c = z->clients; c < z->clients + z->options.clients; c++) {
+        if (c->is_reader || c->conns[0].conn != NULL || c->conns[1].conn != NULL) {
+            return false;
+        }
+    }
+    return !z->flusher.is_busy;
+}
+
+bool znodes_are_at_rest(const struct znodes *z)
+{
+    return z->is_at_rest;
+}
+
+void znodes_read_all(struct znodes *z, unsigned node)
+{
+    if (z->options.clients > 0) {
+        z->clients[0].is_reader = true;
+        z->clients[0].node = node;
+        znodes_client_start(&z->clients[0]);
+    }
+}
