@@ -16,6 +16,7 @@ front_lib = static_library(
         'zookeeper/renewals.c',
         'zookeeper/replies.c',
         'zookeeper/requests.c',
+        'zookeeper/words.c',
     ),
     include_directories: root_inc,
     dependencies: [session_dep, watches_dep],

@@ -439,6 +439,7 @@ static enum status start_server(struct node *node, struct error *error)
         .zookeeper.listen_tls = node->options.listen_zookeeper_tls,
         .zookeeper.user = node->options.zookeeper_user,
         .zookeeper.feed = node->znode_feed,
+        .zookeeper.node = node->cluster.identity.number,
     };
     struct server_options options = {
         .buffer_memory = node->options.buffer_memory,

@@ -78,6 +78,7 @@ static void on_event(struct watcher *w, struct bytes packet)
         return;
     }
     s->stats->zookeeper_sent++;
+    z->events++;
     z->has_reply = z->has_reply && c->output.size > 0;
     connection_front.push(&c->session, packet);
 }

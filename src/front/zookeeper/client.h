@@ -27,8 +27,9 @@ struct zk_client {
     struct connection *connection;
     struct zk_port *port;
     enum zk_phase phase;
-    uint64_t id;      /* of the session, from ATTACHED on */
-    uint64_t version; /* of its lease */
+    const struct zk_word *word; /* what has come in the place of a handshake, or NULL */
+    uint64_t id;                /* of the session, from ATTACHED on */
+    uint64_t version;           /* of its lease */
     uint32_t timeout_ms;
     uint8_t password[ZK_PASSWORD_BYTES];
     struct buf identities; /* see znode/acl.h */
@@ -37,6 +38,8 @@ struct zk_client {
     uint64_t zxid;        /* the newest that the client has been told */
     uint64_t writes_sent; /* numbers the writes (ZK-6) */
     uint64_t writes_done;
+    uint64_t received; /* These two count packets. */
+    uint64_t events;
     uint64_t heard_us;   /* when the last packet was taken */
     uint64_t renewed_us; /* when the last confirmed renewal was sent */
     struct list renewal_link;
@@ -55,6 +58,7 @@ struct zk_request {
     struct zk_client *client;
     struct buf reply;  /* the group's, or else the body */
     enum zk_verb verb; /* 0 if this node answers by itself */
+    uint64_t taken_us;
     int32_t xid;
     int32_t error; /* of such an answer */
     bool is_done;
@@ -86,6 +90,14 @@ void zk_port_log_drop(struct zk_port *port, const char *peer, struct bytes why);
 bool zk_handshake_begin(struct zk_client *z, struct bytes packet);
 /* Appends the answer to the output, and returns false if there can be none. */
 bool zk_handshake_end(struct zk_client *z, const struct zk_answer *answer);
+
+/* words.c */
+/* Returns the four-letter word with which the input starts, or NULL. */
+const struct zk_word *zk_word_find(struct bytes input);
+/* Unless it has to wait, this answers the client's word, or asks for the tree's summary. */
+void zk_word_begin(struct zk_client *z);
+/* The summary is empty if the tree has not answered. */
+void zk_word_end(struct zk_client *z, struct bytes summary);
 
 /* requests.c */
 /* Starts the next request of a ready connection. Returns false if no more can in this turn. */

@@ -76,6 +76,7 @@ struct zk_port *zk_port_create(struct server *server, const struct zk_port_optio
     struct zk_port *port = mem_alloc_zero(sizeof *port);
     port->server = server;
     port->user = options->user;
+    port->node = options->node;
     port->watches = watches_create(&(struct watches_options){
         .feed = options->feed,
         .hash_seed = env_random(server->env),

@@ -13,6 +13,7 @@ struct zk_port_options {
     const char *const *listen_tls;
     const char *user;    /* Connections have its rights without a login. NULL if there is none. */
     struct notify *feed; /* of the tree's changes */
+    uint32_t node;
 };
 
 /* One call at a time renews the leases of all sessions that need it. */
@@ -24,6 +25,14 @@ struct zk_renewals {
     uint64_t asked_us;
 };
 
+/* This covers the requests that have gone to the tree since the start. */
+struct zk_latency {
+    uint64_t count;
+    uint64_t sum_us;
+    uint64_t min_us;
+    uint64_t max_us;
+};
+
 struct zk_port {
     uint64_t connections;
     struct watches *watches;
@@ -33,6 +42,9 @@ struct zk_port {
     struct omap attached; /* struct zk_client, by the id of its session */
     struct zk_renewals renewals;
     struct buf scratch;
+    struct zk_latency latency;
+    uint64_t outstanding; /* requests that the tree has yet to answer */
+    uint32_t node;
     uint64_t strangers; /* handshakes of the current period that no login has followed */
     uint64_t period_end_us;
     uint64_t quiet_until_us; /* No further dropped connection is logged until then. */

@@ -20,6 +20,7 @@ static struct zk_request *create(struct zk_client *z, int32_t xid)
     *r = (struct zk_request){.client = z, .xid = xid};
     buf_init(&r->reply, SIZE_MAX / 2); /* The router bounds replies. */
     list_append(&z->requests, &r->link);
+    z->received++;
     session_hold(&z->connection->session);
     return r;
 }
@@ -104,6 +105,10 @@ static bool deliver(struct zk_client *z, const struct zk_request *r)
     if (!zk_answer_read(buf_bytes(&r->reply), &answer)) {
         answer = (struct zk_answer){.verdict = ZK_VERDICT_END};
     }
+    if (z->word != NULL) {
+        zk_word_end(z, answer.body);
+        return true;
+    }
     if (z->phase == ZK_PHASE_ATTACHING) {
         if (!zk_handshake_end(z, &answer)) {
             cut(r, answer.verdict);
@@ -165,6 +170,14 @@ void zk_move_replies(struct zk_client *z)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
+static void note_latency(struct zk_latency *l, uint64_t took_us)
+{
+    l->min_us = l->count == 0 || took_us < l->min_us ? took_us : l->min_us;
+    l->max_us = took_us > l->max_us ? took_us : l->max_us;
+    l->sum_us += took_us;
+    l->count++;
+}
+
 static void on_routed(struct router_request *route)
 {
     struct zk_request *r = container_of(route, struct zk_request, route);
@@ -176,6 +189,8 @@ static void on_routed(struct router_request *route)
         router_submit_to_group(session->server->router, ZK_GROUP, route);
         return;
     }
+    z->port->outstanding--;
+    note_latency(&z->port->latency, env_now_us(session->server->env) - r->taken_us);
     finish(r);
     zk_move_replies(z);
     session_settle(session);
@@ -190,6 +205,8 @@ void zk_submit(struct zk_client *z, int32_t xid, const struct zk_order *order)
     zk_order_append(encoded, order);
     struct bytes args[] = {bytes_of_text(command->name), buf_bytes(encoded)};
     r->verb = order->verb;
+    r->taken_us = session->taken_us;
+    z->port->outstanding++;
     r->route = (struct router_request){
         .command = command,
         .args = args,

@@ -197,6 +197,11 @@ bool zk_take_next(struct zk_client *z)
     if (!session_take_turn(&c->session)) {
         return false;
     }
+    z->word = z->phase == ZK_PHASE_NEW ? zk_word_find(input_front(&c->input)) : NULL;
+    if (z->word != NULL) {
+        zk_word_begin(z);
+        return false;
+    }
     struct decoder d = decoder_of(input_front(&c->input));
     size_t size = (uint32_t)jute_i32(&d);
     if (!d.has_failed && size > packet_bytes_max(z)) {
