@@ -43,6 +43,7 @@ clientPortAddress=127.0.0.1
 
 class ZooKeeper(System):
     name = "zookeeper"
+    heap: tuple[str, ...] = ("-Xms1g", "-Xmx1g")
 
     def start(self) -> None:
         members = "".join(
@@ -54,7 +55,7 @@ class ZooKeeper(System):
             (folder / "myid").write_text(f"{i + 1}\n")
             own = f"clientPort={port}\ndataDir={folder}\n"
             (folder / "zoo.cfg").write_text(SETTINGS + members + own)
-            argv = ["java", "-Xms1g", "-Xmx1g", "-Djava.net.preferIPv4Stack=true", "-cp", JARS]
+            argv = ["java", *self.heap, "-Djava.net.preferIPv4Stack=true", "-cp", JARS]
             argv += ["-Dorg.slf4j.simpleLogger.defaultLogLevel=error"]
             argv += ["org.apache.zookeeper.server.quorum.QuorumPeerMain", str(folder / "zoo.cfg")]
             self.servers.append(Server(f"{self.name}-{i}", port, argv))

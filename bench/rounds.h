@@ -1,5 +1,5 @@
 /*
- * What the two lock clients share, so that they count and time alike. Both are called as
+ * What the lock clients share, so that they count and time alike. All are called as
  *
  *     PROGRAM PORT CLIENTS ROUNDS own|shared PAUSE_US [what the program adds]
  *

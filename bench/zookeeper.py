@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""ZooKeeper's C client on three nodes, beside three ZooKeeper servers.
+
+    bench/run zookeeper [--seconds 1] [--repeats 3] [--only TEXT] [--alone]
+
+The sessions are spread evenly over the servers. --only takes a part of a row's name, such as
+"lock", "memory" or "watches". A whole run takes 3 minutes and is saved in build/bench-results.
+"""
+
+import argparse
+import time
+
+from goals import TITLES, Goal, cpu_lines, report, run_all
+from lib import Dougong, Figures, Report, free_port, joined, run_bench, run_together, running
+from locks import Locking, Rounds, ZooKeeper, build, rounds_in
+from state import status_bytes
+
+SESSIONS = 50
+ZNODES = 100000
+ZNODES_PER_RUN = 20000  # A cold ZooKeeper could exceed the time limit of a run.
+MEMORY_SHARE_MAX = 0.25
+FIRINGS = 9
+FIRING_MS_MAX = 100
+WARM_UP_SECONDS = 8
+
+CREATE = Rounds("create", SESSIONS, "own", "create")
+WATCHES = Rounds("10,000 watches on one znode fire", 10000, "shared", "watch")
+MEMORY = f"memory (RSS) of all servers with {ZNODES:,} znodes"
+GOALS = [
+    Goal(Rounds("setData", SESSIONS, "own", "set"), ZooKeeper.name, "rate", 2.0),
+    Goal(Rounds("getData", SESSIONS, "own", "get"), ZooKeeper.name, "rate", 1.0),
+    Goal(Rounds("lock recipe, own locks", SESSIONS, "own", "lock"), ZooKeeper.name, "rate", 2.0),
+    Goal(Rounds("lock recipe, one lock", SESSIONS, "shared", "lock"), ZooKeeper.name, "rate", 2.0),
+    Goal(CREATE, ZooKeeper.name, "rate", 2.0),
+]
+
+
+class Original(ZooKeeper):
+    heap = ("-Xmx1000m",)  # as in zkServer.sh; a fixed size would count as used memory
+
+
+class WithPort(Dougong):
+    def start(self) -> None:
+        self.ports: dict[int, int] = {}
+        super().start()
+
+    def options_of(self, port: int) -> tuple[str, ...]:
+        self.ports[port] = free_port()
+        return "--listen-zookeeper", f"127.0.0.1:{self.ports[port]}"
+
+
+class Sessions(Locking):
+    def measure(self, cell: Rounds, rounds: int) -> Figures:
+        ports = [server.port for server in self.system.servers]
+        if isinstance(self.system, WithPort):
+            ports = [self.system.ports[port] for port in ports]
+        words = [self.program, ports[0], cell.clients, rounds, cell.lock, 0, cell.kind, *ports[1:]]
+        (text,) = run_together([list(map(str, words))])
+        return Figures(*map(float, text.splitlines()[-1].split()))
+
+    def warm_up(self, cell: Rounds, rounds: int) -> float:
+        end = time.monotonic() + WARM_UP_SECONDS
+        rate = self.measure(cell, rounds).rate
+        while time.monotonic() < end:
+            rate = self.measure(cell, rounds_in(cell, rate)).rate
+        self.settle()
+        return rate
+
+
+def memory(systems: list[Sessions]) -> Report:
+    """This comes first, while both have done the same work. It also warms ZooKeeper up."""
+    sizes = []
+    for each in systems:
+        for _ in range(ZNODES // ZNODES_PER_RUN):
+            each.measure(CREATE, ZNODES_PER_RUN)
+        each.settle()
+        sizes.append(sum(map(status_bytes, each.system.servers)) / (1 << 20))
+    share = sizes[0] / sizes[1] if sizes[1:] else 0
+    texts = " | ".join(f"{size:,.0f} MiB" for size in sizes)
+    missed = [f"- {MEMORY}: {share:.2f} of ZooKeeper's"] if share > MEMORY_SHARE_MAX else []
+    return [f"| {MEMORY} | {texts} | ≤ {MEMORY_SHARE_MAX} × |"], missed
+
+
+def watches(systems: list[Sessions]) -> Report:
+    """This comes last. Each system is stopped, since the sessions would expire beside the next."""
+    runs = []
+    for each in systems:
+        runs.append(each.measure(WATCHES, FIRINGS * WATCHES.clients))
+        each.system.stop()
+    texts = " | ".join(f"{run.p50:.0f} / {run.p99:.0f} ms" for run in runs)
+    missed = [f"- {WATCHES.name}: {runs[0].p50:.0f} ms"] if runs[0].p50 > FIRING_MS_MAX else []
+    return [f"| {WATCHES.name}, median / worst | {texts} | median ≤ {FIRING_MS_MAX} ms |"], missed
+
+
+def measure(options: argparse.Namespace) -> Report:
+    only = options.only.lower()
+    goals = [goal for goal in GOALS if only in goal.cell.name.lower()]
+    # Debian cannot install the development files of both variants of the library.
+    program = build("zookeeper_load", "-l:libzookeeper_st.so.2")
+    with running([WithPort] if options.alone else [WithPort, Original]) as started:
+        systems = [Sessions(system, program) for system in started]
+        rows = [memory(systems)] if only in MEMORY.lower() else []
+        runs = run_all(systems, goals, options)
+        rows += [watches(systems)] if only in WATCHES.name else []
+    titles = " | ".join(TITLES[each.name] for each in systems)
+    head = ["", f"| | {titles} | Required |", "|---|---:|" + "---:|" * len(systems)] if rows else []
+    return joined([report(goals, runs), (cpu_lines(goals, runs) + head, []), *rows])
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--alone", action="store_true", help="without ZooKeeper")
+    parser.set_defaults(seconds=1.0)
+
+
+if __name__ == "__main__":
+    run_bench("ZooKeeper's clients", "zookeeper", __doc__, measure, add_options)
