@@ -22,7 +22,9 @@ struct question {
     struct list link; /* in read_index_group.waiting */
     struct message_read_round_item item;
     uint64_t number;
-    uint64_t round; /* read round that must be confirmed first, or 0 */
+    uint64_t round;      /* read round that must be confirmed first, or 0 */
+    uint64_t index_next; /* A subscription is answered again when this is committed. */
+    uint32_t answers;
 };
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
@@ -108,16 +110,30 @@ uint64_t read_index_ask(struct read_index *x, struct read_index_group *g)
  * The request carries the current, durable term. That proves that this replica had not voted for a
  * later leader when any of the reads arrived.
  */
-static void ask_leader(struct read_index *x, struct read_index_group *g, uint32_t *count)
+static struct message_read_round_item question_of(const struct read_index_group *g)
 {
-    g->leader = replica_leader(g->replica);
-    g->asked = x->next;
-    x->questions[(*count)++] = (struct message_read_round_item){
+    return (struct message_read_round_item){
         .group = replica_group(g->replica),
         .sender = replica_id(g->replica),
-        .receiver = g->leader,
+        .receiver = replica_leader(g->replica),
         .term = replica_durable_term(g->replica),
     };
+}
+
+static void send_questions(struct read_index *x, uint32_t number, uint64_t question, uint32_t count)
+{
+    buf_clear(&x->message, 4096);
+    message_read_round_encode(MESSAGE_READ_INDEX, question, x->questions, count, &x->message);
+    struct bytes part = buf_bytes(&x->message);
+    if (!peers_send(x->peers, number, PEER_URGENT, &part, 1)) {
+        reached("consensus: question for a read index not sent");
+    }
+}
+
+void read_index_subscribe(struct read_index *x, const struct read_index_group *g)
+{
+    x->questions[0] = question_of(g);
+    send_questions(x, replica_node(x->questions[0].receiver), READ_INDEX_SUBSCRIPTION, 1);
 }
 
 /* Sends node `number` one request for all groups with new reads that it leads. */
@@ -131,19 +147,16 @@ static void ask_node(struct read_index *x, uint32_t number)
         if (replica_node(replica_leader(g->replica)) == number) {
             list_remove(&g->wanted);
             if (number != 0 && replica_durable_term(g->replica) != 0) {
-                ask_leader(x, g, &count);
+                g->leader = replica_leader(g->replica);
+                g->asked = x->next;
+                x->questions[count++] = question_of(g);
             }
         }
     }
     if (count == 0) {
         return; /* No leader is known, or term and vote are not durable yet (LOG-2). */
     }
-    buf_clear(&x->message, 4096);
-    message_read_round_encode(MESSAGE_READ_INDEX, x->next, x->questions, count, &x->message);
-    struct bytes part = buf_bytes(&x->message);
-    if (!peers_send(x->peers, number, PEER_URGENT, &part, 1)) {
-        reached("consensus: question for a read index not sent");
-    }
+    send_questions(x, number, x->next, count);
 }
 
 void read_index_flush(struct read_index *x)
@@ -222,6 +235,19 @@ static bool answer(struct read_index_group *g,
     return true;
 }
 
+/* Even a deposed leader names only committed entries, so this needs no confirmation. */
+static void subscribe(struct read_index_group *g, const struct message_read_round_item *item)
+{
+    list_each(link, &g->waiting) {
+        struct question *q = container_of(link, struct question, link);
+        if (q->number == READ_INDEX_SUBSCRIPTION && q->item.sender == item->sender) {
+            forget(g, q);
+            break;
+        }
+    }
+    keep(g, READ_INDEX_SUBSCRIPTION, item, 0);
+}
+
 static bool is_for_leader(const struct read_index_group *g,
                           uint32_t number,
                           const struct message_read_round_item *item)
@@ -248,7 +274,13 @@ static enum status take_questions(struct read_index *x, uint32_t number, struct 
     for (uint32_t i = 0; i < count; i++) {
         struct message_read_round_item item = message_read_round_item(message, i);
         struct read_index_group *g = find(x, item.group);
-        if (is_for_leader(g, number, &item) && answer(g, question, &item, &x->answers[answered])) {
+        if (!is_for_leader(g, number, &item)) {
+            continue;
+        }
+        if (question == READ_INDEX_SUBSCRIPTION) {
+            subscribe(g, &item);
+            read_index_advanced(x, g);
+        } else if (answer(g, question, &item, &x->answers[answered])) {
             answered++;
         }
     }
@@ -266,15 +298,27 @@ void read_index_advanced(struct read_index *x, struct read_index_group *g)
         link = link->next;
         struct message_read_index_item *a = &x->answers[0];
         if (q->round <= replica_confirmed(g->replica) &&
-            replica_read_point(g->replica, &a->index, &a->term)) {
+            replica_read_point(g->replica, &a->index, &a->term) && a->index >= q->index_next) {
             a->question = q->item;
             send_answers(x, replica_node(q->item.sender), q->number, 1);
-            forget(g, q);
+            q->index_next = a->index + 1;
+            if (q->number != READ_INDEX_SUBSCRIPTION ||
+                ++q->answers == READ_INDEX_SUBSCRIPTION_ANSWERS) {
+                forget(g, q);
+            }
         }
     }
 }
 
 /* ---- receiving answers ----------------------------------------------------------------------- */
+
+static bool is_awaited(const struct read_index_group *g, uint64_t question, uint64_t leader)
+{
+    if (question == READ_INDEX_SUBSCRIPTION) {
+        return leader == replica_leader(g->replica);
+    }
+    return leader == g->leader && question <= g->asked && question > g->answered;
+}
 
 static enum status take_answers(struct read_index *x, uint32_t number, struct bytes message)
 {
@@ -286,12 +330,12 @@ static enum status take_answers(struct read_index *x, uint32_t number, struct by
         struct message_read_index_item item = message_read_index_item(message, i);
         struct read_index_group *g = find(x, item.question.group);
         if (g == NULL || item.question.sender != replica_id(g->replica) ||
-            item.question.receiver != g->leader || replica_node(g->leader) != number ||
-            question > g->asked || question <= g->answered) {
+            replica_node(item.question.receiver) != number ||
+            !is_awaited(g, question, item.question.receiver)) {
             reached("consensus: read index that nobody waits for");
             continue;
         }
-        g->answered = question;
+        g->answered = question > g->answered ? question : g->answered;
         replica_read_index_told(g->replica, question, item.index, item.term, clock_ms);
     }
     return s;

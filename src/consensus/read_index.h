@@ -17,6 +17,10 @@
 
 /* At most this many requests per group wait at the leader. Further requests are dropped. */
 #define READ_INDEX_WAITING_MAX 256u
+/* The request with this number is a subscription. Its answers name commits, but serve no read. */
+#define READ_INDEX_SUBSCRIPTION 0u
+/* A subscription that is not repeated ends after this many answers. */
+#define READ_INDEX_SUBSCRIPTION_ANSWERS 1000u
 
 struct read_index;
 struct replica;
@@ -44,6 +48,8 @@ void read_index_reset(struct read_index_group *g);
 
 /* Registers a read at a follower. Returns the number of the request that will cover it. */
 uint64_t read_index_ask(struct read_index *x, struct read_index_group *g);
+/* Asks the leader, which must be known, to tell its commit index now and whenever it rises. */
+void read_index_subscribe(struct read_index *x, const struct read_index_group *g);
 /* Answers waiting requests at the leader, after a round was confirmed or an entry committed. */
 void read_index_advanced(struct read_index *x, struct read_index_group *g);
 

@@ -299,6 +299,8 @@ uint64_t replica_applied(const struct replica *r);
 uint64_t replica_ask_index(struct replica *r);
 /* Returns true if replica_ask_index would not return 0. */
 bool replica_can_ask_index(const struct replica *r);
+/* Makes a follower hear of the next commits at once, instead of with the next append. */
+void replica_subscribe_to_commits(struct replica *r);
 /* Returns the highest index that such an answer has named. It is committed, but may not be here. */
 uint64_t replica_told_index(const struct replica *r);
 

@@ -23,6 +23,13 @@ uint64_t replica_ask_index(struct replica *r)
     return replica_can_ask_index(r) ? read_index_ask(r->read_index, &r->questions) : 0;
 }
 
+void replica_subscribe_to_commits(struct replica *r)
+{
+    if (replica_can_ask_index(r)) {
+        read_index_subscribe(r->read_index, &r->questions);
+    }
+}
+
 void replica_read_index_told(struct replica *r,
                              uint64_t question,
                              uint64_t index,
@@ -37,7 +44,7 @@ void replica_read_index_told(struct replica *r,
         r->told_term = term;
     }
     replica_settle(r, STATUS_OK);
-    if (!r->env->is_halted) {
+    if (!r->env->is_halted && question != READ_INDEX_SUBSCRIPTION) {
         r->events->read_index(r->owner, question, index, clock_ms);
     }
 }

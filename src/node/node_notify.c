@@ -35,13 +35,12 @@ static void watch(void *owner, uint32_t group, struct changes *out)
     }
 }
 
-/* A node that knows no leader confirms no session either, so a long election need not be a gap. */
+/* A node that hears no leader confirms no session either, so a long election need not be a gap. */
 static struct notify_replica look_at_znodes(void *owner, uint32_t group)
 {
     const struct node *node = owner;
     struct notify_replica r = look(owner, group);
-    r.has_leader =
-        r.has_leader || (node->router != NULL && router_leader_of(node->router, group) == 0);
+    r.has_leader = r.has_leader || (node->router != NULL && !router_is_heard(node->router, group));
     return r;
 }
 
@@ -57,6 +56,12 @@ static void hasten(void *owner, uint32_t group)
 {
     struct node *node = owner;
     (void)replica_ask_index(node->groups[group].replica);
+}
+
+static void hasten_znodes(void *owner, uint32_t group)
+{
+    struct node *node = owner;
+    replica_subscribe_to_commits(node->groups[group].replica);
 }
 
 /* Any replica will do, but the leader has the changes first. */
@@ -100,6 +105,7 @@ void node_notify_create(struct node *node)
     options.slots = &node->znode_slots;
     options.look = look_at_znodes;
     options.watch = watch_znodes;
+    options.hasten = hasten_znodes;
     node->znode_feed = notify_create(&options);
 }
 

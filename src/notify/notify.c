@@ -147,13 +147,6 @@ void notify_read(struct notify *n, struct notify_reader *reader)
     n->reader = reader;
 }
 
-void notify_hasten(struct notify *n)
-{
-    if (!n->is_stopped && feeds_await_commit(n, true)) {
-        env_timer_start(n->options.env, &n->again, 0); /* The question leaves with a turn. */
-    }
-}
-
 static void tick_due(struct env_timer *timer)
 {
     struct notify *n = container_of(timer, struct notify, tick);
@@ -166,6 +159,11 @@ static void haste_due(struct env_timer *timer)
     struct notify *n = container_of(timer, struct notify, haste);
     n->warm_rounds -= n->warm_rounds > 0 ? 1 : 0;
     (void)feeds_await_commit(n, true);
+}
+
+static bool is_in_haste(const struct notify *n)
+{
+    return n->reader == NULL || n->reader->is_urgent || !n->is_ready || n->listener_count > 0;
 }
 
 static void pass_on(struct notify *n)
@@ -188,7 +186,7 @@ static void pass_on(struct notify *n)
     }
     if (!feeds_await_commit(n, false)) {
         n->warm_rounds = 0;
-    } else {
+    } else if (is_in_haste(n)) {
         env_timer_start_if_idle(env, &n->haste, NOTIFY_HASTE_MS);
     }
     if (n->is_wanted && !n->is_ready && n->warm_rounds == 0 && feeds_are_started(n)) {

@@ -75,12 +75,11 @@ struct notify_reader {
     void (*gap)(struct notify_reader *reader);
     /* Ends each turn's changes. notify_is_ready may have changed. */
     void (*flushed)(struct notify_reader *reader);
+    bool is_urgent; /* Otherwise a follower leaves the last commit to the next heartbeat. */
 };
 
 /* Gives the reader all changes from when notify_is_ready. NULL ends that. */
 void notify_read(struct notify *n, struct notify_reader *reader);
-/* Makes the followers here ask at once whether their last entries are committed. */
-void notify_hasten(struct notify *n);
 
 /* Says that the slot table has got this child. Call it before its replica here gets a state. */
 void notify_group_split(struct notify *n, uint32_t child);

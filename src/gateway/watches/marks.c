@@ -18,6 +18,7 @@ static struct watched_path *add_path(struct watches *all, struct bytes path)
     list_init(&p->marks);
     list_init(&p->recursive_marks);
     omap_put_pointer(&all->paths, bytes_copy(p->path, path), p);
+    all->reader.is_urgent = true;
     return p;
 }
 
@@ -78,6 +79,7 @@ void watch_mark_unpin(struct watch_mark *m)
     mem_free(m);
     if (list_is_empty(&p->marks) && list_is_empty(&p->recursive_marks)) {
         omap_remove(&w->watches->paths, bytes_of(p->path, p->size));
+        w->watches->reader.is_urgent = w->watches->paths.count > 0;
         mem_free(p);
     }
 }

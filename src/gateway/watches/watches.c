@@ -162,9 +162,6 @@ bool watcher_reply(struct watcher *w, struct watcher_reply *inout_reply)
         return false;
     }
     if (w->armed > 0 && zxid > w->zxid && zxid > w->watches->zxid) {
-        if (w->awaited != zxid) {
-            notify_hasten(w->watches->options.feed);
-        }
         w->awaited = zxid;
         watcher_wait(w);
         return false;

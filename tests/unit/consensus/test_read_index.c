@@ -364,6 +364,24 @@ TEST(new_leader_answers_behind_its_barrier)
     world_stop(&w);
 }
 
+TEST(a_subscriber_hears_of_each_commit_once)
+{
+    struct index_world w;
+    world_start(&w, SELF);
+    struct replica *r = &w.replicas[0];
+    struct message_read_round_item item = question_of(2, 0);
+    receive_question(&w, 2, READ_INDEX_SUBSCRIPTION, &item);
+    check_answer(&w, 2, READ_INDEX_SUBSCRIPTION, r->commit);
+    receive_question(&w, 2, READ_INDEX_SUBSCRIPTION, &item);
+    for (unsigned i = 0; i < READ_INDEX_SUBSCRIPTION_ANSWERS; i++) {
+        read_index_advanced(w.read_index, &r->questions);
+        check_answer(&w, 2, READ_INDEX_SUBSCRIPTION, r->commit++);
+        read_index_advanced(w.read_index, &r->questions);
+    }
+    CHECK_EQ(w.peers.count, 0u);
+    world_stop(&w);
+}
+
 TEST(questions_that_are_dropped)
 {
     struct index_world w;
@@ -447,7 +465,7 @@ TEST(answers_that_count)
     receive_answer(&w, 2, first, &bent);
     receive_answer(&w, 3, first, &good);      /* node 3 in the name of node 2 */
     receive_answer(&w, 2, second + 1, &good); /* not asked yet */
-    receive_answer(&w, 2, 0, &good);
+    receive_answer(&w, 3, READ_INDEX_SUBSCRIPTION, &good);
     CHECK_EQ(r->told_count, 0u);
     receive_answer(&w, 2, second, &good);
     CHECK_EQ(r->told_count, 1u);
@@ -455,9 +473,11 @@ TEST(answers_that_count)
     CHECK_EQ(r->told_index, 50u);
     CHECK_EQ(r->told_term, 6u);
     CHECK_EQ(r->told_ms, 1234u);
+    receive_answer(&w, 2, READ_INDEX_SUBSCRIPTION, &good);
+    CHECK_EQ(r->told, READ_INDEX_SUBSCRIPTION);
     receive_answer(&w, 2, first, &good); /* late: the later one counted for it, too */
     receive_answer(&w, 2, second, &good);
-    CHECK_EQ(r->told_count, 1u);
+    CHECK_EQ(r->told_count, 2u);
     world_stop(&w);
 }
 
