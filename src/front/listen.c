@@ -50,6 +50,10 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
     if (server_settings(f->server)->keepalive_s != LIMIT_SILENCE_S) {
         env_conn_keep_alive(conn, (uint32_t)server_settings(f->server)->keepalive_s);
     }
+    /* kazoo polls the socket before each packet, so it overlooks a second one in a record. */
+    if (l->is_zookeeper && l->is_tls) {
+        tls_conn_separate_packets(conn);
+    }
     connection_accept(f, conn, peer, l);
 }
 

@@ -42,6 +42,40 @@ static void send_sealed(struct tls_conn *c)
     buf_clear(&c->tls->sealed, SCRATCH_BYTES_KEPT);
 }
 
+/* Returns how many of the bytes belong to the packet. A write may end anywhere, even in a length.
+ */
+static size_t advance(struct tls_packet *p, struct bytes plain)
+{
+    size_t at = 0;
+    for (; p->length_bytes < sizeof p->left; p->length_bytes++) {
+        if (at == plain.size) {
+            return at;
+        }
+        p->left = p->left << 8 | plain.data[at++];
+    }
+    size_t body = p->left < plain.size - at ? p->left : plain.size - at;
+    p->left -= (uint32_t)body;
+    if (p->left == 0) {
+        p->length_bytes = 0;
+    }
+    return at + body;
+}
+
+static void seal(struct tls_conn *c, struct bytes plain, struct buf *output)
+{
+    while (plain.size > 0) {
+        size_t size = c->separates_packets ? advance(&c->packet, plain) : plain.size;
+        tls_stream_write(c->stream, bytes_of(plain.data, size), output);
+        plain = bytes_of(plain.data + size, plain.size - size);
+    }
+}
+
+void tls_conn_separate_packets(struct env_conn *conn)
+{
+    ensure(tls_conn_is_encrypted(conn) && !conn_of(conn)->is_cipher_set);
+    conn_of(conn)->separates_packets = true;
+}
+
 static void on_failure_due(struct env_timer *timer);
 
 static bool conn_write(struct env_conn *outer, struct bytes bytes)
@@ -57,7 +91,7 @@ static bool conn_write(struct env_conn *outer, struct bytes bytes)
     } else if (is_inner_plain(c)) {
         tls_conn_send(c, bytes);
     } else {
-        tls_stream_write(c->stream, bytes, &c->tls->sealed);
+        seal(c, bytes, &c->tls->sealed);
         send_sealed(c);
     }
     if (!is_inner_plain(c) && tls_stream_has_failed(c->stream)) {
@@ -208,7 +242,7 @@ static bool cipher_open(struct env_cipher *cipher,
 static bool cipher_seal(struct env_cipher *cipher, struct bytes plain, struct buf *output)
 {
     struct tls_conn *c = container_of(cipher, struct tls_conn, cipher);
-    tls_stream_write(c->stream, plain, output);
+    seal(c, plain, output);
     return !tls_stream_has_failed(c->stream);
 }
 

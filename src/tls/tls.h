@@ -92,6 +92,11 @@ struct env_conn *tls_connect(struct tls *t,
                              const char *address,
                              const struct env_conn_events *events,
                              void *owner);
+/*
+ * Declares that the output consists of packets, each behind a big-endian u32 with its length. No
+ * two of them then share a record. Call it inside accepted().
+ */
+void tls_conn_separate_packets(struct env_conn *conn);
 
 /* The functions below accept any connection, also one of the env itself. */
 

@@ -27,6 +27,12 @@ struct tls_listener {
     struct buf plain_answer;
 };
 
+/* This is how far the output has come in a packet. See tls_conn_separate_packets. */
+struct tls_packet {
+    uint32_t length_bytes; /* so many bytes of its length have passed */
+    uint32_t left;         /* of its body, once the length is complete */
+};
+
 struct tls_conn {
     struct env_conn outer;  /* must be first; it has no events until it has an owner */
     struct env_conn *inner; /* NULL after its closed() */
@@ -49,7 +55,9 @@ struct tls_conn {
     bool has_end;
     bool is_end_told;
     bool was_cipher_offered;
-    bool is_cipher_set; /* The env owns `stream` and `step`, and `inner` carries plain text. */
+    bool separates_packets;
+    struct tls_packet packet;
+    bool is_cipher_set; /* The env owns `stream`, `packet` and `step`; `inner` has plain text. */
     struct env_cipher cipher;
     bool is_working; /* A worker owns `stream`, `input` and the fields below. */
     struct env_work work;

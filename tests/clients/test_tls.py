@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""python3-redis and ioredis over TLS, with a client's certificate and a password."""
+"""python3-redis, ioredis and kazoo over TLS, with a client's certificate and a password."""
 
 import os
 import subprocess
@@ -8,7 +8,8 @@ from pathlib import Path
 import harness  # noqa: F401 (It finds the modules below.)
 import redis
 from certificates import HOST, TlsNode, path
-from lib import check, check_eq, run
+from kazoo.client import KazooClient
+from lib import check, check_eq, free_port, run
 
 HERE = Path(__file__).resolve().parent
 WATCHDOG_SECONDS = 60
@@ -29,8 +30,8 @@ const [client, listener] = [new Redis(options), new Redis(options)];
 """
 
 
-def start() -> TlsNode:
-    return TlsNode(more=["--requirepass", PASSWORD]).start_closed()
+def start(*more: str) -> TlsNode:
+    return TlsNode(more=["--requirepass", PASSWORD, *more]).start_closed()
 
 
 def test_redis_py() -> None:
@@ -67,5 +68,22 @@ def test_ioredis() -> None:
     check_eq((done.stdout, done.stderr), (f"{1 << 20} hello OK OK\n", ""), "what it prints")
 
 
+def test_kazoo() -> None:
+    """If replies shared a record, each round would wait 13 s for a ping, until the watchdog fires."""
+    address = f"{HOST}:{free_port()}"
+    start("--listen-zookeeper-tls", address)
+    files = {"ca": path("ca.crt"), "certfile": path("app.crt"), "keyfile": path("app.key")}
+    login = [("digest", f"default:{PASSWORD}")]
+    client = KazooClient(address, 40, auth_data=login, use_ssl=True, **files)
+    client.start()
+    value = os.urandom(100_000)
+    client.create("/a", value)
+    check_eq(client.get("/a")[0], value, "the data")
+    for version in range(10, 201, 10):
+        pending = [client.set_async("/a", b"") for _ in range(10)]
+        check_eq(pending[-1].get().version, version, "the version")
+    client.stop()
+
+
 if __name__ == "__main__":
-    run([test_redis_py, test_ioredis], WATCHDOG_SECONDS)
+    run([test_redis_py, test_ioredis, test_kazoo], WATCHDOG_SECONDS)

@@ -32,6 +32,28 @@ TEST(bytes_travel_encrypted_in_pieces_of_any_size)
     world_deinit(&w);
 }
 
+/* The bytes travel singly, so the reader's text grows exactly where a record ends. */
+TEST(packets_share_no_record_wherever_a_write_ends)
+{
+    static const uint8_t packets[6 + 4 + 262 + 5] = {[3] = 2, [12] = 1, [13] = 2, [275] = 1};
+    for (size_t cut = 1; cut < 16; cut++) {
+        open_world(TLS_PORT_CLIENTS);
+        tls_conn_separate_packets(w.b.end.conn);
+        w.net.piece_bytes = 1;
+        CHECK(env_conn_write(w.b.end.conn, bytes_of(packets, cut)));
+        CHECK(env_conn_write(w.b.end.conn, bytes_of(packets + cut, sizeof packets - cut)));
+        bool ends_at[sizeof packets + 1] = {false};
+        while (world_step(&w)) {
+            ends_at[w.a.end.got.size] = true;
+        }
+        for (size_t at = 1; at < sizeof packets; at++) {
+            CHECK_EQ(ends_at[at], at == cut || at == 6 || at == 10 || at == 272);
+        }
+        CHECK_BYTES(buf_bytes(&w.a.end.got), bytes_of(packets, sizeof packets));
+        world_deinit(&w);
+    }
+}
+
 TEST(a_paused_reader_holds_the_writer_back)
 {
     static uint8_t large[MIB];
