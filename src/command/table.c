@@ -620,8 +620,8 @@ bool command_level_permits(const struct command *command, unsigned level, struct
 bool command_is_of_body(const struct command *c)
 {
     bool is_clients = (c->flags & COMMAND_INTERNAL) == 0 || c->id == COMMAND_ID_WALK;
-    return is_clients && c->id != COMMAND_ID_FILL && (c->flags & COMMAND_SCRIPT) == 0 &&
-           c->handler != NULL && c->id != COMMAND_ID_NONE &&
+    return is_clients && c->id != COMMAND_ID_FILL && c->id != COMMAND_ID_ZNODES &&
+           (c->flags & COMMAND_SCRIPT) == 0 && c->handler != NULL && c->id != COMMAND_ID_NONE &&
            (c->keys.first != 0 || c->policy == COMMAND_ALL_GROUPS) &&
            (c->flags & (COMMAND_READ | COMMAND_WRITE)) != 0;
 }

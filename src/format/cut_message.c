@@ -39,7 +39,7 @@ void cut_summary_append(struct buf *out, const struct cut_summary *summary)
     for (unsigned i = 0; i <= DATABASE_MARKS; i++) {
         buf_append_u64(out, summary->keys[i]);
     }
-    /* An older tool refuses the longer form, and so never leaves the tree out. */
+    /* An older tool refuses the longer form, and so never leaves the tree out (ZK-19). */
     if (summary->keys[DATABASE_ZNODES] > 0) {
         buf_append_u64(out, summary->keys[DATABASE_ZNODES]);
     }

@@ -53,6 +53,7 @@ shard_lib = static_library(
         'txn/votes.c',
         'txn/walk.c',
         'znodes/apply.c',
+        'znodes/import.c',
         'znodes/sweeper.c',
     ),
     include_directories: root_inc,

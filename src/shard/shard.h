@@ -313,6 +313,9 @@ bool shard_has_waited(const struct shard *s, uint64_t number);
 /* Counts the holders, waiters, delays and sessions. */
 uint64_t shard_lease_count(const struct shard *s);
 struct lock_counts shard_lock_counts(const struct shard *s);
+/* Tells what the last order has seen of ZooKeeper's tree. A leader knows from its first sweep on.
+ */
+struct znode_summary shard_znode_summary(const struct shard *s);
 
 /*
  * A replica counts the commands of clients that it answers, and the bytes of those and of their

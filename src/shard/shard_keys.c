@@ -373,6 +373,7 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_SCRIPTED] = {script_apply, each_used},
     [COMMAND_ID_LOCKTAKE] = {shard_locks_apply, shard_locks_each_key},
     [COMMAND_ID_LOCKFREE] = {shard_locks_apply, shard_locks_each_key},
+    [COMMAND_ID_ZNODES] = {shard_znodes_import, NULL},
     [COMMAND_ID_ZKWRITE] = {shard_znodes_run, shard_znodes_each_key},
     [COMMAND_ID_ZKFREE] = {shard_znodes_run, shard_znodes_each_key},
     [COMMAND_ID_ZKREAD] = {shard_znodes_run, shard_znodes_each_key},

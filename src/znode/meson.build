@@ -4,6 +4,7 @@ znode_lib = static_library(
     files(
         'acl.c',
         'edit.c',
+        'import.c',
         'keys.c',
         'path.c',
         'read.c',

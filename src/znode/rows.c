@@ -11,6 +11,11 @@ struct bytes znode_key(struct znode_key *key, enum znode_row row, struct bytes n
     return bytes_of(key->memory, sizeof key->memory - e.room);
 }
 
+bool znode_is_key_of_node(struct bytes key)
+{
+    return key.size > strlen(ZNODE_KEY_TAG) && key.data[strlen(ZNODE_KEY_TAG)] == ZNODE_ROW_NODE;
+}
+
 /* ---- values ---------------------------------------------------------------------------------- */
 
 void znode_encode(const struct znode *node, struct buf *out)
@@ -118,6 +123,12 @@ void znode_rows_open(struct znode_rows *r, struct znode_call *call, struct view 
     if (get_string(r, ZNODE_ROW_SUMMARY, (struct bytes){0}, &value)) {
         znode_require(r, znode_summary_decode(value, &call->summary));
     }
+}
+
+bool znode_has_row(struct znode_rows *r, enum znode_row row, struct bytes name)
+{
+    struct object object;
+    return get_object(r, znode_key(&r->key, row, name), &object);
 }
 
 bool znode_find(struct znode_rows *r, struct bytes path, struct znode *out_node)

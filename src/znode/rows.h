@@ -19,6 +19,7 @@ enum znode_row {
     ZNODE_ROW_CHILDREN = 'c',   /* by path: a set of names */
     ZNODE_ROW_EPHEMERALS = 'e', /* by session: a set of paths */
     ZNODE_ROW_DUE = 't',        /* a sorted set of paths, by the time of their deletion */
+    ZNODE_ROW_IMPORTED = 'i',   /* by the run of an import that has ended: an empty string */
     ZNODE_ROW_SUMMARY = 'z',
 };
 
@@ -68,6 +69,7 @@ bool znode_spend(struct znode_rows *r, uint64_t work);
 /* Reports damage unless the condition holds, or the operation has stopped. Returns false then. */
 bool znode_require(struct znode_rows *r, bool condition);
 
+bool znode_has_row(struct znode_rows *r, enum znode_row row, struct bytes name);
 /* Returns false if there is no such node. The path may be any bytes. */
 bool znode_find(struct znode_rows *r, struct bytes path, struct znode *out_node);
 /* Finds a node on which the caller needs one of these permissions. */

@@ -9,8 +9,6 @@
 
 /* ZooKeeper has 40 bits for a TTL. */
 #define TTL_MS_MAX ((INT64_C(1) << 40) - 1)
-/* An imported zxid must leave room for all later ones. */
-#define LOADED_ZXID_MAX (UINT64_C(1) << 62)
 
 struct writer {
     struct znode_edit edit;
@@ -195,7 +193,7 @@ static bool surpass(struct writer *w, int64_t zxid)
     if ((uint64_t)zxid >= w->edit.summary.zxid) {
         w->edit.summary.zxid = (uint64_t)zxid + 1;
     }
-    return (uint64_t)zxid <= LOADED_ZXID_MAX;
+    return (uint64_t)zxid <= ZNODE_LOADED_ZXID_MAX;
 }
 
 static enum zk_error load(struct writer *w, const struct znode_request *q)

@@ -12,13 +12,15 @@
 #include "keyspace/view.h"
 #include "protocol/jute.h"
 
-/* All keys start with this tag of slot 0, and a letter. The room uses n, d, c, e, t and z. */
+/* All keys start with this tag of slot 0, and a letter. The room uses n, d, c, e, t, i and z. */
 #define ZNODE_KEY_TAG "{06S}"
 #define ZNODE_SUMMARY_KEY ZNODE_KEY_TAG "z"
 /* The first operation that writes makes /, /zookeeper, /zookeeper/config and /zookeeper/quota. */
 #define ZNODE_BUILT_IN 4u
 /* A container stays this long after its last child, so that a busy lock keeps its parent. */
 #define ZNODE_CONTAINER_GRACE_MS 5000u
+/* An imported zxid must leave room for all later ones. */
+#define ZNODE_LOADED_ZXID_MAX (UINT64_C(1) << 62)
 /* The zxid and the error precede the body of a reply. */
 #define ZNODE_REPLY_HEAD_BYTES 12u
 
@@ -34,6 +36,9 @@ struct znode_summary {
 
 /* Decodes the value of ZNODE_SUMMARY_KEY, which is also the body of the reply to ZK_SUMMARY. */
 MUST_CHECK bool znode_summary_decode(struct bytes value, struct znode_summary *out_summary);
+
+/* Returns true for the one key that each node has. */
+bool znode_is_key_of_node(struct bytes key);
 
 /* This is what a watch on the path would tell. Its bytes are borrowed for the call. */
 struct znode_event {

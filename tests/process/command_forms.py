@@ -63,6 +63,7 @@ FORMS = {
     "dougong|pull": "x",
     "dougong|load": "end none",
     "dougong|fill": "N x x",
+    "dougong|znodes": "N x",
     "dougong|drain": "99",
     "dougong|remove": "99",
     "dougong|split": "99",

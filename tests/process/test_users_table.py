@@ -29,7 +29,7 @@ SPOILED = {"shutdown", "config set requirepass other"}
 FAILING = set(
     """acl|load acl|save auth client|caching config|rewrite discard dougong|drain dougong|remove
     exec fence fencemin function|kill function|restore latency|graph object|freq object|idletime
-    script|kill dougong|split dougong|pull dougong|load dougong|fill""".split()
+    script|kill dougong|split dougong|pull dougong|load dougong|fill dougong|znodes""".split()
 )
 REFUSALS = {
     "command": r"NOPERM .*(run the '.*' command|execute the command)|ERR The user .* run this command",

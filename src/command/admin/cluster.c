@@ -15,6 +15,7 @@
 #include "command/types/string_access.h"
 #include "placement/map.h"
 #include "protocol/resp_writer.h"
+#include "znode/import.h"
 
 #define SLOTS_TEXT_BYTES 16u     /* "16383-16383" */
 #define TRANSACTION_ID_BYTES 48u /* two u32, a u64, two dashes */
@@ -106,8 +107,15 @@ static const char *const help_lines[] = {
     "    Return how far the groups are, and give one records, for `dougong restore`.",
     "CATALOG (STATE | READ | SCRIPTS <cursor> | STORE <kind> <bytes>)",
     "    Give or take users, libraries and scripts, for `dougong backup` and `restore`.",
+    "ZNODES <key> <step>",
+    "    Take a step of `dougong import --zookeeper`.",
     NULL,
 };
+
+static bool aborts_import(struct command_call *call)
+{
+    return znode_step_is(call->args[3], ZNODE_STEP_ABORT);
+}
 
 static const struct command dougong_subcommands[] = {
     DOUGONG_ROW("status",
@@ -257,6 +265,24 @@ static const struct command dougong_subcommands[] = {
         .since = "7.0.0",
         .complexity = "O(N) where N is the size of the records",
         .summary = "Gives a loading group records of a backup",
+        .not_in = CATEGORY_WRITE,
+    },
+    {
+        .name = "znodes",
+        .container = "dougong",
+        .handler = shards_own_run,
+        .id = COMMAND_ID_ZNODES,
+        ONE_SHARD_COMMAND(SECTION_CLUSTER),
+        .level = LEVEL_ZOOKEEPER,
+        .arity = 4,
+        .flags = COMMAND_WRITE | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
+                 COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
+        .keys =
+            {.first = 2, .last = 2, .step = 1, .access = "OW insert", .database = DATABASE_ZNODES},
+        .frees_with = aborts_import,
+        .since = "7.0.0",
+        .complexity = "O(N) where N is the size of the step",
+        .summary = "Takes a step of an import from ZooKeeper",
         .not_in = CATEGORY_WRITE,
     },
     {

@@ -3,6 +3,7 @@
 #include "command/monitor_text.h"
 #include "command/secret.h"
 #include "gateway/session/internal.h"
+#include "znode/import.h"
 
 /* A line of the log has room for this, and then for one more argument. */
 #define LINE_BYTES 400u
@@ -44,6 +45,10 @@ static bool only_looks(const struct txn_command *c)
 
 static bool is_administrative(const struct txn_command *c)
 {
+    if (c->command->id == COMMAND_ID_ZNODES) { /* These steps are many, and have the data. */
+        return !znode_step_is(c->args[3], ZNODE_STEP_LOAD) &&
+               !znode_step_is(c->args[3], ZNODE_STEP_COMPARE);
+    }
     if ((c->command->flags & COMMAND_ADMIN) != 0) {
         return !only_looks(c) &&
                c->command->id != COMMAND_ID_FILL; /* LOAD BEGIN stands for those. */

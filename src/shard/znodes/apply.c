@@ -300,7 +300,7 @@ static bool sweep(struct run *r)
     } else if (expiry_has_come(r->call.summary.due_ms, r->call.now_ms) && !znode_sweep(&r->call)) {
         return false;
     }
-    sweeper_inform(r->shard, r->call.summary.due_ms, orphans);
+    sweeper_inform(r->shard, &r->call.summary, orphans);
     return true;
 }
 
@@ -386,7 +386,7 @@ static void conclude(struct run *r, struct buf *reply)
         shard_changes_znode(s, &(struct znode_change){ZNODE_CHANGE_END, .zxid = r->answer.zxid});
     }
     if (r->call.has_new_zxid && r->order.verb != ZK_VERB_SWEEP) {
-        sweeper_inform(s, r->call.summary.due_ms, 0);
+        sweeper_inform(s, &r->call.summary, 0);
     }
     if (s->options.zk_applied != NULL && r->order.verb != ZK_VERB_READ) {
         s->options.zk_applied(s->env, s->progress.index, r->call.now_ms, &r->order, &r->answer);

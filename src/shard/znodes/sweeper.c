@@ -8,7 +8,7 @@
 
 static bool is_due(const struct znode_sweeper *w, uint64_t now_ms)
 {
-    return !w->is_informed || w->orphans > 0 || expiry_has_come(w->due_ms, now_ms);
+    return !w->is_informed || w->orphans > 0 || expiry_has_come(w->summary.due_ms, now_ms);
 }
 
 /* A sweep does not pass the lock queue, so it keeps clear of a backup's cut by itself. */
@@ -57,11 +57,17 @@ void sweeper_watch(struct shard *s)
     }
 }
 
-void sweeper_inform(struct shard *s, uint64_t due_ms, uint64_t orphans)
+void sweeper_inform(struct shard *s, const struct znode_summary *summary, uint64_t orphans)
 {
-    s->sweeper.due_ms = due_ms;
+    s->sweeper.summary = *summary;
     s->sweeper.orphans = orphans;
     s->sweeper.is_informed = true;
+}
+
+struct znode_summary shard_znode_summary(const struct shard *s)
+{
+    return s->state.databases[DATABASE_ZNODES].keys > 0 ? s->sweeper.summary
+                                                        : (struct znode_summary){0};
 }
 
 void sweeper_forget(struct shard *s)

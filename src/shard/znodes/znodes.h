@@ -3,14 +3,15 @@
 #define SHARD_ZNODES_ZNODES_H
 
 #include "shard/shard_keys.h"
+#include "znode/znode.h"
 
 /* The leader proposes sweeps by what the last order has seen, so it reads no row for them. */
 struct znode_sweeper {
     struct env_timer timer;
     uint64_t proposal; /* of the last sweep */
-    uint64_t due_ms;   /* of the next container or TTL node, or 0 */
-    uint64_t orphans;  /* sessions that a restore has brought back without their leases */
-    bool is_informed;  /* Otherwise the two above are unknown, and a sweep finds them out. */
+    struct znode_summary summary;
+    uint64_t orphans; /* sessions that a restore has brought back without their leases */
+    bool is_informed; /* Otherwise the two above are unknown, and a sweep finds them out. */
     bool is_watched;
 };
 
@@ -23,11 +24,15 @@ MUST_CHECK enum status shard_znodes_check(const struct shard *s,
 bool shard_znodes_each_key(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx);
 shard_run_fn shard_znodes_run;
 
+/* ---- import.c -------------------------------------------------------------------------------- */
+
+shard_run_fn shard_znodes_import;
+
 /* ---- sweeper.c ------------------------------------------------------------------------------- */
 
 /* Starts the timer if this node leads, and something may become due. */
 void sweeper_watch(struct shard *s);
-void sweeper_inform(struct shard *s, uint64_t due_ms, uint64_t orphans);
+void sweeper_inform(struct shard *s, const struct znode_summary *summary, uint64_t orphans);
 /* Says that the tree may have changed by other means than orders. */
 void sweeper_forget(struct shard *s);
 

@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*46\r\n"                                                                                      \
+    "*48\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -55,6 +55,8 @@
     "+    Return how far the groups are, and give one records, for `dougong restore`.\r\n"         \
     "+CATALOG (STATE | READ | SCRIPTS <cursor> | STORE <kind> <bytes>)\r\n"                        \
     "+    Give or take users, libraries and scripts, for `dougong backup` and `restore`.\r\n"      \
+    "+ZNODES <key> <step>\r\n"                                                                     \
+    "+    Take a step of `dougong import --zookeeper`.\r\n"                                        \
     "+HELP\r\n"                                                                                    \
     "+    Prints this help.\r\n"
 

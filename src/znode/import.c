@@ -1,0 +1,207 @@
+#include "znode/import.h"
+
+#include "protocol/resp_writer.h"
+#include "znode/acl.h"
+#include "znode/edit.h"
+#include "znode/request.h"
+
+void znode_step_append(struct buf *out, const struct znode_step *step)
+{
+    jute_put_i32(out, (int32_t)step->kind);
+    jute_put_i64(out, (int64_t)step->run);
+    jute_put_i64(out, (int64_t)step->nodes);
+    jute_put_i64(out, (int64_t)step->zxid);
+    buf_append_bytes(out, step->multi);
+}
+
+bool znode_step_is(struct bytes bytes, enum znode_step_kind kind)
+{
+    struct decoder d = decoder_of(bytes);
+    return jute_i32(&d) == (int32_t)kind;
+}
+
+static struct decoder parts_of(struct bytes multi)
+{
+    struct decoder d = decoder_of(multi);
+    decoder_require(&d, jute_i32(&d) == ZK_MULTI);
+    return d;
+}
+
+bool znode_step_decode(struct bytes bytes, struct znode_step *out_step)
+{
+    struct decoder d = decoder_of(bytes);
+    int32_t kind = jute_i32(&d);
+    out_step->run = (uint64_t)jute_i64(&d);
+    out_step->nodes = (uint64_t)jute_i64(&d);
+    out_step->zxid = (uint64_t)jute_i64(&d);
+    out_step->multi = d.rest;
+    if (d.has_failed || bytes.size > ZNODE_STEP_BYTES_MAX || kind < ZNODE_STEP_BEGIN ||
+        kind >= ZNODE_STEP_END || out_step->run == 0 || out_step->zxid > ZNODE_LOADED_ZXID_MAX) {
+        return false;
+    }
+    out_step->kind = (enum znode_step_kind)kind;
+    if (kind == ZNODE_STEP_LOAD || kind == ZNODE_STEP_COMPARE) {
+        d = parts_of(out_step->multi);
+        for (struct znode_request part; znode_request_next(&d, &part);) {
+            decoder_require(&d, part.opcode == ZK_LOAD);
+        }
+    }
+    return decoder_is_done(&d);
+}
+
+/* ---- the steps ------------------------------------------------------------------------------- */
+
+static bool answer(struct buf *reply, const char *error)
+{
+    if (error != NULL) {
+        resp_write_error(reply, error);
+    } else {
+        resp_write_simple(reply, "OK");
+    }
+    return true;
+}
+
+/* The flush is a write, so nothing that follows it may pause. The first LOAD plants the root. */
+static bool begin(struct znode_call *call, uint64_t run, bool has_sessions, struct buf *reply)
+{
+    if (call->summary.import == run) {
+        return answer(reply, NULL);
+    }
+    if (call->summary.import == 0 && call->summary.nodes > ZNODE_BUILT_IN) {
+        return answer(reply, "NOTEMPTY the cluster has znodes already");
+    }
+    if (has_sessions) {
+        return answer(reply, "NOTEMPTY clients of ZooKeeper have sessions with the cluster");
+    }
+    struct buf value;
+    buf_init(&value, KIB);
+    call->summary = (struct znode_summary){.zxid = call->summary.zxid, .import = run};
+    znode_summary_encode(&call->summary, &value);
+    struct object row = {.type = OBJECT_TYPE_STRING, .value = buf_bytes(&value)};
+    view_flush(call->view);
+    view_know_absent(call->view, bytes_of_text(ZNODE_SUMMARY_KEY));
+    enum status status = view_put(call->view, bytes_of_text(ZNODE_SUMMARY_KEY), &row);
+    ensure(status == STATUS_OK);
+    buf_deinit(&value);
+    return answer(reply, NULL);
+}
+
+static bool give_up(struct znode_call *call, struct buf *reply)
+{
+    if (call->summary.import == 0) {
+        resp_write_integer(reply, 0);
+        return true;
+    }
+    view_flush(call->view);
+    call->summary = (struct znode_summary){0};
+    return answer(reply, NULL);
+}
+
+static bool load(struct znode_call *call, struct bytes multi, struct buf *reply)
+{
+    struct buf results;
+    buf_init(&results, SIZE_MAX / 2);
+    bool is_done = znode_write(call, multi, &results);
+    buf_deinit(&results);
+    return is_done && answer(reply, call->has_new_zxid ? NULL : "ERR a znode cannot be stored");
+}
+
+/* A child that is left out counts as deleted, which keeps the sum of cversion and children. */
+static bool is_same_stat(const struct zk_stat *a, const struct zk_stat *b)
+{
+    return a->czxid == b->czxid && a->mzxid == b->mzxid && a->pzxid == b->pzxid &&
+           a->ctime == b->ctime && a->mtime == b->mtime && a->version == b->version &&
+           a->aversion == b->aversion && a->data_length == b->data_length &&
+           (uint32_t)a->cversion + (uint32_t)a->children ==
+               (uint32_t)b->cversion + (uint32_t)b->children;
+}
+
+static bool is_stored(struct znode_rows *r, const struct znode_request *wanted)
+{
+    struct znode node;
+    if (!znode_find(r, wanted->path, &node) || !is_same_stat(&node.stat, &wanted->stat)) {
+        return false;
+    }
+    struct buf acl;
+    buf_init(&acl, SIZE_MAX / 2);
+    znode_acl_show(node.acl, r->call->identities, &acl);
+    struct bytes data = znode_data(r, &node);
+    bool is_same = bytes_equal(buf_bytes(&acl), wanted->acl) && bytes_equal(data, wanted->data) &&
+                   (data.data == NULL) == (wanted->data.data == NULL);
+    buf_deinit(&acl);
+    return is_same;
+}
+
+static bool compare(struct znode_rows *r, struct bytes multi, struct buf *reply)
+{
+    struct decoder d = parts_of(multi);
+    struct znode_request part;
+    bool is_same = true;
+    while (is_same && znode_request_next(&d, &part)) {
+        is_same = is_stored(r, &part);
+    }
+    if (r->has_stopped) {
+        return false;
+    }
+    if (!is_same) {
+        resp_write_bulk(reply, part.path);
+        return true;
+    }
+    return answer(reply, NULL);
+}
+
+static bool open_tree(struct znode_call *call, const struct znode_step *step, struct buf *reply)
+{
+    if (call->summary.nodes != step->nodes) {
+        return answer(reply, "ERR the cluster has another number of znodes than the source");
+    }
+    struct znode_edit e;
+    call->zxid_min = step->zxid < call->zxid_min ? call->zxid_min : step->zxid + 1;
+    znode_edit_begin(&e, call);
+    e.summary.import = 0;
+    e.is_changed = true;
+    znode_put_row(&e.rows, ZNODE_ROW_IMPORTED, znode_session_name(&step->run), bytes_of_text(""));
+    return znode_edit_end(&e) && answer(reply, NULL);
+}
+
+/* The command names only the summary. This lets it wait once for all its other rows. */
+static void expect_rows(struct znode_rows *r, struct bytes multi)
+{
+    struct decoder d = parts_of(multi);
+    for (struct znode_request part; znode_request_next(&d, &part);) {
+        if (part.path.size <= LIMIT_ZNODE_PATH_BYTES && znode_spend(r, WORK_SEEK)) {
+            znode_expect_row(r, ZNODE_ROW_NODE, part.path);
+        }
+    }
+}
+
+bool znode_import(struct znode_call *call,
+                  const struct znode_step *step,
+                  bool has_sessions,
+                  struct buf *out_reply)
+{
+    struct znode_rows r;
+    znode_rows_open(&r, call, call->view, true);
+    bool has_ended = znode_has_row(&r, ZNODE_ROW_IMPORTED, znode_session_name(&step->run));
+    expect_rows(&r, step->multi);
+    if (r.has_stopped) {
+        return false;
+    }
+    if (step->kind == ZNODE_STEP_ABORT) {
+        return give_up(call, out_reply);
+    }
+    if (has_ended) {
+        return answer(out_reply, step->kind == ZNODE_STEP_OPEN ? NULL : "ERR the import has ended");
+    }
+    if (step->kind == ZNODE_STEP_BEGIN) {
+        return begin(call, step->run, has_sessions, out_reply);
+    }
+    if (call->summary.import != step->run) {
+        return answer(out_reply, ZNODE_IMPORT_IS_OVER);
+    }
+    if (step->kind == ZNODE_STEP_OPEN) {
+        return open_tree(call, step, out_reply);
+    }
+    return step->kind == ZNODE_STEP_LOAD ? load(call, step->multi, out_reply)
+                                         : compare(&r, step->multi, out_reply);
+}
