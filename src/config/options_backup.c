@@ -95,7 +95,7 @@ enum status options_parse_rescue(int arg_count,
     return STATUS_OK;
 }
 
-enum status options_blame_source(enum status s, struct error *error)
+enum status options_blame_source(const char *option, enum status s, struct error *error)
 {
     const char *why = error->text;
     struct buf text;
@@ -103,7 +103,7 @@ enum status options_blame_source(enum status s, struct error *error)
     for (const char *at = why; *at != '\0';) {
         bool is_option = (at == why || at[-1] == ' ') && strncmp(at, "--", 2) == 0;
         if (is_option && strncmp(at, "--connect", strlen("--connect")) == 0) {
-            buf_append_text(&text, "--follow");
+            buf_append_text(&text, option);
             at += strlen("--connect");
         } else if (strncmp(at, "DOUGONG_AUTH", strlen("DOUGONG_AUTH")) == 0) {
             buf_append_text(&text, OPTIONS_SOURCE_AUTH_VARIABLE);
@@ -126,15 +126,26 @@ static enum status settle_source(const struct parser *p,
 {
     if (o->follow != NULL) {
         enum status s = options_settle_access(o->follow, &o->source, error);
-        return s == STATUS_OK ? s : options_blame_source(s, error);
+        return s == STATUS_OK ? s : options_blame_source("--follow", s, error);
     }
-    bool is_described = o->switches || o->source.is_tls;
+    if (o->zookeeper != NULL && !o->switches) {
+        if (strpbrk(o->zookeeper, "/@") != NULL) {
+            return refuse("--zookeeper takes HOST:PORT without a path; the whole tree is copied",
+                          error);
+        }
+        enum status s = options_settle_access(o->zookeeper, &o->source, error);
+        return s == STATUS_OK ? s : options_blame_source("--zookeeper", s, error);
+    }
+    if (o->switches) {
+        return refuse("--switch needs --follow", error);
+    }
+    bool is_described = o->source.is_tls;
     for (const struct option *row = p->table; row->name != NULL; row++) {
         is_described =
             is_described || (p->given[row - p->table].value != NULL &&
                              strncmp(row->name, SOURCE_PREFIX, strlen(SOURCE_PREFIX)) == 0);
     }
-    return is_described ? refuse("--switch and the options of the source need --follow", error)
+    return is_described ? refuse("the options of the source need --follow or --zookeeper", error)
                         : STATUS_OK;
 }
 
@@ -151,8 +162,8 @@ enum status options_parse_import(int arg_count,
     if (s != STATUS_OK) {
         return s;
     }
-    if ((out->follow != NULL) == (out->files.count > 0)) {
-        return refuse("give either FILE.rdb or --follow HOST:PORT", error);
+    if ((out->follow != NULL) + (out->zookeeper != NULL) + (out->files.count > 0) != 1) {
+        return refuse("give either FILE.rdb or --follow HOST:PORT or --zookeeper HOST:PORT", error);
     }
     s = check_inputs(&out->files, error);
     return s == STATUS_OK ? options_settle_access(out->connect, &out->access, error) : s;

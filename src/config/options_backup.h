@@ -53,9 +53,10 @@ struct options_rescue {
 struct options_import {
     const char *connect;
     struct options_access access;
-    struct options_paths files;   /* none if it follows */
+    struct options_paths files;   /* none if the source runs */
     const char *follow;           /* NULL if not given */
-    struct options_access source; /* from --follow and the --source-… options */
+    const char *zookeeper;        /* likewise */
+    struct options_access source; /* from one of those and the --source-… options */
     bool skips;
     bool switches;
     const char *repeated;
@@ -93,6 +94,6 @@ MUST_CHECK enum status options_parse_export(int arg_count,
                                             struct error *error);
 
 /* Makes an error about --connect and its companions name the options of the source. Returns s. */
-enum status options_blame_source(enum status s, struct error *error);
+enum status options_blame_source(const char *option, enum status s, struct error *error);
 
 #endif

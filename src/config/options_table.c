@@ -412,12 +412,12 @@ const struct option options_restore_table[] = {
              "the old cluster's clocks were ahead of the new one's."},
     {"--lock-delay", "TIME", OPTION_DURATION, offsetof(struct options_restore, lock_delay_ms),
      .max = LIMIT_LEASE_MS, .fallback = "30s",
-     .help = "how long no named lock is granted afterwards, so that the leases of the old\n"
-             "cluster can lapse"},
+     .help = "how long no named lock is granted and no ZooKeeper session begins afterwards,\n"
+             "so that the leases of the old cluster can lapse"},
     {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_restore, accepts_loss),
      .help = "go on even if a rescued backup lacks some slots."},
     {"--abort", NULL, OPTION_FLAG, offsetof(struct options_restore, aborts),
-     .help = "give up an unfinished restore or import, and leave the cluster empty. No FILE."},
+     .help = "give up an unfinished restore or import, and delete what it wrote. No FILE."},
     CONNECT_OPTIONS(options_restore),
     {.name = NULL},
 };
@@ -444,6 +444,9 @@ const struct option options_import_table[] = {
              "rediss://USER:PASSWORD@HOST:PORT works too."},
     {"--switch", NULL, OPTION_FLAG, offsetof(struct options_import, switches),
      .help = "pause the writes of that source, take the last of them, and open the cluster."},
+    {"--zookeeper", "HOST:PORT", OPTION_TEXT, offsetof(struct options_import, zookeeper),
+     .help = "instead, copy the tree of this ZooKeeper, whose clients must be stopped. Several\n"
+             "servers may be listed with commas. The cluster may have keys, but no znodes."},
     {"--source-tls", NULL, OPTION_FLAG, offsetof(struct options_import, source.is_tls),
      .help = "use TLS with the source."},
     {"--source-cacert", "FILE", OPTION_TLS, offsetof(struct options_import, source.tls),
@@ -456,7 +459,7 @@ const struct option options_import_table[] = {
      .setting = TLS_CLIENT_KEY_FILE,
      .help = "its key."},
     {"--source-user", "NAME", OPTION_TEXT, offsetof(struct options_import, source.user),
-     .help = "the user at the source, if not `default`."},
+     .help = "the user at the source, if not `default`. For ZooKeeper, that of a digest."},
     {"--source-pass", "PASSWORD", OPTION_SECRET, offsetof(struct options_import, source.pass),
      .help = "its password. Default: the environment variable " OPTIONS_SOURCE_AUTH_VARIABLE "."},
     {"--source-pass-file", "FILE", OPTION_TEXT, offsetof(struct options_import, source.pass_file),

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "config/options_backup.h"
+#include "main/ensemble.h"
 #include "main/input.h"
 #include "main/link.h"
 #include "main/mapping.h"
@@ -46,7 +47,7 @@ static enum status from_files(const struct import_options *import,
     return s;
 }
 
-static int run(const struct options_import *o, struct asker *cluster, struct asker *redis)
+static int run(const struct options_import *o, struct asker *cluster, struct asker *origin)
 {
     struct link link;
     struct replication_source source;
@@ -57,10 +58,11 @@ static int run(const struct options_import *o, struct asker *cluster, struct ask
     int failed = getentropy(&import.run, sizeof import.run);
     ensure(failed == 0);
     link_init(&link, cluster, "importing");
-    link.warns_of_limit = true;
-    replication_source_init(&source, redis);
-    enum status s = o->follow != NULL ? import_follow(&import, &source.port, o->switches)
-                                      : from_files(&import, &o->files);
+    link.warns_of_limit = o->zookeeper == NULL;
+    replication_source_init(&source, origin);
+    enum status s = o->zookeeper != NULL ? ensemble_import(&import, origin)
+                    : o->follow != NULL  ? import_follow(&import, &source.port, o->switches)
+                                         : from_files(&import, &o->files);
     progress_end();
     link_deinit(&link);
     return usage_exit_status(s, &link.port.error);
@@ -70,7 +72,7 @@ int import_run(int arg_count, char **args)
 {
     struct options_import o;
     struct asker cluster = {0};
-    struct asker redis = {0};
+    struct asker origin = {0};
     struct error error;
     int exit_status = 0;
     if (options_parse_import(arg_count, args, &o, &error) != STATUS_OK) {
@@ -79,14 +81,16 @@ int import_run(int arg_count, char **args)
     usage_note_repeated(o.repeated);
     if (asker_init(&cluster, &o.access, arg_count, args) != STATUS_OK) {
         exit_status = usage_refuse(&cluster.error);
-    } else if (o.follow != NULL &&
-               asker_init_with(&redis, &o.source, OPTIONS_SOURCE_AUTH_VARIABLE) != STATUS_OK) {
-        (void)options_blame_source(STATUS_INVALID, &redis.error);
-        exit_status = usage_refuse(&redis.error);
+    } else if (o.files.count == 0 &&
+               asker_init_with(&origin, &o.source, OPTIONS_SOURCE_AUTH_VARIABLE) != STATUS_OK) {
+        (void)options_blame_source(o.follow != NULL ? "--follow" : "--zookeeper",
+                                   STATUS_INVALID,
+                                   &origin.error);
+        exit_status = usage_refuse(&origin.error);
     } else {
-        exit_status = run(&o, &cluster, &redis);
+        exit_status = run(&o, &cluster, &origin);
     }
     asker_deinit(&cluster);
-    asker_deinit(&redis);
+    asker_deinit(&origin);
     return exit_status;
 }

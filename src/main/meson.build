@@ -20,6 +20,7 @@ main_lib = static_library(
         'cores.c',
         'descriptor.c',
         'doctor.c',
+        'ensemble.c',
         'export.c',
         'guard.c',
         'http_port.c',

@@ -228,6 +228,19 @@ void remote_skip(struct remote *c, size_t size)
     c->taken += size;
 }
 
+enum status remote_take(struct remote *c, size_t size, struct bytes *out_bytes)
+{
+    enum status s = remote_flush(c);
+    while (s == STATUS_OK && remote_input(c).size < size) {
+        s = await_bytes(c);
+    }
+    if (s == STATUS_OK) {
+        *out_bytes = bytes_of(remote_input(c).data, size);
+        remote_skip(c, size);
+    }
+    return s;
+}
+
 int remote_fd(const struct remote *c)
 {
     return c->fd;

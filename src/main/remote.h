@@ -46,6 +46,9 @@ MUST_CHECK enum status remote_flush(struct remote *c);
 /* Flushes, and lends the next whole reply until the next flush or read. Pushes are left out. */
 MUST_CHECK enum status remote_receive(struct remote *c, struct bytes *out_reply);
 
+/* Flushes, and lends so many bytes of another protocol for as long. */
+MUST_CHECK enum status remote_take(struct remote *c, size_t size, struct bytes *out_bytes);
+
 /* These are for input that is no reply. Reading never waits, and may find nothing new. */
 MUST_CHECK enum status remote_read(struct remote *c);
 struct bytes remote_input(const struct remote *c);

@@ -98,7 +98,7 @@ static enum status ask(struct import_source *port,
     remote_close(remote);
     *out_reply = buf_bytes(&a->reply);
     s = s == STATUS_OK ? check_reply(*out_reply, address, error) : s;
-    return s == STATUS_OK ? s : options_blame_source(s, error);
+    return s == STATUS_OK ? s : options_blame_source("--follow", s, error);
 }
 
 /* ---- the thread ------------------------------------------------------------------------------ */
@@ -308,7 +308,7 @@ static enum status replicate(struct replication *r)
 static void *run(void *context)
 {
     struct replication *r = context;
-    (void)options_blame_source(replicate(r), &r->error);
+    (void)options_blame_source("--follow", replicate(r), &r->error);
     remote_close(r->remote);
     r->has_ended = true;
     return NULL;

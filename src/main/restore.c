@@ -10,6 +10,7 @@
 #include "main/link.h"
 #include "main/progress.h"
 #include "main/usage.h"
+#include "migrate/zookeeper/copy.h"
 
 static void report(const struct backup_summary *summary,
                    const struct restore_options *options,
@@ -54,6 +55,7 @@ static enum status restore(const struct options_restore *o,
 static enum status give_up(struct backup_link *link)
 {
     enum status s = backup_restore_abort(link, &(struct restore_options){0});
+    s = s == STATUS_NOT_FOUND ? import_znodes_abort(link) : s;
     if (s == STATUS_OK) {
         (void)printf("the load is given up, and what it had written is gone; the cluster serves\n");
     }

@@ -14,6 +14,8 @@ migrate_lib = static_library(
         'survey.c',
         'switch.c',
         'target.c',
+        'zookeeper/copy.c',
+        'zookeeper/walk.c',
     ),
     include_directories: root_inc,
     dependencies: [backup_dep],

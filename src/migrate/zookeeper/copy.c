@@ -1,0 +1,283 @@
+/* Three walks find the obstacles, load the nodes, and compare them (ZK-18). */
+#include "migrate/zookeeper/copy.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/crc.h"
+#include "base/escape.h"
+#include "base/glob.h"
+#include "format/loading.h"
+#include "format/zk_message.h"
+#include "znode/acl.h"
+#include "znode/edit.h"
+#include "znode/import.h"
+#include "znode/path.h"
+
+/* A node is counted in each ancestor, so the work of a batch follows the names in its paths. */
+#define BATCH_NAMES 1024u
+#define BATCH_BYTES (256u * KIB)
+#define OBSTACLES_SHOWN 20u
+#define PATH_SHOWN_BYTES 100u
+/* The cluster keeps its own /zookeeper/config and /zookeeper/quota. */
+#define OWN_NODES 2u
+
+struct copy {
+    const struct import_options *options;
+    struct backup_link *link;
+    struct walker walker;
+    struct znode_step step; /* Its kind is 0 in the first walk. */
+    struct buf batch;
+    struct buf scratch;
+    uint64_t batch_names;
+    uint64_t obstacles;
+    uint64_t left_out;   /* a sum over their paths, which each walk must arrive at */
+    uint64_t bytes;      /* of all walks so far */
+    uint64_t bytes_each; /* 0 in the first */
+};
+
+__attribute__((format(printf, 2, 3))) static void note(struct copy *c, const char *format, ...)
+{
+    char line[KIB];
+    va_list values;
+    va_start(values, format);
+    (void)vsnprintf(line, sizeof line, format, values);
+    va_end(values);
+    c->options->note(line);
+}
+
+/* The result lies in the scratch buffer. */
+static const char *shown(struct copy *c, struct bytes path)
+{
+    bool is_cut = path.size > PATH_SHOWN_BYTES;
+    buf_clear(&c->scratch, SIZE_MAX);
+    escape_for_terminal(&c->scratch, bytes_of(path.data, is_cut ? PATH_SHOWN_BYTES : path.size));
+    buf_append_text(&c->scratch, is_cut ? "..." : "");
+    buf_append(&c->scratch, "", 1);
+    return (const char *)c->scratch.data;
+}
+
+/* ---- the cluster ----------------------------------------------------------------------------- */
+
+static enum status ask(struct backup_link *l, const struct znode_step *step, struct backup_reply *r)
+{
+    struct buf encoded;
+    buf_init(&encoded, SIZE_MAX / 2);
+    znode_step_append(&encoded, step);
+    struct bytes last = buf_bytes(&encoded);
+    uint64_t end_ms = l->now_ms(l) + WALK_PATIENCE_MS;
+    enum status s = STATUS_OK;
+    for (;;) {
+        s = s == STATUS_OK ? backup_link_ask(l, r, &last, "ZNODES " ZNODE_SUMMARY_KEY) : s;
+        if ((s != STATUS_IO && s != STATUS_BUSY) || l->now_ms(l) >= end_ms) {
+            break;
+        }
+        l->sleep(l, WALK_RETRY_PAUSE_MS);
+        s = l->connect(l);
+    }
+    buf_deinit(&encoded);
+    return s;
+}
+
+static enum status refuse_change(struct copy *c, struct bytes path)
+{
+    return error_set(&c->link->error,
+                     STATUS_INVALID,
+                     "%s has changed during the import; stop ZooKeeper's clients",
+                     shown(c, path));
+}
+
+static enum status take_step(struct copy *c, enum znode_step_kind kind)
+{
+    struct backup_reply reply = {0};
+    c->step.kind = kind;
+    c->step.zxid = c->walker.zxid;
+    c->step.multi = buf_bytes(&c->batch);
+    enum status s = ask(c->link, &c->step, &reply);
+    return s != STATUS_OK || reply.value.type == RESP_TYPE_SIMPLE
+               ? s
+               : refuse_change(c, reply.value.text);
+}
+
+static enum status send_batch(struct copy *c)
+{
+    jute_put_parts_end(&c->batch);
+    enum status s = take_step(c, c->step.kind);
+    buf_clear(&c->batch, SIZE_MAX);
+    c->batch_names = 0;
+    return s;
+}
+
+static enum status add_to_batch(struct copy *c, const struct walked *node)
+{
+    if (c->batch.size == 0) {
+        jute_put_i32(&c->batch, ZK_MULTI);
+    }
+    jute_put_part(&c->batch, ZK_LOAD, ZK_OK);
+    jute_put_bytes(&c->batch, node->path);
+    jute_put_nullable(&c->batch, node->data);
+    buf_append_bytes(&c->batch, node->acl);
+    jute_put_stat(&c->batch, &node->stat);
+    for (size_t i = 0; i < node->path.size; i++) {
+        c->batch_names += node->path.data[i] == '/';
+    }
+    return c->batch.size >= BATCH_BYTES || c->batch_names >= BATCH_NAMES ? send_batch(c)
+                                                                         : STATUS_OK;
+}
+
+/* ---- the source ------------------------------------------------------------------------------ */
+
+/* Whoever lacks the permission ADMIN sees an x for each hash, and no password would fit that. */
+static bool is_masked(struct bytes acl)
+{
+    struct decoder d = decoder_of(acl);
+    for (uint32_t left = jute_count(&d); left > 0; left--) {
+        (void)jute_i32(&d);
+        bool is_digest = bytes_equal_text(jute_bytes(&d), "digest");
+        if (glob_matches(bytes_of_text("*:x"), jute_bytes(&d)) && is_digest) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *obstacle_of(struct copy *c, const struct walked *node)
+{
+    if (node->error != ZK_OK) {
+        return "may not be read; give ZooKeeper's superuser as --source-user";
+    }
+    if (node->stat.ephemeral_owner != 0) {
+        return "is ephemeral; stop its client, and let the session end";
+    }
+    if (!znode_path_is_valid(node->path)) {
+        return "has a path that is too long or too deep";
+    }
+    if (node->data.size > LIMIT_ZNODE_REQUEST_BYTES) {
+        return "has 1 MiB of data or more";
+    }
+    if (is_masked(node->acl)) {
+        return "hides the digests of its ACL; give ZooKeeper's superuser as --source-user";
+    }
+    if (!znode_acl_resolve(node->acl, (struct bytes){0}, &c->scratch)) {
+        return "has an ACL that is too long, or has another scheme than world, ip and digest";
+    }
+    return NULL;
+}
+
+static enum status leave_out(struct copy *c, struct bytes path, const char *obstacle)
+{
+    if (znode_is_built_in(path)) {
+        return error_set(&c->link->error, STATUS_INVALID, "%s %s", shown(c, path), obstacle);
+    }
+    if (c->step.kind == 0 && (c->obstacles < OBSTACLES_SHOWN || c->options->skips)) {
+        note(c, "%s%s %s", c->options->skips ? "left out: " : "", shown(c, path), obstacle);
+    }
+    c->obstacles++;
+    c->left_out += UINT64_C(1) + crc32c(0, path.data, path.size);
+    return STATUS_NOT_FOUND;
+}
+
+static enum status on_node(void *ctx, const struct walked *node)
+{
+    struct copy *c = ctx;
+    bool is_quota = bytes_equal_text(node->path, "/zookeeper/quota");
+    if (is_quota && c->step.kind == 0 && node->stat.children > 0) {
+        note(c, "left out: the quotas");
+    }
+    if (is_quota || bytes_equal_text(node->path, "/zookeeper/config")) {
+        return STATUS_NOT_FOUND;
+    }
+    if (node->error == ZK_NO_NODE) {
+        return refuse_change(c, node->path);
+    }
+    const char *obstacle = obstacle_of(c, node);
+    if (obstacle != NULL) {
+        return leave_out(c, node->path, obstacle);
+    }
+    c->step.nodes++;
+    c->bytes += node->path.size + node->data.size;
+    c->link->progress(c->link, c->bytes, 3 * c->bytes_each);
+    return c->step.kind != 0 ? add_to_batch(c, node) : STATUS_OK;
+}
+
+/* ---- the whole ------------------------------------------------------------------------------- */
+
+static enum status survey(struct copy *c)
+{
+    enum status s = walker_run(&c->walker, on_node, c);
+    c->bytes_each = c->bytes;
+    if (s != STATUS_OK || c->obstacles == 0 || c->options->skips) {
+        return s;
+    }
+    return error_set(&c->link->error,
+                     STATUS_INVALID,
+                     "%" PRIu64 " of the znodes cannot be imported, so nothing was written; --skip "
+                     "leaves them out, with all below them",
+                     c->obstacles);
+}
+
+static enum status walk(struct copy *c, enum znode_step_kind kind)
+{
+    uint64_t listed = c->left_out;
+    c->left_out = 0;
+    c->step.kind = kind;
+    c->step.nodes = OWN_NODES;
+    enum status s = walker_run(&c->walker, on_node, c);
+    s = s == STATUS_OK && c->batch.size > 0 ? send_batch(c) : s;
+    return s != STATUS_OK || c->left_out == listed ? s
+                                                   : refuse_change(c, bytes_of_text("the tree"));
+}
+
+static enum status fill(struct copy *c)
+{
+    enum status s = walk(c, ZNODE_STEP_LOAD);
+    s = s == STATUS_OK ? walk(c, ZNODE_STEP_COMPARE) : s;
+    s = s == STATUS_OK ? take_step(c, ZNODE_STEP_OPEN) : s;
+    if (s == STATUS_OK) {
+        note(c,
+             "imported and compared %" PRIu64 " znodes; stop ZooKeeper before its clients move",
+             c->step.nodes);
+    } else if (c->step.kind == ZNODE_STEP_OPEN && s != STATUS_INVALID) {
+        note(c, "all is imported and compared; `dougong doctor` says if the tree is still closed");
+    } else if (strcmp(c->link->error.text, ZNODE_IMPORT_IS_OVER) != 0) {
+        note(c, "the tree stays closed: run this again, or give up with `dougong restore --abort`");
+    }
+    return s;
+}
+
+enum status import_znodes(const struct import_options *o, struct walk_source *source)
+{
+    struct copy c = {.options = o, .link = o->link, .step.run = o->run | 1};
+    walker_init(&c.walker, source, c.link);
+    buf_init(&c.batch, ZNODE_STEP_BYTES_MAX);
+    buf_init(&c.scratch, SIZE_MAX / 2);
+    enum status s = c.link->connect(c.link);
+    s = s == STATUS_OK ? walker_connect(&c.walker) : s;
+    s = s == STATUS_OK ? survey(&c) : s;
+    s = s == STATUS_OK ? take_step(&c, ZNODE_STEP_BEGIN) : s;
+    s = s == STATUS_OK ? fill(&c) : s;
+    walker_deinit(&c.walker);
+    buf_deinit(&c.batch);
+    buf_deinit(&c.scratch);
+    return s;
+}
+
+enum status import_znodes_abort(struct backup_link *link)
+{
+    struct backup_reply reply = {0};
+    struct loading_report report = {0};
+    /* A cluster without a tree may not know the step. */
+    enum status s = backup_link_ask(link, &reply, NULL, "LOAD STATE");
+    struct decoder d = decoder_of(reply.value.text);
+    for (unsigned group = 0; group <= ZK_GROUP && s == STATUS_OK; group++) {
+        loading_report_decode(&d, &report);
+    }
+    if (report.keys[DATABASE_ZNODES] > 0) {
+        s = ask(link, &(struct znode_step){ZNODE_STEP_ABORT, .run = 1}, &reply);
+    }
+    if (s == STATUS_OK && reply.value.type != RESP_TYPE_SIMPLE) {
+        return error_set(&link->error, STATUS_NOT_FOUND, "the cluster has no load to give up");
+    }
+    return s;
+}
