@@ -1,8 +1,10 @@
 #include "backup/tally.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/codec.h"
+#include "znode/znode.h"
 
 #define PLACE_BITS 48u
 
@@ -10,6 +12,8 @@ void backup_counts_add(struct backup_counts *c, const struct backup_record *reco
 {
     if (backup_has_key(record->kind)) {
         c->keys[record->key.database]++;
+        c->znodes +=
+            record->key.database == DATABASE_ZNODES && znode_is_key_of_node(record->key.name);
     }
     c->records[record->kind]++;
     c->bytes += bytes;
@@ -22,6 +26,20 @@ uint64_t backup_counts_keys(const struct backup_counts *c)
         sum += c->keys[i];
     }
     return sum;
+}
+
+struct backup_counts_text backup_counts_text(const struct backup_counts *c)
+{
+    struct backup_counts_text t;
+    uint64_t keys = backup_counts_keys(c);
+    int size = snprintf(t.text, sizeof t.text, "%" PRIu64 " key%s", keys, keys == 1 ? "" : "s");
+    if (c->znodes > 0) {
+        (void)snprintf(t.text + size,
+                       sizeof t.text - (size_t)size,
+                       " and %" PRIu64 " znodes",
+                       c->znodes);
+    }
+    return t;
 }
 
 void backup_counts_append(struct buf *out, const struct backup_counts *c)

@@ -9,11 +9,19 @@ struct backup_counts {
     uint64_t keys[DATABASES_STORED];   /* including those that are unchanged or have expired */
     uint64_t records[BACKUP_KIND_END]; /* by kind */
     uint64_t bytes;                    /* of all records, uncompressed */
+    uint64_t znodes;
 };
 
 void backup_counts_add(struct backup_counts *c, const struct backup_record *record, size_t bytes);
 /* Returns the keys of the clients' databases, without the marks. */
 uint64_t backup_counts_keys(const struct backup_counts *c);
+
+struct backup_counts_text {
+    char text[64];
+};
+
+/* Returns "1 key", or "7 keys and 9 znodes". */
+struct backup_counts_text backup_counts_text(const struct backup_counts *c);
 /* Appends the counts as a file's trailer has them. */
 void backup_counts_append(struct buf *out, const struct backup_counts *c);
 

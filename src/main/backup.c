@@ -74,13 +74,11 @@ static bool may_be_needed(const struct job *j, const char *path)
 /* Standard output may be the backup itself. */
 static void report(const struct job *j, const struct backup_counts *counts)
 {
-    uint64_t keys = backup_counts_keys(counts);
     (void)fprintf(stderr,
-                  "%s: %s backup of %" PRIu64 " key%s, %s%s\n",
+                  "%s: %s backup of %s, %s%s\n",
                   j->options.files.path[0],
                   j->options.since != NULL ? "incremental" : "full",
-                  keys,
-                  keys == 1 ? "" : "s",
+                  backup_counts_text(counts).text,
                   progress_size(output_size(j->output)).text,
                   j->key.secret.size > 0 ? ", encrypted" : "");
 }

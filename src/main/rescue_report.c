@@ -166,14 +166,11 @@ void rescue_report(const struct rescue *r, const struct backup_counts *counts)
     if (r->choice.has_gaps) {
         buf_append_text(&text, "Finished ones that also wrote to missing slots are not listed.\n");
     }
-    uint64_t keys = backup_counts_keys(counts);
     buf_printf(&text,
-               "\nRescued %" PRIu64
-               " key%s. Writes that were never acknowledged may be among them.\n"
+               "\nRescued %s. Writes that were never acknowledged may be among them.\n"
                "Keep the old nodes stopped, start a new cluster on empty directories, and fill it "
                "with\n`dougong restore`.\n",
-               keys,
-               keys == 1 ? "" : "s");
+               backup_counts_text(counts).text);
     if (r->choice.has_gaps || !m->has_catalog) {
         buf_append_text(
             &text,

@@ -1,6 +1,5 @@
 #include "main/restore.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "backup/restore.h"
@@ -16,14 +15,15 @@ static void report(const struct backup_summary *summary,
                    const struct restore_options *options,
                    const struct restore_result *result)
 {
-    uint64_t keys = backup_counts_keys(&summary->counts);
     if (result->was_complete) {
         (void)printf("the cluster has been restored from this backup already; nothing was done\n");
         return;
     }
-    (void)printf("restored %" PRIu64 " key%s; the cluster serves", keys, keys == 1 ? "" : "s");
+    (void)printf("restored %s; the cluster serves", backup_counts_text(&summary->counts).text);
     if (options->lock_delay_ms > 0) {
-        (void)printf(", and grants locks in %g s", (double)options->lock_delay_ms / 1000);
+        (void)printf(", and grants locks%s in %g s",
+                     summary->counts.znodes > 0 ? " and sessions" : "",
+                     (double)options->lock_delay_ms / 1000);
     }
     (void)printf("\n");
     if (summary->is_rescued) {

@@ -53,6 +53,9 @@ static void print_contents(const struct backup_reader *r, uint64_t file_bytes)
         }
     }
     printf("\n  marks    %" PRIu64 "\n", c->keys[DATABASE_MARKS]);
+    if (c->znodes > 0) {
+        printf("  znodes   %" PRIu64 "\n", c->znodes);
+    }
     if (backup_manifest_is_incremental(backup_reader_manifest(r))) {
         printf("  changed  %" PRIu64 "\n", c->records[BACKUP_OBJECT]);
     }

@@ -233,7 +233,7 @@ static bool looks_empty(struct catalog_job *job, const struct loading_state *sta
             return false;
         }
         if (report.keys[DATABASE_ZNODES] > 0) {
-            found = "znodes, which the first client of ZooKeeper brings about";
+            found = "znodes; even a ZooKeeper client that only connects leaves some";
         } else if (loading_report_count(&report) > report.leases + report.keys[DATABASE_MARKS]) {
             found = "keys";
         } else if (loading_report_count(&report) > 0) {
