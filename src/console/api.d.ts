@@ -40,6 +40,14 @@ interface Vitals {
   cpu_us: number;
   clients: number;
   memory_bytes: number;
+  zookeeper_connections: number;
+  zookeeper_watches: number;
+  zookeeper_reads: number;
+  zookeeper_writes: number;
+  zookeeper_sessions: number;
+  zookeeper_znodes: number;
+  zookeeper_ephemerals: number;
+  zookeeper_data_bytes: number;
   read_latency: number[];
   write_latency: number[];
 }

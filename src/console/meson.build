@@ -15,6 +15,7 @@ console_page = custom_target(
         'page/state.js',
         'page/tables.js',
         'page/verdict.js',
+        'page/zookeeper.js',
     ),
     output: 'page.c',
     command: [find_program('../../tools/embed-console'), '@INPUT@'],

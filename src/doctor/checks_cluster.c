@@ -40,6 +40,16 @@ void check_loading(const struct exam *e, struct finding *f)
     }
 }
 
+void check_tree_closed(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        if (exam_figure(e, n, HEALTH_ZK_IS_IMPORTING) != 0) {
+            buf_append_text(&f->what, "An import keeps ZooKeeper's tree closed.");
+            return;
+        }
+    }
+}
+
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
 /* A new node is in the map before it is connected. If it stays away, the map soon says so. */

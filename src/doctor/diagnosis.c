@@ -49,6 +49,12 @@ static const struct check {
      "Until it ends, clients get LOADING.",
      "Wait for it, or run it again if it was interrupted. `dougong restore --abort` gives it up "
      "and leaves the cluster empty."},
+    {"tree-closed",
+     SEVERITY_BROKEN,
+     check_tree_closed,
+     "Until it ends, clients of ZooKeeper get no session. Those of Redis are served.",
+     "Wait for it, or run it again if it was interrupted. `dougong restore --abort` gives it up, "
+     "and deletes only the znodes."},
     {"node-down",
      SEVERITY_WARNING,
      check_node_down,

@@ -45,6 +45,16 @@ enum health_figure {
     HEALTH_LIMIT_SHARE_BYTES, /* the part of the limit that falls to this node's replicas */
     HEALTH_IS_OUT_OF_MEMORY,
     HEALTH_IS_UNREACHABLE, /* at its peer address */
+    HEALTH_ZK_CONNECTIONS,
+    HEALTH_ZK_WATCHES,
+    HEALTH_ZK_READS,
+    HEALTH_ZK_WRITES,
+    /* Only the leader of the tree's group reports these five. */
+    HEALTH_ZK_SESSIONS,
+    HEALTH_ZK_ZNODES,
+    HEALTH_ZK_EPHEMERALS,
+    HEALTH_ZK_DATA_BYTES,
+    HEALTH_ZK_IS_IMPORTING,
     HEALTH_FIGURE_COUNT
 };
 

@@ -32,6 +32,14 @@ static const struct {
     {"memory_bytes", HEALTH_MEMORY_BYTES},
     {"disk_free_bytes", HEALTH_DISK_FREE_BYTES},
     {"disk_total_bytes", HEALTH_DISK_TOTAL_BYTES},
+    {"zookeeper_connections", HEALTH_ZK_CONNECTIONS},
+    {"zookeeper_watches", HEALTH_ZK_WATCHES},
+    {"zookeeper_reads", HEALTH_ZK_READS},
+    {"zookeeper_writes", HEALTH_ZK_WRITES},
+    {"zookeeper_sessions", HEALTH_ZK_SESSIONS},
+    {"zookeeper_znodes", HEALTH_ZK_ZNODES},
+    {"zookeeper_ephemerals", HEALTH_ZK_EPHEMERALS},
+    {"zookeeper_data_bytes", HEALTH_ZK_DATA_BYTES},
 };
 
 #define VITAL_COUNT (sizeof vitals / sizeof vitals[0])

@@ -70,7 +70,7 @@ def test_info_of_some_sections():
         every = fields(client, "everything")["#"]
         check_eq(
             sorted(every),
-            sorted([*usual, "Stages", "Commandstats", "Latencystats"]),
+            sorted([*usual, "Stages", "Commandstats", "Latencystats", "Zookeeper"]),
             "titles of everything",
         )
         check_eq(len(set(every)), len(every), "titles that stand once")

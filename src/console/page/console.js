@@ -15,6 +15,7 @@ import {
   transactionsView,
 } from "./tables.js";
 import { verdictView } from "./verdict.js";
+import { isZooKeeperUsed, zooKeeperView } from "./zookeeper.js";
 
 const selection = new EventTarget();
 
@@ -98,6 +99,7 @@ function setUpTheme() {
 watch([sources.doctor], () => {
   if (!sources.doctor.isSilent) record(sources.doctor.data?.nodes ?? [], Date.now());
   patch(find("#verdict"), [verdictView()]);
+  if (isZooKeeperUsed()) find("#zookeeper").removeAttribute("hidden");
 });
 watch([sources.status], () => {
   if (!sources.status.data) return;
@@ -110,6 +112,7 @@ panel("plots", sources.doctor, plotsView);
 panel("ring", sources.groups, ringView, sources.nodes, selection);
 panel("nodes", sources.nodes, nodesView, sources.doctor, selection);
 panel("moves", sources.moves, movesView, sources.status);
+panel("zookeeper", sources.doctor, zooKeeperView);
 panel("locks", sources.locks, locksView, sources.lock, selection);
 panel("hotkeys", sources.hotkeys, hotKeysView);
 panel("slowlog", sources.slowlog, slowlogView);

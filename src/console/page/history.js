@@ -3,7 +3,15 @@
 export const WINDOW_MS = 120_000;
 /** After a longer pause, as in a hidden tab, an average would pass for the present. */
 export const GAP_MS = 6000;
-const TOTALS = /** @type {const} */ (["commands", "reads", "writes", "errors", "cpu_us"]);
+const TOTALS = /** @type {const} */ ([
+  "commands",
+  "reads",
+  "writes",
+  "errors",
+  "cpu_us",
+  "zookeeper_reads",
+  "zookeeper_writes",
+]);
 
 /** @typedef {{before: Vitals, now: Vitals}} Interval */
 /** @typedef {{timeMs: number, intervals: Interval[]}} Sample */

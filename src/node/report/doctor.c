@@ -3,7 +3,7 @@
 #include "base/units.h"
 #include "command/rights.h"
 #include "doctor/diagnosis.h"
-#include "node/node_internal.h"
+#include "node/report/readings.h"
 #include "node/version.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
@@ -103,6 +103,21 @@ static void note_hot_key(const struct node *node, struct health *h)
     }
 }
 
+static void note_zookeeper(struct node *node, uint64_t *figures)
+{
+    struct readings r = {.node = node};
+    readings_of_zookeeper(&r);
+    figures[HEALTH_ZK_CONNECTIONS] = r.zookeeper.connections;
+    figures[HEALTH_ZK_WATCHES] = r.zookeeper.watches.watches;
+    figures[HEALTH_ZK_READS] = node->stats.zookeeper_reads;
+    figures[HEALTH_ZK_WRITES] = node->stats.zookeeper_writes;
+    figures[HEALTH_ZK_SESSIONS] = r.zookeeper.sessions;
+    figures[HEALTH_ZK_ZNODES] = r.zookeeper.tree.nodes;
+    figures[HEALTH_ZK_EPHEMERALS] = r.zookeeper.tree.ephemerals;
+    figures[HEALTH_ZK_DATA_BYTES] = r.zookeeper.tree.bytes;
+    figures[HEALTH_ZK_IS_IMPORTING] = r.zookeeper.tree.import != 0;
+}
+
 static void list_peers(const struct cluster *c, struct buf *out)
 {
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
@@ -146,6 +161,7 @@ void node_report_health(void *owner, struct buf *out)
     h.figures[HEALTH_IS_UNREACHABLE] = c->reachability.is_unreachable;
     note_machine(node, h.figures);
     note_clients(node, &h);
+    note_zookeeper(node, h.figures);
     note_hot_key(node, &h);
     buf_init(&peers, MIB);
     buf_init(&replicas, MIB);

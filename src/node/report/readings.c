@@ -1,6 +1,8 @@
 #include "node/report/readings.h"
 
 #include "command/admin/cluster.h"
+#include "format/zk_message.h"
+#include "front/zookeeper/port.h"
 
 static struct node_process process_of(const struct node *node)
 {
@@ -108,6 +110,21 @@ void readings_of_replicas(struct readings *r)
 void readings_of_transactions(struct readings *r)
 {
     r->transactions = txn_counts(r->node->txn);
+}
+
+void readings_of_zookeeper(struct readings *r)
+{
+    const struct zk_port *port = r->node->front.zookeeper;
+    if (port != NULL) {
+        r->zookeeper.connections = port->connections;
+        r->zookeeper.watches = watches_count(port->watches);
+    }
+    const struct router_group *group = &r->node->groups[ZK_GROUP];
+    if (ZK_GROUP < node_groups(r->node) && group->shard != NULL &&
+        replica_is_leader(group->replica)) {
+        r->zookeeper.tree = shard_znode_summary(group->shard);
+        r->zookeeper.sessions = shard_lock_counts(group->shard).zk_sessions;
+    }
 }
 
 static void add_keys(struct view_counts sums[LIMIT_DATABASES], const struct shard *shard)

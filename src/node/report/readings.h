@@ -5,7 +5,9 @@
 #ifndef NODE_REPORT_READINGS_H
 #define NODE_REPORT_READINGS_H
 
+#include "gateway/watches/watches.h"
 #include "node/node_internal.h"
+#include "znode/znode.h"
 
 /* Set `node` and zero the rest. The functions that walk the groups add to what is there. */
 struct readings {
@@ -35,6 +37,13 @@ struct readings {
         uint64_t prepared;
         struct lock_counts locks;
     } replicas;
+    struct {
+        uint64_t connections;
+        struct watches_counts watches;
+        /* Only the leader of the tree's group counts these two. */
+        struct znode_summary tree;
+        uint64_t sessions;
+    } zookeeper;
     struct txn_counts transactions;
     struct view_counts keys_here[LIMIT_DATABASES];
     struct view_counts keys_led[LIMIT_DATABASES];
@@ -54,6 +63,7 @@ void readings_of_disk(struct readings *r);
 void readings_of_rates(struct readings *r);
 void readings_of_replicas(struct readings *r);
 void readings_of_transactions(struct readings *r);
+void readings_of_zookeeper(struct readings *r);
 void readings_of_keys(struct readings *r);
 void readings_of_cluster(struct readings *r);
 
