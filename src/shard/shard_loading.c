@@ -76,6 +76,14 @@ static bool delays_lock(struct shard *s, const struct command *command, struct b
     return true;
 }
 
+/* A restored tree is swept, and old clients call on it, without anybody having used it. */
+static bool is_upkeep_of_tree(const struct shard *s, const struct command *command)
+{
+    struct zk_order order;
+    return command->argument == ARGUMENT_ZNODES &&
+           zk_order_read(s->args.list[1], &order) == STATUS_OK && order.verb != ZK_VERB_WRITE;
+}
+
 bool shard_shuts_out_logged(struct shard *s, const struct shard_command *c, struct buf *reply)
 {
     if (c->command->id == COMMAND_ID_SCRIPTED) {
@@ -85,7 +93,8 @@ bool shard_shuts_out_logged(struct shard *s, const struct shard_command *c, stru
         return true;
     }
     if (!s->state.load.has_writes) {
-        s->state.load.has_writes = is_ordinary_write(c->command) && needs_pass(s, c->command);
+        s->state.load.has_writes = is_ordinary_write(c->command) && needs_pass(s, c->command) &&
+                                   !is_upkeep_of_tree(s, c->command);
     }
     return false;
 }

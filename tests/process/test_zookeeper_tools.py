@@ -129,7 +129,10 @@ def test_backups_hold_the_tree_but_no_session():
         call(emptied, "FLUSHALL")
     check_says(dougong("restore", full, *at(node), status=1), "not empty: it has znodes")
     check_says(dougong("restore", full, later, "--lock-delay", 0, *at(new)), "and 309 znodes")
+    session(new).close()
+    check_says(dougong("restore", full, later, *at(new)), "from this backup already")
     check_restored(new, client, wanted)
+    check_says(dougong("restore", full, later, *at(new), status=1), "in use since")
 
 
 @long("src/rescue/", "src/shard/znodes/")
