@@ -62,6 +62,8 @@ struct zk_request {
     int32_t xid;
     int32_t error; /* of such an answer */
     bool is_done;
+    struct bytes args[2];
+    uint8_t kept[];
 };
 
 /* client.c */

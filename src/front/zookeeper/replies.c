@@ -8,15 +8,17 @@
 
 /* A reply starts with its length, xid, zxid and error. */
 #define HEAD_BYTES 20u
+/* A read of up to this size keeps its order, so that it can be a rider (ROUTER-22). */
+#define KEPT_BYTES_MAX 512u
 
 static struct zk_request *request_of(struct list *link)
 {
     return container_of(link, struct zk_request, link);
 }
 
-static struct zk_request *create(struct zk_client *z, int32_t xid)
+static struct zk_request *create(struct zk_client *z, int32_t xid, size_t kept_bytes)
 {
-    struct zk_request *r = mem_alloc(sizeof *r);
+    struct zk_request *r = mem_alloc(sizeof *r + kept_bytes);
     *r = (struct zk_request){.client = z, .xid = xid};
     buf_init(&r->reply, SIZE_MAX / 2); /* The router bounds replies. */
     list_append(&z->requests, &r->link);
@@ -183,14 +185,11 @@ static void on_routed(struct router_request *route)
     struct zk_request *r = container_of(route, struct zk_request, route);
     struct zk_client *z = r->client;
     struct session *session = &z->connection->session;
-    if (route->outcome == ROUTER_MOVED) {
-        route->groups_seen = 0;
-        route->arrived_us = 0;
-        router_submit_to_group(session->server->router, ZK_GROUP, route);
-        return;
-    }
+    ensure(route->outcome != ROUTER_MOVED); /* No split moves the tree (ZK-4). */
+    uint64_t now_us =
+        route->answered_us != 0 ? route->answered_us : env_now_us(session->server->env);
     z->port->outstanding--;
-    note_latency(&z->port->latency, env_now_us(session->server->env) - r->taken_us);
+    note_latency(&z->port->latency, now_us - r->taken_us);
     finish(r);
     zk_move_replies(z);
     session_settle(session);
@@ -199,32 +198,34 @@ static void on_routed(struct router_request *route)
 void zk_submit(struct zk_client *z, int32_t xid, const struct zk_order *order)
 {
     struct session *session = &z->connection->session;
-    struct zk_request *r = create(z, xid);
     struct buf *encoded = &z->port->scratch;
     const struct command *command = zk_carrier(order);
     zk_order_append(encoded, order);
-    struct bytes args[] = {bytes_of_text(command->name), buf_bytes(encoded)};
+    bool keeps = order->verb == ZK_VERB_READ && encoded->size <= KEPT_BYTES_MAX;
+    struct zk_request *r = create(z, xid, keeps ? encoded->size : 0);
+    r->args[0] = bytes_of_text(command->name);
+    r->args[1] = keeps ? bytes_copy(r->kept, buf_bytes(encoded)) : buf_bytes(encoded);
     r->verb = order->verb;
     r->taken_us = session->taken_us;
     z->port->outstanding++;
     r->route = (struct router_request){
         .command = command,
-        .args = args,
-        .arg_count = sizeof args / sizeof args[0],
+        .args = r->args,
+        .arg_count = sizeof r->args / sizeof r->args[0],
+        .keeps_args = keeps,
         .resp = 2,
         .stream = &session->stream,
         .reply = &r->reply,
         .arrived_us = session->taken_us,
         .done = on_routed,
     };
-    router_submit_to_group(session->server->router, ZK_GROUP, &r->route);
-    r->route.args = NULL;
+    router_submit(session->server->router, &r->route);
     buf_clear(encoded, ZK_SCRATCH_BYTES_KEPT);
 }
 
 void zk_answer(struct zk_client *z, int32_t xid, int32_t error, struct bytes body)
 {
-    struct zk_request *r = create(z, xid);
+    struct zk_request *r = create(z, xid, 0);
     r->error = error;
     buf_append_bytes(&r->reply, body);
     finish(r);

@@ -4,6 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "format/zk_message.h"
 #include "gateway/router/internal.h"
 #include "protocol/resp_writer.h"
 
@@ -58,6 +59,9 @@ void router_group_split(struct router *r, uint32_t parent)
 static uint32_t group_of(const struct router *r, const struct decoded *d)
 {
     uint64_t cursor = 0;
+    if (d->command->argument == ARGUMENT_ZNODES) {
+        return ZK_GROUP;
+    }
     if (d->command->policy == COMMAND_BY_CURSOR && scan_cursor_read(d->args[1], &cursor)) {
         return router_group_of_cursor(r, cursor);
     }

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "format/zk_message.h"
 #include "gateway/router/internal.h"
 #include "peer/message_kind.h"
 #include "protocol/resp_writer.h"
@@ -387,7 +388,9 @@ void router_end_barrier(struct router *r, struct router_request *request)
 static void submit_keys(struct router *r, struct router_request *request)
 {
     uint32_t group = 1;
-    if (r->options.slots->group_count > 1) {
+    if (request->command->argument == ARGUMENT_ZNODES) {
+        group = ZK_GROUP;
+    } else if (r->options.slots->group_count > 1) {
         size_t count = command_key_count(request->command, request->args, request->arg_count);
         group = router_group_of_keys(r, request->command, request->args, request->arg_count, count);
     }
