@@ -101,6 +101,7 @@ static bool load(struct znode_call *call, struct bytes multi, struct buf *reply)
 {
     struct buf results;
     buf_init(&results, SIZE_MAX / 2);
+    call->is_import = true;
     bool is_done = znode_write(call, multi, &results);
     buf_deinit(&results);
     return is_done && answer(reply, call->has_new_zxid ? NULL : "ERR a znode cannot be stored");

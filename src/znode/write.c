@@ -201,7 +201,7 @@ static enum zk_error load(struct writer *w, const struct znode_request *q)
     struct znode_rows *r = &w->edit.rows;
     struct znode parent;
     struct znode old;
-    if (!znode_is_super(r->call->identities)) {
+    if (!r->call->is_import) {
         return ZK_NO_AUTH;
     }
     if (!znode_path_is_valid(q->path) || q->stat.ephemeral_owner != 0 ||

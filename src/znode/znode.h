@@ -61,6 +61,7 @@ struct znode_call {
     /* If not NULL, this gets the changes in ZooKeeper's order, once all are written. */
     void (*changed)(void *ctx, const struct znode_event *change);
     void *ctx;
+    bool is_import;
 
     /* These are results. */
     struct znode_summary summary; /* after the operation */
@@ -97,7 +98,7 @@ MUST_CHECK bool znode_read(struct znode_call *call, struct bytes request, struct
  * Appends the reply to a request that WRITES or FREES. One that fails takes no zxid.
  *
  * ZK_LOAD, alone or as a part of a multi, has a path, data, an ACL and a Stat, and no body in its
- * reply. It needs the superuser, and makes or overwrites a plain node with that Stat. Of the
+ * reply. It needs is_import, and makes or overwrites a plain node with that Stat. Of the
  * parent's Stat only the number of children changes. The tree's zxid rises above those given.
  */
 MUST_CHECK bool znode_write(struct znode_call *call, struct bytes request, struct buf *out_reply);
