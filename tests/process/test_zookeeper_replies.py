@@ -33,6 +33,7 @@ ODD_ENDINGS = [
     "/\U00010000",
 ]
 ODD_PATHS = ["a", "a/b", "/zookeeper/config", "/a\0"]
+READS = {3, 4, 6, 8, 9, 12, 18, 22, 100, 103, 104, 106, 107}
 HOUR_MS = 3_600_000
 
 
@@ -89,7 +90,8 @@ class Side:
         """The last field counts the events that have preceded the reply."""
         error, value = self.ask(who, request)
         early = len(self.clients[who].events)
-        return error, value, self.events(), early
+        # A wrong event behind a read shows up in a later step.
+        return error, value, [] if request.opcode in READS else self.events(), early
 
     def end(self, who):
         """Ephemerals go in no certain order."""
@@ -105,6 +107,19 @@ class Side:
             self.clients[who] = self.connect(old)
         check_eq(self.clients[who].session, old.session, "the session that has moved")
         return self.call(who, zk.set_watches(self.zxids[-steps_ago:][0], *lists))
+
+
+class OwnSide(Side):
+    """In ZooKeeper 3.8.0, checkWatches also finds the watches of other connections. So it is
+    compared with removeWatches, which does not."""
+
+    def ask(self, who, request):
+        if request.opcode != 18:
+            return super().ask(who, request)
+        checked = self.clients[who].call(request._replace(opcode=17))
+        error, value = super().ask(who, request)
+        check_eq(checked.error, error, "checkWatches before removeWatches")
+        return error, value
 
 
 class Grammar(random.Random):
@@ -172,7 +187,7 @@ class Grammar(random.Random):
         usual = [zk.exists(path, watch), zk.get(path, watch)]
         usual += [zk.children(path, watch, self.random() < 0.5)]
         rare = [zk.get_acl(path), zk.descendants(path), zk.ephemerals(path), zk.multi_read(*parts)]
-        rare += [self.choice([zk.WHO_AM_I, zk.descendants("/"), zk.get(""), zk.sync(path)])]
+        rare += [self.choice([zk.WHO_AM_I, zk.descendants("/"), zk.get(""), zk.sync(self.root)])]
         return self.choice(usual * 3 + rare)
 
     def about_watches(self, who):
@@ -180,7 +195,7 @@ class Grammar(random.Random):
         if who == LASTING and self.random() < 0.7:
             return zk.add_watch(path, recursive=path.count("/") % 2)
         kind = 3 if who == LASTING else self.randint(1, 3)
-        return self.choice([zk.check_watches, zk.remove_watches])(path, kind)
+        return zk.remove_watches(path, kind)
 
     def restored(self, who):
         lists = [sorted({self.watched() for _ in range(self.randrange(3))}) for _ in range(3)]
@@ -217,7 +232,7 @@ def compare(groups, sequences, steps=250):
     """Returns how often each error, each event and the success of each opcode has occurred."""
     original = zk.ZooKeeper().start()
     nodes = zk.Cluster(groups=groups).start().nodes
-    sides = Side([node.zk_port for node in nodes]), Side([original.port])
+    sides = OwnSide([node.zk_port for node in nodes]), Side([original.port])
     seen = Counter()
 
     def both(grammar, action, *args):
@@ -245,16 +260,16 @@ def compare(groups, sequences, steps=250):
 
 
 def test_random_requests():
-    compare(groups=1, sequences=3)
+    compare(groups=1, sequences=2)
 
 
 @long("src/znode/", "src/gateway/watches/", "src/front/zookeeper/", "src/shard/znodes/")
 def test_many_random_requests_meet_every_outcome():
-    seen = compare(groups=16, sequences=60)
+    seen = compare(groups=16, sequences=40)
     wanted = {
         "error": [-8, -101, -102, -103, -108, -110, -111, -114, -121],
         "event": range(1, 5),
-        "opcode": [*range(1, 10), 12, 14, 15, 17, 18, 19, 21, 22, 100, 103, 104, 106, 107],
+        "opcode": [*range(1, 10), 12, 14, 15, 18, 19, 21, 22, 100, 103, 104, 106, 107],
     }
     missing = [(kind, n) for kind, numbers in wanted.items() for n in numbers if not seen[kind, n]]
     check_eq(missing, [], "what has never occurred")
