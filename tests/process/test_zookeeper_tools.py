@@ -290,7 +290,7 @@ def test_figures_outlast_a_restart_and_reach_the_console():
         page.wait_for("#nodes", str(node.port))
         check_eq(page.count("#zookeeper:visible"), 0, "the panel of an unused tree")
         client = session(node)
-        client.ok(zk.add_watch("/a"))
+        client.pipeline([zk.exists(path, watch=True) for path in ("/a", "/b")])
         client.ok(zk.create("/a", b"123", zk.EPHEMERAL))
         page.wait_for("#zookeeper:visible", "5 znodes · 1 ephemeral · 49 B · 1 session")
     tree = {"sessions": 1, "znodes": 5, "ephemerals": 1, "data_bytes": 49}
