@@ -32,6 +32,11 @@ static void pick_faulty(struct plan *plan, struct prng *p)
     o->start_crash_per_mille /= 2;
     plan->faults.gap_us_max = prng_between(p, 1000, 4000) * MS_US;
     plan->faults.cut_pause_per_mille = 500;
+    /* A short absence then takes a snapshot, and the node's clients stay to meet the gap. */
+    if (prng_chance(p, 300)) {
+        o->trailing_bytes = o->payload_bytes = o->missed_bytes = 1;
+        plan->znodes.timeout_s = 2 * TIMEOUT_S;
+    }
     if (prng_chance(p, 200)) {
         plan->faults.weight[SIM_FAULT_FILL] = 20;
         plan->workload.has_full_disks = true;

@@ -199,7 +199,7 @@ static const char *replay_write(struct replay *p)
     if (p->order->version != t->version) {
         return "its session has moved to another connection";
     }
-    if (r == NULL) {
+    if (r == NULL || p->order->number != ++t->applied_count) {
         return "it is not the next write of its connection";
     }
     t->applied = r;

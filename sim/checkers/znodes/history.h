@@ -53,6 +53,7 @@ struct zk_talk {
     struct zk_past_request *last;
     struct zk_past_request *unanswered; /* the first such, or NULL */
     struct zk_past_request *applied;    /* the last such write, or NULL */
+    uint64_t applied_count;
     struct model_watches watches;
     struct buf early_events; /* They have come before the reply to setWatches2. */
 };

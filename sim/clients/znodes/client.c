@@ -270,12 +270,30 @@ static void die(struct znodes_client *c)
     c->known = NULL;
 }
 
+/* Neither a stream of events nor half a packet may keep the session of such a client. */
+static void hang(struct znodes_client *c, uint64_t us)
+{
+    struct znodes_conn *k = c->current;
+    size_t at = begin(k);
+    zk_author_watch_all(&k->output);
+    end(k, at);
+    flush(k);
+    if (prng_chance(&c->author.prng, 300)) {
+        add_bare(k, ZK_PING);
+        sim_conn_send(k->conn, bytes_of(k->output.data, 1));
+        buf_drop_front(&k->output, 1);
+    }
+    c->silent_until_us = now_us(c) + us;
+    k->is_excused = true;
+}
+
 /* Whatever a client does to its session, it does with requests under way. */
 static void work(struct znodes_client *c)
 {
     struct znodes_conn *k = c->current;
     struct prng *p = &c->author.prng;
     uint64_t timeout_us = (uint64_t)k->talk->timeout_ms * MS_US;
+    bool is_calm = c->all->options.is_spared && !c->all->options.has_elections;
     uint64_t whim = prng_below(p, 1000);
     add_pipeline(k);
     if (whim < 4) {
@@ -293,16 +311,10 @@ static void work(struct znodes_client *c)
         dial(c);
     } else if (whim >= 958 && number_of(c) > 0) {
         c->idle_until_us = now_us(c) + prng_below(p, 2 * timeout_us);
-    } else if (whim >= 950 && number_of(c) > 1) {
-        /* Half of these wake just when the session runs out. */
-        uint64_t most_us = prng_chance(p, 500) ? 1500 * MS_US : 2 * timeout_us;
-        c->silent_until_us = now_us(c) + timeout_us + prng_below(p, most_us);
-        k->is_excused = true;
-        if (prng_chance(p, 300)) {
-            add_bare(k, ZK_PING); /* It hangs in the middle of this packet. */
-            sim_conn_send(k->conn, bytes_of(k->output.data, 1));
-            buf_drop_front(&k->output, 1);
-        }
+    } else if (whim >= (is_calm && number_of(c) == 2 ? 800 : 950) && number_of(c) > 1) {
+        /* Most wake just when the session runs out. Only a calm run can tell that it ends late. */
+        bool is_long = prng_chance(p, is_calm ? 800 : 300);
+        hang(c, timeout_us + (is_long ? 2 * timeout_us : prng_below(p, 1500 * MS_US)));
     }
 }
 

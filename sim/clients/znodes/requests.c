@@ -8,6 +8,7 @@
 #define LONG_NAME_BYTES 400
 #define DEPTH_MAX 3u
 #define PARTS_MAX 4u
+#define WATCH_RECURSIVELY 1
 #define WATCHES_OF_ANY_TYPE 3
 
 struct choice {
@@ -216,6 +217,13 @@ void zk_author_request(struct zk_author *a, struct buf *out)
     } else {
         put_body(a, opcode, out);
     }
+}
+
+void zk_author_watch_all(struct buf *out)
+{
+    jute_put_i32(out, ZK_ADD_WATCH);
+    jute_put_bytes(out, bytes_of_text("/"));
+    jute_put_i32(out, WATCH_RECURSIVELY);
 }
 
 void zk_author_login(struct buf *out)
