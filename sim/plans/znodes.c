@@ -47,11 +47,14 @@ static void pick_faulty(struct plan *plan, struct prng *p)
     }
 }
 
-/* Flushes leave no room for other keys. Named locks share the table of leases with the sessions. */
+/*
+ * Flushes leave no room for other keys, whose client is the only one that older builds answer.
+ * Named locks share the table of leases with the sessions.
+ */
 static void pick_neighbours(struct plan *plan, struct prng *p)
 {
     struct workload_options *w = &plan->workload;
-    plan->znodes.has_flushes = prng_chance(p, 400);
+    plan->znodes.has_flushes = prng_chance(p, 400) && plan->env.older_build_per_mille == 0;
     w->clients = plan->znodes.has_flushes ? 0 : 1;
     w->pipeliners = 0;
     w->pipeline_max = 4;
