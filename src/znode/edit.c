@@ -235,10 +235,10 @@ static bool commit(struct znode_edit *e)
     znode_summary_encode(&e->summary, &e->value);
     znode_put_row(&e->rows, ZNODE_ROW_SUMMARY, none, buf_bytes(&e->value));
     enum status status = e->rows.has_stopped ? STATUS_BUSY : write_set_commit(&e->changes);
-    if (status == STATUS_BUSY) {
+    /* The edit has read each key, or knows that it is absent, so only a bad disk fails here. */
+    if (status == STATUS_BUSY || !znode_require(&e->rows, status == STATUS_OK)) {
         return false;
     }
-    ensure(status == STATUS_OK); /* The edit has read each key, or knows that it is absent. */
     call->summary = e->summary;
     call->has_new_zxid = true;
     for (struct decoder d = decoder_of(buf_bytes(&e->events)); d.rest.size > 0;) {

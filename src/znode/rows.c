@@ -204,7 +204,7 @@ void znode_put_row(struct znode_rows *r, enum znode_row row, struct bytes name, 
     struct object object = {.type = OBJECT_TYPE_STRING, .value = value};
     if (znode_spend(r, WORK_PAGE + name.size + value.size)) {
         enum status status = view_put(r->view, znode_key(&r->key, row, name), &object);
-        ensure(status == STATUS_OK);
+        r->has_stopped = status != STATUS_OK; /* The disk may have failed. */
     }
 }
 
@@ -212,6 +212,6 @@ void znode_delete_row(struct znode_rows *r, enum znode_row row, struct bytes nam
 {
     if (znode_spend(r, WORK_PAGE + name.size)) {
         enum status status = view_delete(r->view, znode_key(&r->key, row, name));
-        ensure(status == STATUS_OK);
+        r->has_stopped = status != STATUS_OK;
     }
 }
