@@ -156,7 +156,7 @@ void watcher_wait(struct watcher *w)
 bool watcher_reply(struct watcher *w, struct watcher_reply *inout_reply)
 {
     uint64_t zxid = inout_reply->zxid;
-    ensure(w->begun > w->answered);
+    ensure(w->is_lost || w->begun > w->answered); /* The reply that has lost it may come again. */
     release(w, zxid);
     if (w->is_lost) {
         return false;
