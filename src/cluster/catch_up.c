@@ -16,12 +16,7 @@ static bool is_voter(const struct replica *r)
 {
     struct engine_config config;
     replica_config(r, &config);
-    for (unsigned i = 0; i < config.count; i++) {
-        if (config.members[i].id == replica_id(r)) {
-            return config.members[i].is_voter;
-        }
-    }
-    return false;
+    return engine_config_is_voter(&config, replica_id(r));
 }
 
 /* A copy that only evens out the shares may take hours, and its group is complete without it. */
