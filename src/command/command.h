@@ -497,6 +497,8 @@ MUST_CHECK enum status command_look_up(struct command_call *call,
 enum command_result command_reply_prepared(struct command_call *call);
 /* Replies OK and returns COMMAND_DONE. */
 enum command_result command_ok(struct command_call *call);
+/* Fails with the hint of a command that is marked COMMAND_REFUSED. */
+enum command_result command_refuse(struct command_call *call);
 /* Writes text as the error reply and returns COMMAND_ERROR. */
 enum command_result command_fail(struct command_call *call, const char *text);
 __attribute__((format(printf, 2, 3))) enum command_result command_failf(struct command_call *call,

@@ -320,6 +320,11 @@ enum status command_look_up(struct command_call *call, struct bytes key, struct 
     return s;
 }
 
+enum command_result command_refuse(struct command_call *call)
+{
+    return command_fail(call, call->command->hint);
+}
+
 enum command_result command_ok(struct command_call *call)
 {
     resp_write_simple(call->reply, "OK");

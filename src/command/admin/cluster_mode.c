@@ -280,11 +280,6 @@ static enum command_result failure_reports_run(struct command_call *call)
     return COMMAND_DONE;
 }
 
-static enum command_result refuse_run(struct command_call *call)
-{
-    return command_fail(call, call->command->hint);
-}
-
 /* ---- the table ------------------------------------------------------------------------------- */
 
 static const char *const help_lines[] = {
@@ -352,7 +347,7 @@ static const struct command commands[] = {
 
 static const struct command other_subcommand = {
     .name = "cluster",
-    .handler = refuse_run,
+    .handler = command_refuse,
     .flags = COMMAND_REFUSED | COMMAND_STALE_OK,
     .hint = "ERR slots and leaders move by themselves here; see DOUGONG HELP",
 };

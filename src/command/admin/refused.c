@@ -7,12 +7,11 @@
 #include "command/help.h"
 #include "protocol/resp_writer.h"
 
-static enum command_result refuse_run(struct command_call *call);
 static enum command_result module_list_run(struct command_call *call);
 
 #define ROW(container_, name_, arity_, flags_, hint_)                                              \
     {                                                                                              \
-        .name = (name_), .container = (container_), .handler = refuse_run, .arity = (arity_),      \
+        .name = (name_), .container = (container_), .handler = command_refuse, .arity = (arity_),  \
         .flags = COMMAND_REFUSED | COMMAND_STALE_OK | (flags_), .hint = (hint_),                   \
     }
 
@@ -153,11 +152,6 @@ const struct command command_table_refused[] = {
     },
     {.name = NULL},
 };
-
-static enum command_result refuse_run(struct command_call *call)
-{
-    return command_fail(call, call->command->hint);
-}
 
 static enum command_result module_list_run(struct command_call *call)
 {

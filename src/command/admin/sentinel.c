@@ -10,11 +10,6 @@ static enum command_result question_run(struct command_call *call)
                : command_fail(call, "ERR this server is no node of a cluster");
 }
 
-static enum command_result order_run(struct command_call *call)
-{
-    return command_fail(call, call->command->hint);
-}
-
 /* Unlike in Redis these are not administrative, because the users of applications need them. */
 #define QUESTION(name_, form_, arity_, since_, summary_)                                           \
     {                                                                                              \
@@ -25,7 +20,7 @@ static enum command_result order_run(struct command_call *call)
     }
 #define ORDER(name_)                                                                               \
     {                                                                                              \
-        .name = (name_), .container = "sentinel", .handler = order_run, .arity = -2,               \
+        .name = (name_), .container = "sentinel", .handler = command_refuse, .arity = -2,          \
         .flags = COMMAND_REFUSED | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,                           \
         .hint = "ERR the nodes watch each other and fail over by themselves; to move clients "     \
                 "off a node, stop it or use DOUGONG DRAIN",                                        \
