@@ -66,9 +66,6 @@ enum status local_row(struct view_local *v, struct bytes row_key, struct blob **
         store_fetch_add(v->looked_up, row_key);
     }
     enum status s = (is_passing(v) ? store_peek : store_get)(v->store, row_key, out_row);
-    if (s == STATUS_NOT_CACHED && omap_has(&v->absent, row_key)) {
-        return STATUS_NOT_FOUND;
-    }
     if (s == STATUS_NOT_CACHED && v->is_keeping) {
         if (v->missed_first.size == 0) {
             buf_append_bytes(&v->missed_first, row_key);
@@ -90,6 +87,9 @@ static void keep_row(struct view_local *v, struct blob *row)
 static enum status object_row_of(struct view_local *v, struct bytes key, struct blob **out_row)
 {
     struct omap_item item;
+    if (v->absent.count > 0 && omap_has(&v->absent, buf_bytes(&v->row_key))) {
+        return STATUS_NOT_FOUND;
+    }
     if (v->space.database != DATABASE_HOLDERS) {
         return local_row(v, buf_bytes(&v->row_key), out_row);
     }
@@ -161,6 +161,9 @@ static void put_row(struct view_local *v,
     v->stats->row_bytes_written += v->row_key.size + blob->size;
     keep_row(v, blob);
     v->is_known = false;
+    if (v->absent.count > 0) {
+        omap_remove(&v->absent, buf_bytes(&v->row_key));
+    }
     if (is_walked(v)) {
         omap_put(&v->walked_rows, buf_bytes(&v->row_key), blob_ref(blob));
     }

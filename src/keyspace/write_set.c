@@ -235,9 +235,13 @@ static void write_set_expect_all(struct view *view, const struct extent *extent)
     view_expect_all(write_set_of(view)->below, extent);
 }
 
+/* A key that only this write set has deleted still exists below. */
 static void write_set_know_absent(struct view *view, struct bytes key)
 {
-    view_know_absent(write_set_of(view)->below, key);
+    struct write_set *v = write_set_of(view);
+    if (!is_flushed(v) && !write_set_has(v, key)) {
+        view_know_absent(v->below, key);
+    }
 }
 
 /* The pages that the transaction has changed so far go over to the new extent. */

@@ -65,7 +65,7 @@ static inline bool fixture_cache(void *ctx, struct bytes key)
 
 static inline void fixture_know_absent(struct view *v, struct bytes key)
 {
-    CHECK(omap_has(&f.cached, key) || !omap_has(&f.rows, key));
+    CHECK(!omap_has(&f.rows, key));
     fixture_cache(v, key);
 }
 
