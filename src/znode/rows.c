@@ -18,30 +18,74 @@ bool znode_is_key_of_node(struct bytes key)
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
+/*
+ * Most numbers of most nodes are 0, or equal to those of the creation. So the row has a mask, and
+ * then only the others.
+ */
 void znode_encode(const struct znode *node, struct buf *out)
 {
-    struct zk_stat stat = node->stat;
-    stat.cversion = (int32_t)node->creates;
-    jute_put_stat(out, &stat);
-    jute_put_i64(out, node->descendants);
-    jute_put_i64(out, node->ttl_ms);
-    jute_put_i64(out, (int64_t)node->due_ms);
+    const struct zk_stat *s = &node->stat;
+    const int64_t numbers[] = {
+        s->czxid,
+        s->mzxid ^ s->czxid,
+        s->pzxid ^ s->czxid,
+        s->ctime,
+        s->mtime ^ s->ctime,
+        s->version,
+        s->aversion,
+        s->ephemeral_owner,
+        znode_has_data_row(node) ? s->data_length : 0,
+        s->children,
+        node->creates,
+        node->descendants,
+        node->ttl_ms,
+        (int64_t)node->due_ms,
+    };
+    size_t at = out->size;
+    uint32_t mask = 0;
+    jute_put_i32(out, 0);
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        if (numbers[i] != 0) {
+            mask |= 1u << i;
+            jute_put_i64(out, numbers[i]);
+        }
+    }
+    put_u32_be(out->data + at, mask);
     jute_put_bytes(out, node->acl);
     jute_put_nullable(out, node->data);
+}
+
+static int64_t next_number(struct decoder *d, uint32_t *inout_mask)
+{
+    bool is_stored = (*inout_mask & 1u) != 0;
+    *inout_mask >>= 1;
+    return is_stored ? jute_i64(d) : 0;
 }
 
 static bool decode_node(struct bytes value, struct znode *node)
 {
     struct decoder d = decoder_of(value);
-    node->stat = jute_stat(&d);
-    node->creates = (uint32_t)node->stat.cversion;
-    node->stat.cversion = (int32_t)(2 * node->creates - (uint32_t)node->stat.children);
-    node->descendants = jute_i64(&d);
-    node->ttl_ms = jute_i64(&d);
-    node->due_ms = (uint64_t)jute_i64(&d);
+    struct zk_stat *s = &node->stat;
+    uint32_t mask = (uint32_t)jute_i32(&d);
+    s->czxid = next_number(&d, &mask);
+    s->mzxid = next_number(&d, &mask) ^ s->czxid;
+    s->pzxid = next_number(&d, &mask) ^ s->czxid;
+    s->ctime = next_number(&d, &mask);
+    s->mtime = next_number(&d, &mask) ^ s->ctime;
+    s->version = (int32_t)next_number(&d, &mask);
+    s->aversion = (int32_t)next_number(&d, &mask);
+    s->ephemeral_owner = next_number(&d, &mask);
+    s->data_length = (int32_t)next_number(&d, &mask);
+    s->children = (int32_t)next_number(&d, &mask);
+    node->creates = (uint32_t)next_number(&d, &mask);
+    node->descendants = next_number(&d, &mask);
+    node->ttl_ms = next_number(&d, &mask);
+    node->due_ms = (uint64_t)next_number(&d, &mask);
     node->acl = jute_bytes(&d);
     node->data = jute_bytes(&d);
-    return decoder_is_done(&d) && node->acl.size <= LIMIT_ZNODE_ACL_BYTES;
+    s->cversion = (int32_t)(2 * node->creates - (uint32_t)s->children);
+    s->data_length = znode_has_data_row(node) ? s->data_length : (int32_t)node->data.size;
+    return decoder_is_done(&d) && mask == 0 && node->acl.size <= LIMIT_ZNODE_ACL_BYTES;
 }
 
 void znode_summary_encode(const struct znode_summary *summary, struct buf *out)
