@@ -154,6 +154,9 @@ static void tick_due(struct env_timer *timer)
     feeds_tick(n);
 }
 
+/* For znodes, asking subscribes to the commits, and is repeated only in case that has lapsed. */
+#define RESUBSCRIBE_MS 10u
+
 static void haste_due(struct env_timer *timer)
 {
     struct notify *n = container_of(timer, struct notify, haste);
@@ -187,7 +190,8 @@ static void pass_on(struct notify *n)
     if (!feeds_await_commit(n, false)) {
         n->warm_rounds = 0;
     } else if (is_in_haste(n)) {
-        env_timer_start_if_idle(env, &n->haste, NOTIFY_HASTE_MS);
+        bool is_told = n->options.is_for_znodes && n->is_ready;
+        env_timer_start_if_idle(env, &n->haste, is_told ? RESUBSCRIBE_MS : NOTIFY_HASTE_MS);
     }
     if (n->is_wanted && !n->is_ready && n->warm_rounds == 0 && feeds_are_started(n)) {
         n->is_ready = true;
