@@ -56,7 +56,7 @@
 #define ROWS_GROWTH_PART 2u
 #define ROWS_GROWTH_MAX (160u * MIB)
 /* A burst has logged at least BURST_BYTES. It ends when LULL_US pass with less than LULL_BYTES. */
-#define BURST_BYTES (64u * MIB)
+#define BURST_BYTES (16u * MIB)
 #define LULL_BYTES (64u * KIB)
 #define LULL_US (2u * SECOND_US)
 
