@@ -8,6 +8,8 @@
  *
  * This file is not linked into the tests or the simulator. Sanitizer builds use their own malloc.
  */
+#include "main/large_blocks.h"
+
 #include <dlfcn.h>
 #include <errno.h>
 #include <malloc.h>
@@ -36,6 +38,16 @@
 #define UNITS (SLOT_BYTES / UNIT_BYTES)
 #define SHARED_BYTES_MAX (4u * 1024u * 1024u)
 #define HUGE_PAGE_BYTES ((size_t)2 * 1024 * 1024)
+#define PAGE_UNITS (HUGE_PAGE_BYTES / UNIT_BYTES)
+/* Without huge pages, returning so many takes the system a few milliseconds. */
+#define TRIMMED_PAGES_MAX 16u
+
+/* A page is returned only after a while, because the next block often follows at once. */
+enum page_state {
+    PAGE_UNTOUCHED,
+    PAGE_USED,
+    PAGE_IDLE, /* It has been free since the last trim. */
+};
 
 struct region {
     uint8_t *base;
@@ -46,6 +58,7 @@ struct region {
     uint32_t too_large;     /* no free run has this many units; 0 if unknown */
     uint16_t blocks[UNITS]; /* length in units of the block starting here, or 0 */
     uint8_t taken[UNITS];
+    enum page_state pages[UNITS / PAGE_UNITS];
 };
 
 /* Maps an address to its region. Untouched pages of this array use no memory. */
@@ -151,6 +164,9 @@ static void *take(struct region *r, uint32_t at, uint32_t count)
     memset(r->taken + at, 1, count);
     r->blocks[at] = (uint16_t)count;
     r->used += count;
+    for (size_t page = at / PAGE_UNITS; page * PAGE_UNITS < at + count; page++) {
+        r->pages[page] = PAGE_USED;
+    }
     return r->base + (size_t)at * UNIT_BYTES;
 }
 
@@ -192,6 +208,25 @@ static void free_shared(struct region *r, const void *memory)
     }
     *link = r->next;
     region_destroy(r);
+}
+
+/* One lasting block would otherwise keep all that its region has ever used. */
+void large_blocks_trim(void)
+{
+    unsigned trimmed = 0;
+    (void)pthread_mutex_lock(&lock);
+    for (struct region *r = shared; r != NULL; r = r->next) {
+        for (size_t page = 0; page < UNITS / PAGE_UNITS; page++) {
+            if (r->pages[page] == PAGE_IDLE && trimmed++ < TRIMMED_PAGES_MAX) {
+                (void)madvise(r->base + page * HUGE_PAGE_BYTES, HUGE_PAGE_BYTES, MADV_DONTNEED);
+                r->pages[page] = PAGE_UNTOUCHED;
+            } else if (r->pages[page] == PAGE_USED &&
+                       memchr(r->taken + page * PAGE_UNITS, 1, PAGE_UNITS) == NULL) {
+                r->pages[page] = PAGE_IDLE;
+            }
+        }
+    }
+    (void)pthread_mutex_unlock(&lock);
 }
 
 /* ---- blocks of both kinds -------------------------------------------------------------------- */
@@ -353,6 +388,12 @@ EXPORTED void *realloc(void *memory, size_t size)
         free(memory);
     }
     return changed;
+}
+
+#else
+
+void large_blocks_trim(void)
+{
 }
 
 #endif

@@ -16,6 +16,7 @@
 #include "main/export.h"
 #include "main/http_port.h"
 #include "main/import.h"
+#include "main/large_blocks.h"
 #include "main/local.h"
 #include "main/lock.h"
 #include "main/memory.h"
@@ -37,6 +38,7 @@
 struct program {
     struct uv_env *env;
     struct node *node;
+    struct env_timer trim;
 };
 
 static const struct query queries[] = {
@@ -86,6 +88,13 @@ static void on_signal(void *owner, int signal_number)
     } else {
         node_stop(program->node, on_stopped, program);
     }
+}
+
+static void trim_heap(struct env_timer *timer)
+{
+    struct program *program = container_of(timer, struct program, trim);
+    large_blocks_trim();
+    env_timer_start(uv_env_port(program->env), timer, LARGE_BLOCKS_TRIM_MS);
 }
 
 static void on_stop_wanted(void *owner)
@@ -196,7 +205,7 @@ static int run(struct configuration *c)
     const struct options *options = &c->options;
     struct addresses lists;
     struct node_options node_options = node_options_of(c, &lists);
-    struct program program = {.env = uv_env_create()};
+    struct program program = {.env = uv_env_create(), .trim.cb = trim_heap};
     uv_env_set_log_level(program.env, c->log_level);
     node_options.store_files = uv_env_keep_files(program.env, STORE_FILES_MIN, STORE_FILES_MAX);
     if (node_options.store_files == 0) {
@@ -222,6 +231,7 @@ static int run(struct configuration *c)
     } else if (!options->only_checks) {
         uv_env_on_signal(program.env, on_signal, &program);
         uv_env_catch_sighup(program.env);
+        trim_heap(&program.trim);
         uv_env_run(program.env);
     }
     int exit_status = usage_exit_status(s, &error);

@@ -210,3 +210,32 @@ TEST(blocks_of_many_threads)
     }
     CHECK_EQ(count_regions(), 0);
 }
+
+static bool is_resident(uint8_t *page)
+{
+    unsigned char state = 0;
+    CHECK(mincore(page, 1, &state) == 0);
+    return (state & 1u) != 0;
+}
+
+TEST(a_trim_returns_only_pages_that_have_stayed_free)
+{
+    const size_t size = HUGE_PAGE_BYTES + UNIT_BYTES;
+    uint8_t *lasting = blocks_malloc(size);
+    uint8_t *third_page = lasting + 2 * HUGE_PAGE_BYTES;
+    mark(lasting, size, 1);
+    for (unsigned round = 0; round < 2; round++) {
+        uint8_t *passing = blocks_malloc(size);
+        memset(passing, 2, size);
+        large_blocks_trim();
+        large_blocks_trim();
+        CHECK(is_marked(passing, size, 2));
+        blocks_free(passing);
+        large_blocks_trim();
+        CHECK(is_resident(third_page));
+    }
+    large_blocks_trim();
+    CHECK(!is_resident(third_page));
+    CHECK(is_marked(lasting, size, 1));
+    blocks_free(lasting);
+}
