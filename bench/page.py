@@ -5,7 +5,8 @@
     bench/run page PART...      only these; the others keep their saved results
     bench/run page --render     none
 
-It also writes the plots, and the figures of the README. It needs Debian's Python for Matplotlib.
+It also writes the plots, and the figures of the README. What follows a line `@into PAGE` goes
+between the markers of that page of docs. It needs Debian's Python for Matplotlib.
 """
 
 import argparse
@@ -41,7 +42,7 @@ class Part(NamedTuple):
     name: str
     seconds: int
     arguments: str
-    section: str
+    section: str  # a link to it
 
     @property
     def path(self) -> Path:
@@ -52,10 +53,12 @@ Results = dict[Part, dict[str, Any]]
 
 
 def read_parts() -> dict[str, Part]:
-    parts, section = {}, ""
+    parts, page, section = {}, "", ""
     for line in TEMPLATE.read_text().splitlines():
         if line.startswith("## "):
-            section = line[3:]
+            section = f"[{line[3:]}]({page}#{anchor(line[3:])})"
+        elif line.startswith("@into "):
+            page = line.split()[1]
         elif line.startswith("@part "):
             _, name, seconds, arguments = line.split(maxsplit=3)
             parts[name] = Part(name, int(seconds), arguments, section)
@@ -141,7 +144,7 @@ def slower(results: Results) -> list[str]:
         lines += [row for _, row in sorted(rows)[:SLOWER_ROWS]]
     if sections := dict.fromkeys(p.section for p, result in results.items() if result["missed"]):
         lines += ["", "These sections name requirements that are missed:", ""]
-    return lines + [f"- [{title}](#{anchor(title)})" for title in sections]
+    return lines + [f"- {link}" for link in sections]
 
 
 def anchor(title: str) -> str:
@@ -176,10 +179,10 @@ def part_lines(part: Part, results: Results) -> list[str]:
     return lines + (["", "**Missed:**", "", *result["missed"]] if result["missed"] else [])
 
 
-def render(parts: dict[str, Part], results: Results) -> None:
+def filled(template: str, parts: dict[str, Part], results: Results) -> str:
     blocks = {"@headline": headline, "@slower": slower, "@facts": fact_lines}
     lines: list[str] = []
-    for line in TEMPLATE.read_text().splitlines():
+    for line in template.splitlines():
         if line.startswith("@part "):
             lines += map(wrapped, part_lines(parts[line.split()[1]], results))
         elif line.startswith("@"):
@@ -190,11 +193,22 @@ def render(parts: dict[str, Part], results: Results) -> None:
                 lines.append(line)
         else:
             lines.append(line)
-    save(ROOT / "docs/performance.md", re.sub(r"\n{3,}", "\n\n", "\n".join([*lines, ""])))
+    return re.sub(r"\n{3,}", "\n\n", "\n".join(lines))
+
+
+def insert(page: Path, text: str) -> None:
+    between = r"(?s)(?<=<!-- make bench -->\n).*(?=\n<!-- end -->)"
+    save(page, re.sub(between, lambda _: text, page.read_text()))
+
+
+def render(parts: dict[str, Part], results: Results) -> None:
+    own, *others = TEMPLATE.read_text().split("\n@into ")
+    save(ROOT / "docs/performance.md", filled(own, parts, results) + "\n")
+    for other in others:
+        page, template = other.split("\n", 1)
+        insert(ROOT / "docs" / page, filled(template, parts, results))
     if parts["goals"] in results:
-        readme, text = ROOT / "README.md", "\n".join(map(wrapped, headline(results)))
-        between = r"(?s)(?<=<!-- make bench -->\n).*(?=\n<!-- end -->)"
-        save(readme, re.sub(between, text, readme.read_text()))
+        insert(ROOT / "README.md", "\n".join(map(wrapped, headline(results))))
 
 
 def main() -> None:

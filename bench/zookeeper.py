@@ -22,6 +22,7 @@ MEMORY_SHARE_MAX = 0.25
 FIRINGS = 9
 FIRING_MS_MAX = 100
 WARM_UP_SECONDS = 8
+IDLE_SECONDS = 10
 
 CREATE = Rounds("create", SESSIONS, "own", "create")
 WATCHES = Rounds("10,000 watches on one znode fire", 10000, "shared", "watch")
@@ -66,19 +67,29 @@ class Sessions(Locking):
         self.settle()
         return rate
 
+    def resident_mib(self) -> float:
+        return sum(map(status_bytes, self.system.servers)) / (1 << 20)
+
+
+def memory_row(when: str, sizes: list[float]) -> Report:
+    name = f"{MEMORY}, {when}"
+    share = sizes[0] / sizes[1] if sizes[1:] else 0
+    texts = " | ".join(f"{size:,.0f} MiB" for size in sizes)
+    missed = [f"- {name}: {share:.2f} of ZooKeeper's"] if share > MEMORY_SHARE_MAX else []
+    return [f"| {name} | {texts} | ≤ {MEMORY_SHARE_MAX} × |"], missed
+
 
 def memory(systems: list[Sessions]) -> Report:
     """This comes first, while both have done the same work. It also warms ZooKeeper up."""
-    sizes = []
+    loaded = []
     for each in systems:
         for _ in range(ZNODES // ZNODES_PER_RUN):
             each.measure(CREATE, ZNODES_PER_RUN)
         each.settle()
-        sizes.append(sum(map(status_bytes, each.system.servers)) / (1 << 20))
-    share = sizes[0] / sizes[1] if sizes[1:] else 0
-    texts = " | ".join(f"{size:,.0f} MiB" for size in sizes)
-    missed = [f"- {MEMORY}: {share:.2f} of ZooKeeper's"] if share > MEMORY_SHARE_MAX else []
-    return [f"| {MEMORY} | {texts} | ≤ {MEMORY_SHARE_MAX} × |"], missed
+        loaded.append(each.resident_mib())
+    time.sleep(IDLE_SECONDS)
+    idle = [each.resident_mib() for each in systems]
+    return joined([memory_row("just created", loaded), memory_row(f"{IDLE_SECONDS} s idle", idle)])
 
 
 def watches(systems: list[Sessions]) -> Report:
