@@ -48,7 +48,7 @@ static const struct check {
      check_loading,
      "Until it ends, clients get LOADING.",
      "Wait for it, or run it again if it was interrupted. `dougong restore --abort` gives it up "
-     "and leaves the cluster empty."},
+     "and deletes what it has written."},
     {"tree-closed",
      SEVERITY_BROKEN,
      check_tree_closed,

@@ -75,7 +75,8 @@ struct loading_state {
 struct loading_report {
     struct loading_state state;
     uint64_t counter; /* The operation counter is at least about this, by the group's clock. */
-    uint64_t leases;
+    uint64_t leases;  /* without ZooKeeper's sessions */
+    /* The tree counts only while a restore owns it, or if it forbids the load in question. */
     uint64_t keys[DATABASES_STORED];
     struct slot_range range;
     uint8_t level;
@@ -99,6 +100,18 @@ static inline uint8_t loading_last_database(const struct loading_progress *p)
 static inline bool loading_is_closed(const struct loading_state *s)
 {
     return s->order.phase >= LOAD_CLOSING;
+}
+
+/* Only a restore continues another cluster, and so has a floor. */
+static inline bool loading_is_restore(const struct loading_order *o)
+{
+    return o->floor != 0;
+}
+
+/* Other loads leave ZooKeeper's tree to its clients (LOAD-10). */
+static inline bool loading_owns_tree(const struct loading_state *s)
+{
+    return loading_is_closed(s) && loading_is_restore(&s->order);
 }
 
 /* Returns true if the cluster goes on from this phase by itself. */

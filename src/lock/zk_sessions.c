@@ -26,6 +26,18 @@ bool zk_lease_find(const struct lock_table *t, uint64_t id, struct zk_lease *out
     return true;
 }
 
+bool zk_lease_first(const struct lock_table *t, uint64_t *out_id)
+{
+    const struct omap_node *at = NULL;
+    struct omap_item item;
+    if (!omap_next(&t->leases, &at, &item)) {
+        return false;
+    }
+    const struct lease *l = omap_pointer_of(&item);
+    *out_id = l->number;
+    return l->kind == LEASE_ZOOKEEPER;
+}
+
 bool zk_lease_has_room(const struct lock_table *t)
 {
     return t->zk_sessions < LIMIT_ZOOKEEPER_SESSIONS && t->leases.count < LIMIT_GROUP_LEASES;

@@ -54,6 +54,7 @@ shard_lib = static_library(
         'txn/walk.c',
         'znodes/apply.c',
         'znodes/import.c',
+        'znodes/loading.c',
         'znodes/sweeper.c',
     ),
     include_directories: root_inc,

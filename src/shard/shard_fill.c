@@ -165,7 +165,8 @@ static bool check_object(struct fill *f,
 static bool fits_database(const struct fill *f, const struct backup_record *r)
 {
     if (r->key.database == DATABASE_ZNODES) {
-        return f->shard->state.level >= LEVEL_ZOOKEEPER && slot_of_key(r->key.name) == 0 &&
+        return f->shard->state.level >= LEVEL_ZOOKEEPER &&
+               loading_owns_tree(&f->shard->state.load) && slot_of_key(r->key.name) == 0 &&
                r->object.expires_ms == 0 && r->object.fields.count == 0;
     }
     return r->key.database != DATABASE_MARKS ||

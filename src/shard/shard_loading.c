@@ -14,6 +14,9 @@ static bool needs_pass(const struct shard *s, const struct command *command)
         return (command->flags & COMMAND_WRITE) != 0 &&
                (command->type == OBJECT_TYPE_HASH || command->id == COMMAND_ID_DEL);
     }
+    if (command->argument == ARGUMENT_ZNODES) {
+        return loading_is_restore(&s->state.load.order);
+    }
     return !command_has_trait(command, TRAIT_ANY_RANGE) &&
            !command_has_trait(command, TRAIT_IN_GROUP_0) && command->id != COMMAND_ID_EXPIRE_DUE;
 }
@@ -56,17 +59,28 @@ bool shard_shuts_out(const struct shard *s,
     return error != NULL;
 }
 
+static bool has_lock_verb(const struct shard *s, enum lock_verb verb)
+{
+    struct lock_request request;
+    return lock_request_read(s->args.list[1], &request) == STATUS_OK && request.verb == verb;
+}
+
+/* ZooKeeper's sessions either go on during a load, or their gateways must learn of their end. */
+bool shard_shuts_out_lock_read(struct shard *s, const struct shard_command *c, struct buf *reply)
+{
+    return loading_is_closed(&s->state.load) && !has_lock_verb(s, LOCK_RENEW) &&
+           shard_shuts_out(s, c->command, c->head.pass, reply);
+}
+
 /* Holders of the old cluster may still trust their leases (LOAD-7). */
 static bool delays_lock(struct shard *s, const struct command *command, struct buf *reply)
 {
     struct loading_state *load = &s->state.load;
-    struct lock_request request;
     if (s->progress.stamp_ms >= load->locks_from_ms) {
         load->locks_from_ms = 0; /* A slower clock must not bring the delay back. */
         return false;
     }
-    if (command->id != COMMAND_ID_LOCKTAKE ||
-        lock_request_read(s->args.list[1], &request) != STATUS_OK || request.verb != LOCK_ACQUIRE) {
+    if (command->id != COMMAND_ID_LOCKTAKE || !has_lock_verb(s, LOCK_ACQUIRE)) {
         return false;
     }
     resp_write_errorf(reply,
@@ -116,29 +130,50 @@ const struct loading_state *shard_loading_state(const struct shard *s)
     return &s->state.load;
 }
 
-static struct loading_report report_of(const struct shard *s, uint64_t now_ms)
+static struct loading_report report_of(const struct shard *s, uint64_t now_ms, bool tree_obstructs)
 {
     struct loading_report report = {
         .state = s->state.load,
         .counter = shard_counter_at(s, now_ms),
-        .leases = lock_table_rows(s->state.locks),
+        .leases = lock_table_rows(s->state.locks) - shard_lock_counts(s).zk_sessions,
         .range = s->state.range,
         .level = (uint8_t)s->state.level,
     };
     for (unsigned i = 0; i < DATABASES_STORED && s->options.group != 0; i++) {
         report.keys[i] = s->state.databases[i].keys;
     }
+    if (!tree_obstructs && !loading_owns_tree(&s->state.load)) {
+        report.keys[DATABASE_ZNODES] = 0;
+    }
     return report;
 }
 
-enum status shard_loading_look(struct shard *s, const struct command_call *call)
+static struct loading_order order_of(const struct command_call *call)
 {
-    struct loading_report report = report_of(s, call->now_ms);
+    struct decoder d = decoder_of(call->args[1]);
+    struct loading_order order;
+    loading_order_decode(&d, &order);
+    return order;
+}
+
+static void answer(const struct shard *s, const struct command_call *call, bool tree_obstructs)
+{
+    struct loading_report report = report_of(s, call->now_ms, tree_obstructs);
     struct buf bytes;
     buf_init(&bytes, KIB);
     loading_report_append(&bytes, &report);
     resp_write_bulk(call->reply, buf_bytes(&bytes));
     buf_deinit(&bytes);
+}
+
+enum status shard_loading_look(struct shard *s, const struct command_call *call)
+{
+    struct loading_order order = order_of(call);
+    bool tree_obstructs = false;
+    if (!shard_znodes_obstruct(s, call->view, &order, &tree_obstructs)) {
+        return STATUS_NOT_CACHED;
+    }
+    answer(s, call, tree_obstructs);
     return STATUS_OK;
 }
 
@@ -166,7 +201,7 @@ static void enter(struct shard *s, const struct loading_order *order)
 
 static void close_if_empty(struct shard *s, const struct loading_order *order)
 {
-    struct loading_report report = report_of(s, 0);
+    struct loading_report report = report_of(s, 0, false);
     if (loading_report_count(&report) > 0 || has_open_votes(s)) {
         return;
     }
@@ -179,6 +214,9 @@ static void close_if_empty(struct shard *s, const struct loading_order *order)
     }
     /* Records have no events, so clients must forget that they have seen their keys absent. */
     view_tell(&s->apply.view.base, (struct touch){.kind = TOUCH_FLUSHED});
+    if (loading_is_restore(order)) {
+        shard_znodes_clear(s);
+    }
 }
 
 static void end(struct shard *s, const struct loading_order *order)
@@ -193,7 +231,7 @@ static void end(struct shard *s, const struct loading_order *order)
     }
 }
 
-/* The group was empty when it closed, so all that it has is the load's. */
+/* The group was empty when it closed, so all that it reports is the load's. */
 static void empty_and_open(struct shard *s, const struct loading_order *order)
 {
     struct view *view = &s->apply.view.base;
@@ -202,9 +240,10 @@ static void empty_and_open(struct shard *s, const struct loading_order *order)
         return;
     }
     shard_fill_end(s);
-    for (uint8_t i = 0; i < DATABASES_STORED && s->options.group != 0; i++) {
-        if (s->state.databases[i].keys > 0) {
-            view_select(view, i);
+    struct loading_report report = report_of(s, 0, false);
+    for (unsigned i = 0; i < DATABASES_STORED; i++) {
+        if (report.keys[i] > 0) {
+            view_select(view, (uint8_t)i);
             view_flush(view);
         }
     }
@@ -252,11 +291,15 @@ static void follow(struct shard *s, const struct loading_order *order)
 /* An order that does not fit has no effect. Its sender learns from the report what holds. */
 enum status shard_loading_step(struct shard *s, const struct command_call *call)
 {
-    struct decoder d = decoder_of(call->args[1]);
-    struct loading_order order;
-    loading_order_decode(&d, &order);
-    if (s->state.level >= LEVEL_BACKUP) {
+    struct loading_order order = order_of(call);
+    bool tree_obstructs = false;
+    if (order.phase == LOAD_LOADING &&
+        !shard_znodes_obstruct(s, call->view, &order, &tree_obstructs)) {
+        return shard_apply_stopped(s);
+    }
+    if (s->state.level >= LEVEL_BACKUP && !tree_obstructs) {
         follow(s, &order);
     }
-    return shard_loading_look(s, call);
+    answer(s, call, tree_obstructs);
+    return STATUS_OK;
 }

@@ -18,6 +18,8 @@ bool shard_shuts_out(const struct shard *s,
                      struct buf *reply);
 /* Works like that for the command in s->args that is being applied, and notes it if it runs. */
 bool shard_shuts_out_logged(struct shard *s, const struct shard_command *c, struct buf *reply);
+/* Works like that for the LOCKREAD in s->args. */
+bool shard_shuts_out_lock_read(struct shard *s, const struct shard_command *c, struct buf *reply);
 /* Returns false if the script of an outcome in the running SCRIPTED must run again. */
 bool shard_admits_outcome(struct shard *s, bool writes);
 

@@ -257,7 +257,7 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
         return READ_IS_QUEUED;
     }
     if (c.command->id == COMMAND_ID_LOCKREAD) {
-        bool is_shut_out = shard_shuts_out(s, c.command, c.head.pass, r->reply);
+        bool is_shut_out = shard_shuts_out_lock_read(s, &c, r->reply);
         return is_shut_out ? READ_IS_ANSWERED : read_named_locks(s, r, &c.head);
     }
     enum read_step step = shard_try_read(s, r, &c, env_wall_ms(s->env));

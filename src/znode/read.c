@@ -186,3 +186,10 @@ bool znode_read(struct znode_call *call, struct bytes request, struct buf *out_r
     out_reply->size = r.rows.has_stopped ? r.at : out_reply->size;
     return !r.rows.has_stopped;
 }
+
+bool znode_read_summary(struct znode_call *call)
+{
+    struct znode_rows r;
+    znode_rows_open(&r, call, call->view, false);
+    return !r.has_stopped;
+}

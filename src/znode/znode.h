@@ -86,6 +86,9 @@ enum znode_access znode_access_of(struct bytes request);
 typedef bool (*znode_key_fn)(void *ctx, struct bytes key);
 bool znode_each_key(struct bytes request, uint64_t session, znode_key_fn fn, void *ctx);
 
+/* Sets only the call's summary. */
+MUST_CHECK bool znode_read_summary(struct znode_call *call);
+
 /*
  * Appends the reply to a request that READS. Watches are the caller's business, with this help:
  * ZK_ADD_WATCH, ZK_CHECK_WATCHES and ZK_REMOVE_WATCHES get the reply of a success. The body for

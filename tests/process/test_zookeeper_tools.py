@@ -128,11 +128,33 @@ def test_backups_hold_the_tree_but_no_session():
     for emptied in node, new:
         call(emptied, "FLUSHALL")
     check_says(dougong("restore", full, *at(node), status=1), "not empty: it has znodes")
+    session(new).close()
+    early = session(new)
+    early.call(zk.exists("/q", watch=True))
     check_says(dougong("restore", full, later, "--lock-delay", 0, *at(new)), "and 309 znodes")
+    check_eq(early.socket.recv(1), b"", "the connection of a client that came too early")
+    check_eq(zk.Client(new.zk_port, resume=early).session, 0, "its session")
     session(new).close()
     check_says(dougong("restore", full, later, *at(new)), "from this backup already")
     check_restored(new, client, wanted)
     check_says(dougong("restore", full, later, *at(new), status=1), "in use since")
+
+
+def test_only_a_restore_closes_the_tree():
+    node = lone(2)
+    file, dump = (f"{temp_dir()}/file" for _ in range(2))
+    client = session(node)
+    client.ok(zk.create("/held", mode=zk.EPHEMERAL))
+    call(node, "SET", "key", "value")
+    dougong("backup", file, *at(node))
+    dougong("export", file, dump)
+    call(node, "FLUSHALL")
+    check_eq(call(node, "DOUGONG", "LOAD", "BEGIN", "import"), "OK", "a load")
+    session(node).ok(zk.create("/meanwhile"))
+    dougong("restore", "--abort", *at(node))
+    dougong("import", dump, *at(node))
+    check_eq(call(node, "GET", "key"), b"value", "an imported key")
+    check_eq(client.ok(zk.children("/")), ["held", "meanwhile", "zookeeper"], "the tree")
 
 
 @long("src/rescue/", "src/shard/znodes/")
@@ -203,6 +225,7 @@ def test_an_import_fails_on_a_change_and_can_be_repeated():
         check_eq(facts_of(findings[0])["id"], "tree-closed", "the doctor's finding")
 
     fail(zk.set_data("/q", b""))
+    check_says(call(node, "DOUGONG", "LOAD", "BEGIN", "x"), "an unfinished import from ZooKeeper")
     dougong("restore", "--abort", *at(node))
     check_eq(set(figures(node).values()), {0}, "the figures of an empty tree")
     fail(zk.delete("/q/item-0000000003"))

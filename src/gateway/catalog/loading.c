@@ -29,18 +29,17 @@ static bool pause_for_retry(struct catalog_job *job)
 }
 
 /*
- * Gives a group an order, or only looks at it if that is NULL. A split that this node had not heard
- * of is in its table afterwards. So a loop up to group_count misses no child: a later one inherits.
+ * Sends a group LOADSTEP, or LOADLOOK, which leaves the order undone. A split that is new to this
+ * node is in its table afterwards. So a loop up to group_count misses no child: a later one
+ * inherits.
  */
 static bool ask(struct catalog_job *job,
                 uint32_t group,
+                enum command_id id,
                 const struct loading_order *order,
                 struct loading_report *out_report)
 {
-    struct call_request request = {
-        .group = group,
-        .id = order != NULL ? COMMAND_ID_LOADSTEP : COMMAND_ID_LOADLOOK,
-    };
+    struct call_request request = {.group = group, .id = id};
     buf_clear(&job->answer, SIZE_MAX);
     loading_order_append(&job->answer, order != NULL ? order : &(struct loading_order){0});
     request.args[0] = buf_bytes(&job->answer);
@@ -57,7 +56,7 @@ static bool ask(struct catalog_job *job,
 static bool read_state(struct catalog_job *job, struct loading_state *out_state)
 {
     struct loading_report report = {0};
-    bool is_read = ask(job, 0, NULL, &report);
+    bool is_read = ask(job, 0, COMMAND_ID_LOADLOOK, NULL, &report);
     *out_state = report.state;
     return is_read;
 }
@@ -67,7 +66,7 @@ static bool decide(struct catalog_job *job, struct loading_state *state, enum lo
 {
     struct loading_report report = {0};
     state->order.phase = phase;
-    bool is_answered = ask(job, 0, &state->order, &report);
+    bool is_answered = ask(job, 0, COMMAND_ID_LOADSTEP, &state->order, &report);
     *state = report.state;
     return is_answered;
 }
@@ -91,7 +90,7 @@ static bool tell_groups(struct catalog_job *job,
     order.phase = phase;
     job_renew(job);
     for (uint32_t group = 1; group <= group_count(job);) {
-        if (!ask(job, group, &order, &report)) {
+        if (!ask(job, group, COMMAND_ID_LOADSTEP, &order, &report)) {
             return false;
         }
         if (has_followed(&report.state, &order)) {
@@ -220,7 +219,9 @@ static bool read_number(struct catalog_job *job, size_t arg, uint64_t most, uint
  * A cluster that serves is thus refused without closing any group. If another load has begun
  * meanwhile, what the groups hold may be its own, and the metadata group will tell.
  */
-static bool looks_empty(struct catalog_job *job, const struct loading_state *state)
+static bool looks_empty(struct catalog_job *job,
+                        const struct loading_state *state,
+                        const struct loading_order *order)
 {
     struct loading_report report;
     struct loading_state now;
@@ -229,11 +230,11 @@ static bool looks_empty(struct catalog_job *job, const struct loading_state *sta
     }
     const char *found = job->catalog->libraries.names.count > 0 ? "functions" : NULL;
     for (uint32_t group = 1; group <= group_count(job) && found == NULL; group++) {
-        if (!ask(job, group, NULL, &report)) {
+        if (!ask(job, group, COMMAND_ID_LOADLOOK, order, &report)) {
             return false;
         }
         if (report.keys[DATABASE_ZNODES] > 0) {
-            found = "znodes; even a ZooKeeper client that only connects leaves some";
+            found = loading_is_restore(order) ? "znodes" : "an unfinished import from ZooKeeper";
         } else if (loading_report_count(&report) > report.leases + report.keys[DATABASE_MARKS]) {
             found = "keys";
         } else if (loading_report_count(&report) > 0) {
@@ -256,7 +257,7 @@ static bool looks_empty(struct catalog_job *job, const struct loading_state *sta
 /* BEGIN id [floor time] */
 static void begin(struct catalog_job *job)
 {
-    struct loading_order order = {0};
+    struct loading_order order = {.phase = LOAD_LOADING};
     struct loading_state state;
     if (!read_number(job, 4, LOAD_FLOOR_MAX, &order.floor) ||
         !read_number(job, 5, LOAD_TIME_MS_MAX, &order.time_ms) || !read_settled(job, &state)) {
@@ -264,10 +265,10 @@ static void begin(struct catalog_job *job)
     }
     order.id_size = (uint8_t)bytes_copy(order.id, job->args[3]).size;
     if (!loading_is_closed(&state)) {
-        if (!looks_empty(job, &state)) {
+        order.number = state.order.number + 1;
+        if (!looks_empty(job, &state, &order)) {
             return;
         }
-        order.number = state.order.number + 1;
         state.order = order;
         if (!decide(job, &state, LOAD_CLOSING) || !settle(job, &state)) {
             return;
@@ -318,7 +319,8 @@ static void report_all(struct catalog_job *job)
     uint32_t slots = 0;
     uint32_t group = 0;
     buf_init(&reports, SIZE_MAX / 2);
-    for (; group <= group_count(job) && ask(job, group, NULL, &report); group++) {
+    for (; group <= group_count(job) && ask(job, group, COMMAND_ID_LOADLOOK, NULL, &report);
+         group++) {
         loading_report_append(&reports, &report);
         slots += (uint32_t)(report.range.end - report.range.first);
     }

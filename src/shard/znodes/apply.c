@@ -47,19 +47,6 @@ static bool get_row(struct run *r, const char *key, struct object *inout_object)
     return status != STATUS_NOT_CACHED;
 }
 
-static bool read_summary(struct run *r)
-{
-    struct object row = {.type = OBJECT_TYPE_STRING};
-    if (!get_row(r, ZNODE_SUMMARY_KEY, &row)) {
-        return false;
-    }
-    if (row.value.size > 0 && !znode_summary_decode(row.value, &r->call.summary)) {
-        r->call.view->ops->damaged(r->call.view);
-        return false;
-    }
-    return true;
-}
-
 /* The change stays in the handle until tree_save. */
 static bool edit_roster(struct run *r, uint64_t id, bool is_member)
 {
@@ -212,7 +199,7 @@ static bool take_reply(struct run *r)
 static bool read_tree(struct run *r)
 {
     if (r->order.body.size == 0) {
-        return read_summary(r);
+        return znode_read_summary(&r->call);
     }
     return znode_read(&r->call, r->order.body, &r->body) && take_reply(r);
 }
@@ -222,7 +209,7 @@ static bool write_tree(struct run *r)
     struct zk_lease session;
     r->answer.verdict = judge(r, &session);
     if (r->answer.verdict != ZK_VERDICT_DONE) {
-        return read_summary(r);
+        return znode_read_summary(&r->call);
     }
     if (!znode_write(&r->call, r->order.body, &r->body)) {
         return false;
@@ -368,7 +355,7 @@ static bool run_verb(struct run *r)
         return verb->run(r);
     }
     struct object roster = {.type = OBJECT_TYPE_SET};
-    if (!read_summary(r) || !get_row(r, ROSTER_KEY, &roster)) {
+    if (!znode_read_summary(&r->call) || !get_row(r, ROSTER_KEY, &roster)) {
         return false;
     }
     tree_open(&r->roster, r->call.view, bytes_of_text(ROSTER_KEY), &roster);

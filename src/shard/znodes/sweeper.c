@@ -16,7 +16,7 @@ static bool may_propose(struct shard *s)
 {
     return replica_is_leader(s->replica) && replica_is_settled(s->replica) &&
            s->sweeper.proposal <= s->proposals.applied && !shard_is_out_of_space(s) &&
-           !loading_is_closed(&s->state.load) &&
+           !loading_owns_tree(&s->state.load) &&
            !lock_queue_is_taken(s, DATABASE_ZNODES, bytes_of_text(ZNODE_SUMMARY_KEY));
 }
 
@@ -47,7 +47,7 @@ static void on_tick(struct env_timer *timer)
 void sweeper_watch(struct shard *s)
 {
     struct znode_sweeper *w = &s->sweeper;
-    if (s->state.databases[DATABASE_ZNODES].keys == 0 || loading_is_closed(&s->state.load)) {
+    if (s->state.databases[DATABASE_ZNODES].keys == 0 || loading_owns_tree(&s->state.load)) {
         w->is_informed = false; /* A restore may fill it. */
     } else if (!w->is_watched && !s->is_stopped && replica_is_leader(s->replica) &&
                is_due(w, UINT64_MAX)) {

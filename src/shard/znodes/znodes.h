@@ -2,6 +2,7 @@
 #ifndef SHARD_ZNODES_ZNODES_H
 #define SHARD_ZNODES_ZNODES_H
 
+#include "format/loading.h"
 #include "shard/shard_keys.h"
 #include "znode/znode.h"
 
@@ -27,6 +28,21 @@ shard_run_fn shard_znodes_run;
 /* ---- import.c -------------------------------------------------------------------------------- */
 
 shard_run_fn shard_znodes_import;
+
+/* ---- loading.c ------------------------------------------------------------------------------- */
+
+/* Works like shard_each_key for the commands that call shard_znodes_obstruct. */
+bool shard_znodes_name_summary(struct shard *s,
+                               struct bytes argument,
+                               command_key_fn fn,
+                               void *ctx);
+/* Finds out whether the tree forbids the order's kind of load. False is NOT_CACHED. */
+MUST_CHECK bool shard_znodes_obstruct(const struct shard *s,
+                                      struct view *view,
+                                      const struct loading_order *order,
+                                      bool *out_obstructs);
+/* Drops the tree and all sessions for a restore. The group must have no other leases. */
+void shard_znodes_clear(struct shard *s);
 
 /* ---- sweeper.c ------------------------------------------------------------------------------- */
 

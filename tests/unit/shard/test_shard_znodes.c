@@ -373,6 +373,49 @@ TEST(nearly_full_disks_let_a_client_connect_and_delete)
     end();
 }
 
+/* Returns true if the group is closed afterwards. */
+static bool step_load(enum loading_phase phase, uint64_t floor)
+{
+    struct loading_order order = {floor, .number = 1, .phase = phase, .id_size = 1, .id = "x"};
+    struct ask a;
+    buf_clear(&packet, SIZE_MAX);
+    loading_order_append(&packet, &order);
+    ask_internal(here, &a, COMMAND_ID_LOADSTEP, buf_bytes(&packet), (struct request_id){0}, 0);
+    world_settle(here);
+    CHECK(a.is_done);
+    buf_deinit(&a.reply);
+    return loading_is_closed(shard_loading_state(here->shard));
+}
+
+TEST(a_restore_ends_sessions_but_drops_no_znode)
+{
+    struct zk_order holder = begin_with_ephemeral();
+    struct zk_order idle = connect_to(0);
+    (void)connect_to(0);
+    CHECK(!step_load(LOAD_LOADING, 1));
+    check_done(closing(&holder));
+    CHECK(step_load(LOAD_LOADING, 1));
+    CHECK(renew(&idle).number == 0 && shard_lease_count(here->shard) == 0);
+    CHECK_EQ(here->shard->state.databases[DATABASE_ZNODES].keys, 0);
+    CHECK(!step_load(LOAD_ABORTED, 1));
+    CHECK(connect_to(0).session > idle.session && count_nodes() == 0);
+    end();
+}
+
+TEST(sessions_and_sweeps_go_on_during_another_load)
+{
+    struct zk_order c = begin_with_ephemeral();
+    CHECK(step_load(LOAD_LOADING, 0));
+    check_done(creation(&c, "/t", ZK_MODE_TTL));
+    check_done(creation(&c, "/stays", ZK_MODE_PLAIN));
+    CHECK_EQ(renew(&c).left_ms, TTL_MS);
+    pass(here, 4 * TTL_MS);
+    CHECK_EQ(count_nodes(), 1);
+    CHECK(!step_load(LOAD_ABORTED, 0));
+    CHECK_EQ(count_nodes(), 1);
+    end();
+}
+
 static void prepare_cut(void)
 {
     struct ask a;
