@@ -215,7 +215,8 @@ void znode_edit_begin(struct znode_edit *e, struct znode_call *call)
     buf_init(&e->value, SIZE_MAX / 2);
     znode_rows_open(&e->rows, call, &e->changes.base, true);
     e->summary = call->summary;
-    e->summary.zxid = e->summary.zxid < call->zxid_min ? call->zxid_min : e->summary.zxid + 1;
+    uint64_t least = call->zxid_min + e->summary.offset;
+    e->summary.zxid = e->summary.zxid < least ? least : e->summary.zxid + 1;
     if (e->summary.nodes == 0) {
         plant(e);
     }

@@ -61,7 +61,21 @@ static bool answer(struct buf *reply, const char *error)
     return true;
 }
 
-/* The flush is a write, so nothing that follows it may pause. The first LOAD plants the root. */
+/* The flush is a write, so nothing that follows it may pause. The next edit plants the root. */
+static void clear(struct znode_call *call, uint64_t run)
+{
+    struct buf value;
+    buf_init(&value, KIB);
+    call->summary = (struct znode_summary){.import = run, .offset = call->summary.offset};
+    znode_summary_encode(&call->summary, &value);
+    struct object row = {.type = OBJECT_TYPE_STRING, .value = buf_bytes(&value)};
+    view_flush(call->view);
+    view_know_absent(call->view, bytes_of_text(ZNODE_SUMMARY_KEY));
+    enum status status = view_put(call->view, bytes_of_text(ZNODE_SUMMARY_KEY), &row);
+    ensure(status == STATUS_OK);
+    buf_deinit(&value);
+}
+
 static bool begin(struct znode_call *call, uint64_t run, bool has_sessions, struct buf *reply)
 {
     if (call->summary.import == run) {
@@ -73,16 +87,7 @@ static bool begin(struct znode_call *call, uint64_t run, bool has_sessions, stru
     if (has_sessions) {
         return answer(reply, "NOTEMPTY clients of ZooKeeper have sessions with the cluster");
     }
-    struct buf value;
-    buf_init(&value, KIB);
-    call->summary = (struct znode_summary){.zxid = call->summary.zxid, .import = run};
-    znode_summary_encode(&call->summary, &value);
-    struct object row = {.type = OBJECT_TYPE_STRING, .value = buf_bytes(&value)};
-    view_flush(call->view);
-    view_know_absent(call->view, bytes_of_text(ZNODE_SUMMARY_KEY));
-    enum status status = view_put(call->view, bytes_of_text(ZNODE_SUMMARY_KEY), &row);
-    ensure(status == STATUS_OK);
-    buf_deinit(&value);
+    clear(call, run);
     return answer(reply, NULL);
 }
 
@@ -92,8 +97,7 @@ static bool give_up(struct znode_call *call, struct buf *reply)
         resp_write_integer(reply, 0);
         return true;
     }
-    view_flush(call->view);
-    call->summary = (struct znode_summary){0};
+    clear(call, 0);
     return answer(reply, NULL);
 }
 
@@ -157,8 +161,9 @@ static bool open_tree(struct znode_call *call, const struct znode_step *step, st
         return answer(reply, "ERR the cluster has another number of znodes than the source");
     }
     struct znode_edit e;
-    call->zxid_min = step->zxid < call->zxid_min ? call->zxid_min : step->zxid + 1;
     znode_edit_begin(&e, call);
+    e.summary.zxid = step->zxid < e.summary.zxid ? e.summary.zxid : step->zxid + 1;
+    e.summary.offset = e.summary.zxid - call->zxid_min;
     e.summary.import = 0;
     e.is_changed = true;
     znode_put_row(&e.rows, ZNODE_ROW_IMPORTED, znode_session_name(&step->run), bytes_of_text(""));

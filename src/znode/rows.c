@@ -96,6 +96,7 @@ void znode_summary_encode(const struct znode_summary *summary, struct buf *out)
     jute_put_i64(out, (int64_t)summary->bytes);
     jute_put_i64(out, (int64_t)summary->due_ms);
     jute_put_i64(out, (int64_t)summary->import);
+    jute_put_i64(out, (int64_t)summary->offset);
 }
 
 bool znode_summary_decode(struct bytes value, struct znode_summary *out_summary)
@@ -107,6 +108,7 @@ bool znode_summary_decode(struct bytes value, struct znode_summary *out_summary)
     out_summary->bytes = (uint64_t)jute_i64(&d);
     out_summary->due_ms = (uint64_t)jute_i64(&d);
     out_summary->import = (uint64_t)jute_i64(&d);
+    out_summary->offset = (uint64_t)jute_i64(&d);
     return decoder_is_done(&d);
 }
 

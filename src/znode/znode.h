@@ -32,6 +32,7 @@ struct znode_summary {
     uint64_t bytes;  /* of paths and data */
     uint64_t due_ms; /* when znode_sweep next has something to do, or 0 */
     uint64_t import; /* the import that is filling the tree, or 0 */
+    uint64_t offset; /* by how much an import has put the zxids ahead of zxid_min (ZK-5) */
 };
 
 /* Decodes the value of ZNODE_SUMMARY_KEY, which is also the body of the reply to ZK_SUMMARY. */
@@ -57,7 +58,7 @@ struct znode_call {
     /* The rest concerns only operations that write. */
     uint64_t now_ms;
     uint64_t seed;     /* random, but the same on all replicas */
-    uint64_t zxid_min; /* A new zxid is the last one plus 1, but at least this. */
+    uint64_t zxid_min; /* A new zxid is the last one plus 1, but at least this plus the offset. */
     /* If not NULL, this gets the changes in ZooKeeper's order, once all are written. */
     void (*changed)(void *ctx, const struct znode_event *change);
     void *ctx;

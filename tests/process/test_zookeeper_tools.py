@@ -2,6 +2,7 @@
 """ZooKeeper's tree in backups, rescues, imports, INFO and the console."""
 
 import contextlib
+import functools
 import select
 import socket
 import struct
@@ -236,18 +237,20 @@ def test_an_import_fails_on_a_change_and_can_be_repeated():
     check_eq(call(node, "GET", "{06S}z"), b"mine", "a key")
 
 
+def take_step(node, kind, run, *parts, nodes=0, zxid=0, key="{06S}z"):
+    multi = zk.i32(14) + zk.multi(*parts).body if parts else b""
+    head = struct.pack(">iqqq", kind, run, nodes, zxid)
+    return call(node, "DOUGONG", "ZNODES", key, head + multi)
+
+
+def znode(path="/a", data=b"", acl=zk.OPEN, **fields):
+    stat = struct.pack(">qqqqiiiqiiq", *zk.Stat(*[0] * 11)._replace(**fields))
+    return zk.Request(1000, zk.sized(path) + zk.sized(data) + zk.encoded_acl(acl) + stat)
+
+
 def test_steps_may_repeat_but_not_come_late():
     node = lone()
-
-    def step(kind, run, *parts, nodes=0, zxid=0, key="{06S}z"):
-        multi = zk.i32(14) + zk.multi(*parts).body if parts else b""
-        head = struct.pack(">iqqq", kind, run, nodes, zxid)
-        return call(node, "DOUGONG", "ZNODES", key, head + multi)
-
-    def znode(path="/a", data=b"", acl=zk.OPEN, **fields):
-        stat = struct.pack(">qqqqiiiqiiq", *zk.Stat(*[0] * 11)._replace(**fields))
-        return zk.Request(1000, zk.sized(path) + zk.sized(data) + zk.encoded_acl(acl) + stat)
-
+    step = functools.partial(take_step, node)
     large = [znode(data=bytes(700_000))] * 3
     for bad in [0, 1], [6, 1], [BEGIN, 0], [LOAD, 1], [LOAD, 1, zk.delete("/a")], [LOAD, 1, *large]:
         check_says(step(*bad), "malformed")
@@ -262,12 +265,25 @@ def test_steps_may_repeat_but_not_come_late():
         check_eq(step(COMPARE, 2, znode(), other), b"/a", "what differs")
     check_eq(step(COMPARE, 2, znode(), znode("/old")), b"/old", "what is missing")
     check_says(step(OPEN, 2, nodes=6), "another number")
-    check_eq([step(OPEN, 2, nodes=5, zxid=1 << 60) for _ in range(2)], ["OK"] * 2, "the end")
+    check_eq([step(OPEN, 2, nodes=5) for _ in range(2)], ["OK"] * 2, "the end")
     for late in [BEGIN, 2], [LOAD, 2, znode("/late")]:
         check_says(step(*late), "has ended")
     check_eq(step(ABORT, 1), 0, "giving up too late")
-    zxid, _, names = session(node).call(zk.children("/"))
-    check_eq((zxid > 1 << 60, names), (True, ["a", "zookeeper"]), "the tree")
+    check_eq(session(node).ok(zk.children("/")), ["a", "zookeeper"], "the tree")
+
+
+def test_zxids_from_a_high_epoch_never_go_back():
+    node, new, file = lone(), lone(), f"{temp_dir()}/file"
+    step = functools.partial(take_step, node)
+    replies = [step(BEGIN, 1), step(LOAD, 1, znode("/")), step(OPEN, 1, nodes=4, zxid=1 << 60)]
+    check_eq([*replies, step(BEGIN, 2), step(ABORT, 2)], ["OK"] * 5, "an import, and one given up")
+    old = session(node)
+    dougong("backup", file, *at(node))
+    old.pipeline([zk.set_data("/", b"lost")] * 20)
+    call(new, "FLUSHALL")
+    dougong("restore", file, "--lock-delay", 0, *at(new))
+    check_eq(zk.Client(new.zk_port, resume=old).session, 0, "the old session")
+    check(session(new).call(zk.create("/a")).zxid > old.zxid > 1 << 60, "a zxid has gone back")
 
 
 @long("src/migrate/zookeeper/", "src/znode/", "src/main/ensemble.c")

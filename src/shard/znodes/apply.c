@@ -123,7 +123,9 @@ static bool find_live(const struct run *r, struct zk_lease *out_session)
 static bool is_client_ahead(const struct run *r)
 {
     uint64_t seen = r->order.number;
-    return seen <= INT64_MAX && seen > r->call.summary.zxid && seen > r->shard->state.operations;
+    const struct znode_summary *tree = &r->call.summary;
+    return seen <= INT64_MAX && seen > tree->zxid &&
+           seen > r->shard->state.operations + tree->offset;
 }
 
 /* The new version voids the writes of earlier connections, and an EXPIRE under way (ZK-6). */
