@@ -41,6 +41,9 @@ static bool append_copy(const struct rescue *r,
                copy->base.index,
                copy->base.term);
     append_time(shard_rescue_state(copy->shard)->time_ms, out);
+    if (copy->is_half_loaded) {
+        buf_append_text(out, ".\n  An import was still filling it, so only its znodes are saved");
+    }
     bool is_outdated = slots.first != copy->slots.first || slots.end != copy->slots.end ||
                        (best != NULL && best->base.index != copy->base.index);
     if (is_outdated) {
@@ -75,6 +78,8 @@ static bool append_copies(const struct rescue *r, struct buf *out)
                        "Slots %u-%u have no copy here. All their keys are missing.\n",
                        (unsigned)slots.first,
                        slots.end - 1u);
+            buf_append_text(out,
+                            slots.first == 0 ? "  So are the znodes, if there were any.\n" : "");
         }
         is_any_whole = is_any_whole || is_whole;
         are_all_whole = are_all_whole && is_whole;

@@ -85,6 +85,12 @@ static bool is_half_loaded(const struct shard *s)
     return phase == LOAD_LOADING || phase == LOAD_ENDING || phase == LOAD_ABORTING;
 }
 
+static bool serves_tree(const struct shard *s)
+{
+    const struct group_state *state = shard_rescue_state(s);
+    return state->databases[DATABASE_ZNODES].keys > 0 && !loading_owns_tree(&state->load);
+}
+
 enum status node_rescue_open(struct node *node,
                              const char *hint,
                              struct buf *copies,
@@ -104,7 +110,11 @@ enum status node_rescue_open(struct node *node,
     struct node_copy *found = mem_alloc_zero((LIMIT_GROUPS + 1) * sizeof *found);
     for (uint16_t g = 0; g < node_groups_max(node) && s == STATUS_OK; g++) {
         s = rescue_group(node, g, found, error);
-        if (found[g].shard != NULL && !is_half_loaded(found[g].shard)) {
+        if (found[g].shard == NULL) {
+            continue;
+        }
+        found[g].is_half_loaded = is_half_loaded(found[g].shard);
+        if (!found[g].is_half_loaded || serves_tree(found[g].shard)) {
             buf_append(copies, &found[g], sizeof found[g]);
         }
     }

@@ -18,6 +18,7 @@ struct node_copy {
     uint16_t group;
     /* A SPLIT that may not be committed has made it, so it still counts as a part of its parent. */
     bool is_split_off;
+    bool is_half_loaded; /* Then only ZooKeeper's tree counts, which has stayed in service. */
 };
 
 /*

@@ -192,7 +192,7 @@ static enum status write_keys(struct writing *w,
 {
     const struct node_copy *copy = w->rescue->choice.of_slot[slots.first];
     uint64_t keys_left = shard_rescue_state(copy->shard)->databases[database].keys;
-    if (keys_left == 0) {
+    if (keys_left == 0 || (copy->is_half_loaded && database != DATABASE_ZNODES)) {
         return STATUS_OK;
     }
     struct frozen_group group = shard_rescue_freeze(copy->shard);

@@ -175,6 +175,22 @@ def test_a_rescue_saves_the_tree_and_sessions_wait_for_the_delay():
     check(not zk.serves(delayed.zk_port), "a session during the delay")
 
 
+@long("src/rescue/", "src/node/node_rescue.c")
+def test_a_rescue_amid_an_import_of_keys_saves_only_the_tree():
+    node, new, file = lone(), lone(), f"{temp_dir()}/file"
+    client = holder(node)
+    wanted = tree_of(client)
+    with node.client() as loader:
+        for words in "FLUSHALL", "DOUGONG LOAD BEGIN import", "SET half loaded":
+            done(loader, *words.split())
+    node.kill()
+    said = dougong("rescue", "--data", node.data, file, "--accept-loss")
+    check_says(said, "only its znodes are saved", "0 keys and 310 znodes")
+    call(new, "FLUSHALL")
+    dougong("restore", file, "--accept-loss", "--lock-delay", 0, *at(new))
+    check_restored(new, client, wanted)
+
+
 @contextlib.contextmanager
 def relay(port, path, actions):
     """Yields an address that leads to the port. Before the nth getData of the path it calls
