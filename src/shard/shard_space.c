@@ -132,7 +132,7 @@ static void append_flushed(struct keyspace space, enum row_kind kind, struct buf
 
 void shard_flushed_rows(const struct shard *s, struct buf *out_drops)
 {
-    for (uint8_t i = 0; i < LIMIT_DATABASES; i++) {
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         struct keyspace now = shard_keyspace(s, i);
         if (!loans_was_home(s->options.loans, now.group, now.generation)) {
             now.bounds = (struct slot_range){0};

@@ -397,6 +397,9 @@ TEST(a_restore_ends_sessions_but_drops_no_znode)
     CHECK(step_load(LOAD_LOADING, 1));
     CHECK(renew(&idle).number == 0 && shard_lease_count(here->shard) == 0);
     CHECK_EQ(here->shard->state.databases[DATABASE_ZNODES].keys, 0);
+    buf_clear(&packet, SIZE_MAX);
+    shard_flushed_rows(here->shard, &packet);
+    CHECK(packet.size > 0); /* Otherwise the space would not be reclaimed. */
     CHECK(!step_load(LOAD_ABORTED, 1));
     CHECK(connect_to(0).session > idle.session && count_nodes() == 0);
     end();
