@@ -2,6 +2,7 @@
 """ZooKeeper's tree and its sessions outlast what happens to the keys and to their group."""
 
 import random
+import re
 
 import zk
 from lib import ReplyError, check, check_eq, free_port, long, run, wait_until
@@ -65,20 +66,31 @@ def test_a_tree_beyond_the_cache_moves_to_another_node():
     def path(number):
         return f"/big/{number:010}"
 
-    def is_moved():
-        client.ok(zk.PING)
-        return cluster.leaders(second).get(1) == second.number
+    def wait_with_pings(condition, what):
+        wait_until(lambda: client.call(zk.PING) and condition(), SETTLE_SECONDS, what)
 
     client.ok(zk.create("/big"))
     for chunk in chunks:
         creates = [zk.create("/big/", data(n), zk.EPHEMERAL_SEQUENTIAL) for n in chunk]
         check_eq([r.value for r in client.pipeline(creates)], list(map(path, chunk)), "paths")
-    second = with_port(cluster.guest(first.peer()))
-    second.start()
-    cluster.nodes.append(second)
+    # No group goes from two voters to one, so the first node needs two successors.
+    second, third = (with_port(cluster.guest(first.peer())) for _ in range(2))
+    for node in second, third:
+        node.start()
+        client.ok(zk.PING)
     client = connect(second, client)
-    second.call("DOUGONG", "DRAIN", first.number)
-    wait_until(is_moved, SETTLE_SECONDS, "the second node leads the tree")
+    client.call(zk.exists("/moved", watch=True))
+    wait_with_pings(lambda: all(len(g["voting"]) == 3 for g in first.table("GROUPS")), "3 voters")
+    check_eq(second.call("DOUGONG", "REMOVE", first.number, "FORCE"), "OK", "REMOVE")
+    wait_with_pings(lambda: not first.is_running(), "the first node has left")
+    for node in second, third:
+        with node.client() as redis:
+            metrics = redis.call("DOUGONG", "METRICS")
+        received = re.search(rb"\ndougong_snapshots_received_bytes_total (\d+)", metrics)
+        check(int(received[1]) > 100_000_000, "the tree has not come by a snapshot")
+    connect(third).ok(zk.create("/moved"))
+    check_eq(client.event()[1], "/moved", "the event of a watch")
+    client = connect(third, client)
     for chunk in chunks:
         found = [reply.value[0] for reply in client.pipeline([zk.get(path(n)) for n in chunk])]
         check(found == list(map(data, chunk)), f"the data of {chunk}")
