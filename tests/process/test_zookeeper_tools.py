@@ -152,6 +152,8 @@ def test_only_a_restore_closes_the_tree():
     call(node, "FLUSHALL")
     check_eq(call(node, "DOUGONG", "LOAD", "BEGIN", "import"), "OK", "a load")
     session(node).ok(zk.create("/meanwhile"))
+    words = ["import", *at(node), "--skip", "--zookeeper", f"127.0.0.1:{node.zk_port}"]
+    check_says(dougong(*words, status=1), "has to end first")
     dougong("restore", "--abort", *at(node))
     dougong("import", dump, *at(node))
     check_eq(call(node, "GET", "key"), b"value", "an imported key")

@@ -95,6 +95,9 @@ static enum status take_step(struct copy *c, enum znode_step_kind kind)
     c->step.zxid = c->walker.zxid;
     c->step.multi = buf_bytes(&c->batch);
     enum status s = ask(c->link, &c->step, &reply);
+    if (s == STATUS_INVALID && resp_value_has_code(&reply.value, "LOADING")) {
+        return error_set(&c->link->error, s, "a restore or an import from Redis has to end first");
+    }
     return s != STATUS_OK || reply.value.type == RESP_TYPE_SIMPLE
                ? s
                : refuse_change(c, reply.value.text);
