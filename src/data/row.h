@@ -40,7 +40,7 @@ enum row_kind {
 /* Here a lock's name has the tokens of its holders. The lock table supplies them; no row does. */
 #define DATABASE_HOLDERS (DATABASE_MARKS + 1u)
 #define DATABASE_ZNODES (DATABASE_HOLDERS + 1u) /* ZooKeeper's tree, all in slot 0 */
-#define DATABASE_COUNT (DATABASE_ZNODES + 1u)
+#define DATABASE_COUNT (LIMIT_DATABASES + 3u)
 /* The databases with rows lie below this number. DATABASE_HOLDERS counts as an empty one. */
 #define DATABASES_STORED DATABASE_COUNT
 
