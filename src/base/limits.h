@@ -250,7 +250,7 @@
 #define LIMIT_ZOOKEEPER_LOGIN_MS 10000u
 /* Limits a node's handshakes in a minute that no login follows, because each takes a lease. */
 #define LIMIT_ZOOKEEPER_STRANGERS 16384u
-/* The timeout of a session is brought into this range, as by ZooKeeper's defaults. */
+/* Unless options name another, a session's timeout is brought into this range, as in ZooKeeper. */
 #define LIMIT_ZOOKEEPER_TIMEOUT_MIN_MS 4000u
 #define LIMIT_ZOOKEEPER_TIMEOUT_MAX_MS 40000u
 #define LIMIT_DENIALS 16384u

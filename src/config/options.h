@@ -69,6 +69,8 @@ struct options {
     struct address_list listen_cluster_tls;
     struct address_list listen_zookeeper;
     struct address_list listen_zookeeper_tls;
+    uint32_t zookeeper_timeout_min_ms;
+    uint32_t zookeeper_timeout_max_ms;
     const char *zookeeper_user;              /* NULL if not given */
     const char *announce_host;               /* NULL if not given */
     uint32_t announce_ports[ENDPOINT_COUNT]; /* 0 if not given */

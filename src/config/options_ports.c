@@ -135,6 +135,14 @@ enum status options_settle_ports(struct options *o, struct error *error)
                          "--announce-host %s: name one host that clients can call, without a port",
                          o->announce_host);
     }
+    if (o->zookeeper_timeout_min_ms > o->zookeeper_timeout_max_ms) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--zookeeper-min-session-timeout %" PRIu32
+                         " is above --zookeeper-max-session-timeout %" PRIu32,
+                         o->zookeeper_timeout_min_ms,
+                         o->zookeeper_timeout_max_ms);
+    }
     enum status s = settle_further_ports(o, error);
     return s == STATUS_OK ? check_tls(o, error) : s;
 }

@@ -55,6 +55,14 @@ const struct option options_server_table[] = {
     {"--zookeeper-user", "NAME", OPTION_TEXT, offsetof(struct options, zookeeper_user),
      .help = "the user whose rights those clients have without a login. Default: the default\n"
              "user, while that has no password."},
+    {"--zookeeper-min-session-timeout", "MS", OPTION_MILLISECONDS,
+     offsetof(struct options, zookeeper_timeout_min_ms),
+     .min = 100, .max = 86400000, .fallback = "4000",
+     .help = "the shortest timeout that their sessions get. Give all nodes the same"},
+    {"--zookeeper-max-session-timeout", "MS", OPTION_MILLISECONDS,
+     offsetof(struct options, zookeeper_timeout_max_ms),
+     .min = 100, .max = 86400000, .fallback = "40000",
+     .help = "the longest one"},
     {"--announce-host", "HOST", OPTION_TEXT, offsetof(struct options, announce_host),
      .help = "the host that clients are told for this node. Default: the first that is bound\n"
              "for them, loopback last, or that of --peer in place of 0.0.0.0 or [::]."},

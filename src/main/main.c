@@ -155,6 +155,8 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .listen_zookeeper = point_at(&options->listen_zookeeper, lists->listen_zookeeper),
         .listen_zookeeper_tls =
             point_at(&options->listen_zookeeper_tls, lists->listen_zookeeper_tls),
+        .zookeeper_timeout_min_ms = options->zookeeper_timeout_min_ms,
+        .zookeeper_timeout_max_ms = options->zookeeper_timeout_max_ms,
         .zookeeper_user = options->zookeeper_user,
         .listen_peers = point_at(&options->listen_peers, lists->listen_peers),
         .announce_host = options->announce_host,

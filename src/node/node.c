@@ -437,6 +437,8 @@ static enum status start_server(struct node *node, struct error *error)
         .cluster_tls = node_topology_create(node, true),
         .zookeeper.listen = node->options.listen_zookeeper,
         .zookeeper.listen_tls = node->options.listen_zookeeper_tls,
+        .zookeeper.timeouts.min_ms = node->options.zookeeper_timeout_min_ms,
+        .zookeeper.timeouts.max_ms = node->options.zookeeper_timeout_max_ms,
         .zookeeper.user = node->options.zookeeper_user,
         .zookeeper.feed = node->znode_feed,
         .zookeeper.node = node->cluster.identity.number,

@@ -103,6 +103,8 @@ struct node_options {
     const char *const *listen_cluster_tls;
     const char *const *listen_zookeeper; /* likewise, for ZooKeeper's clients */
     const char *const *listen_zookeeper_tls;
+    uint32_t zookeeper_timeout_min_ms; /* 0: the default */
+    uint32_t zookeeper_timeout_max_ms;
     const char *zookeeper_user;      /* They have its rights without a login. It may be NULL. */
     const char *const *listen_peers; /* likewise; they are bound instead of peer_listen */
     const char *announce_host;       /* Clients are told this host, unless it is NULL. */

@@ -80,6 +80,15 @@ def test_handshakes_and_bad_input():
     zk.Client(port).ok(zk.create("/large", bytes(room)))
 
 
+def test_the_range_of_timeouts_can_be_set():
+    options = "--zookeeper-min-session-timeout=30000", "--zookeeper-max-session-timeout=90000"
+    port = lone_node(*options).zk_port
+    for asked, granted in (29999, 30000), (60000, 60000), (90001, 90000):
+        check_eq(zk.Client(port, asked).timeout_ms, granted, f"the timeout for {asked}")
+    conf = zk.word(port, "conf")
+    check("minSessionTimeout=30000\nmaxSessionTimeout=90000\n" in conf, conf)
+
+
 def counting(path, count):
     return [zk.set_data(path, b""), zk.PING, zk.exists(path)] * count
 

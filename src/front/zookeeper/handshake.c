@@ -8,13 +8,10 @@
 #include "front/zookeeper/client.h"
 #include "gateway/session/foreign.h"
 
-static uint32_t negotiate(int32_t wanted_ms)
+static uint32_t negotiate(struct zk_timeouts range, int32_t wanted_ms)
 {
-    if (wanted_ms < (int32_t)LIMIT_ZOOKEEPER_TIMEOUT_MIN_MS) {
-        return LIMIT_ZOOKEEPER_TIMEOUT_MIN_MS;
-    }
-    uint32_t ms = (uint32_t)wanted_ms;
-    return ms < LIMIT_ZOOKEEPER_TIMEOUT_MAX_MS ? ms : LIMIT_ZOOKEEPER_TIMEOUT_MAX_MS;
+    uint32_t ms = wanted_ms > (int32_t)range.min_ms ? (uint32_t)wanted_ms : range.min_ms;
+    return ms < range.max_ms ? ms : range.max_ms;
 }
 
 /* The protocol has the login only after the handshake, so a stranger gets a session too. */
@@ -35,7 +32,7 @@ bool zk_handshake_begin(struct zk_client *z, struct bytes packet)
     struct decoder d = decoder_of(packet);
     (void)jute_i32(&d); /* ZooKeeper ignores the version too. */
     int64_t zxid = jute_i64(&d);
-    z->timeout_ms = negotiate(jute_i32(&d));
+    z->timeout_ms = negotiate(z->port->timeouts, jute_i32(&d));
     uint64_t id = (uint64_t)jute_i64(&d);
     struct bytes password = jute_bytes(&d);
     if (d.has_failed) {

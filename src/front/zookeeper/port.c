@@ -76,6 +76,8 @@ struct zk_port *zk_port_create(struct server *server, const struct zk_port_optio
     struct zk_port *port = mem_alloc_zero(sizeof *port);
     port->server = server;
     port->user = options->user;
+    struct zk_timeouts usual = {LIMIT_ZOOKEEPER_TIMEOUT_MIN_MS, LIMIT_ZOOKEEPER_TIMEOUT_MAX_MS};
+    port->timeouts = options->timeouts.max_ms != 0 ? options->timeouts : usual;
     port->node = options->node;
     port->watches = watches_create(&(struct watches_options){
         .feed = options->feed,

@@ -7,6 +7,12 @@
 
 struct watches;
 
+/* The timeout that a client asks for is brought into this range. */
+struct zk_timeouts {
+    uint32_t min_ms;
+    uint32_t max_ms;
+};
+
 /* All fields are borrowed. */
 struct zk_port_options {
     const char *const *listen; /* NULL-terminated, or NULL */
@@ -14,6 +20,7 @@ struct zk_port_options {
     const char *user;    /* Connections have its rights without a login. NULL if there is none. */
     struct notify *feed; /* of the tree's changes */
     uint32_t node;
+    struct zk_timeouts timeouts; /* zeroed for the default */
 };
 
 /* One call at a time renews the leases of all sessions that need it. */
@@ -39,6 +46,7 @@ struct zk_port {
     /* private */
     struct server *server;
     const char *user;
+    struct zk_timeouts timeouts;
     struct omap attached; /* struct zk_client, by the id of its session */
     struct zk_renewals renewals;
     struct buf scratch;

@@ -133,15 +133,15 @@ static void write_mntr(const struct facts *f, struct buf *out)
     }
 }
 
-/* Tools derive the range of timeouts from the tick, as 2 to 20 of them. */
+/* There is no tick, but tools expect one. ZooKeeper's shortest timeout is two of them. */
 static void write_conf(const struct facts *f, struct buf *out)
 {
     const struct client *asker = &f->asker->client;
     unsigned port = address_port(bytes_of_text(asker->local));
     buf_printf(out, "%s=%u\n", asker->is_tls ? "secureClientPort" : "clientPort", port);
-    buf_printf(out, "tickTime=%u\nmaxClientCnxns=0\n", LIMIT_ZOOKEEPER_TIMEOUT_MIN_MS / 2);
-    buf_printf(out, "minSessionTimeout=%u\n", LIMIT_ZOOKEEPER_TIMEOUT_MIN_MS);
-    buf_printf(out, "maxSessionTimeout=%u\n", LIMIT_ZOOKEEPER_TIMEOUT_MAX_MS);
+    buf_printf(out, "tickTime=%u\nmaxClientCnxns=0\n", f->port->timeouts.min_ms / 2);
+    buf_printf(out, "minSessionTimeout=%u\n", f->port->timeouts.min_ms);
+    buf_printf(out, "maxSessionTimeout=%u\n", f->port->timeouts.max_ms);
     buf_printf(out, "serverId=%" PRIu32 "\n", f->port->node);
 }
 

@@ -85,6 +85,8 @@ TEST(wrong_options_of_tls_and_passwords_are_explained)
         {"--listen-zookeeper a:1 --port 0 --tls-port 2 --requirepass p --tls-cluster yes "
          "--zookeeper-user u --tls-auth-clients no" FILES,
          "certificates of clients"},
+        {"--zookeeper-max-session-timeout 3999", "4000 is above"},
+        {"--zookeeper-max-session-timeout 86400001", "86400000"},
         {"--announce-host a:1", "without a port"},
         {"--announce-host ::", "clients can call"},
         {"--announce-host $(POD)", "clients can call"},
