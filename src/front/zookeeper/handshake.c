@@ -88,9 +88,7 @@ bool zk_handshake_end(struct zk_client *z, const struct zk_answer *answer)
         memset(z->password, 0, sizeof z->password);
         z->connection->session.client.must_close = true;
     } else if (answer->verdict == ZK_VERDICT_DONE && zk_grant_read(answer->body, &grant) &&
-               grant.timeout_ms > ZK_LEASE_SLACK_MS) {
-        uint32_t granted_ms = grant.timeout_ms - ZK_LEASE_SLACK_MS;
-        z->timeout_ms = granted_ms < z->timeout_ms ? granted_ms : z->timeout_ms;
+               grant.timeout_ms >= z->timeout_ms + ZK_LEASE_SLACK_MS) {
         zk_client_attach(z, &grant);
     } else {
         return false;

@@ -226,6 +226,15 @@ TEST(a_new_connection_shuts_the_old_one_out)
 
 /* ---- the end of a session -------------------------------------------------------------------- */
 
+TEST(a_handshake_never_shortens_a_lease)
+{
+    struct zk_order late = hello(begin_with_ephemeral().session);
+    late.timeout_ms = TTL_MS / 4;
+    struct zk_order c = connection_of(run_order(late));
+    CHECK_EQ(renew(&c).left_ms, TTL_MS);
+    end();
+}
+
 TEST(a_session_lasts_from_its_last_renewal)
 {
     struct zk_order c = begin_with_ephemeral();
