@@ -248,7 +248,7 @@
 #define LIMIT_STRANGER_BYTES (64u * KIB)
 /* A ZooKeeper client has this long for its handshake and its login. */
 #define LIMIT_ZOOKEEPER_LOGIN_MS 10000u
-/* Limits a node's handshakes in a minute that no login follows, because each takes a lease. */
+/* Limits a node's new sessions in a minute that no login follows, because each takes a lease. */
 #define LIMIT_ZOOKEEPER_STRANGERS 16384u
 /* Unless options name another, a session's timeout is brought into this range, as in ZooKeeper. */
 #define LIMIT_ZOOKEEPER_TIMEOUT_MIN_MS 4000u

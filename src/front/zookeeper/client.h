@@ -83,7 +83,7 @@ void zk_client_lose_session(struct zk_client *z);
 /* port.c */
 void zk_port_attach(struct zk_port *port, struct zk_client *z);
 void zk_port_detach(struct zk_port *port, const struct zk_client *z);
-/* Counts a handshake of a client that has yet to log in. Returns false if there are too many. */
+/* Counts a new session whose client has yet to log in. Returns false if there are too many. */
 bool zk_port_admit_stranger(struct zk_port *port);
 void zk_port_log_drop(struct zk_port *port, const char *peer, struct bytes why);
 

@@ -14,12 +14,15 @@ static uint32_t negotiate(struct zk_timeouts range, int32_t wanted_ms)
     return ms < range.max_ms ? ms : range.max_ms;
 }
 
-/* The protocol has the login only after the handshake, so a stranger gets a session too. */
-static bool admit(struct zk_client *z)
+/*
+ * The protocol has the login only after the handshake, so a stranger gets a session too. Those who
+ * resume one are not limited, or strangers could make them lose their locks.
+ */
+static bool admit(struct zk_client *z, bool is_new)
 {
     struct session *session = &z->connection->session;
     session_assume_user(session, z->port->user);
-    z->is_stranger = session_is_stranger(session);
+    z->is_stranger = is_new && session_is_stranger(session);
     if (z->is_stranger && !zk_port_admit_stranger(z->port)) {
         zk_client_drop(z, "too many clients have not logged in");
         return false;
@@ -40,7 +43,7 @@ bool zk_handshake_begin(struct zk_client *z, struct bytes packet)
         zk_client_drop(z, "its handshake is malformed");
         return false;
     }
-    if (!zk_await_cluster(z) || !admit(z)) {
+    if (!zk_await_cluster(z) || !admit(z, id == 0)) {
         return false;
     }
     /* A random password is also a wrong one, in the place of one that has the wrong size. */

@@ -53,7 +53,7 @@ struct zk_port {
     struct zk_latency latency;
     uint64_t outstanding; /* requests that the tree has yet to answer */
     uint32_t node;
-    uint64_t strangers; /* handshakes of the current period that no login has followed */
+    uint64_t strangers; /* new sessions of the current period that no login has followed */
     uint64_t period_end_us;
     uint64_t quiet_until_us; /* No further dropped connection is logged until then. */
 };

@@ -152,3 +152,21 @@ TEST(strangers_get_only_so_many_sessions)
     CHECK(other.got.size > 0);
     stop(w);
 }
+
+TEST(strangers_keep_nobody_from_resuming_a_session)
+{
+    struct world *w = world_start("p");
+    struct buf hello;
+    caller_open(&owner, w, TIMEOUT_MS);
+    w->node->front.zookeeper->strangers = LIMIT_ZOOKEEPER_STRANGERS;
+    buf_init(&hello, KIB);
+    size_t begin = jute_begin_packet(&hello);
+    jute_put_i64(&hello, 0); /* With a zxid, the answer to a handshake is a request. */
+    buf_append(&hello, owner.got.data + sizeof(int32_t), owner.got.size - sizeof(int32_t));
+    jute_end_packet(&hello, begin);
+    caller_start(&other, w);
+    say(&other, buf_bytes(&hello));
+    CHECK_BYTES(buf_bytes(&other.got), buf_bytes(&owner.got));
+    buf_deinit(&hello);
+    stop(w);
+}
