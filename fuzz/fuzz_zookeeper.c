@@ -82,7 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     w->net.piece_bytes = (data[0] & TRICKLES) != 0 ? 7 + size / 16 : w->net.piece_bytes;
     say(&c, buf_bytes(&sent));
-    pass(w, WORLD_STEP_MS);
+    pass(w, WORLD_STEP_MS + ((data[0] & HAS_PASSWORD) != 0 ? LIMIT_ZOOKEEPER_LATE_LOGIN_MS : 0));
     if ((data[0] & HAS_SESSION) != 0) {
         check_replies(&c, buf_bytes(&sent));
     }

@@ -248,6 +248,9 @@
 #define LIMIT_STRANGER_BYTES (64u * KIB)
 /* A ZooKeeper client has this long for its handshake and its login. */
 #define LIMIT_ZOOKEEPER_LOGIN_MS 10000u
+/* Its first requests wait this long for a login that follows them within so many bytes. */
+#define LIMIT_ZOOKEEPER_LATE_LOGIN_MS 1000u
+#define LIMIT_ZOOKEEPER_LATE_LOGIN_BYTES (2u * MIB)
 /* Limits a node's new sessions in a minute that no login follows, because each takes a lease. */
 #define LIMIT_ZOOKEEPER_STRANGERS 16384u
 /* Unless options name another, a session's timeout is brought into this range, as in ZooKeeper. */

@@ -48,5 +48,10 @@ void input_give(struct input *in, size_t size, struct buf *out_memory);
  * no block, returns false and sets is_short until more bytes arrive.
  */
 bool input_refill(struct input *in);
+/* Ends that wait for more bytes, for a reader that now makes do with those it has. */
+static inline void input_offer_again(struct input *in)
+{
+    in->is_short = in->size == 0;
+}
 
 #endif

@@ -146,13 +146,15 @@ def test_users_over_tls():
     for rules in "app on >p ~/ +zk|read +zk|write", "default >p":
         check_eq(admin.call("ACL", "SETUSER", *rules.split()), "OK", rules)
     for secrets, wanted in [
-        ([], "nnn"),
+        (["nobody"], "nnn"),
         (["app:p"], "yyn"),
         (["app:wrong", "own:er"], "nnn"),
         (["own:er", "app:p"], "yyy"),
         (["default:p"], "yyy"),
     ]:
         check_eq(may(connect(*secrets)), wanted, secrets)
+    late = zk.set_watches(0, exist=["/no"]), zk.get("/"), zk.get("/private"), zk.auth("app:p")
+    check_eq(errors(connect(), *late), [0, 0, zk.NO_AUTH, 0], "requests before the login")
     client = connect("app:p")
     for rules, wanted in ("-@write", "ynn"), ("resetkeys ~app:* +@all", "nnn"):
         admin.call("ACL", "SETUSER", "app", *rules.split())

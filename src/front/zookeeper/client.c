@@ -139,6 +139,7 @@ void zk_client_attach(struct zk_client *z, const struct zk_grant *grant)
     z->phase = ZK_PHASE_ATTACHED;
     z->id = grant->session;
     z->version = grant->version;
+    z->search.is_open = session_is_stranger(&z->connection->session);
     watcher_init(&z->watcher, z->port->watches, &watcher_events);
     zk_port_attach(z->port, z);
     set_timer(z);
@@ -148,6 +149,7 @@ void zk_client_closed(struct zk_client *z)
 {
     z->port->connections--;
     env_timer_stop(z->port->server->env, &z->timer);
+    env_timer_stop(z->port->server->env, &z->search.timer);
     list_remove(&z->renewal_link);
     zk_port_detach(z->port, z);
     zk_move_replies(z);

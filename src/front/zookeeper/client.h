@@ -23,6 +23,14 @@ enum zk_phase {
     ZK_PHASE_DETACHED, /* The last reply says that there is no session. */
 };
 
+/* This is the search for a login behind a stranger's first requests. */
+struct zk_login_search {
+    struct env_timer timer;
+    size_t at; /* the next packet's offset in the input, from which nothing is taken meanwhile */
+    bool is_open;
+    bool is_overdue;
+};
+
 struct zk_client {
     struct connection *connection;
     struct zk_port *port;
@@ -33,6 +41,7 @@ struct zk_client {
     uint32_t timeout_ms;
     uint8_t password[ZK_PASSWORD_BYTES];
     struct buf identities; /* see znode/acl.h */
+    struct zk_login_search search;
     struct watcher watcher;
     struct list requests; /* struct zk_request, in order of arrival */
     uint64_t zxid;        /* the newest that the client has been told */
@@ -92,6 +101,13 @@ void zk_port_log_drop(struct zk_port *port, const char *peer, struct bytes why);
 bool zk_handshake_begin(struct zk_client *z, struct bytes packet);
 /* Appends the answer to the output, and returns false if there can be none. */
 bool zk_handshake_end(struct zk_client *z, const struct zk_answer *answer);
+
+/* login.c */
+/* Decodes the body of an auth packet. */
+MUST_CHECK bool zk_auth_read(struct bytes body, struct bytes *out_scheme, struct bytes *out_secret);
+/* These two return false if the next packet has to wait, or the connection is closed. */
+bool zk_log_in(struct zk_client *z, struct bytes secret);
+bool zk_seek_login(struct zk_client *z);
 
 /* words.c */
 /* Returns the four-letter word with which the input starts, or NULL. */

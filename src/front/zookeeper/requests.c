@@ -52,34 +52,12 @@ bool zk_await_cluster(struct zk_client *z)
 
 /* ---- identities ------------------------------------------------------------------------------ */
 
-/* Only the first login counts, so that all rights of a connection end with one user (ZK-12). */
-static bool log_in(struct zk_client *z, struct bytes secret)
-{
-    struct session *session = &z->connection->session;
-    struct credentials credentials = {.password = secret};
-    if (session->client.login == CLIENT_LOGIN_PROVED ||
-        !rights_split(&credentials.password, ':', &credentials.user)) {
-        return true;
-    }
-    enum admission admission = session_log_in(session, &credentials);
-    if (admission == ADMISSION_GRANTED) {
-        z->port->strangers -= z->is_stranger && z->port->strangers > 0 ? 1 : 0;
-        z->is_stranger = false;
-        if (session_has_right(session, TREE_RIGHT_SUPER)) {
-            (void)znode_identity_add(&z->identities, "super", bytes_of_text(""));
-        }
-    }
-    return admission != ADMISSION_WAITS;
-}
-
 /* As in ZooKeeper, a wrong password is no error, but just another identity. */
 static bool take_auth(struct zk_client *z, const struct packet *p)
 {
-    struct decoder d = decoder_of(p->body);
-    (void)jute_i32(&d);
-    struct bytes scheme = jute_bytes(&d);
-    struct bytes secret = jute_bytes(&d);
-    if (d.has_failed) {
+    struct bytes scheme;
+    struct bytes secret;
+    if (!zk_auth_read(p->body, &scheme, &secret)) {
         return refuse_input(z, "its login is malformed");
     }
     if (bytes_equal_text(scheme, "ip")) {
@@ -88,7 +66,7 @@ static bool take_auth(struct zk_client *z, const struct packet *p)
     if (!bytes_equal_text(scheme, "digest") || secret.data == NULL) {
         return answer_last(z, p, ZK_AUTH_FAILED);
     }
-    if (!zk_await_cluster(z) || !log_in(z, secret)) {
+    if (!zk_log_in(z, secret)) {
         return false;
     }
     return znode_identity_add_digest(&z->identities, secret) ? answer(z, p, ZK_OK)
@@ -194,7 +172,7 @@ bool zk_take_next(struct zk_client *z)
         session_wait_begin(&c->session, AWAIT_FRONT, NULL);
         return false;
     }
-    if (!session_take_turn(&c->session)) {
+    if (!session_take_turn(&c->session) || (z->search.is_open && !zk_seek_login(z))) {
         return false;
     }
     z->word = z->phase == ZK_PHASE_NEW ? zk_word_find(input_front(&c->input)) : NULL;

@@ -10,13 +10,14 @@
 #define ANY "\377\377\377\377"
 #define EPHEMERAL PATH ANY "\0\0\0\1\0\0\0\37\0\0\0\5world\0\0\0\6anyone\0\0\0\1"
 #define LOGIN "\0\0\0\0\0\0\0\6digest\0\0\0\11default:p"
+#define WRONG_LOGIN "\0\0\0\0\0\0\0\6digest\0\0\0\11default:q"
 #define ERROR_BYTES 20u
 
 /* Sends a request so many times, and returns the error in the first packet that comes. */
 static int32_t ask(struct caller *c, int32_t opcode, struct bytes body, unsigned times)
 {
     struct buf out;
-    buf_init(&out, KIB);
+    buf_init(&out, SIZE_MAX / 2);
     for (unsigned i = 0; i < times; i++) {
         size_t begin = jute_begin_packet(&out);
         jute_put_i32(&out, 1);
@@ -132,6 +133,40 @@ TEST(a_handshake_and_a_login_must_come_in_time)
     pass(w, 200);
     CHECK(mute.conn == NULL && other.conn == NULL && owner.conn != NULL);
     caller_leave(&mute);
+    stop(w);
+}
+
+TEST(the_first_requests_wait_a_moment_for_the_login)
+{
+    struct world *w = world_start("p");
+    caller_open(&owner, w, TIMEOUT_MS);
+    caller_open(&other, w, TIMEOUT_MS);
+    CHECK_EQ(ASK(&owner, ZK_PING, ""), ZK_OK);
+    CHECK_EQ(ASK(&owner, ZK_CREATE, EPHEMERAL), NO_REPLY);
+    CHECK_EQ(ASK(&other, ZK_DELETE, PATH ANY), NO_REPLY);
+    pass(w, LIMIT_ZOOKEEPER_LATE_LOGIN_MS - 100);
+    CHECK_EQ(ASK(&owner, ZK_AUTH, WRONG_LOGIN), NO_REPLY);
+    CHECK_EQ(ASK(&owner, ZK_AUTH, LOGIN), ZK_OK);
+    CHECK_EQ(ASK(&other, ZK_AUTH, WRONG_LOGIN), NO_REPLY);
+    pass(w, 200);
+    CHECK_EQ(other.got.size, 2 * ERROR_BYTES);
+    CHECK_EQ(ASK(&other, ZK_DELETE, PATH ANY), ZK_NO_AUTH);
+    CHECK_EQ(ASK(&owner, ZK_DELETE, PATH ANY), ZK_OK);
+    stop(w);
+}
+
+TEST(only_so_many_bytes_wait_for_the_login)
+{
+    static const uint8_t body[KIB - 3 * sizeof(int32_t)];
+    struct bytes padded = bytes_of(body, sizeof body);
+    unsigned most = LIMIT_ZOOKEEPER_LATE_LOGIN_BYTES / KIB - 1;
+    struct world *w = world_start("p");
+    caller_open(&other, w, TIMEOUT_MS);
+    CHECK_EQ(ask(&other, ZK_SYNC, padded, most), ZK_NO_AUTH); /* This is half of the budget. */
+    w->node->server.options.buffer_memory = 64 * MIB;
+    caller_open(&owner, w, TIMEOUT_MS);
+    CHECK_EQ(ask(&owner, ZK_SYNC, padded, most), NO_REPLY);
+    CHECK_EQ(ask(&owner, ZK_SYNC, padded, 1), ZK_NO_AUTH);
     stop(w);
 }
 
