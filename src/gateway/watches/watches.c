@@ -9,6 +9,8 @@
 #define STATE_CONNECTED 3
 /* Offering an event to a mark costs this many steps of the feed's turn. */
 #define OFFER_STEPS 100u
+/* Each byte of its ACL adds so many, because each watcher is checked against that. */
+#define ACL_BYTE_STEPS 10u
 #define PACKET_BYTES_KEPT (16u * KIB)
 
 /* The watchers that hold an event share it. */
@@ -207,7 +209,7 @@ static uint64_t offer_at(struct watches *all,
         struct watch_mark *m = container_of(link, struct watch_mark, path_link);
         link = link->next != marks ? link->next : NULL;
         offer(m, e);
-        steps += OFFER_STEPS;
+        steps += OFFER_STEPS + ACL_BYTE_STEPS * e->change.acl.size;
     }
     return steps;
 }

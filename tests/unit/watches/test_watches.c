@@ -343,3 +343,19 @@ TEST(delays_change_nothing_that_a_client_sees)
         stop(prompt, "");
     }
 }
+
+TEST(checks_of_long_acls_are_spread_over_turns)
+{
+    static const uint8_t acl[LIMIT_ZNODE_ACL_BYTES];
+    struct world *w = start();
+    CHECK(ask(w, ZK_ADD_WATCH, "/a", 0) && answer(w, 1, 0));
+    struct znode_change c = {ZNODE_CHANGE_DATA, .zxid = 2, .path = bytes_of_text("/a")};
+    c.acl = bytes_of(acl, sizeof acl);
+    for (unsigned i = 0; i < 20; i++) {
+        changes_add_znode(w->changes, 1, &c);
+    }
+    change(w, 2, ZNODE_CHANGE_DELETED, "/a");
+    CHECK_BYTES(buf_bytes(&w->got), bytes_of_text("(0) "));
+    notify_flush(w->feed);
+    stop(w, "(0) 2/a ");
+}
