@@ -8,6 +8,7 @@ x-node: &node
     DOUGONG_AUTO_JOIN: "yes"
     DOUGONG_LISTEN_PEERS: 0.0.0.0:17379
     DOUGONG_LISTEN_CLUSTER_CLIENTS: 0.0.0.0:7479
+    # DOUGONG_LISTEN_ZOOKEEPER: 0.0.0.0:2181
     DOUGONG_HTTP: 0.0.0.0:7879
     # Without TLS, any container of this network can act as a node.
     DOUGONG_INSECURE: "yes"

@@ -9,6 +9,7 @@ spec:
     - {name: clients, port: 7379}
     - {name: cluster-clients, port: 7479}
     - {name: http, port: 7879}
+    - {name: zookeeper, port: 2181}
 ---
 apiVersion: v1
 kind: Service
@@ -41,7 +42,7 @@ spec:
   podSelector:
     matchLabels: {app.kubernetes.io/name: dougong}
   ingress:
-    - ports: [{port: 7379}, {port: 7479}, {port: 7879}]
+    - ports: [{port: 7379}, {port: 7479}, {port: 7879}, {port: 2181}]
     - ports: [{port: 17379}]
       from:
         - podSelector:
@@ -92,6 +93,7 @@ spec:
             - --host=$(MACHINE)
             - --listen-peers=0.0.0.0:17379
             - --listen-cluster-clients=0.0.0.0:7479
+            # - --listen-zookeeper=0.0.0.0:2181
             - --http=0.0.0.0:7879
             - --insecure
           env:
@@ -114,6 +116,7 @@ spec:
             - {name: clients, containerPort: 7379}
             - {name: cluster-clients, containerPort: 7479}
             - {name: http, containerPort: 7879}
+            - {name: zookeeper, containerPort: 2181}
             - {name: peers, containerPort: 17379}
           # A pod counts as available only once it has caught up. A copy may take a day.
           startupProbe:
