@@ -660,11 +660,30 @@ static bool make_dir(const char *path)
     return problem == 0;
 }
 
+/* A real ZooKeeper may listen there, and the connect string would then lead to two trees. */
+static bool are_zookeeper_ports_free(const struct local *l)
+{
+    for (uint32_t i = 0; i < l->options.nodes && l->options.zookeeper_port != 0; i++) {
+        uint32_t port = l->options.zookeeper_port + i;
+        if (!l->nodes[i].is_foreign && loopback_reserve((uint16_t)port) == 0) {
+            (void)fprintf(stderr,
+                          "dougong: port %" PRIu32
+                          " is not free; take others with --zookeeper-port\n",
+                          port);
+            return false;
+        }
+    }
+    return true;
+}
+
 static int run_cluster(struct local *l)
 {
     find_running(l);
     if (running_count(l) == l->options.nodes) {
         (void)fprintf(stderr, "dougong: %s: all its nodes run already\n", l->options.data);
+        return EXIT_FAILURE;
+    }
+    if (!are_zookeeper_ports_free(l)) {
         return EXIT_FAILURE;
     }
     if (start_nodes(l)) {

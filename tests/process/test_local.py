@@ -601,6 +601,10 @@ def test_local_with_ports_for_cluster_clients():
 def test_local_prints_the_connect_string_for_zookeeper():
     local = Local(nodes=2, port=free_ports(4))
     words = [*local.argv(), "--zookeeper-port", str(local.port + 2)]
+    with socket.create_server(("127.0.0.1", local.port + 3)):
+        ended = subprocess.run(words, capture_output=True, text=True, timeout=READY_SECONDS)
+    check_eq((ended.returncode, ended.stdout), (1, ""), "status and output beside a ZooKeeper")
+    check(f"port {local.port + 3} is not free" in ended.stderr, ended.stderr)
     local.argv = lambda: words
     local.start()
     wait_until(lambda: "ready:" in local.said(), READY_SECONDS, "ready")
