@@ -41,10 +41,13 @@ static bool is_unprotected(const struct connection *c)
     return !c->session.client.is_protected;
 }
 
-/* A client that keeps writing without reading will not free its memory, so waiting is pointless. */
+/*
+ * A client that keeps writing without reading will not free its memory, so waiting is pointless.
+ * ZooKeeper's clients need not even write: they always read, unless they hang.
+ */
 static bool is_stuck(const struct connection *c)
 {
-    return c->is_stuck && connection_has_unrun_input(c) && is_unprotected(c);
+    return c->is_stuck && (connection_has_unrun_input(c) || c->zk != NULL) && is_unprotected(c);
 }
 
 static struct connection *find_largest(struct front *f, connection_is_fn may_go)

@@ -8,7 +8,8 @@
 #define ASK(c, opcode, body) ask(c, opcode, BYTES(body), 1)
 #define PATH "\0\0\0\2/e"
 #define ANY "\377\377\377\377"
-#define EPHEMERAL PATH ANY "\0\0\0\1\0\0\0\37\0\0\0\5world\0\0\0\6anyone\0\0\0\1"
+#define AS_EPHEMERAL ANY "\0\0\0\1\0\0\0\37\0\0\0\5world\0\0\0\6anyone\0\0\0\1"
+#define EPHEMERAL PATH AS_EPHEMERAL
 #define LOGIN "\0\0\0\0\0\0\0\6digest\0\0\0\11default:p"
 #define WRONG_LOGIN "\0\0\0\0\0\0\0\6digest\0\0\0\11default:q"
 #define ERROR_BYTES 20u
@@ -101,6 +102,34 @@ TEST(events_reach_an_idle_client_but_do_not_keep_a_silent_one)
         CHECK(ms >= TIMEOUT_MS / 2 || owner.got.size > 0);
         buf_clear(&owner.got, 0);
     }
+    stop(w);
+}
+
+TEST(a_watcher_that_reads_nothing_is_evicted_before_others_wait)
+{
+    struct world *w = start();
+    struct server *s = &w->node->server;
+    struct buf path;
+    struct buf body;
+    buf_init(&path, MIB);
+    buf_init(&body, MIB);
+    buf_printf(&path, "/%04000d", 0);
+    jute_put_bytes(&body, buf_bytes(&path));
+    buf_append_bytes(&body, BYTES(AS_EPHEMERAL));
+    caller_open(&other, w, TIMEOUT_MS);
+    CHECK_EQ(ask(&other, ZK_CREATE, buf_bytes(&body), 1), ZK_OK);
+    body.size = sizeof(int32_t) + path.size;
+    buf_append_bytes(&body, BYTES(ANY ANY));
+    CHECK_EQ(ASK(&owner, ZK_ADD_WATCH, "\0\0\0\1/\0\0\0\1"), ZK_OK);
+    w->net.socket_bytes = 64 * KIB;
+    env_conn_pause(owner.conn);
+    for (unsigned i = 0; s->session_count == 2; i++) {
+        CHECK(i < 200);
+        CHECK_EQ(ask(&other, ZK_SET_DATA, buf_bytes(&body), 10), ZK_OK);
+        pass(w, WORLD_STEP_MS);
+    }
+    buf_deinit(&path);
+    buf_deinit(&body);
     stop(w);
 }
 
