@@ -504,6 +504,7 @@ static const char *const content_labels[RUN_CONTENT_COUNT] = {
     [RUN_ZNODES_SPLIT] = " splits",
     [RUN_ZNODES_MOVED] = " moves",
     [RUN_ZNODES_SNAPSHOTS] = " snapshots",
+    [RUN_ZNODES_COLD] = " cold",
     [RUN_ZNODES_FLUSHED] = " flushes",
     [RUN_ZNODES_EVICTED] = " evictions",
     [RUN_ZNODES_FULL] = " full_disks",

@@ -95,6 +95,7 @@ sim_lib = static_library(
         'clients/workload.c',
         'clients/znodes/client.c',
         'clients/znodes/requests.c',
+        'clients/znodes/rushes.c',
         'clients/znodes/znodes.c',
         'faults/calm_spans.c',
         'faults/carriers.c',

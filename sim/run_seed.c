@@ -126,7 +126,7 @@ static void run_init(struct run *r)
     streams_init(&r->streams, &r->workload, &r->watch, plan->has_streams);
     fields_init(&r->fields, &r->workload, plan->has_streams);
     cache_init(&r->cache, &r->workload, &plan->cache);
-    znodes_init(&r->znodes, &r->workload, &r->watch, &plan->znodes);
+    znodes_init(&r->znodes, &r->workload, &r->faults, &plan->znodes);
     tenants_init(&r->tenants, &r->workload, &r->faults, &plan->tenants);
     bearers_init(&r->bearers, &r->workload, &plan->bearers);
     subscribers_init(&r->subscribers, &r->workload, &plan->subscribers);
@@ -282,6 +282,28 @@ static void note_evictions(const struct run *r, bool out_contains[RUN_CONTENT_CO
     }
 }
 
+static bool has_split(const struct run *r, uint32_t group)
+{
+    for (uint32_t child = 1; child <= r->watch.slots.group_count; child++) {
+        if (r->watch.slots.parents[child] == group) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns whether the group has ended up with a replica on a node that has joined. */
+static bool has_moved(const struct run *r, uint32_t group)
+{
+    for (unsigned i = 0; i < r->network.machine_count; i++) {
+        uint32_t node = r->network.machines[i]->number;
+        if (node > r->plan.founders && map_replica(r->watch.roster.map, group, node) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void note_znodes(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
 {
     const struct zk_history *h = &r->znodes.history;
@@ -294,9 +316,10 @@ static void note_znodes(const struct run *r, bool out_contains[RUN_CONTENT_COUNT
         out_contains[RUN_ZNODES_FENCED] = h->verdicts[ZK_VERDICT_MOVED] > 0;
         out_contains[RUN_ZNODES_HOLES] = h->verdicts[ZK_VERDICT_HOLE] > 0;
         out_contains[RUN_ZNODES_ELECTIONS] = r->plan.znodes.has_elections;
-        out_contains[RUN_ZNODES_SPLIT] = splitter_count(&r->splitter) > 0;
-        out_contains[RUN_ZNODES_MOVED] = out_contains[RUN_CHANGES];
-        out_contains[RUN_ZNODES_SNAPSHOTS] = r->watch.snapshots > 0;
+        out_contains[RUN_ZNODES_SPLIT] = has_split(r, ZK_GROUP);
+        out_contains[RUN_ZNODES_MOVED] = has_moved(r, ZK_GROUP);
+        out_contains[RUN_ZNODES_SNAPSHOTS] = r->network.znodes_from_snapshots > 0;
+        out_contains[RUN_ZNODES_COLD] = r->network.znodes_missed > h->writes.done;
         out_contains[RUN_ZNODES_FLUSHED] = r->znodes.flushes > 0;
         out_contains[RUN_ZNODES_EVICTED] = r->znodes.evictions > 0;
         out_contains[RUN_ZNODES_FULL] = r->world.fault_count[SIM_FAULT_FILL] > 0;

@@ -231,20 +231,24 @@ static uint64_t pause_us(struct faults *f)
     return prng_between(&f->prng, 10, most_ms) * MS_US;
 }
 
-/* A leader that is also cut off wakes to its clients' requests before it hears of a successor. */
-static void inject_pause(struct faults *f, struct sim_env *e)
+void faults_pause_apart(struct faults *f, struct sim_env *e, uint64_t us)
 {
-    const struct sim_network *n = f->network;
-    uint64_t us = pause_us(f);
-    unsigned per_mille = f->options.cut_pause_per_mille;
     sim_env_pause(e, us);
-    if (per_mille == 0 || !prng_chance(&f->prng, per_mille)) {
-        return;
-    }
-    for (unsigned i = 0; i < n->machine_count; i++) {
+    for (unsigned i = 0; i < f->network->machine_count; i++) {
         if (i != e->index) {
             links_cut_between(&f->links, e->index, i, us + CUT_AFTER_PAUSE_US);
         }
+    }
+}
+
+static void inject_pause(struct faults *f, struct sim_env *e)
+{
+    uint64_t us = pause_us(f);
+    unsigned per_mille = f->options.cut_pause_per_mille;
+    if (per_mille > 0 && prng_chance(&f->prng, per_mille)) {
+        faults_pause_apart(f, e, us);
+    } else {
+        sim_env_pause(e, us);
     }
 }
 

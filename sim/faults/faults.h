@@ -23,13 +23,13 @@ struct faults {
     const struct watch *watch;
     struct faults_options options;
     struct links links;
+    bool is_on;
     /* private */
     struct prng prng;
     int64_t clock_offset_ms[SIM_NODES_MAX]; /* sum of each clock's jumps */
     uint64_t epoch;                         /* raised by healing, to cancel scheduled faults */
-    bool is_on;
-    struct sim_env *wiped; /* the machine chosen for a wipe, or NULL */
-    unsigned hunt_kills;   /* kills left for snapshot senders and receivers */
+    struct sim_env *wiped;                  /* the machine chosen for a wipe, or NULL */
+    unsigned hunt_kills;                    /* kills left for snapshot senders and receivers */
     uint64_t hunt_until_us;
     uint64_t hunt_taken[SIM_NODES_MAX]; /* snapshots received, as of the last poll */
 };
@@ -42,6 +42,8 @@ void faults_init(struct faults *f,
 void faults_start(struct faults *f);
 /* Forces a leader change in some group by killing or isolating its leader. */
 void faults_force_leader_change(struct faults *f);
+/* Pauses a node and cuts it off. A leader wakes to its clients before it hears of a successor. */
+void faults_pause_apart(struct faults *f, struct sim_env *e, uint64_t us);
 /* Reports that a client saw a key expire. A fault may follow that tries to bring the key back. */
 void faults_key_ended(struct faults *f);
 /* Reports a transaction sent to `node`. A fault may follow on that node or the groups' leaders. */

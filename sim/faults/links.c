@@ -334,6 +334,18 @@ void links_delay(struct links *l, uint64_t us)
     worsen(l, 0, prng_between(&l->prng, MS_US, DELAY_US_MAX), us);
 }
 
+void links_delay_between(struct links *l,
+                         unsigned from,
+                         unsigned to,
+                         uint64_t delay_us,
+                         uint64_t us)
+{
+    uint64_t which = (uint64_t)from * SIM_HOSTS_MAX + to;
+    world_trace(l->network->world, "link n%u to n%u is slow", from + 1, to + 1);
+    set_quality(l, which, 0, delay_us);
+    world_schedule(l->network->world, us, fire_good_again, l, NULL, which);
+}
+
 void links_heal(struct links *l)
 {
     l->epoch++;

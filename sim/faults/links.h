@@ -41,6 +41,12 @@ bool links_swizzle(struct links *l);
 /* These add packet loss or delay to one link or to all links. */
 void links_loss(struct links *l, uint64_t us);
 void links_delay(struct links *l, uint64_t us);
+/* Adds up to delay_us to the latency in one direction. */
+void links_delay_between(struct links *l,
+                         unsigned from,
+                         unsigned to,
+                         uint64_t delay_us,
+                         uint64_t us);
 void links_heal(struct links *l);
 
 #endif

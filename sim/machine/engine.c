@@ -54,10 +54,27 @@ static bool is_elsewhere(struct sim_engine *s)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
+static void count_znode(struct sim_network *n, struct bytes key, enum status status)
+{
+    struct keyspace space;
+    struct buf name;
+    buf_init(&name, ROW_KEY_BYTES_MAX);
+    if (row_key_decode(key, &space, &name) == STATUS_OK && space.database == DATABASE_ZNODES) {
+        n->znodes_missed += status == STATUS_NOT_CACHED ? 1 : 0;
+        n->znodes_from_snapshots += space.generation > 0 ? 1 : 0;
+    }
+    buf_deinit(&name);
+}
+
 static enum status sim_engine_get(struct store_engine *e, struct bytes key, struct blob **out_value)
 {
-    return is_elsewhere(engine_of(e)) ? STATUS_NOT_CACHED
-                                      : inner_ops(e)->get(engine_of(e)->inner, key, out_value);
+    struct sim_engine *s = engine_of(e);
+    enum status status =
+        is_elsewhere(s) ? STATUS_NOT_CACHED : inner_ops(e)->get(s->inner, key, out_value);
+    if (s->machine->options.has_zookeeper && !is_outside(s)) {
+        count_znode(s->machine->network, key, status);
+    }
+    return status;
 }
 
 static enum status sim_engine_seek(struct store_engine *e,

@@ -72,6 +72,9 @@ struct sim_network {
     void *owner;                     /* passed to all of these */
     const struct sim_env *answering; /* the machine whose bytes a client has last been given */
     uint64_t answered_us;            /* when it had them ready */
+    /* These count look-ups of rows of ZooKeeper's tree in the engines of all machines. */
+    uint64_t znodes_missed;
+    uint64_t znodes_from_snapshots;
     /* Up to this time, some data is on its way for longer than the usual latency. */
     uint64_t late_until_us;
     /* These say when the first machine last accepted, made or closed a connection to the second. */

@@ -29,6 +29,8 @@ static void pick_faulty(struct plan *plan, struct prng *p)
     struct sim_env_options *o = &plan->env;
     o->trailing_bytes = prng_between(p, 1, 16) * KIB;
     o->down_us_max /= 2;
+    /* A successor must be elected while the clients of a paused leader still wait for it. */
+    o->election_timeout_ms = o->election_timeout_ms > 0 ? (uint32_t)prng_between(p, 200, 700) : 0;
     o->start_crash_per_mille /= 2;
     plan->faults.gap_us_max = prng_between(p, 1000, 4000) * MS_US;
     plan->faults.cut_pause_per_mille = 500;
@@ -72,11 +74,23 @@ static void pick_neighbours(struct plan *plan, struct prng *p)
     }
 }
 
+/* The tree is so small that it would otherwise stay in the cache, or among the unwritten rows. */
+static void pick_cache(struct sim_env_options *o, struct prng *p)
+{
+    if (prng_chance(p, 400)) {
+        o->cache_memory = prng_between(p, 1, 2) * KIB;
+        o->store_write_back_rows = prng_between(p, 4, 16);
+        o->miss_per_mille = (unsigned)prng_between(p, 200, 900);
+    } else {
+        o->store_write_back_rows += 32;
+    }
+}
+
 void plan_pick_znodes(struct plan *plan, struct prng *p)
 {
     struct sim_env_options *o = &plan->env;
     plan->znodes.clients = (unsigned)prng_between(p, 4, ZNODES_CLIENTS_MAX);
-    plan->znodes.think_us_max = prng_between(p, 150, 400) * MS_US;
+    plan->znodes.think_us_max = prng_between(p, 250, 550) * MS_US;
     plan->znodes.timeout_s = TIMEOUT_S;
     plan->znodes.has_pages = prng_chance(p, 250);
     o->has_zookeeper = true;
@@ -93,7 +107,7 @@ void plan_pick_znodes(struct plan *plan, struct prng *p)
     pick_neighbours(plan, p);
     plan->faults_us = FAULTS_US;
     o->has_small_steps = prng_chance(p, 500);
-    o->store_write_back_rows += 32;
+    pick_cache(o, p);
     o->snapshot_rate += 256 * KIB;
     o->job_delay_us_max /= 2;
     plan->network.tiny_chunk_per_mille /= 8;

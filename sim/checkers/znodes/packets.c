@@ -142,7 +142,7 @@ static const char *hear_reply(struct zk_talk *t, const struct reply *got, bool *
     const char *wrong = check_place(t, r, got->zxid);
     if (wrong != NULL || r->opcode == ZK_CLOSE) {
         *out_is_over = true;
-        return wrong;
+        return wrong != NULL || is_as_expected(r, got) ? wrong : "a close has a wrong reply";
     }
     if (!zk_is_write(r->opcode)) {
         struct model_call call = {got->zxid, t->session->id, .has_login = t->watches.has_login};

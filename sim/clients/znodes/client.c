@@ -4,6 +4,7 @@
 #include "sim/clients/znodes/znodes.h"
 
 #define PIPELINE_MAX 6u
+#define RUSH_READS_MAX 3u
 #define UNANSWERED_MAX 16
 #define CONNECT_PATIENCE_US SECOND_US
 #define RETRY_US_MAX (400 * MS_US)
@@ -64,15 +65,21 @@ static void add_bare(struct znodes_conn *k, enum zk_opcode opcode)
     end(k, at);
 }
 
-static void add_pipeline(struct znodes_conn *k)
+static void add_some(struct znodes_conn *k,
+                     void (*make)(struct zk_author *, struct buf *),
+                     uint64_t count)
 {
-    struct zk_author *a = &k->client->author;
-    uint64_t left = prng_chance(&a->prng, 400) ? 1 : prng_between(&a->prng, 2, PIPELINE_MAX);
-    for (; left > 0; left--) {
+    for (; count > 0; count--) {
         size_t at = begin(k);
-        zk_author_request(a, &k->output);
+        make(&k->client->author, &k->output);
         end(k, at);
     }
+}
+
+static void add_pipeline(struct znodes_conn *k)
+{
+    struct prng *p = &k->client->author.prng;
+    add_some(k, zk_author_request, prng_chance(p, 400) ? 1 : prng_between(p, 2, PIPELINE_MAX));
 }
 
 static void add_last_reads(struct znodes_conn *k)
@@ -247,13 +254,18 @@ static void dial(struct znodes_client *c)
 
 /* ---- what a client does next ----------------------------------------------------------------- */
 
+/* Returns the change whose event is all that the connection waits for, or NULL. */
+static const struct model_change *owed_event(const struct zk_talk *t)
+{
+    return t->unanswered == NULL ? model_watches_owed(&t->watches, INT64_MAX) : NULL;
+}
+
 /* Returns whether the connection waits for a reply or an event, neither of which may be overdue. */
 static bool check_waits(const struct znodes_conn *k)
 {
     const struct znodes *z = k->client->all;
     const struct zk_talk *t = k->talk;
-    const struct model_change *owed =
-        t->unanswered == NULL ? model_watches_owed(&t->watches, INT64_MAX) : NULL;
+    const struct model_change *owed = owed_event(t);
     bool is_judged = !k->is_excused && !sim_conn_is_noticed(k->conn);
     if (is_judged && t->unanswered != NULL && znodes_is_overdue(z, t->unanswered->sent_us)) {
         zk_talk_fail(t, "a request gets no reply");
@@ -318,18 +330,51 @@ static void work(struct znodes_client *c)
     }
 }
 
+static bool is_at_work(const struct znodes_client *c)
+{
+    const struct zk_talk *t = c->current->talk;
+    return t != NULL && t->is_greeted && !is_closing(t) && !c->all->is_draining &&
+           now_us(c) >= c->idle_until_us && now_us(c) >= c->silent_until_us &&
+           (t->unanswered == NULL || t->last->xid - t->unanswered->xid <= UNANSWERED_MAX);
+}
+
+/* Like one who queues for a lock, it asks for nothing whose reply would bring the event along. */
+static bool awaits_event(const struct znodes_client *c)
+{
+    return number_of(c) % 3 != 0 && owed_event(c->current->talk) != NULL;
+}
+
+void znodes_client_rush(struct znodes_client *c)
+{
+    struct znodes_conn *k = c->current;
+    struct prng *p = &c->author.prng;
+    bool is_paused = now_us(c) < k->machine->paused_until_us;
+    if (!is_at_work(c) || (!is_paused && awaits_event(c))) {
+        return;
+    }
+    /* Connections that always have a read queued fall into step, and share each read index. */
+    if (k->talk->unanswered != NULL && prng_chance(p, 900)) {
+        return;
+    }
+    if (k->machine == c->all->rushed || prng_chance(p, 300)) {
+        add_some(k, zk_author_read, prng_between(p, 1, RUSH_READS_MAX));
+    } else {
+        add_some(k, zk_author_change, 1);
+    }
+    flush(k);
+}
+
 static void use_connection(struct znodes_client *c)
 {
     struct znodes_conn *k = c->current;
     const struct zk_talk *t = k->talk;
     bool is_waiting = check_waits(k);
-    bool is_full = t->unanswered != NULL && t->last->xid - t->unanswered->xid > UNANSWERED_MAX;
     if (!t->is_greeted || is_closing(t)) {
         return;
     }
     if (c->all->is_draining && !is_waiting) {
         die(c);
-    } else if (!c->all->is_draining && !is_full && now_us(c) >= c->idle_until_us) {
+    } else if (is_at_work(c) && k->machine != c->all->rushed && !awaits_event(c)) {
         work(c);
     } else if (now_us(c) >= k->sent_us + zk_talk_patience_us(t) / 2) {
         add_bare(k, ZK_PING);

@@ -219,6 +219,32 @@ void zk_author_request(struct zk_author *a, struct buf *out)
     }
 }
 
+void zk_author_read(struct zk_author *a, struct buf *out)
+{
+    static const struct choice reads[] = {
+        {ZK_EXISTS, 30},
+        {ZK_GET_DATA, 40},
+        {ZK_GET_CHILDREN2, 20},
+        {ZK_SYNC, 10},
+    };
+    int32_t opcode = choose(a, reads);
+    jute_put_i32(out, opcode);
+    put_body(a, opcode, out);
+}
+
+void zk_author_change(struct zk_author *a, struct buf *out)
+{
+    const struct model_node *n = pick_node(a);
+    if (n == NULL) {
+        zk_author_request(a, out);
+        return;
+    }
+    jute_put_i32(out, ZK_SET_DATA);
+    jute_put_bytes(out, n->path);
+    put_data(a, out);
+    jute_put_i32(out, ZK_ANY_VERSION);
+}
+
 void zk_author_watch_all(struct buf *out)
 {
     jute_put_i32(out, ZK_ADD_WATCH);

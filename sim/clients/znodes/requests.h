@@ -13,6 +13,9 @@ struct zk_author {
 
 /* These append a request from its opcode on. */
 void zk_author_request(struct zk_author *a, struct buf *out);
+void zk_author_read(struct zk_author *a, struct buf *out);
+/* Unlike most writes, this one nearly always succeeds. */
+void zk_author_change(struct zk_author *a, struct buf *out);
 void zk_author_watch_all(struct buf *out);
 void zk_author_login(struct buf *out);
 

@@ -86,7 +86,7 @@ static void fire_tick(void *owner, void *item, uint64_t tag)
 
 void znodes_init(struct znodes *z,
                  struct workload *workload,
-                 const struct watch *watch,
+                 struct faults *faults,
                  const struct znodes_options *options)
 {
     uint64_t purpose = PURPOSE_ZNODES;
@@ -94,7 +94,8 @@ void znodes_init(struct znodes *z,
     z->prng = world_prng(workload->world, purpose++);
     zk_history_init(&z->history, workload->world);
     z->history.may_lack_space = workload->options.has_full_disks;
-    weather_init(&z->weather, watch);
+    z->faults = faults;
+    weather_init(&z->weather, faults->watch);
     asker_init(&z->flusher, workload, purpose++, on_flushed, z);
     for (struct znodes_client *c = z->clients; c < z->clients + options->clients; c++) {
         c->all = z;
@@ -134,6 +135,7 @@ void znodes_start(struct znodes *z)
     for (unsigned i = 0; i < z->options.clients; i++) {
         znodes_client_start(&z->clients[i]);
     }
+    znodes_plan_rush(z);
 }
 
 void znodes_drain(struct znodes *z)

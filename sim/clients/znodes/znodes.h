@@ -62,6 +62,8 @@ struct znodes {
     /* private */
     struct prng prng;
     struct znodes_client clients[ZNODES_CLIENTS_MAX];
+    struct faults *faults;
+    const struct sim_env *rushed; /* Its clients only read. It is NULL between rushes. */
     struct asker flusher;
     uint64_t killed_us;
     bool is_at_rest;
@@ -69,7 +71,7 @@ struct znodes {
 
 void znodes_init(struct znodes *z,
                  struct workload *workload,
-                 const struct watch *watch,
+                 struct faults *faults,
                  const struct znodes_options *options);
 void znodes_deinit(struct znodes *z);
 void znodes_start(struct znodes *z);
@@ -80,11 +82,15 @@ bool znodes_are_idle(const struct znodes *z);
 bool znodes_are_at_rest(const struct znodes *z);
 void znodes_read_all(struct znodes *z, unsigned node);
 
-/* ---- for znodes.c and client.c --------------------------------------------------------------- */
+/* ---- for this folder ------------------------------------------------------------------------- */
 
 /* Returns whether what was due at this time has no excuse any more. */
 bool znodes_is_overdue(const struct znodes *z, uint64_t due_us);
 /* Lets the client do its next thing, and so on until it is drained. */
 void znodes_client_start(struct znodes_client *c);
+/* Makes the client send a request or a few now, if it is at work. */
+void znodes_client_rush(struct znodes_client *c);
+/* Schedules the next rush, and so on until the clients are drained. */
+void znodes_plan_rush(struct znodes *z);
 
 #endif
