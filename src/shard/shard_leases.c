@@ -28,10 +28,20 @@ struct ending {
     struct buf command;
 };
 
-/* The clock starts at 1, because 0 stands for no deadline. */
+/* Returns for how long the loop has stood still since the timer was due. */
+static uint64_t loop_stall_us(const struct lease_watch *w, uint64_t now_us)
+{
+    return w->due_us != 0 && now_us > w->due_us + STALL_US ? now_us - w->due_us : 0;
+}
+
+/*
+ * The clock starts at 1, because 0 stands for no deadline. It leaves a stall out even before the
+ * timer has fired, or a lease that is renewed in between would last longer by all of it.
+ */
 uint64_t shard_lease_clock_us(const struct shard *s)
 {
-    return env_now_us(s->env) - s->leases.stood_us + 1;
+    uint64_t now_us = env_now_us(s->env);
+    return now_us - s->leases.stood_us - loop_stall_us(&s->leases, now_us) + 1;
 }
 
 void shard_lease_argument(struct buf *out,
@@ -129,7 +139,7 @@ static void on_tick(struct env_timer *timer)
     struct lease_watch *w = &s->leases;
     struct lock_stub stub;
     uint64_t now_us = env_now_us(s->env);
-    uint64_t late_us = now_us > w->due_us + STALL_US ? now_us - w->due_us : 0;
+    uint64_t late_us = loop_stall_us(w, now_us);
     uint64_t stuck_us = apply_stall_us(s, now_us);
     /* After a stall the sockets get a turn first, but a loop that is always late must end leases.
      */

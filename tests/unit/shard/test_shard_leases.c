@@ -84,6 +84,20 @@ TEST(a_stall_of_the_loop_ends_no_lease)
     stop(&sw);
 }
 
+TEST(a_stall_is_not_added_to_a_lease_that_is_renewed_after_it)
+{
+    struct shard_world *w = start_locks(&sw);
+    struct ask a;
+    uint64_t token = take(w, "a", "me", 0).token;
+    w->env.now_us += 5000000; /* The loop wakes to its sockets, and only then to its timers. */
+    ask_lock(w, &a, "a", of_holder(LOCK_EXTEND, token, 0));
+    world_confirm(w);
+    check_reply(&a, ":1000\r\n");
+    fake_env_advance(&w->env, 0);
+    check_lasts(w, TTL_MS);
+    stop(&sw);
+}
+
 TEST(a_loop_that_is_always_late_still_ends_leases)
 {
     struct shard_world *w = start_locks(&sw);
