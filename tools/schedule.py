@@ -36,6 +36,7 @@ GIVE_WAY = ["nice", "-n", "5"]
 # The least is high because a part that gives way to four scale tests gets a tenth of a core.
 HANG_FACTOR = 10
 HANG_SECONDS_MIN = 1200
+SIGNAL_SECONDS = 0.25
 PRINTED_LINES_MAX = 60
 REPEATED_LINES_MAX = 20
 SLOWEST = 10
@@ -166,6 +167,9 @@ def run_all(wanted: list[Part], report: Report) -> list[Verdict]:
     order = sorted(range(len(wanted)), key=lambda at: -recorded(wanted[at]).seconds)
     try:
         started = {at: pools[wanted[at].starts_nodes].submit(run, wanted[at]) for at in order}
+        # A signal that another thread takes does not wake this one, which alone runs its handler.
+        while concurrent.futures.wait(started.values(), SIGNAL_SECONDS).not_done:
+            pass
         return [started[at].result() for at in range(len(wanted))]
     finally:
         for pool in pools.values():

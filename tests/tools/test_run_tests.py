@@ -3,6 +3,7 @@
 
 import contextlib
 import io
+import os
 import runpy
 import signal
 import subprocess
@@ -124,7 +125,9 @@ def test_a_signal_ends_the_parts_and_removes_their_folders():
         words = [sys.executable, "-c", program]
         with subprocess.Popen(words, cwd=ROOT / "tools", stdout=subprocess.DEVNULL) as runner:
             wait_until(note.exists, 20, "the part starts")
-            runner.send_signal(number)
+            # Any thread may get a signal for the process, and Linux prefers the one that is named.
+            threads = {int(name) for name in os.listdir(f"/proc/{runner.pid}/task")}
+            os.kill(min(threads - {runner.pid}), number)
         pid, folder = note.read_text().split()
         check(not Path("/proc", pid).exists(), "the part lives on")
         check(not Path(folder).exists(), "its folder is left")
