@@ -6,7 +6,7 @@
 #include "config/sources_internal.h"
 
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyz-"
-#define COLUMN_WIDTH 27
+#define COLUMN_WIDTH 29
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
