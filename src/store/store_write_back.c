@@ -259,9 +259,6 @@ static void sync_done(struct env_work *w)
     }
     s->is_syncing = false;
     s->stats.syncs++;
-    if (!s->is_writing_back && s->writing_back.count == 0) {
-        omap_deinit(&s->writing_back); /* An idle store would keep the table of its last burst. */
-    }
     if (s->options.synced != NULL) {
         s->options.synced(s->options.owner);
     }
