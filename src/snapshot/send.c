@@ -383,8 +383,20 @@ static bool expects_refusal(const struct sending *x)
                                           replica_match(x->replica, x->receiver) >= x->base.index);
 }
 
+/* A receiver that has the state already acknowledges this empty append (SNAP-10). */
+static void probe_base(struct sending *x)
+{
+    if (x->state != SENDING_BASE && replica_is_leader(x->replica) &&
+        replica_match(x->replica, x->receiver) < x->base.index) {
+        replica_send_committed(x->replica, x->receiver, x->base.index, x->base.term, NULL, 0);
+    }
+}
+
 void sending_receive(struct sending *x, const struct snapshot_message *m)
 {
+    if (m->type == SNAPSHOT_REFUSED) {
+        probe_base(x);
+    }
     if (m->type == SNAPSHOT_REFUSED && expects_refusal(x)) {
         return;
     }

@@ -610,6 +610,21 @@ TEST(offers_that_are_refused)
     world_destroy(&w);
 }
 
+/* SNAP-10: the receiver has all entries, but the leader has got none of its acknowledgements. */
+TEST(a_refusal_is_answered_with_an_append)
+{
+    struct world w;
+    world_create(&w);
+    world_start(&w, 1, 0);
+    struct machine *leader = machine_of(&w, 1);
+    machine_of(&w, 2)->replica.applied = leader->replica.applied;
+    snapshots_offer(leader->snapshots, GROUP, replica_id_of(2, 0));
+    world_settle(&w);
+    CHECK_EQ(leader->replica.appends, 1u);
+    CHECK_EQ(stats_of(&w, 1)->sent_bytes, 0u);
+    world_destroy(&w);
+}
+
 /* MOVE-1: a message is for one replica, of one replica, on the node it comes from. */
 TEST(offers_for_somebody_else)
 {
