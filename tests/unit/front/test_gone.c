@@ -141,3 +141,34 @@ TEST(half_closed_is_not_gone)
     caller_leave(&a);
     scene_stop(&s);
 }
+
+static const struct env_ops *plain_ops;
+
+/* Like an I/O thread at a full socket, this admits only to an empty write that it holds output. */
+static bool write_on_thread(struct env_conn *conn, struct bytes bytes)
+{
+    return bytes.size > 0 && plain_ops->conn_write(conn, bytes);
+}
+
+/* UV-15 */
+TEST(a_close_waits_for_what_a_thread_holds)
+{
+    struct scene s;
+    struct caller a;
+    scene_start(&s);
+    caller_start(&a, &s);
+    struct env_conn *conn = connection_of(&last_session(&s)->link)->conn;
+    plain_ops = conn->env->ops;
+    struct env_ops ops = *plain_ops;
+    ops.conn_write = write_on_thread;
+    conn->env->ops = &ops;
+    say(&a, "QUIT\r\n");
+    CHECK_TEXT(heard(&a), "+OK\r\n");
+    CHECK(!a.has_ended);
+    conn->env->ops = plain_ops;
+    conn->events->drained(conn);
+    settle(&s);
+    CHECK(a.has_ended);
+    caller_leave(&a);
+    scene_stop(&s);
+}
