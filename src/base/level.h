@@ -85,7 +85,12 @@ enum level {
     LEVEL_ENDPOINTS = 17,
     /* Group 1 has a tree and sessions for ZooKeeper's clients. */
     LEVEL_ZOOKEEPER = 18,
-    LEVEL_NEWEST = LEVEL_ZOOKEEPER,
+    /* Nodes compare their clocks, and a group's time can be set back. */
+    LEVEL_CLOCKS = 19,
+    LEVEL_CUT_LAPSE = 19, /* The locks of a backup's cut may end before its outcome is known. */
+    LEVEL_RESTORED_SETTINGS = 19, /* Backups hold the settings, and a lock delay can be lifted. */
+    LEVEL_STAND_INS = 19, /* A node on an empty volume replaces a member only where that is safe. */
+    LEVEL_NEWEST = LEVEL_CLOCKS,
 };
 
 #endif
