@@ -9,7 +9,7 @@ SEED ?= 1
 SEEDS ?= 1-20000
 PORT ?= 7379
 PREFIX ?= /usr/local
-LEVELS = $(shell ls tests/released/*/commit | cut -d / -f 3 | sort -n)
+RELEASES = 0 8 18
 
 SANITIZED = -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Dslow_checks=true
 CONFIGURE_release = CC=gcc meson setup build -Dprograms=node -Db_lto=true
@@ -86,9 +86,9 @@ build-sim: setup
 build-scale: setup
 	$(call build,build/sim,sim,dougong-scale)
 
-# Tests run only the first and the last released build.
+# Tests run only the releases, not the builds between them.
 build-released: setup
-	@for level in $(firstword $(LEVELS)) $(lastword $(LEVELS)); do \
+	@for level in $(RELEASES); do \
 		tools/build-released $$level >/dev/null || [ $$? -eq 77 ] || exit 1; done
 
 build-all: setup-check build build-check build-sim

@@ -29,11 +29,15 @@ from released_state import State
 
 FOLDER = ROOT / "tests/released"
 FIRST = 0  # the level of the first released build
+VERSION_0_1 = 8
+VERSION_0_2 = 18
 FIRST_WITH_STATE = 8  # From this level on, directories hold all types and released_state.py's.
+FIRST_WITH_TREE = 18  # And from this one streams, fields that expire, split groups and znodes.
 BUILD_SECONDS = 600
 SKIP_STATUS = 77  # of tools/build-released
 DATABASES = 16
 LEADER_SECONDS = 20
+SPLIT_SECONDS = 60
 COUNT_SECONDS = 5
 
 # Log segments, as docs/disk-format.md has them.
@@ -51,6 +55,9 @@ READS = {
     "set": ["SMEMBERS"],
     "zset": ["ZRANGE", "0", "-1", "WITHSCORES"],
 }
+STREAM = ["length", "last-generated-id", "max-deleted-entry-id", "entries-added", "entries"]
+GROUP = ["name", "last-delivered-id", "entries-read", "pending"]
+CONSUMER = ["name", "seen-time", "pending"]
 
 
 def levels() -> list[int]:
@@ -61,7 +68,7 @@ def levels() -> list[int]:
 
 def binary_of(level: int) -> str:
     """The released node of that level, built from history where that has it. Each build takes
-    minutes, so tests run only the first and the last one."""
+    minutes, so tests run only the three releases."""
     done = subprocess.run(
         [ROOT / "tools/build-released", str(level)],
         stdin=subprocess.DEVNULL,
@@ -182,10 +189,41 @@ def counts(client: Client, database: int) -> tuple[int, int, int]:
     return client.call("DBSIZE"), int(keys), int(expiring)
 
 
+def read_command(kind: str, key: bytes) -> tuple[Any, ...]:
+    if kind == "stream":
+        return ("XINFO", "STREAM", key, "FULL", "COUNT", 0)
+    return (READS[kind][0], key, *READS[kind][1:])
+
+
+def stream_parts(reply: Any) -> list[Any]:
+    """All of a stream that does not depend on how it is stored."""
+    stream = as_dict(reply)
+    parts = [stream[name] for name in STREAM]
+    for group in map(as_dict, stream["groups"]):
+        parts += [group[name] for name in GROUP]
+        parts += [as_dict(one)[name] for one in group["consumers"] for name in CONSUMER]
+    return parts
+
+
+def add_field_ends(client: Client, key: bytes, pairs: list[list[Any]]) -> None:
+    """A field that expires gets the time behind its value. Older builds have no such fields."""
+    fields = [field.encode("latin-1") for field, _ in pairs]
+    ends = client.call("HPEXPIRETIME", key, "FIELDS", len(fields), *fields)
+    for pair, end in zip(pairs, [] if isinstance(ends, ReplyError) else ends):
+        pair += [end] if end > 0 else []
+
+
+def has_expiry(row: Row) -> bool:
+    _, _, kind, value, end = row
+    return end is not None or (kind == "hash" and any(len(pair) > 2 for pair in value))
+
+
 def as_json(kind: str, reply: Any) -> Any:
     """The value of a key. Hashes and sets have no order, so they are sorted."""
     if kind == "string":
         return reply.decode("latin-1")
+    if kind == "stream":
+        return json.loads(json.dumps(stream_parts(reply), default=lambda b: b.decode("latin-1")))
     words = [word.decode("latin-1") for word in reply]
     if kind == "hash":
         return sorted(map(list, zip(words[::2], words[1::2])))
@@ -200,12 +238,14 @@ def read_rows(client: Client, is_all_here: bool = True) -> list[Row]:
         check_eq(client.call("SELECT", database), "OK", "SELECT")
         keys = sorted(scan(client))
         kinds, ends = [client.pipeline([(w, key) for key in keys]) for w in ("TYPE", "PEXPIRETIME")]
-        values = client.pipeline([(READS[t][0], key, *READS[t][1:]) for key, t in zip(keys, kinds)])
+        values = client.pipeline(list(map(read_command, kinds, keys)))
         for key, kind, value, end in zip(keys, kinds, values, ends):
             check(not isinstance(value, ReplyError), f"{kind} {key!r}: {value}")
             name = key.decode("latin-1")
             rows.append([database, name, kind, as_json(kind, value), None if end == -1 else end])
-        expiring = sum(row[0] == database and row[4] is not None for row in rows)
+            if kind == "hash":
+                add_field_ends(client, key, rows[-1][3])
+        expiring = sum(row[0] == database and has_expiry(row) for row in rows)
         wanted = (len(keys), len(keys), expiring) if is_all_here else (len(keys),)
         wait_until(
             lambda: counts(client, database)[: len(wanted)] == wanted,
@@ -244,12 +284,29 @@ def wait_leaders(cluster: Cluster, seconds: float = LEADER_SECONDS) -> None:
     def knows_all(node: Server) -> bool:
         check(node.is_running(), f"node ended: {node.said()}")
         try:
-            return len(cluster.leaders(node)) == cluster.groups + 1
+            rows = cluster.rows(node, "GROUPS")
+            return len(rows) > cluster.groups and all(row["leader"] for row in rows)
         except (OSError, EOFError, AssertionError):  # With users, it first needs a majority.
             return False
 
     for node in cluster.nodes:
         wait_until(lambda: knows_all(node), seconds, f"node {node.number} knows all leaders")
+
+
+def slots_of_groups(client: Client) -> list[str]:
+    return [as_dict(row)["slots"].decode() for row in client.call("DOUGONG", "GROUPS")]
+
+
+def split(client: Client, group: int) -> None:
+    def leaders() -> list[int]:
+        return [as_dict(row)["leader"] for row in client.call("DOUGONG", "GROUPS")]
+
+    def is_planned() -> bool:
+        return isinstance(client.call("DOUGONG", "SPLIT", group), list)
+
+    before = len(leaders())
+    wait_until(is_planned, SPLIT_SECONDS, "a plan")
+    wait_until(lambda: sum(map(bool, leaders())) > before, SPLIT_SECONDS, "the child has a leader")
 
 
 def prepared(client: Client) -> list[dict[str, Any]]:

@@ -6,17 +6,13 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from cluster import as_dict
 from lib import BINARY, Client, check, check_eq
-from released import DATABASES, FOLDER, READS, as_json
+from released import DATABASES, FOLDER, as_json, read_command, stream_parts
 from released_state import done
 
 SAMPLES = FOLDER / "backups"
 KEY = SAMPLES / "key"
 VERB_SECONDS = 300
-STREAM = ["length", "last-generated-id", "max-deleted-entry-id", "entries-added", "entries"]
-GROUP = ["name", "last-delivered-id", "entries-read", "pending"]
-CONSUMER = ["name", "seen-time", "pending"]
 
 Keys = dict[str, str]
 
@@ -37,14 +33,10 @@ def digest(value: Any) -> str:
 
 
 def value_of(client: Client, kind: str, key: bytes) -> Any:
+    reply = done(client, *read_command(kind, key))
     if kind == "stream":
-        stream = as_dict(done(client, "XINFO", "STREAM", key, "FULL", "COUNT", 0))
-        parts = [stream[name] for name in STREAM]
-        for group in map(as_dict, stream["groups"]):
-            parts += [group[name] for name in GROUP]
-            parts += [as_dict(one)[name] for one in group["consumers"] for name in CONSUMER]
-        return parts
-    value = as_json(kind, done(client, READS[kind][0], key, *READS[kind][1:]))
+        return stream_parts(reply)
+    value = as_json(kind, reply)
     return list(zip(value[::2], map(float, value[1::2]))) if kind == "zset" else value
 
 

@@ -24,6 +24,7 @@ from lib import (
 )
 from released_backups import KEY, SAMPLES, check_keys, contents_of, describe, verb
 from released_state import check_scripts, check_users, done
+from released_tree import check_tree, with_zookeeper
 
 WATCHDOG_SECONDS = 400
 MIB = 1 << 20
@@ -64,13 +65,15 @@ def test_released_backups_are_restored() -> None:
     for folder in SAMPLES.glob("[0-9]*"):
         contents = contents_of(folder)
         floor = contents["state"]["version"] + TOKENS_OF_A_DAY
-        node = Server().start()
-        words = ["--connect", f"127.0.0.1:{node.port}", "--token-floor", floor]
+        node = with_zookeeper(Server()).start()
+        words = ["--connect", f"127.0.0.1:{node.port}", "--token-floor", floor, "--lock-delay", 0]
         verb("restore", folder / "incremental", "-", *words, input=(folder / "full").read_bytes())
         with node.client() as client:
             check_keys(client, contents["later"])
             check_scripts(client, contents["state"])
             check_users(client, contents["state"])
+        for tree in contents.get("trees", []):
+            check_tree(node, tree, is_restored=True)
         same = verb("export", folder / "full", folder / "incremental", "-")
         check_eq(verb("export", folder / "encrypted", "-", "--key-file", KEY), same, "the dump")
 

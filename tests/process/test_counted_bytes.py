@@ -4,7 +4,7 @@
 from cluster import Cluster
 from lib import BINARY, Server, check, check_eq, long, run, wait_until
 from load import info
-from released import binary_of, levels, unpack
+from released import VERSION_0_1, binary_of, levels, unpack
 from test_upgrade import exchange, status, todays_level
 from visitors import Visitors
 
@@ -65,7 +65,7 @@ def test_an_upgraded_cluster_is_counted_while_it_serves() -> None:
     cluster = Cluster(groups=2)
     first = cluster.nodes[0]
     for node in cluster.nodes:
-        node.binary = binary_of(levels()[-1])
+        node.binary = binary_of(VERSION_0_1)
     cluster.start()
     with first.client() as client:
         client.pipeline([("SET", f"old:{i}", "v" * 100) for i in range(20_000)])

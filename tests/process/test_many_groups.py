@@ -10,7 +10,7 @@ from typing import Any
 from cluster import Cluster, shared_cluster
 from lib import BINARY, Client, Server, check, check_eq, long, run, wait_until
 from load import info
-from released import binary_of, levels
+from released import VERSION_0_1, binary_of
 from test_upgrade import applied, exchange
 
 WRITES = 2000
@@ -153,7 +153,7 @@ def exchange_amid_pipelines(cluster: Cluster, number: int) -> None:
 def test_pipelines_across_an_upgrade_and_a_restart() -> None:
     cluster = Cluster()
     for node in cluster.nodes:
-        node.binary = binary_of(levels()[-1])
+        node.binary = binary_of(VERSION_0_1)
     cluster.start()
     for number in (1, 2):
         exchange_amid_pipelines(cluster, number)

@@ -8,7 +8,7 @@ from pathlib import Path
 from cluster import as_dict, keys_of_all_groups
 from lib import ReplyError, Server, Skipped, check, check_eq, long, run, temp_dir, wait_until
 from members import Members, check_says
-from released import binary_of, levels
+from released import VERSION_0_1, binary_of
 from small_disk import MIB, Disk
 
 WATCHDOG_SECONDS = 900
@@ -268,7 +268,7 @@ def test_an_upgrade_wakes_no_line_that_was_ignored():
     cluster = Members(3)
     first, newest = cluster.nodes[0], cluster.nodes[0].binary
     for node in cluster.nodes:
-        node.binary = binary_of(levels()[-1])
+        node.binary = binary_of(VERSION_0_1)
     cluster.start()
     fill(first, 100)
     for node in cluster.nodes:

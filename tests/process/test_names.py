@@ -163,7 +163,7 @@ def test_a_rolling_restart_moves_from_numbers_to_names() -> None:
 
 @long("src/placement/map_text.c", "src/base/level.h")
 def test_a_rolling_upgrade_moves_from_numbers_to_names() -> None:
-    move_to_names(released.binary_of(released.levels()[-1]))
+    move_to_names(released.binary_of(released.VERSION_0_1))
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ from typing import Any
 from cluster import Cluster, Node, group_of
 from lib import BINARY, Client, check, check_eq, long, run, wait_until
 from load import info
-from released import binary_of, levels
+from released import VERSION_0_1, binary_of
 from timed_cluster import BULK, ELEMENTS, WAIT_SECONDS, Command, TimedCluster, check_cost, element
 
 MIB = 1 << 20
@@ -137,7 +137,7 @@ def test_hash() -> None:
 def test_string_of_a_released_build() -> None:
     cluster = TimedCluster()
     for node in cluster.nodes:
-        node.binary = binary_of(levels()[-1])
+        node.binary = binary_of(VERSION_0_1)
     value = random.Random(3).randbytes(STRING_BYTES)
     check_eq(cluster.start().call("SET", "key", value), "OK", "SET")
     check_eq(cluster.stop_all(), [0, 0, 0], "exit status")

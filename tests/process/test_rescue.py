@@ -32,6 +32,7 @@ from released import (
     wanted_states,
 )
 from released_state import check_scripts, check_users, done
+from released_tree import check_tree, with_zookeeper
 
 WATCHDOG_SECONDS = 280
 WAIT_SECONDS = 60
@@ -73,7 +74,7 @@ class Rescue:
 
     def restore(self, *more: Any) -> Member:
         node = Member(1, SMALL)
-        node.start()
+        with_zookeeper(node).start()
         node.verb("restore", self.file, *more)
         return node
 
@@ -247,13 +248,15 @@ def test_a_pipe_a_key_and_a_kill() -> None:
 @long("src/rescue/", "src/node/", "src/shard/", "src/consensus/", "tests/released/")
 def test_directories_of_released_builds() -> None:
     for level, name in [(levels()[0], "one"), *itertools.product(levels(), ["three"])]:
-        node = Rescue(*sorted(unpack(level, name).iterdir())).restore()
+        node = Rescue(*sorted(unpack(level, name).iterdir())).restore("--lock-delay", 0)
         with node.client() as client:
             check_rows(read_rows(client), wanted_rows(level, name), f"level {level}, {name}")
         for state in wanted_states(level, name):
             with node.client() as client:
                 check_scripts(client, state)
                 check_users(client, state)
+            if "tree" in state:
+                check_tree(node, state["tree"], is_restored=True)
         node.kill()
 
 

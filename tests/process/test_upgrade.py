@@ -11,7 +11,10 @@ from load import info, is_whole
 from members import Member, Members, Stock, check_says
 from released import (
     FIRST,
+    FIRST_WITH_TREE,
     RELOCATED_ENTRY,
+    VERSION_0_1,
+    VERSION_0_2,
     Row,
     binary_of,
     check_rows,
@@ -22,12 +25,14 @@ from released import (
     levels,
     open_cluster,
     read_rows,
+    slots_of_groups,
     unpack,
     wait_leaders,
     wanted_rows,
     wanted_states,
 )
 from released_state import check_state
+from released_tree import check_tree, with_zookeeper
 from visitors import Visitors
 
 BEHIND_BYTES = 60_000
@@ -72,13 +77,19 @@ def check_holds(node: Server, level: int, name: str, what: str) -> None:
     """The node shows all that the released build has left in the archive of that name."""
     with node.client() as client:
         check_rows(read_rows(client), wanted_rows(level, name), f"level {level}, {what}")
-    for state in wanted_states(level, name):
+        slots = slots_of_groups(client)
+    states = wanted_states(level, name)
+    for state in states:
         check_state(node, state)
+    if level >= FIRST_WITH_TREE:
+        check_eq(slots, states[-1]["slots"], "the slots of the groups")
+        for state in states:
+            check_tree(node, state["tree"])
 
 
 def test_directory_of_one_node() -> None:
     for level in levels():
-        node = Server(data=str(unpack(level, "one") / "1")).start()
+        node = with_zookeeper(Server(data=str(unpack(level, "one") / "1"))).start()
         check_holds(node, level, "one", "at the first start")
         check_eq(node.stop(), 0, "exit status")
         node.start()
@@ -96,7 +107,8 @@ def test_directories_of_three_nodes() -> None:
         for node in cluster.nodes[:2]:
             kinds = kinds_in_log(node.data)
             check(kinds[RELOCATED_ENTRY] > 0, f"no copied entries in the log: {kinds}")
-        cluster.spawn()
+        for node in cluster.nodes:
+            with_zookeeper(node).spawn()
         wait_leaders(cluster)
         # One of them has no outcome yet, wherever one looks.
         wait_until(lambda: recovered(cluster) > 0, OUTCOME_SECONDS, "a transaction is recovered")
@@ -236,10 +248,10 @@ def change_long_string(cluster: Cluster, node: Server, value: bytearray) -> None
 
 @long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
 def test_exchange_under_load() -> None:
-    """Node by node from the first released build to the newest one and to today's, all three at
+    """Node by node from the first released build to 0.1.0 and to today's, all three at
     once in between; at each level there is a way back while one node is old."""
-    newest, today = levels()[-1], todays_level()
-    binaries = {level: binary_of(level) for level in (FIRST, newest)} | {today: BINARY}
+    middle, today = VERSION_0_1, todays_level()
+    binaries = {level: binary_of(level) for level in (FIRST, middle)} | {today: BINARY}
     cluster = Cluster()
     builds = {node.number: FIRST for node in cluster.nodes}
     for node in cluster.nodes:
@@ -248,8 +260,8 @@ def test_exchange_under_load() -> None:
     visitors = Visitors(cluster.nodes)
     long_string = bytearray()
     change_long_string(cluster, cluster.nodes[0], long_string)
-    to_newest = [(1, today), (2, today), (1, FIRST), (3, newest), (1, today)]
-    for number, build in [*to_newest, (1, newest), (1, today), (3, today)]:
+    to_middle = [(1, today), (2, today), (1, FIRST), (3, middle), (1, today)]
+    for number, build in [*to_middle, (1, middle), (1, today), (3, today)]:
         visitors.check()
         exchange(cluster, number, binaries[build])
         builds[number] = build
@@ -311,16 +323,16 @@ def rebuild(cluster: Cluster, node: Server) -> None:
 @long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
 def test_state_of_the_other_build() -> None:
     """Snapshots go from old to new nodes and back, to one that was away and to a rebuilt one; first
-    at the level of the first released build, then at that of the newest one."""
-    old, newest, new = binary_of(FIRST), binary_of(levels()[-1]), BINARY
+    at the level of the first released build, then at that of 0.1.0."""
+    old, middle, new = binary_of(FIRST), binary_of(VERSION_0_1), BINARY
     cluster = Cluster(groups=1, more=["--log-size", "2mb", "--buffer-memory", "16mb"])
     first, second, third = cluster.nodes
-    for node, binary in zip(cluster.nodes, (old, newest, new)):
+    for node, binary in zip(cluster.nodes, (old, middle, new)):
         node.binary = binary
     cluster.start()
     fall_behind(cluster, third, first)
     rebuild(cluster, third)
-    for number, binary in [(3, newest), (1, new), (2, new)]:
+    for number, binary in [(3, middle), (1, new), (2, new)]:
         exchange(cluster, number, binary)
     fall_behind(cluster, third, first)
     rebuild(cluster, third)
@@ -361,12 +373,12 @@ def test_an_upgraded_cluster_is_joined() -> None:
 
 
 def test_the_directory_of_one_node_is_joined() -> None:
-    for level in (levels()[0], levels()[-1]):
+    for level in (FIRST, VERSION_0_1, VERSION_0_2):
         cluster = Members(1)
         cluster.nodes[0].data = str(unpack(level, "one") / "1")
         cluster.nodes[0].start()
         for _ in range(2):
-            cluster.join()
+            with_zookeeper(cluster.guest(cluster.nodes[0].peer())).start()
         cluster.wait_voters(cluster.nodes)
         cluster.nodes[0].kill()
         check_holds(cluster.nodes[2], level, "one", "a node that has joined")

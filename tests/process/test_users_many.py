@@ -8,7 +8,7 @@ import lib
 from cluster import Cluster
 from lib import ReplyError, check, check_eq, long
 from logins import ask, launch, settled
-from released import binary_of, levels
+from released import VERSION_0_1, binary_of
 from timed_cluster import TimedCluster
 
 USERS_MAX = 4096
@@ -84,7 +84,7 @@ def test_at_the_limits() -> None:
 def test_beside_a_released_build() -> None:
     cluster = Cluster(groups=1)
     old = cluster.nodes[2]
-    old.binary = binary_of(levels()[-1])
+    old.binary = binary_of(VERSION_0_1)
     cluster.start()
     for turn in range(6):
         if turn == 3:

@@ -14,6 +14,7 @@ from browser import Page
 from lib import BINARY, check, check_eq, free_port, long, run, temp_dir, wait_until
 from members import check_says, facts_of
 from released_state import done
+from zk import tree_of
 
 WAIT_SECONDS = 120
 WATCHDOG_SECONDS = 500
@@ -71,17 +72,6 @@ def plant(client, width=300):
         zk.delete("/q/item-0000000007"),
     ]
     check_eq({reply.error for reply in client.pipeline(requests)}, {0}, "errors")
-
-
-def tree_of(client):
-    tree, paths = {}, ["/"]
-    while paths:
-        some, paths = paths[:200], paths[200:]
-        replies = [client.pipeline([*map(ask, some)]) for ask in (zk.get, zk.get_acl, zk.children)]
-        for path, data, acl, names in zip(some, *replies):
-            tree[path] = data.value, acl.value
-            paths += [f"{path.rstrip('/')}/{name}" for name in names.value]
-    return tree
 
 
 def check_tree(client, wanted, but=()):

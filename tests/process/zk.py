@@ -314,6 +314,17 @@ class Client:
         return events
 
 
+def tree_of(client, top="/"):
+    tree, paths = {}, [top]
+    while paths:
+        some, paths = paths[:200], paths[200:]
+        replies = [client.pipeline([*map(ask, some)]) for ask in (get, get_acl, children)]
+        for path, data, acl, names in zip(some, *replies):
+            tree[path] = data.value, acl.value
+            paths += [f"{path.rstrip('/')}/{name}" for name in names.value]
+    return tree
+
+
 def word(port, text):
     with socket.create_connection(("127.0.0.1", port), REPLY_SECONDS) as connection:
         connection.sendall(text.encode())
