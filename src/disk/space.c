@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/crc.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
@@ -115,19 +116,18 @@ void disk_path(char out_path[DISK_PATH_BYTES], const char *dir, const char *name
     ensure(size > 0 && (unsigned)size < DISK_PATH_BYTES);
 }
 
-/* Appends zeros up to the full size, which also completes a file left by an earlier process. */
 static enum status fill(struct disk_watch *w, struct env_file *file, uint64_t bytes)
 {
-    uint64_t size = 0;
-    enum status s = env_file_size(w->env, file, &size);
-    uint8_t *zeros = mem_alloc_zero(CHUNK_BYTES);
-    while (s == STATUS_OK && size < bytes) {
-        uint64_t left = bytes - size;
-        size_t chunk = left < CHUNK_BYTES ? (size_t)left : CHUNK_BYTES;
-        s = env_file_write(w->env, file, size, bytes_of(zeros, chunk));
-        size += chunk;
+    enum status s = STATUS_OK;
+    uint64_t *words = mem_alloc(CHUNK_BYTES);
+    for (uint64_t at = 0; s == STATUS_OK && at < bytes; at += CHUNK_BYTES) {
+        size_t chunk = bytes - at < CHUNK_BYTES ? (size_t)(bytes - at) : CHUNK_BYTES;
+        for (size_t i = 0; i * sizeof *words < chunk; i++) {
+            words[i] = prng_next(&w->noise);
+        }
+        s = env_file_write(w->env, file, at, bytes_of(words, chunk));
     }
-    mem_free(zeros);
+    mem_free(words);
     return s == STATUS_OK ? env_file_sync(w->env, file) : s;
 }
 
@@ -158,10 +158,21 @@ static enum status make_file(struct disk_watch *w, struct reserve_file *f)
     env_file_close(w->env, file);
     if (s == STATUS_OK) {
         f->exists = true;
+        f->has_zeros = false;
         return s;
     }
     enum status released = release_file(w, f);
     return released == STATUS_OK ? s : released;
+}
+
+/* The end is written last, so it also shows an overwrite that was interrupted. */
+static bool ends_in_zeros(struct disk_watch *w, struct env_file *file, uint64_t bytes)
+{
+    uint64_t end = 0;
+    size_t count = 0;
+    return bytes >= sizeof end &&
+           env_file_read(w->env, file, bytes - sizeof end, &end, sizeof end, &count) == STATUS_OK &&
+           end == 0;
 }
 
 /* Keeps the reserve file of an earlier process if it is complete, and deletes it otherwise. */
@@ -179,8 +190,9 @@ static enum status find_file(struct disk_watch *w, struct reserve_file *f)
         return s;
     }
     s = env_file_size(w->env, file, &size);
-    env_file_close(w->env, file);
     f->exists = s == STATUS_OK && size >= f->bytes;
+    f->has_zeros = f->exists && ends_in_zeros(w, file, f->bytes);
+    env_file_close(w->env, file);
     return s == STATUS_OK && !f->exists ? release_file(w, f) : s;
 }
 
@@ -219,6 +231,16 @@ static enum status mind_last_file(struct disk_watch *w, bool may_reserve)
     return s;
 }
 
+/*
+ * Zeros are overwritten in place, because on most disks they do hold space that a new file might
+ * not get back. Where they hold none, overwriting them must not make the disk full.
+ */
+static bool may_overwrite(const struct disk_watch *w, const struct reserve_file *f)
+{
+    return f->exists && f->has_zeros && w->next == DISK_STATE_OK &&
+           w->look.free > w->look.reserve + f->bytes;
+}
+
 /* Without may_reserve, the check may delete a reserve file but creates none. */
 static void look(struct disk_watch *w, bool may_reserve)
 {
@@ -246,6 +268,10 @@ static void look(struct disk_watch *w, bool may_reserve)
         w->status = make_file(w, &w->look.file);
         w->has_given_up = w->status != STATUS_OK && w->from == DISK_STATE_OK;
         w->next = w->status == STATUS_OK ? w->next : w->from;
+    } else if (may_reserve && may_overwrite(w, &w->look.file)) {
+        w->status = make_file(w, &w->look.file);
+    } else if (may_reserve && may_overwrite(w, &w->last)) {
+        w->status = make_file(w, &w->last);
     } else {
         w->status = mind_last_file(w, may_reserve);
     }
@@ -349,6 +375,8 @@ void disk_watch_init(struct disk_watch *w,
     };
     int size = snprintf(w->dir, sizeof w->dir, "%s", dir);
     ensure(size > 0 && (size_t)size + sizeof "/" LAST_FILE_NAME <= sizeof w->dir);
+    /* Nodes that share a file system must not write the same bytes. */
+    prng_init(&w->noise, crc64_jones(env_now_us(env), dir, (size_t)size));
 }
 
 void disk_watch_look(struct disk_watch *w)

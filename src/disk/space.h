@@ -1,7 +1,7 @@
 /*
  * The disk watch tracks the free space on the disk of DIR, so that a node refuses writes before any
  * of them fails. A worker checks every DISK_WATCH_MS, and sooner after heavy writing; identifiers
- * call one check a "look". A file of zeros, DIR/reserve, is deleted when space runs out, because
+ * call one check a "look". A file, DIR/reserve, is deleted when space runs out, because
  * other programs may have left nothing and the log and RocksDB need space to finish accepted
  * writes.
  *
@@ -17,10 +17,14 @@
  *
  * Whatever fills the disk may take the space of that file, too, and freeing space takes some first.
  * So a second file, DIR/reserve.last, is deleted only when the disk has stayed spent for a while.
+ *
+ * Both files hold random bytes, which take their space also where a file system compresses or
+ * deduplicates.
  */
 #ifndef DISK_SPACE_H
 #define DISK_SPACE_H
 
+#include "base/prng.h"
 #include "env/env.h"
 
 #define DISK_WATCH_MS 250u
@@ -64,6 +68,7 @@ struct reserve_file {
     const char *name;
     uint64_t bytes; /* its size, whether or not it exists */
     bool exists;
+    bool has_zeros; /* An earlier build or a crash has left it so, and it may take no space. */
 };
 
 /* This is the result of one check of the disk. */
@@ -112,6 +117,7 @@ struct disk_watch {
     uint64_t look_released;
     uint64_t look_missing;
     struct reserve_file last;
+    struct prng noise;
     uint64_t spent_looks;
     bool has_given_up; /* Creating the reserve file failed although there was space. */
     enum status status;

@@ -246,6 +246,47 @@ TEST(half_a_file)
     end();
 }
 
+/* A file that an earlier build has left. */
+static void write_zeros(const char *path, size_t size)
+{
+    static const uint8_t zeros[FILE_BYTES];
+    struct env_file *file = NULL;
+    CHECK_EQ(env_file_open(&env.base, path, ENV_OPEN_CREATE, &file), STATUS_OK);
+    CHECK_EQ(env_file_write(&env.base, file, 0, bytes_of(zeros, size)), STATUS_OK);
+    env_file_close(&env.base, file);
+}
+
+static bool are_files_random(void)
+{
+    const struct buf *first = &fake_env_file(&env, DIR "/reserve")->bytes;
+    const struct buf *last = &fake_env_file(&env, DIR "/reserve.last")->bytes;
+    size_t repeats = 0;
+    CHECK(first->size == FILE_BYTES && last->size == MARK);
+    for (size_t i = 0; i < first->size; i++) {
+        uint8_t other = last->data[i % last->size];
+        repeats += first->data[i] == 0 || other == 0 || first->data[i] == other;
+    }
+    return repeats < first->size / 50;
+}
+
+TEST(zeros_are_overwritten_once_there_is_room)
+{
+    begin(1024u * KIB, RESERVE);
+    write_zeros(DIR "/reserve", FILE_BYTES);
+    write_zeros(DIR "/reserve.last", MARK);
+    fill_to(1024u * KIB - FILE_BYTES - MARK - RESERVE);
+    disk_watch_start(&watch);
+    fake_env_run_all(&env);
+    look();
+    CHECK(!are_files_random());
+    fill_to(1024u * KIB - FILE_BYTES - MARK - 2 * RESERVE);
+    look();
+    look();
+    CHECK(are_files_random());
+    CHECK_EQ(changes, 0u);
+    end();
+}
+
 /* Writing a lot triggers a check at once; writing a little does not. */
 TEST(looks_sooner)
 {
@@ -287,7 +328,7 @@ TEST(failing_writer)
 /* One that fails is not used any more (LOG-16). */
 TEST(failing_disk)
 {
-    for (uint64_t operation = 1; operation <= 7; operation++) {
+    for (uint64_t operation = 1; operation <= 6; operation++) {
         begin(1024u * KIB, RESERVE);
         disk_watch_start(&watch);
         env.fail_at = env.operations + operation;
@@ -304,7 +345,7 @@ TEST(file_cannot_be_made)
     begin(1024u * KIB, RESERVE);
     disk_watch_start(&watch);
     env.fail_as = STATUS_NO_SPACE;
-    env.fail_at = env.operations + 6; /* space, open, open, open, size, write */
+    env.fail_at = env.operations + 5; /* space, open, open, open, write */
     fake_env_run_all(&env);
     CHECK(!has_reserve());
     uint64_t before = env.operations;
