@@ -66,6 +66,6 @@ check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew,
 /* checks_load.c */
 check_fn check_hot_key, check_cross_group, check_old_transaction;
 /* checks_limit.c */
-check_fn check_limit_reached, check_limit_beyond_disk;
+check_fn check_limit_reached, check_limit_beyond_disk, check_disk_eviction;
 
 #endif

@@ -1,6 +1,10 @@
 /* These checks look at maxmemory. A cache that evicts at its limit is healthy. */
 #include "doctor/checks.h"
 
+/* For so long an eviction for short disks is a warning, and from then on a note. */
+#define RECENT_MINUTES 60u
+#define MINUTE_MS 60000u
+
 void check_limit_reached(const struct exam *e, struct finding *f)
 {
     exam_each(n, e) {
@@ -28,4 +32,23 @@ void check_limit_beyond_disk(const struct exam *e, struct finding *f)
                         disk / MIB);
         }
     }
+}
+
+void check_disk_eviction(const struct exam *e, struct finding *f)
+{
+    bool is_recent = false;
+    exam_each(n, e) {
+        uint64_t keys = exam_figure(e, n, HEALTH_DISK_EVICTED_KEYS);
+        uint64_t minutes = exam_figure(e, n, HEALTH_DISK_EVICTED_AGE_MS) / MINUTE_MS;
+        if (keys > 0) {
+            is_recent = is_recent || minutes < RECENT_MINUTES;
+            finding_add(f,
+                        n,
+                        "has evicted keys for short disks: %" PRIu64 ", the last %" PRIu64
+                        " min ago",
+                        keys,
+                        minutes);
+        }
+    }
+    f->severity = is_recent ? SEVERITY_WARNING : SEVERITY_NOTE;
 }

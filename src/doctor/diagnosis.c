@@ -98,6 +98,13 @@ static const struct check {
      "Below its --disk-reserve a node takes only deletions.",
      "Make space on the machine, delete keys, or add a node with --join. `dougong nodes` shows how "
      "much of the space is data."},
+    {"disk-eviction",
+     SEVERITY_WARNING,
+     check_disk_eviction,
+     "Once half of a group's voters have less than twice their --disk-reserve free, keys are "
+     "evicted although maxmemory is not reached.",
+     "Make space on the machines, or add nodes with --join. To have writes refused instead, send "
+     "`CONFIG SET maxmemory-policy noeviction`."},
     {"maxmemory-reached",
      SEVERITY_BROKEN,
      check_limit_reached,

@@ -55,6 +55,8 @@ enum health_figure {
     HEALTH_ZK_EPHEMERALS,
     HEALTH_ZK_DATA_BYTES,
     HEALTH_ZK_IS_IMPORTING,
+    HEALTH_DISK_EVICTED_KEYS,   /* for short disks, since the start */
+    HEALTH_DISK_EVICTED_AGE_MS, /* of the last of them */
     HEALTH_FIGURE_COUNT
 };
 

@@ -64,10 +64,16 @@ void census_set_policy(struct census *c, uint64_t settings_version, bool evicts)
     c->evicts = evicts;
 }
 
-void census_set_disk_limit(struct census *c, uint32_t node, uint64_t evictable_max)
+void census_set_disk_limit(struct census *c, uint32_t node, uint64_t told)
 {
-    c->has_changed = c->has_changed || c->disk_limits[node] != evictable_max;
-    c->disk_limits[node] = evictable_max;
+    c->has_changed = c->has_changed || c->disk_limits[node] != told;
+    c->disk_limits[node] = told;
+}
+
+void census_set_evictable_max(struct census *c, uint64_t bytes)
+{
+    c->has_changed = c->has_changed || c->evictable_max != bytes;
+    c->evictable_max = bytes;
 }
 
 void census_set_disk_budget(struct census *c, uint64_t bytes)
@@ -314,12 +320,11 @@ static void add_up(struct census *c)
 /* A disk's limit is one on the evictable bytes, and other settings make other keys evictable. */
 static uint64_t lowest_limit(const struct census *c)
 {
-    uint64_t limit = c->max_bytes;
-    for (uint32_t node = 1; c->do_settings_agree && node <= LIMIT_NODES; node++) {
-        uint64_t of_disk = c->sums.spared + c->disk_limits[node];
-        limit = c->disk_limits[node] > 0 && (limit == 0 || of_disk < limit) ? of_disk : limit;
+    if (c->evictable_max == 0 || !c->do_settings_agree) {
+        return c->max_bytes;
     }
-    return limit;
+    uint64_t of_disks = c->sums.spared + c->evictable_max;
+    return c->max_bytes > 0 ? smaller(c->max_bytes, of_disks) : of_disks;
 }
 
 void census_update(struct census *c, uint64_t now_us)

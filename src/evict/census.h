@@ -63,11 +63,11 @@ struct census {
     uint32_t group_last; /* No group above this is known. */
     uint64_t max_bytes;  /* 0: no limit */
     uint64_t settings_version;
-    bool evicts; /* The policy of that version is not noeviction. */
-    /* The disk of [node] has room for so many evictable bytes in the cluster. 0 means any. */
-    uint64_t disk_limits[LIMIT_NODES + 1];
-    uint64_t in_flight; /* what the writes that this node has admitted may still add */
-    int64_t credit;     /* It may admit so much although the data is far above the limit. */
+    bool evicts;                           /* The policy of that version is not noeviction. */
+    uint64_t disk_limits[LIMIT_NODES + 1]; /* what each node has told (disk_limit.h) */
+    uint64_t evictable_max; /* The disks of all majorities have room for this; 0: for any. */
+    uint64_t in_flight;     /* what the writes that this node has admitted may still add */
+    int64_t credit;         /* It may admit so much although the data is far above the limit. */
     /* While evictions are to free this node's own disk, it may admit only so much more. */
     bool awaits_disk;
     uint64_t disk_budget;
@@ -93,7 +93,8 @@ void census_destroy(struct census *c);
 void census_set_peers(struct census *c, uint32_t peers);
 void census_set_limit(struct census *c, uint64_t max_bytes);
 void census_set_policy(struct census *c, uint64_t settings_version, bool evicts);
-void census_set_disk_limit(struct census *c, uint32_t node, uint64_t evictable_max);
+void census_set_disk_limit(struct census *c, uint32_t node, uint64_t told);
+void census_set_evictable_max(struct census *c, uint64_t bytes);
 /* All leaders together may admit so much until the next call. 0 means any amount. */
 void census_set_disk_budget(struct census *c, uint64_t bytes);
 bool group_usage_equal(const struct group_usage *a, const struct group_usage *b);

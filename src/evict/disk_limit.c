@@ -18,6 +18,11 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
+static bool is_short(const struct disk_reading *r)
+{
+    return r->free < r->reserve / 100 * DISK_LIMIT_SHORT_PERCENT;
+}
+
 static void step(struct disk_limit *l, const struct disk_reading *r, uint64_t from)
 {
     reached("evict: a short disk lowers the limit");
@@ -46,10 +51,10 @@ static bool is_step_over(const struct disk_limit *l, const struct disk_reading *
 
 bool disk_limit_update(struct disk_limit *l, const struct disk_reading *r)
 {
-    if (r->free >= r->reserve / 100 * DISK_LIMIT_AMPLE_PERCENT) {
+    if (r->have_most_room || r->free >= r->reserve / 100 * DISK_LIMIT_AMPLE_PERCENT) {
         l->bytes = 0;
         l->is_evicting = false;
-    } else if (r->free < r->reserve / 100 * DISK_LIMIT_SHORT_PERCENT) {
+    } else if (is_short(r)) {
         if (l->bytes == 0) {
             begin(l, r);
         } else if (l->bytes > l->floor && is_step_over(l, r)) {
@@ -72,4 +77,37 @@ uint64_t disk_limit_budget(const struct disk_limit *l, const struct disk_reading
         return 0;
     }
     return 1 + (larger(r->free, r->reserve + r->reserve / SHRINK_PART) - r->reserve) / BUDGET_PART;
+}
+
+uint64_t disk_limit_told(const struct disk_limit *l, const struct disk_reading *r)
+{
+    return l->bytes == 0 && is_short(r) ? DISK_LIMIT_WAITING : l->bytes;
+}
+
+uint64_t disk_limit_of_group(const uint64_t *told, uint32_t voters)
+{
+    uint64_t highest = 0;
+    for (uint32_t i = 0; i < voters; i++) {
+        uint32_t suited = 0;
+        for (uint32_t k = 0; k < voters; k++) {
+            suited += told[k] == 0 || (told[i] > 0 && told[k] >= told[i]) ? 1 : 0;
+        }
+        if (suited > voters / 2) {
+            highest = larger(highest, told[i] > 0 ? told[i] : UINT64_MAX);
+        }
+    }
+    return highest < UINT64_MAX ? highest : 0;
+}
+
+/* An eviction may be applied a while after its limit was lifted. */
+void disk_evictions_note(struct disk_evictions *e, uint64_t evicted, bool is_asked, uint64_t now_us)
+{
+    if (is_asked) {
+        e->until_us = now_us + EVICTING_US;
+    }
+    if (evicted > e->seen && now_us < e->until_us) {
+        e->keys += evicted - e->seen;
+        e->last_us = now_us;
+    }
+    e->seen = evicted;
 }

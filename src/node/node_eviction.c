@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "node/node_internal.h"
+#include "placement/planner.h"
 #include "shard/evict/eviction.h"
 
 uint64_t node_data_bytes(const struct node *node)
@@ -19,6 +20,65 @@ static bool holds_keys(const struct node *node)
     return false;
 }
 
+/* A limit of 0 is none. */
+static uint64_t lower_limit(uint64_t a, uint64_t b)
+{
+    return a == 0 || (b > 0 && b < a) ? b : a;
+}
+
+/* Returns the lowest number besides 0 that any node has told of its disk, or 0. */
+static uint64_t lowest_told(const struct node *node)
+{
+    uint64_t lowest = 0;
+    for (uint32_t n = 1; n <= node->cluster.map->node_count; n++) {
+        lowest = lower_limit(lowest, node->census->disk_limits[n]);
+    }
+    return lowest;
+}
+
+/*
+ * A voter that is down, or that is being replaced, counts as having room. Otherwise a restart or a
+ * rebuild beside one short disk would cost keys.
+ */
+static uint64_t limit_of_group(const struct node *node, uint32_t group, uint32_t voters_min)
+{
+    const struct map_group *g = &node->cluster.map->groups[group];
+    uint64_t told[MAP_REPLICAS_MAX] = {0};
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < g->count; i++) {
+        if (g->replicas[i].role == MAP_VOTER) {
+            told[voters++] = node->census->disk_limits[g->replicas[i].node];
+        }
+    }
+    return disk_limit_of_group(told, voters > voters_min ? voters : voters_min);
+}
+
+/* Returns the lowest limit of all groups, or with `is_own` of those that the node holds; or 0. */
+static uint64_t limit_of_groups(const struct node *node, bool is_own)
+{
+    const struct map *map = node->cluster.map;
+    uint32_t voters_min = map_count_nodes(map) >= PLANNER_COPIES ? PLANNER_COPIES : 1;
+    uint64_t lowest = 0;
+    for (uint32_t g = 1; g < map->group_count; g++) {
+        if (!is_own || map_replica(map, g, node->census->self) != NULL) {
+            lowest = lower_limit(lowest, limit_of_group(node, g, voters_min));
+        }
+    }
+    return lowest;
+}
+
+static void heed_disks(struct node *node)
+{
+    uint64_t lowest = lowest_told(node);
+    bool is_asked = lowest > 0 && lowest < DISK_LIMIT_WAITING;
+    uint64_t limit = is_asked ? limit_of_groups(node, false) : 0;
+    census_set_evictable_max(node->census, limit < DISK_LIMIT_WAITING ? limit : 0);
+    disk_evictions_note(&node->disk_evictions,
+                        node->stats.keys_evicted,
+                        is_asked,
+                        env_now_us(node->env));
+}
+
 static void mind_disk(struct node *node)
 {
     const struct disk_watch *watch = &node->disk.watch;
@@ -32,8 +92,13 @@ static void mind_disk(struct node *node)
         .evictable = census->sums.ready + census->sums.stuck,
         .is_reclaiming = disk_is_reclaiming(&node->disk),
     };
-    if (node->maxmemory.policy == EVICT_NOEVICTION || watch->total == 0 || !holds_keys(node) ||
-        !node_store_lasts(node)) {
+    bool may_evict = node->maxmemory.policy != EVICT_NOEVICTION && watch->total > 0 &&
+                     holds_keys(node) && node_store_lasts(node);
+    if (may_evict && disk_limit_told(limit, &reading) > 0) {
+        census_set_disk_limit(census, census->self, disk_limit_told(limit, &reading));
+        reading.have_most_room = limit_of_groups(node, true) == 0;
+    }
+    if (!may_evict) {
         *limit = (struct disk_limit){0};
     } else if (census->slots == SLOT_COUNT && census->do_settings_agree &&
                disk_limit_update(limit, &reading)) {
@@ -46,7 +111,7 @@ static void mind_disk(struct node *node)
                 watch->free,
                 limit->bytes);
     }
-    census_set_disk_limit(census, census->self, limit->bytes);
+    census_set_disk_limit(census, census->self, may_evict ? disk_limit_told(limit, &reading) : 0);
     if (limit->bytes != before || node->disk_limit_looks != watch->looks) {
         node->disk_limit_looks = watch->looks;
         census_set_disk_budget(census, disk_limit_budget(limit, &reading));
@@ -97,6 +162,7 @@ void node_eviction_flush(struct node *node)
         }
     }
     mind_disk(node);
+    heed_disks(node);
     census_update(node->census, env_now_us(node->env));
     flush_groups(node);
     census_channel_flush(node->census_channel);

@@ -111,7 +111,8 @@ struct node {
     struct last_backup last_backup;
     struct disk disk;
     struct disk_limit disk_limit;
-    uint64_t disk_limit_looks;    /* disk.watch.looks when writes last got a budget */
+    uint64_t disk_limit_looks; /* disk.watch.looks when writes last got a budget */
+    struct disk_evictions disk_evictions;
     uint32_t group_admitted_last; /* Its waiting writes were the last to get room. */
     struct census *census;
     struct census_channel *census_channel;

@@ -2,7 +2,9 @@
 """A cache makes room by itself: under floods of writes, beside data that it must spare, and on a
 disk that fills up."""
 
+import contextlib
 import os
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
@@ -194,6 +196,48 @@ def test_all_see_an_eviction():
         client.close()
 
 
+def check_short_disks(groups: int, *options: str) -> None:
+    def leave_free(number: int, mib: int) -> None:
+        def has_seen() -> bool:
+            disks[number].grow(shutil.disk_usage(disks[number].path).used // MIB + mib)
+            return abs(int(info(cluster.nodes[number])["disk_free_bytes"]) / MIB - mib) < 2
+
+        wait_until(has_seen, WAIT_SECONDS, f"{mib} MiB are free")
+
+    def is_named() -> bool:
+        return "disk-eviction" in str(call(first, "DOUGONG", "DOCTOR"))
+
+    with contextlib.ExitStack() as stack:
+        cluster = Members(3, groups, (*PATIENT, "--disk-reserve", "16mb", *options))
+        disks = [stack.enter_context(Disk(256)) for _ in cluster.nodes]
+        for node, disk in zip(cluster.nodes, disks):
+            node.data = disk.data
+        first, second, _ = cluster.start().nodes
+        configure(first, 100 * MIB)
+        write(first, "cart", 100, size=100_000, depth=10)
+        keys = call(first, "DBSIZE")
+        leave_free(2, 28)
+        check_eq(second.stop(), 0, "the exit status")
+        leave_free(2, 22)
+        second.start()
+        cluster.wait_healthy()
+        check_eq((call(first, "DBSIZE"), is_named()), (keys, False), "beside one short disk")
+        leave_free(1, 26)
+        wait_until(lambda: call(first, "DBSIZE") < keys, WAIT_SECONDS, "two short disks evict")
+        for number in 1, 2:
+            leave_free(number, 200)
+        wait_until(is_named, WAIT_SECONDS, "the doctor names it afterwards")
+
+
+def test_one_short_disk_evicts_nothing() -> None:
+    check_short_disks(1)
+
+
+@long("src/evict/disk_limit.c", "src/node/node_eviction.c")
+def test_short_disks_with_16_groups() -> None:
+    check_short_disks(16, "--requirepass", "sesame")
+
+
 @long("src/evict/", "src/shard/evict/")
 def test_ten_times_the_limit_with_cold_rows():
     for groups in (1, 16):
@@ -242,6 +286,8 @@ if __name__ == "__main__":
             test_a_spared_queue_takes_all_room_before_it_is_refused,
             test_every_policy_evicts_only_what_it_may,
             test_all_see_an_eviction,
+            test_one_short_disk_evicts_nothing,
+            test_short_disks_with_16_groups,
             test_ten_times_the_limit_with_cold_rows,
             test_the_limit_holds_over_splits_and_restarts,
             test_a_filling_disk_evicts,

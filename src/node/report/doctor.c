@@ -39,6 +39,11 @@ static void note_machine(const struct node *node, uint64_t *figures)
     figures[HEALTH_DISK_TOTAL_BYTES] = node->disk.watch.total;
     figures[HEALTH_DISK_RESERVE_BYTES] = node->disk.watch.reserve;
     figures[HEALTH_IS_DISK_FULL] = node_is_out_of_space(node);
+    if (node->disk_evictions.keys > 0) {
+        figures[HEALTH_DISK_EVICTED_KEYS] = node->disk_evictions.keys;
+        figures[HEALTH_DISK_EVICTED_AGE_MS] =
+            (env_now_us(node->env) - node->disk_evictions.last_us) / MS_US;
+    }
     if (has_written_lately(node)) {
         figures[HEALTH_IS_DISK_SLOW] = node->disk.pace.is_slow;
         figures[HEALTH_SYNC_US] = cluster_lead_pace_us(&node->cluster);

@@ -127,6 +127,7 @@ TEST(a_figure_is_a_finding_from_its_threshold_on)
         {0, HEALTH_DISK_RESERVE_BYTES, 250, 251, "1 disk-filling"},
         {0, HEALTH_IS_DISK_FULL, 0, 1, "1 disk-full"},
         {1, HEALTH_IS_DISK_FULL, 0, 1, "2 disk-full"},
+        {0, HEALTH_DISK_EVICTED_KEYS, 0, 1, "1 disk-eviction"},
         {0, HEALTH_IS_OUT_OF_MEMORY, 0, 1, "2 maxmemory-reached"},
         {0, HEALTH_ZK_IS_IMPORTING, 0, 1, "2 tree-closed"},
         {0, HEALTH_IS_UNREACHABLE, 0, 1, "1 peer-unreachable"},

@@ -125,7 +125,7 @@ TEST(what_earlier_settings_have_spared_causes_no_refusal)
     struct group_usage own = usage(1, LIMIT / 50);
     own.settings_version = 1;
     census_lose_node(c, 2);
-    census_set_disk_limit(c, 3, 1);
+    census_set_evictable_max(c, 1);
     say(1, 1, own);
     CHECK(census_has_room(c) && census_quota(c, 1) == 0);
     census_destroy(c);
@@ -219,10 +219,10 @@ TEST(a_disk_limits_only_what_can_be_evicted)
     struct group_usage u = usage(1, LIMIT);
     u.evictable = LIMIT / 2;
     census_set_limit(c, 0);
-    census_set_disk_limit(c, 2, LIMIT / 4);
+    census_set_evictable_max(c, LIMIT / 4);
     say(1, 1, u);
     CHECK(is_about(census_quota(c, 1), LIMIT / 4));
-    census_lose_node(c, 2);
+    census_set_evictable_max(c, 0);
     census_update(c, 1);
     CHECK_EQ(c->limit, 0u);
     census_destroy(c);

@@ -62,3 +62,37 @@ TEST(little_data_stays)
     (void)pass(1000);
     CHECK_EQ(reading.evictable, RESERVE / 2);
 }
+
+TEST(a_minority_takes_no_step)
+{
+    begin(DATA);
+    reading.have_most_room = true;
+    CHECK(pass(1000) == 0 && disk_limit_budget(&limit, &reading) == 0);
+    CHECK_EQ(disk_limit_told(&limit, &reading), DISK_LIMIT_WAITING);
+    reading.have_most_room = false;
+    (void)pass(1);
+    CHECK_EQ(disk_limit_told(&limit, &reading), DATA / 100 * 95);
+    reading.have_most_room = true;
+    CHECK(pass(1) == 0 && limit.bytes == 0);
+}
+
+TEST(a_group_keeps_what_a_majority_has_room_for)
+{
+    CHECK_EQ(disk_limit_of_group((uint64_t[]){5}, 1), 5u);
+    CHECK_EQ(disk_limit_of_group((uint64_t[]){0, 5}, 2), 5u);
+    CHECK_EQ(disk_limit_of_group((uint64_t[]){0, 5, 0}, 3), 0u);
+    CHECK_EQ(disk_limit_of_group((uint64_t[]){7, 5, 0}, 3), 7u);
+    CHECK_EQ(disk_limit_of_group((uint64_t[]){7, 5, 9}, 3), 7u);
+    CHECK_EQ(disk_limit_of_group((uint64_t[]){0, 5, 0, 0}, 4), 0u);
+    CHECK_EQ(disk_limit_of_group((uint64_t[]){7, 5, 0, 0, 0}, 5), 0u);
+}
+
+TEST(only_evictions_for_disks_are_counted)
+{
+    struct disk_evictions e = {0};
+    disk_evictions_note(&e, 100, false, SECOND_US);
+    disk_evictions_note(&e, 103, true, 2 * SECOND_US);
+    disk_evictions_note(&e, 105, false, 3 * SECOND_US);
+    disk_evictions_note(&e, 200, false, 9 * SECOND_US);
+    CHECK(e.keys == 5 && e.last_us == 3 * SECOND_US);
+}
