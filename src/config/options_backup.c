@@ -124,6 +124,16 @@ static enum status settle_source(const struct parser *p,
                                  struct options_import *o,
                                  struct error *error)
 {
+    if (o->accepts_loss && !o->switches) {
+        return refuse("--accept-loss needs --switch", error);
+    }
+    if (o->accepts_loss && o->replaces) {
+        return refuse("--accept-loss keeps the copy, and --replace overwrites it; give only one",
+                      error);
+    }
+    if (o->replaces && o->follow == NULL) {
+        return refuse("--replace needs --follow", error);
+    }
     if (o->follow != NULL) {
         enum status s = options_settle_access(o->follow, &o->source, error);
         return s == STATUS_OK ? s : options_blame_source("--follow", s, error);

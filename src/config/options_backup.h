@@ -59,6 +59,8 @@ struct options_import {
     struct options_access source; /* from one of those and the --source-… options */
     bool skips;
     bool switches;
+    bool accepts_loss;
+    bool replaces;
     const char *repeated;
 };
 

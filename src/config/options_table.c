@@ -452,6 +452,11 @@ const struct option options_import_table[] = {
              "rediss://USER:PASSWORD@HOST:PORT works too."},
     {"--switch", NULL, OPTION_FLAG, offsetof(struct options_import, switches),
      .help = "pause the writes of that source, take the last of them, and open the cluster."},
+    {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_import, accepts_loss),
+     .help = "with --switch: if the source is dead or has lost its data, open the copy as it is."},
+    {"--replace", NULL, OPTION_FLAG, offsetof(struct options_import, replaces),
+     .help = "let a source that has restarted, or another one, overwrite the copy once, even if\n"
+             "it is empty."},
     {"--zookeeper", "HOST:PORT", OPTION_TEXT, offsetof(struct options_import, zookeeper),
      .help = "instead, copy the tree of this ZooKeeper, whose clients must be stopped. Several\n"
              "servers may be listed with commas. The cluster may have keys, but no znodes."},

@@ -54,7 +54,9 @@ static int run(const struct options_import *o, struct asker *cluster, struct ask
     struct import_options import = {.link = &link.port,
                                     .note = note,
                                     .progress = show_progress,
-                                    .skips = o->skips};
+                                    .skips = o->skips,
+                                    .accepts_loss = o->accepts_loss,
+                                    .replaces = o->replaces};
     int failed = getentropy(&import.run, sizeof import.run);
     ensure(failed == 0);
     link_init(&link, cluster, "importing");

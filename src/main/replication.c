@@ -75,11 +75,11 @@ static enum status check_reply(struct bytes reply, const char *address, struct e
     return error_set(error, s, "%s: %s%s", address, text, hint);
 }
 
-static enum status ask(struct import_source *port,
-                       const char *address,
-                       const char *const *words,
-                       struct bytes *out_reply,
-                       struct error *error)
+static enum status ask_all(struct import_source *port,
+                           const char *address,
+                           const struct batch *commands,
+                           struct buf *out_replies,
+                           struct error *error)
 {
     struct asker *a = container_of(port, struct replication_source, port)->asker;
     struct remote_options options = {.access = a,
@@ -87,18 +87,46 @@ static enum status ask(struct import_source *port,
                                      .error = error,
                                      .timeout_ms = SILENCE_MS / 4};
     struct remote *remote = NULL;
-    struct bytes reply = {0};
+    struct decoder d = batch_read(commands);
+    struct buf args;
+    size_t awaited = 0;
+    buf_init(&args, SIZE_MAX);
     enum status s = open_remote(options, &remote);
-    if (s == STATUS_OK) {
-        remote_queue_words(remote, words);
+    for (size_t count; s == STATUS_OK && (count = batch_next(&d, &args)) > 0; awaited++) {
+        remote_queue(remote, (const void *)args.data, count);
+    }
+    for (struct bytes reply = {0}; s == STATUS_OK && awaited > 0; awaited--) {
         s = remote_receive(remote, &reply);
+        s = s == STATUS_OK ? check_reply(reply, address, error) : s;
+        if (s == STATUS_OK && reply.size > buf_room(out_replies)) {
+            s = error_set(error, STATUS_INVALID, "%s: its replies are too large", address);
+        } else if (s == STATUS_OK) {
+            buf_append_bytes(out_replies, reply);
+        }
+    }
+    remote_close(remote);
+    buf_deinit(&args);
+    return s == STATUS_OK ? s : options_blame_source("--follow", s, error);
+}
+
+static enum status ask(struct import_source *port,
+                       const char *address,
+                       const char *const *words,
+                       struct bytes *out_reply,
+                       struct error *error)
+{
+    struct asker *a = container_of(port, struct replication_source, port)->asker;
+    struct batch command;
+    batch_init(&command);
+    batch_begin(&command, 0, "");
+    for (; *words != NULL; words++) {
+        batch_add(&command, bytes_of_text(*words));
     }
     buf_clear(&a->reply, 0);
-    buf_append_bytes(&a->reply, reply);
-    remote_close(remote);
+    enum status s = ask_all(port, address, &command, &a->reply, error);
+    batch_deinit(&command);
     *out_reply = buf_bytes(&a->reply);
-    s = s == STATUS_OK ? check_reply(*out_reply, address, error) : s;
-    return s == STATUS_OK ? s : options_blame_source("--follow", s, error);
+    return s;
 }
 
 /* ---- the thread ------------------------------------------------------------------------------ */
@@ -368,7 +396,6 @@ static enum status map_stream(struct replication *r,
     uint64_t size = r->size;
     uint64_t at = r->dump_bytes + (offset - r->start.offset);
     ensure(r->is_ready && at >= r->hole_end && at <= size);
-    r->stored = offset;
     if (at - r->hole_end >= HOLE_BYTES) {
         /* On a file system without holes, the file only grows. */
         r->hole_end = at - at % HOLE_BYTES;
@@ -379,6 +406,11 @@ static enum status map_stream(struct replication *r,
     return s;
 }
 
+static void set_stored(struct replication *r, uint64_t offset)
+{
+    r->stored = offset;
+}
+
 void replication_source_init(struct replication_source *s, struct asker *a)
 {
     *s = (struct replication_source){.port = {.addresses = a->nodes,
@@ -387,6 +419,8 @@ void replication_source_init(struct replication_source *s, struct asker *a)
                                               .close = close_replication,
                                               .state = state_of,
                                               .dump = map_dump,
-                                              .stream = map_stream},
+                                              .stream = map_stream,
+                                              .acknowledge = set_stored,
+                                              .ask_all = ask_all},
                                      .asker = a};
 }

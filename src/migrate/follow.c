@@ -6,6 +6,7 @@
 #include "migrate/dumps.h"
 #include "migrate/erase.h"
 #include "migrate/replay.h"
+#include "migrate/uncertain.h"
 
 /* The number is that of the checkpoint's format. A failover may change all else about a source. */
 #define LOAD_ID "import-1-follow"
@@ -20,7 +21,7 @@ static struct master master_of(const struct follower *f, uint32_t number)
     return (struct master){&f->masters, number};
 }
 
-static uint32_t count_at(const struct follower *f, enum follow_stage stage)
+uint32_t follow_count_at(const struct follower *f, enum follow_stage stage)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < f->masters.count; i++) {
@@ -33,7 +34,9 @@ static void disconnect(struct follower *f, uint32_t i)
 {
     if (f->replications[i] != NULL) {
         f->masters.source->close(f->replications[i]);
+        results_reset(&f->results[i], f->target, master_of(f, i));
     }
+    f->target->checkpoint.is_receiving[i] = false;
     f->replications[i] = NULL;
     f->stages[i] = FOLLOW_UNCONNECTED;
     f->is_current = false;
@@ -65,17 +68,36 @@ static void connect_all(struct follower *f)
     }
     for (uint32_t i = 0; i < f->masters.count; i++) {
         if (f->stages[i] == FOLLOW_UNCONNECTED) {
-            f->replications[i] =
-                source->open(source, f->masters.address[i], &f->target->checkpoint.positions[i]);
+            struct import_position from = f->target->checkpoint.positions[i];
+            if (from.needs_dump || follow_have_slots_moved(f)) {
+                from = (struct import_position){0};
+            }
+            f->replications[i] = source->open(source, f->masters.address[i], &from);
             f->stages[i] = FOLLOW_SYNCING;
         }
     }
+}
+
+/* INFO has a connection of its own, so only its id shows that it is about the same server. */
+static void identify(struct follower *f, uint32_t i, const struct import_position *start)
+{
+    struct master_info *info = &f->infos[i];
+    struct error error;
+    if (master_info(master_of(f, i), info, &error) != STATUS_OK ||
+        strcmp(info->position.id, start->id) != 0) {
+        *info = (struct master_info){0};
+        memcpy(info->position.id, start->id, sizeof start->id);
+    }
+    info->position.offset = start->offset;
 }
 
 static void await_sync(struct follower *f, uint32_t i)
 {
     struct replication_state state = f->masters.source->state(f->replications[i]);
     struct import_position *position = &f->target->checkpoint.positions[i];
+    if (state.is_ready) {
+        identify(f, i, &state.start);
+    }
     if (state.is_ready && state.has_dump) {
         f->stages[i] = FOLLOW_DUMPED;
     } else if (state.is_ready) {
@@ -84,6 +106,8 @@ static void await_sync(struct follower *f, uint32_t i)
                     f->masters.address[i],
                     position->offset);
         memcpy(position->id, state.start.id, sizeof position->id); /* A new master has a new id. */
+        position->process = f->infos[i].position.process;
+        f->target->checkpoint.is_receiving[i] = true;
         f->stages[i] = FOLLOW_STREAMING;
     } else if (state.end != NULL) {
         note_loss(f, state.end);
@@ -100,14 +124,15 @@ static bool has_dump(struct follower *f, uint32_t i, struct bytes *out_dump)
 static void store_dump(struct follower *f, uint32_t i, struct bytes dump)
 {
     struct target *t = f->target;
-    struct import_position start = f->masters.source->state(f->replications[i]).start;
-    if (t->checkpoint.positions[i].id[0] != '\0') {
+    struct import_position start = f->infos[i].position;
+    if (t->checkpoint.positions[i].id[0] != '\0' && !t->checkpoint.positions[i].needs_dump) {
         target_note(t,
                     "%s cannot go on where the copy ends, so a full sync replaces that; see its "
                     "repl-backlog-size and client-output-buffer-limit",
                     f->masters.address[i]);
     }
     if (erase_master(t, master_of(f, i), 0, LIMIT_DATABASES) &&
+        uncertain_remove_all(t, i, 0, LIMIT_DATABASES) &&
         dumps_store(t, master_of(f, i), dump, &start.database)) {
         t->checkpoint.positions[i] = start;
         f->stages[i] = FOLLOW_STREAMING;
@@ -115,18 +140,38 @@ static void store_dump(struct follower *f, uint32_t i, struct bytes dump)
     }
 }
 
+static bool adopt_layout(struct follower *f)
+{
+    struct target *t = f->target;
+    struct checkpoint *c = &t->checkpoint;
+    if (c->master_count > 0) {
+        target_note(t, "slots have moved since the last run, so everything is copied anew");
+        batch_begin(&t->batch, 0, "FLUSHALL");
+        omap_deinit(&t->uncertain);
+    }
+    memset(c->positions, 0, sizeof c->positions);
+    c->layout = f->layout;
+    c->master_count = f->masters.count;
+    return target_commit(t);
+}
+
 /* The switch stores the libraries again. Doing it here shows early whether they load. */
 static void store_dumps(struct follower *f)
 {
     struct survey survey;
     struct bytes dump;
+    if (!follow_may_replace(f)) {
+        return;
+    }
     survey_init(&survey, f->target);
     for (uint32_t i = 0; i < f->masters.count; i++) {
         if (has_dump(f, i, &dump)) {
+            f->target->checkpoint.is_receiving[i] = true;
             dumps_survey(&survey, master_of(f, i), dump);
         }
     }
-    bool is_good = survey_permits(&survey) && survey_store_libraries(&survey);
+    bool is_good = survey_permits(&survey) && survey_store_libraries(&survey) &&
+                   (!follow_have_slots_moved(f) || adopt_layout(f));
     survey_deinit(&survey);
     for (uint32_t i = 0; i < f->masters.count && is_good; i++) {
         if (has_dump(f, i, &dump)) {
@@ -140,13 +185,20 @@ static uint64_t apply_stream(struct follower *f, uint32_t i)
 {
     struct target *t = f->target;
     const struct import_position *position = &t->checkpoint.positions[i];
-    const struct error *end = f->masters.source->state(f->replications[i]).end;
+    struct import_source *source = f->masters.source;
+    struct master m = master_of(f, i);
+    const struct error *end = source->state(f->replications[i]).end;
     struct bytes stream = {0};
+    uint64_t most = results_step(&f->results[i], t, m, f->is_urgent) - position->offset;
+    uint64_t certain_end = results_certain_end(&f->results[i], t, m);
+    if (!target_is_good(t) || most == 0 ||
+        source->stream(f->replications[i], position->offset, &stream, &t->error) != STATUS_OK) {
+        return 0;
+    }
+    source->acknowledge(f->replications[i], certain_end);
     bool has_advanced =
-        f->masters.source->stream(f->replications[i], position->offset, &stream, &t->error) ==
-            STATUS_OK &&
-        replay_some(t, master_of(f, i), stream);
-    if (position->id[0] == '\0') {
+        replay_some(t, m, bytes_of(stream.data, most < stream.size ? most : stream.size));
+    if (position->needs_dump) {
         disconnect(f, i);
     } else if (!has_advanced && end != NULL) {
         note_loss(f, end);
@@ -171,21 +223,14 @@ static void note_lag(struct follower *f, uint64_t bytes)
     }
 }
 
+/* A copy of another layout stays until the dumps are here that replace it. */
 bool follow_take_over(struct follower *f)
 {
     struct target *t = f->target;
-    struct checkpoint *c = &t->checkpoint;
-    if (t->is_owner || !target_take_over(t) || c->layout == f->layout) {
+    if (t->is_owner || !target_take_over(t)) {
         return target_is_good(t);
     }
-    if (c->master_count > 0) {
-        target_note(t, "slots have moved since the last run, so everything is copied anew");
-        batch_begin(&t->batch, 0, "FLUSHALL");
-    }
-    memset(c->positions, 0, sizeof c->positions);
-    c->layout = f->layout;
-    c->master_count = f->masters.count;
-    return target_commit(t);
+    return t->checkpoint.master_count > 0 ? uncertain_load(t, &f->masters) : adopt_layout(f);
 }
 
 /* Taking over at once would lose what the other run has received but not yet stored. */
@@ -197,8 +242,10 @@ static bool watch_other_run(struct follower *f)
     if (!target_look(t)) {
         return false;
     }
-    f->quiet_ms = t->checkpoint.sequence == sequence ? f->quiet_ms + IDLE_MS : 0;
-    return f->quiet_ms < DEAD_MS || follow_take_over(f);
+    if (t->checkpoint.sequence != sequence) {
+        f->alive_ms = target_now_ms(t);
+    }
+    return target_now_ms(t) - f->alive_ms < DEAD_MS || follow_take_over(f);
 }
 
 bool follow_step(struct follower *f)
@@ -208,7 +255,7 @@ bool follow_step(struct follower *f)
     if (!t->is_owner) {
         return watch_other_run(f);
     }
-    if (count_at(f, FOLLOW_UNCONNECTED) > 0 && target_now_ms(t) >= f->retry_ms) {
+    if (follow_count_at(f, FOLLOW_UNCONNECTED) > 0 && target_now_ms(t) >= f->retry_ms) {
         connect_all(f);
     }
     for (uint32_t i = 0; i < f->masters.count && target_is_good(t); i++) {
@@ -217,13 +264,14 @@ bool follow_step(struct follower *f)
         }
         lag += f->stages[i] == FOLLOW_STREAMING ? apply_stream(f, i) : 0;
     }
-    uint32_t streaming = count_at(f, FOLLOW_STREAMING);
+    uint32_t streaming = follow_count_at(f, FOLLOW_STREAMING) + follow_count_at(f, FOLLOW_LOST);
     if (!target_is_good(t)) {
         return false;
     }
     if (streaming == f->masters.count) {
+        f->has_followed = true;
         note_lag(f, lag);
-    } else if (streaming + count_at(f, FOLLOW_DUMPED) == f->masters.count) {
+    } else if (streaming + follow_count_at(f, FOLLOW_DUMPED) == f->masters.count) {
         store_dumps(f);
     }
     if (lag == 0) {
@@ -233,15 +281,35 @@ bool follow_step(struct follower *f)
     return target_is_good(t);
 }
 
-static bool begin(struct follower *f, bool switches)
+/* Without a source no load is begun, because there would be nothing to open. */
+static bool find_source(struct follower *f, bool switches)
 {
     struct target *t = f->target;
     struct error error;
-    if (masters_find(&f->masters, &error) != STATUS_OK) {
-        return target_fail(t, "%s", error.text);
+    enum status s = masters_find(&f->masters, &error);
+    if (s == STATUS_OK) {
+        f->layout = masters_layout(&f->masters);
+        return target_connect(t);
     }
-    f->layout = masters_layout(&f->masters);
-    if (!target_connect(t) || !target_begin(t, LOAD_ID) || !target_look(t)) {
+    if (s != STATUS_IO || !t->options->accepts_loss) {
+        return target_fail(t,
+                           "%s%s",
+                           error.text,
+                           s == STATUS_IO && switches ? FOLLOW_LOSS_HINT : "");
+    }
+    target_note(t, "%s", error.text);
+    return (target_connect(t) && target_is_closed(t)) ||
+           target_fail(t, "the cluster is open already: no import is under way");
+}
+
+static bool begin(struct follower *f, bool switches)
+{
+    struct target *t = f->target;
+    if (!find_source(f, switches) || !target_begin(t, LOAD_ID) || !target_look(t)) {
+        return false;
+    }
+    f->alive_ms = target_now_ms(t);
+    if (t->options->accepts_loss && !follow_give_up_lost(f)) {
         return false;
     }
     if (f->masters.is_cluster) {

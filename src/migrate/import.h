@@ -4,6 +4,7 @@
 
 #include "backup/link.h"
 #include "config/address.h"
+#include "migrate/batch.h"
 
 #define REPLICATION_ID_BYTES 40u
 
@@ -14,6 +15,8 @@ struct import_options {
     void (*progress)(const char *label, struct bytes dump, uint64_t offset);
     uint64_t run; /* a random number */
     bool skips;
+    bool accepts_loss; /* The switch does without masters that are lost. */
+    bool replaces;     /* A master that may lack writes of the copy still overwrites it. */
 };
 
 struct import_dump {
@@ -29,7 +32,10 @@ MUST_CHECK enum status import_dumps(const struct import_options *options,
 struct import_position {
     uint64_t offset;
     uint64_t database;                 /* which the stream has selected there */
-    char id[REPLICATION_ID_BYTES + 1]; /* empty if only a full sync will do */
+    char id[REPLICATION_ID_BYTES + 1]; /* empty unless a whole dump is stored */
+    bool is_in_block;                  /* between MULTI and EXEC */
+    bool needs_dump;                   /* Only a full sync can go on from here. */
+    uint64_t process;                  /* a hash of the master's run_id, or 0 if that is unknown */
 };
 
 /* A replication is one connection as a replica. It keeps all that arrives, however slowly it is
@@ -59,11 +65,19 @@ struct import_source {
     void (*close)(struct replication *r);
     struct replication_state (*state)(struct replication *r);
     enum status (*dump)(struct replication *r, struct bytes *out_bytes, struct error *error);
-    /* Gives what has arrived behind the offset. All before it is acknowledged and forgotten. */
+    /* Gives what has arrived behind the offset. All before it is forgotten. */
     enum status (*stream)(struct replication *r,
                           uint64_t offset,
                           struct bytes *out_bytes,
                           struct error *error);
+    /* Tells the master that the copy has its writes up to this offset. */
+    void (*acknowledge)(struct replication *r, uint64_t offset);
+    /* Works like `ask` for a pipeline, and also fails if the replies do not fit. */
+    enum status (*ask_all)(struct import_source *s,
+                           const char *address,
+                           const struct batch *commands,
+                           struct buf *out_replies,
+                           struct error *error);
 };
 
 /* Returns after the switch, after a failure, or when another run has taken over. */

@@ -50,9 +50,27 @@ enum status master_info(struct master m, struct master_info *out_info, struct er
 {
     struct bytes info;
     enum status s = master_ask(m, (const char *[]){"INFO", NULL}, &info, error);
-    if (s != STATUS_OK) {
-        return s;
-    }
+    return s == STATUS_OK ? master_info_read(m, info, out_info, error) : s;
+}
+
+static void read_history(struct bytes info, struct master_info *out_info)
+{
+    struct decoder run = behind(info, "\nrun_id:");
+    struct decoder id = behind(info, "\nmaster_replid2:");
+    struct decoder offset = behind(info, "\nsecond_repl_offset:");
+    struct decoder time = behind(info, "\nserver_time_usec:");
+    struct bytes run_id = decode_bytes(&run, REPLICATION_ID_BYTES);
+    out_info->position.process = run.has_failed ? 0 : crc64_jones(0, run_id.data, run_id.size);
+    decode_into(&id, out_info->previous.id, REPLICATION_ID_BYTES);
+    out_info->previous.offset = take_number(&offset);
+    out_info->time_ms = take_number(&time) / MS_US;
+}
+
+enum status master_info_read(struct master m,
+                             struct bytes info,
+                             struct master_info *out_info,
+                             struct error *error)
+{
     struct decoder version = behind(info, "\nredis_version:");
     struct decoder offset = behind(info, "\nmaster_repl_offset:");
     struct decoder id = behind(info, "\nmaster_replid:");
@@ -76,6 +94,7 @@ enum status master_info(struct master m, struct master_info *out_info, struct er
                                      .is_cluster = !behind(info, "\ncluster_enabled:1").has_failed,
                                      .has_functions = major >= 7};
     decode_into(&id, out_info->position.id, REPLICATION_ID_BYTES);
+    read_history(info, out_info);
     for (unsigned d = 0; d < LIMIT_DATABASES; d++) {
         char words[24];
         (void)snprintf(words, sizeof words, "\ndb%u:keys=", d);

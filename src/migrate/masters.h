@@ -35,6 +35,8 @@ uint64_t masters_layout(const struct masters *m);
 
 struct master_info {
     struct import_position position;
+    struct import_position previous; /* just behind the end of the stream that it continues */
+    uint64_t time_ms;
     uint64_t keys[LIMIT_DATABASES];
     bool is_master;
     bool is_cluster;
@@ -44,6 +46,11 @@ struct master_info {
 MUST_CHECK enum status master_info(struct master m,
                                    struct master_info *out_info,
                                    struct error *error);
+/* The same, from the text of INFO. */
+MUST_CHECK enum status master_info_read(struct master m,
+                                        struct bytes info,
+                                        struct master_info *out_info,
+                                        struct error *error);
 /* Lends the text of a reply that has one. */
 MUST_CHECK enum status master_ask(struct master m,
                                   const char *const *words,

@@ -2,7 +2,8 @@
  * A master sends the effects of its commands and scripts, mostly as ordinary writes. MULTI and EXEC
  * are dropped, so a block may be of any size. It stays whole all the same, because the cluster
  * opens only at an offset that the master has reported, and that is never inside a block
- * (IMPORT-5).
+ * (IMPORT-5). For the case that the master is lost, a block is begun only when all of it has
+ * arrived, and is split only if it does not fit into one batch (IMPORT-8).
  */
 #include "migrate/replay.h"
 
@@ -10,6 +11,7 @@
 
 #include "command/command.h"
 #include "migrate/erase.h"
+#include "migrate/uncertain.h"
 #include "protocol/resp_reply.h"
 
 /* A command that may copy whole objects counts as this much, so that a batch ends in time. */
@@ -20,10 +22,13 @@ enum action {
     ACTION_WRITE,
     ACTION_IGNORE,
     ACTION_SELECT,
+    ACTION_MULTI,
+    ACTION_EXEC,
     ACTION_TRIM,
     ACTION_RELEASE,
     /* A command from here on is not part of a batch with others. */
     ACTION_FLUSH,
+    ACTION_FUNCTION,
     ACTION_RESYNC,
     ACTION_MOVE,
     ACTION_OBSTACLE,
@@ -34,15 +39,14 @@ static const struct {
     enum action action;
 } actions[] = {
     {"select", ACTION_SELECT},
-    {"multi", ACTION_IGNORE},
-    {"exec", ACTION_IGNORE},
+    {"multi", ACTION_MULTI},
+    {"exec", ACTION_EXEC},
     {"ping", ACTION_IGNORE},
     {"replconf", ACTION_IGNORE},
     {"publish", ACTION_IGNORE}, /* The subscribers are still at the source. */
     {"spublish", ACTION_IGNORE},
     {"script", ACTION_IGNORE},
-    {"function", ACTION_IGNORE}, /* The switch fetches the libraries. */
-    {"pfcount", ACTION_IGNORE},  /* It has only cached the count. */
+    {"pfcount", ACTION_IGNORE}, /* It has only cached the count. */
     {"pfdebug", ACTION_IGNORE},
     {"xcfgset",
      ACTION_IGNORE}, /* These two are about XADD IDMP, whose records RESTORE drops too. */
@@ -52,6 +56,7 @@ static const struct {
     {"xnack", ACTION_RELEASE},
     {"flushdb", ACTION_FLUSH},
     {"flushall", ACTION_FLUSH},
+    {"function", ACTION_FUNCTION},
     {"swapdb", ACTION_RESYNC},
     {"sflush", ACTION_RESYNC},
     {"restore-asking", ACTION_MOVE},
@@ -63,6 +68,7 @@ struct replay {
     struct target *target;
     struct master master;
     struct import_position at; /* behind the commands that are in the batch */
+    size_t before_block;       /* commands in the batch before the last MULTI */
     /* The rest describes the command that was read last. */
     struct buf array;
     const struct bytes *args;
@@ -137,6 +143,11 @@ static enum action judge_write(struct replay *r, enum action action)
     return r->obstacle != NULL ? ACTION_OBSTACLE : action;
 }
 
+static bool is_write(enum action action)
+{
+    return action == ACTION_WRITE || action == ACTION_TRIM || action == ACTION_RELEASE;
+}
+
 static bool read_command(struct replay *r, struct bytes stream)
 {
     enum status s = parse(r, stream);
@@ -154,8 +165,20 @@ static bool read_command(struct replay *r, struct bytes stream)
             r->action = actions[i].action;
         }
     }
-    if (r->action == ACTION_WRITE || r->action == ACTION_TRIM || r->action == ACTION_RELEASE) {
+    if (is_write(r->action)) {
         r->action = judge_write(r, r->action);
+    }
+    return true;
+}
+
+static bool is_block_whole(struct bytes stream)
+{
+    struct resp_value name = {0};
+    for (struct bytes command; !bytes_equal_nocase(name.text, "exec");) {
+        if (!resp_reply_take(&stream, &command) || resp_value_read(&command, &name) != STATUS_OK ||
+            resp_value_read(&command, &name) != STATUS_OK) {
+            return false;
+        }
     }
     return true;
 }
@@ -215,10 +238,28 @@ static void add_release(const struct replay *r, struct batch *b)
     batch_add_all(b, r->args + end, r->count - end);
 }
 
+static bool note_uncertain(struct replay *r)
+{
+    struct streamed_write w = {.command = r->command,
+                               .args = r->args,
+                               .count = r->count,
+                               .offset = r->at.offset,
+                               .end = r->at.offset + r->size,
+                               .master = r->master.number,
+                               .database = (uint8_t)r->at.database};
+    if (r->action == ACTION_RELEASE) {
+        w.command = command_by_id(COMMAND_ID_XCLAIM);
+    }
+    return w.command != NULL && uncertain_note_write(r->target, &w);
+}
+
 static void add_command(struct replay *r, struct batch *b)
 {
     int64_t database = -1;
-    if (r->action == ACTION_SELECT) {
+    (void)note_uncertain(r);
+    if (r->action == ACTION_MULTI || r->action == ACTION_EXEC) {
+        r->at.is_in_block = r->action == ACTION_MULTI;
+    } else if (r->action == ACTION_SELECT) {
         (void)bytes_to_i64(r->args[r->count - 1], &database);
         r->at.database = (uint64_t)database;
     } else if (r->action == ACTION_TRIM) {
@@ -236,16 +277,33 @@ static void add_command(struct replay *r, struct batch *b)
 }
 
 /* Returns the number of commands that it has taken. */
-static size_t gather(struct replay *r, struct bytes stream, size_t most)
+static size_t gather_commands(struct replay *r, struct bytes stream, size_t most)
 {
     struct batch *b = &r->target->batch;
     size_t count = 0;
+    r->before_block = 0;
     for (; count < most && !batch_is_full(b) && read_command(r, stream) && r->action < ACTION_FLUSH;
          count++) {
+        if (r->action == ACTION_MULTI) {
+            r->before_block = count;
+        }
         add_command(r, b);
         stream = bytes_of(stream.data + r->size, stream.size - r->size);
     }
     return count;
+}
+
+/* The same, but a block that the batch would split is left to the next one. */
+static size_t gather(struct replay *r, struct bytes stream, size_t most)
+{
+    const struct import_position start = r->at;
+    size_t count = gather_commands(r, stream, most);
+    if (!r->at.is_in_block || r->before_block == 0) {
+        return count;
+    }
+    batch_clear(&r->target->batch);
+    r->at = start;
+    return gather_commands(r, stream, r->before_block);
 }
 
 /* ---- commands that stand alone --------------------------------------------------------------- */
@@ -282,19 +340,64 @@ static bool skip(struct replay *r)
            command_each_key(r->command, r->args, r->count, (uint8_t)r->at.database, skip_key, r);
 }
 
+static bool commit_position(struct replay *r)
+{
+    r->at.offset += r->size;
+    r->target->checkpoint.positions[r->master.number] = r->at;
+    return target_commit(r->target);
+}
+
 /* A master of a Cluster flushes only its own keys. */
 static bool flush(struct replay *r)
 {
     bool is_all = bytes_equal_nocase(r->args[0], "flushall");
     uint64_t first = is_all ? 0 : r->at.database;
-    if (first >= LIMIT_DATABASES) {
-        return true;
+    uint64_t end = is_all ? LIMIT_DATABASES : first + 1;
+    if (first < LIMIT_DATABASES && r->master.all->count > 1) {
+        (void)erase_master(r->target, r->master, first, end);
+    } else if (first < LIMIT_DATABASES) {
+        batch_begin(&r->target->batch, first, is_all ? "FLUSHALL" : "FLUSHDB");
     }
-    if (r->master.all->count > 1) {
-        return erase_master(r->target, r->master, first, is_all ? LIMIT_DATABASES : first + 1);
+    return commit_position(r) && uncertain_remove_all(r->target, r->master.number, first, end);
+}
+
+/*
+ * FUNCTION cannot be part of a transaction, so it is sent in a form that may be repeated. A failure
+ * does not end the import, because the switch fetches all libraries from a source that lives.
+ */
+static bool change_libraries(struct replay *r)
+{
+    struct target *t = r->target;
+    struct bytes last = r->args[r->count - 1];
+    struct bytes args[] = {r->args[0],
+                           r->args[r->count > 1 ? 1 : 0],
+                           last,
+                           bytes_of_text("REPLACE")};
+    size_t count = sizeof args / sizeof args[0];
+    if (bytes_equal_nocase(args[1], "load")) {
+        args[2] = args[3];
+        args[3] = last;
+    } else if (bytes_equal_nocase(args[1], "restore") && r->count > 2) {
+        args[2] = r->args[2];
+        if (bytes_equal_nocase(last, "flush")) {
+            args[3] = last;
+        }
+    } else if (bytes_equal_nocase(args[1], "delete")) {
+        count = 3;
+    } else if (bytes_equal_nocase(args[1], "flush")) {
+        count = 2;
+    } else {
+        return commit_position(r);
     }
-    batch_begin(&r->target->batch, first, is_all ? "FLUSHALL" : "FLUSHDB");
-    return true;
+    /* The commit shows that the import still belongs to this run. */
+    if (r->size <= 2 * LIMIT_LIBRARIES_BYTES && target_commit(t) &&
+        target_try_call(t, args, count)) {
+        return commit_position(r);
+    }
+    if (target_is_good(t) && !bytes_equal_nocase(args[1], "delete")) {
+        target_note(t, "%s: a change of its libraries cannot be stored", master_address(r->master));
+    }
+    return commit_position(r);
 }
 
 bool replay_refuse_moves(struct target *t)
@@ -308,7 +411,6 @@ bool replay_refuse_moves(struct target *t)
 
 static bool apply_alone(struct replay *r)
 {
-    r->at.offset += r->size;
     if (r->action == ACTION_MOVE) {
         return replay_refuse_moves(r->target);
     }
@@ -317,12 +419,13 @@ static bool apply_alone(struct replay *r)
                     "%s: %s takes a new full sync",
                     master_address(r->master),
                     target_quote(r->args[0]).text);
-        r->at = (struct import_position){0};
-    } else if (!(r->action == ACTION_FLUSH ? flush(r) : skip(r))) {
-        return false;
+        r->target->checkpoint.positions[r->master.number].needs_dump = true;
+        return target_commit(r->target);
     }
-    r->target->checkpoint.positions[r->master.number] = r->at;
-    return target_commit(r->target);
+    if (r->action == ACTION_FUNCTION) {
+        return change_libraries(r);
+    }
+    return r->action == ACTION_FLUSH ? flush(r) : skip(r) && commit_position(r);
 }
 
 /* A batch that fails is halved, until it is within all limits or shows the command at fault. */
@@ -332,6 +435,9 @@ static bool apply(struct replay *r, struct bytes stream)
     struct import_position *position = &t->checkpoint.positions[r->master.number];
     const struct import_position start = *position;
     r->at = start;
+    if (!read_command(r, stream) || (r->action == ACTION_MULTI && !is_block_whole(stream))) {
+        return false;
+    }
     for (size_t most = SIZE_MAX, count; (count = gather(r, stream, most)) > 0; most = count / 2) {
         *position = r->at;
         if (target_try_commit(t)) {
@@ -345,8 +451,12 @@ static bool apply(struct replay *r, struct bytes stream)
     if (r->action < ACTION_FLUSH) {
         /* If the checkpoint alone cannot be stored either, the command is not to blame. */
         struct error why = t->link->error;
-        if (!target_commit(t) || r->action == ACTION_IGNORE || r->action == ACTION_SELECT) {
+        if (!target_commit(t) || !is_write(r->action)) {
             return target_is_good(t);
+        }
+        /* It may have failed on a value that the master never had. Its result will be fetched. */
+        if (note_uncertain(r)) {
+            return commit_position(r);
         }
         t->link->error = why;
         r->action = ACTION_OBSTACLE;

@@ -6,8 +6,8 @@
 
 /*
  * Stores at most one batch from the front of `stream`, which begins at the master's position, and
- * advances that. It voids the position instead if only a full sync can go on from there. Returns
- * false if no whole command has arrived, or the target has failed.
+ * advances that. It sets needs_dump instead if only a full sync can go on from there. Returns
+ * false if no whole command or block has arrived, or the target has failed.
  */
 bool replay_some(struct target *t, struct master m, struct bytes stream);
 /* Ends the import because keys move between masters, and lets the next run copy everything anew. */

@@ -3,10 +3,11 @@
  *
  * 1. It waits until the cluster is at most NEAR_MS behind, so that the pause will be short.
  * 2. It pauses the masters' writes for a minute, and waits for their offsets.
- * 3. It stores the libraries, and compares the numbers of keys.
+ * 3. It stores the libraries and the uncertain keys, and compares the numbers of keys.
  * 4. It pauses them for a day, makes sure of the offsets again, and opens the cluster.
  *
- * A failure before the opening ends the pause, and a kill before step 4 lets it lapse.
+ * A failure before the opening ends the pause, and a kill before step 4 lets it lapse. Masters that
+ * are lost (loss.c) take no part in any step.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,6 +17,7 @@
 #include "migrate/follow.h"
 #include "migrate/replay.h"
 #include "migrate/survey.h"
+#include "migrate/uncertain.h"
 
 #define NEAR_MS 1000u
 #define NOTE_MS 10000u
@@ -31,12 +33,26 @@ struct switching {
     struct master_info infos[IMPORT_MASTERS_MAX];
     uint64_t keys;
     uint64_t note_ms;
+    uint64_t lapse_ms; /* The short pause lasts at least until then. */
+    uint32_t lost_count;
 };
 
 static struct master master_of(const struct switching *s, uint32_t number)
 {
     return (struct master){&s->masters, number};
 }
+
+/* Returns the first master from this one on that is not lost, or their number. */
+static uint32_t living_from(const struct switching *s, uint32_t i)
+{
+    while (i < s->masters.count && s->follower->stages[i] == FOLLOW_LOST) {
+        i++;
+    }
+    return i;
+}
+
+#define living_each(i, s)                                                                          \
+    for (uint32_t i = living_from(s, 0); (i) < (s)->masters.count; (i) = living_from(s, (i) + 1))
 
 static bool ask(struct switching *s, uint32_t i, const char *const *words, struct bytes *out_text)
 {
@@ -49,7 +65,8 @@ static bool pause_all(struct switching *s, unsigned duration_ms)
     char duration[16];
     struct bytes text;
     (void)snprintf(duration, sizeof duration, "%u", duration_ms);
-    for (uint32_t i = 0; i < s->masters.count; i++) {
+    living_each(i, s)
+    {
         (void)ask(s, i, (const char *[]){"CLIENT", "PAUSE", duration, "WRITE", NULL}, &text);
     }
     return target_is_good(s->target);
@@ -59,7 +76,8 @@ static void unpause_all(struct switching *s)
 {
     struct bytes text;
     struct error error;
-    for (uint32_t i = 0; i < s->masters.count; i++) {
+    living_each(i, s)
+    {
         if (master_ask(master_of(s, i),
                        (const char *[]){"CLIENT", "UNPAUSE", NULL},
                        &text,
@@ -72,9 +90,14 @@ static void unpause_all(struct switching *s)
 static bool read_infos(struct switching *s)
 {
     struct target *t = s->target;
-    for (uint32_t i = 0; i < s->masters.count && target_is_good(t); i++) {
-        if (master_info(master_of(s, i), &s->infos[i], &t->error) == STATUS_OK &&
-            !s->infos[i].is_master) {
+    struct error error;
+    living_each(i, s)
+    {
+        enum status status = master_info(master_of(s, i), &s->infos[i], &error);
+        if (status != STATUS_OK) {
+            return target_fail(t, "%s%s", error.text, status == STATUS_IO ? FOLLOW_LOSS_HINT : "");
+        }
+        if (!s->infos[i].is_master) {
             return target_fail(
                 t,
                 "%s is a replica, and only its master can pause the writes; name that in --follow",
@@ -88,9 +111,11 @@ static bool read_infos(struct switching *s)
 static uint32_t find_ahead(const struct switching *s)
 {
     const struct checkpoint *c = &s->target->checkpoint;
-    for (uint32_t i = 0; i < s->masters.count; i++) {
+    living_each(i, s)
+    {
         const struct import_position *goal = &s->infos[i].position;
-        if (strcmp(c->positions[i].id, goal->id) != 0 || c->positions[i].offset < goal->offset) {
+        if (strcmp(c->positions[i].id, goal->id) != 0 || c->positions[i].offset < goal->offset ||
+            c->positions[i].needs_dump) {
             return i;
         }
     }
@@ -130,6 +155,9 @@ static bool find_masters(struct switching *s)
 {
     struct follower *f = s->follower;
     struct error error;
+    if (s->lost_count == f->masters.count) {
+        return true;
+    }
     if (masters_find(&f->masters, &error) != STATUS_OK) {
         return target_fail(s->target, "%s", error.text);
     }
@@ -150,8 +178,10 @@ static bool any_master_says(struct switching *s, const char *const *words, const
     struct import_source *source = s->masters.source;
     struct target *t = s->target;
     struct bytes reply;
-    for (uint32_t i = 0; i < s->masters.count && target_is_good(t); i++) {
-        if (source->ask(source, s->masters.address[i], words, &reply, &t->error) == STATUS_OK &&
+    living_each(i, s)
+    {
+        if (target_is_good(t) &&
+            source->ask(source, s->masters.address[i], words, &reply, &t->error) == STATUS_OK &&
             memmem(reply.data, reply.size, text, strlen(text)) != NULL) {
             return true;
         }
@@ -187,6 +217,9 @@ static bool take_over_with_libraries(struct switching *s)
 {
     struct survey survey;
     struct bytes payload;
+    if (s->lost_count > 0) {
+        return true; /* The libraries stay as the streams have left them. */
+    }
     survey_init(&survey, s->target);
     for (uint32_t i = 0; i < s->masters.count; i++) {
         if (s->infos[i].has_functions &&
@@ -202,7 +235,11 @@ static bool take_over_with_libraries(struct switching *s)
 
 static bool compare_counts(struct switching *s)
 {
-    static const char *const own[] = {"EXISTS", TARGET_CHECKPOINT_KEY, TARGET_SKIPPED_KEY, NULL};
+    static const char *const own[] = {"EXISTS",
+                                      TARGET_CHECKPOINT_KEY,
+                                      TARGET_SKIPPED_KEY,
+                                      TARGET_UNCERTAIN_KEY,
+                                      NULL};
     struct target *t = s->target;
     s->keys = 0;
     for (unsigned d = 0; d < LIMIT_DATABASES; d++) {
@@ -213,7 +250,7 @@ static bool compare_counts(struct switching *s)
             there += s->infos[i].keys[d];
         }
         s->keys += here;
-        if (here == there || !target_is_good(t)) {
+        if (here == there || s->lost_count > 0 || !target_is_good(t)) {
             continue;
         }
         target_note(t,
@@ -222,7 +259,10 @@ static bool compare_counts(struct switching *s)
                     there,
                     here);
         if (!t->checkpoint.has_skipped) {
-            memset(t->checkpoint.positions, 0, sizeof t->checkpoint.positions);
+            living_each(i, s)
+            {
+                t->checkpoint.positions[i].needs_dump = true;
+            }
             return target_commit(t) &&
                    target_fail(t,
                                "the copy differs from the source, so the next run makes it anew");
@@ -231,15 +271,44 @@ static bool compare_counts(struct switching *s)
     return target_is_good(t);
 }
 
+static bool has_uncertain(struct switching *s)
+{
+    living_each(i, s)
+    {
+        if (uncertain_first(s->target, i) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* This may take a whole dump, so the pause is renewed meanwhile. */
+static bool fetch_results(struct switching *s)
+{
+    struct target *t = s->target;
+    bool is_good = true;
+    s->follower->is_urgent = true;
+    while (is_good && has_uncertain(s)) {
+        uint64_t now_ms = target_now_ms(t);
+        if (now_ms + SHORT_PAUSE_MS / 2 > s->lapse_ms) {
+            is_good = pause_all(s, SHORT_PAUSE_MS) && target_now_ms(t) < s->lapse_ms;
+            s->lapse_ms = now_ms + SHORT_PAUSE_MS;
+        }
+        is_good = is_good && follow_step(s->follower);
+    }
+    s->follower->is_urgent = false;
+    return is_good;
+}
+
 /* Returns false, with a good target, if it has taken too long or a master has changed. */
 static bool finish_copy(struct switching *s)
 {
     struct target *t = s->target;
-    uint64_t lapse_ms = target_now_ms(t) + SHORT_PAUSE_MS;
+    s->lapse_ms = target_now_ms(t) + SHORT_PAUSE_MS;
     return pause_all(s, SHORT_PAUSE_MS) && has_no_moving_slot(s) && catch_up(s, CATCH_UP_MS) &&
-           take_over_with_libraries(s) && erase_skipped(t) && compare_counts(s) &&
-           pause_all(s, LONG_PAUSE_MS) && target_now_ms(t) < lapse_ms && catch_up(s, CATCH_UP_MS) &&
-           has_same_masters(s);
+           take_over_with_libraries(s) && fetch_results(s) && erase_skipped(t) &&
+           compare_counts(s) && pause_all(s, LONG_PAUSE_MS) && target_now_ms(t) < s->lapse_ms &&
+           catch_up(s, CATCH_UP_MS) && !has_uncertain(s) && has_same_masters(s);
 }
 
 static bool prepare(struct switching *s)
@@ -251,7 +320,9 @@ static bool prepare(struct switching *s)
             note_wait(s);
             continue;
         }
-        target_note(t, "pausing the writes of the source");
+        if (s->lost_count < s->masters.count) {
+            target_note(t, "pausing the writes of the source");
+        }
         t->checkpoint.is_final = finish_copy(s);
         if (t->checkpoint.is_final && target_commit(t)) {
             return true;
@@ -270,13 +341,15 @@ bool follow_switch(struct follower *f)
     struct switching *s = mem_alloc_zero(sizeof *s);
     s->follower = f;
     s->target = f->target;
+    s->lost_count = follow_count_at(f, FOLLOW_LOST);
     bool is_open = prepare(s) && target_open(f->target);
     if (is_open) {
         target_note(f->target,
                     "switched: the cluster is open (keys: %" PRIu64
-                    "). The source takes no writes for 24 hours; move its clients here, and "
-                    "shut it down",
-                    s->keys);
+                    "). %s; move its clients here, and shut it down",
+                    s->keys,
+                    s->lost_count > 0 ? "What is lost of the source is not paused"
+                                      : "The source takes no writes for 24 hours");
     }
     mem_free(s);
     return is_open;

@@ -5,12 +5,18 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "command/keys/scan.h"
 #include "protocol/resp_reply.h"
 
 /* An import ends if one step keeps failing for this long. */
 #define PATIENCE_MS 120000u
 #define RETRY_MS 100u
 #define ALIVE_MS 1000u
+#define SCAN_COUNT "1000"
+/* These are the flags of a checkpoint. One of 0.2.0 has only the first, and shorter positions. */
+#define IS_FINAL 1u
+#define HAS_LONG_POSITIONS 2u
+#define HAS_UNCERTAIN 4u
 #define WORDS_MAX 8u
 #define WORDS(...) ((const char *[]){__VA_ARGS__, NULL})
 
@@ -20,6 +26,8 @@ struct target *target_create(const struct import_options *options)
     t->options = options;
     t->link = options->link;
     batch_init(&t->batch);
+    omap_init(&t->uncertain);
+    buf_init(&t->uncertain_name, SIZE_MAX);
     buf_init(&t->stored, SIZE_MAX);
     buf_init(&t->next, SIZE_MAX);
     buf_init(&t->args, SIZE_MAX);
@@ -38,6 +46,8 @@ enum status target_destroy(struct target *t)
                         t->error.text);
     }
     batch_deinit(&t->batch);
+    omap_deinit(&t->uncertain);
+    buf_deinit(&t->uncertain_name);
     buf_deinit(&t->stored);
     buf_deinit(&t->next);
     buf_deinit(&t->args);
@@ -252,6 +262,14 @@ bool target_call(struct target *t,
     return settle(t, persist(t, attempt_call, &r));
 }
 
+bool target_try_call(struct target *t, const struct bytes *args, size_t count)
+{
+    struct bytes reply;
+    struct request r = {.database = "0", .args = args, .count = count, .reply = &reply};
+    enum status s = persist(t, attempt_call, &r);
+    return s != STATUS_MALFORMED && settle(t, s);
+}
+
 bool target_ask(struct target *t,
                 uint64_t database,
                 const char *const *words,
@@ -270,6 +288,21 @@ uint64_t target_ask_number(struct target *t, uint64_t database, const char *cons
 bool target_connect(struct target *t)
 {
     return settle(t, reconnect(t));
+}
+
+static enum status attempt_probe(struct target *t, void *context)
+{
+    bool *is_closed = context;
+    enum status s = say(t, WORDS("EXISTS", TARGET_CHECKPOINT_KEY));
+    *is_closed = s == STATUS_INCOMPLETE;
+    return *is_closed ? STATUS_OK : s;
+}
+
+bool target_is_closed(struct target *t)
+{
+    bool is_closed = false;
+    ensure(!t->is_loading);
+    return settle(t, persist(t, attempt_probe, &is_closed)) && is_closed;
 }
 
 bool target_begin(struct target *t, const char *id)
@@ -292,9 +325,10 @@ bool target_open(struct target *t)
         return false;
     }
     /* The import's keys have expired. Deleting them only lets DBSIZE know that sooner. */
-    for (uint64_t d = 0; d < (t->checkpoint.has_skipped ? LIMIT_DATABASES : 1); d++) {
+    bool has_sets = t->checkpoint.has_skipped || t->checkpoint.has_uncertain;
+    for (uint64_t d = 0; d < (has_sets ? LIMIT_DATABASES : 1); d++) {
         (void)target_ask(t, d, WORDS("DEL", TARGET_CHECKPOINT_KEY), &reply);
-        (void)target_ask(t, d, WORDS("DEL", TARGET_SKIPPED_KEY), &reply);
+        (void)target_ask(t, d, WORDS("DEL", TARGET_SKIPPED_KEY, TARGET_UNCERTAIN_KEY), &reply);
     }
     t->error.code = STATUS_OK;
     return true;
@@ -305,7 +339,9 @@ bool target_open(struct target *t)
 static void encode_next(struct target *t)
 {
     struct checkpoint *c = &t->checkpoint;
-    const uint8_t flags[] = {c->has_skipped, c->is_final};
+    unsigned bits = (c->is_final ? IS_FINAL : 0) | (c->master_count > 0 ? HAS_LONG_POSITIONS : 0) |
+                    (c->has_uncertain ? HAS_UNCERTAIN : 0);
+    const uint8_t flags[] = {c->has_skipped, (uint8_t)bits};
     c->run = t->options->run;
     c->sequence++;
     buf_clear(&t->next, SIZE_MAX);
@@ -315,9 +351,13 @@ static void encode_next(struct target *t)
     buf_append_u64(&t->next, c->layout);
     buf_append(&t->next, flags, sizeof flags);
     for (uint32_t i = 0; i < c->master_count; i++) {
-        buf_append_u64(&t->next, c->positions[i].offset);
-        buf_append_u64(&t->next, c->positions[i].database);
-        buf_append(&t->next, c->positions[i].id, REPLICATION_ID_BYTES);
+        const struct import_position *p = &c->positions[i];
+        const uint8_t states[] = {p->is_in_block, p->needs_dump, c->is_receiving[i]};
+        buf_append_u64(&t->next, p->offset);
+        buf_append_u64(&t->next, p->database);
+        buf_append(&t->next, p->id, REPLICATION_ID_BYTES);
+        buf_append_u64(&t->next, p->process);
+        buf_append(&t->next, states, sizeof states);
     }
 }
 
@@ -334,12 +374,21 @@ static enum status adopt(struct target *t, struct bytes stored)
     c->batches = decode_u64(&d);
     c->layout = decode_u64(&d);
     c->has_skipped = decode_bool(&d);
-    c->is_final = decode_bool(&d);
+    unsigned bits = decode_u8(&d);
+    decoder_require(&d, bits <= (IS_FINAL | HAS_LONG_POSITIONS | HAS_UNCERTAIN));
+    c->is_final = (bits & IS_FINAL) != 0;
+    c->has_uncertain = (bits & HAS_UNCERTAIN) != 0;
     while (d.rest.size > 0 && c->master_count < IMPORT_MASTERS_MAX) {
         struct import_position *p = &c->positions[c->master_count++];
         p->offset = decode_u64(&d);
         p->database = decode_u64(&d);
         decode_into(&d, p->id, REPLICATION_ID_BYTES);
+        if ((bits & HAS_LONG_POSITIONS) != 0) {
+            p->process = decode_u64(&d);
+            p->is_in_block = decode_bool(&d);
+            p->needs_dump = decode_bool(&d);
+            c->is_receiving[c->master_count - 1] = decode_bool(&d);
+        }
     }
     buf_clear(&t->stored, SIZE_MAX);
     buf_append_bytes(&t->stored, stored);
@@ -398,6 +447,7 @@ static enum status attempt_commit(struct target *t, void *context)
     if (!t->is_owner) {
         s = adopt(t, found);
         t->checkpoint.is_final = false;
+        memset(t->checkpoint.is_receiving, 0, sizeof t->checkpoint.is_receiving);
         encode_next(t);
     } else if (bytes_equal(found, buf_bytes(&t->next))) {
         return say(t, WORDS("UNWATCH")); /* Only the reply to an earlier attempt was lost. */
@@ -448,17 +498,60 @@ void target_keep_alive(struct target *t)
     }
 }
 
+/* ---- keys and sets --------------------------------------------------------------------------- */
+
+bool target_scan(struct target *t,
+                 uint64_t database,
+                 const char *set,
+                 uint64_t *inout_cursor,
+                 target_scan_fn *fn,
+                 const void *context)
+{
+    char cursor[24];
+    const char *scan[] = {"SCAN", cursor, "COUNT", SCAN_COUNT, NULL};
+    const char *sscan[] = {"SSCAN", set, cursor, "COUNT", SCAN_COUNT, NULL};
+    struct resp_value v;
+    struct bytes reply;
+    (void)snprintf(cursor, sizeof cursor, "%" PRIu64, *inout_cursor);
+    if (!target_ask(t, database, set == NULL ? scan : sscan, &reply) ||
+        resp_value_read(&reply, &v) != STATUS_OK || v.count != 2 ||
+        resp_value_read(&reply, &v) != STATUS_OK || !scan_cursor_read(v.text, inout_cursor)) {
+        return target_fail(t, "the cluster gives a strange reply to a scan");
+    }
+    while (resp_value_read(&reply, &v) == STATUS_OK) {
+        if (v.type == RESP_TYPE_BULK && !target_is_own_key(v.text)) {
+            fn(t, context, database, v.text);
+        }
+    }
+    return t->batch.weight == 0 || target_commit(t);
+}
+
+bool target_scan_sets(struct target *t, const char *set, target_scan_fn *fn, const void *context)
+{
+    for (uint64_t d = 0; d < LIMIT_DATABASES; d++) {
+        for (uint64_t cursor = 0; target_scan(t, d, set, &cursor, fn, context) && cursor != 0;) {
+        }
+    }
+    return target_is_good(t);
+}
+
 bool target_is_own_key(struct bytes key)
 {
     return bytes_equal_text(key, TARGET_CHECKPOINT_KEY) ||
-           bytes_equal_text(key, TARGET_SKIPPED_KEY);
+           bytes_equal_text(key, TARGET_SKIPPED_KEY) || bytes_equal_text(key, TARGET_UNCERTAIN_KEY);
+}
+
+void target_add_to_set(struct target *t, const char *set, uint64_t database, struct bytes key)
+{
+    batch_begin(&t->batch, database, "SADD");
+    batch_add_all(&t->batch, (struct bytes[]){bytes_of_text(set), key}, 2);
+    batch_begin(&t->batch, database, "PEXPIREAT");
+    batch_add_words(&t->batch, "%s 1", set);
 }
 
 void target_skip_key(struct target *t, uint64_t database, struct bytes key)
 {
     if (database < LIMIT_DATABASES && key.size <= LIMIT_KEY_BYTES && !target_is_own_key(key)) {
-        batch_begin(&t->batch, database, "SADD " TARGET_SKIPPED_KEY);
-        batch_add(&t->batch, key);
-        batch_begin(&t->batch, database, "PEXPIREAT " TARGET_SKIPPED_KEY " 1");
+        target_add_to_set(t, TARGET_SKIPPED_KEY, database, key);
     }
 }

@@ -8,12 +8,15 @@
 #ifndef MIGRATE_TARGET_H
 #define MIGRATE_TARGET_H
 
+#include "base/omap.h"
 #include "migrate/batch.h"
 #include "migrate/import.h"
 
 #define TARGET_CHECKPOINT_KEY "dougong:import:checkpoint"
 /* In each database, this set has the keys that --skip has left out while following. */
 #define TARGET_SKIPPED_KEY "dougong:import:skipped"
+/* And this one has the keys whose value must still be fetched (uncertain.h). */
+#define TARGET_UNCERTAIN_KEY "dougong:import:uncertain"
 #define IMPORT_MASTERS_MAX 1024u
 
 struct checkpoint {
@@ -23,8 +26,10 @@ struct checkpoint {
     uint64_t layout;   /* a hash of how the masters share the slots */
     uint32_t master_count;
     bool has_skipped;
-    bool is_final; /* Its run is about to open the cluster. */
+    bool has_uncertain; /* If it is false, those sets are empty. */
+    bool is_final;      /* Its run is about to open the cluster. */
     struct import_position positions[IMPORT_MASTERS_MAX];
+    bool is_receiving[IMPORT_MASTERS_MAX]; /* Its run may have more of that master to store. */
 };
 
 struct target {
@@ -37,6 +42,8 @@ struct target {
     struct error error;
     struct checkpoint checkpoint; /* The next commit stores it. */
     struct batch batch;
+    struct omap uncertain; /* These two belong to uncertain.c. */
+    struct buf uncertain_name;
     bool is_owner; /* This run has taken the import over. */
     /* private */
     bool is_connected;
@@ -75,6 +82,8 @@ struct quoted {
 struct quoted target_quote(struct bytes bytes);
 
 bool target_connect(struct target *t);
+/* Returns true if the cluster is closed for some load, which this run has not joined yet. */
+bool target_is_closed(struct target *t);
 /* Begins or joins the load of this id, which is borrowed. */
 bool target_begin(struct target *t, const char *id);
 /* Both read the checkpoint. The second also makes the commits of all earlier runs fail. */
@@ -95,7 +104,9 @@ bool target_call(struct target *t,
                  const struct bytes *args,
                  size_t count,
                  struct bytes *out_reply);
-/* The same, for words that end with NULL. */
+/* The same, but the target stays good after ERR. The link's error then has it. */
+bool target_try_call(struct target *t, const struct bytes *args, size_t count);
+/* Works like target_call, for words that end with NULL. */
 bool target_ask(struct target *t,
                 uint64_t database,
                 const char *const *words,
@@ -103,7 +114,24 @@ bool target_ask(struct target *t,
 /* The same, for a reply that is a number. Returns 0 after a failure. */
 uint64_t target_ask_number(struct target *t, uint64_t database, const char *const *words);
 
+/* It may add to the batch, which is committed after each step of the scan. */
+typedef void target_scan_fn(struct target *t,
+                            const void *context,
+                            uint64_t database,
+                            struct bytes key);
+/* Takes one step over the members of a set, or with NULL over the keys. */
+bool target_scan(struct target *t,
+                 uint64_t database,
+                 const char *set,
+                 uint64_t *inout_cursor,
+                 target_scan_fn *fn,
+                 const void *context);
+/* Visits all members of the sets of this name in all databases. */
+bool target_scan_sets(struct target *t, const char *set, target_scan_fn *fn, const void *context);
+
 bool target_is_own_key(struct bytes key);
+/* Adds to the batch that a key becomes a member of one of the import's sets. */
+void target_add_to_set(struct target *t, const char *set, uint64_t database, struct bytes key);
 /* Adds to the batch that this key is left out, whatever later commands make of it (IMPORT-4). */
 void target_skip_key(struct target *t, uint64_t database, struct bytes key);
 

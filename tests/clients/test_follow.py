@@ -48,6 +48,19 @@ xsetid s 9999999999999-0; xadd t * a 1; xtrim t maxlen ~ 0 limit 100;
 pfadd p a; pfcount p; del p; publish a b; spublish a b; script flush;
 eval "redis.call('incr', 'x') redis.call('set', 'y', redis.call('time')[2])" 0
 """
+# The results of these depend on how Redis sorts, or on the levels of a skip list. Others use them.
+UNCERTAIN = """
+config set zset-max-listpack-entries 0; rpush ids h g f e d c b a; sadd set h g f e d c b a;
+sort ids by town:* alpha limit 0 3 store page; copy page copied db 1; lmove page moved left left;
+expire page 9000; sort set by town:* alpha store all; rename all renamed;
+sort ids alpha store temporary; del temporary ids; select 15;
+geoadd places 1 2 a 1 2 b 1 2 c 1 2 d 1 2 e 1 2 f 1 2 g 1 2 h;
+geosearchstore near places frommember a byradius 1 km count 3; georadius places 1 2 1 km count 3 store r;
+georadiusbymember places a 1 km count 2 desc storedist m; zdiffstore far 2 places near;
+zadd mixed 1 m 2 z 3 b 4 y 5 c 6 x 7 d 8 w 9 e 10 v; zrangestore part mixed [c [w bylex;
+zremrangebylex mixed [n [x; zadd one 0.1 a; zadd two 0.2 a; zadd three 0.3 a;
+zunionstore sum 3 three one two; zinterstore cut 3 two three one; select 0
+"""
 
 
 def follow(cluster: Cluster, source: Server, *words: object) -> Import:
@@ -64,6 +77,19 @@ def await_stored(source: Server) -> None:
         done(client, ("INCR", "waited"), ("WAIT", 1, 0))
 
 
+def write_uncertain(source: Server) -> None:
+    """One of the last lists becomes empty. If that is another in the copy, RENAME fails there."""
+    commands = [shlex.split(line) for line in UNCERTAIN.split(";")]
+    for name in "abcdefgh":
+        commands.append(f"sort set by town:* alpha limit 0 1 store first:{name}".split())
+        commands += [
+            ["LREM", f"first:{name}", "0", name],
+            ["RENAME", f"first:{name}", f"no:{name}"],
+        ]
+    with source.client() as client:
+        client.pipeline(commands)
+
+
 @contextlib.contextmanager
 def under_load(source: Server) -> Iterator[None]:
     """The writer ends up paused. Each WAIT keeps it from outrunning a slow machine."""
@@ -72,6 +98,8 @@ def under_load(source: Server) -> Iterator[None]:
         with contextlib.suppress(OSError, EOFError), source.client(None) as client:
             for i in itertools.count():
                 block = [("INCR", f"n{i % 7}"), ("RPUSH", f"list{i % 5}", i), ("DECR", "sum")]
+                block += [f"SORT list{i % 5} BY no:* ALPHA LIMIT 1 3 STORE page{i % 3}".split()]
+                block += [("LMOVE", f"page{i % 2}", "picked", "LEFT", "LEFT")]
                 client.pipeline([("SELECT", i // 9 % 2), ("MULTI",), *block, ("EXEC",)] * 5)
                 client.call("WAIT", 1, 10)
 
@@ -131,12 +159,78 @@ def check_all_writes(name: str, groups: int) -> None:
         client.pipeline([shlex.split(line) for line in WRITES.split(";")])
         done(client, ("FUNCTION", "DELETE", "old"), ("FUNCTION", "LOAD", library("new")))
         done(client, *stream_commands("stream", "v"))
+    write_uncertain(source)
     follow(cluster, source, "--switch").ends("switched")
     check_copy(cluster, source)
 
 
 def test_the_writes_of_redis_7() -> None:
     check_all_writes("", 16)
+
+
+def check_outlives(cluster: Cluster, restarts: bool) -> None:
+    source = redis().start()
+    call(source, "FUNCTION", "LOAD", library("old"))
+    follower = follow(cluster, source).says(CURRENT)
+    call(source, "FUNCTION", "LOAD", library("restored"))
+    libraries = call(source, "FUNCTION", "DUMP")
+    for words in ("FLUSH",), ("RESTORE", libraries), ("DELETE", "old"), ("LOAD", library("new")):
+        call(source, "FUNCTION", *words)
+    write_uncertain(source)
+    await_stored(source)
+    wanted = contents(source)
+    source.kill()
+    if restarts:
+        call(source.start(), "DEBUG", "POPULATE", 100)
+        follower.ends("The copy is kept", status=1)
+    else:
+        follow(cluster, source, "--switch").ends("--accept-loss", status=1)
+    follow(cluster, source, "--switch", "--accept-loss").ends("is lost", "switched")
+    check_same(contents(cluster.nodes[0]), wanted)
+    source.kill()
+    follow(cluster, source, "--switch", "--accept-loss").ends("open already", status=1)
+
+
+def test_the_copy_outlives_a_dead_source() -> None:
+    check_outlives(empty_cluster(), restarts=False)
+
+
+def test_the_copy_outlives_a_source_that_restarts_empty() -> None:
+    check_outlives(empty_cluster(1, 16), restarts=True)
+
+
+@long("src/migrate/")
+def test_a_source_that_restarts_from_an_old_dump() -> None:
+    source, cluster = redis().start(), empty_cluster()
+    follower = follow(cluster, source).says(CURRENT)
+    await_stored(source)
+    call(source, "SAVE")
+    await_stored(source)
+    source.kill()
+    call(source.start(), "SET", "so that its offset is ahead", "x" * 1000)
+    follower.ends("The copy is kept", status=1)
+    follower = follow(cluster, source, "--replace").says(CURRENT)
+    source.kill()
+    source.start()
+    follower.ends("The copy is kept", status=1)
+    follow(cluster, source, "--replace").says(CURRENT)
+    follow(cluster, source, "--switch", "--accept-loss").ends("takes no writes for 24 hours")
+    check_copy(cluster, source)
+
+
+@long("src/migrate/", "src/main/replication.c")
+def test_results_come_from_whole_dumps_without_the_right_to_keys() -> None:
+    source, cluster = redis().start(), empty_cluster()
+    call(source, "ACL", "SETUSER", "mover", "on", ">sesame", *RIGHTS.split())
+    login = "--source-user", "mover", "--source-pass", "sesame"
+    follower = follow(cluster, source, *login).says(CURRENT)
+    call(source, "RPUSH", "large", *(f"{i:08000}" for i in range(400)))
+    call(source, "SORT", "large", "BY", "no:*", "ALPHA", "LIMIT", 1, 390, "STORE", "pieces")
+    await_stored(source)
+    follower.says("from a whole dump")
+    write_uncertain(source)
+    follow(cluster, source, "--switch", *login).ends("from a whole dump", "switched")
+    check_copy(cluster, source)
 
 
 @long("src/migrate/")
@@ -183,8 +277,7 @@ def test_tls_and_a_user() -> None:
     Import(cluster, *words, "--source-pass", "other").ends("has made the switch", status=1)
 
 
-@long("src/migrate/")
-def test_a_redis_cluster() -> None:
+def check_redis_cluster(loses_one: bool) -> None:
     masters = [redis("--cluster-enabled", "yes").start() for _ in range(2)]
     call(masters[0], "CLUSTER", "ADDSLOTSRANGE", 0, 4999, 12000, 16383)
     call(masters[1], "CLUSTER", "ADDSLOTSRANGE", 5000, 11999)
@@ -204,8 +297,26 @@ def test_a_redis_cluster() -> None:
     write("streamed")
     follower.kill()
     follow(cluster, masters[0]).says("going on at offset")
-    follow(cluster, masters[0], "--switch").ends("switched")
-    check_copy(cluster, *masters)
+    wanted = contents(*masters)
+    if loses_one:
+        with masters[1].client(SECONDS) as client:
+            done(client, ("SET", "c", 1), ("DEL", "c"), ("WAIT", 1, 0))
+        masters[1].kill()
+        follow(cluster, masters[0], "--switch").ends("--accept-loss", status=1)
+        follow(cluster, masters[0], "--switch", "--accept-loss").ends("is lost", "pausing")
+    else:
+        follow(cluster, masters[0], "--switch").ends("switched")
+    check_same(contents(cluster.nodes[0]), wanted)
+
+
+@long("src/migrate/")
+def test_a_redis_cluster() -> None:
+    check_redis_cluster(loses_one=False)
+
+
+@long("src/migrate/")
+def test_a_redis_cluster_that_loses_a_master() -> None:
+    check_redis_cluster(loses_one=True)
 
 
 @long("src/migrate/")
@@ -224,6 +335,10 @@ def test_a_slot_that_is_half_way_to_a_new_master() -> None:
         call(node, "CLUSTER", "SETSLOT", slot, state, name)
     call(old, "MIGRATE", "127.0.0.1", new.port, "k", 0, SECONDS * 1000)
     follow(cluster, old, "--switch").ends("write again", "slots are moving", status=1)
+    for node in new, old:
+        call(node, "CLUSTER", "SETSLOT", slot, "NODE", call(new, "CLUSTER", "MYID"))
+    follow(cluster, old, "--switch").ends("copied anew", "switched")
+    check_copy(cluster, old, new)
 
 
 if __name__ == "__main__":

@@ -64,6 +64,9 @@ TEST(the_source_of_an_import_has_its_own_login)
     CHECK(says(PARSE(import, &o, "--follow", "a"), "--follow a: write it"));
     CHECK(says(PARSE(import, &o, "--follow", "a:1", "--source-cacert", "c"), "need --source-tls"));
     CHECK(says(PARSE(import, &o, "a", "--source-user", "u"), "need --follow"));
+    CHECK(says(PARSE(import, &o, "a", "--replace"), "needs --follow"));
+    CHECK(says(PARSE(import, &o, "--follow", "a:1", "--accept-loss"), "needs --switch"));
+    CHECK(says(PARSE(import, &o, "--switch", "--accept-loss", "--replace"), "only one"));
     CHECK(says(PARSE(import, &o, "a", "--follow", "a:1"), "either"));
 }
 

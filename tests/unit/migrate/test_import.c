@@ -7,9 +7,13 @@
 #include "protocol/resp_writer.h"
 
 #define ID "0123456789012345678901234567890123456789"
+#define OTHER_ID "9876543210987654321098765432109876543210"
 #define EMPTY_DUMP "REDIS0004\xff"
 #define INCR "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n"
 #define BLOCK "*1\r\n$5\r\nMULTI\r\n" INCR INCR "*1\r\n$4\r\nEXEC\r\n"
+#define SORT "*5\r\n$4\r\nSORT\r\n$1\r\nl\r\n$5\r\nALPHA\r\n$5\r\nSTORE\r\n$1\r\nk\r\n"
+#define COPY "*3\r\n$4\r\nCOPY\r\n$1\r\nk\r\n$1\r\nc\r\n"
+#define LPOP "*2\r\n$4\r\nLPOP\r\n$1\r\nk\r\n"
 #define ARRIVING_BYTES 30u /* The stream arrives in pieces that end inside of commands. */
 #define ELEMENTS 30u
 #define ELEMENT_BYTES 100000u
@@ -39,6 +43,9 @@ static struct world {
     uint64_t now_ms, watched, transactions, fault_at, source_keys;
     enum fault fault;
     bool is_dead, is_joined, is_open, is_paused, is_full_sync, is_doomed;
+    bool is_source_dead, has_restarted, accepts_loss, replaces;
+    uint64_t fetches, restores, acknowledged;
+    const char *during_fetch; /* which the source writes behind the first DUMP */
 } w;
 
 /* ---- the cluster ----------------------------------------------------------------------------- */
@@ -86,6 +93,8 @@ static const char *answer(const struct bytes *args, size_t count)
         w.queued.writes += count > 2 ? count - 2 : 1;
     } else if (bytes_equal_text(args[0], "FLUSHDB")) {
         w.queued.writes = 0;
+    } else if (bytes_equal_text(args[0], "RESTORE")) {
+        w.restores++;
     } else if (bytes_equal_text(args[0], "APPEND")) {
         w.is_doomed = true;
     } else if (bytes_equal_text(args[0], "SSCAN")) {
@@ -142,7 +151,10 @@ static enum status on_ask(struct import_source *s,
 {
     static char reply[256];
     char info[200];
-    (void)s, (void)address, (void)error;
+    (void)s, (void)address;
+    if (w.is_source_dead) {
+        return error_set(error, STATUS_IO, "connection refused");
+    }
     if (strcmp(words[0], "CLUSTER") == 0 && strcmp(words[1], "SLOTS") == 0) {
         *out_reply = bytes_of_text("*1\r\n*3\r\n:0\r\n:16383\r\n*2\r\n$0\r\n\r\n:1\r\n");
         return STATUS_OK;
@@ -154,8 +166,9 @@ static enum status on_ask(struct import_source *s,
     }
     int size = snprintf(info,
                         sizeof info,
-                        "\nredis_version:6.2.0\nrole:master\nmaster_replid:" ID
+                        "\nredis_version:6.2.0\nrole:master\nmaster_replid:%s"
                         "\nmaster_repl_offset:%zu\ndb0:keys=%u,%s",
+                        w.has_restarted ? OTHER_ID : ID,
                         w.stream.size,
                         (unsigned)w.source_keys,
                         w.news);
@@ -169,7 +182,7 @@ static struct replication *on_open(struct import_source *s,
                                    const struct import_position *from)
 {
     (void)address;
-    w.is_full_sync = from->id[0] == '\0';
+    w.is_full_sync = strcmp(from->id, w.has_restarted ? OTHER_ID : ID) != 0;
     return (struct replication *)s;
 }
 
@@ -182,9 +195,11 @@ static void on_close(struct replication *f)
 static struct replication_state on_state(struct replication *f)
 {
     (void)f;
-    return (struct replication_state){.start = {.offset = w.arrived, .id = ID},
+    struct replication_state state = {.start.offset = w.arrived,
                                       .is_ready = true,
                                       .has_dump = w.is_full_sync};
+    memcpy(state.start.id, w.has_restarted ? OTHER_ID : ID, sizeof ID);
+    return state;
 }
 
 static enum status on_dump(struct replication *f, struct bytes *out_bytes, struct error *error)
@@ -203,6 +218,41 @@ static enum status on_stream(struct replication *f,
     w.arrived =
         w.arrived + ARRIVING_BYTES < w.stream.size ? w.arrived + ARRIVING_BYTES : w.stream.size;
     *out_bytes = bytes_of(w.stream.data + offset, w.arrived - offset);
+    return STATUS_OK;
+}
+
+static void on_acknowledge(struct replication *f, uint64_t offset)
+{
+    (void)f;
+    w.acknowledged = offset;
+}
+
+static enum status on_ask_all(struct import_source *s,
+                              const char *address,
+                              const struct batch *commands,
+                              struct buf *out_replies,
+                              struct error *error)
+{
+    static const uint8_t payload[3 + RDB_FOOTER_BYTES] = {0, 1, 'v', 9};
+    struct decoder d = batch_read(commands);
+    struct bytes info = {0};
+    struct buf args;
+    buf_init(&args, SIZE_MAX);
+    CHECK_EQ(w.acknowledged, 0u);
+    while (batch_next(&d, &args) > 0) {
+        const struct bytes *name = (const void *)args.data;
+        if (bytes_equal_text(*name, "INFO")) {
+            CHECK_EQ(on_ask(s, address, (const char *[]){"INFO", "", NULL}, &info, error),
+                     STATUS_OK);
+            buf_append_bytes(out_replies, info);
+        } else if (bytes_equal_text(*name, "DUMP")) {
+            resp_write_bulk(out_replies, bytes_of(payload, sizeof payload));
+            buf_append_text(&w.stream, w.fetches++ == 0 ? w.during_fetch : "");
+        } else {
+            resp_write_integer(out_replies, -1);
+        }
+    }
+    buf_deinit(&args);
     return STATUS_OK;
 }
 
@@ -229,6 +279,7 @@ static void begin(const char *stream, enum fault fault, uint64_t fault_at)
                                 .now_ms = on_now},
                        .last_words = BLOCK,
                        .news = "",
+                       .during_fetch = "",
                        .fault = fault,
                        .fault_at = fault_at};
     buf_init(&w.replies, SIZE_MAX);
@@ -246,9 +297,17 @@ static void end(void)
 static enum status run(struct bytes dump, bool skips)
 {
     static const struct address_list addresses = {1, {"redis:1"}};
-    struct import_source source =
-        {&addresses, on_ask, on_open, on_close, on_state, on_dump, on_stream};
-    struct import_options o = {&w.link, on_note, on_progress, w.transactions, skips};
+    struct import_source source = {&addresses,
+                                   on_ask,
+                                   on_open,
+                                   on_close,
+                                   on_state,
+                                   on_dump,
+                                   on_stream,
+                                   on_acknowledge,
+                                   on_ask_all};
+    struct import_options o =
+        {&w.link, on_note, on_progress, w.transactions, skips, w.accepts_loss, w.replaces};
     w.is_dead = false;
     return dump.size > 0 ? import_dumps(&o, &(struct import_dump){"dump", dump}, 1)
                          : import_follow(&o, &source, true);
@@ -351,5 +410,56 @@ TEST(a_copy_that_lacks_keys_is_not_opened)
     w.source_keys = 1;
     CHECK_EQ(run((struct bytes){0}, false), STATUS_INVALID);
     CHECK(!w.is_open && !w.is_paused);
+    end();
+}
+
+TEST(a_copy_without_its_source_has_only_whole_blocks)
+{
+    unsigned opened = 0;
+    for (uint64_t at = 1; at <= 7; at++) {
+        begin(BLOCK BLOCK BLOCK, FAULT_KILL, at);
+        CHECK(run((struct bytes){0}, false) != STATUS_OK);
+        w.is_source_dead = true;
+        CHECK(run((struct bytes){0}, false) != STATUS_OK && !w.is_open);
+        w.accepts_loss = true;
+        CHECK_EQ(run((struct bytes){0}, false) == STATUS_OK, at >= 5); /* The dump is stored. */
+        CHECK_EQ(w.state.writes % 2, 0u);
+        opened += w.is_open && w.state.writes > 0;
+    }
+    CHECK_EQ(opened, 2u);
+    end();
+}
+
+TEST(a_restarted_source_empties_the_copy_only_if_asked)
+{
+    for (unsigned replaces = 0; replaces < 2; replaces++) {
+        begin(BLOCK, FAULT_KILL, 6);
+        w.last_words = "";
+        CHECK(run((struct bytes){0}, false) != STATUS_OK);
+        w.has_restarted = true;
+        CHECK_EQ(run((struct bytes){0}, true), STATUS_INVALID);
+        CHECK(w.state.writes == 2 && !w.is_open);
+        w.replaces = replaces;
+        w.accepts_loss = !replaces;
+        CHECK_EQ(run((struct bytes){0}, false), STATUS_OK);
+        CHECK_EQ(w.state.writes, replaces ? 0u : 2u);
+    }
+    end();
+}
+
+TEST(an_uncertain_result_is_fetched_with_what_came_of_it)
+{
+    begin(SORT COPY, FAULT_NOT_RUN, 0);
+    CHECK_EQ(run((struct bytes){0}, false), STATUS_OK);
+    CHECK_EQ(w.restores, 2u);
+    end();
+}
+
+TEST(an_uncertain_key_that_changes_meanwhile_is_fetched_again)
+{
+    begin(SORT, FAULT_NOT_RUN, 0);
+    w.during_fetch = LPOP;
+    CHECK_EQ(run((struct bytes){0}, false), STATUS_OK);
+    CHECK(w.fetches == 2 && w.restores == 1);
     end();
 }
