@@ -153,21 +153,6 @@ static uint64_t higher(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* One leader's wrong clock must not expire the keys of all other groups. */
-static uint64_t time_of(const struct backup_manifest *m)
-{
-    uint64_t lowest = m->time_ms;
-    for (uint32_t i = 0; i < m->range_count; i++) {
-        lowest = m->ranges[i].time_ms < lowest ? m->ranges[i].time_ms : lowest;
-    }
-    uint64_t highest = lowest;
-    for (uint32_t i = 0; i <= m->range_count; i++) {
-        uint64_t ms = i < m->range_count ? m->ranges[i].time_ms : m->time_ms;
-        highest = ms - lowest <= BACKUP_TIME_SPREAD_MS ? higher(highest, ms) : highest;
-    }
-    return highest;
-}
-
 static void summarize(struct backup_summary *sum, const struct backup_manifest *m)
 {
     for (size_t i = 0; i < BACKUP_ID_BYTES; i++) {
@@ -176,7 +161,6 @@ static void summarize(struct backup_summary *sum, const struct backup_manifest *
     memcpy(sum->cluster, m->cluster, sizeof sum->cluster);
     sum->is_rescued |= m->is_rescued;
     sum->level = (uint8_t)higher(sum->level, m->level);
-    sum->time_ms = higher(sum->time_ms, time_of(m));
     for (uint32_t i = 0; i < m->range_count; i++) {
         sum->operations = higher(sum->operations, m->ranges[i].operations);
     }

@@ -16,16 +16,12 @@
 #define BACKUP_CHAIN_FILES_MAX 256u
 _Static_assert(BACKUP_CHAIN_FILES_MAX > BACKUP_DEPTH_MAX + 1, "a rescued file may come on top");
 
-/* A group whose time is further ahead of another's in its file has *strayed* (LOAD-6). */
-#define BACKUP_TIME_SPREAD_MS 60000u
-
 struct backup_summary {
     /* It is the same for the same files in any order, and then so are the records. */
     uint8_t id[BACKUP_ID_BYTES];
     uint8_t cluster[BACKUP_ID_BYTES];
-    /* These three are the highest of all files, but for the times of stray groups. */
+    /* These two are the highest of all files. */
     uint64_t operations;
-    uint64_t time_ms;
     uint8_t level;
     bool is_rescued; /* One of the files is. */
     bool has_catalog;

@@ -69,6 +69,24 @@ static void trim_window(struct feed *f)
     }
 }
 
+/*
+ * Makes what had expired by its group's time stay so at any time, since that group may have been
+ * ahead (CLOCK-6). Returns true if the record has changed. Its size stays, as do all counts.
+ */
+static bool pin_expiry(const struct feed *f, struct backup_record *r)
+{
+    if (object_due_ms(&r->object) == 0) {
+        return false;
+    }
+    uint64_t time_ms = backup_chain_range(f->chain, slot_of_key(r->key.name))->time_ms;
+    object_hide_due_fields(&r->object, time_ms);
+    if (object_is_expired(&r->object, time_ms) ||
+        expiry_has_come(r->object.fields.last_ms, r->object.fields.horizon_ms)) {
+        r->object.expires_ms = 1;
+    }
+    return object_due_ms(&r->object) <= time_ms;
+}
+
 /* The catalog's records come first, so no reply is outstanding when one is stored. */
 static enum status read_record(struct feed *f)
 {
@@ -81,6 +99,10 @@ static enum status read_record(struct feed *f)
         f->is_at_end = s == STATUS_NOT_FOUND;
         f->has_bad_file = !f->is_at_end;
         return s;
+    }
+    if (r->kind == BACKUP_OBJECT && pin_expiry(f, r)) {
+        backup_record_append(&f->window, r);
+        return STATUS_OK;
     }
     if (r->kind == BACKUP_OBJECT || r->kind == BACKUP_PAGE) {
         buf_append_bytes(&f->window, backup_chain_encoded(f->chain));

@@ -27,6 +27,9 @@ struct survey {
     bool has_writes;
 };
 
+/* The floor that is advised lies this far above a backup's tokens: twelve days of a clock. */
+#define FLOOR_MARGIN (UINT64_C(1) << 40)
+
 struct restore {
     struct backup_link *link;
     const struct restore_options *options;
@@ -133,13 +136,16 @@ static enum status check_fit(struct restore *r)
                          (unsigned)r->summary->level);
     }
     if (higher(r->survey.counter, r->options->token_floor) < r->summary->operations) {
-        return error_set(&r->link->error,
-                         STATUS_INVALID,
-                         "the backup has tokens up to %" PRIu64 ", but this cluster's clocks give "
-                         "only %" PRIu64 "; set them right, or give a --token-floor above all "
-                         "tokens of the old cluster",
-                         r->summary->operations,
-                         r->survey.counter);
+        return error_set(
+            &r->link->error,
+            STATUS_INVALID,
+            "the backup has tokens up to %" PRIu64 ", but this cluster's clocks give "
+            "only %" PRIu64
+            "; set them right, or if the old cluster's were ahead, give --token-floor %" PRIu64
+            " or another number above its last token",
+            r->summary->operations,
+            r->survey.counter,
+            r->summary->operations + FLOOR_MARGIN);
     }
     return r->survey.count == 0 ? check_no_users(r) : STATUS_OK;
 }
@@ -152,13 +158,7 @@ static enum status begin(struct restore *r)
     struct backup_reply reply;
     enum status s = loading_is_closed(&r->survey.decided) ? STATUS_OK : check_fit(r);
     if (s == STATUS_OK) {
-        s = backup_link_ask(r->link,
-                            &reply,
-                            NULL,
-                            "LOAD BEGIN %s %" PRIu64 " %" PRIu64,
-                            r->id,
-                            floor,
-                            r->summary->time_ms);
+        s = backup_link_ask(r->link, &reply, NULL, "LOAD BEGIN %s %" PRIu64 " 0", r->id, floor);
     }
     s = s == STATUS_OK ? take_survey(r) : s;
     if (s != STATUS_OK) {

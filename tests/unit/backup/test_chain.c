@@ -87,7 +87,6 @@ TEST(unchanged_keys_come_from_the_bases_and_absent_ones_are_gone)
         check_yields(orders[i], "Unew 0b+2 Pb.0 Pb.1 0c+6 Pc.0 Pc.1 0a=8 @a=1");
         const struct backup_summary *sum = backup_chain_summary(chain);
         CHECK_EQ(sum->operations, 30);
-        CHECK_EQ(sum->time_ms, 3000);
         CHECK_EQ(sum->counts.keys[0], 3);
         CHECK_EQ(sum->counts.keys[DATABASE_MARKS], 1);
         CHECK(sum->missing_slots == 0 && sum->has_catalog && !sum->is_rescued);
@@ -153,20 +152,6 @@ TEST(no_backup_is_taken_whose_chain_would_be_too_long)
     struct backup_take_options options = {.base = backup_reader_manifest(base)};
     CHECK_EQ(backup_take(&link, NULL, &options), STATUS_TOO_LARGE);
     backup_reader_close(base);
-    clean_up();
-}
-
-TEST(a_stray_group_does_not_set_the_time)
-{
-    struct backup_manifest m = manifest_of(1, 0);
-    m.time_ms = 1001 + BACKUP_TIME_SPREAD_MS;
-    m.range_count = 3;
-    m.ranges[0] = (struct backup_range){1, m.time_ms, {0, 256}};
-    m.ranges[1] = (struct backup_range){1, m.time_ms - 1, {256, 512}};
-    m.ranges[2] = (struct backup_range){1, 1000, {512, SLOT_COUNT}};
-    make(m, "");
-    CHECK_EQ(check("1"), STATUS_OK);
-    CHECK_EQ(backup_chain_summary(chain)->time_ms, m.time_ms - 1);
     clean_up();
 }
 
