@@ -97,6 +97,7 @@ void cluster_connected(struct cluster *c, const struct peer_hello *hello)
     c->presences[hello->number - 1].start_number = hello->start_number;
     cluster_copies_connected(c, hello);
     cluster_sightings_connected(c, hello->number);
+    clock_connected(&c->clock, hello->number);
     bootstrap_connected(&c->bootstrap, hello->number);
 }
 

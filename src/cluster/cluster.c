@@ -173,6 +173,7 @@ void cluster_open(struct cluster *c)
 void cluster_start(struct cluster *c)
 {
     ensure(c->groups != NULL && c->router != NULL && c->txn != NULL && c->pubsub != NULL);
+    cluster_time_start(c);
     if (bootstrap_is_formed(&c->bootstrap)) {
         start_groups(c);
     } else {
@@ -189,6 +190,7 @@ void cluster_stop(struct cluster *c)
     env_timer_stop(c->env, &c->status_timer);
     env_timer_stop(c->env, &c->members_timer);
     env_timer_stop(c->env, &c->lead_timer);
+    clock_stop(&c->clock);
     cluster_sightings_stop(c);
 }
 

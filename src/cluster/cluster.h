@@ -3,6 +3,7 @@
 #define CLUSTER_CLUSTER_H
 
 #include "base/level.h"
+#include "clock/clock.h"
 #include "cluster/bootstrap.h"
 #include "cluster/load_report.h"
 #include "cluster/size_report.h"
@@ -227,6 +228,7 @@ struct cluster {
     struct map_endpoints endpoints;
     struct reachability reachability;
     struct neighbours neighbours;
+    struct clock clock;
     struct keeper keeper;
     struct spread spread;
     struct split_steps split_steps;
@@ -400,6 +402,8 @@ bool cluster_are_most_full(const struct cluster *c, uint32_t group);
 void cluster_lead_update(struct cluster *c);
 /* Does the same if a leadership has just begun or ended, or the node stops. Call it every turn. */
 void cluster_lead_flush(struct cluster *c);
+/* Call this first in each turn. It compares the clock and the group times with cluster time. */
+void cluster_time_flush(struct cluster *c);
 /* Returns the average duration of a small log write, or 0 if it is unknown. */
 uint64_t cluster_lead_pace_us(const struct cluster *c);
 /* Returns true if this node leads a group, or knows no leader of it, while another could lead. */

@@ -2,7 +2,7 @@
  * A leader whose disk is full, or much slower than the others', stalls all writes of its groups. So
  * it hands the groups over to a voter with a better disk, and lets other nodes stand for election
  * first until its disk recovers (cluster/leadership.h). A node that stops does the same, as if it
- * had the worst disk of all (NODE-18).
+ * had the worst disk of all (NODE-18), and so does one whose clock is off.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -32,6 +32,9 @@ static enum disk_health health_of(const struct cluster *c,
     if (map_node(c->map, number)->state != MAP_MEMBER) {
         return DISK_HEALTH_LEAVING;
     }
+    if (f->is_clock_off) {
+        return DISK_HEALTH_CLOCK_OFF;
+    }
     return f->is_slow || is_as_slow(c, f) ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
 }
 
@@ -42,6 +45,7 @@ static enum disk_health own_health(const struct cluster *c)
         .is_spent = disk_is_spent(c->disk),
         .is_full = disk_is_full(c->disk),
         .is_slow = c->disk->pace.is_slow,
+        .is_clock_off = c->clock.is_off,
     };
     return health_of(c, c->identity.number, &own);
 }
@@ -142,7 +146,8 @@ static void rank_for_stop(const struct cluster *c, uint32_t group, struct leader
 /* Returns true if this node has just been found to lead the group. */
 static bool check_group(struct cluster *c, uint32_t group, enum disk_health own)
 {
-    static const char *const names[] = {"sound", "slow", "leaving", "full", "spent", "stopping"};
+    static const char *const names[] =
+        {"sound", "slow", "clock_off", "leaving", "full", "spent", "stopping"};
     struct replica *r = c->groups[group].replica;
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
     bool is_stopping = own == DISK_HEALTH_STOPPING;

@@ -61,6 +61,7 @@ MUST_CHECK enum status cluster_receive_probed(struct cluster *c,
 /* neighbours.c */
 /* Call this with each new map. */
 void cluster_neighbours_update(struct cluster *c);
+void cluster_time_start(struct cluster *c);
 
 /* leave.c */
 /* Adds the stop to a status for that node. Returns how many bytes of it that node understands. */

@@ -4,7 +4,8 @@
  *   leader's disk   a voter's disk   decision
  *   SOUND           any              stay
  *   SLOW            SOUND            hand over
- *   LEAVING         SOUND, SLOW      hand over: the node is to be emptied
+ *   CLOCK_OFF       SOUND, SLOW      hand over: the machine's clock is wrong
+ *   LEAVING         a better one     hand over: the node is to be emptied
  *   FULL            a better one     hand over: that voter accepts writes
  *   SPENT           a better one     hand over: that voter accepts at least deletions
  *   STOPPING        any other        hand over: the group would otherwise need an election
@@ -19,11 +20,12 @@
 /* The values are ordered from best to worst. */
 enum disk_health {
     DISK_HEALTH_SOUND,
-    DISK_HEALTH_SLOW,     /* much slower than the others' */
-    DISK_HEALTH_LEAVING,  /* Its node is being drained or removed. */
-    DISK_HEALTH_FULL,     /* only deletions are written */
-    DISK_HEALTH_SPENT,    /* nothing is written */
-    DISK_HEALTH_STOPPING, /* Its node is about to close. */
+    DISK_HEALTH_SLOW,      /* much slower than the others' */
+    DISK_HEALTH_CLOCK_OFF, /* Its node's clock differs from cluster time. */
+    DISK_HEALTH_LEAVING,   /* Its node is being drained or removed. */
+    DISK_HEALTH_FULL,      /* only deletions are written */
+    DISK_HEALTH_SPENT,     /* nothing is written */
+    DISK_HEALTH_STOPPING,  /* Its node is about to close. */
 };
 
 /* A handover to a voter that lacks more entries would stall all writes while it catches up. */

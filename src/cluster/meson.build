@@ -40,12 +40,13 @@ cluster_lib = static_library(
         'stalls.c',
         'status_exchange.c',
         'status_message.c',
+        'time.c',
     ),
     include_directories: root_inc,
-    dependencies: [call_dep, disk_dep, session_dep],
+    dependencies: [call_dep, clock_dep, disk_dep, session_dep],
 )
 cluster_dep = declare_dependency(
     link_with: cluster_lib,
     include_directories: root_inc,
-    dependencies: [call_dep, disk_dep, session_dep],
+    dependencies: [call_dep, clock_dep, disk_dep, session_dep],
 )

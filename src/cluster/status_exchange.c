@@ -24,6 +24,7 @@ void cluster_status_send(struct cluster *c, uint32_t number)
         .level = c->identity.level,
         .is_confirmed = c->level >= c->identity.level && level_newest >= LEVEL_PAGES,
         .service = c->service,
+        .is_clock_off = c->clock.is_off && level_newest >= LEVEL_CLOCKS,
     };
     uint8_t bytes[NODE_MESSAGE_BYTES];
     size_t size = cluster_stop_describe(c, number, &m);

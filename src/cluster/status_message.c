@@ -26,6 +26,7 @@ enum {
     FLAG_PERMITS_TO_CLOSE = 4u,
     SERVICE_SHIFT = 3u,
     SERVICE_MASK = 3u,
+    FLAG_CLOCK_OFF = 32u,
 };
 
 /* Rounds up to whole units, so that only an unknown pace is encoded as 0. */
@@ -44,10 +45,11 @@ void node_message_encode(const struct node_message *m, uint8_t out_bytes[NODE_ME
     unsigned flags = (m->is_spent ? FLAG_SPENT : 0) | (m->is_slow ? FLAG_SLOW : 0);
     put_u16_le(out_bytes + 2, (uint16_t)(flags | pace_encode(m->pace_us)));
     put_u32_le(out_bytes + 4, m->replica_epoch);
-    out_bytes[8] = (uint8_t)((m->is_stopping ? FLAG_STOPPING : 0) |
-                             (m->asks_to_close ? FLAG_ASKS_TO_CLOSE : 0) |
-                             (m->permits_to_close ? FLAG_PERMITS_TO_CLOSE : 0) |
-                             (unsigned)m->service << SERVICE_SHIFT);
+    out_bytes[8] =
+        (uint8_t)((m->is_stopping ? FLAG_STOPPING : 0) |
+                  (m->asks_to_close ? FLAG_ASKS_TO_CLOSE : 0) |
+                  (m->permits_to_close ? FLAG_PERMITS_TO_CLOSE : 0) |
+                  (m->is_clock_off ? FLAG_CLOCK_OFF : 0) | (unsigned)m->service << SERVICE_SHIFT);
 }
 
 enum status node_message_decode(struct bytes message, struct node_message *out_message)
@@ -69,6 +71,7 @@ enum status node_message_decode(struct bytes message, struct node_message *out_m
         .is_stopping = (stop & FLAG_STOPPING) != 0,
         .asks_to_close = (stop & FLAG_ASKS_TO_CLOSE) != 0,
         .permits_to_close = (stop & FLAG_PERMITS_TO_CLOSE) != 0,
+        .is_clock_off = (stop & FLAG_CLOCK_OFF) != 0,
         .service = (enum node_service)(stop >> SERVICE_SHIFT & SERVICE_MASK),
     };
     return STATUS_OK;
@@ -81,6 +84,7 @@ void node_fact_update(struct node_fact *f, const struct node_message *m)
     /* A build below LEVEL_DELETIONS accepts no entries as soon as its disk is full. */
     f->is_spent = m->is_spent || (m->is_full && f->level_newest < LEVEL_DELETIONS);
     f->is_slow = m->is_slow;
+    f->is_clock_off = m->is_clock_off;
     f->pace_us = m->pace_us;
     f->service = m->service;
     f->is_stopping = m->is_stopping;

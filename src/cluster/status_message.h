@@ -42,6 +42,7 @@ struct node_message {
     bool asks_to_close;        /* The sender has nothing left to do before it closes. */
     bool permits_to_close;     /* The receiver has asked that, and the sender can do without it. */
     enum node_service service; /* This is in the last byte too. */
+    bool is_clock_off;         /* So is this, for peers from LEVEL_CLOCKS on. */
 };
 
 /* The message has six bits for the level. */
@@ -64,6 +65,7 @@ struct node_fact {
     bool is_full;
     bool is_spent;
     bool is_slow;
+    bool is_clock_off;
     bool is_stopping;
     bool asks_to_close;
     bool permits_to_close;

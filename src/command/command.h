@@ -48,6 +48,7 @@ enum command_flags {
     COMMAND_LINKED = 1u << 25, /* waits until the gateway is linked to a majority of the nodes */
     /* The command runs only in a transaction or a script, all of which its error undoes. */
     COMMAND_GUARDS = 1u << 26,
+    COMMAND_TIMED = 1u << 27, /* needs cluster time, although it starts on the gateway */
 };
 
 /*

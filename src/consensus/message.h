@@ -96,7 +96,7 @@ struct message_read_index_item {
     uint64_t index;                          /* index of a committed entry */
     uint64_t term;                           /* term of that entry */
 };
-/* Encodes the answer to request `number`. clock_ms is the leader's wall clock. */
+/* Encodes the answer to request `number`. clock_ms is the leader's cluster time. */
 void message_read_index_encode(uint64_t number,
                                uint64_t clock_ms,
                                const struct message_read_index_item *items,

@@ -176,7 +176,7 @@ void read_index_flush(struct read_index *x)
 static void send_answers(struct read_index *x, uint32_t number, uint64_t question, uint32_t count)
 {
     buf_clear(&x->message, 4096);
-    message_read_index_encode(question, env_wall_ms(x->env), x->answers, count, &x->message);
+    message_read_index_encode(question, env_time_ms(x->env), x->answers, count, &x->message);
     struct bytes part = buf_bytes(&x->message);
     if (!peers_send(x->peers, number, PEER_URGENT, &part, 1)) {
         reached("consensus: read index not sent");

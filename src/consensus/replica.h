@@ -69,7 +69,7 @@ struct replica_events {
     void (*leader_changed)(void *owner);
     /*
      * The leader answered this request of replica_ask_index, and with it all earlier ones. Their
-     * reads may run once replica_applied() >= index. clock_ms is the leader's wall clock.
+     * reads may run once replica_applied() >= index. clock_ms is the leader's cluster time.
      */
     void (*read_index)(void *owner, uint64_t question, uint64_t index, uint64_t clock_ms);
 };

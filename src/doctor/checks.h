@@ -61,8 +61,8 @@ check_fn check_not_formed, check_majority_lost, check_no_leader, check_loading, 
     check_node_down, check_node_joining, check_node_silent, check_link_down, check_no_spare,
     check_replica_lags, check_port_unreachable, check_peer_unreachable;
 /* checks_machines.c */
-check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew, check_mixed_builds,
-    check_shared_host, check_certificate;
+check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew,
+    check_time_disputed, check_time_ahead, check_mixed_builds, check_shared_host, check_certificate;
 /* checks_load.c */
 check_fn check_hot_key, check_cross_group, check_old_transaction;
 /* checks_limit.c */

@@ -1,6 +1,7 @@
 /* These checks look at what the nodes run on: disks, clocks, builds, hosts and certificates. */
 #include <stdlib.h>
 
+#include "clock/clock.h"
 #include "config/address.h"
 #include "doctor/checks.h"
 #include "placement/domains.h"
@@ -102,24 +103,50 @@ void check_disk_slow(const struct exam *e, struct finding *f)
 
 /* ---- clocks and certificates ----------------------------------------------------------------- */
 
-/* Equal clocks differ by up to the checkup's span, so a slow answer is never taken for skew. */
+/*
+ * Nodes that agree on cluster time know their errors. Otherwise clocks are compared with each
+ * other, where equal clocks differ by up to the checkup's span, so that a slow answer is never
+ * taken for skew.
+ */
 void check_clock_skew(const struct exam *e, struct finding *f)
 {
     struct spread clocks = spread_of(e, HEALTH_WALL_MS);
+    struct spread times = spread_of(e, HEALTH_TIME_MS);
     uint64_t allowed_ms = (uint64_t)e->checkup->span_ms + SKEW_MS;
-    if (clocks.most - clocks.least <= allowed_ms) {
-        return;
-    }
     exam_each(n, e) {
         uint64_t ms = exam_figure(e, n, HEALTH_WALL_MS);
-        bool is_ahead = ms > clocks.median;
-        uint64_t off_ms = is_ahead ? ms - clocks.median : clocks.median - ms;
-        if (!e->checkup->nodes[n].is_merged && off_ms > allowed_ms / 2) {
+        uint64_t time_ms = exam_figure(e, n, HEALTH_TIME_MS);
+        bool knows = time_ms != 0 && exam_figure(e, n, HEALTH_CLOCK_STATE) == CLOCK_AGREED &&
+                     times.most - times.least <= allowed_ms;
+        uint64_t right_ms = knows ? time_ms : clocks.median;
+        uint64_t off_ms = ms > right_ms ? ms - right_ms : right_ms - ms;
+        bool differs = !e->checkup->nodes[n].is_merged && clocks.most - clocks.least > allowed_ms &&
+                       off_ms > allowed_ms / 2;
+        if (differs || (knows && off_ms > SKEW_MS)) {
             finding_add(f,
                         n,
                         "has a clock that is %.1f s %s the others",
                         (double)off_ms / SECOND_MS,
-                        is_ahead ? "ahead of" : "behind");
+                        ms > right_ms ? "ahead of" : "behind");
+        }
+    }
+}
+
+void check_time_disputed(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        if (exam_figure(e, n, HEALTH_CLOCK_STATE) == CLOCK_DISPUTED) {
+            finding_add(f, n, "cannot tell which clock is right");
+        }
+    }
+}
+
+void check_time_ahead(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        uint64_t ms = exam_figure(e, n, HEALTH_TIME_AHEAD_MS);
+        if (ms > 0) {
+            finding_add(f, n, "leads a group whose time is %.1f s ahead", (double)ms / SECOND_MS);
         }
     }
 }

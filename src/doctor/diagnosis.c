@@ -132,8 +132,21 @@ static const struct check {
     {"clock-skew",
      SEVERITY_WARNING,
      check_clock_skew,
-     "Keys expire early or late, and from 500 ms on, transactions over several groups can fail.",
+     "A node whose clock is off by over a second does not lead or stamp with it. If half of the "
+     "clocks are wrong, or a node runs 0.2.0 or older, keys can expire early or late.",
      "Synchronize the clocks of all machines, as with `timedatectl set-ntp true`."},
+    {"time-disputed",
+     SEVERITY_BROKEN,
+     check_time_disputed,
+     "After a start a node serves only when it knows the time, or keys could expire early.",
+     "Set the wrong clock right, as with `timedatectl set-ntp true`, or start the missing nodes."},
+    {"time-ahead",
+     SEVERITY_WARNING,
+     check_time_ahead,
+     "A clock has been ahead. Until the group's time is set back, relative expiries stand still, "
+     "and absolute ones strike early.",
+     "This passes once the expired keys are deleted. It needs all nodes upgraded, a majority of "
+     "clocks that agree, space on the disks, and no stuck transaction."},
     {"mixed-builds",
      SEVERITY_WARNING,
      check_mixed_builds,

@@ -57,6 +57,9 @@ enum health_figure {
     HEALTH_ZK_IS_IMPORTING,
     HEALTH_DISK_EVICTED_KEYS,   /* for short disks, since the start */
     HEALTH_DISK_EVICTED_AGE_MS, /* of the last of them */
+    HEALTH_CLOCK_STATE,         /* enum clock_state */
+    HEALTH_TIME_MS,             /* cluster time at the moment of HEALTH_WALL_MS */
+    HEALTH_TIME_AHEAD_MS,       /* how far a group that it leads is ahead of that */
     HEALTH_FIGURE_COUNT
 };
 

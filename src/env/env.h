@@ -234,6 +234,13 @@ struct env {
     /* The node sets how many peers it lacks. Clients leave a file descriptor for each (UV-5). */
     uint32_t peers_missing;
     bool is_halted; /* set by env_halt; only the simulator returns from it */
+    /* The node keeps cluster time here (clock/clock.h). Without an offset, that is the wall clock.
+     */
+    struct {
+        int64_t offset_ms; /* from the monotonic clock */
+        bool has_offset;
+        bool is_unknown;
+    } time;
     /* The adapter reports on its I/O threads here, for INFO. */
     struct {
         bool is_active;
@@ -244,7 +251,7 @@ struct env {
 
 /*
  * env_now_us returns monotonic microseconds and keeps counting during suspend. env_wall_ms returns
- * wall-clock milliseconds since 1970.
+ * this machine's wall clock in milliseconds since 1970, which may be wrong; see env_time_ms.
  */
 static inline uint64_t env_now_us(struct env *env)
 {
@@ -254,6 +261,22 @@ static inline uint64_t env_now_us(struct env *env)
 static inline uint64_t env_wall_ms(struct env *env)
 {
     return env->ops->wall_ms(env);
+}
+
+/*
+ * Returns cluster time in milliseconds since 1970, by which keys expire and clients are told the
+ * time. A wall clock that differs only by rounding is preferred, as local clients compare with it.
+ */
+static inline uint64_t env_time_ms(struct env *env)
+{
+    const int64_t rounding_ms = 2;
+    int64_t wall_ms = (int64_t)env_wall_ms(env);
+    if (!env->time.has_offset) {
+        return (uint64_t)wall_ms;
+    }
+    int64_t ms = (int64_t)(env_now_us(env) / 1000) + env->time.offset_ms;
+    bool is_same = wall_ms >= ms - rounding_ms && wall_ms <= ms + rounding_ms;
+    return (uint64_t)(is_same || ms < 0 ? wall_ms : ms);
 }
 
 /* Returns 64 unpredictable bits. The simulator derives them from its seed. */

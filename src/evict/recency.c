@@ -396,7 +396,7 @@ struct recency_estimate recency_estimate(const struct recency *r,
 {
     struct use use;
     uint64_t now_ms = clock_ms(r);
-    int64_t wall_ms = (int64_t)env_wall_ms(r->options.env);
+    int64_t wall_ms = (int64_t)env_time_ms(r->options.env);
     int64_t to_wall_ms = wall_ms - (int64_t)now_ms;
     bool is_known = use_table_find(&r->table, use_id(database, key), now_ms, &use);
     int64_t noted_ms = wall_ms - (int64_t)use.idle_ms;

@@ -27,6 +27,7 @@ struct entry_header {
     uint32_t count; /* number of commands */
     uint64_t stamp_ms;
     uint64_t seed;
+    bool rewinds; /* The stamp replaces a group time that is ahead of it (LEVEL_CLOCKS). */
 };
 
 /* Identifies a request for all time (DUP-1). The group is implied by the log that holds it. */

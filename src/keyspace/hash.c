@@ -196,6 +196,14 @@ void hash_hide(struct tree *t, uint64_t now_ms)
     hash_begin(t);
 }
 
+void hash_drop_horizon(struct tree *t)
+{
+    while (t->fields.hidden > 0 && tree_is_good(t)) {
+        (void)hash_purge(t, HASH_PURGED_MAX);
+    }
+    t->expiries.horizon_ms = 0;
+}
+
 uint64_t hash_count(const struct tree *t)
 {
     return hash_stored(t) - t->fields.hidden;

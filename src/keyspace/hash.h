@@ -64,6 +64,8 @@ void hash_hide(struct tree *t, uint64_t now_ms);
 /* Purges up to `most` hidden fields, the earliest first. Returns how much of `most` that has used.
  */
 uint64_t hash_purge(struct tree *t, uint64_t most);
+/* Purges all hidden fields, after which a field may get any expiry. */
+void hash_drop_horizon(struct tree *t);
 
 /* Returns false if the field is absent. The value is borrowed until the next call on the tree. */
 bool hash_get(struct tree *t, struct bytes field, struct bytes *out_value);

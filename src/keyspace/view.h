@@ -29,9 +29,10 @@
 
 /* Whoever runs a command provides this. A write set shares that of the view below it. */
 struct execution {
-    bool has_pages;               /* The level allows new pages, and has bands. */
-    bool has_sizes;               /* At this level, bands and collections count their bytes. */
-    bool has_leaf_sizes;          /* At this level, a link may have the size of its leaf. */
+    bool has_pages;      /* The level allows new pages, and has bands. */
+    bool has_sizes;      /* At this level, bands and collections count their bytes. */
+    bool has_leaf_sizes; /* At this level, a link may have the size of its leaf. */
+    bool has_rewinds;    /* At this level, the horizon of a hash may be far ahead of the time. */
     struct extent_id extent_next; /* id for the next new extent */
     uint64_t work;
     uint64_t work_max; /* The command pauses when `work` passes this. */

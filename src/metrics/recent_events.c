@@ -24,6 +24,10 @@ static const struct recent_event_kind {
     {"majority_regained", "majority_regained", false},
     {"disk full ", "disk_full", false},
     {"disk has space again ", "disk_has_space", false},
+    {"clock_off ", "clock_off", false},
+    {"clock_right ", "clock_right", false},
+    {"time_stepped ", "time_stepped", false},
+    {"time_disputed ", "time_disputed", false},
     {"backup_done ", "backup_done", false},
     {"backup given up on this node: ", "backup_abandoned", false},
     {"tls_loaded ", "tls_loaded", false},
@@ -35,6 +39,7 @@ static const struct recent_event_kind {
     {"replica dropped ", "replica_dropped", true},
     {"snapshot_abandoned ", "snapshot_abandoned", true},
     {"split ", "split", true},
+    {"time_rewound ", "time_rewound", true},
 };
 
 static const struct recent_event_kind *kind_of(const char *line)

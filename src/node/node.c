@@ -52,6 +52,9 @@ static uint64_t memory_below_router(const struct node *node)
  */
 static bool may_propose(const struct node *node)
 {
+    if (node->cluster.clock.is_in_doubt) {
+        return false; /* The answers of other nodes, or a timer, trigger another turn. */
+    }
     uint64_t writing_us = log_writing_us(&node->log);
     if (writing_us > 0 && writing_us < NODE_GATHER_US_MAX) {
         return false; /* The end of that batch triggers another turn. */
@@ -79,6 +82,7 @@ static void flush_shards(struct node *node)
 static void turn(void *owner)
 {
     struct node *node = owner;
+    cluster_time_flush(&node->cluster);
     cluster_split_flush(&node->cluster);
     node_births_flush(node);
     cluster_lead_flush(&node->cluster);
@@ -553,7 +557,7 @@ static void note_log_line(void *owner, enum env_level level, const char *line)
 {
     struct node *node = owner;
     recent_events_note(&node->recent_events,
-                       env_wall_ms(node->env),
+                       env_time_ms(node->env),
                        level >= ENV_LEVEL_WARNING,
                        line);
 }

@@ -5,7 +5,7 @@
 static uint64_t wall_us(void *owner)
 {
     struct node *node = owner;
-    return env_wall_ms(node->env) * MS_US;
+    return env_time_ms(node->env) * MS_US;
 }
 
 /* An acknowledged write is on a majority of voters. Returns that number minus the leader. */

@@ -56,6 +56,9 @@ static enum status receive_raft(struct node *node, uint32_t from, struct bytes m
     if (r == NULL || (m.type == ENGINE_APPEND && node_awaits_birth(node, route.group))) {
         return STATUS_OK;
     }
+    if (m.type == ENGINE_VOTE_RESULT && node->env->time.is_unknown) {
+        return STATUS_OK; /* A leader has to know the time (CLOCK-2). */
+    }
     replica_receive(r, &route, &m);
     /* Between its vote and an append, a follower pairs the new term with the old leader. */
     if (m.type == ENGINE_APPEND && m.term == replica_term(r)) {
@@ -97,6 +100,9 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         bootstrap_received(&node->cluster.bootstrap, from, message);
         return STATUS_OK;
     }
+    if (kind == MESSAGE_CLOCK) {
+        return clock_received(&node->cluster.clock, from, message);
+    }
     /* These kinds greet only once, so they cannot wait for the cluster to form. */
     if (kind == MESSAGE_LINEAGE) {
         return cluster_sightings_receive(&node->cluster, from, message);
@@ -135,6 +141,7 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     case MESSAGE_LOCKS:
         return node_locks_receive(node, message);
     case MESSAGE_BOOTSTRAP:
+    case MESSAGE_CLOCK:
     case MESSAGE_LINEAGE:
     case MESSAGE_PUBSUB:
     case MESSAGE_WAITS:

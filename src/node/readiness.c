@@ -30,6 +30,9 @@ const char *node_why_not_ready(const struct node *node)
     if (cluster_is_cut_off(&node->cluster)) {
         return "the node reaches no majority";
     }
+    if (node->env->time.is_unknown) {
+        return "the node cannot confirm the time";
+    }
     if (node_loading(node).size > 0) {
         return "a restore or an import is loading the cluster";
     }

@@ -25,6 +25,7 @@ enum message_kind {
     MESSAGE_USES = 19,    /* evict: keys that clients have used (LEVEL_EVICTION) */
     MESSAGE_CENSUS = 20, /* evict: the bytes of the groups that the sender leads (LEVEL_EVICTION) */
     MESSAGE_ZNODE_CHANGES = 21, /* notify: changes of ZooKeeper's tree (LEVEL_ZOOKEEPER) */
+    MESSAGE_CLOCK = 22,         /* clock: a question for the time, or its answer (LEVEL_CLOCKS) */
 };
 
 #endif

@@ -71,7 +71,7 @@ void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes te
  */
 void pubsub_share_event_flags(struct pubsub *p)
 {
-    uint64_t now_ms = env_wall_ms(p->options.env);
+    uint64_t now_ms = env_time_ms(p->options.env);
     struct pubsub_record setting = {
         .type = PUBSUB_SETTING,
         .flags = (uint32_t)*p->options.event_flags,

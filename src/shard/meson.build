@@ -25,6 +25,7 @@ shard_lib = static_library(
         'shard_readers.c',
         'shard_reads.c',
         'shard_rescue.c',
+        'expiry/rewind.c',
         'shard_space.c',
         'shard_split.c',
         'shard_state.c',

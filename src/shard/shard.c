@@ -218,6 +218,12 @@ static void answer_other_range(struct shard *s,
     }
 }
 
+/* Open transactions must end meanwhile, because their locks keep expired keys from going. */
+static bool awaits_rewind(const struct shard *s, const struct command *command)
+{
+    return s->rewind.holds_writes && !command_has_trait(command, TRAIT_ANY_RANGE);
+}
+
 void shard_submit(struct shard *s, struct shard_request *r)
 {
     struct entry_reader reader;
@@ -244,7 +250,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
     }
     /* A new leader may not have applied the entry that raised the level yet. */
     if (!replica_is_leader(s->replica) || (has_place && s->state.level < LEVEL_READS) ||
-        shard_awaits_level(s)) {
+        shard_awaits_level(s) || awaits_rewind(s, c.command)) {
         r->done(r, SHARD_REFUSED);
         return;
     }

@@ -334,6 +334,10 @@ struct shard_load shard_take_load(struct shard *s);
 void shard_flush(struct shard *s);
 /* Replaces shard_flush while the log is busy: it resets the reply budget but proposes nothing. */
 void shard_flush_reads(struct shard *s);
+/* Returns by how much group time has run ahead of this time, or 0 if that is within the usual. */
+uint64_t shard_time_ahead_ms(const struct shard *s, uint64_t time_ms);
+/* Has a leader set group time back if it is ahead of this cluster time. Call it in each turn. */
+void shard_watch_time(struct shard *s, uint64_t time_ms);
 
 /*
  * Proposes this level if this node leads and the group's level is lower. All nodes must understand

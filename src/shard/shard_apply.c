@@ -288,6 +288,7 @@ static enum status apply_command(struct shard *s,
     e->has_pages = s->state.level >= LEVEL_PAGES;
     e->has_sizes = s->state.level >= LEVEL_SPLITS;
     e->has_leaf_sizes = s->state.level >= LEVEL_EVICTION;
+    e->has_rewinds = s->state.level >= LEVEL_CLOCKS;
     e->work = 0;
     e->work_max = shard_may_pause(s) ? shard_work(s, WORK_STEP) : UINT64_MAX;
     /* An earlier COMMIT of this entry may have changed which piece is next. */
@@ -414,7 +415,7 @@ enum status shard_apply(void *owner, uint64_t index, struct bytes entry)
     s->progress.term = replica_entry_term(s->replica, index);
     s->progress.index = index;
     s->progress.stamp_ms = reader.header.stamp_ms;
-    shard_advance_time(s, s->progress.stamp_ms);
+    shard_take_stamp(s, &reader.header);
     shard_count_from_stamp(s);
     struct proposal *p = shard_find_proposal(s, index);
     view_local_begin_entry(&s->apply.view);

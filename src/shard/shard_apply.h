@@ -38,7 +38,7 @@ void shard_apply_init(struct shard *s);
 void shard_apply_deinit(struct shard *s);
 /* Goes on from the place in the next entry that a restored state has reached. */
 void shard_apply_restart(struct shard *s, bool is_inside, uint32_t commands);
-/* Raises group time to stamp_ms. Group time never goes back (ORD-4). */
+/* Raises group time to stamp_ms, unless it is there already (ORD-4). */
 void shard_advance_time(struct shard *s, uint64_t stamp_ms);
 /* Explains a NOT_CACHED of the apply view: damage, or NOT_CACHED if a task must take over. */
 MUST_CHECK enum status shard_apply_stopped(const struct shard *s);

@@ -189,10 +189,9 @@ static void propose_due(struct shard *s, const struct scan *scan)
  */
 static void expire_database(struct shard *s, uint8_t database, bool may_fetch)
 {
-    uint64_t wall_ms = env_wall_ms(s->env);
     struct scan *scan = mem_alloc_zero(sizeof *scan);
     scan->space = shard_keyspace(s, database);
-    scan->now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
+    scan->now_ms = shard_now_ms(s);
     scan->since_us = env_now_us(s->env);
     buf_init(&scan->from, ROW_KEY_BYTES_MAX + 1);
     buf_init(&scan->missed, SIZE_MAX / 2);
@@ -225,9 +224,29 @@ static bool has_expiring(const struct shard *s)
     return false;
 }
 
+/* Nothing has expired in a closed group (LOAD-5). */
+bool shard_may_have_expired(struct shard *s)
+{
+    for (uint8_t i = 0; i < LIMIT_DATABASES && !loading_is_closed(&s->state.load); i++) {
+        const struct database *d = &s->state.databases[i];
+        for (unsigned band = 0; d->expiring > 0 && band < BAND_END; band++) {
+            if (d->bands[band].expiring > 0 &&
+                bands_fronts(&s->apply.view, i)->bands[band].first.ms <= s->state.time_ms) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool is_active(const struct shard *s)
+{
+    return *s->options.is_expiring || s->rewind.is_wanted;
+}
+
 static bool may_expire(const struct shard *s)
 {
-    return *s->options.is_expiring && replica_is_leader(s->replica) && !s->env->is_halted &&
+    return is_active(s) && replica_is_leader(s->replica) && !s->env->is_halted &&
            !s->expiry.is_fetching && s->expiry.proposal <= s->proposals.applied &&
            !shard_is_out_of_space(s);
 }
@@ -249,7 +268,8 @@ static void expire(struct shard *s, bool may_fetch)
 static void start_timer(struct shard *s)
 {
     uint64_t rest_ms = 1 + SHARD_EXPIRY_REST * s->expiry.took_us / 1000;
-    bool is_hurried = s->expiry.is_behind && rest_ms < SHARD_EXPIRY_TICK_MS;
+    bool is_hurried =
+        (s->expiry.is_behind || s->rewind.holds_writes) && rest_ms < SHARD_EXPIRY_TICK_MS;
     env_timer_start(s->env, &s->expiry.timer, is_hurried ? rest_ms : SHARD_EXPIRY_TICK_MS);
 }
 
@@ -269,7 +289,7 @@ static void on_tick(struct env_timer *timer)
 {
     struct shard *s = container_of(timer, struct shard, expiry.timer);
     s->expiry.is_watched = false;
-    if (!*s->options.is_expiring || shard_is_out_of_space(s)) {
+    if (!is_active(s) || shard_is_out_of_space(s)) {
         s->expiry.is_behind = false; /* Expiry cannot run, so fast ticks are useless. */
     }
     if (has_expiring(s) && !s->is_stopped && may_expire(s)) {

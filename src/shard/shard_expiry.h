@@ -32,6 +32,8 @@ struct active_expiry {
 /* Starts the active expiry timer if this node leads and some key has an expiry. */
 void shard_watch_expiry(struct shard *s);
 void shard_expiry_fetched(struct shard *s);
+/* Returns false once scans have shown that no stored key or field has expired by group time. */
+bool shard_may_have_expired(struct shard *s);
 /* Returns true if a transaction or a script counts on the key to stay as it is (EXP-9). */
 bool shard_expiry_must_wait(struct shard *s, uint8_t database, struct bytes key);
 /* Returns the number of an unapplied proposal with an EXPIREDUE of this hash. */

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "shard/evict/admission.h"
 #include "shard/evict/eviction.h"
+#include "shard/expiry/rewind.h"
 #include "shard/script/queue.h"
 #include "shard/shard_apply.h"
 #include "shard/shard_changes.h"
@@ -54,6 +55,7 @@ struct shard {
     struct lease_watch leases;
     struct znode_sweeper sweeper;
     struct active_expiry expiry;
+    struct rewind rewind;
     struct eviction eviction;
     struct chores chores;
     struct level_raise raise;
@@ -97,6 +99,13 @@ const char *shard_hint(const struct shard *s, enum status status);
 
 /* Returns true if the lock queue has taken or refused a write. Otherwise gather it next. */
 bool shard_queue_write(struct shard *s, struct shard_request *r, struct shard_command *c);
+
+/* Returns the group time that an entry would have if it were proposed now. */
+static inline uint64_t shard_now_ms(const struct shard *s)
+{
+    uint64_t time_ms = env_time_ms(s->env);
+    return time_ms > s->state.time_ms ? time_ms : s->state.time_ms;
+}
 
 /* A filling disk limits the data even without maxmemory. */
 static inline bool shard_has_limit(const struct shard *s)

@@ -29,17 +29,22 @@ static unsigned level_ahead(const struct shard *s)
     return is_rising ? s->raise.level : s->state.level;
 }
 
+uint64_t shard_gather_level(struct shard *s, unsigned level)
+{
+    uint8_t bytes[LEVEL_BYTES];
+    put_u32_le(bytes, level);
+    struct bytes argument = bytes_of(bytes, sizeof bytes);
+    return shard_gather_own(s, COMMAND_ID_LEVEL, 0, &argument, 1);
+}
+
 void shard_raise_level(struct shard *s, unsigned level)
 {
     ensure(level <= s->options.level_newest);
     if (!replica_is_leader(s->replica) || level <= level_ahead(s)) {
         return;
     }
-    uint8_t bytes[LEVEL_BYTES];
-    put_u32_le(bytes, level);
-    struct bytes argument = bytes_of(bytes, sizeof bytes);
     s->raise.level = level;
-    s->raise.proposal = shard_gather_own(s, COMMAND_ID_LEVEL, 0, &argument, 1);
+    s->raise.proposal = shard_gather_level(s, level);
 }
 
 bool shard_awaits_level(const struct shard *s)

@@ -27,5 +27,7 @@ MUST_CHECK enum status shard_level_check(const struct shard *s, struct bytes arg
 /* Gives the state and its views another deletions table. The caller has freed the old one. */
 void shard_use_deletions(struct shard *s, struct deletions *deletions);
 MUST_CHECK enum status shard_level_apply(struct shard *s, const struct command_call *call);
+/* Returns the number of the proposal that has taken this LEVEL. */
+uint64_t shard_gather_level(struct shard *s, unsigned level);
 
 #endif

@@ -152,8 +152,7 @@ uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct
     struct lock_request request = request_in(s);
     shard_watch_leases(s);
     struct lock_call call = call_of(s, &c->request, c->resp, reply);
-    uint64_t wall_ms = env_wall_ms(s->env);
-    call.time_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
+    call.time_ms = shard_now_ms(s);
     switch (lock_table_read(s->state.locks, &request, &call, &stub)) {
     case LOCK_IS_ANSWERED:
         shard_watch_leases(s);

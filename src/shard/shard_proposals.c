@@ -226,13 +226,14 @@ static size_t size_of(const struct proposal *p)
 }
 
 /* Returns false if this node is not the leader. */
-static bool propose(struct shard *s, struct proposal *p)
+static bool propose(struct shard *s, struct proposal *p, bool rewinds)
 {
     uint64_t now_us = env_now_us(s->env);
     struct entry_header header = {
         .count = p->count,
-        .stamp_ms = env_wall_ms(s->env),
+        .stamp_ms = env_time_ms(s->env),
         .seed = env_random(s->env),
+        .rewinds = rewinds,
     };
     struct buf *holder = p->memory != NULL ? &p->memory->buf : &p->bytes;
     size_t size = size_of(p);
@@ -254,13 +255,17 @@ static bool propose(struct shard *s, struct proposal *p)
 
 bool shard_propose(struct shard *s)
 {
+    enum rewind_step rewind = shard_rewind_step(s);
+    if (rewind == REWIND_DRAINING) {
+        return true;
+    }
     while (!list_is_empty(&s->proposals.gathered)) {
         struct proposal *p = proposal_of(s->proposals.gathered.next);
         if (!replica_has_room(s->replica, size_of(p))) {
             reached("shard: entry waits for the window");
             return true;
         }
-        if (!propose(s, p)) {
+        if (!propose(s, p, rewind == REWIND_NOW && list_is_empty(&s->proposals.proposed))) {
             refuse_gathered(s);
             return false;
         }

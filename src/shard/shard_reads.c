@@ -260,7 +260,7 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
         bool is_shut_out = shard_shuts_out_lock_read(s, &c, r->reply);
         return is_shut_out ? READ_IS_ANSWERED : read_named_locks(s, r, &c.head);
     }
-    enum read_step step = shard_try_read(s, r, &c, env_wall_ms(s->env));
+    enum read_step step = shard_try_read(s, r, &c, env_time_ms(s->env));
     if (step != READ_NEEDS_LEADER) {
         return step;
     }
@@ -560,7 +560,7 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
         }
         return;
     }
-    r->clock_ms = at_least_group_time(s, env_wall_ms(s->env));
+    r->clock_ms = shard_now_ms(s);
     bool is_next = list_is_empty(&s->reads.queue) && is_at_read_point(s, r);
     struct read_line *line = is_next ? find_line(s, r->order_token) : NULL;
     if (is_next && line == NULL) {

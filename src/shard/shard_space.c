@@ -26,13 +26,12 @@ static bool only_frees(struct shard *s, const struct shard_command *c, const str
     if (c->command->frees_with == NULL) {
         return (c->command->flags & (COMMAND_FREES | COMMAND_READ)) != 0;
     }
-    uint64_t wall_ms = env_wall_ms(s->env);
     struct command_call call = {
         .command = c->command,
         .args = args,
         .arg_count = (size_t)c->head.arg_count + 1,
         .reply = &s->scratch_reply,
-        .now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms,
+        .now_ms = shard_now_ms(s),
     };
     bool frees = c->command->frees_with(&call);
     buf_clear(&s->scratch_reply, 0);

@@ -11,7 +11,7 @@
 /* This is equal on all replicas at the same index. Only apply and shard_restore change it. */
 struct group_state {
     unsigned level;      /* limits what the log and the rows may contain (base/level.h) */
-    uint64_t time_ms;    /* group time; never goes back (ORD-4) */
+    uint64_t time_ms;    /* group time; only a rewind lowers it (ORD-4, CLOCK-5) */
     uint64_t operations; /* operation counter; never goes back (ORD-3) */
     struct slot_range range;
     uint8_t range_version; /* how often the group has split */

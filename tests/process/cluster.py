@@ -53,7 +53,6 @@ class Node(Server):
         self.number = number
         self.port = port
         self.more = []  # options of this node alone
-        self.environment = []  # NAME=value, for this node alone
 
     def argv(self):
         words = [
@@ -70,8 +69,7 @@ class Node(Server):
             "--groups",
             str(self.cluster.groups),
         ]
-        words += steady_leaders(self.binary) + self.cluster.more + self.more
-        return ["env", *self.environment, *words] if self.environment else words
+        return words + steady_leaders(self.binary) + self.cluster.more + self.more
 
 
 class Cluster:

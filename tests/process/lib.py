@@ -225,6 +225,7 @@ class Server:
         self.port = free_port()
         self.process = None
         self.password = None  # with which its clients log in
+        self.environment = []  # NAME=value, for this node alone
         self.output = os.path.join(temp_dir(), "output")
 
     def argv(self):
@@ -251,7 +252,7 @@ class Server:
     def spawn(self):
         with open(self.output, "ab") as out:
             self.process = subprocess.Popen(
-                self.argv(),
+                ["env", *self.environment, *self.argv()] if self.environment else self.argv(),
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=out,

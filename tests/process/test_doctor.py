@@ -13,6 +13,7 @@ from typing import Any, Iterator, Sequence
 
 import released
 from certificates import TlsNode, must, node_files, tool
+from clocks import Clocks
 from cluster import Cluster, keys_of_all_groups, shared_cluster
 from lib import BINARY, Server, check, check_eq, long, run, temp_dir, wait_until
 from load import Load
@@ -202,11 +203,9 @@ def test_a_disk_that_fills() -> None:
 
 @long("src/doctor/", "src/node/report/doctor.c")
 def test_a_skewed_clock_and_a_port_without_room() -> None:
-    library = f"{temp_dir()}/skewed_clock.so"
-    must("cc", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("skewed_clock.c"))
     cluster = Cluster(groups=1)
     first, second, _ = cluster.nodes
-    second.environment = [f"LD_PRELOAD={library}", "CLOCK_AHEAD_SECONDS=3"]
+    Clocks([second]).set(second, 3)
     cluster.start()
     check_says(await_finding(first, "clock-skew", "warning", [2])["what"], "ahead")
     with second.client() as client:

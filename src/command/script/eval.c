@@ -164,7 +164,7 @@ static bool sizes_fit(const struct bytes *args, size_t arg_count, struct buf *re
 static uint64_t wall_us(void *owner)
 {
     struct script_runner *r = owner;
-    uint64_t now_ms = env_wall_ms(r->scripts->env);
+    uint64_t now_ms = env_time_ms(r->scripts->env);
     if (!r->has_told_time) {
         r->has_told_time = true;
         now_ms = r->first_time_ms = r->first_time_ms != 0 ? r->first_time_ms : now_ms;

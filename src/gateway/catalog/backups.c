@@ -94,7 +94,7 @@ static void note_success(struct catalog_job *job, struct cut_name name)
         (void)job_fail(job, "ERR all nodes must be up and upgraded first");
         return;
     }
-    buf_printf(&job->answer, "%" PRIu64, env_wall_ms(o->env));
+    buf_printf(&job->answer, "%" PRIu64, env_time_ms(o->env));
     struct bytes args[2] = {buf_bytes(&job->answer)};
     if (job_ask_metadata(job, COMMAND_ID_SET, CATALOG_BACKUP_KEY, args)) {
         env_log(o->env, ENV_LEVEL_INFO, "backup_done backup=%" PRIu64, name.backup);

@@ -36,7 +36,7 @@ void router_stream_renews(struct router *r, struct router_stream *stream)
     list_remove(&stream->dirty_link);
     list_append(&r->lingering, &stream->dirty_link);
     /* By the wall clock, the renewals of all nodes leave at about the same time. */
-    uint64_t wait_ms = ROUTER_LINGER_MS - env_wall_ms(r->env) % ROUTER_LINGER_MS;
+    uint64_t wait_ms = ROUTER_LINGER_MS - env_time_ms(r->env) % ROUTER_LINGER_MS;
     r->linger.cb = on_lingered;
     env_timer_start_if_idle(r->env, &r->linger, wait_ms);
 }

@@ -215,7 +215,7 @@ static void narrow(const struct session_block *b, struct narrow_pop *out)
 static bool is_starving(struct session_block *b, struct bytes first_key)
 {
     struct server *s = b->request->session->server;
-    uint64_t period = 1 + env_wall_ms(s->env) / CROWD_WIDE_MS;
+    uint64_t period = 1 + env_time_ms(s->env) / CROWD_WIDE_MS;
     if (b->crowd == NULL) {
         b->crowd = &s->crowds[slot_of_key(first_key) % SERVER_CROWDS];
         b->crowd->popping++;

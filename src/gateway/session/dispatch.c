@@ -416,6 +416,9 @@ static enum admission admit(struct session_request *r,
 {
     struct session *session = r->session;
     enum admission admission = session_admit(session, c, &r->reply);
+    if (admission == ADMISSION_GRANTED && session->server->env->time.is_unknown) {
+        admission = session_await_time(session, c->command, &r->reply);
+    }
     if (admission != ADMISSION_GRANTED) {
         return admission;
     }

@@ -134,6 +134,10 @@ bool session_level_wait(struct session *session);
 /* Lets the waiting commands try again if the node has just got its majority, its changes or its
  * users. */
 void server_mind_links(struct server *s);
+/* Decides about a command while the node does not know cluster time. */
+enum admission session_await_time(struct session *session,
+                                  const struct command *command,
+                                  struct buf *reply);
 /* If the command lacks what it may wait for, writes the error reply and returns false. */
 bool server_level_permits(const struct server *s,
                           const struct command *command,

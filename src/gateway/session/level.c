@@ -4,7 +4,8 @@
  * the request timeout. It is refused at once only if an older build holds the level back. In the
  * same way, publishing and subscribing wait until the node is linked to a majority (PUBSUB-2), and
  * a command that listens to changes until those of all groups arrive (NOTIFY-2). Any command may
- * have to wait until the node's copy of the users is current (ACL-2).
+ * have to wait until the node's copy of the users is current (ACL-2), and one on data until the
+ * node knows the time (CLOCK-2).
  */
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
@@ -44,6 +45,10 @@ void server_mind_links(struct server *s)
 {
     if (s->awaits_links && pubsub_has_majority(s->facts.pubsub)) {
         s->awaits_links = false;
+        try_all_again(s);
+    }
+    if (s->awaits_time && !s->env->time.is_unknown) {
+        s->awaits_time = false;
         try_all_again(s);
     }
     if (s->awaits_changes && notify_is_ready(s->facts.notify)) {
@@ -92,6 +97,27 @@ bool session_level_wait(struct session *session)
     }
     session_wait_begin(session, AWAIT_CLUSTER, NULL);
     return true;
+}
+
+enum admission session_await_time(struct session *session,
+                                  const struct command *command,
+                                  struct buf *reply)
+{
+    bool is_queued = session->client.is_multi && (command->flags & COMMAND_NOT_QUEUED) == 0;
+    bool is_timed = command->policy != COMMAND_LOCAL ||
+                    (command->flags & (COMMAND_SCRIPT | COMMAND_TIMED)) != 0;
+    if (is_queued || !is_timed) {
+        return ADMISSION_GRANTED;
+    }
+    session->server->awaits_time = true;
+    if (session_level_wait(session)) {
+        return ADMISSION_WAITS;
+    }
+    resp_write_error(
+        reply,
+        "CLUSTERDOWN this node does not reach a majority of nodes whose clocks agree; the "
+        "command was not executed");
+    return ADMISSION_REFUSED;
 }
 
 /* A script may call commands of any level, and those cannot wait. */

@@ -18,7 +18,7 @@ void session_monitor_start(struct session *session)
 
 static void begin_line(struct server *s)
 {
-    uint64_t ms = env_wall_ms(s->env);
+    uint64_t ms = env_time_ms(s->env);
     buf_printf(&s->monitor_line, "+%" PRIu64 ".%03" PRIu64 "000 ", ms / SECOND_MS, ms % SECOND_MS);
 }
 

@@ -121,7 +121,7 @@ static void note_time(struct session_request *r, uint64_t now_us, bool has_faile
         settings->slowlog_slower_than_us >= 0 &&
         took_us >= (uint64_t)settings->slowlog_slower_than_us) {
         struct slowlog_fact fact = {
-            .wall_ms = env_wall_ms(s->env),
+            .wall_ms = env_time_ms(s->env),
             .took_us = took_us,
             .note = buf_bytes(&r->note),
             .client = &session->client,
@@ -130,7 +130,7 @@ static void note_time(struct session_request *r, uint64_t now_us, bool has_faile
     }
     if (settings->latency_threshold_ms > 0 && took_us / MS_US >= settings->latency_threshold_ms) {
         bool is_fast = (r->command->flags & COMMAND_FAST) != 0;
-        latency_add(&s->latency, is_fast, env_wall_ms(s->env), took_us / MS_US);
+        latency_add(&s->latency, is_fast, env_time_ms(s->env), took_us / MS_US);
     }
 }
 

@@ -75,6 +75,7 @@ struct server {
     uint64_t memory_below; /* see server_set_memory_below */
     unsigned level;        /* see server_set_level */
     unsigned level_possible;
+    bool awaits_time;    /* A command has waited for cluster time. */
     bool awaits_links;   /* A command has waited for a majority of the nodes. */
     bool awaits_changes; /* A command has waited until the changes of all groups arrive. */
     bool awaits_users;   /* A command has waited until the node's copy of the users is current. */

@@ -195,11 +195,11 @@ void txn_large_run(struct txn *t)
     if (t->run->stop != RUN_GOES_ON) {
         return;
     }
-    view_recorded_begin(v, env_wall_ms(t->m->env));
+    view_recorded_begin(v, env_time_ms(t->m->env));
     if (!lock_databases(t)) {
         return;
     }
-    v->now_ms = env_wall_ms(t->m->env);
+    v->now_ms = env_time_ms(t->m->env);
     txn_fetch_run(t);
 }
 

@@ -719,7 +719,7 @@ void txn_vote(struct txn *t)
         t->conflicts >= TXN_CONFLICTS_MAX && t->reserved == 0 && !t->plan.is_large;
     attempt->waits_once = txn_waits_once(t);
     m->counts.pessimistic += t->conflicts == TXN_CONFLICTS_MAX ? 1 : 0;
-    attempt->time_ms = is_gateway ? t->recorded.now_ms : env_wall_ms(m->env);
+    attempt->time_ms = is_gateway ? t->recorded.now_ms : env_time_ms(m->env);
     attempt->flags = txn_flags_of(t) | (is_gateway ? TXN_IS_EFFECTS : 0u) |
                      (t->reserved > 0 ? TXN_HAS_RESERVED : 0u) |
                      (t->plan.is_large ? TXN_IS_LARGE : 0u);

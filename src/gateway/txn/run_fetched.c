@@ -70,7 +70,7 @@ static bool record_rows(struct txn *t, uint32_t place)
 
 static bool record_all(struct txn *t)
 {
-    view_recorded_begin(&t->recorded, env_wall_ms(t->m->env));
+    view_recorded_begin(&t->recorded, env_time_ms(t->m->env));
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         if (!record_rows(t, i)) {
             return false;
@@ -369,6 +369,7 @@ void txn_gateway_run_once(struct txn *t)
     execution->has_pages = t->recorded.has_pages || txn_has_level(t->m, LEVEL_PAGES);
     execution->has_sizes = txn_has_level(t->m, LEVEL_SPLITS);
     execution->has_leaf_sizes = txn_has_level(t->m, LEVEL_EVICTION);
+    execution->has_rewinds = txn_has_level(t->m, LEVEL_CLOCKS);
     t->recorded.guesses = t->run != NULL;
     t->guessed_steps = 0;
     t->guessed_keys = 0;

@@ -601,7 +601,7 @@ void txn_moved(struct txn *t)
          */
         plan_compare_instead(&t->plan);
         t->has_effects = false;
-        t->recorded.now_ms = env_wall_ms(t->m->env);
+        t->recorded.now_ms = env_time_ms(t->m->env);
         txn_vote(t);
     } else {
         txn_again(t);

@@ -26,13 +26,29 @@ static bool has_written_lately(const struct node *node)
            env_now_us(node->env) < log->write_started_us + log->last_write_us + PACE_KEPT_US;
 }
 
+static void note_time(const struct node *node, uint64_t *figures)
+{
+    const struct clock *clock = &node->cluster.clock;
+    uint64_t time_ms = env_time_ms(node->env);
+    figures[HEALTH_CLOCK_STATE] = clock->state;
+    figures[HEALTH_TIME_MS] = time_ms;
+    figures[HEALTH_WALL_MS] = time_ms + (uint64_t)clock_error_ms(clock);
+    group_set_each(g, &node->held) {
+        uint64_t ahead_ms = shard_time_ahead_ms(node->groups[g].shard, time_ms);
+        if (ahead_ms > figures[HEALTH_TIME_AHEAD_MS] &&
+            replica_is_leader(node->groups[g].replica)) {
+            figures[HEALTH_TIME_AHEAD_MS] = ahead_ms;
+        }
+    }
+}
+
 static void note_machine(const struct node *node, uint64_t *figures)
 {
     struct node_process process = {0};
     if (node->options.describe_process != NULL) {
         node->options.describe_process(&process);
     }
-    figures[HEALTH_WALL_MS] = env_wall_ms(node->env);
+    note_time(node, figures);
     figures[HEALTH_CPU_US] = process.user_us + process.system_us;
     figures[HEALTH_MEMORY_BYTES] = process.resident_bytes;
     figures[HEALTH_DISK_FREE_BYTES] = node->disk.watch.free;

@@ -96,8 +96,7 @@ static void begin_view(struct script_batch *b)
 void script_batch_begin(struct script_batch *b)
 {
     const struct shard *s = b->shard;
-    uint64_t wall_ms = env_wall_ms(s->env);
-    b->now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
+    b->now_ms = shard_now_ms(s);
     b->operations = s->state.operations;
     b->work = 0;
     b->has_unlogged = false;
@@ -108,6 +107,7 @@ void script_batch_begin(struct script_batch *b)
     /* Sizes decide what MAXLEN ~ trims, and the entry must repeat what the script has seen. */
     b->view.execution.has_sizes = s->state.level >= LEVEL_SPLITS;
     b->view.execution.has_leaf_sizes = s->state.level >= LEVEL_EVICTION;
+    b->view.execution.has_rewinds = s->state.level >= LEVEL_CLOCKS;
 }
 
 void script_batch_clear(struct script_batch *b)

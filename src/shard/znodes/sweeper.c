@@ -35,10 +35,8 @@ static void propose(struct shard *s)
 static void on_tick(struct env_timer *timer)
 {
     struct shard *s = container_of(timer, struct shard, sweeper.timer);
-    uint64_t wall_ms = env_wall_ms(s->env);
     s->sweeper.is_watched = false;
-    if (is_due(&s->sweeper, wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms) &&
-        may_propose(s)) {
+    if (is_due(&s->sweeper, shard_now_ms(s)) && may_propose(s)) {
         propose(s);
     }
     sweeper_watch(s);

@@ -1,0 +1,56 @@
+/* This file tells clock/clock.h who the members are, and carries its messages. */
+#include "base/assert.h"
+#include "cluster/internal.h"
+
+static enum clock_peer peer_of(void *owner, uint32_t number)
+{
+    const struct cluster *c = owner;
+    /* A node that plays an older build has only its own clock. */
+    if (!map_has_node(c->map, number) || c->options.level_newest < LEVEL_CLOCKS) {
+        return CLOCK_PEER_NONE;
+    }
+    if (!peers_is_connected(c->peers, number)) {
+        return CLOCK_PEER_AWAY;
+    }
+    return peers_level(c->peers, number) >= LEVEL_CLOCKS ? CLOCK_PEER_UP : CLOCK_PEER_OLDER;
+}
+
+static void send_to(void *owner, uint32_t number, struct bytes message)
+{
+    struct cluster *c = owner;
+    (void)peers_send(c->peers, number, PEER_URGENT, &message, 1); /* The next round asks again. */
+}
+
+static void off_changed(void *owner)
+{
+    struct cluster *c = owner;
+    if (c->has_started_groups) {
+        cluster_status_broadcast(c);
+    }
+}
+
+void cluster_time_start(struct cluster *c)
+{
+    struct clock_options options = {
+        .env = c->env,
+        .node = c->identity.number,
+        .peer = peer_of,
+        .send = send_to,
+        .off_changed = off_changed,
+        .owner = c,
+    };
+    clock_start(&c->clock, &options);
+}
+
+void cluster_time_flush(struct cluster *c)
+{
+    clock_turn(&c->clock);
+    bool may_rewind = c->clock.state == CLOCK_AGREED && c->level >= LEVEL_CLOCKS;
+    uint64_t time_ms = may_rewind ? env_time_ms(c->env) : UINT64_MAX;
+    group_set_each(g, c->held) {
+        if (c->env->time.is_unknown && replica_is_leader(c->groups[g].replica)) {
+            clock_guess(&c->clock); /* It has needed no vote, so it is the only voter (CLOCK-2). */
+        }
+        shard_watch_time(c->groups[g].shard, time_ms);
+    }
+}
