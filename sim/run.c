@@ -86,12 +86,13 @@ static bool is_formed(const struct run *r)
 static bool is_idle(const struct run *r)
 {
     bool is_lost = !is_cluster(r) && r->nodes[0].has_refused;
-    return is_lost || (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
-                       ghosts_is_idle(&r->ghosts) && writers_is_idle(&r->writers) &&
-                       fields_are_idle(&r->fields) && large_is_idle(&r->large) &&
-                       objects_is_idle(&r->objects) && tenants_is_idle(&r->tenants) &&
-                       bearers_are_idle(&r->bearers) && subscribers_are_idle(&r->subscribers) &&
-                       cache_is_idle(&r->cache) && znodes_are_idle(&r->znodes));
+    return is_lost ||
+           (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
+            ghosts_is_idle(&r->ghosts) && writers_is_idle(&r->writers) &&
+            fields_are_idle(&r->fields) && times_are_idle(&r->times) && large_is_idle(&r->large) &&
+            objects_is_idle(&r->objects) && tenants_is_idle(&r->tenants) &&
+            bearers_are_idle(&r->bearers) && subscribers_are_idle(&r->subscribers) &&
+            cache_is_idle(&r->cache) && znodes_are_idle(&r->znodes));
 }
 
 static bool are_waiters_idle(const struct run *r)
@@ -502,6 +503,7 @@ static void heal(struct run *r)
     streams_drain(&r->streams);
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "a waiter is not served after healing");
     run_for(r, EXPIRY_PATIENCE_US - WAITERS_LINGER_US);
+    times_stop(&r->times);
     expect(r, are_streams_idle, ANSWER_PATIENCE_US, "a reader of streams does not give up");
     expect(r, are_znodes_at_rest, REPAIR_PATIENCE_US, "a session or a znode outlives its time");
     expect(r, are_tenants_gone, LEASES_PATIENCE_US, "a lease outlives its client");

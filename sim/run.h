@@ -61,9 +61,11 @@ enum run_content {
     RUN_PAUSES,
     RUN_PARTITIONS,
     RUN_RESTARTS_OF_ALL,
-    RUN_USERS,       /* Commands of users have succeeded. */
-    RUN_DENIED,      /* Beside that, others were refused. */
-    RUN_SUBSCRIBERS, /* Subscribers have got messages. The next two count only beside this. */
+    RUN_WRONG_MINORITY, /* Clients were told the true time amid wrong clocks. */
+    RUN_TIME_AHEAD,     /* They were told it again after all clocks had been ahead. */
+    RUN_USERS,          /* Commands of users have succeeded. */
+    RUN_DENIED,         /* Beside that, others were refused. */
+    RUN_SUBSCRIBERS,    /* Subscribers have got messages. The next two count only beside this. */
     RUN_DROPPED,
     RUN_SPARED,  /* No subscriber of another node was allowed to be disconnected. */
     RUN_STREAMS, /* Readers and consumers have got entries. The next two count only beside this. */

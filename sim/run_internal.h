@@ -12,6 +12,7 @@
 #include "sim/clients/objects.h"
 #include "sim/clients/slow_reads.h"
 #include "sim/clients/streams/streams.h"
+#include "sim/clients/times.h"
 #include "sim/clients/txn/transactions.h"
 #include "sim/clients/whole_pipelines.h"
 #include "sim/plans/failover.h"
@@ -41,6 +42,7 @@ struct run {
     struct waiters waiters;
     struct streams streams;
     struct fields fields;
+    struct times times;
     struct cache cache;
     struct znodes znodes;
     struct tenants tenants;

@@ -124,7 +124,8 @@ static void run_init(struct run *r)
     objects_init(&r->objects, &r->workload, plan->has_objects, plan->has_sets);
     waiters_init(&r->waiters, &r->workload, &r->watch, &plan->waiters);
     streams_init(&r->streams, &r->workload, &r->watch, plan->has_streams);
-    fields_init(&r->fields, &r->workload, plan->has_streams);
+    fields_init(&r->fields, &r->workload, plan->has_streams || plan->kind == PLAN_CLOCKS);
+    times_init(&r->times, &r->workload, plan->kind == PLAN_CLOCKS);
     cache_init(&r->cache, &r->workload, &plan->cache);
     znodes_init(&r->znodes, &r->workload, &r->faults, &plan->znodes);
     tenants_init(&r->tenants, &r->workload, &r->faults, &plan->tenants);
@@ -159,6 +160,7 @@ static void run_deinit(struct run *r)
     waiters_deinit(&r->waiters);
     streams_deinit(&r->streams);
     fields_deinit(&r->fields);
+    times_deinit(&r->times);
     cache_deinit(&r->cache);
     znodes_deinit(&r->znodes);
     tenants_deinit(&r->tenants);
@@ -240,6 +242,14 @@ static void note_locks(const struct run *r, bool out_contains[RUN_CONTENT_COUNT]
         out_contains[RUN_EXPIRED] = t->ledger.lost > 0;
         memcpy(&out_contains[RUN_CLOCK_JUMPS], t->has_trouble, sizeof t->has_trouble);
     }
+}
+
+static void note_clocks(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
+{
+    out_contains[RUN_WRONG_MINORITY] =
+        r->world.has_wrong_minority && tally_is_contained(&r->times.told);
+    out_contains[RUN_TIME_AHEAD] =
+        r->world.clock_most_ms > 0 && r->times.told.done >= TALLY_DONE_MIN;
 }
 
 static void note_users(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
@@ -437,6 +447,7 @@ static struct run_result run_result(const struct run *r)
     note_changes(r, result.contains);
     note_spreading(r, result.contains);
     note_locks(r, result.contains);
+    note_clocks(r, result.contains);
     note_users(r, result.contains);
     note_subscribers(r, result.contains);
     note_streams(r, result.contains);

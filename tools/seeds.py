@@ -167,6 +167,19 @@ PLANS = [
         quotas={"runs with znodes": {"znodes": 70, "holes": 1, "upgraded": 1, "*": 3}},
     ),
     Plan(
+        "clocks",
+        first(60),
+        sample=8,
+        checked=2,
+        sources=[
+            "src/clock/",
+            "src/cluster/time.c",
+            "src/shard/expiry/rewind",
+            "sim/faults/clocks",
+        ],
+        quotas={"runs with clocks": {"minority": 40, "all_ahead": 8}},
+    ),
+    Plan(
         "locks",
         first(150),
         sample=12,

@@ -183,6 +183,9 @@ static void check_late(const struct judge *j, size_t at)
 
 uint64_t expiry_spread_us(const struct world *world)
 {
+    if (world->has_wrong_minority) {
+        return EXPIRY_ERROR_MS * MS_US;
+    }
     uint64_t jumps_ms = (uint64_t)(world->clock_most_ms - world->clock_least_ms);
     return jumps_ms * MS_US + world->now_us / 1000000u * 2 * DRIFT_PPM + ROUNDING_US;
 }

@@ -10,6 +10,9 @@
 
 #include "sim/checkers/history.h"
 
+/* The clocks of a minority may move an expiry by no more than this. */
+#define EXPIRY_ERROR_MS 1000
+
 /* Returns the most that any two clocks have differed so far. */
 uint64_t expiry_spread_us(const struct world *world);
 /* Fails the run if a property is violated. */

@@ -199,23 +199,6 @@ static void inject_wipe(struct faults *f, struct sim_env *e)
 
 /* ---- time and network ------------------------------------------------------------------------ */
 
-/* Sets the machine's wall clock offset_ms away from the correct time. */
-static void set_clock(struct faults *f, struct sim_env *e, int64_t offset_ms)
-{
-    struct world *w = f->world;
-    w->clock_least_ms = offset_ms < w->clock_least_ms ? offset_ms : w->clock_least_ms;
-    w->clock_most_ms = offset_ms > w->clock_most_ms ? offset_ms : w->clock_most_ms;
-    sim_env_clock_jump(e, offset_ms - f->clock_offset_ms[e->index]);
-    f->clock_offset_ms[e->index] = offset_ms;
-}
-
-static void inject_clock_jump(struct faults *f, struct sim_env *e)
-{
-    int64_t most_ms = (int64_t)f->options.clock_offset_ms_max;
-    int64_t offset_ms = (int64_t)prng_below(&f->prng, 2 * (uint64_t)most_ms + 1) - most_ms;
-    set_clock(f, e, offset_ms);
-}
-
 /* Makes the disk slow or all but hung. A hung leader still sends heartbeats but applies nothing. */
 static void inject_slow_disk(struct faults *f, struct sim_env *e)
 {
@@ -352,7 +335,7 @@ static void inject_at_machine(struct faults *f, enum sim_fault fault, struct sim
         sim_env_clog(e, prng_between(p, 100, 2000) * MS_US);
         return;
     case SIM_FAULT_CLOCK_JUMP:
-        inject_clock_jump(f, e);
+        faults_inject_clock_jump(f, e);
         return;
     case SIM_FAULT_KILL_LEADER:
         inject_kill_leader(f);
@@ -414,9 +397,7 @@ static void fire_key_ended(void *owner, void *item, uint64_t tag)
         inject_kill_leader(f);
         return;
     }
-    for (unsigned i = 0; i < f->network->machine_count; i++) {
-        set_clock(f, f->network->machines[i], -(int64_t)f->options.clock_offset_ms_max);
-    }
+    faults_set_clocks_back(f);
 }
 
 void faults_key_ended(struct faults *f)
@@ -448,13 +429,10 @@ void faults_heal(struct faults *f)
     f->hunt_kills = 0;
     f->epoch++;
     links_heal(&f->links);
+    faults_heal_clocks(f);
     for (unsigned i = 0; i < f->network->machine_count; i++) {
         struct sim_env *e = f->network->machines[i];
         sim_env_heal(e);
-        if (f->network->machine_count > 1 && f->clock_offset_ms[i] != 0) {
-            e->options.wall_offset_ms -= f->clock_offset_ms[i];
-            f->clock_offset_ms[i] = 0;
-        }
         bool waits_for_wipe = f->wiped == e && !e->is_wiped;
         if (e->is_kept_down && !waits_for_wipe) {
             sim_env_release(e);

@@ -7,14 +7,22 @@
 #include "sim/checkers/replicas.h"
 #include "sim/faults/links.h"
 
+enum clock_faults {
+    CLOCKS_NEAR,           /* Any clock jumps, within clock_offset_ms_max. */
+    CLOCKS_MINORITY,       /* The clocks of a changing minority are off by seconds to years. */
+    CLOCKS_MINORITY_ALIKE, /* They also share their error, as by one time server. */
+    CLOCKS_ALL_AHEAD,      /* All clocks go that far ahead, and return. */
+};
+
 struct faults_options {
     unsigned weight[SIM_FAULT_COUNT]; /* relative frequency; 0 means never */
     uint64_t gap_us_max;              /* longest time between two faults */
     uint64_t clock_offset_ms_max;     /* how far jumps may take a clock from its start */
-    unsigned end_per_mille;           /* chance of a fault when a client sees a key expire */
-    unsigned deal_per_mille;          /* chance of a fault per multi-group transaction */
-    unsigned cut_pause_per_mille;     /* chance that a paused node also loses its peers */
-    bool is_aimed;                    /* aim crashes at the log's garbage collection */
+    enum clock_faults clocks;
+    unsigned end_per_mille;       /* chance of a fault when a client sees a key expire */
+    unsigned deal_per_mille;      /* chance of a fault per multi-group transaction */
+    unsigned cut_pause_per_mille; /* chance that a paused node also loses its peers */
+    bool is_aimed;                /* aim crashes at the log's garbage collection */
 };
 
 struct faults {

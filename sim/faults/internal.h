@@ -22,4 +22,9 @@ void faults_inject_lost_rows(struct faults *f);
  */
 void faults_inject_install(struct faults *f, struct sim_env *e);
 
+void faults_inject_clock_jump(struct faults *f, const struct sim_env *e);
+/* Sets clocks back as far as the plan allows, which might bring expired keys back. */
+void faults_set_clocks_back(struct faults *f);
+void faults_heal_clocks(struct faults *f);
+
 #endif

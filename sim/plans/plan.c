@@ -35,12 +35,12 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",     "calm",     "failover",  "leaders",  "mixed",   "network",     "pauses",
-        "crashes",  "wipe",     "snapshots", "garbage",  "full",    "rot",         "expiry",
-        "deals",    "gateways", "waiters",   "locks",    "users",   "subscribers", "large",
-        "combined", "spans",    "copies",    "streams",  "backups", "evictions",   "znodes",
-        "members",  "rejoins",  "heirs",     "learners", "spread",  "leases",      "restarts",
-        "joins",    "splits",
+        "sole",     "calm",     "failover",  "leaders", "mixed",    "network",     "pauses",
+        "crashes",  "wipe",     "snapshots", "garbage", "full",     "rot",         "expiry",
+        "deals",    "gateways", "waiters",   "locks",   "users",    "subscribers", "large",
+        "combined", "spans",    "copies",    "streams", "backups",  "evictions",   "znodes",
+        "clocks",   "members",  "rejoins",   "heirs",   "learners", "spread",      "leases",
+        "restarts", "joins",    "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -673,6 +673,7 @@ static const struct weight_list {
     [PLAN_BACKUPS] = {LIST(at_deals)},
     [PLAN_EVICTIONS] = {LIST(at_deals)},
     [PLAN_ZNODES] = {LIST(at_locks), LIST(at_network)},
+    [PLAN_CLOCKS] = {LIST(at_locks), LIST(at_clocks)},
     [PLAN_MEMBERS] = {LIST(at_members)},
     [PLAN_SPREAD] = {LIST(at_members)},
 };
@@ -729,6 +730,8 @@ static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
         plan_pick_evictions(plan, p);
     } else if (plan->kind == PLAN_ZNODES) {
         plan_pick_znodes(plan, p);
+    } else if (plan->kind == PLAN_CLOCKS) {
+        plan_pick_clocks(plan, seed, p);
     } else {
         plan_pick_members(plan, p);
     }

@@ -57,6 +57,7 @@ enum plan_kind {
     PLAN_BACKUPS,     /* the same for backups, one of which a second run restores */
     PLAN_EVICTIONS,   /* the same for a cache with a limit */
     PLAN_ZNODES,      /* the same for ZooKeeper's clients */
+    PLAN_CLOCKS,      /* the same for clocks that are wrong by up to years */
     PLAN_MEMBERS,     /* nodes join, leave and die; no seed picks this or those below either */
     PLAN_REJOINS,     /* This and the next two are the scenarios of members_stories.h. */
     PLAN_HEIRS,
@@ -163,6 +164,8 @@ void plan_pick_backups(struct plan *plan, struct prng *p);
 void plan_pick_evictions(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_ZNODES (znodes.c). */
 void plan_pick_znodes(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_CLOCKS (clocks.c). */
+void plan_pick_clocks(struct plan *plan, uint64_t seed, struct prng *p);
 /* Adds a cache to the other plans of some seeds. It draws no number. */
 void plan_add_cache(struct plan *plan, uint64_t seed);
 /* Makes the plan of the cluster that takes over from one that has run for old_us. */

@@ -1,0 +1,105 @@
+/* This file sets wall clocks wrong. */
+#include <inttypes.h>
+
+#include "sim/faults/internal.h"
+
+/* An error has between so many bits of milliseconds: from a second to 17 years. */
+#define ERROR_BITS_MIN 10u
+#define ERROR_BITS_MAX 38u
+/* Two wrong clocks that agree pass for right ones if no others can be asked (CLOCK-3). */
+#define DISAGREEMENT_MS 1500
+/* This long after healing, all groups have set their time back. */
+#define RECOVERY_US (5 * SECOND_US)
+
+static void move_clock(struct faults *f, unsigned index, int64_t offset_ms)
+{
+    sim_env_clock_jump(f->network->machines[index], offset_ms - f->clock_offset_ms[index]);
+    f->clock_offset_ms[index] = offset_ms;
+}
+
+/* Sets a clock this far from the true time, for which the checkers then allow. */
+static void set_clock(struct faults *f, unsigned index, int64_t offset_ms)
+{
+    struct world *w = f->world;
+    w->clock_least_ms = offset_ms < w->clock_least_ms ? offset_ms : w->clock_least_ms;
+    w->clock_most_ms = offset_ms > w->clock_most_ms ? offset_ms : w->clock_most_ms;
+    w->time_right_us = UINT64_MAX;
+    move_clock(f, index, offset_ms);
+}
+
+static void set_all(struct faults *f, int64_t offset_ms)
+{
+    for (unsigned i = 0; i < f->network->machine_count; i++) {
+        set_clock(f, i, offset_ms);
+    }
+}
+
+static int64_t pick_error_ms(struct faults *f)
+{
+    uint64_t least = UINT64_C(1) << prng_between(&f->prng, ERROR_BITS_MIN, ERROR_BITS_MAX);
+    return (int64_t)prng_between(&f->prng, least, 2 * least);
+}
+
+/* The victim may be down, and then boots with that clock. Another is set right if it must be. */
+static void wrong_a_minority(struct faults *f)
+{
+    unsigned count = f->network->machine_count;
+    unsigned victim = (unsigned)prng_below(&f->prng, count);
+    unsigned room = (count - 1) / 2 - 1;
+    int64_t ms = pick_error_ms(f);
+    ms = prng_chance(&f->prng, 500) ? ms : -ms;
+    bool shares = f->options.clocks == CLOCKS_MINORITY_ALIKE;
+    for (unsigned i = (victim + 1) % count; i != victim; i = (i + 1) % count) {
+        int64_t other_ms = f->clock_offset_ms[i];
+        ms = shares && other_ms != 0 ? other_ms : ms;
+        if (other_ms != 0 && room > 0 && (shares || imaxabs(other_ms - ms) > DISAGREEMENT_MS)) {
+            room--;
+        } else if (other_ms != 0) {
+            move_clock(f, i, 0);
+        }
+    }
+    f->world->has_wrong_minority = true;
+    move_clock(f, victim, prng_chance(&f->prng, 150) ? 0 : ms);
+}
+
+void faults_inject_clock_jump(struct faults *f, const struct sim_env *e)
+{
+    int64_t most_ms = (int64_t)f->options.clock_offset_ms_max;
+    switch (f->options.clocks) {
+    case CLOCKS_NEAR:
+        set_clock(f, e->index, (int64_t)prng_below(&f->prng, 2 * (uint64_t)most_ms + 1) - most_ms);
+        break;
+    case CLOCKS_MINORITY:
+    case CLOCKS_MINORITY_ALIKE:
+        wrong_a_minority(f);
+        break;
+    case CLOCKS_ALL_AHEAD:
+        set_all(f, f->clock_offset_ms[0] == 0 ? pick_error_ms(f) : 0);
+        break;
+    }
+}
+
+void faults_set_clocks_back(struct faults *f)
+{
+    if (f->options.clocks == CLOCKS_NEAR) {
+        set_all(f, -(int64_t)f->options.clock_offset_ms_max);
+    } else if (f->options.clocks == CLOCKS_ALL_AHEAD) {
+        set_all(f, 0);
+    } else {
+        wrong_a_minority(f);
+    }
+}
+
+void faults_heal_clocks(struct faults *f)
+{
+    if (f->network->machine_count == 1 && f->options.clocks == CLOCKS_NEAR) {
+        return;
+    }
+    for (unsigned i = 0; i < f->network->machine_count; i++) {
+        f->network->machines[i]->options.wall_offset_ms -= f->clock_offset_ms[i];
+        f->clock_offset_ms[i] = 0;
+    }
+    if (f->world->time_right_us == UINT64_MAX) {
+        f->world->time_right_us = f->world->now_us + RECOVERY_US;
+    }
+}
