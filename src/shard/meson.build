@@ -10,7 +10,7 @@ shard_lib = static_library(
         'shard_chores.c',
         'shard_copy.c',
         'shard_cut.c',
-        'shard_expiry.c',
+        'expiry/active.c',
         'shard_fetch.c',
         'shard_fill.c',
         'shard_follow.c',
