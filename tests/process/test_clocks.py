@@ -148,6 +148,7 @@ def run_ahead(cluster):
 
 def check_restore(backup, token):
     node = Members(1, groups=2).start().nodes[0]
+    node.call("FLUSHALL")
     floor = re.search(r"--token-floor (\d+)", node.verb("restore", backup, status=1))
     node.verb("restore", backup, "--token-floor", floor[1], "--lock-delay", 0)
     check_recovered(node)

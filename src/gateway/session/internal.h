@@ -57,6 +57,9 @@ void session_finish_local(struct session_request *r);
 #define SESSION_NO_MAJORITY "CLUSTERDOWN this node does not reach a majority of group 0"
 #define SESSION_NO_USERS ", so it cannot tell who may do what; the command was not executed"
 #define SESSION_USERS_UNKNOWN SESSION_NO_MAJORITY SESSION_NO_USERS
+#define SESSION_TIME_UNKNOWN                                                                       \
+    "CLUSTERDOWN this node does not reach a majority of nodes whose clocks agree; the command "    \
+    "was not executed"
 void server_acl_init(struct server *s);
 enum admission session_admit(struct session *session,
                              const struct txn_command *c,

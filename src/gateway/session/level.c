@@ -113,10 +113,7 @@ enum admission session_await_time(struct session *session,
     if (session_level_wait(session)) {
         return ADMISSION_WAITS;
     }
-    resp_write_error(
-        reply,
-        "CLUSTERDOWN this node does not reach a majority of nodes whose clocks agree; the "
-        "command was not executed");
+    resp_write_error(reply, SESSION_TIME_UNKNOWN);
     return ADMISSION_REFUSED;
 }
 

@@ -60,7 +60,10 @@ static void abort_multi(struct session *session)
 
 void session_multi_rejected(struct session *session, const struct txn_command *c, struct buf *reply)
 {
-    if (bytes_equal_nocase(c->args[0], "exec")) {
+    bool is_exec = bytes_equal_nocase(c->args[0], "exec");
+    if (is_exec && bytes_equal_text(buf_bytes(reply), "-" SESSION_TIME_UNKNOWN "\r\n")) {
+        session_multi_forget(session); /* Clients retry it like any EXEC that finds no majority. */
+    } else if (is_exec) {
         char text[256];
         size_t prefix = reply->data[1] == 'E' ? sizeof "-ERR " - 1 : 1;
         ensure(reply->size > prefix + 2);
