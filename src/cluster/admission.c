@@ -4,6 +4,14 @@
 
 #include "cluster/internal.h"
 
+/* An older build halts only on the sentence that it knows. */
+static const char *refuse_removed(const struct cluster *c, const struct peer_hello *hello)
+{
+    bool may_start_over =
+        hello->level_newest >= LEVEL_STAND_INS && cluster_was_replaced(c->map, hello->node_id);
+    return refusal_text(may_start_over ? REFUSAL_REPLACED : REFUSAL_REMOVED);
+}
+
 /*
  * Of two nodes, the one with the newer map judges the other. So a node that was away admits those
  * that have joined meanwhile, and a removed node is refused by all that know of it.
@@ -22,7 +30,7 @@ static const char *objection(struct cluster *c, const struct peer_hello *hello)
     }
     bool is_member =
         map_has_node(map, hello->number) && map_find_id(map, hello->node_id) == hello->number;
-    return is_member || hello->map_epoch > map->epoch ? NULL : refusal_text(REFUSAL_REMOVED);
+    return is_member || hello->map_epoch > map->epoch ? NULL : refuse_removed(c, hello);
 }
 
 static bool understands_level(struct cluster *c,
@@ -59,7 +67,7 @@ enum peer_verdict cluster_judge(void *owner,
 {
     struct cluster *c = owner;
     if (c->state == NODE_STATE_JOINING) {
-        cluster_auto_join_note_member(c, hello->number);
+        cluster_auto_join_note_member(c, hello, "");
         return PEER_ADMIT;
     }
     return is_welcome(c, hello, out_reason) ? cluster_copies_judge(c, hello, out_reason)
@@ -75,8 +83,13 @@ void cluster_refused(void *owner, uint32_t number, const char *reason)
             c,
             false,
             bytes_of_text(refusal == REFUSAL_TOO_EARLY ? refusal_text(refusal) : reason));
-    } else if (refusal == REFUSAL_REMOVED) {
-        env_halt(c->env, "%s", reason);
+    } else if (refusal == REFUSAL_REMOVED || refusal == REFUSAL_REPLACED) {
+        cluster_end_membership(c, refusal == REFUSAL_REPLACED);
+    } else if (refusal == REFUSAL_RIVAL) {
+        cluster_rivals_refused(c, number);
+    } else if (c->options.is_auto_join && !c->identity.is_formed &&
+               strcmp(reason, refusal_text(REFUSAL_FINAL)) == 0) {
+        cluster_start_over(c); /* A formed node says so, and this one has never voted. */
     } else {
         bootstrap_refused(&c->bootstrap, number, refusal, reason);
     }
@@ -95,6 +108,9 @@ void cluster_connected(struct cluster *c, const struct peer_hello *hello)
     cluster_reserve_descriptors(c);
     c->presences[hello->number - 1].map_epoch = hello->map_epoch;
     c->presences[hello->number - 1].start_number = hello->start_number;
+    if (c->rivals.at == hello->number) {
+        c->rivals.at = 0;
+    }
     cluster_copies_connected(c, hello);
     cluster_sightings_connected(c, hello->number);
     clock_connected(&c->clock, hello->number);

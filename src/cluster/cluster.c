@@ -50,7 +50,7 @@ static void start_groups(struct cluster *c)
     struct error error;
     ensure(c->identity.is_formed && !c->has_started_groups);
     peers_set_cluster(c->peers, c->identity.cluster);
-    peers_set_new(c->peers, false);
+    peers_set_founding(c->peers, PEER_FOUNDING_NONE);
     if (c->options.start_groups(c->options.owner, &error) != STATUS_OK) {
         env_halt(c->env, "%s", error.text);
         return;
@@ -76,6 +76,9 @@ static enum status bootstrap_store(void *owner, const struct identity *identity)
 {
     struct cluster *c = owner;
     struct error error;
+    if (c->ban.reason != IDENTITY_BAN_NONE) {
+        return STATUS_BUSY; /* A worker stores the ban, and this node must not form. */
+    }
     enum status s = identity_store(c->env, c->options.data_dir, identity, &error);
     if (s == STATUS_NO_SPACE && !c->is_bootstrap_warned) {
         c->is_bootstrap_warned = true;
@@ -157,6 +160,9 @@ void cluster_open(struct cluster *c)
 {
     bootstrap_init(&c->bootstrap, &c->identity, &bootstrap_callbacks, c);
     cluster_map_load(c);
+    if (c->options.is_auto_join && c->options.join == NULL && c->state != NODE_STATE_JOINING) {
+        (void)cluster_auto_join_seed(c); /* A guest has done so already. */
+    }
     c->group_count = c->map->group_count;
     map_slots(c->map, c->slots);
     ensure(map_has_node(c->map, c->identity.number));
@@ -177,7 +183,10 @@ void cluster_start(struct cluster *c)
     if (bootstrap_is_formed(&c->bootstrap)) {
         start_groups(c);
     } else {
-        peers_set_new(c->peers, c->options.is_auto_join);
+        if (c->options.is_auto_join) {
+            peers_set_founding(c->peers,
+                               c->options.awaits_init ? PEER_FOUNDING_ORDERED : PEER_FOUNDING_NEW);
+        }
         env_timer_start(c->env, &c->bootstrap_timer, BOOTSTRAP_TICK_MS);
     }
 }

@@ -37,6 +37,7 @@ struct cluster_options {
     uint32_t split_after_ms;
     enum map_splitting splitting;
     bool is_auto_join;
+    bool awaits_init;
     uint64_t (*loop_cpu_us)(struct env *env);
     /* Only the owner creates and destroys rooms and replicas. These ask it to. */
     enum status (*open_member)(void *owner, struct error *error);  /* The node has joined. */
@@ -133,11 +134,20 @@ struct sightings {
 
 /* This is the state of copies.c, besides that in struct presence. */
 struct ban {
-    enum identity_ban reason; /* Unless it is NONE, no peer is connected and the node will halt. */
+    enum identity_ban reason;    /* Unless it is NONE, no peer is admitted and the node will end. */
     uint32_t replica_epoch_seen; /* These are the highest that the accuser knows of this node. */
     uint32_t start_number_seen;
+    bool starts_over;     /* The ban is REPLACED and durable, and the node stops to start again. */
     bool was_admitted;    /* This process has been connected to some node. */
     uint64_t twin_logged; /* stamp of the last twin of this node that it has logged */
+};
+
+/* This is the state of rivals.c. */
+struct rivals {
+    uint64_t met_until_us;
+    uint64_t serves_until_us;
+    uint32_t
+        at; /* A rival has answered at this node's address since it was last connected; or 0. */
 };
 
 /* This is the state of map_changes.c. */
@@ -175,8 +185,9 @@ struct joining {
     struct env_timer timer;
     uint32_t waited_ms;
     uint32_t founder_number; /* its place in --cluster while it may still found, else 0 */
-    uint32_t all_new_ms;     /* for how long all other founders have been new */
+    uint64_t all_new_ms;     /* for how long all other founders have been new */
     bool was_answered;
+    bool is_id_spent;   /* The cluster has admitted this id, and replaced it since. */
     struct salt salt;   /* of the cluster's default user; all zeros until a member has told it */
     struct digest hash; /* of --requirepass, with that salt */
     char notice[PEER_REASON_BYTES_MAX + 1]; /* the last reason to wait that was logged */
@@ -238,6 +249,7 @@ struct cluster {
     struct presence presences[LIMIT_NODES];
     struct sightings sightings;
     struct ban ban;
+    struct rivals rivals;
     struct identity_write identity_write;
     char level_reason[NODE_REASON_BYTES];
     struct env_timer status_timer;
@@ -337,11 +349,20 @@ void cluster_sightings_tell(struct cluster *c);
 /* copies.c: twins, outdated directories and emptied ones are kept out. */
 /* Stores a ban and halts, if there is one. Call it at the end of each turn. */
 void cluster_copies_flush(struct cluster *c);
-/* These implement peer_events.introduce and .mistaken. */
+/* This implements peer_events.introduce. */
 uint32_t cluster_copies_introduce(void *owner,
                                   uint32_t number,
                                   uint8_t out_note[PEER_NOTE_BYTES_MAX]);
-void cluster_copies_mistaken(void *owner, const struct peer_hello *hello, uint32_t target);
+
+/* rivals.c: another cluster claims the addresses of this one. */
+enum rival {
+    RIVAL_NONE,
+    RIVAL_MET,
+    RIVAL_SERVING,
+};
+enum rival cluster_rival(const struct cluster *c);
+/* This implements peer_events.mistaken. */
+const char *cluster_mistaken(void *owner, const struct peer_hello *hello, uint32_t target);
 
 /* map_exchange.c: the newest map, and how it spreads. */
 /* Adopts the map with this text if it is newer. This implements catalog_options.map_stored. */

@@ -18,6 +18,7 @@
 
 #include "base/assert.h"
 #include "cluster/internal.h"
+#include "cluster/origin.h"
 
 /*
  * A node that was started alone takes itself for an emptied member if it is called for one so soon
@@ -27,7 +28,8 @@
 #define EMPTIED_AGE_MS 10000u
 #define EMPTIED_AGE_WITH_LEADER_MS 60000u
 
-static_assert(LINEAGE_NOTE_BYTES_MAX <= PEER_NOTE_BYTES_MAX, "a note fits into a hello");
+static_assert(LINEAGE_NOTE_BYTES_MAX + ORIGIN_NOTE_BYTES_MAX <= PEER_NOTE_BYTES_MAX,
+              "a note fits into a hello");
 
 /* ---- halting --------------------------------------------------------------------------------- */
 
@@ -67,7 +69,18 @@ enum status cluster_ban_error(const struct cluster *c, enum identity_ban ban, st
                          "--join. Only if that node is gone for good, %s",
                          c->identity.number,
                          advice);
+    case IDENTITY_BAN_REPLACED:
+        return error_set(error, STATUS_INVALID, "%s", refusal_text(REFUSAL_REPLACED));
     case IDENTITY_BAN_EMPTIED:
+        if (identity_initial_member_count(&c->identity) != 1) {
+            return error_set(error,
+                             STATUS_INVALID,
+                             "this directory is of a second cluster, which --auto-join founded "
+                             "while the first was out of reach. Bring the old directory back, or "
+                             "empty this one to join the first; dougong rescue can save its keys. "
+                             "To keep it as another cluster: dougong rebuild --keep-data --data %s",
+                             dir);
+        }
         return error_set(error,
                          STATUS_INVALID,
                          "this directory is new, but a cluster has a member at its address. Check "
@@ -93,6 +106,10 @@ static void on_ban_written(struct env_work *work)
     struct cluster *c = container_of(work, struct cluster, identity_write.work);
     if (c->identity_write.status != STATUS_OK) {
         env_log(c->env, ENV_LEVEL_WARNING, "%s", c->identity_write.error.text);
+    } else if (c->ban.reason == IDENTITY_BAN_REPLACED && c->options.want_stop(c->options.owner)) {
+        c->identity_write.is_under_way = false;
+        c->ban.starts_over = true;
+        return;
     }
     halt(c);
 }
@@ -100,12 +117,19 @@ static void on_ban_written(struct env_work *work)
 /* The ban is stored so that a restart cannot meet only nodes that know nothing (COPY-6). */
 void cluster_copies_flush(struct cluster *c)
 {
-    if (c->ban.reason == IDENTITY_BAN_NONE || c->identity_write.is_under_way) {
+    if (c->ban.reason == IDENTITY_BAN_NONE || c->identity_write.is_under_way ||
+        c->ban.starts_over) {
         return;
     }
     struct identity banned = c->identity;
     if (c->ban.start_number_seen > 0 && banned.level < LEVEL_LINEAGE) {
         banned.level = LEVEL_LINEAGE; /* The node had that level when it was sighted. */
+    }
+    if (c->ban.reason == IDENTITY_BAN_REPLACED && banned.level < LEVEL_STAND_INS) {
+        banned.level = LEVEL_STAND_INS;
+    }
+    if (origin_unattended_ms(c->map) != 0 && banned.level < LEVEL_LINEAGE) {
+        banned.level = LEVEL_LINEAGE; /* All builds with --auto-join understand it. */
     }
     if (banned.level < LEVEL_LINEAGE) {
         halt(c);
@@ -120,7 +144,7 @@ void cluster_copies_flush(struct cluster *c)
 }
 
 /* The halt waits for the end of the turn, so that the other node still gets its answer. */
-static void ban(struct cluster *c, enum identity_ban reason)
+void cluster_ban(struct cluster *c, enum identity_ban reason)
 {
     ensure(c->ban.reason == IDENTITY_BAN_NONE);
     c->ban.reason = reason;
@@ -210,7 +234,8 @@ uint32_t cluster_copies_introduce(void *owner,
         note.twin_stamp = p->twin_stamp;
         note.original_stamp = p->twin_stamp != 0 ? p->stamp : 0;
     }
-    return lineage_note_encode(&note, out_note);
+    uint32_t size = lineage_note_encode(&note, out_note);
+    return size + cluster_rivals_introduce(c, number, out_note + size);
 }
 
 /* The log of a running process falls behind a sighting only if its machine was set back whole. */
@@ -272,7 +297,7 @@ static enum peer_verdict judge_self(struct cluster *c,
         return PEER_ADMIT;
     }
     if (must_give_way(c, other_stamp)) {
-        ban(c, is_twin ? IDENTITY_BAN_TWIN : IDENTITY_BAN_OUTDATED);
+        cluster_ban(c, is_twin ? IDENTITY_BAN_TWIN : IDENTITY_BAN_OUTDATED);
     } else {
         reached("node: the original does not give way to one accuser");
     }
@@ -347,10 +372,8 @@ void cluster_copies_connected(struct cluster *c, const struct peer_hello *hello)
 
 /* ---- an emptied member ----------------------------------------------------------------------- */
 
-void cluster_copies_mistaken(void *owner, const struct peer_hello *hello, uint32_t target)
+void cluster_copies_mistaken(struct cluster *c, const struct peer_hello *hello, uint32_t target)
 {
-    struct cluster *c = owner;
-    cluster_auto_join_note_member(c, hello->number);
     const struct lineage_start *first = lineage_find(&c->identity.lineage, 1);
     bool was_founded_alone = identity_initial_member_count(&c->identity) == 1;
     if (c->state != NODE_STATE_RUNNING || !was_founded_alone || first == NULL ||
@@ -368,6 +391,6 @@ void cluster_copies_mistaken(void *owner, const struct peer_hello *hello, uint32
                 "node %" PRIu32 " of another cluster calls this address for its node %" PRIu32,
                 hello->number,
                 target);
-        ban(c, IDENTITY_BAN_EMPTIED);
+        cluster_ban(c, IDENTITY_BAN_EMPTIED);
     }
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cluster/internal.h"
+#include "cluster/rebuild.h"
 #include "config/address.h"
 
 static void new_id(struct env *env, uint8_t out_id[IDENTITY_ID_BYTES])
@@ -60,8 +61,9 @@ static enum status check_flags(struct cluster *c, struct error *error)
 {
     const struct cluster_options *o = &c->options;
     const struct identity *identity = &c->identity;
-    if (identity->has_joined && o->is_auto_join) {
-        return check_guest_list(o, error);
+    enum status s = o->is_auto_join ? check_guest_list(o, error) : STATUS_OK;
+    if (s != STATUS_OK || (identity->has_joined && o->is_auto_join)) {
+        return s;
     }
     if (identity->has_joined && o->initial_members != NULL) {
         return error_set(error,
@@ -81,7 +83,7 @@ static enum status check_flags(struct cluster *c, struct error *error)
                          "this directory belongs to a cluster already; --join needs an empty one");
     }
     struct bootstrap_flags flags;
-    enum status s = read_flags(c, &flags, error);
+    s = read_flags(c, &flags, error);
     if (identity->map != NULL &&
         (s != STATUS_OK || o->initial_members == NULL || o->join != NULL)) {
         flags.number = identity->number;
@@ -117,7 +119,11 @@ static enum status create_identity(struct cluster *c, struct error *error)
     new_id(c->env, node_id);
     new_id(c->env, cluster_id);
     if (is_guest) {
+        memcpy(cluster_id,
+               c->identity.cluster,
+               IDENTITY_ID_BYTES); /* It is set if it starts over. */
         c->identity = (struct identity){.has_joined = true, .level = LEVEL_MAP};
+        memcpy(c->identity.cluster, cluster_id, IDENTITY_ID_BYTES);
         memcpy(c->identity.node, node_id, IDENTITY_ID_BYTES);
     } else {
         bootstrap_identity(&c->identity, &flags, node_id, cluster_id);
@@ -132,6 +138,9 @@ enum status cluster_read_identity(struct cluster *c, struct error *error)
     enum status s = identity_load(c->env, dir, c->options.level_newest, identity, error);
     if (s != STATUS_OK) {
         return s;
+    }
+    if (identity->ban == IDENTITY_BAN_REPLACED && c->options.is_auto_join) {
+        return check_guest_list(&c->options, error);
     }
     if (identity->map != NULL && cluster_is_dismissed(identity->map, identity->number)) {
         return error_set(error,
@@ -149,7 +158,30 @@ enum status cluster_read_identity(struct cluster *c, struct error *error)
 enum status cluster_open_identity(struct cluster *c, struct error *error)
 {
     enum status s = cluster_read_identity(c, error);
+    if (s == STATUS_OK && c->identity.ban == IDENTITY_BAN_REPLACED) {
+        reached("node: a directory starts over");
+        s = node_set_aside(c->env, c->options.data_dir, &c->identity, error);
+        identity_deinit(&c->identity);
+        return s == STATUS_OK ? create_identity(c, error) : s;
+    }
     return s == STATUS_NOT_FOUND ? create_identity(c, error) : s;
+}
+
+void cluster_store_guest(struct cluster *c)
+{
+    struct error error;
+    ensure(c->identity.number == 0);
+    if (identity_store(c->env, c->options.data_dir, &c->identity, &error) != STATUS_OK) {
+        env_halt(c->env, "%s", error.text);
+    }
+}
+
+void cluster_renew_guest(struct cluster *c)
+{
+    new_id(c->env, c->identity.node);
+    memcpy(c->profile.id, c->identity.node, IDENTITY_ID_BYTES);
+    peers_set_id(c->peers, c->identity.node);
+    cluster_store_guest(c);
 }
 
 /* A rebuild needs at least three nodes, so that the others are a majority (rebuild.c). */

@@ -49,7 +49,11 @@ static void print_id(const char *name, const uint8_t id[IDENTITY_ID_BYTES], stru
     buf_append_text(out, "\n");
 }
 
-static const char *const ban_names[IDENTITY_BAN_COUNT] = {"none", "outdated", "twin", "emptied"};
+static const char *const ban_names[IDENTITY_BAN_COUNT] = {"none",
+                                                          "outdated",
+                                                          "twin",
+                                                          "emptied",
+                                                          "replaced"};
 
 static void print_start(const char *name, const struct lineage_start *start, struct buf *out)
 {

@@ -11,6 +11,11 @@
 #include "placement/map.h"
 
 #define IDENTITY_FILE "node"
+/* This empty file is an order of `dougong init`. A founder that waits removes it at once. */
+#define IDENTITY_INIT_FILE "init"
+#define IDENTITY_KNOWS_CLUSTER                                                                     \
+    "has met a member of the cluster, so it only joins. If that cluster is gone for good, stop "   \
+    "all nodes and empty their directories"
 
 #define IDENTITY_ID_BYTES MAP_ID_BYTES
 /* This is the format at LEVEL_FIRST. Each level adds one, so older builds refuse the directory. */
@@ -28,6 +33,7 @@ enum identity_ban {
     IDENTITY_BAN_OUTDATED, /* Another node has seen a later state of this one. */
     IDENTITY_BAN_TWIN,     /* Another process was running as this node. */
     IDENTITY_BAN_EMPTIED,  /* It has founded a cluster at the address of a member of another. */
+    IDENTITY_BAN_REPLACED, /* With --auto-join its next start sets it aside, and joins anew. */
     IDENTITY_BAN_COUNT
 };
 
@@ -37,8 +43,9 @@ struct identity {
     bool has_joined;                 /* It is no initial member, and does not know them. */
     char initial_members[IDENTITY_LIST_BYTES_MAX + 1]; /* --cluster as given, or "" */
     uint32_t groups;                                   /* data groups of the cluster */
-    bool is_formed;                     /* Once this is set, members and cluster never change. */
-    uint8_t cluster[IDENTITY_ID_BYTES]; /* the same on all members; zeros until formed */
+    bool is_formed; /* Once this is set, members and cluster never change. */
+    /* All members have the same. It is zeros until formed, unless a guest has met a member. */
+    uint8_t cluster[IDENTITY_ID_BYTES];
     /* Element [number - 1] is that initial member's node id, ours included; zeros if unknown. */
     uint8_t members[IDENTITY_INITIAL_MEMBERS_MAX][IDENTITY_ID_BYTES];
     uint32_t start_number;  /* starts so far; never repeats (DUP-1, TXN-11) */

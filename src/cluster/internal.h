@@ -96,6 +96,10 @@ void cluster_copies_connected(struct cluster *c, const struct peer_hello *hello)
 /* These take a LINEAGE_MESSAGE_CLAIMED and a LINEAGE_MESSAGE_ALIVE. */
 void cluster_copies_claimed(struct cluster *c, uint32_t from, const struct sighting *claimant);
 void cluster_copies_alive(struct cluster *c, uint32_t from, const struct sighting *claimant);
+/* A member of another cluster has called this address for that node. */
+void cluster_copies_mistaken(struct cluster *c, const struct peer_hello *hello, uint32_t target);
+/* Ends all connections. The node stores the ban at the end of the turn, and then halts. */
+void cluster_ban(struct cluster *c, enum identity_ban reason);
 /* Returns false if the hello has no valid note. */
 MUST_CHECK bool cluster_note_of(const struct peer_hello *hello, struct lineage_note *out_note);
 /* Says why the directory must not be used and what to do, and returns INVALID. */
@@ -124,6 +128,7 @@ enum map_message {
     MAP_MESSAGE_VERDICT = 18, /* on splits, in words */
     MAP_MESSAGE_PROBE = 19,   /* asks the receiver to try the sender's peer address */
     MAP_MESSAGE_PROBED = 20,
+    MAP_MESSAGE_GIVE_WAY = 21, /* An older cluster has the addresses of this one. */
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void cluster_map_message_start(struct buf *out, enum map_message type);
@@ -186,16 +191,46 @@ MUST_CHECK enum status cluster_split_receive(struct cluster *c,
                                              struct bytes body);
 
 /* auto_join.c */
-/* Makes the founders the seeds of this guest. */
+/* Makes the other founders this node's seeds. Returns its own place among them, or 0. */
+uint32_t cluster_auto_join_seed(struct cluster *c);
+/* Does that for a guest, which may then come to found. */
 void cluster_auto_join_start(struct cluster *c);
-/* Notes that this member of a formed cluster has greeted. */
-void cluster_auto_join_note_member(struct cluster *c, uint32_t number);
+/* Notes that a member of a formed cluster has greeted this guest. Its address may be empty. */
+void cluster_auto_join_note_member(struct cluster *c,
+                                   const struct peer_hello *hello,
+                                   const char *address);
 /* Returns true once it has given the guest a founder's identity, which the caller must store. */
 bool cluster_auto_join_founds(struct cluster *c, uint32_t passed_ms);
-/* Returns true if this node has joined by --auto-join, and a join took the other's address. */
+
+/* stand_ins.c */
+/* Returns true if another node has taken this one's peer address. */
+bool cluster_is_displaced(const struct map *map, uint32_t number);
+/* Returns true if the node with this id was displaced, and is no member any more. */
+bool cluster_was_replaced(const struct map *map, const uint8_t id[MAP_ID_BYTES]);
+/* Returns true if this node has --auto-join, and may be standing in for the other. */
 bool cluster_is_predecessor(const struct cluster *c, uint32_t number);
-/* Returns a draft of the map that removes a predecessor, or NULL. */
-struct map *cluster_auto_join_replace(const struct cluster *c);
+/* Returns BUSY, with the reason, while no guest may take this peer address from a member. */
+MUST_CHECK enum status cluster_check_stand_in(const struct cluster *c,
+                                              const char *address,
+                                              struct error *error);
+/* Returns a draft of the map with the next step in replacing a member, or NULL. */
+struct map *cluster_replace_displaced(const struct cluster *c);
+/* Has the node stop, and start again as a guest. No group may count on its directory. */
+void cluster_start_over(struct cluster *c);
+/* Halts a node that learns of its removal, or lets it start over. */
+void cluster_end_membership(struct cluster *c, bool was_replaced);
+
+/* rivals.c */
+/* Writes at most ORIGIN_NOTE_BYTES_MAX for a hello to that node or to any. Returns the size. */
+uint32_t cluster_rivals_introduce(const struct cluster *c, uint32_t number, uint8_t *out);
+/* A rival has answered at the address of that node, or of a seed if the number is 0. */
+void cluster_rivals_refused(struct cluster *c, uint32_t number);
+/* Halts the cluster if its founding was unattended, unless an operator has chosen to keep it. */
+void cluster_rivals_give_way(struct cluster *c);
+
+/* directory.c: These block the loop, which is harmless because a guest serves no client. */
+void cluster_store_guest(struct cluster *c);
+void cluster_renew_guest(struct cluster *c);
 
 /* join.c */
 /* Logs why the node cannot join yet, or halts if it never can. */

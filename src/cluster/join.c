@@ -100,7 +100,11 @@ static const char *seed_text(const struct cluster *c)
 static void log_silence(const struct cluster *c)
 {
     const struct joining *j = &c->joining;
-    if (j->founder_number == 0) {
+    if (identity_id_is_set(c->identity.cluster) && !j->was_answered) {
+        env_log(c->env,
+                ENV_LEVEL_WARNING,
+                "no member answers; this directory " IDENTITY_KNOWS_CLUSTER);
+    } else if (j->founder_number == 0) {
         env_log(c->env,
                 ENV_LEVEL_WARNING,
                 j->was_answered ? "not admitted yet; has the cluster of %s a majority? Still trying"
@@ -120,6 +124,10 @@ static void ask_due(struct env_timer *timer)
     if (c->identity.map != NULL) {
         become_member(c);
         return;
+    }
+    if (j->is_id_spent) {
+        j->is_id_spent = false;
+        cluster_renew_guest(c);
     }
     if (cluster_auto_join_founds(c, ASK_MS)) {
         end_as_guest(c);
@@ -174,7 +182,9 @@ void cluster_join_refused(struct cluster *c, bool is_final, struct bytes text)
     for (size_t i = 0; i < text.size && i + 1 < sizeof reason; i++) {
         reason[i] = (char)(text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
     }
-    if (is_final) {
+    if (c->options.is_auto_join && refusal_of(reason) == REFUSAL_REPLACED) {
+        c->joining.is_id_spent = true;
+    } else if (is_final) {
         env_halt(c->env, "this node cannot join: %s", reason);
     } else if (strcmp(reason, c->joining.notice) != 0) {
         memcpy(c->joining.notice, reason, sizeof reason);
@@ -259,6 +269,7 @@ void cluster_join_answer(void *owner,
 {
     struct cluster *c = owner;
     struct request r;
+    struct error error;
     if (!decode_request(message, &r) || memcmp(r.profile.id, hello->node_id, MAP_ID_BYTES) != 0) {
         c->stats->messages_malformed++;
         return;
@@ -269,6 +280,8 @@ void cluster_join_answer(void *owner,
     } else if (map_has_node(c->map, number)) {
         cluster_map_message_start(out_answer, MAP_MESSAGE_MAP);
         map_print(c->map, out_answer);
+    } else if (cluster_was_replaced(c->map, r.profile.id)) {
+        refuse(out_answer, MAP_MESSAGE_NEVER, refusal_text(REFUSAL_REPLACED));
     } else if (number != 0) {
         refuse(out_answer, MAP_MESSAGE_NEVER, "it " REFUSAL_WAS_REMOVED);
     } else if (peers_guest_is_distant(c->peers) &&
@@ -284,6 +297,8 @@ void cluster_join_answer(void *owner,
                "the cluster has as many nodes as it can; remove one");
     } else if (is_address_in_use(c, r.profile.peer)) {
         refuse(out_answer, MAP_MESSAGE_WAIT, "a running node has its peer address; give --peer");
+    } else if (cluster_check_stand_in(c, r.profile.peer, &error) != STATUS_OK) {
+        refuse(out_answer, MAP_MESSAGE_WAIT, error.text);
     } else if (!r.has_password || check_password(c, &r, out_answer)) {
         cluster_keeper_apply(c, &r.profile);
     }

@@ -94,7 +94,8 @@ struct lineage_note {
     uint64_t original_stamp; /* the start that was running then */
 };
 
-#define LINEAGE_NOTE_BYTES_MAX (96u + 20u * LINEAGE_STARTS_MAX)
+#define LINEAGE_NOTE_BYTES(starts) (96u + 20u * (starts))
+#define LINEAGE_NOTE_BYTES_MAX LINEAGE_NOTE_BYTES(LINEAGE_STARTS_MAX)
 /* Returns the size. */
 uint32_t lineage_note_encode(const struct lineage_note *note, uint8_t out[LINEAGE_NOTE_BYTES_MAX]);
 /* Returns false for an invalid note, and for none, as older builds send. Extra bytes are ignored.

@@ -4,7 +4,7 @@
  * the stored map, so whoever comes second learns the newer map and looks again (MOVE-10).
  *
  *   who                        reports
- *   any node                   its own profile, its predecessor, and nodes that ask it to join
+ *   any node                   its own profile, displaced members, and nodes that ask it to join
  *   a group's leader           the roles of its replicas, those that have left, the end of a split
  *   the metadata's leader      which nodes are down, how far a removal has got, sizes, and load
  *
@@ -395,7 +395,7 @@ static void run(struct cluster *c)
     }
     ensure(k->draft == NULL);
     if (k->has_ticked || cluster_is_small(c)) {
-        k->draft = cluster_auto_join_replace(c);
+        k->draft = k->has_ticked ? cluster_replace_displaced(c) : NULL;
         report_nodes(c);
         report_options(c);
         report_roles(c);

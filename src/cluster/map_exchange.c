@@ -131,8 +131,8 @@ void cluster_map_adopt(struct cluster *c, struct map *map)
         return;
     }
     if (!map_has_node(map, self) || map_find_id(map, c->identity.node) != self) {
+        cluster_end_membership(c, cluster_was_replaced(map, c->identity.node));
         map_destroy(map);
-        env_halt(c->env, "this node " REFUSAL_WAS_REMOVED);
         return;
     }
     ensure_slow(map_is_valid(map));
@@ -349,6 +349,9 @@ enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes m
         return cluster_receive_probe(c, from, body);
     case MAP_MESSAGE_PROBED:
         return cluster_receive_probed(c, from, body);
+    case MAP_MESSAGE_GIVE_WAY:
+        cluster_rivals_give_way(c);
+        return STATUS_OK;
     case MAP_MESSAGE_VERDICT:
         return cluster_growth_receive_verdict(c, body);
     default:

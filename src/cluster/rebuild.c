@@ -101,13 +101,14 @@ static enum status open_identity(struct env *env,
 /* Each rebuild gets its own directory, so that nothing is ever overwritten. */
 static enum status make_aside(struct env *env,
                               const char *dir,
+                              const char *kind,
                               char out_aside[DISK_PATH_BYTES],
                               struct error *error)
 {
     enum status s = STATUS_EXISTS;
     for (unsigned n = 1; n <= DAMAGED_MAX && s == STATUS_EXISTS; n++) {
-        char name[sizeof "damaged.1000"];
-        (void)snprintf(name, sizeof name, "damaged.%u", n);
+        char name[sizeof "replaced.1000"];
+        (void)snprintf(name, sizeof name, "%s.%u", kind, n);
         disk_path(out_aside, dir, name);
         s = env_dir_create(env, out_aside);
     }
@@ -141,6 +142,35 @@ static enum status move_aside(struct env *env,
     return s == STATUS_OK ? s : error_set(error, s, "%s: cannot be moved to %s", from, aside);
 }
 
+static enum status move_data(struct env *env,
+                             const char *dir,
+                             const char *kind,
+                             char out_aside[DISK_PATH_BYTES],
+                             struct error *error)
+{
+    enum status s = make_aside(env, dir, kind, out_aside, error);
+    s = s == STATUS_OK ? move_aside(env, dir, out_aside, "log", error) : s;
+    return s == STATUS_OK ? move_aside(env, dir, out_aside, "store", error) : s;
+}
+
+enum status node_set_aside(struct env *env,
+                           const char *data_dir,
+                           const struct identity *identity,
+                           struct error *error)
+{
+    char aside[DISK_PATH_BYTES];
+    enum status s = move_data(env, data_dir, "replaced", aside, error);
+    s = s == STATUS_OK ? identity_store(env, aside, identity, error) : s;
+    if (s == STATUS_OK) {
+        env_log(env,
+                ENV_LEVEL_WARNING,
+                "replaced node=%" PRIu32 " moved_to=%s: delete that once the cluster is healthy",
+                identity->number,
+                aside);
+    }
+    return s;
+}
+
 enum status node_rebuild(struct env *env, const char *data_dir, struct error *error)
 {
     struct identity identity = {0};
@@ -150,13 +180,7 @@ enum status node_rebuild(struct env *env, const char *data_dir, struct error *er
         s = check(&identity, data_dir, error);
     }
     if (s == STATUS_OK) {
-        s = make_aside(env, data_dir, aside, error);
-    }
-    if (s == STATUS_OK) {
-        s = move_aside(env, data_dir, aside, "log", error);
-    }
-    if (s == STATUS_OK) {
-        s = move_aside(env, data_dir, aside, "store", error);
+        s = move_data(env, data_dir, "damaged", aside, error);
     }
     /* An unformed node has not voted (NODE-5), so it has nothing to forget. It keeps replica epoch
      * 0, which the groups' initial configurations name. */

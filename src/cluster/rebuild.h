@@ -1,8 +1,10 @@
-/* An operator runs these on the directory of a stopped node. */
+/* These work on the directory of a stopped node. */
 #ifndef CLUSTER_REBUILD_H
 #define CLUSTER_REBUILD_H
 
 #include "env/env.h"
+
+struct identity;
 
 /*
  * Repairs a stopped node whose log or store is damaged. Moves both to DIR/damaged.N and raises the
@@ -17,5 +19,13 @@ MUST_CHECK enum status node_rebuild(struct env *env, const char *data_dir, struc
  * time. What the node has acknowledged since may be lost (COPY-7). The call blocks.
  */
 MUST_CHECK enum status node_waive(struct env *env, const char *data_dir, struct error *error);
+/*
+ * Moves log and store to DIR/replaced.N, beside a copy of the identity. The caller has locked DIR.
+ * The call blocks, and may be repeated after an error or a crash.
+ */
+MUST_CHECK enum status node_set_aside(struct env *env,
+                                      const char *data_dir,
+                                      const struct identity *identity,
+                                      struct error *error);
 
 #endif

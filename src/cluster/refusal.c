@@ -16,6 +16,13 @@ static const struct {
     {"this node " REFUSAL_WAS_REMOVED, REFUSAL_REMOVED, false},
     {REFUSAL_UPGRADE_FIRST, REFUSAL_TOO_EARLY, false},
     {"this is another cluster: the cluster ids differ", REFUSAL_OTHER_CLUSTER, false},
+    {"this node was replaced and was removed from the cluster; without --auto-join, empty its "
+     "directory",
+     REFUSAL_REPLACED,
+     false},
+    {"this is another cluster: the cluster ids differ, and both claim this address",
+     REFUSAL_RIVAL,
+     false},
     {REFUSAL_ADVICE, REFUSAL_FINAL, true},
     /* Older builds end their final refusals with advice that names an option they do not have. */
     {"use --join", REFUSAL_FINAL, true},

@@ -16,7 +16,9 @@ enum refusal {
     REFUSAL_REMOVED,
     REFUSAL_TOO_EARLY, /* The cluster has no map yet, so no node can join. */
     REFUSAL_OTHER_CLUSTER,
-    REFUSAL_UNKNOWN, /* It has no sentence of its own. */
+    REFUSAL_REPLACED, /* It was removed after another node had taken its address. */
+    REFUSAL_RIVAL,    /* The other cluster has the very address that was called. */
+    REFUSAL_UNKNOWN,  /* It has no sentence of its own. */
 };
 
 const char *refusal_text(enum refusal refusal);

@@ -156,6 +156,15 @@ static const struct verb verbs[] = {
         .options = options_cert_table,
     },
     {
+        .name = "init",
+        .usage = " [options]",
+        .summary = "founds the cluster of nodes that have --await-init",
+        .about = "lets new nodes with --await-init found their cluster, and waits until they\n"
+                 "have. Run it once, beside one founder. Never run it at each start: after a loss\n"
+                 "of volumes it could found a second cluster.\n",
+        .options = options_init_table,
+    },
+    {
         .name = "rebuild",
         .usage = " --data DIR [--keep-data]",
         .summary = "lets a damaged node take its data from the others",

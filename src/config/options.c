@@ -174,6 +174,9 @@ static enum status refuse_address(const char *name, const char *address, struct 
 /* Fewer founders could not admit the successor of one, and a single one would found again. */
 static enum status check_auto_join(const struct options *o, struct error *error)
 {
+    if (o->awaits_init && !o->is_auto_join) {
+        return error_set(error, STATUS_INVALID, "--await-init needs --auto-join");
+    }
     bool has_three = o->cluster != NULL && strchr(o->cluster, ',') != strrchr(o->cluster, ',');
     if (!o->is_auto_join || (o->join.count > 0 ? o->cluster == NULL : has_three)) {
         return STATUS_OK;
@@ -346,6 +349,25 @@ enum status options_parse(int arg_count,
 }
 
 /* ---- the other verbs ------------------------------------------------------------------------- */
+
+enum status options_parse_init(int arg_count,
+                               char **args,
+                               const char *default_data,
+                               struct options_init *out_options,
+                               struct error *error)
+{
+    struct options_init o = {.data = default_data};
+    struct parser p = {.table = options_init_table, .to = &o};
+    enum status s = parser_run(&p, arg_count, args, error);
+    o.repeated = p.repeated;
+    if (s == STATUS_OK && !is_given(o.data)) {
+        s = error_set(error, STATUS_INVALID, "--data DIR is required");
+    }
+    if (s == STATUS_OK) {
+        *out_options = o;
+    }
+    return s;
+}
 
 enum status options_parse_rebuild(int arg_count,
                                   char **args,

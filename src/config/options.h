@@ -57,6 +57,7 @@ struct options {
     const char *config; /* the file that was read, or NULL */
     bool only_checks;
     bool is_auto_join;
+    bool awaits_init;
     uint16_t maxmemory_mask; /* a bit for each of maxmemory_databases */
     const char *log_format;
     const char *log_level;
@@ -120,6 +121,13 @@ struct options {
     uint32_t log_segments;         /* log_size in segments */
     const char *repeated;          /* see options_parse */
     struct options_small_sizes small_sizes;
+};
+
+/* `dougong init` */
+struct options_init {
+    const char *data;
+    uint32_t timeout_ms;
+    const char *repeated;
 };
 
 /* `dougong rebuild` */
@@ -251,6 +259,12 @@ MUST_CHECK enum status options_settle(struct options *o, struct error *error);
  * Only a node that has moved may start like that.
  */
 MUST_CHECK enum status options_check_founder(const struct options *o, struct error *error);
+/* default_data may be NULL. */
+MUST_CHECK enum status options_parse_init(int arg_count,
+                                          char **args,
+                                          const char *default_data,
+                                          struct options_init *out_options,
+                                          struct error *error);
 MUST_CHECK enum status options_parse_rebuild(int arg_count,
                                              char **args,
                                              struct options_rebuild *out_options,

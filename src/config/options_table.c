@@ -27,8 +27,11 @@ const struct option options_server_table[] = {
              "to 16, and the same list on each. Default: a cluster of one."},
     {"--auto-join", NULL, OPTION_FLAG, offsetof(struct options, is_auto_join),
      .help = "lets all nodes have the same --cluster, as in containers. An empty DIR founds\n"
-             "the cluster only if all founders are new. Otherwise it joins, and removes the\n"
+             "the cluster only if all founders are new. Otherwise it joins, and replaces the\n"
              "member that had its address. With --join it never founds."},
+    {"--await-init", NULL, OPTION_FLAG, offsetof(struct options, awaits_init),
+     .help = "with --auto-join, new founders wait for `dougong init`. Then lost volumes never\n"
+             "lead to a second cluster."},
     {"--join", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, join),
      .help = "makes an empty DIR a member of the cluster of this node, named by its address for\n"
              "peers or for clients. Give up to 16. Later starts do not need it"},
@@ -240,6 +243,15 @@ const struct option options_server_table[] = {
     {"--insecure", NULL, OPTION_FLAG, offsetof(struct options, insecure),
      .help = "allow --listen, --peer and --http beyond loopback without all of these: a password,\n"
              "no plain port for clients there, and --tls-cluster yes."},
+    {.name = NULL},
+};
+
+const struct option options_init_table[] = {
+    {"--data", "DIR", OPTION_TEXT, offsetof(struct options_init, data),
+     .help = "the directory of one founder, which runs. Default: DOUGONG_DATA."},
+    {"--timeout", "TIME", OPTION_DURATION, offsetof(struct options_init, timeout_ms),
+     .min = 100, .max = 86400000, .fallback = "2m",
+     .help = "how long to wait for all founders"},
     {.name = NULL},
 };
 

@@ -46,6 +46,7 @@ struct option {
 
 /* Each table ends with an option whose name is NULL. */
 extern const struct option options_server_table[];
+extern const struct option options_init_table[];
 extern const struct option options_rebuild_table[];
 extern const struct option options_local_table[];
 extern const struct option options_cert_table[];

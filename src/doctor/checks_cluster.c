@@ -30,6 +30,18 @@ void check_not_formed(const struct exam *e, struct finding *f)
     }
 }
 
+void check_second_cluster(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        if (exam_figure(e, n, HEALTH_IS_RIVAL_SERVING) != 0) {
+            finding_add(f, n, "is called by another cluster, which serves too");
+            f->severity = SEVERITY_BROKEN;
+        } else if (exam_figure(e, n, HEALTH_HAS_RIVAL) != 0) {
+            finding_add(f, n, "has met another cluster that claims the same addresses");
+        }
+    }
+}
+
 void check_loading(const struct exam *e, struct finding *f)
 {
     exam_each(n, e) {

@@ -31,6 +31,14 @@ static const struct check {
      "The first start needs all founders. Until they have met, commands with keys get CLUSTERDOWN.",
      "Start each founder with `dougong server`, all with the same --cluster and --groups. If they "
      "run, their logs say why they refuse each other."},
+    {"second-cluster",
+     SEVERITY_WARNING,
+     check_second_cluster,
+     "Clients that reach the other cluster see other keys, and get the same locks. One that "
+     "--auto-join has founded by accident halts when the first one calls it.",
+     "The log lines `second_cluster` have its addresses. Stop the nodes of the cluster that you do "
+     "not want, save its keys with `dougong rescue` if you need them, and empty their directories. "
+     "With --await-init no cluster is founded by accident."},
     {"majority-lost",
      SEVERITY_BROKEN,
      check_majority_lost,

@@ -60,6 +60,8 @@ enum health_figure {
     HEALTH_CLOCK_STATE,         /* enum clock_state */
     HEALTH_TIME_MS,             /* cluster time at the moment of HEALTH_WALL_MS */
     HEALTH_TIME_AHEAD_MS,       /* how far a group that it leads is ahead of that */
+    HEALTH_HAS_RIVAL,           /* Another cluster claims addresses of this one. */
+    HEALTH_IS_RIVAL_SERVING,
     HEALTH_FIGURE_COUNT
 };
 

@@ -16,6 +16,7 @@
 #include "main/export.h"
 #include "main/http_port.h"
 #include "main/import.h"
+#include "main/init.h"
 #include "main/large_blocks.h"
 #include "main/local.h"
 #include "main/lock.h"
@@ -39,6 +40,7 @@ struct program {
     struct uv_env *env;
     struct node *node;
     struct env_timer trim;
+    bool is_terminated; /* by a signal */
 };
 
 static const struct query queries[] = {
@@ -86,6 +88,7 @@ static void on_signal(void *owner, int signal_number)
     if (signal_number == SIGHUP) {
         node_reload(program->node);
     } else {
+        program->is_terminated = true;
         node_stop(program->node, on_stopped, program);
     }
 }
@@ -178,6 +181,7 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .open_engine = is_mem ? open_mem : NULL,
         .is_store_volatile = is_mem,
         .is_auto_join = options->is_auto_join,
+        .awaits_init = options->awaits_init,
         .cluster = options->cluster,
         .join = point_at(&options->join, lists->join),
         .peer_listen = options->peer_listen[0] != '\0' ? options->peer_listen : NULL,
@@ -202,7 +206,7 @@ static struct node_options node_options_of(const struct configuration *c, struct
     };
 }
 
-static int run(struct configuration *c)
+static int run_node(struct configuration *c, bool *out_starts_over)
 {
     const struct options *options = &c->options;
     struct addresses lists;
@@ -237,10 +241,23 @@ static int run(struct configuration *c)
         uv_env_run(program.env);
     }
     int exit_status = usage_exit_status(s, &error);
+    *out_starts_over = node_starts_over(program.node) && !program.is_terminated;
     uv_env_destroy(program.env);
     http_port_deinit(&http);
     node_destroy(program.node);
     return exit_status;
+}
+
+static int run(struct configuration *c)
+{
+    for (;;) {
+        bool starts_over = false;
+        int exit_status = run_node(c, &starts_over);
+        if (!starts_over) {
+            return exit_status;
+        }
+        process_heed_signals();
+    }
 }
 
 static void never_accepted(struct env_listener *listener, struct env_conn *conn, const char *peer)
@@ -299,6 +316,7 @@ static const struct {
     int (*run)(int arg_count, char **args);
 } verbs[] = {
     {"server", serve},
+    {"init", init_run},
     {"rebuild", rebuild_run},
     {"rescue", rescue_run},
     {"cert", cert_run},

@@ -25,6 +25,7 @@ main_lib = static_library(
         'guard.c',
         'http_port.c',
         'import.c',
+        'init.c',
         'input.c',
         'key_file.c',
         'link.c',

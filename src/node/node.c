@@ -192,6 +192,7 @@ static void init_cluster(struct node *node)
         .split_after_ms = o->split_after_ms > 0 ? o->split_after_ms : NODE_SPLIT_AFTER_MS_DEFAULT,
         .splitting = splitting_of(o),
         .is_auto_join = o->is_auto_join,
+        .awaits_init = o->awaits_init,
         .loop_cpu_us = o->loop_cpu_us,
         .initial_members = o->cluster,
         .version = DOUGONG_VERSION,

@@ -77,6 +77,7 @@ struct node_options {
      */
     bool is_store_volatile;
     bool is_auto_join; /* A new directory founds only if all of `cluster` are new, else it joins. */
+    bool awaits_init;  /* Even then it founds only on an order of `dougong init`. */
     /* With neither `cluster` nor `join`, a new directory becomes a cluster of one. */
     const char *cluster;          /* initial members "h:p,h:p,…", the same list on each of them */
     const char *const *join;      /* addresses of members, NULL-terminated; may be NULL */
@@ -217,6 +218,9 @@ MUST_CHECK enum status node_check(struct node *node, struct error *error);
  * then get none.
  */
 void node_stop(struct node *node, void (*stopped)(void *owner), void *owner);
+
+/* Returns true if the node wants to stop so that a new one starts on its directory (MOVE-14). */
+bool node_starts_over(const struct node *node);
 
 /* Looks for changed certificates at once, which a started node otherwise does every 2 s. */
 void node_reload(struct node *node);

@@ -204,7 +204,7 @@ static void on_disconnected(void *owner, uint32_t number)
 const struct peer_events node_peer_events = {
     .judge = cluster_judge,
     .introduce = cluster_copies_introduce,
-    .mistaken = cluster_copies_mistaken,
+    .mistaken = cluster_mistaken,
     .refused = cluster_refused,
     .probed = cluster_probed,
     .connected = on_connected,

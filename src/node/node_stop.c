@@ -147,6 +147,11 @@ void node_stop_flush(struct node *node)
     }
 }
 
+bool node_starts_over(const struct node *node)
+{
+    return node->cluster.ban.starts_over;
+}
+
 void node_stop(struct node *node, void (*stopped)(void *owner), void *owner)
 {
     if (node->cluster.state != NODE_STATE_RUNNING && node->cluster.state != NODE_STATE_JOINING) {

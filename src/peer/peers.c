@@ -54,6 +54,7 @@ static void each_peer(struct peers *p, void (*fn)(struct peer *peer))
 {
     each_of(p->nodes, (size_t)p->last + 1, fn);
     each_of(p->seeds, PEER_SEEDS_MAX, fn);
+    each_of(&p->caller, 1, fn);
     each_of(p->guests, PEER_GUESTS_MAX, fn);
 }
 
@@ -107,7 +108,7 @@ static void end_all(struct peers *p)
     each_peer(p, end_peer);
 }
 
-void peers_add_seed(struct peers *p, const char *address)
+static struct peer *add_seed(struct peers *p, const char *address)
 {
     size_t at = 0;
     while (p->seeds[at] != NULL) {
@@ -117,21 +118,50 @@ void peers_add_seed(struct peers *p, const char *address)
     p->seeds[at] = peer_create(p, PEER_SEED);
     peer_set_address(p->seeds[at], address);
     peer_dial_soon(p->seeds[at]);
+    return p->seeds[at];
 }
 
-void peers_set_new(struct peers *p, bool is_new)
+void peers_add_founder(struct peers *p, const char *address)
 {
-    p->is_new = is_new;
+    add_seed(p, address)->is_founder = true;
 }
 
-bool peers_are_seeds_new(const struct peers *p)
+void peers_set_caller(struct peers *p, const char *address)
 {
-    for (size_t i = 0; i < PEER_SEEDS_MAX; i++) {
-        if (p->seeds[i] != NULL && !p->seeds[i]->is_new) {
-            return false;
+    if (p->caller == NULL) {
+        p->caller = peer_create(p, PEER_SEED);
+    }
+    if (p->caller->dial == NULL) {
+        peer_set_address(p->caller, address);
+        peer_dial_soon(p->caller);
+    }
+}
+
+void peers_set_founding(struct peers *p, enum peer_founding founding)
+{
+    p->founding = founding;
+}
+
+enum peer_founding peers_founding_of_seeds(const struct peers *p)
+{
+    enum peer_founding highest = PEER_FOUNDING_NEW;
+    for (size_t i = 0; i < PEER_SEEDS_MAX && p->seeds[i] != NULL; i++) {
+        if (p->seeds[i]->said == PEER_FOUNDING_NONE) {
+            return PEER_FOUNDING_NONE;
+        }
+        if (p->seeds[i]->said > highest) {
+            highest = p->seeds[i]->said;
         }
     }
-    return true;
+    return highest;
+}
+
+void peers_set_id(struct peers *p, const uint8_t node_id[PEER_ID_BYTES])
+{
+    ensure(p->options.self == 0);
+    end_all(p);
+    memcpy(p->options.node_id, node_id, PEER_ID_BYTES);
+    each_peer(p, peer_dial_soon);
 }
 
 void peers_set_count(struct peers *p, uint32_t count)
@@ -332,7 +362,7 @@ struct peers *peers_create(struct env *env,
         peers_set_address(p, n, options->addresses[n - 1]);
     }
     for (size_t i = 0; options->seeds != NULL && options->seeds[i] != NULL; i++) {
-        peers_add_seed(p, options->seeds[i]);
+        (void)add_seed(p, options->seeds[i]);
     }
     return p;
 }

@@ -69,7 +69,7 @@ enum peer_class {
 #define PEER_JUDGE_MS 10u
 #define PEER_WAIT_MS 3000u
 /* The owner may add so many bytes to a hello. */
-#define PEER_NOTE_BYTES_MAX 512u
+#define PEER_NOTE_BYTES_MAX 768u
 /* A guest is a node that has no number yet. So many may be connected, each for so long. */
 #define PEER_GUESTS_MAX 8u
 #define PEER_GUEST_MS 10000u
@@ -102,6 +102,13 @@ struct peer_hello {
     uint8_t note[PEER_NOTE_BYTES_MAX]; /* what the peer's owner has added; see introduce() */
 };
 
+/* A node that is not part of a formed cluster tells this to the guests that call it (MOVE-13). */
+enum peer_founding {
+    PEER_FOUNDING_NONE,
+    PEER_FOUNDING_NEW,     /* It knows of no cluster. */
+    PEER_FOUNDING_ORDERED, /* Besides, an operator has told it to found one. */
+};
+
 enum peer_verdict {
     PEER_REFUSE,
     PEER_REFUSE_WITH_HELLO, /* The peer is sent this node's hello first, for the note in it. */
@@ -127,8 +134,11 @@ struct peer_events {
     /* Writes the note of a hello for that node, or for any if it is 0. Returns its size. Optional.
      */
     uint32_t (*introduce)(void *owner, uint32_t number, uint8_t out_note[PEER_NOTE_BYTES_MAX]);
-    /* A member of another cluster has dialled this address for one of its nodes. Optional. */
-    void (*mistaken)(void *owner, const struct peer_hello *hello, uint32_t target);
+    /*
+     * A member of another cluster has dialled this address for its node `target`, or as a seed if
+     * that is 0. Returns a reason to refuse it with, or NULL for the usual one. Optional.
+     */
+    const char *(*mistaken)(void *owner, const struct peer_hello *hello, uint32_t target);
     /* The peer refused us for this reason. */
     void (*refused)(void *owner, uint32_t number, const char *reason);
     /* A peers_probe has ended. The failure is NULL if the node has answered at its address. */
@@ -174,12 +184,18 @@ void peers_set_epoch(struct peers *p, uint32_t map_epoch);
 void peers_set_self(struct peers *p, uint32_t number, uint32_t start_number);
 /* Sets the number of founders, for a guest that becomes one of them. */
 void peers_set_count(struct peers *p, uint32_t count);
-/* Adds one of at most PEER_SEEDS_MAX seeds. The address is copied. */
-void peers_add_seed(struct peers *p, const char *address);
-/* A new node knows of no cluster, and tells that to the guests that call it (MOVE-13). */
-void peers_set_new(struct peers *p, bool is_new);
-/* Returns true if each seed has answered its last call by saying that it is new. */
-bool peers_are_seeds_new(const struct peers *p);
+/* Gives a guest another id. Its connections end. */
+void peers_set_id(struct peers *p, const uint8_t node_id[PEER_ID_BYTES]);
+/*
+ * Adds a founder's address as one of at most PEER_SEEDS_MAX seeds. A member also dials it while no
+ * node has that address, so that a new node there hears of the cluster. The address is copied.
+ */
+void peers_add_founder(struct peers *p, const char *address);
+/* Sets one more seed: the address of the member that has last called this guest. */
+void peers_set_caller(struct peers *p, const char *address);
+void peers_set_founding(struct peers *p, enum peer_founding founding);
+/* Returns the highest of the seeds' last answers, or NONE if any of them is that. */
+enum peer_founding peers_founding_of_seeds(const struct peers *p);
 /* Sets where a node is dialled. With an empty address it is not dialled. */
 void peers_set_address(struct peers *p, uint32_t number, const char *address);
 /* Tries the address of a connected node, unless that is under way. probed() follows. */

@@ -16,14 +16,26 @@
 
 /* These refusals are part of the protocol. Nothing is wrong then, so neither side logs them. */
 #define NOT_YET "not yet: "
-#define NOT_YET_NEW NOT_YET "the node is new and knows of no cluster"
-#define NOT_YET_JOINING NOT_YET "the node is joining"
+static const char *const not_yet_texts[] = {
+    [PEER_FOUNDING_NONE] = NOT_YET "the node is joining",
+    [PEER_FOUNDING_NEW] = NOT_YET "the node is new and knows of no cluster",
+    [PEER_FOUNDING_ORDERED] = NOT_YET "the node was told to found the cluster",
+};
 
 /* ---- complaints ------------------------------------------------------------------------------ */
 
 static bool is_not_yet(const char *reason)
 {
     return strncmp(reason, NOT_YET, strlen(NOT_YET)) == 0;
+}
+
+static enum peer_founding founding_of(const char *reason)
+{
+    enum peer_founding founding = PEER_FOUNDING_ORDERED;
+    while (founding > PEER_FOUNDING_NONE && strcmp(reason, not_yet_texts[founding]) != 0) {
+        founding--;
+    }
+    return founding;
 }
 
 static void complain(struct peer *peer, struct complaint *c, const char *event, const char *reason)
@@ -159,6 +171,19 @@ static bool needs_seeds(const struct peers *p)
     return p->options.self == 0 ? !has_one : misses_one;
 }
 
+/* Returns true if this is a member, and the seed is a founder's address that no node has. */
+static bool is_vacant(const struct peer *seed)
+{
+    const struct peers *p = seed->p;
+    for (uint32_t n = 1; n <= p->last; n++) {
+        const struct peer *peer = p->nodes[n];
+        if (peer != NULL && peer->address != NULL && strcmp(peer->address, seed->address) == 0) {
+            return false;
+        }
+    }
+    return seed->is_founder && p->options.self != 0;
+}
+
 void peer_dial_soon(struct peer *peer)
 {
     if (may_dial(peer)) {
@@ -183,7 +208,7 @@ void peer_timer_due(struct env_timer *timer)
     struct peer *peer = container_of(timer, struct peer, timer);
     if (peer->kind == PEER_GUEST) {
         peer_disconnect(peer);
-    } else if (peer->kind == PEER_SEED && !needs_seeds(peer->p)) {
+    } else if (peer->kind == PEER_SEED && !needs_seeds(peer->p) && !is_vacant(peer)) {
         dial_later(peer);
     } else if (may_dial(peer)) {
         peer->dial = peers_add_conn(peer->p, NULL, peer, &conn_events);
@@ -307,8 +332,8 @@ static const char *contradiction(const struct peers *p, const struct peer_conn *
     uint32_t number = theirs->about.number;
     bool is_guest = number == 0 && !c->is_dialled && p->events->guest != NULL;
     bool is_fixed = o->self > 0 && !is_guest && p->map_epoch == 0 && theirs->about.map_epoch == 0;
-    if (!c->is_dialled && (o->self == 0 || (is_guest && p->is_new))) {
-        return p->is_new ? NOT_YET_NEW : NOT_YET_JOINING;
+    if (!c->is_dialled && (o->self == 0 || (is_guest && p->founding != PEER_FOUNDING_NONE))) {
+        return not_yet_texts[p->founding];
     }
     if ((number == 0 && !is_guest) || number > (is_fixed ? o->count : PEER_NODES_MAX)) {
         return "node number out of range";
@@ -346,8 +371,7 @@ static bool is_mistaken(const struct peers *p, const struct peer_conn *c)
 {
     static const uint8_t none[PEER_ID_BYTES];
     const uint8_t *cluster_id = c->theirs.about.cluster_id;
-    return !c->is_dialled && c->theirs.target != 0 &&
-           memcmp(cluster_id, none, PEER_ID_BYTES) != 0 &&
+    return !c->is_dialled && memcmp(cluster_id, none, PEER_ID_BYTES) != 0 &&
            memcmp(cluster_id, p->cluster_id, PEER_ID_BYTES) != 0 &&
            (tls_cluster(p->options.tls) != TLS_YES || tls_conn_is_encrypted(c->port));
 }
@@ -383,10 +407,13 @@ static enum peer_verdict on_greeted(struct peer_conn *c, const char **out_reason
 {
     struct peers *p = c->owner;
     struct peer *dialled = c->slot;
+    *out_reason = NULL;
     if (p->events->mistaken != NULL && is_mistaken(p, c)) {
-        p->events->mistaken(p->owner, &c->theirs.about, c->theirs.target);
+        *out_reason = p->events->mistaken(p->owner, &c->theirs.about, c->theirs.target);
     }
-    *out_reason = contradiction(p, c);
+    if (*out_reason == NULL) {
+        *out_reason = contradiction(p, c);
+    }
     if (*out_reason != NULL) {
         return PEER_REFUSE;
     }
@@ -423,7 +450,7 @@ static void on_refused(struct peer_conn *c, const char *reason)
     struct peers *p = c->owner;
     struct peer *peer = peer_of(c);
     if (peer != NULL && is_not_yet(reason)) {
-        peer->says_new = strcmp(reason, NOT_YET_NEW) == 0;
+        peer->says = founding_of(reason);
     } else if (peer != NULL) {
         complain(peer, &peer->refused_us, "peer_refused_us", reason);
         p->events->refused(p->owner, c->number, reason);
@@ -593,8 +620,8 @@ static void on_failed(struct peer_conn *c, enum peer_failure failure, const char
     if (peer != NULL && peer->dial == c) {
         peer->dial = NULL;
         peer->is_mute = failure == PEER_FAILURE_MUTE;
-        peer->is_new = peer->says_new;
-        peer->says_new = false;
+        peer->said = peer->says;
+        peer->says = PEER_FOUNDING_NONE;
         note_answer(peer);
         dial_later(peer);
     } else if (peer != NULL && peer->conn == c) {
@@ -664,8 +691,7 @@ void peers_accepted(struct env_listener *listener, struct env_conn *port, const 
 {
     struct peers *p = listener->owner;
     bool is_crowded = count_strangers(p) >= PEER_STRANGERS_MAX;
-    /* The others learn of a guest's number before it does, and will dial again. */
-    if (peers_are_closing(p) || is_crowded || (p->options.self == 0 && !p->is_new)) {
+    if (peers_are_closing(p) || is_crowded) {
         port->events = &turned_away_events;
         port->owner = NULL;
         env_conn_close(port);

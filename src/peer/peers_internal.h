@@ -34,8 +34,9 @@ struct peer {
     bool is_mute;    /* It has not answered TLS, so the next dial is plain if that is allowed. */
     bool is_awaited; /* The roll call has neither judged it nor failed to reach it yet. */
     bool is_probed;  /* A probe of its address is under way. */
-    bool says_new;   /* It has refused the current dial as a new node. */
-    bool is_new;     /* It did so at the last dial that has ended. */
+    bool is_founder; /* see peers_add_founder */
+    enum peer_founding says; /* in its refusal of the current dial */
+    enum peer_founding said; /* at the last dial that has ended */
     struct complaint refused_by_us;
     struct complaint refused_us;
     struct complaint unreached;
@@ -61,8 +62,8 @@ struct peers {
     struct buf scratch;
     struct buf *received;          /* inside received(), the buffer that may be kept, or NULL */
     const struct peer_conn *guest; /* inside guest(), the connection of that guest */
+    enum peer_founding founding;
     bool is_started;
-    bool is_new; /* see peers_set_new */
     bool has_logged_strangers;
     uint64_t strangers_logged_us;
     uint64_t strangers_count;    /* incidents since the last log line */
@@ -71,6 +72,7 @@ struct peers {
     struct env_timer drain_limit;
     struct peer *nodes[PEER_NODES_MAX + 1]; /* at [number]; NULL until it is first needed */
     struct peer *seeds[PEER_SEEDS_MAX];
+    struct peer *caller; /* see peers_set_caller; may be NULL */
     struct peer *guests[PEER_GUESTS_MAX];
 };
 

@@ -247,6 +247,7 @@ unit_tests = {
         'leadership',
         'levels',
         'lineage',
+        'origin',
         'load_report',
         'members',
         'refusal',

@@ -179,6 +179,8 @@ void node_report_health(void *owner, struct buf *out)
     h.figures[HEALTH_LIMIT_USED_BYTES] = node_data_bytes(node);
     h.figures[HEALTH_LIMIT_SHARE_BYTES] = node_limit_share(node);
     h.figures[HEALTH_IS_OUT_OF_MEMORY] = node_is_out_of_memory(node);
+    h.figures[HEALTH_HAS_RIVAL] = cluster_rival(c) != RIVAL_NONE;
+    h.figures[HEALTH_IS_RIVAL_SERVING] = cluster_rival(c) == RIVAL_SERVING;
     h.figures[HEALTH_IS_UNREACHABLE] = c->reachability.is_unreachable;
     note_machine(node, h.figures);
     note_clients(node, &h);

@@ -130,6 +130,8 @@ TEST(a_figure_is_a_finding_from_its_threshold_on)
         {0, HEALTH_DISK_EVICTED_KEYS, 0, 1, "1 disk-eviction"},
         {0, HEALTH_IS_OUT_OF_MEMORY, 0, 1, "2 maxmemory-reached"},
         {0, HEALTH_ZK_IS_IMPORTING, 0, 1, "2 tree-closed"},
+        {0, HEALTH_HAS_RIVAL, 0, 1, "1 second-cluster"},
+        {0, HEALTH_IS_RIVAL_SERVING, 0, 1, "2 second-cluster"},
         {0, HEALTH_IS_UNREACHABLE, 0, 1, "1 peer-unreachable"},
         {0, HEALTH_LIMIT_SHARE_BYTES, 500, 501, "1 maxmemory-beyond-disk"},
         {0, HEALTH_SYNC_US, 19999, 20000, "1 disk-slow"},
