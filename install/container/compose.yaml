@@ -1,4 +1,5 @@
 # Three nodes on one machine; see docs/containers.md.
+# After the very first start, run `docker compose exec dougong1 dougong init`.
 name: dougong
 
 x-node: &node
@@ -6,6 +7,8 @@ x-node: &node
   environment:
     DOUGONG_CLUSTER: dougong1:17379,dougong2:17379,dougong3:17379
     DOUGONG_AUTO_JOIN: "yes"
+    # Empty volumes found nothing by themselves, as they may stand in for lost ones.
+    DOUGONG_AWAIT_INIT: "yes"
     DOUGONG_LISTEN_PEERS: 0.0.0.0:17379
     DOUGONG_LISTEN_CLUSTER_CLIENTS: 0.0.0.0:7479
     # DOUGONG_LISTEN_ZOOKEEPER: 0.0.0.0:2181

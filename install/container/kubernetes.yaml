@@ -1,4 +1,5 @@
 # It needs the secret `dougong` with the key `password`; see docs/containers.md.
+# After the very first start, run `kubectl exec dougong-0 -- dougong init`.
 apiVersion: v1
 kind: Service
 metadata:
@@ -89,6 +90,8 @@ spec:
             # This list stays as it is when the number of replicas changes.
             - --cluster=dougong-0.$(DOMAIN):17379,dougong-1.$(DOMAIN):17379,dougong-2.$(DOMAIN):17379
             - --auto-join
+            # Empty volumes found nothing by themselves, as they may stand in for lost ones.
+            - --await-init
             - --peer=$(POD).$(DOMAIN):17379
             - --host=$(MACHINE)
             - --listen-peers=0.0.0.0:17379

@@ -8,6 +8,7 @@ import re
 import signal
 import sys
 import tempfile
+import time
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,7 @@ from named_network import SECONDS, enter  # noqa: E402
 WATCHDOG_SECONDS = 600
 PASSWORD = "open sesame"
 NAMESPACE = "shop"
+FOUNDING_SECONDS = 12  # Without --await-init, new founders would have founded by then.
 
 
 def documents(name: str) -> Any:
@@ -83,9 +85,26 @@ class Pod(Container):
         return all(map(self.passes, ("startupProbe", "readinessProbe", "livenessProbe")))
 
 
-def start(*nodes: Container) -> None:
+def init(node: Container) -> None:
+    node.await_log("dougong init")
+    check_says(node.sh("dougong init"), "is founded")
+
+
+def check_founded_once(*nodes: Container) -> None:
+    for node in nodes:
+        node.kill()
+        node.new_volume()
     for node in nodes:
         node.spawn()
+    time.sleep(FOUNDING_SECONDS)
+    check(not any(node.is_healthy() for node in nodes), "empty volumes have founded a cluster")
+
+
+def start(*nodes: Container, is_first: bool = False) -> None:
+    for node in nodes:
+        node.spawn()
+    if is_first:
+        init(nodes[0])
     for node in nodes:
         wait_until(node.is_healthy, SECONDS, f"{node.name} is healthy")
 
@@ -122,7 +141,7 @@ def test_one_node() -> None:
 
 def test_compose() -> None:
     nodes = [service(*pair) for pair in documents("compose.yaml")[0]["services"].items()]
-    start(*nodes)
+    start(*nodes, is_first=True)
     stock = Stock(nodes[0], 100, 1000)
     check_eq(nodes[1].sh("redis-cli -c -p 7479 SET a b"), "OK", "a client in Cluster mode")
     master = nodes[2].sh("redis-cli -p 7379 SENTINEL GET-MASTER-ADDR-BY-NAME any").split()
@@ -136,11 +155,12 @@ def test_compose() -> None:
     start(*nodes)
     wait_members(nodes[0], [2, 3, 4])
     stock.verify(nodes[0])
+    check_founded_once(*nodes)
 
 
 def test_stateful_set() -> None:
     pods = [Pod(ordinal) for ordinal in range(5)]
-    start(*pods[:3])
+    start(*pods[:3], is_first=True)
     stock = Stock(pods[0], 100, 1000)
     pods[0].kill()
     pods[0].new_volume()
@@ -159,6 +179,7 @@ def test_stateful_set() -> None:
         pods[0].sh(f"dougong remove {pod.name}:7379")
     wait_members(pods[0], [2, 3, 4])
     stock.verify(pods[0])
+    check_founded_once(*pods[:3])
 
 
 def test_tls() -> None:
@@ -173,6 +194,7 @@ def test_tls() -> None:
         pod.args.remove("--insecure")
         pod.args += re.findall(r"(?m)^- (--\S+)$", page)
         pod.spawn()
+    init(pods[0])
     for pod in pods:
         wait_until(lambda: Container.is_healthy(pod), SECONDS, f"{pod.name} is healthy")
     pods[0].kill()
