@@ -134,6 +134,7 @@ sim_lib = static_library(
         'plans/subscribers.c',
         'plans/subscribers_stories.c',
         'plans/users.c',
+        'plans/volumes.c',
         'plans/znodes.c',
     ),
     include_directories: root_inc,

@@ -104,6 +104,12 @@ enum run_content {
     RUN_KEPT_OUT,
     RUN_RESTORES, /* Operations have succeeded around a restore. */
     RUN_CLONES,
+    RUN_VOLUME_LOST,
+    RUN_VOLUME_LATE,
+    RUN_STARTED_OVER,
+    RUN_STAND_IN_WAITED,
+    RUN_FOUNDERS_LOST,
+    RUN_GAVE_WAY,
     RUN_COMBINED, /* Carriers have committed plain commands. */
     RUN_COMBINED_VOTES,
     RUN_COMBINED_SCRIPTS,

@@ -79,6 +79,8 @@ void run_subscribers(struct run *r);
 void run_restarts(struct run *r);
 /* Lets a node join under heavy writes, and counts its snapshots (plans/joins.c). */
 void run_joins(struct run *r);
+/* Takes the place of run_phases in the plan `volumes` (plans/volumes.c). */
+void run_volumes(struct run *r);
 /* Tries the limit of a healed cluster, and lifts it in the end (plans/evictions_story.c). */
 void run_evictions(struct run *r);
 /* Tells stories about copied directories (plans/copies_stories.c). The second ends the run. */

@@ -361,6 +361,12 @@ static void note_point(void *ctx, const struct coverage_point *point)
         {"combine: a combination is dissolved", RUN_DISSOLVED, 1},
         {"combine: the client of a member is gone", RUN_DEPARTED, 1},
         {"combine: the outcome is unknown", RUN_CARRIER_UNKNOWN, 1},
+        {"volumes: one is lost for good", RUN_VOLUME_LOST, 1},
+        {"volumes: one displaces its stand-in", RUN_VOLUME_LATE, 1},
+        {"node: a directory starts over", RUN_STARTED_OVER, 1},
+        {"node: a stand-in waits for a majority", RUN_STAND_IN_WAITED, 1},
+        {"volumes: the cluster outlives all founders", RUN_FOUNDERS_LOST, 1},
+        {"node: a second cluster gives way", RUN_GAVE_WAY, 1},
         {"split: planned by the cluster", RUN_SPLITS_UNASKED, 1},
         {"split: called off", RUN_CALLED_OFF, 1},
         {"split: a snapshot narrows a replica", RUN_SPLIT_MISSED, 1},
@@ -500,7 +506,11 @@ void run_seed(uint64_t seed,
     r.prng = world_prng(&r.world, PURPOSE_OPTIONS);
     make_plan(&r, forced_plan);
     run_init(&r);
-    run_phases(&r);
+    if (r.plan.kind == PLAN_VOLUMES) {
+        run_volumes(&r);
+    } else {
+        run_phases(&r);
+    }
     if (!r.world.is_failed) {
         workload_check(&r.workload, out_report);
         deals_check(&r.deals, out_report);

@@ -230,6 +230,14 @@ PLANS = [
     Plan("heirs", first(1), sample=1, quick=[1], sources=["src/consensus/"]),
     Plan("learners", first(20), sample=2, quick=[1], sources=["src/consensus/"]),
     Plan("joins", first(20), sample=2, sources=["src/snapshot/", "src/consensus/"]),
+    Plan(
+        "volumes",
+        first(200),
+        sample=10,
+        checked=4,
+        sources=["src/cluster/", "src/peer/", "sim/plans/volumes"],
+        quotas={"runs with volumes": {"*": 5}},
+    ),
     Plan("rejoins", first(1), sample=1, sources=["src/consensus/"]),
     Plan(
         "restarts",

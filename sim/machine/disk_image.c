@@ -59,6 +59,12 @@ void sim_image_take(struct sim_image *image, const struct sim_env *e, bool is_on
     copy(&image->disk, image->root, &e->disk, e->root, is_only_synced);
 }
 
+void sim_image_copy(struct sim_image *to, const struct sim_image *from)
+{
+    memcpy(to->root, from->root, sizeof to->root);
+    copy(&to->disk, to->root, &from->disk, from->root, false);
+}
+
 void sim_image_restore(const struct sim_image *image, struct sim_env *e)
 {
     ensure(!e->is_up && image->root[0] != '\0');
@@ -74,4 +80,18 @@ void sim_image_restore_identity(const struct sim_image *image, struct sim_env *e
     world_trace(e->world, "%s gets its old %s", e->name, path);
     sim_directory_sync(&e->disk.names, e->dir);
     put(&e->disk, path, &sim_names_find(&image->disk.names.now, path)->inode->now);
+}
+
+void sim_disk_touch(struct sim_env *e, const char *name)
+{
+    char path[2 * SIM_PATH_BYTES];
+    ensure(e->is_up);
+    (void)snprintf(path, sizeof path, "%s/%s", e->dir, name);
+    if (sim_names_find(&e->disk.names.now, path) == NULL) {
+        sim_directory_change(&e->disk.names,
+                             SIM_NAME_CREATE,
+                             "",
+                             path,
+                             sim_inode_create(&e->disk.inodes));
+    }
 }

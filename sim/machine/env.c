@@ -761,7 +761,7 @@ static void stopped(void *owner)
 void sim_env_stop_wanted(void *owner)
 {
     struct sim_env *e = owner;
-    if (!e->is_removed) {
+    if (!e->is_removed && !node_starts_over(e->node)) {
         world_fail(e->world, "%s stops although nobody has removed it", e->name);
     }
     if (!e->is_stopping) {

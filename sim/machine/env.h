@@ -116,7 +116,9 @@ struct sim_env_options {
     uint32_t spread_after_ms;
     uint32_t weight;
     const char *zone; /* may be NULL */
-    bool may_grow;    /* Even a single node listens for peers. */
+    bool is_auto_join;
+    bool awaits_init;
+    bool may_grow; /* Even a single node listens for peers. */
 };
 
 /* One pool of a node's workers; see env_crew_size. */

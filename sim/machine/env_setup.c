@@ -73,6 +73,8 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .open_engine = sim_engine_open,
         .open_engine_ctx = e,
         .cluster = o->cluster,
+        .is_auto_join = o->is_auto_join,
+        .awaits_init = o->awaits_init,
         .join = e->seeds[0] != NULL ? e->seeds : NULL,
         .peer_listen = o->cluster != NULL || o->may_grow ? e->addresses[SIM_PORT_PEER] : NULL,
         .groups = o->groups,

@@ -90,6 +90,10 @@ struct sim_conn *sim_conn_create(struct sim_network *n, unsigned host, const cha
     conn->network = n;
     conn->id = ++n->conn_count;
     conn->target = find_machine(n, address, &conn->port);
+    if (conn->target != NULL &&
+        n->world->now_us < n->links[host][conn->target->index].stale_until_us) {
+        conn->target = n->links[host][conn->target->index].stale_target;
+    }
     end_init(conn, &conn->end[0], host);
     end_init(conn, &conn->end[1], conn->target != NULL ? conn->target->index : host);
     list_append(&n->conns, &conn->link);

@@ -38,6 +38,8 @@ struct sim_link {
     unsigned cuts;           /* faults that cut it now; 0 if it is open */
     unsigned loss_per_mille; /* chance that a chunk is resent after 200 ms, then 400, ... */
     uint64_t delay_us_max;   /* added to the latency */
+    uint64_t stale_until_us; /* Until then, the receiver's name leads the sender to stale_target. */
+    struct sim_env *stale_target; /* NULL if nothing answers there */
 };
 
 struct sim_network_options {

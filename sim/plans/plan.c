@@ -40,7 +40,7 @@ const char *plan_name(enum plan_kind kind)
         "deals",    "gateways", "waiters",   "locks",   "users",    "subscribers", "large",
         "combined", "spans",    "copies",    "streams", "backups",  "evictions",   "znodes",
         "clocks",   "members",  "rejoins",   "heirs",   "learners", "spread",      "leases",
-        "restarts", "joins",    "splits",
+        "restarts", "joins",    "volumes",   "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -732,6 +732,8 @@ static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
         plan_pick_znodes(plan, p);
     } else if (plan->kind == PLAN_CLOCKS) {
         plan_pick_clocks(plan, seed, p);
+    } else if (plan->kind == PLAN_VOLUMES) {
+        plan_pick_volumes(plan, p);
     } else {
         plan_pick_members(plan, p);
     }
