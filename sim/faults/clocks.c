@@ -6,6 +6,8 @@
 /* An error has between so many bits of milliseconds: from a second to 17 years. */
 #define ERROR_BITS_MIN 10u
 #define ERROR_BITS_MAX 38u
+/* All clocks go ahead by at most six days, which the lasting keys of the workload outlive. */
+#define SHARED_ERROR_BITS_MAX 28u
 /* Two wrong clocks that agree pass for right ones if no others can be asked (CLOCK-3). */
 #define DISAGREEMENT_MS 1500
 /* This long after healing, all groups have set their time back. */
@@ -34,9 +36,9 @@ static void set_all(struct faults *f, int64_t offset_ms)
     }
 }
 
-static int64_t pick_error_ms(struct faults *f)
+static int64_t pick_error_ms(struct faults *f, unsigned bits_max)
 {
-    uint64_t least = UINT64_C(1) << prng_between(&f->prng, ERROR_BITS_MIN, ERROR_BITS_MAX);
+    uint64_t least = UINT64_C(1) << prng_between(&f->prng, ERROR_BITS_MIN, bits_max);
     return (int64_t)prng_between(&f->prng, least, 2 * least);
 }
 
@@ -46,7 +48,7 @@ static void wrong_a_minority(struct faults *f)
     unsigned count = f->network->machine_count;
     unsigned victim = (unsigned)prng_below(&f->prng, count);
     unsigned room = (count - 1) / 2 - 1;
-    int64_t ms = pick_error_ms(f);
+    int64_t ms = pick_error_ms(f, ERROR_BITS_MAX);
     ms = prng_chance(&f->prng, 500) ? ms : -ms;
     bool shares = f->options.clocks == CLOCKS_MINORITY_ALIKE;
     for (unsigned i = (victim + 1) % count; i != victim; i = (i + 1) % count) {
@@ -74,7 +76,7 @@ void faults_inject_clock_jump(struct faults *f, const struct sim_env *e)
         wrong_a_minority(f);
         break;
     case CLOCKS_ALL_AHEAD:
-        set_all(f, f->clock_offset_ms[0] == 0 ? pick_error_ms(f) : 0);
+        set_all(f, f->clock_offset_ms[0] == 0 ? pick_error_ms(f, SHARED_ERROR_BITS_MAX) : 0);
         break;
     }
 }

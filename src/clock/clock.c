@@ -41,11 +41,10 @@ static void add_answer(struct clock *c, struct clock_bounds b)
     c->answer_count++;
 }
 
-/* Returns the bounds that a majority of so many clocks sets. That majority must have answered. */
-static struct clock_bounds bounds_among(const struct clock *c, uint32_t clocks)
+static struct clock_bounds bounds_of_majority(const struct clock *c)
 {
-    uint32_t majority = clocks / 2 + 1;
-    ensure(majority <= c->answer_count && c->answer_count <= clocks);
+    uint32_t majority = c->members / 2 + 1;
+    ensure(majority <= c->answer_count && c->answer_count <= c->members);
     return (struct clock_bounds){c->earliest_ms[c->answer_count - majority],
                                  c->latest_ms[majority - 1]};
 }
@@ -72,7 +71,7 @@ static void judge_own_clock(struct clock *c)
 {
     int64_t error_ms = clock_error_ms(c);
     bool is_off = imaxabs(error_ms) > (c->is_off ? CLOCK_OFF_MS / 2 : CLOCK_OFF_MS);
-    if (is_off == c->is_off || c->is_in_doubt) {
+    if (is_off == c->is_off || c->is_in_doubt || !is_known(c)) {
         return;
     }
     c->is_off = is_off;
@@ -124,7 +123,7 @@ static void adopt(struct clock *c, enum clock_state state, struct clock_bounds b
 
 static void follow_majority(struct clock *c)
 {
-    struct clock_bounds b = bounds_among(c, c->members);
+    struct clock_bounds b = bounds_of_majority(c);
     if (is_agreement(b) || c->awaited == 0) {
         c->is_in_doubt = false;
     }
@@ -136,16 +135,19 @@ static void follow_majority(struct clock *c)
     }
 }
 
-/* Groups can have their majorities while the cluster has none, and must serve then (CLOCK-3). */
+/*
+ * Groups can have their majorities while the cluster has none, and must serve then (CLOCK-3). Most
+ * of so few clocks may be wrong, so all have to agree.
+ */
 static void follow_fewer(struct clock *c)
 {
-    struct clock_bounds b = bounds_among(c, c->answer_count);
+    struct clock_bounds b = {c->earliest_ms[0], c->latest_ms[c->answer_count - 1]};
     bool is_patient = c->patience_ms == 0 || monotonic_ms(c) < c->patience_ms;
     c->is_in_doubt = false;
     if (c->has_older || (c->members == 2 && c->answer_count == 2)) {
         /* Nobody else will decide, and the earlier of two times ends no key that exists. */
         int64_t median_ms = c->latest_ms[(c->answer_count - 1) / 2];
-        set_time(c, CLOCK_GUESSED, is_agreement(b) ? clamp(c->wall_offset_ms, b) : median_ms);
+        set_time(c, CLOCK_GUESSED, is_agreement(b) ? c->wall_offset_ms : median_ms);
     } else if (c->answer_count > 1 && !is_patient && is_agreement(b)) {
         adopt(c, CLOCK_GUESSED, b);
     } else if (c->answer_count > 1 && !is_patient && !is_known(c)) {

@@ -173,6 +173,25 @@ TEST(a_minority_that_agrees_waits_and_then_guesses)
     end();
 }
 
+TEST(two_wrong_clocks_of_five_do_not_outvote_a_right_one)
+{
+    begin(5, 3, 2 * HOUR_MS);
+    lose_patience_with(2, 0);
+    answer(2, 0);
+    answer(3, HOUR_MS);
+    CHECK_EQ(node.state, CLOCK_DISPUTED);
+    end();
+}
+
+TEST(a_node_without_the_time_does_not_judge_its_clock)
+{
+    begin(3, 1, HOUR_MS);
+    own_error_ms = 0;
+    lose_patience_with(2, 0);
+    CHECK(node.state == CLOCK_UNKNOWN && !node.is_off);
+    end();
+}
+
 TEST(beside_older_builds_a_node_follows_its_own_clock)
 {
     begin(3, 1, HOUR_MS);
