@@ -153,7 +153,7 @@ void sweep_describe(struct shard *s, struct group_usage *inout_usage)
     unsigned part = w != NULL && w->pace.is_flood ? FLOOD_GROWTH_PART : GROWTH_PART;
     if (w != NULL && w->found.has_ranks && w->sample == NULL &&
         (inout_usage->keys > w->found.keys + w->found.keys / part ||
-         s->state.time_ms > w->found.time_ms + RANKS_MS)) {
+         s->state.time_ms > w->found.time_ms + RANKS_MS || s->state.time_ms < w->found.time_ms)) {
         w->found.window = (struct victims){0};
         w->found.has_ranks = false;
     }

@@ -37,12 +37,10 @@ void shard_watch_time(struct shard *s, uint64_t time_ms)
     r->holds_writes = (now_us - r->since_us) % SHARD_REWIND_PERIOD_US < SHARD_REWIND_HOLD_US;
 }
 
-/* The outcome of a script that has begun would bring its time back into the log. */
 enum rewind_step shard_rewind_step(struct shard *s)
 {
     if (!s->rewind.is_wanted || s->state.level < LEVEL_CLOCKS || !replica_is_leader(s->replica) ||
-        !replica_is_settled(s->replica) || script_queue_has_begun(&s->script_queue) ||
-        shard_may_have_expired(s)) {
+        !replica_is_settled(s->replica) || shard_may_have_expired(s)) {
         return REWIND_NOT_NOW;
     }
     if (!list_is_empty(&s->proposals.proposed)) {

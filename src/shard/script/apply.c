@@ -3,6 +3,7 @@
  * its write commands (SCRIPT-2, SCRIPT-3). All outcomes go into one write set, so their compares
  * see the state before the first, and the command can pause or start again like a transaction.
  */
+#include "base/level.h"
 #include "base/mem.h"
 #include "shard/script/internal.h"
 
@@ -71,6 +72,12 @@ static enum client_sessions_verdict judge(struct shard *s,
     return client_sessions_judge(s->state.client_sessions, &o->request, o->watermark, out_reply);
 }
 
+/* A script may have run before the time was set back, and must not put it ahead again (CLOCK-5). */
+static bool is_ahead(const struct shard *s, const struct script_outcome *o)
+{
+    return s->state.level >= LEVEL_CLOCKS && shard_is_too_far_ahead(s, o->work.time_ms);
+}
+
 /*
  * Raises time and watermarks and deletes expired keys before anything is decided. A replica that
  * starts the command again would otherwise decide differently (STEP-4). Only a watched key's
@@ -83,7 +90,9 @@ static bool settle(struct applying *a)
     bool is_heavy = false;
     bool is_watching = false;
     for (size_t i = 0; i < a->count; i++) {
-        shard_advance_time(s, a->items[i].outcome.work.time_ms);
+        if (!is_ahead(s, &a->items[i].outcome)) {
+            shard_advance_time(s, a->items[i].outcome.work.time_ms);
+        }
         (void)judge(s, &a->items[i].outcome, &reply);
         is_watching = is_watching || has_watches(a->items[i].outcome.work.compares);
     }
@@ -150,6 +159,7 @@ static void decide(struct applying *a, struct applied *item)
     item->is_good = judge(s, o, &reply) == REQUEST_NEW &&
                     !(a->may_have_copies && has_name(a, request_name(a, &o->request))) &&
                     shard_each_work_key(s, &reads, is_sound, a);
+    item->is_good = item->is_good && !is_ahead(s, o);
     item->is_good = item->is_good && shard_admits_outcome(s, o->work.command_count > 0);
     item->is_good = item->is_good && !item->found.differs;
     if (!item->is_good) {

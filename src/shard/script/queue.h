@@ -36,12 +36,6 @@ static inline void script_queue_wake(struct script_queue *q)
     q->has_changed = true;
 }
 
-/* Returns true if a script is in the middle of a run, or its outcome is yet to be applied. */
-static inline bool script_queue_has_begun(const struct script_queue *q)
-{
-    return !list_is_empty(&q->alone) || !list_is_empty(&q->logged);
-}
-
 void script_queue_init(struct shard *s);
 /* Frees memory only; no request is answered. */
 void script_queue_deinit(struct shard *s);

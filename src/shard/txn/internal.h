@@ -7,6 +7,12 @@
 
 /* A gateway's clock may be at most this far ahead of the leader's (ORD-4). */
 #define SHARD_CLOCK_AHEAD_MS 500u
+
+/* Returns true if a command of the entry that is being applied may not bring this time. */
+static inline bool shard_is_too_far_ahead(const struct shard *s, uint64_t time_ms)
+{
+    return time_ms > s->state.time_ms && time_ms > s->progress.stamp_ms + SHARD_CLOCK_AHEAD_MS;
+}
 /*
  * Limits the effects, replies and locks of a prepared transaction, whose row must fit into a
  * snapshot chunk.

@@ -94,7 +94,7 @@ static enum status raise_watermark(struct shard *s, const struct txn_id *id, uin
  */
 static bool take_time(struct shard *s, uint64_t time_ms, struct buf *reply)
 {
-    if (time_ms > s->state.time_ms && time_ms > s->progress.stamp_ms + SHARD_CLOCK_AHEAD_MS) {
+    if (shard_is_too_far_ahead(s, time_ms)) {
         reached("shard: a gateway's clock is ahead");
         resp_write_error(reply,
                          "ERR the clock of the node this client talks to is ahead of the others'");

@@ -80,6 +80,24 @@ TEST(it_waits_for_a_commit_in_flight_that_brings_an_expired_key)
     stop(&sw);
 }
 
+TEST(a_script_that_ran_before_it_runs_again)
+{
+    struct ask set;
+    struct ask script;
+    begin(LEVEL_CLOCKS);
+    run_ahead();
+    ask(w, &set, "SET fresh v EX 60");
+    eval(w, &script, "return redis.call('INCR', KEYS[1])", "1 n");
+    shard_watch_time(w->shard, w->env.wall_ms);
+    world_turn(w);
+    shard_watch_time(w->shard, UINT64_MAX);
+    expect_answer(w, &script, ":1\r\n");
+    check_reply(&set, OK);
+    expect(w, "EXISTS fresh", ":1\r\n");
+    CHECK_EQ(shard_time_ahead_ms(w->shard, w->env.wall_ms), 0u);
+    stop(&sw);
+}
+
 TEST(it_needs_its_level)
 {
     begin(LEVEL_CLOCKS - 1);
