@@ -71,7 +71,7 @@ static void judge_own_clock(struct clock *c)
 {
     int64_t error_ms = clock_error_ms(c);
     bool is_off = imaxabs(error_ms) > (c->is_off ? CLOCK_OFF_MS / 2 : CLOCK_OFF_MS);
-    if (is_off == c->is_off || c->is_in_doubt || !is_known(c)) {
+    if (is_off == c->is_off || c->is_in_doubt || c->state != CLOCK_AGREED) {
         return;
     }
     c->is_off = is_off;
@@ -105,8 +105,8 @@ static void set_time(struct clock *c, enum clock_state state, int64_t offset_ms)
     }
     bool is_close = imaxabs(offset_ms - c->wall_offset_ms) <= CLOCK_CLOSE_MS;
     c->state = state;
-    c->offset_ms = is_close ? c->wall_offset_ms : offset_ms;
-    env->time.offset_ms = c->offset_ms;
+    c->offset_ms = offset_ms;
+    env->time.offset_ms = is_close ? c->wall_offset_ms : offset_ms;
     env->time.has_offset = is_known(c) && c->members > 1;
     env->time.is_unknown = !is_known(c);
     judge_own_clock(c);
@@ -121,14 +121,20 @@ static void adopt(struct clock *c, enum clock_state state, struct clock_bounds b
     set_time(c, state, fits ? c->wall_offset_ms : middle(b));
 }
 
+static bool needs_time(const struct clock *c, struct clock_bounds b)
+{
+    return c->state != CLOCK_AGREED ||
+           imaxabs(clamp(c->offset_ms, b) - c->offset_ms) > CLOCK_AGREEMENT_MS;
+}
+
 static void follow_majority(struct clock *c)
 {
     struct clock_bounds b = bounds_of_majority(c);
     if (is_agreement(b) || c->awaited == 0) {
         c->is_in_doubt = false;
     }
-    bool is_far = imaxabs(clamp(c->offset_ms, b) - c->offset_ms) > CLOCK_AGREEMENT_MS;
-    if (is_agreement(b) && (c->state != CLOCK_AGREED || is_far)) {
+    c->has_stalled = c->has_stalled && !is_agreement(b);
+    if (is_agreement(b) && needs_time(c, b)) {
         adopt(c, CLOCK_AGREED, b);
     } else if (c->state == CLOCK_AGREED) {
         set_time(c, CLOCK_AGREED, clamp(c->offset_ms, b));
@@ -144,13 +150,22 @@ static void follow_fewer(struct clock *c)
     struct clock_bounds b = {c->earliest_ms[0], c->latest_ms[c->answer_count - 1]};
     bool is_patient = c->patience_ms == 0 || monotonic_ms(c) < c->patience_ms;
     c->is_in_doubt = false;
-    if (c->has_older || (c->members == 2 && c->answer_count == 2)) {
-        /* Nobody else will decide, and the earlier of two times ends no key that exists. */
+    if (c->has_older) {
         int64_t median_ms = c->latest_ms[(c->answer_count - 1) / 2];
         set_time(c, CLOCK_GUESSED, is_agreement(b) ? c->wall_offset_ms : median_ms);
-    } else if (c->answer_count > 1 && !is_patient && is_agreement(b)) {
+    } else if (c->members == 2 && c->answer_count == 2 && !is_known(c)) {
+        /* No third will decide, and the earlier of two times ends no key that exists. */
+        bool is_set = c->turn_ms + c->latest_ms[0] >= CLOCK_PLAUSIBLE_MS;
+        set_time(c, CLOCK_GUESSED, is_set ? c->latest_ms[0] : c->earliest_ms[1]);
+    } else if (c->answer_count == 1 || is_patient) {
+        return;
+    } else if (is_agreement(b)) {
         adopt(c, CLOCK_GUESSED, b);
-    } else if (c->answer_count > 1 && !is_patient && !is_known(c)) {
+    } else if (!is_known(c) &&
+               c->earliest_ms[c->answer_count - 1] <= c->latest_ms[0] + CLOCK_CLOSE_MS) {
+        /* The links are too slow for an agreement, but no answer contradicts this node's clock. */
+        set_time(c, CLOCK_GUESSED, c->wall_offset_ms);
+    } else if (!is_known(c)) {
         set_time(c, CLOCK_DISPUTED, c->wall_offset_ms);
     }
 }
@@ -184,7 +199,7 @@ static void tell(struct clock *c, uint32_t node, bool is_answer, int64_t asked_m
         .asked_ms = asked_ms,
         .wall_ms = now_ms + c->wall_offset_ms,
         .steady_ms = now_ms - c->stepped_ms,
-        .time_ms = c->state == CLOCK_AGREED && !c->is_in_doubt ? now_ms + c->offset_ms : 0,
+        .time_ms = c->state == CLOCK_AGREED && !c->has_stalled ? now_ms + c->offset_ms : 0,
     };
     clock_message_encode(&m, bytes);
     c->options.send(c->options.owner, node, bytes_of(bytes, sizeof bytes));
@@ -216,9 +231,12 @@ static void begin_round(struct clock *c)
         c->parts[node] = peer != CLOCK_PEER_NONE ? CLOCK_PART_UNASKED : CLOCK_PART_NONE;
         ask(c, node, peer);
     }
-    uint64_t stretched_ms = (uint64_t)c->members * CLOCK_ROUND_MS_PER_MEMBER;
-    bool is_calm = c->state == CLOCK_AGREED && !c->is_in_doubt && stretched_ms > CLOCK_ROUND_MS;
-    env_timer_start(c->options.env, &c->timer, is_calm ? stretched_ms : CLOCK_ROUND_MS);
+    int64_t stretched_ms = (int64_t)c->members * CLOCK_ROUND_MS_PER_MEMBER;
+    if (c->state == CLOCK_AGREED) {
+        c->round_length_ms =
+            !c->is_in_doubt && stretched_ms > CLOCK_ROUND_MS ? stretched_ms : CLOCK_ROUND_MS;
+    }
+    env_timer_start(c->options.env, &c->timer, (uint64_t)c->round_length_ms);
     decide(c);
 }
 
@@ -242,6 +260,7 @@ static bool notice_jump(struct clock *c)
     } else if (c->turn_ms - last_turn_ms <= CLOCK_STALL_MS) {
         return false;
     }
+    c->has_stalled |= c->turn_ms - last_turn_ms > CLOCK_STALL_MS;
     c->is_in_doubt = true;
     begin_round(c);
     return true;
@@ -279,6 +298,12 @@ void clock_connected(struct clock *c, uint32_t node)
 static void take_answer(struct clock *c, uint32_t node, const struct clock_message *m)
 {
     int64_t now_ms = monotonic_ms(c);
+    if (now_ms - m->asked_ms >= c->round_length_ms &&
+        2 * c->round_length_ms <= CLOCK_ROUND_MS_MAX) {
+        c->round_length_ms *= 2;
+    } else if (now_ms - m->asked_ms < CLOCK_ROUND_MS / 2) {
+        c->round_length_ms = CLOCK_ROUND_MS;
+    }
     if (c->parts[node] != CLOCK_PART_AWAITED || m->asked_ms < c->round_ms || m->asked_ms > now_ms) {
         return;
     }
@@ -286,8 +311,11 @@ static void take_answer(struct clock *c, uint32_t node, const struct clock_messa
     c->awaited--;
     c->patience_ms = c->patience_ms != 0 ? c->patience_ms : now_ms + CLOCK_PATIENCE_MS;
     struct clock_bounds told = {m->time_ms - now_ms, m->time_ms - m->asked_ms};
-    if (c->state != CLOCK_AGREED && m->time_ms != 0 && is_agreement(told)) {
-        adopt(c, CLOCK_AGREED, told);
+    if ((c->state != CLOCK_AGREED || c->has_stalled) && m->time_ms != 0 && is_agreement(told)) {
+        c->has_stalled = false;
+        if (needs_time(c, told)) {
+            adopt(c, CLOCK_AGREED, told);
+        }
     }
     /* Clocks that were wrong one after the other must not add up to a majority (CLOCK-1). */
     if (m->steady_ms < now_ms - c->round_ms) {
@@ -327,6 +355,7 @@ void clock_start(struct clock *c, const struct clock_options *options)
         .state = CLOCK_UNKNOWN,
         .options = *options,
         .timer.cb = round_due,
+        .round_length_ms = CLOCK_ROUND_MS,
         .stepped_ms = -CLOCK_MESSAGE_MS_MAX / 2,
         .is_running = true,
     };

@@ -24,6 +24,10 @@
 /* A round begins this often. A large cluster has fewer, so that no node sends more messages. */
 #define CLOCK_ROUND_MS 1000u
 #define CLOCK_ROUND_MS_PER_MEMBER 100u
+/* Until the time is agreed, a round grows up to this length if answers take that long. */
+#define CLOCK_ROUND_MS_MAX 16000
+/* A time before November 2023 is that of a clock which has never been set. */
+#define CLOCK_PLAUSIBLE_MS INT64_C(1698796800000)
 /* Bounds that are at most this far apart are an agreement on the time. */
 #define CLOCK_AGREEMENT_MS 1000
 /* A wall clock that is this close to cluster time is used as it is. */
@@ -80,10 +84,11 @@ struct clock {
     /* private */
     struct clock_options options;
     struct env_timer timer;
-    int64_t offset_ms;      /* of cluster time */
+    int64_t offset_ms;      /* of cluster time, before a close wall clock takes its place */
     int64_t wall_offset_ms; /* of this node's wall clock */
     int64_t stepped_ms;     /* when that last changed; far in the past if it never has */
     int64_t turn_ms;
+    int64_t round_length_ms;
     int64_t round_ms;    /* when the round began */
     int64_t patience_ms; /* when the wait for a majority ends; 0 while no other node answers */
     uint32_t members;    /* Like the next three, this is counted anew for each round. */
@@ -91,6 +96,7 @@ struct clock {
     bool has_older;
     uint32_t answer_count; /* including this node's own */
     bool is_running;
+    bool has_stalled; /* No other node has confirmed the time since a long gap between turns. */
     enum clock_part parts[LIMIT_NODES + 1];
     /* The answers' bounds are sorted apart from each other, in ascending order. */
     int64_t earliest_ms[LIMIT_NODES];
@@ -109,7 +115,7 @@ void clock_guess(struct clock *c);
 /* Returns by how much this node's wall clock is ahead of cluster time. */
 static inline int64_t clock_error_ms(const struct clock *c)
 {
-    return c->wall_offset_ms - c->offset_ms;
+    return c->wall_offset_ms - c->options.env->time.offset_ms;
 }
 
 const char *clock_state_name(enum clock_state state);

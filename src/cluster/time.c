@@ -45,12 +45,13 @@ void cluster_time_start(struct cluster *c)
 void cluster_time_flush(struct cluster *c)
 {
     clock_turn(&c->clock);
-    bool may_rewind = c->clock.state == CLOCK_AGREED && c->level >= LEVEL_CLOCKS;
-    uint64_t time_ms = may_rewind ? env_time_ms(c->env) : UINT64_MAX;
+    uint64_t time_ms = env_time_ms(c->env);
+    bool may_rewind =
+        c->clock.state == CLOCK_AGREED && c->level >= LEVEL_CLOCKS && time_ms >= CLOCK_PLAUSIBLE_MS;
     group_set_each(g, c->held) {
         if (c->env->time.is_unknown && replica_is_leader(c->groups[g].replica)) {
             clock_guess(&c->clock); /* It has needed no vote, so it is the only voter (CLOCK-2). */
         }
-        shard_watch_time(c->groups[g].shard, time_ms);
+        shard_watch_time(c->groups[g].shard, may_rewind ? time_ms : UINT64_MAX);
     }
 }

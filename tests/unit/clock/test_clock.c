@@ -192,6 +192,60 @@ TEST(a_node_without_the_time_does_not_judge_its_clock)
     end();
 }
 
+TEST(small_steps_do_not_add_up)
+{
+    begin(3, 2, 0);
+    for (unsigned i = 0; i < 30; i++) {
+        answer(2, 0);
+        own_error_ms += CLOCK_CLOSE_MS - 1;
+        fake_env_advance(&env, CLOCK_ROUND_MS);
+    }
+    CHECK(time_error_ms() == 0 && node.is_off);
+    end();
+}
+
+/* A machine that resumes takes the length of its sleep from a hardware clock, which may be wrong.
+ */
+TEST(after_a_jump_of_both_clocks_one_other_node_decides)
+{
+    begin(3, 2, 0);
+    answer(2, 0);
+    fake_env_advance(&env, HOUR_MS);
+    struct clock_message witness = answer_of(2, -HOUR_MS);
+    witness.time_ms = witness.wall_ms;
+    deliver(2, witness);
+    CHECK(time_error_ms() == -HOUR_MS && node.is_off);
+    end();
+}
+
+TEST(links_that_are_slower_than_a_round_give_a_time)
+{
+    begin(3, 2, 0);
+    for (unsigned i = 0; i < 5; i++) {
+        struct clock_message slow = answer_of(2, 0);
+        fake_env_advance(&env, CLOCK_ROUND_MS + 100);
+        deliver(2, slow);
+        for (unsigned before = questions; questions == before;) {
+            fake_env_advance(&env, 10);
+        }
+    }
+    CHECK_EQ(time_error_ms(), 0);
+    end();
+}
+
+TEST(two_nodes_take_the_earlier_clock_unless_it_was_never_set)
+{
+    begin(2, 2, HOUR_MS);
+    answer(2, 0);
+    lose_patience_with(2, -HOUR_MS);
+    CHECK(time_error_ms() == 0 && !node.is_off);
+    end();
+    begin(2, 2, -EPOCH_MS);
+    answer(2, 0);
+    CHECK_EQ(time_error_ms(), 0);
+    end();
+}
+
 TEST(beside_older_builds_a_node_follows_its_own_clock)
 {
     begin(3, 1, HOUR_MS);
