@@ -5,6 +5,7 @@
 #define PURPOSE_TIMES 0x74696d657300u
 #define THINK_US_MAX (300 * MS_US)
 #define PATIENCE_US (2 * SECOND_US)
+#define WARM_UP 10u
 
 #define TIME_IN_LUA "local t=redis.call('TIME') return t[1]*1000+math.floor(t[2]/1000)"
 #define STAMP_IN_LUA                                                                               \
@@ -42,7 +43,8 @@ static void fire_act(void *owner, void *item, uint64_t tag)
         a->node = (unsigned)prng_below(&t->prng, a->workload->network->machine_count);
     }
     if (t->is_on) {
-        t->way = (unsigned)prng_below(&t->prng, WAY_COUNT);
+        /* A script cannot wait for the level of streams, which a new cluster may still lack. */
+        t->way = (unsigned)prng_below(&t->prng, t->told.done < WARM_UP ? WAY_STREAM : WAY_COUNT);
         asker_add(a, "%s", commands[t->way]);
         asker_send(a, PATIENCE_US);
     }
