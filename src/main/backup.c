@@ -52,7 +52,8 @@ static enum status read_base(struct job *j, struct error *error)
 
 /*
  * Names that are used in turn would cut the chain. A manifest names only its own base, so any
- * earlier backup that lies deeper than that may be needed.
+ * earlier backup that lies deeper than that may be needed. Counters tell which is earlier, as
+ * time may have been set back.
  */
 static bool may_be_needed(const struct job *j, const char *path)
 {
@@ -64,7 +65,8 @@ static bool may_be_needed(const struct job *j, const char *path)
         const struct backup_manifest *m = backup_reader_manifest(reader);
         is_needed = memcmp(m->id, j->base.base, BACKUP_ID_BYTES) == 0 ||
                     (memcmp(m->cluster, j->base.cluster, BACKUP_ID_BYTES) == 0 &&
-                     m->depth + 1 < j->base.depth && m->time_ms <= j->base.time_ms);
+                     m->depth + 1 < j->base.depth &&
+                     m->ranges[0].operations <= j->base.ranges[0].operations);
     }
     backup_reader_close(reader);
     input_close(input);
