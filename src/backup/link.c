@@ -67,3 +67,8 @@ enum status backup_link_ask(struct backup_link *l,
     enum status s = l->send(l, args, count);
     return s == STATUS_OK ? backup_link_value(l, &out_reply->value, &out_reply->rest) : s;
 }
+
+bool backup_link_is_unknown(const struct backup_link *l, enum status s)
+{
+    return s == STATUS_INVALID && strcmp(l->error.text, "ERR syntax error") == 0;
+}

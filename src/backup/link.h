@@ -50,6 +50,8 @@ MUST_CHECK enum status backup_link_ask(struct backup_link *l,
                                        const struct bytes *last,
                                        const char *format,
                                        ...) __attribute__((format(printf, 4, 5)));
+/* Returns true if that has failed because the node's build does not know the words. */
+bool backup_link_is_unknown(const struct backup_link *l, enum status s);
 /* Returns MALFORMED, for a reply of the wrong shape. */
 MUST_CHECK enum status backup_link_refuse_reply(struct backup_link *l);
 

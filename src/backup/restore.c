@@ -35,7 +35,8 @@ struct restore {
     const struct restore_options *options;
     const struct backup_summary *summary;
     char id[LOAD_ID_BYTES_MAX + 1];
-    uint32_t number; /* of the load, once this call has had a part in it */
+    uint32_t number;        /* of the load, once this call has had a part in it */
+    uint64_t lock_delay_ms; /* that the cluster has taken */
     bool has_connected;
     bool has_sent_end;
     bool was_complete;
@@ -204,11 +205,10 @@ static enum status compare_counts(struct restore *r)
 
 static enum status end(struct restore *r)
 {
-    uint64_t delay_ms = r->options->lock_delay_ms;
     struct backup_reply reply;
     r->number = r->survey.decided.order.number;
     r->has_sent_end = true;
-    return backup_link_ask(r->link, &reply, NULL, "LOAD END %s %" PRIu64, r->id, delay_ms);
+    return backup_link_ask(r->link, &reply, NULL, "LOAD END %s %" PRIu64, r->id, r->lock_delay_ms);
 }
 
 /* The end has been decided, perhaps by a run with other options. */
@@ -221,6 +221,7 @@ static enum status confirm(struct restore *r)
                          "this backup has been restored already, with a lower --token-floor; only "
                          "an empty cluster can get another");
     }
+    r->lock_delay_ms = order->lock_delay_ms;
     r->was_complete = order->phase == LOAD_ENDED && r->number == 0;
     return order->phase == LOAD_ENDED ? STATUS_OK : end(r);
 }
@@ -324,6 +325,7 @@ static struct restore *create(struct backup_link *link, const struct restore_opt
     struct restore *r = mem_alloc_zero(sizeof *r);
     r->link = r->feed.link = link;
     r->options = options;
+    r->lock_delay_ms = options->lock_delay_ms;
     r->feed.batch_bytes = options->batch_bytes;
     feed_init(&r->feed);
     return r;
@@ -351,7 +353,7 @@ enum status backup_restore(struct backup_link *link,
     enum status s = check_files(r);
     s = s == STATUS_OK ? persist(r, try_restore) : s;
     s = s == STATUS_OK ? s : explain(r, s);
-    *out_result = (struct restore_result){r->feed.sent_bytes, r->was_complete};
+    *out_result = (struct restore_result){r->feed.sent_bytes, r->lock_delay_ms, r->was_complete};
     destroy(r);
     return s;
 }
@@ -374,6 +376,31 @@ enum status backup_restore_abort(struct backup_link *link, const struct restore_
 {
     struct restore *r = create(link, options);
     enum status s = persist(r, try_abort);
+    destroy(r);
+    return s;
+}
+
+static enum status try_shorten_delay(struct restore *r)
+{
+    struct backup_reply reply = {0};
+    enum status s =
+        backup_link_ask(r->link, &reply, NULL, "LOAD DELAY %" PRIu64, r->options->lock_delay_ms);
+    r->lock_delay_ms = (uint64_t)reply.value.integer;
+    if (backup_link_is_unknown(r->link, s)) {
+        return error_set(&r->link->error,
+                         s,
+                         "upgrade all nodes first: this one cannot shorten a lock delay");
+    }
+    return s;
+}
+
+enum status backup_restore_shorten_delay(struct backup_link *link,
+                                         const struct restore_options *options,
+                                         uint64_t *out_left_ms)
+{
+    struct restore *r = create(link, options);
+    enum status s = persist(r, try_shorten_delay);
+    *out_left_ms = r->lock_delay_ms;
     destroy(r);
     return s;
 }

@@ -17,8 +17,9 @@ struct restore_options {
 };
 
 struct restore_result {
-    uint64_t sent_bytes; /* of the records that this call has loaded */
-    bool was_complete;   /* An earlier call had done it all, and nothing was written since. */
+    uint64_t sent_bytes;    /* of the records that this call has loaded */
+    uint64_t lock_delay_ms; /* with which the load was ended, perhaps by an earlier call */
+    bool was_complete;      /* An earlier call had done it all, and nothing was written since. */
 };
 
 /*
@@ -34,5 +35,10 @@ MUST_CHECK enum status backup_restore(struct backup_link *link,
 /* Connects and gives up any load, with all that it has written. NOT_FOUND means there is none. */
 MUST_CHECK enum status backup_restore_abort(struct backup_link *link,
                                             const struct restore_options *options);
+
+/* Connects, cuts the lock delay down to that of the options, and gives what is left of it. */
+MUST_CHECK enum status backup_restore_shorten_delay(struct backup_link *link,
+                                                    const struct restore_options *options,
+                                                    uint64_t *out_left_ms);
 
 #endif

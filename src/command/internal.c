@@ -74,6 +74,9 @@ const struct command command_table_transact[] = {
     {ROW("loadlook", COMMAND_ID_LOADLOOK, LEVEL_BACKUP, COMMAND_READ, ARGUMENT_LOAD),
      .traits = TRAIT_IN_GROUP_0,
      .summary = "Tell how far a load is"},
+    {ROW("loaddelay", COMMAND_ID_LOADDELAY, LEVEL_RESTORED_SETTINGS, COMMAND_WRITE, ARGUMENT_LOAD),
+     .traits = TRAIT_IN_GROUP_0,
+     .summary = "Shorten the lock delay of a restore"},
     /* It passes nearly full disks, because a policy may be what empties them. */
     {ROW("setlimit",
          COMMAND_ID_SETLIMIT,

@@ -5,6 +5,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* A longer time that holds clients up needs its unit, because it is mostly meant in another. */
+#define AMOUNT_BARE_MS_MAX 3600000u
+
 enum amount_kind {
     AMOUNT_SIZE,         /* in bytes; every unit is a power of 1024 */
     AMOUNT_SECONDS,      /* in milliseconds; a bare number counts seconds */

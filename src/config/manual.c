@@ -32,7 +32,8 @@ static const char exit_status[] =
 static const char about_values[] =
     "An option's value follows a blank or an equals sign. A size may have a unit, as in 512M,\n"
     "64mb or 1.5 GiB; all are powers of 1024. A time may have one, as in 300ms, 5s, 5 min, 1h30m\n"
-    "or 2d; without it, TIME counts seconds and MS milliseconds.\n";
+    "or 2d; without it, TIME counts seconds and MS milliseconds. One that can hold clients up\n"
+    "needs its unit if it is above an hour.\n";
 
 #define QUERY(name_, summary_)                                                                     \
     {                                                                                              \

@@ -45,6 +45,15 @@ enum status options_parse_backup(int arg_count,
     return s == STATUS_OK ? options_settle_access(out->connect, &out->access, error) : s;
 }
 
+static bool has_value(const struct parser *p, const char *name)
+{
+    const struct option *row = p->table;
+    while (strcmp(row->name, name) != 0) {
+        row++;
+    }
+    return p->given[row - p->table].value != NULL;
+}
+
 enum status options_parse_restore(int arg_count,
                                   char **args,
                                   struct options_restore *out,
@@ -60,7 +69,7 @@ enum status options_parse_restore(int arg_count,
     if (out->aborts && out->files.count > 0) {
         return refuse("--abort takes no FILE", error);
     }
-    if (!out->aborts && out->files.count == 0) {
+    if (!out->aborts && out->files.count == 0 && !has_value(&p, "--lock-delay")) {
         return refuse("a FILE is required: `dougong restore FILE`", error);
     }
     s = check_inputs(&out->files, error);

@@ -26,11 +26,11 @@ struct options_backup {
     const char *repeated;
 };
 
-/* `dougong restore FILE...`, `dougong restore --abort` */
+/* `dougong restore FILE...`, or without a file for `--abort` and the like */
 struct options_restore {
     const char *connect;
     struct options_access access;
-    struct options_paths files; /* none if it aborts */
+    struct options_paths files; /* With none, one option says what to do. */
     const char *key_file;
     uint64_t token_floor; /* 0 if not given */
     uint32_t lock_delay_ms;

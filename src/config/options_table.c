@@ -60,11 +60,11 @@ const struct option options_server_table[] = {
              "user, while that has no password."},
     {"--zookeeper-min-session-timeout", "MS", OPTION_MILLISECONDS,
      offsetof(struct options, zookeeper_timeout_min_ms),
-     .min = 100, .max = 86400000, .fallback = "4000",
+     .min = 100, .max = 86400000, .fallback = "4000", .blocks = true,
      .help = "the shortest timeout that their sessions get. Give all nodes the same"},
     {"--zookeeper-max-session-timeout", "MS", OPTION_MILLISECONDS,
      offsetof(struct options, zookeeper_timeout_max_ms),
-     .min = 100, .max = 86400000, .fallback = "40000",
+     .min = 100, .max = 86400000, .fallback = "40000", .blocks = true,
      .help = "the longest one"},
     {"--announce-host", "HOST", OPTION_TEXT, offsetof(struct options, announce_host),
      .help = "the host that clients are told for this node. Default: the first that is bound\n"
@@ -117,7 +117,7 @@ const struct option options_server_table[] = {
      .min = 100, .max = 3600000, .fallback = "5000",
      .help = "how long a command may wait for a leader before an error answers it"},
     {"--busy-reply-threshold", "MS", OPTION_MILLISECONDS, offsetof(struct options, script_time_ms),
-     .min = 1, .max = 86400000,
+     .min = 1, .max = 86400000, .blocks = true,
      .help = "how long a script may run (default: half of --request-timeout)"},
     {"--election-timeout", "MS", OPTION_MILLISECONDS, offsetof(struct options, election_timeout_ms),
      .min = 50, .max = 60000, .fallback = "300",
@@ -397,7 +397,7 @@ const struct option options_query_table[] = {
 
 const struct option options_lock_table[] = {
     {"--ttl", "TIME", OPTION_DURATION, offsetof(struct options_lock, ttl_ms),
-     .min = OPTIONS_LOCK_TTL_MS_MIN, .max = LIMIT_LEASE_MS, .fallback = "30s",
+     .min = OPTIONS_LOCK_TTL_MS_MIN, .max = LIMIT_LEASE_MS, .fallback = "30s", .blocks = true,
      .help = "the lease, which is renewed while the command runs. Others wait this long for a\n"
              "holder that has died"},
     {"--wait", "TIME", OPTION_DURATION, offsetof(struct options_lock, wait_ms),
@@ -431,9 +431,10 @@ const struct option options_restore_table[] = {
      .help = "all new fencing tokens and versions are above this number. It is needed only if\n"
              "the old cluster's clocks were ahead of the new one's."},
     {"--lock-delay", "TIME", OPTION_DURATION, offsetof(struct options_restore, lock_delay_ms),
-     .max = LIMIT_LEASE_MS, .fallback = "30s",
+     .max = LIMIT_LEASE_MS, .fallback = "30s", .blocks = true,
      .help = "how long no named lock is granted and no ZooKeeper session begins afterwards,\n"
-             "so that the leases of the old cluster can lapse"},
+             "so that the leases of the old cluster can lapse. Without FILE it shortens the delay\n"
+             "that is in force, and 0 lifts it"},
     {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_restore, accepts_loss),
      .help = "go on even if a rescued backup lacks some slots."},
     {"--abort", NULL, OPTION_FLAG, offsetof(struct options_restore, aborts),

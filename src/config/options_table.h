@@ -37,6 +37,7 @@ struct option {
     uint32_t max;               /* for numbers and times */
     enum tls_setting setting;   /* for TLS */
     bool may_be_zero;           /* for sizes */
+    bool blocks;                /* for times that hold clients up; see AMOUNT_BARE_MS_MAX */
     const char *const *choices; /* NULL-terminated */
     const char *fallback;       /* the default as typed; NULL if none, or if `help` describes it */
     const char *help;

@@ -43,7 +43,18 @@ static enum status set_duration(const struct option *o,
                                 struct error *error)
 {
     uint64_t ms = 0;
-    if (amount_parse(value, kind_of(o), &ms) && ms >= o->min && ms <= o->max) {
+    bool fits = amount_parse(value, kind_of(o), &ms) && ms >= o->min && ms <= o->max;
+    if (fits && o->blocks && ms > AMOUNT_BARE_MS_MAX && amount_is_bare(value)) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "%s %s: without a unit this counts %s, and could hold clients up for "
+                         "%.1f hours; add ms, s, m or h",
+                         o->name,
+                         value,
+                         o->type == OPTION_DURATION ? "seconds" : "milliseconds",
+                         (double)ms / 3600000);
+    }
+    if (fits) {
         *out_field = (uint32_t)ms;
         return STATUS_OK;
     }

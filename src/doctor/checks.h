@@ -56,6 +56,8 @@ void finding_name_nodes(struct finding *f);
 /* A check that finds something writes f->what. It may change the severity and the mend. */
 typedef void check_fn(const struct exam *e, struct finding *f);
 
+/* checks_blocking.c */
+check_fn check_lock_delay, check_clients_paused, check_long_script;
 /* checks_cluster.c */
 check_fn check_not_formed, check_majority_lost, check_no_leader, check_loading, check_tree_closed,
     check_node_down, check_node_joining, check_node_silent, check_link_down, check_no_spare,

@@ -63,6 +63,23 @@ static const struct check {
      "Until it ends, clients of ZooKeeper get no session. Those of Redis are served.",
      "Wait for it, or run it again if it was interrupted. `dougong restore --abort` gives it up, "
      "and deletes only the znodes."},
+    {"lock-delay",
+     SEVERITY_BROKEN,
+     check_lock_delay,
+     "Until then no named lock is granted and no session of ZooKeeper begins, because holders in "
+     "the old cluster may still trust their leases.",
+     "Wait for it. Once those leases have lapsed, `dougong restore --lock-delay 0` lifts it."},
+    {"clients-paused",
+     SEVERITY_BROKEN,
+     check_clients_paused,
+     "After CLIENT PAUSE, the writes or all commands of a node's clients wait.",
+     "Wait for it, or send `CLIENT UNPAUSE` to each of those nodes."},
+    {"long-script",
+     SEVERITY_WARNING,
+     check_long_script,
+     "It may run for as long as busy-reply-threshold allows, and writes to its keys may wait for "
+     "it.",
+     "`SCRIPT KILL` or `FUNCTION KILL` on any node ends it without any effect."},
     {"node-down",
      SEVERITY_WARNING,
      check_node_down,

@@ -62,6 +62,9 @@ enum health_figure {
     HEALTH_TIME_AHEAD_MS,       /* how far a group that it leads is ahead of that */
     HEALTH_HAS_RIVAL,           /* Another cluster claims addresses of this one. */
     HEALTH_IS_RIVAL_SERVING,
+    HEALTH_LOCK_DELAY_MS, /* what is left of it */
+    HEALTH_PAUSED_MS,     /* likewise */
+    HEALTH_SCRIPT_AGE_MS,
     HEALTH_FIGURE_COUNT
 };
 

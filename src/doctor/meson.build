@@ -1,6 +1,7 @@
 doctor_lib = static_library(
     'room_doctor',
     files(
+        'checks_blocking.c',
         'checks_cluster.c',
         'checks_limit.c',
         'checks_load.c',

@@ -137,6 +137,11 @@ static inline uint16_t loading_pass(const struct loading_state *s)
     return (uint16_t)(2 * (s->order.number % INT16_MAX) + (loading_is_unsettled(s) ? 2 : 1));
 }
 
+static inline uint64_t loading_lock_delay_ms(const struct loading_state *s, uint64_t now_ms)
+{
+    return s->locks_from_ms > now_ms ? s->locks_from_ms - now_ms : 0;
+}
+
 static inline struct bytes loading_id(const struct loading_order *o)
 {
     return bytes_of(o->id, o->id_size);

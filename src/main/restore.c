@@ -17,13 +17,17 @@ static void report(const struct backup_summary *summary,
 {
     if (result->was_complete) {
         (void)printf("the cluster has been restored from this backup already; nothing was done\n");
+        if (result->lock_delay_ms > options->lock_delay_ms) {
+            (void)printf(
+                "that restore had a longer lock delay; --lock-delay without a FILE shortens it\n");
+        }
         return;
     }
     (void)printf("restored %s; the cluster serves", backup_counts_text(&summary->counts).text);
-    if (options->lock_delay_ms > 0) {
+    if (result->lock_delay_ms > 0) {
         (void)printf(", and grants locks%s in %g s",
                      summary->counts.znodes > 0 ? " and sessions" : "",
-                     (double)options->lock_delay_ms / 1000);
+                     (double)result->lock_delay_ms / 1000);
     }
     (void)printf("\n");
     if (summary->is_rescued) {
@@ -62,6 +66,29 @@ static enum status give_up(struct backup_link *link)
     return s;
 }
 
+static enum status shorten_delay(const struct options_restore *o, struct backup_link *link)
+{
+    struct restore_options options = {.lock_delay_ms = o->lock_delay_ms};
+    uint64_t left_ms = 0;
+    enum status s = backup_restore_shorten_delay(link, &options, &left_ms);
+    if (s == STATUS_OK && left_ms > 0) {
+        (void)printf("the lock delay ends in %g s\n", (double)left_ms / 1000);
+    } else if (s == STATUS_OK) {
+        (void)printf("the cluster has no lock delay now\n");
+    }
+    return s;
+}
+
+static enum status run(const struct options_restore *o,
+                       struct bytes secret,
+                       struct backup_link *link)
+{
+    if (o->aborts) {
+        return give_up(link);
+    }
+    return o->files.count > 0 ? restore(o, secret, link) : shorten_delay(o, link);
+}
+
 int restore_run(int arg_count, char **args)
 {
     static struct options_restore o;
@@ -76,7 +103,7 @@ int restore_run(int arg_count, char **args)
     usage_note_repeated(o.repeated);
     link_init(&l, &a, "restoring");
     l.warns_of_limit = !o.aborts;
-    enum status s = o.aborts ? give_up(&l.port) : restore(&o, key.secret, &l.port);
+    enum status s = run(&o, key.secret, &l.port);
     int exit_status = usage_exit_status(s, &l.port.error);
     link_deinit(&l);
     asker_deinit(&a);

@@ -348,8 +348,9 @@ bool follow_switch(struct follower *f)
                     "switched: the cluster is open (keys: %" PRIu64
                     "). %s; move its clients here, and shut it down",
                     s->keys,
-                    s->lost_count > 0 ? "What is lost of the source is not paused"
-                                      : "The source takes no writes for 24 hours");
+                    s->lost_count > 0
+                        ? "What is lost of the source is not paused"
+                        : "The source takes no writes for 24 hours, or until CLIENT UNPAUSE");
     }
     mem_free(s);
     return is_open;

@@ -23,6 +23,7 @@ node_lib = static_library(
         'node_users.c',
         'node_waits.c',
         'readiness.c',
+        'report/blocking.c',
         'report/cluster.c',
         'report/doctor.c',
         'report/figures.c',

@@ -367,6 +367,7 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_BAND] = {shard_band_apply, NULL},
     [COMMAND_ID_LOADSTEP] = {shard_loading_step, shard_znodes_name_summary},
     [COMMAND_ID_LOADLOOK] = {shard_loading_look, shard_znodes_name_summary},
+    [COMMAND_ID_LOADDELAY] = {shard_loading_shorten_delay, NULL},
     [COMMAND_ID_FILL] = {shard_fill, NULL},
     [COMMAND_ID_SETLIMIT] = {shard_limit_apply, NULL},
     [COMMAND_ID_DENY] = {shard_deny_apply, NULL},

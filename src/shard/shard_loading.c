@@ -80,6 +80,11 @@ static bool delays_lock(struct shard *s, const struct command *command, struct b
         load->locks_from_ms = 0; /* A slower clock must not bring the delay back. */
         return false;
     }
+    /* A time that is set back by hours must not add them to the delay. */
+    if (s->state.level >= LEVEL_RESTORED_SETTINGS && load->order.lock_delay_ms > 0 &&
+        loading_lock_delay_ms(load, s->progress.stamp_ms) > load->order.lock_delay_ms) {
+        load->locks_from_ms = s->progress.stamp_ms + load->order.lock_delay_ms;
+    }
     if (command->id != COMMAND_ID_LOCKTAKE || !has_lock_verb(s, LOCK_ACQUIRE)) {
         return false;
     }
@@ -228,6 +233,9 @@ static void end(struct shard *s, const struct loading_order *order)
     }
     if (order->lock_delay_ms > 0) {
         s->state.load.locks_from_ms = s->progress.stamp_ms + order->lock_delay_ms;
+    } else if (loading_is_restore(order) && s->state.level >= LEVEL_RESTORED_SETTINGS) {
+        /* The delay of an earlier restore has gone with its data. */
+        s->state.load.locks_from_ms = 0;
     }
 }
 
@@ -301,5 +309,19 @@ enum status shard_loading_step(struct shard *s, const struct command_call *call)
         follow(s, &order);
     }
     answer(s, call, tree_obstructs);
+    return STATUS_OK;
+}
+
+/* Answers with the delay that is left. A late order must not shorten that of a later load. */
+enum status shard_loading_shorten_delay(struct shard *s, const struct command_call *call)
+{
+    struct loading_order order = order_of(call);
+    struct loading_state *load = &s->state.load;
+    uint64_t now_ms = s->progress.stamp_ms;
+    if (order.number == load->order.number &&
+        order.lock_delay_ms < loading_lock_delay_ms(load, now_ms)) {
+        load->locks_from_ms = order.lock_delay_ms > 0 ? now_ms + order.lock_delay_ms : 0;
+    }
+    resp_write_integer(call->reply, (int64_t)loading_lock_delay_ms(load, now_ms));
     return STATUS_OK;
 }

@@ -102,6 +102,8 @@ static const char *const help_lines[] = {
     "    Freeze all groups at one moment, and read them, for `dougong backup`.",
     "LOAD BEGIN|END|ABORT <id>",
     "    Close an empty cluster to all other clients; open it; empty and open it.",
+    "LOAD DELAY <milliseconds>",
+    "    Shorten the time for which a restored cluster grants no lock.",
     "LOAD STATE",
     "FILL <key> <head> <records>",
     "    Return how far the groups are, and give one records, for `dougong restore`.",
@@ -434,7 +436,7 @@ static void write_nodes(struct buf *reply, const char *name, const struct cluste
 
 void cluster_write_status(struct buf *reply, int resp, const struct cluster_status *status)
 {
-    resp_write_map(reply, resp, 18);
+    resp_write_map(reply, resp, 21);
     resp_field_text(reply, "cluster_id", status->cluster_id);
     write_number(reply, "node", status->node);
     write_number(reply, "nodes", status->node_count);
@@ -453,6 +455,9 @@ void cluster_write_status(struct buf *reply, int resp, const struct cluster_stat
     resp_field_text(reply, "healing", status->healing);
     resp_field_text(reply, "splits", status->splits);
     resp_field_bulk(reply, "loading", status->loading);
+    write_number(reply, "lock_delay_ms", status->blocks.lock_delay_ms);
+    write_number(reply, "paused_ms", status->blocks.paused_ms);
+    write_number(reply, "script_age_ms", status->blocks.script_age_ms);
 }
 
 void cluster_write_count(struct buf *reply, size_t count)

@@ -23,6 +23,13 @@ struct cluster_node_list {
     size_t count;
 };
 
+/* These times hold clients up at one node. Each is 0 if there is none. */
+struct blocking_times {
+    uint64_t lock_delay_ms; /* the longest that is left in a group with a replica here */
+    uint64_t paused_ms;     /* what is left of CLIENT PAUSE */
+    uint64_t script_age_ms; /* of the script that has been running longest */
+};
+
 struct cluster_status {
     const char *cluster_id; /* hexadecimal; "" until the cluster is formed */
     uint32_t node;
@@ -47,6 +54,7 @@ struct cluster_status {
     const char *healing;  /* what is wrong and what is being done about it, in words, or "" */
     const char *splits;   /* which are planned, or why none is, in words */
     struct bytes loading; /* the id of the load that keeps the cluster closed, or nothing */
+    struct blocking_times blocks;
 };
 
 struct cluster_node {

@@ -73,6 +73,11 @@ bool scripts_kill(struct scripts *s, bool are_functions)
     return has_killed;
 }
 
+uint64_t scripts_oldest_age_us(const struct scripts *s)
+{
+    return s->running_count > 0 ? env_now_us(s->env) - script_of(s->running.next)->started_us : 0;
+}
+
 const struct script *scripts_oldest_function(const struct scripts *s)
 {
     list_each(link, &s->running) {

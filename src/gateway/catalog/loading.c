@@ -6,6 +6,7 @@
 #include "format/loading.h"
 
 #include "acl/restored.h"
+#include "base/level.h"
 #include "gateway/catalog/internal.h"
 
 /* In this hash of the metadata group, the users of a backup wait for the end of its load. */
@@ -29,15 +30,13 @@ static bool pause_for_retry(struct catalog_job *job)
 }
 
 /*
- * Sends a group LOADSTEP, or LOADLOOK, which leaves the order undone. A split that is new to this
- * node is in its table afterwards. So a loop up to group_count misses no child: a later one
- * inherits.
+ * A split that is new to this node is in its table afterwards. So a loop up to group_count misses
+ * no child: a later one inherits.
  */
-static bool ask(struct catalog_job *job,
-                uint32_t group,
-                enum command_id id,
-                const struct loading_order *order,
-                struct loading_report *out_report)
+static bool send_order(struct catalog_job *job,
+                       uint32_t group,
+                       enum command_id id,
+                       const struct loading_order *order)
 {
     struct call_request request = {.group = group, .id = id};
     buf_clear(&job->answer, SIZE_MAX);
@@ -47,6 +46,19 @@ static bool ask(struct catalog_job *job,
         if (job->catalog->is_stopped || job->call.outcome != REPLY_MOVED) {
             return false;
         }
+    }
+    return true;
+}
+
+/* Sends a group LOADSTEP, or LOADLOOK, which leaves the order undone. */
+static bool ask(struct catalog_job *job,
+                uint32_t group,
+                enum command_id id,
+                const struct loading_order *order,
+                struct loading_report *out_report)
+{
+    if (!send_order(job, group, id, order)) {
+        return false;
     }
     struct decoder d = decoder_of(job->call.value.text);
     loading_report_decode(&d, out_report);
@@ -311,6 +323,44 @@ static void conclude(struct catalog_job *job,
     }
 }
 
+/* DELAY ms answers with the longest lock delay that a group has afterwards. */
+static void shorten_delay(struct catalog_job *job)
+{
+    struct loading_state state;
+    uint64_t delay_ms = 0;
+    int64_t left_ms = 0;
+    if (*job->catalog->options.level < LEVEL_RESTORED_SETTINGS) {
+        resp_write_errorf(
+            &job->out,
+            "ERR a lock delay can be shortened once all nodes are upgraded to level %u",
+            (unsigned)LEVEL_RESTORED_SETTINGS);
+        return;
+    }
+    if (!read_number(job, 3, UINT32_MAX, &delay_ms) || !read_settled(job, &state)) {
+        return;
+    }
+    /* A script whose FILE is an empty variable must not take this for a restore. */
+    if (loading_is_closed(&state) || state.order.number == 0 ||
+        (state.order.phase == LOAD_ABORTED && state.locks_from_ms == 0)) {
+        resp_write_error(&job->out, "ERR no restore has ended, so there is no lock delay");
+        return;
+    }
+    state.order.lock_delay_ms = (uint32_t)delay_ms;
+    /* The metadata group comes last, so that a repetition passes the check above. */
+    uint32_t group = 0;
+    do {
+        group = (group + 1) % (group_count(job) + 1);
+        if (!send_order(job, group, COMMAND_ID_LOADDELAY, &state.order)) {
+            (void)job_fail(job, "UNKNOWNRESULT a group has not confirmed it; repeat this");
+            return;
+        }
+        if (job->call.value.integer > left_ms) {
+            left_ms = job->call.value.integer;
+        }
+    } while (group != 0);
+    resp_write_integer(&job->out, left_ms);
+}
+
 /* STATE answers with the reports of all groups, from group 0 on. They have each slot once. */
 static void report_all(struct catalog_job *job)
 {
@@ -350,6 +400,8 @@ void catalog_load(struct catalog_job *job)
         conclude(job, LOAD_ENDING, LOAD_ENDED);
     } else if (is_form(job, "abort", 3, 4)) {
         conclude(job, LOAD_ABORTING, LOAD_ABORTED);
+    } else if (is_form(job, "delay", 4, 4)) {
+        shorten_delay(job);
     } else if (is_form(job, "state", 3, 3)) {
         report_all(job);
     } else {

@@ -221,16 +221,26 @@ static void submit(struct session_request *r, const struct txn_command *c)
     send_on(r, &variant, session->client.resp, NULL);
 }
 
-/* CLIENT PAUSE exempts monitors, inquiries and CLIENT UNPAUSE. Invalid commands are refused before
- * this. */
+/* An operator needs these to log in, to find a pause, and to end it (SERVER-8). */
+static bool passes_pause(const struct command *command)
+{
+    if (command->container == NULL) {
+        return strcmp(command->name, "auth") == 0 || strcmp(command->name, "hello") == 0;
+    }
+    if (strcmp(command->container, "dougong") == 0) {
+        return (command->flags & COMMAND_STALE_OK) != 0;
+    }
+    return strcmp(command->name, "unpause") == 0 || strcmp(command->name, "setinfo") == 0;
+}
+
+/* CLIENT PAUSE also exempts monitors and inquiries. Invalid commands are refused before this. */
 static bool must_postpone(const struct session *session, const struct command *command)
 {
     const struct server *s = session->server;
     if (!s->is_pausing || session->client.is_monitor || session->is_inquiry) {
         return false;
     }
-    bool is_unpause = command->container != NULL && strcmp(command->name, "unpause") == 0;
-    return (s->is_pausing_all && !is_unpause) ||
+    return (s->is_pausing_all && !passes_pause(command)) ||
            (command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0;
 }
 

@@ -7,6 +7,7 @@
 #include "base/units.h"
 #include "data/slot.h"
 #include "node/node_internal.h"
+#include "node/report/blocking.h"
 #include "node/version.h"
 #include "placement/moves.h"
 #include "protocol/resp_writer.h"
@@ -85,6 +86,7 @@ static void write_status(struct node *node, int resp, struct buf *reply)
         .version = DOUGONG_VERSION,
         .level = node_level(node),
         .loading = node_loading(node),
+        .blocks = node_blocking_times(node),
         .uptime_s = (env_now_us(node->env) - node->server.started_us) / SECOND_US,
     };
     for (uint32_t g = 0; g < node_groups(node); g++) {

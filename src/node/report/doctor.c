@@ -3,6 +3,7 @@
 #include "base/units.h"
 #include "command/rights.h"
 #include "doctor/diagnosis.h"
+#include "node/report/blocking.h"
 #include "node/report/readings.h"
 #include "node/version.h"
 #include "protocol/resp_reply.h"
@@ -139,6 +140,14 @@ static void note_zookeeper(struct node *node, uint64_t *figures)
     figures[HEALTH_ZK_IS_IMPORTING] = r.zookeeper.tree.import != 0;
 }
 
+static void note_blocking(const struct node *node, uint64_t *figures)
+{
+    struct blocking_times times = node_blocking_times(node);
+    figures[HEALTH_LOCK_DELAY_MS] = times.lock_delay_ms;
+    figures[HEALTH_PAUSED_MS] = times.paused_ms;
+    figures[HEALTH_SCRIPT_AGE_MS] = times.script_age_ms;
+}
+
 static void list_peers(const struct cluster *c, struct buf *out)
 {
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
@@ -185,6 +194,7 @@ void node_report_health(void *owner, struct buf *out)
     note_machine(node, h.figures);
     note_clients(node, &h);
     note_zookeeper(node, h.figures);
+    note_blocking(node, h.figures);
     note_hot_key(node, &h);
     buf_init(&peers, MIB);
     buf_init(&replicas, MIB);

@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*48\r\n"                                                                                      \
+    "*50\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -50,6 +50,8 @@
     "+    Freeze all groups at one moment, and read them, for `dougong backup`.\r\n"               \
     "+LOAD BEGIN|END|ABORT <id>\r\n"                                                               \
     "+    Close an empty cluster to all other clients; open it; empty and open it.\r\n"            \
+    "+LOAD DELAY <milliseconds>\r\n"                                                               \
+    "+    Shorten the time for which a restored cluster grants no lock.\r\n"                       \
     "+LOAD STATE\r\n"                                                                              \
     "+FILL <key> <head> <records>\r\n"                                                             \
     "+    Return how far the groups are, and give one records, for `dougong restore`.\r\n"         \
@@ -252,19 +254,22 @@ TEST(status_golden)
         .healing = "node 3 is down",
         .splits = "none",
         .loading = bytes_of_text("id"),
+        .blocks = {4, 5, 6},
     };
     struct buf out;
     buf_init(&out, REPLY_BYTES_MAX);
     cluster_write_status(&out, 3, &status);
     check_reply(&out,
-                "%18\r\n$10\r\ncluster_id\r\n$4\r\n00ff\r\n$4\r\nnode\r\n:2\r\n"
+                "%21\r\n$10\r\ncluster_id\r\n$4\r\n00ff\r\n$4\r\nnode\r\n:2\r\n"
                 "$5\r\nnodes\r\n:3\r\n$6\r\ngroups\r\n:17\r\n$6\r\nformed\r\n#t\r\n"
                 "$7\r\nleaders\r\n:6\r\n$21\r\ngroups_without_leader\r\n:1\r\n"
                 "$10\r\ndisks_full\r\n:2\r\n$7\r\nhealthy\r\n#f\r\n$7\r\nversion\r\n$5\r\n1.2.3\r\n"
                 "$14\r\nuptime_seconds\r\n:60\r\n$5\r\nlevel\r\n:1\r\n"
                 "$16\r\nupgrades_awaited\r\n*2\r\n:1\r\n:3\r\n$9\r\nmap_epoch\r\n:8\r\n"
                 "$5\r\nmoves\r\n:2\r\n$7\r\nhealing\r\n$14\r\nnode 3 is down\r\n"
-                "$6\r\nsplits\r\n$4\r\nnone\r\n$7\r\nloading\r\n$2\r\nid\r\n");
+                "$6\r\nsplits\r\n$4\r\nnone\r\n$7\r\nloading\r\n$2\r\nid\r\n"
+                "$13\r\nlock_delay_ms\r\n:4\r\n$9\r\npaused_ms\r\n:5\r\n"
+                "$13\r\nscript_age_ms\r\n:6\r\n");
 }
 
 TEST(nodes_golden)
