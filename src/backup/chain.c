@@ -30,6 +30,7 @@ struct file {
 struct backup_chain {
     struct backup_summary summary;
     struct file *catalog_owner;
+    bool is_catalog_chosen; /* by the operator */
     struct file *owners[SLOT_COUNT];
     struct pass {
         struct file *owner; /* of the stretch, or NULL */
@@ -128,14 +129,80 @@ static enum status link_files(struct backup_chain *c, struct error *error)
     return check_line(c, error);
 }
 
+/*
+ * Returns on how many of two counts a rescued catalog is later than a backup without an origin, or
+ * 1 if that is unknown. Neither is proof alone: counters of different groups compare only as well
+ * as the clocks have, and one replica of a survivor may lag behind another.
+ */
+static int signs_of_later(const struct backup_manifest *rescued,
+                          const struct backup_manifest *backup)
+{
+    const struct backup_origin *o = &rescued->origin;
+    if (o->witness_operations == 0 || backup->is_rescued) {
+        return 1;
+    }
+    uint64_t cut = backup_manifest_range(backup, o->witness_slot)->operations;
+    return (o->operations > cut) + (o->witness_operations >= cut);
+}
+
+/* Returns true if the files show that a's catalog is not older than b's. Logs compare as in Raft.
+ */
+static bool is_as_new(const struct backup_manifest *a, const struct backup_manifest *b)
+{
+    if (a->origin.index == 0 || b->origin.index == 0) {
+        return signs_of_later(a, b) == 2 || signs_of_later(b, a) == 0;
+    }
+    return a->origin.term != b->origin.term ? a->origin.term > b->origin.term
+                                            : a->origin.index >= b->origin.index;
+}
+
+/* The time is only a guess, and find_rival tells if more than scripts depend on it. */
+static bool is_preferred(const struct backup_manifest *a, const struct backup_manifest *b)
+{
+    return is_as_new(a, b) || (!is_as_new(b, a) && a->time_ms > b->time_ms);
+}
+
+static void give_catalog(struct backup_chain *c, struct file *f)
+{
+    c->catalog_owner = f;
+    c->summary.has_catalog = true;
+    c->summary.catalog_file = f->name;
+}
+
+static const char *find_rival(const struct backup_chain *c)
+{
+    for (const struct file *f = c->files; f < c->files + c->count && !c->is_catalog_chosen; f++) {
+        if (!f->is_base && f->manifest->has_catalog &&
+            backup_reader_counts(f->reader)->catalog_crc != c->pass.counts.catalog_crc &&
+            !is_as_new(c->catalog_owner->manifest, f->manifest)) {
+            return f->name;
+        }
+    }
+    return NULL;
+}
+
+/* Every group has a copy of the limit, so the newest may come with any slot (EVICT-4). */
+static void choose_limit(struct backup_chain *c)
+{
+    struct evict_settings *limit = &c->summary.settings.limit;
+    if (c->catalog_owner != NULL) {
+        *limit = c->catalog_owner->manifest->settings.limit;
+    }
+    for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
+        const struct file *f = c->owners[slot];
+        if (f != NULL && f->manifest->settings.limit.version > limit->version) {
+            *limit = f->manifest->settings.limit;
+        }
+    }
+}
+
 /* Makes a tip the owner of all that it has in a later state than the owner so far. */
 static void claim(struct backup_chain *c, struct file *f)
 {
     const struct backup_manifest *m = f->manifest;
     if (m->has_catalog &&
-        (c->catalog_owner == NULL || m->time_ms > c->catalog_owner->manifest->time_ms)) {
-        c->catalog_owner = f;
-        c->summary.has_catalog = true;
+        (c->catalog_owner == NULL || is_preferred(m, c->catalog_owner->manifest))) {
+        give_catalog(c, f);
     }
     for (const struct backup_range *r = m->ranges; r < m->ranges + m->range_count; r++) {
         for (uint16_t slot = r->slots.first; slot < r->slots.end; slot++) {
@@ -200,8 +267,10 @@ enum status backup_chain_open(struct backup_source *const *sources,
         summarize(&c->summary, f->manifest);
         if (!f->is_base) {
             claim(c, f);
+            c->summary.settings.event_flags |= f->manifest->settings.event_flags;
         }
     }
+    choose_limit(c);
     begin_pass(c);
     *out_chain = c;
     return STATUS_OK;
@@ -213,6 +282,32 @@ void backup_chain_close(struct backup_chain *c)
         backup_reader_close(c->files[i].reader);
     }
     mem_free(c);
+}
+
+enum status backup_chain_choose_catalog(struct backup_chain *c,
+                                        const char *name,
+                                        struct error *error)
+{
+    struct file *f = c->files;
+    while (f < c->files + c->count && strcmp(f->name, name) != 0) {
+        f++;
+    }
+    if (f == c->files + c->count || f->is_base || !f->manifest->has_catalog) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "--catalog-from %s: it must be one of the files, and either the latest "
+                         "backup or a rescued one with a copy of group 0",
+                         name);
+    }
+    /* Other records make it another load, which must not continue the first. */
+    for (size_t i = 0; i < BACKUP_ID_BYTES && f != c->catalog_owner; i++) {
+        c->summary.id[i] += f->manifest->id[i];
+    }
+    give_catalog(c, f);
+    c->is_catalog_chosen = true;
+    c->summary.counts = (struct backup_counts){0};
+    backup_chain_rewind(c);
+    return STATUS_OK;
 }
 
 const struct backup_summary *backup_chain_summary(const struct backup_chain *c)
@@ -331,6 +426,7 @@ static enum status end_pass(struct backup_chain *c, struct error *error)
         }
     }
     c->summary.counts = c->pass.counts;
+    c->summary.catalog_rival = find_rival(c);
     c->summary.expiring_hashes = c->pass.expiring_hashes;
     return STATUS_NOT_FOUND;
 }

@@ -4,7 +4,7 @@
  *
  * The files, in any order, are a full backup with the incremental ones that lead from it to the
  * latest, or rescued files, or both. Each slot comes from the file that has its highest operation
- * counter, and the catalog from the latest file that has one.
+ * counter, and the catalog from the one with the latest state of the metadata group (FILE-6).
  *
  * Errors are those of backup/reader.h, and INVALID for files that do not belong together.
  */
@@ -25,10 +25,14 @@ struct backup_summary {
     uint8_t level;
     bool is_rescued; /* One of the files is. */
     bool has_catalog;
+    const char *catalog_file; /* the name of its source */
+    struct backup_settings settings;
     uint32_t missing_slots; /* No file has them. */
     /* The rest is known once a pass has reached the end. */
     struct backup_counts counts;
     uint64_t expiring_hashes; /* those that have fields with an expiry */
+    const char
+        *catalog_rival; /* This file has other users or libraries, which may be newer; or NULL. */
 };
 
 struct backup_chain;
@@ -41,6 +45,11 @@ MUST_CHECK enum status backup_chain_open(struct backup_source *const *sources,
                                          struct error *error);
 /* The chain may be NULL. */
 void backup_chain_close(struct backup_chain *c);
+
+/* Takes the catalog from the file of this name instead. It rewinds, and forgets the counts. */
+MUST_CHECK enum status backup_chain_choose_catalog(struct backup_chain *c,
+                                                   const char *name,
+                                                   struct error *error);
 
 const struct backup_summary *backup_chain_summary(const struct backup_chain *c);
 /* Returns the range that a slot's keys come from, with its group time, or NULL if there is none. */

@@ -7,7 +7,7 @@
 #include "base/glob.h"
 #include "gateway/router/reply_kind.h"
 
-#define ARGS_MAX 7u
+#define ARGS_MAX 11u
 #define WORDS_BYTES_MAX 128u
 
 enum status backup_link_refuse_reply(struct backup_link *l)
@@ -44,6 +44,26 @@ enum status backup_link_value(struct backup_link *l,
     return status;
 }
 
+/* Returns the new count, which leaves room for one more. */
+static size_t add_words(struct bytes args[ARGS_MAX], size_t count, const char *words)
+{
+    for (size_t at = 0; at < strlen(words); at += args[count++].size + 1) {
+        ensure(count + 1 < ARGS_MAX);
+        args[count] = bytes_of(words + at, strcspn(words + at, " "));
+    }
+    return count;
+}
+
+enum status backup_link_config(struct backup_link *l,
+                               struct backup_reply *out_reply,
+                               const char *verb,
+                               const char *words)
+{
+    struct bytes args[ARGS_MAX] = {bytes_of_text("CONFIG"), bytes_of_text(verb)};
+    enum status s = l->send(l, args, add_words(args, 2, words));
+    return s == STATUS_OK ? backup_link_value(l, &out_reply->value, &out_reply->rest) : s;
+}
+
 enum status backup_link_ask(struct backup_link *l,
                             struct backup_reply *out_reply,
                             const struct bytes *last,
@@ -52,15 +72,12 @@ enum status backup_link_ask(struct backup_link *l,
 {
     struct bytes args[ARGS_MAX] = {bytes_of_text("DOUGONG")};
     char words[WORDS_BYTES_MAX];
-    size_t count = 1;
     va_list values;
     va_start(values, format);
     size_t size = (size_t)vsnprintf(words, sizeof words, format, values);
     va_end(values);
-    for (size_t at = 0; at < size; at += args[count++].size + 1) {
-        ensure(size < sizeof words && count + 1 < ARGS_MAX);
-        args[count] = bytes_of(words + at, strcspn(words + at, " "));
-    }
+    ensure(size < sizeof words);
+    size_t count = add_words(args, 1, words);
     if (last != NULL) {
         args[count++] = *last;
     }

@@ -52,6 +52,11 @@ MUST_CHECK enum status backup_link_ask(struct backup_link *l,
                                        ...) __attribute__((format(printf, 4, 5)));
 /* Returns true if that has failed because the node's build does not know the words. */
 bool backup_link_is_unknown(const struct backup_link *l, enum status s);
+/* Works like backup_link_ask, for CONFIG GET or CONFIG SET. */
+MUST_CHECK enum status backup_link_config(struct backup_link *l,
+                                          struct backup_reply *out_reply,
+                                          const char *verb,
+                                          const char *words);
 /* Returns MALFORMED, for a reply of the wrong shape. */
 MUST_CHECK enum status backup_link_refuse_reply(struct backup_link *l);
 

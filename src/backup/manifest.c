@@ -5,6 +5,7 @@
 
 #define HEAD_BYTES (3u * BACKUP_ID_BYTES + 16u)
 #define RANGE_BYTES 20u
+#define TAIL_BYTES 39u /* without the limit */
 
 bool backup_manifest_is_incremental(const struct backup_manifest *m)
 {
@@ -38,11 +39,32 @@ uint32_t backup_manifest_slots(const struct backup_manifest *m)
     return count;
 }
 
+static void append_tail(struct buf *out, const struct backup_manifest *m)
+{
+    struct encoder e = encoder_append(out, TAIL_BYTES);
+    encode_u8(&e, m->level);
+    encode_u64(&e, m->origin.term);
+    encode_u64(&e, m->origin.index);
+    encode_u64(&e, m->origin.operations);
+    encode_u64(&e, m->origin.witness_operations);
+    encode_u16(&e, m->origin.witness_slot);
+    encode_u32(&e, m->settings.event_flags);
+    ensure(e.room == 0);
+    evict_settings_append(out, &m->settings.limit);
+}
+
+/* A rescue of older directories writes a tail too, so the reader may need more than the records. */
+static uint8_t level_of_reader(const struct backup_manifest *m)
+{
+    bool needs_tail = m->origin.index > 0 || m->settings.limit.version > 0;
+    return needs_tail && m->level < LEVEL_RESTORED_SETTINGS ? LEVEL_RESTORED_SETTINGS : m->level;
+}
+
 void backup_manifest_append(struct buf *out, const struct backup_manifest *m)
 {
     ensure(m->range_count <= LIMIT_GROUPS);
     struct encoder e = encoder_append(out, HEAD_BYTES + (size_t)m->range_count * RANGE_BYTES);
-    encode_u8(&e, m->level);
+    encode_u8(&e, level_of_reader(m));
     encode_u8(&e, m->is_rescued);
     encode_u8(&e, m->has_catalog);
     encode_u8(&e, m->depth);
@@ -58,6 +80,28 @@ void backup_manifest_append(struct buf *out, const struct backup_manifest *m)
         encode_u64(&e, m->ranges[i].time_ms);
     }
     ensure(e.room == 0);
+    if (level_of_reader(m) >= LEVEL_RESTORED_SETTINGS) {
+        append_tail(out, m);
+    }
+}
+
+static void decode_tail(struct decoder *d, struct backup_manifest *m)
+{
+    uint8_t stated = m->level;
+    m->origin = (struct backup_origin){0};
+    m->settings = (struct backup_settings){0};
+    if (stated < LEVEL_RESTORED_SETTINGS) {
+        return;
+    }
+    m->level = decode_u8(d);
+    m->origin.term = decode_u64(d);
+    m->origin.index = decode_u64(d);
+    m->origin.operations = decode_u64(d);
+    m->origin.witness_operations = decode_u64(d);
+    m->origin.witness_slot = decode_u16(d);
+    m->settings.event_flags = decode_u32(d);
+    evict_settings_decode(d, &m->settings.limit);
+    decoder_require(d, stated == level_of_reader(m) && m->origin.witness_slot < SLOT_COUNT);
 }
 
 static void decode_ranges(struct decoder *d, struct backup_manifest *m)
@@ -100,6 +144,7 @@ enum status backup_manifest_decode(struct bytes bytes,
     m->time_ms = decode_u64(&d);
     decoder_require(&d, m->time_ms <= INT64_MAX);
     decode_ranges(&d, m);
+    decode_tail(&d, m);
     if (m->is_rescued) {
         decoder_require(&d, !backup_manifest_is_incremental(m));
     } else {

@@ -3,6 +3,7 @@
 #define BACKUP_MANIFEST_H
 
 #include "data/row.h"
+#include "evict/settings.h"
 
 #define BACKUP_ID_BYTES 16u
 /* All files of a chain are read at once, so no more incremental ones may follow a full backup. */
@@ -15,6 +16,22 @@ struct backup_range {
     struct slot_range slots;
 };
 
+/* These are the settings that hold for a whole cluster. All zeros means that none was ever set. */
+struct backup_settings {
+    struct evict_settings limit;
+    uint32_t event_flags; /* No directory has them, and so no rescued file does. */
+};
+
+/* This says which state of the metadata group a catalog is. An index of 0 means unknown. */
+struct backup_origin {
+    uint64_t term; /* of the last entry */
+    uint64_t index;
+    /* A rescue adds these, for comparing with a backup that has no index (FILE-6). */
+    uint64_t operations;
+    uint64_t witness_operations; /* The same survivor had this counter for a slot; or 0. */
+    uint16_t witness_slot;
+};
+
 struct backup_manifest {
     uint8_t id[BACKUP_ID_BYTES];   /* random */
     uint8_t base[BACKUP_ID_BYTES]; /* all zeros unless the backup is incremental */
@@ -24,6 +41,9 @@ struct backup_manifest {
     uint8_t depth;    /* So many backups lie below it in its chain. */
     bool is_rescued;  /* It may lack acknowledged writes, and even slots. */
     bool has_catalog; /* This is false only if a rescue has found no copy of the metadata group. */
+    /* Files from before LEVEL_RESTORED_SETTINGS have zeros in these two. */
+    struct backup_origin origin;
+    struct backup_settings settings;
     uint32_t range_count;
     struct backup_range ranges[LIMIT_GROUPS]; /* ascending and disjoint */
 };

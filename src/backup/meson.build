@@ -10,6 +10,7 @@ backup_lib = static_library(
         'ports.c',
         'reader.c',
         'restore.c',
+        'settings.c',
         'take.c',
         'tally.c',
         'versions.c',

@@ -9,6 +9,7 @@
 
 #include "backup/catalog.h"
 #include "backup/feed.h"
+#include "backup/settings.h"
 #include "base/level.h"
 #include "base/mem.h"
 
@@ -203,6 +204,16 @@ static enum status compare_counts(struct restore *r)
                      r->feed.next.offset);
 }
 
+/* The settings come last, so that a restore that is given up half-way leaves none behind. */
+static enum status complete(struct restore *r)
+{
+    enum status s = compare_counts(r);
+    if (s != STATUS_OK || r->options->keeps_settings) {
+        return s;
+    }
+    return backup_settings_store(r->link, &r->summary->settings);
+}
+
 static enum status end(struct restore *r)
 {
     struct backup_reply reply;
@@ -243,7 +254,7 @@ static enum status try_restore(struct restore *r)
     enum status s = begin(r);
     s = s == STATUS_OK ? feed_run(&r->feed) : s;
     s = s == STATUS_OK ? take_survey(r) : s;
-    s = s == STATUS_OK && order->phase == LOAD_LOADING ? compare_counts(r) : s;
+    s = s == STATUS_OK && order->phase == LOAD_LOADING ? complete(r) : s;
     return s == STATUS_OK ? end(r) : s;
 }
 
@@ -297,6 +308,15 @@ static enum status check_files(struct restore *r)
     backup_chain_rewind(chain);
     if (summary->counts.bytes == 0) {
         s = backup_chain_check(chain, error); /* No pass has reached the end yet. */
+    }
+    if (s == STATUS_OK && summary->catalog_rival != NULL) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "%s and %s have different users or functions, and files of an earlier "
+                         "release do not show which are newer; name one with --catalog-from. The "
+                         "rescue has reported when its copy of group 0 was last written",
+                         summary->catalog_file,
+                         summary->catalog_rival);
     }
     if (s != STATUS_OK || r->options->accepts_loss) {
         return s;

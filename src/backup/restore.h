@@ -14,6 +14,7 @@ struct restore_options {
     uint64_t patience_ms;   /* It gives up after so long without progress; 0 selects a minute. */
     uint32_t batch_bytes;   /* of records in one command; 0 selects the default */
     bool accepts_loss;      /* Slots that no file has stay empty. */
+    bool keeps_settings;    /* The cluster keeps its own, whatever the backup has. */
 };
 
 struct restore_result {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "backup/catalog.h"
+#include "backup/settings.h"
 #include "backup/versions.h"
 #include "base/mem.h"
 #include "format/cut_message.h"
@@ -123,6 +124,7 @@ static enum status cut(struct take *t)
     enum status s = begin(t);
     s = s == STATUS_OK ? backup_catalog_read(t->link, &before, &t->records) : s;
     s = s == STATUS_OK ? freeze(t) : s;
+    s = s == STATUS_OK ? backup_settings_read(t->link, &t->manifest) : s;
     s = s == STATUS_OK ? backup_catalog_read(t->link, &after, NULL) : s;
     if (s == STATUS_OK && !backup_catalog_is_same(before, after)) {
         return error_set(&t->link->error, STATUS_BUSY, "users or functions change all the time");

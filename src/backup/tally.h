@@ -10,6 +10,7 @@ struct backup_counts {
     uint64_t records[BACKUP_KIND_END]; /* by kind */
     uint64_t bytes;                    /* of all records, uncompressed */
     uint64_t znodes;
+    uint64_t catalog_crc; /* of the users and the libraries */
 };
 
 void backup_counts_add(struct backup_counts *c, const struct backup_record *record, size_t bytes);

@@ -77,6 +77,9 @@ const struct command command_table_transact[] = {
     {ROW("loaddelay", COMMAND_ID_LOADDELAY, LEVEL_RESTORED_SETTINGS, COMMAND_WRITE, ARGUMENT_LOAD),
      .traits = TRAIT_IN_GROUP_0,
      .summary = "Shorten the lock delay of a restore"},
+    {ROW("loadfacts", COMMAND_ID_LOADFACTS, LEVEL_RESTORED_SETTINGS, COMMAND_READ, ARGUMENT_LOAD),
+     .traits = TRAIT_IN_GROUP_0,
+     .summary = "Tell a group's last entry, size and settings"},
     /* It passes nearly full disks, because a policy may be what empties them. */
     {ROW("setlimit",
          COMMAND_ID_SETLIMIT,

@@ -32,9 +32,11 @@ struct options_restore {
     struct options_access access;
     struct options_paths files; /* With none, one option says what to do. */
     const char *key_file;
+    const char *catalog_from;
     uint64_t token_floor; /* 0 if not given */
     uint32_t lock_delay_ms;
     bool accepts_loss;
+    bool keeps_settings;
     bool aborts;
     const char *repeated;
 };

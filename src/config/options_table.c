@@ -437,6 +437,11 @@ const struct option options_restore_table[] = {
              "that is in force, and 0 lifts it"},
     {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_restore, accepts_loss),
      .help = "go on even if a rescued backup lacks some slots."},
+    {"--keep-settings", NULL, OPTION_FLAG, offsetof(struct options_restore, keeps_settings),
+     .help = "leave the cluster its own settings, such as maxmemory, instead of the backup's."},
+    {"--catalog-from", "FILE", OPTION_TEXT, offsetof(struct options_restore, catalog_from),
+     .help = "which of the files gives the users, functions and scripts. Default: the one\n"
+             "with their newest state."},
     {"--abort", NULL, OPTION_FLAG, offsetof(struct options_restore, aborts),
      .help = "give up an unfinished restore or import, and delete what it wrote. No FILE."},
     CONNECT_OPTIONS(options_restore),

@@ -160,6 +160,24 @@ void loading_report_decode(struct decoder *d, struct loading_report *out)
     decoder_require(d, out->range.first <= out->range.end && out->range.end <= SLOT_COUNT);
 }
 
+void loading_facts_append(struct buf *out, const struct loading_facts *f)
+{
+    buf_append_u64(out, f->term);
+    buf_append_u64(out, f->index);
+    buf_append_u64(out, f->bytes);
+    evict_settings_append(out, &f->settings);
+    append_u8(out, f->is_used);
+}
+
+void loading_facts_decode(struct decoder *d, struct loading_facts *out)
+{
+    out->term = decode_u64(d);
+    out->index = decode_u64(d);
+    out->bytes = decode_u64(d);
+    evict_settings_decode(d, &out->settings);
+    out->is_used = decode_bool(d);
+}
+
 void loading_fill_append(struct buf *out, const struct loading_fill *f)
 {
     buf_append_u64(out, f->after);

@@ -13,6 +13,7 @@
 
 #include "base/codec.h"
 #include "data/row.h"
+#include "evict/settings.h"
 
 #define LOAD_ID_BYTES_MAX 64u
 /* Tokens must stay exact in a double, and the time must fit the expiry of a field. */
@@ -80,6 +81,15 @@ struct loading_report {
     uint64_t keys[DATABASES_STORED];
     struct slot_range range;
     uint8_t level;
+};
+
+/* A group answers this to LOADFACTS. */
+struct loading_facts {
+    uint64_t term; /* of the last entry that it has applied */
+    uint64_t index;
+    uint64_t bytes; /* as maxmemory counts them */
+    struct evict_settings settings;
+    bool is_used; /* see shard_is_used */
 };
 
 /* This is the argument of DOUGONG FILL that says where its bytes belong. */
@@ -159,6 +169,8 @@ void loading_state_append(struct buf *out, const struct loading_state *s);
 void loading_state_decode(struct decoder *d, struct loading_state *out);
 void loading_report_append(struct buf *out, const struct loading_report *r);
 void loading_report_decode(struct decoder *d, struct loading_report *out);
+void loading_facts_append(struct buf *out, const struct loading_facts *f);
+void loading_facts_decode(struct decoder *d, struct loading_facts *out);
 void loading_fill_append(struct buf *out, const struct loading_fill *f);
 void loading_fill_decode(struct decoder *d, struct loading_fill *out);
 

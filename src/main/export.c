@@ -158,6 +158,11 @@ static void print_report(const struct job *j, const struct export_report *r)
         printf("a rescued backup may lack acknowledged writes\n");
     }
     print_count("slots that no backup has", sum->missing_slots);
+    if (sum->catalog_rival != NULL) {
+        printf("the functions come from %s, but %s may have newer ones\n",
+               sum->catalog_file,
+               sum->catalog_rival);
+    }
     if (!sum->has_catalog) {
         printf("left out: functions, which no backup has\n");
     }

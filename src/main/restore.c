@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "backup/restore.h"
+#include "backup/settings.h"
 #include "config/options_backup.h"
 #include "main/input.h"
 #include "main/key_file.h"
@@ -30,6 +31,15 @@ static void report(const struct backup_summary *summary,
                      (double)result->lock_delay_ms / 1000);
     }
     (void)printf("\n");
+    struct backup_settings_text settings = backup_settings_text(&summary->settings);
+    if (settings.text[0] != '\0') {
+        (void)printf("the backup's settings are %s: %s\n",
+                     options->keeps_settings ? "left out" : "in force",
+                     settings.text);
+    }
+    if (summary->is_rescued && summary->has_catalog) {
+        (void)printf("users, functions and scripts come from %s\n", summary->catalog_file);
+    }
     if (summary->is_rescued) {
         (void)printf("the data was rescued, so acknowledged writes may be missing\n");
     }
@@ -43,10 +53,14 @@ static enum status restore(const struct options_restore *o,
         .token_floor = o->token_floor,
         .lock_delay_ms = o->lock_delay_ms,
         .accepts_loss = o->accepts_loss,
+        .keeps_settings = o->keeps_settings,
     };
     struct restore_result result;
     struct input_chain in;
     enum status s = input_chain_open(&in, o->files.path, o->files.count, secret, &link->error);
+    if (s == STATUS_OK && o->catalog_from != NULL) {
+        s = backup_chain_choose_catalog(in.chain, o->catalog_from, &link->error);
+    }
     s = s == STATUS_OK ? backup_restore(link, in.chain, &options, &result) : s;
     progress_end();
     if (s == STATUS_OK) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "backup/settings.h"
 #include "base/mem.h"
 #include "main/input.h"
 #include "main/progress.h"
@@ -39,6 +40,10 @@ static void print_manifest(const struct backup_manifest *m)
     printf("  id       %s\n", backup_id_text(m->id).text);
     printf("  time     %s\n", when);
     printf("  cluster  %s, level %d\n", backup_id_text(m->cluster).text, m->level);
+    struct backup_settings_text settings = backup_settings_text(&m->settings);
+    if (settings.text[0] != '\0') {
+        printf("  settings %s\n", settings.text);
+    }
 }
 
 static void print_contents(const struct backup_reader *r, uint64_t file_bytes)

@@ -414,6 +414,7 @@ static void create_catalog(struct node *node)
         .level = &node->cluster.level,
         .node = node->cluster.identity.number,
         .maxmemory = &node->maxmemory,
+        .event_flags = &node->settings.event_flags,
         .has_limit = node_has_limit,
         .map_stored = cluster_map_stored,
         .order_split = cluster_order_split,

@@ -121,7 +121,25 @@ static enum status include(struct rescue *r,
     }
     m->time_ms = state->time_ms > m->time_ms ? state->time_ms : m->time_ms;
     m->level = state->level > m->level ? (uint8_t)state->level : m->level;
+    if (state->maxmemory.version > m->settings.limit.version) {
+        m->settings.limit = state->maxmemory;
+    }
     return blame(rescue_holder(r, copy), s, error);
+}
+
+static struct backup_origin origin_of(const struct rescue *r, const struct node_copy *metadata)
+{
+    struct backup_origin origin = {
+        .term = metadata->base.term,
+        .index = metadata->base.index,
+        .operations = shard_rescue_state(metadata->shard)->operations,
+    };
+    const struct node_copy *next = metadata + 1; /* Group 0 is the first of a survivor's copies. */
+    if (next < r->choice.copies + rescue_holder(r, metadata)->copies_end) {
+        origin.witness_operations = shard_rescue_state(next->shard)->operations;
+        origin.witness_slot = next->slots.first;
+    }
+    return origin;
 }
 
 enum status rescue_decide(struct rescue *r, struct error *error)
@@ -150,6 +168,7 @@ enum status rescue_decide(struct rescue *r, struct error *error)
     m->is_rescued = true;
     m->has_catalog = c->of_group[0] != NULL;
     if (s == STATUS_OK && m->has_catalog) {
+        m->origin = origin_of(r, c->of_group[0]);
         s = include(r, c->of_group[0], (struct slot_range){0}, error);
     }
     for (struct slot_range slots = {0}; s == STATUS_OK && choice_next(c, &slots);) {

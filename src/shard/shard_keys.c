@@ -368,6 +368,7 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_LOADSTEP] = {shard_loading_step, shard_znodes_name_summary},
     [COMMAND_ID_LOADLOOK] = {shard_loading_look, shard_znodes_name_summary},
     [COMMAND_ID_LOADDELAY] = {shard_loading_shorten_delay, NULL},
+    [COMMAND_ID_LOADFACTS] = {shard_loading_facts, NULL},
     [COMMAND_ID_FILL] = {shard_fill, NULL},
     [COMMAND_ID_SETLIMIT] = {shard_limit_apply, NULL},
     [COMMAND_ID_DENY] = {shard_deny_apply, NULL},
@@ -396,7 +397,8 @@ static void add_databases(const struct command *command,
                           struct shard_databases *databases)
 {
     uint32_t own = 1u << database;
-    if (command->id == COMMAND_ID_CUT || command->id == COMMAND_ID_LOADLOOK) {
+    if (command->id == COMMAND_ID_CUT || command->id == COMMAND_ID_LOADLOOK ||
+        command->id == COMMAND_ID_LOADFACTS) {
         databases->read |= ((1u << DATABASES_STORED) - 1) & ~(1u << DATABASE_HOLDERS);
         return;
     }

@@ -182,6 +182,30 @@ enum status shard_loading_look(struct shard *s, const struct command_call *call)
     return STATUS_OK;
 }
 
+bool shard_is_used(const struct shard *s)
+{
+    return client_sessions_rows(s->state.client_sessions) > 0;
+}
+
+enum status shard_loading_facts(struct shard *s, const struct command_call *call)
+{
+    struct replica_base applied;
+    struct buf bytes;
+    replica_base(s->replica, &applied);
+    struct loading_facts facts = {
+        .term = applied.term,
+        .index = applied.index,
+        .bytes = shard_bytes(s),
+        .settings = s->state.maxmemory,
+        .is_used = shard_is_used(s),
+    };
+    buf_init(&bytes, KIB);
+    loading_facts_append(&bytes, &facts);
+    resp_write_bulk(call->reply, buf_bytes(&bytes));
+    buf_deinit(&bytes);
+    return STATUS_OK;
+}
+
 /* ---- phases ---------------------------------------------------------------------------------- */
 
 enum status shard_loading_check(struct bytes argument)

@@ -7,6 +7,7 @@
 /* shard_loading.c */
 shard_run_fn shard_loading_step;
 shard_run_fn shard_loading_look;
+shard_run_fn shard_loading_facts;
 shard_run_fn shard_loading_shorten_delay;
 MUST_CHECK enum status shard_loading_check(struct bytes argument);
 /*

@@ -107,7 +107,7 @@ static const char *const help_lines[] = {
     "LOAD STATE",
     "FILL <key> <head> <records>",
     "    Return how far the groups are, and give one records, for `dougong restore`.",
-    "CATALOG (STATE | READ | SCRIPTS <cursor> | STORE <kind> <bytes>)",
+    "CATALOG (STATE | READ | SETTINGS | SCRIPTS <cursor> | STORE <kind> <bytes>)",
     "    Give or take users, libraries and scripts, for `dougong backup` and `restore`.",
     "ZNODES <key> <step>",
     "    Take a step of `dougong import --zookeeper`.",

@@ -30,6 +30,7 @@ struct catalog_options {
     uint32_t node;                    /* the number of this one */
     const uint32_t *level;            /* that all nodes have confirmed */
     struct evict_settings *maxmemory; /* the node's copy, which the catalog raises; may be NULL */
+    const uint64_t *event_flags;      /* notify-keyspace-events; NULL if `cuts` is */
     /* Reports the text of a map that is stored in the metadata group. It may be NULL. */
     void (*map_stored)(void *owner, struct bytes text);
     /* Plans a split in the draft, as splits_order does. */

@@ -3,6 +3,7 @@
 #define GATEWAY_CATALOG_INTERNAL_H
 
 #include "base/fiber.h"
+#include "format/loading.h"
 #include "gateway/call/call.h"
 #include "gateway/catalog/catalog.h"
 #include "gateway/catalog/libraries.h"
@@ -250,6 +251,10 @@ void catalog_pull(struct catalog_job *job);
 
 /* loading.c */
 void catalog_load(struct catalog_job *job);
+/* This needs LEVEL_RESTORED_SETTINGS. */
+MUST_CHECK bool job_read_facts(struct catalog_job *job,
+                               uint32_t group,
+                               struct loading_facts *out_facts);
 void catalog_stage_users(struct catalog_job *job);
 
 /* limit.c */

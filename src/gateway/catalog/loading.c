@@ -65,6 +65,17 @@ static bool ask(struct catalog_job *job,
     return decoder_is_done(&d) || job_fail(job, "ERR the answer of a group makes no sense");
 }
 
+bool job_read_facts(struct catalog_job *job, uint32_t group, struct loading_facts *out_facts)
+{
+    ensure(*job->catalog->options.level >= LEVEL_RESTORED_SETTINGS);
+    if (!send_order(job, group, COMMAND_ID_LOADFACTS, NULL)) {
+        return false;
+    }
+    struct decoder d = decoder_of(job->call.value.text);
+    loading_facts_decode(&d, out_facts);
+    return decoder_is_done(&d) || job_fail(job, "ERR the answer of a group makes no sense");
+}
+
 static bool read_state(struct catalog_job *job, struct loading_state *out_state)
 {
     struct loading_report report = {0};

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "acl/patches.h"
+#include "base/level.h"
 #include "gateway/catalog/internal.h"
 
 /* A piece of the scripts ends with the scan that reaches one of these. */
@@ -78,6 +79,20 @@ static void read_state(struct catalog_job *job, bool has_records, struct buf *re
     resp_write_bulk(&job->out, buf_bytes(records));
 }
 
+/* Below its level the answer is empty, so that the file stays one that the older build reads. */
+static void read_settings(struct catalog_job *job, struct buf *bytes)
+{
+    struct loading_facts facts;
+    if (*job->catalog->options.level >= LEVEL_RESTORED_SETTINGS) {
+        if (!job_read_facts(job, 0, &facts)) {
+            return;
+        }
+        loading_facts_append(bytes, &facts);
+        buf_append_u32(bytes, (uint32_t)*job->catalog->options.event_flags);
+    }
+    resp_write_bulk(&job->out, buf_bytes(bytes));
+}
+
 static bool scan_scripts(struct catalog_job *job, int64_t *inout_cursor, struct buf *records)
 {
     char cursor[NUMBER_BYTES];
@@ -146,6 +161,8 @@ void catalog_records(struct catalog_job *job)
     buf_init(&records, SIZE_MAX / 2);
     if (is_form(job, "state", 3) || is_form(job, "read", 3)) {
         read_state(job, is_form(job, "read", 3), &records);
+    } else if (is_form(job, "settings", 3)) {
+        read_settings(job, &records);
     } else if (is_form(job, "scripts", 4)) {
         read_scripts(job, &records);
     } else if (is_form(job, "store", 5)) {

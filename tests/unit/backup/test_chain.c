@@ -179,6 +179,64 @@ TEST(an_older_backup_gives_only_what_a_rescue_lacks)
     clean_up();
 }
 
+TEST(the_catalog_comes_from_the_furthest_log_whatever_the_times_are)
+{
+    static const struct {
+        struct backup_origin backup;
+        struct backup_origin rescue;
+        const char *users; /* NULL if the operator must choose */
+    } cases[] = {
+        {{.term = 2, .index = 5}, {2, 4, 99, 99, 0}, "Ubak"},
+        {{.term = 2, .index = 5}, {1, 9, 99, 99, 0}, "Ubak"},
+        {{.term = 2, .index = 5}, {2, 6, 1, 1, 0}, "Ures"},
+        {{0}, {2, 6, 19, 19, 0}, "Ubak"},
+        {{0}, {2, 6, 21, 20, 0}, "Ures"},
+        {{0}, {2, 6, 99, 19, 0}, NULL},
+        {{0}, {2, 6, 19, 21, 0}, NULL},
+        {{0}, {2, 6, 21, 0, 0}, NULL},
+        {{0}, {0}, NULL},
+    };
+    for (size_t i = 0; i < 2 * (sizeof cases / sizeof cases[0]); i++) {
+        const char *ids = i % 2 == 0 ? "12" : "32";
+        struct backup_manifest m = manifest_of(2, 0);
+        m.origin = cases[i / 2].backup;
+        make(m, "Ubak");
+        m = rescued((uint8_t)(ids[0] - '0'), 0, 1);
+        m.has_catalog = true;
+        m.origin = cases[i / 2].rescue;
+        make(m, "Ures");
+        CHECK_EQ(check(ids), STATUS_OK);
+        CHECK((backup_chain_summary(chain)->catalog_rival != NULL) == (cases[i / 2].users == NULL));
+        if (cases[i / 2].users != NULL) {
+            check_yields(ids, cases[i / 2].users);
+        }
+        CHECK_EQ(backup_chain_choose_catalog(chain, "f4", &error), STATUS_INVALID);
+        CHECK_EQ(backup_chain_choose_catalog(chain, "f2", &error), STATUS_OK);
+        CHECK_EQ(backup_chain_check(chain, &error), STATUS_OK);
+        CHECK(backup_chain_summary(chain)->catalog_rival == NULL);
+        make(m, "Ubak");
+        CHECK(check(ids) == STATUS_OK && backup_chain_summary(chain)->catalog_rival == NULL);
+    }
+    clean_up();
+}
+
+TEST(the_newest_limit_may_come_from_a_file_without_a_catalog)
+{
+    struct backup_manifest m = manifest_of(1, 0);
+    m.settings.limit = (struct evict_settings){.version = 2, .max_bytes = 2, .databases = 1};
+    make(m, "");
+    for (uint64_t version = 1; version <= 3; version++) {
+        m = rescued(2, 0, 1);
+        m.settings.limit =
+            (struct evict_settings){.version = version, .max_bytes = 7, .databases = 1};
+        make(m, "");
+        CHECK_EQ(check("12"), STATUS_OK);
+        CHECK_EQ(backup_chain_summary(chain)->settings.limit.max_bytes, version > 2 ? 7 : 2);
+        CHECK_EQ(backup_chain_summary(chain)->level, LEVEL_BACKUP);
+    }
+    clean_up();
+}
+
 TEST(each_slot_comes_from_the_file_that_has_come_furthest)
 {
     struct backup_manifest lagging = rescued(4, 0, SLOT_COUNT);

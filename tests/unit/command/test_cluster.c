@@ -55,7 +55,7 @@
     "+LOAD STATE\r\n"                                                                              \
     "+FILL <key> <head> <records>\r\n"                                                             \
     "+    Return how far the groups are, and give one records, for `dougong restore`.\r\n"         \
-    "+CATALOG (STATE | READ | SCRIPTS <cursor> | STORE <kind> <bytes>)\r\n"                        \
+    "+CATALOG (STATE | READ | SETTINGS | SCRIPTS <cursor> | STORE <kind> <bytes>)\r\n"             \
     "+    Give or take users, libraries and scripts, for `dougong backup` and `restore`.\r\n"      \
     "+ZNODES <key> <step>\r\n"                                                                     \
     "+    Take a step of `dougong import --zookeeper`.\r\n"                                        \

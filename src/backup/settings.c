@@ -1,0 +1,52 @@
+#include "backup/settings.h"
+
+#include <inttypes.h>
+
+#include "config/database_list.h"
+#include "format/loading.h"
+#include "notify/event.h"
+
+enum status backup_settings_read(struct backup_link *link, struct backup_manifest *m)
+{
+    struct backup_reply reply;
+    struct loading_facts facts;
+    m->origin = (struct backup_origin){0};
+    m->settings = (struct backup_settings){0};
+    enum status s = backup_link_ask(link, &reply, NULL, "CATALOG SETTINGS");
+    if (s != STATUS_OK || reply.value.text.size == 0) {
+        return backup_link_is_unknown(link, s) ? STATUS_OK : s;
+    }
+    struct decoder d = decoder_of(reply.value.text);
+    loading_facts_decode(&d, &facts);
+    m->origin = (struct backup_origin){.term = facts.term, .index = facts.index};
+    m->settings = (struct backup_settings){facts.settings, decode_u32(&d)};
+    return decoder_is_done(&d) ? STATUS_OK : backup_link_refuse_reply(link);
+}
+
+struct backup_settings_text backup_settings_text(const struct backup_settings *settings)
+{
+    struct backup_settings_text t = {0};
+    struct buf words;
+    buf_init(&words, sizeof t.text - 1);
+    if (settings->limit.version > 0) {
+        buf_printf(&words,
+                   "maxmemory %" PRIu64 " maxmemory-policy %s maxmemory-databases ",
+                   settings->limit.max_bytes,
+                   evict_policy_name(settings->limit.policy));
+        database_list_append(&words, settings->limit.databases);
+    }
+    if (settings->event_flags != 0) {
+        buf_printf(&words, "%snotify-keyspace-events ", words.size > 0 ? " " : "");
+        event_flags_append(&words, settings->event_flags);
+    }
+    bytes_copy(t.text, buf_bytes(&words));
+    buf_deinit(&words);
+    return t;
+}
+
+enum status backup_settings_store(struct backup_link *link, const struct backup_settings *settings)
+{
+    struct backup_settings_text words = backup_settings_text(settings);
+    struct backup_reply reply;
+    return words.text[0] != '\0' ? backup_link_config(link, &reply, "SET", words.text) : STATUS_OK;
+}
