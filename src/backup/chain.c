@@ -10,6 +10,8 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "keyspace/bands.h"
+#include "keyspace/tree/tree.h"
 
 /* A position counts the slots of all databases. The catalog comes before them. */
 #define POSITION_CATALOG 0u
@@ -39,6 +41,7 @@ struct backup_chain {
         struct file *lender; /* of the last record */
         uint64_t pages_due;  /* The lender has them next. */
         uint64_t expiring_hashes;
+        uint64_t counted_bytes;
         struct backup_counts counts;
     } pass;
     size_t count;
@@ -426,6 +429,7 @@ static enum status end_pass(struct backup_chain *c, struct error *error)
         }
     }
     c->summary.counts = c->pass.counts;
+    c->summary.counted_bytes = c->pass.counted_bytes;
     c->summary.catalog_rival = find_rival(c);
     c->summary.expiring_hashes = c->pass.expiring_hashes;
     return STATUS_NOT_FOUND;
@@ -455,6 +459,21 @@ static enum status find_lender(struct backup_chain *c, struct error *error)
     return s;
 }
 
+/* A restore measures a collection that lacks its size (EVICT-3), so then its leaves count. */
+static uint64_t counted_bytes_of(const struct backup_record *owner, const struct backup_record *r)
+{
+    if (owner->kind != BACKUP_OBJECT || owner->key.database >= LIMIT_DATABASES) {
+        return 0;
+    }
+    bool is_measured = tree_lacks_size(&owner->object);
+    if (r->kind == BACKUP_OBJECT) {
+        uint64_t assumed = is_measured ? (uint64_t)r->object.extent.count * LIMIT_PAGE_BYTES : 0;
+        return bands_bytes_of(r->key.name, &r->object) - assumed;
+    }
+    bool counts = is_measured && block_is_valid(r->bytes) && block_height(r->bytes) == 0;
+    return counts ? r->bytes.size - BLOCK_HEADER_BYTES : 0;
+}
+
 enum status backup_chain_next(struct backup_chain *c,
                               struct backup_record *out_record,
                               struct error *error)
@@ -473,6 +492,7 @@ enum status backup_chain_next(struct backup_chain *c,
         p->pages_due = out_record->object.extent.count;
         p->expiring_hashes += out_record->object.fields.count > 0;
     }
+    p->counted_bytes += counted_bytes_of(&p->lender->record, out_record);
     backup_counts_add(&p->counts, out_record, backup_chain_encoded(c).size);
     return STATUS_OK;
 }

@@ -30,6 +30,7 @@ struct backup_summary {
     uint32_t missing_slots; /* No file has them. */
     /* The rest is known once a pass has reached the end. */
     struct backup_counts counts;
+    uint64_t counted_bytes;   /* as maxmemory will count the keys */
     uint64_t expiring_hashes; /* those that have fields with an expiry */
     const char
         *catalog_rival; /* This file has other users or libraries, which may be newer; or NULL. */

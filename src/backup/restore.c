@@ -152,6 +152,26 @@ static enum status check_fit(struct restore *r)
     return r->survey.count == 0 ? check_no_users(r) : STATUS_OK;
 }
 
+/* The limit that counts is the one with which the cluster will open (LOAD-11). */
+static enum status check_room(struct restore *r)
+{
+    const struct evict_settings *limit = &r->summary->settings.limit;
+    uint64_t bytes = r->summary->counted_bytes;
+    if (limit->version == 0 || r->options->keeps_settings) {
+        return backup_settings_check_room(r->link, bytes);
+    }
+    if (limit->max_bytes == 0 || bytes <= limit->max_bytes) {
+        return STATUS_OK;
+    }
+    return error_set(
+        &r->link->error,
+        STATUS_TOO_LARGE,
+        "the data has %" PRIu64 " bytes, so the backup's own settings (%s) would evict "
+        "keys or refuse writes; give --keep-settings, and set them as you want afterwards",
+        bytes,
+        backup_settings_text(&r->summary->settings).text);
+}
+
 static enum status begin(struct restore *r)
 {
     const struct loading_order *order = &r->survey.decided.order;
@@ -159,6 +179,7 @@ static enum status begin(struct restore *r)
     uint64_t floor = higher(higher(r->survey.counter, r->summary->operations), token_floor);
     struct backup_reply reply;
     enum status s = loading_is_closed(&r->survey.decided) ? STATUS_OK : check_fit(r);
+    s = s == STATUS_OK ? check_room(r) : s;
     if (s == STATUS_OK) {
         s = backup_link_ask(r->link, &reply, NULL, "LOAD BEGIN %s %" PRIu64 " 0", r->id, floor);
     }
@@ -285,6 +306,9 @@ static enum status explain(struct restore *r, enum status s)
         return error_set(error,
                          STATUS_NO_SPACE,
                          "the cluster's disks are full; make room, and " GO_ON);
+    }
+    if (behind(&cause, "OOM ") != NULL) {
+        return error_set(error, STATUS_TOO_LARGE, "%s, and " GO_ON, behind(&cause, "OOM "));
     }
     if (behind(&cause, LOAD_HAS_ENDED) != NULL) {
         return error_set(error, s, "somebody else has ended the restore, or given it up");

@@ -26,7 +26,8 @@ struct restore_result {
 /*
  * Checks all files, connects, loads, compares the counts and opens the cluster. A failure sets
  * link->error. It is EXISTS if the cluster is not empty or loads something else, NO_SPACE if its
- * disks are full, IO or BUSY if it has not answered in time, and otherwise that of chain or link.
+ * disks are full, TOO_LARGE if maxmemory is too low, IO or BUSY if it has not answered in time, and
+ * otherwise that of chain or link.
  */
 MUST_CHECK enum status backup_restore(struct backup_link *link,
                                       struct backup_chain *chain,

@@ -50,3 +50,26 @@ enum status backup_settings_store(struct backup_link *link, const struct backup_
     struct backup_reply reply;
     return words.text[0] != '\0' ? backup_link_config(link, &reply, "SET", words.text) : STATUS_OK;
 }
+
+enum status backup_settings_check_room(struct backup_link *link, uint64_t bytes)
+{
+    struct backup_reply reply;
+    int64_t limit = 0;
+    enum status s = backup_link_config(link, &reply, "GET", "maxmemory");
+    if (s != STATUS_OK) {
+        /* A user who may not ask is left to the check at the end of the load (LOAD-11). */
+        return s == STATUS_INVALID ? STATUS_OK : s;
+    }
+    while (reply.rest.size > 0 && resp_value_read(&reply.rest, &reply.value) == STATUS_OK) {
+    }
+    if (!bytes_to_i64(reply.value.text, &limit) || limit == 0 || bytes <= (uint64_t)limit) {
+        return STATUS_OK;
+    }
+    return error_set(&link->error,
+                     STATUS_TOO_LARGE,
+                     "the data has about %" PRIu64 " bytes, and the cluster a maxmemory of %" PRId64
+                     " bytes, so keys would be evicted or writes refused; first raise it, or lift "
+                     "it with `CONFIG SET maxmemory 0`",
+                     bytes,
+                     limit);
+}

@@ -12,6 +12,9 @@ MUST_CHECK enum status backup_settings_read(struct backup_link *link, struct bac
 MUST_CHECK enum status backup_settings_store(struct backup_link *link,
                                              const struct backup_settings *settings);
 
+/* Returns TOO_LARGE if the cluster's maxmemory is below the bytes that a load would count. */
+MUST_CHECK enum status backup_settings_check_room(struct backup_link *link, uint64_t bytes);
+
 struct backup_settings_text {
     char text[256];
 };

@@ -10,6 +10,7 @@ keyspace_lib = static_library(
         'deletions.c',
         'effects.c',
         'element.c',
+        'estimate.c',
         'hash.c',
         'hyperloglog.c',
         'list.c',

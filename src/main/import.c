@@ -60,7 +60,6 @@ static int run(const struct options_import *o, struct asker *cluster, struct ask
     int failed = getentropy(&import.run, sizeof import.run);
     ensure(failed == 0);
     link_init(&link, cluster, "importing");
-    link.warns_of_limit = o->zookeeper == NULL;
     replication_source_init(&source, origin);
     enum status s = o->zookeeper != NULL ? ensemble_import(&import, origin)
                     : o->follow != NULL  ? import_follow(&import, &source.port, o->switches)

@@ -1,12 +1,10 @@
 #include "main/link.h"
 
-#include <inttypes.h>
 #include <poll.h>
 
 #include "format/backup_record.h"
 #include "main/progress.h"
 #include "main/remote.h"
-#include "main/usage.h"
 
 /* The largest reply may arrive while another is not yet taken. */
 #define INPUT_BYTES_MAX (3 * (size_t)BACKUP_RECORD_BYTES_MAX)
@@ -26,31 +24,6 @@ static void hang_up(struct link *l)
     l->owed = 0;
 }
 
-/* A load ignores maxmemory, so the operator can still raise it before any key is evicted. */
-static enum status warn_of_limit(struct link *l)
-{
-    struct bytes args[] = {bytes_of_text("CONFIG"),
-                           bytes_of_text("GET"),
-                           bytes_of_text("maxmemory")};
-    struct bytes reply;
-    struct resp_value value = {0};
-    int64_t limit = 0;
-    remote_queue(l->remote, args, sizeof args / sizeof args[0]);
-    if (remote_receive(l->remote, &reply) != STATUS_OK) {
-        return STATUS_IO;
-    }
-    while (reply.size > 0 && resp_value_read(&reply, &value) == STATUS_OK) {
-    }
-    if (bytes_to_i64(value.text, &limit) && limit > 0) {
-        usage_warn("the cluster has a maxmemory of %" PRId64
-                   " bytes. All is loaded, but if that is "
-                   "more, keys are then evicted or writes refused, as maxmemory-policy says",
-                   limit);
-    }
-    l->warns_of_limit = false;
-    return STATUS_OK;
-}
-
 static enum status open_current(struct link *l)
 {
     struct remote_options options = {.access = l->asker,
@@ -65,7 +38,7 @@ static enum status open_current(struct link *l)
     remote_queue_hello(l->remote);
     s = remote_await_hello(l->remote);
     remote_set_timeout(l->remote, LINK_SILENCE_MS);
-    return s == STATUS_OK && l->warns_of_limit ? warn_of_limit(l) : s;
+    return s;
 }
 
 static enum status link_connect(struct backup_link *port)

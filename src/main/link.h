@@ -15,7 +15,6 @@ struct link {
     const char *label;     /* of the progress bar */
     uint64_t owed;         /* replies */
     bool has_connected;
-    bool warns_of_limit; /* The owner sets this if it loads the cluster. */
 };
 
 /* Borrows the asker. There is no connection until port.connect is called. */

@@ -116,7 +116,6 @@ int restore_run(int arg_count, char **args)
     }
     usage_note_repeated(o.repeated);
     link_init(&l, &a, "restoring");
-    l.warns_of_limit = !o.aborts;
     enum status s = run(&o, key.secret, &l.port);
     int exit_status = usage_exit_status(s, &l.port.error);
     link_deinit(&l);

@@ -96,8 +96,15 @@ static struct slot_use *use_of(const struct pass *p, const struct rdb_item *item
     return &p->uses[item->database * SLOT_COUNT + slot_of_key(item->key)];
 }
 
+static uint64_t counted_bytes(const struct rdb_item *item)
+{
+    bool is_stored = item->kind == RDB_ITEM_KEY && item->obstacle == NULL;
+    return is_stored ? estimate_total(&item->estimate, item->type, item->key, item->expires_ms) : 0;
+}
+
 static void survey_item(struct pass *p, const struct rdb_item *item)
 {
+    p->survey->bytes += counted_bytes(item);
     if (item->kind == RDB_ITEM_LIBRARY) {
         survey_add_library(p->survey, p->dump->name, item->text);
     } else if (item->kind == RDB_ITEM_OTHER) {
@@ -122,6 +129,7 @@ static void compare_item(struct pass *p, const struct rdb_item *item)
         omap_put_later(&p->seen[item->database], item->key, NULL);
         return;
     }
+    p->survey->bytes -= counted_bytes(item);
     while (p->duplicates.size <= p->items / 8) {
         buf_append_u64(&p->duplicates, 0);
     }
@@ -256,7 +264,8 @@ enum status import_dumps(const struct import_options *options,
     bool is_good = walk(&p, dumps, count, survey_item) && find_duplicates(&p, dumps, count) &&
                    survey_permits(&survey);
     (void)snprintf(id, sizeof id, "import-%u-%016" PRIx64, BATCHES_FORMAT, p.crc);
-    is_good = is_good && target_connect(t) && target_begin(t, id) && target_take_over(t);
+    is_good = is_good && target_connect(t) && target_has_room(t, survey.bytes) &&
+              target_begin(t, id) && target_take_over(t);
     if (is_good && t->checkpoint.batches > 0) {
         target_note(t, "going on where an earlier run has stopped");
     }

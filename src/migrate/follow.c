@@ -170,7 +170,8 @@ static void store_dumps(struct follower *f)
             dumps_survey(&survey, master_of(f, i), dump);
         }
     }
-    bool is_good = survey_permits(&survey) && survey_store_libraries(&survey) &&
+    bool is_good = survey_permits(&survey) && target_has_room(f->target, survey.bytes) &&
+                   survey_store_libraries(&survey) &&
                    (!follow_have_slots_moved(f) || adopt_layout(f));
     survey_deinit(&survey);
     for (uint32_t i = 0; i < f->masters.count && is_good; i++) {

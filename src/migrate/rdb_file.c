@@ -205,6 +205,7 @@ static void walk_collection(struct rdb_file *f, struct rdb_item *item)
     rdb_reader_open_value(&r, &f->view, &item->value);
     for (struct element_parts e; rdb_reader_next(&r, &e); rdb_file_pass(f, &r.in)) {
         item->weight += e.name.size + e.value.size + ELEMENT_WEIGHT;
+        estimate_add_element(&item->estimate, &e);
         if (e.name.size + e.value.size > BATCH_COMMAND_BYTES_MAX) {
             item->obstacle = "a field and its value have more than 77 MiB together";
         } else if (item->type == OBJECT_TYPE_ZSET && e.name.size > MEMBER_BYTES_MAX) {
@@ -229,6 +230,7 @@ static void walk_entries(struct rdb_file *f, struct rdb_stream_reader *r, struct
         (void)rdb_stream_require(r, pairs > 0 && stream_id_is_before(top, id));
         (void)rdb_stream_judge(r, fits ? RDB_GOOD : RDB_TOO_LARGE);
         item->weight += size + ELEMENT_WEIGHT;
+        estimate_add_part(&item->estimate, ESTIMATE_ENTRY, size);
         rdb_file_pass(f, &r->in);
     }
     struct stream_summary m = rdb_stream_summary(r);
@@ -237,15 +239,17 @@ static void walk_entries(struct rdb_file *f, struct rdb_stream_reader *r, struct
                                  (m.length == length && !stream_id_is_before(m.last, top)));
 }
 
-static void walk_group(struct rdb_file *f, struct rdb_stream_reader *r)
+static void walk_group(struct rdb_file *f, struct rdb_stream_reader *r, struct estimate *e)
 {
     struct stream_id top = STREAM_ID_MIN;
     uint64_t unowned = 0;
     for (struct stream_pending p; rdb_stream_next_pending(r, &p); top = p.id, unowned++) {
         (void)rdb_stream_require(r, stream_id_is_before(top, p.id));
+        estimate_add_part(e, ESTIMATE_PENDING, 0);
         rdb_file_pass(f, &r->in);
     }
     for (struct stream_consumer c; rdb_stream_next_consumer(r, &c);) {
+        estimate_add_part(e, ESTIMATE_CONSUMER, c.name.size);
         for (struct stream_id id; rdb_stream_next_owned(r, &id); unowned--) {
             rdb_file_pass(f, &r->in);
         }
@@ -259,7 +263,8 @@ static void walk_stream(struct rdb_file *f, struct rdb_item *item)
     rdb_stream_open(&r, &f->view, &item->value);
     walk_entries(f, &r, item);
     for (struct stream_group group; rdb_stream_next_group(&r, &group);) {
-        walk_group(f, &r);
+        estimate_add_part(&item->estimate, ESTIMATE_GROUP, group.name.size);
+        walk_group(f, &r, &item->estimate);
     }
     if (r.in.is_too_large) {
         item->obstacle =
@@ -331,6 +336,7 @@ static bool walk_value(struct rdb_file *f, struct rdb_item *item)
     } else if (item->value.type == RDB_TYPE_STRING) {
         item->type = OBJECT_TYPE_STRING;
         item->text = take_string(f, &f->text);
+        item->estimate.bytes = item->text.size;
     } else if (item->value.type == RDB_TYPE_MODULE_2) {
         item->obstacle = skip_module(f, "it is a value");
     } else if (item->value.type == TYPE_ARRAY && f->version < RDB_VALKEY_VERSION_FIRST) {

@@ -6,6 +6,7 @@
 #define MIGRATE_RDB_FILE_H
 
 #include "command/rdb/stream_reader.h"
+#include "keyspace/estimate.h"
 
 enum rdb_item_kind {
     RDB_ITEM_KEY,
@@ -21,9 +22,10 @@ struct rdb_item {
     uint64_t database;
     uint64_t expires_ms; /* or 0 */
     struct bytes key;
-    struct bytes text;      /* of a string or a library */
-    struct rdb_value value; /* with exactly its bytes */
-    uint64_t weight;        /* about the size of the value once it is stored */
+    struct bytes text;        /* of a string or a library */
+    struct rdb_value value;   /* with exactly its bytes */
+    uint64_t weight;          /* about the size of the value once it is stored */
+    struct estimate estimate; /* of what maxmemory will count */
 };
 
 struct rdb_file {

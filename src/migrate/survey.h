@@ -9,6 +9,7 @@
 struct survey {
     struct target *target;
     uint64_t obstacles;
+    uint64_t bytes;        /* that maxmemory will count for the keys */
     struct omap libraries; /* texts by name */
 };
 

@@ -352,6 +352,10 @@ bool follow_switch(struct follower *f)
                         ? "What is lost of the source is not paused"
                         : "The source takes no writes for 24 hours, or until CLIENT UNPAUSE");
     }
+    if (f->target->checkpoint.is_final && f->target->error.code == STATUS_TOO_LARGE) {
+        target_note(f->target, "letting the source write again");
+        unpause_all(s);
+    }
     mem_free(s);
     return is_open;
 }

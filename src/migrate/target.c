@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "backup/settings.h"
 #include "base/mem.h"
 #include "command/keys/scan.h"
 #include "protocol/resp_reply.h"
@@ -17,6 +18,8 @@
 #define IS_FINAL 1u
 #define HAS_LONG_POSITIONS 2u
 #define HAS_UNCERTAIN 4u
+/* maxmemory counts at most this for the checkpoint, without the positions of masters. */
+#define CHECKPOINT_BYTES 200u
 #define WORDS_MAX 8u
 #define WORDS(...) ((const char *[]){__VA_ARGS__, NULL})
 
@@ -112,6 +115,7 @@ static enum status status_of(const struct resp_value *error)
         {"UNKNOWNRESULT", STATUS_IO},
         {"LOADING", STATUS_INCOMPLETE},
         {"LOADED", STATUS_EXISTS},
+        {"OOM", STATUS_TOO_LARGE},
         {"ERR", STATUS_MALFORMED},
         {"EXECABORT", STATUS_MALFORMED},
     };
@@ -305,6 +309,18 @@ bool target_is_closed(struct target *t)
     return settle(t, persist(t, attempt_probe, &is_closed)) && is_closed;
 }
 
+static enum status attempt_room(struct target *t, void *bytes)
+{
+    enum status s = backup_settings_check_room(t->link, *(const uint64_t *)bytes);
+    return s == STATUS_BUSY ? STATUS_IO : s;
+}
+
+bool target_has_room(struct target *t, uint64_t bytes)
+{
+    bytes += CHECKPOINT_BYTES + t->checkpoint.master_count * sizeof(struct import_position);
+    return settle(t, persist(t, attempt_room, &bytes));
+}
+
 bool target_begin(struct target *t, const char *id)
 {
     struct bytes reply;
@@ -319,6 +335,10 @@ bool target_open(struct target *t)
     ensure(t->is_owner && target_is_good(t));
     t->is_loading = false;
     if (!target_ask(t, 0, WORDS("DOUGONG", "LOAD", "END", t->id), &reply)) {
+        if (t->error.code == STATUS_TOO_LARGE) {
+            t->is_loading = true;
+            return false;
+        }
         (void)error_wrap(&t->error,
                          STATUS_IO,
                          "the cluster may or may not be open, so run this again");

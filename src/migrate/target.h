@@ -84,11 +84,14 @@ struct quoted target_quote(struct bytes bytes);
 bool target_connect(struct target *t);
 /* Returns true if the cluster is closed for some load, which this run has not joined yet. */
 bool target_is_closed(struct target *t);
+/* Fails unless maxmemory allows so many bytes, beside the checkpoint (LOAD-11). */
+bool target_has_room(struct target *t, uint64_t bytes);
 /* Begins or joins the load of this id, which is borrowed. */
 bool target_begin(struct target *t, const char *id);
 /* Both read the checkpoint. The second also makes the commits of all earlier runs fail. */
 bool target_look(struct target *t);
 bool target_take_over(struct target *t);
+/* After the failure TOO_LARGE, which is about maxmemory, the cluster is certainly closed. */
 bool target_open(struct target *t);
 
 /* Stores the batch and the checkpoint, and clears the batch. */

@@ -151,6 +151,22 @@ def test_sentinels_must_stop_first() -> None:
     check_copy(cluster, source)
 
 
+def test_a_source_above_maxmemory_is_refused_and_not_left_paused() -> None:
+    source, cluster = redis().start(), empty_cluster()
+    node = cluster.living()[0]
+    call(source, "SET", "first", "x" * 5000)
+    call(node, "CONFIG", "SET", "maxmemory", 4000, "maxmemory-policy", "allkeys-lru")
+    follow(cluster, source).ends("would be evicted", status=1)
+    call(node, "CONFIG", "SET", "maxmemory", 8000)
+    follow(cluster, source).says(CURRENT)
+    call(source, "SET", "second", "x" * 5000)
+    follow(cluster, source, "--switch").ends("stays closed", status=1)
+    call(source, "SET", "not paused", 1)
+    call(node, "CONFIG", "SET", "maxmemory", 0)
+    follow(cluster, source, "--switch").ends("switched")
+    check_copy(cluster, source)
+
+
 def check_all_writes(name: str, groups: int) -> None:
     source, cluster = redis(name=name).start(), empty_cluster(1, groups)
     call(source, "FUNCTION", "LOAD", library("old"))

@@ -212,19 +212,6 @@ def test_a_joining_node_brings_no_limit():
     wait_settings(cluster, "0 noeviction all")
 
 
-def test_a_restore_loads_all_and_warns():
-    source = Members(1).start().nodes[0]
-    source.call("FLUSHALL")
-    fill(source, 200)
-    path = Path(temp_dir()) / "backup"
-    source.verb("backup", path)
-    cluster = Members(1, 4, ("--maxmemory", "50kb")).start()
-    cluster.nodes[0].call("FLUSHALL")
-    check_says(cluster.nodes[0].verb("restore", path), "maxmemory of 51200 bytes")
-    check_eq(cluster.nodes[0].call("DBSIZE"), 200, "keys")
-    wait_exhausted(cluster, "1")
-
-
 def test_a_load_is_neither_denied_nor_evicted():
     node = Members(1).start().nodes[0]
     node.call("FLUSHALL")
@@ -233,8 +220,11 @@ def test_a_load_is_neither_denied_nor_evicted():
         configure(node, "maxmemory", "10kb", "maxmemory-policy", "allkeys-random")
         check_eq({loader.call("SET", i, VALUE) for i in range(50)}, {"OK"}, "the replies")
         check_eq(loader.call("DBSIZE"), 50, "keys")
+        check_says(loader.call("DOUGONG", "LOAD", "END", "x"), "OOM", "maxmemory is 10240")
+        check_says(node.call("DBSIZE"), "LOADING")
+        configure(node, "maxmemory", "1mb")
         check_eq(loader.call("DOUGONG", "LOAD", "END", "x"), "OK", "LOAD END")
-    wait_until(lambda: node.call("DBSIZE") <= 10, SECONDS, "evictions")
+    check_eq(node.call("DBSIZE"), 50, "keys")
 
 
 @long("src/evict/census.c", "src/node/node_eviction.c")

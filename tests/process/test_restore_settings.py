@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""A restore brings the newest users, functions and settings."""
+"""A restore brings the newest users, functions and settings, and no load opens above the limit."""
 
+import re
 import subprocess
 from pathlib import Path
 from typing import Any
 
-from lib import BINARY, check_eq, long, run, temp_dir, wait_until
+from lib import BINARY, check, check_eq, long, run, temp_dir, wait_until
 from members import SETTLE_SECONDS, VERB_SECONDS, Member, Members, Stock, check_says, facts_of
 from released import binary_of
 from released_state import done
@@ -52,6 +53,56 @@ def test_the_settings_come_with_the_keys() -> None:
     new.start()
     stock.verify(new)
     check_eq(done(new, "CONFIG", "GET", "maxmemory")[1], b"1000000", "after a restart")
+
+
+def refused_bytes(node: Member, *words: Any) -> int:
+    said = node.verb(*words, status=1)
+    check_eq(node.call("DBSIZE"), 0, "an open and empty cluster")
+    return int(re.findall(r"the data has (?:about )?(\d+) bytes", said)[0])
+
+
+def counted_bytes(node: Member) -> int:
+    return sum(done(node, "MEMORY", "USAGE", key) for key in done(node, "KEYS", "*"))
+
+
+def test_a_restore_must_fit_to_the_byte() -> None:
+    old, new = lone(), lone(*SMALL_CACHE)
+    done(old, "SET", "string", "x" * 60_000, "EX", 9999)
+    done(old, "SADD", "set", *range(3000))
+    size = counted_bytes(old)
+    check_eq(refused_bytes(new, "restore", backup(old)), size, "without settings")
+    done(old, "CONFIG", "SET", "maxmemory", size - 1)
+    file = backup(old)
+    check_eq(refused_bytes(new, "restore", file, "--keep-settings"), size, "the new limit")
+    done(new, "CONFIG", "SET", "maxmemory", size)
+    check_eq(refused_bytes(new, "restore", file), size, "the backup's limit")
+    new.verb("restore", file, "--keep-settings")
+    check_eq(counted_bytes(new), size, "what is there")
+
+
+def test_an_import_knows_its_size_beforehand() -> None:
+    node = lone()
+    pairs = [word for n in range(2000) for word in (n, f"name:{n}")]
+    stream = [("XADD", "k", "*", "field", n) for n in range(300)]
+    for commands in (
+        [("SET", "k", "x" * 1_100_000), ("SET", "short", "x", "EX", 9999)],
+        [("RPUSH", "k", *pairs)],
+        [("HSET", "k", *pairs), ("HSET", "small", *pairs[:1000])],
+        [("HSET", "k", *pairs), ("HEXPIRE", "k", 9999, "FIELDS", 900, *range(900))],
+        [("SADD", "k", *pairs), ("SADD", "small", *range(10**9, 10**9 + 500))],
+        [("ZADD", "k", *pairs), ("ZADD", "small", *pairs[:250])],
+        [*stream, "XGROUP CREATE k g 0".split(), "XREADGROUP GROUP g c STREAMS k >".split()],
+    ):
+        with node.client() as client:
+            client.pipeline([("CONFIG", "SET", "maxmemory", 0), ("FLUSHALL",), *commands])
+        dump = file_of("export", backup(node))
+        done(node, "FLUSHALL")
+        done(node, "CONFIG", "SET", "maxmemory", 1000)
+        estimate = refused_bytes(node, "import", dump)
+        done(node, "CONFIG", "SET", "maxmemory", estimate)
+        node.verb("import", dump)
+        size = counted_bytes(node)
+        check(size <= estimate <= size * 1.04 + 200, f"{commands[0][0]}: {estimate} for {size}")
 
 
 def three_states(binary: str) -> tuple[Member, Path, Path, Path]:

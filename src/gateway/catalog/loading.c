@@ -5,6 +5,8 @@
  */
 #include "format/loading.h"
 
+#include <inttypes.h>
+
 #include "acl/restored.h"
 #include "base/level.h"
 #include "gateway/catalog/internal.h"
@@ -311,6 +313,38 @@ static void begin(struct catalog_job *job)
     }
 }
 
+/* A tool checks beforehand, but a followed source grows, and the limit may change (LOAD-11). */
+static bool fits_limit(struct catalog_job *job)
+{
+    struct loading_facts facts;
+    if (*job->catalog->options.level < LEVEL_RESTORED_SETTINGS) {
+        return true;
+    }
+    if (!job_read_facts(job, 0, &facts)) {
+        return false;
+    }
+    uint64_t limit = facts.settings.max_bytes;
+    uint64_t bytes = 0;
+    uint32_t groups = group_count(job);
+    for (uint32_t group = 1; group <= groups && limit > 0; group++) {
+        if (!job_read_facts(job, group, &facts)) {
+            return false;
+        }
+        bytes += facts.bytes;
+    }
+    if (groups != group_count(job)) {
+        return job_fail(job, "TRYAGAIN a group has just split");
+    }
+    if (bytes > limit) {
+        resp_write_errorf(&job->out,
+                          "OOM the load has %" PRIu64 " bytes, and maxmemory is %" PRIu64
+                          "; raise that with CONFIG SET before the cluster opens",
+                          bytes,
+                          limit);
+    }
+    return bytes <= limit;
+}
+
 /* END id [lock delay], and ABORT [id] */
 static void conclude(struct catalog_job *job,
                      enum loading_phase decision,
@@ -323,7 +357,8 @@ static void conclude(struct catalog_job *job,
     }
     state.order.lock_delay_ms = (uint32_t)delay_ms;
     if (loading_is_closed(&state) && is_named(job, &state) &&
-        !(decide(job, &state, decision) && settle(job, &state))) {
+        !((decision != LOAD_ENDING || fits_limit(job)) && decide(job, &state, decision) &&
+          settle(job, &state))) {
         return;
     }
     if (state.order.phase == outcome && is_named(job, &state)) {

@@ -1,0 +1,96 @@
+/* The sizes are those of docs/disk-format.md. A test compares the results with MEMORY USAGE. */
+#include "keyspace/estimate.h"
+
+#include "keyspace/bands.h"
+#include "keyspace/hash.h"
+#include "keyspace/set.h"
+#include "keyspace/string.h"
+#include "keyspace/zset.h"
+
+#define ROOT_BYTES (16u + BLOCK_HEADER_BYTES)
+#define ANNEX_BYTES 94u
+#define ITEM_BYTES 4u
+#define PLACE_BYTES 4u
+#define NUMBER_BYTES 8u
+#define TIMER_BYTES (NUMBER_BYTES + ITEM_BYTES + 17u)
+#define SCORED_BYTES (1u + NUMBER_BYTES)
+/* A root has at most about one byte of links for so many of the items below it. */
+#define BYTES_PER_LINK_BYTE 96u
+#define BYTES_PER_LONG_LINK_BYTE 28u
+
+void estimate_add_element(struct estimate *e, const struct element_parts *element)
+{
+    size_t longer =
+        element->name.size > element->value.size ? element->name.size : element->value.size;
+    int64_t number = 0;
+    e->bytes += element->name.size + element->value.size;
+    e->count++;
+    e->expiring += element->expires_ms != 0;
+    e->has_text = e->has_text || !bytes_to_i64(element->name, &number);
+    if (longer > e->longest) {
+        e->longest = longer;
+    }
+}
+
+void estimate_add_part(struct estimate *e, enum estimate_part part, uint64_t size)
+{
+    static const struct {
+        unsigned items;
+        unsigned fixed_bytes;
+        unsigned copies;
+    } parts[] = {
+        [ESTIMATE_ENTRY] = {1, 17, 1},
+        [ESTIMATE_GROUP] = {1, 31, 2},
+        [ESTIMATE_CONSUMER] = {2, 44, 3},
+        [ESTIMATE_PENDING] = {2, 76, 0},
+    };
+    e->count += parts[part].items;
+    e->bytes += parts[part].fixed_bytes + parts[part].copies * size;
+}
+
+static uint64_t item_bytes_of(const struct estimate *e, enum object_type type)
+{
+    uint64_t plain = e->bytes + e->count * ITEM_BYTES;
+    uint64_t hashed = plain + e->count * PLACE_BYTES;
+    if (type == OBJECT_TYPE_HASH) {
+        bool is_small = e->count <= HASH_SMALL_FIELDS_MAX &&
+                        e->longest <= HASH_SMALL_ELEMENT_BYTES_MAX && e->expiring == 0;
+        return is_small ? plain : hashed + e->expiring * TIMER_BYTES;
+    }
+    if (type == OBJECT_TYPE_SET) {
+        bool is_small = e->count <= SET_SMALL_MEMBERS_MAX && !e->has_text;
+        return is_small ? plain + e->count * NUMBER_BYTES : hashed;
+    }
+    if (type == OBJECT_TYPE_ZSET) {
+        bool is_small =
+            e->count <= ZSET_SMALL_MEMBERS_MAX && e->longest <= ZSET_SMALL_MEMBER_BYTES_MAX;
+        uint64_t scores = e->count * SCORED_BYTES;
+        return plain + scores + (is_small ? 0 : hashed + scores);
+    }
+    return plain;
+}
+
+uint64_t estimate_total(const struct estimate *e,
+                        enum object_type type,
+                        struct bytes key,
+                        uint64_t expires_ms)
+{
+    struct object o = {
+        .type = type,
+        .expires_ms = expires_ms,
+        .fields = {.count = e->expiring, .first_ms = e->expiring > 0},
+    };
+    uint64_t bytes = item_bytes_of(e, type);
+    if (type != OBJECT_TYPE_STRING) {
+        bool has_long_keys = type == OBJECT_TYPE_ZSET || type == OBJECT_TYPE_STREAM;
+        uint64_t links = bytes / (has_long_keys ? BYTES_PER_LONG_LINK_BYTE : BYTES_PER_LINK_BYTE);
+        if (bytes + BLOCK_HEADER_BYTES > BLOCK_BYTES_MAX) {
+            bytes += EXTENT_BYTES + (links < BLOCK_BYTES_MAX ? links : BLOCK_BYTES_MAX);
+        }
+        bytes += ROOT_BYTES + (type == OBJECT_TYPE_STREAM ? ANNEX_BYTES : 0);
+    } else if (bytes > STRING_FLAT_BYTES) {
+        o.extent.count = (uint32_t)((bytes + STRING_PAGE_BYTES - 1) / STRING_PAGE_BYTES);
+        bytes = sizeof(uint32_t);
+    }
+    return bands_bytes_of(key, &o) + bytes;
+}
