@@ -101,6 +101,7 @@ struct sim_env_options {
     unsigned older_level;           /* the newest that an older build understands */
     int64_t skew_ppm;               /* drift of the machine's clocks */
     bool is_expiry_off;
+    bool awaits_restore;
     uint32_t piece_keys;  /* If not 0, transactions with more keys are large. */
     bool has_small_steps; /* Each start picks how soon the node's commands pause. */
     bool has_large_values;

@@ -90,6 +90,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .password_cost = 1,
         .stop_wanted = sim_env_stop_wanted,
         .stop_wanted_owner = e,
+        .awaits_restore = o->awaits_restore,
         .is_expiry_off = o->is_expiry_off,
         .levels_unknown = e->is_older ? LEVEL_NEWEST - e->options.older_level : 0,
         .step_work = o->has_small_steps ? pick_step_work(e) : 0,

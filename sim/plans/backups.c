@@ -98,6 +98,7 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
     };
     plan_set_founders(plan, plan->nodes);
     plan->env.groups = (uint32_t)prng_between(p, 1, 4);
+    plan->env.awaits_restore = prng_chance(p, 300);
     plan->is_clock_behind = prng_chance(p, 200);
     plan->env.wall_offset_ms +=
         plan->is_clock_behind ? -BEHIND_MS : (int64_t)(old_us / MS_US) + LATER_MS;

@@ -416,10 +416,14 @@ static enum status try_abort(struct restore *r)
     return give_up(r, loading_id(&state->order));
 }
 
-enum status backup_restore_abort(struct backup_link *link, const struct restore_options *options)
+enum status backup_restore_abort(struct backup_link *link,
+                                 const struct restore_options *options,
+                                 bool *out_awaits_restore)
 {
     struct restore *r = create(link, options);
     enum status s = persist(r, try_abort);
+    *out_awaits_restore =
+        r->survey.decided.order.is_awaited && loading_shuts_out(&r->survey.decided);
     destroy(r);
     return s;
 }
@@ -445,6 +449,22 @@ enum status backup_restore_shorten_delay(struct backup_link *link,
     struct restore *r = create(link, options);
     enum status s = persist(r, try_shorten_delay);
     *out_left_ms = r->lock_delay_ms;
+    destroy(r);
+    return s;
+}
+
+static enum status try_open(struct restore *r)
+{
+    struct backup_reply reply;
+    return loading_shuts_out(&r->survey.decided)
+               ? backup_link_ask(r->link, &reply, NULL, "LOAD OPEN")
+               : STATUS_OK;
+}
+
+enum status backup_restore_open(struct backup_link *link, const struct restore_options *options)
+{
+    struct restore *r = create(link, options);
+    enum status s = persist(r, try_open);
     destroy(r);
     return s;
 }

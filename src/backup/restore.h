@@ -36,11 +36,16 @@ MUST_CHECK enum status backup_restore(struct backup_link *link,
 
 /* Connects and gives up any load, with all that it has written. NOT_FOUND means there is none. */
 MUST_CHECK enum status backup_restore_abort(struct backup_link *link,
-                                            const struct restore_options *options);
+                                            const struct restore_options *options,
+                                            bool *out_awaits_restore);
 
 /* Connects, cuts the lock delay down to that of the options, and gives what is left of it. */
 MUST_CHECK enum status backup_restore_shorten_delay(struct backup_link *link,
                                                     const struct restore_options *options,
                                                     uint64_t *out_left_ms);
+
+/* Connects and lets clients into a cluster that awaits a restore. An open one stays as it is. */
+MUST_CHECK enum status backup_restore_open(struct backup_link *link,
+                                           const struct restore_options *options);
 
 #endif

@@ -111,6 +111,7 @@ struct options {
     /* This is empty if there is none. The caller fills it in from requirepass_file. */
     char requirepass[LIMIT_PASSWORD_BYTES + 1];
     bool resets_default_user;
+    bool awaits_restore;
     /*
      * This node's peer address is given by --peer or derived from --listen. It is empty if none
      * can be derived, and neither `cluster` nor `join` needs one.

@@ -69,7 +69,10 @@ enum status options_parse_restore(int arg_count,
     if (out->aborts && out->files.count > 0) {
         return refuse("--abort takes no FILE", error);
     }
-    if (!out->aborts && out->files.count == 0 && !has_value(&p, "--lock-delay")) {
+    if (out->opens && (out->aborts || out->files.count > 0)) {
+        return refuse("--open takes neither a FILE nor --abort", error);
+    }
+    if (!out->aborts && !out->opens && out->files.count == 0 && !has_value(&p, "--lock-delay")) {
         return refuse("a FILE is required: `dougong restore FILE`", error);
     }
     s = check_inputs(&out->files, error);

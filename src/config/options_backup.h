@@ -38,6 +38,7 @@ struct options_restore {
     bool accepts_loss;
     bool keeps_settings;
     bool aborts;
+    bool opens;
     const char *repeated;
 };
 

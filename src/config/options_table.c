@@ -93,6 +93,9 @@ const struct option options_server_table[] = {
      .help = "the names that SENTINEL MASTERS lists, in which redis-py looks for its own. Other\n"
              "clients may use any name. With this option, patterns like * also get the events\n"
              "of Sentinel. Default: mymaster."},
+    {"--await-restore", NULL, OPTION_FLAG, offsetof(struct options, awaits_restore),
+     .help = "keeps a new cluster closed to clients until a restore or an import has ended.\n"
+             "Give it to all founders. It has no effect once the cluster has been written to."},
     {"--down-out", "TIME", OPTION_DURATION, offsetof(struct options, down_out_ms),
      .min = 2000, .max = 720u * 3600000u, .fallback = "5m",
      .help = "how long a node may be absent before its copies are made anew on others, with s,\n"
@@ -444,6 +447,8 @@ const struct option options_restore_table[] = {
              "with their newest state."},
     {"--abort", NULL, OPTION_FLAG, offsetof(struct options_restore, aborts),
      .help = "give up an unfinished restore or import, and delete what it wrote. No FILE."},
+    {"--open", NULL, OPTION_FLAG, offsetof(struct options_restore, opens),
+     .help = "open a cluster that was started with --await-restore, and leave it empty. No FILE."},
     CONNECT_OPTIONS(options_restore),
     {.name = NULL},
 };

@@ -57,7 +57,7 @@ void finding_name_nodes(struct finding *f);
 typedef void check_fn(const struct exam *e, struct finding *f);
 
 /* checks_blocking.c */
-check_fn check_lock_delay, check_clients_paused, check_long_script;
+check_fn check_awaiting_restore, check_lock_delay, check_clients_paused, check_long_script;
 /* checks_cluster.c */
 check_fn check_not_formed, check_majority_lost, check_no_leader, check_loading, check_tree_closed,
     check_node_down, check_node_joining, check_node_silent, check_link_down, check_no_spare,

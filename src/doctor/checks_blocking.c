@@ -21,6 +21,17 @@ static uint64_t seconds_of(uint64_t ms)
     return (ms + SECOND_MS - 1) / SECOND_MS;
 }
 
+void check_awaiting_restore(const struct exam *e, struct finding *f)
+{
+    exam_each(n, e) {
+        if (exam_figure(e, n, HEALTH_AWAITS_RESTORE) != 0) {
+            buf_append_text(&f->what,
+                            "The cluster was started with --await-restore, and is empty.");
+            return;
+        }
+    }
+}
+
 void check_lock_delay(const struct exam *e, struct finding *f)
 {
     uint64_t ms = longest(e, HEALTH_LOCK_DELAY_MS);

@@ -45,7 +45,8 @@ void check_second_cluster(const struct exam *e, struct finding *f)
 void check_loading(const struct exam *e, struct finding *f)
 {
     exam_each(n, e) {
-        if (exam_figure(e, n, HEALTH_IS_LOADING) != 0) {
+        if (exam_figure(e, n, HEALTH_IS_LOADING) != 0 &&
+            exam_figure(e, n, HEALTH_AWAITS_RESTORE) == 0) {
             buf_append_text(&f->what, "A restore or an import keeps the cluster closed.");
             return;
         }

@@ -57,6 +57,11 @@ static const struct check {
      "Until it ends, clients get LOADING.",
      "Wait for it, or run it again if it was interrupted. `dougong restore --abort` gives it up "
      "and deletes what it has written."},
+    {"awaiting-restore",
+     SEVERITY_BROKEN,
+     check_awaiting_restore,
+     "Until a restore or an import has ended, clients get LOADING.",
+     "Fill it with `dougong restore FILE`. `dougong restore --open` opens it empty instead."},
     {"tree-closed",
      SEVERITY_BROKEN,
      check_tree_closed,

@@ -65,6 +65,7 @@ enum health_figure {
     HEALTH_LOCK_DELAY_MS, /* what is left of it */
     HEALTH_PAUSED_MS,     /* likewise */
     HEALTH_SCRIPT_AGE_MS,
+    HEALTH_AWAITS_RESTORE, /* It is loading then too. */
     HEALTH_FIGURE_COUNT
 };
 

@@ -2,6 +2,8 @@
 
 /* This bit of a report's level says that the tree's count follows. Older builds know neither. */
 #define REPORT_HAS_ZNODES 0x80u
+/* From LEVEL_RESTORED_SETTINGS on, the phase of an order may have this bit. */
+#define PHASE_IS_AWAITED 0x80u
 
 _Static_assert((uint64_t)SLOT_COUNT << 32 == UINT64_C(1) << LOAD_PLACE_BITS, "a place fits");
 
@@ -37,7 +39,7 @@ void loading_order_append(struct buf *out, const struct loading_order *o)
     if (o->number == 0) {
         return;
     }
-    append_u8(out, (uint8_t)o->phase);
+    append_u8(out, (uint8_t)(o->phase | (o->is_awaited ? PHASE_IS_AWAITED : 0)));
     buf_append_u64(out, o->floor);
     buf_append_u64(out, o->time_ms);
     buf_append_u32(out, o->lock_delay_ms);
@@ -51,6 +53,8 @@ void loading_order_decode(struct decoder *d, struct loading_order *out)
         return;
     }
     uint8_t phase = decode_u8(d);
+    out->is_awaited = (phase & PHASE_IS_AWAITED) != 0;
+    phase &= (uint8_t)~PHASE_IS_AWAITED;
     out->floor = decode_u64(d);
     out->time_ms = decode_u64(d);
     out->lock_delay_ms = decode_u32(d);

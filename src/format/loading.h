@@ -6,6 +6,10 @@
  *            │            └─► ABORTING ─► ABORTED
  *            └─► REFUSING ──────────────► ABORTED
  *
+ * A cluster that *awaits* a restore shuts clients out in ABORTED too, and hands that on from load
+ * to load until one has ENDED. A load of the id LOAD_ID_AWAITED begins or ends the wait: it only
+ * proves the cluster empty, and always goes through REFUSING (LOAD-12).
+ *
  * The bytes are in docs/disk-format.md.
  */
 #ifndef FORMAT_LOADING_H
@@ -24,6 +28,7 @@
 #define LOAD_FILL_RECORDS_MAX 2048u
 /* With this pass a node changes the users for itself, as --requirepass makes it do. */
 #define LOAD_PASS_OF_NODE UINT16_MAX
+#define LOAD_ID_AWAITED "awaiting-restore"
 #define LOAD_HAS_ENDED "ERR the load of this connection has ended"
 
 /* These numbers are stored, so only append to them. */
@@ -47,6 +52,7 @@ struct loading_order {
     uint32_t lock_delay_ms;
     uint32_t number; /* It rises with each load of the cluster, and is 0 before the first. */
     enum loading_phase phase;
+    bool is_awaited; /* An abort does not let clients in. */
     uint8_t id_size;
     uint8_t id[LOAD_ID_BYTES_MAX];
 };
@@ -112,6 +118,16 @@ static inline bool loading_is_closed(const struct loading_state *s)
     return s->order.phase >= LOAD_CLOSING;
 }
 
+static inline bool loading_awaits(const struct loading_state *s)
+{
+    return s->order.phase == LOAD_ABORTED && s->order.is_awaited;
+}
+
+static inline bool loading_shuts_out(const struct loading_state *s)
+{
+    return loading_is_closed(s) || loading_awaits(s);
+}
+
 /* Only a restore continues another cluster, and so has a floor. */
 static inline bool loading_is_restore(const struct loading_order *o)
 {
@@ -141,10 +157,10 @@ static inline bool loading_is_inside_object(const struct loading_state *s)
  */
 static inline uint16_t loading_pass(const struct loading_state *s)
 {
-    if (!loading_is_closed(s)) {
+    if (!loading_shuts_out(s)) {
         return 0;
     }
-    return (uint16_t)(2 * (s->order.number % INT16_MAX) + (loading_is_unsettled(s) ? 2 : 1));
+    return (uint16_t)(2 * (s->order.number % INT16_MAX) + (s->order.phase == LOAD_LOADING ? 1 : 2));
 }
 
 static inline uint64_t loading_lock_delay_ms(const struct loading_state *s, uint64_t now_ms)

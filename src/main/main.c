@@ -201,6 +201,7 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .script_time_ms = options->script_time_ms,
         .requirepass = options->requirepass,
         .resets_default_user = options->resets_default_user,
+        .awaits_restore = options->awaits_restore,
         .describe_process = process_describe,
         .stop_wanted = on_stop_wanted,
     };

@@ -72,10 +72,25 @@ static enum status restore(const struct options_restore *o,
 
 static enum status give_up(struct backup_link *link)
 {
-    enum status s = backup_restore_abort(link, &(struct restore_options){0});
+    static const char awaits[] = "still awaits a restore; --open lets clients in without one";
+    bool is_awaited = false;
+    enum status s = backup_restore_abort(link, &(struct restore_options){0}, &is_awaited);
+    if (s == STATUS_NOT_FOUND && is_awaited) {
+        return error_set(&link->error, s, "the cluster has no load to give up, and %s", awaits);
+    }
     s = s == STATUS_NOT_FOUND ? import_znodes_abort(link) : s;
     if (s == STATUS_OK) {
-        (void)printf("the load is given up, and what it had written is gone; the cluster serves\n");
+        (void)printf("the load is given up, and what it had written is gone; the cluster %s\n",
+                     is_awaited ? awaits : "serves");
+    }
+    return s;
+}
+
+static enum status open_empty(struct backup_link *link)
+{
+    enum status s = backup_restore_open(link, &(struct restore_options){0});
+    if (s == STATUS_OK) {
+        (void)printf("the cluster serves\n");
     }
     return s;
 }
@@ -99,6 +114,9 @@ static enum status run(const struct options_restore *o,
 {
     if (o->aborts) {
         return give_up(link);
+    }
+    if (o->opens) {
+        return open_empty(link);
     }
     return o->files.count > 0 ? restore(o, secret, link) : shorten_delay(o, link);
 }

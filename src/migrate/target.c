@@ -7,6 +7,7 @@
 #include "backup/settings.h"
 #include "base/mem.h"
 #include "command/keys/scan.h"
+#include "format/loading.h"
 #include "protocol/resp_reply.h"
 
 /* An import ends if one step keeps failing for this long. */
@@ -194,13 +195,29 @@ static enum status yield(struct target *t)
                      "another run has taken this import over, or has ended it");
 }
 
+/* Returns INCOMPLETE during a load. A cluster that only awaits one answers LOADING too. */
+static enum status probe(struct target *t)
+{
+    struct loading_state state;
+    struct bytes reply = {0};
+    enum status s = say(t, WORDS("EXISTS", TARGET_CHECKPOINT_KEY));
+    if (s != STATUS_INCOMPLETE) {
+        return s;
+    }
+    send_words(t, WORDS("DOUGONG", "LOAD", "STATE"));
+    s = receive(t, 1, &reply);
+    struct decoder d = decoder_of(value_of(reply).text);
+    loading_state_decode(&d, &state);
+    return s == STATUS_OK && !loading_awaits(&state) ? STATUS_INCOMPLETE : s;
+}
+
 /* A cluster that has been opened meanwhile must not be closed again, even if it is empty. */
 static enum status reconnect(struct target *t)
 {
     enum status s = t->link->connect(t->link);
     t->is_connected = s == STATUS_OK;
     if (s == STATUS_OK && t->is_loading) {
-        s = say(t, WORDS("EXISTS", TARGET_CHECKPOINT_KEY));
+        s = probe(t);
         if (s == STATUS_INCOMPLETE) {
             s = say(t, WORDS("DOUGONG", "LOAD", "BEGIN", t->id));
         } else if (s == STATUS_OK) {
@@ -297,7 +314,7 @@ bool target_connect(struct target *t)
 static enum status attempt_probe(struct target *t, void *context)
 {
     bool *is_closed = context;
-    enum status s = say(t, WORDS("EXISTS", TARGET_CHECKPOINT_KEY));
+    enum status s = probe(t);
     *is_closed = s == STATUS_INCOMPLETE;
     return *is_closed ? STATUS_OK : s;
 }

@@ -524,6 +524,7 @@ enum status node_open_member(void *owner, struct error *error)
     node->ready_us = env_now_us(node->env) - started_us;
     readings_start(node);
     node_limit_start(node);
+    node->server.holds_clients = node->options.awaits_restore;
     node->env->turn = turn;
     node_move(node, NODE_STATE_RUNNING);
     disk_start(&node->disk);

@@ -117,6 +117,7 @@ struct node_options {
     const char *config_file;         /* INFO and CONFIG only show these two, which may be NULL. */
     const char *log_level;
     struct evict_change maxmemory; /* the options among maxmemory and its policy */
+    bool awaits_restore;           /* A new cluster stays closed until it is loaded. */
     bool is_maxmemory_flag;        /* One came as a flag, which no earlier build has ignored. */
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);

@@ -10,12 +10,46 @@ struct bytes node_loading(const struct node *node)
         if (loading_is_closed(load)) {
             return loading_id(&load->order);
         }
+        if (loading_awaits(load)) {
+            return bytes_of_text(LOAD_ID_AWAITED);
+        }
     }
     return bytes_of_text("");
 }
 
+/* With this, the option costs a later start nothing, even while other groups are down. */
+static bool has_served(const struct node *node)
+{
+    group_set_each(g, &node->held) {
+        const struct shard *shard = node->groups[g].shard;
+        if (g != NODE_GROUP_METADATA && shard_is_used(shard) &&
+            !loading_shuts_out(shard_loading_state(shard))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Clients that wait for the first leaders would otherwise write before the groups have closed. */
+static void update_hold(struct node *node)
+{
+    if (cluster_level_possible(&node->cluster) < LEVEL_RESTORED_SETTINGS) {
+        env_log(node->env,
+                ENV_LEVEL_WARNING,
+                "--await-restore has no effect beside an older build");
+        server_release_clients(&node->server);
+    } else if (has_served(node) || (node->cluster.level >= LEVEL_RESTORED_SETTINGS &&
+                                    catalog_close_if_new(node->catalog))) {
+        server_release_clients(&node->server);
+    }
+}
+
 void node_loading_flush(struct node *node)
 {
+    if (node->server.holds_clients && node->cluster.state == NODE_STATE_RUNNING &&
+        node->cluster.has_started_groups) {
+        update_hold(node);
+    }
     const struct shard *shard = node->groups[NODE_GROUP_METADATA].shard;
     if (shard != NULL && loading_is_unsettled(shard_loading_state(shard)) &&
         node->cluster.state == NODE_STATE_RUNNING && node->cluster.level >= LEVEL_BACKUP &&

@@ -1,5 +1,6 @@
 #include "node/readiness.h"
 
+#include "format/loading.h"
 #include "node/node_internal.h"
 
 /*
@@ -32,6 +33,9 @@ const char *node_why_not_ready(const struct node *node)
     }
     if (node->env->time.is_unknown) {
         return "the node cannot confirm the time";
+    }
+    if (node->server.holds_clients || bytes_equal_text(node_loading(node), LOAD_ID_AWAITED)) {
+        return "the cluster awaits a restore";
     }
     if (node_loading(node).size > 0) {
         return "a restore or an import is loading the cluster";

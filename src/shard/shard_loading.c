@@ -15,7 +15,7 @@ static bool needs_pass(const struct shard *s, const struct command *command)
                (command->type == OBJECT_TYPE_HASH || command->id == COMMAND_ID_DEL);
     }
     if (command->argument == ARGUMENT_ZNODES) {
-        return loading_is_restore(&s->state.load.order);
+        return loading_is_restore(&s->state.load.order) || s->state.load.order.is_awaited;
     }
     return !command_has_trait(command, TRAIT_ANY_RANGE) &&
            !command_has_trait(command, TRAIT_IN_GROUP_0) && command->id != COMMAND_ID_EXPIRE_DUE;
@@ -29,14 +29,14 @@ static bool is_ordinary_write(const struct command *command)
 static const char *refusal(const struct shard *s, const struct command *command, uint16_t pass)
 {
     const struct loading_state *load = &s->state.load;
-    if ((pass == 0 && !loading_is_closed(load)) ||
+    if ((pass == 0 && !loading_shuts_out(load)) ||
         (pass == LOAD_PASS_OF_NODE && s->options.group == 0) || !needs_pass(s, command)) {
         return NULL;
     }
     if (pass != loading_pass(load) && pass != 0 && (command->flags & COMMAND_WRITE) != 0) {
         return LOAD_HAS_ENDED;
     }
-    if (loading_is_closed(load) &&
+    if (loading_shuts_out(load) &&
         (pass != loading_pass(load) || command->argument == ARGUMENT_LOCKS)) {
         /* Some clients know this error by its whole text. */
         return "LOADING Redis is loading the dataset in memory";
@@ -68,7 +68,7 @@ static bool has_lock_verb(const struct shard *s, enum lock_verb verb)
 /* ZooKeeper's sessions either go on during a load, or their gateways must learn of their end. */
 bool shard_shuts_out_lock_read(struct shard *s, const struct shard_command *c, struct buf *reply)
 {
-    return loading_is_closed(&s->state.load) && !has_lock_verb(s, LOCK_RENEW) &&
+    return loading_shuts_out(&s->state.load) && !has_lock_verb(s, LOCK_RENEW) &&
            shard_shuts_out(s, c->command, c->head.pass, reply);
 }
 

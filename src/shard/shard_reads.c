@@ -86,7 +86,7 @@ enum command_result shard_read_on(struct shard *s,
     call.recency = s->options.recency;
     s->lookups = (struct command_lookups){0};
     size_t reply_before = reply->size;
-    if (loading_is_closed(&s->state.load) && shard_shuts_out(s, c->command, c->head.pass, reply)) {
+    if (loading_shuts_out(&s->state.load) && shard_shuts_out(s, c->command, c->head.pass, reply)) {
         return COMMAND_ERROR;
     }
     enum command_result result = COMMAND_DONE;

@@ -35,7 +35,8 @@ static struct bytes intrude(struct restorer *r, struct bytes commands, size_t co
     struct bytes replies = tool_ask(t, commands, count);
     bool was_closed = before == RESTORER_CLOSED && r->phase == before && r->loads == loads;
     if (tool_is_served(replies)) {
-        if (was_closed && r->aborts == 0) {
+        bool is_awaited = t->faults->network->machines[0]->options.awaits_restore;
+        if ((was_closed && r->aborts == 0) || (is_awaited && r->phase < RESTORER_ENDING)) {
             world_fail(t->world, "a client is served while the cluster loads");
         }
         return replies;
@@ -226,7 +227,8 @@ static void run(void *ctx)
                    r->phase != RESTORER_ENDING) {
             world_fail(t->world, "a restore fails: %s", t->link.error.text);
         } else if (r->phase == RESTORER_CLOSED && t->faults->is_on && prng_chance(&t->prng, 300)) {
-            r->has_aborted |= backup_restore_abort(&t->link, &options) == STATUS_OK;
+            bool awaits = false;
+            r->has_aborted |= backup_restore_abort(&t->link, &options, &awaits) == STATUS_OK;
         }
     }
 }

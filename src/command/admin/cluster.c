@@ -102,6 +102,8 @@ static const char *const help_lines[] = {
     "    Freeze all groups at one moment, and read them, for `dougong backup`.",
     "LOAD BEGIN|END|ABORT <id>",
     "    Close an empty cluster to all other clients; open it; empty and open it.",
+    "LOAD OPEN",
+    "    Let clients into a cluster that awaits a restore.",
     "LOAD DELAY <milliseconds>",
     "    Shorten the time for which a restored cluster grants no lock.",
     "LOAD STATE",

@@ -52,6 +52,11 @@ void catalog_start(struct catalog *c);
 /* Soon finishes the phase of a load that its gateway may have left. Repeated calls are cheap. */
 void catalog_settle_load(struct catalog *c);
 /*
+ * Makes a cluster that has never been written to await a restore. Call it, from
+ * LEVEL_RESTORED_SETTINGS on, until it returns true: the groups then shut clients out if they must.
+ */
+bool catalog_close_if_new(struct catalog *c);
+/*
  * Tells the catalog the node's options for maxmemory. If they are inherited, they are only noted,
  * unless the node has had others before.
  */

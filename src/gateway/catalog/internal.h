@@ -37,7 +37,9 @@ struct catalog {
     struct catalog_job *renewer; /* NULL while the users need no lease */
     bool is_renewer_asleep;
     struct limit_options limit;
-    bool settles_load;              /* A job of catalog_settle_load lives. */
+    bool settles_load; /* A job of catalog_settle_load lives. */
+    bool has_closer;   /* A job of catalog_close_if_new lives. */
+    bool has_closed_if_new;
     bool was_away[LIMIT_NODES + 1]; /* That node has connected after this one learned of users. */
     uint64_t connected_us[LIMIT_NODES + 1];
     bool is_stopped; /* No job may use the env or the router any more. */

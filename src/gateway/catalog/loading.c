@@ -15,6 +15,7 @@
 #define STAGED_KEY "load"
 #define STAGED_FIELD "users"
 #define RETRY_PAUSE_MS 10u
+#define CLOSER_PAUSE_MS 200u
 /* The gateway that has begun a phase has this long before another node helps it. */
 #define HELP_PAUSE_MS 1000u
 
@@ -136,7 +137,9 @@ static bool close_groups(struct catalog_job *job, struct loading_state *state)
     }
     bool is_empty =
         job->catalog->libraries.names.count == 0 && tell_groups(job, state->order, LOAD_LOADING);
-    return job->out.size == 0 && decide(job, state, is_empty ? LOAD_LOADING : LOAD_REFUSING);
+    bool loads = is_empty && !bytes_equal_text(loading_id(&state->order), LOAD_ID_AWAITED);
+    state->order.is_awaited = state->order.is_awaited && is_empty;
+    return job->out.size == 0 && decide(job, state, loads ? LOAD_LOADING : LOAD_REFUSING);
 }
 
 /* No group opens while a node may still trust its copy of the earlier users (LOAD-8). */
@@ -223,6 +226,72 @@ void catalog_settle_load(struct catalog *c)
     }
 }
 
+/* ---- awaiting a restore ---------------------------------------------------------------------- */
+
+/* Any floor makes the load take ZooKeeper's tree into account (LOAD-10). */
+static bool set_awaited(struct catalog_job *job, struct loading_state *state, bool is_awaited)
+{
+    state->order = (struct loading_order){
+        .floor = 1,
+        .number = state->order.number + 1,
+        .is_awaited = is_awaited,
+        .id_size = sizeof LOAD_ID_AWAITED - 1,
+        .id = LOAD_ID_AWAITED,
+    };
+    return decide(job, state, LOAD_CLOSING) && settle(job, state);
+}
+
+/* Being empty is not enough, because a cluster that serves only locks or a cache often is. */
+static bool close_if_new(struct catalog_job *job)
+{
+    struct loading_facts facts = {0};
+    struct loading_state state;
+    for (uint32_t group = 1; group <= group_count(job) && !facts.is_used; group++) {
+        if (!job_read_facts(job, group, &facts)) {
+            return false;
+        }
+    }
+    /* This comes second, because another node's closing also makes the groups look used. */
+    return read_settled(job, &state) &&
+           (facts.is_used || state.order.number > 0 || set_awaited(job, &state, true));
+}
+
+static void run_closer(struct catalog_job *job)
+{
+    struct catalog *c = job->catalog;
+    c->has_closed_if_new = close_if_new(job);
+    if (!c->has_closed_if_new && !c->is_stopped && !job_sleep(job, CLOSER_PAUSE_MS)) {
+        return;
+    }
+    c->has_closer = false;
+}
+
+bool catalog_close_if_new(struct catalog *c)
+{
+    if (!c->has_closed_if_new && !c->has_closer && !c->is_stopped) {
+        c->has_closer = true;
+        env_timer_start(c->options.env, &job_create(c, run_closer)->timer, 0);
+    }
+    return c->has_closed_if_new;
+}
+
+/* OPEN */
+static void stop_awaiting(struct catalog_job *job)
+{
+    struct loading_state state;
+    if (!read_settled(job, &state) ||
+        (loading_awaits(&state) && !set_awaited(job, &state, false))) {
+        return;
+    }
+    if (loading_shuts_out(&state)) {
+        resp_write_error(&job->out,
+                         "ERR a load is under way; finish it, or first give it up with "
+                         "`dougong restore --abort`");
+    } else {
+        resp_write_simple(&job->out, "OK");
+    }
+}
+
 /* ---- the commands ---------------------------------------------------------------------------- */
 
 static bool is_named(const struct catalog_job *job, const struct loading_state *state)
@@ -291,6 +360,7 @@ static void begin(struct catalog_job *job)
     order.id_size = (uint8_t)bytes_copy(order.id, job->args[3]).size;
     if (!loading_is_closed(&state)) {
         order.number = state.order.number + 1;
+        order.is_awaited = loading_awaits(&state);
         if (!looks_empty(job, &state, &order)) {
             return;
         }
@@ -440,6 +510,10 @@ void catalog_load(struct catalog_job *job)
         resp_write_errorf(&job->out,
                           "ERR the id of a load has 1 to %u printable characters",
                           LOAD_ID_BYTES_MAX);
+    } else if (job->arg_count > 3 && bytes_equal_text(job->args[3], LOAD_ID_AWAITED)) {
+        resp_write_error(&job->out, "ERR this id is reserved");
+    } else if (is_form(job, "open", 3, 3)) {
+        stop_awaiting(job);
     } else if (is_form(job, "begin", 4, 6)) {
         begin(job);
     } else if (is_form(job, "end", 4, 5)) {

@@ -7,6 +7,7 @@
  * have to wait until the node's copy of the users is current (ACL-2), and one on data until the
  * node knows the time (CLOCK-2).
  */
+#include "command/admin/config.h"
 #include "gateway/session/internal.h"
 #include "protocol/resp_writer.h"
 
@@ -31,6 +32,12 @@ void server_set_level(struct server *s, unsigned level, unsigned level_possible)
         s->level_possible = level_possible;
         try_all_again(s);
     }
+}
+
+void server_release_clients(struct server *s)
+{
+    s->holds_clients = false;
+    try_all_again(s);
 }
 
 void server_set_missing(struct server *s, const char *missing)
@@ -73,6 +80,14 @@ static bool lacks_links(const struct server *s, const struct command *command)
 static bool lacks_changes(const struct server *s, const struct command *command, bool listens)
 {
     return listens && command->level <= s->level && !notify_ask(s->facts.notify);
+}
+
+static bool is_held(const struct server *s, const struct command *command)
+{
+    return s->holds_clients &&
+           (command->policy != COMMAND_LOCAL || command == &command_set_limit ||
+            (command->flags & (COMMAND_WRITE | COMMAND_SCRIPT)) != 0 ||
+            ((command->flags & COMMAND_PREPARED) != 0 && catalog_has_effect(command)));
 }
 
 static void level_due(struct env_timer *timer)
@@ -131,7 +146,8 @@ bool session_level_awaits(struct session *session, const struct command *command
                        is_early_script(s, command);
     bool is_unlinked = lacks_links(s, command);
     bool is_deaf = lacks_changes(s, command, listens);
-    if (!(lacks_level || is_unlinked || is_deaf) || !session_level_wait(session)) {
+    if (!(lacks_level || is_unlinked || is_deaf || is_held(s, command)) ||
+        !session_level_wait(session)) {
         return false;
     }
     s->awaits_links = s->awaits_links || is_unlinked;
@@ -170,6 +186,12 @@ bool server_level_permits(const struct server *s,
         resp_write_error(reply,
                          "CLUSTERDOWN this node does not reach a replica of each group; the "
                          "command was not executed");
+        return false;
+    }
+    if (is_held(s, command)) {
+        resp_write_error(reply,
+                         "CLUSTERDOWN with --await-restore this node must first hear from all "
+                         "groups; the command was not executed");
         return false;
     }
     return command_level_permits(command, s->level, reply);

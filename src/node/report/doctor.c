@@ -3,6 +3,7 @@
 #include "base/units.h"
 #include "command/rights.h"
 #include "doctor/diagnosis.h"
+#include "format/loading.h"
 #include "node/report/blocking.h"
 #include "node/report/readings.h"
 #include "node/version.h"
@@ -146,6 +147,7 @@ static void note_blocking(const struct node *node, uint64_t *figures)
     figures[HEALTH_LOCK_DELAY_MS] = times.lock_delay_ms;
     figures[HEALTH_PAUSED_MS] = times.paused_ms;
     figures[HEALTH_SCRIPT_AGE_MS] = times.script_age_ms;
+    figures[HEALTH_AWAITS_RESTORE] = bytes_equal_text(node_loading(node), LOAD_ID_AWAITED);
 }
 
 static void list_peers(const struct cluster *c, struct buf *out)

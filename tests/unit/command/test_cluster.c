@@ -10,7 +10,7 @@
 #define REPLY_BYTES_MAX 4096u
 
 #define HELP                                                                                       \
-    "*50\r\n"                                                                                      \
+    "*52\r\n"                                                                                      \
     "+DOUGONG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:\r\n"                        \
     "+STATUS\r\n"                                                                                  \
     "+    Return who this node is, and whether the cluster is healthy.\r\n"                        \
@@ -50,6 +50,8 @@
     "+    Freeze all groups at one moment, and read them, for `dougong backup`.\r\n"               \
     "+LOAD BEGIN|END|ABORT <id>\r\n"                                                               \
     "+    Close an empty cluster to all other clients; open it; empty and open it.\r\n"            \
+    "+LOAD OPEN\r\n"                                                                               \
+    "+    Let clients into a cluster that awaits a restore.\r\n"                                   \
     "+LOAD DELAY <milliseconds>\r\n"                                                               \
     "+    Shorten the time for which a restored cluster grants no lock.\r\n"                       \
     "+LOAD STATE\r\n"                                                                              \
