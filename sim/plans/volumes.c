@@ -369,7 +369,14 @@ static void strike(struct volumes *v, uint32_t struck)
     note_trouble(v, away_us);
     pass(v, away_us);
     each_machine(e, v, struck & ~spared) {
+        bool is_second = struck == ALL_FOUNDERS && v->second_boot[e->index] == e->boot;
         swap_volume(v, e);
+        if (is_second) {
+            /* The second cluster calls this member of the first before it is called itself. */
+            make_names_stale(v, e->index, struck, TROUBLE_US / 4);
+            note_trouble(v, TROUBLE_US / 4);
+            pass(v, TROUBLE_US / 4);
+        }
     }
     if (prng_chance(&r->prng, 300)) {
         pass(v, prng_below(&r->prng, 2 * SECOND_US));

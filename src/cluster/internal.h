@@ -209,8 +209,11 @@ bool cluster_is_displaced(const struct map *map, uint32_t number);
 bool cluster_was_replaced(const struct map *map, const uint8_t id[MAP_ID_BYTES]);
 /* Returns true if this node has --auto-join, and may be standing in for the other. */
 bool cluster_is_predecessor(const struct cluster *c, uint32_t number);
-/* Returns BUSY, with the reason, while no guest may take this peer address from a member. */
-MUST_CHECK enum status cluster_check_stand_in(const struct cluster *c,
+/*
+ * Returns BUSY, with the reason, while no guest may take this peer address from a member, and
+ * INCOMPLETE until that is known.
+ */
+MUST_CHECK enum status cluster_check_stand_in(struct cluster *c,
                                               const char *address,
                                               struct error *error);
 /* Returns a draft of the map with the next step in replacing a member, or NULL. */

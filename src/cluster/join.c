@@ -262,6 +262,17 @@ static bool check_password(const struct cluster *c, const struct request *r, str
     return objection == NULL;
 }
 
+static void admit(struct cluster *c, const struct request *r, struct buf *out_answer)
+{
+    struct error error;
+    enum status s = cluster_check_stand_in(c, r->profile.peer, &error);
+    if (s == STATUS_BUSY) {
+        refuse(out_answer, MAP_MESSAGE_WAIT, error.text);
+    } else if (s == STATUS_OK && (!r->has_password || check_password(c, r, out_answer))) {
+        cluster_keeper_apply(c, &r->profile);
+    }
+}
+
 void cluster_join_answer(void *owner,
                          const struct peer_hello *hello,
                          struct bytes message,
@@ -269,7 +280,6 @@ void cluster_join_answer(void *owner,
 {
     struct cluster *c = owner;
     struct request r;
-    struct error error;
     if (!decode_request(message, &r) || memcmp(r.profile.id, hello->node_id, MAP_ID_BYTES) != 0) {
         c->stats->messages_malformed++;
         return;
@@ -297,9 +307,7 @@ void cluster_join_answer(void *owner,
                "the cluster has as many nodes as it can; remove one");
     } else if (is_address_in_use(c, r.profile.peer)) {
         refuse(out_answer, MAP_MESSAGE_WAIT, "a running node has its peer address; give --peer");
-    } else if (cluster_check_stand_in(c, r.profile.peer, &error) != STATUS_OK) {
-        refuse(out_answer, MAP_MESSAGE_WAIT, error.text);
-    } else if (!r.has_password || check_password(c, &r, out_answer)) {
-        cluster_keeper_apply(c, &r.profile);
+    } else {
+        admit(c, &r, out_answer);
     }
 }

@@ -12,7 +12,11 @@
  */
 #include <inttypes.h>
 
+#include "base/units.h"
 #include "cluster/internal.h"
+
+/* Within this time each connection shows life or ends. A stand-in that asks later starts anew. */
+#define CLAIM_US ((uint64_t)2 * PEER_SILENCE_MS * MS_US)
 
 bool cluster_is_displaced(const struct map *map, uint32_t number)
 {
@@ -40,38 +44,52 @@ bool cluster_is_predecessor(const struct cluster *c, uint32_t number)
 
 /* ---- admitting ------------------------------------------------------------------------------- */
 
-static bool hears_majority(const struct cluster *c, uint32_t group)
+/*
+ * Machines often fail together, and a dead one may look connected for seconds. It must neither
+ * count for a majority here, nor be given the displaced member's vote. So each node must have been
+ * heard since the stand-in began to ask, or have lost its connection.
+ */
+static bool knows_who_lives(struct cluster *c, struct presence *member)
 {
-    const struct map_group *row = &c->map->groups[group];
-    uint32_t heard = 0;
-    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
-        heard += r->role == MAP_VOTER && !cluster_misses(c, r->node) ? 1 : 0;
+    uint64_t now_us = env_now_us(c->env);
+    if (member->claimed_us <= member->heard_us || now_us > member->claimed_us + CLAIM_US) {
+        member->claimed_us = now_us;
     }
-    return heard > map_count_voters(row) / 2;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (peers_is_connected(c->peers, n) && peers_heard_us(c->peers, n) <= member->claimed_us) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /*
  * Only the old volumes can heal a group without a majority, and their return ends the stand-ins.
  * If those had votes by then, other groups would lose their majorities in turn.
  */
-enum status cluster_check_stand_in(const struct cluster *c,
-                                   const char *address,
-                                   struct error *error)
+static enum status check_majorities(const struct cluster *c, uint32_t number, struct error *error)
 {
-    uint32_t lost = 0;
-    while (lost < c->map->group_count && hears_majority(c, lost)) {
-        lost++;
-    }
-    for (uint32_t n = 1; lost < c->map->group_count && n <= c->map->node_count; n++) {
-        if (map_node(c->map, n)->state < MAP_REMOVING && has_address(c->map, n, address)) {
+    for (uint32_t g = 0; g < c->map->group_count; g++) {
+        if (!cluster_reaches_majority(c, g)) {
             reached("node: a stand-in waits for a majority");
             return error_set(error,
                              STATUS_BUSY,
                              "it would replace node %" PRIu32 " while group %" PRIu32
                              " has no majority; bring the missing directories back, or see "
                              "dougong doctor",
-                             n,
-                             lost);
+                             number,
+                             g);
+        }
+    }
+    return STATUS_OK;
+}
+
+enum status cluster_check_stand_in(struct cluster *c, const char *address, struct error *error)
+{
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (map_node(c->map, n)->state < MAP_REMOVING && has_address(c->map, n, address)) {
+            return knows_who_lives(c, &c->presences[n - 1]) ? check_majorities(c, n, error)
+                                                            : STATUS_INCOMPLETE;
         }
     }
     return STATUS_OK;

@@ -227,8 +227,9 @@ def test_stand_ins_wait_while_a_group_needs_the_old_volumes() -> None:
     stock = Stock(cluster.nodes[0], 100, 100)
     voters = [cluster.nodes[n - 1] for n in cluster.nodes[0].table("GROUPS")[1]["voting"]]
     late = [node.data for node in voters[:2]]
-    lose_directories(*voters[:2])
+    send_signal(voters[:2], signal.SIGSTOP)  # As after a loss of power, connections stay open.
     for node in voters[:2]:
+        lose_directories(node)
         node.wait_said("has no majority")
     for node in voters[:2]:
         node.kill()
