@@ -17,7 +17,7 @@ void plan_pick_clocks(struct plan *plan, uint64_t seed, struct prng *p)
         plan->nodes = PLAN_FOUNDERS_MAX;
         plan_set_founders(plan, plan->nodes);
     }
-    plan->env.groups = 1 + plan->env.groups % 2;
+    plan->tenants.groups = plan->env.groups = 1 + plan->env.groups % 2;
     plan->tenants.count = 2;
     plan->tenants.may_cut = false;
     plan->env.is_expiry_off = prng_chance(p, 400);
