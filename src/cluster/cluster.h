@@ -235,6 +235,7 @@ struct cluster {
     /* Replicas here follow identity.map, which is durable. Everything else follows this one. */
     struct map *map; /* Invariant: it has this node, and its epoch is at least the durable one. */
     uint64_t map_asked_us;
+    uint64_t displaced_us; /* when it last showed that a node has lost its address; or 0 */
     uint64_t map_due_us; /* from when the map is to be made durable; UINT64_MAX if it has no news */
     struct map_profile profile;
     struct map_endpoints endpoints;

@@ -216,6 +216,8 @@ bool cluster_is_predecessor(const struct cluster *c, uint32_t number);
 MUST_CHECK enum status cluster_check_stand_in(struct cluster *c,
                                               const char *address,
                                               struct error *error);
+/* Returns true if each node has been heard since then, or is not connected. */
+bool cluster_has_heard_all(const struct cluster *c, uint64_t since_us);
 /* Returns a draft of the map with the next step in replacing a member, or NULL. */
 struct map *cluster_replace_displaced(const struct cluster *c);
 /* Has the node stop, and start again as a guest. No group may count on its directory. */

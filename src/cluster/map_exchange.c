@@ -83,6 +83,10 @@ static void note_node(struct cluster *c, const struct map *old, uint32_t number)
         c->facts[number - 1] = (struct node_fact){.level_newest = peers_level(c->peers, number)};
         c->presences[number - 1].absent_ms = 0;
     }
+    if (before != NULL && cluster_is_displaced(c->map, number) &&
+        !cluster_is_displaced(old, number)) {
+        c->displaced_us = env_now_us(c->env);
+    }
     if (before == NULL || before->state != now->state || before->health != now->health) {
         env_log(c->env,
                 ENV_LEVEL_INFO,

@@ -46,21 +46,25 @@ bool cluster_is_predecessor(const struct cluster *c, uint32_t number)
 
 /*
  * Machines often fail together, and a dead one may look connected for seconds. It must neither
- * count for a majority here, nor be given the displaced member's vote. So each node must have been
- * heard since the stand-in began to ask, or have lost its connection.
+ * count for a majority when a stand-in asks, nor be given the displaced member's vote afterwards.
  */
+bool cluster_has_heard_all(const struct cluster *c, uint64_t since_us)
+{
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (peers_is_connected(c->peers, n) && peers_heard_us(c->peers, n) < since_us) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool knows_who_lives(struct cluster *c, struct presence *member)
 {
     uint64_t now_us = env_now_us(c->env);
     if (member->claimed_us <= member->heard_us || now_us > member->claimed_us + CLAIM_US) {
         member->claimed_us = now_us;
     }
-    for (uint32_t n = 1; n <= c->map->node_count; n++) {
-        if (peers_is_connected(c->peers, n) && peers_heard_us(c->peers, n) <= member->claimed_us) {
-            return false;
-        }
-    }
-    return true;
+    return cluster_has_heard_all(c, member->claimed_us);
 }
 
 /*

@@ -146,6 +146,9 @@ void cluster_update_members(struct cluster *c)
     if (cluster_map_is_stale(c)) {
         return;
     }
+    if (!cluster_has_heard_all(c, c->displaced_us)) {
+        return; /* A learner may have died together with the displaced node (MOVE-14). */
+    }
     cluster_all_facts(c, facts);
     for (uint32_t g = 0; g < cluster_started_groups(c) && !c->env->is_halted; g++) {
         struct replica *r = c->groups[g].replica;
