@@ -51,6 +51,14 @@ struct replication {
 
 static enum status open_remote(struct remote_options options, struct remote **out_remote)
 {
+    struct bytes host;
+    uint16_t port;
+    if (!address_split(bytes_of_text(options.address), &host, &port)) {
+        return error_set(options.error,
+                         STATUS_IO,
+                         "%s: its Cluster knows no address of it",
+                         options.address);
+    }
     options.input_bytes_max = ASK_REPLY_BYTES_MAX;
     enum status s = remote_open(&options, out_remote);
     return s == STATUS_BUSY ? STATUS_IO : s;

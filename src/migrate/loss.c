@@ -1,8 +1,7 @@
 /*
  * A master is *lost* if it does not answer, or no longer has the writes that the copy has of it.
  * The copy may then be the only one. So only --replace lets such a master overwrite it (IMPORT-7),
- * and
- * --accept-loss makes the switch without that master (IMPORT-8).
+ * and --accept-loss makes the switch without that master (IMPORT-8).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,11 +11,15 @@
 
 #define NOTE_MS 10000u
 
-/* A master also takes a new id when it drops its backlog, and keeps counting its offset then. */
+/*
+ * A master also takes a new id when it drops its backlog. It keeps counting its offset then, and
+ * has no previous id. If it has one, it has been a replica meanwhile, perhaps of an empty server.
+ */
 static bool continues(const struct master_info *info, const struct import_position *p)
 {
     const struct import_position *now = &info->position;
-    bool is_same_process = info->is_master && p->process != 0 && p->process == now->process;
+    bool is_same_process =
+        p->process != 0 && p->process == now->process && info->previous.offset == 0;
     return ((is_same_process || strcmp(now->id, p->id) == 0) && now->offset >= p->offset) ||
            (strcmp(info->previous.id, p->id) == 0 && info->previous.offset > p->offset);
 }

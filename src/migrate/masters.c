@@ -60,7 +60,10 @@ static void read_history(struct bytes info, struct master_info *out_info)
     struct decoder offset = behind(info, "\nsecond_repl_offset:");
     struct decoder time = behind(info, "\nserver_time_usec:");
     struct bytes run_id = decode_bytes(&run, REPLICATION_ID_BYTES);
-    out_info->position.process = run.has_failed ? 0 : crc64_jones(0, run_id.data, run_id.size);
+    /* A replica's process vouches for nothing, because any full sync replaces its data. */
+    if (out_info->is_master && !run.has_failed) {
+        out_info->position.process = crc64_jones(0, run_id.data, run_id.size);
+    }
     decode_into(&id, out_info->previous.id, REPLICATION_ID_BYTES);
     out_info->previous.offset = take_number(&offset);
     out_info->time_ms = take_number(&time) / MS_US;
@@ -106,12 +109,23 @@ enum status master_info_read(struct master m,
 
 /* ---- CLUSTER SLOTS --------------------------------------------------------------------------- */
 
-/* A node without a known host is on that of the asked one. */
+/*
+ * A node without a known host is on that of the asked one. A node has no port either once another
+ * has answered in its place, as after a restart on an empty volume. Its id then keeps it apart from
+ * other such nodes.
+ */
 static bool take_address(struct bytes *range, const char *asked, char out_address[ADDRESS_BYTES])
 {
     (void)take_value(range);
     struct bytes host = take_value(range).text;
     int64_t port = take_value(range).integer;
+    if (port == 0) {
+        (void)snprintf(out_address,
+                       ADDRESS_BYTES,
+                       "node %.64s",
+                       target_quote(take_value(range).text).text);
+        return true;
+    }
     if (host.size == 0) {
         host = address_host(bytes_of_text(asked));
     }

@@ -98,10 +98,10 @@ static bool read_infos(struct switching *s)
             return target_fail(t, "%s%s", error.text, status == STATUS_IO ? FOLLOW_LOSS_HINT : "");
         }
         if (!s->infos[i].is_master) {
-            return target_fail(
-                t,
-                "%s is a replica, and only its master can pause the writes; name that in --follow",
-                s->masters.address[i]);
+            return target_fail(t,
+                               "%s is a replica, and only its master can pause the writes; name "
+                               "that in --follow, or if that is lost, promote the replica",
+                               s->masters.address[i]);
         }
     }
     return target_is_good(t);

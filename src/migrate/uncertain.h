@@ -48,8 +48,7 @@ struct uncertain_key *uncertain_find(struct target *t,
 struct uncertain_key *uncertain_first(struct target *t, uint32_t master);
 struct uncertain_key *uncertain_next(struct target *t, const struct uncertain_key *u);
 
-/* Adds the removal to the batch, whose failure must end the run. It commits a batch that is full.
- */
+/* Adds the removal to the batch, whose failure must end the run. It commits a full batch. */
 void uncertain_remove(struct target *t, struct uncertain_key *u);
 /* Does that for a master's keys in the databases from `first` to before `end`, and commits. */
 bool uncertain_remove_all(struct target *t, uint32_t master, uint64_t first, uint64_t end);

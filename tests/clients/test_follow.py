@@ -7,6 +7,7 @@ import shlex
 import threading
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 import harness  # noqa: F401
 from certificates import client_files, node_files
@@ -234,6 +235,22 @@ def test_a_source_that_restarts_from_an_old_dump() -> None:
     check_copy(cluster, source)
 
 
+@long("src/migrate/")
+def test_a_source_that_has_been_the_replica_of_an_empty_server() -> None:
+    source, empty, cluster = redis().start(), redis().start(), empty_cluster()
+    call(source, "SET", "k", 1)
+    wanted = contents(source)
+    follow(cluster, source).says(CURRENT).kill()
+    call(source, "REPLICAOF", "127.0.0.1", empty.port)
+    wait_until(lambda: b"link_status:up" in call(source, "INFO"), SECONDS, "it is a replica")
+    follow(cluster, source, "--switch").ends("promote the replica", "--abort`", status=1)
+    call(source, "REPLICAOF", "NO", "ONE")
+    call(source, "SET", "so that its offset is ahead", "x" * 1000)
+    follow(cluster, source, "--switch").ends("The copy is kept", status=1)
+    follow(cluster, source, "--switch", "--accept-loss").ends("is lost", "switched")
+    check_same(contents(cluster.nodes[0]), wanted)
+
+
 @long("src/migrate/", "src/main/replication.c")
 def test_results_come_from_whole_dumps_without_the_right_to_keys() -> None:
     source, cluster = redis().start(), empty_cluster()
@@ -333,6 +350,30 @@ def test_a_redis_cluster() -> None:
 @long("src/migrate/")
 def test_a_redis_cluster_that_loses_a_master() -> None:
     check_redis_cluster(loses_one=True)
+
+
+@long("src/migrate/", "src/main/replication.c")
+def test_masters_that_restart_on_empty_volumes() -> None:
+    """They return as strangers, so their Cluster lists their slots without an address."""
+    masters = [redis("--cluster-enabled", "yes").start() for _ in range(3)]
+    living = masters[0]
+    for master, slots in zip(masters, [(0, 4999), (5000, 11999), (12000, 16383)]):
+        call(master, "CLUSTER", "ADDSLOTSRANGE", *slots)
+        call(master, "CLUSTER", "MEET", "127.0.0.1", living.port)
+    for master, key in zip(masters, "bca"):
+        wait_until(lambda: b"state:ok" in call(master, "CLUSTER", "INFO"), SECONDS, "it serves")
+        call(master, "SET", key, 1)
+    wanted, cluster = contents(*masters), empty_cluster()
+    follower = follow(cluster, living).says(CURRENT)
+    for master in masters[1:]:
+        master.kill()
+        Path(master.data, "nodes.conf").unlink()
+        master.start()
+    wait_until(lambda: call(living, "CLUSTER", "NODES").count(b"noaddr") == 2, SECONDS, "noaddr")
+    follow(cluster, living, "--switch").ends("no address", "--accept-loss", status=1)
+    follow(cluster, living, "--switch", "--accept-loss").ends("pausing").says("is lost", 2)
+    follower.kill()
+    check_same(contents(cluster.nodes[0]), wanted)
 
 
 @long("src/migrate/")
