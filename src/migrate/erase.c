@@ -27,7 +27,7 @@ static void erase_slots(struct target *t, struct master m, uint64_t database)
 bool erase_master(struct target *t, struct master m, uint64_t first, uint64_t end)
 {
     ensure(t->batch.weight == 0 && end <= LIMIT_DATABASES);
-    t->checkpoint.positions[m.number] = (struct import_position){0};
+    t->checkpoint.positions[m.number].needs_dump = true;
     for (uint64_t database = first; database < end; database++) {
         if (m.all->count > 1) {
             erase_slots(t, m, database);

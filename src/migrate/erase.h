@@ -6,7 +6,7 @@
 
 /*
  * Deletes the keys of one master in the databases from `first` to before `end`. That may take many
- * commits, so it voids the master's position with the first (IMPORT-3).
+ * commits, so from the first on the master's position needs a dump (IMPORT-3).
  */
 bool erase_master(struct target *t, struct master m, uint64_t first, uint64_t end);
 /* Deletes what later commands have made of the keys that were left out. */

@@ -131,6 +131,7 @@ static void store_dump(struct follower *f, uint32_t i, struct bytes dump)
                     "repl-backlog-size and client-output-buffer-limit",
                     f->masters.address[i]);
     }
+    t->checkpoint.positions[i] = (struct import_position){0};
     if (erase_master(t, master_of(f, i), 0, LIMIT_DATABASES) &&
         uncertain_remove_all(t, i, 0, LIMIT_DATABASES) &&
         dumps_store(t, master_of(f, i), dump, &start.database)) {
@@ -164,6 +165,7 @@ static void store_dumps(struct follower *f)
         return;
     }
     survey_init(&survey, f->target);
+    survey.is_partial = follow_count_at(f, FOLLOW_DUMPED) < f->masters.count;
     for (uint32_t i = 0; i < f->masters.count; i++) {
         if (has_dump(f, i, &dump)) {
             f->target->checkpoint.is_receiving[i] = true;

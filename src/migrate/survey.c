@@ -117,11 +117,16 @@ bool survey_store_libraries(struct survey *s)
     }
     is_good = is_good && rdb_append_footer(&view, &payload, 0);
     ensure(is_good); /* This view never stops the work. */
-    const struct bytes args[] = {bytes_of_text("FUNCTION"),
-                                 bytes_of_text("RESTORE"),
-                                 buf_bytes(&payload),
-                                 bytes_of_text("FLUSH")};
-    is_good = target_call(s->target, 0, args, sizeof args / sizeof args[0], &reply);
+    struct bytes args[] = {bytes_of_text("FUNCTION"),
+                           bytes_of_text("RESTORE"),
+                           buf_bytes(&payload),
+                           bytes_of_text("REPLACE")};
+    size_t count = sizeof args / sizeof args[0];
+    /* Adding fails if a library that the source has deleted still holds the name of a function. */
+    if (!s->is_partial || !target_try_call(s->target, args, count)) {
+        args[count - 1] = bytes_of_text("FLUSH");
+        is_good = target_call(s->target, 0, args, count, &reply);
+    }
     buf_deinit(&payload);
     return is_good;
 }

@@ -11,6 +11,7 @@ struct survey {
     uint64_t obstacles;
     uint64_t bytes;        /* that maxmemory will count for the keys */
     struct omap libraries; /* texts by name */
+    bool is_partial;       /* Other masters may have more libraries. */
 };
 
 void survey_init(struct survey *s, struct target *t);
@@ -29,7 +30,8 @@ void survey_add_libraries(struct survey *s, const char *origin, struct bytes pay
 
 /* Fails the target if something was listed, unless that is to be skipped. */
 bool survey_permits(struct survey *s);
-/* Makes the collected libraries the only ones of the cluster. */
+/* Makes the collected libraries the only ones of the cluster. A partial survey adds them if it can.
+ */
 bool survey_store_libraries(struct survey *s);
 
 #endif

@@ -310,16 +310,22 @@ def test_tls_and_a_user() -> None:
     Import(cluster, *words, "--source-pass", "other").ends("has made the switch", status=1)
 
 
-def check_redis_cluster(loses_one: bool) -> None:
+def two_masters() -> list[Server]:
+    """The first has the key "b", and the second "c"."""
     masters = [redis("--cluster-enabled", "yes").start() for _ in range(2)]
     call(masters[0], "CLUSTER", "ADDSLOTSRANGE", 0, 4999, 12000, 16383)
     call(masters[1], "CLUSTER", "ADDSLOTSRANGE", 5000, 11999)
     call(masters[0], "CLUSTER", "MEET", "127.0.0.1", masters[1].port)
-    cluster = empty_cluster(1, 16)
+    for master in masters:
+        wait_until(lambda: b"state:ok" in call(master, "CLUSTER", "INFO"), SECONDS, "Cluster")
+    return masters
+
+
+def check_redis_cluster(loses_one: bool) -> None:
+    masters, cluster = two_masters(), empty_cluster(1, 16)
 
     def write(prefix: str) -> None:
         for master in masters:
-            wait_until(lambda: b"state:ok" in call(master, "CLUSTER", "INFO"), SECONDS, "Cluster")
             with master.client() as client:
                 client.pipeline([("INCR", f"{prefix}{i}") for i in range(50)])  # Half are MOVED.
 
@@ -350,6 +356,23 @@ def test_a_redis_cluster() -> None:
 @long("src/migrate/")
 def test_a_redis_cluster_that_loses_a_master() -> None:
     check_redis_cluster(loses_one=True)
+
+
+@long("src/migrate/")
+def test_a_master_is_lost_amid_its_flush_and_another_needs_a_full_sync() -> None:
+    (living, lost), cluster = two_masters(), empty_cluster()
+    call(lost, "FUNCTION", "LOAD", library("one"))
+    call(lost, "EVAL", "for i = 1, 20000 do redis.call('set', '{c}' .. i, 1) end", 1, "c")
+    follower = follow(cluster, living).says(CURRENT)
+    call(lost, "FLUSHALL")
+    node = cluster.nodes[0]
+    wait_until(lambda: b"cmdstat_del:" in call(node, "INFO", "commandstats"), SECONDS, "it flushes")
+    follower.kill()
+    lost.kill()
+    for value in "beyond the backlog" * 100_000, "x" * 2_000_000, "last":
+        call(living, "SET", "b", value)
+    follow(cluster, living, "--switch", "--accept-loss").ends("a full sync replaces", "switched")
+    check_eq([call(node, "GET", "b"), call(node, "FCALL", "one", 0)], [b"last", 7], "the copy")
 
 
 @long("src/migrate/", "src/main/replication.c")
