@@ -2,6 +2,7 @@
 """What released builds wrote is opened whole, and a cluster of theirs is upgraded while it serves."""
 
 import subprocess
+from collections.abc import Sequence
 from typing import Any
 
 from cluster import Cluster, as_dict
@@ -35,6 +36,7 @@ from released_state import check_state
 from released_tree import check_tree, with_zookeeper
 from visitors import Visitors
 
+RELEASES = (FIRST, VERSION_0_1, VERSION_0_2)
 BEHIND_BYTES = 60_000
 BEHIND_WRITES = 250
 CAUGHT_UP_SECONDS = 10
@@ -87,8 +89,8 @@ def check_holds(node: Server, level: int, name: str, what: str) -> None:
             check_tree(node, state["tree"])
 
 
-def test_directory_of_one_node() -> None:
-    for level in levels():
+def test_directory_of_one_node(chosen: Sequence[int] = RELEASES) -> None:
+    for level in chosen:
         node = with_zookeeper(Server(data=str(unpack(level, "one") / "1"))).start()
         check_holds(node, level, "one", "at the first start")
         check_eq(node.stop(), 0, "exit status")
@@ -101,8 +103,8 @@ def recovered(cluster: Cluster) -> int:
     return sum(info(node, "transactions")["transactions_recovered"] for node in cluster.nodes)
 
 
-def test_directories_of_three_nodes() -> None:
-    for level in levels():
+def test_directories_of_three_nodes(chosen: Sequence[int] = (FIRST, VERSION_0_2)) -> None:
+    for level in chosen:
         cluster = open_cluster(unpack(level, "three"))
         for node in cluster.nodes[:2]:
             kinds = kinds_in_log(node.data)
@@ -120,9 +122,9 @@ def test_directories_of_three_nodes() -> None:
         check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
 
 
-def test_damage_in_an_old_directory() -> None:
+def test_damage_in_an_old_directory(chosen: Sequence[int] = RELEASES) -> None:
     """What an older build wrote is no excuse to pass over it."""
-    for level in levels():
+    for level in chosen:
         for damage in (damage_identity, damage_log, damage_tables):
             node = Server(data=str(unpack(level, "one") / "1"))
             damage(node.data)
@@ -372,8 +374,8 @@ def test_an_upgraded_cluster_is_joined() -> None:
     stock.verify(guest)
 
 
-def test_the_directory_of_one_node_is_joined() -> None:
-    for level in (FIRST, VERSION_0_1, VERSION_0_2):
+def test_the_directory_of_one_node_is_joined(chosen: Sequence[int] = RELEASES[-1:]) -> None:
+    for level in chosen:
         cluster = Members(1)
         cluster.nodes[0].data = str(unpack(level, "one") / "1")
         cluster.nodes[0].start()
@@ -383,6 +385,16 @@ def test_the_directory_of_one_node_is_joined() -> None:
         cluster.nodes[0].kill()
         check_holds(cluster.nodes[2], level, "one", "a node that has joined")
         cluster.kill_all()
+
+
+@long("src/", "tests/released/")
+def test_the_other_levels() -> None:
+    """Opens the directories that these tests leave out by default, to save time."""
+    between = [level for level in levels() if level not in RELEASES]
+    test_directory_of_one_node(between)
+    test_directories_of_three_nodes([*between, VERSION_0_1])
+    test_damage_in_an_old_directory(between)
+    test_the_directory_of_one_node_is_joined(RELEASES[:-1])
 
 
 if __name__ == "__main__":
@@ -396,6 +408,7 @@ if __name__ == "__main__":
             test_state_of_the_other_build,
             test_an_upgraded_cluster_is_joined,
             test_the_directory_of_one_node_is_joined,
+            test_the_other_levels,
         ],
         WATCHDOG_SECONDS,
     )
