@@ -161,3 +161,21 @@ TEST(nothing_goes_back_and_locks_wait)
     (void)take(w, "name", "me", 0);
     stop(&sw);
 }
+
+TEST(a_time_that_is_set_back_does_not_add_to_the_lock_delay)
+{
+    const uint64_t ahead_ms = 3600000;
+    struct shard_world *w = start_loads(&sw, 0);
+    struct ask a;
+    shard_raise_level(w->shard, LEVEL_RESTORED_SETTINGS);
+    order.lock_delay_ms = 100;
+    w->env.wall_ms += ahead_ms;
+    CHECK_EQ(enter(w, LOAD_LOADING), LOAD_LOADING);
+    CHECK_EQ(enter(w, LOAD_ENDED), LOAD_ENDED);
+    w->env.wall_ms -= ahead_ms;
+    ask_lock(w, &a, "name", wish("me", 0));
+    expect_error(w, &a, "TRYAGAIN");
+    pass(w, order.lock_delay_ms);
+    (void)take(w, "name", "me", 0);
+    stop(&sw);
+}
