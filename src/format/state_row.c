@@ -210,6 +210,9 @@ void state_row_encode(struct buf *out, const struct state_row *row)
     if (row->level >= LEVEL_EVICTION) {
         evict_settings_append(out, &row->maxmemory);
     }
+    if (row->level >= LEVEL_RESTORED_SETTINGS) {
+        buf_append(out, &(uint8_t){row->is_new}, 1);
+    }
     uint8_t count = append_databases(out, row->databases, row->level);
     out->data[count_at] = count;
     if (base->config.index > 0) {
@@ -249,6 +252,9 @@ static void decode_fields_of_levels(struct decoder *d, struct state_row *row)
     }
     if (row->level >= LEVEL_EVICTION) {
         evict_settings_decode(d, &row->maxmemory);
+    }
+    if (row->level >= LEVEL_RESTORED_SETTINGS) {
+        row->is_new = decode_bool(d);
     }
 }
 

@@ -46,6 +46,7 @@ struct state_row {
     uint8_t range_version;
     struct loading_state load;       /* from LEVEL_BACKUP on */
     struct evict_settings maxmemory; /* from LEVEL_EVICTION on */
+    bool is_new;                     /* from LEVEL_RESTORED_SETTINGS on */
 };
 
 /* Appends the row's value. At LEVEL_FIRST it uses the format of the first released build. */

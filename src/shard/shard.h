@@ -353,7 +353,7 @@ unsigned shard_level(const struct shard *s);
 struct slot_range shard_range(const struct shard *s);
 uint8_t shard_range_version(const struct shard *s);
 const struct loading_state *shard_loading_state(const struct shard *s); /* format/loading.h */
-/* Returns true if any gateway has ever had a request logged here. */
+/* Returns true if a client or a load may ever have written here (LOAD-12). */
 bool shard_is_used(const struct shard *s);
 
 /* ---- state on disk --------------------------------------------------------------------------- */

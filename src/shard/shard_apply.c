@@ -53,6 +53,9 @@ enum status shard_apply_stopped(const struct shard *s)
 static enum status run(struct shard *s, const struct shard_command *c, struct buf *reply)
 {
     struct view_local *v = &s->apply.view;
+    if (s->state.is_new) {
+        shard_note_use(s, c->command);
+    }
     if (shard_has_loaded(s) && shard_shuts_out_logged(s, c, reply)) {
         return STATUS_OK;
     }

@@ -119,6 +119,9 @@ enum status shard_level_apply(struct shard *s, const struct command_call *call)
         return STATUS_OK;
     }
     reached("shard: the level rises");
+    if (s->state.operations == 0 && level >= LEVEL_RESTORED_SETTINGS) {
+        s->state.is_new = true;
+    }
     if (s->state.level < LEVEL_DELETIONS) {
         begin_deletions(s);
     }

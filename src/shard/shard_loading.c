@@ -182,9 +182,16 @@ enum status shard_loading_look(struct shard *s, const struct command_call *call)
     return STATUS_OK;
 }
 
+void shard_note_use(struct shard *s, const struct command *command)
+{
+    if (is_ordinary_write(command) && needs_pass(s, command)) {
+        s->state.is_new = false;
+    }
+}
+
 bool shard_is_used(const struct shard *s)
 {
-    return client_sessions_rows(s->state.client_sessions) > 0;
+    return shard_has_loaded(s) || (s->state.operations > 0 && !s->state.is_new);
 }
 
 enum status shard_loading_facts(struct shard *s, const struct command_call *call)

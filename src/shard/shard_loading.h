@@ -24,6 +24,8 @@ bool shard_shuts_out_logged(struct shard *s, const struct shard_command *c, stru
 bool shard_shuts_out_lock_read(struct shard *s, const struct shard_command *c, struct buf *reply);
 /* Returns false if the script of an outcome in the running SCRIPTED must run again. */
 bool shard_admits_outcome(struct shard *s, bool writes);
+/* Ends state.is_new, unless the command is one that nodes send by themselves. */
+void shard_note_use(struct shard *s, const struct command *command);
 
 /* shard_fill.c */
 shard_run_fn shard_fill;

@@ -171,6 +171,7 @@ static void divide(struct birth *b, const struct split_order *order)
     child->load = parent->load;
     child->load.progress.bytes = 0;
     child->maxmemory = parent->maxmemory;
+    child->is_new = parent->is_new;
     child->level = parent->level;
     child->time_ms = parent->time_ms;
     child->operations = parent->operations;

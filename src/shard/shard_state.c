@@ -155,6 +155,7 @@ static void put_head_rows(struct saving to,
         .range_version = state->range_version,
         .load = state->load,
         .maxmemory = state->maxmemory,
+        .is_new = state->is_new,
     };
     memcpy(row.databases, state->databases, sizeof row.databases);
     struct buf value;
@@ -511,6 +512,7 @@ enum status shard_restore(void *owner,
     lock_queue_update(s);
     s->state.load = to.row.load;
     s->state.maxmemory = to.row.maxmemory;
+    s->state.is_new = to.row.is_new;
     s->state.level = to.row.level;
     s->state.time_ms = to.row.time_ms;
     s->state.operations = to.row.operations;

@@ -18,6 +18,7 @@ struct group_state {
     uint32_t split_epoch;  /* The plans of the maps up to this one are carried out or called off. */
     struct loading_state load;
     struct evict_settings maxmemory;
+    bool is_new; /* No client has written. It is false if an earlier level may have hidden that. */
 
     /*
      * This table is replicated from LEVEL_DELETIONS on. Below that level it is local: votes do not

@@ -366,6 +366,9 @@ uint64_t shard_hash(const struct shard *s)
         hash = mix_bytes(hash, buf_bytes(&load));
         buf_deinit(&load);
     }
+    if (s->state.is_new) {
+        hash = mix(hash, 1);
+    }
     if (s->state.maxmemory.version > 0) {
         const struct evict_settings *m = &s->state.maxmemory;
         hash = mix(mix(mix(mix(hash, m->version), m->max_bytes), m->policy), m->databases);
