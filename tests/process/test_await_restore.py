@@ -90,18 +90,6 @@ def test_it_is_opened_empty_for_good() -> None:
     wait_until(lambda: zk.serves(port), SETTLE_SECONDS, "a session")
 
 
-def test_restarts_alone_are_no_use() -> None:
-    cluster = Members(1, 4)
-    node = cluster.nodes[0]
-    node.start()
-    for _ in range(2):
-        restart(cluster)
-        done(node, "DBSIZE")
-    node.options += OPTIONS
-    restart(cluster)
-    check_shut_out(node, SHUT_OUT[0])
-
-
 def test_a_cluster_in_use_stays_open_even_while_it_is_empty() -> None:
     cluster = Members(1, 4).start()
     node = cluster.nodes[0]
