@@ -9,9 +9,11 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -25,6 +27,10 @@
 #define OWN_DESCRIPTORS "/proc/self/fd"
 /* One large sync at the end would stall the log of a node on the same disk. */
 #define WRITE_BACK_BYTES (4u * MIB)
+/* No event says that a pipe has become empty. */
+#define PIPE_POLL_MS 10
+/* A reader that cannot store the last bytes gets this long to fail. */
+#define PIPE_GRACE_MS 250
 
 struct output {
     struct backup_sink sink;
@@ -217,6 +223,33 @@ enum status output_commit(struct output *o, struct error *error)
     }
     o->has_hidden_name = false;
     return sync_if_possible(o->directory) ? STATUS_OK : fail(o, error);
+}
+
+static bool is_reader_gone(const struct output *o, int patience_ms)
+{
+    return poll(&(struct pollfd){.fd = o->fd}, 1, patience_ms) > 0;
+}
+
+/* Some shells and runtimes join their processes by sockets. */
+static bool has_unread(const struct output *o)
+{
+    int bytes = 0;
+    return ioctl(o->fd, S_ISFIFO(o->earlier.st_mode) ? FIONREAD : TIOCOUTQ, &bytes) == 0 &&
+           bytes > 0;
+}
+
+enum status output_await_reader(struct output *o, struct error *error)
+{
+    if (!S_ISFIFO(o->earlier.st_mode) && !S_ISSOCK(o->earlier.st_mode)) {
+        return STATUS_OK;
+    }
+    while (has_unread(o) && !is_reader_gone(o, PIPE_POLL_MS)) {
+    }
+    if (is_reader_gone(o, PIPE_GRACE_MS)) {
+        errno = EPIPE;
+        return fail(o, error);
+    }
+    return STATUS_OK;
 }
 
 void output_close(struct output *o)

@@ -22,6 +22,11 @@ uint64_t output_size(const struct output *o);
  */
 bool output_replaces(const struct output *o, const char *path);
 MUST_CHECK enum status output_commit(struct output *o, struct error *error);
+/*
+ * A write to a pipe succeeds even if nobody will ever read it. This waits until all is read, and
+ * fails if the reader leaves before it has seen the end. Other outputs succeed at once.
+ */
+MUST_CHECK enum status output_await_reader(struct output *o, struct error *error);
 /* Discards the file unless it has been committed. The output may be NULL. */
 void output_close(struct output *o);
 
