@@ -8,10 +8,14 @@
 #include "backup/versions.h"
 #include "base/mem.h"
 #include "format/cut_message.h"
+#include "format/txn_message.h"
 
-/* Each attempt at a cut holds writes up, so the pauses between attempts grow. */
+/* The pauses between attempts at a step grow. */
 #define PAUSE_MS_MIN 10u
 #define PAUSE_MS_MAX 1000u
+/* After a cut that has given way, writers are left alone for so many times what it may cost them.
+ */
+#define REST_FACTOR 10u
 /* The file is complete when its success is told, so that is not worth a long wait. */
 #define DONE_PATIENCE_MS 2000u
 
@@ -93,7 +97,14 @@ static int compare_slots(const void *left, const void *right)
 static enum status freeze(struct take *t)
 {
     struct backup_reply reply;
+    uint64_t start_ms = t->link->now_ms(t->link);
     enum status s = backup_link_ask(t->link, &reply, NULL, "CUT %" PRIu64, t->id);
+    if (s == STATUS_BUSY) {
+        uint64_t took_ms = t->link->now_ms(t->link) - start_ms;
+        uint64_t held_ms = took_ms < TXN_CUT_HOLD_MS ? took_ms : TXN_CUT_HOLD_MS;
+        /* The id parts two backups that have stood in each other's way. */
+        t->link->sleep(t->link, REST_FACTOR * held_ms + t->id % (took_ms + 1) % PAUSE_MS_MAX);
+    }
     if (s != STATUS_OK) {
         return s;
     }

@@ -19,6 +19,7 @@
 #define FLAGS_ALL                                                                                  \
     ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_MUST_NOT_OVERTAKE |        \
                 TXN_HAS_RESERVED | TXN_IS_LARGE | TXN_IS_COMBINED | TXN_GROWS | TXN_IS_DENIABLE))
+#define FLAGS_OF_CUT ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_MUST_NOT_OVERTAKE))
 
 static inline void encode_id(struct encoder *e, const struct txn_id *id)
 {
@@ -101,7 +102,8 @@ void txn_work_append(struct buf *out, const struct txn_work *w)
     encode_id(&e, &w->id);
     encode_u64(&e, w->watermark);
     encode_u64(&e, w->time_ms);
-    encode_u32(&e, w->flags);
+    encode_u16(&e, (uint16_t)w->flags);
+    encode_u16(&e, w->hold_ms);
     encode_u32(&e, w->participant_count);
     encode_u32(&e, w->compare_count);
     encode_u32(&e, (uint32_t)w->compares.size);
@@ -142,13 +144,15 @@ enum status txn_work_open(struct bytes argument, struct txn_work *out_work)
     w->id = decode_id(&d);
     w->watermark = decode_u64(&d);
     w->time_ms = decode_u64(&d);
-    w->flags = decode_u32(&d);
+    w->flags = decode_u16(&d);
+    w->hold_ms = decode_u16(&d);
     w->participant_count = decode_u32(&d);
     w->compare_count = decode_u32(&d);
     uint32_t compares_bytes = decode_u32(&d);
     w->command_count = decode_u32(&d);
     w->piece = decode_u32(&d);
-    if ((w->flags & ~FLAGS_ALL) != 0 || (w->piece != 0 && (w->flags & TXN_IS_LARGE) == 0)) {
+    if ((w->flags & ~FLAGS_ALL) != 0 || (w->piece != 0 && (w->flags & TXN_IS_LARGE) == 0) ||
+        (w->hold_ms != 0 && (w->participant_count != 1 || (w->flags & ~FLAGS_OF_CUT) != 0))) {
         return STATUS_UNSUPPORTED;
     }
     w->participants = decode_bytes(&d, (uint64_t)w->participant_count * TXN_PARTICIPANT_BYTES);

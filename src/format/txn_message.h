@@ -14,6 +14,9 @@
 #include "keyspace/view.h"
 
 #define TXN_COMBINED_REPLIES_BYTES (1u * MIB)
+/* A cut holds writes up for at most this long, or up to the second where every write is slow. */
+#define TXN_CUT_HOLD_MS 100u
+#define TXN_CUT_HOLD_MS_MAX 5000u
 
 enum txn_flags {
     TXN_STRICT = 1u << 0, /* An error in any command makes the vote no. */
@@ -83,7 +86,8 @@ struct txn_work {
     uint64_t watermark; /* finished watermark of the coordinator's process */
     uint64_t time_ms;
     unsigned flags;
-    uint32_t piece; /* with TXN_IS_LARGE: how far the sequence is above that of the head */
+    uint16_t hold_ms; /* 0, or the bound of a cut that gives way (LEVEL_CUT_LAPSE) */
+    uint32_t piece;   /* with TXN_IS_LARGE: how far the sequence is above that of the head */
     uint32_t participant_count;
     uint32_t compare_count;
     uint32_t command_count;    /* 0 with TXN_IS_EFFECTS */
@@ -162,6 +166,7 @@ MUST_CHECK enum status txn_look_read(struct bytes argument, struct txn_look *out
 /*
  * This is the reply to an internal transaction command. For EXEC the state is COMMITTED if it took
  * effect, and otherwise NO_COMPARE or NO_ERROR. COMMIT and ABORT answer YES while pieces are left.
+ * RELEASE answers with the state that it has found.
  */
 struct txn_answer {
     enum txn_state state;

@@ -107,6 +107,13 @@ MUST_CHECK enum status txn_record_decode(struct bytes bytes, struct txn_record *
 /* Decodes a record in constant time, and validates only that its parts lie within the bytes. */
 MUST_CHECK enum status txn_record_open(struct bytes bytes, struct txn_record *out_record);
 
+/* Returns true for a yes that writes nothing and binds no other group, such as that of a cut. */
+static inline bool txn_record_is_releasable(const struct txn_record *record)
+{
+    return record->state == TXN_STATE_YES && record->participant_count == 1 && record->piece == 0 &&
+           record->effects.size == 0;
+}
+
 static inline bool txn_state_is_no(enum txn_state state)
 {
     return state >= TXN_STATE_NO_CONFLICT && state <= TXN_STATE_NO_VOTE;

@@ -43,6 +43,7 @@ shard_lib = static_library(
         'script/queue.c',
         'script/run.c',
         'script/solo.c',
+        'txn/cut_hold.c',
         'txn/execute.c',
         'txn/key_locks.c',
         'txn/lock_queue.c',

@@ -69,6 +69,7 @@ void shard_stop(struct shard *s)
     env_timer_stop(s->env, &s->leases.timer);
     env_timer_stop(s->env, &s->sweeper.timer);
     env_timer_stop(s->env, &s->lock_queue.lapse_timer);
+    env_timer_stop(s->env, &s->cut.timer);
     env_timer_stop(s->env, &s->script_queue.timer);
     tasks_stop(s);
 }
@@ -139,6 +140,7 @@ void shard_flush(struct shard *s)
     script_queue_flush(s);
     admission_flush(s);
     shard_split_flush(s);
+    cut_hold_flush(s);
     if (!shard_propose(s)) {
         shard_refuse_reads(s); /* Reads that wait for an expiry would otherwise hang. */
         script_queue_refuse(s);
@@ -263,6 +265,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
         return;
     }
     r->id = c.head.request;
+    cut_hold_submit(s, c.command);
     if (shard_has_limit(s) || !list_is_empty(&s->admission.waiting)) {
         admission_submit(s, r);
     } else if (!shard_queue_write(s, r, &c)) {

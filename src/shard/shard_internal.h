@@ -21,6 +21,7 @@
 #include "shard/shard_split.h"
 #include "shard/shard_state.h"
 #include "shard/shard_turn.h"
+#include "shard/txn/cut_hold.h"
 #include "shard/txn/lock_queue.h"
 #include "shard/txn/prepared.h"
 #include "shard/znodes/znodes.h"
@@ -50,6 +51,7 @@ struct shard {
     struct read_ahead ahead;
     struct walk walk;
     struct lock_queue lock_queue;
+    struct cut_hold cut;
     struct vote_ages votes;
     struct script_queue script_queue;
     struct lease_watch leases;

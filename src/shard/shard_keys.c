@@ -356,6 +356,7 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_TXNCHECK] = {shard_check_apply, NULL},
     [COMMAND_ID_TXNCOMMIT] = {shard_commit_apply, each_prepared},
     [COMMAND_ID_TXNABORT] = {shard_abort_apply, NULL},
+    [COMMAND_ID_TXNRELEASE] = {shard_release_apply, NULL},
     [COMMAND_ID_TXNMARK] = {shard_mark_apply, NULL},
     [COMMAND_ID_TXNCLOSE] = {shard_close_apply, NULL},
     [COMMAND_ID_TXNEND] = {shard_end_apply, NULL},

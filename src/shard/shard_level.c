@@ -182,6 +182,8 @@ static void find_highest_inside(struct bytes command, struct need *highest)
     }
     if ((work.flags & TXN_IS_COMBINED) != 0 || (c.id == COMMAND_ID_EXEC && work.id.node != 0)) {
         highest->level = LEVEL_MANY_GROUPS;
+    } else if (work.hold_ms > 0) {
+        highest->level = LEVEL_CUT_LAPSE;
     } else if ((work.flags & TXN_IS_LARGE) != 0) {
         highest->level = LEVEL_LARGE;
     } else if ((work.flags & TXN_IS_EFFECTS) == 0) {

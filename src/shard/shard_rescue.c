@@ -127,7 +127,8 @@ static void visit_prepare(struct shard *s, const struct shard_command *c, struct
 {
     struct txn_work work = shard_work_in(s->args.list[1]);
     struct txn_id head = txn_head_of(&work.id, work.piece);
-    if (!v->prepare(v, &head, work.participants, work.piece > 0)) {
+    /* The groups of a cut need not agree, so it is never torn. */
+    if (work.hold_ms > 0 || !v->prepare(v, &head, work.participants, work.piece > 0)) {
         return;
     }
     uint32_t flushed = shard_databases(s, c).written;

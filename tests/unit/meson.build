@@ -140,6 +140,7 @@ unit_tests = {
     'shard': [
         'client_sessions',
         'client_sessions_rows',
+        'cut_hold',
         'lock_queue',
         'participant',
         'script_draft',

@@ -155,7 +155,8 @@ enum part_phase {
     PART_VOTED,   /* its vote is known, or it certainly will never vote yes */
     PART_COMMIT,  /* was sent the outcome, as in PART_ABORT */
     PART_ABORT,
-    PART_DONE, /* has confirmed that the outcome is applied */
+    PART_RELEASE, /* A cut sends this in the place of both. */
+    PART_DONE,    /* has confirmed that the outcome is applied */
 };
 
 struct txn_part {
@@ -170,6 +171,7 @@ struct txn_part {
     bool is_untouched;    /* no log has or will have the PREPARE, so it needs no ABORT */
     bool is_watched;      /* the NO_COMPARE vote was caused by a watched key */
     bool has_pieces;      /* it was sent a piece, or has answered that some are not settled yet */
+    bool is_fast;         /* of a cut: it is asked only when the slower groups have voted */
     unsigned failures;
     uint64_t watermark; /* the finished watermark sent with the command in flight */
 };
@@ -203,6 +205,7 @@ struct txn_attempt {
     uint32_t home;    /* recovery: the prepared group that this node leads */
     uint64_t since_us;
     uint64_t time_ms;
+    uint16_t hold_ms; /* 0 unless it is a cut that gives way */
     unsigned flags;
     uint32_t part_count;
     struct buf participants; /* one u16 per group */
@@ -218,6 +221,7 @@ struct txn_reading {
     struct buf seen;               /* for READ: the reply that awaits validation */
     struct txn_answer seen_answer; /* borrows from `seen` */
     struct buf expected;           /* the versions that validation must find, one u64 each */
+    uint64_t round_us;             /* for a cut: the duration of its fastest probe */
 };
 
 enum txn_phase {
@@ -299,6 +303,9 @@ struct txn {
     struct txn_run *run;      /* for GATEWAY with a script, or large: see waits.h */
     struct txn_large *large;  /* if the plan is large: the state of this attempt */
     enum txn_outcome outcome; /* while APPLYING */
+    unsigned probes;          /* for a cut: the rounds of probes that this attempt has begun */
+    uint64_t probed_us;       /* for a cut: when the last of them began */
+    size_t replies_at;        /* for a cut: where its answer begins in the request's replies */
     uint32_t withheld_group;  /* for an absence lock: its target; otherwise 0 */
     struct txn_attempt *held; /* for an absence lock: the attempt, once all others have said yes */
 };
@@ -627,6 +634,28 @@ uint64_t txn_watermark(const struct txn_manager *m, uint32_t group);
 void txn_commit_all(struct txn_manager *m);
 /* Returns the state that `dougong transactions` shows. */
 const char *txn_attempt_state(const struct txn_attempt *attempt);
+
+/* answer.c */
+enum txn_outcome txn_answer_commit(struct txn *t, const struct txn_attempt *attempt);
+/* Returns false if the votes call for another attempt instead of an answer. */
+bool txn_answer_abort(struct txn *t,
+                      const struct txn_attempt *attempt,
+                      enum txn_outcome *out_outcome);
+
+/* cut.c */
+bool txn_is_cut(const struct txn *t);
+/* Probes all groups, and then starts the vote. */
+void txn_cut_begin(struct txn *t);
+/* Makes the attempt one that gives way, with a bound that follows from the probes. */
+void txn_cut_bound(struct txn_attempt *attempt);
+/* Returns true if the attempt is a cut, and its fast groups must not be asked yet. */
+bool txn_cut_awaits_slow(const struct txn_attempt *attempt);
+/* Replaces the answer that waits to be sent by TRYAGAIN, unless it is an error already. */
+void txn_cut_give_way(struct txn *t, uint32_t group, const char *reason);
+/* Does so, and returns true, if a group has voted no. */
+bool txn_cut_has_lost_vote(struct txn *t);
+/* Does so at the deadline, whatever the votes were. */
+void txn_cut_time_out(struct txn *t);
 
 /* read.c */
 /* Starts the read phase with EXECREAD or, for WATCH, with VERSIONS. */

@@ -2,7 +2,9 @@ txn_lib = static_library(
     'room_txn',
     files(
         'absence.c',
+        'answer.c',
         'combine.c',
+        'cut.c',
         'fetch.c',
         'join_scripts.c',
         'large.c',

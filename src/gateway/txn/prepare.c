@@ -13,6 +13,7 @@
 #include "gateway/txn/window.h"
 
 #define BIT(phase) (1u << (phase))
+#define GIVEN_UP (BIT(PART_ABORT) | BIT(PART_RELEASE))
 
 /* For each phase, this table gives the command that is sent and the phases that may follow. */
 static const struct {
@@ -21,12 +22,13 @@ static const struct {
 } phases[] = {
     [PART_NEW] = {.next = BIT(PART_PREPARE) | BIT(PART_CHECK) | BIT(PART_ABORT) | BIT(PART_DONE)},
     [PART_PREPARE] = {.command = COMMAND_ID_TXNPREPARE,
-                      .next = BIT(PART_VOTED) | BIT(PART_CHECK) | BIT(PART_ABORT)},
+                      .next = BIT(PART_VOTED) | BIT(PART_CHECK) | GIVEN_UP},
     [PART_CHECK] = {.command = COMMAND_ID_TXNCHECK,
-                    .next = BIT(PART_VOTED) | BIT(PART_CHECK) | BIT(PART_ABORT)},
-    [PART_VOTED] = {.next = BIT(PART_COMMIT) | BIT(PART_ABORT) | BIT(PART_CHECK) | BIT(PART_DONE)},
+                    .next = BIT(PART_VOTED) | BIT(PART_CHECK) | GIVEN_UP},
+    [PART_VOTED] = {.next = BIT(PART_COMMIT) | GIVEN_UP | BIT(PART_CHECK) | BIT(PART_DONE)},
     [PART_COMMIT] = {.command = COMMAND_ID_TXNCOMMIT, .next = BIT(PART_COMMIT) | BIT(PART_DONE)},
     [PART_ABORT] = {.command = COMMAND_ID_TXNABORT, .next = BIT(PART_ABORT) | BIT(PART_DONE)},
+    [PART_RELEASE] = {.command = COMMAND_ID_TXNRELEASE, .next = BIT(PART_RELEASE) | BIT(PART_DONE)},
     [PART_DONE] = {.next = 0},
 };
 
@@ -104,6 +106,13 @@ void txn_send_prepare(struct call *c,
         is_effects && txn_has_level(attempt->m, LEVEL_EVICTION) ? attempt->txn->growth : 0;
     work.participant_count = attempt->part_count;
     work.participants = buf_bytes(&attempt->participants);
+    if (attempt->hold_ms > 0) {
+        size_t place = plan_place(&attempt->txn->plan, share->group);
+        work.hold_ms = attempt->hold_ms;
+        work.participant_count = 1;
+        work.participants =
+            bytes_of(work.participants.data + place * TXN_PARTICIPANT_BYTES, TXN_PARTICIPANT_BYTES);
+    }
     work.compare_count = share->compare_count;
     work.compares = buf_bytes(&share->compares);
     work.command_count = is_effects ? 0 : share->command_count;
@@ -129,6 +138,10 @@ static void move(struct txn_part *part, enum part_phase phase)
 {
     ensure((phases[part->phase].next & BIT(phase)) != 0);
     part->phase = phase;
+    if (phase == PART_DONE && part->attempt->hold_ms > 0) {
+        list_remove(&part->open_link); /* No other group will ask this one about a cut. */
+        txn_watermark_changed(part->attempt->m);
+    }
 }
 
 static bool waits_for_locks(const struct txn_part *part)
@@ -217,101 +230,11 @@ static enum txn_decision judge(const struct txn_attempt *attempt)
         is_one_no = is_one_no || is_no(part);
         is_one_committed = is_one_committed || part->state == TXN_STATE_COMMITTED;
     }
-    if (is_one_no && is_one_committed) {
+    if (is_one_no && is_one_committed && attempt->hold_ms == 0) {
         violated(attempt, "committed in one group, and refused in another (TXN-7)");
         return TXN_OPEN;
     }
     return is_one_no ? TXN_ABORTS : are_all_yes ? TXN_COMMITS : TXN_OPEN;
-}
-
-/* ---- the client's answer --------------------------------------------------------------------- */
-
-/* Returns the replies that came with a vote. They are valid until the part sends again. */
-static struct bytes replies_of(const struct txn_part *part, uint32_t *out_count)
-{
-    struct txn_answer answer;
-    *out_count = 0;
-    if (!txn_answer_of(&part->call, &answer)) {
-        return (struct bytes){0};
-    }
-    *out_count = answer.reply_count;
-    return answer.replies;
-}
-
-static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
-{
-    if (t->plan.way == TXN_WAY_GATEWAY) {
-        buf_take(t->request->replies, &t->replies);
-        return true;
-    }
-    struct bytes *replies = mem_alloc(attempt->part_count * sizeof replies[0]);
-    bool is_good = true;
-    for (uint32_t i = 0; i < attempt->part_count; i++) {
-        uint32_t count = 0;
-        replies[i] = replies_of(&attempt->parts[i], &count);
-        is_good = is_good && count == t->plan.groups[i].command_count;
-    }
-    is_good = is_good && plan_merge(&t->plan, replies, t->request->replies);
-    mem_free(replies);
-    return is_good;
-}
-
-static enum txn_outcome answer_commit(struct txn *t, const struct txn_attempt *attempt)
-{
-    if (!write_replies(t, attempt)) {
-        reached("txn: committed, and the replies are lost");
-        buf_append_text(t->request->replies,
-                        "-UNKNOWNRESULT the transaction was executed; its replies are lost\r\n");
-        return TXN_UNKNOWN;
-    }
-    /* A strict transaction that failed at the gateway commits only its reads. */
-    return txn_outcome_of_run(t);
-}
-
-/* A script may catch OOM and go on, so it runs once more and gets the error from its command. */
-static bool tells_scripts(struct txn *t, const struct call *refused)
-{
-    bool is_news = refused->outcome == REPLY_OOM && t->plan.has_script && !t->is_carrier &&
-                   !t->is_out_of_memory;
-    t->is_out_of_memory = t->is_out_of_memory || is_news;
-    return is_news;
-}
-
-/* Returns false if the votes call for another attempt instead of an answer. */
-static bool answer_abort(struct txn *t,
-                         const struct txn_attempt *attempt,
-                         enum txn_outcome *out_outcome)
-{
-    const struct txn_part *refused = NULL;
-    const struct txn_part *failed = NULL;
-    bool is_changed = false;
-    bool is_conflict = false;
-    for (uint32_t i = 0; i < attempt->part_count; i++) {
-        const struct txn_part *part = &attempt->parts[i];
-        is_changed = is_changed || (part->state == TXN_STATE_NO_COMPARE && part->is_watched);
-        is_conflict = is_conflict || part->state == TXN_STATE_NO_CONFLICT;
-        failed = part->state == TXN_STATE_NO_ERROR ? part : failed;
-        refused = part->is_refused && part->call.outcome != REPLY_MOVED ? part : refused;
-    }
-    if (is_changed) {
-        *out_outcome = TXN_CHANGED;
-        return true;
-    }
-    if (failed != NULL) {
-        uint32_t count = 0;
-        buf_append_bytes(t->request->replies, replies_of(failed, &count));
-        *out_outcome = TXN_FAILED;
-        return true;
-    }
-    if (refused != NULL && !txn_grow_after(t, &refused->call) &&
-        !tells_scripts(t, &refused->call)) {
-        buf_append_bytes(t->request->replies, buf_bytes(&refused->call.reply));
-        *out_outcome = TXN_NOT_EXECUTED;
-        return true;
-    }
-    t->m->counts.conflicts += is_conflict ? 1 : 0;
-    t->conflicts += is_conflict ? 1 : 0;
-    return false;
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
@@ -339,9 +262,10 @@ static bool is_idle(const struct txn_part *part)
 /* Asks all participants at once or, if pessimistic, each after the previous one voted (TXN-16). */
 static void ask_parts(struct txn_attempt *attempt)
 {
+    bool awaits_slow = txn_cut_awaits_slow(attempt);
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         struct txn_part *part = &attempt->parts[i];
-        if (is_idle(part)) {
+        if (is_idle(part) && !(part->is_fast && awaits_slow)) {
             ask(part);
         }
         if (waits_for_locks(part) && part->phase != PART_VOTED) {
@@ -377,6 +301,9 @@ static void tell_parts(struct txn_attempt *attempt)
     uint32_t busy = count_busy(attempt);
     if (phase == PART_ABORT) {
         window_release(&attempt->claim);
+    }
+    if (attempt->hold_ms > 0) {
+        phase = PART_RELEASE;
     }
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         struct txn_part *part = &attempt->parts[i];
@@ -455,6 +382,15 @@ static bool awaits_commits(const struct txn *t)
     return txn_large_has_pieces(t) || (census != NULL && census_is_exhausted(census));
 }
 
+/* A cut is answered once its locks are gone. Only a split makes it try again by itself. */
+static bool keeps_answer(struct txn *t, const struct txn_attempt *attempt, bool is_answered)
+{
+    if (attempt->hold_ms == 0) {
+        return attempt->decision == TXN_COMMITS && is_answered && awaits_commits(t);
+    }
+    return is_answered || txn_cut_has_lost_vote(t);
+}
+
 /* Builds the client's answer first, because sending the outcome reuses the votes' reply buffers. */
 static void decided(struct txn_attempt *attempt)
 {
@@ -465,13 +401,15 @@ static void decided(struct txn_attempt *attempt)
         is_answered =
             false; /* The vote had no effects, and has only ended reservations (SCRIPT-9). */
     } else if (t != NULL && attempt->decision == TXN_COMMITS) {
-        outcome = answer_commit(t, attempt);
+        outcome = txn_answer_commit(t, attempt);
     } else if (t != NULL) {
-        is_answered = answer_abort(t, attempt, &outcome);
+        is_answered = txn_answer_abort(t, attempt, &outcome);
     }
-    if (t != NULL && attempt->decision == TXN_COMMITS && is_answered && awaits_commits(t)) {
-        t->phase = TXN_PHASE_APPLYING;
+    if (t != NULL) {
         t->outcome = outcome;
+    }
+    if (t != NULL && keeps_answer(t, attempt, is_answered)) {
+        t->phase = TXN_PHASE_APPLYING;
         tell_parts(attempt);
         return;
     }
@@ -619,6 +557,18 @@ static void settled(struct txn_part *part, enum txn_state state)
     }
 }
 
+static void released(struct txn_part *part, enum txn_state found)
+{
+    if (found == TXN_STATE_NONE) {
+        part_failed(part);
+        return;
+    }
+    if (found != TXN_STATE_YES && part->attempt->txn != NULL) {
+        txn_cut_give_way(part->attempt->txn, part->group, "could not wait for the others");
+    }
+    move(part, PART_DONE);
+}
+
 static void on_part(struct call *c)
 {
     struct txn_part *part = container_of(c, struct txn_part, call);
@@ -633,6 +583,8 @@ static void on_part(struct call *c)
     }
     if (part->phase == PART_COMMIT || part->phase == PART_ABORT) {
         settled(part, has_answer ? answer.state : TXN_STATE_NONE);
+    } else if (part->phase == PART_RELEASE) {
+        released(part, has_answer ? answer.state : TXN_STATE_NONE);
     } else if (has_answer) {
         voted(part, &answer);
     } else if (part->phase == PART_PREPARE) {
@@ -723,6 +675,9 @@ void txn_vote(struct txn *t)
     attempt->flags = txn_flags_of(t) | (is_gateway ? TXN_IS_EFFECTS : 0u) |
                      (t->reserved > 0 ? TXN_HAS_RESERVED : 0u) |
                      (t->plan.is_large ? TXN_IS_LARGE : 0u);
+    if (txn_is_cut(t) && txn_has_level(m, LEVEL_CUT_LAPSE)) {
+        txn_cut_bound(attempt);
+    }
     t->phase = TXN_PHASE_VOTING;
     ask_parts(attempt);
 }
@@ -759,7 +714,7 @@ bool txn_attempt_has_unasked(const struct txn_attempt *attempt)
 
 bool txn_attempt_leave(struct txn_attempt *attempt)
 {
-    bool is_certain = txn_attempt_has_unasked(attempt);
+    bool is_certain = txn_attempt_has_unasked(attempt) || attempt->hold_ms > 0;
     ensure(!attempt->is_recovery);
     attempt->txn = NULL;
     if (is_certain) {

@@ -329,6 +329,9 @@ static void deadline_passed(struct txn_due *due)
     if (attempt != NULL) {
         bool writes_nothing =
             t->plan.way == TXN_WAY_GATEWAY && !t->plan.is_large && !t->has_effects;
+        if (attempt->hold_ms > 0) {
+            txn_cut_time_out(t);
+        }
         t->attempt = NULL;
         is_certain = txn_attempt_leave(attempt) || writes_nothing;
     }
@@ -529,7 +532,9 @@ void txn_begin(struct txn *t)
         }
         return;
     case TXN_WAY_VOTE:
-        if (window_claim_plan(t)) {
+        if (txn_is_cut(t)) {
+            txn_cut_begin(t);
+        } else if (window_claim_plan(t)) {
             txn_vote(t);
         }
         return;

@@ -133,6 +133,7 @@ shard_run_fn shard_prepare_apply;
 shard_run_fn shard_check_apply;
 shard_run_fn shard_commit_apply;
 shard_run_fn shard_abort_apply;
+shard_run_fn shard_release_apply;
 shard_run_fn shard_mark_apply;
 shard_run_fn shard_close_apply;
 shard_run_fn shard_end_apply;

@@ -7,6 +7,7 @@
  * therefore, no write finds one of its keys locked. A queued write delays later writes that share
  * its order token or one of its keys. A queued read delays later reads with its order token. A
  * script that waits for its keys delays later writes to them too (script/keys.c).
+ * A backup's cut delays others only as cut_hold.h says.
  */
 #include "base/assert.h"
 #include "base/codec.h"
@@ -70,7 +71,7 @@ void lock_queue_update(struct shard *s)
     ensure(h->tail_count > 0 || (h->tail.count == 0 && h->deferred == NULL));
     h->is_needed = h->is_inheriting || s->split.hold != SPLIT_HOLDS_NONE || h->tail_count > 0 ||
                    h->write_count > 0 || h->reserved.names.count > 0 ||
-                   s->script_queue.held.count > 0 ||
+                   s->script_queue.held.count > 0 || s->cut.phase != CUT_NONE ||
                    participant_prepared_count(s->state.participant) > 0;
 }
 
@@ -203,13 +204,11 @@ static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_w
            !script_key_is_held(ctx, database, key, h->ticket);
 }
 
-/* Returns the flags of the command in s->args, if it is a PREPARE. */
-static unsigned flags_of(const struct shard *s, const struct command *command)
+/* Returns the work of the command in s->args if it is a PREPARE, and otherwise all zeros. */
+static struct txn_work prepare_of(const struct shard *s, const struct command *command)
 {
-    struct txn_work work;
-    bool is_prepare =
-        command->id == COMMAND_ID_TXNPREPARE && txn_work_open(s->args.list[1], &work) == STATUS_OK;
-    return is_prepare ? work.flags : 0;
+    return command->id == COMMAND_ID_TXNPREPARE ? shard_work_in(s->args.list[1])
+                                                : (struct txn_work){0};
 }
 
 static bool would_overtake(struct shard *s, const struct shard_command *c, uint32_t databases)
@@ -225,14 +224,23 @@ static bool would_overtake(struct shard *s, const struct shard_command *c, uint3
     return is_contended && !take_reservation(s, &c->head) && !shard_each_key(s, c, is_unwanted, s);
 }
 
+static bool must_yield(struct shard *s, const struct shard_command *c, uint32_t databases)
+{
+    struct txn_work work = prepare_of(s, c->command);
+    if (work.hold_ms > 0) {
+        return !cut_hold_lock(s, &work);
+    }
+    bool is_held = s->split.hold != SPLIT_HOLDS_NONE || cut_holds_votes(&s->cut);
+    /* The writes that a piece would give way to may wait for its own transaction (PIECE-2). */
+    return (would_overtake(s, c, databases) || is_held) &&
+           (work.flags & (TXN_IS_LARGE | TXN_WAITS_FOR_LOCKS)) != TXN_IS_LARGE;
+}
+
 bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_command *c)
 {
     struct lock_queue *h = &s->lock_queue;
     uint32_t databases = shard_any_database(shard_databases(s, c));
-    /* The writes that a piece would give way to may be waiting for its own transaction (PIECE-2).
-     */
-    if ((would_overtake(s, c, databases) || s->split.hold != SPLIT_HOLDS_NONE) &&
-        (flags_of(s, c->command) & (TXN_IS_LARGE | TXN_WAITS_FOR_LOCKS)) != TXN_IS_LARGE) {
+    if (must_yield(s, c, databases)) {
         return false;
     }
     if (p->prepare_count++ == 0) {
@@ -362,12 +370,20 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
         (r->order_token != 0 && omap_has(&h->names, order_token_name(h, r->order_token)))) {
         return true;
     }
-    if (split_holds(&s->split, c->command)) {
+    uint32_t databases = shard_any_database(shard_databases(s, c));
+    struct txn_work work = prepare_of(s, c->command);
+    if (work.hold_ms > 0) {
+        return cut_hold_delays(s, &work, are_databases_free(s, databases));
+    }
+    if (cut_holds_votes(&s->cut) && c->command->id == COMMAND_ID_TXNPREPARE) {
+        return !cut_hold_turns_away(s, &work);
+    }
+    if (split_holds(&s->split, c->command) ||
+        (cut_holds_votes(&s->cut) && c->command->id == COMMAND_ID_TXNRESERVE)) {
         return true;
     }
-    uint32_t databases = shard_any_database(shard_databases(s, c));
     return !are_databases_free(s, databases) ||
-           (are_databases_wanted(s, databases) && (flags_of(s, c->command) & TXN_IS_LARGE) != 0) ||
+           (are_databases_wanted(s, databases) && (work.flags & TXN_IS_LARGE) != 0) ||
            !shard_each_key(s, c, is_free, s);
 }
 
@@ -415,7 +431,8 @@ static void enqueue_write(struct shard *s, struct shard_request *r, const struct
     if (r->order_token != 0) {
         omap_put(&h->names, order_token_name(h, r->order_token), NULL);
     }
-    uint32_t databases = shard_any_database(shard_databases(s, c));
+    bool gives_way = c->command->id == COMMAND_ID_CUT || prepare_of(s, c->command).hold_ms > 0;
+    uint32_t databases = gives_way ? 0 : shard_any_database(shard_databases(s, c));
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0) {
             omap_put(&h->names, database_name(h, i), NULL);
@@ -505,8 +522,8 @@ static bool are_databases_readable(struct shard *s, struct shard_request *r, uin
         has_locks = has_locks ||
                     ((databases & 1u << i) != 0 && participant_has_locks(s->state.participant, i));
     }
-    if (!has_locks) {
-        return true;
+    if (!has_locks || cut_has_locks(s)) {
+        return true; /* A cut changes nothing, and shares its databases with nobody. */
     }
     r->vote = r->vote == 0 ? s->votes.last : r->vote;
     return shard_txn_oldest_vote(s) > r->vote && !shard_txn_is_between_pieces(s);
@@ -581,6 +598,7 @@ void lock_queue_release(struct shard *s)
         h->is_inheriting = false;
         h->has_changed = true;
     }
+    cut_hold_update(s);
     if (!h->has_changed) {
         return;
     }
@@ -611,6 +629,7 @@ void lock_queue_refuse(struct shard *s)
     h->write_bytes = 0;
     h->read_count = 0;
     reservations_clear(&h->reserved);
+    cut_hold_end(s);
     shard_fail_writes(&h->writes, SHARD_REFUSED);
     admission_refuse(s);
     shard_refuse_each(&h->reads);

@@ -396,6 +396,11 @@ void participant_settle(struct participant *p, const struct txn_id *id, bool is_
 
 /* ---- pieces of large transactions ------------------------------------------------------------ */
 
+bool participant_has_pieces(const struct participant *p)
+{
+    return p->pieces.count > 0;
+}
+
 bool participant_next_piece(const struct participant *p,
                             const struct txn_id *head,
                             uint64_t after,

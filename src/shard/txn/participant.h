@@ -72,6 +72,7 @@ void participant_drop_reply(struct participant *p, const struct txn_id *id);
 
 /* ---- pieces of large transactions ------------------------------------------------------------ */
 
+bool participant_has_pieces(const struct participant *p);
 /* Finds the first prepared piece of a head whose sequence is above `after`. */
 bool participant_next_piece(const struct participant *p,
                             const struct txn_id *head,

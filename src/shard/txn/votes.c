@@ -671,6 +671,24 @@ enum status shard_abort_apply(struct shard *s, const struct command_call *call)
     return status == STATUS_OK ? apply_outcome(s, &order.id, false, call->reply) : status;
 }
 
+/* It commits, as recovery would. Only the first to come is answered YES (BACKUP-8). */
+enum status shard_release_apply(struct shard *s, const struct command_call *call)
+{
+    struct txn_order order;
+    struct txn_record record;
+    enum status status = take_order(s, call, &order);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    enum txn_state found = participant_check_or_abort(s->state.participant, &order.id);
+    if (participant_find(s->state.participant, &order.id, &record) &&
+        txn_record_is_releasable(&record)) {
+        settle(s, &order.id, true);
+    }
+    answer_state(found, call->reply);
+    return STATUS_OK;
+}
+
 enum status shard_mark_apply(struct shard *s, const struct command_call *call)
 {
     struct txn_order order;

@@ -1,0 +1,90 @@
+/* This file turns the votes of a decided attempt into the client's answer. */
+#include "base/mem.h"
+#include "gateway/txn/large.h"
+
+/* Returns the replies that came with a vote. They are valid until the part sends again. */
+static struct bytes replies_of(const struct txn_part *part, uint32_t *out_count)
+{
+    struct txn_answer answer;
+    *out_count = 0;
+    if (!txn_answer_of(&part->call, &answer)) {
+        return (struct bytes){0};
+    }
+    *out_count = answer.reply_count;
+    return answer.replies;
+}
+
+static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
+{
+    if (t->plan.way == TXN_WAY_GATEWAY) {
+        buf_take(t->request->replies, &t->replies);
+        return true;
+    }
+    struct bytes *replies = mem_alloc(attempt->part_count * sizeof replies[0]);
+    bool is_good = true;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        uint32_t count = 0;
+        replies[i] = replies_of(&attempt->parts[i], &count);
+        is_good = is_good && count == t->plan.groups[i].command_count;
+    }
+    is_good = is_good && plan_merge(&t->plan, replies, t->request->replies);
+    mem_free(replies);
+    return is_good;
+}
+
+enum txn_outcome txn_answer_commit(struct txn *t, const struct txn_attempt *attempt)
+{
+    if (!write_replies(t, attempt)) {
+        reached("txn: committed, and the replies are lost");
+        buf_append_text(t->request->replies,
+                        "-UNKNOWNRESULT the transaction was executed; its replies are lost\r\n");
+        return TXN_UNKNOWN;
+    }
+    /* A strict transaction that failed at the gateway commits only its reads. */
+    return txn_outcome_of_run(t);
+}
+
+/* A script may catch OOM and go on, so it runs once more and gets the error from its command. */
+static bool tells_scripts(struct txn *t, const struct call *refused)
+{
+    bool is_news = refused->outcome == REPLY_OOM && t->plan.has_script && !t->is_carrier &&
+                   !t->is_out_of_memory;
+    t->is_out_of_memory = t->is_out_of_memory || is_news;
+    return is_news;
+}
+
+bool txn_answer_abort(struct txn *t,
+                      const struct txn_attempt *attempt,
+                      enum txn_outcome *out_outcome)
+{
+    const struct txn_part *refused = NULL;
+    const struct txn_part *failed = NULL;
+    bool is_changed = false;
+    bool is_conflict = false;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        const struct txn_part *part = &attempt->parts[i];
+        is_changed = is_changed || (part->state == TXN_STATE_NO_COMPARE && part->is_watched);
+        is_conflict = is_conflict || part->state == TXN_STATE_NO_CONFLICT;
+        failed = part->state == TXN_STATE_NO_ERROR ? part : failed;
+        refused = part->is_refused && part->call.outcome != REPLY_MOVED ? part : refused;
+    }
+    if (is_changed) {
+        *out_outcome = TXN_CHANGED;
+        return true;
+    }
+    if (failed != NULL) {
+        uint32_t count = 0;
+        buf_append_bytes(t->request->replies, replies_of(failed, &count));
+        *out_outcome = TXN_FAILED;
+        return true;
+    }
+    if (refused != NULL && !txn_grow_after(t, &refused->call) &&
+        !tells_scripts(t, &refused->call)) {
+        buf_append_bytes(t->request->replies, buf_bytes(&refused->call.reply));
+        *out_outcome = TXN_NOT_EXECUTED;
+        return true;
+    }
+    t->m->counts.conflicts += is_conflict ? 1 : 0;
+    t->conflicts += is_conflict ? 1 : 0;
+    return false;
+}

@@ -1,0 +1,163 @@
+/*
+ * A backup's cut writes nothing, so its groups need no common outcome. Each votes as the only
+ * participant, and may end its locks whenever it likes (shard/txn/cut_hold.h).
+ *
+ *   1. All groups log a probe that locks nothing. That finds those that hang (BACKUP-2), and tells
+ *      how long a round through the logs takes.
+ *   2. All get their PREPARE at once, except that much slower groups go first.
+ *   3. When all have voted, all get TXNRELEASE. If each still had its locks then, all were locked
+ *      at one moment, and only then is the cut used (BACKUP-8).
+ *
+ * prepare.c drives the last two steps. Below LEVEL_CUT_LAPSE an ordinary vote takes their place.
+ */
+#include "base/units.h"
+#include "gateway/txn/internal.h"
+#include "protocol/resp_writer.h"
+
+/* A group's fastest probe counts, so that one stall does not raise the bound. */
+#define PROBES 2u
+/* An open vote may take three rounds to end, and the cut takes one or two. One is to spare. */
+#define HOLD_ROUNDS 6u
+/* A group is fast if the slowest takes this many times as long. */
+#define FAST_FACTOR 4u
+
+bool txn_is_cut(const struct txn *t)
+{
+    return t->plan.has_whole && t->plan.command_count == 1 &&
+           t->plan.commands[0].command->id == COMMAND_ID_CUT;
+}
+
+/* ---- probes ---------------------------------------------------------------------------------- */
+
+static void probe(struct txn *t);
+
+static void on_probed(struct call *c)
+{
+    struct txn_reading *reading = container_of(c, struct txn_reading, call);
+    struct txn *t = reading->t;
+    struct txn_answer answer;
+    t->reads_busy--;
+    if (t->phase == TXN_PHASE_ANSWERED) {
+        txn_release(t);
+        return;
+    }
+    if (!txn_answer_of(c, &answer)) {
+        reached("cut: a group fails its probe");
+        resp_write_errorf(t->request->replies,
+                          "TRYAGAIN group %u takes no writes: most of its nodes are away, or their "
+                          "disks hang; see `dougong doctor`",
+                          (unsigned)t->plan.groups[reading - t->readings].group);
+        txn_finish(t, TXN_NOT_EXECUTED);
+        return;
+    }
+    uint64_t took_us = env_now_us(t->m->env) - t->probed_us;
+    if (t->probes == 1 || took_us < reading->round_us) {
+        reading->round_us = took_us;
+    }
+    if (t->reads_busy > 0 || txn_is_dropped(t)) {
+        return;
+    }
+    txn_extend_deadline(t);
+    if (t->probes < PROBES) {
+        probe(t);
+    } else {
+        txn_vote(t);
+    }
+}
+
+/* A MARK without a watermark changes nothing, and passes locks and full disks. */
+static void probe(struct txn *t)
+{
+    struct txn_manager *m = t->m;
+    struct txn_order order = {.id = {m->options.node, m->options.start_number, 0}};
+    ensure(t->reads_busy == 0);
+    t->probes++;
+    t->probed_us = env_now_us(m->env);
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        struct call_request request = {t->plan.groups[i].group, .id = COMMAND_ID_TXNMARK};
+        struct buf *argument = txn_scratch(m);
+        txn_order_append(argument, &order);
+        t->readings[i].call.done = on_probed;
+        t->reads_busy++;
+        txn_call(m, &t->readings[i].call, &request, argument);
+    }
+}
+
+void txn_cut_begin(struct txn *t)
+{
+    txn_create_reads(t);
+    t->phase = TXN_PHASE_READING;
+    t->probes = 0;
+    probe(t);
+}
+
+/* ---- the attempt ----------------------------------------------------------------------------- */
+
+void txn_cut_bound(struct txn_attempt *attempt)
+{
+    const struct txn_reading *readings = attempt->txn->readings;
+    uint64_t slowest_us = 0;
+    attempt->is_pessimistic = false;
+    attempt->flags |= TXN_WAITS_FOR_LOCKS;
+    attempt->txn->replies_at = attempt->txn->request->replies->size;
+    attempt->txn->outcome = TXN_COMMITTED;
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        slowest_us = readings[i].round_us > slowest_us ? readings[i].round_us : slowest_us;
+    }
+    uint64_t hold_ms = HOLD_ROUNDS * slowest_us / MS_US;
+    if (hold_ms <= TXN_CUT_HOLD_MS) {
+        attempt->hold_ms = TXN_CUT_HOLD_MS;
+        return;
+    }
+    reached("cut: slow rounds raise its bound");
+    attempt->hold_ms = (uint16_t)(hold_ms < TXN_CUT_HOLD_MS_MAX ? hold_ms : TXN_CUT_HOLD_MS_MAX);
+    for (uint32_t i = 0; i < attempt->part_count; i++) {
+        attempt->parts[i].is_fast = readings[i].round_us * FAST_FACTOR <= slowest_us;
+    }
+}
+
+bool txn_cut_awaits_slow(const struct txn_attempt *attempt)
+{
+    for (uint32_t i = 0; attempt->hold_ms > 0 && i < attempt->part_count; i++) {
+        if (!attempt->parts[i].is_fast && attempt->parts[i].phase != PART_VOTED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void txn_cut_give_way(struct txn *t, uint32_t group, const char *reason)
+{
+    if (t->outcome == TXN_COMMITTED) {
+        t->outcome = TXN_NOT_EXECUTED;
+        t->request->replies->size = t->replies_at;
+        resp_write_errorf(t->request->replies,
+                          "TRYAGAIN the backup's cut has given way to writers: group %u %s",
+                          (unsigned)group,
+                          reason);
+    }
+}
+
+bool txn_cut_has_lost_vote(struct txn *t)
+{
+    for (uint32_t i = 0; i < t->attempt->part_count; i++) {
+        const struct txn_part *part = &t->attempt->parts[i];
+        if (txn_state_is_no(part->state)) {
+            txn_cut_give_way(t, part->group, "is busy with a long transaction or another backup");
+            return true;
+        }
+    }
+    return false;
+}
+
+void txn_cut_time_out(struct txn *t)
+{
+    for (uint32_t i = 0; i < t->attempt->part_count; i++) {
+        const struct txn_part *part = &t->attempt->parts[i];
+        if (part->phase != PART_NEW && part->phase != PART_VOTED && part->phase != PART_DONE) {
+            txn_cut_give_way(t, part->group, "does not answer");
+        }
+    }
+    ensure(t->outcome != TXN_COMMITTED);
+    t->phase = TXN_PHASE_APPLYING;
+}

@@ -1,0 +1,150 @@
+#include "shard/txn/cut_hold.h"
+
+#include "base/endian.h"
+#include "shard/txn/internal.h"
+
+/* A cut waits so long for a large transaction, so that it also gets between two in a row. */
+#define WAIT_MS 2000u
+
+static bool is_current(const struct cut_hold *h, const struct txn_id *id)
+{
+    return h->phase != CUT_NONE && bytes_equal(txn_id_name(&h->id), txn_id_name(id));
+}
+
+void cut_hold_end(struct shard *s)
+{
+    if (s->cut.phase != CUT_NONE) {
+        s->cut.phase = CUT_NONE;
+        env_timer_stop(s->env, &s->cut.timer);
+        lock_queue_wake(&s->lock_queue);
+    }
+}
+
+static void release(struct shard *s)
+{
+    struct buf order;
+    ensure(s->cut.phase == CUT_LOCKS && s->cut.id.sequence > 0);
+    buf_init(&order, SIZE_MAX / 2);
+    txn_order_append(&order, &(struct txn_order){.id = s->cut.id});
+    struct bytes argument = buf_bytes(&order);
+    (void)shard_gather_own(s, COMMAND_ID_TXNRELEASE, 0, &argument, 1);
+    buf_deinit(&order);
+}
+
+static void on_time_up(struct env_timer *timer)
+{
+    struct shard *s = container_of(timer, struct shard, cut.timer);
+    if (s->cut.phase == CUT_LOCKS) {
+        reached("cut: its locks lapse");
+        release(s);
+    } else {
+        reached("cut: it gives way in the lock queue");
+        cut_hold_end(s);
+        lock_queue_recheck(s);
+    }
+}
+
+static void enter(struct shard *s, enum cut_phase phase, uint32_t duration_ms)
+{
+    s->cut.phase = phase;
+    s->cut.timer.cb = on_time_up;
+    env_timer_start(s->env, &s->cut.timer, duration_ms);
+    lock_queue_wake(&s->lock_queue);
+    lock_queue_update(s);
+}
+
+void cut_hold_submit(struct shard *s, const struct command *command)
+{
+    struct txn_work work = {.hold_ms = command->id == COMMAND_ID_CUT ? TXN_CUT_HOLD_MS : 0};
+    if (command->id == COMMAND_ID_TXNPREPARE) {
+        work = shard_work_in(s->args.list[1]);
+    }
+    if (work.hold_ms == 0 || s->cut.phase != CUT_NONE || s->is_stopped ||
+        (work.id.sequence > 0 && shard_txn_state(s, &work.id) != TXN_STATE_NONE)) {
+        return;
+    }
+    s->cut.id = work.id;
+    s->cut.hold_ms = work.hold_ms;
+    enter(s, CUT_WAITS, WAIT_MS);
+    cut_hold_update(s);
+}
+
+/* Nothing else locks the tree of znodes. */
+bool cut_has_locks(const struct shard *s)
+{
+    return participant_has_locks(s->state.participant, DATABASE_ZNODES);
+}
+
+/* Below LEVEL_CUT_LAPSE a cut names all groups, and must keep its locks. */
+static bool find_locking_cut(const struct shard *s, struct txn_id *out_id)
+{
+    const struct participant *p = s->state.participant;
+    struct txn_record record;
+    bool is_exclusive = false;
+    return cut_has_locks(s) &&
+           participant_find_lock(p, DATABASE_ZNODES, bytes_of_text(""), out_id, &is_exclusive) &&
+           participant_find(p, out_id, &record) && txn_record_is_releasable(&record);
+}
+
+static bool is_over(const struct shard *s)
+{
+    if (s->cut.phase == CUT_NONE || s->cut.id.sequence == 0) {
+        return false;
+    }
+    enum txn_state state = shard_txn_state(s, &s->cut.id);
+    return state != TXN_STATE_NONE && state != TXN_STATE_YES;
+}
+
+void cut_hold_update(struct shard *s)
+{
+    struct cut_hold *h = &s->cut;
+    struct txn_id id;
+    if (!s->lock_queue.is_needed || s->is_stopped || !replica_is_leader(s->replica)) {
+        return;
+    }
+    if (is_over(s)) {
+        cut_hold_end(s);
+    }
+    if (h->phase != CUT_LOCKS && find_locking_cut(s, &id)) {
+        reached("cut: a leader ends locks whose age it does not know");
+        cut_hold_end(s);
+        h->id = id;
+        h->phase = CUT_LOCKS;
+        release(s);
+    } else if (h->phase == CUT_WAITS && !s->lock_queue.is_inheriting &&
+               !participant_has_pieces(s->state.participant)) {
+        enter(s, CUT_DRAINS, h->hold_ms);
+    }
+}
+
+void cut_hold_flush(struct shard *s)
+{
+    if (s->cut.phase == CUT_NONE) {
+        cut_hold_update(s); /* A hand-over that failed may have refused TXNRELEASE. */
+    } else {
+        lock_queue_release(s);
+    }
+}
+
+bool cut_hold_delays(const struct shard *s, const struct txn_work *cut, bool are_databases_free)
+{
+    return is_current(&s->cut, &cut->id) &&
+           (s->cut.phase == CUT_WAITS || (s->cut.phase == CUT_DRAINS && !are_databases_free));
+}
+
+/* In its first group it has no locks yet. A large transaction would lose too much work. */
+bool cut_hold_turns_away(const struct shard *s, const struct txn_work *work)
+{
+    ensure(cut_holds_votes(&s->cut));
+    return (work->flags & TXN_IS_LARGE) == 0 &&
+           get_u16_le(work->participants.data) != s->options.group;
+}
+
+bool cut_hold_lock(struct shard *s, const struct txn_work *cut)
+{
+    if (s->cut.phase != CUT_DRAINS || !is_current(&s->cut, &cut->id)) {
+        return false;
+    }
+    s->cut.phase = CUT_LOCKS;
+    return true;
+}
