@@ -115,6 +115,7 @@ sim_lib = static_library(
         'plans/combined.c',
         'plans/copies.c',
         'plans/copies_stories.c',
+        'plans/cuts.c',
         'plans/evictions.c',
         'plans/evictions_story.c',
         'plans/failover.c',

@@ -365,6 +365,8 @@ static void change_members(struct run *r)
         run_restarts(r);
     } else if (r->plan.kind == PLAN_JOINS) {
         run_joins(r);
+    } else if (r->plan.kind == PLAN_CUTS) {
+        run_cuts(r);
     } else if (r->plan.story != STORY_NONE) {
         return; /* The story changes the members itself. */
     } else if (r->plan.scenario == SCENARIO_NONE) {

@@ -15,6 +15,7 @@
 #include "sim/clients/times.h"
 #include "sim/clients/txn/transactions.h"
 #include "sim/clients/whole_pipelines.h"
+#include "sim/plans/cuts.h"
 #include "sim/plans/failover.h"
 #include "sim/plans/orphans.h"
 #include "sim/run.h"
@@ -50,6 +51,7 @@ struct run {
     struct subscribers subscribers;
     struct backups backups;
     struct restorer restorer;
+    struct cuts_story cuts;
     struct admin admin;
     struct steps steps;
     struct splitter splitter;

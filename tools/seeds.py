@@ -229,6 +229,7 @@ PLANS = [
     Plan("members", first(2, TLS), sample=1, sources=["src/tls/"]),
     Plan("heirs", first(1), sample=1, quick=[1], sources=["src/consensus/"]),
     Plan("learners", first(20), sample=2, quick=[1], sources=["src/consensus/"]),
+    Plan("cuts", first(60), sample=3, checked=1, sources=["src/shard/txn/", "src/gateway/txn/"]),
     Plan("joins", first(20), sample=2, sources=["src/snapshot/", "src/consensus/"]),
     Plan(
         "volumes",

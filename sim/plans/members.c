@@ -1,5 +1,6 @@
 /* These plans change the members. All else is cut down, so that thousands of runs take minutes. */
 #include "base/limits.h"
+#include "sim/plans/cuts.h"
 #include "sim/plans/plan.h"
 
 #define FAULTS_US (12 * SECOND_US)
@@ -198,6 +199,17 @@ static void pick_joins(struct plan *plan, struct prng *p)
     o->snapshot_rate = prng_between(p, 12, 24) * KIB;
 }
 
+/* Two of five nodes are a majority of some groups only. Leaders stay where they are. */
+static void pick_cuts(struct plan *plan, struct prng *p)
+{
+    struct sim_env_options *o = &plan->env;
+    pick_restarts(plan, p);
+    plan->nodes = PLAN_FOUNDERS_MAX;
+    plan_set_founders(plan, plan->nodes);
+    o->groups = plan->deals.groups = (uint32_t)prng_between(p, 1, CUTS_GROUPS_MAX);
+    o->spread_after_ms = UINT32_MAX;
+}
+
 void plan_pick_members(struct plan *plan, struct prng *p)
 {
     plan->faults_us = FAULTS_US;
@@ -211,6 +223,10 @@ void plan_pick_members(struct plan *plan, struct prng *p)
     pick_clients(plan, p);
     if (plan->kind == PLAN_SPREAD) {
         pick_spread(plan, p);
+        return;
+    }
+    if (plan->kind == PLAN_CUTS) {
+        pick_cuts(plan, p);
         return;
     }
     if (plan->kind == PLAN_JOINS) {

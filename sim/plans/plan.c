@@ -40,7 +40,7 @@ const char *plan_name(enum plan_kind kind)
         "deals",    "gateways", "waiters",   "locks",   "users",    "subscribers", "large",
         "combined", "spans",    "copies",    "streams", "backups",  "evictions",   "znodes",
         "clocks",   "members",  "rejoins",   "heirs",   "learners", "spread",      "leases",
-        "restarts", "joins",    "volumes",   "splits",
+        "restarts", "joins",    "volumes",   "cuts",    "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];

@@ -67,6 +67,7 @@ enum plan_kind {
     PLAN_RESTARTS, /* measures the pauses of a rolling restart */
     PLAN_JOINS,    /* a node joins under heavy writes */
     PLAN_VOLUMES,  /* nodes with --auto-join lose their volumes, and get some back */
+    PLAN_CUTS,     /* cuts follow each other while parts of the cluster hang */
     PLAN_SPLITS,   /* stands for another kind, with splits */
     PLAN_KIND_COUNT,
 };

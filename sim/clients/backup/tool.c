@@ -111,6 +111,15 @@ void tool_hang_up(struct tool *t)
     t->lent = t->input.size;
 }
 
+void tool_turn_to(struct tool *t, unsigned node)
+{
+    unsigned count = t->faults->network->machine_count;
+    if (!t->is_connected || t->node != node) {
+        tool_hang_up(t);
+        t->node = (node + count - 1) % count; /* Dialling begins with the next. */
+    }
+}
+
 static enum status lose(struct tool *t)
 {
     tool_hang_up(t);

@@ -49,6 +49,8 @@ static inline bool tool_must_end(const struct tool *t)
 }
 void tool_sleep(struct tool *t, uint64_t us);
 void tool_hang_up(struct tool *t);
+/* Makes the next commands go to this machine, if it answers. */
+void tool_turn_to(struct tool *t, unsigned node);
 
 /*
  * These enclose a run of a driver. Amid faults, one of its first `calls` calls may kill it,
