@@ -25,6 +25,8 @@
 #define SYNC_RESERVE_PART 16u
 /* Followers of groups that keep growing leave this fraction of the reserve free. */
 #define GROWTH_RESERVE_PART 2u
+/* For as long as a disk stays spent, backups may log this fraction of the reserve on it. */
+#define BACKUP_RESERVE_PART 32u
 /* A follower takes at most this fraction of the free space from one append. */
 #define APPEND_FREE_PART 8u
 /* Free space beyond this many reserves is spare, so the spool never makes a disk full. */
@@ -79,7 +81,7 @@ uint64_t disk_entries_bytes(const struct disk *d)
 static bool takes_entries(struct disk *d, uint32_t group)
 {
     const struct replica *r = d->groups[group].replica;
-    if (d->is_behind || disk_is_spent(d)) {
+    if ((d->is_behind || disk_is_spent(d)) && !d->admits_backup) {
         return false;
     }
     return d->watch.free > d->watch.reserve / GROWTH_RESERVE_PART || replica_is_leader(r) ||
@@ -383,6 +385,15 @@ static void flush_snapshots(struct disk *d)
     }
 }
 
+void disk_admit_backup(struct disk *d, bool is_wanted)
+{
+    if (!disk_is_spent(d)) {
+        d->backup_bytes = 0;
+    }
+    d->admits_backup = is_wanted && disk_is_spent(d) && !log_is_full(d->log) &&
+                       d->backup_bytes < disk_room(d) / BACKUP_RESERVE_PART;
+}
+
 void disk_before_flush(struct disk *d)
 {
     log_garbage_set_pending(&d->garbage, pending_bytes(d));
@@ -479,6 +490,7 @@ void disk_durable(struct disk *d, uint64_t batch)
     ensure(d->log_bytes_seen <= d->log->stats.bytes);
     log_garbage_durable(&d->garbage, batch);
     disk_watch_wrote(&d->watch, d->log->stats.bytes - d->log_bytes_seen);
+    d->backup_bytes += d->admits_backup ? d->log->stats.bytes - d->log_bytes_seen : 0;
     d->log_bytes_seen = d->log->stats.bytes;
     disk_pace_wrote(&d->pace, d->log->last_write_us, log_writing_bytes(d->log));
 }

@@ -69,6 +69,7 @@ struct disk {
     uint64_t capacity;       /* the last result of disk_capacity */
     uint64_t looks_seen;     /* watch.looks at the last flush */
     uint64_t log_bytes_seen; /* reported to the watch; never more than the log has written */
+    uint64_t backup_bytes;   /* logged for backups since the disk became spent */
     uint64_t entries_bytes;  /* lowest disk_entries_bytes since the last write-back */
     uint64_t burst_from;     /* what the log had written when the last burst ended */
     uint64_t lull_from;      /* what it had written at lull_since_us */
@@ -76,6 +77,7 @@ struct disk {
     uint64_t first_room;      /* free bytes at the first of looks_with_room */
     unsigned looks_with_room; /* consecutive checks of a full disk with space for a sync */
     bool is_behind;           /* New entries wait until the log or the write buffer has shrunk. */
+    bool admits_backup;       /* Entries pass although the disk is spent. */
     bool is_full_told;        /* Replicas and log_garbage were told of a full disk or is_behind. */
 };
 
@@ -87,6 +89,8 @@ MUST_CHECK enum status disk_init(struct disk *d,
 void disk_deinit(struct disk *d);
 /* Starts the periodic checks and tells the replicas the state of the disk. */
 void disk_start(struct disk *d);
+/* Lets a spent disk take the few entries of a backup in this turn (BACKUP-10). */
+void disk_admit_backup(struct disk *d, bool is_wanted);
 /* These run in every turn, before and after log_flush; the second not once the log closes. */
 void disk_before_flush(struct disk *d);
 void disk_flush(struct disk *d);

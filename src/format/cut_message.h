@@ -9,6 +9,9 @@
 /* One reply has at most this many times the size asked for. A larger chunk comes in pieces. */
 #define CUT_PIECE_CHUNKS 4u
 
+/* This key of the metadata group has the wall time at which the last good backup ended. */
+#define LAST_BACKUP_KEY "backup"
+
 /* A backup may need several attempts at its cut. This tells their states apart. */
 struct cut_name {
     uint64_t backup;

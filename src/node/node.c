@@ -63,7 +63,8 @@ static bool may_propose(const struct node *node)
         reached("node: entries wait for the log");
         return false; /* The log's next batch triggers another turn. */
     }
-    return !node->disk.is_behind; /* The end of a write-back or sync triggers another turn. */
+    /* The end of a write-back or sync triggers another turn. */
+    return !node->disk.is_behind || node->disk.admits_backup;
 }
 
 static void flush_shards(struct node *node)
@@ -94,6 +95,7 @@ static void turn(void *owner)
     node_eviction_flush(node);
     txn_flush(node->txn);
     router_flush(node->router);
+    disk_admit_backup(&node->disk, disk_is_full(&node->disk) && cuts_need_log(node->cuts));
     disk_before_flush(&node->disk);
     flush_shards(node);
     read_index_flush(node->read_index);

@@ -5,6 +5,7 @@
  */
 #include "base/assert.h"
 #include "evict/census.h"
+#include "format/cut_message.h"
 #include "shard/txn/internal.h"
 
 /* ---- space for writes ------------------------------------------------------------------------ */
@@ -72,6 +73,19 @@ bool shard_has_space_for_work(struct shard *s, const struct txn_work *work)
            (space == SHARD_SPACE_TO_FREE && work_only_frees(s, work));
 }
 
+/* A backup logs a few hundred bytes, and is needed most when the disks are full (BACKUP-10). */
+static bool is_of_backup(struct shard *s, const struct command *command)
+{
+    if (command->argument == ARGUMENT_WORK) {
+        struct txn_work work = shard_work_in(s->args.list[1]);
+        struct body b = body_of(&work);
+        return work.command_count == 1 && body_next(s, &b) && b.c.command->id == COMMAND_ID_CUT;
+    }
+    return command->id == COMMAND_ID_CUT ||
+           (s->options.group == 0 && command->id == COMMAND_ID_SET &&
+            bytes_equal_text(s->args.list[1], LAST_BACKUP_KEY));
+}
+
 bool shard_has_space_for(struct shard *s, const struct shard_request *r)
 {
     enum shard_space space = shard_space(s);
@@ -80,7 +94,7 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r)
     }
     struct shard_command c;
     shard_decode(s, r->bytes, &c);
-    if (!command_has_trait(c.command, TRAIT_NEEDS_SPACE)) {
+    if (!command_has_trait(c.command, TRAIT_NEEDS_SPACE) || is_of_backup(s, c.command)) {
         return true;
     }
     if (c.command->argument == ARGUMENT_WORK) {

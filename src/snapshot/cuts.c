@@ -8,6 +8,8 @@
 #define ATTEMPTS_KEPT 2u
 /* Reads may be this far ahead of the rate, so that quick ones make up for slow ones. */
 #define BURST_US (40u * MS_US)
+/* A cut follows its announcement within this time, as does the note of success its end. */
+#define LOGGING_US (20u * SECOND_US)
 
 struct cut {
     struct list link; /* in backup.cuts, the newest first */
@@ -42,6 +44,7 @@ struct cuts {
     struct env_timer timer; /* causes the turn in which the next read is due */
     uint64_t rate;
     uint64_t due_us;
+    uint64_t logs_until_us;
     uint32_t read_count;
     bool is_reading;
     bool is_disk_full;
@@ -123,6 +126,12 @@ static struct backup *make_place(struct cuts *c)
     return oldest;
 }
 
+/* A write-back only makes freezing quicker, which is not worth the last space of a disk. */
+static bool should_write_back(const struct cuts *c, uint32_t rows_max)
+{
+    return !c->is_disk_full && store_unwritten_rows(c->store) > rows_max;
+}
+
 enum status cuts_expect(struct cuts *c, uint64_t backup)
 {
     struct backup *b = find_backup(c, backup);
@@ -133,7 +142,8 @@ enum status cuts_expect(struct cuts *c, uint64_t backup)
     b->id = backup;
     b->heard_us = env_now_us(c->env);
     b->awaits_cut = true;
-    return store_unwritten_rows(c->store) > 2 * CUTS_BUFFERED_ROWS ? STATUS_BUSY : STATUS_OK;
+    c->logs_until_us = b->heard_us + LOGGING_US;
+    return should_write_back(c, 2 * CUTS_BUFFERED_ROWS) ? STATUS_BUSY : STATUS_OK;
 }
 
 void cuts_freeze(struct cuts *c,
@@ -175,6 +185,12 @@ void cuts_end(struct cuts *c, uint64_t backup)
     if (b != NULL) {
         forget(b);
     }
+    c->logs_until_us = env_now_us(c->env) + LOGGING_US;
+}
+
+bool cuts_need_log(const struct cuts *c)
+{
+    return env_now_us(c->env) < c->logs_until_us;
 }
 
 uint32_t cuts_count_frozen(const struct cuts *c)
@@ -304,7 +320,7 @@ void cuts_flush(struct cuts *c, bool is_disk_full)
             give_up(c, b, "the disk is nearly full");
         } else if (is_silent(c, b, CUTS_SILENCE_MS)) {
             give_up(c, b, "nobody has read it for a minute");
-        } else if (b->awaits_cut && store_unwritten_rows(c->store) > CUTS_BUFFERED_ROWS) {
+        } else if (b->awaits_cut && should_write_back(c, CUTS_BUFFERED_ROWS)) {
             store_write_back_soon(c->store);
         }
     }

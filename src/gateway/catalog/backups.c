@@ -56,19 +56,6 @@ static bool ask_about(struct catalog_job *job, enum catalog_question question, s
     return goes_on;
 }
 
-/* A cut that waited for a group without a majority would keep all others locked (BACKUP-2). */
-static bool do_all_groups_answer(struct catalog_job *job)
-{
-    const struct slot_table *slots = router_slots(job->catalog->options.router);
-    for (uint32_t group = 1; group <= slots->group_count; group++) {
-        if (!job_ask_group(job, &(struct call_request){group, .id = COMMAND_ID_VERSIONS})) {
-            return job->call.outcome == REPLY_MOVED ? job_fail(job, "TRYAGAIN a group has split")
-                                                    : false;
-        }
-    }
-    return true;
-}
-
 static void begin(struct catalog_job *job, struct cut_name name)
 {
     const struct catalog_options *o = &job->catalog->options;
@@ -81,7 +68,7 @@ static void begin(struct catalog_job *job, struct cut_name name)
     while (goes_on && job->has_yes && env_now_us(o->env) < end_us) {
         goes_on = job_sleep(job, READY_PAUSE_MS) && ask_about(job, CATALOG_BACKUP_BEGIN, name);
     }
-    if (goes_on && do_all_groups_answer(job)) {
+    if (goes_on) {
         resp_write_bulk(&job->out, o->cluster_id);
     }
 }
@@ -94,9 +81,13 @@ static void note_success(struct catalog_job *job, struct cut_name name)
         (void)job_fail(job, "ERR all nodes must be up and upgraded first");
         return;
     }
+    if (!ask_about(job, CATALOG_BACKUP_END, name)) {
+        return; /* Full disks take the entry only if they have just heard of a backup. */
+    }
+    buf_clear(&job->answer, 0);
     buf_printf(&job->answer, "%" PRIu64, env_time_ms(o->env));
     struct bytes args[2] = {buf_bytes(&job->answer)};
-    if (job_ask_metadata(job, COMMAND_ID_SET, CATALOG_BACKUP_KEY, args)) {
+    if (job_ask_metadata(job, COMMAND_ID_SET, LAST_BACKUP_KEY, args)) {
         env_log(o->env, ENV_LEVEL_INFO, "backup_done backup=%" PRIu64, name.backup);
         resp_write_simple(&job->out, "OK");
     }

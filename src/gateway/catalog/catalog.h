@@ -12,9 +12,6 @@
 #include "evict/settings.h"
 #include "gateway/router/router.h"
 
-/* This key of the metadata group has the wall time at which the last good backup ended. */
-#define CATALOG_BACKUP_KEY "backup"
-
 struct catalog;
 struct map;
 

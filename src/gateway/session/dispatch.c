@@ -240,8 +240,9 @@ static bool must_postpone(const struct session *session, const struct command *c
     if (!s->is_pausing || session->client.is_monitor || session->is_inquiry) {
         return false;
     }
-    return (s->is_pausing_all && !passes_pause(command)) ||
-           (command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0;
+    bool writes = (command->flags & (COMMAND_WRITE | COMMAND_PUBLISHES)) != 0 &&
+                  command->id != COMMAND_ID_CUT; /* A cut is only logged like a write. */
+    return (s->is_pausing_all && !passes_pause(command)) || writes;
 }
 
 /*

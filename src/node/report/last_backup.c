@@ -2,6 +2,7 @@
  * The time of the last backup is a key of the metadata group. A report cannot wait, so it has the
  * time that this node's replica showed when the row was last in the cache.
  */
+#include "format/cut_message.h"
 #include "node/node_internal.h"
 
 static void look(struct node *node)
@@ -15,7 +16,7 @@ static void look(struct node *node)
     }
     struct buf text;
     buf_init(&text, LIMIT_VALUE_BYTES);
-    enum status s = shard_peek(metadata, 0, bytes_of_text(CATALOG_BACKUP_KEY), &text);
+    enum status s = shard_peek(metadata, 0, bytes_of_text(LAST_BACKUP_KEY), &text);
     b->is_fetching = s == STATUS_NOT_CACHED;
     if (!b->is_fetching) {
         int64_t wall_ms = 0;
