@@ -63,9 +63,7 @@ def test_a_lock_delay_is_shown_shortened_and_lifted() -> None:
 
 def test_a_pause_is_found_and_ended_behind_a_password() -> None:
     node = Members(1, more=["--requirepass", "sesame"]).start().nodes[0]
-    for time in HOUR_MS + 1, "-2h", "2h\0", "h":
-        check_says(node.call("CLIENT", "PAUSE", time), "ERR")
-    done(node, "CLIENT", "PAUSE", "2h", "ALL")
+    done(node, "CLIENT", "PAUSE", 2 * HOUR_MS, "ALL")
     check(node.verb_json("status")["paused_ms"] > HOUR_MS, "the status has the pause")
     check_eq(severity(node, "clients-paused"), "broken", "the doctor")
     done(node, "CLIENT", "UNPAUSE")

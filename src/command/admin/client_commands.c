@@ -11,7 +11,6 @@
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
-#include "config/amount.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result client_getname_run(struct command_call *call);
@@ -510,21 +509,6 @@ static enum command_result client_kill_run(struct command_call *call)
     return k.count > 0 ? command_ok(call) : command_fail(call, "ERR No such client");
 }
 
-/* Redis takes only milliseconds. Here a long pause must name its unit, and any other may. */
-static bool read_pause(struct command_call *call, int64_t *out_ms)
-{
-    struct argument_shown time = argument_shown(call->args[2]);
-    uint64_t ms = 0;
-    if (bytes_equal_text(call->args[2], time.text) && !amount_is_bare(time.text) &&
-        amount_parse(time.text, AMOUNT_MILLISECONDS, &ms)) {
-        *out_ms = (int64_t)ms;
-        return true;
-    }
-    return argument_timeout(call, call->args[2], out_ms) &&
-           (*out_ms <= AMOUNT_BARE_MS_MAX ||
-            argument_refuse(call, "ERR a pause of more than an hour needs a unit, as in 2h"));
-}
-
 static enum command_result client_pause_run(struct command_call *call)
 {
     if (call->arg_count > 4) {
@@ -535,7 +519,7 @@ static enum command_result client_pause_run(struct command_call *call)
         return command_fail(call, "ERR CLIENT PAUSE mode must be WRITE or ALL");
     }
     int64_t timeout_ms = 0;
-    if (!read_pause(call, &timeout_ms)) {
+    if (!argument_timeout(call, call->args[2], &timeout_ms)) {
         return COMMAND_ERROR;
     }
     const struct command_clients *clients = clients_of(call);

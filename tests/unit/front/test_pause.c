@@ -91,10 +91,7 @@ TEST(pause_ends_after_its_limit)
     scene_start(&s);
     struct caller a;
     caller_start(&a, &s);
-    CHECK_SAYS(&a,
-               "CLIENT PAUSE 3600001\r\n",
-               "-ERR a pause of more than an hour needs a unit, as in 2h\r\n");
-    CHECK_SAYS(&a, "CLIENT PAUSE 9999d\r\nPING\r\n", "+OK\r\n");
+    CHECK_SAYS(&a, "CLIENT PAUSE 9223372036854775807\r\nPING\r\n", "+OK\r\n");
     pass(&s, LIMIT_PAUSE_MS - 1);
     CHECK_TEXT(heard(&a), "");
     pass(&s, 1);
