@@ -232,7 +232,7 @@ TEST(zeros_are_zeros)
     const size_t zeros[] = {2, 3};
     for (size_t i = 0; i < sizeof zeros / sizeof zeros[0]; i++) {
         CHECK_EQ(entry.data[zeros[i]], 0);
-        entry.data[zeros[i]] = 1;
+        entry.data[zeros[i]] = 2; /* The lowest bit is the flag of a rewind. */
         CHECK_EQ(read_copy(buf_bytes(&entry)), STATUS_UNSUPPORTED); /* a newer build's */
         entry.data[zeros[i]] = 0;
     }
