@@ -427,9 +427,6 @@ static enum admission admit(struct session_request *r,
 {
     struct session *session = r->session;
     enum admission admission = session_admit(session, c, &r->reply);
-    if (admission == ADMISSION_GRANTED && session->server->env->time.is_unknown) {
-        admission = session_await_time(session, c->command, &r->reply);
-    }
     if (admission != ADMISSION_GRANTED) {
         return admission;
     }
@@ -456,6 +453,12 @@ static enum admission admit(struct session_request *r,
                           "ERR '%s' guards nothing outside MULTI or a script",
                           c->command->name);
         return ADMISSION_REFUSED;
+    }
+    if (session->server->env->time.is_unknown) {
+        admission = session_await_time(session, c->command, &r->reply);
+        if (admission != ADMISSION_GRANTED) {
+            return admission;
+        }
     }
     session->client.last_command = c->command;
     if (must_postpone(session, c->command)) {
