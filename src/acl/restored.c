@@ -41,9 +41,9 @@ static bool needs_password(const struct user *user)
 }
 
 /* Hashes with different salts cannot be merged, so one side gives all passwords and seeds. */
-static void mind_password(struct users *restored,
-                          const struct users *current,
-                          const struct digest *seed)
+static void choose_passwords(struct users *restored,
+                             const struct users *current,
+                             const struct digest *seed)
 {
     struct user *user = users_default(restored);
     const struct user *own = users_default(current);
@@ -65,7 +65,7 @@ void restored_to_patch(struct users *restored,
                        int64_t version,
                        const struct digest *seed)
 {
-    mind_password(restored, current, seed);
+    choose_passwords(restored, current, seed);
     /* A version of the old cluster could come again here, and hide a namesake (ACL-4). */
     for (size_t i = 0; i < restored->count; i++) {
         const struct user *own = users_find(current, buf_bytes(&restored->all[i]->name));

@@ -40,7 +40,7 @@ bool disk_is_reclaiming(const struct disk *d)
 }
 
 /* Pages are removed without being read, so a few of them may have freed any amount of space. */
-static void mind_removed_pages(struct disk *d)
+static void note_removed_pages(struct disk *d)
 {
     struct reclaim *r = &d->reclaim;
     struct shard_page_counts counts = disk_page_counts(d);
@@ -134,7 +134,7 @@ void disk_reclaim(struct disk *d)
     bool is_full = disk_is_full(d);
     r->looks_alike = is_full == r->is_full ? r->looks_alike + 1 : 0;
     r->is_full = is_full;
-    mind_removed_pages(d);
+    note_removed_pages(d);
     if (r->state != RECLAIM_SYNCING &&
         (r->refusals != d->store->stats.refusals || r->has_retired || r->is_wanted)) {
         begin(d);

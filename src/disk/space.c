@@ -212,7 +212,7 @@ static uint64_t missing_bytes(const struct reserve_file *f)
 }
 
 /* A node that starts on a spent disk cannot wait, so it gets the last file at once. */
-static enum status mind_last_file(struct disk_watch *w, bool may_reserve)
+static enum status update_last_file(struct disk_watch *w, bool may_reserve)
 {
     bool is_spent = w->next == DISK_STATE_SPENT;
     w->spent_looks = is_spent ? w->spent_looks + 1 : 0;
@@ -273,7 +273,7 @@ static void look(struct disk_watch *w, bool may_reserve)
     } else if (may_reserve && may_overwrite(w, &w->last)) {
         w->status = make_file(w, &w->last);
     } else {
-        w->status = mind_last_file(w, may_reserve);
+        w->status = update_last_file(w, may_reserve);
     }
 }
 

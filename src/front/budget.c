@@ -19,7 +19,7 @@ static void pause_or_resume_all(struct front *f)
             connection_trim(c);
         }
         connection_pause_or_resume(c);
-        connection_mind_stream(c);
+        connection_update_pause(c);
         if (connection_has_work(c) && list_is_empty(&c->session.dirty_link)) {
             session_mark_dirty(&c->session);
             env_timer_start(f->env, &f->again, 0);

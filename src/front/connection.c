@@ -57,7 +57,7 @@ static bool holds_output(const struct connection *c)
  * Reads are paused because they would produce replies that the client is not reading. Writes
  * continue, because finishing them frees memory.
  */
-void connection_mind_stream(struct connection *c)
+void connection_update_pause(struct connection *c)
 {
     const struct front *f = c->front;
     /* reply_bytes does not count: those replies may be waiting for a read that this would pause. */
@@ -119,9 +119,9 @@ void connection_flush(struct connection *c)
         send_output(c);
     }
     if (c->zk != NULL) {
-        zk_lease_mind(c->zk);
+        zk_lease_renew_if_due(c->zk);
     }
-    connection_mind_stream(c);
+    connection_update_pause(c);
     if (!is_finished(c)) {
         return;
     }
@@ -158,7 +158,7 @@ void connection_pause_or_resume(struct connection *c)
     must_pause = must_pause && !connection_may_read_ahead(c);
     if ((c->is_sending && (must_pause || c->is_evicted)) ||
         (must_pause && session_is_blocked(&c->session))) {
-        front_mind_stuck(c->front);
+        front_start_stuck_check(c->front);
     }
     if (c->session.is_closing || c->session.has_ended || must_pause == c->is_paused) {
         return;
@@ -281,7 +281,7 @@ static void on_answered(struct session *session)
         cut(c, STATUS_OUTCOME_UNKNOWN, "more replies wait than a connection may hold");
         count_memory(c);
     }
-    connection_mind_stream(c);
+    connection_update_pause(c);
 }
 
 /* Much pushed output is written first, or it could exceed its limit before the socket sees it. */
@@ -331,7 +331,7 @@ static void on_close(struct session *session)
     input_clear(&c->input);
     output_clear(&c->output);
     count_memory(c);
-    connection_mind_stream(c);
+    connection_update_pause(c);
     env_conn_close(c->conn);
 }
 

@@ -60,7 +60,7 @@ bool connection_has_work(const struct connection *c);
 /* Pauses or resumes reading the socket, according to the connection's and the server's limits. */
 void connection_pause_or_resume(struct connection *c);
 /* Pauses or resumes the connection's read commands in the router. */
-void connection_mind_stream(struct connection *c);
+void connection_update_pause(struct connection *c);
 /* Sends output; closes the connection if nothing more is to come. */
 void connection_flush(struct connection *c);
 /* Frees the empty buffers that are kept for reuse. */
@@ -80,11 +80,11 @@ MUST_CHECK enum status front_listen(struct front *f, struct error *error);
 /* Returns whether the socket may be read although its commands cannot run yet. */
 bool connection_may_read_ahead(const struct connection *c);
 /* Schedules a check for clients that do not read their replies, or are blocked and not read. */
-void front_mind_stuck(struct front *f);
+void front_start_stuck_check(struct front *f);
 
 /* idle.c */
 /* Watches for idle connections from now on, if a timeout is set. */
-void front_mind_idle(struct front *f);
+void front_start_idle_check(struct front *f);
 
 /* budget.c */
 /* Pauses, resumes or evicts connections according to the memory in use (SERVER-6). */

@@ -50,10 +50,10 @@ static void idle_due(struct env_timer *timer)
             session_close(&c->session);
         }
     }
-    front_mind_idle(f);
+    front_start_idle_check(f);
 }
 
-void front_mind_idle(struct front *f)
+void front_start_idle_check(struct front *f)
 {
     if (!f->server->is_stopping && server_settings(f->server)->client_timeout_s > 0) {
         f->idle_timer.cb = idle_due;

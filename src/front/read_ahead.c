@@ -57,7 +57,7 @@ static void stuck_due(struct env_timer *timer)
         if (!c->session.is_closing && c->is_sending) {
             look_at(c, now_us);
             if (c->is_stuck) {
-                front_mind_stuck(f); /* keep checking while the client is stuck */
+                front_start_stuck_check(f); /* keep checking while the client is stuck */
             }
         } else if (session_is_blocked(&c->session) && c->is_paused) {
             connection_pause_or_resume(c); /* No event says that memory is plentiful again. */
@@ -65,7 +65,7 @@ static void stuck_due(struct env_timer *timer)
     }
 }
 
-void front_mind_stuck(struct front *f)
+void front_start_stuck_check(struct front *f)
 {
     if (!f->server->is_stopping) {
         f->stuck_timer.cb = stuck_due;

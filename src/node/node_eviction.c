@@ -79,7 +79,7 @@ static void heed_disks(struct node *node)
                         env_now_us(node->env));
 }
 
-static void mind_disk(struct node *node)
+static void update_disk_limit(struct node *node)
 {
     const struct disk_watch *watch = &node->disk.watch;
     struct census *census = node->census;
@@ -161,7 +161,7 @@ void node_eviction_flush(struct node *node)
             shard_eviction_report(node->groups[g].shard, node->maxmemory.version);
         }
     }
-    mind_disk(node);
+    update_disk_limit(node);
     heed_disks(node);
     census_update(node->census, env_now_us(node->env));
     flush_groups(node);

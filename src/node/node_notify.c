@@ -52,13 +52,13 @@ static void watch_znodes(void *owner, uint32_t group, struct changes *out)
     }
 }
 
-static void hasten(void *owner, uint32_t group)
+static void catch_up(void *owner, uint32_t group)
 {
     struct node *node = owner;
     (void)replica_ask_index(node->groups[group].replica);
 }
 
-static void hasten_znodes(void *owner, uint32_t group)
+static void catch_up_znodes(void *owner, uint32_t group)
 {
     struct node *node = owner;
     replica_subscribe_to_commits(node->groups[group].replica);
@@ -92,7 +92,7 @@ void node_notify_create(struct node *node)
         .hash_seed = get_u64_le(node->cluster.identity.node),
         .look = look,
         .watch = watch,
-        .hasten = hasten,
+        .catch_up = catch_up,
         .source = source,
         .is_staying = is_staying,
         .owner = node,
@@ -105,7 +105,7 @@ void node_notify_create(struct node *node)
     options.slots = &node->znode_slots;
     options.look = look_at_znodes;
     options.watch = watch_znodes;
-    options.hasten = hasten_znodes;
+    options.catch_up = catch_up_znodes;
     node->znode_feed = notify_create(&options);
 }
 

@@ -21,20 +21,20 @@ void node_waits_group_split(struct node *node, uint32_t child)
     waits_group_split(node->waits, child, is_key_in);
 }
 
-static struct wait_stock stock_of(void *owner, uint32_t group, struct bytes name)
+static struct wait_available available_of(void *owner, uint32_t group, struct bytes name)
 {
     struct node *node = owner;
     uint64_t claim = 0;
     if (locker_wait_name_read(name, &claim)) {
-        return (struct wait_stock){.count =
-                                       shard_has_waited(node->groups[group].shard, claim) ? 1 : 0};
+        return (struct wait_available){
+            .count = shard_has_waited(node->groups[group].shard, claim) ? 1 : 0};
     }
-    struct shard_stock stock = shard_stock(node->groups[group].shard, name);
-    return (struct wait_stock){
-        .count = stock.count,
-        .is_unknown = stock.is_unknown,
-        .is_wrong = stock.is_wrong,
-        .is_unsettled = stock.is_locked,
+    struct shard_available available = shard_available(node->groups[group].shard, name);
+    return (struct wait_available){
+        .count = available.count,
+        .is_unknown = available.is_unknown,
+        .is_wrong = available.is_wrong,
+        .is_unsettled = available.is_locked,
     };
 }
 
@@ -47,7 +47,7 @@ void node_waits_create(struct node *node)
         .node = node->cluster.identity.number,
         .slots = &node->slots,
         .hash_seed = get_u64_le(node->cluster.identity.node),
-        .stock = stock_of,
+        .available = available_of,
         .owner = node,
     };
     buf_init(&node->filled_name, WAIT_NAME_BYTES_MAX);

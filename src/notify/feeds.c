@@ -90,7 +90,7 @@ static void forget_source(struct notify *n, const struct feed *f, struct source 
 
 /* ---- groups with a replica here -------------------------------------------------------------- */
 
-static void mind_watch(struct notify *n, struct feed *f)
+static void update_watch(struct notify *n, struct feed *f)
 {
     bool is_needed = f->listener_count > 0 || notify_has_audience(n);
     if (is_needed != f->is_watched) {
@@ -252,7 +252,7 @@ static void tick_here(struct notify *n, struct feed *f)
     bool is_following = r.applied != f->applied || (r.has_leader && !r.has_backlog);
     if (r.applied == f->applied) {
         /* One that waits for a snapshot gets no entries, and would take the group for idle. */
-        n->options.hasten(n->options.owner, group_of(n, f));
+        n->options.catch_up(n->options.owner, group_of(n, f));
     }
     f->applied = r.applied;
     f->stalled_ticks = is_following ? 0 : f->stalled_ticks + 1;
@@ -273,7 +273,7 @@ bool feeds_await_commit(struct notify *n, bool must_ask)
         if (f->is_watched && n->options.look(n->options.owner, group_of(n, f)).awaits_commit) {
             is_any = true;
             if (must_ask) {
-                n->options.hasten(n->options.owner, group_of(n, f));
+                n->options.catch_up(n->options.owner, group_of(n, f));
             }
         }
     }
@@ -416,7 +416,7 @@ void feeds_update(struct notify *n)
 {
     for (struct feed *f = n->feeds; f < feeds_end(n); f++) {
         if (f->is_here) {
-            mind_watch(n, f);
+            update_watch(n, f);
             if (f->is_merged && !f->is_watched) {
                 end_merging(n, f);
             }
@@ -540,7 +540,7 @@ static void inherit_listeners(struct notify *n, struct feed *f, const struct fee
             serve_progress(n, f, node);
         }
     }
-    mind_watch(n, f);
+    update_watch(n, f);
 }
 
 /* Both ends go on with the child as they do with the parent, without being asked (SPLIT-18). */

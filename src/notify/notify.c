@@ -157,14 +157,14 @@ static void tick_due(struct env_timer *timer)
 /* For znodes, asking subscribes to the commits, and is repeated only in case that has lapsed. */
 #define RESUBSCRIBE_MS 10u
 
-static void haste_due(struct env_timer *timer)
+static void poll_due(struct env_timer *timer)
 {
-    struct notify *n = container_of(timer, struct notify, haste);
+    struct notify *n = container_of(timer, struct notify, poll_timer);
     n->warm_rounds -= n->warm_rounds > 0 ? 1 : 0;
     (void)feeds_await_commit(n, true);
 }
 
-static bool is_in_haste(const struct notify *n)
+static bool must_poll(const struct notify *n)
 {
     return n->reader == NULL || n->reader->is_urgent || !n->is_ready || n->listener_count > 0;
 }
@@ -189,9 +189,9 @@ static void pass_on(struct notify *n)
     }
     if (!feeds_await_commit(n, false)) {
         n->warm_rounds = 0;
-    } else if (is_in_haste(n)) {
+    } else if (must_poll(n)) {
         bool is_told = n->options.is_for_znodes && n->is_ready;
-        env_timer_start_if_idle(env, &n->haste, is_told ? RESUBSCRIBE_MS : NOTIFY_HASTE_MS);
+        env_timer_start_if_idle(env, &n->poll_timer, is_told ? RESUBSCRIBE_MS : NOTIFY_POLL_MS);
     }
     if (n->is_wanted && !n->is_ready && n->warm_rounds == 0 && feeds_are_started(n)) {
         n->is_ready = true;
@@ -240,7 +240,7 @@ struct notify *notify_create(const struct notify_options *options)
         }
     }
     n->tick.cb = tick_due;
-    n->haste.cb = haste_due;
+    n->poll_timer.cb = poll_due;
     n->again.cb = env_timer_do_nothing;
     return n;
 }
@@ -249,7 +249,7 @@ void notify_stop(struct notify *n)
 {
     n->is_stopped = true;
     env_timer_stop(n->options.env, &n->tick);
-    env_timer_stop(n->options.env, &n->haste);
+    env_timer_stop(n->options.env, &n->poll_timer);
     env_timer_stop(n->options.env, &n->again);
 }
 

@@ -17,7 +17,7 @@
 /* A group that could not be followed for this many ticks counts as a gap. */
 #define NOTIFY_STALL_TICKS 10u
 /* A follower with entries that it cannot apply yet asks this often whether they are committed. */
-#define NOTIFY_HASTE_MS 2u
+#define NOTIFY_POLL_MS 2u
 /* This many attempts in a row to find a source name every replica of a group. */
 #define NOTIFY_SOURCES 13u
 
@@ -48,7 +48,7 @@ struct notify_options {
     /* From now on the replica here adds its changes to `out`. NULL ends that. */
     void (*watch)(void *owner, uint32_t group, struct changes *out);
     /* Makes the replica here ask its leader what is committed. */
-    void (*hasten)(void *owner, uint32_t group);
+    void (*catch_up)(void *owner, uint32_t group);
     /* Names another node with a replica of the group, or returns 0. */
     uint32_t (*source)(void *owner, uint32_t group, uint32_t attempt);
     /* Returns false if any map may take that node's replica away. */

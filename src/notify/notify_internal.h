@@ -14,7 +14,7 @@
 #define NOTIFY_MARK_STEPS 200u
 
 /*
- * The first listener waits for at most this many rounds of NOTIFY_HASTE_MS until the followers here
+ * The first listener waits for at most this many rounds of NOTIFY_POLL_MS until the followers here
  * have caught up. That only spares it the changes from just before it came.
  */
 #define NOTIFY_WARM_ROUNDS 10u
@@ -108,7 +108,7 @@ struct notify {
     bool is_ready;
     bool is_stopped;
     struct env_timer tick;
-    struct env_timer haste;
+    struct env_timer poll_timer;
     struct env_timer again; /* forces another turn */
     struct channel channel; /* Its gaps are not used, because each listener has its own. */
     struct feed feeds[];    /* at [group - 1] */

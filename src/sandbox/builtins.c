@@ -43,7 +43,7 @@ static int unpack(lua_State *L)
     return (int)count;
 }
 
-static int call_stock_function(lua_State *L)
+static int call_original(lua_State *L)
 {
     return lua_tocfunction(L, lua_upvalueindex(1))(L);
 }
@@ -58,7 +58,7 @@ static int to_number(lua_State *L)
         }
         run_spend(lua_objlen(L, 1) * 4);
     }
-    return call_stock_function(L);
+    return call_original(L);
 }
 
 /* The C library divides bit by bit. */
@@ -68,7 +68,7 @@ static int modulo(lua_State *L)
     (void)frexp(lua_tonumber(L, 1), &exponents[0]);
     (void)frexp(lua_tonumber(L, 2), &exponents[1]);
     run_spend(exponents[0] > exponents[1] ? (uint64_t)(exponents[0] - exponents[1]) * 4 : 0);
-    return call_stock_function(L);
+    return call_original(L);
 }
 
 /* A script can ask for a collection. Its settings are only remembered, and only for this run. */

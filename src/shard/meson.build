@@ -29,7 +29,7 @@ shard_lib = static_library(
         'shard_space.c',
         'shard_split.c',
         'shard_state.c',
-        'shard_stock.c',
+        'shard_available.c',
         'shard_turn.c',
         'task.c',
         'evict/admission.c',

@@ -90,7 +90,7 @@ void shard_destroy(struct shard *s)
     shard_chores_deinit(s);
     sweep_deinit(s);
     shard_reads_deinit(s);
-    shard_stock_deinit(s);
+    shard_available_deinit(s);
     lock_queue_deinit(s);
     shard_changes_deinit(s);
     shard_leases_deinit(s);
@@ -337,7 +337,7 @@ bool shard_is_idle(const struct shard *s)
 {
     return list_is_empty(&s->fetches.running) && list_is_empty(&s->copies.running) &&
            list_is_empty(&s->tasks) && !s->fetches.is_entry_running && s->ahead.count == 0 &&
-           s->stock.fetching.count == 0 && store_fetch_count(&s->chores.fetch) == 0 &&
+           s->available.fetching.count == 0 && store_fetch_count(&s->chores.fetch) == 0 &&
            !sweep_is_fetching(s);
 }
 

@@ -300,14 +300,14 @@ struct shard_txn_counts shard_txn_counts(const struct shard *s);
 enum txn_state shard_txn_state(const struct shard *s, const struct txn_id *id);
 
 /* Describes a key in this replica's possibly stale state, for those who wait for its elements. */
-struct shard_stock {
+struct shard_available {
     uint64_t count; /* These two are the results of awaited_count. */
     bool is_wrong;
     bool is_locked;  /* A prepared transaction may be about to change it. */
     bool is_unknown; /* key_changed follows once its rows are cached, unless it has split off. */
 };
 /* The name (command/types/awaited.h) may have come from any peer. */
-struct shard_stock shard_stock(struct shard *s, struct bytes name);
+struct shard_available shard_available(struct shard *s, struct bytes name);
 /* Works like lock_table_has_waited, on this replica's possibly stale state. */
 bool shard_has_waited(const struct shard *s, uint64_t number);
 /* Counts the holders, waiters, delays and sessions. */

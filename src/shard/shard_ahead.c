@@ -75,7 +75,7 @@ static struct ahead_fetch *start(struct shard *s, struct bytes row_key)
     }
     a = mem_alloc_zero(sizeof *a);
     a->fetch.done = on_fetched;
-    a->fetch.haste = STORE_HASTE_AHEAD;
+    a->fetch.priority = STORE_PRIORITY_AHEAD;
     a->shard = s;
     a->hash = hash;
     list_append(&s->ahead.buckets[hash % SHARD_AHEAD_BUCKETS], &a->link);

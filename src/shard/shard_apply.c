@@ -199,7 +199,7 @@ static void start_task(struct shard *s, struct bytes command)
         .command = command,
         .memory = s->apply.view.memory,
         .view = &s->apply.view,
-        .haste = STORE_HASTE_APPLY,
+        .priority = STORE_PRIORITY_APPLY,
         .run = run_task,
         .wake = wake_task,
     };

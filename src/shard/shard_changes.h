@@ -17,8 +17,8 @@ struct shard_changes {
     struct omap prepared; /* transaction id → the records of its changes */
 };
 
-/* Reads the rows of keys that clients wait for (shard_stock.c). The maps hold names of waits. */
-struct stock_fetch {
+/* Reads the rows of keys that clients wait for. The maps hold names of waits. */
+struct available_fetch {
     struct store_fetch fetch;
     struct omap fetching; /* empty unless that fetch runs */
     struct omap missed;   /* for the next one */
@@ -42,6 +42,6 @@ void shard_changes_znode(struct shard *s, const struct znode_change *change);
 void shard_changes_prepare(struct shard *s, const struct txn_work *work);
 void shard_changes_release(struct shard *s, const struct txn_id *id, struct bytes effects);
 void shard_changes_forget(struct shard *s, const struct txn_id *id);
-void shard_stock_deinit(struct shard *s);
+void shard_available_deinit(struct shard *s);
 
 #endif

@@ -223,7 +223,7 @@ enum status shard_prefetch_entry(struct shard *s,
     }
     s->fetches.entry = (struct store_fetch){
         .done = on_apply_fetched,
-        .haste = STORE_HASTE_APPLY,
+        .priority = STORE_PRIORITY_APPLY,
     };
     bool is_again = s->fetches.missed_index == index;
     enum prefetch_mode mode = is_again ? PREFETCH_MISSING : PREFETCH_BESIDE;
@@ -424,7 +424,7 @@ void shard_fetch_expiry(struct shard *s, struct bytes keys)
     struct read_fetch *f = fetch_create(s, NULL);
     f->is_expiry = true;
     /* Expiry would otherwise fall behind under heavy read load. */
-    f->fetch.haste = STORE_HASTE_AHEAD;
+    f->fetch.priority = STORE_PRIORITY_AHEAD;
     f->fetch.is_seek = true;
     f->fetch.same_bytes = SIZE_MAX;
     f->fetch.rows_wanted = SHARD_EXPIRY_KEYS;

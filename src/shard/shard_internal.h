@@ -64,7 +64,7 @@ struct shard {
     struct split_attempt split;
     struct shard_admission admission;
     struct shard_changes changes;
-    struct stock_fetch stock;
+    struct available_fetch available;
     struct list tasks; /* struct task */
 
     /* All parts add to these two accounts. */

@@ -260,7 +260,7 @@ void shard_rehearse(struct shard *s,
     if (!is_cached) {
         struct task_options options = {
             .command = encoded,
-            .haste = STORE_HASTE_AHEAD,
+            .priority = STORE_PRIORITY_AHEAD,
             .run = run_rehearsal,
         };
         reached("shard: pages are read ahead of their entry");

@@ -92,7 +92,7 @@ struct task *task_create(struct shard *s, const struct task_options *options)
     t->options = *options;
     t->timer.cb = on_timer;
     t->fetch.done = on_fetched;
-    t->fetch.haste = options->haste;
+    t->fetch.priority = options->priority;
     buf_init(&t->reply, SIZE_MAX / 2);
     buf_init(&t->copy, SIZE_MAX / 2);
     if (shared_holds(options->memory, options->command)) {

@@ -16,7 +16,7 @@ struct task_options {
     struct bytes command;    /* as entry_append encodes it */
     struct shared *memory;   /* If this holds the command, it is shared instead of copied. */
     struct view_local *view; /* borrowed until task_destroy; it keeps rows until then */
-    enum store_priority haste;
+    enum store_priority priority;
     bool is_deep; /* The command may run a script. */
     /* Runs the command, which is decoded in shard->args, on the fiber. */
     void (*run)(struct task *t, const struct shard_command *c);

@@ -36,7 +36,7 @@ void store_init(struct store *s,
     buf_init(&s->needed, BUF_MAX);
     list_init(&s->seen);
     list_init(&s->fetches);
-    for (unsigned i = 0; i < STORE_HASTE_COUNT; i++) {
+    for (unsigned i = 0; i < STORE_PRIORITY_COUNT; i++) {
         list_init(&s->queues[i]);
     }
     list_init(&s->writes_waiting);

@@ -51,10 +51,10 @@
 #define STORE_READ_KEYS_MAX 64u
 
 enum store_priority {
-    STORE_HASTE_NONE,  /* Fetches for readers queue in FIFO order. */
-    STORE_HASTE_AHEAD, /* Prefetches for entries have their own FIFO queue. */
-    STORE_HASTE_APPLY, /* An entry is waiting for the rows, so the fetch does not queue. */
-    STORE_HASTE_COUNT,
+    STORE_PRIORITY_READ,  /* Fetches for readers queue in FIFO order. */
+    STORE_PRIORITY_AHEAD, /* Prefetches for entries have their own FIFO queue. */
+    STORE_PRIORITY_APPLY, /* An entry is waiting for the rows, so the fetch does not queue. */
+    STORE_PRIORITY_COUNT,
 };
 
 struct store_options {
@@ -119,10 +119,10 @@ struct store {
     bool is_syncing;               /* set from a sync's write-back until synced() */
     bool is_write_back_wanted;
     bool is_sync_wanted;
-    uint32_t jobs;                         /* running fetches, copies, range reads, writes */
-    struct list fetches;                   /* struct store_fetch that workers have begun */
-    struct list queues[STORE_HASTE_COUNT]; /* struct store_fetch waiting to be submitted */
-    uint32_t running[STORE_HASTE_COUNT];   /* fetches submitted to workers */
+    uint32_t jobs;                            /* running fetches, copies, range reads, writes */
+    struct list fetches;                      /* struct store_fetch that workers have begun */
+    struct list queues[STORE_PRIORITY_COUNT]; /* struct store_fetch waiting to be submitted */
+    uint32_t running[STORE_PRIORITY_COUNT];   /* fetches submitted to workers */
     struct list snapshots;
     struct env_work write_back_work;
     struct env_work sync_work;
@@ -239,7 +239,7 @@ void store_drop(struct store *s, struct bytes from, struct bytes to);
  */
 struct store_fetch {
     void (*done)(struct store_fetch *f);
-    enum store_priority haste; /* The caller must keep the number of urgent fetches small. */
+    enum store_priority priority; /* The caller must keep the number of urgent fetches small. */
     bool is_seek;
     bool shares_rows;     /* seeks: rows_wanted is the total of all of them */
     size_t same_bytes;    /* seeks: length of the common prefix */

@@ -183,10 +183,10 @@ static bool keep_seen(struct store_fetch *f)
 
 /* ---- queueing -------------------------------------------------------------------------------- */
 
-static const uint32_t running_max[STORE_HASTE_COUNT] = {
-    [STORE_HASTE_NONE] = STORE_READS_MAX,
-    [STORE_HASTE_AHEAD] = STORE_AHEAD_MAX,
-    [STORE_HASTE_APPLY] = UINT32_MAX,
+static const uint32_t running_max[STORE_PRIORITY_COUNT] = {
+    [STORE_PRIORITY_READ] = STORE_READS_MAX,
+    [STORE_PRIORITY_AHEAD] = STORE_AHEAD_MAX,
+    [STORE_PRIORITY_APPLY] = UINT32_MAX,
 };
 
 /*
@@ -207,17 +207,17 @@ static void submit(struct store_fetch *f)
         take_hidden(f);
     }
     f->is_running = true;
-    f->work.crew = f->haste == STORE_HASTE_NONE ? ENV_CREW_READ : ENV_CREW_APPLY;
-    s->running[f->haste]++;
+    f->work.crew = f->priority == STORE_PRIORITY_READ ? ENV_CREW_READ : ENV_CREW_APPLY;
+    s->running[f->priority]++;
     list_remove(&f->link);
     list_append(&s->fetches, &f->link);
     env_work_submit(s->env, &f->work);
 }
 
-static void start_queued(struct store *s, enum store_priority haste)
+static void start_queued(struct store *s, enum store_priority priority)
 {
-    struct list *queue = &s->queues[haste];
-    while (s->running[haste] < running_max[haste] && !list_is_empty(queue)) {
+    struct list *queue = &s->queues[priority];
+    while (s->running[priority] < running_max[priority] && !list_is_empty(queue)) {
         submit(container_of(list_take_first(queue), struct store_fetch, queued));
     }
 }
@@ -225,8 +225,8 @@ static void start_queued(struct store *s, enum store_priority haste)
 /* Queues the next piece of the fetch. */
 static void enqueue(struct store_fetch *f)
 {
-    list_append(&f->store->queues[f->haste], &f->queued);
-    start_queued(f->store, f->haste);
+    list_append(&f->store->queues[f->priority], &f->queued);
+    start_queued(f->store, f->priority);
 }
 
 /* ---- results --------------------------------------------------------------------------------- */
@@ -272,7 +272,7 @@ static void fetch_done(struct env_work *w)
     struct store_fetch *f = container_of(w, struct store_fetch, work);
     struct store *s = f->store;
     f->is_running = false;
-    s->running[f->haste]--;
+    s->running[f->priority]--;
     buf_clear(&f->hidden, 0);
     if (f->status != STATUS_OK) {
         store_fail(s, "read");
@@ -284,7 +284,7 @@ static void fetch_done(struct env_work *w)
     }
     list_remove(&f->link);
     s->jobs--;
-    start_queued(s, f->haste);
+    start_queued(s, f->priority);
     f->done(f);
 }
 
@@ -323,7 +323,7 @@ void store_fetch_deinit(struct store_fetch *f)
     }
     *f = (struct store_fetch){
         .done = f->done,
-        .haste = f->haste,
+        .priority = f->priority,
         .is_seek = f->is_seek,
         .shares_rows = f->shares_rows,
         .same_bytes = f->same_bytes,

@@ -1,8 +1,8 @@
 /*
  * This file is the leader's side. It keeps a queue of registrations for each name, and sends
- * notices to as many of the oldest as the stock is enough for (WAIT-3).
+ * notices to as many of the oldest as there are elements for (WAIT-3).
  *
- *   REGISTER ─► queued ─(stock is left for it)─► promised ─► gone: LEAVE, REGISTER, or time is up
+ *   REGISTER ─► queued ─(enough is left for it)─► promised ─► gone: LEAVE, REGISTER, or time is up
  */
 #include "base/assert.h"
 #include "base/endian.h"
@@ -13,7 +13,7 @@
 #define UNSETTLED_MS 2u
 
 struct wait_queue {
-    struct list office_link;
+    struct list service_link;
     struct list link;   /* in waits.changed or waits.unsettled, or in neither */
     struct omap queued; /* ticket, node and id → struct registration without a notice */
     struct list fresh;  /* those of them that have not been told their ticket */
@@ -92,7 +92,7 @@ static struct wait_queue *queue_create(struct waits *w, uint16_t group, struct b
     list_init(&q->link);
     list_init(&q->fresh);
     omap_init(&q->queued);
-    list_append(&w->offices[group].queues, &q->office_link);
+    list_append(&w->services[group].queues, &q->service_link);
     omap_put_pointer(&w->queues, name, q);
     return q;
 }
@@ -100,7 +100,7 @@ static struct wait_queue *queue_create(struct waits *w, uint16_t group, struct b
 static void queue_destroy(struct waits *w, struct wait_queue *q)
 {
     list_remove(&q->link);
-    list_remove(&q->office_link);
+    list_remove(&q->service_link);
     omap_remove(&w->queues, name_of(q));
     omap_deinit(&q->queued);
     mem_free(q);
@@ -190,7 +190,7 @@ static void answer(struct waits *w, const struct registration *r, enum wait_reco
     struct wait_record record = {
         .type = type,
         .group = r->queue->group,
-        .term = w->offices[r->queue->group].term,
+        .term = w->services[r->queue->group].term,
         .id = get_u64_be(r->key + KEY_ID),
         .ticket = {get_u64_be(r->key + KEY_TICKET_TERM), get_u64_be(r->key + KEY_TICKET_SERIAL)},
     };
@@ -206,11 +206,11 @@ static void enqueue(struct waits *w, uint32_t node, const struct wait_record *re
     if (r->queue->group < record->group) {
         /* This node leads parent and child, and some gateway has not heard of the split yet. */
         r->queue->group = record->group;
-        list_remove(&r->queue->office_link);
-        list_append(&w->offices[record->group].queues, &r->queue->office_link);
+        list_remove(&r->queue->service_link);
+        list_append(&w->services[record->group].queues, &r->queue->service_link);
     }
     r->wanted = record->wanted;
-    uint64_t term = w->offices[r->queue->group].term;
+    uint64_t term = w->services[r->queue->group].term;
     put_u64_be(r->key + KEY_TICKET_TERM, is_fresh ? term : record->ticket.term);
     put_u64_be(r->key + KEY_TICKET_SERIAL, is_fresh ? ++w->serial_last : record->ticket.serial);
     omap_put_pointer(&w->registrations, write_id_key(r->key, node, record->id), r);
@@ -246,7 +246,7 @@ void queues_leave(struct waits *w, uint32_t node, uint64_t id)
 
 void queues_register(struct waits *w, uint32_t node, const struct wait_record *record)
 {
-    if (record->term != w->offices[record->group].term) {
+    if (record->term != w->services[record->group].term) {
         return; /* The gateway will hear of the next leader, and register there. */
     }
     struct registration *old = registration_find(w, node, record->id);
@@ -278,7 +278,7 @@ static void promise(struct waits *w, struct registration *r)
 }
 
 /* Waiters with notices race, so none gets one if it could leave nothing to an older one. */
-static void promise_stock(struct waits *w, struct wait_queue *q, uint64_t count)
+static void promise_elements(struct waits *w, struct wait_queue *q, uint64_t count)
 {
     struct registration *r = NULL;
     while (count > q->promised && (r = omap_seek_pointer(&q->queued, bytes_of_text(""))) != NULL &&
@@ -303,23 +303,23 @@ static void answer_fresh(struct waits *w, struct wait_queue *q, bool is_wrong)
  * A pop over several groups is answered before it is applied. A notice for what it has taken would
  * let the next waiter overtake older ones at its other keys.
  */
-static uint64_t stock_left(struct waits *w, struct wait_queue *q, struct wait_stock stock)
+static uint64_t count_left(struct waits *w, struct wait_queue *q, struct wait_available available)
 {
-    if (!stock.is_unsettled || env_now_us(w->options.env) >= q->taken_lapses_us) {
+    if (!available.is_unsettled || env_now_us(w->options.env) >= q->taken_lapses_us) {
         q->taken = 0;
     }
-    return stock.count > q->taken ? stock.count - q->taken : 0;
+    return available.count > q->taken ? available.count - q->taken : 0;
 }
 
 static void serve(struct waits *w, struct wait_queue *q)
 {
-    struct wait_stock stock = w->options.stock(w->options.owner, q->group, name_of(q));
-    if (stock.is_unknown) {
+    struct wait_available available = w->options.available(w->options.owner, q->group, name_of(q));
+    if (available.is_unknown) {
         return;
     }
-    promise_stock(w, q, stock_left(w, q, stock));
-    if (!stock.is_unsettled) {
-        answer_fresh(w, q, stock.is_wrong);
+    promise_elements(w, q, count_left(w, q, available));
+    if (!available.is_unsettled) {
+        answer_fresh(w, q, available.is_wrong);
     } else if (!list_is_empty(&q->fresh) || q->taken > 0) {
         list_remove(&q->link);
         list_append(&w->unsettled, &q->link);
@@ -332,7 +332,7 @@ void queues_serve(struct waits *w)
     mark_filled(w);
     list_drain(link, &w->changed) {
         struct wait_queue *q = container_of(link, struct wait_queue, link);
-        if (q->queued.count > 0 && w->offices[q->group].opens_us == 0) {
+        if (q->queued.count > 0 && w->services[q->group].opens_us == 0) {
             serve(w, q);
         }
     }
@@ -340,27 +340,27 @@ void queues_serve(struct waits *w)
 
 /* ---- leadership ------------------------------------------------------------------------------ */
 
-static void open_office(struct waits *w, struct wait_office *office)
+static void open_service(struct waits *w, struct wait_service *service)
 {
-    office->opens_us = 0;
-    list_each(link, &office->queues) {
-        mark_changed(w, container_of(link, struct wait_queue, office_link));
+    service->opens_us = 0;
+    list_each(link, &service->queues) {
+        mark_changed(w, container_of(link, struct wait_queue, service_link));
     }
 }
 
-static void stop_awaiting(struct waits *w, struct wait_office *office, uint32_t node)
+static void stop_awaiting(struct waits *w, struct wait_service *service, uint32_t node)
 {
-    office->is_awaited[node] = false;
-    if (office->opens_us != 0 &&
-        memchr(office->is_awaited, true, (size_t)w->channel.last + 1) == NULL) {
-        open_office(w, office);
+    service->is_awaited[node] = false;
+    if (service->opens_us != 0 &&
+        memchr(service->is_awaited, true, (size_t)w->channel.last + 1) == NULL) {
+        open_service(w, service);
     }
 }
 
 void queues_hear_registered(struct waits *w, uint32_t node, const struct wait_record *record)
 {
-    if (record->term == w->offices[record->group].term) {
-        stop_awaiting(w, &w->offices[record->group], node);
+    if (record->term == w->services[record->group].term) {
+        stop_awaiting(w, &w->services[record->group], node);
     }
 }
 
@@ -369,14 +369,14 @@ static void announce(struct waits *w, uint32_t node, uint32_t group)
     struct wait_record record = {
         .type = WAIT_LEADS,
         .group = (uint16_t)group,
-        .term = w->offices[group].term,
+        .term = w->services[group].term,
     };
     waits_tell(w, node, &record);
 }
 
-static void clear_office(struct waits *w, uint32_t group)
+static void clear_service(struct waits *w, uint32_t group)
 {
-    struct list *queues = &w->offices[group].queues;
+    struct list *queues = &w->services[group].queues;
     struct list *next = NULL;
     for (struct list *link = w->promises.next; link != &w->promises; link = next) {
         next = link->next;
@@ -385,27 +385,27 @@ static void clear_office(struct waits *w, uint32_t group)
         }
     }
     while (!list_is_empty(queues)) {
-        struct wait_queue *q = container_of(queues->next, struct wait_queue, office_link);
+        struct wait_queue *q = container_of(queues->next, struct wait_queue, service_link);
         registration_destroy(w, omap_seek_pointer(&q->queued, bytes_of_text("")));
     }
 }
 
 void waits_set_term(struct waits *w, uint32_t group, uint64_t term)
 {
-    struct wait_office *office = &w->offices[group];
-    if (office->term == term) {
+    struct wait_service *service = &w->services[group];
+    if (service->term == term) {
         return;
     }
-    clear_office(w, group);
-    office->term = term;
-    office->opens_us = 0;
+    clear_service(w, group);
+    service->term = term;
+    service->opens_us = 0;
     if (term == 0) {
         return;
     }
-    office->opens_us = env_now_us(w->options.env) + (uint64_t)WAIT_GATHER_MS * MS_US;
-    waits_wake_at(w, office->opens_us);
+    service->opens_us = env_now_us(w->options.env) + (uint64_t)WAIT_GATHER_MS * MS_US;
+    waits_wake_at(w, service->opens_us);
     for (uint32_t node = 1; node <= w->channel.last; node++) {
-        office->is_awaited[node] = channel_is_up(&w->channel, node);
+        service->is_awaited[node] = channel_is_up(&w->channel, node);
         announce(w, node, group);
     }
 }
@@ -415,7 +415,7 @@ void waits_set_term(struct waits *w, uint32_t group, uint64_t term)
 void queues_greet_node(struct waits *w, uint32_t node)
 {
     for (uint32_t g = 1; g <= w->options.slots->group_max; g++) {
-        if (w->offices[g].term != 0) {
+        if (w->services[g].term != 0) {
             announce(w, node, g);
         }
     }
@@ -428,7 +428,7 @@ void queues_forget_node(struct waits *w, uint32_t node)
         registration_destroy(w, omap_seek_pointer(&w->registrations, write_id_key(key, node, 0)));
     }
     for (uint32_t g = 1; g <= w->options.slots->group_max; g++) {
-        stop_awaiting(w, &w->offices[g], node);
+        stop_awaiting(w, &w->services[g], node);
     }
 }
 
@@ -451,12 +451,12 @@ void queues_tick(struct waits *w, uint64_t now_us)
     list_move_all(&w->changed, &w->unsettled);
     lapse_promises(w, now_us);
     for (uint32_t g = 1; g <= w->options.slots->group_max; g++) {
-        struct wait_office *office = &w->offices[g];
-        if (office->opens_us > now_us) {
-            waits_wake_at(w, office->opens_us);
-        } else if (office->opens_us != 0) {
+        struct wait_service *service = &w->services[g];
+        if (service->opens_us > now_us) {
+            waits_wake_at(w, service->opens_us);
+        } else if (service->opens_us != 0) {
             reached("wait: a node has not registered in time");
-            open_office(w, office);
+            open_service(w, service);
         }
     }
 }
@@ -464,7 +464,7 @@ void queues_tick(struct waits *w, uint64_t now_us)
 void queues_deinit(struct waits *w)
 {
     for (uint32_t g = 1; g <= w->options.slots->group_max; g++) {
-        clear_office(w, g);
+        clear_service(w, g);
     }
     omap_deinit(&w->queues);
     omap_deinit(&w->filled);

@@ -165,12 +165,12 @@ struct waits *waits_create(const struct waits_options *options)
     w->options = *options;
     w->timer.cb = on_timer;
     w->routes = mem_alloc_zero(groups * sizeof w->routes[0]);
-    w->offices = mem_alloc_zero(groups * sizeof w->offices[0]);
+    w->services = mem_alloc_zero(groups * sizeof w->services[0]);
     for (size_t g = 0; g < groups; g++) {
         list_init(&w->routes[g].unsent);
         list_init(&w->routes[g].sent);
         list_init(&w->routes[g].link);
-        list_init(&w->offices[g].queues);
+        list_init(&w->services[g].queues);
     }
     channel_init(&w->channel, options->channels, &protocol);
     channel_loop_back(&w->channel, options->node);
@@ -203,7 +203,7 @@ void waits_destroy(struct waits *w)
     channel_deinit(&w->channel);
     buf_deinit(&w->own);
     omap_deinit(&w->interests);
-    mem_free(w->offices);
+    mem_free(w->services);
     mem_free(w->routes);
     mem_free(w);
 }

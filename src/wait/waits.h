@@ -20,8 +20,8 @@
 /* A notice waits so long for the first answers about the waiter's earlier names. */
 #define WAIT_EARLIER_MS 50u
 
-/* A stock says what a leader has under a name. */
-struct wait_stock {
+/* This is what a leader has under a name. */
+struct wait_available {
     uint64_t count;
     bool is_unknown;   /* Nothing is known yet, and waits_filled will be called. */
     bool is_wrong;     /* The name holds something that cannot be waited for. */
@@ -38,7 +38,7 @@ struct waits_options {
     uint32_t node;
     uint64_t hash_seed;
     /* Looks at a name in a group that this node leads. The name may have come from any peer. */
-    struct wait_stock (*stock)(void *owner, uint32_t group, struct bytes name);
+    struct wait_available (*available)(void *owner, uint32_t group, struct bytes name);
     void *owner;
 };
 
@@ -108,7 +108,7 @@ uint64_t waits_count_timed(const struct waits *w);
 void waits_set_term(struct waits *w, uint32_t group, uint64_t term);
 /* Returns true if anybody waits at this node as a leader, so that waits_filled is of use. */
 bool waits_has_queues(const struct waits *w);
-/* Says that the stock under a name may have grown. It is looked at by the next waits_flush. */
+/* Says that more may be available under a name. It is looked at by the next waits_flush. */
 void waits_filled(struct waits *w, struct bytes name);
 /* Says the same of all names that begin with the prefix. */
 void waits_filled_all(struct waits *w, struct bytes prefix);

@@ -25,7 +25,7 @@ struct wait_route {
 };
 
 /* Holds what this node knows of a group as its leader (queues.c). */
-struct wait_office {
+struct wait_service {
     uint64_t term; /* 0 unless it leads */
     struct list queues;
     uint64_t opens_us; /* While this is not 0, no notice is sent. */
@@ -50,13 +50,13 @@ struct waits {
     struct wait_load load;
     uint64_t id_last;
 
-    struct wait_office *offices; /* by group number */
-    struct omap queues;          /* name → struct wait_queue */
-    struct omap registrations;   /* node and id → struct registration */
-    struct list changed;         /* struct wait_queue, to be looked at in this turn */
-    struct omap filled;          /* prefixes of the names of further such queues */
-    struct list unsettled;       /* struct wait_queue, to be looked at when the timer fires */
-    struct list promises;        /* struct registration with a notice, oldest first */
+    struct wait_service *services; /* by group number */
+    struct omap queues;            /* name → struct wait_queue */
+    struct omap registrations;     /* node and id → struct registration */
+    struct list changed;           /* struct wait_queue, to be looked at in this turn */
+    struct omap filled;            /* prefixes of the names of further such queues */
+    struct list unsettled;         /* struct wait_queue, to be looked at when the timer fires */
+    struct list promises;          /* struct registration with a notice, oldest first */
     uint64_t serial_last;
     struct wait_load loads[LIMIT_NODES + 1]; /* of each node's registrations here */
 };

@@ -114,7 +114,7 @@ struct script_runner {
 };
 
 /* Call this after each command of a transaction that has a runner. */
-static inline void script_runner_mind_guard(struct script_runner *r,
+static inline void script_runner_note_guard(struct script_runner *r,
                                             const struct command *command,
                                             enum command_result result)
 {

@@ -377,7 +377,7 @@ static bool is_past(const struct collection *c, const struct request *r)
 
 /* A hash from a backup or a group whose time had run ahead would lose new fields at once (CLOCK-6).
  */
-static void mind_horizon(struct collection *c, const struct request *r)
+static void drop_horizon_if_ahead(struct collection *c, const struct request *r)
 {
     const struct execution *e = c->call->view->execution;
     if (is_past(c, r) && (uint64_t)r->expires_ms > c->call->now_ms && e != NULL && e->has_rewinds &&
@@ -466,7 +466,7 @@ static enum command_result answer_each(struct command_call *call,
         collection_close(&c);
         return COMMAND_ERROR;
     }
-    mind_horizon(&c, &r);
+    drop_horizon_if_ahead(&c, &r);
     if (r.change != CHANGE_UNSAID) {
         command_announce(call, event_of(&c, &r));
     }
@@ -549,7 +549,7 @@ static bool may_set(struct collection *c, const struct request *r)
 static void set_all(struct collection *c, const struct request *r)
 {
     uint64_t expires_ms = r->change == CHANGE_KEEP ? HASH_SAME_EXPIRY : (uint64_t)r->expires_ms;
-    mind_horizon(c, r);
+    drop_horizon_if_ahead(c, r);
     bool deletes = is_past(c, r);
     command_announce(c->call, EVENT_HSET);
     if (r->change == CHANGE_EXPIRE) {

@@ -140,6 +140,6 @@ bool zk_lease_holds_output(const struct zk_client *z);
 /* Returns whether the last packet or the output needs a renewal that is not asked for yet. */
 bool zk_lease_is_due(const struct zk_client *z);
 /* Asks for it, if so. */
-void zk_lease_mind(struct zk_client *z);
+void zk_lease_renew_if_due(struct zk_client *z);
 
 #endif

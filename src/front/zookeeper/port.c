@@ -12,7 +12,7 @@ static struct zk_client *find(const struct zk_port *port, uint64_t id)
     return omap_get_pointer(&port->attached, bytes_of(&id, sizeof id));
 }
 
-/* This only hastens what the connection's next write or renewal would find out. */
+/* This only speeds up what the connection's next write or renewal would find out. */
 static void on_session_changed(void *owner, uint64_t id, uint64_t version)
 {
     struct zk_client *z = find(owner, id);

@@ -45,7 +45,7 @@ bool zk_lease_is_due(const struct zk_client *z)
             (zk_lease_holds_output(z) && deserves_output(z)));
 }
 
-void zk_lease_mind(struct zk_client *z)
+void zk_lease_renew_if_due(struct zk_client *z)
 {
     struct zk_renewals *all = &z->port->renewals;
     if (zk_lease_is_due(z)) {

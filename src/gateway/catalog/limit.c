@@ -204,7 +204,7 @@ void catalog_set_limit_options(struct catalog *c,
     c->limit = (struct limit_options){.given = *options, .are_inherited = are_inherited};
 }
 
-void catalog_mind_limit(struct catalog *c)
+void catalog_start_limit_job(struct catalog *c)
 {
     if (!c->limit.has_job && (c->limit.given.named != 0 || c->options.maxmemory->version > 0) &&
         *c->options.level >= LEVEL_EVICTION && !c->is_stopped) {

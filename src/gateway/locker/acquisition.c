@@ -1,5 +1,5 @@
 /*
- * An acquisition is the errand of LOCK.ACQUIRE and LOCK.ACQUIREALL. It claims its names in the
+ * An acquisition is the operation of LOCK.ACQUIRE and LOCK.ACQUIREALL. It claims its names in the
  * order of their groups and bytes, and stands in one queue at a time, so no two wait for each other
  * (LOCK-16). After each step, go_on chooses the next:
  *
@@ -30,7 +30,7 @@ struct want {
 };
 
 struct acquisition {
-    struct errand errand;
+    struct operation operation;
     struct list tick_link; /* in locker.ticking */
     struct waiter waiter;
     uint64_t registered; /* the number of the claim that the waiter is for, or 0 */
@@ -48,7 +48,7 @@ struct acquisition {
     bool is_all;
     bool is_asleep;
     bool is_noticed;
-    bool is_unsure; /* The owner may have claims that `wants` does not show as this errand's. */
+    bool is_unsure; /* The owner may have claims that `wants` does not show as this operation's. */
     bool has_failed;
     struct buf failure; /* the reply then; it is empty for a client that has gone */
     struct want wants[];
@@ -56,14 +56,14 @@ struct acquisition {
 
 static void go_on(struct acquisition *a);
 
-static struct acquisition *acquisition_of(struct errand *e)
+static struct acquisition *acquisition_of(struct operation *e)
 {
-    return container_of(e, struct acquisition, errand);
+    return container_of(e, struct acquisition, operation);
 }
 
 static uint64_t now_us(const struct acquisition *a)
 {
-    return env_now_us(a->errand.locker->options.env);
+    return env_now_us(a->operation.locker->options.env);
 }
 
 static bool is_over(const struct acquisition *a)
@@ -113,7 +113,7 @@ static void fail_with(struct acquisition *a, const char *error)
     if (error != NULL) {
         resp_write_error(&a->failure, error);
     } else {
-        resp_write_null_array(&a->failure, a->errand.resp);
+        resp_write_null_array(&a->failure, a->operation.resp);
     }
 }
 
@@ -142,7 +142,7 @@ static void meet_error(struct acquisition *a, const struct call *c)
 /* Neither nil nor CLUSTERDOWN would be true if the owner may hold or await a lock. */
 static void answer_failure(struct acquisition *a)
 {
-    struct errand *e = &a->errand;
+    struct operation *e = &a->operation;
     enum reply_kind kind = reply_kind_of(buf_bytes(&a->failure));
     bool is_definite = kind == REPLY_DROPPED || kind == REPLY_NO_SESSION || kind == REPLY_UNKNOWN;
     if (a->is_unsure && !is_definite) {
@@ -152,7 +152,7 @@ static void answer_failure(struct acquisition *a)
     } else {
         buf_append_bytes(e->request->reply, buf_bytes(&a->failure));
     }
-    errand_answer(e);
+    operation_answer(e);
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
@@ -160,7 +160,7 @@ static void answer_failure(struct acquisition *a)
 static void unregister(struct acquisition *a)
 {
     if (a->registered != 0) {
-        waits_end(a->errand.locker->options.waits, &a->waiter);
+        waits_end(a->operation.locker->options.waits, &a->waiter);
         a->registered = 0;
     }
 }
@@ -168,7 +168,7 @@ static void unregister(struct acquisition *a)
 /* A claim goes with its name. Call this between steps, whose answers are read by their groups. */
 static void regroup(struct acquisition *a)
 {
-    const struct locker *l = a->errand.locker;
+    const struct locker *l = a->operation.locker;
     if (a->groups_seen == l->options.slots->group_count) {
         return;
     }
@@ -177,42 +177,42 @@ static void regroup(struct acquisition *a)
         if (w->group != locker_group_of(l, w->name)) {
             w->group = locker_group_of(l, w->name);
             a->is_unsorted = true;
-            a->errand.asked.number = 0;
+            a->operation.asked.number = 0;
             unregister(a);
         }
     }
 }
 
-static void begin_step(struct acquisition *a, uint32_t count_max, void (*next)(struct errand *e))
+static void begin_step(struct acquisition *a, uint32_t count_max, void (*next)(struct operation *e))
 {
     a->sent_us = now_us(a);
-    errand_step(&a->errand, count_max, next);
+    operation_step(&a->operation, count_max, next);
 }
 
 /* Sends the stubs of the claims from `from` on to their groups, with one call for each group. */
 static void call_claims(struct acquisition *a, uint32_t from, const struct lock_request *request)
 {
-    struct buf *items = &a->errand.locker->items;
+    struct buf *items = &a->operation.locker->items;
     for (uint32_t end = 0; from < a->claimed; from = end) {
         end = run_end(a, from, a->claimed);
         for (const struct want *w = a->wants + from; w < a->wants + end; w++) {
-            /* What the owner held before is not this errand's to give back. */
+            /* What the owner held before is not this operation's to give back. */
             if (request->verb != LOCK_ABANDON || (w->stub.flags & LOCK_STUB_WAS_HELD) == 0) {
                 lock_stub_append(items, &w->stub);
             }
         }
         if (items->size > 0) {
-            errand_call(&a->errand, a->wants[from].group, *request);
+            operation_call(&a->operation, a->wants[from].group, *request);
         }
     }
 }
 
 static void abandon(struct acquisition *a, uint32_t kept, uint32_t from);
 
-static void on_abandoned(struct errand *e)
+static void on_abandoned(struct operation *e)
 {
     struct acquisition *a = acquisition_of(e);
-    if (errand_was_moved(e)) {
+    if (operation_was_moved(e)) {
         uint32_t kept = a->claimed;
         a->claimed = a->given_end;
         abandon(a, kept, a->given_from);
@@ -250,7 +250,8 @@ static uint32_t take_stubs(struct acquisition *a, const struct call *c, uint32_t
     return at - from;
 }
 
-/* The later claims go too, because this errand must not hold them while it waits for the earlier.
+/* The later claims go too, because this operation must not hold them while it waits for the
+ * earlier.
  */
 static void retreat(struct acquisition *a, uint32_t lapsed)
 {
@@ -259,12 +260,12 @@ static void retreat(struct acquisition *a, uint32_t lapsed)
         fail_with(a, NULL);
     }
     abandon(a, lapsed, lapsed + 1);
-    if (a->errand.busy_count == 0) {
+    if (a->operation.busy_count == 0) {
         go_on(a);
     }
 }
 
-static void on_looked(struct errand *e)
+static void on_looked(struct operation *e)
 {
     struct acquisition *a = acquisition_of(e);
     const struct call *failed = NULL;
@@ -299,11 +300,11 @@ static void look(struct acquisition *a)
     call_claims(a, 0, &(struct lock_request){LOCK_LOOK, .flags = picks_up ? LOCK_PICKS_UP : 0});
 }
 
-static void on_cancelled(struct errand *e)
+static void on_cancelled(struct operation *e)
 {
     struct acquisition *a = acquisition_of(e);
     if (take_stubs(a, &e->calls[0], a->claimed - 1, a->claimed) == 0) {
-        a->is_unsure = a->is_unsure || !errand_was_moved(e);
+        a->is_unsure = a->is_unsure || !operation_was_moved(e);
         meet_error(a, &e->calls[0]);
         return;
     }
@@ -320,7 +321,7 @@ static void cancel(struct acquisition *a)
     call_claims(a, a->claimed - 1, &(struct lock_request){.verb = LOCK_CANCEL});
 }
 
-static void on_joined(struct errand *e)
+static void on_joined(struct operation *e)
 {
     struct acquisition *a = acquisition_of(e);
     if (e->calls[0].value.type == RESP_TYPE_SIMPLE) {
@@ -334,17 +335,17 @@ static void on_joined(struct errand *e)
 /* The next ACQUIRE has the lease's number, which tells the group that the home lists it. */
 static void join(struct acquisition *a, uint64_t number)
 {
-    struct errand *e = &a->errand;
+    struct operation *e = &a->operation;
     struct lock_stub part = {.number = number, .group = (uint16_t)a->wants[a->claimed].group};
     e->asked.number = number;
     lock_stub_append(&e->locker->items, &part);
     begin_step(a, 1, on_joined);
-    errand_call(e,
-                locker_group_of(e->locker, e->asked.owner),
-                (struct lock_request){LOCK_JOIN, .owner = e->asked.owner});
+    operation_call(e,
+                   locker_group_of(e->locker, e->asked.owner),
+                   (struct lock_request){LOCK_JOIN, .owner = e->asked.owner});
 }
 
-static void on_asked(struct errand *e)
+static void on_asked(struct operation *e)
 {
     struct acquisition *a = acquisition_of(e);
     struct resp_value value = e->calls[0].value;
@@ -368,7 +369,7 @@ static void on_asked(struct errand *e)
 
 static void ask(struct acquisition *a)
 {
-    struct errand *e = &a->errand;
+    struct operation *e = &a->operation;
     struct lock_request request = e->asked;
     uint32_t group = a->wants[a->claimed].group;
     a->asked_count = run_end(a, a->claimed, a->count) - a->claimed;
@@ -382,7 +383,7 @@ static void ask(struct acquisition *a)
     }
     unregister(a);
     begin_step(a, 1, on_asked);
-    errand_call(e, group, request);
+    operation_call(e, group, request);
 }
 
 /* ---- sleeping -------------------------------------------------------------------------------- */
@@ -410,7 +411,7 @@ static void on_timed_out(struct waiter *waiter)
 /* Returns false if this node has too many waiters. */
 static bool fall_asleep(struct acquisition *a)
 {
-    struct waits *waits = a->errand.locker->options.waits;
+    struct waits *waits = a->operation.locker->options.waits;
     const struct want *w = &a->wants[a->claimed - 1];
     uint8_t bytes[LOCKER_WAIT_NAME_BYTES];
     struct wait_name name = {w->group, locker_wait_name(bytes, w->group, w->stub.number)};
@@ -456,7 +457,7 @@ static int compare_positions(const void *left, const void *right)
 /* The leases count from no earlier than the last step, so the client can rely on them (LOCK-6). */
 static void answer_grants(struct acquisition *a)
 {
-    struct buf *reply = a->errand.request->reply;
+    struct buf *reply = a->operation.request->reply;
     if (a->is_all) {
         qsort(a->wants, a->count, sizeof a->wants[0], compare_positions);
         resp_write_array(reply, a->count);
@@ -467,19 +468,19 @@ static void answer_grants(struct acquisition *a)
         resp_write_integer(reply, a->wants[i].stub.left_ms);
         resp_write_integer(reply, (int64_t)((a->sent_us - a->started_us) / MS_US));
     }
-    errand_finish(&a->errand, (struct bytes){0});
+    operation_finish(&a->operation, (struct bytes){0});
 }
 
 /* An answer that says nothing certain need not wait for the claims to be given back. */
 static void wind_up(struct acquisition *a)
 {
-    struct errand *e = &a->errand;
+    struct operation *e = &a->operation;
     abandon(a, 0, 0);
     if (e->request != NULL && (e->busy_count == 0 || a->is_unsure)) {
         answer_failure(a);
     }
     if (e->busy_count == 0) {
-        errand_destroy(e);
+        operation_destroy(e);
     }
 }
 
@@ -503,7 +504,7 @@ static bool restore_order(struct acquisition *a)
 {
     uint32_t kept = count_in_order(a);
     abandon(a, kept, kept);
-    if (a->errand.busy_count > 0) {
+    if (a->operation.busy_count > 0) {
         return false;
     }
     qsort(a->wants + kept, a->count - kept, sizeof a->wants[0], compare_wants);
@@ -541,7 +542,7 @@ static void go_on(struct acquisition *a)
 /* A sleeper without a claim to give back would answer at once, so it waits for the next tick. */
 void locker_interrupt(struct locker_request *r, const char *error)
 {
-    struct acquisition *a = acquisition_of(r->errand);
+    struct acquisition *a = acquisition_of(r->operation);
     fail_with(a, error);
     if (a->is_asleep && is_waiting(a)) {
         a->is_asleep = false;
@@ -551,7 +552,7 @@ void locker_interrupt(struct locker_request *r, const char *error)
 
 /* ---- beginning ------------------------------------------------------------------------------- */
 
-static void deinit(struct errand *e)
+static void deinit(struct operation *e)
 {
     struct acquisition *a = acquisition_of(e);
     unregister(a);
@@ -567,10 +568,10 @@ static struct acquisition *create(struct locker *l,
     for (size_t i = 0; i < order->name_count; i++) {
         size += order->names[i].size;
     }
-    struct acquisition *a = errand_create(l, size, r, &order->request);
+    struct acquisition *a = operation_create(l, size, r, &order->request);
     uint8_t *text = (uint8_t *)(a->wants + order->name_count);
-    a->errand.deinit = deinit;
-    a->errand.asked.client = r->client;
+    a->operation.deinit = deinit;
+    a->operation.asked.client = r->client;
     a->waiter = (struct waiter){.wanted = 1, .noticed = on_noticed, .timed_out = on_timed_out};
     a->started_us = now_us(a);
     a->until_us = a->started_us + (uint64_t)order->wait_ms * MS_US;
@@ -597,7 +598,7 @@ enum locker_start acquisition_start(struct locker *l,
     for (uint32_t i = 1; i < a->count; i++) {
         if (compare_wants(&a->wants[i - 1], &a->wants[i]) == 0) {
             resp_write_error(r->reply, "ERR a name is given twice");
-            errand_destroy(&a->errand);
+            operation_destroy(&a->operation);
             return LOCKER_REFUSED;
         }
     }

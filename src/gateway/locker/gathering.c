@@ -1,7 +1,7 @@
 /*
- * These errands gather the answers of several groups. One about a session asks its home, and then
- * all the groups that the home names at once, and then those that they name (SPLIT-14). A list goes
- * through the groups in the order of their slots.
+ * These operations gather the answers of several groups. One about a session asks its home, and
+ * then all the groups that the home names at once, and then those that they name (SPLIT-14). A list
+ * goes through the groups in the order of their slots.
  */
 #include "command/keys/scan.h"
 #include "data/slot.h"
@@ -22,7 +22,7 @@ struct values {
 };
 
 struct gathering {
-    struct errand errand;
+    struct operation operation;
     struct values listed; /* the names of a list, or of the locks that a session holds */
     struct values awaited;
     struct buf name;  /* of the session */
@@ -39,12 +39,12 @@ struct gathering {
     bool has_asked_children;
 };
 
-static struct gathering *gathering_of(struct errand *e)
+static struct gathering *gathering_of(struct operation *e)
 {
-    return container_of(e, struct gathering, errand);
+    return container_of(e, struct gathering, operation);
 }
 
-static void deinit(struct errand *e)
+static void deinit(struct operation *e)
 {
     buf_deinit(&gathering_of(e)->listed.bytes);
     buf_deinit(&gathering_of(e)->awaited.bytes);
@@ -58,8 +58,8 @@ static struct gathering *create(struct locker *l,
                                 struct locker_request *r,
                                 const struct lock_order *order)
 {
-    struct gathering *g = errand_create(l, sizeof *g, r, &order->request);
-    g->errand.deinit = deinit;
+    struct gathering *g = operation_create(l, sizeof *g, r, &order->request);
+    g->operation.deinit = deinit;
     g->left_ms = UINT32_MAX;
     g->is_paging = order->is_paging;
     buf_init(&g->listed.bytes, SIZE_MAX / 2);
@@ -82,7 +82,7 @@ static bool take_values(struct gathering *g, struct bytes *rest, struct values *
     }
     buf_append_bytes(&to->bytes, array);
     to->count += (uint64_t)head.count;
-    errand_charge(&g->errand, array.size);
+    operation_charge(&g->operation, array.size);
     return true;
 }
 
@@ -98,10 +98,10 @@ static bool is_too_much(struct gathering *g)
     if (g->listed.bytes.size + g->awaited.bytes.size <= LIMIT_REPLY_VALUES_BYTES) {
         return false;
     }
-    resp_write_errorf(g->errand.request->reply,
+    resp_write_errorf(g->operation.request->reply,
                       "ERR values of more than %u bytes in one reply; LOCK.LIST goes by cursor",
                       LIMIT_REPLY_VALUES_BYTES);
-    errand_finish(&g->errand, (struct bytes){0});
+    operation_finish(&g->operation, (struct bytes){0});
     return true;
 }
 
@@ -114,7 +114,7 @@ static bool take_session(struct gathering *g, const struct call *c)
     struct resp_value value = c->value;
     struct resp_value name = {0};
     struct lock_stub own;
-    if (g->errand.asked.verb == LOCK_SESSION_INFO &&
+    if (g->operation.asked.verb == LOCK_SESSION_INFO &&
         (resp_value_read(&rest, &value) != STATUS_OK ||
          resp_value_read(&rest, &name) != STATUS_OK || !take_values(g, &rest, &g->listed) ||
          !take_values(g, &rest, &g->awaited))) {
@@ -125,7 +125,7 @@ static bool take_session(struct gathering *g, const struct call *c)
         return false;
     }
     for (struct lock_stub part; lock_stub_take(&value.text, &part);) {
-        if (part.group > 0 && part.group <= g->errand.locker->options.slots->group_max) {
+        if (part.group > 0 && part.group <= g->operation.locker->options.slots->group_max) {
             lock_stub_append(&g->parts, &part);
         }
     }
@@ -136,10 +136,10 @@ static bool take_session(struct gathering *g, const struct call *c)
 
 static void write_info(const struct gathering *g, struct buf *out)
 {
-    resp_write_map(out, g->errand.resp, 6);
-    resp_field_bulk(out, "id", g->errand.asked.owner);
+    resp_write_map(out, g->operation.resp, 6);
+    resp_field_bulk(out, "id", g->operation.asked.owner);
     resp_field_bulk(out, "name", buf_bytes(&g->name));
-    resp_field_integer(out, "ttl_ms", lock_session_ttl(g->errand.asked.owner));
+    resp_field_integer(out, "ttl_ms", lock_session_ttl(g->operation.asked.owner));
     resp_field_integer(out, "lease_ms", g->left_ms);
     resp_write_bulk_text(out, "holds");
     write_values(out, &g->listed);
@@ -149,7 +149,7 @@ static void write_info(const struct gathering *g, struct buf *out)
 
 static void finish_session(struct gathering *g, bool is_alive)
 {
-    struct errand *e = &g->errand;
+    struct operation *e = &g->operation;
     struct buf *reply = e->request->reply;
     if (e->asked.verb == LOCK_CLOSE) {
         resp_write_integer(reply, is_alive ? 1 : 0);
@@ -162,7 +162,7 @@ static void finish_session(struct gathering *g, bool is_alive)
     } else {
         resp_write_null_array(reply, e->resp);
     }
-    errand_finish(e, (struct bytes){0});
+    operation_finish(e, (struct bytes){0});
 }
 
 static void note_error(struct gathering *g, struct bytes error)
@@ -173,13 +173,13 @@ static void note_error(struct gathering *g, struct bytes error)
 
 static void finish_parts(struct gathering *g)
 {
-    if (g->error.size > 0 && g->errand.asked.verb == LOCK_CLOSE) {
+    if (g->error.size > 0 && g->operation.asked.verb == LOCK_CLOSE) {
         note_error(g,
                    bytes_of_text("-UNKNOWNRESULT the session is closed, but a group has not "
                                  "confirmed it; the locks there end with their lease\r\n"));
     }
     if (g->error.size > 0) {
-        errand_finish(&g->errand, buf_bytes(&g->error));
+        operation_finish(&g->operation, buf_bytes(&g->error));
     } else if (!is_too_much(g)) {
         finish_session(g, true);
     }
@@ -188,7 +188,7 @@ static void finish_parts(struct gathering *g)
 /* A part must not be skipped just because this node has not heard of its group yet. */
 static void park(struct gathering *g)
 {
-    struct locker *l = g->errand.locker;
+    struct locker *l = g->operation.locker;
     uint64_t now_us = env_now_us(l->options.env);
     if (g->parked_until_us == 0) {
         g->parked_until_us = now_us + PARKED_US_MAX;
@@ -204,17 +204,17 @@ static void park(struct gathering *g)
     locker_watch_ticks(l);
 }
 
-static void on_parts(struct errand *e);
+static void on_parts(struct operation *e);
 
 static void ask_parts(struct gathering *g)
 {
-    struct errand *e = &g->errand;
+    struct operation *e = &g->operation;
     struct bytes parts = buf_bytes(&g->parts);
     struct lock_stub part;
-    errand_step(e, (uint32_t)(parts.size / LOCK_STUB_BYTES), on_parts);
+    operation_step(e, (uint32_t)(parts.size / LOCK_STUB_BYTES), on_parts);
     while (lock_stub_take(&parts, &part) && part.group <= e->locker->options.slots->group_count) {
         e->asked.number = part.number;
-        errand_call(e, part.group, e->asked);
+        operation_call(e, part.group, e->asked);
     }
     if (g->parts.size == 0) {
         finish_parts(g);
@@ -243,7 +243,7 @@ static void ask_again(struct gathering *g, size_t at)
 /* A lost part may have listed others, which only the splits of its group can have made. */
 static void ask_children(struct gathering *g, size_t at)
 {
-    const struct slot_table *slots = g->errand.locker->options.slots;
+    const struct slot_table *slots = g->operation.locker->options.slots;
     struct bytes stub = bytes_of(g->parts.data + at * LOCK_STUB_BYTES, LOCK_STUB_BYTES);
     struct lock_stub lost;
     if (g->has_asked_children || !lock_stub_take(&stub, &lost) ||
@@ -261,7 +261,7 @@ static void ask_children(struct gathering *g, size_t at)
 }
 
 /* A session that has lost its lease in any group counts as ended, so no loss goes unnoticed. */
-static void on_parts(struct errand *e)
+static void on_parts(struct operation *e)
 {
     struct gathering *g = gathering_of(e);
     bool is_alive = true;
@@ -288,26 +288,26 @@ static void on_parts(struct errand *e)
     }
 }
 
-static void on_home(struct errand *e);
+static void on_home(struct operation *e);
 
-static void ask_home(struct errand *e)
+static void ask_home(struct operation *e)
 {
-    errand_step(e, 1, on_home);
-    errand_call(e, locker_group_of(e->locker, e->asked.owner), e->asked);
+    operation_step(e, 1, on_home);
+    operation_call(e, locker_group_of(e->locker, e->asked.owner), e->asked);
 }
 
-static void on_home(struct errand *e)
+static void on_home(struct operation *e)
 {
-    if (errand_was_moved(e)) {
+    if (operation_was_moved(e)) {
         ask_home(e);
     } else if (e->calls[0].outcome == REPLY_NO_SESSION) {
         finish_session(gathering_of(e), false);
     } else if (e->calls[0].outcome != REPLY_VALUE) {
-        errand_finish(e, buf_bytes(&e->calls[0].reply));
+        operation_finish(e, buf_bytes(&e->calls[0].reply));
     } else if (take_session(gathering_of(e), &e->calls[0])) {
         ask_parts(gathering_of(e));
     } else {
-        errand_finish(e, bytes_of_text(LOCKER_STRANGE));
+        operation_finish(e, bytes_of_text(LOCKER_STRANGE));
     }
 }
 
@@ -315,12 +315,12 @@ void gathering_start_session(struct locker *l,
                              struct locker_request *r,
                              const struct lock_order *order)
 {
-    ask_home(&create(l, r, order)->errand);
+    ask_home(&create(l, r, order)->operation);
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-static void on_listed(struct errand *e);
+static void on_listed(struct operation *e);
 
 /* Returns the first cursor of the next group in the order of the slots, or 0 after the last. */
 static uint64_t cursor_behind(const struct locker *l, uint32_t group)
@@ -335,16 +335,16 @@ static uint64_t cursor_behind(const struct locker *l, uint32_t group)
  */
 static void list_on(struct gathering *g)
 {
-    struct errand *e = &g->errand;
+    struct operation *e = &g->operation;
     struct lock_request request = e->asked;
     uint32_t width = 1 + g->short_count / 2;
     width = width < LIST_CALLS_MAX ? width : LIST_CALLS_MAX;
     request.count -= (uint32_t)g->listed.count;
-    errand_step(e, width, on_listed);
+    operation_step(e, width, on_listed);
     g->cursors[0] = request.number;
     do {
         uint32_t group = router_group_of_cursor(e->locker->options.router, request.number);
-        errand_call(e, group, request);
+        operation_call(e, group, request);
         request.number = cursor_behind(e->locker, group);
         g->cursors[e->call_count] = request.number;
     } while (request.number != 0 && e->call_count < width);
@@ -352,7 +352,7 @@ static void list_on(struct gathering *g)
 
 static bool wants_more(const struct gathering *g)
 {
-    const struct errand *e = &g->errand;
+    const struct operation *e = &g->operation;
     bool is_full = g->listed.count >= e->asked.count ||
                    (g->is_paging && g->listed.bytes.size >= SCAN_REPLY_BYTES);
     return e->asked.number != 0 && !is_full && !e->request->stream->is_dropped;
@@ -361,7 +361,7 @@ static bool wants_more(const struct gathering *g)
 /* Returns true if an answer that was asked for ahead goes on at the cursor, and fits the count. */
 static bool follows_on(const struct gathering *g, uint32_t at)
 {
-    const struct errand *e = &g->errand;
+    const struct operation *e = &g->operation;
     struct bytes rest = e->calls[at].rest;
     struct resp_value cursor;
     struct resp_value names;
@@ -373,19 +373,19 @@ static bool follows_on(const struct gathering *g, uint32_t at)
     return !has_names || (uint64_t)names.count <= e->asked.count - g->listed.count;
 }
 
-/* Returns false if the answer has finished the errand with an error. */
+/* Returns false if the answer has finished the operation with an error. */
 static bool take_listed(struct gathering *g, uint32_t at)
 {
-    struct errand *e = &g->errand;
+    struct operation *e = &g->operation;
     struct bytes rest = e->calls[at].rest;
     struct resp_value cursor;
     if (e->calls[at].outcome != REPLY_VALUE) {
-        errand_finish(e, buf_bytes(&e->calls[at].reply));
+        operation_finish(e, buf_bytes(&e->calls[at].reply));
         return false;
     }
     if (resp_value_read(&rest, &cursor) != STATUS_OK || !take_values(g, &rest, &g->listed) ||
         (cursor.integer != 0 && (uint64_t)cursor.integer <= e->asked.number)) {
-        errand_finish(e, bytes_of_text(LOCKER_STRANGE));
+        operation_finish(e, bytes_of_text(LOCKER_STRANGE));
         return false;
     }
     e->asked.number = (uint64_t)cursor.integer;
@@ -395,7 +395,7 @@ static bool take_listed(struct gathering *g, uint32_t at)
 
 /* A page goes on into further groups, so that few locks take one call however many groups there
  * are. */
-static void on_listed(struct errand *e)
+static void on_listed(struct operation *e)
 {
     struct gathering *g = gathering_of(e);
     if (e->calls[0].outcome == REPLY_MOVED) {
@@ -417,7 +417,7 @@ static void on_listed(struct errand *e)
     } else {
         resp_write_array(e->request->reply, g->listed.count);
     }
-    errand_finish(e, buf_bytes(&g->listed.bytes));
+    operation_finish(e, buf_bytes(&g->listed.bytes));
 }
 
 void gathering_start_list(struct locker *l,

@@ -8,7 +8,7 @@
 
 struct locker {
     struct locker_options options;
-    struct list errands;
+    struct list operations;
     struct list ticking; /* struct acquisition: those with a WAIT */
     struct list parked;  /* struct gathering: those that wait for the slot table to advance */
     struct env_timer timer;
@@ -18,46 +18,47 @@ struct locker {
     struct buf argument; /* scratch */
 };
 
-/* An errand goes in *steps*. The calls of a step run at the same time. */
-struct errand {
-    struct list link; /* in locker.errands */
+/* An operation goes in *steps*. The calls of a step run at the same time. */
+struct operation {
+    struct list link; /* in locker.operations */
     struct locker *locker;
     struct locker_request *request; /* NULL if no client waits for it */
-    struct lock_request asked;      /* Its owner and data point behind the errand. */
+    struct lock_request asked;      /* Its owner and data point behind the operation. */
     uint8_t resp;
     bool has_begun;
-    bool is_in_order;           /* It was started as LOCKER_IN_ORDER. */
-    struct errand_place *place; /* NULL unless it is that, and a split has cost it further steps */
+    bool is_in_order; /* It was started as LOCKER_IN_ORDER. */
+    struct operation_place
+        *place; /* NULL unless it is that, and a split has cost it further steps */
     struct call *calls;
     uint32_t call_count;
     uint32_t call_capacity;
     uint32_t busy_count;
-    void (*next)(struct errand *e);   /* runs when all calls of the step are answered */
-    void (*deinit)(struct errand *e); /* frees what a larger struct around it has; may be NULL */
+    void (*next)(struct operation *e);   /* runs when all calls of the step are answered */
+    void (*deinit)(struct operation *e); /* frees what a larger struct around it has; may be NULL */
     uint64_t charged;
 };
 
 /* ---- locker.c -------------------------------------------------------------------------------- */
 
-/* Allocates `size` zeroed bytes that begin with an errand. */
-void *errand_create(struct locker *l,
-                    size_t size,
-                    struct locker_request *r,
-                    const struct lock_request *asked);
-void errand_destroy(struct errand *e);
-/* Counts further memory towards the errand. */
-void errand_charge(struct errand *e, uint64_t bytes);
+/* Allocates `size` zeroed bytes that begin with an operation. */
+void *operation_create(struct locker *l,
+                       size_t size,
+                       struct locker_request *r,
+                       const struct lock_request *asked);
+void operation_destroy(struct operation *e);
+/* Counts further memory towards the operation. */
+void operation_charge(struct operation *e, uint64_t bytes);
 /* Begins a step of at most count_max calls. This frees the replies of the step before. */
-void errand_step(struct errand *e, uint32_t count_max, void (*next)(struct errand *e));
+void operation_step(struct operation *e, uint32_t count_max, void (*next)(struct operation *e));
 /* Adds a call. Its items are those in locker.items, which it clears. */
-void errand_call(struct errand *e, uint32_t group, struct lock_request request);
-/* Calls done(), with the reply that has been written to e->request. The errand lives on. */
-void errand_answer(struct errand *e);
-/* Answers with these bytes and destroys the errand. */
-void errand_finish(struct errand *e, struct bytes reply);
+void operation_call(struct operation *e, uint32_t group, struct lock_request request);
+/* Calls done(), with the reply that has been written to e->request. The operation lives on. */
+void operation_answer(struct operation *e);
+/* Answers with these bytes and destroys the operation. */
+void operation_finish(struct operation *e, struct bytes reply);
 
 /* Returns true if a call of the last step did not run because its group has split. */
-bool errand_was_moved(const struct errand *e);
+bool operation_was_moved(const struct operation *e);
 
 /* Starts the timer if anything waits for a tick. */
 void locker_watch_ticks(struct locker *l);

@@ -1,4 +1,4 @@
-/* This file has the steps that all errands share, and the errands that take only one. */
+/* This file has the steps that all operations share, and the operations that take only one. */
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
@@ -9,15 +9,15 @@
 /* A renewal that names a shorter TTL never waits for others. */
 #define LINGER_TTL_MS_MIN (100u * ROUTER_LINGER_MS)
 
-/* This keeps later commands of the client behind an errand (SPLIT-16). */
-struct errand_place {
+/* This keeps later commands of the client behind an operation (SPLIT-16). */
+struct operation_place {
     struct router_request barrier;
-    struct errand *errand;
+    struct operation *operation;
 };
 
-/* This is an errand of one step. Its name points behind it. */
+/* This is an operation of one step. Its name points behind it. */
 struct single {
-    struct errand errand;
+    struct operation operation;
     struct bytes name; /* of its lock; unused if the verb has none */
 };
 
@@ -50,7 +50,7 @@ struct locker *locker_create(const struct locker_options *options)
     struct locker *l = mem_alloc_zero(sizeof *l);
     l->options = *options;
     l->timer.cb = on_tick;
-    list_init(&l->errands);
+    list_init(&l->operations);
     list_init(&l->ticking);
     list_init(&l->parked);
     buf_init(&l->items, SIZE_MAX / 2);
@@ -69,8 +69,8 @@ void locker_destroy(struct locker *l)
     if (l == NULL) {
         return;
     }
-    list_drain(link, &l->errands) {
-        errand_destroy(container_of(link, struct errand, link));
+    list_drain(link, &l->operations) {
+        operation_destroy(container_of(link, struct operation, link));
     }
     buf_deinit(&l->items);
     buf_deinit(&l->argument);
@@ -84,8 +84,8 @@ uint64_t locker_memory(const struct locker *l)
 
 bool locker_is_busy(const struct locker *l)
 {
-    list_each(link, &l->errands) {
-        if (container_of(link, struct errand, link)->busy_count > 0) {
+    list_each(link, &l->operations) {
+        if (container_of(link, struct operation, link)->busy_count > 0) {
             return true;
         }
     }
@@ -115,43 +115,44 @@ bool locker_wait_name_read(struct bytes name, uint64_t *out_number)
     return true;
 }
 
-/* ---- errands --------------------------------------------------------------------------------- */
+/* ---- operations ---------------------------------------------------------------------------------
+ */
 
-void errand_charge(struct errand *e, uint64_t bytes)
+void operation_charge(struct operation *e, uint64_t bytes)
 {
     e->charged += bytes;
     e->locker->memory += bytes;
 }
 
-void *errand_create(struct locker *l,
-                    size_t size,
-                    struct locker_request *r,
-                    const struct lock_request *asked)
+void *operation_create(struct locker *l,
+                       size_t size,
+                       struct locker_request *r,
+                       const struct lock_request *asked)
 {
     size_t total = size + asked->owner.size + asked->data.size;
-    struct errand *e = mem_alloc_zero(total);
+    struct operation *e = mem_alloc_zero(total);
     e->locker = l;
     e->request = r;
     e->resp = r != NULL ? r->resp : 2;
     e->asked = *asked;
     e->asked.owner = bytes_copy((uint8_t *)e + size, asked->owner);
     e->asked.data = bytes_copy((uint8_t *)e + size + asked->owner.size, asked->data);
-    list_append(&l->errands, &e->link);
-    errand_charge(e, total);
+    list_append(&l->operations, &e->link);
+    operation_charge(e, total);
     if (r != NULL) {
-        r->errand = e;
+        r->operation = e;
     }
     return e;
 }
 
-static void forget_calls(struct errand *e)
+static void forget_calls(struct operation *e)
 {
     for (; e->call_count > 0; e->call_count--) {
         call_deinit(&e->calls[e->call_count - 1]);
     }
 }
 
-void errand_destroy(struct errand *e)
+void operation_destroy(struct operation *e)
 {
     if (e->deinit != NULL) {
         e->deinit(e);
@@ -164,41 +165,41 @@ void errand_destroy(struct errand *e)
     mem_free(e);
 }
 
-void errand_answer(struct errand *e)
+void operation_answer(struct operation *e)
 {
     struct locker_request *r = e->request;
     if (e->place != NULL) {
         router_end_barrier(e->locker->options.router, &e->place->barrier);
     }
     e->request = NULL;
-    r->errand = NULL;
+    r->operation = NULL;
     r->done(r);
 }
 
-void errand_finish(struct errand *e, struct bytes reply)
+void operation_finish(struct operation *e, struct bytes reply)
 {
     if (e->request != NULL) {
         buf_append_bytes(e->request->reply, reply);
-        errand_answer(e);
+        operation_answer(e);
     }
-    errand_destroy(e);
+    operation_destroy(e);
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-void errand_step(struct errand *e, uint32_t count_max, void (*next)(struct errand *e))
+void operation_step(struct operation *e, uint32_t count_max, void (*next)(struct operation *e))
 {
     ensure(e->busy_count == 0);
     forget_calls(e);
     if (count_max > e->call_capacity) {
-        errand_charge(e, (count_max - e->call_capacity) * sizeof e->calls[0]);
+        operation_charge(e, (count_max - e->call_capacity) * sizeof e->calls[0]);
         e->calls = mem_realloc(e->calls, count_max * sizeof e->calls[0]);
         e->call_capacity = count_max;
     }
     e->next = next;
 }
 
-bool errand_was_moved(const struct errand *e)
+bool operation_was_moved(const struct operation *e)
 {
     for (const struct call *c = e->calls; c < e->calls + e->call_count; c++) {
         if (c->outcome == REPLY_MOVED) {
@@ -210,25 +211,25 @@ bool errand_was_moved(const struct errand *e)
 
 static void on_placed(struct router_request *barrier)
 {
-    struct errand *e = container_of(barrier, struct errand_place, barrier)->errand;
+    struct operation *e = container_of(barrier, struct operation_place, barrier)->operation;
     if (barrier->outcome == ROUTER_DONE) {
         e->next(e);
         return;
     }
     mem_free(e->place);
     e->place = NULL;
-    errand_finish(e, (struct bytes){0}); /* The client has gone, and nothing has run. */
+    operation_finish(e, (struct bytes){0}); /* The client has gone, and nothing has run. */
 }
 
 static void on_called(struct call *c)
 {
-    struct errand *e = c->owner;
+    struct operation *e = c->owner;
     if (--e->busy_count > 0) {
         return;
     }
     if (c->outcome == REPLY_MOVED && e->is_in_order && call_has_place(c)) {
         e->place = mem_alloc(sizeof *e->place);
-        *e->place = (struct errand_place){{.stream = e->request->stream, .done = on_placed}, e};
+        *e->place = (struct operation_place){{.stream = e->request->stream, .done = on_placed}, e};
         router_submit_barrier(e->locker->options.router, &e->place->barrier);
         return;
     }
@@ -236,7 +237,7 @@ static void on_called(struct call *c)
 }
 
 /* Only the first call is in the client's stream, so that the others outlast a client that goes. */
-void errand_call(struct errand *e, uint32_t group, struct lock_request request)
+void operation_call(struct operation *e, uint32_t group, struct lock_request request)
 {
     struct locker *l = e->locker;
     ensure(e->call_count < e->call_capacity);
@@ -259,27 +260,28 @@ void errand_call(struct errand *e, uint32_t group, struct lock_request request)
     buf_clear(&l->argument, SCRATCH_BYTES_KEPT);
 }
 
-/* ---- errands of one step --------------------------------------------------------------------- */
+/* ---- operations of one step ---------------------------------------------------------------------
+ */
 
-static void pass_reply_on(struct errand *e);
+static void pass_reply_on(struct operation *e);
 
-static void ask_single(struct errand *e)
+static void ask_single(struct operation *e)
 {
     struct bytes name = e->asked.owner;
     if (lock_verb_has_names(e->asked.verb)) {
-        name = container_of(e, struct single, errand)->name;
+        name = container_of(e, struct single, operation)->name;
         lock_name_append(&e->locker->items, name);
     }
-    errand_step(e, 1, pass_reply_on);
-    errand_call(e, locker_group_of(e->locker, name), e->asked);
+    operation_step(e, 1, pass_reply_on);
+    operation_call(e, locker_group_of(e->locker, name), e->asked);
 }
 
-static void pass_reply_on(struct errand *e)
+static void pass_reply_on(struct operation *e)
 {
-    if (errand_was_moved(e)) {
+    if (operation_was_moved(e)) {
         ask_single(e);
     } else {
-        errand_finish(e, buf_bytes(&e->calls[0].reply));
+        operation_finish(e, buf_bytes(&e->calls[0].reply));
     }
 }
 
@@ -288,9 +290,9 @@ static void start_single(struct locker *l,
                          struct bytes name,
                          const struct lock_request *request)
 {
-    struct single *s = errand_create(l, sizeof *s + name.size, r, request);
+    struct single *s = operation_create(l, sizeof *s + name.size, r, request);
     s->name = bytes_copy(s + 1, name);
-    ask_single(&s->errand);
+    ask_single(&s->operation);
 }
 
 static void open_session(struct locker *l, struct locker_request *r, struct lock_request request)
@@ -337,7 +339,7 @@ enum locker_start locker_submit(struct locker *l,
 {
     enum locker_start how = start(l, r, order);
     if (how == LOCKER_IN_ORDER) {
-        r->errand->is_in_order = true;
+        r->operation->is_in_order = true;
     }
     return how;
 }
@@ -347,8 +349,8 @@ void locker_pass_times(struct locker *l, uint32_t group, uint64_t term, struct b
     const size_t most = (size_t)LOCK_STUBS_MAX * LOCK_STUB_BYTES;
     for (size_t at = 0; at < stubs.size && !l->is_stopped; at += most) {
         buf_append(&l->items, stubs.data + at, stubs.size - at < most ? stubs.size - at : most);
-        struct errand *e = errand_create(l, sizeof *e, NULL, &(struct lock_request){0});
-        errand_step(e, 1, errand_destroy);
-        errand_call(e, group, (struct lock_request){LOCK_TIMES, .number = term});
+        struct operation *e = operation_create(l, sizeof *e, NULL, &(struct lock_request){0});
+        operation_step(e, 1, operation_destroy);
+        operation_call(e, group, (struct lock_request){LOCK_TIMES, .number = term});
     }
 }

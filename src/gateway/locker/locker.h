@@ -1,6 +1,6 @@
 /*
  * The locker is the gateway's side of named locks. It carries out each order of a client as an
- * *errand*: one or more requests to the lock tables of groups. Each node has one.
+ * *operation*: one or more requests to the lock tables of groups. Each node has one.
  */
 #ifndef GATEWAY_LOCKER_LOCKER_H
 #define GATEWAY_LOCKER_LOCKER_H
@@ -27,7 +27,7 @@ struct locker *locker_create(const struct locker_options *options);
 void locker_stop(struct locker *l);
 /* Frees memory and answers nothing. The waits must still exist. Accepts NULL. */
 void locker_destroy(struct locker *l);
-/* Returns the bytes of memory that errands use. */
+/* Returns the bytes of memory that operations use. */
 uint64_t locker_memory(const struct locker *l);
 
 /* The caller owns the request and keeps it alive until done() is called. */
@@ -40,7 +40,7 @@ struct locker_request {
     struct buf *reply;            /* It stays empty if the stream was dropped before that. */
     void (*done)(struct locker_request *r);
     /* private */
-    struct errand *errand;
+    struct operation *operation;
 };
 
 enum locker_start {

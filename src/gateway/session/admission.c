@@ -291,7 +291,7 @@ void session_check_blocked_rights(struct session *session)
     }
 }
 
-static void mind_other_rights(struct session *session)
+static void apply_changed_rights(struct session *session)
 {
     session->multi.has_other_rights = session->multi.queue.count > 0;
     /* A ZooKeeper client comes back by itself, and its watches are then judged anew (ZK-12). */
@@ -331,7 +331,7 @@ static void follow_change(struct session *session)
     }
     c->user = user;
     if (!session->is_gone && !bytes_equal(buf_bytes(&old->rights), rights_of(session))) {
-        mind_other_rights(session);
+        apply_changed_rights(session);
     }
 }
 

@@ -473,7 +473,7 @@ static void on_noticed(struct waiter *waiter)
     }
 }
 
-void session_block_mind_users(struct session *session)
+void session_block_release(struct session *session)
 {
     if (session->block != NULL && session->block->is_held) {
         on_noticed(&session->block->waiter);
@@ -500,7 +500,7 @@ void session_block_interrupt(struct session *session, const char *error)
     }
 }
 
-void session_block_mind_end(struct session *session)
+void session_block_end_if_closed(struct session *session)
 {
     if (session_is_blocked(session) && session->has_ended && !session->is_gone) {
         reached("server: a waiter has left");
@@ -590,7 +590,7 @@ static void fall_asleep(struct session_block *b)
         finish(b);
         return;
     }
-    session_block_mind_end(session);
+    session_block_end_if_closed(session);
     if (session->server->is_in_grace || session->server->is_stopping) {
         session_stop_pop(session);
     }

@@ -45,14 +45,14 @@ void session_on_routed(struct router_request *route)
 }
 
 /* Applies the state of CLIENT REPLY and of tracking to a command that has started. */
-static void mind_client(struct session_request *r)
+static void apply_client_modes(struct session_request *r)
 {
     struct client *client = &r->session->client;
     r->is_silent = client->is_silent || client->is_skipping;
     client->is_skipping = client->will_skip;
     client->will_skip = false;
     if (client->tracker != NULL) {
-        session_tracking_mind(r);
+        session_tracking_update(r);
     }
 }
 
@@ -98,7 +98,7 @@ static bool run_local(struct session_request *r, const struct txn_command *c)
     r->started_us = env_now_us(session->server->env);
     bool was_monitor = session->client.is_monitor;
     session_run_handler(session, c, &r->reply);
-    enum session_multi_next next = session_multi_mind(r, c);
+    enum session_multi_next next = session_multi_advance(r, c);
     if (next == SESSION_MULTI_WAITS) {
         return false;
     }
@@ -106,7 +106,7 @@ static bool run_local(struct session_request *r, const struct txn_command *c)
     if (was_monitor && !session->client.is_monitor) {
         list_remove(&session->monitor_link);
     }
-    mind_client(r);
+    apply_client_modes(r);
     if (next == SESSION_MULTI_ANSWERED) {
         session_finish_local(r);
     }
@@ -122,7 +122,7 @@ static bool run_locker(struct session_request *r, const struct txn_command *c)
     if (is_good && order.wait_ms > 0 && session_pubsub_awaits_place(session)) {
         return false;
     }
-    mind_client(r);
+    apply_client_modes(r);
     if (is_good) {
         session_lock(r, &order, c);
     } else {
@@ -199,7 +199,7 @@ static void send_on(struct session_request *r,
 static void submit(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
-    mind_client(r);
+    apply_client_modes(r);
     if ((c->command->flags & COMMAND_BLOCKING) != 0 && session_block(r, c)) {
         return;
     }
@@ -268,7 +268,7 @@ static bool reject(struct session_request *r, const struct txn_command *c)
         command_stats_reject(&session->server->command_stats, command_find(c->args, c->arg_count));
     }
     session_multi_rejected(session, c, &r->reply);
-    mind_client(r);
+    apply_client_modes(r);
     session_finish(r, session->taken_us);
     return true;
 }
@@ -279,7 +279,7 @@ static bool gather(struct session_request *r, const struct txn_command *c)
     struct session *session = r->session;
     session_multi_add(session, c, &r->reply);
     r->is_of_multi = true;
-    mind_client(r);
+    apply_client_modes(r);
     session_finish(r, session->taken_us);
     return true;
 }
@@ -385,7 +385,7 @@ static bool prepare_and_start(struct session_request *r, const struct txn_comman
     } else if (sets_password || (script_is_refusal(result) && !is_queued(session, c->command))) {
         r->command = c->command;
         buf_append_bytes(&r->reply, result);
-        mind_client(r);
+        apply_client_modes(r);
         session_finish(r, env_now_us(session->server->env));
     } else {
         (void)start(r, prepared.command == &command_set_limit ? c : &prepared);

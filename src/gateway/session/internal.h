@@ -109,7 +109,7 @@ static inline struct txn_command session_blocked_command(const struct session *s
 }
 void session_block_interrupt(struct session *session, const char *error);
 /* Lets a pop go on that has had its notice while the users were not current. */
-void session_block_mind_users(struct session *session);
+void session_block_release(struct session *session);
 /* A blocking pop must follow the replies to earlier commands. A read of streams need not. */
 static inline bool session_is_blocking_pop(const struct command *command)
 {
@@ -121,7 +121,7 @@ bool session_block(struct session_request *r, const struct txn_command *c);
 /* Lets invalidations pass a reader that sleeps, once the earlier replies are out (STREAM-9). */
 void session_block_end_read(struct session *session);
 /* A client that has ended its input may be dead, so nothing is popped for it any more (WAIT-6). */
-void session_block_mind_end(struct session *session);
+void session_block_end_if_closed(struct session *session);
 bool session_is_popping(const struct session *session);
 /* Ends a session that is in a blocking pop, because the node stops (NODE-20). */
 void session_stop_pop(struct session *session);
@@ -136,7 +136,7 @@ bool session_level_awaits(struct session *session, const struct command *command
 bool session_level_wait(struct session *session);
 /* Lets the waiting commands try again if the node has just got its majority, its changes or its
  * users. */
-void server_mind_links(struct server *s);
+void server_resume_ready(struct server *s);
 /* Decides about a command while the node does not know cluster time. */
 enum admission session_await_time(struct session *session,
                                   const struct command *command,
@@ -165,7 +165,7 @@ bool session_pubsub_awaits_place(struct session *session);
 /* Returns true if the next command has to wait for the backlog, and must be run again. */
 bool session_pubsub_awaits_backlog(struct session *session);
 /* Lets the connections go on whose part of the backlog is done. */
-void server_mind_backlog(struct server *s);
+void server_resume_publishers(struct server *s);
 /* Passes on the refusals and messages that have come with a script's reply, and returns the reply
  * alone. */
 struct bytes session_pubsub_unwrap(struct session *session, struct bytes reply);
@@ -198,7 +198,7 @@ static inline void session_tracking_end_read(struct session_request *r)
     r->tracked_read = 0;
 }
 /* Call this once for each command of a client that has a tracker, after it has started. */
-void session_tracking_mind(struct session_request *r);
+void session_tracking_update(struct session_request *r);
 
 /* reply.c */
 static inline struct session_request *session_request_of(struct list *link)

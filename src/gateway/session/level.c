@@ -48,7 +48,7 @@ void server_set_missing(struct server *s, const char *missing)
     }
 }
 
-void server_mind_links(struct server *s)
+void server_resume_ready(struct server *s)
 {
     if (s->awaits_links && pubsub_has_majority(s->facts.pubsub)) {
         s->awaits_links = false;
@@ -66,7 +66,7 @@ void server_mind_links(struct server *s)
         s->awaits_users = false;
         try_all_again(s);
         list_each(link, &s->sessions) {
-            session_block_mind_users(session_of(link));
+            session_block_release(session_of(link));
         }
     }
 }

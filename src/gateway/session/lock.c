@@ -68,7 +68,7 @@ void session_lock(struct session_request *r,
     case LOCKER_IN_STEPS:
         if (order->wait_ms > 0) {
             (void)session_wait_block(r, AWAIT_LOCK, c);
-            session_block_mind_end(session);
+            session_block_end_if_closed(session);
         } else {
             session_wait_begin(session, AWAIT_LOCKER, r);
         }

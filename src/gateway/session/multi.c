@@ -115,9 +115,9 @@ static const char *refuse(const struct session *session,
 }
 
 /* SELECT takes effect only at EXEC, but commands queued after it must already use its database. */
-static void mind_select(struct session_multi *multi,
-                        const struct command *command,
-                        const struct bytes *args)
+static void follow_select(struct session_multi *multi,
+                          const struct command *command,
+                          const struct bytes *args)
 {
     int64_t database = 0;
     if (command->container == NULL && strcmp(command->name, "select") == 0 &&
@@ -147,7 +147,7 @@ void session_multi_add(struct session *session, const struct txn_command *c, str
             (unsigned)LIMIT_MULTI_BYTES);
         return;
     }
-    mind_select(multi, c->command, c->args);
+    follow_select(multi, c->command, c->args);
     resp_write_simple(reply, "QUEUED");
 }
 
@@ -212,7 +212,8 @@ static enum session_multi_next watch(struct session_request *r, const struct txn
     return SESSION_MULTI_GOES_ON;
 }
 
-enum session_multi_next session_multi_mind(struct session_request *r, const struct txn_command *c)
+enum session_multi_next session_multi_advance(struct session_request *r,
+                                              const struct txn_command *c)
 {
     struct session *session = r->session;
     enum client_wish wish = session->client.wish;

@@ -44,7 +44,8 @@ enum session_multi_next {
     SESSION_MULTI_WAITS,    /* leave the command in the input and run it again later */
 };
 /* Carries out the action that the command's handler requested in client.wish. */
-enum session_multi_next session_multi_mind(struct session_request *r, const struct txn_command *c);
+enum session_multi_next session_multi_advance(struct session_request *r,
+                                              const struct txn_command *c);
 
 /* Starts EXEC. The queued commands and watched keys move from the connection into r. */
 enum session_multi_next session_exec_start(struct session_request *r);

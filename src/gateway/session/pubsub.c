@@ -55,7 +55,7 @@ bool session_pubsub_awaits_backlog(struct session *session)
     return true;
 }
 
-void server_mind_backlog(struct server *s)
+void server_resume_publishers(struct server *s)
 {
     while (!list_is_empty(&s->ticketed) &&
            pubsub_has_reached(s->facts.pubsub, session_of_queue(s->ticketed.next)->pubsub.ticket)) {

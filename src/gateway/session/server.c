@@ -157,8 +157,8 @@ static void resume_deferred(struct server *s, void (*resume)(struct session *ses
 void server_resume(struct server *s, void (*resume)(struct session *session))
 {
     struct list turn;
-    server_mind_links(s);
-    server_mind_backlog(s);
+    server_resume_ready(s);
+    server_resume_publishers(s);
     resume_deferred(s, resume);
     list_take_all(&turn, &s->dirty);
     list_drain(link, &turn) {

@@ -82,7 +82,7 @@ void session_tracking_read_again(struct session_request *r, const struct txn_com
     }
 }
 
-void session_tracking_mind(struct session_request *r)
+void session_tracking_update(struct session_request *r)
 {
     struct client *c = &r->session->client;
     const char *container = r->command != NULL ? r->command->container : NULL;

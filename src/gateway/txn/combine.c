@@ -326,7 +326,7 @@ static void pass_error_on(const struct buf *error, struct txn *t)
 }
 
 /* A script that was killed must not run again, and no transaction waits for two timeouts. */
-static void mind_error(const struct combination *c, const struct txn *t)
+static void settle_after_error(const struct combination *c, const struct txn *t)
 {
     bool is_killed = txn_is_killed(t);
     bool is_late = is_timed_out(c) && c->replies.size > 0 &&
@@ -355,7 +355,7 @@ static void on_carrier_ends(struct txn_observer *observer, struct txn *t, enum t
     if (outcome == TXN_NOT_EXECUTED) {
         fiber_destroy(t->fiber); /* A paused script learns only as it ends that it was killed. */
         t->fiber = NULL;
-        mind_error(c, t);
+        settle_after_error(c, t);
     }
 }
 

@@ -203,7 +203,7 @@ void txn_large_run(struct txn *t)
     txn_fetch_run(t);
 }
 
-void txn_large_mind_failure(struct txn *t)
+void txn_large_escalate(struct txn *t)
 {
     bool is_long = t->steps >= LONG_STEPS && (t->plan.has_script || t->attempts > 0);
     txn_large_give_up(t);

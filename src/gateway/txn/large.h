@@ -37,7 +37,7 @@ void txn_large_run(struct txn *t);
 /* Aborts the pieces of an attempt that will not ask for the votes on its head. */
 void txn_large_give_up(struct txn *t);
 /* Lets a transaction that is large or long lock its databases in its next attempt (PIECE-6). */
-void txn_large_mind_failure(struct txn *t);
+void txn_large_escalate(struct txn *t);
 void txn_large_destroy(struct txn *t);
 /* On the fiber: sends a piece, with TXN_IS_EFFECTS or TXN_WAITS_FOR_LOCKS as its flag. */
 MUST_CHECK bool txn_large_send_piece(struct txn *t, struct plan_group *share, unsigned flag);

@@ -155,7 +155,7 @@ static bool run_one(struct txn *t, struct view *view, const struct txn_command *
     t->growth |= command_needs_room(c->command) ? TXN_IS_DENIABLE : 0u;
     view_select(view, c->database);
     enum command_result result = run_command(t, &call);
-    script_runner_mind_guard(&t->runner, call.command, result);
+    script_runner_note_guard(&t->runner, call.command, result);
     return result == COMMAND_ERROR;
 }
 

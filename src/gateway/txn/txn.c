@@ -451,7 +451,7 @@ void txn_again(struct txn *t)
     }
     uint64_t pause_ms = txn_delay_ms(t->m, t->attempts, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
     bool needs_plan = txn_needs_plan(t); /* That is no sign of busy keys. */
-    (needs_plan ? txn_large_give_up : txn_large_mind_failure)(t);
+    (needs_plan ? txn_large_give_up : txn_large_escalate)(t);
     t->phase = TXN_PHASE_PAUSING;
     t->steps = 0;
     t->attempts += needs_plan ? 0 : 1;

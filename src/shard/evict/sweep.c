@@ -409,7 +409,7 @@ static void fetch_indexed(struct sweep *w)
     struct bytes key;
     w->fetch = (struct store_fetch){
         .done = on_fetched,
-        .haste = STORE_HASTE_AHEAD,
+        .priority = STORE_PRIORITY_AHEAD,
         .bytes_max = STORE_HEADS_READ_BYTES,
     };
     for (size_t at = 0; store_keys_next(buf_bytes(&w->sample->indexed), &at, &key);) {
@@ -511,7 +511,7 @@ static void begin_sample(struct sweep *w, uint8_t database, uint64_t quota)
     w->sample = sample;
     w->fetch = (struct store_fetch){
         .done = on_fetched,
-        .haste = STORE_HASTE_AHEAD, /* Writes would otherwise wait behind cold reads. */
+        .priority = STORE_PRIORITY_AHEAD, /* Writes would otherwise wait behind cold reads. */
         .is_seek = true,
         .same_bytes = ROW_KEY_SPACE_BYTES,
         .rows_wanted = rows,

@@ -460,7 +460,7 @@ static enum command_result run_next(struct run *r, const struct shard_command *c
     enum command_result result = (c->command->flags & COMMAND_SCRIPT) != 0
                                      ? c->command->handler(&call)
                                      : run_command(&r->runner, &call);
-    script_runner_mind_guard(&r->runner, c->command, result);
+    script_runner_note_guard(&r->runner, c->command, result);
     return result;
 }
 

@@ -66,7 +66,7 @@ TEST(written_back_entries_trail)
     world_destroy(w);
 }
 
-/* A snapshot on its way: what follows it stays in memory. The sender minds the limit. */
+/* A snapshot on its way: what follows it stays in memory. The sender keeps to the limit. */
 TEST(entries_behind_a_snapshot_stay)
 {
     struct node *leader = NULL;

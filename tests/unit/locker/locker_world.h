@@ -208,7 +208,7 @@ static inline void world_free(void)
 
 #define CHECK_ASKED(text) (CHECK_BYTES(buf_bytes(&w.asked), TEXT(text)), buf_clear(&w.asked, 0))
 
-/* Checks the client's reply, and that nothing of the errand is left. */
+/* Checks the client's reply, and that nothing of the operation is left. */
 #define FINISH(text)                                                                               \
     (CHECK_ASKED(""),                                                                              \
      CHECK(w.is_done && w.call_count == 0 && w.barrier == NULL),                                   \

@@ -222,7 +222,7 @@ TEST(an_interrupt_never_answers_from_inside)
     FINISH(NIL);
 }
 
-TEST(a_stopped_locker_frees_its_errands)
+TEST(a_stopped_locker_frees_its_operations)
 {
     start_waiting(5000);
     locker_stop(w.locker);

@@ -1,4 +1,4 @@
-/* Tests the errands about sessions, the lists, and those of one step, with scripted answers. */
+/* Tests the operations about sessions, the lists, and those of one step, with scripted answers. */
 #include "locker_world.h"
 
 #define GROUP_2 "35184372088832" /* the cursor at which it begins */

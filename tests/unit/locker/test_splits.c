@@ -1,4 +1,4 @@
-/* Tests errands while groups split. The slots of f, b and c are 3168, 3300 and 7365. */
+/* Tests operations while groups split. The slots of f, b and c are 3168, 3300 and 7365. */
 #include "locker_world.h"
 
 #define C_MOVES 7168u

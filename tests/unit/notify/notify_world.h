@@ -77,7 +77,7 @@ static inline void on_watch(void *owner, uint32_t group, struct changes *out)
     }
 }
 
-static inline void on_hasten(void *owner, uint32_t group)
+static inline void on_catch_up(void *owner, uint32_t group)
 {
     (void)group;
     ((struct member *)owner)->questions++;
@@ -133,7 +133,7 @@ static inline void member_start(struct member *m)
         .slots = &m->slots,
         .look = on_look,
         .watch = on_watch,
-        .hasten = on_hasten,
+        .catch_up = on_catch_up,
         .source = on_source,
         .is_staying = is_staying,
         .channels = &m->channels,

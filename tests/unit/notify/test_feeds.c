@@ -189,7 +189,7 @@ TEST(a_follower_asks_what_is_committed)
     w->near.replica.awaits_commit = true;
     CHECK(!notify_ask(w->near.notify));
     for (rest(w); !notify_is_ready(w->near.notify) && w->near.questions < 100; rest(w)) {
-        fake_env_advance(&w->near.env, NOTIFY_HASTE_MS);
+        fake_env_advance(&w->near.env, NOTIFY_POLL_MS);
     }
     CHECK(w->near.questions > 0 && w->near.questions < 100);
     world_stop(w);

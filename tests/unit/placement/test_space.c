@@ -1,4 +1,4 @@
-/* Tests how the planner minds the sizes of groups and the capacities of nodes. */
+/* Tests how the planner considers the sizes of groups and the capacities of nodes. */
 #include "base/prng.h"
 #include "map_world.h"
 #include "placement/space.h"

@@ -259,7 +259,7 @@ TEST(a_rehearsal_saves_the_pause)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-static bool is_stock_changed;
+static bool is_count_changed;
 
 static void on_key_changed(void *owner,
                            uint8_t database,
@@ -267,10 +267,10 @@ static void on_key_changed(void *owner,
                            enum object_type type)
 {
     (void)owner;
-    is_stock_changed = database == 0 && bytes_equal_text(*key, "s") && type == OBJECT_TYPE_STREAM;
+    is_count_changed = database == 0 && bytes_equal_text(*key, "s") && type == OBJECT_TYPE_STREAM;
 }
 
-TEST(the_stock_of_a_consumer_group_is_found_without_a_cache)
+TEST(the_count_of_a_consumer_group_is_found_without_a_cache)
 {
     struct awaited_key awaited = {OBJECT_TYPE_STREAM,
                                   .has_group = true,
@@ -300,15 +300,15 @@ TEST(the_stock_of_a_consumer_group_is_found_without_a_cache)
     awaited_key_append(&name, &awaited);
     /* The object, the page of the group and that of its last entry take a fetch each. */
     for (unsigned i = 0; i < 3; i++) {
-        CHECK(shard_stock(w.shard, buf_bytes(&name)).is_unknown);
+        CHECK(shard_available(w.shard, buf_bytes(&name)).is_unknown);
         store_flush(&w.store);
-        for (is_stock_changed = false; !is_stock_changed;) {
+        for (is_count_changed = false; !is_count_changed;) {
             CHECK(fake_env_run(&w.env));
         }
     }
-    struct shard_stock stock = shard_stock(w.shard, buf_bytes(&name));
-    CHECK(!stock.is_unknown && stock.count == 2);
-    CHECK(shard_stock(w.shard, bytes_of(name.data, name.size - 2)).is_wrong);
+    struct shard_available available = shard_available(w.shard, buf_bytes(&name));
+    CHECK(!available.is_unknown && available.count == 2);
+    CHECK(shard_available(w.shard, bytes_of(name.data, name.size - 2)).is_wrong);
     buf_deinit(&name);
     world_stop(&w);
 }

@@ -74,9 +74,9 @@ static void reader_done(struct store_fetch *fetch)
 static void reader_start(struct reader *r,
                          struct world *w,
                          unsigned number,
-                         enum store_priority haste)
+                         enum store_priority priority)
 {
-    *r = (struct reader){.fetch = {.done = reader_done, .haste = haste}, .w = w};
+    *r = (struct reader){.fetch = {.done = reader_done, .priority = priority}, .w = w};
     (void)snprintf(r->name, sizeof r->name, "%u", number);
     store_fetch_add(&r->fetch, bytes_of_text("a"));
     store_fetch_start(&w->store, &r->fetch);
@@ -94,11 +94,11 @@ TEST(readers_wait_in_order_and_writes_do_not)
     struct reader readers[STORE_READS_MAX + 3];
     world_init(&w);
     for (unsigned i = 0; i < STORE_READS_MAX + 2; i++) {
-        reader_start(&readers[i], &w, i, STORE_HASTE_NONE);
+        reader_start(&readers[i], &w, i, STORE_PRIORITY_READ);
     }
     CHECK_EQ(w.env.job_count, STORE_READS_MAX);
     CHECK_EQ(last_job(&w)->crew, ENV_CREW_READ);
-    reader_start(&readers[STORE_READS_MAX + 2], &w, 99, STORE_HASTE_APPLY);
+    reader_start(&readers[STORE_READS_MAX + 2], &w, 99, STORE_PRIORITY_APPLY);
     CHECK_EQ(w.env.job_count, STORE_READS_MAX + 1);
     CHECK_EQ(last_job(&w)->crew, ENV_CREW_APPLY);
     for (unsigned i = 0; i < STORE_READS_MAX; i++) {
@@ -129,7 +129,7 @@ TEST(long_fetch_is_read_in_pieces)
     }
     store_fetch_start(&w.store, &w.fetch);
     struct reader other;
-    reader_start(&other, &w, 1, STORE_HASTE_NONE);
+    reader_start(&other, &w, 1, STORE_PRIORITY_READ);
     CHECK(fake_env_run(&w.env));
     CHECK(fake_env_run(&w.env));
     CHECK_TEXT(fake_env_events(&w.env), "1\n");

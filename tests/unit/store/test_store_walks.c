@@ -122,7 +122,7 @@ static void random_fetch(struct world *w)
     }
     *r = (struct reader){.world = w, .is_busy = true};
     r->fetch.done = fetched;
-    r->fetch.haste = (enum store_priority)prng_below(&w->prng, STORE_HASTE_COUNT);
+    r->fetch.priority = (enum store_priority)prng_below(&w->prng, STORE_PRIORITY_COUNT);
     r->fetch.is_seek = true;
     r->fetch.same_bytes = prng_below(&w->prng, GENERATION_BYTES + 1);
     r->fetch.passed_max = prng_chance(&w->prng, 500) ? 1 + prng_below(&w->prng, 2500) : 0;

@@ -31,18 +31,18 @@ struct client {
 struct world {
     struct member members[NODES + 1];
     struct client clients[CLIENTS];
-    struct wait_stock stock;
+    struct wait_available available;
     struct stats stats;
     unsigned looks;
     char events[64]; /* the digit of each client with a notice, and a `t` for each timeout */
 };
 
-static struct wait_stock on_stock(void *owner, uint32_t group, struct bytes name)
+static struct wait_available on_available(void *owner, uint32_t group, struct bytes name)
 {
     struct world *w = ((struct member *)owner)->world;
     (void)group;
     w->looks++;
-    return bytes_equal(name, NAME) ? w->stock : (struct wait_stock){0};
+    return bytes_equal(name, NAME) ? w->available : (struct wait_available){0};
 }
 
 static bool on_has_room(void *owner, uint32_t node, bool is_late)
@@ -153,7 +153,7 @@ static struct world *world_start(void)
             .stats = &w->stats,
             .node = node,
             .slots = &m->slots,
-            .stock = on_stock,
+            .available = on_available,
             .channels = &m->channels,
             .owner = m,
         });
@@ -223,7 +223,7 @@ static struct world *world_with(const char *nodes)
 
 static void push(struct world *w, uint64_t count)
 {
-    w->stock.count += count;
+    w->available.count += count;
     for (uint32_t node = 1; node <= NODES; node++) {
         waits_filled(w->members[node].waits, NAME);
     }
@@ -231,14 +231,14 @@ static void push(struct world *w, uint64_t count)
 
 static void take(struct world *w, unsigned client, uint64_t count)
 {
-    w->stock.count -= count;
+    w->available.count -= count;
     end(w, client);
 }
 
 TEST(a_prefix_wakes_the_queues_under_it_with_one_look)
 {
     struct world *w = world_with("123");
-    w->stock.count = UINT64_MAX;
+    w->available.count = UINT64_MAX;
     w->looks = 0;
     waits_filled_all(w->members[1].waits, bytes_of_text("ja"));
     waits_filled_all(w->members[1].waits, bytes_of_text("jobs2"));
@@ -332,7 +332,7 @@ TEST(a_waiter_that_was_too_slow_keeps_its_place)
     struct world *w = world_with("32");
     push(w, 1);
     CHECK_TEXT(happened(w), "0");
-    w->stock.count = 0;
+    w->available.count = 0;
     waits_again(waits_of(w, 0), &w->clients[0].waiter);
     CHECK_TEXT(happened(w), "");
     push(w, 1);
@@ -368,10 +368,10 @@ TEST(what_a_transaction_has_taken_wakes_nobody)
         struct world *w = world_with("23");
         push(w, 1);
         CHECK_TEXT(happened(w), "0");
-        w->stock.is_unsettled = true;
+        w->available.is_unsettled = true;
         end(w, 0);
         CHECK_TEXT(happened(w), "");
-        w->stock.is_unsettled = sequel != IS_ABORTED;
+        w->available.is_unsettled = sequel != IS_ABORTED;
         if (sequel == IS_WRITTEN) {
             push(w, 0);
         }
@@ -423,7 +423,7 @@ TEST(a_deposed_leader_wins_no_waiter_back)
     lead(w, 2, 2);
     set_link(w, 1, 3, true);
     settle(w);
-    w->stock.count = 1;
+    w->available.count = 1;
     waits_filled(w->members[2].waits, NAME);
     CHECK_TEXT(happened(w), "0");
     world_stop(w);
@@ -432,22 +432,22 @@ TEST(a_deposed_leader_wins_no_waiter_back)
 TEST(only_a_newcomer_is_told_of_the_wrong_thing)
 {
     struct world *w = world_with("2");
-    w->stock = (struct wait_stock){.is_unsettled = true};
+    w->available = (struct wait_available){.is_unsettled = true};
     begin(w, 1, 3, 1, 0);
     CHECK(!waiter_has_slept(&w->clients[1].waiter));
-    w->stock = (struct wait_stock){.is_wrong = true};
+    w->available = (struct wait_available){.is_wrong = true};
     pass(w, 10);
     CHECK_TEXT(happened(w), "1");
     world_stop(w);
 }
 
-TEST(an_unknown_stock_is_looked_at_when_it_is_known)
+TEST(an_unknown_count_is_looked_at_when_it_is_known)
 {
     struct world *w = world_start();
-    w->stock = (struct wait_stock){.count = 1, .is_unknown = true};
+    w->available = (struct wait_available){.count = 1, .is_unknown = true};
     begin(w, 0, 2, 1, 0);
     CHECK_TEXT(happened(w), "");
-    w->stock.is_unknown = false;
+    w->available.is_unknown = false;
     push(w, 0);
     CHECK_TEXT(happened(w), "0");
     world_stop(w);

@@ -18,13 +18,13 @@ static bool owns(const struct shard *s, struct bytes key)
 static bool count(struct shard *s,
                   const struct awaited_key *awaited,
                   struct store_fetch *fetch,
-                  struct shard_stock *stock)
+                  struct shard_available *available)
 {
     struct view_local *v = &s->reads.view;
     shard_view_begin(s, v, awaited->database);
     v->execution = (struct execution){.work_max = UINT64_MAX};
     v->looked_up = fetch;
-    enum status status = awaited_count(&v->base, awaited, &stock->count, &stock->is_wrong);
+    enum status status = awaited_count(&v->base, awaited, &available->count, &available->is_wrong);
     v->looked_up = NULL;
     if (v->damage != STATUS_OK) {
         shard_halt_damaged(s, v->damage);
@@ -46,23 +46,23 @@ static void fetch_missed(struct shard *s);
 
 static void on_fetched(struct store_fetch *fetch)
 {
-    struct shard *s = container_of(fetch, struct shard, stock.fetch);
+    struct shard *s = container_of(fetch, struct shard, available.fetch);
     const struct omap_node *at = NULL;
     struct omap_item item;
-    ensure(s->stock.fetching.count > 0);
+    ensure(s->available.fetching.count > 0);
     store_fetch_deinit(fetch);
-    while (omap_next(&s->stock.fetching, &at, &item)) {
+    while (omap_next(&s->available.fetching, &at, &item)) {
         struct awaited_key awaited = awaited_of(item.key);
         s->options.key_changed(s->options.owner, awaited.database, &awaited.key, awaited.type);
     }
-    omap_deinit(&s->stock.fetching);
+    omap_deinit(&s->available.fetching);
     fetch_missed(s);
 }
 
 /* The rows on the way to a missed page are fetched again, so that no cache is too small for it. */
 static void fetch_missed(struct shard *s)
 {
-    struct stock_fetch *f = &s->stock;
+    struct available_fetch *f = &s->available;
     struct omap_item item;
     if (f->fetching.count > 0 || f->missed.count == 0 || s->is_stopped) {
         return;
@@ -71,7 +71,7 @@ static void fetch_missed(struct shard *s)
     while (f->fetching.count < FETCH_KEYS_MAX && omap_seek(&f->missed, bytes_of_text(""), &item)) {
         struct awaited_key awaited = awaited_of(item.key);
         if (owns(s, awaited.key)) {
-            (void)count(s, &awaited, &f->fetch, &(struct shard_stock){0});
+            (void)count(s, &awaited, &f->fetch, &(struct shard_available){0});
             omap_put(&f->fetching, item.key, NULL);
         }
         omap_remove(&f->missed, item.key);
@@ -81,31 +81,32 @@ static void fetch_missed(struct shard *s)
     }
 }
 
-void shard_stock_deinit(struct shard *s)
+void shard_available_deinit(struct shard *s)
 {
-    store_fetch_deinit(&s->stock.fetch);
-    omap_deinit(&s->stock.missed);
-    omap_deinit(&s->stock.fetching);
+    store_fetch_deinit(&s->available.fetch);
+    omap_deinit(&s->available.missed);
+    omap_deinit(&s->available.fetching);
 }
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
-struct shard_stock shard_stock(struct shard *s, struct bytes name)
+struct shard_available shard_available(struct shard *s, struct bytes name)
 {
     struct awaited_key awaited;
     if (!awaited_key_read(name, &awaited)) {
-        return (struct shard_stock){.is_wrong = true};
+        return (struct shard_available){.is_wrong = true};
     }
     if (!owns(s, awaited.key)) {
-        return (struct shard_stock){.is_unknown = true}; /* Its waiters will leave for the child. */
+        return (struct shard_available){.is_unknown =
+                                            true}; /* Its waiters will leave for the child. */
     }
-    struct shard_stock stock = {.is_locked =
-                                    lock_queue_may_change(s, awaited.database, awaited.key)};
-    if (!count(s, &awaited, NULL, &stock)) {
+    struct shard_available available = {
+        .is_locked = lock_queue_may_change(s, awaited.database, awaited.key)};
+    if (!count(s, &awaited, NULL, &available)) {
         reached("shard: the row of an awaited key is not cached");
-        stock.is_unknown = true;
-        omap_put(&s->stock.missed, name, NULL);
+        available.is_unknown = true;
+        omap_put(&s->available.missed, name, NULL);
         fetch_missed(s);
     }
-    return stock;
+    return available;
 }
