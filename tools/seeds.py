@@ -138,7 +138,7 @@ PLANS = [
             "src/evict/",
             "src/shard/evict/",
             "src/node/node_eviction",
-            "src/gateway/txn/window",
+            "src/gateway/txn/vote/window",
             "sim/clients/cache/",
         ],
         quotas={"runs with evictions": {"evictions": 35, "upgraded": 1, "*": 3}},

@@ -1,4 +1,4 @@
-/* Kills gateways in each step of a combination (src/gateway/txn/combine.h), and notes the steps. */
+/* Kills gateways in each step of a combination (src/gateway/txn/combine/), and notes the steps. */
 #ifndef SIM_FAULTS_CARRIERS_H
 #define SIM_FAULTS_CARRIERS_H
 

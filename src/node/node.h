@@ -12,7 +12,7 @@
 #include "cluster/rebuild.h"
 #include "env/env.h"
 #include "evict/settings.h"
-#include "gateway/txn/combine.h"
+#include "gateway/txn/combine/combine.h"
 
 #define NODE_OS_BYTES 256u
 

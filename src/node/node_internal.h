@@ -13,7 +13,7 @@
 #include "evict/disk_limit.h"
 #include "front/front.h"
 #include "gateway/router/router.h"
-#include "gateway/txn/combine.h"
+#include "gateway/txn/combine/combine.h"
 #include "keyspace/loans.h"
 #include "log/log.h"
 #include "metrics/rates.h"

@@ -36,7 +36,7 @@ WAIT_KEYS_BYTES = 16 << 20
 KEY_BYTES = 64 << 10
 COMMAND_KEYS = 65536
 NAME_EXTRA_BYTES = 2
-ABSENCE_KEYS = 64  # of src/gateway/txn/absence.h
+ABSENCE_KEYS = 64  # of src/gateway/txn/vote/absence.h
 
 KEY, OTHER_KEY = keys_of_all_groups(GROUPS, "queue").values()
 PASSING = ("CLUSTERDOWN", "TRYAGAIN", "UNKNOWNRESULT")

@@ -209,7 +209,7 @@ def test_groups_together_copy_as_much_as_one():
         check_eq(client.call("COPY", "{b}", "{a}3"), refusal, "COPY beyond the limit")
 
 
-@long("src/gateway/txn/transfer", "src/shard/txn/staging")
+@long("src/gateway/txn/fetched/transfer", "src/shard/txn/staging")
 def test_rename_beyond_the_limit_of_a_copy():
     """The node is killed during the first RENAME, whose target is in a group without keys."""
     count = 130

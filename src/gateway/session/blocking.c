@@ -27,7 +27,7 @@
 #include "command/types/awaited.h"
 #include "data/slot.h"
 #include "gateway/session/internal.h"
-#include "gateway/txn/absence.h"
+#include "gateway/txn/vote/absence.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 

@@ -505,7 +505,7 @@ void txn_again(struct txn *t);
 /* Restarts a transaction whose last call has met a split. Call it from that call's done(). */
 void txn_moved(struct txn *t);
 
-/* absence.c */
+/* vote/absence.c */
 void absence_deinit(struct txn_manager *m);
 
 /* replan.c */
@@ -600,7 +600,7 @@ MUST_CHECK bool whole_merge_walk(struct whole_walks *walks,
                                  uint32_t part_count,
                                  struct buf *out);
 
-/* prepare.c */
+/* vote/prepare.c */
 /* Gives the transaction an attempt that has sent nothing. Returns false if too many are open. */
 MUST_CHECK bool txn_attempt_open(struct txn *t);
 /* Asks for the votes, on the attempt that is open or on a new one. */
@@ -635,14 +635,14 @@ void txn_commit_all(struct txn_manager *m);
 /* Returns the state that `dougong transactions` shows. */
 const char *txn_attempt_state(const struct txn_attempt *attempt);
 
-/* answer.c */
+/* vote/answer.c */
 enum txn_outcome txn_answer_commit(struct txn *t, const struct txn_attempt *attempt);
 /* Returns false if the votes call for another attempt instead of an answer. */
 bool txn_answer_abort(struct txn *t,
                       const struct txn_attempt *attempt,
                       enum txn_outcome *out_outcome);
 
-/* cut.c */
+/* vote/cut.c */
 bool txn_is_cut(const struct txn *t);
 /* Probes all groups, and then starts the vote. */
 void txn_cut_begin(struct txn *t);
@@ -675,7 +675,7 @@ void txn_create_reads(struct txn *t);
 /* Frees the readings, none of which may be busy. */
 void txn_forget_reads(struct txn *t);
 
-/* join_scripts.c */
+/* combine/join_scripts.c */
 /* Lets later txns join a SCRIPT txn, and returns their number. */
 uint32_t txn_join(struct txn *t);
 void txn_append_joined(const struct txn *t, struct buf *body);
@@ -684,7 +684,7 @@ void txn_split(struct txn *t);
 /* Finishes t and those that have joined it: each with the next reply, or all with one error. */
 void txn_finish_joined(struct txn *t, enum txn_outcome outcome, struct bytes replies);
 
-/* run_fetched.c */
+/* fetched/run.c */
 /* Runs the commands on the fetched rows, then starts a vote or a validation. */
 void txn_gateway_run(struct txn *t);
 /* On the fiber: runs the commands once, and keeps the effects if no row was missing. */
@@ -706,12 +706,12 @@ void txn_gateway_watched(struct txn *t, struct omap *out_watched);
 /* Answers the client after validation has succeeded. */
 void txn_gateway_answer(struct txn *t);
 
-/* recover.c */
+/* vote/recover.c */
 void txn_recover_init(struct txn_manager *m);
 /* Removes an id from the set of running recoveries. */
 void txn_recover_forget(struct txn_manager *m, const struct txn_id *id);
 
-/* watermark.c */
+/* vote/watermark.c */
 void txn_watermark_init(struct txn_manager *m);
 /* Schedules a search for groups that have not confirmed the current finished watermark. */
 void txn_watermark_changed(struct txn_manager *m);

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/glob.h"
 #include "base/mem.h"
-#include "gateway/txn/large.h"
+#include "gateway/txn/fetched/large.h"
 
 /* ---- what the client has asked for ----------------------------------------------------------- */
 

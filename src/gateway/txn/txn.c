@@ -7,8 +7,8 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/mem.h"
-#include "gateway/txn/large.h"
-#include "gateway/txn/window.h"
+#include "gateway/txn/fetched/large.h"
+#include "gateway/txn/vote/window.h"
 #include "protocol/resp_writer.h"
 
 static void on_timer(struct env_timer *timer);

@@ -8,7 +8,7 @@
 #include <inttypes.h>
 
 #include "base/assert.h"
-#include "gateway/txn/absence.h"
+#include "gateway/txn/vote/absence.h"
 #include "harness.h"
 
 #define FAKE_TXN_MAX 8u

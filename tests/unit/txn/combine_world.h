@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #include "command/script/script.h"
-#include "gateway/txn/combine.h"
+#include "gateway/txn/combine/combine.h"
 #include "shard/shard_world.h"
 
 #define GROUPS 4u

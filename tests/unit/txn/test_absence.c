@@ -1,5 +1,5 @@
 /* Node 1 pops from d, in group 3, while b and c of groups 1 and 2 are absent. */
-#include "gateway/txn/absence.h"
+#include "gateway/txn/vote/absence.h"
 #include "whole_session.h"
 
 static struct world world;

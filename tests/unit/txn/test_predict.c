@@ -1,4 +1,4 @@
-#include "gateway/txn/predict.h"
+#include "gateway/txn/fetched/predict.h"
 #include "harness.h"
 #include "protocol/resp_writer.h"
 

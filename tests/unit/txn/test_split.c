@@ -3,8 +3,8 @@
  * without a split (SPLIT-10 to SPLIT-12). Keys j n leave group 1, and keys k o leave group 2.
  */
 #include "combine_world.h"
-#include "gateway/txn/absence.h"
 #include "gateway/txn/internal.h"
+#include "gateway/txn/vote/absence.h"
 #include "shard/txn/participant.h"
 
 #define MOMENTS 6u

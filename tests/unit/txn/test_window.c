@@ -1,7 +1,7 @@
 /* These tests show how much the open votes of a gateway may add under a limit (EVICT-17). */
 #include "combine_world.h"
 #include "evict/census.h"
-#include "gateway/txn/window.h"
+#include "gateway/txn/vote/window.h"
 
 #define WINDOW_BYTES 10000u
 #define SOON_MS 30u

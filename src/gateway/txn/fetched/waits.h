@@ -1,13 +1,13 @@
 /*
- * A transaction that has a script or is large runs as straight code on the fiber of run_fetched.c,
+ * A transaction that has a script or is large runs as straight code on the fiber of run.c,
  * and waits there for the groups whenever it lacks a row or a page. Only the files of
  * src/gateway/txn include this header.
  */
-#ifndef GATEWAY_TXN_WAITS_H
-#define GATEWAY_TXN_WAITS_H
+#ifndef GATEWAY_TXN_FETCHED_WAITS_H
+#define GATEWAY_TXN_FETCHED_WAITS_H
 
+#include "gateway/txn/fetched/predict.h"
 #include "gateway/txn/internal.h"
-#include "gateway/txn/predict.h"
 
 /* A script gets this much more time for each key that it has needed or listed. */
 #define TXN_KEY_US 50u
@@ -50,7 +50,7 @@ struct txn_run {
     struct run_group *groups[];      /* by txn_run_place; each is NULL until it is needed */
 };
 
-/* waits.c */
+/* fetched/waits.c */
 /* Readies t->run for an attempt, and creates it for the first. */
 void txn_run_begin(struct txn *t);
 void txn_run_destroy(struct txn *t);

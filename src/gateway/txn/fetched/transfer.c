@@ -4,7 +4,7 @@
  * answer and one piece at a time, whatever the object's size.
  */
 #include "base/codec.h"
-#include "gateway/txn/large.h"
+#include "gateway/txn/fetched/large.h"
 
 /* Up to this size RENAME copies pages, which takes fewer rounds and involves no other group. */
 #define COPIED_BYTES_MAX (16u * MIB)

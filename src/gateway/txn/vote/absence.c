@@ -9,7 +9,7 @@
  * that id (ABSENCE-1). A recovering node needs that vote before it frees the keys, because no other
  * participant can say no any more. So the keys are absent whenever such a command runs.
  */
-#include "gateway/txn/absence.h"
+#include "gateway/txn/vote/absence.h"
 
 #include "base/assert.h"
 #include "base/codec.h"

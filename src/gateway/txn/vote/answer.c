@@ -1,6 +1,6 @@
 /* This file turns the votes of a decided attempt into the client's answer. */
 #include "base/mem.h"
-#include "gateway/txn/large.h"
+#include "gateway/txn/fetched/large.h"
 
 /* Returns the replies that came with a vote. They are valid until the part sends again. */
 static struct bytes replies_of(const struct txn_part *part, uint32_t *out_count)

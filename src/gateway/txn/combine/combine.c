@@ -7,13 +7,13 @@
  * A combination runs as an ordinary transaction, its carrier. Nothing here is needed for isolation,
  * which comes from the locks in the groups, so keys are told apart only by a hash.
  */
-#include "gateway/txn/combine.h"
+#include "gateway/txn/combine/combine.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "data/row.h"
-#include "gateway/txn/member.h"
-#include "gateway/txn/window.h"
+#include "gateway/txn/combine/member.h"
+#include "gateway/txn/vote/window.h"
 
 #define BUCKETS 16384u
 /* Later combinations wait at most so long for a running one, which may be stuck on another key. */

@@ -1,5 +1,5 @@
 /* This file lets the fiber of a transaction ask groups, and wait for their answers. */
-#include "gateway/txn/waits.h"
+#include "gateway/txn/fetched/waits.h"
 
 #include <inttypes.h>
 

@@ -2,8 +2,8 @@
  * An absence lock keeps some keys absent for a short time, so that commands in one other group, its
  * target, may rely on that without a vote of their own. All clients of a gateway share it.
  */
-#ifndef GATEWAY_TXN_ABSENCE_H
-#define GATEWAY_TXN_ABSENCE_H
+#ifndef GATEWAY_TXN_VOTE_ABSENCE_H
+#define GATEWAY_TXN_VOTE_ABSENCE_H
 
 #include "gateway/txn/txn.h"
 

@@ -4,7 +4,7 @@
  * further attempt starts by reserving and fetching those.
  */
 #include "base/assert.h"
-#include "gateway/txn/waits.h"
+#include "gateway/txn/fetched/waits.h"
 
 bool txn_used_note_versions(struct txn *t, struct bytes keys, struct bytes versions)
 {

@@ -2,8 +2,8 @@
  * What a vote will add is in no leader's window between its PREPARE and its COMMIT. So under
  * maxmemory a transaction first claims those bytes in a window of its gateway (EVICT-17).
  */
-#ifndef GATEWAY_TXN_WINDOW_H
-#define GATEWAY_TXN_WINDOW_H
+#ifndef GATEWAY_TXN_VOTE_WINDOW_H
+#define GATEWAY_TXN_VOTE_WINDOW_H
 
 #include "gateway/txn/internal.h"
 

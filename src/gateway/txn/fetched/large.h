@@ -1,13 +1,13 @@
 /*
  * A large transaction has too many keys for one entry, or needs whole databases. All of an attempt
- * up to the vote is straight code on the fiber of run_fetched.c, which waits there for the groups:
+ * up to the vote is straight code on the fiber of run.c, which waits there for the groups:
  * it locks databases, fetches rows, runs the commands and sends their effects in pieces (PIECE-1).
  * Only the files of src/gateway/txn include this header.
  */
-#ifndef GATEWAY_TXN_LARGE_H
-#define GATEWAY_TXN_LARGE_H
+#ifndef GATEWAY_TXN_FETCHED_LARGE_H
+#define GATEWAY_TXN_FETCHED_LARGE_H
 
-#include "gateway/txn/waits.h"
+#include "gateway/txn/fetched/waits.h"
 
 struct large_group {
     struct call renewal;
@@ -27,7 +27,7 @@ struct txn_large {
     struct large_group groups[];
 };
 
-/* large.c */
+/* fetched/large.c */
 /* Makes a GATEWAY transaction large. A run that is under way goes on with its rows. */
 void txn_large_create(struct txn *t);
 /* Starts an attempt. A GATEWAY transaction that is not large yet becomes so. */
@@ -69,7 +69,7 @@ bool txn_listing_each_from(struct txn *t,
                            struct bytes key,
                            void (*fn)(struct txn *t, uint8_t database, struct bytes key));
 
-/* transfer.c */
+/* fetched/transfer.c */
 /* Readies the view for the RENAMEs of a run, which need not be large yet. */
 void txn_transfer_begin(struct txn *t);
 /* On the fiber: stages the pages of renamed objects. Returns false if the attempt has stopped. */
@@ -80,7 +80,7 @@ static inline uint64_t txn_piece_bytes(const struct txn_manager *m)
     return (uint64_t)TXN_PIECE_BYTES / TXN_PIECE_KEYS * txn_piece_keys(m);
 }
 
-/* pieces.c */
+/* fetched/pieces.c */
 /*
  * On the fiber: divides the compares of a run, and its effects if there is a write set, between
  * pieces and heads, and sends the pieces. Returns false if the attempt has stopped.

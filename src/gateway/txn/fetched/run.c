@@ -11,8 +11,8 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "command/events.h"
-#include "gateway/txn/large.h"
-#include "gateway/txn/window.h"
+#include "gateway/txn/fetched/large.h"
+#include "gateway/txn/vote/window.h"
 #include "protocol/resp_writer.h"
 
 /* A run may create this many extents, which is more than its limit on written bytes allows. */

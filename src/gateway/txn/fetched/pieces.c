@@ -6,7 +6,7 @@
  */
 #include "base/mem.h"
 #include "data/slot.h"
-#include "gateway/txn/large.h"
+#include "gateway/txn/fetched/large.h"
 #include "notify/event.h"
 
 /* A head takes pages up to this size, which leaves room for its events. */

@@ -2,8 +2,8 @@
  * A member is what one stream adds to a combination: its first requests, which are plain commands
  * or transactions. Only the files of src/gateway/txn include this header.
  */
-#ifndef GATEWAY_TXN_MEMBER_H
-#define GATEWAY_TXN_MEMBER_H
+#ifndef GATEWAY_TXN_COMBINE_MEMBER_H
+#define GATEWAY_TXN_COMBINE_MEMBER_H
 
 #include "gateway/txn/internal.h"
 

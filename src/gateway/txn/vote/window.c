@@ -1,10 +1,10 @@
-#include "gateway/txn/window.h"
+#include "gateway/txn/vote/window.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "command/growth.h"
 #include "evict/census.h"
-#include "gateway/txn/waits.h"
+#include "gateway/txn/fetched/waits.h"
 #include "keyspace/bands.h"
 
 /* Each kind has a queue and a window of its own, so that the slow ones delay no others. */

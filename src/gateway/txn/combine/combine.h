@@ -3,8 +3,8 @@
  * would otherwise take a round for each change of group, and transactions that want the same keys
  * (COMBINE-1). It takes them from the router's streams, so their owners do not know of it.
  */
-#ifndef GATEWAY_TXN_COMBINE_H
-#define GATEWAY_TXN_COMBINE_H
+#ifndef GATEWAY_TXN_COMBINE_COMBINE_H
+#define GATEWAY_TXN_COMBINE_COMBINE_H
 
 #include "gateway/txn/txn.h"
 

@@ -9,8 +9,8 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "evict/census.h"
-#include "gateway/txn/large.h"
-#include "gateway/txn/window.h"
+#include "gateway/txn/fetched/large.h"
+#include "gateway/txn/vote/window.h"
 
 #define BIT(phase) (1u << (phase))
 #define GIVEN_UP (BIT(PART_ABORT) | BIT(PART_RELEASE))

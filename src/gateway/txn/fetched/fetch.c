@@ -11,7 +11,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "data/slot.h"
-#include "gateway/txn/large.h"
+#include "gateway/txn/fetched/large.h"
 #include "protocol/resp_writer.h"
 
 /* A guess that leads to fewer keys than this has not been worth its run. */

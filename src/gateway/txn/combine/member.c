@@ -1,9 +1,9 @@
 /* This file decides which requests of a stream are combined, and gives them their answers. */
-#include "gateway/txn/member.h"
+#include "gateway/txn/combine/member.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "gateway/txn/window.h"
+#include "gateway/txn/vote/window.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 

@@ -8,8 +8,8 @@
  *
  * A wrong prediction costs only the fetch (SCRIPT-8).
  */
-#ifndef GATEWAY_TXN_PREDICT_H
-#define GATEWAY_TXN_PREDICT_H
+#ifndef GATEWAY_TXN_FETCHED_PREDICT_H
+#define GATEWAY_TXN_FETCHED_PREDICT_H
 
 #include "base/bytes.h"
 

@@ -10,7 +10,7 @@
 #include "command/events.h"
 #include "command/keys/scan.h"
 #include "data/slot.h"
-#include "gateway/txn/large.h"
+#include "gateway/txn/fetched/large.h"
 #include "keyspace/type.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"

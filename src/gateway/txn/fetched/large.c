@@ -1,5 +1,5 @@
 /* This file drives the attempts of a large transaction: their locks, renewals and ends. */
-#include "gateway/txn/large.h"
+#include "gateway/txn/fetched/large.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
