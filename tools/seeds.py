@@ -102,13 +102,13 @@ PLANS = [
         sample=16,
         quick=[2],
         checked=8,
-        sources=["src/cluster/split", "src/keyspace/loans", "src/node/", "src/shard/shard_split"],
+        sources=["src/cluster/split", "src/keyspace/loans", "src/node/", "src/shard/upkeep/split"],
         quotas={
             "runs with splits": {"splits": 230, "unasked": 1, "replayed": 2, "*": 6},
             "runs with crashes in splits": {"*": 15},
         },
     ),
-    Plan("spans", first(40), sample=3, sources=["src/gateway/router/", "src/shard/shard_reads"]),
+    Plan("spans", first(40), sample=3, sources=["src/gateway/router/", "src/shard/reads/reads"]),
     Plan("failover", first(4), sample=1, sources=["src/consensus/"]),
     Plan("full", first(4), sample=1, sources=["src/log/"]),
     Plan("waiters", first(20), sample=4, sources=["src/wait/"]),
@@ -126,7 +126,12 @@ PLANS = [
         first(40),
         sample=4,
         checked=1,
-        sources=["src/backup/", "src/snapshot/", "src/shard/shard_loading", "sim/clients/backup/"],
+        sources=[
+            "src/backup/",
+            "src/snapshot/",
+            "src/shard/loading/loading",
+            "sim/clients/backup/",
+        ],
         quotas={"runs with backups": {"backups": 20, "kept_out": 20, "aborted": 1, "*": 3}},
     ),
     Plan(
@@ -174,7 +179,7 @@ PLANS = [
         sources=[
             "src/clock/",
             "src/cluster/time.c",
-            "src/shard/expiry/rewind",
+            "src/shard/upkeep/rewind",
             "sim/faults/clocks",
         ],
         quotas={"runs with clocks": {"minority": 40, "all_ahead": 8}},

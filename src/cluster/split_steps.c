@@ -11,7 +11,7 @@
 #include "base/endian.h"
 #include "cluster/internal.h"
 #include "cluster/members.h"
-#include "shard/shard_split.h"
+#include "shard/upkeep/split.h"
 
 /* Returns the planned child's replica on this node, or NULL. */
 static const struct replica *child_of(const struct cluster *c, const struct map_group *plan)

@@ -6,7 +6,7 @@
 #include "base/endian.h"
 #include "format/state_row.h"
 #include "node/node_internal.h"
-#include "shard/shard_split.h"
+#include "shard/upkeep/split.h"
 
 /* An empty child waits at most this long for its parent to catch up, and then takes a snapshot. */
 #define BIRTH_WAIT_US 10000000u

@@ -7,7 +7,7 @@
 
 #include "cluster/identity.h"
 #include "node/node.h"
-#include "shard/shard_rescue.h"
+#include "shard/loading/rescue.h"
 
 /* A copy is the state that one replica's log leads to. */
 struct node_copy {

@@ -6,7 +6,7 @@
 #include "acl/patches.h"
 #include "gateway/catalog/records.h"
 #include "keyspace/hash.h"
-#include "shard/shard_rescue.h"
+#include "shard/loading/rescue.h"
 
 struct reading {
     struct tree hash;

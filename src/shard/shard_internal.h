@@ -3,27 +3,27 @@
 #define SHARD_SHARD_INTERNAL_H
 
 #include "base/assert.h"
+#include "shard/apply/apply.h"
+#include "shard/apply/changes.h"
+#include "shard/apply/fetch.h"
+#include "shard/apply/turn.h"
 #include "shard/evict/admission.h"
 #include "shard/evict/eviction.h"
-#include "shard/expiry/active.h"
-#include "shard/expiry/rewind.h"
+#include "shard/loading/loading.h"
+#include "shard/locks/locks.h"
+#include "shard/reads/reads.h"
 #include "shard/script/queue.h"
-#include "shard/shard_apply.h"
-#include "shard/shard_changes.h"
-#include "shard/shard_chores.h"
-#include "shard/shard_fetch.h"
 #include "shard/shard_keys.h"
-#include "shard/shard_level.h"
-#include "shard/shard_loading.h"
-#include "shard/shard_locks.h"
-#include "shard/shard_proposals.h"
-#include "shard/shard_reads.h"
-#include "shard/shard_split.h"
 #include "shard/shard_state.h"
-#include "shard/shard_turn.h"
 #include "shard/txn/cut_hold.h"
 #include "shard/txn/lock_queue.h"
 #include "shard/txn/prepared.h"
+#include "shard/upkeep/chores.h"
+#include "shard/upkeep/expiry.h"
+#include "shard/upkeep/level.h"
+#include "shard/upkeep/rewind.h"
+#include "shard/upkeep/split.h"
+#include "shard/writes/proposals.h"
 #include "shard/znodes/znodes.h"
 
 /* A part may be read anywhere in the room, but only the files behind its header change it. */
@@ -79,7 +79,7 @@ struct shard {
     struct buf scratch_reply; /* takes replies that no local request waits for */
 };
 
-/* ---- shard_space.c --------------------------------------------------------------------------- */
+/* ---- writes/space.c -------------------------------------------------------------------------- */
 
 enum shard_space shard_space(const struct shard *s);
 /* Returns true if there is not even space to expire a due key. */
@@ -244,7 +244,7 @@ static inline void shard_count_read(struct shard *s, size_t reply_bytes)
     s->reads.reply_bytes += reply_bytes;
 }
 
-/* ---- shard_grow.c ---------------------------------------------------------------------------- */
+/* ---- writes/grow.c --------------------------------------------------------------------------- */
 /*
  * Estimates how many bytes of rows a write may produce beyond its own size, which limits what
  * shares an entry. It may overwrite s->args with the write's arguments.

@@ -169,7 +169,7 @@ def test_a_time_that_has_run_ahead_is_set_back():
     check_restore(backup, token)
 
 
-@long("src/clock/", "src/shard/expiry/rewind.c")
+@long("src/clock/", "src/shard/upkeep/rewind.c")
 def test_an_upgrade_sets_the_time_of_a_released_build_back():
     cluster = Members(3, groups=16)
     for node in cluster.nodes:

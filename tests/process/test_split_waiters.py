@@ -50,7 +50,7 @@ def test_holders_and_waiters() -> None:
         check_eq(popper.read(), [name.encode(), b"job"], "BLPOP")
 
 
-@long("src/shard/shard_split.c")
+@long("src/shard/upkeep/split.c")
 def test_a_split_waits_for_fewer_locks() -> None:
     node = Members(3).start().nodes[0]
     with node.client() as client:

@@ -2,7 +2,7 @@
 #include "base/assert.h"
 #include "cluster/members.h"
 #include "node/node_internal.h"
-#include "shard/shard_split.h"
+#include "shard/upkeep/split.h"
 
 const struct map *node_map(const struct node *node)
 {

@@ -5,7 +5,7 @@
 #ifndef SHARD_EVICT_EVICTION_H
 #define SHARD_EVICT_EVICTION_H
 
-#include "shard/shard_proposals.h"
+#include "shard/writes/proposals.h"
 
 /* A group whose keys are all locked looks at them again after this time. */
 #define EVICTION_REST_MS 20u

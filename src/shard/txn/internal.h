@@ -161,12 +161,12 @@ MUST_CHECK bool shard_txn_settle_keys(struct shard *s,
  */
 MUST_CHECK enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects);
 
-/* ---- shard_space.c --------------------------------------------------------------------------- */
+/* ---- writes/space.c -------------------------------------------------------------------------- */
 
 /* Returns true if the disks have space for these commands. */
 bool shard_has_space_for_work(struct shard *s, const struct txn_work *work);
 
-/* ---- shard_grow.c ---------------------------------------------------------------------------- */
+/* ---- writes/grow.c --------------------------------------------------------------------------- */
 
 /* Returns true if some command may write more than its own size. All replicas agree on this. */
 bool shard_work_grows(const struct txn_work *work);

@@ -3,8 +3,8 @@
 #define SHARD_TXN_LOCK_QUEUE_H
 
 #include "shard/shard.h"
-#include "shard/shard_proposals.h"
 #include "shard/txn/reservations.h"
+#include "shard/writes/proposals.h"
 
 struct lock_queue {
     struct list writes;       /* struct shard_request, in the order they will be served */

@@ -1,5 +1,5 @@
 /* Tests how the shards of a node share a turn. */
-#include "shard/shard_turn.h"
+#include "shard/apply/turn.h"
 #include "shard_world.h"
 
 #define SHARDS 3u

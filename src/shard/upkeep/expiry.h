@@ -1,6 +1,6 @@
 /* The leader looks for due keys that no client asks for. */
-#ifndef SHARD_EXPIRY_ACTIVE_H
-#define SHARD_EXPIRY_ACTIVE_H
+#ifndef SHARD_UPKEEP_EXPIRY_H
+#define SHARD_UPKEEP_EXPIRY_H
 
 #include "shard/shard.h"
 

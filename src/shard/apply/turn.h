@@ -1,6 +1,6 @@
 /* These bound what apply does in one turn (STEP-5). Only the files of src/shard include this. */
-#ifndef SHARD_SHARD_TURN_H
-#define SHARD_SHARD_TURN_H
+#ifndef SHARD_APPLY_TURN_H
+#define SHARD_APPLY_TURN_H
 
 #include "shard/shard.h"
 

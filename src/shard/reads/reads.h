@@ -1,10 +1,10 @@
 /* The reads that wait at a leader or a follower, and the workers and tasks that serve them. */
-#ifndef SHARD_SHARD_READS_H
-#define SHARD_SHARD_READS_H
+#ifndef SHARD_READS_READS_H
+#define SHARD_READS_READS_H
 
 #include "shard/shard_keys.h"
 
-/* At most this many reads, and this many rehearsals, run as tasks (shard_readers.c). */
+/* At most this many reads, and this many rehearsals, run as tasks (reads/readers.c). */
 #define SHARD_READERS_MAX 128u
 #define SHARD_REHEARSALS_MAX 64u
 /*
@@ -40,7 +40,7 @@ struct reads {
     struct command_gaps gaps; /* scratch for the running read */
 };
 
-/* Holds the reads that wait at a follower (shard_follow.c). */
+/* Holds the reads that wait at a follower (reads/follow.c). */
 struct follow {
     struct list asking;  /* struct shard_request without a read index, in arrival order */
     struct list waiting; /* reads whose read index is not applied yet */
@@ -50,14 +50,14 @@ struct follow {
     uint64_t resume_us; /* After a timeout, all reads go to the leader until this time. */
 };
 
-/* Both totals are 0 while no copy runs (shard_copy.c). */
+/* Both totals are 0 while no copy runs (reads/copy.c). */
 struct read_copies {
     struct list running;  /* struct read_copy */
     uint64_t bytes;       /* of those up to SHARD_COPY_BYTES each */
     uint64_t large_bytes; /* of the larger ones */
 };
 
-/* Invariant: holding_count <= read_count <= SHARD_READERS_MAX (shard_readers.c). */
+/* Invariant: holding_count <= read_count <= SHARD_READERS_MAX (reads/readers.c). */
 struct readers {
     struct list running; /* struct reader, oldest first: reads and rehearsals */
     uint32_t read_count;
@@ -65,7 +65,7 @@ struct readers {
     uint32_t rehearsal_count;
 };
 
-/* ---- shard_reads.c --------------------------------------------------------------------------- */
+/* ---- reads/reads.c --------------------------------------------------------------------------- */
 void shard_reads_init(struct shard *s);
 /* Frees memory only; no request is answered. */
 void shard_reads_deinit(struct shard *s);
@@ -101,7 +101,7 @@ uint64_t shard_read_seed(struct shard *s);
 /* Moves reads to the front of the queue, because they arrived before the others. */
 void shard_requeue_reads(struct shard *s, struct list *reads);
 
-/* ---- shard_follow.c -------------------------------------------------------------------------- */
+/* ---- reads/follow.c -------------------------------------------------------------------------- */
 void shard_follow_init(struct shard *s);
 /* Queues a read at a follower. Returns false if this node cannot answer it. */
 MUST_CHECK bool shard_follow(struct shard *s, struct shard_request *r);
@@ -112,7 +112,7 @@ void shard_follow_run(struct shard *s);
 /* Refuses all waiting follower reads, so that the router sends them to the leader. */
 void shard_follow_refuse(struct shard *s);
 
-/* ---- shard_copy.c ---------------------------------------------------------------------------- */
+/* ---- reads/copy.c ---------------------------------------------------------------------------- */
 /*
  * Has a worker copy the large values listed in s->reads.gaps into the reply. Returns false if too
  * much is being copied already.
@@ -123,7 +123,7 @@ void shard_forget_copy(struct shard_request *r);
 /* Frees memory only; no request is answered. */
 void shard_copy_deinit(struct shard *s);
 
-/* ---- shard_readers.c ------------------------------------------------------------------------- */
+/* ---- reads/readers.c ------------------------------------------------------------------------- */
 /* Reruns as a task the read that has just ended with must_pause. Returns false if too many run. */
 MUST_CHECK bool shard_start_reader(struct shard *s, struct shard_request *r);
 /* Cancels the task of a request that is about to end. */
@@ -138,7 +138,7 @@ void shard_page_changes(void *shard, const struct page_name *name, struct bytes 
 /* Frees memory only; no request is answered. */
 void shard_readers_deinit(struct shard *s);
 
-/* ---- shard_place.c --------------------------------------------------------------------------- */
+/* ---- reads/place.c --------------------------------------------------------------------------- */
 
 /* Returns true for a placed read, which has a sequence like a write. */
 bool shard_has_place(const struct shard_command *c);

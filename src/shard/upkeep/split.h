@@ -1,6 +1,6 @@
 /* The leader finds a moment for SPLIT, and every replica applies it. */
-#ifndef SHARD_SHARD_SPLIT_H
-#define SHARD_SHARD_SPLIT_H
+#ifndef SHARD_UPKEEP_SPLIT_H
+#define SHARD_UPKEEP_SPLIT_H
 
 #include "shard/shard.h"
 

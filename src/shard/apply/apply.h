@@ -1,6 +1,6 @@
 /* Committed entries are applied one command after the other. */
-#ifndef SHARD_SHARD_APPLY_H
-#define SHARD_SHARD_APPLY_H
+#ifndef SHARD_APPLY_APPLY_H
+#define SHARD_APPLY_APPLY_H
 
 #include "keyspace/write_set.h"
 #include "shard/shard.h"

@@ -1,6 +1,6 @@
 /* The leader sets a group time back that has run ahead of cluster time. */
-#ifndef SHARD_EXPIRY_REWIND_H
-#define SHARD_EXPIRY_REWIND_H
+#ifndef SHARD_UPKEEP_REWIND_H
+#define SHARD_UPKEEP_REWIND_H
 
 #include "shard/shard.h"
 

@@ -1,7 +1,7 @@
 /* This is what a rescue needs of a shard that has been replayed and never starts. All calls block.
  */
-#ifndef SHARD_SHARD_RESCUE_H
-#define SHARD_SHARD_RESCUE_H
+#ifndef SHARD_LOADING_RESCUE_H
+#define SHARD_LOADING_RESCUE_H
 
 #include "shard/shard.h"
 #include "shard/shard_state.h"

@@ -1,6 +1,6 @@
 /* The leader paces its CHORE and BAND entries. */
-#ifndef SHARD_SHARD_CHORES_H
-#define SHARD_SHARD_CHORES_H
+#ifndef SHARD_UPKEEP_CHORES_H
+#define SHARD_UPKEEP_CHORES_H
 
 #include "shard/shard.h"
 

@@ -1,13 +1,13 @@
 /* Listeners and waiters are told about the changes of keys. */
-#ifndef SHARD_SHARD_CHANGES_H
-#define SHARD_SHARD_CHANGES_H
+#ifndef SHARD_APPLY_CHANGES_H
+#define SHARD_APPLY_CHANGES_H
 
 #include "command/events.h"
 #include "format/txn_message.h"
 #include "notify/znodes.h"
 #include "shard/shard.h"
 
-/* Holds the changes of keys that are still to be reported (shard_changes.c). */
+/* Holds the changes of keys that are still to be reported (apply/changes.c). */
 struct shard_changes {
     struct changes *out;         /* NULL while nobody listens */
     struct changes *znodes;      /* likewise, for ZooKeeper's tree */

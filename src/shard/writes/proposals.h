@@ -1,6 +1,6 @@
 /* The leader gathers writes into entries, and keeps those until they are applied. */
-#ifndef SHARD_SHARD_PROPOSALS_H
-#define SHARD_SHARD_PROPOSALS_H
+#ifndef SHARD_WRITES_PROPOSALS_H
+#define SHARD_WRITES_PROPOSALS_H
 
 #include "shard/shard_keys.h"
 

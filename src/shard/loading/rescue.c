@@ -1,4 +1,4 @@
-#include "shard/shard_rescue.h"
+#include "shard/loading/rescue.h"
 
 #include "consensus/replica_rescue.h"
 #include "shard/txn/internal.h"

@@ -1,6 +1,6 @@
 /* Workers fetch the rows that entries and reads need and that are not cached. */
-#ifndef SHARD_SHARD_FETCH_H
-#define SHARD_SHARD_FETCH_H
+#ifndef SHARD_APPLY_FETCH_H
+#define SHARD_APPLY_FETCH_H
 
 #include "shard/shard.h"
 #include "store/trail.h"
@@ -21,7 +21,7 @@ struct fetches {
     bool is_entry_running;
 };
 
-/* Invariant: awaited <= count <= SHARD_AHEAD_MAX (shard_ahead.c). */
+/* Invariant: awaited <= count <= SHARD_AHEAD_MAX (apply/ahead.c). */
 struct read_ahead {
     struct list buckets[SHARD_AHEAD_BUCKETS]; /* struct ahead_fetch */
     uint32_t count;
@@ -37,7 +37,7 @@ struct walk {
     uint64_t bytes;   /* bytes of keys collected from the current database */
 };
 
-/* ---- shard_fetch.c --------------------------------------------------------------------------- */
+/* ---- apply/fetch.c --------------------------------------------------------------------------- */
 
 void shard_fetch_init(struct shard *s);
 /* Forgets what is known about the next entry, because the state has been replaced. */
@@ -79,7 +79,7 @@ void shard_fetch_row(struct shard *s, struct bytes row_key);
 /* Frees memory only; no request is answered. */
 void shard_fetch_deinit(struct shard *s);
 
-/* ---- shard_ahead.c --------------------------------------------------------------------------- */
+/* ---- apply/ahead.c --------------------------------------------------------------------------- */
 void shard_ahead_init(struct shard *s);
 /* Turns read-ahead on for the next SHARD_AHEAD_COMMANDS commands, after a cache miss. */
 void shard_ahead_begin(struct shard *s);

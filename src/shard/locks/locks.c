@@ -2,8 +2,9 @@
  * This file connects the group's lock table (src/lock) to the shard: it stores the table's rows,
  * applies the requests in entries, and answers the others as reads.
  */
-#include "base/assert.h"
 #include "command/locks.h"
+
+#include "base/assert.h"
 #include "shard/shard_internal.h"
 
 /* ---- the table ------------------------------------------------------------------------------- */

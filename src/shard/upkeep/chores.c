@@ -5,10 +5,11 @@
  * Sorting the keys of an earlier level into bands, and counting their bytes (keyspace/bands.h), is
  * one more chore. Its command is BAND, whose argument is a number of keys.
  */
+#include "keyspace/chores.h"
+
 #include "base/endian.h"
 #include "base/level.h"
 #include "keyspace/bands.h"
-#include "keyspace/chores.h"
 #include "shard/shard_internal.h"
 
 #define TICK_MS 2u

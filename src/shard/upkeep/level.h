@@ -1,6 +1,6 @@
 /* The leader raises the group's level, and refuses commands above it. */
-#ifndef SHARD_SHARD_LEVEL_H
-#define SHARD_SHARD_LEVEL_H
+#ifndef SHARD_UPKEEP_LEVEL_H
+#define SHARD_UPKEEP_LEVEL_H
 
 #include "shard/shard.h"
 

@@ -3,9 +3,10 @@
  * therefore start using a level's features at the same index, and a replica of an older build never
  * meets anything that it does not know.
  */
+#include "base/level.h"
+
 #include "base/assert.h"
 #include "base/endian.h"
-#include "base/level.h"
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
 

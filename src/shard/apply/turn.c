@@ -3,7 +3,7 @@
  * shards of a node share one budget for each turn, and get it in the order in which they ask
  * (STEP-5).
  */
-#include "shard/shard_turn.h"
+#include "shard/apply/turn.h"
 
 #include "base/assert.h"
 #include "base/level.h"

@@ -1,10 +1,10 @@
 /* A group's part in a load (format/loading.h). */
-#ifndef SHARD_SHARD_LOADING_H
-#define SHARD_SHARD_LOADING_H
+#ifndef SHARD_LOADING_LOADING_H
+#define SHARD_LOADING_LOADING_H
 
 #include "shard/shard_keys.h"
 
-/* shard_loading.c */
+/* loading/loading.c */
 shard_run_fn shard_loading_step;
 shard_run_fn shard_loading_look;
 shard_run_fn shard_loading_facts;
@@ -27,7 +27,7 @@ bool shard_admits_outcome(struct shard *s, bool writes);
 /* Ends state.is_new, unless the command is one that nodes send by themselves. */
 void shard_note_use(struct shard *s, const struct command *command);
 
-/* shard_fill.c */
+/* loading/fill.c */
 shard_run_fn shard_fill;
 /* Gives up the pages of an object that has not come whole. */
 void shard_fill_end(struct shard *s);

@@ -1,10 +1,10 @@
 /* The shard's code for named locks shares these definitions. Include this only within src/shard. */
-#ifndef SHARD_SHARD_LOCKS_H
-#define SHARD_SHARD_LOCKS_H
+#ifndef SHARD_LOCKS_LOCKS_H
+#define SHARD_LOCKS_LOCKS_H
 
 #include "shard/shard.h"
 
-/* The leader times the leases of the lock table with this (shard_leases.c). */
+/* The leader times the leases of the lock table with this (locks/leases.c). */
 struct lease_watch {
     struct env_timer timer;
     struct list endings; /* the ENDs that wait in the lock queue */
@@ -18,7 +18,7 @@ struct lease_watch {
     bool was_late;
 };
 
-/* ---- shard_locks.c --------------------------------------------------------------------------- */
+/* ---- locks/locks.c --------------------------------------------------------------------------- */
 
 struct lock_table *shard_locks_create(struct shard *s);
 /* Implements view_local.holders. */
@@ -34,7 +34,7 @@ MUST_CHECK enum status shard_locks_apply(struct shard *s, const struct command_c
  */
 uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct buf *reply);
 
-/* ---- shard_leases.c -------------------------------------------------------------------------- */
+/* ---- locks/leases.c -------------------------------------------------------------------------- */
 
 void shard_leases_init(struct shard *s);
 uint64_t shard_lease_clock_us(const struct shard *s);
