@@ -348,11 +348,11 @@ static void summary_add(struct summary *s, const struct run_result *r)
     s->with_deals += has_deals ? 1 : 0;
     s->snapshots += r->snapshots;
     s->segments_released += r->segments_released;
-    s->segments_max = r->segments_max > s->segments_max ? r->segments_max : s->segments_max;
+    s->segments_max = MAX(s->segments_max, r->segments_max);
     s->no_space += r->no_space;
     s->reads_when_full += r->reads_when_full;
     s->deletions_when_full += r->deletions_when_full;
-    s->failover_us_max = r->failover_us > s->failover_us_max ? r->failover_us : s->failover_us_max;
+    s->failover_us_max = MAX(s->failover_us_max, r->failover_us);
     s->deals += r->deals;
     s->deals_changed += r->deals_changed;
     s->deals_failed += r->deals_failed;
@@ -370,7 +370,7 @@ static void summary_add(struct summary *s, const struct run_result *r)
     if (r->slow_reads_write_us > s->slow_reads_write_us_max) {
         s->slow_reads_write_us_max = r->slow_reads_write_us;
     }
-    s->orphans_us_max = r->orphans_us > s->orphans_us_max ? r->orphans_us : s->orphans_us_max;
+    s->orphans_us_max = MAX(s->orphans_us_max, r->orphans_us);
     if (r->nodes > 1 && r->kind != PLAN_CALM) {
         bool is_first = s->judged++ == 0;
         s->in_vain += r->has_purpose ? 0 : 1;

@@ -377,7 +377,7 @@ static void note_point(void *ctx, const struct coverage_point *point)
         {"router: a command goes back to its owner after a split", RUN_PLANNED_ANEW, 1},
     };
     bool *contains = ctx;
-    for (size_t i = 0; i < sizeof points / sizeof points[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(points); i++) {
         if (strcmp(point->what, points[i].what) == 0) {
             contains[points[i].content] = point->count >= points[i].least;
         }

@@ -180,11 +180,6 @@ static void grow(struct scale *s, unsigned nodes)
 
 /* ---- measuring ------------------------------------------------------------------------------- */
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static size_t allocated(void)
 {
     struct mallinfo2 info = mallinfo2();
@@ -207,7 +202,7 @@ static uint64_t memory_most(const struct scale *s)
         if (metadata.is_leader || i == PUBLISHER || i + 2 >= s->network.machine_count) {
             size_t before = allocated();
             node_destroy(s->machines[i].node);
-            most = larger(most, before - allocated());
+            most = MAX(most, before - allocated());
         }
     }
     if (child == 0) {
@@ -238,12 +233,12 @@ static void end_phase(const struct scale *s, struct costs *costs, enum phase pha
         uint64_t kib = (sent.bytes - s->sent[i].bytes) * SECOND_US / took_us / KIB;
         figures[MESSAGES_MEAN] += messages;
         figures[SENT_KIB_MEAN] += kib;
-        figures[MESSAGES_MOST] = larger(figures[MESSAGES_MOST], messages);
-        figures[SENT_KIB_MOST] = larger(figures[SENT_KIB_MOST], kib);
+        figures[MESSAGES_MOST] = MAX(figures[MESSAGES_MOST], messages);
+        figures[SENT_KIB_MOST] = MAX(figures[SENT_KIB_MOST], kib);
     }
     figures[MESSAGES_MEAN] /= costs->nodes;
     figures[SENT_KIB_MEAN] /= costs->nodes;
-    figures[MEMORY_KIB_MOST] = larger(figures[MEMORY_KIB_MOST], memory_most(s) / KIB);
+    figures[MEMORY_KIB_MOST] = MAX(figures[MEMORY_KIB_MOST], memory_most(s) / KIB);
     (void)printf("nodes=%u %s took_ms=%" PRIu64, costs->nodes, phase_names[phase], took_us / MS_US);
     for (unsigned f = 0; f < FIGURE_COUNT; f++) {
         (void)printf(" %s=%" PRIu64, figure_names[f], figures[f]);

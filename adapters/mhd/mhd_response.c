@@ -28,7 +28,7 @@ struct MHD_Response *mhd_response_of(const char *type, struct bytes body)
                                                                     MHD_RESPMEM_MUST_COPY);
     ensure(response != NULL);
     add_header(response, "Content-Type", type);
-    for (size_t i = 0; i < sizeof common_headers / sizeof common_headers[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(common_headers); i++) {
         add_header(response, common_headers[i][0], common_headers[i][1]);
     }
     return response;

@@ -268,7 +268,7 @@ static unsigned raise_file_limit(void)
         failed = getrlimit(RLIMIT_NOFILE, &limit);
         ensure(failed == 0);
     }
-    rlim_t usable = limit.rlim_cur < FILE_LIMIT_USED_MAX ? limit.rlim_cur : FILE_LIMIT_USED_MAX;
+    rlim_t usable = MIN(limit.rlim_cur, FILE_LIMIT_USED_MAX);
     return usable > UV_FILE_RESERVE ? (unsigned)usable - UV_FILE_RESERVE : 1;
 }
 
@@ -278,8 +278,8 @@ unsigned uv_env_keep_files(struct uv_env *env, unsigned least, unsigned most)
         return 0;
     }
     unsigned files = env->conn_count_max / 4;
-    files = files < least ? least : files;
-    files = files > most ? most : files;
+    files = MAX(files, least);
+    files = MIN(files, most);
     env->conn_count_max -= files;
     return files;
 }

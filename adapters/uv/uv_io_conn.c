@@ -439,8 +439,8 @@ struct env_conn *uv_io_wrap(struct uv_io *io,
 unsigned uv_env_start_io_threads(struct uv_env *env, unsigned count, bool is_always_active)
 {
     unsigned affordable = env->conn_count_max / FILES_PARTS / THREAD_FILES;
-    count = count < affordable ? count : affordable;
-    count = count < UV_IO_THREADS_MAX ? count : UV_IO_THREADS_MAX;
+    count = MIN(count, affordable);
+    count = MIN(count, UV_IO_THREADS_MAX);
     ensure(env->io == NULL);
     if (count == 0) {
         return 0;

@@ -242,8 +242,8 @@ static void yield_core(struct io_thread *t)
     uint64_t took_us = now_us() - before_us;
     if (took_us > IO_GATHER_US) {
         uint64_t cost_us = (took_us - IO_GATHER_US) * YIELD_PARTS;
-        t->yields_paid_us = t->yields_paid_us > before_us ? t->yields_paid_us : before_us;
-        t->yields_paid_us += cost_us < 4 * YIELD_BUCKET_US ? cost_us : 4 * YIELD_BUCKET_US;
+        t->yields_paid_us = MAX(t->yields_paid_us, before_us);
+        t->yields_paid_us += MIN(cost_us, 4 * YIELD_BUCKET_US);
     }
 }
 

@@ -75,7 +75,7 @@ static const char *next_field(const char *message, const char *at)
 static bool is_free_text(struct bytes key)
 {
     static const char *const keys[] = {"command", "queued", "reason", "subject", "text"};
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(keys); i++) {
         if (bytes_equal_text(key, keys[i])) {
             return true;
         }

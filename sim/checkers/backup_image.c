@@ -90,9 +90,9 @@ static void add_object(struct image *m, struct backup_key key, struct object o)
 {
     o.extent.id = (struct extent_id){.origin = 1, .serial = m->pages.count};
     o.extent.slot = slot_of_key(key.name);
-    m->version_min = o.created_version < m->version_min ? o.created_version : m->version_min;
-    m->version_min = o.version < m->version_min ? o.version : m->version_min;
-    m->version_max = o.version > m->version_max ? o.version : m->version_max;
+    m->version_min = MIN(m->version_min, o.created_version);
+    m->version_min = MIN(m->version_min, o.version);
+    m->version_max = MAX(m->version_max, o.version);
     omap_put(&m->objects, key_name(&m->name, key.database, key.name), object_row(&o, NULL));
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "base/numbers.h"
 
 #define NONE UINT32_MAX
 #define STARTS_MAX 64u /* start nodes tried in the search for a short cycle */
@@ -110,7 +111,7 @@ static void enter(struct graph *g, uint32_t node)
 
 static void keep_lower(struct graph *g, uint32_t node, uint32_t number)
 {
-    g->low[node] = number < g->low[node] ? number : g->low[node];
+    g->low[node] = MIN(g->low[node], number);
 }
 
 /* Pops the last node of the path once all its edges have been followed. */

@@ -121,9 +121,9 @@ uint64_t evictions_measure(struct evictions *e)
     }
     for (size_t i = 0; i < setting_count(e); i++) {
         struct setting *s = &settings_of(e)[i];
-        s->peak_bytes = bytes > s->peak_bytes ? bytes : s->peak_bytes;
+        s->peak_bytes = MAX(s->peak_bytes, bytes);
     }
-    e->peak_bytes = bytes > e->peak_bytes ? bytes : e->peak_bytes;
+    e->peak_bytes = MAX(e->peak_bytes, bytes);
     return bytes;
 }
 
@@ -137,7 +137,7 @@ static bool allows(const struct limit *limit, uint8_t database, const struct obj
 
 static bool was_reached(const struct setting *s)
 {
-    uint64_t most = s->peak_bytes > s->past_bytes ? s->peak_bytes : s->past_bytes;
+    uint64_t most = MAX(s->peak_bytes, s->past_bytes);
     return s->limit.bytes > 0 && most + NEED_SLACK_BYTES >= s->limit.bytes * NEED_PER_CENT / 100;
 }
 

@@ -112,7 +112,7 @@ static void check_early(const struct judge *j, size_t at)
     for (size_t i = 0; i < j->key->count; i++) {
         const struct linear_operation *op = &j->key->operations[i];
         uint64_t op_end_us = op->call_us < gone->return_us ? earliest_end_us(op, since_us) : NEVER;
-        end_us = op_end_us < end_us ? op_end_us : end_us;
+        end_us = MIN(end_us, op_end_us);
     }
     if (end_us > plus(gone->return_us, j->spread_us)) {
         world_fail(j->world,
@@ -169,7 +169,7 @@ static void check_late(const struct judge *j, size_t at)
     for (size_t i = 0; i < j->key->count && end_us != NEVER; i++) {
         const struct linear_operation *op = &j->key->operations[i];
         uint64_t op_end_us = op->call_us < seen->return_us ? latest_end_us(op, set) : 0;
-        end_us = op_end_us > end_us ? op_end_us : end_us;
+        end_us = MAX(end_us, op_end_us);
     }
     if (seen->call_us > plus(end_us, j->spread_us)) {
         world_fail(j->world,

@@ -118,7 +118,7 @@ size_t fences_ask(struct fences *f, struct asker *a, const struct ledger_claim *
     static const enum fence_key kinds[] = {FENCE_NEAR, FENCE_FAR, FENCE_FAR, FENCE_MARKED};
     struct write w = {.claim = c, .fate = FATE_UNKNOWN, .sent_us = f->world->now_us};
     size_t number = count_writes(f);
-    w.key = c->name * FENCE_KEYS_OF_LOCK + kinds[prng_below(p, sizeof kinds / sizeof kinds[0])];
+    w.key = c->name * FENCE_KEYS_OF_LOCK + kinds[prng_below(p, COUNT_OF(kinds))];
     w.is_script = prng_chance(p, 250);
     w.is_guard_first = prng_chance(p, 600);
     if (is_marked(w.key) && c->token > f->highest[c->name]) {

@@ -430,7 +430,7 @@ static void note_dead_end(struct search *s)
     }
     s->stuck_left = s->known_left;
     s->stuck_state = s->state;
-    s->stuck_before_count = s->depth < REPORT_BEFORE ? s->depth : REPORT_BEFORE;
+    s->stuck_before_count = MIN(s->depth, REPORT_BEFORE);
     for (size_t i = 0; i < s->stuck_before_count; i++) {
         s->stuck_before[i] = s->stack[s->depth - s->stuck_before_count + i].op;
     }

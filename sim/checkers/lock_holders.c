@@ -90,7 +90,7 @@ static void check_promise(const struct ledger *l, const struct ledger_claim *c)
 void ledger_promise(struct ledger *l, struct ledger_claim *c, uint64_t from_us, uint64_t ms)
 {
     uint64_t until_us = from_us + ledger_reliable_us(ms);
-    c->promised_us = until_us > c->promised_us ? until_us : c->promised_us;
+    c->promised_us = MAX(c->promised_us, until_us);
     check_promise(l, c);
 }
 

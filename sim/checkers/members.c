@@ -186,7 +186,7 @@ unsigned roster_voters_least(const struct roster *r)
 {
     unsigned least = ENGINE_MEMBERS_MAX;
     for (uint32_t g = 0; g < r->map->group_count; g++) {
-        least = r->groups[g].voters < least ? r->groups[g].voters : least;
+        least = MIN(least, r->groups[g].voters);
     }
     return least;
 }

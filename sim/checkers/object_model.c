@@ -127,7 +127,7 @@ static void insert_in_order(struct model_object *o, struct model_item item)
 static unsigned count_within(const struct model_object *o, const struct model_command *c)
 {
     unsigned left = c->at < o->count ? o->count - c->at : 0;
-    return c->count < left ? c->count : left;
+    return MIN(c->count, left);
 }
 
 static void set_large(struct model *m, struct model_object *o, bool is_large)

@@ -200,15 +200,10 @@ static void check_element(const struct handouts *h, const struct weather *weathe
 
 /* ---- nil is true, and nobody sleeps beside an element ---------------------------------------- */
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* The client of a machine that has lost power may wait on for seconds. */
 static uint64_t waited_until_us(const struct call *c)
 {
-    return least(c->ended_us, sim_conn_over_us(c->conn));
+    return MIN(c->ended_us, sim_conn_over_us(c->conn));
 }
 
 static bool is_nil(const struct call *c)
@@ -230,8 +225,8 @@ static void check_beside(const struct handouts *h,
     if (is_nil(c) && there_us < c->sent_us && c->ended_us < taker->sent_us) {
         fail(h, c->number, "is told nil in spite of", element);
     }
-    uint64_t from_us = there_us > c->sent_us ? there_us : c->sent_us;
-    uint64_t to_us = least(waited_until_us(c), taker->ended_us);
+    uint64_t from_us = MAX(there_us, c->sent_us);
+    uint64_t to_us = MIN(waited_until_us(c), taker->ended_us);
     if (from_us + PROMPT_US < to_us && weather_fair_for(weather, from_us, PROMPT_US) < to_us) {
         fail(h, c->number, "sleeps beside", element);
     }
@@ -275,7 +270,7 @@ static void check_priority(const struct handouts *h, const struct stay *taken)
     }
     const struct call *c = call_at(h, taken->taker);
     uint64_t pushed_us = call_at(h, taken->giver)->sent_us;
-    uint64_t from_us = pushed_us > c->sent_us ? pushed_us : c->sent_us;
+    uint64_t from_us = MAX(pushed_us, c->sent_us);
     for (unsigned i = 0; i < c->key_count && c->keys[i] != taken->key; i++) {
         for (uint32_t element = 0; element < element_count(h); element++) {
             const struct stay *stay = stay_in(h, element, c->keys[i]);

@@ -238,7 +238,7 @@ static void look_at_disk(struct watch *w, struct sim_env *e)
     }
     w->snapshots += now.snapshots_taken - before->snapshots_taken;
     w->segments_released += now.segments_released - before->segments_released;
-    w->segments_max = now.segments > w->segments_max ? now.segments : w->segments_max;
+    w->segments_max = MAX(w->segments_max, now.segments);
     *before = now;
     if (sim_env_is_spent(e)) {
         w->world->spent_us = w->world->now_us;
@@ -275,7 +275,7 @@ static void look_at_node(struct watch *w, struct sim_env *e)
     }
     uint32_t count = node_group_count(e->node);
     ensure(count <= WATCH_GROUPS_MAX);
-    w->group_count = count > w->group_count ? count : w->group_count;
+    w->group_count = MAX(w->group_count, count);
     if (count > 0) {
         roster_see_map(&w->roster, e);
     }

@@ -115,7 +115,7 @@ unsigned shares_arrivals(const struct watch *w)
     unsigned most = 0;
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         unsigned count = count_arrivals(w, w->network->machines[i]);
-        most = count > most ? count : most;
+        most = MAX(most, count);
     }
     return most;
 }

@@ -154,14 +154,9 @@ static void check_entry(const struct stream_history *h, const struct added_entry
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t waited_until_us(const struct entries_read *r)
 {
-    return least(r->ended_us, r->over_us);
+    return MIN(r->ended_us, r->over_us);
 }
 
 static uint64_t due_us_of(const struct entries_read *r)
@@ -203,10 +198,10 @@ static void check_sleep(const struct stream_history *h,
                         const struct entries_read *r,
                         const struct added_entry *e)
 {
-    uint64_t from_us = e->seen_us > r->sent_us ? e->seen_us : r->sent_us;
-    uint64_t to_us = least(waited_until_us(r), e->trimmable_us);
+    uint64_t from_us = MAX(e->seen_us, r->sent_us);
+    uint64_t to_us = MIN(waited_until_us(r), e->trimmable_us);
     if (r->group != STREAM_NO_GROUP) {
-        to_us = least(to_us, e->deliveries[r->group].given_us);
+        to_us = MIN(to_us, e->deliveries[r->group].given_us);
     }
     if (from_us + WAKE_US < to_us && weather_fair_for(weather, from_us, WAKE_US) < to_us) {
         fail_read(h, r, "sleeps beside an entry");

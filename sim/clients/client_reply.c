@@ -24,7 +24,7 @@ static bool promises_not_executed(struct bytes text)
         "BUSY ",
         "OOM ",
     };
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
         if (starts_with(text, prefixes[i])) {
             return true;
         }
@@ -335,7 +335,7 @@ static enum fate take(struct workload_client *c,
 
 static void fail_reply(struct workload_client *c, const char *about, const struct resp_value *v)
 {
-    size_t size = v->text.size < 100 ? v->text.size : 100;
+    size_t size = MIN(v->text.size, 100);
     world_fail(c->workload->world,
                "client %u: unexpected reply about %s: type %d integer %" PRId64 " text '%.*s'",
                c->index,

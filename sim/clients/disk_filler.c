@@ -93,7 +93,7 @@ static void take_filling(struct glut *g, bool is_ok)
     }
     g->keys += is_ok ? 1 : 0;
     uint64_t bytes = (uint64_t)g->keys * VALUE_BYTES;
-    g->bytes_most = bytes > g->bytes_most ? bytes : g->bytes_most;
+    g->bytes_most = MAX(g->bytes_most, bytes);
     bool is_enough = g->keys > (g->may_fit ? KEYS_ENOUGH : KEYS_MAX);
     if (is_enough && !g->may_fit) {
         world_fail(g->world, "full disks take all that comes");

@@ -146,7 +146,7 @@ static void judge(struct large_client *c, const struct resp_value *v)
     struct history_key *key = &l->history.keys[c->key];
     enum fate fate = take(c, v);
     if (fate == FATE_BAD) {
-        int size = (int)(v->text.size < 100 ? v->text.size : 100);
+        int size = (int)MIN(v->text.size, 100);
         world_fail(l->world,
                    "%s, of large values: an unexpected reply of %zu bytes: '%.*s'",
                    key->name,

@@ -38,7 +38,7 @@ static void put_value(struct buf *out, int64_t number, size_t size)
     ensure(size >= head_size + PERIOD_BYTES);
     buf_append(out, head, head_size);
     for (size_t left = size - head_size; left > 0;) {
-        size_t part = left < PERIOD_BYTES ? left : PERIOD_BYTES;
+        size_t part = MIN(left, PERIOD_BYTES);
         buf_append(out, period, part);
         left -= part;
     }

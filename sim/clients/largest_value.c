@@ -97,7 +97,7 @@ static void judge_light(struct heavy_client *c, const struct resp_value *v)
     struct heavy *h = c->owner;
     uint64_t took_us = h->world->now_us - c->asked_at_us;
     h->writes++;
-    h->longest_us = took_us > h->longest_us ? took_us : h->longest_us;
+    h->longest_us = MAX(h->longest_us, took_us);
     if (v->type != RESP_TYPE_SIMPLE) {
         world_fail(h->world, "a small write is refused beside a large value");
     } else if (took_us > LIGHT_US_MAX) {
@@ -119,7 +119,7 @@ static void judge_heavy(struct heavy_client *c, const struct resp_value *v)
                 c->is_reading ? "read" : "written",
                 (h->world->now_us - c->asked_at_us) / MS_US);
     if (!is_right) {
-        int size = (int)(v->text.size < 100 ? v->text.size : 100);
+        int size = (int)MIN(v->text.size, 100);
         world_fail(h->world,
                    "a value at the limit is not %s: '%.*s'",
                    c->is_reading ? "read" : "written",

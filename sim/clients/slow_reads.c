@@ -85,7 +85,7 @@ static void judge_write(struct asker *a, enum resp_type type)
     struct slow_reads *s = a->owner;
     uint64_t took_us = s->world->now_us - a->asked_at_us;
     s->writes++;
-    s->longest_us = took_us > s->longest_us ? took_us : s->longest_us;
+    s->longest_us = MAX(s->longest_us, took_us);
     if (type != RESP_TYPE_SIMPLE) {
         world_fail(s->world, "a write is refused while reads are slow");
     } else if (took_us > s->write_us_max) {
@@ -171,7 +171,7 @@ static void set_read_time(struct slow_reads *s, uint64_t us)
 void slow_reads_start(struct slow_reads *s, uint64_t heartbeat_us)
 {
     ensure(s->askers == NULL);
-    s->write_us_max = ROWS_US + (heartbeat_us > WAYS_US ? heartbeat_us : WAYS_US);
+    s->write_us_max = ROWS_US + MAX(heartbeat_us, WAYS_US);
     world_trace(s->world, "rows take %" PRIu64 " ms to read", READ_US / MS_US);
     set_read_time(s, READ_US);
     s->askers = mem_alloc_zero(ASKERS * sizeof s->askers[0]);

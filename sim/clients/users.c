@@ -17,7 +17,7 @@ static void act_later(struct bearer *c, uint64_t us_max);
 static const struct grant *pick_grant(struct bearer *c)
 {
     const struct grantee *g = &c->all->users[c->user];
-    unsigned recent = g->count < RECENT ? g->count : RECENT;
+    unsigned recent = MIN(g->count, RECENT);
     return grantee_last(g) - (prng_chance(&c->prng, 500) ? 0 : prng_below(&c->prng, recent));
 }
 

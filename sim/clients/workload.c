@@ -294,7 +294,7 @@ void workload_expect_space(struct workload *w, uint64_t patience_us)
     uint64_t from_us = w->world->now_us;
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         uint64_t blind_until_us = sim_env_blind_until_us(w->network->machines[i]);
-        from_us = blind_until_us > from_us ? blind_until_us : from_us;
+        from_us = MAX(from_us, blind_until_us);
     }
     w->no_space_until_us = from_us + patience_us;
 }

@@ -67,7 +67,7 @@ uint64_t weather_fair_for(const struct weather *w, uint64_t from_us, uint64_t us
 {
     const struct span *spans = (const void *)w->spans.data;
     for (size_t i = 0; i < w->spans.size / sizeof spans[0]; i++) {
-        uint64_t start_us = spans[i].from_us > from_us ? spans[i].from_us : from_us;
+        uint64_t start_us = MAX(spans[i].from_us, from_us);
         if (start_us < spans[i].to_us && spans[i].to_us - start_us >= us) {
             return start_us + us;
         }

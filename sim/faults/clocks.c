@@ -23,8 +23,8 @@ static void move_clock(struct faults *f, unsigned index, int64_t offset_ms)
 static void set_clock(struct faults *f, unsigned index, int64_t offset_ms)
 {
     struct world *w = f->world;
-    w->clock_least_ms = offset_ms < w->clock_least_ms ? offset_ms : w->clock_least_ms;
-    w->clock_most_ms = offset_ms > w->clock_most_ms ? offset_ms : w->clock_most_ms;
+    w->clock_least_ms = MIN(w->clock_least_ms, offset_ms);
+    w->clock_most_ms = MAX(w->clock_most_ms, offset_ms);
     w->time_right_us = UINT64_MAX;
     move_clock(f, index, offset_ms);
 }

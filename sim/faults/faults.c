@@ -109,7 +109,7 @@ static struct aim pick_aim(struct faults *f)
         {SIM_CALL_STORE, SIM_CALL_REMOVE},
     };
     unsigned usual = f->options.is_aimed ? 2 : 0; /* skips the two plain syncs */
-    unsigned count = sizeof aims / sizeof aims[0];
+    unsigned count = COUNT_OF(aims);
     return aims[usual + prng_below(&f->prng, count - usual)];
 }
 

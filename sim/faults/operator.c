@@ -266,7 +266,7 @@ static void act(struct admin *o)
         admin_lose, admin_lose, admin_lose,  revive,      rebuild,     move,
     };
     bool is_short = count(o, is_staying) < PLANNER_COPIES && prng_chance(&o->prng, 300);
-    action_fn action = actions[prng_below(&o->prng, sizeof actions / sizeof actions[0])];
+    action_fn action = actions[prng_below(&o->prng, COUNT_OF(actions))];
     if (act_anywhere(o, is_short ? join : action)) {
         o->is_waiting = prng_chance(&o->prng, 400);
         uint64_t gap_us = o->is_waiting ? WAIT_US : prng_below(&o->prng, o->options.gap_us_max);

@@ -85,7 +85,7 @@ static bool is_refusal(struct bytes text)
         "CLUSTERDOWN ",
         "UNKNOWNRESULT ",
     };
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(prefixes); i++) {
         if (starts_with(text, prefixes[i])) {
             return true;
         }

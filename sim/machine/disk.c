@@ -467,7 +467,7 @@ enum status sim_disk_read(struct env *env,
     }
     const struct buf *now = &file->inode->now;
     size_t left = offset < now->size ? now->size - (size_t)offset : 0;
-    size_t got = left < size ? left : size;
+    size_t got = MIN(left, size);
     if (got > 0) {
         memcpy(data, now->data + offset, got);
     }
@@ -496,7 +496,7 @@ static bool is_rest_of_block_zero(const struct buf *contents, uint64_t from)
     }
     uint64_t rest = (sizeof zeros - from % sizeof zeros) % sizeof zeros;
     uint64_t left = contents->size - from;
-    return memcmp(contents->data + from, zeros, rest < left ? rest : left) == 0;
+    return memcmp(contents->data + from, zeros, MIN(rest, left)) == 0;
 }
 
 enum status sim_disk_write(struct env *env,

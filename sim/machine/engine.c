@@ -199,7 +199,7 @@ static enum status sim_engine_sync(struct store_engine *e)
     ensure(after <= before); /* Unsynced rows are counted beside those that they replace. */
     uint64_t dead = d->dead_bytes + before - after;
     uint64_t most = d->capacity_bytes / DEAD_DISK_PART;
-    d->dead_bytes = dead < most ? dead : most;
+    d->dead_bytes = MIN(dead, most);
     return gate == SIM_GATE_OPEN ? status : STATUS_IO;
 }
 

@@ -134,7 +134,7 @@ static void fire_wake(void *owner, void *item, uint64_t tag);
 
 static void schedule_wake(struct sim_env *e, uint64_t at_us)
 {
-    uint64_t at = at_us > e->world->now_us ? at_us : e->world->now_us;
+    uint64_t at = MAX(at_us, e->world->now_us);
     at += e->options.turn_us > 0 ? e->options.turn_us - at % e->options.turn_us : 0;
     if (at < e->wake_at_us) {
         e->wake_at_us = at;
@@ -256,7 +256,7 @@ static bool settle(struct sim_env *e)
 static uint64_t pause_left_us(const struct sim_env *e)
 {
     uint64_t left_us = e->paused_until_us - e->world->now_us;
-    return left_us < PAUSE_LOOK_US ? left_us : PAUSE_LOOK_US;
+    return MIN(left_us, PAUSE_LOOK_US);
 }
 
 static void fire_wake(void *owner, void *item, uint64_t tag)
@@ -292,7 +292,7 @@ static uint64_t hang(struct sim_env *e, const struct env_work *work)
     uint64_t delay_us = prng_between(&e->prng, e->slow_job_us_min, e->slow_job_us_max);
     uint64_t until_us = e->world->now_us + delay_us;
     s->look_hangs_until_us = work == s->look ? until_us : s->look_hangs_until_us;
-    s->any_hangs_until_us = until_us > s->any_hangs_until_us ? until_us : s->any_hangs_until_us;
+    s->any_hangs_until_us = MAX(s->any_hangs_until_us, until_us);
     return delay_us;
 }
 
@@ -320,7 +320,7 @@ static void fire_work_done(void *owner, void *item, uint64_t tag)
 /* Returns when the machine can make progress again after a pause or a hung disk. */
 static uint64_t able_at_us(const struct sim_env *e)
 {
-    return e->paused_until_us > e->slow_jobs_until_us ? e->paused_until_us : e->slow_jobs_until_us;
+    return MAX(e->paused_until_us, e->slow_jobs_until_us);
 }
 
 static uint64_t patience_us(const struct sim_env *e)

@@ -144,7 +144,7 @@ static void fire_fill_on(void *owner, void *item, uint64_t tag)
     uint64_t free_bytes = sim_disk_free(&e->disk);
     uint64_t step_bytes = e->options.disk_reserve / FILL_STEPS;
     uint64_t left_bytes = free_bytes > step_bytes ? free_bytes - step_bytes : 0;
-    take_space(e, left_bytes > e->fill_left_bytes ? left_bytes : e->fill_left_bytes);
+    take_space(e, MAX(left_bytes, e->fill_left_bytes));
     world_schedule(e->world, FILL_STEP_US, fire_fill_on, e, item, tag);
 }
 
@@ -158,7 +158,7 @@ void sim_env_fill(struct sim_env *e, uint64_t left_bytes, uint64_t us)
     e->fill_left_bytes = left_bytes;
     e->filled_at_us = e->world->now_us;
     world_fault(e->world, SIM_FAULT_FILL);
-    take_space(e, left_bytes > e->options.disk_reserve ? left_bytes : e->options.disk_reserve);
+    take_space(e, MAX(left_bytes, e->options.disk_reserve));
     world_schedule(e->world, FILL_STEP_US, fire_fill_on, e, NULL, e->fill_tag);
     world_schedule(e->world, us, fire_give_back, e, NULL, e->fill_tag);
 }

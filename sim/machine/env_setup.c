@@ -9,7 +9,7 @@
 static uint32_t pick_step_work(struct sim_env *e)
 {
     static const uint32_t works[] = {WORK_PAGE, 2 * WORK_PAGE, 4 * WORK_PAGE, 10 * WORK_PAGE, 0};
-    uint32_t work = works[prng_below(&e->prng, sizeof works / sizeof works[0])];
+    uint32_t work = works[prng_below(&e->prng, COUNT_OF(works))];
     if (!e->options.has_large_values || work == 0) {
         return work;
     }

@@ -65,8 +65,8 @@ void sim_inode_write(struct sim_inode *inode, uint64_t offset, struct bytes byte
 
 uint64_t sim_inode_proven(const struct sim_inode *inode)
 {
-    uint64_t end = inode->newest[0] < inode->newest[1] ? inode->newest[0] : inode->newest[1];
-    return end < inode->now.size ? end : inode->now.size;
+    uint64_t end = MIN(inode->newest[0], inode->newest[1]);
+    return MIN(end, inode->now.size);
 }
 
 void sim_inode_sync(struct sim_inode *inode)
@@ -116,7 +116,7 @@ static void keep_torn(struct sim_inode *inode, const struct sim_write *write, st
     size_t at = 0;
     for (uint64_t i = 0; at < write->size; i++) {
         size_t room = SIM_SECTOR_BYTES - (size_t)((write->offset + at) % SIM_SECTOR_BYTES);
-        size_t size = write->size - at < room ? write->size - at : room;
+        size_t size = MIN(write->size - at, room);
         if (is_prefix ? i < prefix : prng_chance(p, 500)) {
             buf_write(&inode->durable, write->offset + at, write->data + at, size);
         }

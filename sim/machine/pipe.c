@@ -55,7 +55,7 @@ static uint64_t wire_us(const struct sim_end *from, size_t size)
         return 0;
     }
     uint64_t *until_us = &n->sending_until_us[from->host];
-    *until_us = *until_us > n->world->now_us ? *until_us : n->world->now_us;
+    *until_us = MAX(*until_us, n->world->now_us);
     *until_us += (uint64_t)size * SECOND_US / n->options.link_bytes_per_s;
     return *until_us - n->world->now_us;
 }
@@ -68,7 +68,7 @@ static void schedule_arrival(struct sim_end *from, uint64_t delay_us)
     struct world *w = from->conn->network->world;
     uint64_t at_us = w->now_us + delay_us;
     struct sim_pipe *pipe = &from->out;
-    pipe->last_at_us = at_us > pipe->last_at_us ? at_us : pipe->last_at_us;
+    pipe->last_at_us = MAX(pipe->last_at_us, at_us);
     sim_network_note_late(from->conn->network, pipe->last_at_us);
     world_schedule(w, pipe->last_at_us - w->now_us, fire_arrival, from, NULL, 0);
 }

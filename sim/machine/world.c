@@ -123,7 +123,7 @@ void world_cancel(struct world *w, const void *owner)
 bool world_step(struct world *w, uint64_t until_us)
 {
     if (w->heap_count == 0 || w->heap[0].at_us > until_us) {
-        w->now_us = until_us > w->now_us ? until_us : w->now_us;
+        w->now_us = MAX(w->now_us, until_us);
         return false;
     }
     struct world_event event = take_next(w);

@@ -90,7 +90,7 @@ void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_u
     static const unsigned sizes[] = {1, 3, SIM_NODES_MAX};
     *plan = (struct plan){
         .kind = PLAN_BACKUPS,
-        .nodes = sizes[prng_below(p, sizeof sizes / sizeof sizes[0])],
+        .nodes = sizes[prng_below(p, COUNT_OF(sizes))],
         .faults_us = FAULTS_US,
         .network = old->network,
         .env = old->env,

@@ -28,7 +28,7 @@ void plan_pick_clocks(struct plan *plan, uint64_t seed, struct prng *p)
     plan->workload.clients = 2;
     plan->workload.expiring_keys = 4;
     plan->workload.brief_per_mille = 900;
-    f->clocks = kinds[seed % (sizeof kinds / sizeof kinds[0])];
+    f->clocks = kinds[seed % COUNT_OF(kinds)];
     f->gap_us_max = prng_between(p, 500, 1500) * MS_US;
     f->end_per_mille = (unsigned)prng_below(p, 200);
     if (f->clocks == CLOCKS_MINORITY_ALIKE && plan->nodes > 3) {

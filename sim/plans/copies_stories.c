@@ -477,7 +477,7 @@ static void tell_story(struct stage *s)
         restore_behind_witness, /* This and the next need three founders. */
         clone_all,              /* This needs a machine for each clone. */
     };
-    size_t count = sizeof stories / sizeof stories[0];
+    size_t count = COUNT_OF(stories);
     if (founders(s) > 3) {
         count -= 2;
     } else if (s->run->plan.nodes < 2 * founders(s)) {

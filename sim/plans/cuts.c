@@ -278,7 +278,7 @@ static void await_cuts(struct cuts_story *s)
         run_for(r, TICK_US);
     }
     for (struct cuts_client *c = s->writers; c < s->writers + group_count(s); c++) {
-        c->healthy_us = c->healthy_us < r->world.now_us ? c->healthy_us : r->world.now_us;
+        c->healthy_us = MIN(c->healthy_us, r->world.now_us);
     }
 }
 

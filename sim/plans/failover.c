@@ -83,7 +83,7 @@ static void prober_finish(struct prober *b)
     b->is_done = true;
     b->life++;
     if (p->harm == HARM_DEATH) {
-        p->longest_us = took_us > p->longest_us ? took_us : p->longest_us;
+        p->longest_us = MAX(p->longest_us, took_us);
     }
     world_trace(p->world,
                 "group %" PRIu32 " takes writes again after %" PRIu64 " ms",

@@ -307,5 +307,5 @@ void run_leases(struct run *r)
         tell_dead_holders,
         tell_return,
     };
-    stories[r->world.seed % (sizeof stories / sizeof stories[0])](&(struct stage){.run = r});
+    stories[r->world.seed % COUNT_OF(stories)](&(struct stage){.run = r});
 }

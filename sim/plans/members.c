@@ -44,9 +44,9 @@ static void pick_nodes(struct plan *plan, struct prng *p)
 {
     static const unsigned founders[] = {1, 1, 3, 3, 3, 3, 4, 5};
     struct sim_env_options *o = &plan->env;
-    plan_set_founders(plan, founders[prng_below(p, sizeof founders / sizeof founders[0])]);
+    plan_set_founders(plan, founders[prng_below(p, COUNT_OF(founders))]);
     unsigned machines = prng_chance(p, 600) ? 4 : (unsigned)prng_between(p, 5, SIM_NODES_MAX);
-    plan->nodes = machines > plan->founders ? machines : plan->founders;
+    plan->nodes = MAX(machines, plan->founders);
     o->groups = prng_chance(p, 500) ? 1 : (uint32_t)prng_between(p, 2, 3);
     o->down_ms = (uint32_t)prng_between(p, 800, 3000);
     o->down_out_ms = o->down_ms + (uint32_t)prng_between(p, 200, 4000);
@@ -121,7 +121,7 @@ static void pick_profiles(struct plan *plan, struct prng *p)
     s->has_weights = prng_chance(p, 300) && !s->has_skew;
     s->has_reweighing = prng_chance(p, 200) && !s->has_skew;
     for (unsigned i = 0; i < plan->nodes; i++) {
-        plan->zones[i] = s->has_zones ? zones[i % (sizeof zones / sizeof zones[0])] : NULL;
+        plan->zones[i] = s->has_zones ? zones[i % COUNT_OF(zones)] : NULL;
         plan->weights[i] = s->has_weights ? (uint32_t)prng_between(p, 1, PLAN_WEIGHT_MAX) : 1;
     }
 }

@@ -99,7 +99,7 @@ static bool look(struct orphans *o)
     uint64_t count = count_orphans_at_leaders(o);
     if (count > 0) {
         uint64_t since_us = now_us - o->able_us;
-        o->longest_us = since_us > o->longest_us ? since_us : o->longest_us;
+        o->longest_us = MAX(o->longest_us, since_us);
         if (since_us > ORPHANS_LIMIT_US) {
             world_fail(o->world,
                        "%" PRIu64 " transactions of %s are open, %" PRIu64

@@ -129,7 +129,7 @@ static void pick_state(struct plan *plan, struct prng *p)
     o->disk_bytes = prng_between(p, 24, 64) * MIB;
     o->disk_reserve = prng_between(p, 256, 512) * KIB;
     uint64_t least = RESERVE_SEGMENTS * o->log_segment_bytes;
-    o->disk_reserve = o->disk_reserve > least ? o->disk_reserve : least;
+    o->disk_reserve = MAX(o->disk_reserve, least);
     bool is_cold = prng_chance(p, 500);
     unsigned miss_per_mille = (unsigned)prng_between(p, 5, 300);
     o->miss_per_mille = is_cold ? miss_per_mille : 0;
@@ -208,7 +208,7 @@ static void pick_workload(struct plan *plan, struct prng *p)
     unsigned most = HISTORY_KEYS_MAX - o->keys;
     unsigned many = (unsigned)prng_between(p, 6, 16);
     if (plan->kind == PLAN_EXPIRY) {
-        o->expiring_keys = many < most ? many : most;
+        o->expiring_keys = MIN(many, most);
         o->brief_per_mille = 600;
     }
     o->wall_start_ms = SIM_WALL_START_MS + (uint64_t)plan->env.wall_offset_ms;
@@ -310,7 +310,7 @@ static void pick_pages(struct plan *plan, struct prng *p)
     plan->env.snapshot_rate += PAGES_SNAPSHOT_RATE;
     plan->workload.think_us_max += plan->workload.think_us_max / 2;
     deals->has_real_lists = true;
-    deals->lists = deals->lists < PAGES_LISTS_MAX ? deals->lists : PAGES_LISTS_MAX;
+    deals->lists = MIN(deals->lists, PAGES_LISTS_MAX);
     deals->think_us_max *= 2;
 }
 
@@ -331,7 +331,7 @@ static void add_sets(struct plan *plan)
 static void add_scripts(struct plan *plan, struct prng *p)
 {
     struct deals_options *deals = &plan->deals;
-    unsigned clients = deals->clients > SCRIPTS_DEALERS_MIN ? deals->clients : SCRIPTS_DEALERS_MIN;
+    unsigned clients = MAX(deals->clients, SCRIPTS_DEALERS_MIN);
     plan->workload.has_scripts = true;
     plan->workload.think_us_max += is_for_deals(plan) ? 0 : plan->workload.think_us_max / 5;
     deals->think_us_max = deals->think_us_max * clients / deals->clients;

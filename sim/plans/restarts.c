@@ -79,7 +79,7 @@ static void on_done(void *owner, enum fate fate, struct bytes replies)
     if (!s->is_serving[b->node->index]) {
         return;
     }
-    s->longest_us = took_us > s->longest_us ? took_us : s->longest_us;
+    s->longest_us = MAX(s->longest_us, took_us);
     if (fate != FATE_TOLD) {
         asker_fail(&b->asker, "the restart of another node ends a connection");
     } else if (took_us > PAUSE_US_MAX) {

@@ -13,7 +13,7 @@ static const enum plan_kind bases[] = {
     PLAN_MEMBERS,     PLAN_SPANS, PLAN_CRASHES, PLAN_WAITERS,   PLAN_MEMBERS, PLAN_EXPIRY,
     PLAN_SUBSCRIBERS, PLAN_LOCKS, PLAN_MEMBERS, PLAN_SNAPSHOTS, PLAN_FULL,
 };
-#define BASE_COUNT (sizeof bases / sizeof bases[0])
+#define BASE_COUNT COUNT_OF(bases)
 
 enum plan_kind plan_base_of_splits(uint64_t seed)
 {
@@ -40,9 +40,8 @@ static void shorten(struct plan *plan, struct prng *p)
 {
     uint32_t groups = prng_chance(p, 700) ? 1 : 1 + plan->env.groups % 3;
     plan->env.groups = plan->deals.groups = plan->ghosts.groups = groups;
-    plan->faults_us = plan->faults_us < FAULTS_US ? plan->faults_us : FAULTS_US;
-    plan->faults.gap_us_max =
-        plan->faults.gap_us_max < FAULTS_US / 2 ? plan->faults.gap_us_max : FAULTS_US / 2;
+    plan->faults_us = MIN(plan->faults_us, FAULTS_US);
+    plan->faults.gap_us_max = MIN(plan->faults.gap_us_max, FAULTS_US / 2);
     plan->network.tiny_chunk_per_mille /= 8;
     plan->has_large = plan->has_large && prng_chance(p, 300);
     plan->is_shortened = true;
@@ -68,7 +67,7 @@ void plan_add_splits(struct plan *plan, uint64_t seed, struct prng *p, bool is_f
     plan->tenants.groups = o->groups + plan->splitter.count;
     plan->has_heavy = false;
     if (o->older_build_per_mille > 0 && o->older_level == LEVEL_FIRST) {
-        o->older_level = released[prng_below(p, sizeof released / sizeof released[0])];
+        o->older_level = released[prng_below(p, COUNT_OF(released))];
     }
     if (plan->splitter.is_calm) {
         plan->nodes = 3;

@@ -9,8 +9,8 @@
 static void pick_size(struct plan *plan, struct prng *p)
 {
     static const unsigned founders[] = {3, 3, 3, 3, 4, 4, 5, 6};
-    plan->nodes = founders[prng_below(p, sizeof founders / sizeof founders[0])];
-    plan_set_founders(plan, plan->nodes < PLAN_FOUNDERS_MAX ? plan->nodes : PLAN_FOUNDERS_MAX);
+    plan->nodes = founders[prng_below(p, COUNT_OF(founders))];
+    plan_set_founders(plan, MIN(plan->nodes, PLAN_FOUNDERS_MAX));
     plan->nodes = plan->founders;
     /* Only with several groups do some nodes get key events from others. */
     plan->env.groups = plan->nodes > 3 ? (uint32_t)prng_between(p, 1, 2) : 1;

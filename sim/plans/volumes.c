@@ -50,7 +50,7 @@ void plan_pick_volumes(struct plan *plan, struct prng *p)
     struct sim_env_options *o = &plan->env;
     plan_set_founders(plan, FOUNDERS);
     plan->nodes = (unsigned)prng_between(p, FOUNDERS, SIM_NODES_MAX);
-    if (plan->nodes == sizeof zones / sizeof zones[0] && prng_chance(p, 700)) {
+    if (plan->nodes == COUNT_OF(zones) && prng_chance(p, 700)) {
         memcpy(plan->zones, zones, sizeof zones);
     }
     plan->network.tiny_chunk_per_mille /= 8;

@@ -44,7 +44,7 @@ void denials_trim(struct denials *d, uint64_t most)
 
 static struct bytes cut(struct bytes name)
 {
-    return bytes_of(name.data, name.size < DENIAL_NAME_BYTES ? name.size : DENIAL_NAME_BYTES);
+    return bytes_of(name.data, MIN(name.size, DENIAL_NAME_BYTES));
 }
 
 static struct entry *find_alike(const struct denials *d, const struct entry *e)
@@ -101,7 +101,7 @@ void denials_write_reply(const struct denials *d,
         [DENIAL_CHANNEL] = "channel",
         [DENIAL_AUTH] = "auth",
     };
-    uint64_t count = most < d->count ? most : d->count;
+    uint64_t count = MIN(most, d->count);
     resp_write_array(reply, count);
     for (const struct list *link = d->entries.next; count > 0; count--, link = link->next) {
         const struct entry *e = entry_of(link);

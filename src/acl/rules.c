@@ -72,7 +72,7 @@ static const struct keyword {
 
 static const struct keyword *keyword_of(struct bytes rule)
 {
-    for (size_t i = 0; i < sizeof keywords / sizeof keywords[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(keywords); i++) {
         if (bytes_equal_nocase(rule, keywords[i].word)) {
             return &keywords[i];
         }
@@ -407,7 +407,7 @@ static const char *apply(struct edit *e, struct bytes rule)
 static bool fail(struct buf *reply, const char *before, struct bytes rule, const char *after)
 {
     rule = has_password(rule) ? bytes_of_text(PASSWORD_SHOWN) : rule;
-    int size = (int)(rule.size < SHOWN_BYTES ? rule.size : SHOWN_BYTES);
+    int size = (int)MIN(rule.size, SHOWN_BYTES);
     resp_write_errorf(reply, "ERR %s '%.*s'%s", before, size, (const char *)rule.data, after);
     return false;
 }

@@ -218,11 +218,6 @@ static void claim(struct backup_chain *c, struct file *f)
     }
 }
 
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void summarize(struct backup_summary *sum, const struct backup_manifest *m)
 {
     for (size_t i = 0; i < BACKUP_ID_BYTES; i++) {
@@ -230,9 +225,9 @@ static void summarize(struct backup_summary *sum, const struct backup_manifest *
     }
     memcpy(sum->cluster, m->cluster, sizeof sum->cluster);
     sum->is_rescued |= m->is_rescued;
-    sum->level = (uint8_t)higher(sum->level, m->level);
+    sum->level = (uint8_t)MAX(sum->level, m->level);
     for (uint32_t i = 0; i < m->range_count; i++) {
-        sum->operations = higher(sum->operations, m->ranges[i].operations);
+        sum->operations = MAX(sum->operations, m->ranges[i].operations);
     }
 }
 

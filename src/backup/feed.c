@@ -196,7 +196,7 @@ static enum status send_fill(struct feed *f,
         buf_bytes(&f->head),
         bytes_of(window_from(f, fill->first).data, size),
     };
-    return f->link->send(f->link, args, sizeof args / sizeof args[0]);
+    return f->link->send(f->link, args, COUNT_OF(args));
 }
 
 static enum status launch(struct feed *f, const struct ahead *a)
@@ -210,7 +210,7 @@ static enum status launch(struct feed *f, const struct ahead *a)
     if (f->next.open != NULL) {
         fill.open = blob_bytes(blob_ref(f->next.open));
     }
-    fill.first = fill.after > from ? fill.after : from;
+    fill.first = MAX(fill.after, from);
     fill.is_piece = from + a->size - fill.first > piece_bytes;
     if (!fill.is_piece) {
         s = gather(f, a);

@@ -275,7 +275,7 @@ static enum status refuse_foreign(struct bytes front, struct error *error)
         {"PK\x03\x04", packed},
     };
     const char *advice = "";
-    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(known); i++) {
         size_t size = strlen(known[i].magic);
         if (front.size >= size && memcmp(front.data, known[i].magic, size) == 0) {
             advice = known[i].advice;
@@ -294,7 +294,7 @@ static enum status read_header(struct backup_frames *f, struct error *error)
     if (front.size == 0) {
         return error_set(error, STATUS_INCOMPLETE, "it is empty");
     }
-    if (memcmp(front.data, MAGIC, front.size < HEADER_FORMAT ? front.size : HEADER_FORMAT) != 0) {
+    if (memcmp(front.data, MAGIC, MIN(front.size, HEADER_FORMAT)) != 0) {
         return refuse_foreign(front, error);
     }
     if (front.size < BACKUP_HEADER_BYTES) {

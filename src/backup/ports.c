@@ -22,7 +22,7 @@ static enum status read_memory(struct backup_source *s,
     const struct backup_memory *m = container_of(s, struct backup_memory, source);
     if (offset < m->bytes.size) {
         size_t rest = m->bytes.size - (size_t)offset;
-        buf_append(out, m->bytes.data + offset, size < rest ? size : rest);
+        buf_append(out, m->bytes.data + offset, MIN(size, rest));
     }
     return STATUS_OK;
 }

@@ -45,11 +45,6 @@ struct restore {
     struct feed feed;
 };
 
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* ---- asking ---------------------------------------------------------------------------------- */
 
 static enum status give_up(struct restore *r, struct bytes id)
@@ -82,8 +77,8 @@ static enum status take_survey(struct restore *r)
         }
         sum->count += loading_report_count(&report);
         sum->bytes += report.state.progress.bytes;
-        sum->counter = higher(sum->counter, report.counter);
-        sum->level = report.level < sum->level ? report.level : sum->level;
+        sum->counter = MAX(sum->counter, report.counter);
+        sum->level = MIN(sum->level, report.level);
         sum->has_writes = sum->has_writes || report.state.has_writes;
     } while (d.rest.size > 0);
     return STATUS_OK;
@@ -131,13 +126,13 @@ static enum status check_fit(struct restore *r)
     if (r->options->token_floor > LOAD_FLOOR_MAX) {
         return error_set(&r->link->error, STATUS_INVALID, "--token-floor must be below 2^53");
     }
-    if (r->summary->level > higher(r->survey.level, LEVEL_BACKUP)) {
+    if (r->summary->level > MAX(r->survey.level, LEVEL_BACKUP)) {
         return error_set(&r->link->error,
                          STATUS_BUSY,
                          "the backup needs level %u of the cluster; upgrade all nodes",
                          (unsigned)r->summary->level);
     }
-    if (higher(r->survey.counter, r->options->token_floor) < r->summary->operations) {
+    if (MAX(r->survey.counter, r->options->token_floor) < r->summary->operations) {
         return error_set(
             &r->link->error,
             STATUS_INVALID,
@@ -176,7 +171,7 @@ static enum status begin(struct restore *r)
 {
     const struct loading_order *order = &r->survey.decided.order;
     uint64_t token_floor = r->options->token_floor;
-    uint64_t floor = higher(higher(r->survey.counter, r->summary->operations), token_floor);
+    uint64_t floor = MAX(MAX(r->survey.counter, r->summary->operations), token_floor);
     struct backup_reply reply;
     enum status s = loading_is_closed(&r->survey.decided) ? STATUS_OK : check_fit(r);
     s = s == STATUS_OK ? check_room(r) : s;

@@ -101,7 +101,7 @@ static enum status freeze(struct take *t)
     enum status s = backup_link_ask(t->link, &reply, NULL, "CUT %" PRIu64, t->id);
     if (s == STATUS_BUSY) {
         uint64_t took_ms = t->link->now_ms(t->link) - start_ms;
-        uint64_t held_ms = took_ms < TXN_CUT_HOLD_MS ? took_ms : TXN_CUT_HOLD_MS;
+        uint64_t held_ms = MIN(took_ms, TXN_CUT_HOLD_MS);
         /* The id parts two backups that have stood in each other's way. */
         t->link->sleep(t->link, REST_FACTOR * held_ms + t->id % (took_ms + 1) % PAUSE_MS_MAX);
     }
@@ -155,8 +155,8 @@ static enum status write_manifest(struct take *t)
     for (uint32_t i = 0; i < m->range_count; i++) {
         const struct cut_summary *g = &t->groups[i];
         m->ranges[i] = (struct backup_range){g->operations, g->time_ms, g->slots};
-        m->time_ms = g->time_ms > m->time_ms ? g->time_ms : m->time_ms;
-        m->level = g->level > m->level ? g->level : m->level;
+        m->time_ms = MAX(m->time_ms, g->time_ms);
+        m->level = (uint8_t)MAX(m->level, g->level);
         t->bytes_total += g->bytes;
         for (unsigned database = 0; database < DATABASES_STORED; database++) {
             t->keys_total += g->keys[database];
@@ -178,7 +178,7 @@ static enum status write_records(struct take *t)
     uint64_t done = t->options.base == NULL || t->keys_total == 0
                         ? backup_writer_counts(t->writer)->bytes
                         : t->bytes_total / t->keys_total * t->keys_done;
-    t->link->progress(t->link, done, done > t->bytes_total ? done : t->bytes_total);
+    t->link->progress(t->link, done, MAX(done, t->bytes_total));
     return s;
 }
 
@@ -212,7 +212,7 @@ static void move_to(struct take *t, struct cut_position at)
 static enum status send_request(struct take *t)
 {
     struct bytes args[] = {bytes_of_text("DOUGONG"), bytes_of_text("PULL"), buf_bytes(&t->encoded)};
-    return t->link->send(t->link, args, sizeof args / sizeof args[0]);
+    return t->link->send(t->link, args, COUNT_OF(args));
 }
 
 static enum status pull(struct take *t)

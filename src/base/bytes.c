@@ -35,7 +35,7 @@ bool bytes_equal_nocase(struct bytes a, const char *text)
 
 int bytes_compare(struct bytes a, struct bytes b)
 {
-    size_t common = a.size < b.size ? a.size : b.size;
+    size_t common = MIN(a.size, b.size);
     int order = common > 0 ? memcmp(a.data, b.data, common) : 0;
     if (order != 0) {
         return order;
@@ -104,8 +104,8 @@ __attribute__((noinline)) static uint8_t *grow(struct buf *b, size_t size)
     size_t needed = b->size + size;
     if (needed > b->capacity) {
         size_t grown = b->capacity > 0 ? b->capacity * 2 : CAPACITY_FIRST;
-        grown = grown > b->size_max ? b->size_max : grown;
-        grown = grown < needed ? needed : grown;
+        grown = MIN(grown, b->size_max);
+        grown = MAX(grown, needed);
         uint8_t *memory = b->data != NULL ? b->data - b->head : NULL;
         b->data = (uint8_t *)mem_realloc(memory, b->head + grown) + b->head;
         b->capacity = grown;

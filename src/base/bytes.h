@@ -10,6 +10,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/numbers.h"
+
 struct bytes {
     const uint8_t *data;
     size_t size;

@@ -3,6 +3,8 @@
 #include <isa-l/crc.h>
 #include <isa-l/crc64.h>
 
+#include "base/numbers.h"
+
 #define CHUNK_BYTES (1u << 30)
 
 uint32_t crc32c(uint32_t seed, const void *data, size_t size)
@@ -11,7 +13,7 @@ uint32_t crc32c(uint32_t seed, const void *data, size_t size)
     uint32_t state = ~seed;
     unsigned char *at = (unsigned char *)(uintptr_t)data;
     while (size > 0) {
-        size_t chunk = size < CHUNK_BYTES ? size : CHUNK_BYTES;
+        size_t chunk = MIN(size, CHUNK_BYTES);
         state = crc32_iscsi(at, (int)chunk, state);
         at += chunk;
         size -= chunk;

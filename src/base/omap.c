@@ -54,7 +54,7 @@ static struct bytes key_of(const struct omap_node *n)
 /* Orders like bytes_compare. The last word may overlap the one before it, which was equal. */
 static inline int compare_keys(struct bytes a, struct bytes b)
 {
-    size_t common = a.size < b.size ? a.size : b.size;
+    size_t common = MIN(a.size, b.size);
     if (common < sizeof(uint64_t) || common > INLINE_COMPARE_BYTES) {
         return bytes_compare(a, b);
     }
@@ -63,7 +63,7 @@ static inline int compare_keys(struct bytes a, struct bytes b)
     while (at < last && get_u64_le(a.data + at) == get_u64_le(b.data + at)) {
         at += sizeof(uint64_t);
     }
-    at = at < last ? at : last;
+    at = MIN(at, last);
     uint64_t x = get_u64_be(a.data + at);
     uint64_t y = get_u64_be(b.data + at);
     if (x != y) {
@@ -529,7 +529,7 @@ static void put(struct omap *m, struct bytes key, struct blob *value, bool may_w
         return;
     }
     size_t size = offsetof(struct omap_node, key) + key.size;
-    struct omap_node *n = mem_alloc(size > sizeof *n ? size : sizeof *n);
+    struct omap_node *n = mem_alloc(MAX(size, sizeof *n));
     n->value = value;
     n->hashed.hash = (uint32_t)hash;
     n->hashed.key_size = (uint32_t)key.size;

@@ -1,6 +1,7 @@
 #include "base/stat.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 void stat_stage_add(struct stat_stage *s, uint64_t value_us)
 {
@@ -11,7 +12,7 @@ void stat_stage_add(struct stat_stage *s, uint64_t value_us)
     s->buckets[bucket]++;
     s->count++;
     s->sum_us += value_us;
-    s->max_us = value_us > s->max_us ? value_us : s->max_us;
+    s->max_us = MAX(s->max_us, value_us);
 }
 
 uint64_t stat_stage_quantile(const struct stat_stage *s, unsigned per_mille)
@@ -23,7 +24,7 @@ uint64_t stat_stage_quantile(const struct stat_stage *s, unsigned per_mille)
         seen += s->buckets[b];
         if (seen >= wanted && seen > 0) {
             uint64_t bound = (uint64_t)1 << b;
-            return bound < s->max_us ? bound : s->max_us;
+            return MIN(bound, s->max_us);
         }
     }
     return 0;

@@ -56,8 +56,8 @@ static bool is_agreement(struct clock_bounds b)
 
 static int64_t clamp(int64_t ms, struct clock_bounds b)
 {
-    ms = ms > b.earliest_ms ? ms : b.earliest_ms;
-    return ms < b.latest_ms ? ms : b.latest_ms;
+    ms = MAX(ms, b.earliest_ms);
+    return MIN(ms, b.latest_ms);
 }
 
 static int64_t middle(struct clock_bounds b)

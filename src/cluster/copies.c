@@ -289,7 +289,7 @@ static enum peer_verdict judge_self(struct cluster *c,
         }
         if (is_outdated(c, s)) {
             is_accused = true;
-            other_stamp = s->stamp < other_stamp ? s->stamp : other_stamp;
+            other_stamp = MIN(other_stamp, s->stamp);
         }
     }
     c->presences[from - 1].accuses = is_accused;

@@ -132,7 +132,7 @@ static uint32_t fullest_percent(const struct cluster *c)
         struct disk_use use = cluster_disk_use(c, n);
         if (map_is_wanted(map_node(c->map, n)) && use.total > 0 && use.counted >= MIB) {
             uint64_t percent = use.stored / (use.capacity / 100 + 1);
-            most = percent > most ? percent : most;
+            most = MAX(most, percent);
         }
     }
     return most < 100 ? (uint32_t)most : 100;

@@ -354,8 +354,8 @@ static bool is_news(const struct cluster *c)
 {
     uint64_t told_us = c->pace_told_us;
     uint64_t own_us = cluster_lead_pace_us(c);
-    told_us = told_us > DISK_PACE_SOUND_US ? told_us : DISK_PACE_SOUND_US;
-    own_us = own_us > DISK_PACE_SOUND_US ? own_us : DISK_PACE_SOUND_US;
+    told_us = MAX(told_us, DISK_PACE_SOUND_US);
+    own_us = MAX(own_us, DISK_PACE_SOUND_US);
     return own_us / 2 > told_us || told_us / 2 > own_us;
 }
 

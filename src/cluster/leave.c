@@ -42,7 +42,7 @@ static bool awaits_permission(const struct cluster *c)
     uint64_t patience_us = (uint64_t)c->options.election_timeout_ms * 1000;
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
         uint64_t heard_us = peers_heard_us(c->peers, n);
-        uint64_t since_us = heard_us > c->stop.asked_us ? heard_us : c->stop.asked_us;
+        uint64_t since_us = MAX(heard_us, c->stop.asked_us);
         if (knows_stops(c, n) && !c->facts[n - 1].permits_to_close &&
             env_now_us(c->env) <= since_us + patience_us) {
             return true;

@@ -189,7 +189,7 @@ void cluster_level_update(struct cluster *c)
     cluster_all_facts(c, facts);
     uint32_t confirmed = levels_confirmed(facts, c->map->node_count);
     uint32_t applied = level_of_groups(c);
-    confirmed = confirmed > applied ? confirmed : applied;
+    confirmed = MAX(confirmed, applied);
     if (confirmed > c->level) {
         env_log(c->env, ENV_LEVEL_INFO, "level confirmed level=%" PRIu32, confirmed);
         c->level = confirmed;

@@ -2,13 +2,13 @@
 
 static uint32_t understood_by(const struct node_fact *fact)
 {
-    return fact->level_newest > fact->level ? fact->level_newest : fact->level;
+    return MAX(fact->level_newest, fact->level);
 }
 
 void levels_reached(struct node_fact *facts, uint32_t count, uint32_t level)
 {
     for (uint32_t i = 0; i < count; i++) {
-        facts[i].level = facts[i].level > level ? facts[i].level : level;
+        facts[i].level = MAX(level, facts[i].level);
     }
 }
 
@@ -17,7 +17,7 @@ uint32_t levels_understood(const struct node_fact *facts, uint32_t count)
     uint32_t lowest = UINT32_MAX;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t level = understood_by(&facts[i]);
-        lowest = level < lowest ? level : lowest;
+        lowest = MIN(lowest, level);
     }
     return lowest;
 }
@@ -26,7 +26,7 @@ uint32_t levels_confirmed(const struct node_fact *facts, uint32_t count)
 {
     uint32_t lowest = UINT32_MAX;
     for (uint32_t i = 0; i < count; i++) {
-        lowest = facts[i].level < lowest ? facts[i].level : lowest;
+        lowest = MIN(lowest, facts[i].level);
     }
     return lowest;
 }

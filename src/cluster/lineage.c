@@ -17,7 +17,7 @@ uint64_t lineage_stamp(uint64_t wall_ms, uint64_t random)
 
 static void cap(struct lineage_start *start, uint64_t batch)
 {
-    start->batch = start->batch < batch ? start->batch : batch;
+    start->batch = MIN(batch, start->batch);
 }
 
 /* Earlier starts are capped too, because the log alone may have been replaced by an older one. */

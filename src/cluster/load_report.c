@@ -10,7 +10,7 @@
 
 static void encode_figure(struct encoder *e, uint64_t figure)
 {
-    encode_u64(e, figure < LOAD_FIGURE_MAX ? figure : LOAD_FIGURE_MAX);
+    encode_u64(e, MIN(figure, LOAD_FIGURE_MAX));
 }
 
 void load_report_start(struct buf *out)
@@ -62,7 +62,7 @@ bool load_report_next_key(struct load_report *r, struct hot_key *out)
     key.checksum = decode_u32(&d);
     key.reads = decode_u64(&d);
     key.writes = decode_u64(&d);
-    key.start = decode_bytes(&d, key.size < LIMIT_HOT_KEY_BYTES ? key.size : LIMIT_HOT_KEY_BYTES);
+    key.start = decode_bytes(&d, MIN(key.size, LIMIT_HOT_KEY_BYTES));
     if (!d.has_failed) {
         *out = key;
         r->keys = d.rest;

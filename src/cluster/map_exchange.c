@@ -378,7 +378,7 @@ bool cluster_map_progress(const struct cluster *c,
             out->bytes = decode_u64(&d) & FIGURE_MASK;
             uint64_t rows = decode_u64(&d);
             out->rows_total = decode_u64(&d);
-            out->rows = rows < out->rows_total ? rows : out->rows_total;
+            out->rows = MIN(rows, out->rows_total);
             out->elapsed_ms = decode_u64(&d) & FIGURE_MASK;
             return true;
         }

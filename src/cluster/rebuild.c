@@ -33,8 +33,7 @@
 
 static uint32_t replica_epoch_last(const struct identity *identity)
 {
-    return identity->replica_epoch > identity->replica_epoch_seen ? identity->replica_epoch
-                                                                  : identity->replica_epoch_seen;
+    return MAX(identity->replica_epoch, identity->replica_epoch_seen);
 }
 
 /* Lifts any ban and forgets the earlier starts, so that the next one is judged by itself. */

@@ -39,7 +39,7 @@ const char *refusal_text(enum refusal refusal)
 enum refusal refusal_of(const char *text)
 {
     size_t size = strlen(text);
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         size_t wanted = strlen(rows[i].text);
         size_t skipped = rows[i].is_ending && size > wanted ? size - wanted : 0;
         if (strcmp(text + skipped, rows[i].text) == 0) {

@@ -151,7 +151,7 @@ static void set_sighting(struct cluster *c,
                          const struct sighting *s)
 {
     c->presences[number - 1].sightings[source] = *s;
-    c->sightings.last = number > c->sightings.last ? number : c->sightings.last;
+    c->sightings.last = MAX(c->sightings.last, number);
 }
 
 static void record(struct cluster *c,

@@ -6,7 +6,7 @@
 
 static void append_figure(struct buf *out, uint64_t figure)
 {
-    buf_append_u64(out, figure < LOAD_FIGURE_MAX ? figure : LOAD_FIGURE_MAX);
+    buf_append_u64(out, MIN(figure, LOAD_FIGURE_MAX));
 }
 
 static uint64_t decode_figure(struct decoder *d)

@@ -42,7 +42,7 @@ static uint32_t section_end(const struct cluster *c, uint32_t slot)
 {
     uint32_t band_end = (slot / BAND_SLOTS + 1) * BAND_SLOTS;
     uint32_t group_end = c->slots->ranges[c->slots->owners[slot]].end;
-    return band_end < group_end ? band_end : group_end;
+    return MIN(band_end, group_end);
 }
 
 /* ---- the reports of all nodes ---------------------------------------------------------------- */
@@ -186,7 +186,7 @@ static bool find_compression(const struct cluster *c, const struct map_group *ro
     uint64_t largest = 0;
     for (uint32_t i = 0; i < row->count; i++) {
         uint64_t counted = cluster_disk_use(c, row->replicas[i].node).counted;
-        largest = counted > largest ? counted : largest;
+        largest = MAX(largest, counted);
     }
     *out = 1;
     for (uint32_t i = 0; i < row->count; i++) {

@@ -32,7 +32,7 @@ enum {
 /* Rounds up to whole units, so that only an unknown pace is encoded as 0. */
 static uint16_t pace_encode(uint64_t us)
 {
-    us = us < NODE_MESSAGE_PACE_US_MAX ? us : NODE_MESSAGE_PACE_US_MAX;
+    us = MIN(us, NODE_MESSAGE_PACE_US_MAX);
     return (uint16_t)((us + NODE_MESSAGE_PACE_US - 1) / NODE_MESSAGE_PACE_US << PACE_SHIFT);
 }
 
@@ -91,8 +91,8 @@ void node_fact_update(struct node_fact *f, const struct node_message *m)
     f->asks_to_close = m->asks_to_close;
     f->permits_to_close = m->permits_to_close;
     /* A lower value comes from an old copy of the node's directory and is ignored. */
-    f->replica_epoch = m->replica_epoch > f->replica_epoch ? m->replica_epoch : f->replica_epoch;
-    f->level = m->level > f->level ? m->level : f->level;
+    f->replica_epoch = MAX(f->replica_epoch, m->replica_epoch);
+    f->level = MAX(f->level, m->level);
 }
 
 void node_fact_connect(struct node_fact *f, uint32_t level_newest)

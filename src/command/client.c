@@ -43,7 +43,7 @@ static void append_flags(const struct client *c, struct buf *out)
         {c->is_no_touch, "T"},
     };
     size_t before = out->size;
-    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(flags); i++) {
         buf_append_text(out, flags[i].is_set ? flags[i].letter : "");
     }
     buf_append_text(out, out->size == before ? "N" : "");

@@ -13,5 +13,5 @@ uint64_t command_growth(const struct command *command, const struct bytes *args,
         bytes += args[i].size;
     }
     uint64_t growth = command->growth_of != NULL ? command->growth_of(args, arg_count) : 0;
-    return growth > bytes ? growth : bytes;
+    return MAX(growth, bytes);
 }

@@ -24,7 +24,7 @@ static void append_escaped(struct bytes text, struct buf *out)
 
 void monitor_append_quoted(const char *before, struct bytes text, size_t size_max, struct buf *out)
 {
-    size_t shown = text.size < size_max ? text.size : size_max;
+    size_t shown = MIN(text.size, size_max);
     buf_printf(out, "%s\"", before);
     append_escaped(bytes_of(text.data, shown), out);
     if (shown < text.size) {

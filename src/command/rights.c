@@ -154,7 +154,7 @@ static struct bytes object_of(const struct verdict *v, struct command_name *name
     const struct command *c = v->command;
     if (v->reason != DENIAL_COMMAND || c == NULL) {
         size_t size = v->object.size;
-        return bytes_of(v->object.data, size < DENIAL_NAME_BYTES ? size : DENIAL_NAME_BYTES);
+        return bytes_of(v->object.data, MIN(size, DENIAL_NAME_BYTES));
     }
     *name = command_name(c);
     return bytes_of_text(name->text);

@@ -11,7 +11,7 @@ static const char *const secret_settings[] = {
 
 static bool is_secret_setting(struct bytes name)
 {
-    for (size_t i = 0; i < sizeof secret_settings / sizeof secret_settings[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(secret_settings); i++) {
         if (bytes_equal_nocase(name, secret_settings[i])) {
             return true;
         }

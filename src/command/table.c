@@ -73,7 +73,7 @@ static const struct command *const families[] = {
     command_table_acl,
 };
 
-#define FAMILY_COUNT (sizeof families / sizeof families[0])
+#define FAMILY_COUNT COUNT_OF(families)
 #define NAMED_ROWS 1024u /* a power of two, at least twice the number of commands */
 
 /* ---- look-up --------------------------------------------------------------------------------- */

@@ -146,7 +146,7 @@ static bool is_for_others(const struct directive *d)
     };
     /* clang-format on */
     struct bytes name = bytes_of_text(d->name);
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (glob_matches(bytes_of_text(names[i]), name)) {
             return true;
         }

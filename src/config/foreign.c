@@ -89,7 +89,7 @@ static const struct foreign table[] = {
 
 const struct foreign *foreign_find(const char *name)
 {
-    for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(table); i++) {
         for (const char *at = table[i].names; *at != '\0'; at += strspn(at, " ")) {
             struct bytes pattern = bytes_of(at, strcspn(at, " "));
             if (glob_matches(pattern, bytes_of_text(name))) {

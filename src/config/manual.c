@@ -226,7 +226,7 @@ static const struct verb verbs[] = {
     {.name = "version", .usage = "", .summary = "prints the version", .options = no_options},
 };
 
-#define VERB_COUNT (sizeof verbs / sizeof verbs[0])
+#define VERB_COUNT COUNT_OF(verbs)
 
 #define VERBS_END (verbs + VERB_COUNT)
 

@@ -207,8 +207,8 @@ static enum status cut_log(struct options *o, struct error *error)
                          o->log_size);
     }
     uint64_t bytes = o->log_size / OPTIONS_LOG_SEGMENTS;
-    bytes = bytes > OPTIONS_LOG_SEGMENT_BYTES_MIN ? bytes : OPTIONS_LOG_SEGMENT_BYTES_MIN;
-    bytes = bytes < OPTIONS_LOG_SEGMENT_BYTES_MAX ? bytes : OPTIONS_LOG_SEGMENT_BYTES_MAX;
+    bytes = MAX(bytes, OPTIONS_LOG_SEGMENT_BYTES_MIN);
+    bytes = MIN(bytes, OPTIONS_LOG_SEGMENT_BYTES_MAX);
     /* Round down to whole pages, even where a page is 64 KiB. */
     o->log_segment_bytes = bytes / (64u * KIB) * (64u * KIB);
     o->log_segments = (uint32_t)(o->log_size / bytes);
@@ -398,7 +398,7 @@ static enum status check_local_ports(const struct options_local *o, struct error
         {"--cluster-clients-port", o->cluster_clients_port},
         {"--zookeeper-port", o->zookeeper_port},
     };
-    for (size_t i = 0; i < sizeof ranges / sizeof ranges[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(ranges); i++) {
         uint32_t port = ranges[i].first;
         for (size_t k = 0; k < i && port != 0; k++) {
             uint32_t first = ranges[k].first;

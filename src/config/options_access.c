@@ -51,7 +51,7 @@ static size_t find_any(struct bytes text, const char *wanted)
 
 static struct bytes behind(struct bytes text, size_t size)
 {
-    size = size < text.size ? size : text.size;
+    size = MIN(size, text.size);
     return bytes_of(text.data + size, text.size - size);
 }
 

@@ -175,7 +175,7 @@ static enum status set_flag(const struct option *o,
                             struct error *error)
 {
     static const char *const words[] = {"no", "yes", "false", "true", "off", "on", "0", "1"};
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
         if (bytes_equal_nocase(bytes_of_text(value), words[i])) {
             *out_field = i % 2 == 1;
             return STATUS_OK;
@@ -394,7 +394,7 @@ static const char *guess(const struct option *table, const char *arg)
         {"nonblock", "--wait"},
     };
     struct spelling spelling = {.typed = name_in(arg)};
-    for (size_t i = 0; i < sizeof habits / sizeof habits[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(habits); i++) {
         if (bytes_equal_text(name_in(arg + strspn(arg, "-")), habits[i][0]) &&
             find(table, bytes_of_text(habits[i][1])) != NULL) {
             return habits[i][1];

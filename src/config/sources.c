@@ -60,7 +60,7 @@ static const struct option *option_of(const char *name)
         {"dir", "data"},
         {"lua-time-limit", "busy-reply-threshold"},
     };
-    for (size_t i = 0; i < sizeof of_redis / sizeof of_redis[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(of_redis); i++) {
         name = is(name, of_redis[i][0]) ? of_redis[i][1] : name;
     }
     return sources_find_option(bytes_of_text(name));

@@ -69,7 +69,7 @@ static void append_size(struct buf *out, uint64_t bytes)
 {
     static const char *const units[] = {"", "kb", "mb", "gb"};
     size_t unit = 0;
-    for (; unit + 1 < sizeof units / sizeof units[0] && bytes % KIB == 0; unit++) {
+    for (; unit + 1 < COUNT_OF(units) && bytes % KIB == 0; unit++) {
         bytes /= KIB;
     }
     if (bytes > 0) {

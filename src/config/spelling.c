@@ -9,11 +9,6 @@
 /* A shorter word is part of too many names to say anything. */
 #define PART_BYTES_MIN 3u
 
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Returns the length of the result, or 0 if the word is too long. */
 static size_t fold(struct bytes word, char out_text[WORD_BYTES_MAX + 1])
 {
@@ -41,9 +36,9 @@ static size_t count_slips(const char *a, size_t a_size, const char *b, size_t b_
                 continue;
             }
             size_t replaced = d[i - 1][j - 1] + (a[i - 1] != b[j - 1] ? 1 : 0);
-            d[i][j] = least(replaced, least(d[i - 1][j], d[i][j - 1]) + 1);
+            d[i][j] = MIN(replaced, MIN(d[i - 1][j], d[i][j - 1]) + 1);
             if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1]) {
-                d[i][j] = least(d[i][j], d[i - 2][j - 2] + 1);
+                d[i][j] = MIN(d[i][j], d[i - 2][j - 2] + 1);
             }
         }
     }

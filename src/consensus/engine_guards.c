@@ -75,7 +75,7 @@ void guard_g3_append(const struct raft *r, struct engine_message *m)
 uint32_t guard_g3_trailing(uint32_t trailing, uint32_t max_inflight)
 {
     uint32_t at_least = max_inflight + ENGINE_TRAILING_SLACK;
-    return trailing > at_least ? trailing : at_least;
+    return MAX(trailing, at_least);
 }
 
 /*
@@ -240,7 +240,7 @@ uint64_t guard_g12_contact_since(const struct raft *r, uint64_t leads_since_ms, 
     if (since_ms > r->election_timer_start) {
         since_ms = r->election_timer_start; /* The leader was stalled, not the followers. */
     }
-    return since_ms > leads_since_ms ? since_ms : leads_since_ms;
+    return MAX(since_ms, leads_since_ms);
 }
 
 /*

@@ -181,7 +181,7 @@ enum members_step members_next(const struct engine_config *now,
     }
     *out_next = *now;
     enum members_step step = MEMBERS_DONE;
-    for (size_t i = 0; i < sizeof steps / sizeof steps[0] && step == MEMBERS_DONE; i++) {
+    for (size_t i = 0; i < COUNT_OF(steps) && step == MEMBERS_DONE; i++) {
         step = steps[i](&c);
     }
     return step;

@@ -335,7 +335,7 @@ static enum status take_answers(struct read_index *x, uint32_t number, struct by
             reached("consensus: read index that nobody waits for");
             continue;
         }
-        g->answered = question > g->answered ? question : g->answered;
+        g->answered = MAX(g->answered, question);
         replica_read_index_told(g->replica, question, item.index, item.term, clock_ms);
     }
     return s;

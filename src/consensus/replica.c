@@ -262,7 +262,7 @@ static void note_state_sync(struct replica *r)
     uint64_t took_ms = replica_now_ms(r) - r->state_since_ms;
     uint64_t quiet_ms = 2 * took_ms + env_random(r->env) % (took_ms + 1);
     uint64_t limit_ms = (uint64_t)QUIET_ELECTIONS_MAX * r->options.election_timeout_ms;
-    r->quiet_until_ms = replica_now_ms(r) + (quiet_ms < limit_ms ? quiet_ms : limit_ms);
+    r->quiet_until_ms = replica_now_ms(r) + MIN(quiet_ms, limit_ms);
 }
 
 static void end_install(struct replica *r)
@@ -477,7 +477,7 @@ bool replica_is_writing(const struct replica *r)
 
 uint64_t replica_read_index(const struct replica *r)
 {
-    return r->index_commit > r->barrier ? r->index_commit : r->barrier;
+    return MAX(r->index_commit, r->barrier);
 }
 
 bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_round)
@@ -543,7 +543,7 @@ uint64_t replica_last_index(const struct replica *r)
 
 uint64_t replica_commit_index(const struct replica *r)
 {
-    return r->index_commit > r->index_applied ? r->index_commit : r->index_applied;
+    return MAX(r->index_commit, r->index_applied);
 }
 
 uint64_t replica_memory(const struct replica *r)
@@ -554,7 +554,7 @@ uint64_t replica_memory(const struct replica *r)
 uint64_t replica_pending_count(const struct replica *r)
 {
     uint64_t first = r->index_applied + 1;
-    first = first > r->entry_first ? first : r->entry_first;
+    first = MAX(first, r->entry_first);
     /* During an install, the log begins beyond the applied index. */
     return r->entry_last >= first ? r->entry_last - first + 1 : 0;
 }

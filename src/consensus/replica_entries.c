@@ -133,7 +133,7 @@ void replica_drop_payloads(struct replica *r, uint64_t index)
     for (uint64_t i = replica_first_payload(r); i < index && i <= r->entry_last; i++) {
         let_go(r, i);
     }
-    r->payload_first = index > r->payload_first ? index : r->payload_first;
+    r->payload_first = MAX(r->payload_first, index);
 }
 
 void replica_void(struct replica *r, uint64_t index)
@@ -164,7 +164,7 @@ static struct engine_entry engine_entry_of(const struct kept_entry *e)
 
 uint64_t replica_first_payload(const struct replica *r)
 {
-    return r->payload_first > r->entry_first ? r->payload_first : r->entry_first;
+    return MAX(r->payload_first, r->entry_first);
 }
 
 struct engine_entry replica_applied_entry(const struct replica *r, uint64_t index)

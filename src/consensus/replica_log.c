@@ -32,7 +32,7 @@ void replica_log_state(struct replica *r, uint64_t term, uint64_t vote)
 
 void replica_log_commit(struct replica *r)
 {
-    uint64_t commit = r->index_commit < r->index_logged ? r->index_commit : r->index_logged;
+    uint64_t commit = MIN(r->index_commit, r->index_logged);
     if (commit > r->index_commit_noted) {
         uint64_t term = replica_entry(r, commit)->term;
         (void)replica_log_record(r, LOG_KIND_COMMIT, term, commit, bytes_of(NULL, 0));
@@ -60,8 +60,7 @@ static uint64_t room_in_batch(const struct replica *r)
 {
     uint64_t gathered = log_gathering_bytes(r->log);
     if (gathered < r->batch_bytes) {
-        return r->batch_bytes - gathered > r->piece_bytes ? r->batch_bytes - gathered
-                                                          : r->piece_bytes;
+        return MAX(r->batch_bytes - gathered, r->piece_bytes);
     }
     return r->batch_crowded != log_batch_gathering(r->log) ? r->piece_bytes : 0;
 }

@@ -75,7 +75,7 @@ static void ask(struct replica *r)
             .term = p->term,
             .index = p->index,
             .offset = p->asked,
-            .bytes = bytes_of(NULL, left < r->pull_piece_bytes ? left : r->pull_piece_bytes),
+            .bytes = bytes_of(NULL, MIN(left, r->pull_piece_bytes)),
         };
         if (!send_piece(r, p->leader, PEER_LOG, &wish)) {
             return; /* The next append after SILENCE_MS triggers a retry. */

@@ -120,7 +120,7 @@ static enum status apply_up_to(struct replica *r, uint64_t last, struct error *e
 /* Applies the entries known to be committed, unless a gap separates them from the state. */
 static enum status apply_known(struct replica *r, struct error *error)
 {
-    uint64_t last = r->index_commit_noted < r->entry_last ? r->index_commit_noted : r->entry_last;
+    uint64_t last = MIN(r->index_commit_noted, r->entry_last);
     if (!r->replay.is_restored || last <= r->index_applied ||
         !replica_has_entry(r, r->index_applied + 1)) {
         return STATUS_OK;
@@ -282,7 +282,7 @@ static enum status replay_commit(struct replica *r,
          (replica_has_entry(r, index) && replica_entry(r, index)->term != record->term))) {
         return contradiction(r, record, error);
     }
-    r->index_commit_noted = index > r->index_commit_noted ? index : r->index_commit_noted;
+    r->index_commit_noted = MAX(r->index_commit_noted, index);
     enum status s = apply_known(r, error);
     drop_old(r);
     return s;

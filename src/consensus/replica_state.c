@@ -105,8 +105,8 @@ static uint32_t pinned_before(struct replica *r, uint64_t index)
     if (r->kept_bytes + count * sizeof(struct kept_entry) > r->options.pinned_bytes) {
         fetched = REPLICA_PIN_NONE;
     }
-    uint64_t first = r->index_pinned < fetched ? r->index_pinned : fetched;
-    first = first > r->entry_first ? first : r->entry_first;
+    uint64_t first = MIN(r->index_pinned, fetched);
+    first = MAX(first, r->entry_first);
     if (first > index) {
         return 0;
     }
@@ -190,7 +190,7 @@ static void drop_payloads(struct replica *r, uint64_t index, uint32_t pinned)
  */
 static uint64_t compact_to(const struct replica *r)
 {
-    return r->index_written_back < r->index_config ? r->index_written_back : r->index_config;
+    return MIN(r->index_written_back, r->index_config);
 }
 
 bool replica_can_compact(const struct replica *r)
@@ -208,8 +208,8 @@ enum status replica_compact(struct replica *r)
     uint32_t trailing = trailing_before(r, index);
     uint32_t pinned = pinned_before(r, index);
     uint32_t missed = missed_before(r, index);
-    pinned = pinned > missed ? pinned : missed;
-    trailing = trailing > pinned ? trailing : pinned;
+    pinned = MAX(pinned, missed);
+    trailing = MAX(trailing, pinned);
     r->index_compacted = index;
     enum status s = engine_compacted(r->engine,
                                      replica_now_ms(r),
@@ -226,7 +226,7 @@ enum status replica_compact(struct replica *r)
 
 void replica_drop_trailing(struct replica *r, uint64_t index)
 {
-    index = index < r->entry_last ? index : r->entry_last;
+    index = MIN(index, r->entry_last);
     while (r->entry_first <= index &&
            (index - r->entry_first >= REPLICA_TRAILING_ENTRIES_MAX ||
             r->kept_bytes - r->pending_bytes > r->options.trailing_bytes)) {

@@ -315,7 +315,7 @@ static void arm_timer(struct replica *r)
     }
     uint64_t now = replica_now_ms(r);
     due_ms = beat_before(r, due_ms) > now ? beat_before(r, due_ms) : due_ms;
-    r->timer_due_ms = due_ms > now ? due_ms : now;
+    r->timer_due_ms = MAX(due_ms, now);
     env_timer_start(r->env, &r->timer, r->timer_due_ms - now);
 }
 
@@ -326,7 +326,7 @@ static void arm_timer(struct replica *r)
 static bool is_stuck(struct replica *r)
 {
     uint64_t limit_ms = (uint64_t)STUCK_ELECTIONS * r->options.election_timeout_ms;
-    limit_ms = limit_ms > STUCK_MS_MIN ? limit_ms : STUCK_MS_MIN;
+    limit_ms = MAX(limit_ms, STUCK_MS_MIN);
     return r->role == ENGINE_LEADER && r->index_durable < r->entry_last &&
            replica_now_ms(r) - r->log_since_ms >= limit_ms && !replica_has_one_voter(r);
 }
@@ -413,7 +413,7 @@ static enum status report_configs(struct replica *r)
 static uint64_t index_ready(const struct replica *r)
 {
     uint64_t commit = replica_known_commit(r);
-    return commit < r->index_durable ? commit : r->index_durable;
+    return MIN(commit, r->index_durable);
 }
 
 static bool can_apply(const struct replica *r)

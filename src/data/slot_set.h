@@ -20,7 +20,7 @@ static inline void slot_set_add(struct slot_set *set, struct slot_range range)
     for (uint32_t slot = range.first; slot < range.end;) {
         uint32_t bit = slot % SLOT_SET_WORD_BITS;
         uint32_t count = SLOT_SET_WORD_BITS - bit;
-        count = count < range.end - slot ? count : range.end - slot;
+        count = MIN(count, range.end - slot);
         set->words[slot / SLOT_SET_WORD_BITS] |= UINT64_MAX >> (SLOT_SET_WORD_BITS - count) << bit;
         slot += count;
     }

@@ -25,7 +25,7 @@ void slot_table_init(struct slot_table *table, uint32_t group_count)
     memset(table, 0, sizeof *table);
     table->group_count = group_count;
     uint32_t most = group_count + BAND_COUNT - 1;
-    table->group_max = most < LIMIT_GROUPS ? most : LIMIT_GROUPS;
+    table->group_max = MIN(most, LIMIT_GROUPS);
     uint16_t slot = 0;
     for (uint32_t group = 1; group <= group_count; group++) {
         table->ranges[group] = slot_table_founding_range(group_count, group);

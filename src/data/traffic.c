@@ -9,7 +9,7 @@ void traffic_add(struct traffic *t, uint32_t lowest, uint32_t highest, uint32_t 
 {
     ensure(lowest <= highest && highest < BAND_COUNT);
     uint32_t room = UINT32_MAX - t->counts[lowest][highest];
-    uint32_t added = count < room ? count : room;
+    uint32_t added = MIN(count, room);
     t->counts[lowest][highest] += added;
     t->total += added;
 }

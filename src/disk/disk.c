@@ -222,13 +222,13 @@ static uint64_t segments_max(const struct disk *d)
     }
     uint64_t room = d->watch.total / LOG_DISK_PART / d->options.log_segment_bytes;
     room = room > 0 ? room : 1;
-    return asked < room ? asked : room;
+    return MIN(asked, room);
 }
 
 uint64_t disk_room(const struct disk *d)
 {
     uint64_t usual = disk_reserve(0, d->watch.total);
-    return d->watch.reserve > usual ? d->watch.reserve : usual;
+    return MAX(d->watch.reserve, usual);
 }
 
 static uint64_t measure_capacity(const struct disk *d)
@@ -237,7 +237,7 @@ static uint64_t measure_capacity(const struct disk *d)
     uint64_t kept = d->watch.reserve + d->watch.missing;
     uint64_t usable = own > kept ? own - kept : 0;
     uint64_t log = (segments_max(d) + LOG_SEGMENTS_OPEN) * d->options.log_segment_bytes;
-    return usable - (log < usable / LOG_CAPACITY_PART ? log : usable / LOG_CAPACITY_PART);
+    return usable - MIN(log, usable / LOG_CAPACITY_PART);
 }
 
 /*
@@ -260,9 +260,9 @@ static void limit_segment_bytes(struct disk *d)
 {
     uint64_t of_disk = d->watch.total / LOG_SEGMENT_DISK_PART;
     uint64_t of_reserve = disk_room(d) / LOG_SEGMENT_RESERVE_PART;
-    uint64_t most = of_disk < of_reserve ? of_disk : of_reserve;
+    uint64_t most = MIN(of_disk, of_reserve);
     most = most / LOG_SEGMENT_BYTES_MIN * LOG_SEGMENT_BYTES_MIN;
-    most = most > LOG_SEGMENT_BYTES_SMALL ? most : LOG_SEGMENT_BYTES_SMALL;
+    most = MAX(most, LOG_SEGMENT_BYTES_SMALL);
     if (d->watch.total > 0 && d->options.log_segment_bytes > most) {
         d->options.log_segment_bytes = most;
     }
@@ -272,7 +272,7 @@ uint64_t disk_log_bytes_max(const struct disk *d)
 {
     uint64_t segment = d->options.log_segment_bytes;
     uint64_t most = d->watch.reserve / LOG_BYTES_RESERVE_PART;
-    most = most > segment ? most : segment; /* Even a tiny reserve must allow writes. */
+    most = MAX(most, segment); /* Even a tiny reserve must allow writes. */
     return d->watch.total > 0 && most < LOG_BYTES_MAX ? most : LOG_BYTES_MAX;
 }
 
@@ -429,20 +429,15 @@ static bool has_room_to_sync(struct disk *d)
     return !is_full || (is_fresh && d->looks_with_room >= SYNC_LOOKS);
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Returns by how many bytes the entries in memory may grow between two write-backs. */
 static uint64_t entries_growth(const struct disk *d)
 {
     uint64_t share = d->options.entries_memory;
     uint64_t usual =
-        share > ENTRIES_GROWTH_MIN ? smaller(share, ENTRIES_GROWTH_MAX) : ENTRIES_GROWTH_MIN;
-    uint64_t for_rows = smaller(store_waiting_rows(d->store) * ROW_GROWTH_BYTES,
-                                smaller(share / ROWS_GROWTH_PART, ROWS_GROWTH_MAX));
-    return for_rows > usual ? for_rows : usual;
+        share > ENTRIES_GROWTH_MIN ? MIN(share, ENTRIES_GROWTH_MAX) : ENTRIES_GROWTH_MIN;
+    uint64_t for_rows = MIN(store_waiting_rows(d->store) * ROW_GROWTH_BYTES,
+                            MIN(share / ROWS_GROWTH_PART, ROWS_GROWTH_MAX));
+    return MAX(for_rows, usual);
 }
 
 /*
@@ -471,7 +466,7 @@ void disk_flush(struct disk *d)
         return;
     }
     uint64_t bytes = disk_entries_bytes(d);
-    d->entries_bytes = bytes < d->entries_bytes ? bytes : d->entries_bytes;
+    d->entries_bytes = MIN(d->entries_bytes, bytes);
     if (bytes - d->entries_bytes > entries_growth(d)) {
         d->entries_bytes = bytes; /* Asking again while it runs would bring a second one. */
         store_write_back_soon(d->store);

@@ -1,6 +1,7 @@
 #include "disk/pace.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 static uint64_t mean_with(uint64_t mean_us, uint64_t us)
 {
@@ -18,8 +19,8 @@ static struct disk_pace_mean with_write(const struct disk_pace *p, uint64_t us, 
 struct disk_pace_mean disk_pace_now(const struct disk_pace *p, uint64_t us, uint64_t bytes)
 {
     struct disk_pace_mean now = with_write(p, us, bytes);
-    now.us = now.us > p->mean.us ? now.us : p->mean.us;
-    now.small_us = now.small_us > p->mean.small_us ? now.small_us : p->mean.small_us;
+    now.us = MAX(now.us, p->mean.us);
+    now.small_us = MAX(now.small_us, p->mean.small_us);
     return now;
 }
 

@@ -90,22 +90,22 @@ uint64_t disk_reserve(uint64_t asked, uint64_t total)
         return asked;
     }
     uint64_t reserve = total / 100 * DISK_RESERVE_PERCENT;
-    reserve = reserve < DISK_RESERVE_BYTES_MAX ? reserve : DISK_RESERVE_BYTES_MAX;
-    reserve = reserve > DISK_RESERVE_BYTES_MIN ? reserve : DISK_RESERVE_BYTES_MIN;
-    return reserve < total / 4 ? reserve : total / 4;
+    reserve = MIN(reserve, DISK_RESERVE_BYTES_MAX);
+    reserve = MAX(reserve, DISK_RESERVE_BYTES_MIN);
+    return MIN(reserve, total / 4);
 }
 
 uint64_t disk_start_bytes(uint64_t reserve, uint64_t total)
 {
     uint64_t of_disk = total / DISK_START_PART;
     uint64_t of_reserve = reserve / DISK_START_RESERVE_PART;
-    uint64_t bytes = of_disk > of_reserve ? of_disk : of_reserve;
-    return bytes < DISK_START_BYTES_MAX ? bytes : DISK_START_BYTES_MAX;
+    uint64_t bytes = MAX(of_disk, of_reserve);
+    return MIN(bytes, DISK_START_BYTES_MAX);
 }
 
 static struct reserve_file file_of(const char *name, uint64_t bytes, uint64_t most)
 {
-    return (struct reserve_file){.name = name, .bytes = bytes < most ? bytes : most};
+    return (struct reserve_file){.name = name, .bytes = MIN(bytes, most)};
 }
 
 /* ---- the files ------------------------------------------------------------------------------- */

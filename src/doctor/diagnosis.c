@@ -225,7 +225,7 @@ static const struct check {
      "If it has another address from here, name that too: `dougong doctor --connect A,B`."},
 };
 
-#define CHECK_COUNT (sizeof checks / sizeof checks[0])
+#define CHECK_COUNT COUNT_OF(checks)
 _Static_assert(CHECK_COUNT <= DIAGNOSIS_FINDINGS_MAX, "each check has room for its finding");
 
 /* ---- the exam -------------------------------------------------------------------------------- */

@@ -44,7 +44,7 @@ void health_write(const struct health *h, struct buf *out)
 static uint64_t decode_figure(struct decoder *d)
 {
     uint64_t figure = decode_u64(d);
-    return figure < HEALTH_FIGURE_MAX ? figure : HEALTH_FIGURE_MAX;
+    return MIN(figure, HEALTH_FIGURE_MAX);
 }
 
 /* A decoder yields zeros behind its end, which stand for the numbers that an older build lacks. */

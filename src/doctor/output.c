@@ -42,7 +42,7 @@ static const struct {
     {"zookeeper_data_bytes", HEALTH_ZK_DATA_BYTES},
 };
 
-#define VITAL_COUNT (sizeof vitals / sizeof vitals[0])
+#define VITAL_COUNT COUNT_OF(vitals)
 
 static void summarize(const struct diagnosis *d, struct buf *out)
 {

@@ -15,16 +15,6 @@
 #define BATCH_PART 128u
 #define BATCH_BYTES_MAX (128u * KIB)
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t minus(uint64_t a, uint64_t b)
 {
     return a > b ? a - b : 0;
@@ -97,8 +87,8 @@ static void narrow(struct group_usage *parent, const struct group_usage *child)
     reached("census: a child speaks before its parent");
     parent->range.end = child->range.first;
     parent->bytes = minus(parent->bytes, child->bytes);
-    parent->evictable = smaller(minus(parent->evictable, child->evictable), parent->bytes);
-    parent->leaving = smaller(parent->leaving, parent->evictable);
+    parent->evictable = MIN(minus(parent->evictable, child->evictable), parent->bytes);
+    parent->leaving = MIN(parent->leaving, parent->evictable);
 }
 
 /*
@@ -130,8 +120,8 @@ static bool fit_range(struct census *c, struct census_group *g, const struct gro
 /* All nodes together may write half of what is evicted, so a lowered limit stops no client. */
 static void earn(struct census *c, uint64_t evicted)
 {
-    int64_t credit = c->credit + (int64_t)(smaller(evicted, CENSUS_BYTES_MAX) / 2 / c->leaders);
-    c->credit = credit < (int64_t)c->window ? credit : (int64_t)c->window;
+    int64_t credit = c->credit + (int64_t)(MIN(evicted, CENSUS_BYTES_MAX) / 2 / c->leaders);
+    c->credit = MIN(credit, (int64_t)c->window);
 }
 
 void census_note(struct census *c, uint32_t node, uint32_t group, const struct group_usage *usage)
@@ -155,7 +145,7 @@ void census_note(struct census *c, uint32_t node, uint32_t group, const struct g
     }
     g->usage = *usage;
     g->node = node;
-    c->group_last = group > c->group_last ? group : c->group_last;
+    c->group_last = MAX(c->group_last, group);
 }
 
 void census_resign(struct census *c, uint32_t node, uint32_t group)
@@ -248,7 +238,7 @@ static void deal(struct census *c)
     uint64_t dealt = open;
     uint64_t weights = 0;
     uint64_t seed = c->sums.ready;
-    int64_t cold = cold_rank(c, larger(c->excess, c->sums.ready / COLD_PART));
+    int64_t cold = cold_rank(c, MAX(c->excess, c->sums.ready / COLD_PART));
     for (const struct census_group *g = c->groups + 1; g <= c->groups + c->group_last; g++) {
         weights += weight_of(c, g, cold);
         dealt += g->node == c->self && weight_of(c, g, cold) > 0 ? g->usage.leaving : 0;
@@ -266,19 +256,19 @@ static void deal(struct census *c)
             continue;
         }
         uint64_t batch =
-            smaller(smaller(weight / BATCH_GROUP_PART, c->limit / BATCH_PART), BATCH_BYTES_MAX);
+            MIN(MIN(weight / BATCH_GROUP_PART, c->limit / BATCH_PART), BATCH_BYTES_MAX);
         uint64_t share = 1 + (uint64_t)((double)dealt * (double)weight / (double)weights);
-        share = larger(share, larger(batch, weight / larger(g->usage.keys, 1)));
-        uint64_t quota = minus(smaller(smaller(share, left), weight), g->usage.leaving);
-        g->quota = quota > 0 ? larger(smaller(quota, open), batch) : 0;
-        g->quota_max = larger(open, batch);
+        share = MAX(share, MAX(batch, weight / MAX(g->usage.keys, 1)));
+        uint64_t quota = minus(MIN(MIN(share, left), weight), g->usage.leaving);
+        g->quota = quota > 0 ? MAX(MIN(quota, open), batch) : 0;
+        g->quota_max = MAX(open, batch);
         left = minus(left, share);
     }
 }
 
 uint64_t census_renew_quota(const struct census *c, uint32_t group, uint64_t earlier)
 {
-    return larger(census_quota(c, group), smaller(earlier, c->groups[group].quota_max));
+    return MAX(census_quota(c, group), MIN(earlier, c->groups[group].quota_max));
 }
 
 /* ---- conclusions ----------------------------------------------------------------------------- */
@@ -324,7 +314,7 @@ static uint64_t lowest_limit(const struct census *c)
         return c->max_bytes;
     }
     uint64_t of_disks = c->sums.spared + c->evictable_max;
-    return c->max_bytes > 0 ? smaller(c->max_bytes, of_disks) : of_disks;
+    return c->max_bytes > 0 ? MIN(c->max_bytes, of_disks) : of_disks;
 }
 
 void census_update(struct census *c, uint64_t now_us)
@@ -339,7 +329,7 @@ void census_update(struct census *c, uint64_t now_us)
     const struct census_sums *sums = &c->sums;
     c->limit = lowest_limit(c);
     uint64_t room = minus(c->limit, sums->spared);
-    uint64_t stuck = smaller(sums->stuck, room - room / STUCK_LEAVE_PART);
+    uint64_t stuck = MIN(sums->stuck, room - room / STUCK_LEAVE_PART);
     c->excess = c->limit > 0 ? minus(sums->spared + sums->ready + stuck, c->limit) : 0;
     c->window = 1 + c->limit / 100 * CENSUS_WINDOW_PERCENT / c->leaders;
     c->is_exhausted = c->excess > 0 && sums->ready == 0;

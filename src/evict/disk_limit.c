@@ -13,11 +13,6 @@
 /* Between two checks, writes may take this fraction of the space above the reserve. */
 #define BUDGET_PART 16u
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static bool is_short(const struct disk_reading *r)
 {
     return r->free < r->reserve / 100 * DISK_LIMIT_SHORT_PERCENT;
@@ -26,7 +21,7 @@ static bool is_short(const struct disk_reading *r)
 static void step(struct disk_limit *l, const struct disk_reading *r, uint64_t from)
 {
     reached("evict: a short disk lowers the limit");
-    l->bytes = larger(from - from / 100 * DISK_LIMIT_STEP_PERCENT, l->floor);
+    l->bytes = MAX(from - from / 100 * DISK_LIMIT_STEP_PERCENT, l->floor);
     l->step_us = r->now_us;
     l->step_free = r->free;
     l->is_evicting = true;
@@ -37,7 +32,7 @@ static void step(struct disk_limit *l, const struct disk_reading *r, uint64_t fr
 static void begin(struct disk_limit *l, const struct disk_reading *r)
 {
     uint64_t earlier = r->now_us - l->short_us < FLOOR_US ? l->floor : 0;
-    l->floor = larger(earlier, 1 + larger(r->evictable, r->reserve) / 2);
+    l->floor = MAX(earlier, 1 + MAX(r->evictable, r->reserve) / 2);
     step(l, r, r->evictable);
 }
 
@@ -76,7 +71,7 @@ uint64_t disk_limit_budget(const struct disk_limit *l, const struct disk_reading
     if (l->bytes == 0 || r->evictable < l->floor / 2 || !may_help) {
         return 0;
     }
-    return 1 + (larger(r->free, r->reserve + r->reserve / SHRINK_PART) - r->reserve) / BUDGET_PART;
+    return 1 + (MAX(r->free, r->reserve + r->reserve / SHRINK_PART) - r->reserve) / BUDGET_PART;
 }
 
 uint64_t disk_limit_told(const struct disk_limit *l, const struct disk_reading *r)
@@ -93,7 +88,7 @@ uint64_t disk_limit_of_group(const uint64_t *told, uint32_t voters)
             suited += told[k] == 0 || (told[i] > 0 && told[k] >= told[i]) ? 1 : 0;
         }
         if (suited > voters / 2) {
-            highest = larger(highest, told[i] > 0 ? told[i] : UINT64_MAX);
+            highest = MAX(highest, told[i] > 0 ? told[i] : UINT64_MAX);
         }
     }
     return highest < UINT64_MAX ? highest : 0;

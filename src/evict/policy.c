@@ -4,7 +4,7 @@
 #include "config/policy_names.h"
 
 static const char *const names[] = {POLICY_NAMES};
-_Static_assert(sizeof names / sizeof names[0] == EVICT_POLICY_COUNT, "each policy has a name");
+_Static_assert(COUNT_OF(names) == EVICT_POLICY_COUNT, "each policy has a name");
 
 static const struct {
     enum evict_order order;

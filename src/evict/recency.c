@@ -36,11 +36,6 @@ static uint64_t clock_ms(const struct recency *r)
     return env_now_us(r->options.env) / MS_US + USE_IDLE_MS_MAX;
 }
 
-static int64_t later(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void start_timer(struct recency *r, struct env_timer *timer, uint64_t delay_ms)
 {
     if (!r->is_stopped) {
@@ -377,12 +372,12 @@ static enum status on_received(struct channel *c, uint32_t node, struct bytes me
 
 static uint32_t points_of(int64_t credit_ms)
 {
-    return (uint32_t)(later(credit_ms + USE_POINT_MS / 2, 0) / USE_POINT_MS);
+    return (uint32_t)(MAX(credit_ms + USE_POINT_MS / 2, 0) / USE_POINT_MS);
 }
 
 struct recency_estimate recency_of_version(uint64_t version, uint64_t wall_ms)
 {
-    uint64_t written_ms = version / VERSIONS_PER_MS < wall_ms ? version / VERSIONS_PER_MS : wall_ms;
+    uint64_t written_ms = MIN(version / VERSIONS_PER_MS, wall_ms);
     struct recency_estimate e = {.used_ms = (int64_t)written_ms, .idle_ms = wall_ms - written_ms};
     e.credit_ends_ms = e.used_ms + (int64_t)USE_POINTS_NEW * USE_POINT_MS;
     e.points = points_of(e.credit_ends_ms - (int64_t)wall_ms);
@@ -405,17 +400,17 @@ struct recency_estimate recency_estimate(const struct recency *r,
     /* Up to this time, the key may have had uses of which this node knows nothing. */
     int64_t unsure_ms = has_skipped(r) ? wall_ms : (int64_t)r->cluster.skipped_ms + to_wall_ms;
     if (!is_known) {
-        unsure_ms = later(unsure_ms, later(noted_ms, (int64_t)r->started_ms + to_wall_ms));
+        unsure_ms = MAX(unsure_ms, MAX(noted_ms, (int64_t)r->started_ms + to_wall_ms));
     } else if (use.kind != USE_COUNTED && e.used_ms >= noted_ms - GIVEN_BEFORE_MS &&
-               later(e.used_ms, unsure_ms) <= noted_ms + GIVEN_AFTER_MS) {
+               MAX(e.used_ms, unsure_ms) <= noted_ms + GIVEN_AFTER_MS) {
         int64_t seconds = use.kind == USE_GIVEN_IDLE_TIME ? use.value : 0;
         e.used_ms = unsure_ms = noted_ms - seconds * SECOND_MS;
         e.credit_ends_ms = noted_ms + use_credit(&use);
     } else {
-        e.used_ms = later(e.used_ms, noted_ms);
-        e.credit_ends_ms = later(e.credit_ends_ms, noted_ms + use_credit(&use));
+        e.used_ms = MAX(e.used_ms, noted_ms);
+        e.credit_ends_ms = MAX(e.credit_ends_ms, noted_ms + use_credit(&use));
     }
-    e.idle_ms = (uint64_t)(wall_ms - later(e.used_ms, unsure_ms));
+    e.idle_ms = (uint64_t)(wall_ms - MAX(e.used_ms, unsure_ms));
     e.points = points_of(e.credit_ends_ms - wall_ms);
     return e;
 }

@@ -159,7 +159,7 @@ static uint32_t with_one_more_use(uint32_t credit)
     uint32_t points = (credit + USE_POINT_MS / 2) / USE_POINT_MS;
     uint32_t earned = points > USE_POINTS_NEW ? points - USE_POINTS_NEW : 0;
     credit += USE_POINT_MS / (earned * LOG_FACTOR + 1);
-    return credit < USE_VALUE_MAX ? credit : USE_VALUE_MAX;
+    return MIN(credit, USE_VALUE_MAX);
 }
 
 void use_table_count(struct use_table *t, uint64_t id, bool is_write, uint64_t now_ms)

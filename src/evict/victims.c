@@ -41,11 +41,6 @@ static int compare_victims(const void *left, const void *right)
     return order != 0 ? order : (a->item > b->item) - (a->item < b->item);
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* One key in so many is kept. */
 static uint64_t stride_of(uint64_t window)
 {
@@ -58,11 +53,11 @@ bool victims_percentile(const struct victims *v,
                         int64_t *out_rank)
 {
     int64_t ranks[VICTIMS_KEPT];
-    uint64_t window = least(population, VICTIMS_WINDOW_KEYS);
-    if (window == 0 || v->seen < least(window, VICTIMS_WARMUP_KEYS)) {
+    uint64_t window = MIN(population, VICTIMS_WINDOW_KEYS);
+    if (window == 0 || v->seen < MIN(window, VICTIMS_WARMUP_KEYS)) {
         return false;
     }
-    size_t count = least(v->kept, window / stride_of(window));
+    size_t count = MIN(v->kept, window / stride_of(window));
     ensure(count > 0 && count <= VICTIMS_KEPT && percent <= 100);
     for (size_t i = 0; i < count; i++) {
         ranks[i] = v->ranks[(v->kept - 1 - i) % VICTIMS_KEPT];
@@ -85,7 +80,7 @@ size_t victims_choose(struct victims *v,
     if (count == 0) {
         return 0;
     }
-    uint64_t window = least(population > count ? population : count, VICTIMS_WINDOW_KEYS);
+    uint64_t window = MIN(MAX(population, count), VICTIMS_WINDOW_KEYS);
     uint64_t stride = stride_of(window);
     for (size_t i = 0; i < count; i++) {
         if (v->seen++ % stride == 0) {

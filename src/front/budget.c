@@ -96,7 +96,7 @@ static uint64_t enough_memory(const struct front *f)
     uint64_t resumes = front_budget(f) / 8 * RESUME_EIGHTHS;
     uint64_t others =
         server_memory(f->server) - f->server->memory + front_budget(f) / OVER_BUDGET_PARTS;
-    return resumes > others ? resumes : others;
+    return MAX(resumes, others);
 }
 
 /* Evicts `largest` and, while more memory is needed, connections that use at least half as much. */

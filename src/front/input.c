@@ -93,7 +93,7 @@ static size_t append_to_last(struct input *in, struct bytes bytes)
         in->memory += sizeof *last;
     }
     size_t room = buf_room(&last->bytes);
-    size_t size = bytes.size < room ? bytes.size : room;
+    size_t size = MIN(bytes.size, room);
     in->memory -= last->bytes.capacity;
     buf_append(&last->bytes, bytes.data, size);
     in->memory += last->bytes.capacity;
@@ -105,7 +105,7 @@ void input_append(struct input *in, struct bytes bytes)
     size_t done = 0;
     if (in->is_short) {
         /* No blocks are waiting, so these bytes continue the current command. */
-        done = bytes.size < INPUT_BLOCK_BYTES ? bytes.size : INPUT_BLOCK_BYTES;
+        done = MIN(bytes.size, INPUT_BLOCK_BYTES);
         append_to_front(in, bytes_of(bytes.data, done));
     }
     while (done < bytes.size) {

@@ -41,7 +41,7 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
     struct front *f = listener->owner;
     const struct front_listener *l = container_of(listener, struct front_listener, port);
     uint64_t max = server_settings(f->server)->max_clients;
-    max = max < LIMIT_CONNECTIONS ? max : LIMIT_CONNECTIONS;
+    max = MIN(max, LIMIT_CONNECTIONS);
     if (f->server->session_count >= max || f->server->is_stopping) {
         refuse(f, conn, l);
         return;
@@ -60,7 +60,7 @@ static void on_accepted(struct env_listener *listener, struct env_conn *conn, co
 /* `wanted` has all but its port. */
 static enum status listen_at(struct front *f, struct front_listener wanted, struct error *error)
 {
-    ensure(f->listener_count < sizeof f->listeners / sizeof f->listeners[0]);
+    ensure(f->listener_count < COUNT_OF(f->listeners));
     struct front_listener *l = &f->listeners[f->listener_count++];
     *l = wanted;
     l->port = (struct env_listener){
@@ -100,7 +100,7 @@ enum status front_listen(struct front *f, struct error *error)
     if (!o->is_plain_closed) {
         status = listen_at(f, (struct front_listener){.address = o->listen}, error);
     }
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0] && status == STATUS_OK; i++) {
+    for (size_t i = 0; i < COUNT_OF(kinds) && status == STATUS_OK; i++) {
         struct front_listener wanted = kinds[i].wanted;
         for (const char *const *at = kinds[i].addresses; at != NULL && *at != NULL; at++) {
             wanted.address = *at;

@@ -102,9 +102,9 @@ struct bytes output_next(struct output *out, size_t size_max)
     }
     const struct buf *first = &block_of(out->blocks.next)->bytes;
     size_t size = first->size - out->passed;
-    size = size < out->leaving ? size : out->leaving; /* the block may have grown since */
+    size = MIN(size, out->leaving); /* the block may have grown since */
     ensure(size > 0);
-    return bytes_of(first->data + out->passed, size < size_max ? size : size_max);
+    return bytes_of(first->data + out->passed, MIN(size, size_max));
 }
 
 void output_pass(struct output *out, size_t size)

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/numbers.h"
+
 static const struct route routes[] = {
     {"/metrics",
      .words = {"DOUGONG", "METRICS"},
@@ -25,7 +27,7 @@ static const struct route routes[] = {
 
 const struct route *route_find(const char *path)
 {
-    for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(routes); i++) {
         if (strcmp(routes[i].path, path) == 0) {
             return &routes[i];
         }

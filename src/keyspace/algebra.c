@@ -67,9 +67,9 @@ static double aggregate(const struct algebra *a, double total, double score)
     case ALGEBRA_SUM:
         return number(total + score);
     case ALGEBRA_MIN:
-        return score < total ? score : total;
+        return MIN(score, total);
     case ALGEBRA_MAX:
-        return score > total ? score : total;
+        return MAX(score, total);
     }
     unreachable("every aggregate is handled");
 }
@@ -231,9 +231,9 @@ uint64_t algebra_count(const struct algebra *a, struct tree *t, uint64_t enough)
         worktable_deinit(&w);
         return w.count;
     }
-    uint64_t slice = enough > SLICE_MEMBERS_MIN ? enough : SLICE_MEMBERS_MIN;
+    uint64_t slice = MAX(enough, SLICE_MEMBERS_MIN);
     for (uint64_t rank = 0; rank < total && found < enough && tree_is_good(t); slice *= 2) {
-        uint64_t count = slice < total - rank ? slice : total - rank;
+        uint64_t count = MIN(slice, total - rank);
         worktable_init(&w, t, count, a->seed);
         unite(a, 0, rank, count, &w);
         filter(a, &w);
@@ -241,5 +241,5 @@ uint64_t algebra_count(const struct algebra *a, struct tree *t, uint64_t enough)
         rank += count;
         worktable_deinit(&w);
     }
-    return found < enough ? found : enough;
+    return MIN(found, enough);
 }

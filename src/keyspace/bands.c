@@ -217,7 +217,7 @@ static uint32_t samples_of(const struct object *o)
     if (!tree_lacks_size(o)) {
         return 0;
     }
-    return o->extent.count < BANDS_SAMPLES ? o->extent.count : BANDS_SAMPLES;
+    return MIN(o->extent.count, BANDS_SAMPLES);
 }
 
 uint64_t bands_sample(struct pages *p)

@@ -44,7 +44,7 @@ static void remove_pages(struct view_local *v, struct extent extent, uint32_t mo
     }
     if (extent.count > 0) {
         uint8_t bytes[EXTENT_BYTES];
-        extent.unmoved = extent.unmoved < extent.count ? extent.unmoved : extent.count;
+        extent.unmoved = MIN(extent.unmoved, extent.count);
         extent_encode(&extent, bytes);
         enqueue(v, CHORE_REMOVE, bytes_of(bytes, sizeof bytes));
     }

@@ -14,7 +14,7 @@ static bool hand_over(struct pages *to, const struct copy_route *route, const st
     uint64_t page_bytes = (uint64_t)object->extent.count * LIMIT_PAGE_BYTES;
     struct extent_transfer transfer = {
         .extent = object->extent,
-        .bytes = object->item_bytes > page_bytes ? object->item_bytes : page_bytes,
+        .bytes = MAX(object->item_bytes, page_bytes),
         .slot = slot_of_key(route->to_key),
     };
     bool is_done = !to->view->spans_groups || slot_of_key(route->from_key) == transfer.slot ||

@@ -13,7 +13,7 @@
 
 static size_t piece_bytes(struct bytes element, size_t at)
 {
-    return element.size - at < PIECE_BYTES ? element.size - at : PIECE_BYTES;
+    return MIN(element.size - at, PIECE_BYTES);
 }
 
 int element_compare(struct tree *t, struct bytes a, struct bytes b)

@@ -20,8 +20,7 @@
 
 void estimate_add_element(struct estimate *e, const struct element_parts *element)
 {
-    size_t longer =
-        element->name.size > element->value.size ? element->name.size : element->value.size;
+    size_t longer = MAX(element->name.size, element->value.size);
     int64_t number = 0;
     e->bytes += element->name.size + element->value.size;
     e->count++;
@@ -85,7 +84,7 @@ uint64_t estimate_total(const struct estimate *e,
         bool has_long_keys = type == OBJECT_TYPE_ZSET || type == OBJECT_TYPE_STREAM;
         uint64_t links = bytes / (has_long_keys ? BYTES_PER_LONG_LINK_BYTE : BYTES_PER_LINK_BYTE);
         if (bytes + BLOCK_HEADER_BYTES > BLOCK_BYTES_MAX) {
-            bytes += EXTENT_BYTES + (links < BLOCK_BYTES_MAX ? links : BLOCK_BYTES_MAX);
+            bytes += EXTENT_BYTES + MIN(links, BLOCK_BYTES_MAX);
         }
         bytes += ROOT_BYTES + (type == OBJECT_TYPE_STREAM ? ANNEX_BYTES : 0);
     } else if (bytes > STRING_FLAT_BYTES) {

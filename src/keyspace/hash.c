@@ -150,8 +150,8 @@ uint64_t hash_purge(struct tree *t, uint64_t most)
 {
     struct timer timers[HASH_PURGED_MAX];
     uint8_t key[EXPIRING_KEY_BYTES];
-    most = most < HASH_PURGED_MAX ? most : HASH_PURGED_MAX;
-    uint64_t count = most < t->fields.hidden ? most : t->fields.hidden;
+    most = MIN(most, HASH_PURGED_MAX);
+    uint64_t count = MIN(most, t->fields.hidden);
     tree_range(t, hash_stored(t), count, TREE_FORWARD);
     for (uint64_t i = 0; i < count; i++) {
         timers[i] = next_timer(t);

@@ -347,7 +347,7 @@ static uint64_t hash_element(struct hyperloglog *h, struct bytes element)
     for (; element.size - at >= WORD_BYTES; at += WORD_BYTES) {
         size_t rest = element.size - at;
         if (at % HASH_PIECE_BYTES == 0 &&
-            !spend(h, (rest < HASH_PIECE_BYTES ? rest : HASH_PIECE_BYTES) / HASHED_PER_WORK)) {
+            !spend(h, MIN(rest, HASH_PIECE_BYTES) / HASHED_PER_WORK)) {
             return 0;
         }
         uint64_t word = fold(get_u64_le(element.data + at) * MURMUR_FACTOR) * MURMUR_FACTOR;

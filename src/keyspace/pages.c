@@ -144,7 +144,7 @@ struct blob *pages_get_towards(struct pages *p, uint32_t number, uint32_t last)
 uint64_t pages_sample(struct pages *p, uint64_t most, uint64_t bytes_max)
 {
     uint32_t all = p->extent.count;
-    uint64_t count = most < all ? most : all;
+    uint64_t count = MIN(most, all);
     uint64_t sum = 0;
     uint64_t read = 0;
     for (; read < count && sum < bytes_max && p->status == STATUS_OK; read++) {

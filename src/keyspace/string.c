@@ -25,7 +25,7 @@ static uint32_t page_count(size_t size)
 static size_t piece_size(size_t at, size_t end)
 {
     size_t room = STRING_PAGE_BYTES - at % STRING_PAGE_BYTES;
-    return end - at < room ? end - at : room;
+    return MIN(end - at, room);
 }
 
 size_t string_size_of(const struct object *object)
@@ -86,7 +86,7 @@ static bool visit_page(struct string *s, size_t at, size_t end, string_piece_fn 
     size_t from = at % STRING_PAGE_BYTES;
     size_t size = piece_size(at, end);
     size_t stored = page->size > from ? page->size - from : 0;
-    stored = stored < size ? stored : size;
+    stored = MIN(stored, size);
     bool goes_on = stored == 0 || fn(ctx, at, bytes_of(blob_bytes(page).data + from, stored));
     blob_unref(page);
     return goes_on && (stored == size || fn(ctx, at + stored, bytes_of(zeros, size - stored)));
@@ -160,7 +160,7 @@ static void change_page(struct string *s, size_t at, struct bytes piece)
         memcpy(old->data + from, piece.data, piece.size);
     } else if (old != NULL && pages_spend(&s->pages, STRING_PAGE_BYTES)) {
         size_t old_size = old->size;
-        struct blob *page = blob_create(old_size > end ? old_size : end);
+        struct blob *page = blob_create(MAX(old_size, end));
         memcpy(page->data, blob_bytes(old).data, old_size);
         memset(page->data + old_size, 0, page->size - old_size);
         memcpy(page->data + from, piece.data, piece.size);
@@ -193,7 +193,7 @@ void string_split(struct string *s)
 
 void string_change(struct string *s, size_t offset, struct bytes part)
 {
-    size_t size = offset + part.size > s->size ? offset + part.size : s->size;
+    size_t size = MAX(offset + part.size, s->size);
     if (!string_is_ok(s)) {
         return;
     }

@@ -32,7 +32,7 @@ void view_empty_map(struct view *v, struct omap *map)
 bool view_copy(struct view *v, uint8_t *to, struct bytes from)
 {
     for (size_t at = 0; at < from.size; at += COPY_PIECE_BYTES) {
-        size_t size = from.size - at < COPY_PIECE_BYTES ? from.size - at : COPY_PIECE_BYTES;
+        size_t size = MIN(from.size - at, COPY_PIECE_BYTES);
         if (!view_spend(v, size)) {
             return false;
         }

@@ -250,7 +250,7 @@ static inline uint64_t view_page_charge(const struct blob *page)
     if (page == NULL) {
         return 0;
     }
-    return page->size > LIMIT_PAGE_BYTES ? page->size : LIMIT_PAGE_BYTES;
+    return MAX(page->size, LIMIT_PAGE_BYTES);
 }
 
 /*

@@ -769,8 +769,8 @@ uint64_t view_local_last_version(struct view_local *v, struct bytes key)
     uint64_t flushed = v->databases[v->space.database].flushed_at;
     uint64_t last = deletions_last(v->deletions, hash_of(v, key));
     uint64_t evicted = deletions_last_eviction(v->deletions, v->space.database, key);
-    last = last > evicted ? last : evicted;
-    last = last > flushed ? last : flushed;
+    last = MAX(last, evicted);
+    last = MAX(last, flushed);
     /* A row whose time has come is left by a read, and noted when it goes. */
     bool is_left = local_find(v, key, &object) == STATUS_OK;
     return is_left && object.version > last ? object.version : last;

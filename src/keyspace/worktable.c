@@ -50,7 +50,7 @@ static void release(struct worktable *w, void *memory, size_t size)
 void worktable_init(struct worktable *w, struct tree *t, uint64_t capacity, uint64_t seed)
 {
     *w = (struct worktable){.tree = t, .seed = element_seed(seed)};
-    capacity = capacity < LIMIT_WORKTABLE_ELEMENTS ? capacity : LIMIT_WORKTABLE_ELEMENTS;
+    capacity = MIN(capacity, LIMIT_WORKTABLE_ELEMENTS);
     /* A large table makes its command a task before anything is allocated. */
     if (capacity > 0 && spend(w, capacity * WORK_ITEM)) {
         w->capacity = (uint32_t)capacity;
@@ -76,8 +76,8 @@ static uint8_t *take_bytes(struct worktable *w, size_t size)
     struct worktable_chunk *chunk = w->chunks;
     if (chunk == NULL || chunk->size - chunk->used < size) {
         size_t room = chunk != NULL ? 2 * chunk->size : CHUNK_BYTES_MIN;
-        room = room < CHUNK_BYTES_MAX ? room : CHUNK_BYTES_MAX;
-        room = room > size ? room : size;
+        room = MIN(room, CHUNK_BYTES_MAX);
+        room = MAX(room, size);
         chunk = allocate(w, sizeof *chunk + room);
         *chunk = (struct worktable_chunk){.older = w->chunks, .size = room};
         w->chunks = chunk;
@@ -115,8 +115,8 @@ static struct element *append(struct worktable *w, struct bytes name, struct byt
     };
     w->added++;
     w->rows[w->count++].element = e;
-    w->longest = name.size > w->longest ? name.size : w->longest;
-    w->longest = value.size > w->longest ? value.size : w->longest;
+    w->longest = MAX(w->longest, name.size);
+    w->longest = MAX(w->longest, value.size);
     return e;
 }
 
@@ -134,7 +134,7 @@ static void create_index(struct worktable *w)
     }
     w->index = allocate(w, buckets * sizeof w->index[0]);
     w->index_mask = (uint32_t)buckets - 1;
-    size_t piece = buckets < CLEARED_BUCKETS ? buckets : CLEARED_BUCKETS;
+    size_t piece = MIN(buckets, CLEARED_BUCKETS);
     for (size_t at = 0; at < buckets && spend(w, piece * sizeof w->index[0]); at += piece) {
         memset(w->index + at, 0, piece * sizeof w->index[0]);
     }
@@ -191,8 +191,8 @@ void worktable_keep(struct worktable *w, uint32_t round)
         const struct element *e = w->rows[i].element;
         if (e->round == round) {
             w->rows[kept++] = w->rows[i];
-            w->longest = e->name_bytes > w->longest ? e->name_bytes : w->longest;
-            w->longest = e->value_bytes > w->longest ? e->value_bytes : w->longest;
+            w->longest = MAX(w->longest, e->name_bytes);
+            w->longest = MAX(w->longest, e->value_bytes);
         }
     }
     w->count = kept;
@@ -268,11 +268,11 @@ static void merge(const struct sorter *s, struct worktable_row *rows, size_t mid
 static void sort_rows(const struct sorter *s, struct worktable_row *rows, size_t count)
 {
     for (size_t at = 0; at < count && spend(s->w, RUN_ROWS * WORK_ITEM); at += RUN_ROWS) {
-        sort_run(s, rows + at, count - at < RUN_ROWS ? count - at : RUN_ROWS);
+        sort_run(s, rows + at, MIN(count - at, RUN_ROWS));
     }
     for (size_t run = RUN_ROWS; run < count; run *= 2) {
         for (size_t at = 0; at + run < count && spend(s->w, WORK_MERGE); at += 2 * run) {
-            merge(s, rows + at, run, count - at < 2 * run ? count - at : 2 * run);
+            merge(s, rows + at, run, MIN(count - at, 2 * run));
         }
     }
 }
@@ -281,8 +281,8 @@ static uint64_t digit_of(struct bytes text, size_t at)
 {
     uint8_t digit[DIGIT_BYTES + 1] = {0};
     size_t left = text.size - at;
-    memcpy(digit, text.data + at, left < DIGIT_BYTES ? left : DIGIT_BYTES);
-    digit[DIGIT_BYTES] = (uint8_t)(left < DIGIT_GOES_ON ? left : DIGIT_GOES_ON);
+    memcpy(digit, text.data + at, MIN(left, DIGIT_BYTES));
+    digit[DIGIT_BYTES] = (uint8_t)MIN(left, DIGIT_GOES_ON);
     return get_u64_be(digit);
 }
 

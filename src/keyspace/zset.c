@@ -31,7 +31,7 @@ struct key_room {
 
 static struct item item_of(struct bytes member, double score, struct key_room *room)
 {
-    size_t head = member.size < HEAD_BYTES ? member.size : HEAD_BYTES;
+    size_t head = MIN(member.size, HEAD_BYTES);
     room->bytes[0] = 0;
     put_u64_be(room->bytes + 1, element_score_order(score));
     if (head > 0) {
@@ -250,7 +250,7 @@ static void expect_members(struct tree *t, uint64_t rank, uint64_t count)
     if (!t->pages.has_waited || rank + count > t->count) {
         return;
     }
-    tree_range(t, rank, count < PAGES_AHEAD_MAX ? count : PAGES_AHEAD_MAX, TREE_FORWARD);
+    tree_range(t, rank, MIN(count, PAGES_AHEAD_MAX), TREE_FORWARD);
     while (zset_next(t, &member, &score)) {
         hash_expect_one(t, member);
     }

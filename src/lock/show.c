@@ -36,7 +36,7 @@ static uint32_t delay_ms(const struct lock_table *t, const struct lock *l)
     uint32_t longest = 0;
     list_each(link, &l->delays) {
         uint32_t left_ms = lease_left_ms(t, &claim_of(link)->lease);
-        longest = left_ms > longest ? left_ms : longest;
+        longest = MAX(longest, left_ms);
     }
     return longest;
 }

@@ -119,7 +119,7 @@ static void move_lock(struct lock_table *t, struct lock *l, struct lock_table *c
     struct lock *to = lock_create(child, l->name, l->permits);
     struct list *lists[] = {&l->holders, &l->waiters, &l->delays};
     to->version = l->version;
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(lists); i++) {
         while (!list_is_empty(lists[i])) {
             move_claim(t, claim_of(lists[i]->next), child, to);
         }

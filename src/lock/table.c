@@ -13,7 +13,7 @@ struct lock_table *lock_table_create(const struct lock_table_options *options)
     struct lock_table *t = mem_alloc_zero(sizeof *t);
     t->options = *options;
     struct omap *maps[] = {&t->leases, &t->locks, &t->sessions, &t->owners};
-    for (size_t i = 0; i < sizeof maps / sizeof maps[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(maps); i++) {
         omap_init(maps[i]);
         maps[i]->seed = options->hash_seed;
     }
@@ -43,7 +43,7 @@ void lock_table_destroy(struct lock_table *t)
         lock_free(omap_pointer_of(&item));
     }
     struct omap *maps[] = {&t->leases, &t->locks, &t->sessions, &t->owners};
-    for (size_t i = 0; i < sizeof maps / sizeof maps[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(maps); i++) {
         omap_deinit(maps[i]);
     }
     buf_deinit(&t->key);

@@ -135,7 +135,7 @@ void log_files_prepare(struct log *log)
         bytes += usual / 4; /* The batch may grow meanwhile. */
     }
     log->prepare_from = log->prepared != NULL ? log->prepared_bytes : 0;
-    log->prepared_bytes = bytes > usual ? bytes : usual;
+    log->prepared_bytes = MAX(bytes, usual);
     log->prepare.is_running = true;
     log->prepare_started_us = env_now_us(log->env);
     env_work_submit(log->env, &log->prepare.work);

@@ -47,7 +47,7 @@ static const struct log_kind_traits kinds[] = {
 
 const struct log_kind_traits *log_kind_find(uint8_t kind)
 {
-    bool is_known = kind < sizeof kinds / sizeof kinds[0] && kinds[kind].name != NULL;
+    bool is_known = kind < COUNT_OF(kinds) && kinds[kind].name != NULL;
     return is_known ? &kinds[kind] : NULL;
 }
 

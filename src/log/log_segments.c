@@ -69,7 +69,7 @@ uint64_t log_segments_top(const struct log_segments *s, uint64_t id_last, uint16
     uint64_t top = 0;
     for (size_t i = 0; i < s->count && s->items[i].id <= id_last; i++) {
         uint64_t here = s->items[i].tops[group];
-        top = here > top ? here : top;
+        top = MAX(top, here);
     }
     return top;
 }

@@ -40,7 +40,7 @@ const char *ask_hint(const char *text)
         {"ERR AUTH", "; leave out --pass and " PASSWORD_VARIABLE},
         {"ERR this port requires TLS", "; give --tls and --cacert FILE"},
     };
-    for (size_t i = 0; i < sizeof hints / sizeof hints[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(hints); i++) {
         if (strncmp(text, hints[i].start, strlen(hints[i].start)) == 0) {
             return hints[i].hint;
         }

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/numbers.h"
+
 /* Where a version of control groups keeps a quota, and any period that it refers to. */
 static const struct hierarchy {
     enum cgroup_resource resource;
@@ -69,7 +71,7 @@ uint64_t cgroup_limit(const char *root, enum cgroup_resource resource)
     char line[PATH_MAX];
     while (fgets(line, sizeof line, groups) != NULL) {
         char *rest = line + strcspn(line, ":");
-        for (size_t i = 0; i < sizeof hierarchies / sizeof hierarchies[0]; i++) {
+        for (size_t i = 0; i < COUNT_OF(hierarchies); i++) {
             size_t size = strlen(hierarchies[i].controllers);
             if (hierarchies[i].resource == resource &&
                 strncmp(rest, hierarchies[i].controllers, size) == 0) {

@@ -3,6 +3,7 @@
 
 #include <sched.h>
 
+#include "base/numbers.h"
 #include "main/cgroup.h"
 
 /* Sockets are about two thirds of a command's work, so more threads would wait for the loop. */
@@ -21,5 +22,5 @@ uint32_t cores_usable(void)
 uint32_t cores_io_threads(uint32_t cores)
 {
     uint32_t threads = cores > 1 ? cores * 3 / 4 : 1;
-    return threads < IO_THREADS_DEFAULT_MAX ? threads : IO_THREADS_DEFAULT_MAX;
+    return MIN(threads, IO_THREADS_DEFAULT_MAX);
 }

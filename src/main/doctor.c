@@ -100,7 +100,7 @@ static void *run_visit(void *ctx)
 static void start_visit(struct visits *all, const char *address, uint32_t node)
 {
     struct visit *v = mem_alloc_zero(sizeof *v);
-    ensure(all->count < sizeof all->at / sizeof all->at[0]);
+    ensure(all->count < COUNT_OF(all->at));
     all->at[all->count++] = v;
     (void)snprintf(v->address, sizeof v->address, "%s", address);
     v->node = node;

@@ -70,7 +70,7 @@ static void show_progress(struct export_port *p, uint64_t done, uint64_t total)
 static enum status choose_dialect(struct job *j, struct error *error)
 {
     const char *word = j->options.field_expiry != NULL ? j->options.field_expiry : "redis";
-    for (size_t i = 0; i < sizeof dialects / sizeof dialects[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(dialects); i++) {
         if (strcasecmp(word, dialects[i].word) == 0) {
             j->dialect = (enum export_dialect)i;
             return STATUS_OK;

@@ -55,7 +55,7 @@ struct watch {
 };
 
 static const int passed_on[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
-#define PASSED_ON_COUNT (sizeof passed_on / sizeof passed_on[0])
+#define PASSED_ON_COUNT COUNT_OF(passed_on)
 
 /* The signal handler needs these. */
 static struct shared *shared;
@@ -69,16 +69,11 @@ uint64_t guard_now_ms(void)
     return (uint64_t)now.tv_sec * 1000u + (uint64_t)now.tv_nsec / 1000000u;
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Sleeps until a child ends, or at most until that time. Only the guard heeds WAKE_SIGNAL. */
 static void doze(uint64_t until_ms, bool is_guard)
 {
     uint64_t now_ms = guard_now_ms();
-    uint64_t ms = until_ms > now_ms ? earlier(until_ms - now_ms, LOOK_MS) : 0;
+    uint64_t ms = until_ms > now_ms ? MIN(until_ms - now_ms, LOOK_MS) : 0;
     sigset_t wanted;
     (void)sigemptyset(&wanted);
     (void)sigaddset(&wanted, SIGCHLD);
@@ -170,7 +165,7 @@ static void judge(struct watch *w, uint64_t now_ms)
         shared->is_cut = true;
     }
     if (is_late || is_aborted || w->kill_ms != UINT64_MAX) {
-        w->kill_ms = earlier(w->kill_ms, earlier(now_ms + w->grace_ms, shared->kill_ms));
+        w->kill_ms = MIN(w->kill_ms, MIN(now_ms + w->grace_ms, shared->kill_ms));
     }
 }
 

@@ -384,7 +384,7 @@ EXPORTED void *realloc(void *memory, size_t size)
     }
     void *changed = malloc(size);
     if (changed != NULL) {
-        memcpy(changed, memory, old_size < size ? old_size : size);
+        memcpy(changed, memory, MIN(old_size, size));
         free(memory);
     }
     return changed;

@@ -436,7 +436,7 @@ static int next_signal(const struct local *l, unsigned timeout_ms)
         .tv_nsec = (long)(timeout_ms % 1000u) * 1000000L,
     };
     int taken = sigtimedwait(&l->signals, NULL, &limit);
-    return taken > 0 ? taken : 0;
+    return MAX(taken, 0);
 }
 
 /* Nobody could press Ctrl-C any more once the terminal is closed, which also sends SIGHUP. */

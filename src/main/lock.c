@@ -78,7 +78,7 @@ static enum status ask(struct lock *l,
         return s;
     }
     s = STATUS_INVALID;
-    for (size_t i = 0; i < sizeof transient / sizeof transient[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(transient); i++) {
         s = resp_value_has_code(out_head, transient[i]) ? STATUS_BUSY : s;
     }
     char text[ASK_PRINTABLE_BYTES];
@@ -134,7 +134,7 @@ static enum status take_grant(struct lock *l, struct bytes rest, uint64_t sent_m
     (void)snprintf(l->token, sizeof l->token, "%" PRId64, number);
     uint64_t granted_ms = sent_ms + (uint64_t)waited.integer;
     uint64_t now_ms = guard_now_ms();
-    l->since_ms = granted_ms < now_ms ? granted_ms : now_ms;
+    l->since_ms = MIN(granted_ms, now_ms);
     l->lease_ms = (uint64_t)lease.integer;
     return STATUS_OK;
 }
@@ -144,7 +144,7 @@ static enum status ask_for_lock(struct lock *l, uint64_t wait_ms)
 {
     char ttl[NUMBER_BYTES];
     char wait[NUMBER_BYTES];
-    wait_ms = wait_ms < LIMIT_LEASE_MS ? wait_ms : LIMIT_LEASE_MS;
+    wait_ms = MIN(wait_ms, LIMIT_LEASE_MS);
     (void)snprintf(ttl, sizeof ttl, "%" PRIu32, l->options.ttl_ms);
     (void)snprintf(wait, sizeof wait, "%" PRIu64, wait_ms);
     const char *mode = l->options.is_shared ? "SHARED" : NULL;
@@ -224,7 +224,7 @@ static uint64_t renew(struct lock *l)
     uint64_t lease_ms = 0;
     if (ask_as_holder(l, "LOCK.EXTEND", timeout_ms, &lease_ms) != STATUS_OK) {
         ask_turn_to_next(&l->asker);
-        return guard_now_ms() + (left_ms / 8 < RETRY_MS ? left_ms / 8 : RETRY_MS);
+        return guard_now_ms() + MIN(left_ms / 8, RETRY_MS);
     }
     if (lease_ms == 0) {
         /* The next holder may be at work already, so there is no time for SIGTERM. */
@@ -234,7 +234,7 @@ static uint64_t renew(struct lock *l)
     }
     l->asker.error = (struct error){0};
     l->since_ms = sent_ms;
-    l->lease_ms = lease_ms < l->options.ttl_ms ? lease_ms : l->options.ttl_ms;
+    l->lease_ms = MIN(lease_ms, l->options.ttl_ms);
     guard_set_deadline(deadline_of(l));
     return l->since_ms + l->lease_ms / 4;
 }

@@ -54,7 +54,7 @@ static const struct query queries[] = {
     {.verb = "locate", .command = "DOUGONG", .subcommand = "LOCATE", .needs_key = true},
 };
 
-#define QUERY_COUNT (sizeof queries / sizeof queries[0])
+#define QUERY_COUNT COUNT_OF(queries)
 
 /* Prints the help of one verb, or the list of verbs if `verb` is NULL. */
 static int print_help(const char *verb)
@@ -282,7 +282,7 @@ static enum status try_listening(const struct options *options, struct error *er
                                           &options->listen_cluster_tls,
                                           &options->listen_zookeeper,
                                           &options->listen_zookeeper_tls};
-    for (size_t k = options->is_plain_closed ? 1 : 0; k < sizeof lists / sizeof lists[0]; k++) {
+    for (size_t k = options->is_plain_closed ? 1 : 0; k < COUNT_OF(lists); k++) {
         for (uint32_t i = 0; i < lists[k]->count && s == STATUS_OK; i++) {
             s = env_listen(uv_env_port(env), lists[k]->text[i], &listener, error);
         }
@@ -357,7 +357,7 @@ int main(int argc, char **argv)
     if (manual_check_verb(verb, &error) != STATUS_OK) {
         return usage_refuse(&error);
     }
-    for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(verbs); i++) {
         if (strcmp(verb, verbs[i].name) == 0) {
             return verbs[i].run(arg_count, args);
         }

@@ -3,6 +3,8 @@
 #include <stdbool.h>
 #include <unistd.h>
 
+#include "base/numbers.h"
+
 #ifdef DOUGONG_JEMALLOC
 #include <jemalloc/jemalloc.h>
 #endif
@@ -20,7 +22,7 @@ uint64_t memory_of_buffers(void)
     long page = sysconf(_SC_PAGESIZE);
     uint64_t all = pages > 0 && page > 0 ? (uint64_t)pages * (uint64_t)page : 0;
     uint64_t limit = cgroup_limit("", CGROUP_MEMORY);
-    return (limit < all ? limit : all) / SHARE;
+    return MIN(limit, all) / SHARE;
 }
 
 uint64_t memory_of_wanted_cache(uint64_t wanted)
@@ -32,7 +34,7 @@ uint64_t memory_of_wanted_cache(uint64_t wanted)
 uint64_t memory_of_cache(uint32_t nodes)
 {
     uint64_t share = memory_of_buffers() / nodes;
-    return share > CACHE_BYTES_MIN ? share : CACHE_BYTES_MIN;
+    return MAX(share, CACHE_BYTES_MIN);
 }
 
 #ifdef DOUGONG_JEMALLOC

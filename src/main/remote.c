@@ -202,7 +202,7 @@ enum status remote_flush(struct remote *c)
     }
     enum status s = send_all(c, &c->sealed);
     for (size_t at = 0; at < c->output.size && s == STATUS_OK; at += STEP_BYTES) {
-        size_t size = c->output.size - at < STEP_BYTES ? c->output.size - at : STEP_BYTES;
+        size_t size = MIN(c->output.size - at, STEP_BYTES);
         tls_stream_write(c->tls, bytes_of(c->output.data + at, size), &c->sealed);
         s = send_all(c, &c->sealed);
     }

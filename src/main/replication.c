@@ -73,7 +73,7 @@ static enum status check_reply(struct bytes reply, const char *address, struct e
     if (resp_value_read(&reply, &v) != STATUS_OK || v.type != RESP_TYPE_ERROR) {
         return STATUS_OK;
     }
-    for (size_t i = 0; i < sizeof passing / sizeof passing[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(passing); i++) {
         s = resp_value_has_code(&v, passing[i]) ? STATUS_IO : s;
     }
     ask_printable(v.text, text);
@@ -237,7 +237,7 @@ static enum status spool_until(struct replication *r, uint64_t end)
     enum status s = STATUS_OK;
     while (s == STATUS_OK && r->size < end) {
         size_t size = remote_input(r->remote).size;
-        s = size > 0 ? spool(r, size < end - r->size ? size : end - r->size) : await_more(r);
+        s = size > 0 ? spool(r, MIN(size, end - r->size)) : await_more(r);
     }
     return s;
 }

@@ -144,7 +144,7 @@ void ring_draw(const struct ring_view *view, struct buf *out)
     map_slots(map, &slots);
     uint32_t bands = 3;
     for (uint32_t g = 1; g < map->group_count; g++) {
-        bands = map->groups[g].count > bands ? map->groups[g].count : bands;
+        bands = MAX(bands, map->groups[g].count);
     }
     buf_printf(out,
                "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%u\" height=\"%.0f\" "

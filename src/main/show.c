@@ -46,7 +46,7 @@ static size_t width_of(struct bytes text)
 
 static void widen(size_t *width, size_t wanted)
 {
-    *width = *width < wanted ? wanted : *width;
+    *width = MAX(*width, wanted);
 }
 
 static void append_cell_scalar(struct buf *out, const struct resp_value *v)
@@ -96,7 +96,7 @@ static void add_column(struct table *t, struct bytes name)
 {
     ensure(t->column_count < COLUMNS_MAX);
     t->names[t->column_count] = name;
-    t->widths[t->column_count] = name.size < HEADER_BYTES_MAX ? name.size : HEADER_BYTES_MAX;
+    t->widths[t->column_count] = MIN(name.size, HEADER_BYTES_MAX);
     t->column_count++;
 }
 
@@ -187,7 +187,7 @@ static void append_header(const struct table *t, struct buf *out)
     for (size_t column = 0; column < t->column_count; column++) {
         char upper[HEADER_BYTES_MAX];
         struct bytes name = t->names[column];
-        size_t size = name.size < sizeof upper ? name.size : sizeof upper;
+        size_t size = MIN(name.size, sizeof upper);
         for (size_t i = 0; i < size; i++) {
             upper[i] = header_char(name.data[i]);
         }

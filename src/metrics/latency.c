@@ -1,6 +1,7 @@
 #include "metrics/latency.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 #include "base/units.h"
 
 const char *latency_name(unsigned event)
@@ -20,12 +21,12 @@ void latency_add(struct latency *l, bool is_fast, uint64_t wall_ms, uint64_t too
     struct latency_event *e = &l->events[is_fast ? 1 : 0];
     uint32_t wall_s = (uint32_t)(wall_ms / SECOND_MS);
     uint32_t took = took_ms < UINT32_MAX ? (uint32_t)took_ms : UINT32_MAX;
-    e->max_ms = took > e->max_ms ? took : e->max_ms;
+    e->max_ms = MAX(e->max_ms, took);
     if (e->count > 0) {
         struct latency_sample *newest =
             &e->samples[(e->next + LATENCY_SAMPLES - 1) % LATENCY_SAMPLES];
         if (newest->wall_s == wall_s) {
-            newest->took_ms = took > newest->took_ms ? took : newest->took_ms;
+            newest->took_ms = MAX(newest->took_ms, took);
             return;
         }
     }

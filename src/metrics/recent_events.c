@@ -44,7 +44,7 @@ static const struct recent_event_kind {
 
 static const struct recent_event_kind *kind_of(const char *line)
 {
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(kinds); i++) {
         if (strncmp(line, kinds[i].start, strlen(kinds[i].start)) == 0) {
             return &kinds[i];
         }
@@ -54,7 +54,7 @@ static const struct recent_event_kind *kind_of(const char *line)
 
 static size_t count_kept(const struct recent_events *r)
 {
-    return r->total < LIMIT_EVENTS ? r->total : LIMIT_EVENTS;
+    return MIN(r->total, LIMIT_EVENTS);
 }
 
 /* The newest event has the age 0. */

@@ -199,8 +199,7 @@ static uint64_t apply_stream(struct follower *f, uint32_t i)
         return 0;
     }
     source->acknowledge(f->replications[i], certain_end);
-    bool has_advanced =
-        replay_some(t, m, bytes_of(stream.data, most < stream.size ? most : stream.size));
+    bool has_advanced = replay_some(t, m, bytes_of(stream.data, MIN(most, stream.size)));
     if (position->needs_dump) {
         disconnect(f, i);
     } else if (!has_advanced && end != NULL) {

@@ -96,7 +96,7 @@ static const char *name_other_format(struct bytes bytes)
         {"\xff\xfe", "it has been converted to text; copy the dump again, as a binary file"},
         {"\xef\xbb\xbf", "it has been converted to text; copy the dump again, as a binary file"},
     };
-    for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(formats); i++) {
         if (begins_with(bytes, formats[i].start)) {
             return formats[i].what;
         }
@@ -121,7 +121,7 @@ static unsigned version_of(struct bytes magic)
         version = version * 10 + (unsigned)(magic.data[i] - '0');
     }
     unsigned last = is_valkey ? RDB_VALKEY_VERSION_LAST : RDB_REDIS_VERSION_LAST;
-    return version < last ? version : last;
+    return MIN(version, last);
 }
 
 void rdb_file_open(struct rdb_file *f, struct bytes bytes)
@@ -159,9 +159,7 @@ uint64_t rdb_file_verify(struct rdb_file *f)
     }
     ensure(f->has_ended);
     for (uint64_t at = 0, end = offset_of(f, &f->in); at < end; at += PROGRESS_BYTES) {
-        crc = crc64_jones(crc,
-                          f->bytes.data + at,
-                          end - at < PROGRESS_BYTES ? end - at : PROGRESS_BYTES);
+        crc = crc64_jones(crc, f->bytes.data + at, MIN(end - at, PROGRESS_BYTES));
         report(f, at);
     }
     uint64_t stated = f->version >= CHECKSUM_VERSION ? decode_u64(&f->in.left) : 0;

@@ -160,7 +160,7 @@ static bool read_command(struct replay *r, struct bytes stream)
     }
     r->command = NULL;
     r->action = ACTION_WRITE;
-    for (size_t i = 0; i < sizeof actions / sizeof actions[0] && r->action == ACTION_WRITE; i++) {
+    for (size_t i = 0; i < COUNT_OF(actions) && r->action == ACTION_WRITE; i++) {
         if (bytes_equal_nocase(r->args[0], actions[i].name)) {
             r->action = actions[i].action;
         }
@@ -373,7 +373,7 @@ static bool change_libraries(struct replay *r)
                            r->args[r->count > 1 ? 1 : 0],
                            last,
                            bytes_of_text("REPLACE")};
-    size_t count = sizeof args / sizeof args[0];
+    size_t count = COUNT_OF(args);
     if (bytes_equal_nocase(args[1], "load")) {
         args[2] = args[3];
         args[3] = last;

@@ -37,7 +37,7 @@ static void end_round(struct results *r, struct target *t, struct master m)
     for (struct uncertain_key *u = uncertain_first(t, m.number); u != NULL;
          u = uncertain_next(t, u)) {
         u->fetched = 0;
-        r->certain_end = u->since < r->certain_end ? u->since : r->certain_end;
+        r->certain_end = MIN(r->certain_end, u->since);
     }
 }
 

@@ -121,7 +121,7 @@ bool survey_store_libraries(struct survey *s)
                            bytes_of_text("RESTORE"),
                            buf_bytes(&payload),
                            bytes_of_text("REPLACE")};
-    size_t count = sizeof args / sizeof args[0];
+    size_t count = COUNT_OF(args);
     /* Adding fails if a library that the source has deleted still holds the name of a function. */
     if (!s->is_partial || !target_try_call(s->target, args, count)) {
         args[count - 1] = bytes_of_text("FLUSH");

@@ -126,7 +126,7 @@ static enum status status_of(const struct resp_value *error)
             NULL) {
         return STATUS_IO;
     }
-    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(codes); i++) {
         if (resp_value_has_code(error, codes[i].code)) {
             return codes[i].status;
         }
@@ -460,7 +460,7 @@ static enum status execute(struct target *t, struct decoder commands)
         send_args(t, (const void *)t->args.data, count);
     }
     send_words(t, WORDS("SELECT", "0"));
-    send_args(t, set, sizeof set / sizeof set[0]);
+    send_args(t, set, COUNT_OF(set));
     send_words(t, WORDS("EXEC"));
     s = receive(t, sent + 3, &reply);
     if (s == STATUS_OK && value_of(reply).count <= 0) {

@@ -142,7 +142,7 @@ static bool is_named(const struct streamed_write *w, const char *name)
 
 static bool is_uncertain_itself(const struct target *t, const struct streamed_write *w)
 {
-    for (size_t i = 0; i < sizeof uncertain_commands / sizeof uncertain_commands[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(uncertain_commands); i++) {
         if (w->count > uncertain_commands[i].certain_count &&
             is_named(w, uncertain_commands[i].name) && has_word(w, uncertain_commands[i].word)) {
             return true;

@@ -15,7 +15,7 @@ static uint32_t acknowledged_replicas(void *owner)
     uint32_t fewest = UINT32_MAX;
     for (uint32_t g = NODE_GROUP_METADATA + 1; g < node->cluster.map->group_count; g++) {
         uint32_t voters = map_count_voters(&node->cluster.map->groups[g]);
-        fewest = voters < fewest ? voters : fewest;
+        fewest = MIN(fewest, voters);
     }
     return fewest / 2;
 }

@@ -50,7 +50,7 @@ static uint64_t limit_of_group(const struct node *node, uint32_t group, uint32_t
             told[voters++] = node->census->disk_limits[g->replicas[i].node];
         }
     }
-    return disk_limit_of_group(told, voters > voters_min ? voters : voters_min);
+    return disk_limit_of_group(told, MAX(voters, voters_min));
 }
 
 /* Returns the lowest limit of all groups, or with `is_own` of those that the node holds; or 0. */

@@ -37,7 +37,7 @@ static uint64_t payload_bytes(const struct node *node, uint32_t sharers)
     if (node->options.buffer_memory == 0 || share > REPLICA_PAYLOAD_BYTES_DEFAULT) {
         return REPLICA_PAYLOAD_BYTES_DEFAULT;
     }
-    return share > NODE_ENTRIES_BYTES_MIN ? share : NODE_ENTRIES_BYTES_MIN;
+    return MAX(share, NODE_ENTRIES_BYTES_MIN);
 }
 
 /* Limits the entries that a group pins while it sends a snapshot. */
@@ -47,7 +47,7 @@ static uint64_t pinned_bytes(const struct node *node, uint32_t sharers)
         return node->options.pinned_bytes;
     }
     uint64_t share = node->options.buffer_memory / NODE_PINNED_PART / sharers;
-    return share > REPLICA_PINNED_BYTES_DEFAULT ? share : REPLICA_PINNED_BYTES_DEFAULT;
+    return MAX(share, REPLICA_PINNED_BYTES_DEFAULT);
 }
 
 static uint64_t trailing_bytes(const struct node *node, uint32_t sharers)
@@ -56,7 +56,7 @@ static uint64_t trailing_bytes(const struct node *node, uint32_t sharers)
         return node->options.trailing_bytes;
     }
     uint64_t most = payload_bytes(node, sharers);
-    return most < REPLICA_TRAILING_BYTES_DEFAULT ? most : REPLICA_TRAILING_BYTES_DEFAULT;
+    return MIN(most, REPLICA_TRAILING_BYTES_DEFAULT);
 }
 
 /* An explicit tail is all that a group keeps, unless more is asked for as well. */
@@ -66,8 +66,7 @@ static uint64_t missed_bytes(const struct node *node, uint32_t sharers)
     if (o->missed_bytes > 0 || o->trailing_bytes > 0) {
         return o->missed_bytes;
     }
-    uint64_t budget =
-        o->buffer_memory < LIMIT_BUFFER_MEMORY_BYTES ? o->buffer_memory : LIMIT_BUFFER_MEMORY_BYTES;
+    uint64_t budget = MIN(o->buffer_memory, LIMIT_BUFFER_MEMORY_BYTES);
     return budget / NODE_ENTRIES_PART / sharers;
 }
 
@@ -277,7 +276,7 @@ static uint32_t first_generation(const struct node *node, uint32_t number)
     if (number > node->cluster.identity.groups) {
         return 0;
     }
-    return end > floor ? end : floor;
+    return MAX(end, floor);
 }
 
 /* The rows that were dropped at the start must be gone before a generation is used again. */

@@ -180,7 +180,7 @@ static void on_connected(void *owner, const struct peer_hello *hello)
     read_rounds_connected(node->rounds, hello->number);
     router_connected(node->router, hello->number);
     uint32_t own = node->cluster.options.level_newest;
-    uint32_t level = hello->level_newest < own ? hello->level_newest : own;
+    uint32_t level = MIN(hello->level_newest, own);
     channels_connected(&node->channels, hello->number, level);
     cluster_greet(&node->cluster, hello);
 }

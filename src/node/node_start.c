@@ -138,8 +138,8 @@ static uint64_t write_back_bytes(const struct node_options *o)
         return o->store_write_back_bytes;
     }
     uint64_t share = o->cache_memory / NODE_WRITE_BACK_PART;
-    share = share > STORE_WRITE_BACK_BYTES_MIN ? share : STORE_WRITE_BACK_BYTES_MIN;
-    return share < STORE_WRITE_BACK_BYTES_DEFAULT ? share : STORE_WRITE_BACK_BYTES_DEFAULT;
+    share = MAX(share, STORE_WRITE_BACK_BYTES_MIN);
+    return MIN(share, STORE_WRITE_BACK_BYTES_DEFAULT);
 }
 
 enum status node_open_store(struct node *node, struct error *error)

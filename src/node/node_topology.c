@@ -60,7 +60,7 @@ struct front_cluster_ports node_topology_create(struct node *node, bool is_tls)
 
 void node_topology_flush(struct node *node)
 {
-    for (size_t i = 0; i < sizeof node->topologies / sizeof node->topologies[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(node->topologies); i++) {
         struct topology *t = node->topologies[i];
         if (t != NULL && node->cluster.state < NODE_STATE_CLOSING &&
             env_now_us(node->env) >= t->now_us + UPDATE_US) {

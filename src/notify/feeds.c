@@ -150,12 +150,12 @@ static void serve(struct notify *n, struct feed *f, uint32_t node)
     }
     enum feed_message now = f->changes.records.size > 0 ? FEED_CHANGES : FEED_NONE;
     now = f->changes.has_gap ? FEED_GAP : now;
-    now = l->owed > now ? l->owed : now;
+    now = MAX(now, l->owed);
     if (l->token == 0 || now == FEED_NONE) {
         return;
     }
     if (!send_to(n, f, node, now, l->token)) {
-        l->owed = now > FEED_GAP ? now : FEED_GAP;
+        l->owed = MAX(now, FEED_GAP);
     } else if (now == FEED_END) {
         set_listener(n, f, node, 0);
     } else {

@@ -232,7 +232,7 @@ static void change_mark(struct notify *n, struct mark *m, uint64_t index, uint32
         return;
     }
     if (!list_is_empty(&m->fresh_link)) {
-        m->changed = index > m->changed ? index : m->changed;
+        m->changed = MAX(m->changed, index);
     } else if (t == NULL || index > m->seen) {
         remove_mark(n, m);
     }

@@ -30,7 +30,7 @@ static void pass_on(struct feed *f, struct source *s, struct changes *queue)
         }
     }
     changes_clear(&s->held);
-    f->complete = s->applied > f->complete ? s->applied : f->complete;
+    f->complete = MAX(f->complete, s->applied);
 }
 
 bool merge_continues(const struct feed *f, const struct source *s)

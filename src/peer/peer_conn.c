@@ -401,9 +401,9 @@ static void read_answer(struct peer_conn *c, struct bytes bytes)
 {
     const size_t head = strlen(ADDRESS_ANSWER);
     size_t room = head + ADDRESS_BYTES - c->in.size;
-    buf_append(&c->in, bytes.data, bytes.size < room ? bytes.size : room);
+    buf_append(&c->in, bytes.data, MIN(bytes.size, room));
     uint8_t *end = memchr(c->in.data, '\r', c->in.size);
-    bool fits = memcmp(c->in.data, ADDRESS_ANSWER, c->in.size < head ? c->in.size : head) == 0;
+    bool fits = memcmp(c->in.data, ADDRESS_ANSWER, MIN(c->in.size, head)) == 0;
     if (fits && end == NULL && bytes.size < room) {
         return;
     }
@@ -432,7 +432,7 @@ static void on_read(struct env_conn *port, struct bytes bytes)
     while (c->state != PEER_CONN_CLOSING) {
         ensure(c->in.size < c->wanted);
         size_t missing = c->wanted - c->in.size;
-        size_t taken = missing < bytes.size ? missing : bytes.size;
+        size_t taken = MIN(missing, bytes.size);
         buf_append(&c->in, bytes.data, taken);
         bytes = bytes_of(bytes.data + taken, bytes.size - taken);
         if (taken == missing) {

@@ -38,7 +38,7 @@ static size_t kind_size_min(unsigned kind)
 
 enum status peer_greeting_decode(struct bytes bytes, size_t *out_size, enum peer_greeting *out_kind)
 {
-    size_t begun = bytes.size < MAGIC_BYTES ? bytes.size : MAGIC_BYTES;
+    size_t begun = MIN(bytes.size, MAGIC_BYTES);
     if (begun > 0 && memcmp(bytes.data, magic, begun) != 0) {
         return STATUS_MALFORMED;
     }
@@ -161,7 +161,7 @@ enum status peer_hello_decode(struct bytes bytes, struct peer_intro *out_intro)
 void peer_refused_encode(const char *reason, struct buf *out)
 {
     size_t size = strlen(reason);
-    size = size < PEER_REASON_BYTES_MAX ? size : PEER_REASON_BYTES_MAX;
+    size = MIN(size, PEER_REASON_BYTES_MAX);
     uint8_t *at = buf_reserve(out, PEER_GREETING_HEADER_BYTES + size);
     put_header(at, PEER_GREETING_REFUSED, PEER_VERSION_MIN, PEER_VERSION_MAX);
     buf_extend(out, PEER_GREETING_HEADER_BYTES);
@@ -176,7 +176,7 @@ enum status peer_refused_decode(struct bytes bytes, char out_reason[PEER_REASON_
         return STATUS_MALFORMED;
     }
     size_t size = bytes.size - PEER_GREETING_HEADER_BYTES;
-    size = size < PEER_REASON_BYTES_MAX ? size : PEER_REASON_BYTES_MAX;
+    size = MIN(size, PEER_REASON_BYTES_MAX);
     for (size_t i = 0; i < size; i++) {
         char c = (char)bytes.data[PEER_GREETING_HEADER_BYTES + i];
         if (c < ' ' || c > '~') {

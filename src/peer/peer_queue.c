@@ -126,7 +126,7 @@ bool peer_queue_peek_class(const struct peer_queue *q,
     const struct message *m = message_of(q->messages[class].next);
     struct bytes next = next_bytes(m);
     ensure(next.size > 0);
-    next.size = next.size < size_max ? next.size : size_max;
+    next.size = MIN(next.size, size_max);
     *out_chunk = (struct peer_chunk){
         .class = class,
         .bytes = next,

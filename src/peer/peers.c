@@ -23,7 +23,7 @@ struct peer *peers_node(struct peers *p, uint32_t number)
     if (p->nodes[number] == NULL) {
         p->nodes[number] = peer_create(p, PEER_NODE);
         p->nodes[number]->number = number;
-        p->last = number > p->last ? number : p->last;
+        p->last = MAX(p->last, number);
     }
     return p->nodes[number];
 }

@@ -199,7 +199,7 @@ static void dial_later(struct peer *peer)
     struct env *env = peer->p->env;
     uint64_t most_ms = peer->retry_ms;
     uint64_t delay_ms = most_ms - env_random(env) % (most_ms / 2 + 1);
-    peer->retry_ms = most_ms * 2 < PEER_RETRY_MS_MAX ? most_ms * 2 : PEER_RETRY_MS_MAX;
+    peer->retry_ms = MIN(most_ms * 2, PEER_RETRY_MS_MAX);
     env_timer_start(env, &peer->timer, delay_ms + (dials_first(peer) ? 0 : PEER_PATIENCE_MS));
 }
 

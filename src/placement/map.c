@@ -8,7 +8,7 @@
 void map_found_group(uint32_t founders, uint32_t number, struct map_group *out_group)
 {
     uint32_t most = number == 0 ? PLANNER_COPIES_WIDE : PLANNER_COPIES;
-    out_group->count = founders < most ? founders : most;
+    out_group->count = MIN(founders, most);
     for (uint32_t i = 0; i < out_group->count; i++) {
         out_group->replicas[i] = (struct map_replica){
             .node = (number + i) % founders + 1,

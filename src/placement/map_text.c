@@ -5,7 +5,6 @@
 #include "placement/words.h"
 
 #define NO_WORD "-"
-#define COUNT_OF(names) (sizeof(names) / sizeof((names)[0]))
 
 enum node_flag {
     FLAG_FORCED = 1,

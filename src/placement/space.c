@@ -18,8 +18,7 @@ bool space_is_known(const struct map *map)
 static bool is_off(uint32_t recorded, uint32_t actual, uint32_t scale)
 {
     uint32_t difference = recorded > actual ? recorded - actual : actual - recorded;
-    return difference > 1 &&
-           difference > (recorded > scale ? recorded : scale) / SPACE_TOLERANCE_PART;
+    return difference > 1 && difference > MAX(recorded, scale) / SPACE_TOLERANCE_PART;
 }
 
 bool space_is_outdated(const struct map *map, const struct space_figures *figures)
@@ -32,7 +31,7 @@ bool space_is_outdated(const struct map *map, const struct space_figures *figure
         uint32_t actual = figures->capacities[n];
         if (map_has_node(map, n) && actual > 0) {
             is_outdated = is_outdated || recorded == 0 || is_off(recorded, actual, 0);
-            smallest = actual < smallest ? actual : smallest;
+            smallest = MIN(smallest, actual);
         }
     }
     /* Groups that are small beside every disk may be off by more, which saves maps. */

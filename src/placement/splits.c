@@ -58,7 +58,7 @@ static uint64_t weigh(const struct weights *w, uint32_t first, uint32_t end)
 {
     uint64_t sum = 0;
     for (uint32_t slot = first; slot < end; slot = next_border(slot)) {
-        uint32_t stop = next_border(slot) < end ? next_border(slot) : end;
+        uint32_t stop = MIN(next_border(slot), end);
         sum += w->bands[slot / BAND_SLOTS] * (stop - slot) / BAND_SLOTS;
     }
     return sum;
@@ -78,7 +78,7 @@ static struct cut halve(const struct slot_table *slots, const struct weights *w,
     for (uint32_t border = next_border(range.first); slot_table_can_split(slots, group, border);
          border += BAND_SLOTS) {
         uint64_t lower = weigh(w, range.first, border);
-        uint64_t lighter = lower < cut.whole - lower ? lower : cut.whole - lower;
+        uint64_t lighter = MIN(lower, cut.whole - lower);
         if (cut.border == 0 || lighter > cut.lighter) {
             cut.border = border;
             cut.lighter = lighter;
@@ -244,7 +244,7 @@ static double hottest_share(const struct traffic *traffic)
     uint64_t most = 0;
     traffic_by_band(traffic, loads);
     for (uint32_t band = 0; band < BAND_COUNT; band++) {
-        most = loads[band] > most ? loads[band] : most;
+        most = MAX(most, loads[band]);
     }
     return (double)most / (double)(2 * traffic->total);
 }
@@ -259,7 +259,7 @@ static bool is_too_dear(const struct decision *d, char out_text[SPLITS_TEXT_BYTE
     double crossing = crossing_share(d);
     double hottest = hottest_share(d->facts->traffic);
     double held = (double)PLANNER_COPIES / d->nodes;
-    double kept = hottest > held ? hottest : held;
+    double kept = MAX(hottest, held);
     double price = PRICE_OF_GROUPS * (1 + (PRICE_OF_CROSSING - 1) * crossing);
     if (crossing >= CROSSING_FREE && kept * price > 1) {
         SAY(out_text,

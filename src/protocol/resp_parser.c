@@ -113,7 +113,7 @@ static enum line line_find(struct resp_parser *p, struct bytes input, uint8_t en
 {
     ensure(p->scanned >= p->offset);
     size_t limit = p->offset + LINE_END_OFFSET_MAX + 1;
-    size_t stop = input.size < limit ? input.size : limit;
+    size_t stop = MIN(input.size, limit);
     if (p->scanned < stop) {
         const uint8_t *found = memchr(input.data + p->scanned, end, stop - p->scanned);
         if (found != NULL) {

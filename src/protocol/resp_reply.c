@@ -18,7 +18,7 @@ static enum status read_line(struct reading *r, struct bytes *out_line)
 {
     ensure(r->offset <= r->input.size);
     size_t left = r->input.size - r->offset;
-    size_t searched = left < RESP_REPLY_LINE_BYTES_MAX ? left : RESP_REPLY_LINE_BYTES_MAX;
+    size_t searched = MIN(left, RESP_REPLY_LINE_BYTES_MAX);
     const uint8_t *line = r->input.data + r->offset;
     size_t size = 0;
     while (size < searched && line[size] != '\r' && line[size] != '\n') {
@@ -237,7 +237,7 @@ enum status resp_reply_size(struct bytes input, size_t *out_size)
         if (status != STATUS_OK) {
             return status;
         }
-        left += value.count > 0 ? value.count : 0;
+        left += MAX(value.count, 0);
     }
     *out_size = input.size - rest.size;
     return STATUS_OK;

@@ -9,7 +9,7 @@
 
 struct link *links_of(struct pubsub *p, uint32_t node)
 {
-    p->link_count = node > p->link_count ? node : p->link_count;
+    p->link_count = MAX(p->link_count, node);
     return &p->links[node - 1];
 }
 
@@ -274,6 +274,6 @@ enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
         .connection = p->channel.links[node].connection,
     };
     backlog_add(p, acknowledgement);
-    l->acked = acked > l->acked ? acked : l->acked;
+    l->acked = MAX(l->acked, acked);
     return STATUS_OK;
 }

@@ -48,7 +48,7 @@ uint64_t recent_append(const struct recent *r, uint64_t now_us, struct buf *out)
 {
     const struct recent_batch *batches[] = {&r->older, &r->newer};
     uint64_t count = 0;
-    for (size_t i = 0; i < sizeof batches / sizeof batches[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(batches); i++) {
         if (now_us - batches[i]->begun_us < 2 * BATCH_US) {
             buf_append_bytes(out, buf_bytes(&batches[i]->records));
             count += batches[i]->count;

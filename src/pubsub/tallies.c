@@ -142,7 +142,7 @@ void tallies_link(struct pubsub *p, const struct pubsub_record *r)
     if (r->count > t->settled || r->type == PUBSUB_TALLY) {
         t->settled = r->count;
     }
-    t->published = t->settled > t->published ? t->settled : t->published;
+    t->published = MAX(t->published, t->settled);
     t->has_news = t->has_news || r->count > 0;
     t->grace_ticks = 0;
     l->linked = t;
@@ -157,7 +157,7 @@ bool tallies_count_message(struct link *l)
         return false;
     }
     t->settled = l->messages;
-    t->published = t->settled > t->published ? t->settled : t->published;
+    t->published = MAX(t->published, t->settled);
     return true;
 }
 

@@ -119,7 +119,7 @@ static enum status include(struct rescue *r,
         m->ranges[m->range_count++] =
             (struct backup_range){state->operations, state->time_ms, slots};
     }
-    m->time_ms = state->time_ms > m->time_ms ? state->time_ms : m->time_ms;
+    m->time_ms = MAX(m->time_ms, state->time_ms);
     m->level = state->level > m->level ? (uint8_t)state->level : m->level;
     if (state->maxmemory.version > m->settings.limit.version) {
         m->settings.limit = state->maxmemory;

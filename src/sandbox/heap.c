@@ -45,7 +45,7 @@ size_t heap_room(const struct heap *h)
 {
     size_t own = LIMIT_SCRIPT_MEMORY_BYTES - h->held;
     size_t shared = LIMIT_SCRIPTS_MEMORY_BYTES - *h->held_by_all;
-    return own < shared ? own : shared;
+    return MIN(own, shared);
 }
 
 static void hold(struct heap *h, size_t size)
@@ -176,7 +176,7 @@ void *heap_resize(struct heap *h, void *block, size_t old_size, size_t size)
     }
     uint64_t work = BLOCK_WORK;
     if (block != NULL) {
-        run_copy(resized, block, size < old_size ? size : old_size);
+        run_copy(resized, block, MIN(size, old_size));
         if (old_size <= HEAP_SMALL_BYTES_MAX) {
             free_small(h, block, old_size);
         } else {

@@ -161,7 +161,7 @@ static int sha1_hex(lua_State *L)
     SHA1_CTX sha;
     SHA1Init(&sha);
     for (size_t done = 0; done < text.size; done += RUN_PIECE_BYTES) {
-        size_t piece = text.size - done < RUN_PIECE_BYTES ? text.size - done : RUN_PIECE_BYTES;
+        size_t piece = MIN(text.size - done, RUN_PIECE_BYTES);
         SHA1Update(&sha, text.data + done, piece);
         run_spend(piece * DIGEST_BYTE_WORK);
     }
@@ -199,7 +199,7 @@ static int log_line(lua_State *L)
         if (i > 2) {
             line[size++] = ' ';
         }
-        size_t taken = word.size < sizeof line - size ? word.size : sizeof line - size;
+        size_t taken = MIN(word.size, sizeof line - size);
         memcpy(line + size, word.data, taken);
         size += taken;
     }

@@ -44,7 +44,7 @@ void run_yield(void)
 void run_copy(void *to, const void *from, size_t size)
 {
     for (size_t done = 0; done < size; done += RUN_PIECE_BYTES) {
-        size_t piece = size - done < RUN_PIECE_BYTES ? size - done : RUN_PIECE_BYTES;
+        size_t piece = MIN(size - done, RUN_PIECE_BYTES);
         memcpy((uint8_t *)to + done, (const uint8_t *)from + done, piece);
         run_spend(piece / 4);
     }

@@ -45,7 +45,7 @@ bool shebang_is_name(struct bytes name)
 
 static struct bytes head(struct bytes text, size_t size)
 {
-    return bytes_of(text.data, size < text.size ? size : text.size);
+    return bytes_of(text.data, MIN(size, text.size));
 }
 
 static struct bytes tail(struct bytes text, size_t skipped)

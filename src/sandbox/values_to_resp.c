@@ -36,7 +36,7 @@ static void need(size_t size, size_t reserve)
     }
     if (written > COPIED_BYTES_MAX && r->reply->capacity - r->reply->size < size + reserve) {
         size_t rest = LIMIT_REPLY_ELEMENTS_BYTES - written + RESP_FRAME_BYTES_MAX;
-        buf_reserve(r->reply, rest < buf_room(r->reply) ? rest : buf_room(r->reply));
+        buf_reserve(r->reply, MIN(rest, buf_room(r->reply)));
     }
 }
 

@@ -94,9 +94,9 @@ static void collect_with_pauses(lua_State *L)
 static size_t garbage_allowed(const struct heap *h)
 {
     size_t room = (heap_room(h) + h->held - h->used) / 2;
-    size_t most = h->used < room ? h->used : room;
+    size_t most = MIN(h->used, room);
     size_t least = GARBAGE_BYTES_MIN + h->used / 32;
-    return most > least ? most : least;
+    return MAX(most, least);
 }
 
 void vm_collect(lua_State *L)

@@ -79,7 +79,7 @@ void vm_throw(lua_State *L, int status)
 
 int vm_find_level(lua_State *L, int level, lua_Debug *out)
 {
-    run_spend(level < 0 ? 0 : (uint64_t)(level < LUAI_MAXCALLS ? level : LUAI_MAXCALLS));
+    run_spend(level < 0 ? 0 : (uint64_t)MIN(level, LUAI_MAXCALLS));
     return original_find_level(L, level, out);
 }
 
@@ -105,7 +105,7 @@ static const char *read_piece(lua_State *L, void *ctx, size_t *out_size)
             run_exceed("ERR script is longer than %u bytes", LIMIT_SCRIPT_BYTES);
         }
     }
-    *out_size = text->rest_size < TEXT_PIECE_BYTES ? text->rest_size : TEXT_PIECE_BYTES;
+    *out_size = MIN(text->rest_size, TEXT_PIECE_BYTES);
     run_spend(*out_size * TEXT_BYTE_WORK);
     text->rest += *out_size;
     text->rest_size -= *out_size;
@@ -123,7 +123,7 @@ int vm_load(lua_State *L, lua_Reader reader, void *ctx, const char *name)
     int status = original_load(L, read_piece, &text, lua_tostring(L, -1));
     lua_remove(L, -2);
     r->jumps = outer_jumps;
-    r->longest_text = text.total > r->longest_text ? text.total : r->longest_text;
+    r->longest_text = MAX(r->longest_text, text.total);
     return status;
 }
 

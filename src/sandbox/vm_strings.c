@@ -22,7 +22,7 @@ int original_parse_number(const char *text, double *out_number) ORIGINAL(luaO_st
 
 static size_t piece_of(size_t size, size_t done)
 {
-    return size - done < RUN_PIECE_BYTES ? size - done : RUN_PIECE_BYTES;
+    return MIN(size - done, RUN_PIECE_BYTES);
 }
 
 static uint32_t hash_of(const uint8_t *data, size_t size)

@@ -180,7 +180,7 @@ static unsigned bits_for(size_t count)
 static void clear(void *memory, size_t size)
 {
     for (size_t done = 0; done < size; done += RUN_PIECE_BYTES) {
-        size_t piece = size - done < RUN_PIECE_BYTES ? size - done : RUN_PIECE_BYTES;
+        size_t piece = MIN(size - done, RUN_PIECE_BYTES);
         memset((uint8_t *)memory + done, 0, piece);
         run_spend(piece / 8);
     }

@@ -97,7 +97,7 @@ static void gateway_raise(struct gateway *g, uint64_t watermark)
     if (watermark <= g->watermark) {
         return;
     }
-    uint64_t last = watermark < g->newest ? watermark : g->newest;
+    uint64_t last = MIN(watermark, g->newest);
     for (uint64_t i = 1; i <= last - g->watermark; i++) {
         record_drop(g, g->watermark + i);
     }
@@ -289,7 +289,7 @@ static struct record *record_add(struct gateway *g, uint64_t sequence, struct by
     ensure(!r->is_done);
     r->is_done = true;
     g->count++;
-    g->newest = sequence > g->newest ? sequence : g->newest;
+    g->newest = MAX(g->newest, sequence);
     r->size = (uint32_t)reply.size;
     if (r->size > REPLY_INLINE_BYTES) {
         r->far = mem_alloc(r->size);
@@ -315,7 +315,7 @@ void client_sessions_remember(struct client_sessions *d,
         reply.size = 0;
     }
     (void)record_add(g, id->sequence, reply);
-    g->unsaved_first = id->sequence < g->unsaved_first ? id->sequence : g->unsaved_first;
+    g->unsaved_first = MIN(g->unsaved_first, id->sequence);
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */

@@ -106,7 +106,7 @@ bool shard_queue_write(struct shard *s, struct shard_request *r, struct shard_co
 static inline uint64_t shard_now_ms(const struct shard *s)
 {
     uint64_t time_ms = env_time_ms(s->env);
-    return time_ms > s->state.time_ms ? time_ms : s->state.time_ms;
+    return MAX(time_ms, s->state.time_ms);
 }
 
 /* A filling disk limits the data even without maxmemory. */

@@ -429,7 +429,7 @@ void shard_update_home(struct shard *s)
                                    range,
                                    s->state.range_version);
     struct view *views[] = {&s->apply.view.base, &s->apply.write_set.base, &s->reads.view.base};
-    for (size_t i = 0; i < sizeof views / sizeof views[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(views); i++) {
         views[i]->slot_first = range.first;
         views[i]->slot_end = range.end;
     }

@@ -97,7 +97,7 @@ static void acknowledge(struct snapshot_backlog *b, uint64_t match)
         b->taken_bytes += weight_of(unpin_next(b));
     }
     b->match = match;
-    b->sent = b->sent > match ? b->sent : match;
+    b->sent = MAX(b->sent, match);
 }
 
 bool snapshot_backlog_update(struct snapshot_backlog *b, uint64_t now_us)
@@ -112,7 +112,7 @@ bool snapshot_backlog_update(struct snapshot_backlog *b, uint64_t now_us)
         b->added_bytes += weight;
     }
     uint64_t match = replica_match(r, b->options.receiver);
-    match = match < b->applied ? match : b->applied;
+    match = MIN(match, b->applied);
     if (match > b->match) {
         b->window += match - b->match;
         b->silences = 0;

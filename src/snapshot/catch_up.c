@@ -34,7 +34,7 @@ void catch_up_tell_replica(struct sending *x)
     list_each(item, &x->snapshots->sendings) {
         const struct sending *other = container_of(item, struct sending, link);
         if (other->group == x->group && other->state != SENDING_OVER) {
-            index = other->backlog.pinned < index ? other->backlog.pinned : index;
+            index = MIN(index, other->backlog.pinned);
             holds_writes = holds_writes || other->holds_writes;
         }
     }
@@ -57,7 +57,7 @@ uint64_t catch_up_chunk_rate(const struct snapshots *s)
         const struct sending *x = container_of(item, struct sending, link);
         rate += x->state == SENDING_CHUNKS ? WRITES_TIMES * x->written.rate : 0;
     }
-    rate = rate > s->yield.rate ? rate : s->yield.rate;
+    rate = MAX(rate, s->yield.rate);
     return rate < s->options.rate && !is_short(s) ? rate : s->options.rate;
 }
 
@@ -108,7 +108,7 @@ static void measure(struct sending *x, uint64_t now_us)
 static void charge(uint64_t *until_us, uint64_t now_us, uint64_t us, uint64_t us_max)
 {
     us += *until_us > now_us ? *until_us - now_us : 0;
-    *until_us = now_us + (us < us_max ? us : us_max);
+    *until_us = now_us + MIN(us, us_max);
 }
 
 /* Returns true if the time is still to come, and then asks for a turn at that time. */
@@ -134,7 +134,7 @@ static void send_entries(struct sending *x, uint64_t now_us)
 {
     struct snapshots *s = x->snapshots;
     bool yields = s->yield.rate < s->yield.rate_max && !is_short(s) && x->throttle.rate == 0;
-    uint64_t gain = x->growth_rate > x->written.rate ? x->growth_rate : x->written.rate;
+    uint64_t gain = MAX(x->growth_rate, x->written.rate);
     uint64_t rate = x->written.rate + gain + s->yield.rate / ENTRY_COST;
     uint64_t bytes = 0;
     while (!must_wait(s, x->append_us, now_us) &&

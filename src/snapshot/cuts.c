@@ -264,7 +264,7 @@ static void start_reads(struct cuts *c)
             env_timer_start_if_idle(c->env, &c->timer, (c->due_us - now_us - BURST_US) / MS_US);
             return;
         } else {
-            c->due_us = c->due_us > now_us ? c->due_us : now_us;
+            c->due_us = MAX(c->due_us, now_us);
             c->is_reading = true;
             r->group = cut->group;
             r->pass.snapshot = cut->group.snapshot;

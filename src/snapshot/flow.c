@@ -1,6 +1,7 @@
 #include "snapshot/flow.h"
 
 #include "base/assert.h"
+#include "base/numbers.h"
 
 /* A mean needs so many samples. With fewer in this time, as from monitoring, a node is idle. */
 #define SAMPLES_MIN 16u
@@ -69,7 +70,7 @@ void yield_update(struct yield *y, const struct stats *stats, bool is_sending, u
     bool may_learn = !is_sending || y->rate == YIELD_RATE_MIN;
     enum verdict commits = judge(&y->commits, &stats->stage_commit, may_learn, now_us);
     enum verdict replies = judge(&y->replies, &stats->stage_reply, may_learn, now_us);
-    enum verdict verdict = commits > replies ? commits : replies;
+    enum verdict verdict = MAX(commits, replies);
     if (verdict != VERDICT_NONE) {
         y->busy_until_us = now_us + SECOND_US;
     }
@@ -78,10 +79,10 @@ void yield_update(struct yield *y, const struct stats *stats, bool is_sending, u
     } else if (!is_sending) {
         y->rate = YIELD_RATE_MIN; /* A transfer among clients starts slowly. */
     } else if (verdict == VERDICT_HIGH) {
-        y->rate = y->rate / 2 > YIELD_RATE_MIN ? y->rate / 2 : YIELD_RATE_MIN;
+        y->rate = MAX(y->rate / 2, YIELD_RATE_MIN);
     } else if (verdict == VERDICT_USUAL) {
         uint64_t more = y->rate / GROWTH_PART;
-        y->rate += more < y->rate_max - y->rate ? more : y->rate_max - y->rate;
+        y->rate += MIN(more, y->rate_max - y->rate);
     }
 }
 

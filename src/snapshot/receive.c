@@ -58,7 +58,7 @@ static void receiving_start(struct snapshots *s, const struct snapshot_message *
 {
     struct snapshots_group *g = snapshots_group(s, m->route.group);
     uint32_t current = replica_generation(g->replica);
-    g->generation_last = g->generation_last > current ? g->generation_last : current;
+    g->generation_last = MAX(g->generation_last, current);
     uint32_t floor = loans_generation_floor(s->options.loans, m->route.group);
     g->generation_last = g->generation_last >= floor ? g->generation_last : floor - 1;
     struct receiving *t = mem_alloc_zero(sizeof *t);

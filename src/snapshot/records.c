@@ -21,7 +21,7 @@ struct frozen_group frozen_group_open(struct store *store,
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         group.epochs[i] = databases[i].epoch;
         struct keyspace space = keyspace_of(&group, i);
-        for (size_t k = 0; k < sizeof kinds / sizeof kinds[0]; k++) {
+        for (size_t k = 0; k < COUNT_OF(kinds); k++) {
             row_key_range(&space, kinds[k], &from, &to);
             store_freeze(store, group.snapshot, buf_bytes(&from), buf_bytes(&to));
         }

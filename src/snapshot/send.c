@@ -281,7 +281,7 @@ static bool send_chunk(struct sending *x)
     bool is_sent = peers_send(s->peers, replica_node(x->receiver), PEER_BULK, &part, 1);
     if (is_sent) {
         uint64_t now_us = env_now_us(s->env);
-        uint64_t start_us = s->paid_until_us > now_us ? s->paid_until_us : now_us;
+        uint64_t start_us = MAX(s->paid_until_us, now_us);
         s->paid_until_us = start_us + part.size * 1000000u / catch_up_chunk_rate(s);
         s->stats.sent_bytes += part.size;
         x->heard_us = now_us;

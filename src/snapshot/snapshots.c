@@ -62,8 +62,7 @@ struct snapshots *snapshots_create(struct env *env,
     }
     spool_init(&s->spool, env, options->dir);
     /* Entries yield too, and a low rate limit does not bind them. */
-    yield_init(&s->yield,
-               options->rate > SNAPSHOT_RATE_DEFAULT ? options->rate : SNAPSHOT_RATE_DEFAULT);
+    yield_init(&s->yield, MAX(options->rate, SNAPSHOT_RATE_DEFAULT));
     list_init(&s->sendings);
     list_init(&s->takings);
     buf_init(&s->message, SCRATCH_BYTES_MAX);
@@ -162,7 +161,7 @@ uint32_t snapshots_remove(struct snapshots *s, uint16_t group)
         receiving_end(g->receiving, true);
     }
     uint32_t current = replica_generation(g->replica);
-    g->generation_last = g->generation_last > current ? g->generation_last : current;
+    g->generation_last = MAX(g->generation_last, current);
     g->replica = NULL;
     return g->generation_last;
 }

@@ -192,7 +192,7 @@ static struct blob *iterator_value(const rocksdb_iterator_t *it, size_t size_max
 {
     size_t size = 0;
     const char *data = rocksdb_iter_value(it, &size);
-    return blob_copy(bytes_of(data, size < size_max ? size : size_max));
+    return blob_copy(bytes_of(data, MIN(size, size_max)));
 }
 
 /*
@@ -509,7 +509,7 @@ static void set_tables(rocksdb_options_t *options, uint64_t cache_bytes)
 static void set_steps(rocksdb_options_t *options, uint64_t room_bytes)
 {
     uint64_t table = room_bytes / ROOM_TABLES;
-    table = table < TABLE_BYTES_MIN ? TABLE_BYTES_MIN : table;
+    table = MAX(table, TABLE_BYTES_MIN);
     if (room_bytes > 0 && table < TABLE_BYTES_MAX) {
         rocksdb_options_set_target_file_size_base(options, table);
         rocksdb_options_set_max_bytes_for_level_base(options, LEVEL_BASE_TABLES * table);
@@ -523,12 +523,12 @@ static void set_steps(rocksdb_options_t *options, uint64_t room_bytes)
 
 static void set_memory(rocksdb_options_t *options, uint64_t cache_bytes, uint64_t room_bytes)
 {
-    uint64_t bytes = cache_bytes < CACHE_BYTES_MIN ? CACHE_BYTES_MIN : cache_bytes;
+    uint64_t bytes = MAX(cache_bytes, CACHE_BYTES_MIN);
     uint64_t memtable = bytes / MEMTABLE_SHARE;
     uint64_t most = room_bytes / ROOM_TABLES;
     memtable = room_bytes > 0 && memtable > most ? most : memtable;
-    memtable = memtable < MEMTABLE_BYTES_MIN ? MEMTABLE_BYTES_MIN : memtable;
-    memtable = memtable > MEMTABLE_BYTES_MAX ? MEMTABLE_BYTES_MAX : memtable;
+    memtable = MAX(memtable, MEMTABLE_BYTES_MIN);
+    memtable = MIN(memtable, MEMTABLE_BYTES_MAX);
     rocksdb_options_set_write_buffer_size(options, (size_t)memtable);
     rocksdb_options_set_arena_block_size(options, (size_t)memtable / MEMTABLE_BLOCKS);
     rocksdb_options_set_max_write_buffer_number(options, MEMTABLES_MAX);

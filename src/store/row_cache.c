@@ -120,7 +120,7 @@ static void entry_create(struct row_cache *c, struct bytes key, uint64_t hash, s
 {
     ensure(key.size <= UINT32_MAX);
     size_t size = offsetof(struct row_cache_entry, key) + key.size;
-    struct row_cache_entry *e = mem_alloc(size > sizeof *e ? size : sizeof *e);
+    struct row_cache_entry *e = mem_alloc(MAX(size, sizeof *e));
     e->hashed = (struct hash_link){.hash = (uint32_t)hash, .key_size = (uint32_t)key.size};
     e->value = value;
     e->is_dismissed = false;

@@ -94,19 +94,19 @@ void store_put(struct store *s, struct bytes key, struct blob *value)
 {
     ensure(value != NULL);
     s->turn_bytes += value->size;
-    s->active_largest = value->size > s->active_largest ? value->size : s->active_largest;
+    s->active_largest = MAX(s->active_largest, value->size);
     write_buffer(s, key, value);
 }
 
 void store_count_as_one(struct store *s, uint64_t rows, uint64_t bytes)
 {
-    s->active_parts = rows > s->active_parts ? rows : s->active_parts;
-    s->active_largest = bytes > s->active_largest ? bytes : s->active_largest;
+    s->active_parts = MAX(s->active_parts, rows);
+    s->active_largest = MAX(s->active_largest, bytes);
 }
 
 static uint64_t without_larger(uint64_t total, uint64_t a, uint64_t b)
 {
-    uint64_t larger = a > b ? a : b;
+    uint64_t larger = MAX(a, b);
     return total > larger ? total - larger : 0; /* The largest value may already be gone. */
 }
 
@@ -120,7 +120,7 @@ uint64_t store_waiting_bytes(const struct store *s)
 uint64_t store_rows_of(const struct omap *buffer)
 {
     uint64_t values = buffer->count - buffer->deletions;
-    return values > buffer->deletions ? values : buffer->deletions;
+    return MAX(values, buffer->deletions);
 }
 
 uint64_t store_waiting_rows(const struct store *s)
@@ -379,7 +379,7 @@ static void warm_next(struct store *s, struct store_trail *t, uint64_t end)
 
 void store_trail_warm(struct store *s, struct store_trail *t, uint32_t step, uint32_t steps)
 {
-    uint64_t end = t->count < STORE_TRAIL_KEYS_MAX ? t->count : STORE_TRAIL_KEYS_MAX;
+    uint64_t end = MIN(t->count, STORE_TRAIL_KEYS_MAX);
     while (t->warmed < end && t->warmed * steps < t->count * (step + 1)) {
         warm_next(s, t, end);
     }

@@ -146,8 +146,8 @@ static void keep_rows(struct store_fetch *f)
 
 static uint64_t clamp_ahead(uint64_t rows)
 {
-    rows = rows > ROWS_AHEAD_MIN ? rows : ROWS_AHEAD_MIN;
-    return rows < ROWS_AHEAD_MAX ? rows : ROWS_AHEAD_MAX;
+    rows = MAX(rows, ROWS_AHEAD_MIN);
+    return MIN(rows, ROWS_AHEAD_MAX);
 }
 
 /* Returns true if the rows read answer every seek. Otherwise adds the keys to continue from. */

@@ -53,7 +53,7 @@ static size_t advance(struct tls_packet *p, struct bytes plain)
         }
         p->left = p->left << 8 | plain.data[at++];
     }
-    size_t body = p->left < plain.size - at ? p->left : plain.size - at;
+    size_t body = MIN(p->left, plain.size - at);
     p->left -= (uint32_t)body;
     if (p->left == 0) {
         p->length_bytes = 0;

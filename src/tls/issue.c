@@ -98,7 +98,7 @@ static uint64_t end_of_chain(STACK_OF(X509) * all)
             }
         }
         uint64_t link_ms = tls_time_ms(X509_get0_notAfter(link));
-        end_ms = link_ms < end_ms ? link_ms : end_ms;
+        end_ms = MIN(end_ms, link_ms);
     }
     return end_ms;
 }

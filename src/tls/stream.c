@@ -29,7 +29,7 @@ struct tls_stream {
 static int bio_read(BIO *bio, char *out, size_t room, size_t *out_size)
 {
     struct tls_stream *s = BIO_get_data(bio);
-    size_t size = room < s->input.size ? room : s->input.size;
+    size_t size = MIN(room, s->input.size);
     *out_size = size;
     BIO_clear_retry_flags(bio);
     if (size == 0) {

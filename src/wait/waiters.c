@@ -132,7 +132,7 @@ void waits_group_split(struct waits *w,
 {
     struct wait_route *parent = &w->routes[w->options.slots->parents[child]];
     struct list *lists[] = {&parent->sent, &parent->unsent};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(lists); i++) {
         for (struct list *link = lists[i]->next; link != lists[i];) {
             struct interest *interest = container_of(link, struct interest, link);
             link = link->next;
@@ -191,7 +191,7 @@ void waiters_hear_answer(struct waits *w, uint32_t node, const struct wait_recor
     size_t index = (size_t)(interest - waiter->interests);
     if (record->type == WAIT_NOTICE) {
         interest->is_noticed = true;
-        waiter->first_noticed = index < waiter->first_noticed ? index : waiter->first_noticed;
+        waiter->first_noticed = MIN(waiter->first_noticed, index);
     }
     if (record->type == WAIT_NOTICE || waiter->delay.is_set) {
         pass_notice_on(w, waiter);

@@ -44,7 +44,7 @@ void znode_encode(const struct znode *node, struct buf *out)
     size_t at = out->size;
     uint32_t mask = 0;
     jute_put_i32(out, 0);
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(numbers); i++) {
         if (numbers[i] != 0) {
             mask |= 1u << i;
             jute_put_i64(out, numbers[i]);

@@ -28,7 +28,7 @@ static bool list_batch(struct znode_rows *r, enum znode_row row, struct bytes na
     buf_clear(out, SIZE_MAX);
     znode_open_set(r, row, name, &t);
     uint64_t count = row == ZNODE_ROW_DUE ? zset_count(&t) : t.count;
-    tree_range(&t, 0, count < BATCH ? count : BATCH, TREE_FORWARD);
+    tree_range(&t, 0, MIN(count, BATCH), TREE_FORWARD);
     for (struct bytes path; next_path(&t, r->call->now_ms, &path);) {
         znode_require(r, path.size <= LIMIT_ZNODE_PATH_BYTES);
         buf_append_sized(out, path);

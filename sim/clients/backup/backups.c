@@ -215,7 +215,7 @@ static void judge(struct backups *b,
     objects_judge_backup(b->objects, m, &s->objects);
     b->has_survived |= faults_count(b->tool.world) > s->faults;
     b->has_crossed |= file->base != NULL && file->base->groups < file->groups;
-    b->version_max = m->version_max > b->version_max ? m->version_max : b->version_max;
+    b->version_max = MAX(b->version_max, m->version_max);
 }
 
 /* ---- taking ---------------------------------------------------------------------------------- */
@@ -325,7 +325,7 @@ static void run_last(void *ctx)
     expect_thaw(t, SECOND_US);
     for (unsigned i = 0; i < BACKUP_TOKENS; i++) {
         uint64_t token = backup_draw_token(t, i);
-        b->version_max = token > b->version_max ? token : b->version_max;
+        b->version_max = MAX(b->version_max, token);
     }
     tool_sleep(t, SECOND_US); /* The leases end. */
 }

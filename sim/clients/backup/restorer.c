@@ -60,7 +60,7 @@ static void try_write(struct restorer *r)
         {STRANGER_SELECT "MULTI\nSET c 1\nCOPY c d\nEXEC\n", 5},
         {STRANGER_SELECT "EVAL \"return redis.call('SET', KEYS[1], 1)\" 1 d\n", 2},
     };
-    size_t i = prng_below(&r->stranger.prng, sizeof writes / sizeof writes[0]);
+    size_t i = prng_below(&r->stranger.prng, COUNT_OF(writes));
     bool is_done = intrude(r, bytes_of_text(writes[i].commands), writes[i].count).size > 0;
     if (is_done && r->is_racing && r->phase <= RESTORER_CLOSED) {
         r->has_written = true;
@@ -127,7 +127,7 @@ static void run_stranger(void *ctx)
         } else if (prng_chance(&t->prng, 700)) {
             try_read(r, &read);
         } else {
-            size_t i = prng_below(&t->prng, sizeof looks / sizeof looks[0]);
+            size_t i = prng_below(&t->prng, COUNT_OF(looks));
             (void)intrude(r, bytes_of_text(looks[i]), 1);
             tool_hang_up(t);
         }

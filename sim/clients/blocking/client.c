@@ -68,7 +68,7 @@ static enum fate fate_of_error(struct caller *c, struct bytes text)
 
 static void fail_reply(const struct caller *c)
 {
-    size_t size = c->input.size < SHOWN_BYTES_MAX ? c->input.size : SHOWN_BYTES_MAX;
+    size_t size = MIN(c->input.size, SHOWN_BYTES_MAX);
     world_fail(c->workload->world,
                "call %" PRIu32 " cannot have the reply %.*s",
                c->call.number,

@@ -70,7 +70,7 @@ static struct line_leader find_leader(const struct lines *l)
         }
         if (group.is_leader) {
             found.node = group.term == found.term ? i : found.node;
-            led_term_least = group.term < led_term_least ? group.term : led_term_least;
+            led_term_least = MIN(led_term_least, group.term);
         } else if (group.last_index > found.last_index) {
             found.last_index = group.last_index;
         }

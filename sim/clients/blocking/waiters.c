@@ -44,7 +44,7 @@ static void fire_vanish(void *owner, void *item, uint64_t tag)
 static uint32_t pick_timeout_ms(struct prng *p)
 {
     static const uint32_t most_ms[] = {0, 0, 2, 20, 500, 2000};
-    uint32_t most = most_ms[prng_below(p, sizeof most_ms / sizeof most_ms[0])];
+    uint32_t most = most_ms[prng_below(p, COUNT_OF(most_ms))];
     return most > 0 ? (uint32_t)prng_between(p, 1, most) : 0;
 }
 

@@ -36,7 +36,7 @@ const char *cache_pick_policy(struct prng *p)
         "volatile-random",
         "volatile-ttl",
     };
-    return names[prng_below(p, sizeof names / sizeof names[0])];
+    return names[prng_below(p, COUNT_OF(names))];
 }
 
 /* Most limits are near the size of the data, whatever the other clients of the run have stored. */
@@ -48,7 +48,7 @@ static struct limit pick_limit(struct cache *c)
     limit.bytes += prng_between(p, 8 * KIB, 32 * KIB);
     if (prng_chance(p, 150)) {
         const uint64_t extremes[] = {0, limit.bytes / 10, limit.bytes * 3};
-        limit.bytes = extremes[prng_below(p, sizeof extremes / sizeof extremes[0])];
+        limit.bytes = extremes[prng_below(p, COUNT_OF(extremes))];
     }
     limit.databases = (prng_chance(p, 600) ? 3u : 1u << prng_below(p, 2)) << CACHE_DATABASE;
     if (c->options.may_evict_all && prng_chance(p, 500)) {

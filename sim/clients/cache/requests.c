@@ -32,7 +32,7 @@ static const struct paged_type {
 /* Returns NULL for a string of tags. */
 static const struct paged_type *type_of(uint32_t key)
 {
-    size_t count = sizeof paged_types / sizeof paged_types[0];
+    size_t count = COUNT_OF(paged_types);
     return key < CACHE_STRINGS ? NULL : &paged_types[key % count];
 }
 

@@ -114,9 +114,7 @@ static void acquire_any(struct tenant *c)
     if (count == 1 && !c->holding->is_shared && prng_chance(p, 300)) {
         c->names[0] = LEDGER_SEMAPHORE;
     }
-    acquire(
-        c,
-        (uint32_t)prng_between(p, 0, most_ms[prng_below(p, sizeof most_ms / sizeof most_ms[0])]));
+    acquire(c, (uint32_t)prng_between(p, 0, most_ms[prng_below(p, COUNT_OF(most_ms))]));
 }
 
 /* A holder that asks again keeps its token, also if it becomes a reader by that. */

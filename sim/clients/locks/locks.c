@@ -227,7 +227,7 @@ void tenants_drain(struct tenants *t)
     t->is_draining = true;
     for (struct tenant *c = t->each; c < t->each + t->options.count; c++) {
         struct asker *askers[] = {&c->main, &c->heart};
-        for (size_t i = 0; i < sizeof askers / sizeof askers[0]; i++) {
+        for (size_t i = 0; i < COUNT_OF(askers); i++) {
             askers[i]->is_patient = true;
             if (!askers[i]->is_busy) {
                 asker_hang_up(askers[i]);

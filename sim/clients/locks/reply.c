@@ -217,7 +217,7 @@ static void take_keepalive(struct tenant *c, uint64_t ms)
 {
     struct holding *h = c->beating;
     uint64_t until_us = c->heart.sent_us + ledger_reliable_us(ms);
-    h->promised_us = until_us > h->promised_us ? until_us : h->promised_us;
+    h->promised_us = MAX(h->promised_us, until_us);
     for (unsigned i = 0; i < c->renewed.count; i++) {
         ledger_promise(&c->all->ledger, c->renewed.claims[i], c->heart.sent_us, ms);
     }

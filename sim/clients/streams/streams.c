@@ -185,9 +185,9 @@ static struct stream_batch pick_read(struct stream_client *c, unsigned group)
     struct streams *s = c->streams;
     struct stream_batch b = {.verb = STREAM_READ, .key = pick(s, STREAM_KEYS), .group = group};
     struct entries_read r = {.blocks = prng_chance(&s->prng, 850)};
-    unsigned ms = most_ms[pick(s, sizeof most_ms / sizeof most_ms[0])];
+    unsigned ms = most_ms[pick(s, COUNT_OF(most_ms))];
     r.timeout_ms = r.blocks && ms > 0 ? 1 + pick(s, ms) : 0;
-    r.most = counts[pick(s, sizeof counts / sizeof counts[0])];
+    r.most = counts[pick(s, COUNT_OF(counts))];
     b.wrapping = !r.blocks && prng_chance(&s->prng, 500) ? STREAM_IN_MULTI : STREAM_PLAIN;
     b.count = prng_chance(&s->prng, 300) ? STREAM_READ_KEYS_MAX : 1;
     for (unsigned i = 0; i < b.count; i++) {

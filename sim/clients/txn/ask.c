@@ -604,7 +604,7 @@ static void ask_final(struct dealer *c, struct buf *out)
     const struct deals *d = c->deals;
     uint32_t lists[FINAL_LISTS];
     unsigned count = 0;
-    uint32_t strings = d->real_first < d->history.key_count ? d->real_first : d->history.key_count;
+    uint32_t strings = MIN(d->real_first, d->history.key_count);
     if (c->final_next >= strings && c->final_next < d->history.key_count) {
         ask_step(c, out, false, c->final_next);
         return;

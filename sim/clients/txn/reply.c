@@ -423,7 +423,7 @@ static void note_deal(struct dealer *c,
 
 static void fail_reply(struct dealer *c, const struct item *item, const struct resp_value *v)
 {
-    size_t size = v->text.size < 200 ? v->text.size : 200;
+    size_t size = MIN(v->text.size, 200);
     world_fail(c->deals->world,
                "dealer %u: unexpected reply in a deal of kind %d round %u, to item %d: type %d "
                "integer %" PRId64 " count %" PRId64 " text '%.*s'",

@@ -77,7 +77,7 @@ enum shape dealer_shape(const struct dealer *c, uint32_t list)
     if (list < c->deals->real_first) {
         return SHAPE_STRING;
     }
-    return c->deals->options.has_sets ? turns[list % (sizeof turns / sizeof turns[0])] : SHAPE_LIST;
+    return c->deals->options.has_sets ? turns[list % COUNT_OF(turns)] : SHAPE_LIST;
 }
 
 uint32_t dealer_list_at(struct dealer *c, unsigned i)

@@ -23,7 +23,7 @@ bool client_type_read(struct command_call *call, struct bytes word, enum client_
         {"replica", CLIENT_TYPE_NOBODY},
         {"slave", CLIENT_TYPE_NOBODY},
     };
-    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(types); i++) {
         if (bytes_equal_nocase(word, types[i].name)) {
             *out_type = types[i].type;
             return true;

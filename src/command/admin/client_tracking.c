@@ -117,7 +117,7 @@ static const char *check_mode(const struct tracker *t, const struct options *o)
 /* Writes the error and returns true if one prefix begins with the other. */
 static bool overlaps(struct command_call *call, struct bytes a, struct bytes b, const char *which)
 {
-    size_t size = a.size < b.size ? a.size : b.size;
+    size_t size = MIN(a.size, b.size);
     if (!bytes_equal(bytes_of(a.data, size), bytes_of(b.data, size))) {
         return false;
     }
@@ -256,11 +256,11 @@ static void write_flags(struct command_call *call, const struct tracker *t)
         tracker_has(t, TRACKING_BROKEN) ? "broken_redirect" : NULL,
     };
     size_t count = 0;
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
         count += words[i] != NULL ? 1 : 0;
     }
     resp_write_set(call->reply, call->resp, count);
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
         if (words[i] != NULL) {
             resp_write_bulk_text(call->reply, words[i]);
         }

@@ -221,7 +221,7 @@ static enum command_result info_run(struct command_call *call)
     struct buf text;
     buf_init(&text, TEXT_BYTES_MAX);
     buf_printf(&text, "cluster_state:%s\r\n", is_up ? "ok" : "fail");
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(fields); i++) {
         buf_printf(&text, "%s:%" PRIu32 "\r\n", fields[i].name, fields[i].value);
     }
     resp_write_verbatim(call->reply, call->resp, "txt", buf_bytes(&text));

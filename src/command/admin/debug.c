@@ -43,12 +43,12 @@ const struct command command_table_debug[] = {
 static double seconds_of(struct bytes text)
 {
     char copy[NUMBER_BYTES] = {0};
-    memcpy(copy, text.data, text.size < sizeof copy - 1 ? text.size : sizeof copy - 1);
+    memcpy(copy, text.data, MIN(text.size, sizeof copy - 1));
     double seconds = strtod(copy, NULL);
     if (isnan(seconds) || seconds < 0) {
         return 0;
     }
-    return seconds < SLEEP_SECONDS_MAX ? seconds : SLEEP_SECONDS_MAX;
+    return MIN(seconds, SLEEP_SECONDS_MAX);
 }
 
 /* Only this connection sleeps, whereas Redis would block all clients. */
@@ -85,7 +85,7 @@ static enum command_result debug_run(struct command_call *call)
     if (call->arg_count == 2 && bytes_equal_nocase(name, "help")) {
         return command_help(call);
     }
-    for (size_t i = 0; i < sizeof subcommands / sizeof subcommands[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(subcommands); i++) {
         if (call->arg_count == subcommands[i].arg_count &&
             bytes_equal_nocase(name, subcommands[i].name)) {
             subcommands[i].run(call);

@@ -78,8 +78,7 @@ static int compare_names(const void *left, const void *right)
 static size_t place_of(struct hot_keys *h, uint8_t database, struct bytes key)
 {
     struct hot_key name = {
-        .start =
-            bytes_of(key.data, key.size < LIMIT_HOT_KEY_BYTES ? key.size : LIMIT_HOT_KEY_BYTES),
+        .start = bytes_of(key.data, MIN(key.size, LIMIT_HOT_KEY_BYTES)),
         .size = (uint32_t)key.size,
         .checksum = crc32c(0, key.data, key.size),
         .database = database,
@@ -192,7 +191,7 @@ size_t hot_keys_top(const struct hot_keys *h, uint64_t now_ms, struct hot_key ou
         }
     }
     qsort(keys, count, sizeof keys[0], compare_heats);
-    count = count < LIMIT_HOT_KEYS ? count : LIMIT_HOT_KEYS;
+    count = MIN(count, LIMIT_HOT_KEYS);
     memcpy(out, keys, count * sizeof keys[0]);
     return count;
 }

@@ -176,7 +176,7 @@ static const struct {
     {"allow_busy", COMMAND_ALLOW_BUSY, 0},
 };
 
-#define FLAG_NAME_COUNT (sizeof flag_names / sizeof flag_names[0])
+#define FLAG_NAME_COUNT COUNT_OF(flag_names)
 
 static bool shows_flag(unsigned flags, size_t i)
 {

@@ -316,8 +316,8 @@ static struct range_ms event_range(const struct latency_event *e)
     struct range_ms range = {.low = UINT32_MAX, .high = 0};
     for (uint32_t i = 0; i < e->count; i++) {
         uint32_t took_ms = latency_at(e, i)->took_ms;
-        range.low = took_ms < range.low ? took_ms : range.low;
-        range.high = took_ms > range.high ? took_ms : range.high;
+        range.low = MIN(range.low, took_ms);
+        range.high = MAX(range.high, took_ms);
     }
     return range;
 }

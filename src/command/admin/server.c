@@ -136,7 +136,7 @@ static enum command_result info_run(struct command_call *call)
     buf_init(&text, INFO_BYTES_MAX);
     const struct command_server *server = call->server;
     size_t count = call->arg_count - 1;
-    count = count < INFO_NAMES_MAX ? count : INFO_NAMES_MAX;
+    count = MIN(count, INFO_NAMES_MAX);
     server->info(server->owner, call->client, call->args + 1, count, &text);
     resp_write_verbatim(call->reply, call->resp, "txt", buf_bytes(&text));
     buf_deinit(&text);

@@ -375,7 +375,7 @@ static int64_t unit_bytes(const char *unit)
         {"g", 1000000000},
         {"gb", 1073741824},
     };
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(units); i++) {
         if (bytes_equal_nocase(bytes_of_text(unit), units[i].name)) {
             return units[i].bytes;
         }
@@ -477,7 +477,7 @@ static bool parse_class(struct bytes *text, int64_t *value, char problem[SETTING
     int64_t hard = 0;
     int64_t soft = 0;
     int64_t seconds = 0;
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
         if (!words_next(text, &words[i])) {
             return fail(problem, "Wrong number of arguments in buffer limit configuration.");
         }

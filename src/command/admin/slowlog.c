@@ -90,7 +90,7 @@ static size_t shown_count(size_t arg_count)
 
 static size_t shown_size(struct bytes arg)
 {
-    return arg.size < ARG_BYTES_SHOWN ? arg.size : ARG_BYTES_SHOWN;
+    return MIN(arg.size, ARG_BYTES_SHOWN);
 }
 
 static void write_note(const struct note *note, struct buf *out)
@@ -153,12 +153,12 @@ void slowlog_add(struct slowlog *s, const struct slowlog_fact *fact, uint64_t en
     memcpy(e->peer, fact->client->peer, sizeof e->peer);
     list_insert_before(s->entries.next, &e->link);
     s->count++;
-    cut_to(s, entries_max < LIMIT_SLOWLOG_ENTRIES ? entries_max : LIMIT_SLOWLOG_ENTRIES);
+    cut_to(s, MIN(entries_max, LIMIT_SLOWLOG_ENTRIES));
 }
 
 void slowlog_write(const struct slowlog *s, uint64_t count, struct buf *reply)
 {
-    uint64_t left = count < s->count ? count : s->count;
+    uint64_t left = MIN(count, s->count);
     resp_write_array(reply, left);
     list_each(link, &s->entries) {
         if (left-- == 0) {

@@ -30,5 +30,5 @@ struct verdict tree_right_judge(struct bytes rights, enum tree_right right)
 {
     const struct command *c = &rows[right];
     struct bytes args[] = {bytes_of_text("zk"), bytes_of_text(c->name), bytes_of_text("/")};
-    return command_may(rights, c, args, sizeof args / sizeof args[0]);
+    return command_may(rights, c, args, COUNT_OF(args));
 }

@@ -146,11 +146,6 @@ struct search {
 /* This is the round of an element that is within COUNT. */
 #define IS_WANTED 1u
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static double source_score(const struct element *e)
 {
     double score = 0;
@@ -186,7 +181,7 @@ static uint64_t find_spans(struct search *s, struct tree *t)
             s->spans[s->span_count++] =
                 (struct collection_span){.first = first, .count = end - first};
             total += end - first;
-            tree_range(t, first, smaller(end - first, enough(&s->query)), TREE_FORWARD);
+            tree_range(t, first, MIN(end - first, enough(&s->query)), TREE_FORWARD);
             tree_expect_range(t);
         }
     }
@@ -215,7 +210,7 @@ static void gather(struct search *s, struct tree *t)
     struct pages *result = &s->result.tree.pages;
     struct bytes member;
     double score = 0;
-    uint64_t capacity = smaller(find_spans(s, t), enough(&s->query));
+    uint64_t capacity = MIN(find_spans(s, t), enough(&s->query));
     pages_fail(result, tree_status(t));
     worktable_init(&s->table, &s->result.tree, capacity, s->result.call->seed);
     for (size_t i = 0; i < s->span_count; i++) {
@@ -249,7 +244,7 @@ static uint32_t arrange(struct search *s)
         bool is_ascending = (q->options & GEO_ASCENDING) != 0;
         worktable_sort(&s->table, is_ascending ? nearest_first : farthest_first, NULL);
     }
-    return (uint32_t)smaller(s->table.count, q->most);
+    return (uint32_t)MIN(s->table.count, q->most);
 }
 
 static void write_match(struct collection *c, const struct geo_query *q, const struct element *e)

@@ -105,8 +105,7 @@ static bool parse_condition(struct command_call *call, struct expiry_condition *
     for (size_t i = 3; i < call->arg_count; i++) {
         struct bytes word = call->args[i];
         if (!expiry_take_condition(word, &c)) {
-            size_t shown =
-                word.size < RESP_ERROR_TEXT_BYTES_MAX ? word.size : RESP_ERROR_TEXT_BYTES_MAX;
+            size_t shown = MIN(word.size, RESP_ERROR_TEXT_BYTES_MAX);
             resp_write_errorf(call->reply,
                               "ERR Unsupported option %.*s",
                               (int)shown,
@@ -209,7 +208,7 @@ static enum command_result ttl_run(struct command_call *call)
     }
     uint64_t time_ms = object.expires_ms;
     if (is_relative) {
-        time_ms -= time_ms < call->now_ms ? time_ms : call->now_ms;
+        time_ms -= MIN(time_ms, call->now_ms);
     }
     resp_write_integer(call->reply, (int64_t)(in_seconds ? to_seconds(time_ms) : time_ms));
     return COMMAND_DONE;

@@ -19,7 +19,7 @@ bool expiry_option(struct bytes word, enum expiry_form *out_form)
         [EXPIRY_EXAT] = "exat",
         [EXPIRY_PXAT] = "pxat",
     };
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
         if (bytes_equal_nocase(word, words[i])) {
             *out_form = (enum expiry_form)i;
             return true;

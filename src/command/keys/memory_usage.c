@@ -214,7 +214,7 @@ static struct bytes stats_name(struct bytes field)
         {"used_memory_overhead", "overhead.total"},
         {"used_memory_dataset", "dataset.bytes"},
     };
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (bytes_equal_text(field, names[i].field)) {
             return bytes_of_text(names[i].name);
         }

@@ -316,7 +316,7 @@ static bool collect(struct command_call *call, struct scan *s, uint64_t *out_cur
     if (scan_cursor_slot(begin) >= call->view->slot_end) {
         return true;
     }
-    begin = begin > first ? begin : first;
+    begin = MAX(begin, first);
     call->view->range_keys =
         s->options->count < SCAN_KEYS_MAX ? (uint32_t)s->options->count : SCAN_KEYS_MAX;
     enum status status =

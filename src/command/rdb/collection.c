@@ -197,5 +197,5 @@ uint64_t rdb_collection_size_max(struct bytes payload)
     if (is_stream && size < LIMIT_CHANGED_PAGES_BYTES) {
         size += size * size / SHARED_NAMES_DIVISOR;
     }
-    return SPARE_BYTES + (size < LIMIT_CHANGED_PAGES_BYTES ? size : LIMIT_CHANGED_PAGES_BYTES);
+    return SPARE_BYTES + MIN(size, LIMIT_CHANGED_PAGES_BYTES);
 }

@@ -116,7 +116,7 @@ static bool has_layout(unsigned type, unsigned version)
         (type > RDB_TYPE_EXPIRING_HASH && version >= RDB_VALKEY_VERSION_FIRST)) {
         return false;
     }
-    return type < sizeof layouts / sizeof layouts[0] && layouts[type].shape != SHAPE_NONE;
+    return type < COUNT_OF(layouts) && layouts[type].shape != SHAPE_NONE;
 }
 
 enum rdb_verdict rdb_collection_type(struct bytes payload, enum object_type *out_type)
@@ -160,7 +160,7 @@ enum rdb_expiries rdb_expiries_of(struct bytes payload)
 
 uint8_t rdb_plain_type(enum object_type type)
 {
-    for (size_t i = 0; i < sizeof layouts / sizeof layouts[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(layouts); i++) {
         if (layouts[i].type == type && layouts[i].shape == SHAPE_PLAIN) {
             return (uint8_t)i;
         }
@@ -250,7 +250,7 @@ static bool take_score(struct rdb_reader *r, double *out_score)
 /* Valkey allows times beyond Redis' latest, which then takes their place. */
 static bool note_expiry(struct rdb_reader *r, uint64_t ms, struct element_parts *field)
 {
-    field->expires_ms = ms < HASH_EXPIRY_MS_MAX ? ms : HASH_EXPIRY_MS_MAX;
+    field->expires_ms = MIN(ms, HASH_EXPIRY_MS_MAX);
     return require(r, ms <= INT64_MAX);
 }
 

@@ -77,7 +77,7 @@ static uint64_t measure_node(struct stream *s, uint64_t index)
     struct stream_entry entry;
     uint64_t left = s->summary.length - index;
     uint64_t count = 0;
-    stream_range(s, index, left < NODE_ENTRIES_MAX ? left : NODE_ENTRIES_MAX, TREE_FORWARD);
+    stream_range(s, index, MIN(left, NODE_ENTRIES_MAX), TREE_FORWARD);
     for (size_t bytes = 0; bytes < NODE_BYTES_MAX && stream_next(s, &entry); count++) {
         bytes += entry.strings.rest.size;
     }

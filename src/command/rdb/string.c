@@ -67,7 +67,7 @@ static bool checksum(struct view *view, struct bytes bytes, uint64_t *out_crc)
 {
     *out_crc = 0;
     for (size_t at = 0; at < bytes.size; at += CRC_PIECE_BYTES) {
-        size_t size = bytes.size - at < CRC_PIECE_BYTES ? bytes.size - at : CRC_PIECE_BYTES;
+        size_t size = MIN(bytes.size - at, CRC_PIECE_BYTES);
         if (!view_spend(view, size)) {
             return false;
         }
@@ -242,7 +242,7 @@ uint64_t rdb_string_size_max(struct bytes payload)
 {
     bool is_compressed = payload.size > 1 && payload.data[1] == LZF_FIRST_BYTE;
     uint64_t size = payload.size * (is_compressed ? LZF_GROWTH_MAX : 1);
-    return size < LIMIT_VALUE_BYTES ? size : LIMIT_VALUE_BYTES;
+    return MIN(size, LIMIT_VALUE_BYTES);
 }
 
 uint64_t rdb_unpacked_size_max(struct bytes payload)

@@ -110,7 +110,7 @@ static bool runs_on_any_node(const struct command *command)
 {
     static const char *const names[] =
         {"ping", "echo", "select", "time", "info", "wait", "waitaof"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (strcmp(command->name, names[i]) == 0) {
             return true;
         }

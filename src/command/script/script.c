@@ -117,7 +117,7 @@ static void count_cost(struct script *script, uint64_t work)
 static bool is_step_over(const struct script *script)
 {
     uint32_t count = script->scripts->running_count;
-    return script->step_cost > SHARED_COST / (count > 2 ? count : 2) ||
+    return script->step_cost > SHARED_COST / MAX(count, 2) ||
            (script->step_cost > (uint64_t)SHORT_STEP_COST && scripts_are_spent(script->scripts));
 }
 
@@ -152,8 +152,8 @@ static void on_log(struct sandbox_host *host, unsigned level, struct bytes text)
     };
     struct script *script = container_of(host, struct script, host);
     char line[LOG_TEXT_BYTES];
-    size_t size = text.size < sizeof line ? text.size : sizeof line;
-    ensure(level < sizeof levels / sizeof levels[0]);
+    size_t size = MIN(text.size, sizeof line);
+    ensure(level < COUNT_OF(levels));
     for (size_t i = 0; i < size; i++) {
         line[i] = (char)(text.data[i] < ' ' || text.data[i] > '~' ? '?' : text.data[i]);
     }

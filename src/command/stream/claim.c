@@ -207,7 +207,7 @@ static const char *parse_search(const struct command_call *call, struct claim *c
             error = "ERR COUNT must be > 0";
         }
     }
-    s->most = s->most < LIMIT_STREAM_DELIVERIES ? s->most : LIMIT_STREAM_DELIVERIES;
+    s->most = MIN(s->most, LIMIT_STREAM_DELIVERIES);
     return error != NULL ? error : stream_check_name(call->args[3]);
 }
 

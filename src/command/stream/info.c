@@ -181,7 +181,7 @@ static void write_pending(struct stream_access *a, uint64_t consumer, uint64_t m
     struct stream_pending p;
     uint64_t count = count_pending(a, consumer);
     resp_field_count(reply, "pel-count", count);
-    count = count < most ? count : most;
+    count = MIN(count, most);
     resp_write_bulk_text(reply, "pending");
     resp_write_array(reply, count);
     for (; count > 0 && collection_reply_fits(&a->c, 0) &&
@@ -203,7 +203,7 @@ static void write_full(struct stream_access *a, uint64_t most)
     struct stream *s = &a->stream;
     struct stream_consumer c;
     resp_write_bulk_text(reply, "entries");
-    stream_range(s, 0, s->summary.length < most ? s->summary.length : most, TREE_FORWARD);
+    stream_range(s, 0, MIN(s->summary.length, most), TREE_FORWARD);
     stream_write_range(a);
     resp_write_bulk_text(reply, "groups");
     resp_write_array(reply, stream_group_count(s));

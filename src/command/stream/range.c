@@ -123,7 +123,7 @@ static enum command_result xrange_run(struct command_call *call)
     uint64_t count = first < end ? end - first : 0;
     stream_range(&a.stream,
                  is_forward ? first : end - 1,
-                 count < r.most ? count : r.most,
+                 MIN(count, r.most),
                  is_forward ? TREE_FORWARD : TREE_BACKWARD);
     stream_write_range(&a);
     return stream_finish(&a);

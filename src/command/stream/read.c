@@ -320,11 +320,6 @@ static struct stream_array begin_answer(struct reading *g,
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Answers with up to `most` entries from the index on, as far as they fit. Returns their number. */
 static uint64_t write_from(struct reading *g,
                            struct stream_access *a,
@@ -333,7 +328,7 @@ static uint64_t write_from(struct reading *g,
 {
     struct stream_array array = {0};
     struct stream_entry entry;
-    uint64_t count = least(a->stream.summary.length - index, most);
+    uint64_t count = MIN(a->stream.summary.length - index, most);
     stream_range(&a->stream, index, count, TREE_FORWARD);
     while (stream_next(&a->stream, &entry) && stream_has_room(a, &entry)) {
         array = array.count > 0 ? array : begin_answer(g, a, count);
@@ -369,13 +364,13 @@ static void deliver_new(struct reading *g,
     }
     struct stream_id first = stream_first_id(s);
     uint64_t index = stream_count_through(s, a->group.delivered);
-    uint64_t end = index + write_from(g, a, index, least(g->r.most, g->deliveries_left));
+    uint64_t end = index + write_from(g, a, index, MIN(g->r.most, g->deliveries_left));
     g->deliveries_left -= end - index;
     for (; index < end && tree_is_good(s->tree); index += IDS_AT_ONCE) {
         struct stream_id ids[IDS_AT_ONCE];
         struct stream_entry entry;
         size_t count = 0;
-        stream_range(s, index, least(end - index, IDS_AT_ONCE), TREE_FORWARD);
+        stream_range(s, index, MIN(end - index, IDS_AT_ONCE), TREE_FORWARD);
         while (stream_next(s, &entry)) {
             stream_group_advance(s, &a->group, first, entry.id);
             ids[count++] = entry.id;
@@ -395,7 +390,7 @@ static void deliver_again(struct reading *g, struct stream_access *a, struct str
     struct stream_array array = begin_answer(g, a, 0);
     struct stream_pending pending;
     struct stream_entry entry;
-    uint64_t most = least(g->r.most, g->deliveries_left > 0 ? g->deliveries_left : 1);
+    uint64_t most = MIN(g->r.most, g->deliveries_left > 0 ? g->deliveries_left : 1);
     for (; array.count < most && collection_reply_fits(&a->c, 0) &&
            stream_pending_next(&a->stream, &cursor, &pending);
          array.count++) {
@@ -414,7 +409,7 @@ static void deliver_again(struct reading *g, struct stream_access *a, struct str
         pending.deliveries++;
         stream_pending_put(&a->stream, cursor.group, &pending);
     }
-    g->deliveries_left -= least(array.count, g->deliveries_left);
+    g->deliveries_left -= MIN(array.count, g->deliveries_left);
     stream_array_end(reply, &array);
 }
 

@@ -110,7 +110,7 @@ static bool parse_overflow(struct bytes word, enum field_overflow *out_overflow)
         [OVERFLOW_SAT] = "sat",
         [OVERFLOW_FAIL] = "fail",
     };
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
         if (bytes_equal_nocase(word, words[i])) {
             *out_overflow = (enum field_overflow)i;
             return true;
@@ -130,7 +130,7 @@ static bool parse_verb(struct bytes word, size_t args_left, enum field_verb *out
         [FIELD_SET] = {"set", 3},
         [FIELD_INCRBY] = {"incrby", 3},
     };
-    for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(verbs); i++) {
         if (bytes_equal_nocase(word, verbs[i].word) && args_left >= verbs[i].args) {
             *out_verb = (enum field_verb)i;
             return true;

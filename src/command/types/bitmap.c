@@ -339,7 +339,7 @@ static const char *const bitop_words[] =
 
 static bool bitop_parse(struct bytes word, enum bitop *out_op)
 {
-    for (size_t i = 0; i < sizeof bitop_words / sizeof bitop_words[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(bitop_words); i++) {
         if (word.size == strlen(bitop_words[i]) &&
             strncasecmp((const char *)word.data, bitop_words[i], word.size) == 0) {
             *out_op = (enum bitop)i;
@@ -378,8 +378,8 @@ static bool bitop_read(struct command_call *call,
             return false;
         }
         size_t size = source.size;
-        out_sizes->longest = size > out_sizes->longest ? size : out_sizes->longest;
-        out_sizes->shortest = size < out_sizes->shortest ? size : out_sizes->shortest;
+        out_sizes->longest = MAX(out_sizes->longest, size);
+        out_sizes->shortest = MIN(out_sizes->shortest, size);
         out_sizes->total += size;
         if (i == BITOP_SOURCES_FROM) {
             out_sizes->first = size;
@@ -478,7 +478,7 @@ static enum command_result bitop_store(struct command_call *call,
         struct string source;
         bool is_read = string_get(call, call->args[i], &source, &result);
         ensure(is_read); /* bitop_read has already checked it. */
-        size_t size = source.size < most ? source.size : most;
+        size_t size = MIN(source.size, most);
         m.op = op >= BITOP_DIFF && i > BITOP_SOURCES_FROM ? BITOP_OR : op;
         if (i == last && op != BITOP_NOT && op != BITOP_ONE) {
             string_read(&source, 0, size, m.result);

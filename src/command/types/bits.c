@@ -55,7 +55,7 @@ static struct window window_read(struct string *string, uint64_t offset, unsigne
     w.size = (offset + width_bits - 1) / BITS_PER_BYTE + 1 - w.offset;
     if (w.offset < string->size) {
         size_t left = string->size - w.offset;
-        string_read(string, w.offset, w.size < left ? w.size : left, w.data);
+        string_read(string, w.offset, MIN(w.size, left), w.data);
     }
     return w;
 }

@@ -133,7 +133,7 @@ struct collection_span collection_span(const struct collection *c, int64_t start
     int64_t count = (int64_t)collection_count(c);
     start += start < 0 ? count : 0;
     stop += stop < 0 ? count : 0;
-    start = start > 0 ? start : 0;
+    start = MAX(start, 0);
     stop = stop < count ? stop : count - 1;
     if (start > stop) {
         return (struct collection_span){0};

@@ -308,7 +308,7 @@ static enum command_result read_aggregate(struct request *r, struct bytes word)
 {
     static const char *const words[] =
         {[ALGEBRA_SUM] = "sum", [ALGEBRA_MIN] = "min", [ALGEBRA_MAX] = "max"};
-    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
         if (bytes_equal_nocase(word, words[i])) {
             r->algebra.aggregate = (enum algebra_aggregate)i;
             return COMMAND_DONE;

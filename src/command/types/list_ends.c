@@ -170,7 +170,7 @@ static void write_end(struct collection *c, enum list_end end, uint64_t count)
 
 static void pop_array(struct collection *c, enum list_end end, uint64_t most)
 {
-    uint64_t count = most < c->tree.count ? most : c->tree.count;
+    uint64_t count = MIN(most, c->tree.count);
     resp_write_array(c->call->reply, count);
     write_end(c, end, count);
     list_pop(&c->tree, end, count);

@@ -37,7 +37,7 @@ enum number_loose number_loose_parse(struct bytes text, double *out_value);
 /* Returns the work of parsing a double of this size. Formatting one costs NUMBER_FORMAT_WORK. */
 static inline uint64_t number_parse_work(struct bytes text)
 {
-    return 16u * (text.size < NUMBER_FLOAT_TEXT_BYTES ? text.size : NUMBER_FLOAT_TEXT_BYTES) + 40u;
+    return 16u * MIN(text.size, NUMBER_FLOAT_TEXT_BYTES) + 40u;
 }
 #define NUMBER_FORMAT_WORK 400u
 

@@ -5,7 +5,7 @@
 enum set_condition set_comparison_of(struct bytes word)
 {
     static const char *const words[] = {"ifeq", "ifne", "ifdeq", "ifdne"};
-    for (unsigned i = 0; i < sizeof words / sizeof words[0]; i++) {
+    for (unsigned i = 0; i < COUNT_OF(words); i++) {
         if (bytes_equal_nocase(word, words[i])) {
             return (enum set_condition)(SET_IF_EQUAL + i);
         }

@@ -261,8 +261,8 @@ static struct collection_span select_elements(struct sort *s,
     struct options *o = &s->options;
     uint64_t total = collection_count(source);
     uint64_t first = o->offset > 0 ? (uint64_t)o->offset : 0;
-    first = first < total ? first : total;
-    uint64_t count = (uint64_t)o->most < total - first ? (uint64_t)o->most : total - first;
+    first = MIN(first, total);
+    uint64_t count = MIN((uint64_t)o->most, total - first);
     bool is_set = source->tree.type == OBJECT_TYPE_SET;
     if (o->keeps_order && is_set && (o->store_at > 0 || is_in_script)) {
         o->keeps_order = false; /* A set has no order, so Redis sorts it as text for these. */

@@ -6,7 +6,7 @@
 /* Redis searches a pattern as a C string. Nothing beyond the length of a key could name one. */
 static struct bytes searched(struct bytes text)
 {
-    size_t most = text.size < LIMIT_KEY_BYTES + 3 ? text.size : LIMIT_KEY_BYTES + 3;
+    size_t most = MIN(text.size, LIMIT_KEY_BYTES + 3);
     return bytes_of(text.data, most > 0 ? strnlen((const char *)text.data, most) : 0);
 }
 

@@ -111,7 +111,7 @@ bool string_range_is_reversed(const struct string_range *range)
 static int64_t from_begin(int64_t position, int64_t size)
 {
     int64_t from = position < 0 ? size + position : position;
-    return from < 0 ? 0 : from;
+    return MAX(from, 0);
 }
 
 bool string_range_clamp(struct string_range *range, size_t size)

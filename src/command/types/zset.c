@@ -188,7 +188,7 @@ static unsigned flag_of(struct bytes word)
         {"incr", ZSET_INCREMENTS},
         {"ch", COUNTS_CHANGED},
     };
-    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(flags); i++) {
         if (bytes_equal_nocase(word, flags[i].word)) {
             return flags[i].flag;
         }

@@ -53,7 +53,7 @@ const struct command command_table_zset_pop[] = {
 static void pop(struct collection *c, bool is_highest, uint64_t most, unsigned parts)
 {
     uint64_t total = zset_count(&c->tree);
-    uint64_t count = most < total ? most : total;
+    uint64_t count = MIN(most, total);
     collection_write_header(c, count, parts);
     if (count > 0) {
         tree_range(&c->tree,

@@ -220,7 +220,7 @@ static struct range range_of(const struct command *command)
         {COMMAND_ID_ZLEXCOUNT, BY_NAME, false},
         {COMMAND_ID_ZREMRANGEBYLEX, BY_NAME, false},
     };
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (names[i].id == command->id) {
             return (struct range){.kind = names[i].kind,
                                   .is_reversed = names[i].is_reversed,
@@ -330,7 +330,7 @@ static struct collection_span span_of(struct collection *c, const struct range *
         return (struct collection_span){0};
     }
     uint64_t count = end - first - offset;
-    count = (uint64_t)r->most < count ? (uint64_t)r->most : count;
+    count = MIN(count, (uint64_t)r->most);
     return (struct collection_span){
         .first = r->is_reversed ? end - offset - count : first + offset,
         .count = count,

@@ -11,7 +11,7 @@
 static uint32_t negotiate(struct zk_timeouts range, int32_t wanted_ms)
 {
     uint32_t ms = wanted_ms > (int32_t)range.min_ms ? (uint32_t)wanted_ms : range.min_ms;
-    return ms < range.max_ms ? ms : range.max_ms;
+    return MIN(ms, range.max_ms);
 }
 
 /*

@@ -175,7 +175,7 @@ void zk_move_replies(struct zk_client *z)
 static void note_latency(struct zk_latency *l, uint64_t took_us)
 {
     l->min_us = l->count == 0 || took_us < l->min_us ? took_us : l->min_us;
-    l->max_us = took_us > l->max_us ? took_us : l->max_us;
+    l->max_us = MAX(l->max_us, took_us);
     l->sum_us += took_us;
     l->count++;
 }
@@ -211,7 +211,7 @@ void zk_submit(struct zk_client *z, int32_t xid, const struct zk_order *order)
     r->route = (struct router_request){
         .command = command,
         .args = r->args,
-        .arg_count = sizeof r->args / sizeof r->args[0],
+        .arg_count = COUNT_OF(r->args),
         .keeps_args = keeps,
         .resp = 2,
         .stream = &session->stream,

@@ -128,7 +128,7 @@ static void write_mntr(const struct facts *f, struct buf *out)
     };
     buf_printf(out, "zk_server_state\t%s\n", mode(port));
     buf_printf(out, "zk_avg_latency\t%.4f\n", mean_ms(&port->latency));
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(rows); i++) {
         buf_printf(out, "zk_%s\t%" PRIu64 "\n", rows[i].name, rows[i].value);
     }
 }
@@ -180,7 +180,7 @@ static const struct zk_word words[] = {
 
 const struct zk_word *zk_word_find(struct bytes input)
 {
-    for (size_t i = 0; input.size >= WORD_BYTES && i < sizeof words / sizeof words[0]; i++) {
+    for (size_t i = 0; input.size >= WORD_BYTES && i < COUNT_OF(words); i++) {
         if (memcmp(input.data, words[i].name, WORD_BYTES) == 0) {
             return &words[i];
         }

@@ -56,7 +56,7 @@ static const struct preparation {
 static const struct preparation *preparation_of(const struct command *command)
 {
     const char *container = command->container != NULL ? command->container : "";
-    for (size_t i = 0; i < sizeof preparations / sizeof preparations[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(preparations); i++) {
         const struct preparation *p = &preparations[i];
         if (strcmp(p->name, command->name) == 0 && strcmp(p->container, container) == 0) {
             return p;

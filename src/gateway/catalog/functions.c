@@ -38,7 +38,7 @@ static void write_flags(struct catalog_job *job, unsigned flags)
                                         "allow-stale",
                                         "no-cluster",
                                         "allow-cross-slot-keys"};
-    const unsigned count = sizeof names / sizeof names[0];
+    const unsigned count = COUNT_OF(names);
     resp_write_set(&job->out, job->resp, (size_t)__builtin_popcount(flags & ((1u << count) - 1)));
     for (unsigned i = 0; i < count; i++) {
         if ((flags & 1u << i) != 0) {
@@ -181,14 +181,14 @@ static void write_running(struct catalog_job *job)
         resp_write_null(out, job->resp);
         return;
     }
-    size_t count = script->arg_count < SHOWN_ARGS ? script->arg_count : SHOWN_ARGS;
+    size_t count = MIN(script->arg_count, SHOWN_ARGS);
     resp_write_map(out, job->resp, 3);
     resp_field_bulk(out, "name", script->function);
     resp_write_bulk_text(out, "command");
     resp_write_array(out, count);
     for (size_t i = 0; i < count; i++) {
         struct bytes arg = script->args[i];
-        resp_write_bulk(out, bytes_of(arg.data, arg.size < SHOWN_BYTES ? arg.size : SHOWN_BYTES));
+        resp_write_bulk(out, bytes_of(arg.data, MIN(arg.size, SHOWN_BYTES)));
     }
     resp_field_integer(out,
                        "duration_ms",

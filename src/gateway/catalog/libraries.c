@@ -113,8 +113,7 @@ static bool find_place(const struct libraries *set, struct bytes name, struct pl
 
 static bool refuse_name(struct buf *error, const char *what, struct bytes name)
 {
-    int shown =
-        (int)(name.size < RESP_ERROR_TEXT_BYTES_MAX ? name.size : RESP_ERROR_TEXT_BYTES_MAX);
+    int shown = (int)MIN(name.size, RESP_ERROR_TEXT_BYTES_MAX);
     resp_write_errorf(error, "ERR %s %.*s already exists", what, shown, (const char *)name.data);
     return false;
 }

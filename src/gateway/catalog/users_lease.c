@@ -144,7 +144,7 @@ void catalog_guard(struct catalog *c, int64_t version, bool is_late)
         acl->open_until_us = acl->state == ACL_OPEN ? env_now_us(acl->env) : 0;
         acl->state = ACL_GUARDED;
     }
-    acl->version_heard = version > acl->version_heard ? version : acl->version_heard;
+    acl->version_heard = MAX(acl->version_heard, version);
     if (is_news) {
         catalog_start(c);
     }

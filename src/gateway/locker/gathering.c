@@ -130,7 +130,7 @@ static bool take_session(struct gathering *g, const struct call *c)
         }
     }
     buf_append_bytes(&g->name, name.text);
-    g->left_ms = own.left_ms < g->left_ms ? own.left_ms : g->left_ms;
+    g->left_ms = MIN(g->left_ms, own.left_ms);
     return true;
 }
 
@@ -338,7 +338,7 @@ static void list_on(struct gathering *g)
     struct operation *e = &g->operation;
     struct lock_request request = e->asked;
     uint32_t width = 1 + g->short_count / 2;
-    width = width < LIST_CALLS_MAX ? width : LIST_CALLS_MAX;
+    width = MIN(width, LIST_CALLS_MAX);
     request.count -= (uint32_t)g->listed.count;
     operation_step(e, width, on_listed);
     g->cursors[0] = request.number;

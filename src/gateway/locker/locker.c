@@ -348,7 +348,7 @@ void locker_pass_times(struct locker *l, uint32_t group, uint64_t term, struct b
 {
     const size_t most = (size_t)LOCK_STUBS_MAX * LOCK_STUB_BYTES;
     for (size_t at = 0; at < stubs.size && !l->is_stopped; at += most) {
-        buf_append(&l->items, stubs.data + at, stubs.size - at < most ? stubs.size - at : most);
+        buf_append(&l->items, stubs.data + at, MIN(stubs.size - at, most));
         struct operation *e = operation_create(l, sizeof *e, NULL, &(struct lock_request){0});
         operation_step(e, 1, operation_destroy);
         operation_call(e, group, (struct lock_request){LOCK_TIMES, .number = term});

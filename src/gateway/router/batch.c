@@ -435,8 +435,7 @@ static void resend_at(struct router *r, struct router_batch *b, uint64_t due_us)
 static void fly(struct router *r, struct router_batch *b, uint64_t now_us)
 {
     unsigned resends = task_of(b->tasks.next)->resends;
-    unsigned doublings =
-        resends < ROUTER_RESEND_DOUBLINGS_MAX ? resends : ROUTER_RESEND_DOUBLINGS_MAX;
+    unsigned doublings = MIN(resends, ROUTER_RESEND_DOUBLINGS_MAX);
     uint64_t travel_ms = task_of(b->tasks.next)->command.size / ROUTER_BYTES_PER_MS;
     b->state = BATCH_STATE_REMOTE;
     resend_at(r, b, now_us + (((uint64_t)ROUTER_RESEND_MS << doublings) + travel_ms) * 1000);
@@ -609,7 +608,7 @@ static struct router_task *find_item(struct router_batch *b, uint32_t item)
 
 static enum shard_verdict verdict_of(enum forward_verdict verdict)
 {
-    for (size_t i = 0; i < sizeof router_verdicts / sizeof router_verdicts[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(router_verdicts); i++) {
         if (router_verdicts[i] == verdict) {
             return (enum shard_verdict)i;
         }

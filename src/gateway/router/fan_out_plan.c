@@ -48,8 +48,7 @@ void fan_out_plan_init(struct fan_out_plan *plan,
     uint32_t group_count = r->options.slots->group_count;
     *plan = (struct fan_out_plan){.key_count = key_count};
     plan->part_of_key = mem_alloc(key_count * sizeof plan->part_of_key[0]);
-    plan->groups =
-        mem_alloc((key_count < group_count ? key_count : group_count) * sizeof plan->groups[0]);
+    plan->groups = mem_alloc(MIN(key_count, group_count) * sizeof plan->groups[0]);
     number_parts(plan, r, command, args, arg_count);
 }
 

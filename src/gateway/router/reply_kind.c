@@ -20,7 +20,7 @@ static const struct {
 
 enum reply_kind reply_kind_of_error(struct bytes reply)
 {
-    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(codes); i++) {
         size_t size = strlen(codes[i].start);
         if (reply.size >= size && memcmp(reply.data, codes[i].start, size) == 0) {
             return codes[i].kind;

@@ -68,7 +68,7 @@ struct router *router_create(struct env *env,
         &r->deadlines,    &r->unsettled,      &r->finished,     &r->all_tasks,   &r->all_batches,
         &r->all_served,   &r->free_tasks,     &r->free_batches, &r->free_served,
     };
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(lists); i++) {
         list_init(lists[i]);
     }
     for (size_t i = 0; i < ROUTER_BUCKETS; i++) {

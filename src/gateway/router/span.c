@@ -194,7 +194,7 @@ static void update_credit(struct router_span *span, uint32_t wasted)
     bool may_grow = span->bytes <= ROUTER_SPAN_REPLY_BYTES_MAX / 2;
     uint32_t credit = span->credit + (may_grow ? span->delivered : 0);
     credit = credit > wasted ? credit - wasted : 1;
-    span->credit = credit < ROUTER_SPAN_CREDIT_MAX ? credit : ROUTER_SPAN_CREDIT_MAX;
+    span->credit = MIN(credit, ROUTER_SPAN_CREDIT_MAX);
 }
 
 void router_span_settle(struct router *r, struct router_span *span)

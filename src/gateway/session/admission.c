@@ -25,7 +25,7 @@ static struct bytes rights_of(const struct session *session)
 static bool only_sets_context(const struct command *command)
 {
     static const char *const names[] = {"multi", "discard", "unwatch", "select", "reset", "quit"};
-    for (size_t i = 0; command->container == NULL && i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; command->container == NULL && i < COUNT_OF(names); i++) {
         if (strcmp(command->name, names[i]) == 0) {
             return true;
         }

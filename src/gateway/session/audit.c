@@ -28,7 +28,7 @@ static bool only_looks(const struct txn_command *c)
         "slowlog",
         "users",
     };
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(names); i++) {
         if (strcmp(c->command->name, names[i]) == 0) {
             return true;
         }

@@ -62,10 +62,8 @@ void server_count_clients(const struct server *s, struct server_client_counts *o
             s->front->measure(session);
             uint64_t input = session->client.input_bytes;
             uint64_t output = s->front->unsent(session);
-            counts.input_bytes_max =
-                input > counts.input_bytes_max ? input : counts.input_bytes_max;
-            counts.output_bytes_max =
-                output > counts.output_bytes_max ? output : counts.output_bytes_max;
+            counts.input_bytes_max = MAX(counts.input_bytes_max, input);
+            counts.output_bytes_max = MAX(counts.output_bytes_max, output);
         }
     }
     *out = counts;
@@ -77,7 +75,7 @@ static void pause_clients(void *owner, uint64_t timeout_ms, bool is_all)
 {
     struct server *s = owner;
     uint64_t now_us = env_now_us(s->env);
-    uint64_t pause_ms = timeout_ms < LIMIT_PAUSE_MS ? timeout_ms : LIMIT_PAUSE_MS;
+    uint64_t pause_ms = MIN(timeout_ms, LIMIT_PAUSE_MS);
     uint64_t until_us = now_us + pause_ms * MS_US;
     reached("server: clients paused");
     s->is_pausing_all = is_all || (s->is_pausing && s->is_pausing_all);

@@ -84,7 +84,7 @@ void session_finish_local(struct session_request *r)
         uint64_t sleep_ms = sleep_us / MS_US + (sleep_us % MS_US > 0 ? 1 : 0);
         reached("server: connection sleeps");
         session_wait_begin(session, AWAIT_SLEEP, r);
-        session_wait_limit(session, sleep_ms < LIMIT_SLEEP_MS ? sleep_ms : LIMIT_SLEEP_MS);
+        session_wait_limit(session, MIN(sleep_ms, LIMIT_SLEEP_MS));
         session_mark_dirty(session); /* its client may have gone meanwhile */
     } else {
         session_pubsub_finish(r);

@@ -68,7 +68,7 @@ void session_multi_rejected(struct session *session, const struct txn_command *c
         size_t prefix = reply->data[1] == 'E' ? sizeof "-ERR " - 1 : 1;
         ensure(reply->size > prefix + 2);
         size_t size = reply->size - prefix - 2;
-        size = size < sizeof text ? size : sizeof text;
+        size = MIN(size, sizeof text);
         memcpy(text, reply->data + prefix, size);
         buf_clear(reply, reply->capacity);
         resp_write_errorf(reply,

@@ -13,8 +13,8 @@ struct sample {
 static void add_key(struct sample *s, struct bytes key)
 {
     uint16_t slot = slot_of_key(key);
-    s->lowest = slot < s->lowest ? slot : s->lowest;
-    s->highest = slot > s->highest ? slot : s->highest;
+    s->lowest = (uint16_t)MIN(s->lowest, slot);
+    s->highest = (uint16_t)MAX(s->highest, slot);
     s->keys++;
 }
 

@@ -299,7 +299,7 @@ static void validation_done(struct txn *t)
     enum validation worst = VALIDATION_EQUAL;
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         enum validation validation = validate_one(&t->readings[i]);
-        worst = validation > worst ? validation : worst;
+        worst = MAX(worst, validation);
     }
     switch (worst) {
     case VALIDATION_EQUAL:

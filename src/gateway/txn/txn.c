@@ -152,7 +152,7 @@ uint64_t txn_delay_ms(struct txn_manager *m, unsigned failures, uint32_t least, 
     for (unsigned i = 0; i < failures && delay_ms < most; i++) {
         delay_ms *= 2;
     }
-    delay_ms = delay_ms < most ? delay_ms : most;
+    delay_ms = MIN(delay_ms, most);
     return delay_ms - env_random(m->env) % (delay_ms / 2 + 1);
 }
 
@@ -175,7 +175,7 @@ static void on_timer(struct env_timer *timer)
     uint64_t due_us = deadlines_first_us(&m->dues);
     uint64_t timeout_us = deadlines_first_us(&m->timeouts);
     if (m->dues.count + m->timeouts.count > 0) {
-        wake_at(m, due_us < timeout_us ? due_us : timeout_us);
+        wake_at(m, MIN(due_us, timeout_us));
     }
 }
 

@@ -168,7 +168,7 @@ bool watcher_reply(struct watcher *w, struct watcher_reply *inout_reply)
         watcher_wait(w);
         return false;
     }
-    w->zxid = zxid > w->zxid ? zxid : w->zxid;
+    w->zxid = MAX(w->zxid, zxid);
     w->answered++;
     watch_requests_settle(w, inout_reply);
     return !w->is_lost;

@@ -58,7 +58,7 @@ static struct key with_id(struct key key, struct stream_id id)
 
 static struct key with_name(struct key key, struct bytes name)
 {
-    name.size = name.size < NAME_KEY_BYTES ? name.size : NAME_KEY_BYTES;
+    name.size = MIN(name.size, NAME_KEY_BYTES);
     key.size += (uint8_t)bytes_copy(key.data + key.size, name).size;
     return key;
 }
@@ -595,7 +595,7 @@ static uint64_t sweep_group(struct stream *s, uint64_t group, uint64_t budget)
 {
     struct key from = group_key(STREAM_TAG_OF_GROUP, group);
     uint64_t count = count_between(s, from, group_key(STREAM_TAG_OF_GROUP, group + 1));
-    count = count < budget ? count : budget;
+    count = MIN(count, budget);
     tree_remove(s->tree, rank_of(s, from), count);
     return count;
 }

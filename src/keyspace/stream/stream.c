@@ -94,7 +94,7 @@ static bool is_worth_sweeping(const struct stream *s)
 
 static void sweep_entries(struct stream *s, uint64_t budget)
 {
-    uint64_t count = s->summary.trimmed < budget ? s->summary.trimmed : budget;
+    uint64_t count = MIN(s->summary.trimmed, budget);
     tree_remove(s->tree, first_rank(s) - s->summary.trimmed, count);
     s->summary.trimmed -= count;
 }

@@ -10,11 +10,6 @@
 /* A leaf has few items, so a link to one has room for their size in the upper half of its count. */
 #define LINK_BYTES_SHIFT 32u
 
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Returns where the offset of an item is stored. The items start behind the last offset. */
 static size_t table_at(uint32_t at)
 {
@@ -28,7 +23,7 @@ static inline size_t start_of(struct bytes block, uint32_t at)
     if (at >= count) {
         return block.size;
     }
-    return least(table_at(count) + get_u16_le(block.data + table_at(at)), block.size);
+    return MIN(table_at(count) + get_u16_le(block.data + table_at(at)), block.size);
 }
 
 struct bytes block_empty(void)
@@ -52,7 +47,7 @@ bool block_is_valid(struct bytes block)
 
 static inline struct bytes take(struct bytes *rest, size_t size)
 {
-    struct bytes front = bytes_of(rest->data, least(size, rest->size));
+    struct bytes front = bytes_of(rest->data, MIN(size, rest->size));
     *rest = bytes_of(rest->data + front.size, rest->size - front.size);
     return front;
 }
@@ -70,7 +65,7 @@ struct item block_item(struct bytes block, uint32_t at)
     if (field_bytes == FIELD_LONG && rest.size >= FIELD_LONG_BYTES) {
         field_bytes = get_u32_le(take(&rest, FIELD_LONG_BYTES).data);
     }
-    struct item item = {.key = take(&rest, least(sizes[0], BLOCK_KEY_BYTES_MAX))};
+    struct item item = {.key = take(&rest, MIN(sizes[0], BLOCK_KEY_BYTES_MAX))};
     item.field = take(&rest, field_bytes);
     item.value = rest;
     return item;
@@ -292,7 +287,7 @@ static void start_item(struct writer *w, const struct item *item)
     put_u16_le(w->offset, (uint16_t)w->used);
     w->offset += OFFSET_BYTES;
     w->items[w->used++] = (uint8_t)item->key.size;
-    w->items[w->used++] = (uint8_t)least(item->field.size, FIELD_LONG);
+    w->items[w->used++] = (uint8_t)MIN(item->field.size, FIELD_LONG);
     if (item->field.size >= FIELD_LONG) {
         put_u32_le(w->items + w->used, (uint32_t)item->field.size);
         w->used += FIELD_LONG_BYTES;
@@ -303,7 +298,7 @@ static void start_item(struct writer *w, const struct item *item)
 static struct bytes span_of(struct bytes block, uint32_t first, uint32_t end)
 {
     size_t to = start_of(block, end);
-    size_t from = least(start_of(block, first), to);
+    size_t from = MIN(start_of(block, first), to);
     return bytes_of(block.data + from, to - from);
 }
 

@@ -352,7 +352,7 @@ static void edit_path(struct tree *t, unsigned height, struct block_edit edit, i
 
 static void subtract_bytes(struct tree *t, uint64_t bytes)
 {
-    t->item_bytes -= bytes < t->item_bytes ? bytes : t->item_bytes;
+    t->item_bytes -= MIN(bytes, t->item_bytes);
 }
 
 /* Subtracts the size of so many items of the path's leaf, from the path's item on. */

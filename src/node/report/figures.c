@@ -101,4 +101,4 @@ static double percent(uint64_t part, uint64_t whole)
 const struct figure figures[] = {
 #include "node/report/figures.def"
 };
-const size_t figure_count = sizeof figures / sizeof figures[0];
+const size_t figure_count = COUNT_OF(figures);

@@ -27,9 +27,9 @@ static void write_latency(void *ctx, const struct command_stat *stat)
     }
     buf_append_text(out, "latency_percentiles_usec_");
     buf_append_text(out, command_name(stat->command).text);
-    for (size_t i = 0; i < sizeof shown / sizeof shown[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(shown); i++) {
         uint64_t time_us = percentiles_at(&stat->percentiles, shown[i].per_mille);
-        time_us = time_us < stat->time.max_us ? time_us : stat->time.max_us;
+        time_us = MIN(time_us, stat->time.max_us);
         buf_printf(out, "%s=%.3f", shown[i].name, (double)time_us);
     }
     buf_append_text(out, "\r\n");

@@ -57,14 +57,14 @@ void readings_of_memory(struct readings *r)
     readings_of_process(r);
     uint64_t used = node->startup_bytes + memory_used(node);
     uint64_t resident = r->process.resident_bytes > 0 ? r->process.resident_bytes : used;
-    used = used < resident ? used : resident;
-    uint64_t since_start = used - (used < node->startup_bytes ? used : node->startup_bytes);
+    used = MIN(used, resident);
+    uint64_t since_start = used - MIN(used, node->startup_bytes);
     uint64_t dataset = memory_of_data(node);
     r->memory.used = used;
     r->memory.resident = resident;
-    r->memory.peak = r->process.resident_bytes_max > used ? r->process.resident_bytes_max : used;
+    r->memory.peak = MAX(r->process.resident_bytes_max, used);
     r->memory.since_start = since_start;
-    r->memory.dataset = dataset < since_start ? dataset : since_start;
+    r->memory.dataset = MIN(dataset, since_start);
     r->memory.fragmentation = used > 0 ? (double)resident / (double)used : 1.0;
 }
 
@@ -153,7 +153,7 @@ void readings_of_keys(struct readings *r)
 static void note_age(void *ctx, const struct txn_shown *shown)
 {
     uint64_t *oldest_us = ctx;
-    *oldest_us = shown->age_us > *oldest_us ? shown->age_us : *oldest_us;
+    *oldest_us = MAX(*oldest_us, shown->age_us);
 }
 
 void readings_of_cluster(struct readings *r)

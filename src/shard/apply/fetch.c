@@ -431,7 +431,7 @@ void shard_fetch_expiry(struct shard *s, struct bytes keys)
     f->fetch.shares_rows = true;
     for (size_t at = 0; store_keys_next(keys, &at, &from);) {
         size_t same = row_key_band_bytes(row_key_band(from));
-        f->fetch.same_bytes = same < f->fetch.same_bytes ? same : f->fetch.same_bytes;
+        f->fetch.same_bytes = MIN(f->fetch.same_bytes, same);
         store_fetch_add(&f->fetch, from);
     }
     store_fetch_start(s->store, &f->fetch);

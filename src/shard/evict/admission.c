@@ -34,14 +34,14 @@ static struct demand demand_of_work(struct shard *s, const struct txn_work *work
     for (struct body b = body_of(work); body_next(s, &b);) {
         uint64_t bytes =
             command_growth(b.c.command, s->body_args.list, (size_t)b.c.head.arg_count + 1);
-        largest = bytes > largest ? bytes : largest;
+        largest = MAX(largest, bytes);
         sum += bytes;
         flags |= b.c.command->flags;
     }
     /* Many changes far out in one string must not add up to more than the limit. */
     uint64_t most = largest + work->body.size;
     return (struct demand){
-        .bytes = sum < most ? sum : most,
+        .bytes = MIN(sum, most),
         .further = sum < most ? 0 : sum - most,
         .is_deniable = true,
         .copies = (flags & COMMAND_COPIES) != 0,

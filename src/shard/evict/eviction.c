@@ -73,7 +73,7 @@ void shard_eviction_note(struct shard *s)
         .can_evict = can_make_room(s),
     };
     sweep_describe(s, &usage);
-    usage.leaving = s->eviction.leaving < usage.evictable ? s->eviction.leaving : usage.evictable;
+    usage.leaving = MIN(s->eviction.leaving, usage.evictable);
     census_note(s->options.census, s->options.census->self, s->options.group, &usage);
     s->eviction.noted_steps = s->apply.steps;
 }
@@ -164,7 +164,7 @@ void shard_room_guess(struct shard *s, uint64_t bytes)
     struct proposal *p = last_of(&s->proposals.gathered);
     ensure(p != NULL);
     if (bytes > 0 && s->options.census != NULL) {
-        bytes = bytes < shard_room_window(s) ? bytes : shard_room_window(s);
+        bytes = MIN(bytes, shard_room_window(s));
         census_admit(s->options.census, bytes);
         p->guessed += bytes;
     }

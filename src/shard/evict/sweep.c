@@ -106,16 +106,6 @@ struct sweep {
     struct cursor cursors[LIMIT_DATABASES];
 };
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* ---- what could be evicted ------------------------------------------------------------------- */
 
 static uint64_t evictable_keys(const struct shard *s, uint8_t database)
@@ -134,7 +124,7 @@ static uint64_t evictable_keys(const struct shard *s, uint8_t database)
 
 static uint64_t mean_bytes(const struct database *d)
 {
-    return larger(d->bytes / larger(d->keys, 1), 1);
+    return MAX(d->bytes / MAX(d->keys, 1), 1);
 }
 
 void sweep_describe(struct shard *s, struct group_usage *inout_usage)
@@ -170,7 +160,7 @@ static const struct group_usage *usage_of(const struct shard *s)
 /* An exact choice is worth its samples only if they are few, or if reads gain by it. */
 static void update_pace(struct pace *pace, const struct stats *stats, uint64_t now_us)
 {
-    uint64_t evicted = stats->keys_evicted - smaller(pace->evicted, stats->keys_evicted);
+    uint64_t evicted = stats->keys_evicted - MIN(pace->evicted, stats->keys_evicted);
     uint64_t us = now_us - pace->since_us;
     if (evicted >= FLOOD_KEYS || us >= FLOOD_US) {
         bool is_flood =
@@ -213,7 +203,7 @@ static void consider(struct sweep *w, size_t key_at, size_t key_end, const struc
         .key_at = (uint32_t)key_at,
         .key_size = (uint32_t)key.size,
         .version = object.version,
-        .bytes = larger(bands_bytes_of(key, &object), row->size == STORE_HEAD_BYTES ? mean : 0),
+        .bytes = MAX(bands_bytes_of(key, &object), row->size == STORE_HEAD_BYTES ? mean : 0),
     };
     enum evict_policy policy = s->state.maxmemory.policy;
     sample->victims[sample->count] = (struct victim){
@@ -353,9 +343,9 @@ static void choose(struct sweep *w)
         victims_choose(&f->window, sample->victims, sample->count, f->keys, victim_percent(s));
     f->has_ranks = victims_percentile(&f->window, f->keys, VICTIMS_PERCENT, &f->rank_low) &&
                    victims_percentile(&f->window, f->keys, 50, &f->rank_median);
-    f->rows = victims > 0 ? 0 : (uint32_t)smaller(4 * (f->rows + SAMPLE_ROWS_MIN), SAMPLE_ROWS_MAX);
+    f->rows = victims > 0 ? 0 : (uint32_t)MIN(4 * (f->rows + SAMPLE_ROWS_MIN), SAMPLE_ROWS_MAX);
     f->locked = sample->count > 0 ? 0 : f->locked;
-    if (f->locked >= smaller(2 * f->keys + 1, LOCKED_MAX)) {
+    if (f->locked >= MIN(2 * f->keys + 1, LOCKED_MAX)) {
         reached("evict: all keys are locked");
         f->locked = 0;
         s->eviction.rest_timer.cb = env_timer_do_nothing;
@@ -472,12 +462,12 @@ static uint32_t rows_for(const struct sweep *w, uint8_t database, uint64_t quota
     const struct shard *s = w->shard;
     const struct database *d = &s->state.databases[database];
     bool is_in_index = w->cursors[database].is_in_index;
-    uint64_t rows = smaller(quota / mean_bytes(d) + 1, SAMPLE_ROWS_MAX) * 100 / victim_percent(s);
+    uint64_t rows = MIN(quota / mean_bytes(d) + 1, SAMPLE_ROWS_MAX) * 100 / victim_percent(s);
     uint64_t evictable = evictable_keys(s, database);
     ensure(evictable > 0); /* The database was drawn by them. */
     rows = is_in_index ? rows : rows * d->keys / evictable;
-    rows = larger(rows, larger(w->found.rows, SAMPLE_ROWS_MIN));
-    return (uint32_t)smaller(rows, is_in_index ? INDEX_ROWS_MAX : SAMPLE_ROWS_MAX);
+    rows = MAX(rows, MAX(w->found.rows, SAMPLE_ROWS_MIN));
+    return (uint32_t)MIN(rows, is_in_index ? INDEX_ROWS_MAX : SAMPLE_ROWS_MAX);
 }
 
 static void begin_sample(struct sweep *w, uint8_t database, uint64_t quota)
@@ -580,7 +570,7 @@ void sweep_flush(struct shard *s)
     update_pace(&w->pace, s->stats, env_now_us(s->env));
     begin_sample(w, database, quota);
     /* No other group needs to take a sample for these bytes. */
-    w->sample->promised = smaller(quota, w->sample->rows_left * mean_bytes(d));
+    w->sample->promised = MIN(quota, w->sample->rows_left * mean_bytes(d));
     s->eviction.leaving += w->sample->promised;
     shard_eviction_note(s);
 }

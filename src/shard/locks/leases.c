@@ -144,7 +144,7 @@ static void on_tick(struct env_timer *timer)
     /* After a stall the sockets get a turn first, but a loop that is always late must end leases.
      */
     bool waits = stuck_us > 0 || (late_us > 0 && !w->was_late);
-    w->stood_us += stuck_us > late_us ? stuck_us : late_us;
+    w->stood_us += MAX(stuck_us, late_us);
     ensure_slow(w->due_us != 0);
     w->was_late = late_us > 0;
     w->ticked_us = now_us;
@@ -186,7 +186,7 @@ void shard_watch_leases(struct shard *s)
     uint64_t next_us = lock_table_next_due(s->state.locks);
     uint64_t least_us = w->stuck_us > STALL_US ? STALL_US : MS_US;
     uint64_t wait_us = next_us > clock_us + least_us ? next_us - clock_us : least_us;
-    uint64_t wait_ms = ((wait_us < TICK_US ? wait_us : TICK_US) + MS_US - 1) / MS_US;
+    uint64_t wait_ms = (MIN(wait_us, TICK_US) + MS_US - 1) / MS_US;
     if (w->due_us == 0 || now_us + (wait_ms + 1) * MS_US < w->due_us) {
         w->due_us = now_us + wait_ms * MS_US;
         w->timer.cb = on_tick;

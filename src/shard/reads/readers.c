@@ -90,7 +90,7 @@ void shard_page_changes(void *shard, const struct page_name *name, struct bytes 
 static bool step(struct reader *reader, uint64_t work_max)
 {
     uint64_t step_work = shard_work(reader->task->shard, WORK_STEP);
-    bool has_ended = task_resume(reader->task, work_max < step_work ? work_max : step_work);
+    bool has_ended = task_resume(reader->task, MIN(work_max, step_work));
     reader->work += reader->view.execution.work;
     reader->task->shard->reads.work += reader->view.execution.work;
     return has_ended;

@@ -81,7 +81,7 @@ enum command_result shard_read_on(struct shard *s,
     struct command_call call = shard_call(s, c, &v->base, reply);
     v->fields_ms = shard_expired_ms(s, fields_ms);
     call.gaps = v == &s->reads.view ? &s->reads.gaps : NULL;
-    call.now_ms = wall_ms > s->state.time_ms ? wall_ms : s->state.time_ms;
+    call.now_ms = MAX(wall_ms, s->state.time_ms);
     call.seed = shard_read_seed(s);
     call.recency = s->options.recency;
     s->lookups = (struct command_lookups){0};
@@ -111,7 +111,7 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
 
 static uint64_t at_least_group_time(const struct shard *s, uint64_t ms)
 {
-    return ms > s->state.time_ms ? ms : s->state.time_ms;
+    return MAX(ms, s->state.time_ms);
 }
 
 /*

@@ -144,7 +144,7 @@ void script_queue_deinit(struct shard *s)
     struct script_queue *q = &s->script_queue;
     struct list *lists[] =
         {&q->arrived, &q->failed, &q->waiting, &q->alone, &q->logged, &q->answered};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(lists); i++) {
         list_drain(link, lists[i]) {
             job_destroy(job_of(link));
         }
@@ -515,7 +515,7 @@ bool script_queue_has_long(struct shard *s, uint64_t ticket)
     struct script_queue *q = &s->script_queue;
     struct list *lists[] = {&q->alone, &q->logged, &q->failed, &q->waiting};
     uint64_t now_us = env_now_us(s->env);
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+    for (size_t i = 0; i < COUNT_OF(lists); i++) {
         list_each(link, lists[i]) {
             const struct script_job *job = job_of(link);
             if (job->needs_task && !job->is_reading && job->ticket <= ticket &&

@@ -500,7 +500,7 @@ static void note_untraced(struct script_batch *b, size_t from)
 {
     size_t size = b->replies.size - from;
     size_t room = (size_t)CLIENT_SESSION_REPLY_BYTES_MAX - b->untraced.size;
-    buf_append(&b->untraced, b->replies.data + from, size < room ? size : room);
+    buf_append(&b->untraced, b->replies.data + from, MIN(size, room));
 }
 
 /* Runs the commands and writes the job's reply. Returns false if the run has stopped. */

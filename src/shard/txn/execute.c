@@ -482,7 +482,7 @@ enum status shard_read_locked(struct shard *s, const struct command_call *call)
         exec_answer(call->reply, &(struct txn_answer){.state = TXN_STATE_NO_VOTE});
         return STATUS_OK;
     }
-    v->now_ms = lock.time_ms > look.time_ms ? lock.time_ms : look.time_ms;
+    v->now_ms = MAX(lock.time_ms, look.time_ms);
     v->now_ms = shard_expired_ms(s, v->now_ms);
     v->wall_ms = 0;
     return look.is_scan ? read_scan(s, &look, &v->base, call->reply)

@@ -407,7 +407,7 @@ static uint64_t age_of(struct shard *s, const struct command *command)
     struct txn_work work = shard_work_in(s->args.list[1]);
     uint64_t wall_ms = env_time_ms(s->env);
     uint64_t oldest_ms = wall_ms > LINE_MS ? wall_ms - LINE_MS : 1;
-    return work.time_ms > oldest_ms ? work.time_ms : oldest_ms;
+    return MAX(work.time_ms, oldest_ms);
 }
 
 /*

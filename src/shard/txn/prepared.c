@@ -40,7 +40,7 @@ uint64_t shard_txn_oldest_vote(const struct shard *s)
     }
     while (omap_next(&s->votes.since, &at, &item)) {
         uint64_t number = get_u64_le(item.value->data + SINCE_NUMBER);
-        oldest = number < oldest ? number : oldest;
+        oldest = MIN(oldest, number);
     }
     return oldest;
 }
@@ -90,7 +90,7 @@ static bool tell_prepared(void *ctx, const struct txn_id *id, const struct txn_r
     }
     if (omap_get(&e->shard->votes.since, txn_id_name(id), &item)) {
         uint64_t voted_us = get_u64_le(item.value->data);
-        since_us = voted_us > since_us ? voted_us : since_us;
+        since_us = MAX(since_us, voted_us);
     }
     e->fn(e->ctx, &head, record, since_us);
     return true;

@@ -52,8 +52,8 @@ static uint64_t rounds_for(const struct database *d)
     bool is_small = average > CHORE_PAGES_AT_ONCE && average < CHORE_PAGES;
     uint64_t most = ENTRY_PAGES / (is_small ? average : CHORE_PAGES);
     uint64_t wanted = chores + d->garbage / CHORE_PAGES;
-    most = most < ENTRY_ROUNDS ? most : ENTRY_ROUNDS;
-    return wanted < most ? wanted : most;
+    most = MIN(most, ENTRY_ROUNDS);
+    return MIN(wanted, most);
 }
 
 static void propose(struct shard *s)

@@ -90,8 +90,8 @@ static void begin_deletions(struct shard *s)
 /* No group counts faster for long, so whatever was counted at an earlier time is lower. */
 uint64_t shard_counter_at(const struct shard *s, uint64_t time_ms)
 {
-    uint64_t least = (time_ms < COUNTED_MS_MAX ? time_ms : COUNTED_MS_MAX) * VERSIONS_PER_MS;
-    return s->state.operations > least ? s->state.operations : least;
+    uint64_t least = MIN(time_ms, COUNTED_MS_MAX) * VERSIONS_PER_MS;
+    return MAX(s->state.operations, least);
 }
 
 static void count_from(struct shard *s, uint64_t time_ms)

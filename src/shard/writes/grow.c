@@ -86,10 +86,10 @@ static uint64_t work_rows_bytes(struct shard *s, const struct txn_work *work)
     uint64_t largest = 0;
     uint64_t count = 0;
     for (struct body b = body_of(work); body_next(s, &b);) {
-        largest = b.encoded.size > largest ? b.encoded.size : largest;
+        largest = MAX(largest, b.encoded.size);
         if (is_growing(b.c.command)) {
             uint64_t bytes = command_rows_bytes(s, &b.c, s->body_args.list);
-            largest = bytes > largest ? bytes : largest;
+            largest = MAX(largest, bytes);
             count++;
         }
     }

@@ -134,7 +134,7 @@ static void grant(struct run *r, struct zk_lease *session)
     session->version = ++r->shard->state.operations;
     session->writes = 0;
     /* This may be a late handshake, while the client trusts in the timeout of another. */
-    session->ttl_ms = r->order.timeout_ms > session->ttl_ms ? r->order.timeout_ms : session->ttl_ms;
+    session->ttl_ms = MAX(session->ttl_ms, r->order.timeout_ms);
     store_session(r, session);
     zk_grant_append(&r->body, &(struct zk_grant){session->id, session->version, session->ttl_ms});
     r->answer.body = buf_bytes(&r->body);

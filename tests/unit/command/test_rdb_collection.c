@@ -11,7 +11,6 @@
 #include "command/rdb/collection.h"
 #include "rdb_golden.h"
 
-#define COUNT_OF(array) (sizeof(array) / sizeof(array)[0])
 #define WORDS_MAX 32u
 #define NOW_MS 1000u
 #define OK "+OK\r\n"

@@ -10,7 +10,6 @@
 #define COMMANDS 400u
 #define LARGE_BYTES (300u * KIB)
 #define TEXT_MAX ((size_t)64 * MIB)
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
 static void put_command(struct buf *out, struct prng *prng, unsigned number)
 {

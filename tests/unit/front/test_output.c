@@ -6,7 +6,6 @@
 
 #define TEXT_MAX ((size_t)64 * MIB)
 #define STEPS 3000u
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
 static void fill(struct buf *reply, struct prng *prng, size_t size)
 {

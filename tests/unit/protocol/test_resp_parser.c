@@ -22,8 +22,6 @@ struct example {
         (input), sizeof(input) - 1, (expected)                                                     \
     }
 
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
-
 /* clang-format off */
 static const struct example examples[] = {
     EXAMPLE("", "more"),

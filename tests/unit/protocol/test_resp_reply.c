@@ -8,7 +8,6 @@
 #include "protocol/resp_writer.h"
 
 #define OUT_MAX (64u * 1024u)
-#define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
 /* Complete replies; each without its last byte is incomplete. */
 static const char *const complete[] = {

@@ -176,7 +176,7 @@ static uint64_t back_off_until_us(const struct txn_manager *m, uint64_t least_ms
     uint64_t now_us = env_now_us(m->env);
     uint64_t rest_us = least_ms * MS_US + REST_FACTOR * (now_us - since_us);
     uint64_t most_us = (uint64_t)m->options.request_timeout_ms * MS_US;
-    return now_us + (rest_us < most_us ? rest_us : most_us);
+    return now_us + MIN(rest_us, most_us);
 }
 
 /* Nobody knows whose replies were too large, so each pipeline must show that it fits by itself. */
@@ -262,7 +262,7 @@ static void append_gate(struct buf *out)
         .semantics = command_by_id(COMMAND_ID_SETRANGE)->semantics,
         .resp = 2,
         .database = LIMIT_DATABASES - 1, /* It is the least likely to be locked as a whole. */
-        .arg_count = sizeof args / sizeof args[0],
+        .arg_count = COUNT_OF(args),
     };
     entry_append(out, &setrange, args);
 }
@@ -617,7 +617,7 @@ static bool on_offer(void *owner, struct router_stream *stream)
     list_append(&c->members, &member->link);
     c->request_count += member->request_count;
     c->vote_count += member->vote_count;
-    c->rounds = member->rounds > c->rounds ? member->rounds : c->rounds;
+    c->rounds = MAX(c->rounds, member->rounds);
     for (size_t i = 0; i < bucket_count(&k->wanted); i++) {
         struct bucket *b = bucket_at(&k->wanted, i);
         if (b->gathering != c) {

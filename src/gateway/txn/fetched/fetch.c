@@ -37,7 +37,7 @@
 uint64_t txn_fetch_guesses_max(const struct txn *t)
 {
     uint64_t keys = GUESSES_MIN + GROWTH * view_recorded_key_count(&t->recorded);
-    return keys < GUESSES_MAX ? keys : GUESSES_MAX;
+    return MIN(keys, GUESSES_MAX);
 }
 
 void txn_fetch_grant(struct txn *t, uint64_t keys)
@@ -316,7 +316,7 @@ static void judge_guess(struct txn *t)
         r->patience_min = (r->patience_min + 1) * TXN_PATIENCE_MIN;
     }
     r->sure_gets = t->recorded.sure_gets;
-    r->patience = r->patience > r->patience_min ? r->patience : r->patience_min;
+    r->patience = MAX(r->patience, r->patience_min);
 }
 
 /* Fetches the keys that a run has guessed. Returns false if the attempt has stopped. */

@@ -360,7 +360,7 @@ static enum command_result list(struct listing *l)
         return list_random(l) ? COMMAND_DONE : COMMAND_NOT_CACHED;
     }
     scan.args = is_scan ? call->args : args;
-    scan.arg_count = is_scan ? call->arg_count : sizeof args / sizeof args[0];
+    scan.arg_count = is_scan ? call->arg_count : COUNT_OF(args);
     const char *error = scan_options_read(&scan, &l->options);
     if (error != NULL) {
         return command_fail(call, error);

@@ -112,7 +112,7 @@ static bool each_compared(struct division *d,
 
 static uint64_t keys_of(const struct group_pieces *g)
 {
-    return g->compares > g->effects ? g->compares : g->effects;
+    return MAX(g->compares, g->effects);
 }
 
 /* A transaction that fits into one piece needs only its heads. */
@@ -134,7 +134,7 @@ static bool create_pieces(struct division *d)
         struct group_pieces *g = &d->groups[i];
         uint64_t by_keys = keys_of(g) / piece_keys;
         uint64_t by_bytes = g->bytes / (uint64_t)TXN_PIECE_BYTES;
-        g->count = (uint32_t)(by_keys > by_bytes ? by_keys : by_bytes) + 1;
+        g->count = (uint32_t)MAX(by_keys, by_bytes) + 1;
         g->total = g->count;
         g->pieces = mem_alloc(g->count * sizeof g->pieces[0]);
         for (uint32_t k = 0; k < g->count; k++) {
@@ -219,7 +219,7 @@ static bool send_all(struct division *d)
     uint32_t rounds = 0;
     bool goes_on = true;
     for (uint32_t i = 0; i < d->t->plan.group_count; i++) {
-        rounds = d->groups[i].total > rounds ? d->groups[i].total : rounds;
+        rounds = MAX(rounds, d->groups[i].total);
     }
     for (uint32_t index = 0; index < rounds && goes_on; index++) {
         goes_on = send_round(d, index);

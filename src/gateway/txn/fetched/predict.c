@@ -62,7 +62,7 @@ void predictor_note_reply(struct predictor *p, struct bytes reply)
     }
     buf_clear(&r->text, SIZE_MAX);
     buf_clear(&r->words, SIZE_MAX);
-    buf_append(&r->text, reply.data, reply.size < REPLY_BYTES ? reply.size : REPLY_BYTES);
+    buf_append(&r->text, reply.data, MIN(reply.size, REPLY_BYTES));
     r->rank = ++p->reply_count;
 }
 
@@ -113,8 +113,7 @@ static bool match_words(struct predictor *p,
                         size_t count,
                         struct match *best)
 {
-    struct match m = {.words = words,
-                      .end = (int64_t)(count < PREDICT_WORDS ? count : PREDICT_WORDS)};
+    struct match m = {.words = words, .end = (int64_t)MIN(count, PREDICT_WORDS)};
     size_t size_before = best->size;
     for (unsigned tries = 0; m.position < m.end && tries < TRIES_MAX; m.position++) {
         struct bytes word = words[m.position];
@@ -253,8 +252,8 @@ void predictor_predict(struct predictor *p, const struct prediction *wanted)
         return;
     }
     uint32_t window = PREDICT_GROWTH * (s->window > 0 ? s->window : 1);
-    window = window > wanted->keys_min ? window : wanted->keys_min;
-    s->window = window < wanted->keys_max ? window : wanted->keys_max;
+    window = MAX(window, wanted->keys_min);
+    s->window = MIN(window, wanted->keys_max);
     for (uint32_t i = 0; i < s->window && advance(&m, wanted->missed); i++) {
         wanted->fn(wanted->ctx, buf_bytes(&s->key));
     }

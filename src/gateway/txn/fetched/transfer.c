@@ -76,7 +76,7 @@ static uint32_t measure(struct progress *p, struct bytes pages)
     uint32_t count = 0;
     for (struct effect e;
          count < p->from.count - p->sent && effect_take(&pages, &e) == STATUS_OK;) {
-        uint64_t size = e.page.size > LIMIT_PAGE_BYTES ? e.page.size : LIMIT_PAGE_BYTES;
+        uint64_t size = MAX(e.page.size, LIMIT_PAGE_BYTES);
         if (e.kind != EFFECT_PAGE || e.name.number != p->sent + count ||
             (count > 0 && bytes + size > bytes_max)) {
             break;

@@ -102,7 +102,7 @@ void txn_cut_bound(struct txn_attempt *attempt)
     attempt->txn->replies_at = attempt->txn->request->replies->size;
     attempt->txn->outcome = TXN_COMMITTED;
     for (uint32_t i = 0; i < attempt->part_count; i++) {
-        slowest_us = readings[i].round_us > slowest_us ? readings[i].round_us : slowest_us;
+        slowest_us = MAX(slowest_us, readings[i].round_us);
     }
     uint64_t hold_ms = HOLD_ROUNDS * slowest_us / MS_US;
     if (hold_ms <= TXN_CUT_HOLD_MS) {
@@ -110,7 +110,7 @@ void txn_cut_bound(struct txn_attempt *attempt)
         return;
     }
     reached("cut: slow rounds raise its bound");
-    attempt->hold_ms = (uint16_t)(hold_ms < TXN_CUT_HOLD_MS_MAX ? hold_ms : TXN_CUT_HOLD_MS_MAX);
+    attempt->hold_ms = (uint16_t)MIN(hold_ms, TXN_CUT_HOLD_MS_MAX);
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         attempt->parts[i].is_fast = readings[i].round_us * FAST_FACTOR <= slowest_us;
     }

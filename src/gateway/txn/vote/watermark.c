@@ -22,7 +22,7 @@ static bool is_behind(const struct txn_group *group)
 void txn_watermark_told(struct txn_manager *m, uint32_t group, uint64_t watermark)
 {
     struct txn_group *g = &m->groups[group];
-    g->told = watermark > g->told ? watermark : g->told;
+    g->told = MAX(g->told, watermark);
     g->told_us = env_now_us(m->env);
 }
 
