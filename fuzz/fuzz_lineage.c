@@ -1,6 +1,6 @@
 /* A note that decodes can be judged, and encodes to a note that is judged alike. */
 #include "base/assert.h"
-#include "cluster/lineage.h"
+#include "cluster/identity/lineage.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

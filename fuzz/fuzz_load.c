@@ -3,8 +3,8 @@
 #include <stdint.h>
 
 #include "base/assert.h"
-#include "cluster/load_report.h"
-#include "cluster/size_report.h"
+#include "cluster/reports/load_report.h"
+#include "cluster/reports/size_report.h"
 #include "command/admin/slowlog.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"

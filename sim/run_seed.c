@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "cluster/bootstrap.h"
+#include "cluster/identity/bootstrap.h"
 #include "sim/run_internal.h"
 
 #define PURPOSE_OPTIONS 1u

@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cluster/identity.h"
+#include "cluster/identity/identity.h"
 #include "peer/peers.h"
 #include "placement/moves.h"
 #include "sim/machine/env.h"

@@ -102,7 +102,12 @@ PLANS = [
         sample=16,
         quick=[2],
         checked=8,
-        sources=["src/cluster/split", "src/keyspace/loans", "src/node/", "src/shard/upkeep/split"],
+        sources=[
+            "src/cluster/map/split",
+            "src/keyspace/loans",
+            "src/node/",
+            "src/shard/upkeep/split",
+        ],
         quotas={
             "runs with splits": {"splits": 230, "unasked": 1, "replayed": 2, "*": 6},
             "runs with crashes in splits": {"*": 15},

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "cluster/identity.h"
+#include "cluster/identity/identity.h"
 #include "sim/machine/internal.h"
 #include "store/engine.h"
 

@@ -1,6 +1,6 @@
 /* This file makes the plan `combined`. All else is cut down, so that a soak takes minutes. */
 #include "base/limits.h"
-#include "cluster/bootstrap.h"
+#include "cluster/identity/bootstrap.h"
 #include "sim/plans/plan.h"
 
 #define FAULTS_US (5 * SECOND_US)

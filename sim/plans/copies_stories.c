@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "base/level.h"
-#include "cluster/lineage.h"
+#include "cluster/identity/lineage.h"
 #include "sim/clients/connection.h"
 #include "sim/clients/values.h"
 #include "sim/machine/disk_image.h"

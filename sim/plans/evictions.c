@@ -1,7 +1,7 @@
 /* This file decides which runs have a cache with a limit, and makes the plan `evictions`. */
 #include "base/level.h"
 #include "base/limits.h"
-#include "cluster/bootstrap.h"
+#include "cluster/identity/bootstrap.h"
 #include "sim/plans/plan.h"
 
 #define FAULTS_US (10 * SECOND_US)

@@ -1,6 +1,6 @@
 /* This file makes the plan for scripts on whole databases, and for transactions in pieces. */
 #include "base/limits.h"
-#include "cluster/bootstrap.h"
+#include "cluster/identity/bootstrap.h"
 #include "sim/plans/plan.h"
 
 #define FAULTS_US (15 * SECOND_US)

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "cluster/bootstrap.h"
+#include "cluster/identity/bootstrap.h"
 
 #define SOLE_FAULTS_US (20 * SECOND_US)
 #define SLOW_WRITE_PER_MILLE 50

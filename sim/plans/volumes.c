@@ -7,7 +7,7 @@
  * phases and checks (MOVE-13 to MOVE-15).
  */
 #include "base/level.h"
-#include "cluster/identity.h"
+#include "cluster/identity/identity.h"
 #include "placement/moves.h"
 #include "sim/clients/connection.h"
 #include "sim/machine/disk_image.h"

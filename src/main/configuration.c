@@ -11,7 +11,7 @@
 #include "adapters/uv/uv_env.h"
 #include "adapters/uv/uv_log.h"
 #include "base/mem.h"
-#include "cluster/identity.h"
+#include "cluster/identity/identity.h"
 #include "command/admin/settings_table.h"
 #include "main/cores.h"
 #include "main/descriptor.h"

@@ -12,7 +12,7 @@
 #include "adapters/uv/uv_env.h"
 #include "base/level.h"
 #include "base/units.h"
-#include "cluster/identity.h"
+#include "cluster/identity/identity.h"
 #include "config/options.h"
 #include "disk/space.h"
 #include "main/usage.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "adapters/uv/uv_env.h"
-#include "cluster/identity.h"
+#include "cluster/identity/identity.h"
 #include "config/options.h"
 #include "main/usage.h"
 #include "node/node.h"

@@ -9,7 +9,7 @@
 #include <stdint.h>
 
 #include "base/status.h"
-#include "cluster/rebuild.h"
+#include "cluster/identity/rebuild.h"
 #include "env/env.h"
 #include "evict/settings.h"
 #include "gateway/txn/combine/combine.h"

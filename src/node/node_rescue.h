@@ -5,7 +5,7 @@
 #ifndef NODE_NODE_RESCUE_H
 #define NODE_NODE_RESCUE_H
 
-#include "cluster/identity.h"
+#include "cluster/identity/identity.h"
 #include "node/node.h"
 #include "shard/loading/rescue.h"
 

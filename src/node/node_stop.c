@@ -4,7 +4,7 @@
  *   the stopping node                               each other node
  *   takes no more input, says that it stops   ───►  gives it no leadership any more
  *   answers its clients
- *   hands its groups over (cluster/hand_over.c)
+ *   hands its groups over (cluster/members/hand_over.c)
  *   passes the times of leases on, gives
  *   back claims, ends its transactions
  *   asks to close                             ───►  ends its handovers, lets its followers catch up

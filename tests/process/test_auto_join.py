@@ -190,7 +190,7 @@ def test_a_second_cluster_gives_way() -> None:
     stock.verify(founders[0])
 
 
-@long("src/cluster/rivals.c", "src/peer/peers_connect.c")
+@long("src/cluster/identity/rivals.c", "src/peer/peers_connect.c")
 def test_members_call_the_addresses_of_removed_founders() -> None:
     cluster = three_zones()
     founders, other = cluster.nodes[:3], cluster.nodes[3]
@@ -201,7 +201,7 @@ def test_members_call_the_addresses_of_removed_founders() -> None:
     wait_states(other, "gone " * 3 + "member " * 6)
 
 
-@long("src/cluster/rivals.c")
+@long("src/cluster/identity/rivals.c")
 def test_a_leftover_node_does_not_stop_a_cluster_that_was_founded_on_purpose() -> None:
     cluster = Pods().start_quickly()
     founders = list(cluster.nodes)
@@ -218,7 +218,7 @@ def test_a_leftover_node_does_not_stop_a_cluster_that_was_founded_on_purpose() -
     Stock(founders[0], 20, 100).verify(founders[1])
 
 
-@long("src/cluster/stand_ins.c")
+@long("src/cluster/members/stand_ins.c")
 def test_stand_ins_wait_while_a_group_needs_the_old_volumes() -> None:
     cluster = Pods(16).start_quickly()
     cluster.add()
@@ -254,7 +254,7 @@ def test_the_list_is_checked_as_for_a_founder() -> None:
     node.check_refuses("1 to 255 characters")
 
 
-@long("src/cluster/auto_join.c", "src/cluster/join.c")
+@long("src/cluster/members/auto_join.c", "src/cluster/members/join.c")
 def test_new_directories_wait_for_a_founder_that_is_down() -> None:
     cluster = Pods(16).start()
     first, second, third = cluster.nodes
@@ -275,7 +275,7 @@ def test_new_directories_wait_for_a_founder_that_is_down() -> None:
     stock.verify(third)
 
 
-@long("src/cluster/auto_join.c", "src/peer/peers_connect.c")
+@long("src/cluster/members/auto_join.c", "src/peer/peers_connect.c")
 def test_a_later_member_keeps_new_founders_from_founding() -> None:
     cluster = Pods().start()
     founders = list(cluster.nodes)
@@ -292,7 +292,7 @@ def test_a_later_member_keeps_new_founders_from_founding() -> None:
     check_none_founds(*founders)
 
 
-@long("src/cluster/catch_up.c")
+@long("src/cluster/members/catch_up.c")
 def test_a_node_has_not_started_while_it_is_behind() -> None:
     cluster = Pods(more=["--log-size", "2mb", "--cache-memory", "4mb"])
     first, second, third = cluster.start().nodes

@@ -225,7 +225,7 @@ def test_a_slow_disk() -> None:
         await_none(slow)
 
 
-@long("src/doctor/", "src/cluster/outages.c")
+@long("src/doctor/", "src/cluster/members/outages.c")
 def test_a_replica_that_lags_and_cannot_vote() -> None:
     cluster = HangingCluster().start()
     wait_healthy(cluster.nodes)

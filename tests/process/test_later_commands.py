@@ -138,7 +138,7 @@ def check_held_back(node: Server) -> None:
         check_eq(client.call("ZRANK", "z", "m"), 0, "an old command without its new option")
 
 
-@long("src/command/", "src/cluster/level.c", "src/gateway/session/")
+@long("src/command/", "src/cluster/members/level.c", "src/gateway/session/")
 def test_they_wait_for_the_whole_upgrade() -> None:
     cluster = Cluster(groups=4)
     for node in cluster.nodes:

@@ -85,7 +85,7 @@ def test_a_guest_announces_what_others_can_call() -> None:
     await_map(first, f"{guest.peer} [fd00::1]:1 - {guest.name}\\nendpoints - [fd00::1]:2 -")
 
 
-@long("src/cluster/reachability.c", "src/peer/")
+@long("src/cluster/members/reachability.c", "src/peer/")
 def test_a_node_that_nobody_can_call_says_so() -> None:
     lonely = founders(*WILDCARDS)
     for node in lonely[:2]:
@@ -156,7 +156,7 @@ def move_to_names(first_binary: str) -> None:
     check_eq(start(nodes)[0].call("GET", "k"), b"v", "the key")
 
 
-@long("src/cluster/directory.c")
+@long("src/cluster/identity/directory.c")
 def test_a_rolling_restart_moves_from_numbers_to_names() -> None:
     move_to_names(BINARY)
 

@@ -14,7 +14,7 @@ from released_state import done
 WAIT_SECONDS = 20
 PATIENT = ["--request-timeout", str(WAIT_SECONDS * 1000)]
 BEFORE_FLOOR = 8  # the last level at which the operation counter does not follow the time
-FLOOR_WAIT_SECONDS = 3  # as in src/cluster/level.c
+FLOOR_WAIT_SECONDS = 3  # as in src/cluster/members/level.c
 LATE_SECONDS = 0.2  # The last node starts so long after the first write has been sent.
 WATCHDOG_SECONDS = 200
 

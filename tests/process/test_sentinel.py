@@ -216,7 +216,7 @@ def test_a_leader_that_stops_sends_its_clients_on() -> None:
     agreed(cluster.living(), [cluster.nodes[cluster.leaders()[1] - 1]])
 
 
-@long("src/node/sentinel/", "src/cluster/serving.c")
+@long("src/node/sentinel/", "src/cluster/reports/serving.c")
 def test_nodes_that_hang_return_and_drain() -> None:
     cluster = Members(4, 4).start()
     *others, last = cluster.nodes

@@ -1,6 +1,6 @@
 /* This file shows the node's state to tests and tools. */
 #include "base/assert.h"
-#include "cluster/members.h"
+#include "cluster/members/members.h"
 #include "node/node_internal.h"
 #include "shard/upkeep/split.h"
 

@@ -1,7 +1,7 @@
 /*
  * This model has initial members, their disks, and a network that keeps every message.
  * test_bootstrap.c uses it for scenarios and test_bootstrap_schedules.c to explore schedules. Every
- * change to a disk is checked against the guarantees of cluster/bootstrap.h.
+ * change to a disk is checked against the guarantees of cluster/identity/bootstrap.h.
  */
 #ifndef UNIT_BOOTSTRAP_WORLD_H
 #define UNIT_BOOTSTRAP_WORLD_H
@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "base/endian.h"
-#include "cluster/bootstrap.h"
+#include "cluster/identity/bootstrap.h"
 #include "harness.h"
 
 #define FOUNDERS_MAX 3u
@@ -112,7 +112,7 @@ static bool is_extinct(const uint8_t *list)
     return true;
 }
 
-/* The promises of cluster/bootstrap.h, at the moment a directory forms. */
+/* The promises of cluster/identity/bootstrap.h, at the moment a directory forms. */
 static void note_formed(const struct identity *next)
 {
     const uint8_t *list = next->members[0];

@@ -1,4 +1,4 @@
-#include "cluster/bootstrap.h"
+#include "cluster/identity/bootstrap.h"
 #include "harness.h"
 
 static struct error error;

@@ -3,7 +3,7 @@
  * random histories of joins, drains, removals, deaths and returns. Steps and reports interleave.
  */
 #include "base/prng.h"
-#include "cluster/members.h"
+#include "cluster/members/members.h"
 #include "consensus/engine_internal.h"
 #include "placement/map_world.h"
 

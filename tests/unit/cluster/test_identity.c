@@ -1,7 +1,7 @@
 #include "base/assert.h"
 #include "base/crc.h"
 #include "base/level.h"
-#include "cluster/identity.h"
+#include "cluster/identity/identity.h"
 #include "fake_env.h"
 #include "harness.h"
 #include "node/version.h"

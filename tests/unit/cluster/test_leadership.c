@@ -1,4 +1,4 @@
-#include "cluster/leadership.h"
+#include "cluster/members/leadership.h"
 #include "harness.h"
 
 #define SOUND DISK_HEALTH_SOUND

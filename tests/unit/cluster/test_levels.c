@@ -1,4 +1,4 @@
-#include "cluster/levels.h"
+#include "cluster/members/levels.h"
 #include "harness.h"
 
 static struct node_fact fact(uint32_t level, uint32_t level_newest)

@@ -1,4 +1,4 @@
-#include "cluster/lineage.h"
+#include "cluster/identity/lineage.h"
 #include "harness.h"
 #include "placement/map.h"
 

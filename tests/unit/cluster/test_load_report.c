@@ -1,5 +1,5 @@
 /* These tests write load reports, and check which of them are accepted. */
-#include "cluster/load_report.h"
+#include "cluster/reports/load_report.h"
 #include "data/slot.h"
 #include "harness.h"
 

@@ -1,4 +1,4 @@
-#include "cluster/members.h"
+#include "cluster/members/members.h"
 #include "fake_env.h"
 #include "harness.h"
 

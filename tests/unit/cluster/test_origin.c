@@ -1,4 +1,4 @@
-#include "cluster/origin.h"
+#include "cluster/identity/origin.h"
 #include "harness.h"
 
 #define THEN_MS 1700000000000u

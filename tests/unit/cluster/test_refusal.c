@@ -1,4 +1,4 @@
-#include "cluster/refusal.h"
+#include "cluster/members/refusal.h"
 #include "harness.h"
 
 TEST(what_is_written_is_recognized)

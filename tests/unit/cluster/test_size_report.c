@@ -1,5 +1,5 @@
-#include "cluster/load_report.h"
-#include "cluster/size_report.h"
+#include "cluster/reports/load_report.h"
+#include "cluster/reports/size_report.h"
 #include "harness.h"
 
 #define DISK_BYTES 40u

@@ -1,5 +1,5 @@
 /* When a voter counts as stalled, and how the reports of several nodes add up (NODE-22). */
-#include "cluster/stalls.h"
+#include "cluster/reports/stalls.h"
 #include "harness.h"
 
 #define GROUPS 3u

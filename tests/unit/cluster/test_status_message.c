@@ -1,5 +1,5 @@
 #include "base/level.h"
-#include "cluster/status_message.h"
+#include "cluster/reports/status_message.h"
 #include "fake_env.h"
 #include "harness.h"
 

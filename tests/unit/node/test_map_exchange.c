@@ -2,7 +2,7 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "cluster/internal.h"
-#include "cluster/role_report.h"
+#include "cluster/map/role_report.h"
 #include "consensus/replica_internal.h"
 #include "fake_env.h"
 #include "format/state_row.h"

@@ -1,0 +1,194 @@
+/*
+ * This file takes a planned split to its end. Each step follows from the map and the parent's
+ * state, so any leader can go on.
+ *
+ *   who                      does
+ *   each node of the parent  begins an empty child, syncs its store, and says READY
+ *   the parent's leader      logs SPLIT once all voters are ready, or calls the plan off
+ *   whoever has applied it   says BORN, so that gateways need not wait for the metadata group
+ *   the child's leader       ends the plan in the map once a majority has the child's state
+ */
+#include "base/endian.h"
+#include "cluster/internal.h"
+#include "cluster/members/members.h"
+#include "shard/upkeep/split.h"
+
+/* Returns the planned child's replica on this node, or NULL. */
+static const struct replica *child_of(const struct cluster *c, const struct map_group *plan)
+{
+    const struct replica *r = c->groups[c->map->group_count].replica;
+    return r != NULL && replica_placed(replica_id(r)) == plan->epoch ? r : NULL;
+}
+
+/* Says how the plan has ended, as far as the replicas on this node show. */
+static enum split_outcome outcome_here(const struct cluster *c, const struct map_group *plan)
+{
+    const struct shard *parent = c->groups[plan->parent].shard;
+    const struct replica *child = child_of(c, plan);
+    if (parent != NULL && shard_split_epoch(parent) == plan->epoch) {
+        return shard_range(parent).end == plan->border ? SPLIT_BORN : SPLIT_CALLED_OFF;
+    }
+    bool has_lived = child != NULL && (replica_term(child) > 0 || replica_applied(child) > 0);
+    return has_lived ? SPLIT_BORN : SPLIT_OPEN;
+}
+
+/* ---- getting ready --------------------------------------------------------------------------- */
+
+static void say(struct cluster *c, enum map_message type, const struct map_group *plan)
+{
+    uint8_t epoch[sizeof(uint32_t)];
+    put_u32_le(epoch, plan->epoch);
+    if (type == MAP_MESSAGE_BORN) {
+        cluster_map_send_all(c, LEVEL_SPLITS, type, bytes_of(epoch, sizeof epoch));
+        return;
+    }
+    for (uint32_t i = 0; i < plan->count; i++) {
+        (void)cluster_map_send(c, plan->replicas[i].node, type, bytes_of(epoch, sizeof epoch));
+    }
+}
+
+/*
+ * The upper slots pause for a sync of the store. One just before leaves little for that to do. A
+ * disk that is down to its reserve may still split, because that can be the only way to empty it.
+ */
+static void get_ready(struct cluster *c, const struct map_group *plan)
+{
+    struct split_steps *steps = &c->split_steps;
+    uint32_t *epoch_ready = &c->presences[c->identity.number - 1].epoch_ready;
+    if (child_of(c, plan) == NULL || c->snapshots == NULL || *epoch_ready == plan->epoch) {
+        return;
+    }
+    steps->syncs = steps->syncs > 0 ? steps->syncs : store_sync_all(c->disk->store);
+    if (c->disk->store->stats.syncs >= steps->syncs && !store_lacks_space(c->disk->store)) {
+        *epoch_ready = plan->epoch;
+        say(c, MAP_MESSAGE_READY, plan);
+    }
+}
+
+/* ---- at the leaders -------------------------------------------------------------------------- */
+
+static bool are_voters_ready(const struct cluster *c,
+                             const struct map_group *plan,
+                             const struct engine_config *config)
+{
+    const struct replica *r = c->groups[plan->parent].replica;
+    for (const struct engine_member *m = config->members; m < config->members + config->count;
+         m++) {
+        uint32_t node = replica_node(m->id);
+        if (m->is_voter &&
+            (c->presences[node - 1].epoch_ready != plan->epoch || !cluster_reaches(c, node) ||
+             (m->id != replica_id(r) && replica_condition(r, m->id) != MEMBER_CURRENT))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The planner repairs nothing of the parent meanwhile, so a plan lasts only as long as down_ms. */
+static void lead_parent(struct cluster *c, const struct map_group *plan)
+{
+    const struct router_group *parent = &c->groups[plan->parent];
+    struct engine_config config;
+    if (parent->replica == NULL || !replica_is_settled(parent->replica)) {
+        return;
+    }
+    struct split_order order = {.epoch = plan->epoch, .child = (uint16_t)c->map->group_count};
+    if (c->split_steps.age_ms > c->options.down_ms) {
+        shard_split(parent->shard, &order);
+    } else if (replica_settled_config(parent->replica, &config) &&
+               node_members_are_placed(&config,
+                                       &c->map->groups[plan->parent],
+                                       replica_id(parent->replica)) &&
+               are_voters_ready(c, plan, &config)) {
+        order.border = (uint16_t)plan->border;
+        order.config_index = config.index;
+        shard_split(parent->shard, &order);
+    }
+}
+
+/* Returns true if this replica leads, and a majority of the voters has a state (SPLIT-7). */
+static bool serves(const struct replica *r)
+{
+    struct engine_config config;
+    unsigned count = 0;
+    if (r == NULL || !replica_settled_config(r, &config)) {
+        return false;
+    }
+    for (const struct engine_member *m = config.members; m < config.members + config.count; m++) {
+        count += m->is_voter && (m->id == replica_id(r) || replica_match(r, m->id) > 0) ? 1 : 0;
+    }
+    return count > engine_config_voters(&config) / 2;
+}
+
+enum split_outcome cluster_split_outcome(const struct cluster *c)
+{
+    const struct map_group *plan = map_planned(c->map);
+    if (plan != NULL && serves(child_of(c, plan))) {
+        reached("split: child serves");
+        return SPLIT_BORN;
+    }
+    bool is_off = plan != NULL && outcome_here(c, plan) == SPLIT_CALLED_OFF &&
+                  replica_is_leader(c->groups[plan->parent].replica);
+    return is_off ? SPLIT_CALLED_OFF : SPLIT_OPEN;
+}
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+static void step(struct cluster *c, const struct map_group *plan)
+{
+    struct split_steps *steps = &c->split_steps;
+    if (steps->epoch != plan->epoch) {
+        *steps = (struct split_steps){.epoch_born = steps->epoch_born, .epoch = plan->epoch};
+    }
+    enum split_outcome outcome = outcome_here(c, plan);
+    if (outcome == SPLIT_BORN && !steps->has_told_birth) {
+        steps->has_told_birth = true;
+        steps->epoch_born = plan->epoch;
+        say(c, MAP_MESSAGE_BORN, plan);
+    } else if (outcome == SPLIT_OPEN && c->state == NODE_STATE_RUNNING) {
+        get_ready(c, plan);
+        lead_parent(c, plan);
+    }
+}
+
+void cluster_split_flush(struct cluster *c)
+{
+    if (!c->has_started_groups || c->state > NODE_STATE_DRAINING) {
+        return;
+    }
+    const struct map_group *plan = map_planned(c->map);
+    if (plan != NULL) {
+        step(c, plan);
+    }
+    bool is_born = plan != NULL && c->split_steps.epoch_born == plan->epoch;
+    for (uint32_t end = c->map->group_count + (is_born ? 1 : 0); c->group_count < end;) {
+        const struct map_group *row = &c->map->groups[c->group_count++];
+        uint32_t child = slot_table_split(c->slots, row->parent, row->border);
+        c->options.note_split(c->options.owner, c->slots->parents[child], child);
+    }
+}
+
+/* Messages may get lost, so the next flush repeats them. */
+void cluster_split_tick(struct cluster *c)
+{
+    c->split_steps.age_ms += map_planned(c->map) != NULL ? NODE_MEMBERS_MS : 0;
+    c->split_steps.has_told_birth = false;
+    c->presences[c->identity.number - 1].epoch_ready = 0;
+}
+
+enum status cluster_split_receive(struct cluster *c,
+                                  uint32_t from,
+                                  enum map_message type,
+                                  struct bytes body)
+{
+    if (body.size != sizeof(uint32_t)) {
+        return STATUS_MALFORMED;
+    }
+    uint32_t epoch = get_u32_le(body.data);
+    if (type == MAP_MESSAGE_READY) {
+        c->presences[from - 1].epoch_ready = epoch;
+    } else if (epoch > c->split_steps.epoch_born) {
+        c->split_steps.epoch_born = epoch;
+    }
+    return STATUS_OK;
+}

@@ -1,0 +1,382 @@
+/*
+ * A leader whose disk is full, or much slower than the others', stalls all writes of its groups. So
+ * it hands the groups over to a voter with a better disk, and lets other nodes stand for election
+ * first until its disk recovers (cluster/members/leadership.h). A node that stops does the same, as
+ * if it had the worst disk of all (NODE-18), and so does one whose clock is off.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cluster/internal.h"
+#include "cluster/members/leadership.h"
+
+/* A follower does not detect that its disk is slow, so its pace is compared with ours instead. */
+static bool is_as_slow(const struct cluster *c, const struct node_fact *f)
+{
+    return c->disk->pace.is_slow && f->pace_us * DISK_PACE_SOUND > c->pace_told_us;
+}
+
+static enum disk_health health_of(const struct cluster *c,
+                                  uint32_t number,
+                                  const struct node_fact *f)
+{
+    if (f->is_stopping) {
+        return DISK_HEALTH_STOPPING;
+    }
+    if (f->is_spent) {
+        return DISK_HEALTH_SPENT;
+    }
+    if (f->is_full) {
+        return DISK_HEALTH_FULL;
+    }
+    if (map_node(c->map, number)->state != MAP_MEMBER) {
+        return DISK_HEALTH_LEAVING;
+    }
+    if (f->is_clock_off) {
+        return DISK_HEALTH_CLOCK_OFF;
+    }
+    return f->is_slow || is_as_slow(c, f) ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
+}
+
+static enum disk_health own_health(const struct cluster *c)
+{
+    struct node_fact own = {
+        .is_stopping = cluster_is_stopping(c),
+        .is_spent = disk_is_spent(c->disk),
+        .is_full = disk_is_full(c->disk),
+        .is_slow = c->disk->pace.is_slow,
+        .is_clock_off = c->clock.is_off,
+    };
+    return health_of(c, c->identity.number, &own);
+}
+
+/* An older build that is cut off while taking over disrupts leaders forever (guard G13). */
+static bool can_take_over(const struct cluster *c, uint32_t number)
+{
+    return c->facts[number - 1].level_newest >= LEVEL_READS;
+}
+
+/* A node without a pace has only just connected, so its disk could be in any state. */
+static bool has_known_disk(const struct cluster *c, uint32_t number)
+{
+    return can_take_over(c, number) && c->facts[number - 1].pace_us > 0;
+}
+
+/* A stopping leader takes any disk, but has no time to lose on a node that stands still. */
+static bool is_answering(const struct cluster *c, uint32_t number)
+{
+    uint64_t patience_us = (uint64_t)c->options.election_timeout_ms * 1000;
+    return can_take_over(c, number) &&
+           env_now_us(c->env) <= peers_heard_us(c->peers, number) + patience_us;
+}
+
+/* The other gateways may not have dialled such a node yet, and could not reach its groups. */
+static bool has_just_come(const struct cluster *c, uint32_t number)
+{
+    uint64_t since_us = c->facts[number - 1].heard_since_us;
+    return since_us == 0 || env_now_us(c->env) - since_us < (uint64_t)PEER_PATIENCE_MS * 1000;
+}
+
+static unsigned other_voters(const struct cluster *c,
+                             const struct replica *r,
+                             bool (*is_able)(const struct cluster *c, uint32_t number),
+                             struct leadership_voter out_others[ENGINE_MEMBERS_MAX])
+{
+    unsigned count = 0;
+    struct engine_config config;
+    replica_config(r, &config);
+    for (unsigned i = 0; i < config.count; i++) {
+        uint64_t id = config.members[i].id;
+        uint32_t number = replica_node(id);
+        const struct map_replica *row = map_replica(c->map, replica_group(r), number);
+        if (!config.members[i].is_voter || number == c->identity.number || row == NULL ||
+            row->wish != MAP_VOTER) {
+            continue;
+        }
+        const struct node_fact *f = &c->facts[number - 1];
+        out_others[count++] = (struct leadership_voter){
+            .id = id,
+            .health = health_of(c, number, f),
+            .is_able = is_able(c, number) &&
+                       id == replica_id_placed(number, f->replica_epoch, row->placed),
+            .behind = replica_last_index(r) - replica_match(r, id),
+        };
+    }
+    return count;
+}
+
+static bool may_hand_over(const struct cluster *c, uint32_t group)
+{
+    uint64_t since_ms = c->seats[group].leads_since_ms;
+    if (cluster_has_time_to_hand_over(c)) {
+        return cluster_reaches_majority(c, group);
+    }
+    return since_ms != 0 && env_now_us(c->env) / 1000 - since_ms >= NODE_LEAD_MS_MIN;
+}
+
+static void hand_over(struct cluster *c, uint32_t group, uint64_t heir, const char *why)
+{
+    struct seat *seat = &c->seats[group];
+    if (heir == 0 || !may_hand_over(c, group)) {
+        return;
+    }
+    /* A failed handover is not retried at once. */
+    seat->leads_since_ms = env_now_us(c->env) / 1000;
+    if (replica_transfer(c->groups[group].replica, heir)) {
+        seat->heir = heir;
+        env_log(c->env,
+                ENV_LEVEL_INFO,
+                "leadership handed over group=%" PRIu32 " to=%" PRIu32 " disk=%s",
+                group,
+                replica_node(heir),
+                why);
+    }
+}
+
+/* A stopping leader takes any voter, but one that it has tried in vain last of all. */
+static void rank_for_stop(const struct cluster *c, uint32_t group, struct leadership_voter *v)
+{
+    if (v->id == c->seats[group].heir && v->health < DISK_HEALTH_SPENT) {
+        v->health = DISK_HEALTH_SPENT;
+    } else if (v->health == DISK_HEALTH_SOUND && has_just_come(c, replica_node(v->id))) {
+        v->health = DISK_HEALTH_SLOW;
+    }
+}
+
+/* Returns true if this node has just been found to lead the group. */
+static bool check_group(struct cluster *c, uint32_t group, enum disk_health own)
+{
+    static const char *const names[] =
+        {"sound", "slow", "clock_off", "leaving", "full", "spent", "stopping"};
+    struct replica *r = c->groups[group].replica;
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    bool is_stopping = own == DISK_HEALTH_STOPPING;
+    unsigned count = other_voters(c, r, is_stopping ? is_answering : has_known_disk, others);
+    replica_set_yielding(r, is_stopping || leadership_should_yield(own, others, count));
+    uint64_t *since_ms = &c->seats[group].leads_since_ms;
+    if (!replica_is_leader(r)) {
+        *since_ms = 0;
+        c->seats[group].heir = 0;
+        return false;
+    }
+    cluster_outages_note_leader(c, group, c->identity.number, replica_term(r));
+    bool is_new = *since_ms == 0;
+    *since_ms = is_new ? env_now_us(c->env) / 1000 : *since_ms;
+    for (unsigned i = 0; is_stopping && i < count; i++) {
+        rank_for_stop(c, group, &others[i]);
+    }
+    hand_over(c, group, leadership_heir(own, others, count, group), names[own]);
+    return is_new;
+}
+
+void cluster_lead_pass(struct cluster *c, uint32_t group, uint32_t number)
+{
+    struct replica *r = group < cluster_started_groups(c) ? c->groups[group].replica : NULL;
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    if (r == NULL || !replica_is_leader(r) || c->state != NODE_STATE_RUNNING ||
+        (c->snapshots != NULL && snapshots_has_group(c->snapshots, (uint16_t)group))) {
+        return;
+    }
+    for (unsigned i = other_voters(c, r, has_known_disk, others); i-- > 0;) {
+        const struct leadership_voter *v = &others[i];
+        if (replica_node(v->id) == number && v->is_able && v->health == DISK_HEALTH_SOUND &&
+            v->behind <= LEADERSHIP_BEHIND_MAX && !has_just_come(c, number)) {
+            hand_over(c, group, v->id, "sound");
+        }
+    }
+}
+
+/* A node without a replica would go on sending to a dead leader until it hears of the new one. */
+void cluster_lead_update(struct cluster *c)
+{
+    enum disk_health own = own_health(c);
+    bool has_news = false;
+    group_set_each(g, c->held) {
+        if (c->has_started_groups && !c->env->is_halted && check_group(c, g, own)) {
+            has_news = true;
+        }
+    }
+    for (uint32_t n = 1; has_news && n <= peers_last(c->peers); n++) {
+        cluster_map_tell(c, n);
+    }
+}
+
+void cluster_lead_flush(struct cluster *c)
+{
+    if (!c->has_company || c->state >= NODE_STATE_CLOSING) {
+        return;
+    }
+    bool is_due = cluster_is_stopping(c);
+    group_set_each(g, c->held) {
+        const struct replica *r = c->groups[g].replica;
+        is_due = is_due || replica_is_leader(r) != (c->seats[g].leads_since_ms != 0);
+    }
+    if (is_due) {
+        cluster_lead_update(c);
+    }
+}
+
+/* ---- what a stop waits for ------------------------------------------------------------------- */
+
+bool cluster_reaches_majority(const struct cluster *c, uint32_t group)
+{
+    const struct map_group *row = &c->map->groups[group];
+    uint32_t reached_count = 0;
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        if (r->role == MAP_VOTER && cluster_reaches(c, r->node)) {
+            reached_count++;
+        }
+    }
+    return reached_count > map_count_voters(row) / 2;
+}
+
+/* The heir may need this node's vote, so a handover ends only when the new leader is known. */
+static bool awaits_heir(const struct cluster *c, uint32_t group)
+{
+    const struct replica *r = c->groups[group].replica;
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    if (r == NULL || !cluster_reaches_majority(c, group)) {
+        return false;
+    }
+    bool lacks_leader = replica_leader(r) == 0 && !c->groups[group].is_passing;
+    if (!lacks_leader && !replica_is_leader(r)) {
+        return false;
+    }
+    unsigned count = other_voters(c, r, is_answering, others);
+    return leadership_should_yield(DISK_HEALTH_STOPPING, others, count);
+}
+
+bool cluster_lead_awaits_heirs(const struct cluster *c)
+{
+    for (uint32_t g = 0; c->has_company && g < c->group_count; g++) {
+        if (awaits_heir(c, g)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A transfer that began before the news of the stop may have that node as its target. */
+static bool group_needs(const struct cluster *c, uint32_t group, uint32_t number)
+{
+    const struct replica *r = c->groups[group].replica;
+    const struct map_replica *row = map_replica(c->map, group, number);
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    if (r == NULL || !replica_is_leader(r) || row == NULL || row->role != MAP_VOTER) {
+        return false;
+    }
+    unsigned count = other_voters(c, r, can_take_over, others);
+    return replica_is_transferring(r) || leadership_needs_stopping(others, count);
+}
+
+bool cluster_lead_needs(const struct cluster *c, uint32_t number)
+{
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        if (group_needs(c, g, number)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- the disk's pace ------------------------------------------------------------------------- */
+
+/*
+ * Returns true if `does` holds for a group that this node leads; a follower's disk delays no write.
+ * If the node is behind while the log is writing, every led group counts: none may propose, so all
+ * new writes wait for this disk.
+ */
+static bool does_any(const struct cluster *c, bool (*does)(const struct replica *r))
+{
+    bool is_held_up = c->disk->is_behind && log_wait(c->log).us > 0;
+    group_set_each(g, c->held) {
+        const struct replica *r = c->groups[g].replica;
+        if (replica_is_leader(r) && (is_held_up || does(r))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int compare_paces(const void *left, const void *right)
+{
+    uint64_t a = *(const uint64_t *)left;
+    uint64_t b = *(const uint64_t *)right;
+    return a < b ? -1 : a > b;
+}
+
+/* Returns the upper median of the other nodes' paces, or 0 if none is known. */
+static uint64_t pace_of_others(const struct cluster *c)
+{
+    uint64_t paces[LIMIT_NODES];
+    size_t count = 0;
+    for (uint32_t n = 0; n < c->map->node_count; n++) {
+        if (c->facts[n].pace_us > 0) {
+            paces[count++] = c->facts[n].pace_us;
+        }
+    }
+    qsort(paces, count, sizeof paces[0], compare_paces);
+    return count > 0 ? paces[count / 2] : 0;
+}
+
+/* Only a leader finds out that its disk is slow, so a pace that would lead to that counts too. */
+bool cluster_lead_is_fit(const struct cluster *c, uint32_t number)
+{
+    bool is_self = number == c->identity.number;
+    const struct node_fact *f = &c->facts[number - 1];
+    uint64_t pace_us = is_self ? cluster_lead_pace_us(c) : f->pace_us;
+    if (is_self ? own_health(c) != DISK_HEALTH_SOUND
+                : !has_known_disk(c, number) || health_of(c, number, f) != DISK_HEALTH_SOUND) {
+        return false;
+    }
+    return map_node(c->map, number)->health == MAP_UP &&
+           (pace_us < DISK_PACE_SLOW_US_MIN || pace_us < DISK_PACE_SLOW * pace_of_others(c));
+}
+
+static struct disk_pace_mean pace_now(const struct cluster *c)
+{
+    struct log_wait wait = log_wait(c->log);
+    return disk_pace_now(&c->disk->pace, wait.us, wait.bytes);
+}
+
+uint64_t cluster_lead_pace_us(const struct cluster *c)
+{
+    uint64_t small_us = pace_now(c).small_us;
+    bool is_known = c->log->stats.batches > 0;
+    return is_known && small_us == 0 ? 1 : small_us;
+}
+
+/*
+ * Other nodes compare our pace with theirs, so it is sent at once when it has doubled or halved,
+ * unless the disk is fast either way. Smaller changes go out with the next periodic status.
+ */
+static bool is_news(const struct cluster *c)
+{
+    uint64_t told_us = c->pace_told_us;
+    uint64_t own_us = cluster_lead_pace_us(c);
+    told_us = MAX(told_us, DISK_PACE_SOUND_US);
+    own_us = MAX(own_us, DISK_PACE_SOUND_US);
+    return own_us / 2 > told_us || told_us / 2 > own_us;
+}
+
+static void look_due(struct env_timer *timer)
+{
+    struct cluster *c = container_of(timer, struct cluster, lead_timer);
+    bool was_slow = c->disk->pace.is_slow;
+    env_timer_start(c->env, timer, DISK_PACE_LOOK_MS);
+    struct disk_pace_mean now = pace_now(c);
+    if (was_slow || does_any(c, replica_is_writing)) {
+        disk_pace_look(&c->disk->pace, does_any(c, replica_awaits_disk), &now, pace_of_others(c));
+    }
+    /* Other stopping nodes keep their majority for this one only while they hear from it. */
+    if (c->disk->pace.is_slow != was_slow || is_news(c) || c->state == NODE_STATE_DRAINING) {
+        cluster_status_broadcast(c);
+    }
+    cluster_lead_update(c);
+}
+
+void cluster_lead_start(struct cluster *c)
+{
+    c->lead_timer.cb = look_due;
+    env_timer_start(c->env, &c->lead_timer, DISK_PACE_LOOK_MS);
+}

@@ -1,0 +1,236 @@
+/*
+ * This file raises the cluster's level (base/level.h) in two steps:
+ *
+ *     all nodes understand a higher level ─► each writes it to DIR/node and reports it
+ *     all nodes have reported it ─► each group's leader records it in an entry
+ *
+ * Each step is idempotent and depends only on durable state and reported status, so any node can
+ * continue where another one stopped.
+ */
+#include <inttypes.h>
+
+#include "base/assert.h"
+#include "cluster/internal.h"
+#include "cluster/members/levels.h"
+
+/* Writes wait so long for LEVEL_TERM_FLOOR, which is less than the default request timeout. */
+#define FLOOR_WAIT_US (3000u * 1000u)
+
+void cluster_all_facts(const struct cluster *c, struct node_fact out_facts[LIMIT_NODES])
+{
+    memcpy(out_facts, c->facts, c->map->node_count * sizeof c->facts[0]);
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (!map_has_node(c->map, n)) {
+            out_facts[n - 1].level = NODE_MESSAGE_LEVEL_MAX; /* It holds no level back. */
+        }
+    }
+    levels_reached(out_facts, c->map->node_count, c->level);
+    out_facts[c->identity.number - 1] = (struct node_fact){
+        .is_heard = true,
+        .is_full = disk_is_full(c->disk),
+        .replica_epoch = c->identity.replica_epoch,
+        .level = c->identity.level,
+        .level_newest = c->options.level_newest,
+    };
+}
+
+/* ---- DIR/node -------------------------------------------------------------------------------- */
+
+static void write_run(struct env_work *work)
+{
+    struct identity_write *w = container_of(work, struct identity_write, work);
+    w->status = identity_store(w->env, w->dir, &w->identity, &w->error);
+}
+
+static void note_level(struct cluster *c, uint32_t level)
+{
+    c->identity.level = level;
+    log_set_level(c->log, level);
+    env_log(c->env,
+            ENV_LEVEL_INFO,
+            "level written level=%" PRIu32 ": an older build cannot open this directory any more",
+            level);
+    cluster_status_broadcast(c);
+}
+
+static void write_done(struct env_work *work)
+{
+    struct identity_write *w = container_of(work, struct identity_write, work);
+    struct cluster *c = container_of(w, struct cluster, identity_write);
+    w->is_under_way = false;
+    if (w->status == STATUS_NO_SPACE) {
+        reached("node: no space to write down the level"); /* The timer retries. */
+        c->map_due_us = 0;
+        return;
+    }
+    if (w->status != STATUS_OK) {
+        env_halt(c->env, "%s", w->error.text);
+        return;
+    }
+    ensure(w->identity.map == NULL || w->identity.map->epoch <= c->map->epoch);
+    identity_deinit(&c->identity);
+    c->identity.map = w->identity.map;
+    w->identity.map = NULL;
+    cluster_set_damage_hint(c);
+    if (w->identity.level > c->identity.level) {
+        note_level(c, w->identity.level);
+    }
+    if (c->state == NODE_STATE_RUNNING) {
+        c->options.update_replicas(c->options.owner);
+    }
+    cluster_level_update(c);
+}
+
+/* Writing a copy is safe, because nothing else changes the identity of a running, formed node. */
+void cluster_write_identity(struct cluster *c,
+                            const struct identity *next,
+                            void (*done)(struct env_work *work))
+{
+    struct identity_write *w = &c->identity_write;
+    ensure(!w->is_under_way);
+    ensure(next->level >= c->identity.level && next->start_number >= c->identity.start_number);
+    identity_deinit(&w->identity);
+    *w = (struct identity_write){
+        .work = {.run = write_run, .done = done},
+        .env = c->env,
+        .dir = c->options.data_dir,
+        .identity = *next,
+        .is_under_way = true,
+    };
+    w->identity.map = c->map->epoch > 0 ? map_copy(c->map) : NULL;
+    c->map_due_us = UINT64_MAX;
+    env_work_submit(c->env, &w->work);
+}
+
+/* A map is written even on a full disk, because it may let the node drop replicas. */
+static void update_identity(struct cluster *c, uint32_t level)
+{
+    const struct map *durable = c->identity.map;
+    bool has_level = level > c->identity.level && !disk_is_full(c->disk);
+    bool has_map = c->map->epoch > (durable != NULL ? durable->epoch : 0) &&
+                   env_now_us(c->env) >= c->map_due_us;
+    if (c->identity_write.is_under_way || !(has_level || has_map)) {
+        return;
+    }
+    struct identity next = c->identity;
+    next.level = has_level ? level : next.level;
+    cluster_write_identity(c, &next, write_done);
+}
+
+/* ---- groups ---------------------------------------------------------------------------------- */
+
+/* A group's level proves that all nodes confirmed it, even those that are disconnected now. */
+static uint32_t level_of_groups(const struct cluster *c)
+{
+    uint32_t highest = c->map->epoch > 0 ? LEVEL_MAP : LEVEL_FIRST;
+    group_set_each(g, c->held) {
+        const struct shard *shard = c->groups[g].shard;
+        if (shard_level(shard) > highest) {
+            highest = shard_level(shard);
+        }
+    }
+    return highest;
+}
+
+static void raise_groups(struct cluster *c)
+{
+    group_set_each(g, c->held) {
+        shard_raise_level(c->groups[g].shard, c->level);
+    }
+}
+
+uint32_t cluster_level(const struct cluster *c)
+{
+    uint32_t lowest = c->level;
+    for (uint32_t g = 0; g < c->group_count; g++) {
+        const struct shard *shard = c->groups[g].shard;
+        if (shard != NULL && !c->groups[g].is_passing && shard_level(shard) < lowest) {
+            lowest = shard_level(shard);
+        }
+    }
+    return lowest;
+}
+
+bool cluster_level_rises(const struct cluster *c)
+{
+    struct node_fact facts[LIMIT_NODES];
+    cluster_all_facts(c, facts);
+    return cluster_level(c) < levels_understood(facts, c->map->node_count);
+}
+
+/* ---- raising the level ----------------------------------------------------------------------- */
+
+/* Only connected nodes count, because one that is away may return with a newer build. */
+uint32_t cluster_level_possible(const struct cluster *c)
+{
+    uint32_t lowest = c->options.level_newest;
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (n != c->identity.number && peers_is_connected(c->peers, n) &&
+            peers_level(c->peers, n) < lowest) {
+            lowest = peers_level(c->peers, n);
+        }
+    }
+    return lowest;
+}
+
+bool cluster_lacks_level(const struct cluster *c, uint32_t level)
+{
+    bool is_new = c->identity.level == LEVEL_FIRST;
+    return (is_new ? cluster_level_possible(c) : c->identity.level) < level;
+}
+
+void cluster_level_update(struct cluster *c)
+{
+    struct node_fact facts[LIMIT_NODES];
+    if (!c->has_started_groups || c->state != NODE_STATE_RUNNING || c->env->is_halted ||
+        c->ban.reason != IDENTITY_BAN_NONE) {
+        return;
+    }
+    cluster_all_facts(c, facts);
+    uint32_t confirmed = levels_confirmed(facts, c->map->node_count);
+    uint32_t applied = level_of_groups(c);
+    confirmed = MAX(confirmed, applied);
+    if (confirmed > c->level) {
+        env_log(c->env, ENV_LEVEL_INFO, "level confirmed level=%" PRIu32, confirmed);
+        c->level = confirmed;
+        cluster_status_broadcast(c);
+    }
+    server_set_level(c->server, c->level, cluster_level_possible(c));
+    raise_groups(c);
+    update_identity(c, levels_understood(facts, c->map->node_count));
+}
+
+uint32_t cluster_level_holders(const struct cluster *c, uint32_t out_nodes[LIMIT_NODES])
+{
+    struct node_fact facts[LIMIT_NODES];
+    uint32_t count = 0;
+    cluster_all_facts(c, facts);
+    for (uint32_t n = 0; n < c->map->node_count; n++) {
+        if (levels_holds_back(&facts[n], c->options.level_newest)) {
+            out_nodes[count++] = n + 1;
+        }
+    }
+    return count;
+}
+
+/*
+ * A node that starts below LEVEL_TERM_FLOOR may have been restored from a backup, and would repeat
+ * its tokens until the level has risen. That needs all nodes, and one may never come, so the wait
+ * ends, once for all groups. A rolling upgrade must not pause, and a full disk takes no level.
+ */
+bool cluster_awaits_floor(struct cluster *c)
+{
+    if (c->options.level_newest < LEVEL_TERM_FLOOR || c->has_met_older_build) {
+        return false;
+    }
+    for (uint32_t n = 1; n <= c->map->node_count; n++) {
+        if (cluster_is_disk_full(c, n)) {
+            return false;
+        }
+    }
+    uint64_t now_us = env_now_us(c->env);
+    if (c->floor_due_us == 0) {
+        c->floor_due_us = now_us + FLOOR_WAIT_US;
+    }
+    return now_us < c->floor_due_us;
+}

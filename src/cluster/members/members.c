@@ -1,0 +1,139 @@
+#include "cluster/members/members.h"
+
+#include "base/assert.h"
+#include "placement/map_edit.h"
+#include "placement/planner.h"
+
+/* Returns the member that this replica of the map stands for, of the highest epoch, or NULL. */
+static const struct engine_member *member_of(const struct engine_config *config,
+                                             const struct map_replica *r)
+{
+    const struct engine_member *newest = NULL;
+    for (const struct engine_member *m = config->members; m < config->members + config->count;
+         m++) {
+        bool is_it = replica_node(m->id) == r->node && replica_placed(m->id) == r->placed;
+        newest = is_it && (newest == NULL || m->id > newest->id) ? m : newest;
+    }
+    return newest;
+}
+
+/*
+ * Returns the replica's id with the highest known replica epoch, or 0 if none is known. That
+ * happens if a leader removed the old replica and then died. The next leader must not guess an
+ * epoch; it waits for the node's status.
+ */
+static uint64_t newest_of(const struct engine_config *now,
+                          const struct map_replica *r,
+                          const struct node_fact *facts)
+{
+    const struct node_fact *fact = &facts[r->node - 1];
+    const struct engine_member *m = member_of(now, r);
+    uint64_t heard =
+        fact->is_heard ? replica_id_placed(r->node, fact->replica_epoch, r->placed) : 0;
+    return m != NULL && m->id > heard ? m->id : heard;
+}
+
+static enum map_role role_of(const struct engine_config *config, uint64_t id)
+{
+    for (unsigned i = 0; i < config->count; i++) {
+        if (config->members[i].id == id) {
+            return config->members[i].is_voter ? MAP_VOTER : MAP_LEARNER;
+        }
+    }
+    return MAP_NONE;
+}
+
+/*
+ * No voter gives way to a replica whose id is not even known yet (MOVE-9). Nor does it if the
+ * planner, which learns roles late, has let it go for one that was then lost.
+ */
+bool node_members_wished(const struct engine_config *now,
+                         const struct map_group *row,
+                         bool is_forced,
+                         const struct node_fact *facts,
+                         struct members_wish *out_wish)
+{
+    uint64_t ids[MAP_REPLICAS_MAX];
+    bool lacks_voter = false;
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < row->count; i++) {
+        ids[i] = newest_of(now, &row->replicas[i], facts);
+        lacks_voter = lacks_voter || (ids[i] == 0 && row->replicas[i].wish == MAP_VOTER);
+        voters += row->replicas[i].wish == MAP_VOTER ? 1 : 0;
+    }
+    if (lacks_voter) {
+        reached("node: a node is no member, and was not heard yet");
+    }
+    lacks_voter = lacks_voter || (voters < PLANNER_COPIES && !is_forced);
+    bool differs = false;
+    *out_wish = (struct members_wish){0};
+    for (enum map_role role = MAP_VOTER; role > MAP_NONE; role--) {
+        for (uint32_t i = 0; i < row->count; i++) {
+            bool stays = lacks_voter && role_of(now, ids[i]) == MAP_VOTER;
+            if (ids[i] != 0 && (stays ? MAP_VOTER : row->replicas[i].wish) == role) {
+                out_wish->ids[out_wish->count++] = ids[i];
+                out_wish->voters += role == MAP_VOTER ? 1 : 0;
+                differs = differs || role_of(now, ids[i]) != role;
+            }
+        }
+    }
+    return differs || now->count != out_wish->count;
+}
+
+bool node_members_are_newer(const struct engine_config *now, uint32_t map_epoch)
+{
+    for (unsigned i = 0; i < now->count; i++) {
+        if (replica_placed(now->members[i].id) > map_epoch) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void node_members_observe(const struct engine_config *now,
+                          enum member_condition (*condition_of)(void *ctx, uint64_t id),
+                          void *ctx,
+                          struct map_group *row)
+{
+    for (uint32_t i = row->count; i-- > 0;) {
+        struct map_replica *r = &row->replicas[i];
+        const struct engine_member *m = member_of(now, r);
+        if (m == NULL && r->wish == MAP_NONE) {
+            map_forget_replica(row, r);
+        } else if (m == NULL) {
+            r->role = MAP_NONE;
+        } else if (m->is_voter || r->role != MAP_NONE ||
+                   condition_of(ctx, m->id) == MEMBER_CURRENT) {
+            r->role = role_of(now, m->id);
+        }
+    }
+}
+
+bool node_members_are_placed(const struct engine_config *now,
+                             const struct map_group *row,
+                             uint64_t id)
+{
+    bool is_placed = now->count == row->count && role_of(now, id) != MAP_NONE;
+    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
+        const struct engine_member *m = member_of(now, r);
+        is_placed = is_placed && m != NULL && r->role == r->wish && role_of(now, m->id) == r->wish;
+    }
+    return is_placed;
+}
+
+bool node_members_have_space(const struct engine_config *now,
+                             const bool *is_full,
+                             unsigned node_count)
+{
+    unsigned voters = 0;
+    unsigned with_space = 0;
+    for (unsigned i = 0; i < now->count; i++) {
+        if (now->members[i].is_voter) {
+            uint32_t number = replica_node(now->members[i].id);
+            bool is_known = number > 0 && number <= node_count;
+            voters++;
+            with_space += is_known && is_full[number - 1] ? 0 : 1;
+        }
+    }
+    return voters == 0 || with_space > voters / 2;
+}

@@ -1,0 +1,42 @@
+/* These pure functions compare a group's configuration with the map and the nodes' status. */
+#ifndef CLUSTER_MEMBERS_MEMBERS_H
+#define CLUSTER_MEMBERS_MEMBERS_H
+
+#include "cluster/reports/status_message.h"
+#include "consensus/replica.h"
+#include "placement/map.h"
+
+/*
+ * Computes the desired replica ids, each with the higher of the replica epoch in facts[node - 1]
+ * and the one in the configuration. A node that has not reported yet is not added. Returns false if
+ * the configuration is as desired. is_forced is the result of map_is_forced.
+ */
+bool node_members_wished(const struct engine_config *now,
+                         const struct map_group *row,
+                         bool is_forced,
+                         const struct node_fact *facts,
+                         struct members_wish *out_wish);
+/* Returns true if the configuration has a replica that only a later map than this one has placed.
+ */
+bool node_members_are_newer(const struct engine_config *now, uint32_t map_epoch);
+/*
+ * Sets the roles in a row as a leader with this applied configuration sees them, and takes out the
+ * replicas that have left.
+ */
+void node_members_observe(const struct engine_config *now,
+                          enum member_condition (*condition_of)(void *ctx, uint64_t id),
+                          void *ctx,
+                          struct map_group *row);
+/* Returns true if the configuration has this id, and it and the row's roles are all as wished. */
+bool node_members_are_placed(const struct engine_config *now,
+                             const struct map_group *row,
+                             uint64_t id);
+/*
+ * Returns true if a majority of the voters has disk space, or if there are no voters. is_full has
+ * node_count elements, indexed by node number - 1.
+ */
+bool node_members_have_space(const struct engine_config *now,
+                             const bool *is_full,
+                             unsigned node_count);
+
+#endif
