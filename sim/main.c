@@ -147,7 +147,7 @@ static int command_run(const struct arguments *a)
         r.deals_failed,
         r.orphans,
         r.orphans_us / MS_US,
-        r.ghosts,
+        r.dying_clients,
         r.slow_reads,
         r.slow_reads_write_us / MS_US,
         r.large,
@@ -276,8 +276,8 @@ static void print_suite_line(uint64_t seed, const struct run_result *r)
 
 /* This many runs may, by chance, miss the event that their plan is meant to cause. */
 #define IN_VAIN_MAX(runs) (1 + (runs) / 20)
-/* A suite of this many seeds must include ghosts, slow reads and follower reads. */
-#define SEEDS_WITH_GHOSTS 20u
+/* A suite of this many seeds must include dying clients, slow reads and follower reads. */
+#define SEEDS_WITH_DYING_CLIENTS 20u
 /* A suite of this many seeds must include large values. */
 #define SEEDS_WITH_LARGE 100u
 
@@ -305,8 +305,8 @@ struct summary {
     uint64_t orphans;
     uint64_t orphans_us_max;
     uint64_t with_deals; /* runs with lists and a bank */
-    uint64_t ghosts;
-    uint64_t with_ghosts;
+    uint64_t dying_clients;
+    uint64_t with_dying_clients;
     uint64_t with_slow_reads;
     uint64_t slow_reads_write_us_max;
     uint64_t with_large; /* runs with enough large operations amid faults */
@@ -357,8 +357,8 @@ static void summary_add(struct summary *s, const struct run_result *r)
     s->deals_changed += r->deals_changed;
     s->deals_failed += r->deals_failed;
     s->orphans += r->orphans;
-    s->ghosts += r->ghosts;
-    s->with_ghosts += r->ghosts > 0 ? 1 : 0;
+    s->dying_clients += r->dying_clients;
+    s->with_dying_clients += r->dying_clients > 0 ? 1 : 0;
     s->with_large += r->large >= LARGE_MIN && r->large_faults > 0 ? 1 : 0;
     s->with_heavy += r->heavy > 0 ? 1 : 0;
     if (r->heavy_write_us > s->heavy_write_us_max) {
@@ -576,13 +576,14 @@ static void summary_print_contents(const struct summary *s)
     (void)printf("\n");
 }
 
-/* Returns false if the suite is large enough to need a ghost but had none. */
-static bool summary_print_ghosts(const struct summary *s, const struct arguments *a)
+/* Returns false if the suite is large enough to need a dying client but had none. */
+static bool summary_print_dying_clients(const struct summary *s, const struct arguments *a)
 {
     (void)printf("clients that died in the middle of a pipeline: %" PRIu64 " in %" PRIu64 " runs\n",
-                 s->ghosts,
-                 s->with_ghosts);
-    return s->with_ghosts > 0 || a->plan != PLAN_KIND_COUNT || a->count < SEEDS_WITH_GHOSTS;
+                 s->dying_clients,
+                 s->with_dying_clients);
+    return s->with_dying_clients > 0 || a->plan != PLAN_KIND_COUNT ||
+           a->count < SEEDS_WITH_DYING_CLIENTS;
 }
 
 /* Returns false if the suite is large enough to need slow reads but had none. */
@@ -591,7 +592,8 @@ static bool summary_print_slow_reads(const struct summary *s, const struct argum
     (void)printf("rows slow to read: in %" PRIu64 " runs; longest write meanwhile ms=%" PRIu64 "\n",
                  s->with_slow_reads,
                  s->slow_reads_write_us_max / MS_US);
-    return s->with_slow_reads > 0 || a->plan != PLAN_KIND_COUNT || a->count < SEEDS_WITH_GHOSTS;
+    return s->with_slow_reads > 0 || a->plan != PLAN_KIND_COUNT ||
+           a->count < SEEDS_WITH_DYING_CLIENTS;
 }
 
 /* Returns false if the suite is large enough to need large values but had none. */
@@ -612,7 +614,8 @@ static bool summary_print_followed(const struct summary *s, const struct argumen
     (void)printf("reads answered by followers: %" PRIu64 "; in %" PRIu64 " runs with faults\n",
                  s->followed,
                  s->with_followed);
-    return s->with_followed > 0 || a->plan != PLAN_KIND_COUNT || a->count < SEEDS_WITH_GHOSTS;
+    return s->with_followed > 0 || a->plan != PLAN_KIND_COUNT ||
+           a->count < SEEDS_WITH_DYING_CLIENTS;
 }
 
 /* With hash_only, each line holds just a seed and its hash, for comparing two builds. */
@@ -651,11 +654,11 @@ static int command_suite(const struct arguments *a, bool hash_only)
         summary_print_disks(&summary);
         summary_print_deals(&summary);
         summary_print_contents(&summary);
-        bool has_ghosts = summary_print_ghosts(&summary, a);
+        bool has_dying_clients = summary_print_dying_clients(&summary, a);
         bool has_slow_reads = summary_print_slow_reads(&summary, a);
         bool has_large = summary_print_large(&summary, a);
         bool has_followed = summary_print_followed(&summary, a);
-        bool is_in_vain = !has_ghosts || !has_slow_reads || !has_large || !has_followed ||
+        bool is_in_vain = !has_dying_clients || !has_slow_reads || !has_large || !has_followed ||
                           summary.in_vain > IN_VAIN_MAX(a->count);
         if (is_in_vain) {
             (void)printf("FAIL too many runs in vain\n");

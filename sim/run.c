@@ -88,10 +88,10 @@ static bool is_idle(const struct run *r)
     bool is_lost = !is_cluster(r) && r->nodes[0].has_refused;
     return is_lost ||
            (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
-            ghosts_is_idle(&r->ghosts) && writers_is_idle(&r->writers) &&
+            dying_clients_is_idle(&r->dying_clients) && writers_is_idle(&r->writers) &&
             fields_are_idle(&r->fields) && times_are_idle(&r->times) && large_is_idle(&r->large) &&
-            objects_is_idle(&r->objects) && tenants_is_idle(&r->tenants) &&
-            bearers_are_idle(&r->bearers) && subscribers_are_idle(&r->subscribers) &&
+            objects_is_idle(&r->objects) && lock_clients_is_idle(&r->lock_clients) &&
+            acl_clients_are_idle(&r->acl_clients) && subscribers_are_idle(&r->subscribers) &&
             cache_is_idle(&r->cache) && znodes_are_idle(&r->znodes));
 }
 
@@ -115,9 +115,9 @@ static bool are_znodes_at_rest(const struct run *r)
     return znodes_are_at_rest(&r->znodes);
 }
 
-static bool are_tenants_gone(const struct run *r)
+static bool are_lock_clients_gone(const struct run *r)
 {
-    return tenants_are_gone(&r->tenants);
+    return lock_clients_are_gone(&r->lock_clients);
 }
 
 static bool is_all_down(const struct run *r)
@@ -178,10 +178,11 @@ static bool has_risen(const struct run *r)
 /* Waits for the replicas to converge. The check is expensive, so it runs only at intervals. */
 static bool settle(struct run *r)
 {
-    /* A snapshot that began while the glut's keys existed carries them all, at the plan's rate. */
-    uint64_t glut_us =
-        r->glut.bytes_most * (r->plan.nodes - 1) * SECOND_US / r->plan.env.snapshot_rate;
-    uint64_t until_us = r->world.now_us + ANSWER_PATIENCE_US + glut_us;
+    /* A snapshot that began while the disk-full check's keys existed carries them all, at the
+     * plan's rate. */
+    uint64_t disk_filler_us =
+        r->disk_filler.bytes_most * (r->plan.nodes - 1) * SECOND_US / r->plan.env.snapshot_rate;
+    uint64_t until_us = r->world.now_us + ANSWER_PATIENCE_US + disk_filler_us;
     while (is_running(r) && r->world.now_us < until_us) {
         if (watch_is_settled(&r->watch, r->plan.env.log_segments + LOG_SLACK)) {
             return true;
@@ -213,7 +214,7 @@ static bool are_chores_done(const struct run *r)
 
 static bool is_freed(const struct run *r)
 {
-    return r->glut.state == GLUT_IDLE;
+    return r->disk_filler.state == DISK_FILLER_IDLE;
 }
 
 static bool is_read(const struct run *r)
@@ -466,7 +467,7 @@ static void heal(struct run *r)
 {
     failover_stop(&r->failover);
     orphans_stop(&r->orphans);
-    ghosts_stop(&r->ghosts);
+    dying_clients_stop(&r->dying_clients);
     writers_stop(&r->writers);
     large_stop(&r->large);
     expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
@@ -491,8 +492,8 @@ static void heal(struct run *r)
     fields_drain(&r->fields);
     cache_drain(&r->cache);
     znodes_drain(&r->znodes);
-    tenants_drain(&r->tenants);
-    bearers_drain(&r->bearers);
+    lock_clients_drain(&r->lock_clients);
+    acl_clients_drain(&r->acl_clients);
     subscribers_drain(&r->subscribers);
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
     if (r->plan.kind == PLAN_SPREAD) {
@@ -508,7 +509,7 @@ static void heal(struct run *r)
     times_stop(&r->times);
     expect(r, are_streams_idle, ANSWER_PATIENCE_US, "a reader of streams does not give up");
     expect(r, are_znodes_at_rest, REPAIR_PATIENCE_US, "a session or a znode outlives its time");
-    expect(r, are_tenants_gone, LEASES_PATIENCE_US, "a lease outlives its client");
+    expect(r, are_lock_clients_gone, LEASES_PATIENCE_US, "a lease outlives its client");
 }
 
 static void check_open_conns(struct run *r)
@@ -532,8 +533,8 @@ static void read_all(struct run *r, unsigned node, const char *what)
     objects_read_all(&r->objects, node);
     waiters_read_all(&r->waiters, node);
     streams_read_all(&r->streams, node);
-    tenants_read_all(&r->tenants, node);
-    bearers_read_all(&r->bearers, node);
+    lock_clients_read_all(&r->lock_clients, node);
+    acl_clients_read_all(&r->acl_clients, node);
     cache_read_all(&r->cache, node);
     znodes_read_all(&r->znodes, node);
     expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
@@ -574,7 +575,7 @@ static void fill_and_free(struct run *r)
     for (unsigned round = 0; round < (r->plan.is_shortened ? 1 : 3) && is_running(r); round++) {
         unsigned node = (unsigned)prng_below(&r->prng, r->plan.nodes);
         unsigned some = 1 + (unsigned)prng_below(&r->prng, r->plan.nodes);
-        glut_start(&r->glut, node, round < 2 ? r->plan.nodes : some, round == 1);
+        disk_filler_start(&r->disk_filler, node, round < 2 ? r->plan.nodes : some, round == 1);
         expect(r, is_freed, FREE_PATIENCE_US, "disks that are full are not freed");
     }
     compare(r, false);
@@ -710,7 +711,7 @@ void run_phases(struct run *r)
     form(r);
     workload_start(&r->workload);
     deals_start(&r->deals);
-    ghosts_start(&r->ghosts);
+    dying_clients_start(&r->dying_clients);
     writers_start(&r->writers);
     large_start(&r->large);
     objects_start(&r->objects);
@@ -719,8 +720,8 @@ void run_phases(struct run *r)
     fields_start(&r->fields);
     cache_start(&r->cache);
     znodes_start(&r->znodes);
-    tenants_start(&r->tenants);
-    bearers_start(&r->bearers);
+    lock_clients_start(&r->lock_clients);
+    acl_clients_start(&r->acl_clients);
     subscribers_start(&r->subscribers);
     if (r->plan.admin.is_on) {
         change_members(r);
@@ -753,7 +754,7 @@ void run_phases(struct run *r)
     if (r->plan.kind == PLAN_FULL) {
         fill_and_free(r);
     } else if (r->plan.kind == PLAN_BACKUPS) {
-        r->network.lock_seen = NULL; /* The ledger knows only the tenants' locks. */
+        r->network.lock_seen = NULL; /* The ledger knows only the lock clients' locks. */
         backups_finish(&r->backups);
         expect(r, are_backups_idle, 2 * OPERATIONS_PATIENCE_US, "the last backup does not end");
         return; /* It is the new cluster that is restarted. */

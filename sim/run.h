@@ -27,13 +27,13 @@ enum run_content {
     RUN_REMOVED,
     RUN_RENAMED,
     RUN_SNAPSHOTTED, /* A node with pages has received a snapshot. */
-    RUN_SETS,        /* This and the next count the dealers' appends and reads. */
+    RUN_SETS,        /* This and the next count the transaction clients' appends and reads. */
     RUN_SORTED_SETS,
     RUN_PAGED_SETS, /* The keeper has worked on sets or sorted sets with pages. */
     RUN_SORTS,      /* SORT has read contended keys that it found through a pattern. */
     RUN_NOTES,      /* Scripts have stored what the clock and chance gave them. */
     RUN_TRANSFERS,
-    RUN_LOADED,          /* The dealers have called loaded scripts and functions. */
+    RUN_LOADED,          /* The transaction clients have called loaded scripts and functions. */
     RUN_LISTINGS_IN_ONE, /* Scripts have used whole databases, with one group or with sixteen. */
     RUN_LISTINGS_IN_SIXTEEN,
     RUN_SERVED, /* Blocking pops have got elements. The next three count only beside this. */
@@ -57,7 +57,7 @@ enum run_content {
     RUN_LOCKS,  /* Locks were granted, renewed and released. The rest counts only beside this. */
     RUN_FENCED, /* Fenced writes have taken effect, and one was refused. */
     RUN_EXPIRED,
-    RUN_CLOCK_JUMPS, /* This and the next three are those of enum tenants_trouble. */
+    RUN_CLOCK_JUMPS, /* This and the next three are those of enum lock_clients_trouble. */
     RUN_PAUSES,
     RUN_PARTITIONS,
     RUN_RESTARTS_OF_ALL,
@@ -166,7 +166,7 @@ struct run_result {
     uint64_t deals_sums;          /* reads of the bank's total */
     uint64_t orphans;             /* transactions left by dead gateways (PLAN_GATEWAYS) */
     uint64_t orphans_us;          /* the longest time to resolve them */
-    uint64_t ghosts;              /* clients that died in the middle of their pipelines */
+    uint64_t dying_clients;       /* clients that died in the middle of their pipelines */
     uint64_t locks;               /* grants, renewals and releases */
     uint64_t fenced_writes;       /* those that took effect */
     uint64_t slow_reads;          /* reads answered during the slow-read check */

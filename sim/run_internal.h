@@ -29,12 +29,12 @@ struct run {
     struct watch watch;
     struct faults faults;
     struct failover failover;
-    struct glut glut;
+    struct disk_filler disk_filler;
     struct deals deals;
     struct orphans orphans;
     struct deaths deaths;
     struct carriers carriers;
-    struct ghosts ghosts;
+    struct dying_clients dying_clients;
     struct writers writers;
     struct slow_reads slow_reads;
     struct large large;
@@ -46,8 +46,8 @@ struct run {
     struct times times;
     struct cache cache;
     struct znodes znodes;
-    struct tenants tenants;
-    struct bearers bearers;
+    struct lock_clients lock_clients;
+    struct acl_clients acl_clients;
     struct subscribers subscribers;
     struct backups backups;
     struct restorer restorer;

@@ -46,8 +46,8 @@ static void on_turned(void *owner, struct sim_env *e)
 static void on_lock_seen(void *owner, const struct lock_notice *notice)
 {
     struct run *r = owner;
-    if (r->plan.tenants.is_on) {
-        tenants_see(&r->tenants, notice);
+    if (r->plan.lock_clients.is_on) {
+        lock_clients_see(&r->lock_clients, notice);
     }
 }
 
@@ -78,7 +78,7 @@ static void make_plan(struct run *r, enum plan_kind forced)
     bool has_splits = forced == PLAN_SPLITS;
     uint64_t seed = r->world.seed + (has_splits ? SPLITS_SEED_SHIFT : 0);
     plan_init(&r->plan, seed, &r->prng, has_splits ? plan_base_of_splits(r->world.seed) : forced);
-    plan_add_tenants(&r->plan, seed, forced != PLAN_KIND_COUNT);
+    plan_add_lock_clients(&r->plan, seed, forced != PLAN_KIND_COUNT);
     plan_add_cache(&r->plan, seed);
     plan_add_splits(&r->plan, seed, &r->prng, has_splits);
 }
@@ -110,14 +110,14 @@ static void run_init(struct run *r)
     deals_init(&r->deals, &r->workload, &plan->deals);
     r->deals.sent = on_deal_sent;
     r->deals.owner = r;
-    unsigned clients = r->workload.client_count + r->deals.dealer_count + plan->znodes.clients;
+    unsigned clients = r->workload.client_count + r->deals.txn_client_count + plan->znodes.clients;
     faults_init(&r->faults, &r->network, &r->watch, clients, &plan->faults);
     failover_init(&r->failover, &r->network, &r->watch);
-    glut_init(&r->glut, &r->network);
+    disk_filler_init(&r->disk_filler, &r->network);
     orphans_init(&r->orphans, &r->network, &r->watch, &r->deals);
     deaths_init(&r->deaths, &r->network);
     carriers_init(&r->carriers, &r->faults);
-    ghosts_init(&r->ghosts, &r->network, &plan->ghosts);
+    dying_clients_init(&r->dying_clients, &r->network, &plan->dying_clients);
     writers_init(&r->writers, &r->network, plan->has_writers);
     slow_reads_init(&r->slow_reads, &r->network);
     large_init(&r->large, &r->workload, plan->has_large);
@@ -128,8 +128,8 @@ static void run_init(struct run *r)
     times_init(&r->times, &r->workload, plan->kind == PLAN_CLOCKS);
     cache_init(&r->cache, &r->workload, &plan->cache);
     znodes_init(&r->znodes, &r->workload, &r->faults, &plan->znodes);
-    tenants_init(&r->tenants, &r->workload, &r->faults, &plan->tenants);
-    bearers_init(&r->bearers, &r->workload, &plan->bearers);
+    lock_clients_init(&r->lock_clients, &r->workload, &r->faults, &plan->lock_clients);
+    acl_clients_init(&r->acl_clients, &r->workload, &plan->acl_clients);
     subscribers_init(&r->subscribers, &r->workload, &plan->subscribers);
     heavy_init(&r->heavy, &r->network, plan->env.groups);
     admin_init(&r->admin, &r->workload, &r->watch, &plan->admin);
@@ -163,14 +163,14 @@ static void run_deinit(struct run *r)
     times_deinit(&r->times);
     cache_deinit(&r->cache);
     znodes_deinit(&r->znodes);
-    tenants_deinit(&r->tenants);
-    bearers_deinit(&r->bearers);
+    lock_clients_deinit(&r->lock_clients);
+    acl_clients_deinit(&r->acl_clients);
     subscribers_deinit(&r->subscribers);
     heavy_deinit(&r->heavy);
     failover_deinit(&r->failover);
-    glut_deinit(&r->glut);
+    disk_filler_deinit(&r->disk_filler);
     watch_deinit(&r->watch);
-    ghosts_deinit(&r->ghosts);
+    dying_clients_deinit(&r->dying_clients);
     writers_deinit(&r->writers);
     deals_deinit(&r->deals);
     workload_deinit(&r->workload);
@@ -235,7 +235,7 @@ static void note_spreading(const struct run *r, bool out_contains[RUN_CONTENT_CO
 
 static void note_locks(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
 {
-    const struct tenants *t = &r->tenants;
+    const struct lock_clients *t = &r->lock_clients;
     if (tally_is_contained(&t->done)) {
         out_contains[RUN_LOCKS] = true;
         out_contains[RUN_FENCED] = tally_is_contained(&t->written) && t->fences.fenced > 0;
@@ -254,9 +254,9 @@ static void note_clocks(const struct run *r, bool out_contains[RUN_CONTENT_COUNT
 
 static void note_users(const struct run *r, bool out_contains[RUN_CONTENT_COUNT])
 {
-    if (tally_is_contained(&r->bearers.done)) {
+    if (tally_is_contained(&r->acl_clients.done)) {
         out_contains[RUN_USERS] = true;
-        out_contains[RUN_DENIED] = tally_is_contained(&r->bearers.refused);
+        out_contains[RUN_DENIED] = tally_is_contained(&r->acl_clients.refused);
     }
 }
 
@@ -433,9 +433,9 @@ static struct run_result run_result(const struct run *r)
         .deals_sums = r->deals.sums,
         .orphans = r->orphans.found,
         .orphans_us = r->orphans.longest_us,
-        .ghosts = r->ghosts.rounds,
-        .locks = r->tenants.done.done,
-        .fenced_writes = r->tenants.written.done,
+        .dying_clients = r->dying_clients.rounds,
+        .locks = r->lock_clients.done.done,
+        .fenced_writes = r->lock_clients.written.done,
         .slow_reads = r->slow_reads.reads,
         .slow_reads_write_us = r->slow_reads.longest_us,
         .large = r->large.done,

@@ -13,7 +13,7 @@
 #include "sim/checkers/linearizability.h"
 
 #define PIPELINE_KEYS 24u
-/* The databases from this number on belong to the shelf (clients/txn/ask.c) and the glut
+/* The databases from this number on belong to the shelf (clients/txn/ask.c) and the disk-full check
  * (clients/disk_filler.c). */
 #define PIPELINE_DATABASES 14u
 #define PIPELINE_PENDING_MAX 256u

@@ -140,7 +140,7 @@ static bool may_be_noticed(const struct handouts *h, const struct call *c, uint6
 
 /* Returns whether the call may, without saying so, have popped what was pushed at that time. */
 static bool may_have_popped(const struct handouts *h,
-                            const struct weather *weather,
+                            const struct fault_free *fault_free,
                             const struct call *c,
                             uint64_t pushed_us)
 {
@@ -152,12 +152,12 @@ static bool may_have_popped(const struct handouts *h,
     }
     uint64_t over_us = sim_conn_over_us(c->conn);
     return may_be_noticed(h, c, over_us) &&
-           pushed_us <= weather_fair_for(weather, over_us, PROMPT_US);
+           pushed_us <= fault_free_for(fault_free, over_us, PROMPT_US);
 }
 
 /* The elements that are missing from this one on need as many pops that can have taken them. */
 static void check_missing(const struct handouts *h,
-                          const struct weather *weather,
+                          const struct fault_free *fault_free,
                           uint32_t element,
                           uint32_t key)
 {
@@ -168,7 +168,8 @@ static void check_missing(const struct handouts *h,
     }
     for (uint32_t i = 0; i < call_count(h) && excused < missing; i++) {
         const struct call *c = call_at(h, i);
-        if (call_has_key(c, key) && may_have_popped(h, weather, c, push_of(h, element)->sent_us)) {
+        if (call_has_key(c, key) &&
+            may_have_popped(h, fault_free, c, push_of(h, element)->sent_us)) {
             excused += c->count;
         }
     }
@@ -181,7 +182,9 @@ static void check_missing(const struct handouts *h,
     }
 }
 
-static void check_element(const struct handouts *h, const struct weather *weather, uint32_t element)
+static void check_element(const struct handouts *h,
+                          const struct fault_free *fault_free,
+                          uint32_t element)
 {
     const struct element *e = element_at(h, element);
     uint32_t taker = e->stays[0].taker;
@@ -190,7 +193,7 @@ static void check_element(const struct handouts *h, const struct weather *weathe
             fail(h, e->stays[i].taker, "gets the refused", element);
         }
         if (is_missing(h, element, e->stays[i].key)) {
-            check_missing(h, weather, element, e->stays[i].key);
+            check_missing(h, fault_free, element, e->stays[i].key);
         }
     }
     if (is_seen_moved(e) && taker != NOBODY && !call_is_move(call_at(h, taker))) {
@@ -212,7 +215,7 @@ static bool is_nil(const struct call *c)
 }
 
 static void check_beside(const struct handouts *h,
-                         const struct weather *weather,
+                         const struct fault_free *fault_free,
                          const struct call *c,
                          uint32_t element,
                          const struct stay *stay)
@@ -227,35 +230,37 @@ static void check_beside(const struct handouts *h,
     }
     uint64_t from_us = MAX(there_us, c->sent_us);
     uint64_t to_us = MIN(waited_until_us(c), taker->ended_us);
-    if (from_us + PROMPT_US < to_us && weather_fair_for(weather, from_us, PROMPT_US) < to_us) {
+    if (from_us + PROMPT_US < to_us && fault_free_for(fault_free, from_us, PROMPT_US) < to_us) {
         fail(h, c->number, "sleeps beside", element);
     }
 }
 
 static void check_timeout(const struct handouts *h,
-                          const struct weather *weather,
+                          const struct fault_free *fault_free,
                           const struct call *c)
 {
     uint64_t due_us = c->sent_us + c->timeout_ms * MS_US;
     if (is_nil(c) && (c->timeout_ms == 0 || c->ended_us + EARLY_US < due_us)) {
         world_fail(h->world, "call %" PRIu32 " is told nil before its time is up", c->number);
     }
-    if (c->timeout_ms > 0 && weather_fair_for(weather, due_us, PROMPT_US) < waited_until_us(c)) {
+    if (c->timeout_ms > 0 && fault_free_for(fault_free, due_us, PROMPT_US) < waited_until_us(c)) {
         world_fail(h->world, "call %" PRIu32 " sleeps on after its time is up", c->number);
     }
 }
 
-static void check_pop(const struct handouts *h, const struct weather *weather, const struct call *c)
+static void check_pop(const struct handouts *h,
+                      const struct fault_free *fault_free,
+                      const struct call *c)
 {
     if (call_is_blocking(c)) {
-        check_timeout(h, weather, c);
+        check_timeout(h, fault_free, c);
     }
     if (!is_nil(c) && c->sent_us + PROMPT_US > c->ended_us) {
         return;
     }
     for (uint32_t element = 0; element < element_count(h); element++) {
         for (unsigned i = 0; i < c->key_count; i++) {
-            check_beside(h, weather, c, element, stay_in(h, element, c->keys[i]));
+            check_beside(h, fault_free, c, element, stay_in(h, element, c->keys[i]));
         }
     }
 }
@@ -283,16 +288,16 @@ static void check_priority(const struct handouts *h, const struct stay *taken)
     }
 }
 
-void handouts_check(const struct handouts *h, const struct weather *weather)
+void handouts_check(const struct handouts *h, const struct fault_free *fault_free)
 {
     for (uint32_t i = 0; i < element_count(h); i++) {
-        check_element(h, weather, i);
+        check_element(h, fault_free, i);
         check_priority(h, &element_at(h, i)->stays[0]);
         check_priority(h, &element_at(h, i)->stays[1]);
     }
     for (uint32_t i = 0; i < call_count(h); i++) {
         if (call_is_pop(call_at(h, i))) {
-            check_pop(h, weather, call_at(h, i));
+            check_pop(h, fault_free, call_at(h, i));
         }
     }
 }

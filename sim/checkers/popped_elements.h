@@ -7,11 +7,11 @@
 
 #include "sim/checkers/tally.h"
 #include "sim/clients/blocking/calls.h"
-#include "sim/faults/calm_spans.h"
+#include "sim/faults/fault_free.h"
 
 /*
- * In fair weather, a pop is over within this time. It may first have to wait for the locks of a
- * gateway that has died.
+ * In a fault-free period, a pop is over within this time. It may first have to wait for the locks
+ * of a gateway that has died.
  */
 #define PROMPT_US (3 * SECOND_US)
 
@@ -31,6 +31,6 @@ void handouts_begin(struct handouts *h, struct call *c);
 /* Records a call that has ended. The haul is NULL unless its fate is FATE_TOLD. */
 void handouts_end(struct handouts *h, const struct call *c, const struct haul *haul);
 /* Judges the whole run. All calls must have ended, and each key must have been read once. */
-void handouts_check(const struct handouts *h, const struct weather *weather);
+void handouts_check(const struct handouts *h, const struct fault_free *fault_free);
 
 #endif

@@ -194,7 +194,7 @@ static void check_left_out(const struct stream_history *h,
 }
 
 static void check_sleep(const struct stream_history *h,
-                        const struct weather *weather,
+                        const struct fault_free *fault_free,
                         const struct entries_read *r,
                         const struct added_entry *e)
 {
@@ -203,16 +203,16 @@ static void check_sleep(const struct stream_history *h,
     if (r->group != STREAM_NO_GROUP) {
         to_us = MIN(to_us, e->deliveries[r->group].given_us);
     }
-    if (from_us + WAKE_US < to_us && weather_fair_for(weather, from_us, WAKE_US) < to_us) {
+    if (from_us + WAKE_US < to_us && fault_free_for(fault_free, from_us, WAKE_US) < to_us) {
         fail_read(h, r, "sleeps beside an entry");
     }
 }
 
 static void check_read(const struct stream_history *h,
-                       const struct weather *weather,
+                       const struct fault_free *fault_free,
                        const struct entries_read *r)
 {
-    uint64_t begun_us = weather_fair_for(weather, r->sent_us, WAKE_US);
+    uint64_t begun_us = fault_free_for(fault_free, r->sent_us, WAKE_US);
     unsigned covered = 0;
     for (uint32_t i = 0; i < entry_count(h); i++) {
         const struct added_entry *e = &entries_of(h)[i];
@@ -222,7 +222,7 @@ static void check_read(const struct stream_history *h,
         bool is_covered = e->id >= r->first && e->id <= r->last;
         covered += is_covered ? 1 : 0;
         if (is_wanted(r, e, begun_us)) {
-            check_sleep(h, weather, r, e);
+            check_sleep(h, fault_free, r, e);
             if (r->is_told && !is_covered) {
                 check_left_out(h, r, e);
             }
@@ -235,14 +235,14 @@ static void check_read(const struct stream_history *h,
         fail_read(h, r, "is told nil before its time is up");
     }
     /* The time runs from when the gateway reads the command, which a fault may delay. */
-    uint64_t read_us = weather_fair_for(weather, r->sent_us, 0);
+    uint64_t read_us = fault_free_for(fault_free, r->sent_us, 0);
     if (r->timeout_ms > 0 && read_us != UINT64_MAX &&
-        weather_fair_for(weather, read_us + r->timeout_ms * MS_US, WAKE_US) < waited_until_us(r)) {
+        fault_free_for(fault_free, read_us + r->timeout_ms * MS_US, WAKE_US) < waited_until_us(r)) {
         fail_read(h, r, "sleeps on after its time is up");
     }
 }
 
-void stream_history_check(struct stream_history *h, const struct weather *weather)
+void stream_history_check(struct stream_history *h, const struct fault_free *fault_free)
 {
     const struct entries_read *reads = (const void *)h->reads.data;
     for (uint32_t i = 0; i < entry_count(h); i++) {
@@ -250,6 +250,6 @@ void stream_history_check(struct stream_history *h, const struct weather *weathe
         check_entry(h, &entries_of(h)[i]);
     }
     for (size_t i = 0; i < h->reads.size / sizeof reads[0]; i++) {
-        check_read(h, weather, &reads[i]);
+        check_read(h, fault_free, &reads[i]);
     }
 }

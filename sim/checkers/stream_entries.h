@@ -5,7 +5,7 @@
 #ifndef SIM_CHECKERS_STREAM_ENTRIES_H
 #define SIM_CHECKERS_STREAM_ENTRIES_H
 
-#include "sim/faults/calm_spans.h"
+#include "sim/faults/fault_free.h"
 
 #define STREAM_KEYS 3u
 #define STREAM_GROUPS 2u
@@ -77,6 +77,6 @@ void stream_history_see(struct stream_history *h, struct added_entry *e, unsigne
 void stream_history_give(struct stream_history *h, struct added_entry *e, struct entries_read *r);
 void stream_history_end_read(struct stream_history *h, const struct entries_read *r);
 /* All groups must have read to the end, and their pending entries must be marked. */
-void stream_history_check(struct stream_history *h, const struct weather *weather);
+void stream_history_check(struct stream_history *h, const struct fault_free *fault_free);
 
 #endif

@@ -9,7 +9,7 @@
 #include "protocol/resp_reply.h"
 #include "sim/clients/values.h"
 
-#define GLUT_CLIENT (SIM_CLIENTS_MAX - 1)
+#define DISK_FILLER_CLIENT (SIM_CLIENTS_MAX - 1)
 #define DATABASE "15" /* no other client flushes it or counts its keys */
 #define VALUE_BYTES (8u * KIB)
 #define KEYS_MAX 1500u /* more than the disks have room for */
@@ -20,15 +20,15 @@
 /* This much of a disk is left free beyond three times the reserve, which an idle node wants. */
 #define ROOM_BYTES ((uint64_t)MIB)
 
-static void ask(struct glut *g);
+static void ask(struct disk_filler *g);
 
-void glut_init(struct glut *g, struct sim_network *network)
+void disk_filler_init(struct disk_filler *g, struct sim_network *network)
 {
-    *g = (struct glut){.world = network->world, .network = network};
+    *g = (struct disk_filler){.world = network->world, .network = network};
     buf_init(&g->input, 64u * KIB);
 }
 
-void glut_deinit(struct glut *g)
+void disk_filler_deinit(struct disk_filler *g)
 {
     buf_deinit(&g->input);
 }
@@ -45,13 +45,13 @@ static void put_words(struct buf *out, const char *first, const char *second, co
     }
 }
 
-static void put_command(const struct glut *g, struct buf *out)
+static void put_command(const struct disk_filler *g, struct buf *out)
 {
     char key[24];
     char value[VALUE_BYTES + 1];
     memset(value, 'x', VALUE_BYTES);
     value[VALUE_BYTES] = 0;
-    bool is_deleting = g->state == GLUT_FREEING;
+    bool is_deleting = g->state == DISK_FILLER_FREEING;
     (void)snprintf(key, sizeof key, "glut%u", is_deleting ? g->keys - 1 : g->keys);
     if (!g->is_selected) {
         put_words(out, "SELECT", DATABASE, NULL);
@@ -66,10 +66,10 @@ static void put_command(const struct glut *g, struct buf *out)
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-static void finish(struct glut *g)
+static void finish(struct disk_filler *g)
 {
     world_trace(g->world, "full disks take writes again");
-    g->state = GLUT_IDLE;
+    g->state = DISK_FILLER_IDLE;
     g->rounds++;
     sim_conn_hangup(g->conn);
     g->conn = NULL;
@@ -85,7 +85,7 @@ static void fire_ask(void *owner, void *item, uint64_t tag)
     ask(owner);
 }
 
-static void take_filling(struct glut *g, bool is_ok)
+static void take_filling(struct disk_filler *g, bool is_ok)
 {
     if (!is_ok && g->keys == 0) {
         world_schedule(g->world, RETRY_US, fire_ask, g, NULL, 0); /* still full from last round */
@@ -99,14 +99,14 @@ static void take_filling(struct glut *g, bool is_ok)
         world_fail(g->world, "full disks take all that comes");
     } else if (!is_ok || is_enough) {
         world_trace(g->world, "disks are full with %u keys of one client", g->keys);
-        g->state = GLUT_FREEING;
+        g->state = DISK_FILLER_FREEING;
         g->since_us = g->world->now_us;
     }
     ask(g);
 }
 
 /* A disk can fill completely here: the writes between two space checks may exceed the reserve. */
-static bool has_no_room(const struct glut *g)
+static bool has_no_room(const struct disk_filler *g)
 {
     for (unsigned i = 0; i < g->network->machine_count; i++) {
         if (sim_env_has_no_room(g->network->machines[i])) {
@@ -120,12 +120,12 @@ static bool has_no_room(const struct glut *g)
  * A burst of writes may have used up the reserve for deletions. A refused deletion is therefore
  * retried, but it must succeed soon.
  */
-static void take_freeing(struct glut *g, struct bytes error)
+static void take_freeing(struct disk_filler *g, struct bytes error)
 {
     if (error.size == 0) {
         g->keys = g->is_flushed ? 0 : g->keys - 1;
         g->since_us = g->world->now_us;
-        g->state = g->keys == 0 ? GLUT_WAITING : GLUT_FREEING;
+        g->state = g->keys == 0 ? DISK_FILLER_WAITING : DISK_FILLER_FREEING;
         ask(g);
     } else if (g->world->now_us - g->since_us <= PATIENCE_US) {
         world_schedule(g->world, RETRY_US, fire_ask, g, NULL, 0);
@@ -140,7 +140,7 @@ static void take_freeing(struct glut *g, struct bytes error)
     }
 }
 
-static void take_waiting(struct glut *g, bool is_ok)
+static void take_waiting(struct disk_filler *g, bool is_ok)
 {
     if (is_ok) {
         finish(g);
@@ -154,7 +154,7 @@ static void take_waiting(struct glut *g, bool is_ok)
     }
 }
 
-static void take_reply(struct glut *g, const struct resp_value *value)
+static void take_reply(struct disk_filler *g, const struct resp_value *value)
 {
     bool is_error = value->type == RESP_TYPE_ERROR;
     if (!g->is_selected) {
@@ -163,23 +163,23 @@ static void take_reply(struct glut *g, const struct resp_value *value)
         return;
     }
     switch (g->state) {
-    case GLUT_FILLING:
+    case DISK_FILLER_FILLING:
         take_filling(g, !is_error);
         return;
-    case GLUT_FREEING:
+    case DISK_FILLER_FREEING:
         take_freeing(g, is_error ? value->text : bytes_of("", 0));
         return;
-    case GLUT_WAITING:
+    case DISK_FILLER_WAITING:
         take_waiting(g, !is_error);
         return;
-    case GLUT_IDLE:
+    case DISK_FILLER_IDLE:
         return;
     }
 }
 
 /* ---- the connection -------------------------------------------------------------------------- */
 
-static void ask(struct glut *g)
+static void ask(struct disk_filler *g)
 {
     struct buf out;
     buf_init(&out, COMMAND_BYTES_MAX);
@@ -195,7 +195,7 @@ static void on_connected(void *owner)
 
 static void on_read(void *owner, struct bytes bytes)
 {
-    struct glut *g = owner;
+    struct disk_filler *g = owner;
     buf_append_bytes(&g->input, bytes);
     struct bytes rest = buf_bytes(&g->input);
     struct resp_value value = {0};
@@ -210,7 +210,7 @@ static void on_read(void *owner, struct bytes bytes)
 
 static void on_ended(void *owner)
 {
-    struct glut *g = owner;
+    struct disk_filler *g = owner;
     g->conn = NULL;
     world_fail(g->world, "a connection ends on full disks");
 }
@@ -221,22 +221,22 @@ static const struct sim_client_events events = {
     .ended = on_ended,
 };
 
-void glut_start(struct glut *g, unsigned node, unsigned disks, bool is_flushed)
+void disk_filler_start(struct disk_filler *g, unsigned node, unsigned disks, bool is_flushed)
 {
     unsigned count = g->network->machine_count;
-    ensure(g->state == GLUT_IDLE);
+    ensure(g->state == DISK_FILLER_IDLE);
     for (unsigned i = 0; i < disks; i++) {
         struct sim_env *e = g->network->machines[(node + i) % count];
         sim_env_crowd(e, 3 * e->options.disk_reserve + ROOM_BYTES);
     }
-    g->state = GLUT_FILLING;
+    g->state = DISK_FILLER_FILLING;
     g->keys = 0;
     g->is_selected = false;
     g->is_flushed = is_flushed;
     g->may_fit = disks < count;
     buf_clear(&g->input, SIZE_MAX);
     g->conn = sim_connect(g->network,
-                          sim_host_of_client(GLUT_CLIENT),
+                          sim_host_of_client(DISK_FILLER_CLIENT),
                           g->network->machines[node]->addresses[SIM_PORT_CLIENT],
                           &events,
                           g);

@@ -9,15 +9,15 @@
 #include "sim/machine/env.h"
 #include "sim/machine/network.h"
 
-enum glut_state {
-    GLUT_IDLE,
-    GLUT_FILLING,
-    GLUT_FREEING,
-    GLUT_WAITING, /* waiting for a write to succeed */
+enum disk_filler_state {
+    DISK_FILLER_IDLE,
+    DISK_FILLER_FILLING,
+    DISK_FILLER_FREEING,
+    DISK_FILLER_WAITING, /* waiting for a write to succeed */
 };
 
-struct glut {
-    enum glut_state state; /* read only */
+struct disk_filler {
+    enum disk_filler_state state; /* read only */
     uint64_t rounds;
     uint64_t bytes_most; /* the most data that existed at once */
     /* private */
@@ -32,12 +32,12 @@ struct glut {
     uint64_t since_us; /* time of the last deletion, or when deleting began */
 };
 
-void glut_init(struct glut *g, struct sim_network *network);
-void glut_deinit(struct glut *g);
+void disk_filler_init(struct disk_filler *g, struct sim_network *network);
+void disk_filler_deinit(struct disk_filler *g);
 /*
  * Starts a round through `node` that fills the disks of `disks` machines, beginning with that
  * node's. All nodes must be up and otherwise idle.
  */
-void glut_start(struct glut *g, unsigned node, unsigned disks, bool is_flushed);
+void disk_filler_start(struct disk_filler *g, unsigned node, unsigned disks, bool is_flushed);
 
 #endif

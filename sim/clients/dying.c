@@ -11,8 +11,8 @@
 #include "sim/clients/values.h"
 #include "sim/machine/env.h"
 
-#define PURPOSE_GHOSTS 905u
-#define GHOSTS_CLIENT (SIM_CLIENTS_MAX - 1)
+#define PURPOSE_DYING_CLIENTS 905u
+#define DYING_CLIENTS_CLIENT (SIM_CLIENTS_MAX - 1)
 #define INPUT_BYTES_MAX (1u * MIB)
 #define NAME_BYTES 32
 #define GAP_US_MAX (3 * SECOND_US)
@@ -24,27 +24,29 @@
 #define WRITES_MAX 300u
 #define REPLIES_MAX 120u
 
-static void ask(struct ghosts *g);
+static void ask(struct dying_clients *g);
 
 /* ---- rounds ---------------------------------------------------------------------------------- */
 
 static void fire_round(void *owner, void *item, uint64_t tag);
 
-static void schedule(struct ghosts *g, uint64_t us_max, void (*fire)(void *, void *, uint64_t))
+static void schedule(struct dying_clients *g,
+                     uint64_t us_max,
+                     void (*fire)(void *, void *, uint64_t))
 {
     g->life++;
     world_schedule(g->world, prng_between(&g->prng, 1, us_max), fire, g, NULL, g->life);
 }
 
-static void end_round(struct ghosts *g)
+static void end_round(struct dying_clients *g)
 {
-    g->phase = GHOSTS_RESTING;
+    g->phase = DYING_CLIENTS_RESTING;
     g->conn = NULL;
     schedule(g, GAP_US_MAX, fire_round);
 }
 
 /* Returns true if no write of the pipeline can have timed out yet, so none can arrive late. */
-static bool is_in_time(const struct ghosts *g)
+static bool is_in_time(const struct dying_clients *g)
 {
     uint64_t timeout_ms = g->options.request_timeout_ms;
     timeout_ms = timeout_ms > 0 ? timeout_ms : ROUTER_REQUEST_TIMEOUT_MS_DEFAULT;
@@ -53,17 +55,17 @@ static bool is_in_time(const struct ghosts *g)
 
 static void fire_ask(void *owner, void *item, uint64_t tag)
 {
-    struct ghosts *g = owner;
+    struct dying_clients *g = owner;
     (void)item;
     if (tag == g->life) {
-        g->phase = g->phase == GHOSTS_WAITING ? GHOSTS_LOOKING_AGAIN : g->phase;
+        g->phase = g->phase == DYING_CLIENTS_WAITING ? DYING_CLIENTS_LOOKING_AGAIN : g->phase;
         ask(g);
     }
 }
 
 static void fire_look(void *owner, void *item, uint64_t tag)
 {
-    struct ghosts *g = owner;
+    struct dying_clients *g = owner;
     (void)item;
     if (tag != g->life) {
         return;
@@ -73,12 +75,12 @@ static void fire_look(void *owner, void *item, uint64_t tag)
     } else if (!sim_conn_is_noticed(g->conn)) {
         schedule(g, LOOK_US, fire_look);
     } else {
-        g->phase = GHOSTS_LOOKING;
+        g->phase = DYING_CLIENTS_LOOKING;
         ask(g);
     }
 }
 
-static void die(struct ghosts *g)
+static void die(struct dying_clients *g)
 {
     bool is_reset = prng_chance(&g->prng, 500);
     world_trace(g->world, "ghost %u dies %s", g->round, is_reset ? "by a reset" : "silently");
@@ -87,15 +89,15 @@ static void die(struct ghosts *g)
     } else {
         sim_conn_hangup(g->conn); /* the node's next reply causes a reset */
     }
-    g->phase = GHOSTS_DEAD;
+    g->phase = DYING_CLIENTS_DEAD;
     schedule(g, LOOK_US, fire_look);
 }
 
-static void judge(struct ghosts *g, int64_t last)
+static void judge(struct dying_clients *g, int64_t last)
 {
-    if (g->phase == GHOSTS_LOOKING) {
+    if (g->phase == DYING_CLIENTS_LOOKING) {
         g->seen = last;
-        g->phase = GHOSTS_WAITING;
+        g->phase = DYING_CLIENTS_WAITING;
         schedule(g, WAIT_US_MAX, fire_ask);
         return;
     }
@@ -118,12 +120,12 @@ static void judge(struct ghosts *g, int64_t last)
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-static void print_name(const struct ghosts *g, unsigned place, char out_name[NAME_BYTES])
+static void print_name(const struct dying_clients *g, unsigned place, char out_name[NAME_BYTES])
 {
     (void)snprintf(out_name, NAME_BYTES, "ghost%u:%u", g->round, place);
 }
 
-static uint32_t group_of(const struct ghosts *g, unsigned place)
+static uint32_t group_of(const struct dying_clients *g, unsigned place)
 {
     char name[NAME_BYTES];
     print_name(g, place, name);
@@ -131,7 +133,7 @@ static uint32_t group_of(const struct ghosts *g, unsigned place)
 }
 
 /* Picks a second key, in another group than the first if there are several groups. */
-static unsigned other_place(const struct ghosts *g)
+static unsigned other_place(const struct dying_clients *g)
 {
     unsigned place = 1;
     while (g->options.groups > 1 && group_of(g, place) == group_of(g, 0)) {
@@ -149,7 +151,7 @@ static void put(struct buf *out, unsigned count, const char *const words[])
 }
 
 /* Appends a write of a random form, then a read of all keys, which ends the router's run. */
-static void put_write(struct ghosts *g, int64_t number, struct buf *out)
+static void put_write(struct dying_clients *g, int64_t number, struct buf *out)
 {
     char name[NAME_BYTES];
     char other[NAME_BYTES];
@@ -179,10 +181,10 @@ static void put_write(struct ghosts *g, int64_t number, struct buf *out)
 
 static void on_connected(void *owner)
 {
-    struct ghosts *g = owner;
+    struct dying_clients *g = owner;
     struct buf out;
     buf_init(&out, INPUT_BYTES_MAX);
-    if (g->phase == GHOSTS_PIPELINING) {
+    if (g->phase == DYING_CLIENTS_PIPELINING) {
         for (int64_t i = 1; i <= g->write_count; i++) {
             put_write(g, i, &out);
         }
@@ -203,14 +205,14 @@ static void on_connected(void *owner)
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-static void ask_again(struct ghosts *g)
+static void ask_again(struct dying_clients *g)
 {
     g->conn = NULL;
     schedule(g, TRY_US_MAX, fire_ask);
 }
 
 /* A refused write leaves a gap in the numbers, so the round is abandoned. */
-static void pipeline_told(struct ghosts *g)
+static void pipeline_told(struct dying_clients *g)
 {
     size_t size = 0;
     while (resp_reply_size(buf_bytes(&g->input), &size) == STATUS_OK) {
@@ -228,7 +230,7 @@ static void pipeline_told(struct ghosts *g)
     }
 }
 
-static void look_told(struct ghosts *g)
+static void look_told(struct dying_clients *g)
 {
     struct bytes rest = buf_bytes(&g->input);
     struct resp_value v = {0};
@@ -251,9 +253,9 @@ static void look_told(struct ghosts *g)
 
 static void on_read(void *owner, struct bytes bytes)
 {
-    struct ghosts *g = owner;
+    struct dying_clients *g = owner;
     buf_append_bytes(&g->input, bytes);
-    if (g->phase == GHOSTS_PIPELINING) {
+    if (g->phase == DYING_CLIENTS_PIPELINING) {
         pipeline_told(g);
     } else {
         look_told(g);
@@ -262,15 +264,15 @@ static void on_read(void *owner, struct bytes bytes)
 
 static void on_ended(void *owner)
 {
-    struct ghosts *g = owner;
-    if (g->phase == GHOSTS_PIPELINING) {
+    struct dying_clients *g = owner;
+    if (g->phase == DYING_CLIENTS_PIPELINING) {
         end_round(g);
     } else {
         ask_again(g);
     }
 }
 
-static const struct sim_client_events ghost_events = {
+static const struct sim_client_events dying_client_events = {
     .connected = on_connected,
     .read = on_read,
     .ended = on_ended,
@@ -278,7 +280,7 @@ static const struct sim_client_events ghost_events = {
 
 static void fire_no_answer(void *owner, void *item, uint64_t tag)
 {
-    struct ghosts *g = owner;
+    struct dying_clients *g = owner;
     (void)item;
     if (tag == g->life) {
         sim_conn_hangup(g->conn);
@@ -287,70 +289,70 @@ static void fire_no_answer(void *owner, void *item, uint64_t tag)
 }
 
 /* Connects to a random node. */
-static void ask(struct ghosts *g)
+static void ask(struct dying_clients *g)
 {
     struct sim_network *n = g->network;
     const struct sim_env *node = n->machines[prng_below(&g->prng, n->machine_count)];
     buf_clear(&g->input, 0);
     g->conn = sim_connect(n,
-                          sim_host_of_client(GHOSTS_CLIENT),
+                          sim_host_of_client(DYING_CLIENTS_CLIENT),
                           node->addresses[SIM_PORT_CLIENT],
-                          &ghost_events,
+                          &dying_client_events,
                           g);
     g->life++;
-    if (g->phase != GHOSTS_PIPELINING) {
+    if (g->phase != DYING_CLIENTS_PIPELINING) {
         world_schedule(g->world, ANSWER_US, fire_no_answer, g, NULL, g->life);
     }
 }
 
 static void fire_round(void *owner, void *item, uint64_t tag)
 {
-    struct ghosts *g = owner;
+    struct dying_clients *g = owner;
     (void)item;
     if (tag != g->life || g->is_stopping) {
         return;
     }
     g->round++;
-    g->phase = GHOSTS_PIPELINING;
+    g->phase = DYING_CLIENTS_PIPELINING;
     g->write_count = (int64_t)prng_between(&g->prng, WRITES_MIN, WRITES_MAX);
-    g->replies_left = (unsigned)prng_between(&g->prng, GHOSTS_REPLIES_MIN, REPLIES_MAX);
+    g->replies_left = (unsigned)prng_between(&g->prng, DYING_CLIENTS_REPLIES_MIN, REPLIES_MAX);
     ask(g);
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-void ghosts_init(struct ghosts *g,
-                 struct sim_network *network,
-                 const struct ghosts_options *options)
+void dying_clients_init(struct dying_clients *g,
+                        struct sim_network *network,
+                        const struct dying_clients_options *options)
 {
-    *g = (struct ghosts){
+    *g = (struct dying_clients){
         .world = network->world,
         .network = network,
         .options = *options,
     };
-    g->prng = world_prng(g->world, PURPOSE_GHOSTS);
+    g->prng = world_prng(g->world, PURPOSE_DYING_CLIENTS);
     buf_init(&g->input, INPUT_BYTES_MAX);
 }
 
-void ghosts_deinit(struct ghosts *g)
+void dying_clients_deinit(struct dying_clients *g)
 {
     buf_deinit(&g->input);
-    *g = (struct ghosts){0};
+    *g = (struct dying_clients){0};
 }
 
-void ghosts_start(struct ghosts *g)
+void dying_clients_start(struct dying_clients *g)
 {
     if (g->options.is_on) {
         schedule(g, GAP_US_MAX, fire_round);
     }
 }
 
-void ghosts_stop(struct ghosts *g)
+void dying_clients_stop(struct dying_clients *g)
 {
     g->is_stopping = true;
 }
 
-bool ghosts_is_idle(const struct ghosts *g)
+bool dying_clients_is_idle(const struct dying_clients *g)
 {
-    return g->phase == GHOSTS_RESTING;
+    return g->phase == DYING_CLIENTS_RESTING;
 }

@@ -1,5 +1,5 @@
 /*
- * Checks that a dead client's pipeline stops. A ghost is a client that dies in the middle of a long
+ * Checks that a dead client's pipeline stops. Each of these clients dies in the middle of a long
  * pipeline. Once its node has noticed, none of its commands may start. The router sends each of
  * these writes on its own, so at most one was in flight, and only that one may still take effect.
  */
@@ -9,31 +9,31 @@
 #include "sim/machine/network.h"
 
 /* A client receives at least this many replies before it dies. */
-#define GHOSTS_REPLIES_MIN 20u
+#define DYING_CLIENTS_REPLIES_MIN 20u
 
-struct ghosts_options {
+struct dying_clients_options {
     bool is_on;
     uint32_t groups;
     uint32_t request_timeout_ms; /* 0 means the node's default */
 };
 
-enum ghosts_phase {
-    GHOSTS_RESTING,
-    GHOSTS_PIPELINING,
-    GHOSTS_DEAD,    /* waiting for the node to notice the death */
-    GHOSTS_LOOKING, /* another client reads what the pipeline wrote */
-    GHOSTS_WAITING, /* giving the pipeline time to continue wrongly */
-    GHOSTS_LOOKING_AGAIN,
+enum dying_clients_phase {
+    DYING_CLIENTS_RESTING,
+    DYING_CLIENTS_PIPELINING,
+    DYING_CLIENTS_DEAD,    /* waiting for the node to notice the death */
+    DYING_CLIENTS_LOOKING, /* another client reads what the pipeline wrote */
+    DYING_CLIENTS_WAITING, /* giving the pipeline time to continue wrongly */
+    DYING_CLIENTS_LOOKING_AGAIN,
 };
 
-struct ghosts {
+struct dying_clients {
     struct world *world;
     struct sim_network *network;
-    struct ghosts_options options;
+    struct dying_clients_options options;
     uint64_t rounds; /* clients that died with their pipeline partly executed */
     /* private */
     struct prng prng;
-    enum ghosts_phase phase;
+    enum dying_clients_phase phase;
     bool is_stopping;
     struct sim_conn *conn; /* the live client's, or the dead one's until it is noticed */
     struct buf input;
@@ -45,13 +45,13 @@ struct ghosts {
     int64_t seen;          /* the last write that the first read saw */
 };
 
-void ghosts_init(struct ghosts *g,
-                 struct sim_network *network,
-                 const struct ghosts_options *options);
-void ghosts_deinit(struct ghosts *g);
-void ghosts_start(struct ghosts *g);
+void dying_clients_init(struct dying_clients *g,
+                        struct sim_network *network,
+                        const struct dying_clients_options *options);
+void dying_clients_deinit(struct dying_clients *g);
+void dying_clients_start(struct dying_clients *g);
 /* Starts no more rounds. The current one finishes once a node answers. */
-void ghosts_stop(struct ghosts *g);
-bool ghosts_is_idle(const struct ghosts *g);
+void dying_clients_stop(struct dying_clients *g);
+bool dying_clients_is_idle(const struct dying_clients *g);
 
 #endif

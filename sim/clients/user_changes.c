@@ -1,4 +1,4 @@
-/* Each warden has a user of its own, so their changes race only for the next version. */
+/* Each ACL admin has a user of its own, so their changes race only for the next version. */
 #include "base/level.h"
 #include "sim/clients/users.h"
 
@@ -12,7 +12,7 @@ const char *ban_command(unsigned ban)
     return commands[ban];
 }
 
-static bool has_level(struct bearers *b)
+static bool has_level(struct acl_clients *b)
 {
     const struct sim_network *n = b->workload->network;
     unsigned count = 0;
@@ -26,7 +26,7 @@ static bool has_level(struct bearers *b)
 /* ---- asking ---------------------------------------------------------------------------------- */
 
 /* Only a new user is given whole, so a change that gets lost shows in all later ones. */
-static void add_change(struct warden *w, struct grant *next, unsigned number)
+static void add_change(struct acl_admin *w, struct grant *next, unsigned number)
 {
     unsigned u = w->user;
     uint64_t choice = prng_below(&w->prng, 10);
@@ -59,9 +59,9 @@ static void add_change(struct warden *w, struct grant *next, unsigned number)
 }
 
 /* A change in doubt may take effect at any time, so its user is never changed again. */
-static bool find_user(struct warden *w)
+static bool find_user(struct acl_admin *w)
 {
-    struct bearers *b = w->all;
+    struct acl_clients *b = w->all;
     const struct grantee *g = &b->users[w->user];
     if (g->count < GRANTS_CHANGES_MAX && grantee_last(g)->acknowledged_us != GRANTS_NEVER) {
         return true;
@@ -75,18 +75,18 @@ static bool find_user(struct warden *w)
 
 static void fire_act(void *owner, void *item, uint64_t tag)
 {
-    struct warden *w = owner;
-    struct bearers *b = w->all;
+    struct acl_admin *w = owner;
+    struct acl_clients *b = w->all;
     (void)item;
     (void)tag;
     if (b->is_draining || !find_user(w)) {
         return;
     }
     if (!has_level(b)) {
-        warden_act_later(w, RETRY_US);
+        acl_admin_act_later(w, RETRY_US);
         return;
     }
-    w->is_banning = w == b->wardens && b->ban_count < BANS &&
+    w->is_banning = w == b->acl_admins && b->ban_count < BANS &&
                     (b->ban_count == 0 || prng_chance(&w->prng, BAN_PER_MILLE));
     if (w->is_banning) {
         asker_add(&w->asker, "ACL SETUSER default -%s", ban_command(b->ban_count));
@@ -101,16 +101,16 @@ static void fire_act(void *owner, void *item, uint64_t tag)
     asker_send(&w->asker, PATIENCE_US);
 }
 
-void warden_act_later(struct warden *w, uint64_t us)
+void acl_admin_act_later(struct acl_admin *w, uint64_t us)
 {
     world_schedule(w->all->workload->world, 1 + us, fire_act, w, NULL, 0);
 }
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-static void acknowledge(struct warden *w)
+static void acknowledge(struct acl_admin *w)
 {
-    struct bearers *b = w->all;
+    struct acl_clients *b = w->all;
     const struct sim_network *n = b->workload->network;
     struct grantee *g = &b->users[w->user];
     for (unsigned i = 0; b->changes.done == 0 && i < n->machine_count; i++) {
@@ -126,7 +126,7 @@ static void acknowledge(struct warden *w)
 
 static void on_done(void *owner, enum fate fate, struct bytes replies)
 {
-    struct warden *w = owner;
+    struct acl_admin *w = owner;
     struct resp_value v = asker_take(&replies);
     if (fate == FATE_TOLD && v.type == RESP_TYPE_ERROR) {
         fate = asker_fate_of_error(&w->asker, &v);
@@ -140,12 +140,12 @@ static void on_done(void *owner, enum fate fate, struct bytes replies)
     }
     asker_hang_up(&w->asker);
     uint64_t gap_us = fate == FATE_TOLD ? w->all->options.change_gap_us_max : 2 * RETRY_US;
-    warden_act_later(w, prng_below(&w->prng, gap_us));
+    acl_admin_act_later(w, prng_below(&w->prng, gap_us));
 }
 
-void warden_init(struct warden *w, struct bearers *all, uint64_t purpose)
+void acl_admin_init(struct acl_admin *w, struct acl_clients *all, uint64_t purpose)
 {
-    *w = (struct warden){.all = all, .user = all->user_count++};
+    *w = (struct acl_admin){.all = all, .user = all->user_count++};
     w->prng = world_prng(all->workload->world, purpose);
     asker_init(&w->asker, all->workload, purpose + 1, on_done, w);
 }

@@ -2,54 +2,54 @@
 
 #include "sim/clients/values.h"
 
-#define PURPOSE_BEARERS 1100u /* Each warden and each bearer has two purposes. */
+#define PURPOSE_ACL_CLIENTS 1100u /* Each ACL admin and each ACL client has two purposes. */
 #define PATIENCE_US (6 * SECOND_US)
 #define RETRY_US (50 * MS_US)
 #define POP_MS_MAX 3000u
 /* A transaction may stay open for longer than a revocation takes. */
 #define OPEN_US_MAX (2 * GRANTS_GRACE_US)
-#define RECENT 4u /* Bearers try the passwords and keys of so many changes. */
+#define RECENT 4u /* ACL clients try the passwords and keys of so many changes. */
 
-static void act_later(struct bearer *c, uint64_t us_max);
+static void act_later(struct acl_client *c, uint64_t us_max);
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-static const struct grant *pick_grant(struct bearer *c)
+static const struct grant *pick_grant(struct acl_client *c)
 {
     const struct grantee *g = &c->all->users[c->user];
     unsigned recent = MIN(g->count, RECENT);
     return grantee_last(g) - (prng_chance(&c->prng, 500) ? 0 : prng_below(&c->prng, recent));
 }
 
-static void add_auth(struct bearer *c, const struct grant *grant)
+static void add_auth(struct acl_client *c, const struct grant *grant)
 {
-    c->verb = BEARER_AUTH;
+    c->verb = ACL_CLIENT_AUTH;
     c->need = (struct need){NEED_PASSWORD, 0, grant->password};
     asker_hang_up(&c->asker);
     asker_add(&c->asker, "AUTH u%u p%u", c->user, grant->password);
 }
 
-static void add_banned(struct bearer *c, unsigned ban)
+static void add_banned(struct acl_client *c, unsigned ban)
 {
-    c->verb = BEARER_BANNED;
+    c->verb = ACL_CLIENT_BANNED;
     c->need.number = ban;
     asker_hang_up(&c->asker);
     asker_add(&c->asker, "%s nothing", ban_command(ban));
 }
 
 /* A script declares only the key that its user keeps, so that it has to be checked as it runs. */
-static void add_command(struct bearer *c, enum bearer_verb verb, struct need need)
+static void add_command(struct acl_client *c, enum acl_client_verb verb, struct need need)
 {
     const char *name = need.kind == NEED_READ ? "LLEN" : "RPUSH";
     const char *rest = need.kind == NEED_READ ? "" : " x";
     unsigned u = c->user;
     c->verb = verb;
     c->need = need;
-    if (verb == BEARER_POP) {
+    if (verb == ACL_CLIENT_POP) {
         double seconds = (double)prng_between(&c->prng, 1, POP_MS_MAX) / 1000;
         c->need.kind = NEED_WRITE;
         asker_add(&c->asker, "BLPOP {u%u}k%u %.3f", u, need.number, seconds);
-    } else if (verb == BEARER_SCRIPT) {
+    } else if (verb == ACL_CLIENT_SCRIPT) {
         asker_add(&c->asker,
                   "EVAL return(redis.call(unpack(ARGV))) 1 {u%u}k0 %s {u%u}k%u%s",
                   u,
@@ -58,28 +58,28 @@ static void add_command(struct bearer *c, enum bearer_verb verb, struct need nee
                   need.number,
                   rest);
     } else {
-        if (verb == BEARER_QUEUE) {
+        if (verb == ACL_CLIENT_QUEUE) {
             asker_add(&c->asker, "MULTI");
         }
         asker_add(&c->asker, "%s {u%u}k%u%s", name, u, need.number, rest);
     }
 }
 
-static void add_any_command(struct bearer *c)
+static void add_any_command(struct acl_client *c)
 {
     uint64_t choice = prng_below(&c->prng, 20);
-    enum bearer_verb verb = choice < 11 ? BEARER_DIRECT : BEARER_SCRIPT;
+    enum acl_client_verb verb = choice < 11 ? ACL_CLIENT_DIRECT : ACL_CLIENT_SCRIPT;
     struct need need = {.life = c->life, .number = pick_grant(c)->key};
     need.kind = prng_chance(&c->prng, 500) ? NEED_READ : NEED_WRITE;
     need.number = prng_chance(&c->prng, 200) ? GRANTS_KEPT_KEY : need.number;
-    add_command(c, choice == 0 ? BEARER_POP : choice < 3 ? BEARER_QUEUE : verb, need);
+    add_command(c, choice == 0 ? ACL_CLIENT_POP : choice < 3 ? ACL_CLIENT_QUEUE : verb, need);
 }
 
-static void add_any(struct bearer *c)
+static void add_any(struct acl_client *c)
 {
-    struct bearers *b = c->all;
+    struct acl_clients *b = c->all;
     if (c->is_multi) {
-        c->verb = BEARER_EXEC;
+        c->verb = ACL_CLIENT_EXEC;
         asker_add(&c->asker, "EXEC");
         return;
     }
@@ -88,7 +88,7 @@ static void add_any(struct bearer *c)
         return;
     }
     c->life = 0;
-    c->user = b->wardens[prng_below(&c->prng, WARDENS)].user;
+    c->user = b->acl_admins[prng_below(&c->prng, ACL_ADMINS)].user;
     if (b->ban_count > 0 && prng_chance(&c->prng, 300)) {
         add_banned(c, (unsigned)prng_below(&c->prng, b->ban_count));
     } else {
@@ -98,9 +98,9 @@ static void add_any(struct bearer *c)
 }
 
 /* The last step is the ban. Before it, each user takes one step, or two if it exists. */
-static void add_last_read(struct bearer *c)
+static void add_last_read(struct acl_client *c)
 {
-    struct bearers *b = c->all;
+    struct acl_clients *b = c->all;
     c->user = b->steps_left - 2;
     if (b->steps_left == 1) {
         add_banned(c, b->ban_count > 0 ? b->ban_count - 1 : 0);
@@ -108,15 +108,15 @@ static void add_last_read(struct bearer *c)
         add_auth(c, grantee_last(&b->users[c->user]));
     } else {
         unsigned key = grantee_last(&b->users[c->user])->key;
-        add_command(c, BEARER_DIRECT, (struct need){NEED_READ, c->life, key});
+        add_command(c, ACL_CLIENT_DIRECT, (struct need){NEED_READ, c->life, key});
     }
     c->asker.node = b->reader_node;
 }
 
 static void fire_act(void *owner, void *item, uint64_t tag)
 {
-    struct bearer *c = owner;
-    struct bearers *b = c->all;
+    struct acl_client *c = owner;
+    struct acl_clients *b = c->all;
     bool is_reader = c == &b->reader;
     (void)item;
     (void)tag;
@@ -136,7 +136,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
     asker_send(&c->asker, PATIENCE_US);
 }
 
-static void act_later(struct bearer *c, uint64_t us_max)
+static void act_later(struct acl_client *c, uint64_t us_max)
 {
     world_schedule(c->all->workload->world,
                    prng_between(&c->prng, 1, us_max),
@@ -153,29 +153,29 @@ static bool contains(struct bytes text, const char *part)
     return memmem(text.data, text.size, part, strlen(part)) != NULL;
 }
 
-static bool is_refusal(const struct bearer *c, const struct resp_value *v)
+static bool is_refusal(const struct acl_client *c, const struct resp_value *v)
 {
     static const char *const texts[] = {
-        [BEARER_AUTH] = "WRONGPASS ",
-        [BEARER_BANNED] = "NOPERM ",
-        [BEARER_DIRECT] = "NOPERM ",
-        [BEARER_SCRIPT] = "The user executing the script can't access",
-        [BEARER_POP] = "NOPERM ",
-        [BEARER_QUEUE] = "NOPERM ",
-        [BEARER_EXEC] = "because of: NOPERM ",
+        [ACL_CLIENT_AUTH] = "WRONGPASS ",
+        [ACL_CLIENT_BANNED] = "NOPERM ",
+        [ACL_CLIENT_DIRECT] = "NOPERM ",
+        [ACL_CLIENT_SCRIPT] = "The user executing the script can't access",
+        [ACL_CLIENT_POP] = "NOPERM ",
+        [ACL_CLIENT_QUEUE] = "NOPERM ",
+        [ACL_CLIENT_EXEC] = "because of: NOPERM ",
     };
     return v->type == RESP_TYPE_ERROR && contains(v->text, texts[c->verb]);
 }
 
 /* A process that was cut off from the very first change is excused until it shows users (ACL-3). */
-static bool may_be_unaware(const struct bearer *c)
+static bool may_be_unaware(const struct acl_client *c)
 {
     return c->all->unaware_boots[c->asker.node] >= c->asker.boot && c != &c->all->reader;
 }
 
-static void judge_ban(struct bearer *c, bool is_allowed)
+static void judge_ban(struct acl_client *c, bool is_allowed)
 {
-    struct bearers *b = c->all;
+    struct acl_clients *b = c->all;
     bool is_due = c->need.number < b->ban_count &&
                   b->banned_us[c->need.number] + GRANTS_GRACE_US < c->asker.sent_us;
     if (is_allowed && is_due && !may_be_unaware(c)) {
@@ -183,12 +183,12 @@ static void judge_ban(struct bearer *c, bool is_allowed)
     }
 }
 
-static void judge(struct bearer *c, bool is_allowed)
+static void judge(struct acl_client *c, bool is_allowed)
 {
-    struct bearers *b = c->all;
+    struct acl_clients *b = c->all;
     /* EXEC may also be refused by rights that the node had only while the command was queued. */
-    uint64_t from_us = c->verb == BEARER_EXEC && !is_allowed ? c->queued_us : c->asker.sent_us;
-    if (c->verb == BEARER_BANNED) {
+    uint64_t from_us = c->verb == ACL_CLIENT_EXEC && !is_allowed ? c->queued_us : c->asker.sent_us;
+    if (c->verb == ACL_CLIENT_BANNED) {
         judge_ban(c, is_allowed);
     } else if (!grantee_explains(&b->users[c->user], c->need, is_allowed, from_us) &&
                (is_allowed || !may_be_unaware(c))) {
@@ -196,31 +196,31 @@ static void judge(struct bearer *c, bool is_allowed)
                    is_allowed ? "a right is honoured although the user does not have it"
                               : "a right that the user has is refused");
     }
-    if (c->verb == BEARER_BANNED ? !is_allowed : is_allowed) {
+    if (c->verb == ACL_CLIENT_BANNED ? !is_allowed : is_allowed) {
         b->unaware_boots[c->asker.node] = 0;
     }
-    if (c->verb != BEARER_BANNED) {
+    if (c->verb != ACL_CLIENT_BANNED) {
         tally_add(is_allowed ? &b->done : &b->refused, b->workload->world, 1);
     }
 }
 
-static void go_on(struct bearer *c, bool is_allowed)
+static void go_on(struct acl_client *c, bool is_allowed)
 {
-    struct bearers *b = c->all;
-    if (c->verb == BEARER_AUTH && is_allowed) {
+    struct acl_clients *b = c->all;
+    if (c->verb == ACL_CLIENT_AUTH && is_allowed) {
         c->life = b->users[c->user].grants[c->need.number].life;
     } else if (c == &b->reader) {
         c->life = 0;
         b->steps_left--;
-    } else if (c->verb == BEARER_QUEUE && !is_allowed) {
+    } else if (c->verb == ACL_CLIENT_QUEUE && !is_allowed) {
         asker_hang_up(&c->asker);
     }
-    c->is_multi = c->verb == BEARER_QUEUE;
+    c->is_multi = c->verb == ACL_CLIENT_QUEUE;
     c->queued_us = c->asker.sent_us;
 }
 
 /* An EXEC that had to wait too long for the users has the usual error inside its own. */
-static void take_error(struct bearer *c, struct resp_value v)
+static void take_error(struct acl_client *c, struct resp_value v)
 {
     static const char aborted[] = "EXECABORT Transaction discarded because of: ";
     if (starts_with(v.text, aborted)) {
@@ -231,9 +231,9 @@ static void take_error(struct bearer *c, struct resp_value v)
 
 static void on_done(void *owner, enum fate fate, struct bytes replies)
 {
-    struct bearer *c = owner;
+    struct acl_client *c = owner;
     struct resp_value v = asker_take(&replies);
-    if (c->verb == BEARER_QUEUE && v.type != RESP_TYPE_ERROR) {
+    if (c->verb == ACL_CLIENT_QUEUE && v.type != RESP_TYPE_ERROR) {
         v = asker_take(&replies);
     }
     if (fate == FATE_TOLD && (v.type != RESP_TYPE_ERROR || is_refusal(c, &v))) {
@@ -255,60 +255,62 @@ static void on_done(void *owner, enum fate fate, struct bytes replies)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-static void bearer_init(struct bearer *c, struct bearers *all, uint64_t purpose)
+static void acl_client_init(struct acl_client *c, struct acl_clients *all, uint64_t purpose)
 {
-    *c = (struct bearer){.all = all, .prng = world_prng(all->workload->world, purpose)};
+    *c = (struct acl_client){.all = all, .prng = world_prng(all->workload->world, purpose)};
     asker_init(&c->asker, all->workload, purpose + 1, on_done, c);
 }
 
-void bearers_init(struct bearers *b, struct workload *workload, const struct bearers_options *o)
+void acl_clients_init(struct acl_clients *b,
+                      struct workload *workload,
+                      const struct acl_clients_options *o)
 {
-    *b = (struct bearers){.workload = workload, .options = *o};
+    *b = (struct acl_clients){.workload = workload, .options = *o};
     for (unsigned i = 0; i < GRANTS_USERS_MAX; i++) {
         b->users[i].count = 1;
     }
-    for (unsigned i = 0; i < WARDENS; i++) {
-        warden_init(&b->wardens[i], b, PURPOSE_BEARERS + 2 * i);
+    for (unsigned i = 0; i < ACL_ADMINS; i++) {
+        acl_admin_init(&b->acl_admins[i], b, PURPOSE_ACL_CLIENTS + 2 * i);
     }
-    for (unsigned i = 0; i < BEARERS; i++) {
-        bearer_init(&b->bearers[i], b, PURPOSE_BEARERS + 2 * (WARDENS + i));
+    for (unsigned i = 0; i < ACL_CLIENTS; i++) {
+        acl_client_init(&b->acl_clients[i], b, PURPOSE_ACL_CLIENTS + 2 * (ACL_ADMINS + i));
     }
-    bearer_init(&b->reader, b, PURPOSE_BEARERS + 2 * (WARDENS + BEARERS));
+    acl_client_init(&b->reader, b, PURPOSE_ACL_CLIENTS + 2 * (ACL_ADMINS + ACL_CLIENTS));
 }
 
-void bearers_deinit(struct bearers *b)
+void acl_clients_deinit(struct acl_clients *b)
 {
-    for (unsigned i = 0; i < WARDENS; i++) {
-        asker_deinit(&b->wardens[i].asker);
+    for (unsigned i = 0; i < ACL_ADMINS; i++) {
+        asker_deinit(&b->acl_admins[i].asker);
     }
-    for (unsigned i = 0; i < BEARERS; i++) {
-        asker_deinit(&b->bearers[i].asker);
+    for (unsigned i = 0; i < ACL_CLIENTS; i++) {
+        asker_deinit(&b->acl_clients[i].asker);
     }
     asker_deinit(&b->reader.asker);
 }
 
-void bearers_start(struct bearers *b)
+void acl_clients_start(struct acl_clients *b)
 {
-    for (unsigned i = 0; b->options.is_on && i < WARDENS; i++) {
-        warden_act_later(&b->wardens[i], b->options.begin_us);
+    for (unsigned i = 0; b->options.is_on && i < ACL_ADMINS; i++) {
+        acl_admin_act_later(&b->acl_admins[i], b->options.begin_us);
     }
-    for (unsigned i = 0; b->options.is_on && i < BEARERS; i++) {
-        act_later(&b->bearers[i], b->options.think_us_max);
+    for (unsigned i = 0; b->options.is_on && i < ACL_CLIENTS; i++) {
+        act_later(&b->acl_clients[i], b->options.think_us_max);
     }
 }
 
-void bearers_drain(struct bearers *b)
+void acl_clients_drain(struct acl_clients *b)
 {
     b->is_draining = true;
-    for (unsigned i = 0; i < WARDENS; i++) {
-        b->wardens[i].asker.is_patient = true;
+    for (unsigned i = 0; i < ACL_ADMINS; i++) {
+        b->acl_admins[i].asker.is_patient = true;
     }
-    for (unsigned i = 0; i < BEARERS; i++) {
-        b->bearers[i].asker.is_patient = true;
+    for (unsigned i = 0; i < ACL_CLIENTS; i++) {
+        b->acl_clients[i].asker.is_patient = true;
     }
 }
 
-void bearers_read_all(struct bearers *b, unsigned node)
+void acl_clients_read_all(struct acl_clients *b, unsigned node)
 {
     if (b->has_level) {
         b->reader_node = node;
@@ -317,14 +319,14 @@ void bearers_read_all(struct bearers *b, unsigned node)
     }
 }
 
-bool bearers_are_idle(const struct bearers *b)
+bool acl_clients_are_idle(const struct acl_clients *b)
 {
     bool are_idle = b->steps_left == 0 && !asker_is_connected(&b->reader.asker);
-    for (unsigned i = 0; i < WARDENS; i++) {
-        are_idle = are_idle && !b->wardens[i].asker.is_busy;
+    for (unsigned i = 0; i < ACL_ADMINS; i++) {
+        are_idle = are_idle && !b->acl_admins[i].asker.is_busy;
     }
-    for (unsigned i = 0; i < BEARERS; i++) {
-        are_idle = are_idle && !b->bearers[i].asker.is_busy;
+    for (unsigned i = 0; i < ACL_CLIENTS; i++) {
+        are_idle = are_idle && !b->acl_clients[i].asker.is_busy;
     }
     return are_idle;
 }

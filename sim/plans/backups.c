@@ -56,7 +56,7 @@ static void pick_clients(struct plan *plan, struct prng *p)
         .has_listings = w->has_scripts,
     };
     bool has_locks = !w->has_users && !plan->has_streams;
-    plan->tenants = (struct tenants_options){
+    plan->lock_clients = (struct lock_clients_options){
         .is_on = has_locks,
         .count = has_locks ? 2 : 0,
         .groups = plan->env.groups,

@@ -17,9 +17,9 @@ void plan_pick_clocks(struct plan *plan, uint64_t seed, struct prng *p)
         plan->nodes = PLAN_FOUNDERS_MAX;
         plan_set_founders(plan, plan->nodes);
     }
-    plan->tenants.groups = plan->env.groups = 1 + plan->env.groups % 2;
-    plan->tenants.count = 2;
-    plan->tenants.may_cut = false;
+    plan->lock_clients.groups = plan->env.groups = 1 + plan->env.groups % 2;
+    plan->lock_clients.count = 2;
+    plan->lock_clients.may_cut = false;
     plan->env.is_expiry_off = prng_chance(p, 400);
     plan->env.has_small_steps = prng_chance(p, 500);
     plan->env.store_write_back_rows += 64;

@@ -3,7 +3,7 @@
 #include "sim/plans/plan.h"
 
 #define OLDER_STRIDE 8u
-#define TENANTS_STRIDE 3u
+#define LOCK_CLIENTS_STRIDE 3u
 #define SUBSCRIBERS_STRIDE 4u
 
 /* All else is cut down, so that thousands of these runs take minutes. */
@@ -43,8 +43,8 @@ void plan_pick_copies(struct plan *plan, uint64_t seed, struct prng *p)
         .is_on = !is_older && seed % SUBSCRIBERS_STRIDE == 1,
         .think_us_max = SECOND_US,
     };
-    if (!is_older && seed % TENANTS_STRIDE == 0) {
-        plan->tenants = (struct tenants_options){
+    if (!is_older && seed % LOCK_CLIENTS_STRIDE == 0) {
+        plan->lock_clients = (struct lock_clients_options){
             .is_on = true,
             .count = 3,
             .groups = o->groups,

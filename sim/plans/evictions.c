@@ -19,7 +19,7 @@ static void add(struct plan *plan)
     plan->workload.has_tight_memory = false;
     /* The first of these would flush the cache, and the others expect that no write is refused. */
     plan->workload.pipeliners = 0;
-    plan->ghosts.is_on = plan->has_writers = plan->waiters.is_on = false;
+    plan->dying_clients.is_on = plan->has_writers = plan->waiters.is_on = false;
     /* The scripts of the other clients catch errors and go on, so OOM would leave them half done.
      */
     plan->workload.has_scripts = plan->deals.has_auditor = false;
@@ -55,7 +55,7 @@ static void pick_neighbours(struct plan *plan, struct prng *p)
         .groups = plan->env.groups,
         .think_us_max = 400 * MS_US,
     };
-    plan->tenants = (struct tenants_options){
+    plan->lock_clients = (struct lock_clients_options){
         .is_on = has_locks,
         .count = has_locks ? 2 : 0,
         .groups = plan->env.groups,

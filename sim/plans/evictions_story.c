@@ -341,7 +341,7 @@ void run_evictions(struct run *r)
     asker_init(&s.asker, &r->workload, PURPOSE_STORY, on_replies, &s);
     buf_init(&s.replies, SIZE_MAX / 2);
     buf_append(&s.replies, "", 1);
-    r->network.lock_seen = NULL; /* The ledger knows only the tenants' locks. */
+    r->network.lock_seen = NULL; /* The ledger knows only the lock clients' locks. */
     cache_listener_check(&r->cache.listener);
     check_recovery(&s);
     evictions_end_doubts(s.evictions);

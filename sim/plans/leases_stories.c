@@ -16,8 +16,8 @@
 
 struct stage {
     struct run *run;
-    struct tenant *holders[2]; /* The second has a session. */
-    struct tenant *waiters[2]; /* Both wait for the lock of the first holder. */
+    struct sim_lock_client *holders[2]; /* The second has a session. */
+    struct sim_lock_client *waiters[2]; /* Both wait for the lock of the first holder. */
     struct sim_env *drained;
     struct sim_env *former; /* It has led, and is to lead again. */
     struct sim_env *rival;  /* This voter must not win in its place. */
@@ -69,7 +69,7 @@ static void cast_holders(struct stage *s, uint32_t ttl_ms)
 {
     for (unsigned i = 0; i < 2; i++) {
         struct role role = {.name = i, .ttl_ms = ttl_ms, .is_session = i == 1};
-        s->holders[i] = tenants_cast(&s->run->tenants, &role);
+        s->holders[i] = lock_clients_cast(&s->run->lock_clients, &role);
     }
     await(s, are_holding, "a free lock is not granted");
 }
@@ -79,7 +79,7 @@ static void cast_waiters(struct stage *s, unsigned node)
 {
     for (unsigned i = 0; i < 2; i++) {
         struct role role = {.ttl_ms = STORM_TTL_MS, .wait_ms = 200000, .is_session = i == 1};
-        s->waiters[i] = tenants_cast(&s->run->tenants, &role);
+        s->waiters[i] = lock_clients_cast(&s->run->lock_clients, &role);
         s->waiters[i]->main.node = node;
         run_for(s->run, SECOND_US);
     }
@@ -97,8 +97,10 @@ static bool is_second_served(const struct stage *s)
 
 static void check_nothing_lost(const struct stage *s)
 {
-    check(s, s->run->tenants.ledger.lost == 0, "a holder that kept renewing has lost its lock");
-    check(s, s->run->tenants.ledger.left == 0, "a waiter has lost its place");
+    check(s,
+          s->run->lock_clients.ledger.lost == 0,
+          "a holder that kept renewing has lost its lock");
+    check(s, s->run->lock_clients.ledger.left == 0, "a waiter has lost its place");
 }
 
 static void serve_waiters(struct stage *s, uint64_t waited_us)
@@ -258,7 +260,7 @@ static void elect_former(struct stage *s)
     world_fault(n->world, SIM_FAULT_CUT);
     sim_network_cut(n, leader->index, s->rival->index);
     struct role role = {.name = 2, .ttl_ms = STORM_TTL_MS};
-    tenants_cast(&s->run->tenants, &role)->main.node = leader->index;
+    lock_clients_cast(&s->run->lock_clients, &role)->main.node = leader->index;
     await(s, is_former_ahead, "the former leader gets no entries");
     if (is_running(s)) {
         world_fault(n->world, SIM_FAULT_KILL_LEADER);
@@ -274,7 +276,7 @@ static void rest_holders(struct stage *s, bool are_resting)
 {
     for (unsigned i = 0; i < 2; i++) {
         s->holders[i]->role.is_dead = are_resting;
-        tenant_beat_later(s->holders[i], STORM_TTL_MS);
+        lock_client_beat_later(s->holders[i], STORM_TTL_MS);
     }
 }
 

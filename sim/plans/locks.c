@@ -12,7 +12,7 @@
 
 static void add(struct plan *plan, unsigned count, uint64_t think_us_max)
 {
-    plan->tenants = (struct tenants_options){
+    plan->lock_clients = (struct lock_clients_options){
         .is_on = true,
         .count = count,
         .groups = plan->env.groups,
@@ -39,11 +39,11 @@ void plan_pick_locks(struct plan *plan, struct prng *p)
     plan->workload.pipeline_max = 4;
     plan->workload.has_order = false;
     plan->workload.think_us_max = SECOND_US / 2;
-    add(plan, (unsigned)prng_between(p, 4, TENANTS_MAX), THINK_US_MAX);
-    plan->tenants.may_cut = true;
+    add(plan, (unsigned)prng_between(p, 4, LOCK_CLIENTS_MAX), THINK_US_MAX);
+    plan->lock_clients.may_cut = true;
 }
 
-void plan_add_tenants(struct plan *plan, uint64_t seed, bool is_forced)
+void plan_add_lock_clients(struct plan *plan, uint64_t seed, bool is_forced)
 {
     bool is_fit = !plan_is_short(plan) && plan->kind != PLAN_FAILOVER &&
                   plan->kind != PLAN_GATEWAYS && !plan_is_for_scripts(seed);

@@ -21,7 +21,7 @@
 /* For the same reason, forced plans below this seed have no scripts. */
 #define SCRIPTS_FORCED_SEED_MIN 2000u
 #define SCRIPTS_PER_MILLE 480 /* share of the runs with transactions */
-#define SCRIPTS_DEALERS_MIN 4u
+#define SCRIPTS_TXN_CLIENTS_MIN 4u
 /* Nor do forced plans below this seed have waiters, unless they are for them. */
 #define WAITERS_FORCED_SEED_MIN 3000u
 #define WAITERS_FAULTS_US (15 * SECOND_US)
@@ -267,17 +267,17 @@ static void pick_builds(struct plan *plan, struct prng *p)
 }
 
 /*
- * Ghosts are disabled if a full disk or a clock jump can get a write refused immediately. The
- * writes that took effect would then not show how far the pipeline got.
+ * Dying clients are disabled if a full disk or a clock jump can get a write refused immediately.
+ * The writes that took effect would then not show how far the pipeline got.
  */
-static void pick_ghosts(struct plan *plan, struct prng *p)
+static void pick_dying_clients(struct plan *plan, struct prng *p)
 {
     bool is_wanted = prng_chance(p, 800);
     bool is_refused =
         plan->workload.has_full_disks || plan->faults.weight[SIM_FAULT_CLOCK_JUMP] > 0;
-    plan->ghosts.is_on = is_wanted && !is_refused;
-    plan->ghosts.groups = plan->env.groups;
-    plan->ghosts.request_timeout_ms = plan->env.request_timeout_ms;
+    plan->dying_clients.is_on = is_wanted && !is_refused;
+    plan->dying_clients.groups = plan->env.groups;
+    plan->dying_clients.request_timeout_ms = plan->env.request_timeout_ms;
 }
 
 /* Large values need disks and buffers with room for several of them. */
@@ -314,7 +314,8 @@ static void pick_pages(struct plan *plan, struct prng *p)
     deals->think_us_max *= 2;
 }
 
-/* Three types then share the appends, so a few dealers take over some work of the other clients. */
+/* Three types then share the appends, so a few transaction clients take over some work of the other
+ * clients. */
 static void add_sets(struct plan *plan)
 {
     plan->has_sets = plan->deals.has_sets = true;
@@ -325,13 +326,13 @@ static void add_sets(struct plan *plan)
 }
 
 /*
- * Scripts take the place of other deals. The same work is spread over more dealers, because scripts
- * only get in each other's way if they come from several clients.
+ * Scripts take the place of other deals. The same work is spread over more transaction clients,
+ * because scripts only get in each other's way if they come from several clients.
  */
 static void add_scripts(struct plan *plan, struct prng *p)
 {
     struct deals_options *deals = &plan->deals;
-    unsigned clients = MAX(deals->clients, SCRIPTS_DEALERS_MIN);
+    unsigned clients = MAX(deals->clients, SCRIPTS_TXN_CLIENTS_MIN);
     plan->workload.has_scripts = true;
     plan->workload.think_us_max += is_for_deals(plan) ? 0 : plan->workload.think_us_max / 5;
     deals->think_us_max = deals->think_us_max * clients / deals->clients;
@@ -764,7 +765,7 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     pick_pipeliners(plan, p);
     pick_deals(plan, p, is_for_scripts);
     pick_builds(plan, p);
-    pick_ghosts(plan, p);
+    pick_dying_clients(plan, p);
     bool has_writers = prng_chance(p, 300);
     plan->has_writers = has_writers && !is_timed(plan);
     if (!is_for_scripts) {

@@ -105,12 +105,12 @@ struct plan {
     const char *zones[SIM_NODES_MAX];
     struct workload_options workload;
     struct deals_options deals;
-    struct ghosts_options ghosts;
+    struct dying_clients_options dying_clients;
     struct waiters_options waiters;
-    struct tenants_options tenants;
+    struct lock_clients_options lock_clients;
     struct cache_options cache;
     struct znodes_options znodes;
-    struct bearers_options bearers;
+    struct acl_clients_options acl_clients;
     struct subscribers_options subscribers; /* Any plan may set is_on. */
     enum plan_story story;
     bool has_writers; /* see clients/whole_pipelines.h */
@@ -174,8 +174,9 @@ void plan_pick_volumes(struct plan *plan, struct prng *p);
 void plan_add_cache(struct plan *plan, uint64_t seed);
 /* Makes the plan of the cluster that takes over from one that has run for old_us. */
 void plan_init_restore(struct plan *plan, const struct plan *old, uint64_t old_us, struct prng *p);
-/* Adds tenants to the plans of some seeds. It draws no number, so the other runs stay the same. */
-void plan_add_tenants(struct plan *plan, uint64_t seed, bool is_forced);
+/* Adds lock clients to the plans of some seeds. It draws no number, so the other runs stay the
+ * same. */
+void plan_add_lock_clients(struct plan *plan, uint64_t seed, bool is_forced);
 /* Returns the kind of plan that PLAN_SPLITS stands for with this seed (splits.c). */
 enum plan_kind plan_base_of_splits(uint64_t seed);
 /* Adds splits to the plans of some seeds. Call it last, so that the other runs stay the same. */

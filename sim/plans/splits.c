@@ -39,7 +39,7 @@ static bool has_splits(const struct plan *plan, uint64_t seed)
 static void shorten(struct plan *plan, struct prng *p)
 {
     uint32_t groups = prng_chance(p, 700) ? 1 : 1 + plan->env.groups % 3;
-    plan->env.groups = plan->deals.groups = plan->ghosts.groups = groups;
+    plan->env.groups = plan->deals.groups = plan->dying_clients.groups = groups;
     plan->faults_us = MIN(plan->faults_us, FAULTS_US);
     plan->faults.gap_us_max = MIN(plan->faults.gap_us_max, FAULTS_US / 2);
     plan->network.tiny_chunk_per_mille /= 8;
@@ -64,7 +64,7 @@ void plan_add_splits(struct plan *plan, uint64_t seed, struct prng *p, bool is_f
         .is_calm = plan->kind == PLAN_CALM,
     };
     plan->deals.may_split = true;
-    plan->tenants.groups = o->groups + plan->splitter.count;
+    plan->lock_clients.groups = o->groups + plan->splitter.count;
     plan->has_heavy = false;
     if (o->older_build_per_mille > 0 && o->older_level == LEVEL_FIRST) {
         o->older_level = released[prng_below(p, COUNT_OF(released))];

@@ -40,8 +40,8 @@ void plan_pick_users(struct plan *plan, struct prng *p)
         pick_fixed_members(plan, p);
     }
     plan->workload.has_users = true;
-    plan->bearers = (struct bearers_options){.is_on = true, .think_us_max = 200 * MS_US};
-    plan->bearers.change_gap_us_max = prng_between(p, 500, 4000) * MS_US;
+    plan->acl_clients = (struct acl_clients_options){.is_on = true, .think_us_max = 200 * MS_US};
+    plan->acl_clients.change_gap_us_max = prng_between(p, 500, 4000) * MS_US;
     /* In these runs even the very first change meets faults. */
-    plan->bearers.begin_us = prng_chance(p, 400) ? prng_below(p, FAULTS_US / 4) : 0;
+    plan->acl_clients.begin_us = prng_chance(p, 400) ? prng_below(p, FAULTS_US / 4) : 0;
 }

@@ -65,7 +65,7 @@ static void pick_neighbours(struct plan *plan, struct prng *p)
     plan->deals.clients = 0;
     plan->has_objects = plan->has_large = plan->has_writers = plan->waiters.is_on = false;
     if (!plan->znodes.has_flushes && prng_chance(p, 300)) {
-        plan->tenants = (struct tenants_options){
+        plan->lock_clients = (struct lock_clients_options){
             .is_on = true,
             .count = 2,
             .groups = plan->env.groups,

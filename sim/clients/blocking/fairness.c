@@ -45,7 +45,7 @@ uint32_t lines_next_key(uint32_t key)
 
 static uint32_t group_of(const struct lines *l, uint32_t key)
 {
-    return key_group(key, &l->weather->watch->slots);
+    return key_group(key, &l->fault_free->watch->slots);
 }
 
 static bool is_running(const struct sim_env *e)
@@ -162,7 +162,7 @@ static bool is_step_clean(const struct lines *l)
     return s->victim == WATCH_NOBODY ||
            (leader.node != s->victim && faults_count(l->world) == s->faults &&
             l->network->late_until_us < s->pushed_us &&
-            weather_is_fair_without(l->weather, s->victim));
+            fault_free_without(l->fault_free, s->victim));
 }
 
 static void note_taken(struct lines *l)
@@ -295,7 +295,7 @@ static void begin_round(struct lines *l)
     l->joined = 0;
     l->wanted = (unsigned)prng_between(&l->prng, WAITERS_MIN, LINE_WAITERS_MAX);
     l->will_kill = l->options.may_kill && prng_chance(&l->prng, KILL_ROUND_PER_MILLE) &&
-                   weather_is_fair_without(l->weather, WATCH_NOBODY);
+                   fault_free_without(l->fault_free, WATCH_NOBODY);
     l->has_pushed = l->is_excused = l->is_broken = false;
     enter(l, LINES_JOINING, 0);
 }
@@ -367,7 +367,7 @@ static void fire_kill(void *owner, void *item, uint64_t tag)
     struct line_step *s = &l->step;
     (void)item;
     if (l->phase != LINES_SERVING || s->pushed_us != tag || s->is_taken || !l->options.may_kill ||
-        !is_step_clean(l) || !weather_is_fair_without(l->weather, WATCH_NOBODY)) {
+        !is_step_clean(l) || !fault_free_without(l->fault_free, WATCH_NOBODY)) {
         return;
     }
     if (find_leader(l).last_index == s->leader.last_index || prng_chance(&l->prng, 500)) {
@@ -436,7 +436,7 @@ static void serve(struct lines *l)
     }
     if (l->step.is_taken && !l->step.awaits_thief && !l->pusher.is_busy) {
         enter(l, LINES_STANDING, dwell_us(l, 50));
-    } else if (weather_fair_for(l->weather, l->step.pushed_us, PROMPT_US) != UINT64_MAX) {
+    } else if (fault_free_for(l->fault_free, l->step.pushed_us, PROMPT_US) != UINT64_MAX) {
         world_fail(l->world,
                    "element %" PRIu32 " is not given to any waiter that is still there",
                    l->pusher.call.first_element);
@@ -473,13 +473,13 @@ static void fire_tick(void *owner, void *item, uint64_t tag)
 void lines_init(struct lines *l,
                 struct workload *workload,
                 struct handouts *handouts,
-                const struct weather *weather,
+                const struct fault_free *fault_free,
                 const struct lines_options *options)
 {
     *l = (struct lines){
         .world = workload->world,
         .network = workload->network,
-        .weather = weather,
+        .fault_free = fault_free,
         .options = *options,
     };
     l->prng = world_prng(l->world, PURPOSE_LINES);

@@ -46,7 +46,7 @@ struct line_step {
 struct lines {
     struct world *world;
     struct sim_network *network;
-    const struct weather *weather;
+    const struct fault_free *fault_free;
     struct lines_options options;
     struct tally ordered; /* elements that had to go to the first of several waiters, and did */
     uint32_t key;         /* of the current or last round */
@@ -71,7 +71,7 @@ struct lines {
 void lines_init(struct lines *l,
                 struct workload *workload,
                 struct handouts *handouts,
-                const struct weather *weather,
+                const struct fault_free *fault_free,
                 const struct lines_options *options);
 void lines_deinit(struct lines *l);
 void lines_start(struct lines *l);

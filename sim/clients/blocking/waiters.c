@@ -160,7 +160,7 @@ static void on_read(struct caller *c)
     } else {
         caller_vanish(c, false);
         w->is_reading = false;
-        handouts_check(&w->handouts, &w->weather);
+        handouts_check(&w->handouts, &w->fault_free);
     }
 }
 
@@ -186,8 +186,8 @@ void waiters_init(struct waiters *w,
     *w = (struct waiters){.workload = workload, .watch = watch, .options = *options};
     w->prng = world_prng(workload->world, PURPOSE_WAITERS);
     handouts_init(&w->handouts, workload->world);
-    weather_init(&w->weather, watch);
-    lines_init(&w->lines, workload, &w->handouts, &w->weather, &of_lines);
+    fault_free_init(&w->fault_free, watch);
+    lines_init(&w->lines, workload, &w->handouts, &w->fault_free, &of_lines);
     for (unsigned i = 0; i < CROWD_SIZE; i++) {
         caller_init(&w->crowd[i], workload, &w->handouts, on_done, w);
     }
@@ -201,7 +201,7 @@ void waiters_deinit(struct waiters *w)
         caller_deinit(&w->crowd[i]);
     }
     lines_deinit(&w->lines);
-    weather_deinit(&w->weather);
+    fault_free_deinit(&w->fault_free);
     handouts_deinit(&w->handouts);
 }
 
@@ -210,7 +210,7 @@ void waiters_start(struct waiters *w)
     if (!w->options.is_on) {
         return;
     }
-    weather_start(&w->weather);
+    fault_free_start(&w->fault_free);
     lines_start(&w->lines);
     for (unsigned i = 0; i < CROWD_SIZE; i++) {
         act_later(w, &w->crowd[i]);

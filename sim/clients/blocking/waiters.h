@@ -27,7 +27,7 @@ struct waiters {
     bool has_lost_leader; /* A leader has died while a client of another node waited there. */
     /* private */
     struct prng prng;
-    struct weather weather;
+    struct fault_free fault_free;
     struct caller crowd[CROWD_POPPERS + CROWD_PUSHERS];
     uint64_t asked[CROWD_POPPERS + CROWD_PUSHERS]; /* counts the calls of each */
     struct caller reader;

@@ -1,4 +1,4 @@
-/* This file decides what a tenant asks next. */
+/* This file decides what a lock client asks next. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -13,18 +13,18 @@
 #define NAME_ROUGH 2u
 #define WORDS_BYTES 64u
 
-static uint64_t now_us(const struct tenant *c)
+static uint64_t now_us(const struct sim_lock_client *c)
 {
     return c->all->workload->world->now_us;
 }
 
-static bool has_role(const struct tenant *c)
+static bool has_role(const struct sim_lock_client *c)
 {
     return c->role.ttl_ms > 0;
 }
 
 /* Some clients die just as their command is carried out, and others while they wait. */
-static void send(struct tenant *c, enum tenant_task task, uint32_t wait_ms)
+static void send(struct sim_lock_client *c, enum lock_client_task task, uint32_t wait_ms)
 {
     uint64_t wait_us = wait_ms * MS_US;
     uint64_t patience_us = wait_us + prng_between(&c->prng, SECOND_US / 2, PATIENCE_US_MAX);
@@ -40,21 +40,21 @@ static void send(struct tenant *c, enum tenant_task task, uint32_t wait_ms)
 
 /* ---- lives ----------------------------------------------------------------------------------- */
 
-void tenant_begin(struct tenant *c, const struct holding *holding)
+void lock_client_begin(struct sim_lock_client *c, const struct holding *holding)
 {
     c->holding = ledger_add_holding(&c->all->ledger, holding);
     c->asleep_us = 0;
-    tenant_beat_later(c, holding->ttl_ms);
+    lock_client_beat_later(c, holding->ttl_ms);
 }
 
-void tenant_die(struct tenant *c)
+void lock_client_die(struct sim_lock_client *c)
 {
     c->former = c->holds.count > 0 ? c->holds.claims[0] : c->former;
     c->holds.count = 0;
     c->holding = NULL;
 }
 
-static struct holding pick_holding(struct tenant *c)
+static struct holding pick_holding(struct sim_lock_client *c)
 {
     struct prng *p = &c->prng;
     struct holding h = {.is_session = c->role.is_session, .ttl_ms = c->role.ttl_ms};
@@ -71,7 +71,7 @@ static struct holding pick_holding(struct tenant *c)
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-static void acquire(struct tenant *c, uint32_t wait_ms)
+static void acquire(struct sim_lock_client *c, uint32_t wait_ms)
 {
     struct holding *h = c->holding;
     char names[WORDS_BYTES] = "";
@@ -99,13 +99,13 @@ static void acquire(struct tenant *c, uint32_t wait_ms)
     send(c, TASK_ACQUIRE, wait_ms);
 }
 
-static void acquire_any(struct tenant *c)
+static void acquire_any(struct sim_lock_client *c)
 {
     static const uint32_t most_ms[] = {0, 0, 5, 300, 1500, 1500, 6000};
     struct prng *p = &c->prng;
     unsigned first = c->holding->is_shared ? NAME_ROUGH : 0;
     unsigned choice = LEDGER_SEMAPHORE - first;
-    unsigned count = prng_chance(p, 250) ? (unsigned)prng_between(p, 2, TENANT_HOLDS_MAX) : 1;
+    unsigned count = prng_chance(p, 250) ? (unsigned)prng_between(p, 2, LOCK_CLIENT_HOLDS_MAX) : 1;
     unsigned name = (unsigned)prng_below(p, choice);
     unsigned step = prng_chance(p, 500) ? 1 : choice - 1;
     for (c->name_count = 0; c->name_count < count && c->name_count < choice; name += step) {
@@ -118,7 +118,7 @@ static void acquire_any(struct tenant *c)
 }
 
 /* A holder that asks again keeps its token, also if it becomes a reader by that. */
-static void acquire_again(struct tenant *c)
+static void acquire_again(struct sim_lock_client *c)
 {
     c->names[0] = c->holds.claims[0]->name;
     c->name_count = 1;
@@ -128,14 +128,14 @@ static void acquire_again(struct tenant *c)
     acquire(c, 0);
 }
 
-static void write_fenced(struct tenant *c, const struct ledger_claim *claim)
+static void write_fenced(struct sim_lock_client *c, const struct ledger_claim *claim)
 {
     c->write = fences_ask(&c->all->fences, &c->main, claim, &c->prng);
-    tenants_aim_at_write(c);
+    lock_clients_aim_at_write(c);
     send(c, TASK_WRITE, 0);
 }
 
-static void release(struct tenant *c)
+static void release(struct sim_lock_client *c)
 {
     struct ledger_claim *claim = c->holds.claims[c->holds.count - 1];
     claim->is_releasing = true;
@@ -147,7 +147,7 @@ static void release(struct tenant *c)
     send(c, TASK_RELEASE, 0);
 }
 
-static void forge(struct tenant *c)
+static void forge(struct sim_lock_client *c)
 {
     const struct ledger_claim *claim = c->holds.claims[0];
     bool is_stranger = prng_chance(&c->prng, 500);
@@ -160,7 +160,7 @@ static void forge(struct tenant *c)
     send(c, TASK_FORGE, 0);
 }
 
-static void break_any(struct tenant *c)
+static void break_any(struct sim_lock_client *c)
 {
     c->names[0] = (unsigned)prng_between(&c->prng, NAME_ROUGH, LEDGER_NAMES - 1);
     ledger_begin_break(&c->all->ledger, c->names[0]);
@@ -168,7 +168,7 @@ static void break_any(struct tenant *c)
     send(c, TASK_BREAK, 0);
 }
 
-static void close_session(struct tenant *c)
+static void close_session(struct sim_lock_client *c)
 {
     c->holding->is_closing = true;
     asker_add(&c->main, "SESSION.CLOSE %s", c->holding->id);
@@ -179,7 +179,7 @@ static void close_session(struct tenant *c)
 
 static void fire_last_moment(void *owner, void *item, uint64_t tag)
 {
-    struct tenant *c = owner;
+    struct sim_lock_client *c = owner;
     (void)item;
     (void)tag;
     if (!c->all->is_draining) {
@@ -188,7 +188,7 @@ static void fire_last_moment(void *owner, void *item, uint64_t tag)
 }
 
 /* Renews by ACQUIRE just as the lease runs out, so that its END may be next in the log. */
-static void dawdle(struct tenant *c)
+static void dawdle(struct sim_lock_client *c)
 {
     uint64_t early_us = prng_below(&c->prng, 2 * c->all->workload->network->options.latency_us_max);
     uint64_t at_us = c->holds.claims[0]->promised_us + c->holding->ttl_ms * MS_US / 8 - early_us;
@@ -198,7 +198,7 @@ static void dawdle(struct tenant *c)
 }
 
 /* A sleeper goes on writing, and renews again around the end of its lease or long after. */
-static void use(struct tenant *c)
+static void use(struct sim_lock_client *c)
 {
     uint64_t x = prng_below(&c->prng, 100);
     if (x < 8 && now_us(c) >= c->asleep_us) {
@@ -217,12 +217,12 @@ static void use(struct tenant *c)
     }
 }
 
-static void let_go(struct tenant *c)
+static void let_go(struct sim_lock_client *c)
 {
     uint64_t x = prng_below(&c->prng, 100);
     if (x < 6) {
-        tenant_die(c);
-        tenant_act_later(c);
+        lock_client_die(c);
+        lock_client_act_later(c);
     } else if (x < 25 && c->holding->is_session) {
         close_session(c);
     } else {
@@ -230,7 +230,7 @@ static void let_go(struct tenant *c)
     }
 }
 
-static void act_freely(struct tenant *c)
+static void act_freely(struct sim_lock_client *c)
 {
     uint64_t x = prng_below(&c->prng, 100);
     if (c->holds.count > 0) {
@@ -246,7 +246,7 @@ static void act_freely(struct tenant *c)
     }
 }
 
-static void act_in_role(struct tenant *c)
+static void act_in_role(struct sim_lock_client *c)
 {
     if (c->holds.count == 0 && !c->role.is_done) {
         c->names[0] = c->role.name;
@@ -255,20 +255,20 @@ static void act_in_role(struct tenant *c)
     } else if (c->holds.count > 0 && c->role.is_done) {
         release(c);
     } else {
-        tenant_act_later(c);
+        lock_client_act_later(c);
     }
 }
 
 static void fire_act(void *owner, void *item, uint64_t tag)
 {
-    struct tenant *c = owner;
+    struct sim_lock_client *c = owner;
     (void)item;
     (void)tag;
     if (c->all->is_draining) {
         return;
     }
-    if (!tenants_may_begin(c->all)) {
-        tenant_act_later(c);
+    if (!lock_clients_may_begin(c->all)) {
+        lock_client_act_later(c);
         return;
     }
     if (c->holding == NULL) {
@@ -278,12 +278,12 @@ static void fire_act(void *owner, void *item, uint64_t tag)
             send(c, TASK_OPEN, 0);
             return;
         }
-        tenant_begin(c, &c->wished);
+        lock_client_begin(c, &c->wished);
     }
     (has_role(c) ? act_in_role : act_freely)(c);
 }
 
-void tenant_act_later(struct tenant *c)
+void lock_client_act_later(struct sim_lock_client *c)
 {
     uint64_t most_us = c->all->options.think_us_max;
     uint64_t us = prng_between(&c->prng, 1, prng_chance(&c->prng, 300) ? MS_US : most_us);
@@ -293,7 +293,7 @@ void tenant_act_later(struct tenant *c)
 /* ---- the heart ------------------------------------------------------------------------------- */
 
 /* Returns a node that does not know that it was replaced as the leader of a group, or any node. */
-static unsigned pick_deposed(struct tenant *c, bool *out_is_deposed)
+static unsigned pick_deposed(struct sim_lock_client *c, bool *out_is_deposed)
 {
     const struct watch *w = c->all->faults->watch;
     unsigned count = w->network->machine_count;
@@ -312,7 +312,7 @@ static unsigned pick_deposed(struct tenant *c, bool *out_is_deposed)
 }
 
 /* A replaced leader must not confirm a renewal, however long the client waits for it (LOCK-3). */
-static uint64_t aim_heart(struct tenant *c)
+static uint64_t aim_heart(struct sim_lock_client *c)
 {
     bool is_deposed = false;
     unsigned node = pick_deposed(c, &is_deposed);
@@ -324,7 +324,7 @@ static uint64_t aim_heart(struct tenant *c)
     return prng_chance(&c->prng, 300) ? PATIENCE_US_MAX : c->holding->ttl_ms * MS_US / 4;
 }
 
-static void beat(struct tenant *c)
+static void beat(struct sim_lock_client *c)
 {
     struct holding *h = c->beating = c->holding;
     c->renewed = c->holds;
@@ -348,7 +348,7 @@ static void beat(struct tenant *c)
 
 static void fire_beat(void *owner, void *item, uint64_t tag)
 {
-    struct tenant *c = owner;
+    struct sim_lock_client *c = owner;
     (void)item;
     if (tag != c->beats || c->holding == NULL || c->heart.is_busy || c->all->is_draining ||
         c->role.is_dead) {
@@ -361,7 +361,7 @@ static void fire_beat(void *owner, void *item, uint64_t tag)
     }
 }
 
-void tenant_beat_later(struct tenant *c, uint64_t lease_ms)
+void lock_client_beat_later(struct sim_lock_client *c, uint64_t lease_ms)
 {
     uint64_t lease_us = lease_ms * MS_US;
     uint64_t us = prng_between(&c->prng, lease_us / 8, lease_us / (has_role(c) ? 4 : 2));

@@ -4,14 +4,15 @@
 #include "base/level.h"
 #include "data/slot.h"
 
-#define PURPOSE_TENANTS 950u /* Each tenant has three purposes, and the two readers follow. */
-#define PURPOSE_READERS (PURPOSE_TENANTS + 3 * TENANTS_MAX)
+#define PURPOSE_LOCK_CLIENTS                                                                       \
+    950u /* Each lock client has three purposes, and the two readers follow. */
+#define PURPOSE_READERS (PURPOSE_LOCK_CLIENTS + 3 * LOCK_CLIENTS_MAX)
 #define RETRY_US (50 * MS_US)
 #define READ_PATIENCE_US (3 * SECOND_US)
 #define CUT_PER_MILLE 60
 #define CUT_US_MAX (1500 * MS_US)
 
-bool tenants_may_begin(struct tenants *t)
+bool lock_clients_may_begin(struct lock_clients *t)
 {
     const struct sim_network *n = t->workload->network;
     unsigned count = 0;
@@ -23,7 +24,7 @@ bool tenants_may_begin(struct tenants *t)
     return t->has_level;
 }
 
-void tenants_count_success(struct tenants *t)
+void lock_clients_count_success(struct lock_clients *t)
 {
     const uint64_t *faults = t->workload->world->fault_count;
     const uint64_t troubles[TROUBLE_COUNT] = {
@@ -42,9 +43,9 @@ void tenants_count_success(struct tenants *t)
 /* ---- writes in doubt ------------------------------------------------------------------------- */
 
 /* The lock's group then votes yes at once, while the write itself comes late. */
-void tenants_aim_at_write(struct tenant *c)
+void lock_clients_aim_at_write(struct sim_lock_client *c)
 {
-    struct tenants *t = c->all;
+    struct lock_clients *t = c->all;
     char name[FENCE_KEY_BYTES];
     unsigned key = fences_key_of(&t->fences, c->write);
     if (!t->options.may_cut || !t->faults->is_on || key % FENCE_KEYS_OF_LOCK != FENCE_FAR ||
@@ -65,7 +66,7 @@ void tenants_aim_at_write(struct tenant *c)
 
 static void on_inspected(void *owner, enum fate fate, struct bytes replies)
 {
-    struct tenants *t = owner;
+    struct lock_clients *t = owner;
     struct resp_value v = asker_take(&replies);
     if (fate == FATE_TOLD && v.type == RESP_TYPE_INTEGER) {
         reached("sim: a key is read as a claim with a write in doubt ends");
@@ -78,7 +79,7 @@ static void on_inspected(void *owner, enum fate fate, struct bytes replies)
 
 static void fire_inspect(void *owner, void *item, uint64_t key)
 {
-    struct tenants *t = owner;
+    struct lock_clients *t = owner;
     char name[FENCE_KEY_BYTES];
     (void)item;
     if (!t->inspector.is_busy && !t->is_draining) {
@@ -89,7 +90,7 @@ static void fire_inspect(void *owner, void *item, uint64_t key)
     }
 }
 
-void tenants_see(struct tenants *t, const struct lock_notice *notice)
+void lock_clients_see(struct lock_clients *t, const struct lock_notice *notice)
 {
     const struct ledger_claim *ended = ledger_see(&t->ledger, notice);
     unsigned key = ended != NULL ? fences_key_in_doubt(&t->fences, ended) : FENCE_KEYS;
@@ -100,7 +101,7 @@ void tenants_see(struct tenants *t, const struct lock_notice *notice)
 
 /* ---- the last read --------------------------------------------------------------------------- */
 
-bool tenants_are_gone(const struct tenants *t)
+bool lock_clients_are_gone(const struct lock_clients *t)
 {
     const struct sim_network *n = t->workload->network;
     for (unsigned i = 0; t->options.is_on && i < n->machine_count; i++) {
@@ -118,7 +119,7 @@ bool tenants_are_gone(const struct tenants *t)
 
 static void fire_read(void *owner, void *item, uint64_t tag)
 {
-    struct tenants *t = owner;
+    struct lock_clients *t = owner;
     char name[FENCE_KEY_BYTES];
     (void)item;
     (void)tag;
@@ -144,7 +145,7 @@ static bool has_error(struct asker *a, struct bytes replies)
 
 static void on_read(void *owner, enum fate fate, struct bytes replies)
 {
-    struct tenants *t = owner;
+    struct lock_clients *t = owner;
     if (fate != FATE_TOLD || has_error(&t->reader, replies)) {
         world_schedule(t->workload->world, RETRY_US, fire_read, t, NULL, 0);
         return;
@@ -164,7 +165,7 @@ static void on_read(void *owner, enum fate fate, struct bytes replies)
     t->is_reading = false;
 }
 
-void tenants_read_all(struct tenants *t, unsigned node)
+void lock_clients_read_all(struct lock_clients *t, unsigned node)
 {
     if (t->has_level && !t->has_read) {
         t->has_read = t->is_reading = true;
@@ -175,28 +176,28 @@ void tenants_read_all(struct tenants *t, unsigned node)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-void tenants_init(struct tenants *t,
-                  struct workload *workload,
-                  struct faults *faults,
-                  const struct tenants_options *options)
+void lock_clients_init(struct lock_clients *t,
+                       struct workload *workload,
+                       struct faults *faults,
+                       const struct lock_clients_options *options)
 {
-    *t = (struct tenants){.workload = workload, .faults = faults, .options = *options};
+    *t = (struct lock_clients){.workload = workload, .faults = faults, .options = *options};
     ledger_init(&t->ledger, workload->world);
     fences_init(&t->fences, workload->world);
-    for (unsigned i = 0; i < TENANTS_MAX; i++) {
-        struct tenant *c = &t->each[i];
+    for (unsigned i = 0; i < LOCK_CLIENTS_MAX; i++) {
+        struct sim_lock_client *c = &t->each[i];
         c->all = t;
-        c->prng = world_prng(workload->world, PURPOSE_TENANTS + 3 * i);
-        asker_init(&c->main, workload, PURPOSE_TENANTS + 3 * i + 1, tenant_on_reply, c);
-        asker_init(&c->heart, workload, PURPOSE_TENANTS + 3 * i + 2, tenant_on_beat, c);
+        c->prng = world_prng(workload->world, PURPOSE_LOCK_CLIENTS + 3 * i);
+        asker_init(&c->main, workload, PURPOSE_LOCK_CLIENTS + 3 * i + 1, lock_client_on_reply, c);
+        asker_init(&c->heart, workload, PURPOSE_LOCK_CLIENTS + 3 * i + 2, lock_client_on_beat, c);
     }
     asker_init(&t->inspector, workload, PURPOSE_READERS, on_inspected, t);
     asker_init(&t->reader, workload, PURPOSE_READERS + 1, on_read, t);
 }
 
-void tenants_deinit(struct tenants *t)
+void lock_clients_deinit(struct lock_clients *t)
 {
-    for (unsigned i = 0; i < TENANTS_MAX; i++) {
+    for (unsigned i = 0; i < LOCK_CLIENTS_MAX; i++) {
         asker_deinit(&t->each[i].main);
         asker_deinit(&t->each[i].heart);
     }
@@ -206,26 +207,26 @@ void tenants_deinit(struct tenants *t)
     ledger_deinit(&t->ledger);
 }
 
-void tenants_start(struct tenants *t)
+void lock_clients_start(struct lock_clients *t)
 {
     for (unsigned i = 0; i < t->options.count; i++) {
-        tenant_act_later(&t->each[i]);
+        lock_client_act_later(&t->each[i]);
     }
 }
 
-struct tenant *tenants_cast(struct tenants *t, const struct role *role)
+struct sim_lock_client *lock_clients_cast(struct lock_clients *t, const struct role *role)
 {
-    ensure(t->options.count < TENANTS_MAX);
-    struct tenant *c = &t->each[t->options.count++];
+    ensure(t->options.count < LOCK_CLIENTS_MAX);
+    struct sim_lock_client *c = &t->each[t->options.count++];
     c->role = *role;
-    tenant_act_later(c);
+    lock_client_act_later(c);
     return c;
 }
 
-void tenants_drain(struct tenants *t)
+void lock_clients_drain(struct lock_clients *t)
 {
     t->is_draining = true;
-    for (struct tenant *c = t->each; c < t->each + t->options.count; c++) {
+    for (struct sim_lock_client *c = t->each; c < t->each + t->options.count; c++) {
         struct asker *askers[] = {&c->main, &c->heart};
         for (size_t i = 0; i < COUNT_OF(askers); i++) {
             askers[i]->is_patient = true;
@@ -236,9 +237,9 @@ void tenants_drain(struct tenants *t)
     }
 }
 
-bool tenants_is_idle(const struct tenants *t)
+bool lock_clients_is_idle(const struct lock_clients *t)
 {
-    for (const struct tenant *c = t->each; c < t->each + t->options.count; c++) {
+    for (const struct sim_lock_client *c = t->each; c < t->each + t->options.count; c++) {
         if (c->main.is_busy || c->heart.is_busy) {
             return false;
         }

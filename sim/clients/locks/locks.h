@@ -1,5 +1,5 @@
 /*
- * Tenants are the clients of named locks. They take, renew, use and release locks, fall asleep past
+ * These are the clients of named locks. They take, renew, use and release locks, fall asleep past
  * their leases and die. checkers/lock_holders.h and checkers/fences.h check what happens.
  */
 #ifndef SIM_CLIENTS_LOCKS_LOCKS_H
@@ -8,21 +8,22 @@
 #include "sim/checkers/fences.h"
 #include "sim/checkers/tally.h"
 
-#define TENANTS_MAX 6u
-#define TENANT_HOLDS_MAX 3u
+#define LOCK_CLIENTS_MAX 6u
+#define LOCK_CLIENT_HOLDS_MAX 3u
 
-/* A tenant with a role takes one lock once, and keeps it as well as it can until it is told. */
+/* A lock client with a role takes one lock once, and keeps it as well as it can until it is told.
+ */
 struct role {
     unsigned name;
-    uint32_t ttl_ms; /* 0 for a tenant without a role */
+    uint32_t ttl_ms; /* 0 for a lock client without a role */
     uint32_t wait_ms;
     bool is_session;
     bool is_dead; /* It does not renew. */
     bool is_done; /* It releases the lock. */
 };
 
-/* This is what a tenant's main connection is busy with. */
-enum tenant_task {
+/* This is what a lock client's main connection is busy with. */
+enum lock_client_task {
     TASK_OPEN,
     TASK_ACQUIRE,
     TASK_WRITE,
@@ -33,12 +34,12 @@ enum tenant_task {
 };
 
 struct holds {
-    struct ledger_claim *claims[TENANT_HOLDS_MAX];
+    struct ledger_claim *claims[LOCK_CLIENT_HOLDS_MAX];
     unsigned count;
 };
 
-struct tenant {
-    struct tenants *all;
+struct sim_lock_client {
+    struct lock_clients *all;
     struct prng prng;
     struct role role;
     struct asker main;
@@ -49,9 +50,9 @@ struct tenant {
     uint64_t asleep_us; /* It renews nothing until then. */
     uint64_t waited_ms; /* of its last grant */
     /* These describe the batch of `main`. */
-    enum tenant_task task;
+    enum lock_client_task task;
     struct holding wished; /* the session that it opens */
-    unsigned names[TENANT_HOLDS_MAX];
+    unsigned names[LOCK_CLIENT_HOLDS_MAX];
     unsigned name_count;
     uint32_t wait_ms;
     size_t write;
@@ -63,8 +64,8 @@ struct tenant {
     uint64_t beats; /* raised to invalidate older timers */
 };
 
-struct tenants_options {
-    unsigned count; /* tenants without a role */
+struct lock_clients_options {
+    unsigned count; /* lock clients without a role */
     bool is_on;
     bool may_cut; /* Some fenced writes have the link to their data cut. */
     uint32_t groups;
@@ -72,7 +73,7 @@ struct tenants_options {
 };
 
 /* A run has each of these amid locks if it has struck between the first success and the last. */
-enum tenants_trouble {
+enum lock_clients_trouble {
     TROUBLE_CLOCK_JUMP,
     TROUBLE_PAUSE,
     TROUBLE_PARTITION,
@@ -80,13 +81,13 @@ enum tenants_trouble {
     TROUBLE_COUNT,
 };
 
-struct tenants {
+struct lock_clients {
     struct workload *workload;
     struct faults *faults;
-    struct tenants_options options;
+    struct lock_clients_options options;
     struct ledger ledger;
     struct fences fences;
-    struct tenant each[TENANTS_MAX];
+    struct sim_lock_client each[LOCK_CLIENTS_MAX];
     struct tally done; /* grants, renewals and releases */
     struct tally written;
     bool has_trouble[TROUBLE_COUNT];
@@ -102,41 +103,42 @@ struct tenants {
     bool has_read;
 };
 
-void tenants_init(struct tenants *t,
-                  struct workload *workload,
-                  struct faults *faults,
-                  const struct tenants_options *options);
-void tenants_deinit(struct tenants *t);
-void tenants_start(struct tenants *t);
-/* Starts a further tenant. */
-struct tenant *tenants_cast(struct tenants *t, const struct role *role);
+void lock_clients_init(struct lock_clients *t,
+                       struct workload *workload,
+                       struct faults *faults,
+                       const struct lock_clients_options *options);
+void lock_clients_deinit(struct lock_clients *t);
+void lock_clients_start(struct lock_clients *t);
+/* Starts a further lock client. */
+struct sim_lock_client *lock_clients_cast(struct lock_clients *t, const struct role *role);
 /* Takes the notice of any replica. */
-void tenants_see(struct tenants *t, const struct lock_notice *notice);
-/* Makes the tenants wait for their outstanding replies and then die, with whatever they hold. */
-void tenants_drain(struct tenants *t);
-bool tenants_is_idle(const struct tenants *t);
+void lock_clients_see(struct lock_clients *t, const struct lock_notice *notice);
+/* Makes the lock clients wait for their outstanding replies and then die, with whatever they hold.
+ */
+void lock_clients_drain(struct lock_clients *t);
+bool lock_clients_is_idle(const struct lock_clients *t);
 /* Returns whether no running replica has a holder, waiter, delay or session. */
-bool tenants_are_gone(const struct tenants *t);
+bool lock_clients_are_gone(const struct lock_clients *t);
 /* Starts to read the guarded keys and the lists of locks and sessions, which must be empty. */
-void tenants_read_all(struct tenants *t, unsigned node);
+void lock_clients_read_all(struct lock_clients *t, unsigned node);
 
 /* ---- for ask.c and reply.c ------------------------------------------------------------------- */
 
 /* Returns whether all nodes have had LEVEL_LOCKS at one moment. */
-bool tenants_may_begin(struct tenants *t);
-void tenants_count_success(struct tenants *t);
+bool lock_clients_may_begin(struct lock_clients *t);
+void lock_clients_count_success(struct lock_clients *t);
 /* May cut the gateway of a fenced write off from the leader of its key. */
-void tenants_aim_at_write(struct tenant *c);
+void lock_clients_aim_at_write(struct sim_lock_client *c);
 
-void tenant_act_later(struct tenant *c);
+void lock_client_act_later(struct sim_lock_client *c);
 /* Lets the heart renew again before a lease of this length is in danger. */
-void tenant_beat_later(struct tenant *c, uint64_t lease_ms);
+void lock_client_beat_later(struct sim_lock_client *c, uint64_t lease_ms);
 /* Begins a life with this owner. */
-void tenant_begin(struct tenant *c, const struct holding *holding);
+void lock_client_begin(struct sim_lock_client *c, const struct holding *holding);
 /* Ends the life. What the owner holds is left to its leases. */
-void tenant_die(struct tenant *c);
+void lock_client_die(struct sim_lock_client *c);
 /* These take the outcomes of `main` and `heart`. */
-void tenant_on_reply(void *owner, enum fate fate, struct bytes replies);
-void tenant_on_beat(void *owner, enum fate fate, struct bytes replies);
+void lock_client_on_reply(void *owner, enum fate fate, struct bytes replies);
+void lock_client_on_beat(void *owner, enum fate fate, struct bytes replies);
 
 #endif

@@ -1,16 +1,16 @@
-/* This file compares the replies that a tenant gets with the ledger. */
+/* This file compares the replies that a lock client gets with the ledger. */
 #include <string.h>
 
 #include "sim/clients/locks/locks.h"
 
-/* A tenant keeps a lock for at most this many of its longest thoughts. */
+/* A lock client keeps a lock for at most this many of its longest thoughts. */
 #define HOLD_THOUGHTS_MAX 3u
 /* After a failure, the heart tries again as if the lease had this length. */
 #define RETRY_LEASE_MS 300u
 /* A node's clock may be this much faster, as a divisor. */
 #define DRIFT_PART 1000u
 
-static uint64_t now_us(const struct tenant *c)
+static uint64_t now_us(const struct sim_lock_client *c)
 {
     return c->all->workload->world->now_us;
 }
@@ -26,7 +26,7 @@ static void expect(const struct asker *a, bool is_true, const char *otherwise)
  * With several groups, the lease in one of them may have begun before a keepalive that did not yet
  * know of it. Only the claims are safe then, and the ledger checks those.
  */
-static void lose_session(struct tenant *c, const struct asker *a, const struct holding *h)
+static void lose_session(struct sim_lock_client *c, const struct asker *a, const struct holding *h)
 {
     expect(a,
            h->is_closing || now_us(c) >= h->promised_us || c->all->options.groups > 1,
@@ -36,7 +36,7 @@ static void lose_session(struct tenant *c, const struct asker *a, const struct h
 
 /* ---- ACQUIRE --------------------------------------------------------------------------------- */
 
-static void hold(struct tenant *c, struct ledger_claim *claim)
+static void hold(struct sim_lock_client *c, struct ledger_claim *claim)
 {
     unsigned at = 0;
     while (at < c->holds.count && c->holds.claims[at]->name != claim->name) {
@@ -50,7 +50,7 @@ static void hold(struct tenant *c, struct ledger_claim *claim)
     c->holds.claims[at] = claim;
 }
 
-static void take_grant(struct tenant *c, unsigned name, struct bytes *rest)
+static void take_grant(struct sim_lock_client *c, unsigned name, struct bytes *rest)
 {
     struct asker *a = &c->main;
     int64_t token = 0;
@@ -70,14 +70,14 @@ static void take_grant(struct tenant *c, unsigned name, struct bytes *rest)
            "a lease is too short");
     ledger_promise(&c->all->ledger, claim, from_us, lease_ms);
     if (!c->holding->is_session && c->holds.count == 0) {
-        tenant_beat_later(c, lease_ms);
+        lock_client_beat_later(c, lease_ms);
     }
     hold(c, claim);
-    tenants_count_success(c->all);
+    lock_clients_count_success(c->all);
 }
 
 /* Neither nil nor an error that denies any effect may leave a claim behind (LOCK-14). */
-static void take_refusal(struct tenant *c)
+static void take_refusal(struct sim_lock_client *c)
 {
     struct holding *h = c->holding;
     for (unsigned i = 0; !h->is_unsure && c->holds.count == 0 && i < c->name_count; i++) {
@@ -88,7 +88,7 @@ static void take_refusal(struct tenant *c)
     }
 }
 
-static void take_nil(struct tenant *c)
+static void take_nil(struct sim_lock_client *c)
 {
     uint64_t wait_us = c->wait_ms * MS_US * (DRIFT_PART - 1) / DRIFT_PART;
     bool were_free = true;
@@ -100,7 +100,7 @@ static void take_nil(struct tenant *c)
     take_refusal(c);
 }
 
-static void take_acquire(struct tenant *c, enum fate fate, struct bytes replies)
+static void take_acquire(struct sim_lock_client *c, enum fate fate, struct bytes replies)
 {
     struct bytes rest = replies;
     struct resp_value first = asker_take(&rest);
@@ -119,7 +119,7 @@ static void take_acquire(struct tenant *c, enum fate fate, struct bytes replies)
 
 /* ---- the other commands ---------------------------------------------------------------------- */
 
-static void take_open(struct tenant *c, const struct resp_value *id)
+static void take_open(struct sim_lock_client *c, const struct resp_value *id)
 {
     if (lock_session_ttl(id->text) != c->wished.ttl_ms || id->text.size >= sizeof c->wished.id) {
         asker_fail(&c->main, "this is no id of a session");
@@ -128,32 +128,32 @@ static void take_open(struct tenant *c, const struct resp_value *id)
     memcpy(c->wished.id, id->text.data, id->text.size);
     c->wished.id[id->text.size] = '\0';
     c->wished.promised_us = c->main.sent_us + ledger_reliable_us(c->wished.ttl_ms);
-    tenant_begin(c, &c->wished);
+    lock_client_begin(c, &c->wished);
 }
 
 /* An owner with leases of its own is sometimes used again. */
-static void take_release(struct tenant *c, const struct resp_value *v)
+static void take_release(struct sim_lock_client *c, const struct resp_value *v)
 {
     const struct ledger_claim *claim = c->former = c->holds.claims[--c->holds.count];
     bool is_mine = claim->end == LOCK_EVENT_RELEASED && claim->ended_us >= c->main.sent_us;
     expect(&c->main, ledger_has_ended(claim), "a holder has outlived its RELEASE");
     expect(&c->main, v->integer == 0 || is_mine, "RELEASE has found a holder that had ended");
     if (v->integer == 1) {
-        tenants_count_success(c->all);
+        lock_clients_count_success(c->all);
     }
     if (c->holds.count == 0 && !c->holding->is_session && prng_chance(&c->prng, 800)) {
-        tenant_die(c);
+        lock_client_die(c);
     }
 }
 
-static void take_close(struct tenant *c, const struct resp_value *v)
+static void take_close(struct sim_lock_client *c, const struct resp_value *v)
 {
     for (unsigned i = 0; v->integer == 1 && i < c->holds.count; i++) {
         expect(&c->main, ledger_has_ended(c->holds.claims[i]), "a holder has outlived its session");
     }
 }
 
-static void take_value(struct tenant *c, const struct resp_value *v)
+static void take_value(struct sim_lock_client *c, const struct resp_value *v)
 {
     if (c->task == TASK_OPEN) {
         take_open(c, v);
@@ -168,12 +168,12 @@ static void take_value(struct tenant *c, const struct resp_value *v)
     }
 }
 
-static void take_reply(struct tenant *c, enum fate fate, struct bytes replies)
+static void take_reply(struct sim_lock_client *c, enum fate fate, struct bytes replies)
 {
     struct resp_value first = asker_take(&(struct bytes){replies.data, replies.size});
     if (fate == FATE_TOLD && c->task == TASK_ACQUIRE && resp_value_has_code(&first, "NOSESSION")) {
         lose_session(c, &c->main, c->holding);
-        tenant_die(c);
+        lock_client_die(c);
         return;
     }
     if (fate == FATE_TOLD && first.type == RESP_TYPE_ERROR) {
@@ -190,14 +190,14 @@ static void take_reply(struct tenant *c, enum fate fate, struct bytes replies)
     bool has_vanished = c->task == TASK_ACQUIRE && fate == FATE_UNKNOWN && c->role.ttl_ms == 0 &&
                         prng_chance(&c->prng, 500);
     if (c->task == TASK_CLOSE || has_vanished) {
-        tenant_die(c);
+        lock_client_die(c);
     }
 }
 
-void tenant_on_reply(void *owner, enum fate fate, struct bytes replies)
+void lock_client_on_reply(void *owner, enum fate fate, struct bytes replies)
 {
-    struct tenant *c = owner;
-    struct tenants *t = c->all;
+    struct sim_lock_client *c = owner;
+    struct lock_clients *t = c->all;
     if (c->task != TASK_WRITE) {
         take_reply(c, fate, replies);
     } else if (fences_take(&t->fences, &c->main, c->write, fate, replies)) {
@@ -206,14 +206,14 @@ void tenant_on_reply(void *owner, enum fate fate, struct bytes replies)
     if (t->is_draining) {
         asker_hang_up(&c->main);
     } else {
-        tenant_act_later(c);
+        lock_client_act_later(c);
     }
 }
 
 /* ---- renewals -------------------------------------------------------------------------------- */
 
 /* A keepalive also speaks for the holders that BREAK or RELEASE have ended, which are excused. */
-static void take_keepalive(struct tenant *c, uint64_t ms)
+static void take_keepalive(struct sim_lock_client *c, uint64_t ms)
 {
     struct holding *h = c->beating;
     uint64_t until_us = c->heart.sent_us + ledger_reliable_us(ms);
@@ -224,7 +224,7 @@ static void take_keepalive(struct tenant *c, uint64_t ms)
 }
 
 /* Returns false after an error that is worth another attempt. */
-static bool take_renewal(struct tenant *c, unsigned at, const struct resp_value *v)
+static bool take_renewal(struct sim_lock_client *c, unsigned at, const struct resp_value *v)
 {
     struct asker *a = &c->heart;
     struct ledger_claim *claim = c->renewed.claims[at];
@@ -240,18 +240,18 @@ static bool take_renewal(struct tenant *c, unsigned at, const struct resp_value 
         asker_fail(a, "a renewal is too short");
     } else if (is_session) {
         take_keepalive(c, (uint64_t)v->integer);
-        tenants_count_success(c->all);
+        lock_clients_count_success(c->all);
     } else {
         expect(a, claim->ended_us >= a->sent_us, "EXTEND confirms a holder that had ended");
         ledger_promise(&c->all->ledger, claim, a->sent_us, (uint64_t)v->integer);
-        tenants_count_success(c->all);
+        lock_clients_count_success(c->all);
     }
     return true;
 }
 
-void tenant_on_beat(void *owner, enum fate fate, struct bytes replies)
+void lock_client_on_beat(void *owner, enum fate fate, struct bytes replies)
 {
-    struct tenant *c = owner;
+    struct sim_lock_client *c = owner;
     bool is_renewed = fate == FATE_TOLD;
     for (unsigned at = 0; is_renewed && replies.size > 0; at++) {
         struct resp_value v = asker_take(&replies);
@@ -261,6 +261,6 @@ void tenant_on_beat(void *owner, enum fate fate, struct bytes replies)
         asker_hang_up(&c->heart);
     } else {
         bool is_same = is_renewed && c->beating == c->holding;
-        tenant_beat_later(c, is_same ? c->renewed_ms : RETRY_LEASE_MS);
+        lock_client_beat_later(c, is_same ? c->renewed_ms : RETRY_LEASE_MS);
     }
 }

@@ -264,7 +264,7 @@ static void fire_audit(void *owner, void *item, uint64_t tag)
     }
     asker_hang_up(&c->asker);
     s->is_auditing = false;
-    stream_history_check(&s->history, &s->weather);
+    stream_history_check(&s->history, &s->fault_free);
 }
 
 static void act_later(struct stream_client *c)
@@ -293,7 +293,7 @@ void streams_init(struct streams *s, struct workload *workload, const struct wat
 {
     *s = (struct streams){.is_on = is_on, .prng = world_prng(workload->world, PURPOSE_STREAMS)};
     stream_history_init(&s->history, workload->world);
-    weather_init(&s->weather, w);
+    fault_free_init(&s->fault_free, w);
     for (unsigned i = 0; i < STREAM_CLIENTS; i++) {
         struct stream_client *c = &s->clients[i];
         c->streams = s;
@@ -307,7 +307,7 @@ void streams_deinit(struct streams *s)
     for (unsigned i = 0; i < STREAM_CLIENTS; i++) {
         asker_deinit(&s->clients[i].asker);
     }
-    weather_deinit(&s->weather);
+    fault_free_deinit(&s->fault_free);
     stream_history_deinit(&s->history);
 }
 
@@ -316,7 +316,7 @@ void streams_start(struct streams *s)
     if (!s->is_on) {
         return;
     }
-    weather_start(&s->weather);
+    fault_free_start(&s->fault_free);
     for (unsigned i = 0; i < STREAM_CLIENTS; i++) {
         act_later(&s->clients[i]);
     }

@@ -63,7 +63,7 @@ struct streams {
     uint64_t claimed;
     /* private */
     struct prng prng;
-    struct weather weather;
+    struct fault_free fault_free;
     struct stream_client clients[STREAM_CLIENTS];
     unsigned audits_done; /* counts the batches of the last read */
     bool has_group[STREAM_KEYS][STREAM_GROUPS];

@@ -20,14 +20,14 @@
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-static void put_text(struct dealer *c, struct buf *out, const char *text)
+static void put_text(struct txn_client *c, struct buf *out, const char *text)
 {
     struct words w = {0};
     add(&w, text);
     put(c, out, &w);
 }
 
-static void ask_ok(struct dealer *c, struct buf *out, const char *text)
+static void ask_ok(struct txn_client *c, struct buf *out, const char *text)
 {
     put_text(c, out, text);
     (void)expect(&c->direct, ITEM_OK);
@@ -35,12 +35,12 @@ static void ask_ok(struct dealer *c, struct buf *out, const char *text)
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-uint32_t dealer_begin(struct dealer *c)
+uint32_t txn_client_begin(struct txn_client *c)
 {
     return append_begin(&c->deals->history, c->index, c->deals->world->now_us);
 }
 
-static void put_mget(struct dealer *c,
+static void put_mget(struct txn_client *c,
                      struct buf *out,
                      struct items *items,
                      const uint32_t *lists,
@@ -60,25 +60,25 @@ static void put_mget(struct dealer *c,
 }
 
 /* Writes one append or read as a deal of its own. */
-static void ask_step(struct dealer *c, struct buf *out, bool is_write, uint32_t list)
+static void ask_step(struct txn_client *c, struct buf *out, bool is_write, uint32_t list)
 {
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     deal_put_step(c, out, &c->direct, is_write, list);
     c->direct.items[c->direct.count - 1].deal = deal;
 }
 
-static void ask_mget(struct dealer *c, struct buf *out)
+static void ask_mget(struct txn_client *c, struct buf *out)
 {
-    uint32_t lists[DEALER_WATCHED_MAX];
-    unsigned count = dealer_pick_lists(c, lists, DEALER_WATCHED_MAX);
-    uint32_t deal = dealer_begin(c);
+    uint32_t lists[TXN_CLIENT_WATCHED_MAX];
+    unsigned count = txn_client_pick_lists(c, lists, TXN_CLIENT_WATCHED_MAX);
+    uint32_t deal = txn_client_begin(c);
     put_mget(c, out, &c->direct, lists, count);
     c->direct.items[c->direct.count - 1].deal = deal;
 }
 
 /* ---- MULTI ----------------------------------------------------------------------------------- */
 
-static void put_multi(struct dealer *c, struct buf *out, bool is_strict)
+static void put_multi(struct txn_client *c, struct buf *out, bool is_strict)
 {
     struct words w = {0};
     add(&w, "MULTI");
@@ -91,7 +91,7 @@ static void put_multi(struct dealer *c, struct buf *out, bool is_strict)
 }
 
 /* Even a read-only EXEC may need a log entry: if it watches an absent key, or its reads fail. */
-static void put_exec(struct dealer *c, struct buf *out, uint32_t deal)
+static void put_exec(struct txn_client *c, struct buf *out, uint32_t deal)
 {
     put_text(c, out, "EXEC");
     struct item *item = expect(&c->direct, ITEM_EXEC);
@@ -100,7 +100,7 @@ static void put_exec(struct dealer *c, struct buf *out, uint32_t deal)
 }
 
 /* Queues an append and then an INCR, which must fail because the list is not a number. */
-static void put_error(struct dealer *c, struct buf *out, uint32_t list)
+static void put_error(struct txn_client *c, struct buf *out, uint32_t list)
 {
     deal_put_step(c, out, &c->inside, true, list);
     put_queued(c);
@@ -109,12 +109,12 @@ static void put_error(struct dealer *c, struct buf *out, uint32_t list)
     add_key(c, &w, "list", list);
     put(c, out, &w);
     (void)expect(&c->inside,
-                 shape_has_string(dealer_shape(c, list)) ? ITEM_NO_INTEGER : ITEM_WRONG_TYPE);
+                 shape_has_string(txn_client_shape(c, list)) ? ITEM_NO_INTEGER : ITEM_WRONG_TYPE);
     put_queued(c);
 }
 
 /* Sets or reads a short-lived key, so that keys sometimes expire while they are locked. */
-static void put_brief(struct dealer *c, struct buf *out, struct items *items, bool is_set)
+static void put_brief(struct txn_client *c, struct buf *out, struct items *items, bool is_set)
 {
     struct words w = {0};
     add(&w, is_set ? "SET" : "GET");
@@ -129,18 +129,18 @@ static void put_brief(struct dealer *c, struct buf *out, struct items *items, bo
 }
 
 /* Queues a few random commands, most of them on lists. */
-static void put_commands(struct dealer *c, struct buf *out, bool may_write)
+static void put_commands(struct txn_client *c, struct buf *out, bool may_write)
 {
     unsigned count = (unsigned)prng_between(&c->prng, 1, COMMANDS_MAX);
-    uint32_t lists[DEALER_WATCHED_MAX];
-    unsigned list_count = dealer_pick_lists(c, lists, DEALER_WATCHED_MAX);
+    uint32_t lists[TXN_CLIENT_WATCHED_MAX];
+    unsigned list_count = txn_client_pick_lists(c, lists, TXN_CLIENT_WATCHED_MAX);
     ensure(list_count > 0);
     if (may_write && prng_chance(&c->prng, 150)) {
         put_brief(c, out, &c->inside, prng_chance(&c->prng, 500));
         put_queued(c);
     }
     for (unsigned i = 0; i < count; i++) {
-        bool is_mget = prng_chance(&c->prng, 100) && dealer_shape(c, lists[0]) == SHAPE_STRING;
+        bool is_mget = prng_chance(&c->prng, 100) && txn_client_shape(c, lists[0]) == SHAPE_STRING;
         bool is_write = prng_chance(&c->prng, 600) && may_write && !is_mget;
         if (is_mget) {
             put_mget(c, out, &c->inside, lists, list_count);
@@ -155,22 +155,22 @@ static void put_commands(struct dealer *c, struct buf *out, bool may_write)
 }
 
 /* Writes a script that has the effect and the replies of a MULTI. */
-static void ask_as_script(struct dealer *c, struct buf *out, bool may_write, bool has_error)
+static void ask_as_script(struct txn_client *c, struct buf *out, bool may_write, bool has_error)
 {
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     c->inside = (struct items){0};
     struct deal_script script = deal_script_begin(c, out);
     put_commands(c, out, may_write);
     if (has_error) {
-        put_error(c, out, dealer_pick_list(c));
+        put_error(c, out, txn_client_pick_list(c));
     }
     deal_script_send(c, out, &script, deal);
 }
 
 /* Queues a script, sometimes between commands that it must see and that must see it. */
-static void put_script(struct dealer *c, struct buf *out, bool may_write)
+static void put_script(struct txn_client *c, struct buf *out, bool may_write)
 {
-    uint32_t list = dealer_pick_list(c);
+    uint32_t list = txn_client_pick_list(c);
     if (prng_chance(&c->prng, 300)) {
         deal_put_step(c, out, &c->inside, may_write, list);
         put_queued(c);
@@ -185,7 +185,7 @@ static void put_script(struct dealer *c, struct buf *out, bool may_write)
 }
 
 /* Writes MULTI, some commands and EXEC. With has_error, one of the commands fails. */
-static void ask_multi(struct dealer *c, struct buf *out, bool may_write, bool has_error)
+static void ask_multi(struct txn_client *c, struct buf *out, bool may_write, bool has_error)
 {
     struct append_history *h = &c->deals->history;
     bool is_strict = c->kind == DEAL_STRICT;
@@ -194,7 +194,7 @@ static void ask_multi(struct dealer *c, struct buf *out, bool may_write, bool ha
         ask_as_script(c, out, may_write, has_error);
         return;
     }
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     h->deals[deal].watch_us = c->watched_count > 0 ? c->began_us : 0;
     for (unsigned i = 0; i < c->watched_count; i++) {
         size_t step = append_step(h, APPEND_WATCHED, c->watched[i]);
@@ -205,15 +205,15 @@ static void ask_multi(struct dealer *c, struct buf *out, bool may_write, bool ha
     put_multi(c, out, is_strict);
     (has_script ? put_script : put_commands)(c, out, may_write);
     if (has_error) {
-        put_error(c, out, dealer_pick_list(c));
+        put_error(c, out, txn_client_pick_list(c));
     }
     put_exec(c, out, deal);
 }
 
 /* Queues commands and discards them, so they must never take effect. */
-static void ask_discard(struct dealer *c, struct buf *out)
+static void ask_discard(struct txn_client *c, struct buf *out)
 {
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     put_multi(c, out, false);
     put_commands(c, out, true);
     append_end(&c->deals->history, deal, APPEND_NEVER, 0);
@@ -221,14 +221,14 @@ static void ask_discard(struct dealer *c, struct buf *out)
 }
 
 /* The first round sends WATCH and GETs, the second a transaction that depends on them. */
-static void ask_watch(struct dealer *c, struct buf *out)
+static void ask_watch(struct txn_client *c, struct buf *out)
 {
     if (c->round == 1) {
         ask_multi(c, out, true, prng_chance(&c->prng, 50));
         return;
     }
     struct words w = {0};
-    c->watched_count = dealer_pick_lists(c, c->watched, 3);
+    c->watched_count = txn_client_pick_lists(c, c->watched, 3);
     add(&w, "WATCH");
     for (unsigned i = 0; i < c->watched_count; i++) {
         deal_add_holder(c, &w, c->watched[i]);
@@ -247,7 +247,7 @@ static void ask_watch(struct dealer *c, struct buf *out)
  * WATCH. It would remove the key or its expiry, and EXEC would rightly see no change. So a key is
  * used again only if its last deal reached the second round, which proves that all was answered.
  */
-static void pick_own(struct dealer *c)
+static void pick_own(struct txn_client *c)
 {
     if (c->round == 0 && c->is_own_in_doubt) {
         c->own_given_up++;
@@ -255,7 +255,7 @@ static void pick_own(struct dealer *c)
     c->is_own_in_doubt = c->round == 0;
 }
 
-static void put_own(struct dealer *c, struct buf *out, const char *command, const char *px)
+static void put_own(struct txn_client *c, struct buf *out, const char *command, const char *px)
 {
     struct words w = {0};
     add(&w, command);
@@ -276,7 +276,7 @@ static void put_own(struct dealer *c, struct buf *out, const char *command, cons
  * Each of these must count as a change of a watched key: setting the same value again, deleting the
  * key, doing both, and creating and then deleting it.
  */
-static void ask_touch(struct dealer *c, struct buf *out)
+static void ask_touch(struct txn_client *c, struct buf *out)
 {
     pick_own(c);
     if (c->round == 1) {
@@ -304,7 +304,7 @@ static void ask_touch(struct dealer *c, struct buf *out)
     }
 }
 
-static void ask_expire(struct dealer *c, struct buf *out)
+static void ask_expire(struct txn_client *c, struct buf *out)
 {
     pick_own(c);
     if (c->round == 0) {
@@ -321,7 +321,7 @@ static void ask_expire(struct dealer *c, struct buf *out)
 
 /* ---- bank ------------------------------------------------------------------------------------ */
 
-static void put_account(struct dealer *c,
+static void put_account(struct txn_client *c,
                         struct buf *out,
                         const char *command,
                         unsigned account,
@@ -336,7 +336,7 @@ static void put_account(struct dealer *c,
     put(c, out, &w);
 }
 
-void dealer_pick_accounts(struct dealer *c)
+void txn_client_pick_accounts(struct txn_client *c)
 {
     unsigned count = c->deals->options.accounts;
     c->accounts[0] = (unsigned)prng_below(&c->prng, count);
@@ -344,10 +344,10 @@ void dealer_pick_accounts(struct dealer *c)
     c->told_count = 0;
 }
 
-static void ask_balances(struct dealer *c, struct buf *out)
+static void ask_balances(struct txn_client *c, struct buf *out)
 {
     struct words w = {0};
-    dealer_pick_accounts(c);
+    txn_client_pick_accounts(c);
     add(&w, "WATCH");
     add_key(c, &w, "bank", c->accounts[0]);
     add_key(c, &w, "bank", c->accounts[1]);
@@ -359,7 +359,7 @@ static void ask_balances(struct dealer *c, struct buf *out)
     }
 }
 
-static void ask_transfer(struct dealer *c, struct buf *out)
+static void ask_transfer(struct txn_client *c, struct buf *out)
 {
     if (c->round == 0) {
         ask_balances(c, out);
@@ -367,7 +367,7 @@ static void ask_transfer(struct dealer *c, struct buf *out)
     }
     int64_t amount = (int64_t)prng_between(&c->prng, 1, AMOUNT_MAX);
     const int64_t after[] = {c->balances[0] - amount, c->balances[1] + amount};
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     c->may_change = true;
     put_multi(c, out, prng_chance(&c->prng, 300));
     if (prng_chance(&c->prng, 500)) {
@@ -390,11 +390,11 @@ static void ask_transfer(struct dealer *c, struct buf *out)
     put_exec(c, out, deal);
 }
 
-static void ask_count(struct dealer *c, struct buf *out)
+static void ask_count(struct txn_client *c, struct buf *out)
 {
     int64_t amount = (int64_t)prng_between(&c->prng, 1, AMOUNT_MAX);
-    dealer_pick_accounts(c);
-    uint32_t deal = dealer_begin(c);
+    txn_client_pick_accounts(c);
+    uint32_t deal = txn_client_begin(c);
     put_multi(c, out, prng_chance(&c->prng, 300));
     for (unsigned i = 0; i < 2; i++) {
         put_account(c, out, i == 0 ? "DECRBY" : "INCRBY", c->accounts[i], &amount);
@@ -405,7 +405,7 @@ static void ask_count(struct dealer *c, struct buf *out)
 }
 
 /* Writes a command on the first `count` keys with this prefix. */
-static void put_all(struct dealer *c,
+static void put_all(struct txn_client *c,
                     struct buf *out,
                     const char *command,
                     const char *prefix,
@@ -419,7 +419,7 @@ static void put_all(struct dealer *c,
     put(c, out, &w);
 }
 
-static void ask_sum(struct dealer *c, struct buf *out)
+static void ask_sum(struct txn_client *c, struct buf *out)
 {
     unsigned count = c->deals->options.accounts;
     bool is_multi = prng_chance(&c->prng, 500);
@@ -435,7 +435,7 @@ static void ask_sum(struct dealer *c, struct buf *out)
         expect(&c->direct, ITEM_ACCOUNTS)->count = count;
         return;
     }
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     put_multi(c, out, false);
     put_all(c, out, "MGET", "bank", count);
     expect(&c->inside, ITEM_ACCOUNTS)->count = count;
@@ -445,9 +445,9 @@ static void ask_sum(struct dealer *c, struct buf *out)
 
 /* ---- places ---------------------------------------------------------------------------------- */
 
-static void ask_first_token(struct dealer *c, struct buf *out)
+static void ask_first_token(struct txn_client *c, struct buf *out)
 {
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     c->may_change = true;
     put_multi(c, out, false);
     struct words w = {0};
@@ -460,7 +460,7 @@ static void ask_first_token(struct dealer *c, struct buf *out)
     put_exec(c, out, deal);
 }
 
-static void put_move(struct dealer *c, struct buf *out, const char *command, unsigned to)
+static void put_move(struct txn_client *c, struct buf *out, const char *command, unsigned to)
 {
     struct words w = {0};
     add(&w, command);
@@ -469,7 +469,7 @@ static void put_move(struct dealer *c, struct buf *out, const char *command, uns
     put(c, out, &w);
 }
 
-static void ask_move(struct dealer *c, struct buf *out)
+static void ask_move(struct txn_client *c, struct buf *out)
 {
     unsigned from = (unsigned)c->place;
     unsigned to = (from + 1 + (unsigned)prng_below(&c->prng, DEALS_PLACES - 1)) % DEALS_PLACES;
@@ -479,7 +479,7 @@ static void ask_move(struct dealer *c, struct buf *out)
         ask_ok(c, out, "UNWATCH");
         return;
     }
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     c->may_change = true;
     put_multi(c, out, false);
     put_move(c, out, "COPY", to);
@@ -495,7 +495,7 @@ static void ask_move(struct dealer *c, struct buf *out)
 }
 
 /* The first round watches and reads all places; the second moves or creates the token. */
-static void ask_find(struct dealer *c, struct buf *out)
+static void ask_find(struct txn_client *c, struct buf *out)
 {
     if (c->round == 1 && c->place < 0) {
         ask_first_token(c, out);
@@ -513,7 +513,7 @@ static void ask_find(struct dealer *c, struct buf *out)
 
 /* ---- trio ------------------------------------------------------------------------------------ */
 
-static void ask_trio_write(struct dealer *c, struct buf *out)
+static void ask_trio_write(struct txn_client *c, struct buf *out)
 {
     uint64_t way = prng_below(&c->prng, 4);
     if (way == 0) {
@@ -532,7 +532,7 @@ static void ask_trio_write(struct dealer *c, struct buf *out)
     expect(&c->direct, way == 1 ? ITEM_INTEGER : ITEM_OK)->is_write = true;
 }
 
-static void ask_trio_read(struct dealer *c, struct buf *out)
+static void ask_trio_read(struct txn_client *c, struct buf *out)
 {
     bool is_count = prng_chance(&c->prng, 300);
     put_all(c, out, is_count ? "EXISTS" : "MGET", "trio", DEALS_TRIO);
@@ -542,7 +542,7 @@ static void ask_trio_read(struct dealer *c, struct buf *out)
 /* ---- shelf ----------------------------------------------------------------------------------- */
 
 /* Queues a command inside MULTI. `more` is its argument, or NULL. */
-static void put_inside(struct dealer *c,
+static void put_inside(struct txn_client *c,
                        struct buf *out,
                        enum item_kind kind,
                        const char *command,
@@ -558,12 +558,12 @@ static void put_inside(struct dealer *c,
     (void)expect(&c->inside, kind);
 }
 
-static void ask_shelf(struct dealer *c, struct buf *out)
+static void ask_shelf(struct txn_client *c, struct buf *out)
 {
     static const char *const keys[DEALS_SHELF] = {"shelf0", "shelf1", "shelf2"};
     bool is_write = prng_chance(&c->prng, 400);
     bool is_filling = is_write && prng_chance(&c->prng, 800);
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     put_multi(c, out, false);
     put_inside(c, out, ITEM_OK, "SELECT", DEALS_SHELF_DATABASE);
     if (is_write) {
@@ -578,16 +578,16 @@ static void ask_shelf(struct dealer *c, struct buf *out)
     put_exec(c, out, deal);
 }
 
-static void ask_single(struct dealer *c, struct buf *out)
+static void ask_single(struct txn_client *c, struct buf *out)
 {
     if (prng_chance(&c->prng, 200)) {
         put_brief(c, out, &c->direct, prng_chance(&c->prng, 100));
         return;
     }
     bool is_write = prng_chance(&c->prng, 600);
-    uint32_t list = dealer_pick_list(c);
-    if (is_write && shape_needs_multi(dealer_shape(c, list))) {
-        uint32_t deal = dealer_begin(c);
+    uint32_t list = txn_client_pick_list(c);
+    if (is_write && shape_needs_multi(txn_client_shape(c, list))) {
+        uint32_t deal = txn_client_begin(c);
         put_multi(c, out, false);
         deal_put_step(c, out, &c->inside, true, list);
         put_queued(c);
@@ -599,7 +599,7 @@ static void ask_single(struct dealer *c, struct buf *out)
 
 /* ---- all kinds ------------------------------------------------------------------------------- */
 
-static void ask_final(struct dealer *c, struct buf *out)
+static void ask_final(struct txn_client *c, struct buf *out)
 {
     const struct deals *d = c->deals;
     uint32_t lists[FINAL_LISTS];
@@ -613,7 +613,7 @@ static void ask_final(struct dealer *c, struct buf *out)
         lists[count++] = i;
     }
     if (count > 0) {
-        uint32_t deal = dealer_begin(c);
+        uint32_t deal = txn_client_begin(c);
         put_mget(c, out, &c->direct, lists, count);
         c->direct.items[c->direct.count - 1].deal = deal;
         return;
@@ -629,9 +629,9 @@ static void ask_final(struct dealer *c, struct buf *out)
     }
 }
 
-static void begin_deal(struct dealer *c)
+static void begin_deal(struct txn_client *c)
 {
-    c->kind = c->is_final ? DEAL_FINAL : dealer_pick_kind(&c->prng);
+    c->kind = c->is_final ? DEAL_FINAL : txn_client_pick_kind(&c->prng);
     if (!c->is_final && deal_script_chance(c, SCRIPTS_PER_MILLE)) {
         c->kind = DEAL_SCRIPTS;
     }
@@ -639,7 +639,7 @@ static void begin_deal(struct dealer *c)
         deal_script_chance(c, LISTINGS_PER_MILLE)) {
         c->kind = DEAL_LISTING;
     }
-    if (c->kind == DEAL_MGET && dealer_shape(c, c->deals->lists[0]) != SHAPE_STRING) {
+    if (c->kind == DEAL_MGET && txn_client_shape(c, c->deals->lists[0]) != SHAPE_STRING) {
         c->kind = DEAL_READS; /* No single command reads several real lists. */
     }
     c->began_us = c->deals->world->now_us;
@@ -650,22 +650,22 @@ static void begin_deal(struct dealer *c)
     c->group_count = 0;
 }
 
-static bool has_second_round(const struct dealer *c)
+static bool has_second_round(const struct txn_client *c)
 {
     return c->kind == DEAL_WATCH || c->kind == DEAL_TOUCH || c->kind == DEAL_EXPIRE ||
            c->kind == DEAL_TRANSFER || c->kind == DEAL_FIND;
 }
 
-static bool is_too_slow(const struct dealer *c)
+static bool is_too_slow(const struct txn_client *c)
 {
     return c->kind == DEAL_EXPIRE &&
            c->deals->world->now_us - c->began_us > WATCH_US_MAX + EXPIRE_US;
 }
 
-uint64_t deal_pause_us(struct dealer *c)
+uint64_t deal_pause_us(struct txn_client *c)
 {
     if (c->is_auditor) {
-        return DEALER_AUDIT_US;
+        return TXN_CLIENT_AUDIT_US;
     }
     if (c->kind == DEAL_EXPIRE && c->round == 1) {
         return EXPIRE_US;
@@ -682,7 +682,7 @@ uint64_t deal_pause_us(struct dealer *c)
 }
 
 /* Goes on with the second round of the deal, or begins another. */
-static void pick_round(struct dealer *c, struct buf *out)
+static void pick_round(struct txn_client *c, struct buf *out)
 {
     bool goes_on = c->round == 1 && has_second_round(c) && !c->has_trouble && !is_too_slow(c);
     if (c->round == 1 && has_second_round(c) && !goes_on) {
@@ -695,7 +695,7 @@ static void pick_round(struct dealer *c, struct buf *out)
     }
 }
 
-void deal_ask(struct dealer *c, struct buf *out)
+void deal_ask(struct txn_client *c, struct buf *out)
 {
     pick_round(c, out);
     switch (c->kind) {

@@ -3,7 +3,7 @@
 #include "sim/clients/connection.h"
 #include "sim/clients/txn/words.h"
 
-static void take(struct dealer *c, struct item item, struct bytes reply)
+static void take(struct txn_client *c, struct item item, struct bytes reply)
 {
     struct resp_value v = asker_take(&reply);
     if (!deal_take_value(c, &item, &v, &reply)) {
@@ -11,13 +11,13 @@ static void take(struct dealer *c, struct item item, struct bytes reply)
     }
 }
 
-static void read_list(struct dealer *c, enum item_kind kind, uint32_t list, struct bytes reply)
+static void read_list(struct txn_client *c, enum item_kind kind, uint32_t list, struct bytes reply)
 {
     size_t step = append_step(&c->deals->history, APPEND_READ, list);
     take(c, (struct item){.kind = kind, .step = step}, reply);
 }
 
-static void read_keys(struct dealer *c, struct image *m, const char *prefix, struct item item)
+static void read_keys(struct txn_client *c, struct image *m, const char *prefix, struct item item)
 {
     struct buf command;
     buf_init(&command, KIB);
@@ -32,10 +32,10 @@ static void read_keys(struct dealer *c, struct image *m, const char *prefix, str
 
 void deals_judge_backup(struct deals *d, struct image *m, uint64_t began_us)
 {
-    struct dealer c = {.deals = d, .index = d->dealer_count, .began_us = began_us};
+    struct txn_client c = {.deals = d, .index = d->txn_client_count, .began_us = began_us};
     uint32_t deal = append_begin(&d->history, c.index, began_us);
     for (uint32_t list = 0; list < d->history.key_count; list++) {
-        enum shape shape = dealer_shape(&c, list);
+        enum shape shape = txn_client_shape(&c, list);
         const char *range = shape == SHAPE_LIST ? "LRANGE" : "ZRANGE";
         read_list(&c,
                   ITEM_GET,

@@ -1,17 +1,17 @@
-/* A dealer is one transaction client, with its connection, current deal and awaited replies. */
+/* This is one transaction client, with its connection, current deal and awaited replies. */
 #ifndef SIM_CLIENTS_TXN_CLIENT_H
 #define SIM_CLIENTS_TXN_CLIENT_H
 
 #include "sim/clients/client.h"
 #include "sim/clients/txn/transactions.h"
 
-#define DEALER_ITEMS_MAX 64u
-#define DEALER_WATCHED_MAX 4u
-#define DEALER_NO_DEAL UINT32_MAX
-#define DEALER_NO_LINK SIZE_MAX
-#define DEALER_AUDITED_GROUP 1u
-#define DEALER_AUDIT_US (40 * MS_US)
-#define DEALER_NAME_BYTES 24
+#define TXN_CLIENT_ITEMS_MAX 64u
+#define TXN_CLIENT_WATCHED_MAX 4u
+#define TXN_CLIENT_NO_DEAL UINT32_MAX
+#define TXN_CLIENT_NO_LINK SIZE_MAX
+#define TXN_CLIENT_AUDITED_GROUP 1u
+#define TXN_CLIENT_AUDIT_US (40 * MS_US)
+#define TXN_CLIENT_NAME_BYTES 24
 
 enum deal_kind {
     DEAL_SINGLE, /* APPEND or GET; RPUSH or LRANGE */
@@ -73,13 +73,13 @@ enum item_kind {
     ITEM_PASSING, /* a script that was never loaded and returns `step` */
     ITEM_RAISED,  /* the error of a script whose writes stand */
     ITEM_LINK,    /* a read of a chain; `step` is the link */
-    ITEM_LINKS,   /* writes to `count` chains; `step` is the first link, or DEALER_NO_LINK */
+    ITEM_LINKS,   /* writes to `count` chains; `step` is the first link, or TXN_CLIENT_NO_LINK */
 };
 
 /* A reply that is awaited, or a part of it. */
 struct item {
     enum item_kind kind;
-    uint32_t deal; /* the deal whose fate the reply decides, or DEALER_NO_DEAL */
+    uint32_t deal; /* the deal whose fate the reply decides, or TXN_CLIENT_NO_DEAL */
     size_t step;   /* the first of `count` steps in the history */
     unsigned count;
     bool is_write;
@@ -88,12 +88,12 @@ struct item {
 };
 
 struct items {
-    struct item items[DEALER_ITEMS_MAX];
+    struct item items[TXN_CLIENT_ITEMS_MAX];
     size_t first;
     size_t count;
 };
 
-struct dealer {
+struct txn_client {
     struct deals *deals;
     unsigned index;
     bool is_final;
@@ -115,14 +115,14 @@ struct dealer {
     unsigned round;
     uint64_t began_us; /* when the first round was sent */
     struct items direct;
-    struct items inside;                  /* the expected elements of EXEC's reply */
-    bool has_trouble;                     /* this round got an error, so no round follows */
-    bool must_fail;                       /* EXEC must answer an error */
-    bool must_change;                     /* EXEC must answer nil */
-    bool is_untold;                       /* DEAL_TOUCH: the group may miss a create and delete */
-    bool may_change;                      /* EXEC may answer nil */
-    uint32_t watched[DEALER_WATCHED_MAX]; /* the watched lists */
-    int64_t lengths[DEALER_WATCHED_MAX];  /* their lengths as read */
+    struct items inside; /* the expected elements of EXEC's reply */
+    bool has_trouble;    /* this round got an error, so no round follows */
+    bool must_fail;      /* EXEC must answer an error */
+    bool must_change;    /* EXEC must answer nil */
+    bool is_untold;      /* DEAL_TOUCH: the group may miss a create and delete */
+    bool may_change;     /* EXEC may answer nil */
+    uint32_t watched[TXN_CLIENT_WATCHED_MAX]; /* the watched lists */
+    int64_t lengths[TXN_CLIENT_WATCHED_MAX];  /* their lengths as read */
     unsigned watched_count;
     unsigned accounts[2];
     int64_t balances[2];
@@ -135,32 +135,32 @@ struct dealer {
 };
 
 /* Picks the kind of the next deal at random, by fixed weights. */
-enum deal_kind dealer_pick_kind(struct prng *p);
+enum deal_kind txn_client_pick_kind(struct prng *p);
 /* Begins a deal in the history, and returns it. */
-uint32_t dealer_begin(struct dealer *c);
-void dealer_pick_accounts(struct dealer *c);
+uint32_t txn_client_begin(struct txn_client *c);
+void txn_client_pick_accounts(struct txn_client *c);
 /* Returns the i-th of the lists in use. */
-uint32_t dealer_list_at(struct dealer *c, unsigned i);
-uint32_t dealer_pick_list(struct dealer *c);
+uint32_t txn_client_list_at(struct txn_client *c, unsigned i);
+uint32_t txn_client_pick_list(struct txn_client *c);
 /* Picks up to `most` distinct lists and returns their number. */
-unsigned dealer_pick_lists(struct dealer *c, uint32_t *out_lists, unsigned most);
-enum shape dealer_shape(const struct dealer *c, uint32_t list);
+unsigned txn_client_pick_lists(struct txn_client *c, uint32_t *out_lists, unsigned most);
+enum shape txn_client_shape(const struct txn_client *c, uint32_t list);
 /* Returns whether the key that is named after the list holds a string of tags. */
 static inline bool shape_has_string(enum shape shape)
 {
     return shape == SHAPE_STRING || shape == SHAPE_SET;
 }
-void dealer_act_later(struct dealer *c, uint64_t us);
+void txn_client_act_later(struct txn_client *c, uint64_t us);
 /* Appends the deal's next round of commands to out, or nothing if the deal is over. */
-void deal_ask(struct dealer *c, struct buf *out);
+void deal_ask(struct txn_client *c, struct buf *out);
 /* Returns how long the client waits before its next round. */
-uint64_t deal_pause_us(struct dealer *c);
+uint64_t deal_pause_us(struct txn_client *c);
 /* Returns whether v and the values after it are a valid reply to a command that was executed. */
-bool deal_take_value(struct dealer *c,
+bool deal_take_value(struct txn_client *c,
                      const struct item *item,
                      const struct resp_value *v,
                      struct bytes *rest);
 /* Consumes and checks all complete replies in the input. */
-void deal_take_replies(struct dealer *c);
+void deal_take_replies(struct txn_client *c);
 
 #endif

@@ -9,7 +9,7 @@
 #define APPEND_PER_MILLE 600
 #define COUNT_PER_MILLE 300
 
-static void put_words(struct dealer *c,
+static void put_words(struct txn_client *c,
                       struct buf *out,
                       enum item_kind kind,
                       const char *first,
@@ -24,14 +24,14 @@ static void put_words(struct dealer *c,
     (void)expect(&c->inside, kind);
 }
 
-static void put_listed(struct dealer *c,
+static void put_listed(struct txn_client *c,
                        struct buf *out,
                        enum item_kind kind,
                        const char *prefix,
                        unsigned count)
 {
     struct words w = {.count = 2, .text = {"@listed"}};
-    (void)snprintf(w.text[1], DEALER_NAME_BYTES, "%s*", prefix);
+    (void)snprintf(w.text[1], TXN_CLIENT_NAME_BYTES, "%s*", prefix);
     for (unsigned i = 0; i < count; i++) {
         add_key(c, &w, prefix, i);
     }
@@ -40,12 +40,12 @@ static void put_listed(struct dealer *c,
 }
 
 /* A list that the listing leaves out reads as empty, which the history must then explain. */
-static void put_listed_lists(struct dealer *c, struct buf *out)
+static void put_listed_lists(struct txn_client *c, struct buf *out)
 {
-    uint32_t lists[DEALER_WATCHED_MAX];
+    uint32_t lists[TXN_CLIENT_WATCHED_MAX];
     struct words w = {.count = 2, .text = {"@listed", "list*"}};
     struct item *item = expect(&c->inside, ITEM_MGET);
-    item->count = dealer_pick_lists(c, lists, DEALER_WATCHED_MAX);
+    item->count = txn_client_pick_lists(c, lists, TXN_CLIENT_WATCHED_MAX);
     for (unsigned i = 0; i < item->count; i++) {
         size_t step = append_step(&c->deals->history, APPEND_READ, lists[i]);
         item->step = i == 0 ? step : item->step;
@@ -54,7 +54,7 @@ static void put_listed_lists(struct dealer *c, struct buf *out)
     put(c, out, &w);
 }
 
-static void put_shelf(struct dealer *c, struct buf *out)
+static void put_shelf(struct txn_client *c, struct buf *out)
 {
     static const char *const keys[DEALS_SHELF] = {"shelf0", "shelf1", "shelf2"};
     uint64_t way = prng_below(&c->prng, 4);
@@ -71,7 +71,7 @@ static void put_shelf(struct dealer *c, struct buf *out)
 }
 
 /* With one group, even a DBSIZE outside any transaction must not fall between two pieces. */
-static void ask_shelf_count(struct dealer *c, struct buf *out)
+static void ask_shelf_count(struct txn_client *c, struct buf *out)
 {
     put(c, out, &(struct words){.count = 2, .text = {"SELECT", DEALS_SHELF_DATABASE}});
     (void)expect(&c->direct, ITEM_OK);
@@ -81,18 +81,18 @@ static void ask_shelf_count(struct dealer *c, struct buf *out)
     (void)expect(&c->direct, ITEM_OK);
 }
 
-void deal_ask_listing(struct dealer *c, struct buf *out)
+void deal_ask_listing(struct txn_client *c, struct buf *out)
 {
     if (c->deals->options.groups == 1 && !c->deals->options.may_split &&
         prng_chance(&c->prng, COUNT_PER_MILLE)) {
         ask_shelf_count(c, out);
         return;
     }
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     c->inside = (struct items){0};
     struct deal_script script = deal_script_begin(c, out);
     uint64_t way = prng_below(&c->prng, 8);
-    if (way < 2 && dealer_shape(c, c->deals->lists[0]) == SHAPE_STRING) {
+    if (way < 2 && txn_client_shape(c, c->deals->lists[0]) == SHAPE_STRING) {
         put_listed_lists(c, out);
     } else if (way < 3) {
         put_listed(c, out, ITEM_ACCOUNTS, "bank", c->deals->options.accounts);
@@ -106,7 +106,7 @@ void deal_ask_listing(struct dealer *c, struct buf *out)
         put_shelf(c, out);
     }
     if (prng_chance(&c->prng, APPEND_PER_MILLE)) {
-        deal_put_step(c, out, &c->inside, true, dealer_pick_list(c));
+        deal_put_step(c, out, &c->inside, true, txn_client_pick_list(c));
     }
     deal_script_send(c, out, &script, deal);
 }

@@ -1,13 +1,16 @@
 #include "sim/clients/txn/lists.h"
 
-static void add_tag(const struct dealer *c, struct words *w, size_t step)
+static void add_tag(const struct txn_client *c, struct words *w, size_t step)
 {
     ensure(w->count < WORDS_MAX);
     uint32_t tag = c->deals->history.steps[step].tag;
-    (void)snprintf(w->text[w->count++], DEALER_NAME_BYTES, "%06" PRIx32 ";", tag);
+    (void)snprintf(w->text[w->count++], TXN_CLIENT_NAME_BYTES, "%06" PRIx32 ";", tag);
 }
 
-static size_t expect_step(struct dealer *c, struct items *items, enum item_kind kind, uint32_t list)
+static size_t expect_step(struct txn_client *c,
+                          struct items *items,
+                          enum item_kind kind,
+                          uint32_t list)
 {
     struct item *item = expect(items, kind);
     item->is_write = kind == ITEM_APPEND;
@@ -15,15 +18,15 @@ static size_t expect_step(struct dealer *c, struct items *items, enum item_kind 
     return item->step;
 }
 
-void deal_add_holder(struct dealer *c, struct words *w, uint32_t list)
+void deal_add_holder(struct txn_client *c, struct words *w, uint32_t list)
 {
-    add_key(c, w, dealer_shape(c, list) == SHAPE_SET ? "members" : "list", list);
+    add_key(c, w, txn_client_shape(c, list) == SHAPE_SET ? "members" : "list", list);
 }
 
 /* Queues the first of the two commands that append to a set or a sorted set. */
-static void put_member(struct dealer *c, struct buf *out, uint32_t list, size_t step)
+static void put_member(struct txn_client *c, struct buf *out, uint32_t list, size_t step)
 {
-    bool is_sorted = dealer_shape(c, list) == SHAPE_SORTED_SET;
+    bool is_sorted = txn_client_shape(c, list) == SHAPE_SORTED_SET;
     struct words w = {.element = &c->deals->history.steps[step].tag};
     add(&w, is_sorted ? "ZADD" : "SADD");
     deal_add_holder(c, &w, list);
@@ -35,9 +38,9 @@ static void put_member(struct dealer *c, struct buf *out, uint32_t list, size_t 
     put_queued(c);
 }
 
-static void put_append(struct dealer *c, struct buf *out, struct items *items, uint32_t list)
+static void put_append(struct txn_client *c, struct buf *out, struct items *items, uint32_t list)
 {
-    enum shape shape = dealer_shape(c, list);
+    enum shape shape = txn_client_shape(c, list);
     struct words w = {0};
     if (shape_needs_multi(shape)) {
         (void)expect(items, ITEM_ADDED);
@@ -60,9 +63,9 @@ static void put_append(struct dealer *c, struct buf *out, struct items *items, u
     put(c, out, &w);
 }
 
-static void put_read(struct dealer *c, struct buf *out, struct items *items, uint32_t list)
+static void put_read(struct txn_client *c, struct buf *out, struct items *items, uint32_t list)
 {
-    enum shape shape = dealer_shape(c, list);
+    enum shape shape = txn_client_shape(c, list);
     struct words w = {0};
     /* The checker needs the whole order in the end, and only the string beside a set shows it. */
     bool is_unordered = shape == SHAPE_SET && !c->is_final && prng_chance(&c->prng, 800);
@@ -82,7 +85,7 @@ static void put_read(struct dealer *c, struct buf *out, struct items *items, uin
     put(c, out, &w);
 }
 
-void deal_put_step(struct dealer *c,
+void deal_put_step(struct txn_client *c,
                    struct buf *out,
                    struct items *items,
                    bool is_write,
@@ -102,7 +105,7 @@ static bool is_in_use(const struct deals *d, uint32_t list)
 }
 
 /* Queues a command on the client's own set of list numbers. */
-static void put_on_picks(struct dealer *c,
+static void put_on_picks(struct txn_client *c,
                          struct buf *out,
                          const char *command,
                          const struct words *more)
@@ -117,13 +120,13 @@ static void put_on_picks(struct dealer *c,
     put_queued(c);
 }
 
-void deal_put_sort(struct dealer *c, struct buf *out)
+void deal_put_sort(struct txn_client *c, struct buf *out)
 {
     struct append_history *h = &c->deals->history;
     struct words numbers = {0};
     size_t first = h->step_count;
     for (uint32_t list = 0; list < h->key_count; list++) {
-        if (dealer_shape(c, list) == SHAPE_SET && is_in_use(c->deals, list)) {
+        if (txn_client_shape(c, list) == SHAPE_SET && is_in_use(c->deals, list)) {
             add_number(&numbers, list);
             (void)append_step(h, APPEND_READ, list);
         }

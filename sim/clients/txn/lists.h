@@ -1,4 +1,5 @@
-/* These commands append to a dealer's list and read it, in each of its shapes (transactions.h). */
+/* These commands append to a transaction client's list and read it, in each of its shapes
+ * (transactions.h). */
 #ifndef SIM_CLIENTS_TXN_LISTS_H
 #define SIM_CLIENTS_TXN_LISTS_H
 
@@ -11,9 +12,9 @@ static inline bool shape_needs_multi(enum shape shape)
 }
 
 /* Adds the key that holds the list's elements. A set leaves the list's own name to its string. */
-void deal_add_holder(struct dealer *c, struct words *w, uint32_t list);
+void deal_add_holder(struct txn_client *c, struct words *w, uint32_t list);
 /* Writes an append to the list or a read of it, and adds the expected replies to `items`. */
-void deal_put_step(struct dealer *c,
+void deal_put_step(struct txn_client *c,
                    struct buf *out,
                    struct items *items,
                    bool is_write,
@@ -22,6 +23,6 @@ void deal_put_step(struct dealer *c,
  * Queues a SORT that reads the strings beside the sets in use. No argument names those keys, so the
  * gateway finds them only as it runs, while other clients append to them.
  */
-void deal_put_sort(struct dealer *c, struct buf *out);
+void deal_put_sort(struct txn_client *c, struct buf *out);
 
 #endif

@@ -81,7 +81,7 @@ static void ask_deal(struct deal_pipeline *c, enum form form)
 {
     struct deals *d = c->deals;
     struct asker *a = &c->asker;
-    uint32_t client = d->dealer_count + (uint32_t)(c - d->pipelines);
+    uint32_t client = d->txn_client_count + (uint32_t)(c - d->pipelines);
     uint32_t deal = append_begin(&d->history, client, d->world->now_us);
     c->forms[deal - c->first] = form;
     switch (form) {
@@ -94,7 +94,7 @@ static void ask_deal(struct deal_pipeline *c, enum form form)
         ask_command(c);
         asker_add(a, "EXEC");
         return;
-    case FORM_MSET: /* The dealers check that these keys are always equal. */
+    case FORM_MSET: /* The transaction clients check that these keys are always equal. */
         asker_add(a, "MSET trio0 d%u trio1 d%u trio2 d%u", deal, deal, deal);
         return;
     case FORM_SCRIPT:

@@ -1,8 +1,8 @@
 /*
- * These clients send whole pipelines of deals on the dealers' keys: single commands, MULTI,
- * scripts, MSET and pops. All send at the same moments, so that their gateways combine the work,
- * and contend with each other. The deals join the dealers' history, with their order on the
- * connection (COMBINE-1).
+ * These clients send whole pipelines of deals on the transaction clients' keys: single commands,
+ * MULTI, scripts, MSET and pops. All send at the same moments, so that their gateways combine the
+ * work, and contend with each other. The deals join the transaction clients' history, with their
+ * order on the connection (COMBINE-1).
  */
 #ifndef SIM_CLIENTS_TXN_PIPELINES_H
 #define SIM_CLIENTS_TXN_PIPELINES_H

@@ -53,19 +53,22 @@ static bool begins_with(const struct resp_value *v, const char *prefix)
     return v->type == RESP_TYPE_ERROR && starts_with(v->text, prefix);
 }
 
-static void note_length(struct dealer *c, uint32_t count)
+static void note_length(struct txn_client *c, uint32_t count)
 {
-    if (c->told_count < DEALER_WATCHED_MAX) {
+    if (c->told_count < TXN_CLIENT_WATCHED_MAX) {
         c->lengths[c->told_count++] = count;
     }
 }
 
-static bool take_list(struct dealer *c, size_t step, const struct resp_value *v, struct bytes *rest)
+static bool take_list(struct txn_client *c,
+                      size_t step,
+                      const struct resp_value *v,
+                      struct bytes *rest)
 {
     static uint32_t tags[TAGS_MAX];
     struct append_history *h = &c->deals->history;
     uint32_t count = 0;
-    enum shape shape = dealer_shape(c, h->steps[step].key);
+    enum shape shape = txn_client_shape(c, h->steps[step].key);
     if (!(shape_has_string(shape) ? parse_tags(v, tags, &count)
                                   : parse_elements(v, rest, tags, &count))) {
         return false;
@@ -79,7 +82,7 @@ static bool take_list(struct dealer *c, size_t step, const struct resp_value *v,
     return true;
 }
 
-static bool take_members(struct dealer *c,
+static bool take_members(struct txn_client *c,
                          size_t step,
                          const struct resp_value *v,
                          struct bytes *rest)
@@ -95,10 +98,10 @@ static bool take_members(struct dealer *c,
     return true;
 }
 
-static bool take_length(struct dealer *c, size_t step, const struct resp_value *v)
+static bool take_length(struct txn_client *c, size_t step, const struct resp_value *v)
 {
     struct deals *d = c->deals;
-    enum shape shape = dealer_shape(c, d->history.steps[step].key);
+    enum shape shape = txn_client_shape(c, d->history.steps[step].key);
     int64_t size = shape_has_string(shape) ? TAG_BYTES : 1;
     if (v->type != RESP_TYPE_INTEGER || v->integer <= 0 || v->integer % size != 0) {
         return false;
@@ -118,14 +121,14 @@ static bool take_number(const struct resp_value *v, int64_t *out_number)
            (v->type == RESP_TYPE_BULK && bytes_to_i64(v->text, out_number));
 }
 
-static bool take_account(struct dealer *c, const struct resp_value *v)
+static bool take_account(struct txn_client *c, const struct resp_value *v)
 {
     return c->told_count < 2 && take_number(v, &c->balances[c->told_count++]);
 }
 
 /* ---- arrays ---------------------------------------------------------------------------------- */
 
-static bool take_lists(struct dealer *c, const struct item *item, struct bytes *rest)
+static bool take_lists(struct txn_client *c, const struct item *item, struct bytes *rest)
 {
     for (unsigned i = 0; i < item->count; i++) {
         struct resp_value v;
@@ -136,7 +139,7 @@ static bool take_lists(struct dealer *c, const struct item *item, struct bytes *
     return true;
 }
 
-static bool take_accounts(struct dealer *c, const struct item *item, struct bytes *rest)
+static bool take_accounts(struct txn_client *c, const struct item *item, struct bytes *rest)
 {
     int64_t sum = 0;
     for (unsigned i = 0; i < item->count; i++) {
@@ -154,7 +157,7 @@ static bool take_accounts(struct dealer *c, const struct item *item, struct byte
     return sum == 0;
 }
 
-static bool take_places(struct dealer *c, const struct item *item, struct bytes *rest)
+static bool take_places(struct txn_client *c, const struct item *item, struct bytes *rest)
 {
     struct deals *d = c->deals;
     unsigned found = 0;
@@ -180,7 +183,7 @@ static bool take_places(struct dealer *c, const struct item *item, struct bytes 
     return true;
 }
 
-static bool take_trio(struct dealer *c, const struct item *item, struct bytes *rest)
+static bool take_trio(struct txn_client *c, const struct item *item, struct bytes *rest)
 {
     struct bytes first = {0};
     for (unsigned i = 0; i < item->count; i++) {
@@ -199,7 +202,7 @@ static bool take_trio(struct dealer *c, const struct item *item, struct bytes *r
 }
 
 /* Every transaction leaves the shelf's database either empty or with all its keys. */
-static bool take_shelf_count(struct dealer *c, const struct resp_value *v)
+static bool take_shelf_count(struct txn_client *c, const struct resp_value *v)
 {
     c->shelf_count = v->integer;
     if (v->type == RESP_TYPE_INTEGER && v->integer != 0 && v->integer != DEALS_SHELF) {
@@ -211,7 +214,9 @@ static bool take_shelf_count(struct dealer *c, const struct resp_value *v)
     return v->type == RESP_TYPE_INTEGER;
 }
 
-static bool take_shelf_keys(const struct dealer *c, const struct resp_value *v, struct bytes *rest)
+static bool take_shelf_keys(const struct txn_client *c,
+                            const struct resp_value *v,
+                            struct bytes *rest)
 {
     if (v->type != RESP_TYPE_ARRAY || v->count != c->shelf_count) {
         return false;
@@ -225,7 +230,7 @@ static bool take_shelf_keys(const struct dealer *c, const struct resp_value *v, 
     return true;
 }
 
-static bool take_array(struct dealer *c,
+static bool take_array(struct txn_client *c,
                        const struct item *item,
                        const struct resp_value *v,
                        struct bytes *rest)
@@ -250,7 +255,7 @@ static bool take_array(struct dealer *c,
 
 /* ---- one reply ------------------------------------------------------------------------------- */
 
-static bool take_command(struct dealer *c,
+static bool take_command(struct txn_client *c,
                          const struct item *item,
                          const struct resp_value *v,
                          struct bytes *rest)
@@ -313,7 +318,7 @@ static bool take_command(struct dealer *c,
     return false;
 }
 
-bool deal_take_value(struct dealer *c,
+bool deal_take_value(struct txn_client *c,
                      const struct item *item,
                      const struct resp_value *v,
                      struct bytes *rest)
@@ -335,12 +340,12 @@ bool deal_take_value(struct dealer *c,
  * Keys expire by group time (ORD-5). If a clock was set back while EXEC was in flight, group time
  * may not have reached the expiry of the watched key.
  */
-static bool must_be_nil(const struct dealer *c)
+static bool must_be_nil(const struct txn_client *c)
 {
     return c->must_change && (c->kind != DEAL_EXPIRE || c->deals->world->clock_least_ms == 0);
 }
 
-static enum fate take_replies_of_exec(struct dealer *c,
+static enum fate take_replies_of_exec(struct txn_client *c,
                                       const struct resp_value *v,
                                       struct bytes rest)
 {
@@ -362,7 +367,7 @@ static enum fate take_replies_of_exec(struct dealer *c,
 }
 
 /* EXEC answers nil, an error, or the replies of its commands. */
-static enum fate take_exec(struct dealer *c,
+static enum fate take_exec(struct txn_client *c,
                            const struct item *item,
                            const struct resp_value *v,
                            struct bytes rest)
@@ -384,7 +389,7 @@ static enum fate take_exec(struct dealer *c,
     return take_replies_of_exec(c, v, rest);
 }
 
-static enum fate take(struct dealer *c,
+static enum fate take(struct txn_client *c,
                       const struct item *item,
                       const struct resp_value *v,
                       struct bytes rest)
@@ -408,7 +413,7 @@ static enum fate take(struct dealer *c,
                : FATE_BAD;
 }
 
-static void note_deal(struct dealer *c,
+static void note_deal(struct txn_client *c,
                       const struct item *item,
                       const struct resp_value *v,
                       enum fate fate)
@@ -421,7 +426,7 @@ static void note_deal(struct dealer *c,
     append_end(&c->deals->history, item->deal, told, c->deals->world->now_us);
 }
 
-static void fail_reply(struct dealer *c, const struct item *item, const struct resp_value *v)
+static void fail_reply(struct txn_client *c, const struct item *item, const struct resp_value *v)
 {
     size_t size = MIN(v->text.size, 200);
     world_fail(c->deals->world,
@@ -438,7 +443,7 @@ static void fail_reply(struct dealer *c, const struct item *item, const struct r
                v->text.data != NULL ? (const char *)v->text.data : "");
 }
 
-static void take_reply(struct dealer *c, const struct resp_value *v, struct bytes rest)
+static void take_reply(struct txn_client *c, const struct resp_value *v, struct bytes rest)
 {
     static const char *const fates[] = {"told", "refused", "silent", "unknown", "bad"};
     struct workload *w = c->deals->workload;
@@ -462,12 +467,12 @@ static void take_reply(struct dealer *c, const struct resp_value *v, struct byte
     w->operations += counts && fate == FATE_TOLD ? 1 : 0;
     w->refused += fate == FATE_REFUSED ? 1 : 0;
     w->unknown += fate == FATE_UNKNOWN ? 1 : 0;
-    if (item.deal != DEALER_NO_DEAL) {
+    if (item.deal != TXN_CLIENT_NO_DEAL) {
         note_deal(c, &item, v, fate);
     }
 }
 
-void deal_take_replies(struct dealer *c)
+void deal_take_replies(struct txn_client *c)
 {
     struct bytes rest = buf_bytes(&c->input);
     while (rest.size > 0 && !c->deals->world->is_failed) {

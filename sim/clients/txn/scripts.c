@@ -10,19 +10,21 @@
 
 /* ---- any commands as a script ---------------------------------------------------------------- */
 
-bool deal_script_chance(struct dealer *c, unsigned per_mille)
+bool deal_script_chance(struct txn_client *c, unsigned per_mille)
 {
     return scripts_are_usable(&c->deals->workload->scripts) && prng_chance(&c->prng, per_mille);
 }
 
-struct deal_script deal_script_begin(struct dealer *c, const struct buf *out)
+struct deal_script deal_script_begin(struct txn_client *c, const struct buf *out)
 {
     struct deal_script script = {out->size, c->direct.count, c->inside.count};
     (void)expect(&c->inside, ITEM_SCRIPT);
     return script;
 }
 
-static struct item *end_script(struct dealer *c, struct buf *out, const struct deal_script *script)
+static struct item *end_script(struct txn_client *c,
+                               struct buf *out,
+                               const struct deal_script *script)
 {
     struct scripts scripts = c->deals->workload->scripts;
     if (c->is_auditor) {
@@ -37,13 +39,13 @@ static struct item *end_script(struct dealer *c, struct buf *out, const struct d
     return item;
 }
 
-void deal_script_queue(struct dealer *c, struct buf *out, const struct deal_script *script)
+void deal_script_queue(struct txn_client *c, struct buf *out, const struct deal_script *script)
 {
     (void)end_script(c, out, script);
     put_queued(c);
 }
 
-void deal_script_send(struct dealer *c,
+void deal_script_send(struct txn_client *c,
                       struct buf *out,
                       const struct deal_script *script,
                       uint32_t deal)
@@ -58,18 +60,18 @@ void deal_script_send(struct dealer *c,
 /* Adds a key in the slot of the list, so that a script on one list often needs only one group. */
 static void add_beside(struct words *w, uint32_t list, const char *name)
 {
-    char key[DEALER_NAME_BYTES];
+    char key[TXN_CLIENT_NAME_BYTES];
     (void)snprintf(key, sizeof key, "{list%" PRIu32 "}%s", list, name);
     add(w, key);
 }
 
-static size_t put_step(struct dealer *c, struct buf *out, bool is_write, uint32_t list)
+static size_t put_step(struct txn_client *c, struct buf *out, bool is_write, uint32_t list)
 {
     deal_put_step(c, out, &c->inside, is_write, list);
     return c->deals->history.step_count - 1;
 }
 
-static void put_note(struct dealer *c, struct buf *out, uint32_t list)
+static void put_note(struct txn_client *c, struct buf *out, uint32_t list)
 {
     size_t step = put_step(c, out, true, list);
     struct words w = {0};
@@ -81,7 +83,7 @@ static void put_note(struct dealer *c, struct buf *out, uint32_t list)
 }
 
 /* Each list has an account, and the list is the journal that orders the account's transfers. */
-static void put_transfer(struct dealer *c, struct buf *out, uint32_t from, uint32_t to)
+static void put_transfer(struct txn_client *c, struct buf *out, uint32_t from, uint32_t to)
 {
     struct chains *chains = &c->deals->chains;
     size_t first = chains_add(chains, CHAIN_BALANCE, put_step(c, out, true, from), true);
@@ -97,20 +99,20 @@ static void put_transfer(struct dealer *c, struct buf *out, uint32_t from, uint3
 }
 
 /* The bank's accounts have no journal, but commands and transactions change them as well. */
-static void put_payment(struct dealer *c, struct buf *out)
+static void put_payment(struct txn_client *c, struct buf *out)
 {
     struct words w = {0};
-    dealer_pick_accounts(c);
+    txn_client_pick_accounts(c);
     add(&w, "@move");
     add_key(c, &w, "bank", c->accounts[0]);
     add_key(c, &w, "bank", c->accounts[1]);
     put(c, out, &w);
     struct item *item = expect(&c->inside, ITEM_LINKS);
-    item->step = DEALER_NO_LINK;
+    item->step = TXN_CLIENT_NO_LINK;
     item->count = 2;
 }
 
-static void put_audit(struct dealer *c, struct buf *out, uint32_t list)
+static void put_audit(struct txn_client *c, struct buf *out, uint32_t list)
 {
     static const char *const names[CHAIN_KIND_COUNT] = {"note", "balance"};
     size_t step = put_step(c, out, false, list);
@@ -128,9 +130,9 @@ static void put_audit(struct dealer *c, struct buf *out, uint32_t list)
  * Appends only to a list of even length. A copy of the request that runs after the first one thus
  * finds nothing to do, and a copy that runs after "nothing done" may well find something.
  */
-static void put_condition(struct dealer *c, struct buf *out, uint32_t list)
+static void put_condition(struct txn_client *c, struct buf *out, uint32_t list)
 {
-    enum shape shape = dealer_shape(c, list);
+    enum shape shape = txn_client_shape(c, list);
     struct words w = {0};
     add(&w, "@even");
     add_key(c, &w, "list", list);
@@ -140,10 +142,10 @@ static void put_condition(struct dealer *c, struct buf *out, uint32_t list)
 }
 
 /* Such a script is two deals, of which at most one happens: a read of the length, or a write. */
-static void ask_conditional(struct dealer *c, struct buf *out, uint32_t list)
+static void ask_conditional(struct txn_client *c, struct buf *out, uint32_t list)
 {
     (void)append_step(&c->deals->history, APPEND_READ, list);
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     struct deal_script script = deal_script_begin(c, out);
     put_condition(c, out, list);
     put_note(c, out, list);
@@ -151,13 +153,13 @@ static void ask_conditional(struct dealer *c, struct buf *out, uint32_t list)
     c->direct.items[c->direct.count - 1].is_conditional = true;
 }
 
-static void ask_script(struct dealer *c, struct buf *out)
+static void ask_script(struct txn_client *c, struct buf *out)
 {
     unsigned count = c->deals->options.lists;
     unsigned at = prng_chance(&c->prng, HOT_PER_MILLE) ? 0 : (unsigned)prng_below(&c->prng, count);
-    uint32_t list = dealer_list_at(c, at);
+    uint32_t list = txn_client_list_at(c, at);
     uint64_t way = prng_below(&c->prng, 100);
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     if (way < 20) {
         ask_conditional(c, out, list);
         return;
@@ -168,7 +170,7 @@ static void ask_script(struct dealer *c, struct buf *out)
         put_note(c, out, list);
     } else if (way < 75) {
         unsigned other = (at + (unsigned)prng_between(&c->prng, 1, count - 1)) % count;
-        put_transfer(c, out, list, dealer_list_at(c, other));
+        put_transfer(c, out, list, txn_client_list_at(c, other));
         if (way < 50) {
             put_note(c, out, list);
         }
@@ -185,12 +187,12 @@ static void ask_script(struct dealer *c, struct buf *out)
 }
 
 /* Calls by its digest the text that the last such deal has sent by EVAL, and sends a new one. */
-static void ask_passing(struct dealer *c, struct buf *out)
+static void ask_passing(struct txn_client *c, struct buf *out)
 {
     struct deals *d = c->deals;
     const int64_t numbers[] = {d->passing, d->value_next++};
     for (unsigned i = d->passing > 0 ? 0 : 1; i < 2; i++) {
-        char text[DEALER_NAME_BYTES];
+        char text[TXN_CLIENT_NAME_BYTES];
         char digest[SANDBOX_DIGEST_BYTES + 1] = "";
         (void)snprintf(text, sizeof text, "return %" PRId64, numbers[i]);
         sandbox_digest(bytes_of_text(text), digest);
@@ -206,7 +208,7 @@ static void ask_passing(struct dealer *c, struct buf *out)
     }
 }
 
-void deal_ask_scripts(struct dealer *c, struct buf *out)
+void deal_ask_scripts(struct txn_client *c, struct buf *out)
 {
     struct scripts *scripts = &c->deals->workload->scripts;
     unsigned per_mille = scripts->load_count == 0 ? FIRST_LOAD_PER_MILLE : LOAD_PER_MILLE;
@@ -225,27 +227,27 @@ void deal_ask_scripts(struct dealer *c, struct buf *out)
     }
 }
 
-static bool is_audited(const struct dealer *c, uint32_t list)
+static bool is_audited(const struct txn_client *c, uint32_t list)
 {
-    char key[DEALER_NAME_BYTES];
+    char key[TXN_CLIENT_NAME_BYTES];
     (void)snprintf(key, sizeof key, "list%" PRIu32, list);
-    return group_of(c, key) == DEALER_AUDITED_GROUP;
+    return group_of(c, key) == TXN_CLIENT_AUDITED_GROUP;
 }
 
-void deal_ask_audit(struct dealer *c, struct buf *out)
+void deal_ask_audit(struct txn_client *c, struct buf *out)
 {
-    uint32_t list = dealer_pick_list(c);
+    uint32_t list = txn_client_pick_list(c);
     for (unsigned i = 0; i < DEALS_LISTS_MAX && !is_audited(c, list); i++) {
-        list = dealer_pick_list(c);
+        list = txn_client_pick_list(c);
     }
-    uint32_t deal = dealer_begin(c);
+    uint32_t deal = txn_client_begin(c);
     c->inside = (struct items){0};
     struct deal_script script = deal_script_begin(c, out);
     put_audit(c, out, list);
     deal_script_send(c, out, &script, deal);
 }
 
-void deal_ask_loaded(struct dealer *c, struct buf *out)
+void deal_ask_loaded(struct txn_client *c, struct buf *out)
 {
     const struct scripts *scripts = &c->deals->workload->scripts;
     for (unsigned i = 0; i < scripts->load_count; i++) {
@@ -264,7 +266,7 @@ static bool read_text(struct bytes *rest, struct bytes *out_text)
     return is_text && !resp_value_is_null(&v);
 }
 
-bool deal_take_links(struct dealer *c,
+bool deal_take_links(struct txn_client *c,
                      const struct item *item,
                      const struct resp_value *v,
                      struct bytes *rest)
@@ -286,17 +288,17 @@ bool deal_take_links(struct dealer *c,
         }
         /* The trace hash then shows whether a replay gives the interpreter the same state. */
         world_trace(d->world, "dealer %u has stored %.*s", c->index, (int)left.size, left.data);
-        if (item->step != DEALER_NO_LINK) {
+        if (item->step != TXN_CLIENT_NO_LINK) {
             chains_told(&d->chains, item->step + i, found, left);
         }
     }
-    if (item->step != DEALER_NO_LINK) {
+    if (item->step != TXN_CLIENT_NO_LINK) {
         tally_add(item->count == 1 ? &d->notes : &d->transfers, d->world, 1);
     }
     return true;
 }
 
-bool deal_take_passing(struct dealer *c, const struct item *item, const struct resp_value *v)
+bool deal_take_passing(struct txn_client *c, const struct item *item, const struct resp_value *v)
 {
     struct deals *d = c->deals;
     if (v->type == RESP_TYPE_ERROR) {
@@ -320,7 +322,7 @@ static bool is_raised(const struct resp_value *v)
 }
 
 /* The write was not executed and never may be, and the deal before it has read the length. */
-static enum fate take_nothing_done(struct dealer *c, const struct item *item, int64_t length)
+static enum fate take_nothing_done(struct txn_client *c, const struct item *item, int64_t length)
 {
     struct append_history *h = &c->deals->history;
     append_told(h, h->deals[item->deal - 1].step_first, length);
@@ -328,7 +330,7 @@ static enum fate take_nothing_done(struct dealer *c, const struct item *item, in
     return length % 2 == 1 ? FATE_REFUSED : FATE_BAD;
 }
 
-enum fate deal_take_script(struct dealer *c,
+enum fate deal_take_script(struct txn_client *c,
                            const struct item *item,
                            const struct resp_value *v,
                            struct bytes rest)
@@ -346,6 +348,6 @@ enum fate deal_take_script(struct dealer *c,
         return FATE_BAD;
     }
     tally_add(&c->deals->listings, c->deals->world, c->kind == DEAL_LISTING ? 1 : 0);
-    c->deals->done += item->deal != DEALER_NO_DEAL ? 1 : 0;
+    c->deals->done += item->deal != TXN_CLIENT_NO_DEAL ? 1 : 0;
     return FATE_TOLD;
 }

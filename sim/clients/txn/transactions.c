@@ -11,13 +11,13 @@
 #define RECONNECT_US_MAX (100 * MS_US)
 #define INPUT_BYTES_MAX (16u * MIB)
 #define AUDIT_PER_MILLE 80
-#define PURPOSE_DEALERS 3000000u
+#define PURPOSE_TXN_CLIENTS 3000000u
 
-static void dealer_act(struct dealer *c);
+static void txn_client_act(struct txn_client *c);
 
 /* ---- the mix of deals ------------------------------------------------------------------------ */
 
-enum deal_kind dealer_pick_kind(struct prng *p)
+enum deal_kind txn_client_pick_kind(struct prng *p)
 {
     static const unsigned per_cent[DEAL_KIND_COUNT] = {
         [DEAL_SINGLE] = 14,
@@ -71,7 +71,7 @@ static void consider_real_lists(struct deals *d)
     }
 }
 
-enum shape dealer_shape(const struct dealer *c, uint32_t list)
+enum shape txn_client_shape(const struct txn_client *c, uint32_t list)
 {
     static const enum shape turns[] = {SHAPE_LIST, SHAPE_SET, SHAPE_SORTED_SET};
     if (list < c->deals->real_first) {
@@ -80,7 +80,7 @@ enum shape dealer_shape(const struct dealer *c, uint32_t list)
     return c->deals->options.has_sets ? turns[list % COUNT_OF(turns)] : SHAPE_LIST;
 }
 
-uint32_t dealer_list_at(struct dealer *c, unsigned i)
+uint32_t txn_client_list_at(struct txn_client *c, unsigned i)
 {
     /*
      * A list this long is replaced by a new one. Real lists and sets have pages from about 13
@@ -94,23 +94,23 @@ uint32_t dealer_list_at(struct dealer *c, unsigned i)
     };
     struct deals *d = c->deals;
     uint32_t *list = &d->lists[i];
-    if (d->history.keys[*list].count >= tags_max[dealer_shape(c, *list)]) {
+    if (d->history.keys[*list].count >= tags_max[txn_client_shape(c, *list)]) {
         *list = append_add_key(&d->history);
     }
     return *list;
 }
 
-uint32_t dealer_pick_list(struct dealer *c)
+uint32_t txn_client_pick_list(struct txn_client *c)
 {
-    return dealer_list_at(c, (unsigned)prng_below(&c->prng, c->deals->options.lists));
+    return txn_client_list_at(c, (unsigned)prng_below(&c->prng, c->deals->options.lists));
 }
 
-unsigned dealer_pick_lists(struct dealer *c, uint32_t *out_lists, unsigned most)
+unsigned txn_client_pick_lists(struct txn_client *c, uint32_t *out_lists, unsigned most)
 {
     unsigned count = (unsigned)prng_between(&c->prng, 1, most);
     unsigned picked = 0;
     for (unsigned i = 0; i < count; i++) {
-        uint32_t list = dealer_pick_list(c);
+        uint32_t list = txn_client_pick_list(c);
         bool is_new = true;
         for (unsigned k = 0; k < picked; k++) {
             is_new = is_new && out_lists[k] != list;
@@ -126,24 +126,24 @@ unsigned dealer_pick_lists(struct dealer *c, uint32_t *out_lists, unsigned most)
 
 static void fire_act(void *owner, void *item, uint64_t tag)
 {
-    struct dealer *c = owner;
+    struct txn_client *c = owner;
     (void)item;
     if (tag == c->life && c->is_active) {
-        dealer_act(c);
+        txn_client_act(c);
     }
 }
 
-void dealer_act_later(struct dealer *c, uint64_t us)
+void txn_client_act_later(struct txn_client *c, uint64_t us)
 {
     world_schedule(c->deals->world, us, fire_act, c, NULL, c->life);
 }
 
-static size_t awaited(const struct dealer *c)
+static size_t awaited(const struct txn_client *c)
 {
     return c->direct.count - c->direct.first;
 }
 
-static void dealer_close(struct dealer *c)
+static void txn_client_close(struct txn_client *c)
 {
     if (c->conn != NULL) {
         sim_conn_hangup(c->conn);
@@ -155,7 +155,7 @@ static void dealer_close(struct dealer *c)
 }
 
 /* On a lost connection, unanswered commands keep an unknown outcome and all watches end. */
-static void dealer_lost(struct dealer *c)
+static void txn_client_lost(struct txn_client *c)
 {
     c->conn = NULL;
     c->life++;
@@ -164,23 +164,23 @@ static void dealer_lost(struct dealer *c)
     c->direct = (struct items){0};
     c->round = 0;
     buf_clear(&c->input, 0);
-    dealer_act_later(c, prng_between(&c->prng, 1, RECONNECT_US_MAX));
+    txn_client_act_later(c, prng_between(&c->prng, 1, RECONNECT_US_MAX));
 }
 
 static void fire_timeout(void *owner, void *item, uint64_t tag)
 {
-    struct dealer *c = owner;
+    struct txn_client *c = owner;
     (void)item;
     bool is_patient = c->is_final || c->deals->workload->options.timeout_us == 0;
     if (tag == c->batch && c->conn != NULL && awaited(c) > 0 && !is_patient) {
         world_trace(c->deals->world, "dealer %u hangs up after a timeout", c->index);
         sim_conn_hangup(c->conn);
-        dealer_lost(c);
+        txn_client_lost(c);
     }
 }
 
 /* Advances the final reader past the keys it has just read, unless it got an error. */
-static void final_goes_on(struct dealer *c)
+static void final_goes_on(struct txn_client *c)
 {
     uint32_t keys = c->deals->history.key_count;
     uint32_t count = c->direct.items[0].kind == ITEM_MGET ? c->direct.items[0].count : 1;
@@ -190,7 +190,7 @@ static void final_goes_on(struct dealer *c)
 
 static void on_read(void *owner, struct bytes bytes)
 {
-    struct dealer *c = owner;
+    struct txn_client *c = owner;
     buf_append_bytes(&c->input, bytes);
     size_t before = awaited(c);
     deal_take_replies(c);
@@ -203,36 +203,36 @@ static void on_read(void *owner, struct bytes bytes)
         final_goes_on(c);
     }
     if (c->deals->workload->is_draining && !c->is_final) {
-        dealer_close(c);
+        txn_client_close(c);
     } else {
-        dealer_act_later(c, c->is_final ? 1 : deal_pause_us(c));
+        txn_client_act_later(c, c->is_final ? 1 : deal_pause_us(c));
     }
 }
 
 static void on_connected(void *owner)
 {
-    struct dealer *c = owner;
+    struct txn_client *c = owner;
     c->is_connected = true;
-    dealer_act(c);
+    txn_client_act(c);
 }
 
 static void on_ended(void *owner)
 {
-    struct dealer *c = owner;
+    struct txn_client *c = owner;
     world_trace(c->deals->world,
                 "dealer %u lost its connection with %zu unanswered",
                 c->index,
                 awaited(c));
-    dealer_lost(c);
+    txn_client_lost(c);
 }
 
-static const struct sim_client_events dealer_events = {
+static const struct sim_client_events txn_client_events = {
     .connected = on_connected,
     .read = on_read,
     .ended = on_ended,
 };
 
-static void dealer_connect(struct dealer *c)
+static void txn_client_connect(struct txn_client *c)
 {
     struct sim_network *n = c->deals->network;
     bool is_fixed = c->is_final || c->is_auditor || c->deals->workload->options.is_pinned;
@@ -243,10 +243,10 @@ static void dealer_connect(struct dealer *c)
     c->round = 0;
     unsigned host = sim_host_of_client(c->deals->workload->client_count + c->index);
     const char *address = n->machines[c->node]->addresses[SIM_PORT_CLIENT];
-    c->conn = sim_connect(n, host, address, &dealer_events, c);
+    c->conn = sim_connect(n, host, address, &txn_client_events, c);
 }
 
-static void dealer_send(struct dealer *c, const struct buf *out)
+static void txn_client_send(struct txn_client *c, const struct buf *out)
 {
     struct deals *d = c->deals;
     uint64_t timeout_us = d->workload->options.timeout_us;
@@ -266,8 +266,8 @@ static void dealer_send(struct dealer *c, const struct buf *out)
 static uint64_t term_led(const struct sim_env *e)
 {
     struct node_group group = {0};
-    if (e->is_up && !e->env.is_halted && DEALER_AUDITED_GROUP < node_group_count(e->node)) {
-        node_group(e->node, DEALER_AUDITED_GROUP, &group);
+    if (e->is_up && !e->env.is_halted && TXN_CLIENT_AUDITED_GROUP < node_group_count(e->node)) {
+        node_group(e->node, TXN_CLIENT_AUDITED_GROUP, &group);
     }
     return group.is_here && group.is_leader ? group.term : 0;
 }
@@ -276,7 +276,7 @@ static uint64_t term_led(const struct sim_env *e)
  * Keeps the auditor with the oldest leader, and returns whether that has been replaced. Other
  * clients hardly ever read from such a node, because their first write there keeps them waiting.
  */
-static bool aim_auditor(struct dealer *c)
+static bool aim_auditor(struct txn_client *c)
 {
     const struct sim_network *n = c->deals->network;
     uint64_t oldest = UINT64_MAX;
@@ -298,23 +298,23 @@ static bool aim_auditor(struct dealer *c)
     return leaders > 1;
 }
 
-static void dealer_act(struct dealer *c)
+static void txn_client_act(struct txn_client *c)
 {
     struct deals *d = c->deals;
     if (d->workload->is_draining && !c->is_final && awaited(c) == 0) {
-        dealer_close(c);
+        txn_client_close(c);
         return;
     }
     bool is_early = c->is_auditor && awaited(c) == 0 && !aim_auditor(c);
     if (c->conn == NULL) {
-        dealer_connect(c);
+        txn_client_connect(c);
     }
     if (!c->is_connected || d->world->is_failed || awaited(c) > 0) {
         return; /* on_connected or on_read continues */
     }
     /* A read from a paused node is stale only if it is sent after the new leader's first writes. */
     if (c->is_auditor && (is_early || !deal_script_chance(c, AUDIT_PER_MILLE))) {
-        dealer_act_later(c, DEALER_AUDIT_US);
+        txn_client_act_later(c, TXN_CLIENT_AUDIT_US);
         return;
     }
     struct buf out;
@@ -323,9 +323,9 @@ static void dealer_act(struct dealer *c)
     consider_real_lists(d);
     (c->is_auditor ? deal_ask_audit : deal_ask)(c, &out);
     if (out.size > 0) {
-        dealer_send(c, &out);
+        txn_client_send(c, &out);
     } else {
-        dealer_close(c);
+        txn_client_close(c);
     }
     buf_deinit(&out);
 }
@@ -350,27 +350,27 @@ void deals_init(struct deals *d, struct workload *workload, const struct deals_o
     ensure(options->clients <= DEALS_CLIENTS_MAX && options->lists <= DEALS_LISTS_MAX);
     take_new_lists(d);
     deal_pipelines_init(d);
-    d->dealer_count = options->clients + 1;
-    ensure(workload->client_count + d->dealer_count <= SIM_CLIENTS_MAX);
-    d->dealers = mem_alloc_zero(d->dealer_count * sizeof d->dealers[0]);
-    for (unsigned i = 0; i < d->dealer_count; i++) {
-        struct dealer *c = &d->dealers[i];
+    d->txn_client_count = options->clients + 1;
+    ensure(workload->client_count + d->txn_client_count <= SIM_CLIENTS_MAX);
+    d->txn_clients = mem_alloc_zero(d->txn_client_count * sizeof d->txn_clients[0]);
+    for (unsigned i = 0; i < d->txn_client_count; i++) {
+        struct txn_client *c = &d->txn_clients[i];
         c->deals = d;
         c->index = i;
-        c->is_final = i + 1 == d->dealer_count;
+        c->is_final = i + 1 == d->txn_client_count;
         c->is_auditor = options->has_auditor && i + 1 == options->clients;
         c->node = i % d->network->machine_count;
-        c->prng = world_prng(d->world, PURPOSE_DEALERS + (uint64_t)i);
+        c->prng = world_prng(d->world, PURPOSE_TXN_CLIENTS + (uint64_t)i);
         buf_init(&c->input, INPUT_BYTES_MAX);
     }
 }
 
 void deals_deinit(struct deals *d)
 {
-    for (unsigned i = 0; i < d->dealer_count; i++) {
-        buf_deinit(&d->dealers[i].input);
+    for (unsigned i = 0; i < d->txn_client_count; i++) {
+        buf_deinit(&d->txn_clients[i].input);
     }
-    mem_free(d->dealers);
+    mem_free(d->txn_clients);
     deal_pipelines_deinit(d);
     append_deinit(&d->history);
     chains_deinit(&d->chains);
@@ -379,18 +379,18 @@ void deals_deinit(struct deals *d)
 
 void deals_start(struct deals *d)
 {
-    for (unsigned i = 0; i + 1 < d->dealer_count; i++) {
-        struct dealer *c = &d->dealers[i];
+    for (unsigned i = 0; i + 1 < d->txn_client_count; i++) {
+        struct txn_client *c = &d->txn_clients[i];
         c->is_active = true;
-        dealer_act_later(c, prng_between(&c->prng, 1, d->options.think_us_max));
+        txn_client_act_later(c, prng_between(&c->prng, 1, d->options.think_us_max));
     }
     deal_pipelines_start(d);
 }
 
 bool deals_is_idle(const struct deals *d)
 {
-    for (unsigned i = 0; i < d->dealer_count; i++) {
-        if (d->dealers[i].is_active) {
+    for (unsigned i = 0; i < d->txn_client_count; i++) {
+        if (d->txn_clients[i].is_active) {
             return false;
         }
     }
@@ -400,8 +400,8 @@ bool deals_is_idle(const struct deals *d)
 uint64_t deals_waits_since(const struct deals *d)
 {
     uint64_t since_us = UINT64_MAX;
-    for (unsigned i = 0; i < d->dealer_count; i++) {
-        const struct dealer *c = &d->dealers[i];
+    for (unsigned i = 0; i < d->txn_client_count; i++) {
+        const struct txn_client *c = &d->txn_clients[i];
         bool is_heard = c->conn != NULL && c->sent_boot == d->network->machines[c->node]->boot;
         if (is_heard && awaited(c) > 0 && c->sent_us < since_us) {
             since_us = c->sent_us;
@@ -438,15 +438,15 @@ bool deals_know_deletions(const struct deals *d)
 
 void deals_read_all(struct deals *d, unsigned node)
 {
-    if (d->dealer_count == 0) {
+    if (d->txn_client_count == 0) {
         return;
     }
-    struct dealer *reader = &d->dealers[d->dealer_count - 1];
+    struct txn_client *reader = &d->txn_clients[d->txn_client_count - 1];
     ensure(!reader->is_active);
     reader->is_active = true;
     reader->node = node;
     reader->final_next = 0;
-    dealer_act(reader);
+    txn_client_act(reader);
 }
 
 void deals_check(struct deals *d, struct buf *out_report)

@@ -47,7 +47,7 @@ struct deals_options {
     bool has_listings;   /* Scripts list, count and flush keys (listing.c). */
 };
 
-struct dealer; /* defined in client.h */
+struct txn_client; /* defined in client.h */
 struct image;
 
 struct deals {
@@ -57,9 +57,9 @@ struct deals {
     struct deals_options options;
     struct append_history history;
     struct chains chains;
-    struct dealer *dealers; /* the last one reads everything at the end */
+    struct txn_client *txn_clients; /* the last one reads everything at the end */
     struct deal_pipeline *pipelines;
-    unsigned dealer_count;
+    unsigned txn_client_count;
     uint64_t done;        /* transactions that took effect */
     uint64_t changed;     /* EXEC answered nil */
     uint64_t failed;      /* strict transactions that failed */

@@ -1,4 +1,5 @@
-/* Builds a dealer's commands word by word, and notes the replies that it must then await. */
+/* Builds a transaction client's commands word by word, and notes the replies that it must then
+ * await. */
 #ifndef SIM_CLIENTS_TXN_WORDS_H
 #define SIM_CLIENTS_TXN_WORDS_H
 
@@ -15,40 +16,43 @@
 struct words {
     unsigned count;
     const uint32_t *element; /* If set, this element is sent in place of the last word, its tag. */
-    char text[WORDS_MAX][DEALER_NAME_BYTES];
+    char text[WORDS_MAX][TXN_CLIENT_NAME_BYTES];
 };
 
 static inline struct item *expect(struct items *items, enum item_kind kind)
 {
-    ensure(items->count < DEALER_ITEMS_MAX);
+    ensure(items->count < TXN_CLIENT_ITEMS_MAX);
     struct item *item = &items->items[items->count++];
-    *item = (struct item){.kind = kind, .deal = DEALER_NO_DEAL, .count = 1};
+    *item = (struct item){.kind = kind, .deal = TXN_CLIENT_NO_DEAL, .count = 1};
     return item;
 }
 
 static inline void add(struct words *w, const char *text)
 {
     ensure(w->count < WORDS_MAX);
-    (void)snprintf(w->text[w->count++], DEALER_NAME_BYTES, "%s", text);
+    (void)snprintf(w->text[w->count++], TXN_CLIENT_NAME_BYTES, "%s", text);
 }
 
 static inline void add_number(struct words *w, int64_t number)
 {
     ensure(w->count < WORDS_MAX);
-    (void)snprintf(w->text[w->count++], DEALER_NAME_BYTES, "%" PRId64, number);
+    (void)snprintf(w->text[w->count++], TXN_CLIENT_NAME_BYTES, "%" PRId64, number);
 }
 
-static inline uint32_t group_of(const struct dealer *c, const char *key)
+static inline uint32_t group_of(const struct txn_client *c, const char *key)
 {
     return 1 + (uint32_t)slot_of_key(bytes_of_text(key)) * c->deals->options.groups / SLOT_COUNT;
 }
 
 /* Adds a key as an argument and records its group. */
-static inline void add_key(struct dealer *c, struct words *w, const char *prefix, unsigned number)
+static inline void add_key(struct txn_client *c,
+                           struct words *w,
+                           const char *prefix,
+                           unsigned number)
 {
     ensure(w->count < WORDS_MAX);
     char *name = w->text[w->count++];
-    (void)snprintf(name, DEALER_NAME_BYTES, "%s%u", prefix, number);
+    (void)snprintf(name, TXN_CLIENT_NAME_BYTES, "%s%u", prefix, number);
     uint32_t group = group_of(c, name);
     for (unsigned i = 0; i < c->group_count; i++) {
         if (c->groups[i] == group) {
@@ -60,7 +64,7 @@ static inline void add_key(struct dealer *c, struct words *w, const char *prefix
     }
 }
 
-static inline void put(struct dealer *c, struct buf *out, const struct words *w)
+static inline void put(struct txn_client *c, struct buf *out, const struct words *w)
 {
     struct buf line;
     buf_init(&line, KIB);
@@ -82,7 +86,7 @@ static inline void put(struct dealer *c, struct buf *out, const struct words *w)
     buf_deinit(&line);
 }
 
-static inline void put_queued(struct dealer *c)
+static inline void put_queued(struct txn_client *c)
 {
     (void)expect(&c->direct, ITEM_QUEUED);
 }

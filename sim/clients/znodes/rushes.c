@@ -49,7 +49,7 @@ static uint64_t leave_behind(struct znodes *z, struct sim_env *e, uint32_t leade
         links_delay_between(&z->faults->links, leader, e->index, LAG_US_MAX, rush_us);
         return 0;
     }
-    if (!watch_can_spare(z->weather.watch, leader)) {
+    if (!watch_can_spare(z->fault_free.watch, leader)) {
         return 0;
     }
     uint64_t us = prng_between(&z->prng, PAUSE_US_MIN, PAUSE_US_MAX);
@@ -60,13 +60,13 @@ static uint64_t leave_behind(struct znodes *z, struct sim_env *e, uint32_t leade
 static void fire_rush(void *owner, void *item, uint64_t tag)
 {
     struct znodes *z = owner;
-    uint32_t leader = watch_leader(z->weather.watch, ZK_GROUP);
+    uint32_t leader = watch_leader(z->fault_free.watch, ZK_GROUP);
     (void)item;
     (void)tag;
     if (z->is_draining) {
         return;
     }
-    if (leader == WATCH_NOBODY || !watch_can_commit(z->weather.watch)) {
+    if (leader == WATCH_NOBODY || !watch_can_commit(z->fault_free.watch)) {
         world_schedule(z->workload->world, RETRY_US, fire_rush, z, NULL, 0);
         return;
     }

@@ -12,17 +12,17 @@
 
 bool znodes_is_overdue(const struct znodes *z, uint64_t due_us)
 {
-    return weather_fair_for(&z->weather, due_us, ZNODES_PATIENCE_US) != UINT64_MAX;
+    return fault_free_for(&z->fault_free, due_us, ZNODES_PATIENCE_US) != UINT64_MAX;
 }
 
-/* A new leader begins each lease anew, so the weather must be fair for all of it. */
+/* A new leader begins each lease anew, so all of it must be free of faults. */
 static bool check_sessions(struct znodes *z)
 {
     bool is_any_alive = false;
     list_each(link, &z->history.sessions) {
         const struct zk_past_session *s = container_of(link, struct zk_past_session, link);
         uint64_t us = (uint64_t)s->talk->timeout_ms * MS_US * 3 / 2 + ZNODES_PATIENCE_US;
-        if (s->ended_us == 0 && weather_fair_for(&z->weather, s->touched_us, us) != UINT64_MAX) {
+        if (s->ended_us == 0 && fault_free_for(&z->fault_free, s->touched_us, us) != UINT64_MAX) {
             world_fail(z->workload->world, "the silent session %" PRIu64 " does not end", s->id);
         }
         is_any_alive = is_any_alive || s->ended_us == 0;
@@ -56,9 +56,9 @@ static void on_flushed(void *owner, enum fate fate, struct bytes replies)
 static void kill_leader(struct znodes *z)
 {
     struct world *world = z->workload->world;
-    uint32_t leader = watch_leader(z->weather.watch, ZK_GROUP);
+    uint32_t leader = watch_leader(z->fault_free.watch, ZK_GROUP);
     if (leader != WATCH_NOBODY &&
-        weather_fair_for(&z->weather, z->killed_us, ELECTION_GAP_US) != UINT64_MAX) {
+        fault_free_for(&z->fault_free, z->killed_us, ELECTION_GAP_US) != UINT64_MAX) {
         z->killed_us = world->now_us;
         world_fault(world, SIM_FAULT_KILL_LEADER);
         sim_env_crash(z->workload->network->machines[leader],
@@ -95,7 +95,7 @@ void znodes_init(struct znodes *z,
     zk_history_init(&z->history, workload->world);
     z->history.may_lack_space = workload->options.has_full_disks;
     z->faults = faults;
-    weather_init(&z->weather, faults->watch);
+    fault_free_init(&z->fault_free, faults->watch);
     asker_init(&z->flusher, workload, purpose++, on_flushed, z);
     for (struct znodes_client *c = z->clients; c < z->clients + options->clients; c++) {
         c->all = z;
@@ -121,7 +121,7 @@ void znodes_deinit(struct znodes *z)
         }
     }
     asker_deinit(&z->flusher);
-    weather_deinit(&z->weather);
+    fault_free_deinit(&z->fault_free);
     zk_history_deinit(&z->history);
 }
 
@@ -130,7 +130,7 @@ void znodes_start(struct znodes *z)
     if (z->options.clients == 0) {
         return;
     }
-    weather_start(&z->weather);
+    fault_free_start(&z->fault_free);
     fire_tick(z, NULL, 0);
     for (unsigned i = 0; i < z->options.clients; i++) {
         znodes_client_start(&z->clients[i]);

@@ -8,10 +8,10 @@
 #include "sim/checkers/znodes/history.h"
 #include "sim/clients/connection.h"
 #include "sim/clients/znodes/requests.h"
-#include "sim/faults/calm_spans.h"
+#include "sim/faults/fault_free.h"
 
 #define ZNODES_CLIENTS_MAX 6u
-/* A reply, an event or the end of a session may be overdue for this much fair weather. */
+/* A reply, an event or the end of a session may be overdue for this long without faults. */
 #define ZNODES_PATIENCE_US (2 * SECOND_US)
 
 struct znodes_options {
@@ -55,7 +55,7 @@ struct znodes {
     struct workload *workload;
     struct znodes_options options;
     struct zk_history history;
-    struct weather weather;
+    struct fault_free fault_free;
     uint64_t flushes;
     uint64_t evictions;
     bool is_draining;

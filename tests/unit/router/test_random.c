@@ -87,7 +87,7 @@ struct peers {
     bool is_connected[NODES + 1];
     struct queue requests[NODES + 1];
     struct queue replies[NODES + 1];
-    struct queue ghosts; /* requests that arrive when their connection is gone */
+    struct queue late; /* requests that arrive when their connection is gone */
 };
 
 enum outcome {
@@ -480,9 +480,9 @@ static void deliver_reply(uint32_t node)
     }
 }
 
-static void deliver_ghost(void)
+static void deliver_late(void)
 {
-    struct message *m = pop(&world->peers.ghosts);
+    struct message *m = pop(&world->peers.late);
     if (m != NULL) {
         serve(m, false);
     }
@@ -507,7 +507,7 @@ static void disconnect(uint32_t node)
     while ((m = pop(&world->peers.requests[node])) != NULL) {
         is_lost = is_lost || chance(300); /* the tail is lost, the rest arrives some time */
         if (!is_lost) {
-            push(&world->peers.ghosts, node, buf_bytes(&m->bytes));
+            push(&world->peers.late, node, buf_bytes(&m->bytes));
         }
     }
     while (pop(&world->peers.replies[node]) != NULL) {
@@ -675,7 +675,7 @@ static void start(struct random_world *w, uint64_t seed)
         queue_init(&w->peers.requests[n]);
         queue_init(&w->peers.replies[n]);
     }
-    queue_init(&w->peers.ghosts);
+    queue_init(&w->peers.late);
     for (unsigned s = 0; s < STREAMS; s++) {
         router_stream_init(&w->streams[s]);
     }
@@ -695,7 +695,7 @@ static void stop(struct random_world *w)
         queue_deinit(&w->peers.requests[n]);
         queue_deinit(&w->peers.replies[n]);
     }
-    queue_deinit(&w->peers.ghosts);
+    queue_deinit(&w->peers.late);
     for (uint32_t g = 0; g <= GROUPS; g++) {
         mem_free(w->models[g].log);
         mem_free(w->models[g].reads);
@@ -753,7 +753,7 @@ static void step(unsigned trouble)
             unsigned stream = (unsigned)prng_below(&world->prng, STREAMS);
             router_stream_pause(world->router, &world->streams[stream], trouble > 0 && chance(500));
         }
-        chance(300) ? deliver_ghost() : reconnect(node);
+        chance(300) ? deliver_late() : reconnect(node);
         break;
     default:
         if (g->leader == 0) {
@@ -768,7 +768,7 @@ static void step(unsigned trouble)
 
 static bool is_over(void)
 {
-    bool is_settled = world->peers.ghosts.first == world->peers.ghosts.count;
+    bool is_settled = world->peers.late.first == world->peers.late.count;
     for (uint32_t g = 1; g <= GROUPS; g++) {
         is_settled = is_settled && world->models[g].committed == world->models[g].count;
     }

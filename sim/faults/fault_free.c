@@ -1,4 +1,4 @@
-#include "sim/faults/calm_spans.h"
+#include "sim/faults/fault_free.h"
 
 #include "sim/faults/faults.h"
 
@@ -27,43 +27,43 @@ static bool is_link_well(const struct sim_network *n, unsigned a, unsigned b)
            n->relinked_us[b][a] + LINK_AGE_US < n->world->now_us && sim_network_is_linked(n, a, b);
 }
 
-bool weather_is_fair_without(const struct weather *w, unsigned ignored)
+bool fault_free_without(const struct fault_free *w, unsigned ignored)
 {
     const struct sim_network *n = w->network;
-    bool is_fair = n->late_until_us + SAMPLE_US < n->world->now_us;
-    for (unsigned a = 0; is_fair && a < n->machine_count; a++) {
+    bool is_fault_free = n->late_until_us + SAMPLE_US < n->world->now_us;
+    for (unsigned a = 0; is_fault_free && a < n->machine_count; a++) {
         if (n->machines[a]->is_vacant) {
             continue;
         }
-        is_fair = a == ignored || is_well(n->machines[a]);
-        for (unsigned b = 0; is_fair && b < a; b++) {
-            is_fair =
+        is_fault_free = a == ignored || is_well(n->machines[a]);
+        for (unsigned b = 0; is_fault_free && b < a; b++) {
+            is_fault_free =
                 a == ignored || b == ignored || n->machines[b]->is_vacant || is_link_well(n, a, b);
         }
     }
-    return is_fair;
+    return is_fault_free;
 }
 
 static void fire_sample(void *owner, void *item, uint64_t tag)
 {
-    struct weather *w = owner;
+    struct fault_free *w = owner;
     struct world *world = w->network->world;
     (void)item;
     (void)tag;
     uint64_t changes = faults_count(world) + w->watch->leader_changes + w->watch->slots.group_count;
-    bool is_fair = changes == w->changes && watch_can_commit(w->watch) &&
-                   weather_is_fair_without(w, WATCH_NOBODY);
-    if (is_fair && w->was_fair) {
+    bool is_fault_free =
+        changes == w->changes && watch_can_commit(w->watch) && fault_free_without(w, WATCH_NOBODY);
+    if (is_fault_free && w->was_fault_free) {
         ((struct span *)(void *)(w->spans.data + w->spans.size))[-1].to_us = world->now_us;
-    } else if (is_fair) {
+    } else if (is_fault_free) {
         buf_append(&w->spans, &(struct span){world->now_us, world->now_us}, sizeof(struct span));
     }
     w->changes = changes;
-    w->was_fair = is_fair;
+    w->was_fault_free = is_fault_free;
     world_schedule(world, SAMPLE_US, fire_sample, w, NULL, 0);
 }
 
-uint64_t weather_fair_for(const struct weather *w, uint64_t from_us, uint64_t us)
+uint64_t fault_free_for(const struct fault_free *w, uint64_t from_us, uint64_t us)
 {
     const struct span *spans = (const void *)w->spans.data;
     for (size_t i = 0; i < w->spans.size / sizeof spans[0]; i++) {
@@ -75,18 +75,18 @@ uint64_t weather_fair_for(const struct weather *w, uint64_t from_us, uint64_t us
     return UINT64_MAX;
 }
 
-void weather_init(struct weather *w, const struct watch *watch)
+void fault_free_init(struct fault_free *w, const struct watch *watch)
 {
-    *w = (struct weather){.network = watch->network, .watch = watch};
+    *w = (struct fault_free){.network = watch->network, .watch = watch};
     buf_init(&w->spans, SIZE_MAX / 2);
 }
 
-void weather_deinit(struct weather *w)
+void fault_free_deinit(struct fault_free *w)
 {
     buf_deinit(&w->spans);
 }
 
-void weather_start(struct weather *w)
+void fault_free_start(struct fault_free *w)
 {
     world_schedule(w->network->world, SAMPLE_US, fire_sample, w, NULL, 0);
 }

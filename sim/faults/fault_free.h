@@ -2,26 +2,26 @@
  * Records the spans of time in which nothing can excuse a slow answer: all nodes run and are
  * linked, no data is late, no disk is slow or full, and all groups commit under the same leaders.
  */
-#ifndef SIM_FAULTS_CALM_SPANS_H
-#define SIM_FAULTS_CALM_SPANS_H
+#ifndef SIM_FAULTS_FAULT_FREE_H
+#define SIM_FAULTS_FAULT_FREE_H
 
 #include "sim/checkers/replicas.h"
 
-struct weather {
+struct fault_free {
     const struct sim_network *network;
     const struct watch *watch;
     /* private */
     struct buf spans; /* struct span */
     uint64_t changes; /* faults and changes of leaders, as of the last sample */
-    bool was_fair;
+    bool was_fault_free;
 };
 
-void weather_init(struct weather *w, const struct watch *watch);
-void weather_deinit(struct weather *w);
-void weather_start(struct weather *w);
-/* Returns when the weather has first been fair for `us` on end after from_us, or UINT64_MAX. */
-uint64_t weather_fair_for(const struct weather *w, uint64_t from_us, uint64_t us);
+void fault_free_init(struct fault_free *w, const struct watch *watch);
+void fault_free_deinit(struct fault_free *w);
+void fault_free_start(struct fault_free *w);
+/* Returns when a fault-free period has first lasted for `us` after from_us, or UINT64_MAX. */
+uint64_t fault_free_for(const struct fault_free *w, uint64_t from_us, uint64_t us);
 /* Returns whether the machines and the links between them are well now, ignoring one machine. */
-bool weather_is_fair_without(const struct weather *w, unsigned ignored);
+bool fault_free_without(const struct fault_free *w, unsigned ignored);
 
 #endif
