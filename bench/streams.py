@@ -3,7 +3,7 @@
 
     bench/run streams [--seconds 4] [--repeats 3] [--only rates | growth] [--entries N]
 
-tests/process/test_streams_scale.py times the turns of the loop with a million pending entries.
+tests/process/commands/test_streams_scale.py times the turns of the loop with a million pending entries.
 """
 
 import argparse

@@ -1,6 +1,6 @@
 """The suite `blocking`: blocking pops where they do not sleep, because sequences are pipelined.
 
-tests/process/test_blocking_replies.py compares those that do.
+tests/process/blocking/test_blocking_replies.py compares those that do.
 """
 
 from generator import production

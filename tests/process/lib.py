@@ -2,7 +2,7 @@
 
 Every wait has an end. Only processes started here are ended, by their id; they also die with us.
 DOUGONG names the binary (default: build/dougong). A redis-server works too, so that a test can be
-tried against the original: DOUGONG=/usr/bin/redis-server tests/process/test_x.py
+tried against the original: DOUGONG=/usr/bin/redis-server tests/process/TOPIC/test_x.py
 
 DOUGONG_TIER=test leaves out the tests that are marked @long, and DOUGONG_TIER=long the others.
 """

@@ -1,4 +1,4 @@
-/* tests/process/test_notify.py compares the events themselves with those of Redis. */
+/* tests/process/pubsub/test_notify.py compares the events themselves with those of Redis. */
 #include "command/events.h"
 #include "harness.h"
 

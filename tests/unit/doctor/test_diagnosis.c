@@ -1,4 +1,5 @@
-/* Each threshold is tried from both sides. tests/process/test_doctor.py has real faults. */
+/* Each threshold is tried from both sides. tests/process/monitoring/test_doctor.py has real faults.
+ */
 #include <stdio.h>
 
 #include "base/level.h"

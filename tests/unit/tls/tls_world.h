@@ -75,7 +75,8 @@ static void on_closed(struct env_conn *conn)
     ((struct end *)conn->owner)->closes++;
 }
 
-/* The HTTP port has its own rules for certificates, which tests/process/test_http.py tries. */
+/* The HTTP port has its own rules for certificates, which tests/process/monitoring/test_http.py
+ * tries. */
 #define WORLD_PORTS (TLS_PORT_PEERS + 1u)
 
 static const struct env_conn_events end_events[WORLD_PORTS] = {

@@ -1,4 +1,5 @@
-/* tests/process/test_zookeeper_replies.py compares the replies with those of ZooKeeper. */
+/* tests/process/zookeeper/test_zookeeper_replies.py compares the replies with those of ZooKeeper.
+ */
 #include "base/prng.h"
 #include "fixture.h"
 

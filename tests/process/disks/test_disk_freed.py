@@ -1,0 +1,172 @@
+#!/usr/bin/env python3
+"""Clients free disks that are full: deletions go through where other writes get MISCONF, and bring
+them back."""
+
+import time
+from pathlib import Path
+
+import helpers  # noqa: F401
+from lib import Server, check, check_eq, long, run, wait_until
+from load import value_of
+from small_disk import RESUME_SECONDS, Disk, ask, start_on_full_disk, takes_writes
+
+DISK_MIB = 260
+HALF_RESERVE_MIB = 32
+LARGE_BYTES = 100000
+FULL_SECONDS = 5
+WATCHDOG_SECONDS = 240
+
+
+def fill_with_keys(node, full_seconds=0.0):
+    """Until nothing goes in for so long; how many keys there are, k:0 and so on."""
+    count = 0
+    acked_at = time.monotonic()
+    with node.client() as client:
+        reply = "OK"
+        while reply == "OK" or time.monotonic() - acked_at < full_seconds:
+            reply = client.call("SET", f"k:{count}", value_of(f"k:{count}", LARGE_BYTES))
+            if reply == "OK":
+                count += 1
+                acked_at = time.monotonic()
+            else:
+                check(str(reply).startswith("MISCONF"), f"SET: {reply!r}")
+                time.sleep(0.05)
+    return count
+
+
+def check_deletions(node):
+    """On a full disk: what deletes goes through, alone, in a pipeline and in a transaction."""
+    with node.client() as client:
+        check_eq(client.call("DEL", "k:0", "k:1", "k:2", "k:3"), 4, "DEL over several groups")
+        check_eq(client.call("UNLINK", "k:4"), 1, "UNLINK")
+        check_eq(client.call("GETDEL", "k:5"), value_of("k:5", LARGE_BYTES), "GETDEL")
+        check_eq(client.call("EXPIRE", "k:6", "-1"), 1, "EXPIRE in the past")
+        words = [("SET", "k:7", "x"), ("DEL", "k:7"), ("GET", "k:7")]
+        replies, was_full = ask(client, words)
+        is_refused = str(replies[0]).startswith("MISCONF")
+        check(is_refused or not was_full, f"SET in a pipeline: {replies[0]!r}")
+        check_eq(replies[1:], [1, None], "DEL behind a SET in a pipeline")
+        words = [("MULTI",), ("DEL", "k:8"), ("EXISTS", "k:9"), ("UNLINK", "k:10"), ("EXEC",)]
+        check_eq(client.pipeline(words)[-1], [1, 1, 1], "EXEC of deletions")
+        words = [("MULTI",), ("DEL", "k:9"), ("SET", "k:11", "x"), ("EXEC",), ("GET", "k:9")]
+        (*_, reply, value), was_full = ask(client, words)
+        is_refused = str(reply).startswith("MISCONF")
+        check(is_refused or not was_full, f"EXEC with a SET: {reply!r}")
+        left = value_of("k:9", LARGE_BYTES) if is_refused else None
+        check_eq(value, left, "what a refused EXEC did not delete")
+
+
+def test_clients_free_a_full_disk():
+    """By deletions alone, or by a flush: writes come back, again and again."""
+    with Disk(DISK_MIB) as disk:
+        node = Server(data=disk.data).start()
+        count = fill_with_keys(node, FULL_SECONDS)
+        check_deletions(node)
+        with node.client() as client:
+            check_eq(
+                client.pipeline([("DEL", f"k:{i}") for i in range(11, count, 2)]).count(1),
+                len(range(11, count, 2)),
+                "DEL of every second key",
+            )
+        wait_until(lambda: takes_writes(node), RESUME_SECONDS, "writes resume after deletions")
+        more = fill_with_keys(node)
+        print(f"    {count} keys, {more} when half of them were deleted")
+        with node.client() as client:
+            check_eq(client.call("FLUSHALL"), "OK", "FLUSHALL on a full disk")
+        wait_until(lambda: takes_writes(node), RESUME_SECONDS, "writes resume after a flush")
+        # Writes resume before all space is back, so the first refusal says nothing about how much is.
+        again = fill_with_keys(node, FULL_SECONDS)
+        print(f"    {again} keys after a flush")
+        check(again > count // 2, f"{again} keys behind a flush, {count} before it")
+        node.kill()
+        node.start()
+        with node.client() as client:
+            check_eq(
+                client.call("DBSIZE"), again + 1, "keys after kill -9"
+            )  # and that of refused()
+        check_eq(node.stop(), 0, "exit status")
+
+
+def fill_and_flush(node, words):
+    fill_with_keys(node, FULL_SECONDS)
+    with node.client() as client:
+        check_eq(client.pipeline([("FLUSHALL",), words]), ["OK", "OK"], "FLUSHALL on a full disk")
+
+
+@long("src/log/", "src/store/", "src/shard/writes/space")
+def test_nobody_forgets_what_was_deleted():
+    """Neither who begins the statistics anew nor who starts the node has anything left to delete:
+    writes come back all the same."""
+    with Disk(DISK_MIB) as disk:
+        node = Server(data=disk.data).start()
+        fill_and_flush(node, ("CONFIG", "RESETSTAT"))
+        wait_until(lambda: takes_writes(node), RESUME_SECONDS, "writes resume after RESETSTAT")
+        fill_and_flush(node, ("FLUSHALL",))
+        check_eq(node.stop(), 0, "exit status")
+        disk.fill()
+        disk.give_back(HALF_RESERVE_MIB)
+        node.start()
+        wait_until(lambda: takes_writes(node), RESUME_SECONDS, "writes resume after a restart")
+        check_eq(node.stop(), 0, "exit status")
+
+
+def test_the_last_room_is_kept():
+    """Where somebody else takes the reserve, too, not even deletions go; nothing is lost."""
+    with Disk(DISK_MIB) as disk:
+        node = Server(data=disk.data).start()
+        with node.client() as client:
+            for i in range(100):
+                check_eq(client.call("SET", f"k:{i}", value_of(f"k:{i}", LARGE_BYTES)), "OK", "SET")
+
+            def is_spent():
+                disk.fill()  # what the node gives up, too
+                return str(client.call("DEL", "none")).startswith("MISCONF")
+
+            wait_until(is_spent, RESUME_SECONDS, "MISCONF for DEL")
+            check(str(client.call("FLUSHALL")).startswith("MISCONF"), "FLUSHALL without any room")
+            check_eq(client.call("GET", "k:1"), value_of("k:1", LARGE_BYTES), "GET")
+        node.kill()
+        start_on_full_disk(disk, node)
+        with node.client() as client:
+            check_eq(client.call("DBSIZE"), 100, "keys after kill -9")
+            disk.empty()
+            wait_until(lambda: client.call("DEL", "k:1") == 1, RESUME_SECONDS, "DEL with room")
+        wait_until(lambda: takes_writes(node), RESUME_SECONDS, "writes resume")
+        check_eq(node.stop(), 0, "exit status")
+
+
+def test_a_node_starts_whose_last_compaction_took_all_space():
+    """A compaction that dies with its node leaves tables that the store does not name."""
+    with Disk(DISK_MIB) as disk:
+        node = Server(data=disk.data).start()
+        values = {f"k:{i}": value_of(f"k:{i}", LARGE_BYTES) for i in range(100)}
+        with node.client() as client:
+            for key, value in values.items():
+                check_eq(client.call("SET", key, value), "OK", "SET")
+        check_eq(node.stop(), 0, "exit status")
+        for reserve in Path(disk.data).glob("reserve*"):
+            reserve.unlink()
+        tables = set(Path(disk.data).glob("store/*.sst"))
+        check(tables, "the store has no tables")
+        disk.fill()
+        node.spawn()
+        check_eq(node.wait(), 1, "exit status while another's file takes all space")
+        check_eq(set(Path(disk.data).glob("store/*.sst")), tables, "tables after that")
+        Path(disk.filler).rename(Path(disk.data, "store/999999.sst"))
+        node.start()
+        wait_until(lambda: takes_writes(node), RESUME_SECONDS, "writes resume")
+        with node.client() as client:
+            check_eq(client.call("MGET", *values), list(values.values()), "the values")
+        check_eq(node.stop(), 0, "exit status")
+
+
+if __name__ == "__main__":
+    run(
+        [
+            test_clients_free_a_full_disk,
+            test_nobody_forgets_what_was_deleted,
+            test_the_last_room_is_kept,
+            test_a_node_starts_whose_last_compaction_took_all_space,
+        ],
+        WATCHDOG_SECONDS,
+    )

@@ -1,0 +1,76 @@
+#!/usr/bin/env python3
+"""A disk that reads slowly and writes fast: nobody waits for those who read what is not in memory.
+
+Reads stand still for as long as the test wants (slow_reads.c), so whoever waits for them gets no
+reply at all, however fast or slow the machine is.
+"""
+
+import subprocess
+from pathlib import Path
+
+import helpers
+from lib import Client, Server, check_eq, run, temp_dir, wait_until
+
+KEYS = 40_000  # They are five times the cache, so those that were written first are not in it.
+VALUE = b"v" * 1000
+READ_KEYS = range(100)
+WRITTEN_KEYS = range(100, 120)
+WRITTEN_TOGETHER = range(120, 184)
+WORKERS = 8  # So many read for readers, and as many for writes (src/env/env.c).
+SECONDS = 20
+WATCHDOG_SECONDS = 120
+
+
+class SlowReader(Server):
+    """A node whose reads of tables wait while the file `gate` exists."""
+
+    def __init__(self) -> None:
+        super().__init__(node_options=["--cache-memory", "8mb"])
+        self.preloaded = Path(temp_dir(), "slow_reads.so")
+        self.gate = Path(temp_dir(), "gate")
+        source = helpers.FOLDER / "slow_reads.c"
+        words = ["cc", "-shared", "-fPIC", "-O1", "-o", self.preloaded, source, "-ldl"]
+        subprocess.run(words, check=True, stdin=subprocess.DEVNULL)
+
+    def argv(self) -> list[str]:
+        return ["env", f"LD_PRELOAD={self.preloaded}", f"SLOW_READS={self.gate}", *super().argv()]
+
+    def await_all_workers(self, what: str) -> None:
+        wait_until(lambda: self.gate.stat().st_size >= WORKERS, SECONDS, what)
+
+
+def writes(keys: range) -> list[tuple]:
+    return [("SET", f"k:{key}", VALUE) for key in keys]
+
+
+def test_nobody_waits_for_reads_of_others() -> None:
+    node = SlowReader().start()
+    client = node.client()
+    for at in range(0, KEYS, 500):
+        check_eq(set(client.pipeline(writes(range(at, at + 500)))), {"OK"}, "replies")
+    check_eq(client.call("SET", "hot", "old"), "OK", "SET")
+
+    node.gate.touch()
+    readers = [node.client() for _ in READ_KEYS]
+    for key, reader in zip(READ_KEYS, readers):
+        reader.send(Client.encode("GET", f"k:{key}"))
+    node.await_all_workers("reads wait for the disk")
+    gate_of_readers = node.gate.rename(node.gate.with_name("readers"))
+
+    check_eq(client.call("SET", "hot", "new"), "OK", "a write of a row that is in memory")
+    check_eq(client.call("GET", "hot"), b"new", "a read of a row that is in memory")
+    for write in writes(WRITTEN_KEYS):
+        check_eq(client.call(*write), "OK", "a write whose old row is not in memory")
+
+    node.gate.touch()
+    client.send(b"".join(Client.encode(*write) for write in writes(WRITTEN_TOGETHER)))
+    node.await_all_workers("the old rows of writes that come together are read together")
+    node.gate.unlink()
+    check_eq({client.read() for _ in WRITTEN_TOGETHER}, {"OK"}, "writes that came together")
+
+    gate_of_readers.unlink()
+    check_eq({reader.read() for reader in readers}, {VALUE}, "what the readers get")
+    check_eq(node.stop(), 0, "exit status")
+
+
+run([test_nobody_waits_for_reads_of_others], WATCHDOG_SECONDS)

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""Groups know their bytes, also for old data, and a node with a small disk gets less."""
+
+import re
+from pathlib import Path
+from typing import Any
+
+import helpers  # noqa: F401
+from lib import Server, check, check_eq, long, run, wait_until
+from members import SETTLE_SECONDS, Member, Members, Stock, facts_of
+from released import check_rows, open_cluster, read_rows, unpack, wait_leaders, wanted_rows
+from small_disk import Disk
+
+WATCHDOG_SECONDS = 280
+KEY_BYTES = 50  # what a key counts besides its name and value
+LEVEL = 8
+GROUPS = 16
+SHARE = 12  # of one node in four
+
+
+def sizes(node: Server) -> list[Any]:
+    with node.client() as client:
+        return [facts_of(row)["bytes"] for row in client.call("DOUGONG", "GROUPS")[1:]]
+
+
+def test_the_verbs_show_bytes() -> None:
+    node = Members(1, 3).start().nodes[0]
+    node.call("FLUSHALL")
+    stock = Stock(node, 1000, 100)
+    wanted = sum(KEY_BYTES + len(key) + stock.size for key in stock.keys)
+    wait_until(lambda: node.about(node)["bytes"] == wanted, SETTLE_SECONDS, "the node's bytes")
+    check_eq(sum(row["bytes"] for row in node.verb_json("groups")[1:]), wanted, "groups")
+    check_eq(node.verb_json("ring")[0]["bytes"], wanted, "ring")
+    [row] = node.verb_json("nodes")
+    check(0 < row["disk_free_bytes"] <= row["disk_total_bytes"], f"the disk: {row}")
+
+
+@long("src/keyspace/", "src/cluster/")
+def test_old_keys_are_counted() -> None:
+    """Deleting each key takes away what the pass has added, and leaves only FENCEMIN's marks."""
+    cluster = open_cluster(unpack(LEVEL, "three"))
+    cluster.spawn()
+    wait_leaders(cluster)
+    for node in cluster.nodes:
+        wait_until(lambda: None not in sizes(node), SETTLE_SECONDS, "all groups are counted")
+    rows = wanted_rows(LEVEL, "three")
+    least = sum(KEY_BYTES + len(row[1]) + len(row[3]) for row in rows)
+    check(sum(sizes(node)) >= least, f"{sizes(node)} are less than {least}")
+    with node.client() as client:
+        check_rows(read_rows(client), rows, "after the pass")
+        for database, key, *_ in rows:
+            replies = client.pipeline([("SELECT", database), ("DEL", key.encode("latin-1"))])
+            check_eq(replies, ["OK", 1], "DEL")
+    wait_until(lambda: sum(sizes(node)) < 10 * KEY_BYTES, SETTLE_SECONDS, "the bytes are gone")
+    check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
+
+
+@long("src/keyspace/", "src/cluster/")
+def test_a_split_divides_the_bytes() -> None:
+    node = Members(3, None, ["--log-size", "2mb"]).start().nodes[0]
+    node.call("FLUSHALL")
+    stock = Stock(node, 600, 50_000)
+    wanted = sum(KEY_BYTES + len(key) + stock.size for key in stock.keys)
+    wait_until(lambda: sizes(node) == [wanted], SETTLE_SECONDS, "all bytes")
+    node.verb("split")
+    check_eq((len(sizes(node)), sum(sizes(node))), (2, wanted), "groups and their bytes")
+    check_eq(node.call("DEL", *stock.keys), len(stock.keys), "DEL")
+    wait_until(lambda: sizes(node) == [0, 0], SETTLE_SECONDS, "both halves are empty")
+
+
+def wait_copies(node: Member, least: int, most: int) -> int:
+    def copies() -> int:
+        return sum(node.number in row["voting"] for row in node.table("GROUPS")[1:])
+
+    def is_there() -> bool:
+        return least <= copies() <= most and node.status()["healing"] == ""
+
+    wait_until(is_there, 2 * SETTLE_SECONDS, f"the node has {least} to {most} copies")
+    return copies()
+
+
+@long("src/placement/", "src/cluster/", "src/disk/")
+def test_a_small_disk_gets_less() -> None:
+    cluster = Members(3, GROUPS, ["--log-size", "2mb", "--disk-reserve", "8mb"]).start()
+    first = cluster.nodes[0]
+    stock = Stock(first, 1760, 50_000)
+    least = len(stock.keys) * stock.size
+    cluster.wait_all(lambda n: sum(filter(None, sizes(n))) > least, "all bytes", SETTLE_SECONDS)
+    wait_until(lambda: b"sizes" in first.call("DOUGONG", "MAP"), SETTLE_SECONDS, "figures")
+    # Two copies fit, with room for a compaction that rewrites both.
+    with Disk(38) as disk:
+        small = cluster.guest(first.peer())
+        small.data = disk.data
+        small.start()
+        copies = wait_copies(small, 2, SHARE // 2)
+        log = Path(small.output).read_text()
+        check("disk full" not in log, f"the disk has filled up: {log}")
+        check_eq(len(re.findall("replica created group=[1-9]", log)), copies, "copies begun")
+        disk.grow(200)
+        copies = wait_copies(small, SHARE - 1, SHARE)
+        disk.fill()
+        reserve = Path(disk.data, "reserve")
+        wait_until(lambda: not reserve.exists(), SETTLE_SECONDS, "the node gives up its reserve")
+        disk.fill()
+        wait_copies(small, 2, copies - 1)
+        cluster.wait_healthy()
+        stock.verify(small)
+
+
+run(
+    [value for name, value in list(globals().items()) if name.startswith("test_")], WATCHDOG_SECONDS
+)

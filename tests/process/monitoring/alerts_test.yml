@@ -1,0 +1,294 @@
+# Tests of the alert rules, for `promtool test rules`. In each, only the job dougong-bad may alert.
+rule_files: [../../../install/monitoring/alerts.yml]
+tests:
+  - name: MajorityLost
+    interval: 1m
+    input_series:
+      - series: dougong_cluster_groups_without_majority{job="dougong-good"}
+        values: 0x60
+      - series: dougong_cluster_groups_without_majority{job="dougong-bad"}
+        values: 2x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongMajorityLost"}', value: 1}
+
+  - name: NoLeader
+    interval: 1m
+    input_series:
+      - series: dougong_cluster_groups_without_leader{job="dougong-good"}
+        values: 1 0x59
+      - series: dougong_cluster_groups_without_leader{job="dougong-bad"}
+        values: 1x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongNoLeader"}', value: 1}
+
+  - name: DiskFull
+    interval: 1m
+    input_series:
+      - series: dougong_disk_full{job="dougong-good"}
+        values: 0x60
+      - series: dougong_disk_full{job="dougong-bad"}
+        values: 1x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongDiskFull"}', value: 1}
+
+  - name: MaxmemoryReached
+    interval: 1m
+    input_series:
+      - series: dougong_cluster_maxmemory_exhausted{job="dougong-good"}
+        values: 0x60
+      - series: dougong_cluster_maxmemory_exhausted{job="dougong-bad"}
+        values: 1x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongMaxmemoryReached"}', value: 1}
+
+  - name: PeerUnreachable
+    interval: 1m
+    input_series:
+      - series: dougong_peer_connected{peer="3",job="dougong-good"}
+        values: 1x60
+      - series: dougong_peer_connected{peer="3",job="dougong-bad"}
+        values: 0x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongPeerUnreachable"}', value: 1}
+
+  - name: ReplicaLagging
+    interval: 1m
+    input_series:
+      - series: dougong_replica_lag_entries{peer="3",role="voter",job="dougong-good"}
+        values: 10x60
+      - series: dougong_replica_lag_entries{peer="3",role="voter",job="dougong-bad"}
+        values: 5000x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongReplicaLagging"}', value: 1}
+
+  - name: FrequentElections
+    interval: 1m
+    input_series:
+      - series: dougong_leader_changes_total{job="dougong-good"}
+        values: 0 20x59
+      - series: dougong_replicas{job="dougong-good"}
+        values: 2x60
+      - series: dougong_leader_changes_total{job="dougong-bad"}
+        values: 0+2x60
+      - series: dougong_replicas{job="dougong-bad"}
+        values: 2x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongFrequentElections"}', value: 1}
+
+  - name: Unavailable
+    interval: 1m
+    input_series:
+      - series: dougong_error_replies_total{error="CLUSTERDOWN",job="dougong-good"}
+        values: 0 9x59
+      - series: dougong_error_replies_total{error="CLUSTERDOWN",job="dougong-bad"}
+        values: 0+9x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongUnavailable"}', value: 1}
+
+  - name: DiskFilling
+    interval: 1m
+    input_series:
+      - series: dougong_disk_free_bytes{job="dougong-good"}
+        values: 300x60
+      - series: dougong_disk_size_bytes{job="dougong-good"}
+        values: 1000x60
+      - series: dougong_disk_reserve_bytes{job="dougong-good"}
+        values: 10x60
+      - series: dougong_disk_free_bytes{job="dougong-bad"}
+        values: 390-2x60
+      - series: dougong_disk_size_bytes{job="dougong-bad"}
+        values: 1000x60
+      - series: dougong_disk_reserve_bytes{job="dougong-bad"}
+        values: 10x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongDiskFilling"}', value: 1}
+
+  - name: SlowSyncs
+    interval: 1m
+    input_series:
+      - series: dougong_stage_duration_seconds_bucket{stage="log",le="0.131072",job="dougong-good"}
+        values: 0+9x60
+      - series: dougong_stage_duration_seconds_bucket{stage="log",le="0.524288",job="dougong-good"}
+        values: 0+9x60
+      - series: dougong_stage_duration_seconds_bucket{stage="log",le="+Inf",job="dougong-good"}
+        values: 0+9x60
+      - series: dougong_stage_duration_seconds_bucket{stage="log",le="0.131072",job="dougong-bad"}
+        values: 0x60
+      - series: dougong_stage_duration_seconds_bucket{stage="log",le="0.524288",job="dougong-bad"}
+        values: 0+9x60
+      - series: dougong_stage_duration_seconds_bucket{stage="log",le="+Inf",job="dougong-bad"}
+        values: 0+9x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongSlowSyncs"}', value: 1}
+
+  - name: LoopBusy
+    interval: 1m
+    input_series:
+      - series: dougong_cpu_loop_seconds_total{job="dougong-good"}
+        values: 0+30x60
+      - series: dougong_cpu_loop_seconds_total{job="dougong-bad"}
+        values: 0+59x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongLoopBusy"}', value: 1}
+
+  - name: ClientsNearLimit
+    interval: 1m
+    input_series:
+      - series: dougong_clients{job="dougong-good"}
+        values: 50x60
+      - series: dougong_clients_limit{job="dougong-good"}
+        values: 100x60
+      - series: dougong_clients{job="dougong-bad"}
+        values: 95x60
+      - series: dougong_clients_limit{job="dougong-bad"}
+        values: 100x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongClientsNearLimit"}', value: 1}
+
+  - name: OldTransaction
+    interval: 1m
+    input_series:
+      - series: dougong_transactions_oldest_age_seconds{job="dougong-good"}
+        values: 1x60
+      - series: dougong_transactions_oldest_age_seconds{job="dougong-bad"}
+        values: 0+60x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongOldTransaction"}', value: 1}
+
+  - name: MoveStuck
+    interval: 1m
+    input_series:
+      - series: dougong_cluster_moves{action="stuck",job="dougong-good"}
+        values: 0x60
+      - series: dougong_cluster_moves{action="stuck",job="dougong-bad"}
+        values: 1x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongMoveStuck"}', value: 1}
+
+  - name: MixedBuilds
+    interval: 1m
+    input_series:
+      - series: dougong_node_info{version="1",job="dougong-good"}
+        values: 1x10 stale
+      - series: dougong_node_info{version="2",job="dougong-good"}
+        values: 1x60
+      - series: dougong_node_info{version="1",job="dougong-bad"}
+        values: 1x60
+      - series: dougong_node_info{version="2",job="dougong-bad"}
+        values: 1x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongMixedBuilds"}', value: 1}
+
+  - name: CertificateExpiring
+    interval: 1m
+    input_series:
+      - series: dougong_certificate_expiry_timestamp_seconds{job="dougong-good"}
+        values: 1300000x60
+      - series: dougong_certificate_expiry_timestamp_seconds{job="dougong-bad"}
+        values: 1200000x60
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongCertificateExpiring"}', value: 1}
+
+  - name: BackupOld
+    interval: 1m
+    input_series:
+      - series: dougong_backup_last_success_timestamp_seconds{job="dougong-good"}
+        values: 0x1620
+      - series: dougong_backup_last_success_timestamp_seconds{job="dougong-bad"}
+        values: 60x1620
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 27h
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongBackupOld"}', value: 1}
+
+  - name: a dead node, beside a restart and a foreign job
+    interval: 1m
+    input_series:
+      - series: up{job="dougong-bad",instance="1"}
+        values: 1x5
+      - series: up{job="dougong-bad",instance="2"}
+        values: 1x5
+      - series: up{job="dougong-bad",instance="3"}
+        values: 0x5
+      - series: up{job="dougong-good",instance="1"}
+        values: 1x5
+      - series: up{job="dougong-good",instance="2"}
+        values: 1x5
+      - series: up{job="dougong-good",instance="3"}
+        values: 1x4 0
+      - series: up{job="other",instance="1"}
+        values: 0x5
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongNodeDown"}', value: 1}
+
+  - name: failed scrapes, beside a node that is cut off
+    interval: 1m
+    input_series:
+      - series: up{job="dougong-bad",instance="1"}
+        values: 0x5
+      - series: up{job="dougong-bad",instance="2"}
+        values: 0x5
+      - series: up{job="dougong-bad",instance="3"}
+        values: 0x5
+      - series: dougong_cluster_groups_without_majority{job="dougong-good",instance="1"}
+        values: 0x5
+      - series: dougong_cluster_groups_without_majority{job="dougong-good",instance="2"}
+        values: 2x5
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongNodeDown"}', value: 3}
+          - {labels: '{job="dougong-bad",alertname="DougongMajorityLost"}', value: 1}

@@ -1,0 +1,84 @@
+#!/usr/bin/env python3
+"""Clusters of released builds are upgraded while they serve, and go back while one node is old."""
+
+import helpers  # noqa: F401
+from cluster import Cluster
+from lib import BINARY, check_eq, long, run, wait_until
+from released import (
+    FIRST,
+    FIRST_WITH_STATE,
+    FIRST_WITH_TREE,
+    VERSION_0_1,
+    VERSION_0_2,
+    binary_of,
+    split,
+)
+from released_state import check_state, write_state
+from released_tree import check_tree, with_zookeeper, write_tree
+from upgrades.test_upgrade import LEVEL_SECONDS, check_old_refuses, exchange, status, todays_level
+from visitors import Visitors
+
+WATCHDOG_SECONDS = 420
+
+
+def upgrade_with_a_way_back(level: int, groups: int) -> None:
+    """Two nodes are upgraded and go back, and then all three are upgraded. What either build writes
+    in between, the other one reads."""
+    old, today = binary_of(level), todays_level()
+    cluster = Cluster(groups=groups)
+    first = cluster.nodes[0]
+    for node in cluster.nodes:
+        node.binary = old
+        if level >= FIRST_WITH_TREE:
+            with_zookeeper(node)
+    cluster.start()
+    wait_until(lambda: status(first).get("level", FIRST) == level, LEVEL_SECONDS, f"level {level}")
+    visitors = Visitors(cluster.nodes)
+    states, trees = [], []
+    steps = [(1, BINARY), (2, BINARY), (1, old), (2, old), (3, BINARY), (2, BINARY), (1, BINARY)]
+    for step, (number, binary) in enumerate(steps):
+        check_eq(status(first).get("level", FIRST), level, "the level while one node is old")
+        if level >= FIRST_WITH_STATE and step in (0, 2):  # Node 1 is old, and then new.
+            with first.client() as client:
+                states.append(write_state(client, f"step{step}"))
+                if level >= FIRST_WITH_TREE:
+                    trees.append(write_tree(first, f"step{step}"))
+                    split(client, 1)
+        visitors.check()
+        exchange(cluster, number, binary)
+        if states:
+            check_state(cluster.nodes[number - 1], states[-1])
+        if trees:
+            check_tree(cluster.nodes[number - 1], trees[-1])
+    for node in cluster.nodes:
+        wait_until(lambda: status(node)["level"] == today, LEVEL_SECONDS, f"level {today}")
+    visitors.check()
+    print(f"    {visitors.finish()}")
+    visitors.verify(first)
+    for state in states:
+        check_state(first, state)
+    for tree in trees:
+        check_tree(first, tree)
+    check_old_refuses(first, old)
+
+
+@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+def test_upgrade_of_the_first_release() -> None:
+    upgrade_with_a_way_back(FIRST, groups=2)
+
+
+@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+def test_upgrade_of_0_1() -> None:
+    upgrade_with_a_way_back(VERSION_0_1, groups=4)
+
+
+@long("src/data/", "src/log/", "src/cluster/", "src/node/", "src/peer/", "src/shard/")
+def test_upgrade_of_0_2() -> None:
+    upgrade_with_a_way_back(VERSION_0_2, groups=2)
+
+
+if __name__ == "__main__":
+    run(
+        [test_upgrade_of_the_first_release, test_upgrade_of_0_1, test_upgrade_of_0_2],
+        WATCHDOG_SECONDS,
+    )
