@@ -171,6 +171,7 @@ subdir('src/http')
 if 'node' in programs or 'unit' in programs
     subdir('adapters/uv')
     subdir('adapters/mhd')
+    subdir('src/verbs')
     subdir('src/main')
 endif
 if 'node' in programs

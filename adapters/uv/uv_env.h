@@ -1,6 +1,6 @@
 /*
  * Implements the env interface on libuv, with real clocks, sockets, files and threads. Only
- * src/main includes this header. All functions except uv_env_create and uv_dir_… must be
+ * main and verbs include this header. All functions except uv_env_create and uv_dir_… must be
  * called on the loop thread.
  */
 #ifndef UV_UV_ENV_H

@@ -14,10 +14,10 @@
 #include "cluster/identity/identity.h"
 #include "command/admin/settings_table.h"
 #include "main/cores.h"
-#include "main/descriptor.h"
 #include "main/memory.h"
-#include "main/password.h"
-#include "main/usage.h"
+#include "verbs/files/descriptor.h"
+#include "verbs/files/password.h"
+#include "verbs/usage.h"
 
 /* ---- the machine ----------------------------------------------------------------------------- */
 

@@ -27,13 +27,13 @@
 #include "base/level.h"
 #include "base/mem.h"
 #include "config/options.h"
-#include "main/ask.h"
 #include "main/configuration.h"
 #include "main/cores.h"
 #include "main/loopback.h"
 #include "main/memory.h"
-#include "main/show.h"
-#include "main/usage.h"
+#include "verbs/net/ask.h"
+#include "verbs/show.h"
+#include "verbs/usage.h"
 
 #define HOST "127.0.0.1"
 #define HOST_IPV6 "[::1]" /* some clients resolve `localhost` to this */

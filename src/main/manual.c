@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/limits.h"
-#include "main/exit.h"
 #include "node/version.h"
+#include "verbs/exit.h"
 
 #define TEXT_BYTES_MAX (64u * KIB)
 

@@ -9,14 +9,14 @@
 
 #include "adapters/uv/uv_env.h"
 #include "config/options_backup.h"
-#include "main/descriptor.h"
-#include "main/key_file.h"
 #include "main/memory.h"
-#include "main/output.h"
-#include "main/progress.h"
 #include "main/rescue_report.h"
-#include "main/usage.h"
 #include "main/work_dir.h"
+#include "verbs/files/descriptor.h"
+#include "verbs/files/key_file.h"
+#include "verbs/files/output.h"
+#include "verbs/progress.h"
+#include "verbs/usage.h"
 
 struct job {
     struct options_rescue options;

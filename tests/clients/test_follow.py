@@ -135,7 +135,7 @@ def test_killed_twice_under_load() -> None:
     check_killed_twice(empty_cluster(), "--repl-diskless-sync", "no")
 
 
-@long("src/migrate/", "src/main/replication.c")
+@long("src/migrate/", "src/verbs/net/replication.c")
 def test_killed_twice_with_16_groups_and_a_lost_node() -> None:
     check_killed_twice(empty_cluster(3, 16))
 
@@ -251,7 +251,7 @@ def test_a_source_that_has_been_the_replica_of_an_empty_server() -> None:
     check_same(contents(cluster.nodes[0]), wanted)
 
 
-@long("src/migrate/", "src/main/replication.c")
+@long("src/migrate/", "src/verbs/net/replication.c")
 def test_results_come_from_whole_dumps_without_the_right_to_keys() -> None:
     source, cluster = redis().start(), empty_cluster()
     call(source, "ACL", "SETUSER", "mover", "on", ">sesame", *RIGHTS.split())
@@ -276,7 +276,7 @@ def test_the_writes_of_valkey() -> None:
     check_all_writes("valkey9", 1)
 
 
-@long("src/migrate/", "src/main/replication.c")
+@long("src/migrate/", "src/verbs/net/replication.c")
 def test_a_late_persist_obstacles_and_a_new_full_sync() -> None:
     source, cluster = redis("--databases", 17).start(), empty_cluster()
     call(source, "SET", "stale", 1)
@@ -295,7 +295,7 @@ def test_a_late_persist_obstacles_and_a_new_full_sync() -> None:
     check_eq(call(cluster.nodes[0], "KEYS", "*"), wanted, "keys")
 
 
-@long("src/migrate/", "src/main/replication.c", "src/main/remote.c")
+@long("src/migrate/", "src/verbs/net/replication.c", "src/verbs/net/remote.c")
 def test_tls_and_a_user() -> None:
     port, cluster = free_port(), empty_cluster()
     source = redis("--tls-port", port, *node_files(), "--requirepass", "other")
@@ -375,7 +375,7 @@ def test_a_master_is_lost_amid_its_flush_and_another_needs_a_full_sync() -> None
     check_eq([call(node, "GET", "b"), call(node, "FCALL", "one", 0)], [b"last", 7], "the copy")
 
 
-@long("src/migrate/", "src/main/replication.c")
+@long("src/migrate/", "src/verbs/net/replication.c")
 def test_masters_that_restart_on_empty_volumes() -> None:
     """They return as strangers, so their Cluster lists their slots without an address."""
     masters = [redis("--cluster-enabled", "yes").start() for _ in range(3)]

@@ -224,7 +224,8 @@ unit_tests = {
     'node': ['map_exchange', 'rebuild', 'zookeeper'],
     'backup': ['chain', 'reader'],
     'migrate': ['export', 'import', 'rdb_file'],
-    'main': ['cores', 'key_file', 'large_blocks', 'show'],
+    'verbs': ['key_file', 'show'],
+    'main': ['cores', 'large_blocks'],
     'sim': [
         'disk',
         'evicted_lists',

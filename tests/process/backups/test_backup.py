@@ -209,7 +209,7 @@ def test_a_pipe_outlives_a_flush_and_its_node() -> None:
     check_eq(node.call("LRANGE", "l", 0, -1), [element], "a record that came in pieces")
 
 
-@long("src/main/backup.c", "src/backup/take.c")
+@long("src/verbs/backup.c", "src/backup/take.c")
 def test_a_kill_leaves_nothing_and_a_rolling_restart_starts_it_over() -> None:
     cluster, file = Members(3, more=["--snapshot-rate", "64kb"]).start(), Path(temp_dir(), "backup")
     stock = Stock(cluster.nodes[0], 200, 100_000)

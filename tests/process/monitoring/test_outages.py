@@ -62,7 +62,7 @@ def test_an_outage_with_a_password():
     check_eq([len(lines(stopped, e)) for e in ("stopping node=3", "stopped took")], [1, 1], "stop")
 
 
-@long("src/cluster/members/outages.c", "src/gateway/session/admission.c", "src/main/ask.c")
+@long("src/cluster/members/outages.c", "src/gateway/session/admission.c", "src/verbs/net/ask.c")
 def test_nodes_that_hang_and_a_survivor_that_restarts():
     cluster = Cluster(3, 16, PATIENT).start()
     survivor, *others = cluster.nodes

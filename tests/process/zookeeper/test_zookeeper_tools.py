@@ -295,7 +295,7 @@ def test_zxids_from_a_high_epoch_never_go_back():
     check(session(new).call(zk.create("/a")).zxid > old.zxid > 1 << 60, "a zxid has gone back")
 
 
-@long("src/migrate/zookeeper/", "src/znode/", "src/main/ensemble.c")
+@long("src/migrate/zookeeper/", "src/znode/", "src/verbs/net/ensemble.c")
 def test_an_import_from_zookeeper_outlives_the_leader():
     superuser = f"DigestAuthenticationProvider.superDigest={zk.digest('super:word')}"
     source = zk.ZooKeeper([superuser]).start()

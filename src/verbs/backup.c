@@ -1,0 +1,164 @@
+#include "verbs/backup.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/random.h>
+
+#include "backup/take.h"
+#include "backup/versions.h"
+#include "config/options_backup.h"
+#include "verbs/files/descriptor.h"
+#include "verbs/files/input.h"
+#include "verbs/files/key_file.h"
+#include "verbs/files/output.h"
+#include "verbs/net/link.h"
+#include "verbs/progress.h"
+#include "verbs/usage.h"
+#include "verbs/verify.h"
+
+/* A rolling restart takes the frozen groups away, and the backup then starts over. */
+#define ATTEMPTS_MAX 3u
+
+struct job {
+    struct options_backup options;
+    struct key_file key;
+    struct backup_manifest base;
+    struct temporary versions; /* of the base */
+    struct link link;
+    struct output *output;
+};
+
+/* The whole base is checked, because a backup that builds on a damaged one is worthless. */
+static enum status read_base(struct job *j, struct error *error)
+{
+    struct input *input = NULL;
+    struct backup_reader *reader = NULL;
+    struct input_progress progress = {0};
+    if (output_replaces(j->output, j->options.since)) {
+        return error_set(error, STATUS_INVALID, "a backup cannot replace the file of --since");
+    }
+    enum status s = input_open(j->options.since, INPUT_ONCE, &input, error);
+    s = s == STATUS_OK ? backup_reader_open(input_source(input), j->key.secret, &reader, error) : s;
+    s = s == STATUS_OK ? temporary_open(&j->versions, error) : s;
+    if (s == STATUS_OK) {
+        input_watch(input, &progress);
+        j->base = *backup_reader_manifest(reader);
+        s = backup_versions_list(reader, &j->versions.sink, error);
+    }
+    backup_reader_close(reader);
+    input_close(input);
+    return s;
+}
+
+/*
+ * Names that are used in turn would cut the chain. A manifest names only its own base, so any
+ * earlier backup that lies deeper than that may be needed. Counters tell which is earlier, as
+ * time may have been set back.
+ */
+static bool may_be_needed(const struct job *j, const char *path)
+{
+    struct input *input = NULL;
+    struct backup_reader *reader = NULL;
+    bool is_needed = false;
+    if (!output_is_direct(j->output) && input_open(path, INPUT_ONCE, &input, NULL) == STATUS_OK &&
+        backup_reader_open(input_source(input), j->key.secret, &reader, NULL) == STATUS_OK) {
+        const struct backup_manifest *m = backup_reader_manifest(reader);
+        is_needed = memcmp(m->id, j->base.base, BACKUP_ID_BYTES) == 0 ||
+                    (memcmp(m->cluster, j->base.cluster, BACKUP_ID_BYTES) == 0 &&
+                     m->depth + 1 < j->base.depth &&
+                     m->ranges[0].operations <= j->base.ranges[0].operations);
+    }
+    backup_reader_close(reader);
+    input_close(input);
+    return is_needed;
+}
+
+/* Standard output may be the backup itself. */
+static void report(const struct job *j, const struct backup_counts *counts)
+{
+    (void)fprintf(stderr,
+                  "%s: %s backup of %s, %s%s\n",
+                  j->options.files.path[0],
+                  j->options.since != NULL ? "incremental" : "full",
+                  backup_counts_text(counts).text,
+                  progress_size(output_size(j->output)).text,
+                  j->key.secret.size > 0 ? ", encrypted" : "");
+}
+
+static enum status attempt(struct job *j, struct error *error)
+{
+    struct backup_take_options take = {.base = j->options.since != NULL ? &j->base : NULL,
+                                       .versions = &j->versions.source};
+    if (getentropy(take.id, sizeof take.id) != 0) {
+        return error_set(error, STATUS_IO, "the system has no random numbers");
+    }
+    struct backup_writer *writer = output_create_writer(j->output, j->key.secret);
+    enum status s = backup_take(&j->link.port, writer, &take);
+    s = s == STATUS_OK ? output_commit(j->output, error) : s;
+    s = s == STATUS_OK ? output_await_reader(j->output, error) : s;
+    progress_end();
+    if (s == STATUS_OK) {
+        report(j, backup_writer_counts(writer));
+    }
+    if (s == STATUS_OK && backup_take_done(&j->link.port, &take) != STATUS_OK) {
+        (void)fprintf(stderr,
+                      "the backup is good, but the cluster's metrics may not show it: %s\n",
+                      j->link.port.error.text);
+    }
+    backup_writer_destroy(writer);
+    return s;
+}
+
+static enum status run(struct job *j, struct error *error)
+{
+    const char *path = j->options.files.path[0];
+    j->versions.fd = -1;
+    enum status s = output_open(path, &j->output, error);
+    if (s == STATUS_OK && output_replaces(j->output, j->options.key_file)) {
+        s = error_set(error, STATUS_EXISTS, "%s is the key; name another file", path);
+    }
+    s = s == STATUS_OK && j->options.since != NULL ? read_base(j, error) : s;
+    if (s == STATUS_OK && j->base.depth > 0 && may_be_needed(j, path)) {
+        s = error_set(
+            error,
+            STATUS_EXISTS,
+            "the file of --since may build on %s; name another file, or take a full backup",
+            path);
+    }
+    for (unsigned count = 1; s == STATUS_OK; count++) {
+        s = attempt(j, error);
+        if (s != STATUS_NOT_FOUND || count == ATTEMPTS_MAX || output_is_direct(j->output)) {
+            break;
+        }
+        (void)fprintf(stderr, "dougong: %s; starting over\n", error->text);
+        output_close(j->output);
+        j->output = NULL;
+        s = output_open(path, &j->output, error);
+    }
+    temporary_close(&j->versions);
+    output_close(j->output);
+    progress_end();
+    return s;
+}
+
+int backup_run(int arg_count, char **args)
+{
+    static struct job j;
+    struct asker a = {0};
+    if (options_parse_backup(arg_count, args, &j.options, &a.error) != STATUS_OK ||
+        key_file_read(&j.key, j.options.key_file, &a.error) != STATUS_OK) {
+        return usage_refuse(&a.error);
+    }
+    usage_note_repeated(j.options.repeated);
+    if (j.options.verifies) {
+        return verify_run(j.options.files.path, j.options.files.count, j.key.secret);
+    }
+    if (asker_init(&a, &j.options.access, arg_count, args) != STATUS_OK) {
+        return usage_refuse(&a.error);
+    }
+    link_init(&j.link, &a, "backing up");
+    int exit_status = usage_exit_status(run(&j, &j.link.port.error), &j.link.port.error);
+    link_deinit(&j.link);
+    asker_deinit(&a);
+    return exit_status;
+}

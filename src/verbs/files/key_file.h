@@ -1,0 +1,21 @@
+/* The file of --key-file holds the secret of encrypted backups: a text, or random bytes. */
+#ifndef VERBS_FILES_KEY_FILE_H
+#define VERBS_FILES_KEY_FILE_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+#define KEY_FILE_BYTES_MAX 16384u
+#define KEY_FILE_SECRET_BYTES_MIN 8u
+
+struct key_file {
+    struct bytes secret; /* It lies in `memory`. */
+    uint8_t memory[2 * KEY_FILE_BYTES_MAX];
+};
+
+/* The secret is empty only if the path is NULL. */
+MUST_CHECK enum status key_file_read(struct key_file *k, const char *path, struct error *error);
+/* Takes the secret from a file's bytes. Returns NULL, or what is wrong with them. */
+const char *key_file_parse(struct key_file *k, struct bytes file);
+
+#endif

@@ -1,0 +1,18 @@
+/* A part of a file as bytes in memory, for parsers that work on bytes of any size. */
+#ifndef VERBS_FILES_MAPPING_H
+#define VERBS_FILES_MAPPING_H
+
+#include "base/bytes.h"
+#include "base/status.h"
+
+/* Replaces a mapping, or empty bytes. If the file later shrinks or fails, the process ends. */
+MUST_CHECK enum status mapping_open(struct bytes *mapping,
+                                    int fd,
+                                    uint64_t offset,
+                                    uint64_t size,
+                                    struct error *error);
+void mapping_close(struct bytes *mapping);
+/* Gives back the memory of what has been read. The bytes stay valid. */
+void mapping_release(struct bytes mapping);
+
+#endif

@@ -1,0 +1,144 @@
+#include "verbs/net/ask.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "base/assert.h"
+#include "verbs/files/password.h"
+#include "verbs/files/tls_files.h"
+#include "verbs/net/remote.h"
+
+#define PASSWORD_VARIABLE "DOUGONG_AUTH"
+
+void ask_printable(struct bytes text, char out_text[ASK_PRINTABLE_BYTES])
+{
+    size_t size = text.size < ASK_PRINTABLE_BYTES ? text.size : ASK_PRINTABLE_BYTES - 1;
+    for (size_t i = 0; i < size; i++) {
+        uint8_t c = text.data[i];
+        out_text[i] = (char)(c < ' ' || c == 0x7f ? '?' : c);
+    }
+    out_text[size] = '\0';
+}
+
+uint64_t ask_now_ms(void)
+{
+    struct timespec now;
+    int failed = clock_gettime(CLOCK_MONOTONIC, &now);
+    ensure(failed == 0);
+    return (uint64_t)now.tv_sec * 1000u + (uint64_t)now.tv_nsec / 1000000u;
+}
+
+const char *ask_hint(const char *text)
+{
+    static const struct {
+        const char *start;
+        const char *hint;
+    } hints[] = {
+        {"NOAUTH", "; give the password in " PASSWORD_VARIABLE " or with --pass"},
+        {"WRONGPASS", "; check --user, and --pass or " PASSWORD_VARIABLE},
+        {"NOPERM", "; give a --user who may run this command"},
+        {"ERR AUTH", "; leave out --pass and " PASSWORD_VARIABLE},
+        {"ERR this port requires TLS", "; give --tls and --cacert FILE"},
+    };
+    for (size_t i = 0; i < COUNT_OF(hints); i++) {
+        if (strncmp(text, hints[i].start, strlen(hints[i].start)) == 0) {
+            return hints[i].hint;
+        }
+    }
+    return "";
+}
+
+enum status ask_node(struct asker *a, const char *address, const struct question *q)
+{
+    ensure(q->words[ASK_WORDS_MAX] == NULL);
+    struct remote_options options = {.access = a,
+                                     .address = address,
+                                     .error = &a->error,
+                                     .input_bytes_max = ASK_REPLY_BYTES_MAX,
+                                     .keeps_waiting = q->keeps_waiting,
+                                     .owner = q->owner,
+                                     .timeout_ms = q->timeout_ms,
+                                     .is_timeout_total = true};
+    struct remote *c = NULL;
+    struct bytes reply = {0};
+    enum status s = remote_open(&options, &c);
+    if (s == STATUS_OK) {
+        remote_queue_hello(c);
+        remote_queue_words(c, q->words);
+        s = remote_await_hello(c);
+        s = s == STATUS_OK ? remote_receive(c, &reply) : s;
+        buf_clear(&a->reply, 0); /* Until now keeps_waiting could use a->reply. */
+        buf_append_bytes(&a->reply, reply);
+        remote_close(c);
+    }
+    if (s == STATUS_BUSY) {
+        s = a->error.code = STATUS_INVALID;
+    }
+    return s;
+}
+
+enum status ask_refuse_reply(struct asker *a, const char *address)
+{
+    return error_set(&a->error,
+                     STATUS_MALFORMED,
+                     "%s does not answer like a dougong node",
+                     address);
+}
+
+/* ---- access ---------------------------------------------------------------------------------- */
+
+static enum status find_password(struct asker *a,
+                                 const struct options_access *options,
+                                 const char *variable)
+{
+    if (options->pass_file != NULL) {
+        return password_read("--pass-file", options->pass_file, a->password, &a->error);
+    }
+    if (options->pass[0] == '\0') {
+        return password_from_variable(variable, a->password, &a->error);
+    }
+    memcpy(a->password, options->pass, sizeof a->password);
+    return STATUS_OK;
+}
+
+enum status asker_init(struct asker *a,
+                       const struct options_access *options,
+                       int arg_count,
+                       char **args)
+{
+    password_hide(arg_count, args);
+    return asker_init_with(a, options, PASSWORD_VARIABLE);
+}
+
+enum status asker_init_with(struct asker *a,
+                            const struct options_access *options,
+                            const char *variable)
+{
+    *a = (struct asker){.nodes = &options->nodes, .user = options->user};
+    buf_init(&a->reply, ASK_REPLY_BYTES_MAX);
+    enum status s = find_password(a, options, variable);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    if (a->user == NULL && a->password[0] == '\0' && options->may_user_be_pass) {
+        memcpy(a->password, options->url_user, sizeof a->password);
+    } else if (options->url_user[0] != '\0') {
+        a->user = options->url_user;
+    }
+    if (a->user != NULL && a->password[0] == '\0') {
+        return error_set(&a->error,
+                         STATUS_INVALID,
+                         "--user needs a password, in " PASSWORD_VARIABLE
+                         " or with --pass or --pass-file");
+    }
+    struct tls_recipe recipe = {.settings = &options->tls,
+                                .reader = {.read = tls_files_read},
+                                .wall_ms = tls_files_wall_ms()};
+    return options->is_tls ? tls_context_create(&recipe, &a->tls, &a->error) : STATUS_OK;
+}
+
+void asker_deinit(struct asker *a)
+{
+    buf_deinit(&a->reply);
+    tls_context_destroy(a->tls);
+}

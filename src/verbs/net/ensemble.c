@@ -1,0 +1,63 @@
+#include "verbs/net/ensemble.h"
+
+#include "base/list.h"
+#include "config/options_backup.h"
+#include "verbs/net/link.h"
+#include "verbs/net/remote.h"
+
+struct ensemble {
+    struct walk_source port;
+    struct asker access; /* without the password, which a remote would send as to a Redis */
+    struct remote *remote;
+    struct error *error;
+};
+
+static enum status connect_next(struct walk_source *port)
+{
+    struct ensemble *e = container_of(port, struct ensemble, port);
+    struct remote_options options = {.access = &e->access,
+                                     .address = ask_current(&e->access),
+                                     .error = e->error,
+                                     .input_bytes_max = 2 * (size_t)WALK_PACKET_BYTES_MAX,
+                                     .timeout_ms = ASK_TIMEOUT_MS};
+    remote_close(e->remote);
+    e->remote = NULL;
+    ask_turn_to_next(&e->access);
+    enum status s = remote_open(&options, &e->remote);
+    return s == STATUS_OK ? s : options_blame_source("--zookeeper", s, e->error);
+}
+
+static void send_bytes(struct walk_source *port, struct bytes bytes)
+{
+    remote_queue_raw(container_of(port, struct ensemble, port)->remote, bytes);
+}
+
+static enum status read_bytes(struct walk_source *port, size_t size, struct bytes *out_bytes)
+{
+    struct ensemble *e = container_of(port, struct ensemble, port);
+    enum status s = remote_take(e->remote, size, out_bytes);
+    remote_set_timeout(e->remote, LINK_SILENCE_MS); /* Only the first answer must be prompt. */
+    return s == STATUS_OK ? s : options_blame_source("--zookeeper", s, e->error);
+}
+
+enum status ensemble_import(const struct import_options *import, struct asker *servers)
+{
+    struct ensemble e = {
+        .port = {connect_next, send_bytes, read_bytes, .servers = servers->nodes->count},
+        .access = {.nodes = servers->nodes, .tls = servers->tls},
+        .error = &import->link->error,
+    };
+    if (servers->user == NULL && servers->password[0] != '\0') {
+        return error_set(e.error, STATUS_INVALID, "a password for ZooKeeper needs --source-user");
+    }
+    struct buf login;
+    buf_init(&login, SIZE_MAX / 2);
+    if (servers->user != NULL) {
+        buf_printf(&login, "%s:%s", servers->user, servers->password);
+    }
+    e.port.login = buf_bytes(&login);
+    enum status s = import_znodes(import, &e.port);
+    remote_close(e.remote);
+    buf_deinit(&login);
+    return s;
+}

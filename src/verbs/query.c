@@ -1,0 +1,175 @@
+#include "verbs/query.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/limits.h"
+#include "config/options.h"
+#include "placement/map.h"
+#include "verbs/net/ask.h"
+#include "verbs/show.h"
+#include "verbs/usage.h"
+
+#define CLEAR_SCREEN "\033[H\033[2J"
+
+enum status query_check_reply(struct asker *a, const char *address)
+{
+    struct bytes rest = buf_bytes(&a->reply);
+    struct resp_value v = {0};
+    if (resp_value_read(&rest, &v) != STATUS_OK ||
+        (v.type != RESP_TYPE_ERROR && v.type != RESP_TYPE_BULK_ERROR)) {
+        return STATUS_OK;
+    }
+    char text[ASK_PRINTABLE_BYTES];
+    ask_printable(v.text, text);
+    const char *hint = strstr(text, "unknown command") != NULL
+                           ? "; is it a dougong node of this version?"
+                           : ask_hint(text);
+    return error_set(&a->error, STATUS_INVALID, "%s: %s%s", address, text, hint);
+}
+
+/* Adds advice to the error if the node could not be reached. */
+static enum status advise(struct asker *a, enum status s)
+{
+    if (s != STATUS_IO) {
+        return s;
+    }
+    struct error why = a->error;
+    return error_set(&a->error,
+                     s,
+                     "%s; is a node running there? (start some with `dougong local`, or give "
+                     "--connect HOST:PORT)",
+                     why.text);
+}
+
+enum status query_ask(struct asker *a, const char *address, const struct question *q)
+{
+    enum status s = ask_node(a, address, q);
+    return s == STATUS_OK ? query_check_reply(a, address) : advise(a, s);
+}
+
+enum status query_ask_any(struct asker *a, const struct question *q)
+{
+    struct error all = {0};
+    for (uint32_t i = 0; i < a->nodes->count; i++) {
+        enum status s = ask_node(a, ask_current(a), q);
+        s = s == STATUS_OK ? query_check_reply(a, ask_current(a)) : s;
+        if (s == STATUS_OK) {
+            return s;
+        }
+        struct error before = all;
+        (void)error_set(&all, s, "%s%s%s", before.text, i > 0 ? "; " : "", a->error.text);
+        ask_turn_to_next(a);
+    }
+    a->error = all;
+    return advise(a, all.code);
+}
+
+enum status query_map(struct asker *a, struct map **out_map)
+{
+    struct question q = {.words = {"DOUGONG", "MAP"}, .timeout_ms = ASK_TIMEOUT_MS};
+    struct resp_value v = {0};
+    enum status s = query_ask_any(a, &q);
+    if (s != STATUS_OK) {
+        return s;
+    }
+    struct bytes reply = buf_bytes(&a->reply);
+    *out_map = resp_value_read(&reply, &v) == STATUS_OK ? map_parse(v.text) : NULL;
+    if (*out_map == NULL) {
+        return error_set(&a->error,
+                         STATUS_MALFORMED,
+                         "%s: this map cannot be read; is it a dougong node of this version?",
+                         ask_current(a));
+    }
+    return STATUS_OK;
+}
+
+static bool has_address(struct bytes row, const char *address)
+{
+    return !bytes_equal_text(show_text(row, "state"), "gone") &&
+           (address_is_same(show_text(row, "peer"), bytes_of_text(address)) ||
+            address_is_same(show_text(row, "client"), bytes_of_text(address)));
+}
+
+/* A new node may have taken over the address of a dead one, and must not be removed for it. */
+enum status query_find_node(struct bytes rows,
+                            const char *name,
+                            int64_t *out_number,
+                            struct error *error)
+{
+    struct bytes row;
+    unsigned count = 0;
+    if (bytes_to_i64(bytes_of_text(name), out_number)) {
+        return STATUS_OK;
+    }
+    while (resp_reply_take(&rows, &row)) {
+        if (has_address(row, name)) {
+            *out_number = show_number(row, "node");
+            count++;
+        }
+    }
+    return count == 1 ? STATUS_OK
+                      : error_set(error,
+                                  STATUS_INVALID,
+                                  "%s: %s; `dougong nodes` shows the numbers",
+                                  name,
+                                  count == 0 ? "no node has this address"
+                                             : "several nodes have had this address");
+}
+
+enum status query_print(struct bytes text, bool clears_screen, struct error *error)
+{
+    if (clears_screen && isatty(STDOUT_FILENO)) {
+        (void)fputs(CLEAR_SCREEN, stdout);
+    }
+    if (fwrite(text.data, 1, text.size, stdout) != text.size || fflush(stdout) != 0) {
+        return error_set(error, STATUS_IO, "standard output takes nothing more");
+    }
+    return STATUS_OK;
+}
+
+enum status query_show(struct asker *a, bool is_json, bool is_watching)
+{
+    struct bytes reply = buf_bytes(&a->reply);
+    struct buf out;
+    buf_init(&out, SIZE_MAX / 2);
+    enum status s = is_json ? resp_to_json(reply, &out) : show_table(reply, &out);
+    if (s != STATUS_OK) {
+        s = error_set(&a->error,
+                      s,
+                      "%s: this reply cannot be shown; is it a dougong node of this version?",
+                      ask_current(a));
+    } else {
+        s = query_print(buf_bytes(&out), is_watching && !is_json, &a->error);
+    }
+    buf_deinit(&out);
+    return s;
+}
+
+int query_run(const struct query *query, int arg_count, char **args)
+{
+    struct options_query options;
+    struct error error;
+    if (options_parse_query(arg_count, args, query->needs_key, &options, &error) != STATUS_OK) {
+        return usage_refuse(&error);
+    }
+    usage_note_repeated(options.repeated);
+    if (query->needs_key && strlen(options.key) > LIMIT_KEY_BYTES) {
+        (void)error_set(&error, STATUS_TOO_LARGE, "a key has at most %u bytes", LIMIT_KEY_BYTES);
+        return usage_refuse(&error);
+    }
+    struct asker a;
+    if (asker_init(&a, &options.access, arg_count, args) != STATUS_OK) {
+        return usage_refuse(&a.error);
+    }
+    struct question q = {.words = {query->command, query->subcommand, options.key},
+                         .timeout_ms = ASK_TIMEOUT_MS};
+    enum status s = STATUS_OK;
+    do {
+        s = query_ask_any(&a, &q);
+        s = s == STATUS_OK ? query_show(&a, options.is_json, options.is_watching) : s;
+    } while (s == STATUS_OK && options.is_watching && sleep(QUERY_WATCH_SECONDS) == 0);
+    asker_deinit(&a);
+    return usage_exit_status(s, &a.error);
+}

@@ -1,0 +1,83 @@
+/* `dougong rebuild` turns a damaged node into an empty one that its peers fill again. */
+#include "verbs/rebuild.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "adapters/uv/uv_env.h"
+#include "cluster/identity/identity.h"
+#include "config/options.h"
+#include "node/node.h"
+#include "verbs/usage.h"
+
+/* Switches to the user who wrote the identity file in the open directory, unless root did. */
+static bool become_owner(int dir)
+{
+    struct stat identity;
+    if (fstatat(dir, IDENTITY_FILE, &identity, AT_SYMLINK_NOFOLLOW) != 0 || identity.st_uid == 0) {
+        return true; /* node_rebuild reports a missing identity. */
+    }
+    return setgroups(0, NULL) == 0 && setgid(identity.st_gid) == 0 && setuid(identity.st_uid) == 0;
+}
+
+/*
+ * A service could not open files that root has made, so root goes on as the node's user. Returns
+ * the path by which that user reaches the data directory, or NULL with errno set.
+ */
+static const char *drop_root(const char *data_dir)
+{
+    int dir = geteuid() == 0 ? open(data_dir, O_PATH | O_DIRECTORY | O_CLOEXEC) : -1;
+    if (dir < 0) {
+        return data_dir;
+    }
+    const char *path = become_owner(dir) ? data_dir : NULL;
+    /* The directories above a container's volume are often closed to all but root. */
+    if (path != NULL && access(path, X_OK) != 0) {
+        path = fchdir(dir) == 0 ? "." : NULL;
+    }
+    (void)close(dir);
+    return path;
+}
+
+int rebuild_run(int arg_count, char **args)
+{
+    struct options_rebuild options;
+    struct error error;
+    if (options_parse_rebuild(arg_count, args, &options, &error) != STATUS_OK) {
+        return usage_refuse(&error);
+    }
+    usage_note_repeated(options.repeated);
+    const char *data_dir = drop_root(options.data);
+    if (data_dir == NULL) {
+        (void)fprintf(stderr,
+                      "dougong: %s: cannot act as its owner: %s\n",
+                      options.data,
+                      strerror(errno));
+        return EXIT_FAILURE;
+    }
+    struct uv_env *env = uv_env_create();
+    enum status s = options.keeps_data ? node_waive(uv_env_port(env), data_dir, &error)
+                                       : node_rebuild(uv_env_port(env), data_dir, &error);
+    uv_env_destroy(env);
+    if (s != STATUS_OK) {
+        return usage_exit_status(s, &error);
+    }
+    if (options.keeps_data) {
+        (void)printf("The data is kept, and the node may start again. Writes that it has "
+                     "acknowledged\nsince this copy was made may be lost.\n");
+        return EXIT_SUCCESS;
+    }
+    (void)printf("The log and the data of this node are moved aside, to the newest %s/damaged.N.\n"
+                 "Start the node again, just as before: it takes its data from the other nodes. "
+                 "Until INFO\nsays the same for groups_voting as for groups_here, no other node "
+                 "should go down. Then\n%s/damaged.N can be deleted.\n",
+                 options.data,
+                 options.data);
+    return EXIT_SUCCESS;
+}

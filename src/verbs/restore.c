@@ -1,0 +1,142 @@
+#include "verbs/restore.h"
+
+#include <stdio.h>
+
+#include "backup/restore.h"
+#include "backup/settings.h"
+#include "config/options_backup.h"
+#include "migrate/zookeeper/copy.h"
+#include "verbs/files/input.h"
+#include "verbs/files/key_file.h"
+#include "verbs/net/link.h"
+#include "verbs/progress.h"
+#include "verbs/usage.h"
+
+static void report(const struct backup_summary *summary,
+                   const struct restore_options *options,
+                   const struct restore_result *result)
+{
+    if (result->was_complete) {
+        (void)printf("the cluster has been restored from this backup already; nothing was done\n");
+        if (result->lock_delay_ms > options->lock_delay_ms) {
+            (void)printf(
+                "that restore had a longer lock delay; --lock-delay without a FILE shortens it\n");
+        }
+        return;
+    }
+    (void)printf("restored %s; the cluster serves", backup_counts_text(&summary->counts).text);
+    if (result->lock_delay_ms > 0) {
+        (void)printf(", and grants locks%s in %g s",
+                     summary->counts.znodes > 0 ? " and sessions" : "",
+                     (double)result->lock_delay_ms / 1000);
+    }
+    (void)printf("\n");
+    struct backup_settings_text settings = backup_settings_text(&summary->settings);
+    if (settings.text[0] != '\0') {
+        (void)printf("the backup's settings are %s: %s\n",
+                     options->keeps_settings ? "left out" : "in force",
+                     settings.text);
+    }
+    if (summary->is_rescued && summary->has_catalog) {
+        (void)printf("users, functions and scripts come from %s\n", summary->catalog_file);
+    }
+    if (summary->is_rescued) {
+        (void)printf("the data was rescued, so acknowledged writes may be missing\n");
+    }
+}
+
+static enum status restore(const struct options_restore *o,
+                           struct bytes secret,
+                           struct backup_link *link)
+{
+    struct restore_options options = {
+        .token_floor = o->token_floor,
+        .lock_delay_ms = o->lock_delay_ms,
+        .accepts_loss = o->accepts_loss,
+        .keeps_settings = o->keeps_settings,
+    };
+    struct restore_result result;
+    struct input_chain in;
+    enum status s = input_chain_open(&in, o->files.path, o->files.count, secret, &link->error);
+    if (s == STATUS_OK && o->catalog_from != NULL) {
+        s = backup_chain_choose_catalog(in.chain, o->catalog_from, &link->error);
+    }
+    s = s == STATUS_OK ? backup_restore(link, in.chain, &options, &result) : s;
+    progress_end();
+    if (s == STATUS_OK) {
+        report(backup_chain_summary(in.chain), &options, &result);
+    }
+    input_chain_close(&in);
+    return s;
+}
+
+static enum status give_up(struct backup_link *link)
+{
+    static const char awaits[] = "still awaits a restore; --open lets clients in without one";
+    bool is_awaited = false;
+    enum status s = backup_restore_abort(link, &(struct restore_options){0}, &is_awaited);
+    if (s == STATUS_NOT_FOUND && is_awaited) {
+        return error_set(&link->error, s, "the cluster has no load to give up, and %s", awaits);
+    }
+    s = s == STATUS_NOT_FOUND ? import_znodes_abort(link) : s;
+    if (s == STATUS_OK) {
+        (void)printf("the load is given up, and what it had written is gone; the cluster %s\n",
+                     is_awaited ? awaits : "serves");
+    }
+    return s;
+}
+
+static enum status open_empty(struct backup_link *link)
+{
+    enum status s = backup_restore_open(link, &(struct restore_options){0});
+    if (s == STATUS_OK) {
+        (void)printf("the cluster serves\n");
+    }
+    return s;
+}
+
+static enum status shorten_delay(const struct options_restore *o, struct backup_link *link)
+{
+    struct restore_options options = {.lock_delay_ms = o->lock_delay_ms};
+    uint64_t left_ms = 0;
+    enum status s = backup_restore_shorten_delay(link, &options, &left_ms);
+    if (s == STATUS_OK && left_ms > 0) {
+        (void)printf("the lock delay ends in %g s\n", (double)left_ms / 1000);
+    } else if (s == STATUS_OK) {
+        (void)printf("the cluster has no lock delay now\n");
+    }
+    return s;
+}
+
+static enum status run(const struct options_restore *o,
+                       struct bytes secret,
+                       struct backup_link *link)
+{
+    if (o->aborts) {
+        return give_up(link);
+    }
+    if (o->opens) {
+        return open_empty(link);
+    }
+    return o->files.count > 0 ? restore(o, secret, link) : shorten_delay(o, link);
+}
+
+int restore_run(int arg_count, char **args)
+{
+    static struct options_restore o;
+    static struct key_file key;
+    struct asker a = {0};
+    struct link l;
+    if (options_parse_restore(arg_count, args, &o, &a.error) != STATUS_OK ||
+        key_file_read(&key, o.key_file, &a.error) != STATUS_OK ||
+        asker_init(&a, &o.access, arg_count, args) != STATUS_OK) {
+        return usage_refuse(&a.error);
+    }
+    usage_note_repeated(o.repeated);
+    link_init(&l, &a, "restoring");
+    enum status s = run(&o, key.secret, &l.port);
+    int exit_status = usage_exit_status(s, &l.port.error);
+    link_deinit(&l);
+    asker_deinit(&a);
+    return exit_status;
+}

@@ -1,0 +1,162 @@
+#include "verbs/verify.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "backup/settings.h"
+#include "base/mem.h"
+#include "verbs/files/input.h"
+#include "verbs/progress.h"
+#include "verbs/usage.h"
+
+struct file {
+    struct input *input;
+    struct file *base;
+    uint8_t id[BACKUP_ID_BYTES];
+    uint8_t base_id[BACKUP_ID_BYTES];
+    bool is_incremental;
+    bool is_base;
+};
+
+static void print_manifest(const struct backup_manifest *m)
+{
+    char when[sizeof "-2147483648-12-31 23:59:59 UTC"] = "";
+    time_t seconds = (time_t)(m->time_ms / SECOND_MS);
+    struct tm parts;
+    if (gmtime_r(&seconds, &parts) != NULL) {
+        (void)strftime(when, sizeof when, "%Y-%m-%d %H:%M:%S UTC", &parts);
+    }
+    if (m->is_rescued) {
+        printf("  kind     rescued, with %u of %u slots; it may lack acknowledged writes\n",
+               backup_manifest_slots(m),
+               SLOT_COUNT);
+    } else if (backup_manifest_is_incremental(m)) {
+        printf("  kind     incremental; it needs the backup %s\n", backup_id_text(m->base).text);
+    } else {
+        printf("  kind     full\n");
+    }
+    printf("  id       %s\n", backup_id_text(m->id).text);
+    printf("  time     %s\n", when);
+    printf("  cluster  %s, level %d\n", backup_id_text(m->cluster).text, m->level);
+    struct backup_settings_text settings = backup_settings_text(&m->settings);
+    if (settings.text[0] != '\0') {
+        printf("  settings %s\n", settings.text);
+    }
+}
+
+static void print_contents(const struct backup_reader *r, uint64_t file_bytes)
+{
+    const struct backup_counts *c = backup_reader_counts(r);
+    printf("  keys     %" PRIu64, backup_counts_keys(c));
+    const char *before = ": ";
+    for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
+        if (c->keys[i] > 0) {
+            printf("%s%" PRIu64 " in db%u", before, c->keys[i], i);
+            before = ", ";
+        }
+    }
+    printf("\n  marks    %" PRIu64 "\n", c->keys[DATABASE_MARKS]);
+    if (c->znodes > 0) {
+        printf("  znodes   %" PRIu64 "\n", c->znodes);
+    }
+    if (backup_manifest_is_incremental(backup_reader_manifest(r))) {
+        printf("  changed  %" PRIu64 "\n", c->records[BACKUP_OBJECT]);
+    }
+    if (backup_reader_manifest(r)->has_catalog) {
+        printf("  catalog  %susers, %sfunctions, %" PRIu64 " script%s\n",
+               c->records[BACKUP_USERS] > 0 ? "" : "no ",
+               c->records[BACKUP_LIBRARIES] > 0 ? "" : "no ",
+               c->records[BACKUP_SCRIPT],
+               c->records[BACKUP_SCRIPT] == 1 ? "" : "s");
+    } else {
+        printf("  catalog  lost, with all users, functions and scripts\n");
+    }
+    printf("  size     %s, for %s of records\n",
+           progress_size(file_bytes).text,
+           progress_size(c->bytes).text);
+}
+
+static enum status check_file(struct file *f, struct bytes secret, struct error *error)
+{
+    struct backup_source *source = input_source(f->input);
+    struct backup_reader *r = NULL;
+    struct input_progress progress = {0};
+    input_watch(f->input, &progress);
+    enum status s = backup_reader_open(source, secret, &r, error);
+    if (s == STATUS_OK) {
+        s = backup_reader_finish(r, error);
+    }
+    input_watch(f->input, NULL);
+    progress_end();
+    if (s == STATUS_OK) {
+        const struct backup_manifest *m = backup_reader_manifest(r);
+        memcpy(f->id, m->id, sizeof f->id);
+        memcpy(f->base_id, m->base, sizeof f->base_id);
+        f->is_incremental = backup_manifest_is_incremental(m);
+        printf("%s: OK%s\n", source->name, secret.size > 0 ? ", encrypted and authentic" : "");
+        print_manifest(m);
+        print_contents(r, input_size(f->input));
+    }
+    backup_reader_close(r);
+    return s;
+}
+
+static void find_bases(struct file *files, size_t count)
+{
+    for (struct file *f = files; f < files + count; f++) {
+        for (struct file *other = files; f->is_incremental && other < files + count; other++) {
+            if (memcmp(other->id, f->base_id, sizeof f->base_id) == 0) {
+                f->base = other;
+                other->is_base = true;
+            }
+        }
+    }
+}
+
+static enum status check_chain(const struct file *tip, struct bytes secret, struct error *error)
+{
+    struct input_chain c = {0};
+    for (const struct file *f = tip; f != NULL && c.count < BACKUP_CHAIN_FILES_MAX; f = f->base) {
+        c.inputs[c.count++] = f->input;
+    }
+    enum status s = input_chain_check(&c, secret, error);
+    if (s == STATUS_OK) {
+        printf("%s: its chain of %zu files is complete\n", input_source(tip->input)->name, c.count);
+    }
+    backup_chain_close(c.chain);
+    return s;
+}
+
+static bool report(enum status s, const struct error *error)
+{
+    (void)fflush(stdout);
+    return usage_exit_status(s, error) == EXIT_SUCCESS;
+}
+
+int verify_run(const char *const *paths, size_t count, struct bytes secret)
+{
+    struct file *files = mem_alloc_zero(count * sizeof *files);
+    struct error error;
+    bool is_good = true;
+    for (size_t i = 0; i < count; i++) {
+        enum status s =
+            input_open(paths[i], count > 1 ? INPUT_AGAIN : INPUT_ONCE, &files[i].input, &error);
+        if (s == STATUS_OK) {
+            s = check_file(&files[i], secret, &error);
+        }
+        is_good &= report(s, &error);
+    }
+    find_bases(files, count);
+    for (size_t i = 0; i < count && count > 1; i++) {
+        if (files[i].is_incremental && !files[i].is_base) {
+            is_good &= report(check_chain(&files[i], secret, &error), &error);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        input_close(files[i].input);
+    }
+    mem_free(files);
+    return is_good ? EXIT_SUCCESS : EXIT_FAILURE;
+}
