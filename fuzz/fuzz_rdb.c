@@ -37,13 +37,13 @@ static void read_dump(struct bytes dump)
     batch_deinit(&batch);
 }
 
-static enum status refuse(struct backup_link *l)
+static enum status refuse(struct client_link *l)
 {
     (void)l;
     return STATUS_INVALID;
 }
 
-static uint64_t now_ms(struct backup_link *l)
+static uint64_t now_ms(struct client_link *l)
 {
     (void)l;
     return 0;
@@ -60,7 +60,7 @@ static void note(const char *line)
 static void read_stream(struct bytes stream)
 {
     static struct masters masters = {.count = 1, .is_cluster = true};
-    struct backup_link link = {.connect = refuse, .now_ms = now_ms};
+    struct client_link link = {.connect = refuse, .now_ms = now_ms};
     struct import_options options = {.link = &link, .note = note, .skips = true};
     struct target *t = target_create(&options);
     t->is_owner = true;

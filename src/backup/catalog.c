@@ -24,44 +24,44 @@ static bool take_records(struct bytes rest, struct buf *records)
     return true;
 }
 
-enum status backup_catalog_read(struct backup_link *link,
+enum status backup_catalog_read(struct client_link *link,
                                 struct backup_catalog *out_catalog,
                                 struct buf *records)
 {
     struct backup_catalog c;
-    struct backup_reply r;
+    struct client_reply r;
     enum status status =
-        backup_link_ask(link, &r, NULL, "CATALOG %s", records != NULL ? "READ" : "STATE");
+        client_call(link, &r, NULL, "CATALOG %s", records != NULL ? "READ" : "STATE");
     if (status != STATUS_OK) {
         return status;
     }
     if (!take_number(&r.rest, &c.users_version) || !take_number(&r.rest, &c.libraries_version) ||
         !take_number(&r.rest, &c.users) || !take_number(&r.rest, &c.libraries) ||
         (records != NULL && !take_records(r.rest, records))) {
-        return backup_link_refuse_reply(link);
+        return client_refuse_reply(link);
     }
     *out_catalog = c;
     return STATUS_OK;
 }
 
-enum status backup_catalog_scripts(struct backup_link *link,
+enum status backup_catalog_scripts(struct client_link *link,
                                    uint64_t *inout_cursor,
                                    struct buf *records)
 {
-    struct backup_reply r;
+    struct client_reply r;
     uint64_t next = 0;
-    enum status status = backup_link_ask(link, &r, NULL, "CATALOG SCRIPTS %" PRIu64, *inout_cursor);
+    enum status status = client_call(link, &r, NULL, "CATALOG SCRIPTS %" PRIu64, *inout_cursor);
     if (status != STATUS_OK) {
         return status;
     }
     if (!take_number(&r.rest, &next) || !take_records(r.rest, records)) {
-        return backup_link_refuse_reply(link);
+        return client_refuse_reply(link);
     }
     *inout_cursor = next;
     return STATUS_OK;
 }
 
-enum status backup_catalog_store(struct backup_link *link, const struct backup_record *record)
+enum status backup_catalog_store(struct client_link *link, const struct backup_record *record)
 {
     static const char *const kinds[BACKUP_KIND_END] = {
         [BACKUP_SCRIPT] = "SCRIPT",
@@ -70,6 +70,6 @@ enum status backup_catalog_store(struct backup_link *link, const struct backup_r
     };
     const char *kind = kinds[record->kind];
     ensure(kind != NULL);
-    struct backup_reply r;
-    return backup_link_ask(link, &r, &record->bytes, "CATALOG STORE %s", kind);
+    struct client_reply r;
+    return client_call(link, &r, &record->bytes, "CATALOG STORE %s", kind);
 }

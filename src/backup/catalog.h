@@ -7,7 +7,7 @@
 #ifndef BACKUP_CATALOG_H
 #define BACKUP_CATALOG_H
 
-#include "backup/link.h"
+#include "client/link.h"
 #include "format/backup_record.h"
 
 struct backup_catalog {
@@ -27,21 +27,21 @@ static inline bool backup_catalog_is_same(struct backup_catalog a, struct backup
  * Reads linearizably. Unless `records` is NULL, the LIBRARIES and USERS of these versions are
  * appended to it; either is left out if the cluster stores none.
  */
-MUST_CHECK enum status backup_catalog_read(struct backup_link *link,
+MUST_CHECK enum status backup_catalog_read(struct client_link *link,
                                            struct backup_catalog *out_catalog,
                                            struct buf *records);
 /*
  * Appends some SCRIPT records. The cursor is 0 at the start and again at the end, and holds on any
  * node. Each script that is stored for all that time comes once.
  */
-MUST_CHECK enum status backup_catalog_scripts(struct backup_link *link,
+MUST_CHECK enum status backup_catalog_scripts(struct client_link *link,
                                               uint64_t *inout_cursor,
                                               struct buf *records);
 /*
  * Stores a SCRIPT, LIBRARIES or USERS record, on a connection that loads. The users take effect as
  * the load ends.
  */
-MUST_CHECK enum status backup_catalog_store(struct backup_link *link,
+MUST_CHECK enum status backup_catalog_store(struct client_link *link,
                                             const struct backup_record *record);
 
 #endif

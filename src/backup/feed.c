@@ -225,7 +225,7 @@ static enum status land(struct feed *f)
 {
     struct resp_value value;
     struct bytes rest;
-    enum status s = backup_link_value(f->link, &value, &rest);
+    enum status s = client_value(f->link, &value, &rest);
     if (s == STATUS_OK) {
         blob_unref(f->flights[f->oldest].start.open);
         f->sent_bytes += f->flights[f->oldest].bytes;

@@ -7,7 +7,7 @@
 #define BACKUP_FEED_H
 
 #include "backup/chain.h"
-#include "backup/link.h"
+#include "client/link.h"
 #include "format/loading.h"
 
 #define FEED_FLIGHTS_MAX 16u
@@ -22,7 +22,7 @@ struct feed_cursor {
 
 /* A feed begins as all zeros but for the first three fields. */
 struct feed {
-    struct backup_link *link;
+    struct client_link *link;
     struct backup_chain *chain;
     uint32_t batch_bytes;
     uint64_t sent_bytes; /* that were acknowledged */

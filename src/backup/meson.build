@@ -5,7 +5,6 @@ backup_lib = static_library(
         'chain.c',
         'feed.c',
         'frames.c',
-        'link.c',
         'manifest.c',
         'ports.c',
         'reader.c',
@@ -17,10 +16,10 @@ backup_lib = static_library(
         'writer.c',
     ),
     include_directories: root_inc,
-    dependencies: [catalog_dep, snapshot_dep, libcrypto, zstd_dep],
+    dependencies: [catalog_dep, client_dep, snapshot_dep, libcrypto, zstd_dep],
 )
 backup_dep = declare_dependency(
     link_with: backup_lib,
     include_directories: root_inc,
-    dependencies: [catalog_dep, snapshot_dep, libcrypto, zstd_dep],
+    dependencies: [catalog_dep, client_dep, snapshot_dep, libcrypto, zstd_dep],
 )

@@ -32,7 +32,7 @@ struct survey {
 #define FLOOR_MARGIN (UINT64_C(1) << 40)
 
 struct restore {
-    struct backup_link *link;
+    struct client_link *link;
     const struct restore_options *options;
     const struct backup_summary *summary;
     char id[LOAD_ID_BYTES_MAX + 1];
@@ -49,16 +49,16 @@ struct restore {
 
 static enum status give_up(struct restore *r, struct bytes id)
 {
-    struct backup_reply reply;
-    return backup_link_ask(r->link, &reply, &id, "LOAD ABORT");
+    struct client_reply reply;
+    return client_call(r->link, &reply, &id, "LOAD ABORT");
 }
 
 static enum status take_survey(struct restore *r)
 {
     struct survey *sum = &r->survey;
     struct loading_report report;
-    struct backup_reply reply;
-    enum status s = backup_link_ask(r->link, &reply, NULL, "LOAD STATE");
+    struct client_reply reply;
+    enum status s = client_call(r->link, &reply, NULL, "LOAD STATE");
     if (s != STATUS_OK) {
         return s;
     }
@@ -69,7 +69,7 @@ static enum status take_survey(struct restore *r)
     do {
         loading_report_decode(&d, &report);
         if (d.has_failed) {
-            return backup_link_refuse_reply(r->link);
+            return client_refuse_reply(r->link);
         }
         feed_note(&r->feed, &report);
         for (unsigned i = 0; i < DATABASES_STORED; i++) {
@@ -87,7 +87,7 @@ static enum status take_survey(struct restore *r)
 /* Repeats an attempt while its failures may pass. A wrong address is reported at once. */
 static enum status persist(struct restore *r, enum status (*attempt)(struct restore *r))
 {
-    struct backup_link *l = r->link;
+    struct client_link *l = r->link;
     uint64_t patience_ms = r->options->patience_ms > 0 ? r->options->patience_ms : PATIENCE_MS;
     uint64_t until_ms = 0;
     for (;;) {
@@ -172,11 +172,11 @@ static enum status begin(struct restore *r)
     const struct loading_order *order = &r->survey.decided.order;
     uint64_t token_floor = r->options->token_floor;
     uint64_t floor = MAX(MAX(r->survey.counter, r->summary->operations), token_floor);
-    struct backup_reply reply;
+    struct client_reply reply;
     enum status s = loading_is_closed(&r->survey.decided) ? STATUS_OK : check_fit(r);
     s = s == STATUS_OK ? check_room(r) : s;
     if (s == STATUS_OK) {
-        s = backup_link_ask(r->link, &reply, NULL, "LOAD BEGIN %s %" PRIu64 " 0", r->id, floor);
+        s = client_call(r->link, &reply, NULL, "LOAD BEGIN %s %" PRIu64 " 0", r->id, floor);
     }
     s = s == STATUS_OK ? take_survey(r) : s;
     if (s != STATUS_OK) {
@@ -232,10 +232,10 @@ static enum status complete(struct restore *r)
 
 static enum status end(struct restore *r)
 {
-    struct backup_reply reply;
+    struct client_reply reply;
     r->number = r->survey.decided.order.number;
     r->has_sent_end = true;
-    return backup_link_ask(r->link, &reply, NULL, "LOAD END %s %" PRIu64, r->id, r->lock_delay_ms);
+    return client_call(r->link, &reply, NULL, "LOAD END %s %" PRIu64, r->id, r->lock_delay_ms);
 }
 
 /* The end has been decided, perhaps by a run with other options. */
@@ -359,7 +359,7 @@ static enum status check_files(struct restore *r)
     return s;
 }
 
-static struct restore *create(struct backup_link *link, const struct restore_options *options)
+static struct restore *create(struct client_link *link, const struct restore_options *options)
 {
     struct restore *r = mem_alloc_zero(sizeof *r);
     r->link = r->feed.link = link;
@@ -376,7 +376,7 @@ static void destroy(struct restore *r)
     mem_free(r);
 }
 
-enum status backup_restore(struct backup_link *link,
+enum status backup_restore(struct client_link *link,
                            struct backup_chain *chain,
                            const struct restore_options *options,
                            struct restore_result *out_result)
@@ -411,7 +411,7 @@ static enum status try_abort(struct restore *r)
     return give_up(r, loading_id(&state->order));
 }
 
-enum status backup_restore_abort(struct backup_link *link,
+enum status backup_restore_abort(struct client_link *link,
                                  const struct restore_options *options,
                                  bool *out_awaits_restore)
 {
@@ -425,11 +425,11 @@ enum status backup_restore_abort(struct backup_link *link,
 
 static enum status try_shorten_delay(struct restore *r)
 {
-    struct backup_reply reply = {0};
+    struct client_reply reply = {0};
     enum status s =
-        backup_link_ask(r->link, &reply, NULL, "LOAD DELAY %" PRIu64, r->options->lock_delay_ms);
+        client_call(r->link, &reply, NULL, "LOAD DELAY %" PRIu64, r->options->lock_delay_ms);
     r->lock_delay_ms = (uint64_t)reply.value.integer;
-    if (backup_link_is_unknown(r->link, s)) {
+    if (client_is_unknown(r->link, s)) {
         return error_set(&r->link->error,
                          s,
                          "upgrade all nodes first: this one cannot shorten a lock delay");
@@ -437,7 +437,7 @@ static enum status try_shorten_delay(struct restore *r)
     return s;
 }
 
-enum status backup_restore_shorten_delay(struct backup_link *link,
+enum status backup_restore_shorten_delay(struct client_link *link,
                                          const struct restore_options *options,
                                          uint64_t *out_left_ms)
 {
@@ -450,13 +450,12 @@ enum status backup_restore_shorten_delay(struct backup_link *link,
 
 static enum status try_open(struct restore *r)
 {
-    struct backup_reply reply;
-    return loading_shuts_out(&r->survey.decided)
-               ? backup_link_ask(r->link, &reply, NULL, "LOAD OPEN")
-               : STATUS_OK;
+    struct client_reply reply;
+    return loading_shuts_out(&r->survey.decided) ? client_call(r->link, &reply, NULL, "LOAD OPEN")
+                                                 : STATUS_OK;
 }
 
-enum status backup_restore_open(struct backup_link *link, const struct restore_options *options)
+enum status backup_restore_open(struct client_link *link, const struct restore_options *options)
 {
     struct restore *r = create(link, options);
     enum status s = persist(r, try_open);

@@ -6,7 +6,7 @@
 #define BACKUP_RESTORE_H
 
 #include "backup/chain.h"
-#include "backup/link.h"
+#include "client/link.h"
 
 struct restore_options {
     uint64_t token_floor;   /* No token of the old cluster was higher; 0 trusts the clocks. */
@@ -29,23 +29,23 @@ struct restore_result {
  * disks are full, TOO_LARGE if maxmemory is too low, IO or BUSY if it has not answered in time, and
  * otherwise that of chain or link.
  */
-MUST_CHECK enum status backup_restore(struct backup_link *link,
+MUST_CHECK enum status backup_restore(struct client_link *link,
                                       struct backup_chain *chain,
                                       const struct restore_options *options,
                                       struct restore_result *out_result);
 
 /* Connects and gives up any load, with all that it has written. NOT_FOUND means there is none. */
-MUST_CHECK enum status backup_restore_abort(struct backup_link *link,
+MUST_CHECK enum status backup_restore_abort(struct client_link *link,
                                             const struct restore_options *options,
                                             bool *out_awaits_restore);
 
 /* Connects, cuts the lock delay down to that of the options, and gives what is left of it. */
-MUST_CHECK enum status backup_restore_shorten_delay(struct backup_link *link,
+MUST_CHECK enum status backup_restore_shorten_delay(struct client_link *link,
                                                     const struct restore_options *options,
                                                     uint64_t *out_left_ms);
 
 /* Connects and lets clients into a cluster that awaits a restore. An open one stays as it is. */
-MUST_CHECK enum status backup_restore_open(struct backup_link *link,
+MUST_CHECK enum status backup_restore_open(struct client_link *link,
                                            const struct restore_options *options);
 
 #endif

@@ -6,21 +6,21 @@
 #include "format/loading.h"
 #include "notify/event.h"
 
-enum status backup_settings_read(struct backup_link *link, struct backup_manifest *m)
+enum status backup_settings_read(struct client_link *link, struct backup_manifest *m)
 {
-    struct backup_reply reply;
+    struct client_reply reply;
     struct loading_facts facts;
     m->origin = (struct backup_origin){0};
     m->settings = (struct backup_settings){0};
-    enum status s = backup_link_ask(link, &reply, NULL, "CATALOG SETTINGS");
+    enum status s = client_call(link, &reply, NULL, "CATALOG SETTINGS");
     if (s != STATUS_OK || reply.value.text.size == 0) {
-        return backup_link_is_unknown(link, s) ? STATUS_OK : s;
+        return client_is_unknown(link, s) ? STATUS_OK : s;
     }
     struct decoder d = decoder_of(reply.value.text);
     loading_facts_decode(&d, &facts);
     m->origin = (struct backup_origin){.term = facts.term, .index = facts.index};
     m->settings = (struct backup_settings){facts.settings, decode_u32(&d)};
-    return decoder_is_done(&d) ? STATUS_OK : backup_link_refuse_reply(link);
+    return decoder_is_done(&d) ? STATUS_OK : client_refuse_reply(link);
 }
 
 struct backup_settings_text backup_settings_text(const struct backup_settings *settings)
@@ -44,18 +44,18 @@ struct backup_settings_text backup_settings_text(const struct backup_settings *s
     return t;
 }
 
-enum status backup_settings_store(struct backup_link *link, const struct backup_settings *settings)
+enum status backup_settings_store(struct client_link *link, const struct backup_settings *settings)
 {
     struct backup_settings_text words = backup_settings_text(settings);
-    struct backup_reply reply;
-    return words.text[0] != '\0' ? backup_link_config(link, &reply, "SET", words.text) : STATUS_OK;
+    struct client_reply reply;
+    return words.text[0] != '\0' ? client_config(link, &reply, "SET", words.text) : STATUS_OK;
 }
 
-enum status backup_settings_check_room(struct backup_link *link, uint64_t bytes)
+enum status backup_settings_check_room(struct client_link *link, uint64_t bytes)
 {
-    struct backup_reply reply;
+    struct client_reply reply;
     int64_t limit = 0;
-    enum status s = backup_link_config(link, &reply, "GET", "maxmemory");
+    enum status s = client_config(link, &reply, "GET", "maxmemory");
     if (s != STATUS_OK) {
         /* A user who may not ask is left to the check at the end of the load (LOAD-11). */
         return s == STATUS_INVALID ? STATUS_OK : s;

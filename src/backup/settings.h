@@ -3,17 +3,17 @@
 #ifndef BACKUP_SETTINGS_H
 #define BACKUP_SETTINGS_H
 
-#include "backup/link.h"
 #include "backup/manifest.h"
+#include "client/link.h"
 
 /* Fills in the settings and the origin, or zeros if the cluster's level has none to give. */
-MUST_CHECK enum status backup_settings_read(struct backup_link *link, struct backup_manifest *m);
+MUST_CHECK enum status backup_settings_read(struct client_link *link, struct backup_manifest *m);
 /* Gives the cluster those that the old one had set, and leaves the others alone. */
-MUST_CHECK enum status backup_settings_store(struct backup_link *link,
+MUST_CHECK enum status backup_settings_store(struct client_link *link,
                                              const struct backup_settings *settings);
 
 /* Returns TOO_LARGE if the cluster's maxmemory is below the bytes that a load would count. */
-MUST_CHECK enum status backup_settings_check_room(struct backup_link *link, uint64_t bytes);
+MUST_CHECK enum status backup_settings_check_room(struct client_link *link, uint64_t bytes);
 
 struct backup_settings_text {
     char text[256];

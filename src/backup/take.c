@@ -20,7 +20,7 @@
 #define DONE_PATIENCE_MS 2000u
 
 struct take {
-    struct backup_link *link;
+    struct client_link *link;
     struct backup_writer *writer;
     struct backup_take_options options;
     uint64_t id;
@@ -44,7 +44,7 @@ struct take {
 /* Runs a step until it succeeds, each time on the next node, which may reach what this cannot. */
 static enum status persist(struct take *t, enum status (*step)(struct take *t))
 {
-    struct backup_link *l = t->link;
+    struct client_link *l = t->link;
     uint64_t end_ms = 0;
     for (uint64_t pause_ms = PAUSE_MS_MIN;; pause_ms += pause_ms < PAUSE_MS_MAX ? pause_ms : 0) {
         enum status s = t->is_connected ? STATUS_OK : l->connect(l);
@@ -68,14 +68,14 @@ static enum status persist(struct take *t, enum status (*step)(struct take *t))
 static enum status begin(struct take *t)
 {
     const struct backup_manifest *base = t->options.base;
-    struct backup_reply reply;
-    enum status s = backup_link_ask(t->link, &reply, NULL, "BACKUP BEGIN %" PRIu64, t->id);
+    struct client_reply reply;
+    enum status s = client_call(t->link, &reply, NULL, "BACKUP BEGIN %" PRIu64, t->id);
     if (s != STATUS_OK) {
         return s;
     }
     struct resp_value v = reply.value;
     if (v.text.size != BACKUP_ID_BYTES) {
-        return backup_link_refuse_reply(t->link);
+        return client_refuse_reply(t->link);
     }
     if (base != NULL && memcmp(base->cluster, v.text.data, BACKUP_ID_BYTES) != 0) {
         return error_set(&t->link->error,
@@ -96,9 +96,9 @@ static int compare_slots(const void *left, const void *right)
 /* A cluster of one group answers without an array. The writer checks that no slot is missing. */
 static enum status freeze(struct take *t)
 {
-    struct backup_reply reply;
+    struct client_reply reply;
     uint64_t start_ms = t->link->now_ms(t->link);
-    enum status s = backup_link_ask(t->link, &reply, NULL, "CUT %" PRIu64, t->id);
+    enum status s = client_call(t->link, &reply, NULL, "CUT %" PRIu64, t->id);
     if (s == STATUS_BUSY) {
         uint64_t took_ms = t->link->now_ms(t->link) - start_ms;
         uint64_t held_ms = MIN(took_ms, TXN_CUT_HOLD_MS);
@@ -119,7 +119,7 @@ static enum status freeze(struct take *t)
         is_good = is_good && decoder_is_done(&d);
     }
     if (!is_good) {
-        return backup_link_refuse_reply(t->link);
+        return client_refuse_reply(t->link);
     }
     t->manifest.range_count = (uint32_t)count;
     qsort(t->groups, (size_t)count, sizeof t->groups[0], compare_slots);
@@ -221,7 +221,7 @@ static enum status pull(struct take *t)
     struct bytes rest;
     enum status s = t->is_asked ? STATUS_OK : send_request(t);
     t->is_asked = false;
-    if (s != STATUS_OK || (s = backup_link_value(t->link, &v, &rest)) != STATUS_OK) {
+    if (s != STATUS_OK || (s = client_value(t->link, &v, &rest)) != STATUS_OK) {
         return s;
     }
     if (resp_value_is_null(&v)) {
@@ -234,7 +234,7 @@ static enum status pull(struct take *t)
     struct decoder d = decoder_of(v.text);
     t->reply = cut_reply_decode(&d);
     if (d.has_failed || d.rest.size > buf_room(&t->records)) {
-        return backup_link_refuse_reply(t->link);
+        return client_refuse_reply(t->link);
     }
     buf_append_bytes(&t->records, d.rest);
     move_to(t, t->reply.next);
@@ -308,12 +308,11 @@ static enum status run(struct take *t)
 /* If this fails, the nodes forget the backup by themselves. */
 static void end(struct take *t)
 {
-    struct backup_link *l = t->link;
+    struct client_link *l = t->link;
     struct error error = l->error;
-    struct backup_reply reply;
+    struct client_reply reply;
     if (t->is_connected && (!t->is_asked || l->receive(l, &reply.rest) == STATUS_OK)) {
-        t->is_connected =
-            backup_link_ask(l, &reply, NULL, "BACKUP END %" PRIu64, t->id) != STATUS_IO;
+        t->is_connected = client_call(l, &reply, NULL, "BACKUP END %" PRIu64, t->id) != STATUS_IO;
     }
     l->error = error;
 }
@@ -325,11 +324,11 @@ static uint64_t id_of(const struct backup_take_options *options)
 
 static enum status tell_done(struct take *t)
 {
-    struct backup_reply reply;
-    return backup_link_ask(t->link, &reply, NULL, "BACKUP DONE %" PRIu64, t->id);
+    struct client_reply reply;
+    return client_call(t->link, &reply, NULL, "BACKUP DONE %" PRIu64, t->id);
 }
 
-enum status backup_take_done(struct backup_link *link, const struct backup_take_options *options)
+enum status backup_take_done(struct client_link *link, const struct backup_take_options *options)
 {
     struct take *t = mem_alloc_zero(sizeof *t);
     t->link = link;
@@ -341,7 +340,7 @@ enum status backup_take_done(struct backup_link *link, const struct backup_take_
     return s == STATUS_INVALID && strcmp(link->error.text, "ERR syntax error") == 0 ? STATUS_OK : s;
 }
 
-enum status backup_take(struct backup_link *link,
+enum status backup_take(struct client_link *link,
                         struct backup_writer *writer,
                         const struct backup_take_options *options)
 {

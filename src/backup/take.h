@@ -2,8 +2,8 @@
 #ifndef BACKUP_TAKE_H
 #define BACKUP_TAKE_H
 
-#include "backup/link.h"
 #include "backup/writer.h"
+#include "client/link.h"
 
 #define BACKUP_TAKE_PATIENCE_MS 20000u
 
@@ -19,11 +19,11 @@ struct backup_take_options {
  * Connects, and writes a whole file with a new writer. A failure is in link->error. NOT_FOUND means
  * that all replicas of a group have lost its frozen state, so that only a new backup can succeed.
  */
-MUST_CHECK enum status backup_take(struct backup_link *link,
+MUST_CHECK enum status backup_take(struct client_link *link,
                                    struct backup_writer *writer,
                                    const struct backup_take_options *options);
 /* Has the cluster note the time for its metrics. Call it once the file is durable. */
-MUST_CHECK enum status backup_take_done(struct backup_link *link,
+MUST_CHECK enum status backup_take_done(struct client_link *link,
                                         const struct backup_take_options *options);
 
 #endif

@@ -2,14 +2,14 @@
 #ifndef MIGRATE_IMPORT_H
 #define MIGRATE_IMPORT_H
 
-#include "backup/link.h"
+#include "client/link.h"
 #include "config/address.h"
 #include "migrate/batch.h"
 
 #define REPLICATION_ID_BYTES 40u
 
 struct import_options {
-    struct backup_link *link; /* Its error says why an import has failed. */
+    struct client_link *link; /* Its error says why an import has failed. */
     void (*note)(const char *line);
     /* Reports how far a dump is read. Its pages may be dropped from memory then. */
     void (*progress)(const char *label, struct bytes dump, uint64_t offset);

@@ -34,7 +34,7 @@ struct checkpoint {
 
 struct target {
     const struct import_options *options;
-    struct backup_link *link;
+    struct client_link *link;
     /*
      * The first failure sticks, and the calls then return false. EXISTS means that this import was
      * completed before, and BUSY that another run has taken it over or ended it.

@@ -47,7 +47,7 @@ static void report(const struct backup_summary *summary,
 
 static enum status restore(const struct options_restore *o,
                            struct bytes secret,
-                           struct backup_link *link)
+                           struct client_link *link)
 {
     struct restore_options options = {
         .token_floor = o->token_floor,
@@ -70,7 +70,7 @@ static enum status restore(const struct options_restore *o,
     return s;
 }
 
-static enum status give_up(struct backup_link *link)
+static enum status give_up(struct client_link *link)
 {
     static const char awaits[] = "still awaits a restore; --open lets clients in without one";
     bool is_awaited = false;
@@ -86,7 +86,7 @@ static enum status give_up(struct backup_link *link)
     return s;
 }
 
-static enum status open_empty(struct backup_link *link)
+static enum status open_empty(struct client_link *link)
 {
     enum status s = backup_restore_open(link, &(struct restore_options){0});
     if (s == STATUS_OK) {
@@ -95,7 +95,7 @@ static enum status open_empty(struct backup_link *link)
     return s;
 }
 
-static enum status shorten_delay(const struct options_restore *o, struct backup_link *link)
+static enum status shorten_delay(const struct options_restore *o, struct client_link *link)
 {
     struct restore_options options = {.lock_delay_ms = o->lock_delay_ms};
     uint64_t left_ms = 0;
@@ -110,7 +110,7 @@ static enum status shorten_delay(const struct options_restore *o, struct backup_
 
 static enum status run(const struct options_restore *o,
                        struct bytes secret,
-                       struct backup_link *link)
+                       struct client_link *link)
 {
     if (o->aborts) {
         return give_up(link);

@@ -17,7 +17,7 @@
 #define DELIVERIES_MAX 40u
 #define SHOWN_BYTES 140u
 
-static struct tool *tool_of(struct backup_link *l)
+static struct tool *tool_of(struct client_link *l)
 {
     return container_of(l, struct tool, link);
 }
@@ -260,7 +260,7 @@ static void count_call(struct tool *t)
 
 /* ---- the link -------------------------------------------------------------------------------- */
 
-static enum status link_connect(struct backup_link *l)
+static enum status link_connect(struct client_link *l)
 {
     struct tool *t = tool_of(l);
     tool_hang_up(t);
@@ -270,7 +270,7 @@ static enum status link_connect(struct backup_link *l)
     return is_dead(t) ? error_set(&l->error, STATUS_INVALID, "the tool is killed") : lose(t);
 }
 
-static enum status link_send(struct backup_link *l, const struct bytes *args, size_t arg_count)
+static enum status link_send(struct client_link *l, const struct bytes *args, size_t arg_count)
 {
     struct tool *t = tool_of(l);
     struct buf command;
@@ -288,7 +288,7 @@ static enum status link_send(struct backup_link *l, const struct bytes *args, si
     return status;
 }
 
-static enum status link_receive(struct backup_link *l, struct bytes *out_reply)
+static enum status link_receive(struct client_link *l, struct bytes *out_reply)
 {
     struct tool *t = tool_of(l);
     count_call(t);
@@ -299,17 +299,17 @@ static enum status link_receive(struct backup_link *l, struct bytes *out_reply)
     return status;
 }
 
-static void link_sleep(struct backup_link *l, uint64_t duration_ms)
+static void link_sleep(struct client_link *l, uint64_t duration_ms)
 {
     tool_sleep(tool_of(l), duration_ms * MS_US);
 }
 
-static uint64_t link_now_ms(struct backup_link *l)
+static uint64_t link_now_ms(struct client_link *l)
 {
     return tool_of(l)->world->now_us / MS_US;
 }
 
-static void link_progress(struct backup_link *l, uint64_t done, uint64_t total)
+static void link_progress(struct client_link *l, uint64_t done, uint64_t total)
 {
     (void)l;
     (void)done;
@@ -319,7 +319,7 @@ static void link_progress(struct backup_link *l, uint64_t done, uint64_t total)
 void tool_init(struct tool *t, const char *name, struct faults *faults, const struct admin *admin)
 {
     *t = (struct tool){.world = faults->world, .name = name, .faults = faults, .admin = admin};
-    t->link = (struct backup_link){
+    t->link = (struct client_link){
         .connect = link_connect,
         .send = link_send,
         .receive = link_receive,

@@ -5,12 +5,12 @@
 #ifndef SIM_CLIENTS_BACKUP_TOOL_H
 #define SIM_CLIENTS_BACKUP_TOOL_H
 
-#include "backup/link.h"
+#include "client/link.h"
 #include "sim/faults/faults.h"
 #include "sim/faults/operator.h"
 
 struct tool {
-    struct backup_link link;
+    struct client_link link;
     struct world *world;
     struct prng prng;
     /* These may be NULL. They are told of the commands and the replies that pass the link. */

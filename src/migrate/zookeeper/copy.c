@@ -25,7 +25,7 @@
 
 struct copy {
     const struct import_options *options;
-    struct backup_link *link;
+    struct client_link *link;
     struct walker walker;
     struct znode_step step; /* Its kind is 0 in the first walk. */
     struct buf batch;
@@ -60,7 +60,7 @@ static const char *shown(struct copy *c, struct bytes path)
 
 /* ---- the cluster ----------------------------------------------------------------------------- */
 
-static enum status ask(struct backup_link *l, const struct znode_step *step, struct backup_reply *r)
+static enum status ask(struct client_link *l, const struct znode_step *step, struct client_reply *r)
 {
     struct buf encoded;
     buf_init(&encoded, SIZE_MAX / 2);
@@ -69,7 +69,7 @@ static enum status ask(struct backup_link *l, const struct znode_step *step, str
     uint64_t end_ms = l->now_ms(l) + WALK_PATIENCE_MS;
     enum status s = STATUS_OK;
     for (;;) {
-        s = s == STATUS_OK ? backup_link_ask(l, r, &last, "ZNODES " ZNODE_SUMMARY_KEY) : s;
+        s = s == STATUS_OK ? client_call(l, r, &last, "ZNODES " ZNODE_SUMMARY_KEY) : s;
         if ((s != STATUS_IO && s != STATUS_BUSY) || l->now_ms(l) >= end_ms) {
             break;
         }
@@ -90,7 +90,7 @@ static enum status refuse_change(struct copy *c, struct bytes path)
 
 static enum status take_step(struct copy *c, enum znode_step_kind kind)
 {
-    struct backup_reply reply = {0};
+    struct client_reply reply = {0};
     c->step.kind = kind;
     c->step.zxid = c->walker.zxid;
     c->step.multi = buf_bytes(&c->batch);
@@ -266,12 +266,12 @@ enum status import_znodes(const struct import_options *o, struct walk_source *so
     return s;
 }
 
-enum status import_znodes_abort(struct backup_link *link)
+enum status import_znodes_abort(struct client_link *link)
 {
-    struct backup_reply reply = {0};
+    struct client_reply reply = {0};
     struct loading_report report = {0};
     /* A cluster without a tree may not know the step. */
-    enum status s = backup_link_ask(link, &reply, NULL, "LOAD STATE");
+    enum status s = client_call(link, &reply, NULL, "LOAD STATE");
     struct decoder d = decoder_of(reply.value.text);
     for (unsigned group = 0; group <= ZK_GROUP && s == STATUS_OK; group++) {
         loading_report_decode(&d, &report);

@@ -7,6 +7,6 @@
 
 MUST_CHECK enum status import_znodes(const struct import_options *o, struct walk_source *source);
 /* Drops what an unfinished import has left. NOT_FOUND means that there is none. */
-MUST_CHECK enum status import_znodes_abort(struct backup_link *link);
+MUST_CHECK enum status import_znodes_abort(struct client_link *link);
 
 #endif

@@ -190,7 +190,7 @@ static enum status try_next(struct walker *w)
 /* Gets the replies about the first open path. */
 static enum status read_next(struct walker *w)
 {
-    struct backup_link *l = w->link;
+    struct client_link *l = w->link;
     uint64_t end_ms = l->now_ms(l) + WALK_PATIENCE_MS;
     enum status s;
     while ((s = try_next(w)) == STATUS_IO && l->now_ms(l) < end_ms) {
@@ -246,7 +246,7 @@ enum status walker_run(struct walker *w, walk_fn fn, void *ctx)
     return s;
 }
 
-void walker_init(struct walker *w, struct walk_source *source, struct backup_link *link)
+void walker_init(struct walker *w, struct walk_source *source, struct client_link *link)
 {
     _Static_assert(sizeof w->replies == QUESTIONS * sizeof(struct buf), "each has its reply");
     *w = (struct walker){.source = source, .link = link};

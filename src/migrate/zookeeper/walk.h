@@ -2,7 +2,7 @@
 #ifndef MIGRATE_ZOOKEEPER_WALK_H
 #define MIGRATE_ZOOKEEPER_WALK_H
 
-#include "backup/link.h"
+#include "client/link.h"
 #include "protocol/jute.h"
 
 /* For so long a failure of either side may last. */
@@ -39,7 +39,7 @@ struct walker {
     uint64_t zxid; /* the highest of any reply */
     /* private */
     struct walk_source *source;
-    struct backup_link *link;
+    struct client_link *link;
     struct buf stack;  /* the paths that are not asked for yet, each before its size */
     struct buf window; /* sized paths */
     struct bytes open; /* the end of the window, whose replies are outstanding */
@@ -51,7 +51,7 @@ struct walker {
 };
 
 /* The link gives the clock, and takes the errors. */
-void walker_init(struct walker *w, struct walk_source *source, struct backup_link *link);
+void walker_init(struct walker *w, struct walk_source *source, struct client_link *link);
 /* Closes the session. */
 void walker_deinit(struct walker *w);
 /* Tries each server once, because a wrong address is no reason to wait. */

@@ -12,7 +12,7 @@
 #define PROMPT_COMMANDS 16u
 #define GATHERED_BYTES ((size_t)64 * KIB)
 
-static struct link *link_of(struct backup_link *port)
+static struct link *link_of(struct client_link *port)
 {
     return (struct link *)port;
 }
@@ -41,7 +41,7 @@ static enum status open_current(struct link *l)
     return s;
 }
 
-static enum status link_connect(struct backup_link *port)
+static enum status link_connect(struct client_link *port)
 {
     struct link *l = link_of(port);
     struct error all = {0};
@@ -79,7 +79,7 @@ static enum status settle(struct link *l, enum status s)
     return STATUS_IO;
 }
 
-static enum status link_send(struct backup_link *port, const struct bytes *args, size_t arg_count)
+static enum status link_send(struct client_link *port, const struct bytes *args, size_t arg_count)
 {
     struct link *l = link_of(port);
     if (l->remote == NULL) {
@@ -92,7 +92,7 @@ static enum status link_send(struct backup_link *port, const struct bytes *args,
     return settle(l, remote_flush(l->remote));
 }
 
-static enum status link_receive(struct backup_link *port, struct bytes *out_reply)
+static enum status link_receive(struct client_link *port, struct bytes *out_reply)
 {
     struct link *l = link_of(port);
     if (l->remote == NULL) {
@@ -102,19 +102,19 @@ static enum status link_receive(struct backup_link *port, struct bytes *out_repl
     return settle(l, remote_receive(l->remote, out_reply));
 }
 
-static void link_sleep(struct backup_link *port, uint64_t duration_ms)
+static void link_sleep(struct client_link *port, uint64_t duration_ms)
 {
     (void)port;
     (void)poll(NULL, 0, (int)duration_ms);
 }
 
-static uint64_t link_now_ms(struct backup_link *port)
+static uint64_t link_now_ms(struct client_link *port)
 {
     (void)port;
     return ask_now_ms();
 }
 
-static void link_progress(struct backup_link *port, uint64_t done, uint64_t total)
+static void link_progress(struct client_link *port, uint64_t done, uint64_t total)
 {
     progress_show(link_of(port)->label, done, total);
 }

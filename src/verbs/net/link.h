@@ -1,15 +1,15 @@
-/* The link of backup/link.h on real sockets, to the nodes of --connect in turn. */
+/* The link of client/link.h on real sockets, to the nodes of --connect in turn. */
 #ifndef VERBS_NET_LINK_H
 #define VERBS_NET_LINK_H
 
-#include "backup/link.h"
+#include "client/link.h"
 #include "verbs/net/ask.h"
 
 /* A node that neither reads nor answers for so long counts as lost. */
 #define LINK_SILENCE_MS 30000u
 
 struct link {
-    struct backup_link port; /* It comes first, so that its calls can find the rest. */
+    struct client_link port; /* It comes first, so that its calls can find the rest. */
     struct asker *asker;
     struct remote *remote; /* NULL while there is none */
     const char *label;     /* of the progress bar */

@@ -143,7 +143,7 @@ TEST(files_that_do_not_belong_together_are_refused)
 
 TEST(no_backup_is_taken_whose_chain_would_be_too_long)
 {
-    struct backup_link link = {0};
+    struct client_link link = {0};
     struct backup_manifest m = manifest_of(2, 1);
     struct backup_reader *base = NULL;
     m.depth = BACKUP_DEPTH_MAX;

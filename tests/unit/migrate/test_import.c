@@ -34,7 +34,7 @@ struct state {
 };
 
 static struct world {
-    struct backup_link link;
+    struct client_link link;
     struct state state, queued, late;
     struct buf replies, stream;
     size_t replied, arrived;
@@ -103,7 +103,7 @@ static const char *answer(const struct bytes *args, size_t count)
     return bytes_equal_text(args[0], "EXEC") ? execute() : "+OK\r\n";
 }
 
-static enum status on_connect(struct backup_link *l)
+static enum status on_connect(struct client_link *l)
 {
     (void)l;
     w.replied = w.replies.size;
@@ -112,14 +112,14 @@ static enum status on_connect(struct backup_link *l)
     return w.is_dead ? STATUS_INVALID : STATUS_OK;
 }
 
-static enum status on_send(struct backup_link *l, const struct bytes *args, size_t count)
+static enum status on_send(struct client_link *l, const struct bytes *args, size_t count)
 {
     (void)l;
     buf_append_text(&w.replies, answer(args, count));
     return STATUS_OK;
 }
 
-static enum status on_receive(struct backup_link *l, struct bytes *out_reply)
+static enum status on_receive(struct client_link *l, struct bytes *out_reply)
 {
     struct bytes rest = bytes_of(w.replies.data + w.replied, w.replies.size - w.replied);
     (void)l;
@@ -128,14 +128,14 @@ static enum status on_receive(struct backup_link *l, struct bytes *out_reply)
     return STATUS_OK;
 }
 
-static void on_sleep(struct backup_link *l, uint64_t duration_ms)
+static void on_sleep(struct client_link *l, uint64_t duration_ms)
 {
     (void)l;
     w.now_ms += duration_ms;
     CHECK(w.now_ms < 1000000);
 }
 
-static uint64_t on_now(struct backup_link *l)
+static uint64_t on_now(struct client_link *l)
 {
     (void)l;
     return w.now_ms;

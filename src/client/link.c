@@ -1,4 +1,4 @@
-#include "backup/link.h"
+#include "client/link.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -10,14 +10,14 @@
 #define ARGS_MAX 11u
 #define WORDS_BYTES_MAX 128u
 
-enum status backup_link_refuse_reply(struct backup_link *l)
+enum status client_refuse_reply(struct client_link *l)
 {
     return error_set(&l->error, STATUS_MALFORMED, "the node's answer makes no sense");
 }
 
-enum status backup_link_value(struct backup_link *l,
-                              struct resp_value *out_value,
-                              struct bytes *out_rest)
+enum status client_value(struct client_link *l,
+                         struct resp_value *out_value,
+                         struct bytes *out_rest)
 {
     enum status status = l->receive(l, out_rest);
     if (status != STATUS_OK) {
@@ -25,7 +25,7 @@ enum status backup_link_value(struct backup_link *l,
     }
     enum reply_kind kind = reply_kind_of(*out_rest);
     if (resp_value_read(out_rest, out_value) != STATUS_OK) {
-        return backup_link_refuse_reply(l);
+        return client_refuse_reply(l);
     }
     if (out_value->type != RESP_TYPE_ERROR) {
         return STATUS_OK;
@@ -54,21 +54,21 @@ static size_t add_words(struct bytes args[ARGS_MAX], size_t count, const char *w
     return count;
 }
 
-enum status backup_link_config(struct backup_link *l,
-                               struct backup_reply *out_reply,
-                               const char *verb,
-                               const char *words)
+enum status client_config(struct client_link *l,
+                          struct client_reply *out_reply,
+                          const char *verb,
+                          const char *words)
 {
     struct bytes args[ARGS_MAX] = {bytes_of_text("CONFIG"), bytes_of_text(verb)};
     enum status s = l->send(l, args, add_words(args, 2, words));
-    return s == STATUS_OK ? backup_link_value(l, &out_reply->value, &out_reply->rest) : s;
+    return s == STATUS_OK ? client_value(l, &out_reply->value, &out_reply->rest) : s;
 }
 
-enum status backup_link_ask(struct backup_link *l,
-                            struct backup_reply *out_reply,
-                            const struct bytes *last,
-                            const char *format,
-                            ...)
+enum status client_call(struct client_link *l,
+                        struct client_reply *out_reply,
+                        const struct bytes *last,
+                        const char *format,
+                        ...)
 {
     struct bytes args[ARGS_MAX] = {bytes_of_text("DOUGONG")};
     char words[WORDS_BYTES_MAX];
@@ -82,10 +82,10 @@ enum status backup_link_ask(struct backup_link *l,
         args[count++] = *last;
     }
     enum status s = l->send(l, args, count);
-    return s == STATUS_OK ? backup_link_value(l, &out_reply->value, &out_reply->rest) : s;
+    return s == STATUS_OK ? client_value(l, &out_reply->value, &out_reply->rest) : s;
 }
 
-bool backup_link_is_unknown(const struct backup_link *l, enum status s)
+bool client_is_unknown(const struct client_link *l, enum status s)
 {
     return s == STATUS_INVALID && strcmp(l->error.text, "ERR syntax error") == 0;
 }

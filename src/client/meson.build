@@ -1,0 +1,14 @@
+client_needs = [router_dep]
+client_lib = static_library(
+    'room_client',
+    files(
+        'link.c',
+    ),
+    include_directories: root_inc,
+    dependencies: client_needs,
+)
+client_dep = declare_dependency(
+    link_with: client_lib,
+    include_directories: root_inc,
+    dependencies: client_needs,
+)
