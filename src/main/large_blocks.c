@@ -21,6 +21,8 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "base/numbers.h"
+
 #if defined(DOUGONG_JEMALLOC) || defined(LARGE_BLOCKS_TESTED)
 
 /* Large blocks are aligned to UNIT_BYTES, which small ones are only by chance. */
