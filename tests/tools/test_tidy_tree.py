@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
-TOOLS = ["tools/tidy-tree", "tools/citations.py", "tools/files.py"]
+TOOLS = ["tools/tidy-tree", "tools/citations.py", "tools/decisions.py", "tools/files.py"]
 TREE = {
     "Makefile": "run:\n",
     "docs/rules.md": "## LOG\n\n- **LOG-1** A rule.\n",
@@ -20,6 +20,13 @@ LONG = "word " * 24 + "x"
 CASES = [
     ("c", "/* LOG-1, UTF-8 */", None),
     ("c", "/* LOG-2 */", "no rule LOG-2"),
+    ("c", 'strstr(text, "unknown command");', "English of an error"),
+    ("c", 'memmem(f(")"),\n  size,\n  "the clock of", 12);', ":1: decides by the English"),
+    ("c", 'glob_matches(bytes_of_text("* too large: *"), text);', "English of an error"),
+    ("c", 'strcmp(link->error.text, "full");', "English of an error"),
+    ("c", "strstr(error->text, hint);", "English of an error"),
+    ("c", 'strcmp(error.text, last) || strncmp(s, "-OOM ", 5) || f("no room");', None),
+    ("c", 'bytes_equal_text(text, ERROR_SYNTAX); /* strstr(text, "no room") */', None),
     ("py", "# G7", "no rule G7"),
     ("md", "TXN-8 says so.", "no rule TXN-8"),
     ("c", 'f("run dougong server --data DIR; use GET, CLIENT ID"); --count;', None),

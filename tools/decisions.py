@@ -1,0 +1,66 @@
+"""Finds C code that decides by words which were written for people.
+
+Whoever rewords an error cannot know that a distant file looks for its old words. So code decides by
+a status or by the code of a reply. If a reply has no code of its own, its writer and its reader
+share one named text.
+"""
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+import files
+
+SEARCHES = r"str(?:case)?str|memmem|glob_matches|contains|(?:starts|begins|ends)_with|has_prefix"
+CALL = re.compile(rf"\b({SEARCHES}|strn?(?:case)?cmp|memcmp|bytes_equal\w*)\s*\(")
+# Two words, of which one is not in capitals. A keyword or an error's code is no English.
+ENGLISH = re.compile(r"[a-z]{2}[,:;]? [A-Za-z]|[A-Za-z,:;] [a-z]{2}")
+ERROR_TEXT = re.compile(r"\berror(?:\.|->)text\b")
+# These files may read English, for these reasons.
+READERS = {
+    "src/store/engine_rocks.c": "RocksDB's C interface gives a failure only as a text",
+    "src/backup/restore.c": "it is older than this rule",
+    "src/backup/take.c": "it is older than this rule",
+    "src/client/link.c": "it is older than this rule",
+    "src/gateway/txn/replan.c": "it is older than this rule",
+    "src/migrate/target.c": "it is older than this rule",
+    "src/node/node_start.c": "it is older than this rule",
+    "src/verbs/doctor.c": "it is older than this rule",
+    "src/verbs/net/replication.c": "it is older than this rule",
+    "src/verbs/query.c": "it is older than this rule",
+}
+
+
+class Comparison(NamedTuple):
+    line: int
+    function: str
+    arguments: str  # as they are written, between the parentheses
+
+
+def comparisons(text: str) -> Iterator[Comparison]:
+    """Each call that compares or searches texts, however many lines it takes."""
+    code = files.COMMENT_OR_TEXT.sub(lambda m: " " * len(m[0]), text)
+    for call in CALL.finditer(code):
+        end, depth = call.end(), 1
+        while depth > 0 and end < len(code):
+            depth += (code[end] == "(") - (code[end] == ")")
+            end += 1
+        yield Comparison(text.count("\n", 0, call.start()) + 1, call[1], text[call.end() : end - 1])
+
+
+def reads_english(comparison: Comparison) -> bool:
+    literals = re.findall(files.LITERAL, comparison.arguments)
+    if ERROR_TEXT.search(comparison.arguments):
+        # Two whole errors may be compared, so that the same one is not logged twice.
+        return bool(literals) or comparison.function != "strcmp"
+    return any(ENGLISH.search(literal) for literal in literals)
+
+
+def check(name: str, text: str) -> Iterator[str]:
+    """The complaints about one C file of the product."""
+    for comparison in comparisons(text):
+        if name not in READERS and reads_english(comparison):
+            yield (
+                f"{name}:{comparison.line}: decides by the English of an error; "
+                "use its code, or a named text that its writer shares"
+            )
