@@ -249,10 +249,18 @@ class Server:
         """Runs in the child, before it becomes the server."""
         die_with_parent()
 
+    def defaults(self) -> dict[str, str]:
+        """Variables that options override. Filling the usual reserve is half the cost of a start,
+        so only a node on a disk of its own, which the test may fill, does that."""
+        folder = next(p for p in (Path(self.data), *Path(self.data).parents) if p.exists())
+        has_own_disk = folder.stat().st_dev != os.stat(tempfile.gettempdir()).st_dev
+        return {} if has_own_disk else {"DOUGONG_DISK_RESERVE": "4mb"}
+
     def spawn(self):
         with open(self.output, "ab") as out:
             self.process = subprocess.Popen(
                 ["env", *self.environment, *self.argv()] if self.environment else self.argv(),
+                env=self.defaults() | dict(os.environ),
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=out,
