@@ -11,10 +11,12 @@ PORT ?= 7379
 PREFIX ?= /usr/local
 RELEASES = 0 8 18
 
-SANITIZED = -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Dslow_checks=true
+# Reports of sanitizers need only line numbers. For a debugger, build/sim has the variables too.
+SANITIZED = -Doptimization=1 -Dc_args=-g1 -Db_sanitize=address,undefined -Db_lundef=false \
+	-Dslow_checks=true
 CONFIGURE_release = CC=gcc meson setup build -Dprograms=node -Db_lto=true
 CONFIGURE_trained = CC=gcc meson setup build/trained -Dprograms=node -Db_lto=true
-# A change low in src/ links 160 programs anew: lld needs a third of the time.
+# A change low in src/ links hundreds of programs anew: lld needs a third of the time.
 CONFIGURE_check = CC=clang CC_LD=lld meson setup build/check \
 	-Dprograms=node,sim,unit,fuzz $(SANITIZED)
 CONFIGURE_fuzz = CC=clang CC_LD=lld meson setup build/fuzz -Dprograms=fuzz $(SANITIZED)

@@ -280,6 +280,10 @@ unit_link_args = {
     'ring_ketama': ['-lmemcached'],
 }
 
+# Optimizing a test takes longer than running it, except for these, which compute much themselves.
+optimized_tests = ['cluster_bootstrap_schedules', 'main_large_blocks', 'placement_histories']
+fast_linker = cc.get_supported_link_arguments('-fuse-ld=lld')
+
 harness_lib = static_library('harness', 'harness.c', include_directories: root_inc)
 fake_env_lib = static_library(
     'fake_env',
@@ -290,14 +294,18 @@ fake_env_lib = static_library(
 )
 foreach room, files : unit_tests
     foreach file : files
+        name = room + '_' + file
         executable(
-            'test_' + room + '_' + file,
+            'test_' + name,
             room / 'test_' + file + '.c',
             include_directories: [root_inc, include_directories('.')],
             dependencies: [get_variable(room + '_dep'), m_dep],
-            link_args: unit_link_args.get(room + '_' + file, []),
+            link_args: fast_linker + unit_link_args.get(name, []),
             link_with: [harness_lib, fake_env_lib],
+            build_by_default: get_option('b_sanitize') != 'none',
+            override_options: name in optimized_tests ? [] : ['optimization=0'],
             c_args: [
+                '-U_FORTIFY_SOURCE', # It needs optimization.
                 '-DMESON_VERSION="' + meson.project_version() + '"',
                 '-DTESTS_DIR="' + meson.project_source_root() / 'tests' + '"',
             ],
