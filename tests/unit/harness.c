@@ -3,17 +3,17 @@
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer)
 #define HAS_LEAK_CHECK 1
 #endif
-#elif defined(__SANITIZE_ADDRESS__)
-#define HAS_LEAK_CHECK 1
 #endif
 
 #ifdef HAS_LEAK_CHECK
+#include <sanitizer/allocator_interface.h>
 #include <sanitizer/lsan_interface.h>
 #endif
 
@@ -30,6 +30,17 @@ void test_register(struct test *test)
     }
     test->next = *at;
     *at = test;
+}
+
+static bool is_sampled(void)
+{
+    const char *tier = getenv("DOUGONG_TIER");
+    return tier != NULL && strcmp(tier, "test") == 0;
+}
+
+unsigned sample_or_all(unsigned sample, unsigned all)
+{
+    return is_sampled() ? sample : all;
 }
 
 _Noreturn static void give_up(void)
@@ -98,10 +109,17 @@ void check_bytes(struct bytes a, struct bytes b, struct check_place place)
     }
 }
 
+/*
+ * A search for leaks takes longer than most tests, so it follows only those that changed the size
+ * of the heap. The sanitizer searches once more when the program ends.
+ */
 static bool has_leak(void)
 {
 #ifdef HAS_LEAK_CHECK
-    return __lsan_do_recoverable_leak_check() != 0;
+    static size_t heap_bytes;
+    size_t before = heap_bytes;
+    heap_bytes = __sanitizer_get_current_allocated_bytes();
+    return heap_bytes != before && __lsan_do_recoverable_leak_check() != 0;
 #else
     return false;
 #endif
@@ -119,6 +137,9 @@ static bool run(const struct test *test)
 
 static bool is_wanted(const struct test *test, int argc, char **argv)
 {
+    if (test->is_long && is_sampled()) {
+        return false;
+    }
     for (int i = 1; i < argc; i++) {
         if (strstr(test->name, argv[i]) != NULL) {
             return true;

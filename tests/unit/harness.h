@@ -2,6 +2,10 @@
  * Unit tests: TEST(name) { ... CHECK_EQ(a, b); ... }, one program per file. Tests register
  * themselves and run in the order of the file. A failed check prints where and both values and ends
  * its test; the others still run. Under AddressSanitizer a test that leaks memory fails too.
+ *
+ * `make test` sets DOUGONG_TIER=test, which leaves out each LONG_TEST and takes the first number of
+ * each sample_or_all. The long tier runs the programs that use either in full, as a run by hand
+ * does.
  */
 #ifndef UNIT_HARNESS_H
 #define UNIT_HARNESS_H
@@ -15,6 +19,7 @@ struct test {
     const char *name;
     void (*run)(void);
     int line;
+    bool is_long;
     struct test *next; /* private */
 };
 
@@ -33,6 +38,7 @@ struct check_place {
 };
 
 void test_register(struct test *test);
+unsigned sample_or_all(unsigned sample, unsigned all);
 void check_true(bool holds, struct check_place place);
 void check_eq(struct check_value a, struct check_value b, struct check_place place);
 void check_text(const char *a, const char *b, struct check_place place);
@@ -81,11 +87,17 @@ static inline struct check_value check_value_unsigned(uintmax_t v)
 /* struct bytes. */
 #define CHECK_BYTES(a, b) check_bytes((a), (b), CHECK_PLACE(#a, #b))
 
-#define TEST(test_name)                                                                            \
+#define TEST(test_name) TEST_OF_TIER(test_name, false)
+#define LONG_TEST(test_name) TEST_OF_TIER(test_name, true)
+
+#define TEST_OF_TIER(test_name, is_long_test)                                                      \
     static void test_name(void);                                                                   \
     __attribute__((constructor)) static void test_name##_register(void)                            \
     {                                                                                              \
-        static struct test test = {.name = #test_name, .run = test_name, .line = __LINE__};        \
+        static struct test test = {.name = #test_name,                                             \
+                                   .run = test_name,                                               \
+                                   .line = __LINE__,                                               \
+                                   .is_long = (is_long_test)};                                     \
         test_register(&test);                                                                      \
     }                                                                                              \
     static void test_name(void)
