@@ -279,7 +279,13 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
         sim_env_crash(e, e->planned_crash);
         return;
     }
-    if (settle(e) && e->network->turned != NULL) {
+    if (!settle(e)) {
+        return;
+    }
+    if (e->node != NULL) {
+        node_check(e->node);
+    }
+    if (e->network->turned != NULL) {
         e->network->turned(e->network->owner, e);
     }
 }

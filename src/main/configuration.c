@@ -238,7 +238,7 @@ enum status configuration_check(const struct configuration *c,
     const struct options *o = &c->options;
     enum status s = check_directory(o->data, error);
     s = s == STATUS_OK ? check_addresses(o, error) : s;
-    s = s == STATUS_OK ? node_check(node, error) : s;
+    s = s == STATUS_OK ? node_verify(node, error) : s;
     if (s != STATUS_OK) {
         return s;
     }

@@ -142,6 +142,14 @@ static void turn_of_guest(void *owner)
     }
 }
 
+void node_check(const struct node *node)
+{
+    if (node->env->turn != turn) {
+        return; /* A guest has none of these parts. */
+    }
+    server_check(&node->server);
+}
+
 /* ---- starting -------------------------------------------------------------------------------- */
 
 static void write_hot_keys(void *owner,
@@ -548,7 +556,7 @@ enum status node_open_member(void *owner, struct error *error)
     return STATUS_OK;
 }
 
-enum status node_check(struct node *node, struct error *error)
+enum status node_verify(struct node *node, struct error *error)
 {
     ensure(node->cluster.state == NODE_STATE_CREATED);
     enum status s = node_tls_start(node, error);

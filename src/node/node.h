@@ -211,7 +211,7 @@ MUST_CHECK enum status node_start(struct node *node, struct error *error);
  * Checks the certificates, and the options against DIR's identity, as node_start would. It only
  * reads, so another process may run on DIR. Afterwards the node may only be destroyed.
  */
-MUST_CHECK enum status node_check(struct node *node, struct error *error);
+MUST_CHECK enum status node_verify(struct node *node, struct error *error);
 
 /*
  * Stops reading client input, answers the accepted commands, closes the connections, and syncs the
@@ -228,6 +228,8 @@ void node_reload(struct node *node);
 
 /* Returns the number of groups including the metadata group, or 0 until the cluster is formed. */
 uint32_t node_group_count(const struct node *node);
+/* Asserts the invariants of all parts. The simulator calls this after every turn. */
+void node_check(const struct node *node);
 /* Returns true if each row belongs to one replica. It is slow. */
 bool node_audit_rows(struct node *node);
 void node_group(const struct node *node, uint32_t group, struct node_group *out_group);

@@ -4,6 +4,7 @@ session_lib = static_library(
         'admission.c',
         'audit.c',
         'blocking.c',
+        'check.c',
         'clients.c',
         'cluster_mode.c',
         'dispatch.c',

@@ -11,7 +11,7 @@ struct session_exec;
 struct session_watch;
 
 struct session_multi {
-    struct multi_queue queue;
+    struct multi_queue queue; /* Invariant: it is empty outside MULTI, and once that is aborted. */
     struct watch_list watches;
     uint8_t database;         /* database of the next queued command */
     bool is_watch_failed;     /* a WATCH failed, so EXEC must not run unguarded */

@@ -71,7 +71,7 @@ struct server {
     uint64_t free_request_count;
     uint64_t session_count;
     uint64_t client_id_last;
-    uint64_t memory;       /* bytes used by all connections */
+    uint64_t memory;       /* Invariant: this is the sum of session.memory. */
     uint64_t memory_below; /* see server_set_memory_below */
     unsigned level;        /* see server_set_level */
     unsigned level_possible;
@@ -145,6 +145,8 @@ void server_set_memory_below(struct server *s, uint64_t bytes);
 
 /* Ends the waits that are over, and calls `resume` for each session that may go on in this turn. */
 void server_resume(struct server *s, void (*resume)(struct session *session));
+/* Asserts the invariants of the server and of all sessions, which hold between turns. */
+void server_check(const struct server *s);
 /* Returns the current settings, never NULL. They can change, so do not cache them. */
 const struct settings *server_settings(const struct server *s);
 

@@ -46,6 +46,7 @@ struct session_deadline {
     bool has_passed; /* implies is_set, and that the session is not in that wait */
 };
 
+/* Invariant: without requests, all fields but the ticket and is_overrun are zero. */
 struct session_pubsub {
     struct session_request *confirmation; /* the last request that has changed subscriptions */
     uint64_t held_bytes;                  /* the sum over all requests */
@@ -77,9 +78,10 @@ struct session {
     struct session_pubsub pubsub;
     struct session_redirect redirect;
     struct preparation *preparation;       /* NULL until a command has needed one */
-    struct session_block *block;           /* not NULL exactly during AWAIT_KEY */
+    struct session_block *block;           /* not NULL exactly during AWAIT_READ and AWAIT_KEY */
     struct password_check *password_check; /* NULL unless the next command needs scrypt */
-    struct list requests;                  /* struct session_request, in order of arrival */
+    /* Invariant: the first is not done, and the next three fields are sums over all of them. */
+    struct list requests; /* struct session_request, in order of arrival */
     uint64_t request_count;
     uint64_t reply_bytes; /* finished replies that wait for an earlier request */
     uint64_t note_bytes;  /* SLOWLOG notes of all requests */

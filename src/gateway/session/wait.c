@@ -56,6 +56,19 @@ bool session_is_blocked(const struct session *session)
     return causes[session->wait.cause].blocks;
 }
 
+void session_wait_check(const struct session *session)
+{
+    const struct session_wait *w = &session->wait;
+    ensure(w->request == NULL ||
+           (&w->request->link == session->requests.prev && !w->request->is_done));
+    ensure(session_is_queued(session) == (w->cause == AWAIT_TURN || w->cause == AWAIT_BACKLOG));
+    ensure((session->block != NULL) == (w->cause == AWAIT_KEY || w->cause == AWAIT_READ));
+    ensure(w->cause != AWAIT_NOTHING || (w->memory == 0 && w->args == NULL));
+    ensure(w->cause != AWAIT_WATCH || session->multi.watches_pending > 0);
+    ensure(w->cause != AWAIT_CLUSTER ||
+           (session->deadline.is_set && !session->deadline.has_passed));
+}
+
 void session_wait_begin(struct session *session, enum await cause, struct session_request *r)
 {
     struct session_wait *w = &session->wait;

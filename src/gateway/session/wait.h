@@ -45,6 +45,7 @@ struct session_wait {
     struct env_timer timer; /* It is never active after the wait that has started it. */
 };
 
+void session_wait_check(const struct session *session);
 /* These begin a wait, of a session that has none. */
 void session_wait_begin(struct session *session, enum await cause, struct session_request *r);
 /* This one is for causes that may block. It returns the size of the copy of the arguments. */
