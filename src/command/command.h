@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "command/client.h"
+#include "command/columns.h"
 #include "command/id.h"
 #include "command/internal_traits.h"
 #include "keyspace/view.h"
@@ -322,6 +323,15 @@ struct command {
      * to the reply is discarded. NULL means that COMMAND_FREES alone decides.
      */
     bool (*frees_with)(struct command_call *call);
+    enum command_preparation preparation;
+    enum command_secrets secrets;
+    enum command_audit audit;
+    enum command_role role;
+    bool sets_context;       /* If it failed, the commands behind it would mean something else. */
+    bool ignores_pause;      /* An operator needs it to log in or to end a pause (SERVER-8). */
+    bool serves_subscribers; /* A connection that only listens may send it. */
+    bool runs_on_any_node;   /* It is LOCAL, but needs no connection, so a script may call it. */
+    bool only_asks_nodes;    /* It is prepared from the nodes' memory, without any group. */
     const char *since;
     const char *complexity; /* NULL where Redis has none */
     const char *summary;
@@ -439,6 +449,10 @@ extern const struct command command_table_walk[];
  * subcommands, returns that subcommand.
  */
 const struct command *command_find(const struct bytes *args, size_t arg_count);
+/* Finds a name in one table, ignoring case, or returns NULL. */
+const struct command *command_find_in(const struct command *table, struct bytes name);
+/* Returns the role of a subcommand's container, and ROLE_NONE for other commands. */
+enum command_role command_container_role(const struct command *command);
 /* Returns the command with this number, or NULL if it is unknown (from a newer build). */
 const struct command *command_by_id(uint16_t id);
 

@@ -99,7 +99,7 @@ enum command_result getkeys_run(struct command_call *call)
     if (problem != NULL) {
         return command_fail(call, problem);
     }
-    bool with_flags = strcmp(call->command->name, "getkeysandflags") == 0;
+    bool with_flags = call->command->form == GETKEYS_WITH_FLAGS;
     struct bytes first;
     struct bytes rest;
     getkeys_access_of(c, args, arg_count, &first, &rest);

@@ -4,6 +4,8 @@
 
 #include "command/command.h"
 
+#define GETKEYS_WITH_FLAGS 1u /* a form of getkeys_run */
+
 /*
  * Splits `access` into the flags of the first key and of the rest. Returns false if one set of
  * flags covers all keys.

@@ -69,6 +69,7 @@ const struct command command_table_locks[] = {
     },
     {
         LOCKER_ROW("lock.break", on_lock_run, 2, COMMAND_WRITE),
+        .audit = AUDIT_ALWAYS,
         .form = LOCK_BREAK,
         ONE_NAME("RW update"),
         .complexity = "O(M log N) where M is the number of holders",

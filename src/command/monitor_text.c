@@ -42,7 +42,7 @@ void monitor_append_call(const struct command_call *call, const char *caller, st
             buf_printf(out, " \"... (%zu more arguments)\"", call->arg_count - i);
             break;
         }
-        bool is_secret = command_arg_is_secret(call->command, call->args, call->arg_count, i);
+        bool is_secret = command_arg_is_secret(call->command, call->args, i);
         struct bytes arg = is_secret ? bytes_of_text(COMMAND_SECRET_SHOWN) : call->args[i];
         monitor_append_quoted(" ", arg, LIMIT_MONITOR_ARGUMENT_BYTES, out);
     }

@@ -31,7 +31,9 @@ static enum command_result numpat_run(struct command_call *call);
     ROW(name, publish_run, 3, COMMAND_FAST | COMMAND_PUBLISHES | COMMAND_LINKED, since)
 #define QUESTION(name, run, arity, since) ROW(name, run, arity, 0, since), .container = "pubsub"
 /* A client of Redis Cluster finds the node for a shard channel as for a key. */
-#define SHARD_CHANNELS(last_) .keys = {.first = 1, .last = (last_), .step = 1, .access = "not_key"}
+#define SHARD_CHANNELS(last_)                                                                      \
+    .form = TOPIC_SHARD_CHANNEL,                                                                   \
+    .keys = {.first = 1, .last = (last_), .step = 1, .access = "not_key"}
 
 static const char *const help_lines[] = {
     "CHANNELS [<pattern>]",
@@ -67,12 +69,14 @@ static const struct command pubsub_subcommands[] = {
     },
     {
         QUESTION("shardchannels", channels_run, -2, "7.0.0"),
+        .form = TOPIC_SHARD_CHANNEL,
         .complexity = "O(N) where N is the number of active shard channels, and assuming "
                       "constant time pattern matching (relatively short shard channels).",
         .summary = "List active shard channels",
     },
     {
         QUESTION("shardnumsub", numsub_run, -2, "7.0.0"),
+        .form = TOPIC_SHARD_CHANNEL,
         .complexity = "O(N) for the SHARDNUMSUB subcommand, where N is the number of "
                       "requested shard channels",
         .summary = "Get the count of subscribers for shard channels",
@@ -96,6 +100,7 @@ const struct command command_table_pubsub[] = {
     },
     {
         SUBSCRIBE("psubscribe", "2.0.0"),
+        .form = TOPIC_PATTERN,
         .complexity = "O(N) where N is the number of patterns the client is already "
                       "subscribed to.",
         .summary = "Listen for messages published to channels matching the given patterns",
@@ -113,6 +118,7 @@ const struct command command_table_pubsub[] = {
     },
     {
         UNSUBSCRIBE("punsubscribe", "2.0.0"),
+        .form = TOPIC_PATTERN,
         .complexity = "O(N+M) where N is the number of patterns the client is already "
                       "subscribed and M is the number of total patterns subscribed in the "
                       "system (by any client).",
@@ -152,11 +158,7 @@ const struct command command_table_pubsub[] = {
 
 enum topic_kind command_topic_kind(const struct command *command)
 {
-    if (command->keys.first != 0 || strncmp(command->name, "shard", strlen("shard")) == 0) {
-        return TOPIC_SHARD_CHANNEL;
-    }
-    bool has_patterns = (command->flags & COMMAND_PUSHES) != 0 && command->name[0] == 'p';
-    return has_patterns ? TOPIC_PATTERN : TOPIC_CHANNEL;
+    return (command->flags & COMMAND_PUBSUB) != 0 ? (enum topic_kind)command->form : TOPIC_CHANNEL;
 }
 
 size_t command_channel_count(const struct command *command, size_t arg_count)
@@ -183,9 +185,7 @@ bool command_fits_subscriber(const struct command *c,
                              const struct client *client,
                              struct buf *reply)
 {
-    if (!client_only_listens(client) || (c->flags & COMMAND_PUSHES) != 0 ||
-        (c->container == NULL && (strcmp(c->name, "ping") == 0 || strcmp(c->name, "quit") == 0 ||
-                                  strcmp(c->name, "reset") == 0))) {
+    if (!client_only_listens(client) || (c->flags & COMMAND_PUSHES) != 0 || c->serves_subscribers) {
         return true;
     }
     resp_write_errorf(reply,

@@ -25,41 +25,24 @@ static bool is_behind(const struct bytes *args, size_t arg, const char *word, si
     return arg > distance && bytes_equal_nocase(args[arg - distance], word);
 }
 
-/* Only the gateway handles passwords. */
-bool command_may_have_secret(const struct command *command)
+bool command_arg_is_secret(const struct command *command, const struct bytes *args, size_t arg)
 {
-    return command->policy == COMMAND_LOCAL && command->section != SECTION_TRANSACTIONS;
-}
-
-bool command_arg_is_secret(const struct command *command,
-                           const struct bytes *args,
-                           size_t arg_count,
-                           size_t arg)
-{
-    (void)arg_count;
-    if (!command_may_have_secret(command)) {
+    switch (command->secrets) {
+    case SECRETS_NONE:
         return false;
-    }
-    if (strcmp(command->name, "catalog") == 0) {
-        return arg >= 4; /* These may be users, with the hashes of their passwords. */
-    }
-    if (command->container != NULL) {
-        bool is_config_set =
-            strcmp(command->container, "config") == 0 && strcmp(command->name, "set") == 0;
-        return is_config_set ? arg >= 3 && arg % 2 == 1 && is_secret_setting(args[arg - 1])
-                             : arg >= 2 && strcmp(command->name, "setuser") == 0;
-    }
-    if (strcmp(command->name, "auth") == 0) {
+    case SECRETS_LOGIN:
         return arg >= 1;
-    }
-    /* AUTH counts at any position, even in a HELLO that fails on an earlier argument. */
-    if (strcmp(command->name, "hello") == 0) {
+    case SECRETS_LOGIN_OPTION: /* AUTH counts even in a HELLO that fails on an earlier argument. */
         return is_behind(args, arg, "auth", 1) || is_behind(args, arg, "auth", 2);
-    }
-    /* MIGRATE is refused, but clients may still send passwords with it. */
-    if (strcmp(command->name, "migrate") == 0) {
+    case SECRETS_REMOTE_LOGIN:
         return is_behind(args, arg, "auth", 1) || is_behind(args, arg, "auth2", 1) ||
                is_behind(args, arg, "auth2", 2);
+    case SECRETS_SETTINGS:
+        return arg >= 3 && arg % 2 == 1 && is_secret_setting(args[arg - 1]);
+    case SECRETS_RULES:
+        return arg >= 2;
+    case SECRETS_RECORDS:
+        return arg >= 4;
     }
-    return false;
+    return true;
 }

@@ -6,12 +6,6 @@
 
 #define COMMAND_SECRET_SHOWN "(redacted)"
 
-bool command_arg_is_secret(const struct command *command,
-                           const struct bytes *args,
-                           size_t arg_count,
-                           size_t arg);
-
-/* Returns false if no argument of this command is ever secret. */
-bool command_may_have_secret(const struct command *command);
+bool command_arg_is_secret(const struct command *command, const struct bytes *args, size_t arg);
 
 #endif

@@ -78,7 +78,7 @@ static const struct command *const families[] = {
 
 /* ---- look-up --------------------------------------------------------------------------------- */
 
-static const struct command *find_in(const struct command *table, struct bytes name)
+const struct command *command_find_in(const struct command *table, struct bytes name)
 {
     for (const struct command *c = table; c != NULL && c->name != NULL; c++) {
         if (bytes_equal_nocase(name, c->name)) {
@@ -149,10 +149,16 @@ const struct command *command_find(const struct bytes *args, size_t arg_count)
     ensure(arg_count > 0);
     const struct command *c = find_top(args[0]);
     if (c != NULL && c->subcommands != NULL && arg_count > 1) {
-        const struct command *sub = find_in(c->subcommands, args[1]);
+        const struct command *sub = command_find_in(c->subcommands, args[1]);
         return sub != NULL ? sub : c;
     }
     return c;
+}
+
+enum command_role command_container_role(const struct command *command)
+{
+    const char *name = command->container;
+    return name != NULL ? find_top(bytes_of_text(name))->role : ROLE_NONE;
 }
 
 const struct command *command_by_name(struct bytes name)
@@ -160,7 +166,7 @@ const struct command *command_by_name(struct bytes name)
     struct bytes first;
     struct bytes rest = name;
     const struct command *c = rights_split(&rest, '|', &first) ? find_top(first) : NULL;
-    return c != NULL && first.size < name.size ? find_in(c->subcommands, rest) : c;
+    return c != NULL && first.size < name.size ? command_find_in(c->subcommands, rest) : c;
 }
 
 /* This table finds commands by number. Each thread fills an identical copy on first use. */
@@ -704,6 +710,7 @@ static void check_row(const struct command *c)
     /* COMMAND DOCS shows these of every command that is not refused. */
     ensure(c->hint != NULL || (c->summary != NULL && c->section != 0 && c->since != NULL));
     ensure(((c->flags & COMMAND_REFUSED) != 0) == (c->hint != NULL));
+    ensure(((c->flags & COMMAND_PREPARED) != 0) == (c->preparation != PREPARE_NOTHING));
     ensure(c->type < OBJECT_TYPE_END && (c->also_in & c->not_in) == 0);
     check_policy(c);
     if (c->keys.first != 0) {

@@ -16,6 +16,7 @@ static enum command_result unwatch_run(struct command_call *call);
 const struct command command_table_transactions[] = {
     {
         .name = "multi",
+        .sets_context = true,
         .handler = multi_run,
         .arity = -1,
         .arity_max = 2, /* MULTI STRICT */
@@ -27,6 +28,7 @@ const struct command command_table_transactions[] = {
     },
     {
         .name = "exec",
+        .role = ROLE_COMMITS,
         .handler = exec_run,
         .arity = 1,
         .flags = TRANSACTION_FLAGS | COMMAND_SKIP_SLOWLOG | COMMAND_NOT_QUEUED | COMMAND_TIMED,
@@ -37,6 +39,7 @@ const struct command command_table_transactions[] = {
     },
     {
         .name = "discard",
+        .sets_context = true,
         .handler = discard_run,
         .arity = 1,
         .flags = TRANSACTION_FAST_FLAGS | COMMAND_NOT_QUEUED,
@@ -47,6 +50,7 @@ const struct command command_table_transactions[] = {
     },
     {
         .name = "watch",
+        .role = ROLE_WATCHES,
         .handler = watch_run,
         .arity = -2,
         .flags = TRANSACTION_FAST_FLAGS | COMMAND_NOT_QUEUED,
@@ -58,6 +62,7 @@ const struct command command_table_transactions[] = {
     },
     {
         .name = "unwatch",
+        .sets_context = true,
         .handler = unwatch_run,
         .arity = 1,
         .flags = TRANSACTION_FAST_FLAGS,

@@ -60,6 +60,7 @@ static const struct command acl_subcommands[] = {
     },
     {
         ROW("deluser", command_reply_prepared, -3, "6.0.0"),
+        .preparation = PREPARE_REMOVE_USERS,
         FOR_ADMINS(COMMAND_PREPARED),
         .level = LEVEL_USERS,
         .complexity = "O(1) amortized time considering the typical user.",
@@ -67,6 +68,7 @@ static const struct command acl_subcommands[] = {
     },
     {
         ROW("dryrun", dryrun_run, -4, "7.0.0"),
+        .audit = AUDIT_NEVER,
         FOR_ADMINS(0),
         .complexity = "O(1).",
         .summary =
@@ -80,6 +82,7 @@ static const struct command acl_subcommands[] = {
     },
     {
         ROW("getuser", getuser_run, 3, "6.0.0"),
+        .audit = AUDIT_NEVER,
         FOR_ADMINS(0),
         .complexity = "O(N). Where N is the number of password, command and pattern rules that the "
                       "user has.",
@@ -94,6 +97,7 @@ static const struct command acl_subcommands[] = {
     },
     {
         ROW("list", list_run, 2, "6.0.0"),
+        .audit = AUDIT_NEVER,
         FOR_ADMINS(0),
         .complexity = PER_USER,
         .summary = "List the current ACL rules in ACL config file format",
@@ -106,6 +110,7 @@ static const struct command acl_subcommands[] = {
     },
     {
         ROW("log", log_run, -2, "6.0.0"),
+        .audit = AUDIT_RESET,
         FOR_ADMINS(0),
         .complexity = "O(N) with N being the number of entries shown.",
         .summary = "List latest events denied because of ACLs in place",
@@ -118,6 +123,8 @@ static const struct command acl_subcommands[] = {
     },
     {
         ROW("setuser", command_reply_prepared, -3, "6.0.0"),
+        .preparation = PREPARE_SET_USER,
+        .secrets = SECRETS_RULES,
         FOR_ADMINS(COMMAND_PREPARED),
         .level = LEVEL_USERS,
         .complexity = "O(N). Where N is the number of rules provided.",
@@ -125,6 +132,7 @@ static const struct command acl_subcommands[] = {
     },
     {
         ROW("users", users_run, 2, "6.0.0"),
+        .audit = AUDIT_NEVER,
         FOR_ADMINS(0),
         .complexity = PER_USER,
         .summary = "List the username of all the configured ACL rules",
@@ -141,6 +149,7 @@ static const struct command acl_subcommands[] = {
 const struct command command_table_acl[] = {
     {
         .name = "acl",
+        .role = ROLE_OF_USERS,
         CONTAINER_COMMAND(acl_subcommands),
         .section = SECTION_SERVER,
         .since = "6.0.0",
@@ -151,6 +160,8 @@ const struct command command_table_acl[] = {
 
 const struct command command_set_password = {
     .name = "set",
+    .preparation = PREPARE_SET_PASSWORD,
+    .secrets = SECRETS_SETTINGS,
     .container = "config",
     .handler = command_reply_prepared,
     .level = LEVEL_USERS,
@@ -164,8 +175,7 @@ bool command_sets_password(const struct command *command,
                            size_t arg_count,
                            const struct acl *acl)
 {
-    return (command->flags & COMMAND_ADMIN) != 0 && arg_count == 4 &&
-           bytes_equal_nocase(args[0], "config") && bytes_equal_nocase(args[1], "set") &&
+    return command->role == ROLE_CONFIGURES && arg_count == 4 &&
            bytes_equal_nocase(args[2], "requirepass") &&
            !bytes_equal_text(args[3], acl_shown_password(acl));
 }

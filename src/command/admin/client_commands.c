@@ -156,6 +156,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "list",
+        .audit = AUDIT_NEVER,
         CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_list_run,
         .arity = -2,
@@ -193,6 +194,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "reply",
+        .role = ROLE_SILENCES,
         CLIENT_COMMAND(0),
         .handler = client_reply_run,
         .arity = 3,
@@ -240,6 +242,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "unpause",
+        .ignores_pause = true,
         CLIENT_COMMAND(COMMAND_ADMIN),
         .handler = client_unpause_run,
         .arity = 2,
@@ -249,6 +252,7 @@ static const struct command client_subcommands[] = {
     },
     {
         .name = "setinfo",
+        .ignores_pause = true,
         CLIENT_COMMAND(0),
         .handler = client_setinfo_run,
         .arity = 4,
@@ -263,6 +267,7 @@ static const struct command client_subcommands[] = {
 const struct command command_table_client[] = {
     {
         .name = "client",
+        .role = ROLE_OF_CLIENTS,
         CONTAINER_COMMAND(client_subcommands),
         .section = SECTION_CONNECTION,
         .since = "2.4.0",

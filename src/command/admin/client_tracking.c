@@ -2,6 +2,7 @@
 
 #include "command/admin/clients.h"
 #include "command/argument.h"
+#include "command/pubsub.h"
 #include "protocol/resp_writer.h"
 
 #define SWITCH_HINT                                                                                \
@@ -20,14 +21,13 @@ bool command_listens(const struct command *command, const struct bytes *args, si
     if (command->handler == client_tracking_run) {
         return bytes_equal_nocase(args[2], "on");
     }
-    bool is_pattern = (command->flags & COMMAND_PUSHES) != 0 && command->name[0] == 'p';
-    if ((command->flags & COMMAND_LINKED) == 0 ||
-        !(is_pattern || strcmp(command->name, "subscribe") == 0)) {
+    unsigned subscribes = COMMAND_LINKED | COMMAND_PUSHES;
+    if ((command->flags & subscribes) != subscribes ||
+        command_topic_kind(command) == TOPIC_SHARD_CHANNEL) {
         return false;
     }
     for (size_t i = 1; i < arg_count; i++) {
-        if (topic_is_of_keys(
-                (struct topic_name){is_pattern ? TOPIC_PATTERN : TOPIC_CHANNEL, args[i]})) {
+        if (topic_is_of_keys((struct topic_name){command_topic_kind(command), args[i]})) {
             return true;
         }
     }

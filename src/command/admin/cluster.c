@@ -38,25 +38,26 @@ static enum command_result map_swap_run(struct command_call *call);
 #define DOUGONG_CHECKUP(name_, handler_, summary_)                                                 \
     {                                                                                              \
         .name = (name_), .container = "dougong", .handler = (handler_), .arity = 2,                \
+        .preparation = PREPARE_HEALTH, .only_asks_nodes = true,                                    \
         .flags = COMMAND_PREPARED | COMMAND_STALE_OK | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,       \
         .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
     }
 
 /* The catalog carries these out, because they wait for the metadata group. */
-#define DOUGONG_ORDER(name_, level_, words, summary_)                                              \
+#define DOUGONG_ORDER(name_, job, level_, words, summary_)                                         \
     {                                                                                              \
         .name = (name_), .container = "dougong", .handler = command_reply_prepared,                \
-        .level = (level_), .arity = -(words), .arity_max = (words) + 1,                            \
+        .preparation = (job), .level = (level_), .arity = -(words), .arity_max = (words) + 1,      \
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,          \
         .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
     }
 
-#define DOUGONG_BACKUP(name_, arity_, summary_)                                                    \
+#define DOUGONG_BACKUP(name_, job, audit_, arity_, summary_)                                       \
     {                                                                                              \
         .name = (name_), .container = "dougong", .handler = command_reply_prepared,                \
-        .level = LEVEL_BACKUP, .arity = (arity_),                                                  \
+        .preparation = (job), .audit = (audit_), .level = LEVEL_BACKUP, .arity = (arity_),         \
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |         \
                  COMMAND_SKIP_SLOWLOG,                                                             \
         .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
@@ -189,6 +190,9 @@ static const struct command dougong_subcommands[] = {
     },
     {
         .name = "slowlog",
+        .audit = AUDIT_NEVER,
+        .preparation = PREPARE_SLOWLOG,
+        .only_asks_nodes = true,
         .container = "dougong",
         .handler = slowlog_run,
         .arity = 2,
@@ -215,6 +219,9 @@ static const struct command dougong_subcommands[] = {
     },
     {
         .name = "catalog",
+        .preparation = PREPARE_RECORDS,
+        .secrets = SECRETS_RECORDS,
+        .audit = AUDIT_RECORDS,
         .container = "dougong",
         .handler = command_reply_prepared,
         .level = LEVEL_BACKUP,
@@ -227,13 +234,26 @@ static const struct command dougong_subcommands[] = {
         .complexity = "O(N) where N is the size of the users, libraries or scripts",
         .summary = "Gives or takes the users, libraries and scripts of a backup",
     },
-    DOUGONG_ORDER("drain", LEVEL_MAP, 3, "Moves a node's replicas and leaderships to other nodes"),
+    DOUGONG_ORDER("drain",
+                  PREPARE_DRAIN,
+                  LEVEL_MAP,
+                  3,
+                  "Moves a node's replicas and leaderships to other nodes"),
     DOUGONG_ORDER("remove",
+                  PREPARE_REMOVE,
                   LEVEL_MAP,
                   3,
                   "Drains a node, and then takes it out of the cluster for good"),
-    DOUGONG_ORDER("split", LEVEL_SPLITS, 2, "Plans to give half of a group to a new one"),
-    DOUGONG_BACKUP("backup", 4, "Announces a backup to all nodes, ends it, or notes its success"),
+    DOUGONG_ORDER("split",
+                  PREPARE_SPLIT,
+                  LEVEL_SPLITS,
+                  2,
+                  "Plans to give half of a group to a new one"),
+    DOUGONG_BACKUP("backup",
+                   PREPARE_BACKUP,
+                   AUDIT_ALWAYS,
+                   4,
+                   "Announces a backup to all nodes, ends it, or notes its success"),
     {
         /* It is logged like a write, but changes no key, and must work on full disks. */
         .name = "cut",
@@ -253,10 +273,15 @@ static const struct command dougong_subcommands[] = {
         .summary = "Freezes all groups at one moment, for a backup",
         .not_in = CATEGORY_WRITE,
     },
-    DOUGONG_BACKUP("pull", 3, "Returns records of a frozen group"),
-    DOUGONG_BACKUP("load", -3, "Closes an empty cluster to other clients, or opens it again"),
+    DOUGONG_BACKUP("pull", PREPARE_PULL, AUDIT_NEVER, 3, "Returns records of a frozen group"),
+    DOUGONG_BACKUP("load",
+                   PREPARE_LOAD,
+                   AUDIT_ALWAYS,
+                   -3,
+                   "Closes an empty cluster to other clients, or opens it again"),
     {
         .name = "fill",
+        .audit = AUDIT_NEVER,
         .container = "dougong",
         .handler = shards_own_run,
         .id = COMMAND_ID_FILL,
@@ -273,6 +298,7 @@ static const struct command dougong_subcommands[] = {
     },
     {
         .name = "znodes",
+        .audit = AUDIT_IMPORT,
         .container = "dougong",
         .handler = shards_own_run,
         .id = COMMAND_ID_ZNODES,
@@ -302,6 +328,7 @@ static const struct command dougong_subcommands[] = {
 const struct command command_table_cluster[] = {
     {
         .name = "dougong",
+        .role = ROLE_OF_OPERATORS,
         CONTAINER_COMMAND(dougong_subcommands),
         .section = SECTION_CLUSTER,
         .since = "7.0.0",

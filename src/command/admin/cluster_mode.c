@@ -355,11 +355,11 @@ static const struct command other_subcommand = {
 const struct command *cluster_mode_command(const struct command *refused)
 {
     ensure((refused->flags & COMMAND_REFUSED) != 0);
-    bool is_sub = refused->container != NULL && strcmp(refused->container, "cluster") == 0;
-    for (const struct command *c = is_sub ? subcommands : commands; c->name != NULL; c++) {
-        if (strcmp(c->name, refused->name) == 0) {
-            return c;
-        }
+    bool is_sub = command_container_role(refused) == ROLE_OF_SLOTS;
+    const struct command *own =
+        command_find_in(is_sub ? subcommands : commands, bytes_of_text(refused->name));
+    if (own != NULL) {
+        return own;
     }
     return is_sub ? &other_subcommand : refused;
 }

@@ -44,6 +44,7 @@ static const char *const help_lines[] = {
 static const struct command config_subcommands[] = {
     {
         ROW("get", get_run, -3, "2.0.0"),
+        .audit = AUDIT_NEVER,
         .complexity = PER_PARAMETER,
         .summary = "Get the values of configuration parameters",
     },
@@ -66,6 +67,8 @@ static const struct command config_subcommands[] = {
     },
     {
         ROW("set", set_run, -4, "2.0.0"),
+        .role = ROLE_CONFIGURES,
+        .secrets = SECRETS_SETTINGS,
         .complexity = PER_PARAMETER,
         .summary = "Set configuration parameters to the given values",
         .tips = "request_policy:all_nodes response_policy:all_succeeded",
@@ -87,6 +90,8 @@ const struct command command_table_config[] = {
 /* Only the error about its level shows the name. */
 const struct command command_set_limit = {
     ROW("config set maxmemory", set_run, -4, "2.0.0"),
+    .role = ROLE_CONFIGURES,
+    .preparation = PREPARE_SET_LIMIT,
     .level = LEVEL_EVICTION,
 };
 
@@ -285,11 +290,12 @@ static bool has_pairs(size_t arg_count)
     return arg_count >= 4 && arg_count % 2 == 0 && (arg_count - 2) / 2 <= PAIRS_MAX;
 }
 
-struct evict_change config_limit_change(const struct bytes *args, size_t arg_count)
+struct evict_change config_limit_change(const struct command *command,
+                                        const struct bytes *args,
+                                        size_t arg_count)
 {
     struct evict_change change = {0};
-    bool is_set = has_pairs(arg_count) && bytes_equal_nocase(args[0], "config") &&
-                  bytes_equal_nocase(args[1], "set");
+    bool is_set = command->role == ROLE_CONFIGURES && has_pairs(arg_count);
     for (size_t i = 2; is_set && i < arg_count; i += 2) {
         char problem[SETTING_PROBLEM_BYTES];
         const struct setting *s = setting_find(args[i]);

@@ -9,7 +9,9 @@
 extern const struct command command_set_limit;
 
 /* Returns what a command would change of the cluster's limit, if it is a CONFIG SET. */
-struct evict_change config_limit_change(const struct bytes *args, size_t arg_count);
+struct evict_change config_limit_change(const struct command *command,
+                                        const struct bytes *args,
+                                        size_t arg_count);
 /* Returns true if the handler will accept all pairs of such a CONFIG SET outside MULTI. */
 bool config_accepts(const struct command_server *server,
                     const struct bytes *args,

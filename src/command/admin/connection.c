@@ -17,6 +17,8 @@ static enum command_result quit_run(struct command_call *call);
 const struct command command_table_connection[] = {
     {
         .name = "ping",
+        .serves_subscribers = true,
+        .runs_on_any_node = true,
         .handler = ping_run,
         .arity = -1,
         .flags = COMMAND_FAST,
@@ -28,6 +30,7 @@ const struct command command_table_connection[] = {
     },
     {
         .name = "echo",
+        .runs_on_any_node = true,
         .handler = echo_run,
         .arity = 2,
         .flags = COMMAND_STALE_OK | COMMAND_FAST,
@@ -38,6 +41,8 @@ const struct command command_table_connection[] = {
     },
     {
         .name = "hello",
+        .ignores_pause = true,
+        .secrets = SECRETS_LOGIN_OPTION,
         .handler = hello_run,
         .arity = -1,
         .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_FAST | COMMAND_NO_AUTH |
@@ -49,6 +54,8 @@ const struct command command_table_connection[] = {
     },
     {
         .name = "auth",
+        .ignores_pause = true,
+        .secrets = SECRETS_LOGIN,
         .handler = auth_run,
         .arity = -2,
         .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_FAST | COMMAND_NO_AUTH |
@@ -60,6 +67,9 @@ const struct command command_table_connection[] = {
     },
     {
         .name = "select",
+        .role = ROLE_SELECTS,
+        .sets_context = true,
+        .runs_on_any_node = true,
         .handler = select_run,
         .arity = 2,
         .flags = COMMAND_STALE_OK | COMMAND_FAST,
@@ -70,6 +80,8 @@ const struct command command_table_connection[] = {
     },
     {
         .name = "reset",
+        .sets_context = true,
+        .serves_subscribers = true,
         .handler = reset_run,
         .arity = 1,
         .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_FAST | COMMAND_NO_AUTH |
@@ -81,6 +93,8 @@ const struct command command_table_connection[] = {
     },
     {
         .name = "quit",
+        .sets_context = true,
+        .serves_subscribers = true,
         .handler = quit_run,
         .arity = -1,
         .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_FAST | COMMAND_NO_AUTH |

@@ -22,6 +22,9 @@ static enum command_result hotkeys_run(struct command_call *call);
 const struct command command_table_hot_keys[] = {
     {
         .name = "hotkeys",
+        .audit = AUDIT_NEVER,
+        .preparation = PREPARE_HOT_KEYS,
+        .only_asks_nodes = true,
         .handler = hotkeys_run,
         .arity = -1,
         .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_PREPARED,

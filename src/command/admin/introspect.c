@@ -17,12 +17,13 @@ static enum command_result info_run(struct command_call *call);
 static enum command_result docs_run(struct command_call *call);
 static enum command_result list_run(struct command_call *call);
 
-#define ROW(name_, run, arity_, since_, complexity_, summary_, tips_)                              \
+/* The tips may be followed by further columns. */
+#define ROW(name_, run, arity_, since_, complexity_, summary_, ...)                                \
     {                                                                                              \
         .name = (name_), .container = "command", .handler = (run), .arity = (arity_),              \
         .flags = COMMAND_STALE_OK, .section = SECTION_SERVER, .since = (since_),                   \
         .complexity = (complexity_), .summary = (summary_), .also_in = CATEGORY_CONNECTION,        \
-        .tips = (tips_),                                                                           \
+        .tips = __VA_ARGS__,                                                                       \
     }
 
 #define TIP_ORDER "nondeterministic_output_order"
@@ -74,7 +75,8 @@ static const struct command command_subcommands[] = {
         "7.0.0",
         PER_ARGUMENT,
         "Extract keys and access flags given a full Redis command",
-        NULL),
+        NULL,
+        .form = GETKEYS_WITH_FLAGS),
     {
         HELP_COMMAND(help_lines),
         .container = "command",
@@ -89,7 +91,8 @@ static const struct command command_subcommands[] = {
         "2.8.13",
         PER_NAME,
         "Get array of specific Redis command details, or all when no argument is given.",
-        TIP_ORDER),
+        TIP_ORDER,
+        .runs_on_any_node = true),
     ROW("list",
         list_run,
         -2,

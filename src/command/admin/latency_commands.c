@@ -44,6 +44,7 @@ static const char *const slowlog_help[] = {
 static const struct command slowlog_subcommands[] = {
     {
         .name = "get",
+        .audit = AUDIT_NEVER,
         SLOWLOG_COMMAND,
         .handler = slowlog_get_run,
         .arity = -2,
@@ -61,6 +62,7 @@ static const struct command slowlog_subcommands[] = {
     },
     {
         .name = "len",
+        .audit = AUDIT_NEVER,
         SLOWLOG_COMMAND,
         .handler = slowlog_len_run,
         .arity = 2,
@@ -104,6 +106,7 @@ static const char *const latency_help[] = {
 static const struct command latency_subcommands[] = {
     {
         .name = "doctor",
+        .audit = AUDIT_NEVER,
         LATENCY_COMMAND,
         .handler = latency_doctor_run,
         .arity = 2,
@@ -114,6 +117,7 @@ static const struct command latency_subcommands[] = {
     },
     {
         .name = "graph",
+        .audit = AUDIT_NEVER,
         LATENCY_COMMAND,
         .handler = latency_graph_run,
         .arity = 3,
@@ -131,6 +135,7 @@ static const struct command latency_subcommands[] = {
     },
     {
         .name = "histogram",
+        .audit = AUDIT_NEVER,
         LATENCY_COMMAND,
         .handler = latency_histogram_run,
         .arity = -2,
@@ -143,6 +148,7 @@ static const struct command latency_subcommands[] = {
     },
     {
         .name = "history",
+        .audit = AUDIT_NEVER,
         LATENCY_COMMAND,
         .handler = latency_history_run,
         .arity = 3,
@@ -153,6 +159,7 @@ static const struct command latency_subcommands[] = {
     },
     {
         .name = "latest",
+        .audit = AUDIT_NEVER,
         LATENCY_COMMAND,
         .handler = latency_latest_run,
         .arity = 2,

@@ -8,16 +8,13 @@ bool command_credentials(const struct command *command,
                          size_t arg_count,
                          struct credentials *out)
 {
-    if ((command->flags & COMMAND_NO_AUTH) == 0) {
-        return false;
-    }
-    if (strcmp(command->name, "auth") == 0) {
+    if (command->secrets == SECRETS_LOGIN) {
         out->user = arg_count > 2 ? args[1] : bytes_of_text(USER_DEFAULT);
         out->password = args[arg_count - 1];
         return true;
     }
     /* The only other option of HELLO, SETNAME, has one operand. */
-    for (size_t i = 2; strcmp(command->name, "hello") == 0 && i + 2 < arg_count; i += 2) {
+    for (size_t i = 2; command->secrets == SECRETS_LOGIN_OPTION && i + 2 < arg_count; i += 2) {
         if (bytes_equal_nocase(args[i], "auth")) {
             *out = (struct credentials){args[i + 1], args[i + 2]};
             return true;

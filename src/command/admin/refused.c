@@ -57,6 +57,7 @@ static const struct command module_subcommands[] = {
     },
     {
         .name = "list",
+        .audit = AUDIT_NEVER,
         .container = "module",
         .handler = module_list_run,
         .arity = 2,
@@ -121,9 +122,15 @@ const struct command command_table_refused[] = {
     NO_MULTI_ROW("psync", -3, HINT_STREAM),
     REFUSED("replconf", -1, HINT_STREAM),
     REFUSED("swapdb", 3, "ERR databases cannot be swapped: their keys are spread over all groups"),
-    REFUSED("migrate",
-            -6,
-            "ERR keys are not moved between servers by this one; copy them with DUMP and RESTORE"),
+    {
+        .name = "migrate",
+        .handler = command_refuse,
+        .arity = -6,
+        .flags = COMMAND_REFUSED | COMMAND_STALE_OK,
+        .secrets = SECRETS_REMOTE_LOGIN, /* Clients send them although it is refused. */
+        .hint =
+            "ERR keys are not moved between servers by this one; copy them with DUMP and RESTORE",
+    },
     REFUSED("restore-asking",
             -4,
             "ERR no slot is ever migrated to this server by clients; use RESTORE"),
@@ -145,6 +152,7 @@ const struct command command_table_refused[] = {
     },
     {
         .name = "cluster",
+        .role = ROLE_OF_SLOTS,
         .arity = -2,
         .flags = COMMAND_REFUSED,
         .hint = HINT_CLUSTER,

@@ -77,6 +77,7 @@ static const struct command subcommands[] = {
 const struct command command_table_sentinel[] = {
     {
         .name = "sentinel",
+        .role = ROLE_OF_SENTINELS,
         CONTAINER_COMMAND(subcommands),
         .section = SECTION_CONNECTION,
         .since = "2.8.4",

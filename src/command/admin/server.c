@@ -28,6 +28,7 @@ static enum command_result waitaof_run(struct command_call *call);
 const struct command command_table_server[] = {
     {
         .name = "info",
+        .runs_on_any_node = true,
         .handler = info_run,
         .arity = -1,
         .flags = COMMAND_STALE_OK,
@@ -84,6 +85,7 @@ const struct command command_table_server[] = {
     },
     {
         .name = "time",
+        .runs_on_any_node = true,
         .handler = time_run,
         .arity = 1,
         .flags = COMMAND_STALE_OK | COMMAND_FAST | COMMAND_TIMED,
@@ -95,6 +97,7 @@ const struct command command_table_server[] = {
     },
     {
         .name = "wait",
+        .runs_on_any_node = true,
         .handler = wait_run,
         .arity = 3,
         .section = SECTION_GENERIC,
@@ -108,6 +111,7 @@ const struct command command_table_server[] = {
     },
     {
         .name = "waitaof",
+        .runs_on_any_node = true,
         .handler = waitaof_run,
         .arity = 4,
         .section = SECTION_GENERIC,

@@ -116,9 +116,9 @@ const struct bytes *slowlog_note(const struct command *command,
     struct bytes redacted[ARGS_SHOWN];
     size_t shown = shown_count(arg_count);
     bool is_whole = shown == arg_count;
-    if (command_may_have_secret(command)) {
+    if (command->secrets != SECRETS_NONE) {
         for (size_t i = 0; i < shown; i++) {
-            bool is_secret = command_arg_is_secret(command, args, arg_count, i);
+            bool is_secret = command_arg_is_secret(command, args, i);
             redacted[i] = is_secret ? bytes_of_text(COMMAND_SECRET_SHOWN) : args[i];
             is_whole = is_whole && !is_secret;
         }

@@ -22,11 +22,11 @@ static enum command_result eval_run(struct command_call *call);
 
 #define WRITE_NOTE "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE"
 #define READ_NOTE "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS"
-#define SCRIPT_COMMAND(flag, key_access, key_note)                                                 \
+#define SCRIPT_COMMAND(job, flag, key_access, key_note)                                            \
     .handler = eval_run, .semantics = 1, .level = LEVEL_SCRIPTS, .arity = -3,                      \
     .flags = (flag) | COMMAND_SCRIPT | COMMAND_PREPARED | COMMAND_NO_SCRIPT | COMMAND_STALE_OK |   \
              COMMAND_SKIP_MONITOR,                                                                 \
-    .policy = COMMAND_ONE_SHARD, .section = SECTION_SCRIPTING,                                     \
+    .preparation = (job), .policy = COMMAND_ONE_SHARD, .section = SECTION_SCRIPTING,               \
     .keys = {.first = KEYS_AT,                                                                     \
              .last = -1,                                                                           \
              .step = 1,                                                                            \
@@ -38,7 +38,7 @@ const struct command command_table_eval[] = {
     {
         .name = "eval",
         .id = COMMAND_ID_EVAL,
-        SCRIPT_COMMAND(COMMAND_WRITE, "RW access update", WRITE_NOTE),
+        SCRIPT_COMMAND(PREPARE_EVAL, COMMAND_WRITE, "RW access update", WRITE_NOTE),
         .since = "2.6.0",
         .complexity = "Depends on the script that is executed.",
         .summary = "Execute a Lua script server side",
@@ -46,7 +46,7 @@ const struct command command_table_eval[] = {
     {
         .name = "eval_ro",
         .id = COMMAND_ID_EVAL_RO,
-        SCRIPT_COMMAND(COMMAND_READ, "RO access", READ_NOTE),
+        SCRIPT_COMMAND(PREPARE_EVAL, COMMAND_READ, "RO access", READ_NOTE),
         .since = "7.0.0",
         .complexity = "Depends on the script that is executed.",
         .summary = "Execute a read-only Lua script server side",
@@ -54,7 +54,7 @@ const struct command command_table_eval[] = {
     {
         .name = "evalsha",
         .id = COMMAND_ID_EVALSHA,
-        SCRIPT_COMMAND(COMMAND_WRITE, "RW access update", NULL),
+        SCRIPT_COMMAND(PREPARE_EVALSHA, COMMAND_WRITE, "RW access update", NULL),
         .since = "2.6.0",
         .complexity = "Depends on the script that is executed.",
         .summary = "Execute a Lua script server side",
@@ -62,7 +62,7 @@ const struct command command_table_eval[] = {
     {
         .name = "evalsha_ro",
         .id = COMMAND_ID_EVALSHA_RO,
-        SCRIPT_COMMAND(COMMAND_READ, "RO access", NULL),
+        SCRIPT_COMMAND(PREPARE_EVALSHA, COMMAND_READ, "RO access", NULL),
         .since = "7.0.0",
         .complexity = "Depends on the script that is executed.",
         .summary = "Execute a read-only Lua script server side",
@@ -70,7 +70,7 @@ const struct command command_table_eval[] = {
     {
         .name = "fcall",
         .id = COMMAND_ID_FCALL,
-        SCRIPT_COMMAND(COMMAND_WRITE, "RW access update", WRITE_NOTE),
+        SCRIPT_COMMAND(PREPARE_FCALL, COMMAND_WRITE, "RW access update", WRITE_NOTE),
         .since = "7.0.0",
         .complexity = "Depends on the function that is executed.",
         .summary = "Invoke a function",
@@ -78,7 +78,7 @@ const struct command command_table_eval[] = {
     {
         .name = "fcall_ro",
         .id = COMMAND_ID_FCALL_RO,
-        SCRIPT_COMMAND(COMMAND_READ, "RO access", READ_NOTE),
+        SCRIPT_COMMAND(PREPARE_FCALL, COMMAND_READ, "RO access", READ_NOTE),
         .since = "7.0.0",
         .complexity = "Depends on the function that is executed.",
         .summary = "Invoke a read-only function",
@@ -106,18 +106,6 @@ struct evaluation {
 
 /* ---- the commands of a script ---------------------------------------------------------------- */
 
-static bool runs_on_any_node(const struct command *command)
-{
-    static const char *const names[] =
-        {"ping", "echo", "select", "time", "info", "wait", "waitaof"};
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
-        if (strcmp(command->name, names[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns why the script may not call the command, which may be NULL; or NULL if it may. */
 static const char *problem_of(const struct evaluation *e,
                               const struct command *command,
@@ -139,7 +127,7 @@ static const char *problem_of(const struct evaluation *e,
         return NULL;
     }
     if (command->policy == COMMAND_LOCAL) {
-        return runs_on_any_node(command)
+        return command->runs_on_any_node
                    ? NULL
                    : "ERR This Redis command is not allowed from script, which "
                      "may run on any node; call it outside the script";

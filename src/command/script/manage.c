@@ -5,9 +5,10 @@
 #include "base/level.h"
 #include "command/help.h"
 
-#define PREPARED(parent, more)                                                                     \
-    .container = (parent), .handler = command_reply_prepared, .level = LEVEL_SCRIPTS,              \
-    .flags = COMMAND_PREPARED | COMMAND_NO_SCRIPT | (more), .section = SECTION_SCRIPTING
+#define PREPARED(parent, job, more)                                                                \
+    .container = (parent), .preparation = (job), .handler = command_reply_prepared,                \
+    .level = LEVEL_SCRIPTS, .flags = COMMAND_PREPARED | COMMAND_NO_SCRIPT | (more),                \
+    .section = SECTION_SCRIPTING
 
 static const char *const script_help[] = {
     "DEBUG NO",
@@ -26,7 +27,7 @@ static const char *const script_help[] = {
 static const struct command script_subcommands[] = {
     {
         .name = "debug",
-        PREPARED("script", 0),
+        PREPARED("script", PREPARE_SCRIPT_DEBUG, 0),
         .arity = 3,
         .since = "3.2.0",
         .complexity = "O(1)",
@@ -34,7 +35,7 @@ static const struct command script_subcommands[] = {
     },
     {
         .name = "exists",
-        PREPARED("script", 0),
+        PREPARED("script", PREPARE_SCRIPT_EXISTS, 0),
         .arity = -3,
         .since = "2.6.0",
         .complexity = "O(N) with N being the number of scripts to check (so checking a single "
@@ -44,7 +45,7 @@ static const struct command script_subcommands[] = {
     },
     {
         .name = "flush",
-        PREPARED("script", 0),
+        PREPARED("script", PREPARE_SCRIPT_FLUSH, 0),
         .arity = -2,
         .since = "2.6.0",
         .complexity = "O(N) with N being the number of scripts in cache",
@@ -60,7 +61,7 @@ static const struct command script_subcommands[] = {
     },
     {
         .name = "kill",
-        PREPARED("script", COMMAND_ALLOW_BUSY),
+        PREPARED("script", PREPARE_SCRIPT_KILL, COMMAND_ALLOW_BUSY),
         .arity = 2,
         .since = "2.6.0",
         .complexity = "O(1)",
@@ -69,7 +70,7 @@ static const struct command script_subcommands[] = {
     },
     {
         .name = "load",
-        PREPARED("script", COMMAND_STALE_OK),
+        PREPARED("script", PREPARE_SCRIPT_LOAD, COMMAND_STALE_OK),
         .arity = 3,
         .since = "2.6.0",
         .complexity = "O(N) with N being the length in bytes of the script body.",
@@ -103,7 +104,7 @@ static const char *const function_help[] = {
 static const struct command function_subcommands[] = {
     {
         .name = "delete",
-        PREPARED("function", COMMAND_WRITE),
+        PREPARED("function", PREPARE_FUNCTION_DELETE, COMMAND_WRITE),
         .arity = 3,
         .since = "7.0.0",
         .complexity = "O(1)",
@@ -112,7 +113,7 @@ static const struct command function_subcommands[] = {
     },
     {
         .name = "dump",
-        PREPARED("function", 0),
+        PREPARED("function", PREPARE_FUNCTION_DUMP, 0),
         .arity = 2,
         .since = "7.0.0",
         .complexity = "O(N) where N is the number of functions",
@@ -120,7 +121,7 @@ static const struct command function_subcommands[] = {
     },
     {
         .name = "flush",
-        PREPARED("function", COMMAND_WRITE),
+        PREPARED("function", PREPARE_FUNCTION_FLUSH, COMMAND_WRITE),
         .arity = -2,
         .since = "7.0.0",
         .complexity = "O(N) where N is the number of functions deleted",
@@ -136,7 +137,7 @@ static const struct command function_subcommands[] = {
     },
     {
         .name = "kill",
-        PREPARED("function", COMMAND_ALLOW_BUSY),
+        PREPARED("function", PREPARE_FUNCTION_KILL, COMMAND_ALLOW_BUSY),
         .arity = 2,
         .since = "7.0.0",
         .complexity = "O(1)",
@@ -145,7 +146,7 @@ static const struct command function_subcommands[] = {
     },
     {
         .name = "list",
-        PREPARED("function", 0),
+        PREPARED("function", PREPARE_FUNCTION_LIST, 0),
         .arity = -2,
         .since = "7.0.0",
         .complexity = "O(N) where N is the number of functions",
@@ -154,7 +155,7 @@ static const struct command function_subcommands[] = {
     },
     {
         .name = "load",
-        PREPARED("function", COMMAND_WRITE | COMMAND_GROWS),
+        PREPARED("function", PREPARE_FUNCTION_LOAD, COMMAND_WRITE | COMMAND_GROWS),
         .arity = -3,
         .since = "7.0.0",
         .complexity = "O(1) (considering compilation time is redundant)",
@@ -163,7 +164,7 @@ static const struct command function_subcommands[] = {
     },
     {
         .name = "restore",
-        PREPARED("function", COMMAND_WRITE | COMMAND_GROWS),
+        PREPARED("function", PREPARE_FUNCTION_RESTORE, COMMAND_WRITE | COMMAND_GROWS),
         .arity = -3,
         .since = "7.0.0",
         .complexity = "O(N) where N is the number of functions on the payload",
@@ -172,7 +173,7 @@ static const struct command function_subcommands[] = {
     },
     {
         .name = "stats",
-        PREPARED("function", COMMAND_ALLOW_BUSY),
+        PREPARED("function", PREPARE_FUNCTION_STATS, COMMAND_ALLOW_BUSY),
         .arity = 2,
         .since = "7.0.0",
         .complexity = "O(1)",

@@ -11,63 +11,45 @@
 /* A job that finds a program needs only the command's name, the program's, and the key count. */
 #define SCRIPT_ARGS 3u
 
-static const struct preparation {
-    const char *container;
-    const char *name;
+static const struct {
     void (*run)(struct catalog_job *job);
     bool has_effect;
-} preparations[] = {
-    {"", "eval", catalog_eval, false},
-    {"", "eval_ro", catalog_eval, false},
-    {"", "evalsha", catalog_evalsha, false},
-    {"", "evalsha_ro", catalog_evalsha, false},
-    {"", "fcall", catalog_fcall, false},
-    {"", "fcall_ro", catalog_fcall, false},
-    {"", "hotkeys", catalog_hot_keys, false},
-    {"script", "debug", catalog_script_debug, false},
-    {"script", "exists", catalog_script_exists, false},
-    {"script", "flush", catalog_script_flush, true},
-    {"script", "kill", catalog_kill, true},
-    {"script", "load", catalog_script_load, false}, /* A digest can only mean one text. */
-    {"function", "delete", catalog_function_delete, true},
-    {"function", "dump", catalog_function_dump, false},
-    {"function", "flush", catalog_function_flush, true},
-    {"function", "kill", catalog_kill, true},
-    {"function", "list", catalog_function_list, false},
-    {"function", "load", catalog_function_load, true},
-    {"function", "restore", catalog_function_restore, true},
-    {"function", "stats", catalog_function_stats, false},
-    {"dougong", "doctor", catalog_health, false},
-    {"dougong", "health", catalog_health, false},
-    {"dougong", "slowlog", catalog_slowlog, false},
-    {"dougong", "backup", catalog_backup, true},
-    {"dougong", "pull", catalog_pull, true},
-    {"dougong", "catalog", catalog_records, true},
-    {"dougong", "load", catalog_load, true},
-    {"dougong", "drain", catalog_drain, true},
-    {"dougong", "remove", catalog_remove, true},
-    {"dougong", "split", catalog_split, true},
-    {"acl", "deluser", catalog_remove_users, true},
-    {"acl", "setuser", catalog_set_user, true},
-    {"config", "set", catalog_set_password, true},
-    {"config", "config set maxmemory", catalog_set_limit, true},
+} preparations[PREPARE_COUNT] = {
+    [PREPARE_EVAL] = {catalog_eval, false},
+    [PREPARE_EVALSHA] = {catalog_evalsha, false},
+    [PREPARE_FCALL] = {catalog_fcall, false},
+    [PREPARE_HOT_KEYS] = {catalog_hot_keys, false},
+    [PREPARE_SCRIPT_DEBUG] = {catalog_script_debug, false},
+    [PREPARE_SCRIPT_EXISTS] = {catalog_script_exists, false},
+    [PREPARE_SCRIPT_FLUSH] = {catalog_script_flush, true},
+    [PREPARE_SCRIPT_KILL] = {catalog_kill, true},
+    [PREPARE_SCRIPT_LOAD] = {catalog_script_load, false}, /* A digest can only mean one text. */
+    [PREPARE_FUNCTION_DELETE] = {catalog_function_delete, true},
+    [PREPARE_FUNCTION_DUMP] = {catalog_function_dump, false},
+    [PREPARE_FUNCTION_FLUSH] = {catalog_function_flush, true},
+    [PREPARE_FUNCTION_KILL] = {catalog_kill, true},
+    [PREPARE_FUNCTION_LIST] = {catalog_function_list, false},
+    [PREPARE_FUNCTION_LOAD] = {catalog_function_load, true},
+    [PREPARE_FUNCTION_RESTORE] = {catalog_function_restore, true},
+    [PREPARE_FUNCTION_STATS] = {catalog_function_stats, false},
+    [PREPARE_HEALTH] = {catalog_health, false},
+    [PREPARE_SLOWLOG] = {catalog_slowlog, false},
+    [PREPARE_BACKUP] = {catalog_backup, true},
+    [PREPARE_PULL] = {catalog_pull, true},
+    [PREPARE_RECORDS] = {catalog_records, true},
+    [PREPARE_LOAD] = {catalog_load, true},
+    [PREPARE_DRAIN] = {catalog_drain, true},
+    [PREPARE_REMOVE] = {catalog_remove, true},
+    [PREPARE_SPLIT] = {catalog_split, true},
+    [PREPARE_REMOVE_USERS] = {catalog_remove_users, true},
+    [PREPARE_SET_USER] = {catalog_set_user, true},
+    [PREPARE_SET_PASSWORD] = {catalog_set_password, true},
+    [PREPARE_SET_LIMIT] = {catalog_set_limit, true},
 };
-
-static const struct preparation *preparation_of(const struct command *command)
-{
-    const char *container = command->container != NULL ? command->container : "";
-    for (size_t i = 0; i < COUNT_OF(preparations); i++) {
-        const struct preparation *p = &preparations[i];
-        if (strcmp(p->name, command->name) == 0 && strcmp(p->container, container) == 0) {
-            return p;
-        }
-    }
-    unreachable("every prepared command is in the table");
-}
 
 bool catalog_has_effect(const struct command *command)
 {
-    return preparation_of(command)->has_effect;
+    return preparations[command->preparation].has_effect;
 }
 
 static struct catalog_job *job_of(struct list *link)
@@ -362,7 +344,7 @@ bool catalog_prepare(struct catalog *c,
                          "TRYAGAIN too many commands wait for scripts; nothing was changed");
         return true;
     }
-    r->job = job_create(c, preparation_of(command)->run);
+    r->job = job_create(c, preparations[command->preparation].run);
     r->job->request = r;
     r->job->resp = r->resp;
     r->job->may_repeat = r->may_repeat;

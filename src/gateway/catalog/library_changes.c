@@ -147,7 +147,7 @@ static void conclude(struct change *change, bool is_complete)
 {
     struct catalog_job *job = change->job;
     if (is_complete && apply(change)) {
-        if (strcmp(job->command->name, "load") == 0) {
+        if (job->command->preparation == PREPARE_FUNCTION_LOAD) {
             resp_write_bulk(&job->out, buf_bytes(&change->name));
         } else {
             resp_write_simple(&job->out, "OK");

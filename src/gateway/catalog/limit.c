@@ -218,7 +218,7 @@ void catalog_start_limit_job(struct catalog *c)
 /* The options come first, or they would undo this. Full disks need a new policy most of all. */
 void catalog_set_limit(struct catalog_job *job)
 {
-    struct evict_change change = config_limit_change(job->args, job->arg_count);
+    struct evict_change change = config_limit_change(job->command, job->args, job->arg_count);
     if (!bring_options(job) &&
         !(job->catalog->limit.are_applied && job->call.outcome == REPLY_NO_SPACE)) {
         return;

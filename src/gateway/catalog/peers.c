@@ -230,7 +230,7 @@ bool job_ask_chunk(struct catalog_job *job, uint32_t node, struct bytes request,
 
 void catalog_kill(struct catalog_job *job)
 {
-    bool are_functions = strcmp(job->command->container, "function") == 0;
+    bool are_functions = job->command->preparation == PREPARE_FUNCTION_KILL;
     if (!job_ask_nodes(job,
                        are_functions ? CATALOG_KILL_FUNCTIONS : CATALOG_KILL_SCRIPTS,
                        (struct bytes){0})) {

@@ -21,36 +21,17 @@ static struct bytes rights_of(const struct session *session)
 
 /* ---- waiting for current users --------------------------------------------------------------- */
 
-/* If one of these failed for a moment, the commands behind it would mean something else. */
-static bool only_sets_context(const struct command *command)
-{
-    static const char *const names[] = {"multi", "discard", "unwatch", "select", "reset", "quit"};
-    for (size_t i = 0; command->container == NULL && i < COUNT_OF(names); i++) {
-        if (strcmp(command->name, names[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The catalog prepares these from the memory of the nodes, without any group. */
-static bool only_asks_nodes(const struct command *command)
-{
-    return strcmp(command->name, "hotkeys") == 0 ||
-           (command->section == SECTION_CLUSTER && !catalog_has_effect(command));
-}
-
 /* A node that has never heard of users lets operators look at it, even without a majority. */
 static bool stays_on_node(const struct acl *acl, const struct txn_command *c)
 {
     struct credentials credentials;
     return c->command->policy == COMMAND_LOCAL &&
            ((c->command->flags & (COMMAND_PUBSUB | COMMAND_PREPARED)) == 0 ||
-            only_asks_nodes(c->command)) &&
-           (c->command->container == NULL || strcmp(c->command->container, "acl") != 0) &&
+            c->command->only_asks_nodes) &&
+           command_container_role(c->command) != ROLE_OF_USERS &&
            !command_credentials(c->command, c->args, c->arg_count, &credentials) &&
            !command_sets_password(c->command, c->args, c->arg_count, acl) &&
-           config_limit_change(c->args, c->arg_count).named == 0 &&
+           config_limit_change(c->command, c->args, c->arg_count).named == 0 &&
            !command_listens(c->command, c->args, c->arg_count);
 }
 
@@ -59,14 +40,14 @@ static bool needs_current_users(const struct acl *acl, const struct txn_command 
     if (acl->state == ACL_UNSURE) {
         return !stays_on_node(acl, c);
     }
-    return !only_sets_context(c->command);
+    return !c->command->sets_context;
 }
 
 /* Whoever logs in to ask what is wrong would give up before the request timeout (ACL-7). */
 static bool has_waited_enough(const struct session *session, const struct command *command)
 {
     const struct server *s = session->server;
-    bool asks_for_state = command->container != NULL && strcmp(command->container, "dougong") == 0;
+    bool asks_for_state = command_container_role(command) == ROLE_OF_OPERATORS;
     return s->missing != NULL && (asks_for_state || (command->flags & COMMAND_NO_AUTH) != 0) &&
            session->deadline.is_set &&
            env_now_us(s->env) - session->deadline.set_us >= OUTAGE_WAIT_US;
@@ -109,7 +90,7 @@ static bool may(struct session *session,
 /* Clients have a setting of its own for the password of Sentinels, which is easily forgotten. */
 static void refuse_stranger(const struct command *command, struct buf *reply)
 {
-    bool is_sentinel = command->container != NULL && strcmp(command->container, "sentinel") == 0;
+    bool is_sentinel = command_container_role(command) == ROLE_OF_SENTINELS;
     resp_write_errorf(reply,
                       "NOAUTH Authentication required.%s",
                       is_sentinel ? " The Sentinels need the same login as the master." : "");

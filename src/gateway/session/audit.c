@@ -9,64 +9,37 @@
 #define LINE_BYTES 400u
 #define ARGUMENT_BYTES 64u
 
-/* Monitoring and backups call these all the time, and they change nothing. */
-static bool only_looks(const struct txn_command *c)
-{
-    static const char *const names[] = {
-        "doctor",
-        "dryrun",
-        "get",
-        "getuser",
-        "graph",
-        "histogram",
-        "history",
-        "hotkeys",
-        "latest",
-        "len",
-        "list",
-        "pull",
-        "slowlog",
-        "users",
-    };
-    for (size_t i = 0; i < COUNT_OF(names); i++) {
-        if (strcmp(c->command->name, names[i]) == 0) {
-            return true;
-        }
-    }
-    /* A backup may have many scripts, and SCRIPT LOAD gets no line either. */
-    if (strcmp(c->command->name, "catalog") == 0) {
-        return bytes_equal_nocase(c->args[2], "state") ||
-               bytes_equal_nocase(c->args[2], "scripts") ||
-               (c->arg_count > 3 && bytes_equal_nocase(c->args[3], "script"));
-    }
-    return strcmp(c->command->name, "log") == 0 &&
-           !bytes_equal_nocase(c->args[c->arg_count - 1], "reset");
-}
-
 static bool is_administrative(const struct txn_command *c)
 {
-    if (c->command->id == COMMAND_ID_ZNODES) { /* These steps are many, and have the data. */
+    unsigned flags = c->command->flags;
+    switch (c->command->audit) {
+    case AUDIT_BY_FLAGS:
+        return (flags & COMMAND_ADMIN) != 0 ||
+               ((flags & (COMMAND_PREPARED | COMMAND_SCRIPT)) == COMMAND_PREPARED &&
+                catalog_has_effect(c->command)) ||
+               (c->command->policy == COMMAND_ALL_GROUPS && (flags & COMMAND_WRITE) != 0);
+    case AUDIT_NEVER:
+        return false;
+    case AUDIT_RESET:
+        return bytes_equal_nocase(c->args[c->arg_count - 1], "reset");
+    case AUDIT_RECORDS: /* A backup may have many scripts, and SCRIPT LOAD gets no line either. */
+        return !bytes_equal_nocase(c->args[2], "state") &&
+               !bytes_equal_nocase(c->args[2], "scripts") &&
+               !(c->arg_count > 3 && bytes_equal_nocase(c->args[3], "script"));
+    case AUDIT_IMPORT:
         return !znode_step_is(c->args[3], ZNODE_STEP_LOAD) &&
                !znode_step_is(c->args[3], ZNODE_STEP_COMPARE);
+    case AUDIT_ALWAYS:
+        break;
     }
-    if ((c->command->flags & COMMAND_ADMIN) != 0) {
-        return !only_looks(c) &&
-               c->command->id != COMMAND_ID_FILL; /* LOAD BEGIN stands for those. */
-    }
-    if ((c->command->flags & (COMMAND_PREPARED | COMMAND_SCRIPT)) == COMMAND_PREPARED) {
-        return catalog_has_effect(c->command);
-    }
-    if (c->command->policy == COMMAND_LOCKER) {
-        return strcmp(c->command->name, "lock.break") == 0;
-    }
-    return c->command->policy == COMMAND_ALL_GROUPS && (c->command->flags & COMMAND_WRITE) != 0;
+    return true;
 }
 
 /* Redis hides all arguments of ACL SETUSER, but here it matters who was given which rights. */
 static bool is_shown(const struct txn_command *c, size_t arg)
 {
-    return !command_arg_is_secret(c->command, c->args, c->arg_count, arg) ||
-           (strcmp(c->command->name, "setuser") == 0 && (arg == 2 || rule_is_public(c->args[arg])));
+    return !command_arg_is_secret(c->command, c->args, arg) ||
+           (c->command->secrets == SECRETS_RULES && (arg == 2 || rule_is_public(c->args[arg])));
 }
 
 void session_audit(const struct session *session, const struct txn_command *c)

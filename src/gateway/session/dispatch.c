@@ -214,23 +214,18 @@ static void submit(struct session_request *r, const struct txn_command *c)
         buf_deinit(&memory);
         return;
     }
-    /* A note lacks the argument that the catalog has added. */
+    /* SLOWLOG's copy lacks the argument that the catalog appends to a prepared command. */
     if (r->kept_args != NULL && (c->command->flags & COMMAND_PREPARED) == 0) {
         variant.args = r->kept_args;
     }
     send_on(r, &variant, session->client.resp, NULL);
 }
 
-/* An operator needs these to log in, to find a pause, and to end it (SERVER-8). */
+/* An operator must also be able to look at the cluster, to find a pause (SERVER-8). */
 static bool passes_pause(const struct command *command)
 {
-    if (command->container == NULL) {
-        return strcmp(command->name, "auth") == 0 || strcmp(command->name, "hello") == 0;
-    }
-    if (strcmp(command->container, "dougong") == 0) {
-        return (command->flags & COMMAND_STALE_OK) != 0;
-    }
-    return strcmp(command->name, "unpause") == 0 || strcmp(command->name, "setinfo") == 0;
+    return command->ignores_pause || ((command->flags & COMMAND_STALE_OK) != 0 &&
+                                      command_container_role(command) == ROLE_OF_OPERATORS);
 }
 
 /* CLIENT PAUSE also exempts monitors and inquiries. Invalid commands are refused before this. */
@@ -264,10 +259,12 @@ static void take_note(struct session_request *r, const struct bytes *args, size_
 static bool reject(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
+    struct txn_command named = *c;
+    named.command = command_find(c->args, c->arg_count); /* A wrong arity has left that NULL. */
     if (!session->is_inquiry) {
-        command_stats_reject(&session->server->command_stats, command_find(c->args, c->arg_count));
+        command_stats_reject(&session->server->command_stats, named.command);
     }
-    session_multi_rejected(session, c, &r->reply);
+    session_multi_rejected(session, &named, &r->reply);
     apply_client_modes(r);
     session_finish(r, session->taken_us);
     return true;
@@ -370,7 +367,7 @@ static bool prepare_and_start(struct session_request *r, const struct txn_comman
     /* CONFIG SET gets here because the password and the limit are the cluster's. */
     struct txn_command prepared = *c;
     if ((c->command->flags & COMMAND_PREPARED) == 0) {
-        bool sets_limit = config_limit_change(c->args, c->arg_count).named != 0;
+        bool sets_limit = config_limit_change(c->command, c->args, c->arg_count).named != 0;
         prepared.command = sets_limit ? &command_set_limit : &command_set_password;
     }
     bool sets_password = prepared.command == &command_set_password;
@@ -412,7 +409,7 @@ static bool needs_place(const struct session *session, const struct command *com
     if (is_queued(session, command)) {
         return false;
     }
-    if (command->section == SECTION_CLUSTER && strcmp(command->name, "load") == 0) {
+    if (command->preparation == PREPARE_LOAD) {
         return true; /* It changes the connection's pass, which earlier commands still need. */
     }
     return is_of_pubsub(session, command) || session_is_blocking_pop(command) ||
@@ -485,7 +482,7 @@ static const struct command *stand_in_for(const struct session *session,
     if (command_sets_password(c->command, c->args, c->arg_count, &s->acl)) {
         return &command_set_password;
     }
-    struct evict_change change = config_limit_change(c->args, c->arg_count);
+    struct evict_change change = config_limit_change(c->command, c->args, c->arg_count);
     /* Beside an older build the defaults hold, and clients may go on setting them. */
     bool is_idle = s->level_possible < LEVEL_EVICTION &&
                    evict_settings_have(&(struct evict_settings){0}, &change);

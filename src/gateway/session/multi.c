@@ -60,7 +60,8 @@ static void abort_multi(struct session *session)
 
 void session_multi_rejected(struct session *session, const struct txn_command *c, struct buf *reply)
 {
-    bool is_exec = bytes_equal_nocase(c->args[0], "exec");
+    enum command_role role = c->command != NULL ? c->command->role : ROLE_NONE;
+    bool is_exec = role == ROLE_COMMITS;
     if (is_exec && bytes_equal_text(buf_bytes(reply), "-" SESSION_TIME_UNKNOWN "\r\n")) {
         session_multi_forget(session); /* Clients retry it like any EXEC that finds no majority. */
     } else if (is_exec) {
@@ -78,15 +79,9 @@ void session_multi_rejected(struct session *session, const struct txn_command *c
         session_multi_forget(session);
     } else if (session->client.is_multi) {
         abort_multi(session);
-    } else if (c->arg_count > 1 && bytes_equal_nocase(c->args[0], "watch")) {
+    } else if (c->arg_count > 1 && role == ROLE_WATCHES) {
         session->multi.is_watch_failed = true; /* Its keys are not guarded (SERVER-15). */
     }
-}
-
-static bool is_sub(const struct command *command, const char *container, const char *name)
-{
-    return command->container != NULL && strcmp(command->container, container) == 0 &&
-           strcmp(command->name, name) == 0;
 }
 
 /* Returns the error text if a transaction may not contain the command, otherwise NULL. */
@@ -103,7 +98,7 @@ static const char *refuse(const struct session *session,
     if ((command->flags & COMMAND_REFUSED) != 0 && session->client.is_strict) {
         return command->hint;
     }
-    if (is_sub(command, "client", "reply") &&
+    if (command->role == ROLE_SILENCES &&
         (bytes_equal_nocase(args[2], "off") || bytes_equal_nocase(args[2], "skip"))) {
         return "ERR CLIENT REPLY OFF and SKIP are not allowed inside a transaction: EXEC's reply "
                "would be one value short";
@@ -120,8 +115,8 @@ static void follow_select(struct session_multi *multi,
                           const struct bytes *args)
 {
     int64_t database = 0;
-    if (command->container == NULL && strcmp(command->name, "select") == 0 &&
-        bytes_to_i64(args[1], &database) && database >= 0 && database < (int64_t)LIMIT_DATABASES) {
+    if (command->role == ROLE_SELECTS && bytes_to_i64(args[1], &database) && database >= 0 &&
+        database < (int64_t)LIMIT_DATABASES) {
         multi->database = (uint8_t)database;
     }
 }

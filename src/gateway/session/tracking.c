@@ -85,9 +85,9 @@ void session_tracking_read_again(struct session_request *r, const struct txn_com
 void session_tracking_update(struct session_request *r)
 {
     struct client *c = &r->session->client;
-    const char *container = r->command != NULL ? r->command->container : NULL;
     /* CLIENT CACHING holds for a whole transaction, and outlasts other CLIENT commands. */
-    if (!c->is_multi && (container == NULL || strcmp(container, "client") != 0)) {
+    if (!c->is_multi &&
+        (r->command == NULL || command_container_role(r->command) != ROLE_OF_CLIENTS)) {
         c->tracker->mode &= ~(unsigned)TRACKING_CACHING;
     }
     r->session->stream.writer = tracker_writer(c->tracker);

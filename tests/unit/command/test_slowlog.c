@@ -126,13 +126,13 @@ TEST(passwords)
                             bytes_of_text("n")};
     static const bool hello_hides[] = {false, false, false, true, true, false, false};
     for (size_t i = 0; i < 7; i++) {
-        CHECK_EQ(command_arg_is_secret(find("hello", NULL), hello, 7, i), hello_hides[i]);
+        CHECK_EQ(command_arg_is_secret(find("hello", NULL), hello, i), hello_hides[i]);
     }
     struct bytes auth[] = {bytes_of_text("auth"), bytes_of_text("auth"), bytes_of_text("p")};
-    CHECK(!command_arg_is_secret(find("auth", NULL), auth, 3, 0));
-    CHECK(command_arg_is_secret(find("auth", NULL), auth, 3, 1));
-    CHECK(command_arg_is_secret(find("auth", NULL), auth, 3, 2));
-    struct command set = {.name = "set", .container = "config"};
+    CHECK(!command_arg_is_secret(find("auth", NULL), auth, 0));
+    CHECK(command_arg_is_secret(find("auth", NULL), auth, 1));
+    CHECK(command_arg_is_secret(find("auth", NULL), auth, 2));
+    struct command set = *find("config", "set");
     struct bytes config[] = {bytes_of_text("config"),
                              bytes_of_text("set"),
                              bytes_of_text("timeout"),
@@ -140,7 +140,7 @@ TEST(passwords)
                              bytes_of_text("REQUIREPASS"),
                              bytes_of_text("p")};
     for (size_t i = 0; i < 6; i++) {
-        CHECK_EQ(command_arg_is_secret(&set, config, 6, i), i == 5);
+        CHECK_EQ(command_arg_is_secret(&set, config, i), i == 5);
     }
     struct bytes migrate[] = {bytes_of_text("migrate"),
                               bytes_of_text("host"),
@@ -156,10 +156,10 @@ TEST(passwords)
                               bytes_of_text("p")};
     for (size_t i = 0; i < 12; i++) {
         bool is_password = i == 7 || i >= 10;
-        CHECK_EQ(command_arg_is_secret(find("migrate", NULL), migrate, 12, i), is_password);
+        CHECK_EQ(command_arg_is_secret(find("migrate", NULL), migrate, i), is_password);
     }
     struct bytes get[] = {bytes_of_text("get"), bytes_of_text("auth")};
-    CHECK(!command_arg_is_secret(find("get", NULL), get, 2, 1));
+    CHECK(!command_arg_is_secret(find("get", NULL), get, 1));
 }
 
 TEST(latency_keeps_the_worst_of_each_second)
