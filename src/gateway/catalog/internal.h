@@ -36,6 +36,7 @@ struct catalog {
     struct buf user_patches;     /* this node's version of the users; empty if it is stored whole */
     struct catalog_job *renewer; /* NULL while the users need no lease */
     bool is_renewer_asleep;
+    uint64_t hashed_us; /* when a change of users last waited for scrypt; UINT64_MAX meanwhile */
     struct limit_options limit;
     bool settles_load; /* A job of catalog_settle_load lives. */
     bool has_closer;   /* A job of catalog_close_if_new lives. */

@@ -135,10 +135,13 @@ static bool hash(struct rules_host *host,
     }
     *h = (struct hashing){.salt = *salt, .digest = *digest, .done = on_hashed};
     hasher_submit(&job->catalog->options.acl->hasher, h);
+    job->catalog->hashed_us = UINT64_MAX;
     if (!fiber_pause(job->fiber)) {
+        job->catalog->hashed_us = 0;
         hasher_cancel(h);
         return false;
     }
+    job->catalog->hashed_us = env_now_us(job->catalog->options.env);
     job_renew(job);
     buf_append(&change->hashed, h, sizeof *h);
     *out_hash = h->hash;
@@ -251,7 +254,12 @@ static int64_t change_users(struct catalog_job *job, edit_fn edit)
     struct acl *acl = job->catalog->options.acl;
     struct change change = {.host = {.kind_of = kind_of, .hash = hash, .spend = spend}, .job = job};
     bool is_done = false;
-    while (!job_claim(job, bytes_of_text(CHANGE_CLAIM))) {
+    for (uint64_t since_us = env_now_us(acl->env); !job_claim(job, bytes_of_text(CHANGE_CLAIM));
+         since_us = env_now_us(acl->env)) {
+        /* On a busy machine scrypt takes seconds, which say nothing about the cluster. */
+        if (job->catalog->hashed_us > since_us && !job->catalog->is_stopped) {
+            job_renew(job);
+        }
         if (!job_has_time(job)) {
             return -1;
         }
