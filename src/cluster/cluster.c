@@ -12,9 +12,7 @@ static void status_due(struct env_timer *timer)
     struct cluster *c = container_of(timer, struct cluster, status_timer);
     env_timer_start(c->env, timer, NODE_MESSAGE_EVERY_MS);
     cluster_status_broadcast(c);
-    cluster_load_tick(c);
-    cluster_sizes_tick(c);
-    cluster_stalls_tick(c);
+    cluster_reports_tick(c);
     cluster_growth_tick(c);
 }
 
@@ -151,6 +149,9 @@ void cluster_init(struct cluster *c, const struct cluster_options *options)
     for (uint32_t n = 0; n < LIMIT_NODES; n++) {
         buf_init(&c->presences[n].progress, MIB);
         buf_init(&c->presences[n].roles, MIB);
+        for (enum report_kind k = 0; k < REPORT_KIND_COUNT; k++) {
+            buf_init(&c->presences[n].reports[k].last, MIB);
+        }
     }
     cluster_keeper_init(c);
     cluster_announce_init(c);
@@ -173,7 +174,6 @@ void cluster_open(struct cluster *c)
     cluster_growth_create(c);
     cluster_load_create(c);
     cluster_sizes_create(c);
-    c->stalls = stalls_create(c->slots->group_max + 1);
 }
 
 void cluster_start(struct cluster *c)
@@ -208,6 +208,9 @@ void cluster_deinit(struct cluster *c)
     for (uint32_t n = 0; n < LIMIT_NODES; n++) {
         buf_deinit(&c->presences[n].progress);
         buf_deinit(&c->presences[n].roles);
+        for (enum report_kind k = 0; k < REPORT_KIND_COUNT; k++) {
+            buf_deinit(&c->presences[n].reports[k].last);
+        }
     }
     buf_deinit(&c->sightings.scratch);
     call_deinit(&c->announcement.call);
@@ -217,9 +220,8 @@ void cluster_deinit(struct cluster *c)
     mem_free(c->seats);
     mem_free(c->growth);
     mem_free(c->neighbours.groups);
-    cluster_load_destroy(c);
-    cluster_sizes_destroy(c);
-    stalls_destroy(c->stalls);
+    mem_free(c->load);
+    mem_free(c->sizes);
     map_destroy(c->map);
     identity_deinit(&c->identity);
     identity_deinit(&c->identity_write.identity);

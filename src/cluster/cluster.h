@@ -86,6 +86,22 @@ struct seat {
     uint64_t index_due;      /* a leader's commit index when this log first had it; 0 until then */
     uint32_t row_epoch;     /* Invariant: all maps from this one to the newest have the same row. */
     uint16_t leaderless_ms; /* The replica here has known no leader for at least so long. */
+    struct stall_watches stalls;
+};
+
+enum report_kind {
+    REPORT_LOAD,
+    REPORT_SIZES,
+    REPORT_STALLS,
+    REPORT_KIND_COUNT
+};
+
+/* This is the state of reports.c for one node and one kind. */
+struct report {
+    struct buf last;   /* That node's. Invariant: it has been checked, unless it has no bytes. */
+    uint64_t tick;     /* cluster.report_ticks when it came */
+    bool has_newest;   /* That node has been sent this node's report, and no repeat is due. */
+    bool may_have_one; /* The last one that it has been sent was not empty. */
 };
 
 /* A node keeps this for each other node, besides its struct node_fact. */
@@ -97,6 +113,7 @@ struct presence {
     struct buf progress;  /* its last word on the snapshots that it is taking */
     struct buf roles;     /* its last role report, until that goes into a draft */
     uint64_t claimed_us;  /* when a guest began to ask for its address (stand_ins.c) */
+    struct report reports[REPORT_KIND_COUNT];
     /* These are of outages.c. */
     uint64_t heard_us;     /* peers_heard_us at the last tick */
     uint32_t silent_ms;    /* Counted in ticks, so that a pause of this node adds nothing. */
@@ -257,12 +274,12 @@ struct cluster {
     struct env_timer status_timer;
     struct env_timer members_timer;
     struct env_timer lead_timer;
-    struct seat *seats;  /* [0 … slots->group_max] */
-    struct load *load;   /* private to load.c */
-    struct sizes *sizes; /* private to sizes.c */
-    struct stalls *stalls;
+    struct seat *seats;    /* [0 … slots->group_max] */
+    struct load *load;     /* private to load.c */
+    struct sizes *sizes;   /* private to sizes.c */
     struct growth *growth; /* private to growth.c */
     struct announcement announcement;
+    uint64_t report_ticks;
     uint64_t pace_told_us; /* cluster_lead_pace_us at the last status broadcast */
     uint64_t floor_due_us; /* when writes stop waiting for LEVEL_TERM_FLOOR; 0 until one waits */
     uint64_t settles_us;   /* when `service` becomes SETTLED */
@@ -457,6 +474,9 @@ uint64_t cluster_group_bytes(const struct cluster *c, uint32_t group);
 bool cluster_group_is_counted(const struct cluster *c, uint32_t group);
 /* Returns all zeros unless that node is this one or connected, and has reported. */
 struct disk_use cluster_disk_use(const struct cluster *c, uint32_t number);
+
+/* stall_exchange.c: Returns in how many groups the reports have that node as stalled. */
+uint32_t cluster_stalled_groups(const struct cluster *c, uint32_t number);
 
 /* outages.c: what the log and the status say about lost peers, majorities and leaders. */
 /* Logs the leader, unless the log has that term already. */

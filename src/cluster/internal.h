@@ -255,22 +255,28 @@ bool cluster_lead_is_fit(const struct cluster *c, uint32_t number);
 /* Hands the group over to that node, if this one leads it and the other is ready. */
 void cluster_lead_pass(struct cluster *c, uint32_t group, uint32_t number);
 
-/* load.c */
-void cluster_load_create(struct cluster *c);
-void cluster_load_destroy(struct cluster *c);
-/* Measures this node's part and tells the others. Call it every NODE_MESSAGE_EVERY_MS. */
-void cluster_load_tick(struct cluster *c);
-MUST_CHECK enum status cluster_load_receive(struct cluster *c, uint32_t from, struct bytes body);
-void cluster_load_forget(struct cluster *c, uint32_t number);
+/* reports.c */
+/* Call this every NODE_MESSAGE_EVERY_MS. */
+void cluster_reports_tick(struct cluster *c);
+void cluster_reports_disconnected(struct cluster *c, uint32_t number);
+/* A malformed report changes nothing. */
+MUST_CHECK enum status cluster_report_receive(struct cluster *c,
+                                              enum report_kind k,
+                                              uint32_t from,
+                                              struct bytes report);
+/* Returns the report that counts for a node, which may be this one, or else the empty report. */
+struct bytes cluster_report(const struct cluster *c, enum report_kind k, uint32_t from);
 
-/* sizes.c */
+/* load.c, stall_exchange.c, sizes.c: The table in reports.c explains measuring and taking. */
 struct space_figures;
+void cluster_load_create(struct cluster *c);
+size_t cluster_load_measure(struct cluster *c, struct buf *report);
+MUST_CHECK enum status cluster_load_take(struct cluster *c, uint32_t from, struct bytes body);
+size_t cluster_stalls_measure(struct cluster *c, struct buf *report);
+MUST_CHECK enum status cluster_stalls_take(struct cluster *c, uint32_t from, struct bytes body);
 void cluster_sizes_create(struct cluster *c);
-void cluster_sizes_destroy(struct cluster *c);
-/* Measures this node's part and tells the others. Call it every NODE_MESSAGE_EVERY_MS. */
-void cluster_sizes_tick(struct cluster *c);
-MUST_CHECK enum status cluster_sizes_receive(struct cluster *c, uint32_t from, struct bytes body);
-void cluster_sizes_forget(struct cluster *c, uint32_t number);
+size_t cluster_sizes_measure(struct cluster *c, struct buf *report);
+MUST_CHECK enum status cluster_sizes_take(struct cluster *c, uint32_t from, struct bytes body);
 /* Gets what this map should say. Returns false if there is too little data for it to matter. */
 bool cluster_sizes_estimate(const struct cluster *c,
                             const struct map *map,
@@ -285,10 +291,6 @@ void cluster_service_update(struct cluster *c);
 void cluster_outages_tick(struct cluster *c);
 /* Returns true if at least half of the group's voters have been silent for a while. */
 bool cluster_lacks_majority(const struct cluster *c, uint32_t group);
-
-/* stall_exchange.c */
-/* Looks for voters that make no progress, and tells the others. Call it with cluster_load_tick. */
-void cluster_stalls_tick(struct cluster *c);
 
 /* level.c */
 /* Has a worker store a copy of `next` with the newest map. No such write may be under way. */

@@ -36,6 +36,7 @@ cluster_lib = static_library(
         'members/stand_ins.c',
         'reports/load.c',
         'reports/load_report.c',
+        'reports/reports.c',
         'reports/serving.c',
         'reports/size_report.c',
         'reports/sizes.c',

@@ -333,9 +333,9 @@ enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes m
         (void)cluster_map_is_stale(c);
         return STATUS_OK;
     case MAP_MESSAGE_LOAD:
-        return cluster_load_receive(c, from, body);
+        return cluster_report_receive(c, REPORT_LOAD, from, body);
     case MAP_MESSAGE_SIZES:
-        return cluster_sizes_receive(c, from, body);
+        return cluster_report_receive(c, REPORT_SIZES, from, body);
     case MAP_MESSAGE_LEAD:
         return cluster_spread_receive(c, body);
     case MAP_MESSAGE_ROLES:
@@ -346,7 +346,7 @@ enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes m
     case MAP_MESSAGE_BORN:
         return cluster_split_receive(c, from, type, body);
     case MAP_MESSAGE_STALLS:
-        return stalls_receive(c->stalls, from, body);
+        return cluster_report_receive(c, REPORT_STALLS, from, body);
     case MAP_MESSAGE_TRAFFIC:
         return cluster_growth_receive_traffic(c, body);
     case MAP_MESSAGE_PROBE:

@@ -138,7 +138,6 @@ void cluster_disconnected(struct cluster *c, uint32_t number)
     p->twin_stamp = 0;
     buf_clear(&p->progress, 0);
     cluster_reserve_descriptors(c);
-    cluster_load_forget(c, number);
-    cluster_sizes_forget(c, number);
+    cluster_reports_disconnected(c, number);
     cluster_sightings_disconnected(c, number);
 }

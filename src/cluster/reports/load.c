@@ -22,8 +22,6 @@ struct load {
     unsigned step; /* the oldest, which the next tick replaces */
     uint64_t step_ms[STEPS];
     uint64_t ticked_ms;
-    struct buf reports[LIMIT_NODES]; /* the last of node [number - 1], or empty */
-    bool is_told[LIMIT_NODES];       /* That node may have a report of ours that is not empty. */
     struct load_of_group groups[];
 };
 
@@ -45,62 +43,41 @@ void cluster_load_create(struct cluster *c)
     for (unsigned i = 0; i < STEPS; i++) {
         l->step_ms[i] = NODE_MESSAGE_EVERY_MS;
     }
-    for (uint32_t n = 0; n < LIMIT_NODES; n++) {
-        buf_init(&l->reports[n], MIB);
-    }
     c->load = l;
-}
-
-void cluster_load_destroy(struct cluster *c)
-{
-    for (uint32_t n = 0; c->load != NULL && n < LIMIT_NODES; n++) {
-        buf_deinit(&c->load->reports[n]);
-    }
-    mem_free(c->load);
 }
 
 /* ---- the reports of all nodes ---------------------------------------------------------------- */
 
 static struct load_report report_of(const struct cluster *c, uint32_t number)
 {
-    struct load_report report = {0};
-    struct bytes body = buf_bytes(&c->load->reports[number - 1]);
-    enum status s = body.size > 0 ? load_report_read(body, groups_possible(c), &report) : STATUS_OK;
-    ensure(s == STATUS_OK); /* cluster_load_receive has checked it. */
+    struct load_report report;
+    struct bytes body = cluster_report(c, REPORT_LOAD, number);
+    enum status s = load_report_read(body, groups_possible(c), &report);
+    ensure(s == STATUS_OK); /* cluster_load_take has checked it. */
     return report;
 }
 
-void cluster_load_forget(struct cluster *c, uint32_t number)
+static void add_to_sums(struct load *l, struct load_report report, int sign)
 {
-    struct load_report report = report_of(c, number);
     uint32_t group = 0;
     struct group_load told;
     while (load_report_next_group(&report, &group, &told)) {
-        struct group_load *sum = &c->load->groups[group].sum;
-        sum->reads -= told.reads;
-        sum->writes -= told.writes;
-        sum->bytes -= told.bytes;
+        struct group_load *sum = &l->groups[group].sum;
+        sum->reads += (uint64_t)sign * told.reads;
+        sum->writes += (uint64_t)sign * told.writes;
+        sum->bytes += (uint64_t)sign * told.bytes;
     }
-    buf_clear(&c->load->reports[number - 1], KIB);
 }
 
-enum status cluster_load_receive(struct cluster *c, uint32_t from, struct bytes body)
+enum status cluster_load_take(struct cluster *c, uint32_t from, struct bytes body)
 {
     struct load_report report;
-    uint32_t group = 0;
-    struct group_load told;
-    if (load_report_read(body, groups_possible(c), &report) != STATUS_OK) {
-        return STATUS_MALFORMED;
+    enum status s = load_report_read(body, groups_possible(c), &report);
+    if (s == STATUS_OK) {
+        add_to_sums(c->load, report_of(c, from), -1);
+        add_to_sums(c->load, report, 1);
     }
-    cluster_load_forget(c, from);
-    buf_append_bytes(&c->load->reports[from - 1], body);
-    while (load_report_next_group(&report, &group, &told)) {
-        struct group_load *sum = &c->load->groups[group].sum;
-        sum->reads += told.reads;
-        sum->writes += told.writes;
-        sum->bytes += told.bytes;
-    }
-    return STATUS_OK;
+    return s;
 }
 
 struct group_load cluster_group_load(const struct cluster *c, uint32_t group)
@@ -171,25 +148,6 @@ static struct group_load rates_of(const struct load *l, uint32_t group)
     };
 }
 
-/* The metadata group serves the nodes and not their clients, so it is left out. */
-static void measure(struct cluster *c, struct buf *report)
-{
-    struct load *l = c->load;
-    uint64_t now = now_ms(c);
-    l->step_ms[l->step] = now > l->ticked_ms ? now - l->ticked_ms : 1;
-    l->ticked_ms = now;
-    for (uint32_t g = NODE_GROUP_METADATA + 1; g < c->group_count; g++) {
-        struct shard *shard = c->groups[g].shard;
-        l->groups[g].steps[l->step] =
-            shard != NULL ? shard_take_load(shard) : (struct shard_load){0};
-        struct group_load rates = rates_of(l, g);
-        if (rates.reads > 0 || rates.writes > 0) {
-            load_report_add_group(report, g, &rates);
-        }
-    }
-    l->step = (l->step + 1) % STEPS;
-}
-
 static void add_keys(struct cluster *c, struct buf *report)
 {
     struct hot_key keys[LIMIT_HOT_KEYS];
@@ -205,31 +163,26 @@ void cluster_load_report_hot_keys(void *owner, struct buf *out)
     add_keys(owner, out);
 }
 
-/* An empty report is sent only to withdraw another, so an idle node sends nothing. */
-static void send_report(struct cluster *c, uint32_t number, struct bytes report)
+/* The metadata group serves the nodes and not their clients, so it is left out. */
+size_t cluster_load_measure(struct cluster *c, struct buf *report)
 {
-    bool *is_told = &c->load->is_told[number - 1];
-    bool has_load = report.size > LOAD_REPORT_BYTES_MIN;
-    if ((has_load || *is_told) && cluster_map_send(c, number, MAP_MESSAGE_LOAD, report)) {
-        *is_told = has_load;
+    struct load *l = c->load;
+    uint64_t now = now_ms(c);
+    l->step_ms[l->step] = now > l->ticked_ms ? now - l->ticked_ms : 1;
+    l->ticked_ms = now;
+    load_report_start(report);
+    for (uint32_t g = NODE_GROUP_METADATA + 1; g < c->group_count; g++) {
+        struct shard *shard = c->groups[g].shard;
+        l->groups[g].steps[l->step] =
+            shard != NULL ? shard_take_load(shard) : (struct shard_load){0};
+        struct group_load rates = rates_of(l, g);
+        if (rates.reads > 0 || rates.writes > 0) {
+            load_report_add_group(report, g, &rates);
+        }
     }
-}
-
-void cluster_load_tick(struct cluster *c)
-{
-    struct buf report;
-    buf_init(&report, MIB);
-    load_report_start(&report);
-    measure(c, &report);
-    enum status s = cluster_load_receive(c, c->identity.number, buf_bytes(&report));
-    ensure(s == STATUS_OK);
-    size_t without_keys = report.size;
-    hot_keys_tick(&c->server->hot_keys, now_ms(c));
-    add_keys(c, &report);
-    /* Without a map, other nodes may be of builds that do not know the message. */
-    for (uint32_t n = 1; c->map->epoch > 0 && n <= peers_last(c->peers); n++) {
-        bool asks_for_keys = peers_level(c->peers, n) >= LEVEL_MANY_GROUPS;
-        send_report(c, n, bytes_of(report.data, asks_for_keys ? without_keys : report.size));
-    }
-    buf_deinit(&report);
+    l->step = (l->step + 1) % STEPS;
+    size_t without_keys = report->size;
+    hot_keys_tick(&c->server->hot_keys, now);
+    add_keys(c, report);
+    return without_keys;
 }

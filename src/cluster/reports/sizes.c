@@ -9,17 +9,11 @@
 #include "cluster/internal.h"
 #include "placement/space.h"
 
-/* A deposed leader's report may arrive last, so an unchanged one is repeated after so many ticks.
- */
-#define REPEAT_TICKS 30u
 /* The figures of a disk keep this many binary digits, so that an idle node has nothing to tell. */
 #define DISK_DIGITS 10u
 #define SECTION_COUNTED (UINT64_C(1) << 63)
 
 struct sizes {
-    struct buf report; /* this node's last */
-    uint32_t ticks;
-    bool is_told[LIMIT_NODES];          /* Node [number - 1] has that report. */
     struct disk_use disks[LIMIT_NODES]; /* at [number - 1] */
     uint64_t sections[SLOT_COUNT];      /* at [first slot]: bytes, and perhaps SECTION_COUNTED */
 };
@@ -27,15 +21,6 @@ struct sizes {
 void cluster_sizes_create(struct cluster *c)
 {
     c->sizes = mem_alloc_zero(sizeof *c->sizes);
-    buf_init(&c->sizes->report, MIB);
-}
-
-void cluster_sizes_destroy(struct cluster *c)
-{
-    if (c->sizes != NULL) {
-        buf_deinit(&c->sizes->report);
-    }
-    mem_free(c->sizes);
 }
 
 static uint32_t section_end(const struct cluster *c, uint32_t slot)
@@ -47,12 +32,12 @@ static uint32_t section_end(const struct cluster *c, uint32_t slot)
 
 /* ---- the reports of all nodes ---------------------------------------------------------------- */
 
-enum status cluster_sizes_receive(struct cluster *c, uint32_t from, struct bytes body)
+enum status cluster_sizes_take(struct cluster *c, uint32_t from, struct bytes body)
 {
     struct disk_use use;
     struct bytes sections;
     struct section s;
-    if (size_report_read(body, &use, &sections) != STATUS_OK) {
+    if (body.size > MIB || size_report_read(body, &use, &sections) != STATUS_OK) {
         return STATUS_MALFORMED;
     }
     c->sizes->disks[from - 1] = use;
@@ -60,12 +45,6 @@ enum status cluster_sizes_receive(struct cluster *c, uint32_t from, struct bytes
         c->sizes->sections[s.slot] = s.bytes | (s.is_counted ? SECTION_COUNTED : 0);
     }
     return STATUS_OK;
-}
-
-void cluster_sizes_forget(struct cluster *c, uint32_t number)
-{
-    c->sizes->disks[number - 1] = (struct disk_use){0};
-    c->sizes->is_told[number - 1] = false;
 }
 
 struct disk_use cluster_disk_use(const struct cluster *c, uint32_t number)
@@ -138,7 +117,7 @@ static uint64_t measure_group(const struct cluster *c, uint32_t group, struct bu
     return sum;
 }
 
-static void measure(const struct cluster *c, struct buf *report)
+size_t cluster_sizes_measure(struct cluster *c, struct buf *report)
 {
     struct disk_use use = {
         .total = c->disk->watch.total,
@@ -154,24 +133,7 @@ static void measure(const struct cluster *c, struct buf *report)
     size_report_start(report, &use);
     buf_append_bytes(report, buf_bytes(&sections));
     buf_deinit(&sections);
-}
-
-void cluster_sizes_tick(struct cluster *c)
-{
-    struct sizes *s = c->sizes;
-    struct buf last = s->report;
-    buf_init(&s->report, MIB);
-    measure(c, &s->report);
-    struct bytes report = buf_bytes(&s->report);
-    enum status status = cluster_sizes_receive(c, c->identity.number, report);
-    ensure(status == STATUS_OK);
-    bool is_due = ++s->ticks % REPEAT_TICKS == 0 || !bytes_equal(report, buf_bytes(&last));
-    buf_deinit(&last);
-    for (uint32_t n = 1; c->level >= LEVEL_SPLITS && n <= peers_last(c->peers); n++) {
-        if (is_due || !s->is_told[n - 1]) {
-            s->is_told[n - 1] = cluster_map_send(c, n, MAP_MESSAGE_SIZES, report);
-        }
-    }
+    return report->size;
 }
 
 /* ---- figures for the map --------------------------------------------------------------------- */

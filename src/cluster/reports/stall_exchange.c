@@ -1,5 +1,5 @@
-/* This file shows the replicas to stalls.c, and sends its report to the other nodes (NODE-22). */
-#include "base/assert.h"
+/* This file shows the replicas to stalls.c, and adds up the reports of all nodes (NODE-22). */
+#include "base/codec.h"
 #include "cluster/internal.h"
 
 static uint64_t work_of(const struct cluster *c, uint32_t group, uint32_t number)
@@ -23,23 +23,44 @@ static void watch_group(struct cluster *c, uint32_t group, struct buf *report)
         samples[i].lag = lags[i];
         samples[i].work = work_of(c, group, replica_node(lags[i].id));
     }
-    stalls_watch(c->stalls, group, samples, count, report);
+    stalls_watch(&c->seats[group].stalls, group, samples, count, report);
 }
 
-/* An empty report is sent only to withdraw another, so a healthy cluster sends nothing. */
-void cluster_stalls_tick(struct cluster *c)
+size_t cluster_stalls_measure(struct cluster *c, struct buf *report)
 {
-    struct buf report;
-    buf_init(&report, MIB);
-    stalls_tick(c->stalls);
     for (uint32_t g = 0; g < c->group_count; g++) {
-        watch_group(c, g, &report);
+        watch_group(c, g, report);
     }
-    if (report.size > 0 || stalls_has_report(c->stalls, c->identity.number)) {
+    return report->size;
+}
+
+enum status cluster_stalls_take(struct cluster *c, uint32_t from, struct bytes body)
+{
+    (void)from;
+    size_t groups = (size_t)c->slots->group_max + 1;
+    struct decoder d = decoder_of(body);
+    decoder_require(&d, body.size <= groups * ENGINE_MEMBERS_MAX * STALL_RECORD_BYTES);
+    while (d.rest.size > 0 && !d.has_failed) {
         reached("node: a stalled voter is reported");
-        enum status s = stalls_receive(c->stalls, c->identity.number, buf_bytes(&report));
-        ensure(s == STATUS_OK);
-        cluster_map_send_all(c, LEVEL_STALLS, MAP_MESSAGE_STALLS, buf_bytes(&report));
+        decoder_require(&d, decode_u16(&d) < groups);
+        (void)decode_u16(&d); /* The node is only compared, so it may have any number. */
     }
-    buf_deinit(&report);
+    return d.has_failed ? STATUS_MALFORMED : STATUS_OK;
+}
+
+/* A voter and its leader may both name the same group. */
+uint32_t cluster_stalled_groups(const struct cluster *c, uint32_t number)
+{
+    bool is_counted[LIMIT_GROUPS + 1] = {false};
+    uint32_t count = 0;
+    for (uint32_t n = 1; n <= LIMIT_NODES; n++) {
+        for (struct decoder d = decoder_of(cluster_report(c, REPORT_STALLS, n)); d.rest.size > 0;) {
+            uint32_t group = decode_u16(&d);
+            if (decode_u16(&d) == number && !is_counted[group]) {
+                is_counted[group] = true;
+                count++;
+            }
+        }
+    }
+    return count;
 }

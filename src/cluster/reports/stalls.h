@@ -15,8 +15,22 @@
 #define STALL_BYTES_PER_TICK (8u * MIB)
 /* A report counts for so many ticks, so one that is lost changes nothing. */
 #define STALL_REPORT_TICKS 3u
+/* A report has a record of group and node for each stalled voter (docs/protocol.md). */
+#define STALL_RECORD_BYTES 4u
 
-struct stalls;
+struct stall_watch {
+    uint64_t id;
+    uint64_t index;
+    /* This is the most at that index, so a snapshot that keeps starting over is no progress. */
+    uint64_t work;
+    uint64_t ticks; /* since either has risen */
+};
+
+/* These are the lagging voters of one group. It begins as all zeros. */
+struct stall_watches {
+    unsigned count;
+    struct stall_watch watches[ENGINE_MEMBERS_MAX];
+};
 
 struct stall_sample {
     struct replica_lag lag;
@@ -24,23 +38,12 @@ struct stall_sample {
     uint64_t work;
 };
 
-struct stalls *stalls_create(uint32_t group_count);
-void stalls_destroy(struct stalls *s); /* NULL is allowed. */
-
-/* Begins a tick, in which stalls_watch is then called for each group in order. */
-void stalls_tick(struct stalls *s);
-/* Takes all voters of the group that lag now, and appends those that are stalled to the report. */
-void stalls_watch(struct stalls *s,
+/* Takes all voters of the group that lag at this tick, and appends the stalled ones to the report.
+ */
+void stalls_watch(struct stall_watches *watches,
                   uint32_t group,
                   const struct stall_sample *samples,
                   unsigned count,
                   struct buf *report);
-
-/* Replaces the last report of a node, which may be this one. A malformed one changes nothing. */
-MUST_CHECK enum status stalls_receive(struct stalls *s, uint32_t from, struct bytes report);
-/* Returns true if a report of that node counts and names any voter. */
-bool stalls_has_report(const struct stalls *s, uint32_t from);
-/* Returns in how many groups the reports have this node as stalled. */
-uint32_t stalls_count(const struct stalls *s, uint32_t node);
 
 #endif

@@ -25,14 +25,14 @@ static bool is_well(const struct node *node, uint32_t number)
     const struct map_node *row = map_node(node->cluster.map, number);
     bool is_announced = node->cluster.level < LEVEL_MAP || row->profile.client[0] != '\0';
     return cluster_reaches(&node->cluster, number) && row->health == MAP_UP && is_announced &&
-           stalls_count(node->cluster.stalls, number) == 0;
+           cluster_stalled_groups(&node->cluster, number) == 0;
 }
 
 /* The map marks a node as down only after some seconds, and only if a majority is left. */
 static void describe_node(const struct node *node, uint32_t number, struct buf *out)
 {
     const char *gap = out->size > 0 ? "; " : "";
-    uint32_t stalled = stalls_count(node->cluster.stalls, number);
+    uint32_t stalled = cluster_stalled_groups(&node->cluster, number);
     if (!cluster_reaches(&node->cluster, number)) {
         buf_printf(out, "%snode %" PRIu32 " is not connected", gap, number);
     } else if (stalled > 0) {

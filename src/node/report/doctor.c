@@ -156,7 +156,7 @@ static void list_peers(const struct cluster *c, struct buf *out)
         struct health_peer peer = {
             .is_heard = map_has_node(c->map, n) && !cluster_misses(c, n),
             .level = (uint8_t)peers_level(c->peers, n),
-            .stalled_groups = (uint16_t)stalls_count(c->stalls, n),
+            .stalled_groups = (uint16_t)cluster_stalled_groups(c, n),
         };
         health_add_peer(out, peer);
     }

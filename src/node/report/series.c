@@ -207,7 +207,7 @@ void series_stalled(const struct readings *r, struct exposition *e)
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
         if (map_has_node(c->map, n)) {
             exposition_label_number(e, "peer", n);
-            exposition_value(e, stalls_count(c->stalls, n));
+            exposition_value(e, cluster_stalled_groups(c, n));
         }
     }
 }

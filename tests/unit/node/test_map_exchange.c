@@ -19,7 +19,8 @@ struct world {
     struct node *node;
     struct fake_env other_env;
     struct peers *other;
-    struct buf heard; /* the last MESSAGE_MAP that was not a periodic one */
+    struct buf heard;               /* the last MESSAGE_MAP that was not a periodic one */
+    unsigned counts[UINT8_MAX + 1]; /* of the MESSAGE_MAPs of each type */
     char refusal[PEER_REASON_BYTES_MAX + 1];
 };
 
@@ -57,6 +58,9 @@ static void on_received(void *owner, uint32_t number, enum peer_class class, str
     struct world *w = owner;
     (void)number;
     (void)class;
+    if (message.data[0] == MESSAGE_MAP) {
+        w->counts[message.data[1]]++;
+    }
     if (message.data[0] == MESSAGE_MAP && message.data[1] != MAP_MESSAGE_EPOCH &&
         message.data[1] != MAP_MESSAGE_LOAD) {
         buf_clear(&w->heard, 0);
@@ -347,14 +351,64 @@ TEST(a_stalled_voter_counts_while_a_member_reports_it)
     (void)SAY(w, "\x10\x09\x01\x00\x02\x00");
     (void)SAY(w, "\x10\x09\x41\x00\x02\x00"); /* No split makes group 65. */
     CHECK_EQ(w->node->stats.messages_malformed, 1);
-    CHECK_EQ(stalls_count(w->node->cluster.stalls, 2), 1);
+    CHECK_EQ(cluster_stalled_groups(&w->node->cluster, 2), 1);
     (void)SAY(w, "\x10\x09");
-    CHECK_EQ(stalls_count(w->node->cluster.stalls, 2), 0);
+    CHECK_EQ(cluster_stalled_groups(&w->node->cluster, 2), 0);
     (void)SAY(w, "\x10\x09\x01\x00\x02\x00");
     for (unsigned i = 0; i <= STALL_REPORT_TICKS; i++) {
         run(w, NODE_MESSAGE_EVERY_MS);
     }
-    CHECK_EQ(stalls_count(w->node->cluster.stalls, 2), 0);
+    CHECK_EQ(cluster_stalled_groups(&w->node->cluster, 2), 0);
+    world_stop(w);
+}
+
+static enum status take_stalls(struct cluster *c, uint32_t from, const void *report, size_t size)
+{
+    return cluster_report_receive(c, REPORT_STALLS, from, bytes_of(report, size));
+}
+
+TEST(reports_of_stalls_add_up_and_run_out)
+{
+    struct world *w = world_start();
+    struct cluster *c = &w->node->cluster;
+    CHECK_EQ(take_stalls(c, 2, "\0\0\2\0\1\0\2\0", 8), STATUS_OK);
+    cluster_reports_tick(c);
+    CHECK_EQ(take_stalls(c, 3, "\1\0\2\0\2\0\4\0", 8), STATUS_OK);
+    cluster_reports_disconnected(c, 3);
+    for (unsigned i = 0; i < STALL_REPORT_TICKS; i++) {
+        CHECK_EQ(cluster_stalled_groups(c, 2), 2u);
+        CHECK_EQ(cluster_stalled_groups(c, 3), 0u);
+        CHECK_EQ(cluster_stalled_groups(c, 4), 1u);
+        cluster_reports_tick(c);
+    }
+    CHECK_EQ(cluster_stalled_groups(c, 2), 1u);
+    world_stop(w);
+}
+
+TEST(a_malformed_report_changes_nothing)
+{
+    static uint8_t zeros[sizeof(struct disk_use) + 11 * (MIB / 8)]; /* A section has 11 bytes. */
+    struct world *w = world_start();
+    struct cluster *c = &w->node->cluster;
+    size_t too_many = (c->slots->group_max + 1) * ENGINE_MEMBERS_MAX + 1;
+    CHECK_EQ(take_stalls(c, 3, "\1\0\2\0", 4), STATUS_OK);
+    CHECK_EQ(take_stalls(c, 3, "\1\0\2", 3), STATUS_MALFORMED);
+    CHECK_EQ(take_stalls(c, 3, zeros, too_many * STALL_RECORD_BYTES), STATUS_MALFORMED);
+    CHECK_EQ(cluster_stalled_groups(c, 2), 1u);
+    CHECK_EQ(cluster_report_receive(c, REPORT_SIZES, 3, bytes_of(zeros, sizeof zeros)),
+             STATUS_MALFORMED);
+    world_stop(w);
+}
+
+TEST(an_idle_node_sends_only_its_sizes_and_those_once_on_each_connection)
+{
+    struct world *w = world_with_member();
+    for (unsigned connections = 1; connections <= 2; connections++) {
+        run(w, 3 * NODE_MESSAGE_EVERY_MS);
+        CHECK_EQ(w->counts[MAP_MESSAGE_SIZES], connections);
+        CHECK_EQ(w->counts[MAP_MESSAGE_LOAD] + w->counts[MAP_MESSAGE_STALLS], 0);
+        CHECK(call(w, 2, 7, 1));
+    }
     world_stop(w);
 }
 
