@@ -120,7 +120,7 @@ void cluster_connected(struct cluster *c, const struct peer_hello *hello)
 void cluster_greet(struct cluster *c, const struct peer_hello *hello)
 {
     c->has_met_older_build |= hello->level_newest < LEVEL_TERM_FLOOR;
-    node_fact_connect(&c->facts[hello->number - 1], hello->level_newest);
+    c->facts[hello->number - 1].level_newest = hello->level_newest;
     if (c->has_started_groups) {
         cluster_status_send(c, hello->number);
         cluster_level_update(c);
@@ -132,7 +132,7 @@ void cluster_disconnected(struct cluster *c, uint32_t number)
     struct presence *p = &c->presences[number - 1];
     p->map_epoch = 0;
     p->start_number = 0;
-    p->has_stopped = c->facts[number - 1].is_stopping;
+    p->has_stopped = c->facts[number - 1].said.is_stopping;
     /* Without its original, a twin is judged by its data like any other copy. */
     p->asked_stamp = 0;
     p->twin_stamp = 0;

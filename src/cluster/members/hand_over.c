@@ -11,36 +11,36 @@
 #include "cluster/members/leadership.h"
 
 /* A follower does not detect that its disk is slow, so its pace is compared with ours instead. */
-static bool is_as_slow(const struct cluster *c, const struct node_fact *f)
+static bool is_as_slow(const struct cluster *c, const struct node_message *m)
 {
-    return c->disk->pace.is_slow && f->pace_us * DISK_PACE_SOUND > c->pace_told_us;
+    return c->disk->pace.is_slow && m->pace_us * DISK_PACE_SOUND > c->pace_told_us;
 }
 
 static enum disk_health health_of(const struct cluster *c,
                                   uint32_t number,
-                                  const struct node_fact *f)
+                                  const struct node_message *m)
 {
-    if (f->is_stopping) {
+    if (m->is_stopping) {
         return DISK_HEALTH_STOPPING;
     }
-    if (f->is_spent) {
+    if (m->is_spent) {
         return DISK_HEALTH_SPENT;
     }
-    if (f->is_full) {
+    if (m->is_full) {
         return DISK_HEALTH_FULL;
     }
     if (map_node(c->map, number)->state != MAP_MEMBER) {
         return DISK_HEALTH_LEAVING;
     }
-    if (f->is_clock_off) {
+    if (m->is_clock_off) {
         return DISK_HEALTH_CLOCK_OFF;
     }
-    return f->is_slow || is_as_slow(c, f) ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
+    return m->is_slow || is_as_slow(c, m) ? DISK_HEALTH_SLOW : DISK_HEALTH_SOUND;
 }
 
 static enum disk_health own_health(const struct cluster *c)
 {
-    struct node_fact own = {
+    struct node_message own = {
         .is_stopping = cluster_is_stopping(c),
         .is_spent = disk_is_spent(c->disk),
         .is_full = disk_is_full(c->disk),
@@ -59,7 +59,7 @@ static bool can_take_over(const struct cluster *c, uint32_t number)
 /* A node without a pace has only just connected, so its disk could be in any state. */
 static bool has_known_disk(const struct cluster *c, uint32_t number)
 {
-    return can_take_over(c, number) && c->facts[number - 1].pace_us > 0;
+    return can_take_over(c, number) && c->facts[number - 1].said.pace_us > 0;
 }
 
 /* A stopping leader takes any disk, but has no time to lose on a node that stands still. */
@@ -96,7 +96,7 @@ static unsigned other_voters(const struct cluster *c,
         const struct node_fact *f = &c->facts[number - 1];
         out_others[count++] = (struct leadership_voter){
             .id = id,
-            .health = health_of(c, number, f),
+            .health = health_of(c, number, &f->said),
             .is_able = is_able(c, number) &&
                        id == replica_id_placed(number, f->replica_epoch, row->placed),
             .behind = replica_last_index(r) - replica_match(r, id),
@@ -311,8 +311,8 @@ static uint64_t pace_of_others(const struct cluster *c)
     uint64_t paces[LIMIT_NODES];
     size_t count = 0;
     for (uint32_t n = 0; n < c->map->node_count; n++) {
-        if (c->facts[n].pace_us > 0) {
-            paces[count++] = c->facts[n].pace_us;
+        if (c->facts[n].said.pace_us > 0) {
+            paces[count++] = c->facts[n].said.pace_us;
         }
     }
     qsort(paces, count, sizeof paces[0], compare_paces);
@@ -324,9 +324,10 @@ bool cluster_lead_is_fit(const struct cluster *c, uint32_t number)
 {
     bool is_self = number == c->identity.number;
     const struct node_fact *f = &c->facts[number - 1];
-    uint64_t pace_us = is_self ? cluster_lead_pace_us(c) : f->pace_us;
-    if (is_self ? own_health(c) != DISK_HEALTH_SOUND
-                : !has_known_disk(c, number) || health_of(c, number, f) != DISK_HEALTH_SOUND) {
+    uint64_t pace_us = is_self ? cluster_lead_pace_us(c) : f->said.pace_us;
+    if (is_self
+            ? own_health(c) != DISK_HEALTH_SOUND
+            : !has_known_disk(c, number) || health_of(c, number, &f->said) != DISK_HEALTH_SOUND) {
         return false;
     }
     return map_node(c->map, number)->health == MAP_UP &&

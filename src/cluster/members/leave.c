@@ -27,7 +27,7 @@ bool cluster_permit_others(struct cluster *c)
     bool has_news = false;
     for (uint32_t n = 1; n <= c->map->node_count && !is_busy; n++) {
         struct node_fact *f = &c->facts[n - 1];
-        if (f->asks_to_close && !f->is_permitted && !cluster_lead_needs(c, n)) {
+        if (f->said.asks_to_close && !f->is_permitted && !cluster_lead_needs(c, n)) {
             f->is_permitted = true;
             cluster_status_send(c, n);
             has_news = true;
@@ -43,7 +43,7 @@ static bool awaits_permission(const struct cluster *c)
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
         uint64_t heard_us = peers_heard_us(c->peers, n);
         uint64_t since_us = MAX(heard_us, c->stop.asked_us);
-        if (knows_stops(c, n) && !c->facts[n - 1].permits_to_close &&
+        if (knows_stops(c, n) && !c->facts[n - 1].said.permits_to_close &&
             env_now_us(c->env) <= since_us + patience_us) {
             return true;
         }

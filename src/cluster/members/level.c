@@ -27,7 +27,6 @@ void cluster_all_facts(const struct cluster *c, struct node_fact out_facts[LIMIT
     levels_reached(out_facts, c->map->node_count, c->level);
     out_facts[c->identity.number - 1] = (struct node_fact){
         .is_heard = true,
-        .is_full = disk_is_full(c->disk),
         .replica_epoch = c->identity.replica_epoch,
         .level = c->identity.level,
         .level_newest = c->options.level_newest,

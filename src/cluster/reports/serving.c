@@ -27,8 +27,8 @@ enum node_service cluster_service(const struct cluster *c, uint32_t number)
         return c->state == NODE_STATE_RUNNING ? c->service : NODE_SERVICE_NONE;
     }
     const struct node_fact *f = &c->facts[number - 1];
-    bool is_there = f->heard_since_us != 0 && !f->is_stopping && !cluster_misses(c, number);
-    return is_there ? f->service : NODE_SERVICE_NONE;
+    bool is_there = f->heard_since_us != 0 && !f->said.is_stopping && !cluster_misses(c, number);
+    return is_there ? f->said.service : NODE_SERVICE_NONE;
 }
 
 /* Nodes that begin together must not wait, or the first to settle would get all clients. */

@@ -54,7 +54,7 @@ enum status cluster_status_receive(struct cluster *c, uint32_t from, struct byte
     if (s == STATUS_OK) {
         uint32_t level = c->facts[from - 1].level;
         node_fact_update(&c->facts[from - 1], &m);
-        c->has_heard_of_full |= c->facts[from - 1].is_full;
+        c->has_heard_of_full |= c->facts[from - 1].said.is_full;
         if (c->facts[from - 1].heard_since_us == 0) {
             c->facts[from - 1].heard_since_us = env_now_us(c->env);
         }
@@ -77,7 +77,7 @@ enum status cluster_status_receive(struct cluster *c, uint32_t from, struct byte
 
 bool cluster_is_disk_full(const struct cluster *c, uint32_t number)
 {
-    return number == c->identity.number ? disk_is_full(c->disk) : c->facts[number - 1].is_full;
+    return number == c->identity.number ? disk_is_full(c->disk) : c->facts[number - 1].said.is_full;
 }
 
 /* Returns true if at least half of the group's voters have full (or, if is_spent, spent) disks. */
@@ -86,7 +86,7 @@ static bool are_most(const struct cluster *c, uint32_t group, bool is_spent)
     bool is_full[LIMIT_NODES];
     struct engine_config config;
     for (uint32_t n = 0; n < c->map->node_count; n++) {
-        is_full[n] = is_spent ? c->facts[n].is_spent : c->facts[n].is_full;
+        is_full[n] = is_spent ? c->facts[n].said.is_spent : c->facts[n].said.is_full;
     }
     is_full[c->identity.number - 1] = is_spent ? disk_is_spent(c->disk) : disk_is_full(c->disk);
     replica_config(c->groups[group].replica, &config);
@@ -101,7 +101,7 @@ bool cluster_are_most_full(const struct cluster *c, uint32_t group)
 static bool is_other_full(const struct cluster *c)
 {
     for (uint32_t n = 0; c->has_heard_of_full && n < c->map->node_count; n++) {
-        if (c->facts[n].is_full) {
+        if (c->facts[n].said.is_full) {
             return true;
         }
     }

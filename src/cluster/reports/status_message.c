@@ -80,24 +80,12 @@ enum status node_message_decode(struct bytes message, struct node_message *out_m
 void node_fact_update(struct node_fact *f, const struct node_message *m)
 {
     f->is_heard = true;
-    f->is_full = m->is_full;
+    f->said = *m;
     /* A build below LEVEL_DELETIONS accepts no entries as soon as its disk is full. */
-    f->is_spent = m->is_spent || (m->is_full && f->level_newest < LEVEL_DELETIONS);
-    f->is_slow = m->is_slow;
-    f->is_clock_off = m->is_clock_off;
-    f->pace_us = m->pace_us;
-    f->service = m->service;
-    f->is_stopping = m->is_stopping;
-    f->asks_to_close = m->asks_to_close;
-    f->permits_to_close = m->permits_to_close;
+    f->said.is_spent = m->is_spent || (m->is_full && f->level_newest < LEVEL_DELETIONS);
     /* A lower value comes from an old copy of the node's directory and is ignored. */
     f->replica_epoch = MAX(f->replica_epoch, m->replica_epoch);
     f->level = MAX(f->level, m->level);
-}
-
-void node_fact_connect(struct node_fact *f, uint32_t level_newest)
-{
-    f->level_newest = level_newest;
 }
 
 void node_fact_disconnect(struct node_fact *f)

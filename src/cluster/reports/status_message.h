@@ -59,25 +59,16 @@ MUST_CHECK enum status node_message_decode(struct bytes message, struct node_mes
 /* This is the last known status of a node. */
 struct node_fact {
     /* The fields above is_heard go stale, so they are cleared when the node disconnects. */
-    uint64_t heard_since_us; /* when the first status of this connection came; 0 before that */
-    uint64_t pace_us;
-    enum node_service service;
-    bool is_full;
-    bool is_spent;
-    bool is_slow;
-    bool is_clock_off;
-    bool is_stopping;
-    bool asks_to_close;
-    bool permits_to_close;
-    bool is_permitted;      /* This node has permitted that one to close. */
-    bool is_heard;          /* This process has received a status; else replica_epoch is 0. */
-    uint32_t replica_epoch; /* highest ever reported */
-    uint32_t level;         /* highest ever reported; the node's DIR/node has at least this */
-    uint32_t level_newest;  /* newest level of the connected build; 0 if disconnected */
+    uint64_t heard_since_us;  /* when the first status of this connection came; 0 before that */
+    struct node_message said; /* the last status */
+    bool is_permitted;        /* This node has permitted that one to close. */
+    bool is_heard;            /* This process has received a status; else replica_epoch is 0. */
+    uint32_t replica_epoch;   /* highest ever reported */
+    uint32_t level;           /* highest ever reported; the node's DIR/node has at least this */
+    uint32_t level_newest;    /* newest level of the connected build; 0 if disconnected */
 };
 
 void node_fact_update(struct node_fact *f, const struct node_message *m);
-void node_fact_connect(struct node_fact *f, uint32_t level_newest);
 void node_fact_disconnect(struct node_fact *f);
 
 #endif

@@ -74,9 +74,11 @@ TEST(the_steps_of_a_stop_last_as_long_as_the_connection)
     CHECK(!out.is_stopping && !out.asks_to_close && !out.permits_to_close);
     CHECK_EQ(node_message_decode(bytes_of(bytes, sizeof bytes), &out), STATUS_OK);
     node_fact_update(&fact, &out);
-    CHECK(fact.is_stopping && fact.asks_to_close && fact.permits_to_close && fact.is_permitted);
+    CHECK(fact.said.is_stopping && fact.said.asks_to_close && fact.said.permits_to_close &&
+          fact.is_permitted);
     node_fact_disconnect(&fact);
-    CHECK(!fact.is_stopping && !fact.asks_to_close && !fact.permits_to_close && !fact.is_permitted);
+    CHECK(!fact.said.is_stopping && !fact.said.asks_to_close && !fact.said.permits_to_close &&
+          !fact.is_permitted);
 }
 
 /* An older build looks at the first flag only: the level stands in the others. */
@@ -115,16 +117,16 @@ TEST(spent)
     CHECK_EQ(out.is_spent, true);
 
     struct node_fact f = {0};
-    node_fact_connect(&f, LEVEL_DELETIONS);
+    f.level_newest = LEVEL_DELETIONS;
     node_fact_update(&f, &out);
-    CHECK_EQ(f.is_spent, true);
+    CHECK_EQ(f.said.is_spent, true);
     node_fact_update(&f, &(struct node_message){.is_full = true});
-    CHECK_EQ(f.is_spent, false);
-    node_fact_connect(&f, LEVEL_FIRST);
+    CHECK_EQ(f.said.is_spent, false);
+    f.level_newest = LEVEL_FIRST;
     node_fact_update(&f, &(struct node_message){.is_full = true});
-    CHECK_EQ(f.is_spent, true); /* one of that level takes nothing any more */
+    CHECK_EQ(f.said.is_spent, true); /* one of that level takes nothing any more */
     node_fact_disconnect(&f);
-    CHECK_EQ(f.is_spent, false);
+    CHECK_EQ(f.said.is_spent, false);
 }
 
 /* Builds below LEVEL_READS want a zero there, too. */
@@ -141,9 +143,9 @@ TEST(slow)
 
     struct node_fact f = {0};
     node_fact_update(&f, &out);
-    CHECK_EQ(f.is_slow, true);
+    CHECK_EQ(f.said.is_slow, true);
     node_fact_disconnect(&f);
-    CHECK_EQ(f.is_slow, false);
+    CHECK_EQ(f.said.is_slow, false);
 }
 
 /* In units, for the same builds. */
@@ -170,9 +172,9 @@ TEST(pace)
         CHECK_EQ(node_message_decode(bytes_of(bytes, sizeof bytes), &out), STATUS_OK);
         CHECK(out.is_slow && !out.is_spent);
         node_fact_update(&f, &out);
-        CHECK_EQ(f.pace_us, cases[i].heard_us);
+        CHECK_EQ(f.said.pace_us, cases[i].heard_us);
         node_fact_disconnect(&f);
-        CHECK_EQ(f.pace_us, 0u);
+        CHECK_EQ(f.said.pace_us, 0u);
     }
 }
 
@@ -180,7 +182,7 @@ TEST(pace)
 TEST(levels_heard)
 {
     struct node_fact f = {0};
-    node_fact_connect(&f, 3);
+    f.level_newest = 3;
     node_fact_update(&f, &(struct node_message){.level = 2});
     node_fact_update(&f, &(struct node_message){.level = 1});
     CHECK_EQ(f.level, 2u);
@@ -196,15 +198,15 @@ TEST(newest_life_counts)
     struct node_fact f = {0};
     node_fact_update(&f, &(struct node_message){.replica_epoch = 3, .is_full = true});
     CHECK_EQ(f.replica_epoch, 3u);
-    CHECK_EQ(f.is_full, true);
+    CHECK_EQ(f.said.is_full, true);
     CHECK_EQ(f.is_heard, true);
     node_fact_update(&f, &(struct node_message){.replica_epoch = 2});
     CHECK_EQ(f.replica_epoch, 3u);
-    CHECK_EQ(f.is_full, false);
+    CHECK_EQ(f.said.is_full, false);
     node_fact_update(&f, &(struct node_message){.replica_epoch = 4, .is_full = true});
     CHECK_EQ(f.replica_epoch, 4u);
     /* A disconnected node blocks no writes, but its replica epoch is remembered. */
     node_fact_disconnect(&f);
     CHECK_EQ(f.replica_epoch, 4u);
-    CHECK_EQ(f.is_full, false);
+    CHECK_EQ(f.said.is_full, false);
 }
