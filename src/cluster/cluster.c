@@ -162,7 +162,7 @@ void cluster_open(struct cluster *c)
     bootstrap_init(&c->bootstrap, &c->identity, &bootstrap_callbacks, c);
     cluster_map_load(c);
     if (c->options.is_auto_join && c->options.join == NULL && c->state != NODE_STATE_JOINING) {
-        (void)cluster_auto_join_seed(c); /* A guest has done so already. */
+        cluster_auto_join_seed(c); /* A guest has done so already. */
     }
     c->group_count = c->map->group_count;
     map_slots(c->map, c->slots);

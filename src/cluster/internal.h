@@ -191,8 +191,8 @@ MUST_CHECK enum status cluster_split_receive(struct cluster *c,
                                              struct bytes body);
 
 /* auto_join.c */
-/* Makes the other founders this node's seeds. Returns its own place among them, or 0. */
-uint32_t cluster_auto_join_seed(struct cluster *c);
+/* Makes the other founders this node's seeds. */
+void cluster_auto_join_seed(struct cluster *c);
 /* Does that for a guest, which may then come to found. */
 void cluster_auto_join_start(struct cluster *c);
 /* Notes that a member of a formed cluster has greeted this guest. Its address may be empty. */

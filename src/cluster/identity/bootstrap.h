@@ -112,15 +112,16 @@ struct bootstrap {
     char reason[BOOTSTRAP_TEXT_BYTES];
 };
 
+/* Takes the first address from a --cluster list, which is NULL once it has no more. */
+struct bytes bootstrap_take_address(const char **inout_list);
+/* Returns the position of an address in such a list, from 1 and compared as text, or else 0. */
+uint32_t bootstrap_place(const char *list, const char *address);
 /*
- * Parses --cluster into the number of initial members and the position of own_address, compared as
- * text. Returns INVALID if there are too many addresses, if one is empty, too long, repeated or
- * contains blanks, or if own_address is missing and not NULL.
+ * Returns INVALID if there are too many addresses, if one is empty, too long, repeated or contains
+ * blanks, or if the list lacks own_address. Either may be NULL.
  */
-MUST_CHECK enum status bootstrap_parse_list(const char *initial_members,
+MUST_CHECK enum status bootstrap_check_list(const char *list,
                                             const char *own_address,
-                                            uint32_t *out_count,
-                                            uint32_t *out_number,
                                             struct error *error);
 
 /*

@@ -4,9 +4,17 @@
 #include "base/assert.h"
 #include "cluster/identity/bootstrap.h"
 
-/* Validates one address of the --cluster list. */
-static enum status check_address(struct bytes address, struct bytes before, struct error *error)
+struct bytes bootstrap_take_address(const char **list)
 {
+    struct bytes address = bytes_of(*list, strcspn(*list, ","));
+    *list = (*list)[address.size] == ',' ? *list + address.size + 1 : NULL;
+    return address;
+}
+
+/* Validates one address of the --cluster list, also against those before it. */
+static enum status check_address(const struct bytes *list, uint32_t index, struct error *error)
+{
+    struct bytes address = list[index];
     if (address.size == 0 || address.size > IDENTITY_ADDRESS_BYTES_MAX) {
         return error_set(error,
                          STATUS_INVALID,
@@ -18,64 +26,47 @@ static enum status check_address(struct bytes address, struct bytes before, stru
             return error_set(error, STATUS_INVALID, "--cluster: blank or unprintable character");
         }
     }
-    /* `before` holds the preceding addresses, each followed by its comma. */
-    for (size_t at = 0; at < before.size;) {
-        const uint8_t *comma = memchr(before.data + at, ',', before.size - at);
-        ensure(comma != NULL);
-        struct bytes other = bytes_of(before.data + at, (size_t)(comma - (before.data + at)));
-        if (bytes_equal(address, other)) {
+    for (uint32_t i = 0; i < index; i++) {
+        if (bytes_equal(address, list[i])) {
             return error_set(error,
                              STATUS_INVALID,
                              "--cluster: %.*s is there twice",
                              (int)address.size,
                              (const char *)address.data);
         }
-        at += other.size + 1;
     }
     return STATUS_OK;
 }
 
-enum status bootstrap_parse_list(const char *initial_members,
-                                 const char *own_address,
-                                 uint32_t *out_count,
-                                 uint32_t *out_number,
-                                 struct error *error)
+uint32_t bootstrap_place(const char *list, const char *address)
 {
-    uint32_t count = 0;
-    uint32_t number = 0;
-    const char *at = initial_members;
-    for (;;) {
-        struct bytes address = bytes_of(at, strcspn(at, ","));
-        enum status s = check_address(address,
-                                      bytes_of(initial_members, (size_t)(at - initial_members)),
-                                      error);
-        if (s != STATUS_OK) {
-            return s;
-        }
-        count++;
-        if (own_address != NULL && bytes_equal_text(address, own_address)) {
-            number = count;
-        }
-        at += address.size;
-        if (*at == '\0') {
-            break;
-        }
-        at++;
-        if (count == IDENTITY_INITIAL_MEMBERS_MAX) {
-            return error_set(error,
-                             STATUS_INVALID,
-                             "--cluster: more than %u founders",
-                             IDENTITY_INITIAL_MEMBERS_MAX);
+    for (uint32_t number = 1; list != NULL; number++) {
+        if (bytes_equal_text(bootstrap_take_address(&list), address)) {
+            return number;
         }
     }
-    if (own_address != NULL && number == 0) {
+    return 0;
+}
+
+enum status bootstrap_check_list(const char *list, const char *own_address, struct error *error)
+{
+    struct bytes addresses[IDENTITY_INITIAL_MEMBERS_MAX];
+    const char *rest = list;
+    for (uint32_t i = 0; rest != NULL; i++) {
+        if (i == COUNT_OF(addresses)) {
+            return error_set(error, STATUS_INVALID, "--cluster: more than %u founders", i);
+        }
+        addresses[i] = bootstrap_take_address(&rest);
+        if (check_address(addresses, i, error) != STATUS_OK) {
+            return STATUS_INVALID;
+        }
+    }
+    if (list != NULL && own_address != NULL && bootstrap_place(list, own_address) == 0) {
         return error_set(error,
                          STATUS_INVALID,
                          "--cluster: this node's own peer address %s is not in the list",
                          own_address);
     }
-    *out_count = count;
-    *out_number = number;
     return STATUS_OK;
 }
 

@@ -20,40 +20,31 @@ static enum status read_flags(struct cluster *c, struct bootstrap_flags *out, st
     *out = (struct bootstrap_flags){.initial_members = o->initial_members,
                                     .number = 1,
                                     .groups = o->groups};
-    if (o->initial_members == NULL) {
-        return STATUS_OK;
+    if (o->initial_members != NULL && o->peer_listen != NULL) {
+        out->number = bootstrap_place(o->initial_members, o->peer_listen);
     }
-    uint32_t count = 0;
-    return bootstrap_parse_list(o->initial_members, o->peer_listen, &count, &out->number, error);
+    return bootstrap_check_list(o->initial_members, o->peer_listen, error);
 }
 
 /* A guest with --auto-join need not be in its --cluster, but may come to found with that list. */
 static enum status check_guest_list(const struct cluster_options *o, struct error *error)
 {
-    uint32_t count = 0;
-    uint32_t number = 0;
-    return o->initial_members != NULL
-               ? bootstrap_parse_list(o->initial_members, NULL, &count, &number, error)
-               : STATUS_OK;
+    return bootstrap_check_list(o->initial_members, NULL, error);
 }
 
 /* Returns true if two lists of founders differ only where one of them has a host name. */
 static bool is_respelled(const char *a, const char *b)
 {
-    for (;; a++, b++) {
-        struct bytes x = bytes_of(a, strcspn(a, ","));
-        struct bytes y = bytes_of(b, strcspn(b, ","));
-        a += x.size;
-        b += y.size;
+    while (a != NULL && b != NULL) {
+        struct bytes x = bootstrap_take_address(&a);
+        struct bytes y = bootstrap_take_address(&b);
         bool has_name =
             address_host_is_name(address_host(x)) || address_host_is_name(address_host(y));
-        if (*a != *b || address_port(x) != address_port(y) || (!has_name && !bytes_equal(x, y))) {
+        if (address_port(x) != address_port(y) || (!has_name && !bytes_equal(x, y))) {
             return false;
         }
-        if (*a == '\0') {
-            return true;
-        }
     }
+    return a == NULL && b == NULL;
 }
 
 /* Once the map has the addresses, a node may come back under one that --cluster does not list. */

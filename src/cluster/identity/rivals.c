@@ -130,17 +130,12 @@ void cluster_rivals_give_way(struct cluster *c)
  */
 static bool is_listed(const struct cluster *c)
 {
-    struct error error;
-    uint32_t count = 0;
-    uint32_t number = 0;
     for (const char *const *seed = c->options.join; seed != NULL && *seed != NULL; seed++) {
         if (strcmp(*seed, c->profile.peer) == 0) {
             return true;
         }
     }
-    const char *list = c->options.initial_members;
-    return list != NULL &&
-           bootstrap_parse_list(list, c->profile.peer, &count, &number, &error) == STATUS_OK;
+    return bootstrap_place(c->options.initial_members, c->profile.peer) != 0;
 }
 
 const char *cluster_mistaken(void *owner, const struct peer_hello *hello, uint32_t target)

@@ -28,22 +28,18 @@
 
 static_assert(IDENTITY_INITIAL_MEMBERS_MAX <= PEER_SEEDS_MAX, "each founder can be a seed");
 
-uint32_t cluster_auto_join_seed(struct cluster *c)
+void cluster_auto_join_seed(struct cluster *c)
 {
     char list[IDENTITY_LIST_BYTES_MAX + 1];
-    uint32_t own = 0;
     size_t size = strlen(c->options.initial_members) + 1;
     ensure(size <= sizeof list);
     char *rest = memcpy(list, c->options.initial_members, size);
-    for (uint32_t number = 1; rest != NULL; number++) {
+    while (rest != NULL) {
         const char *address = strsep(&rest, ",");
-        if (strcmp(address, c->profile.peer) == 0) {
-            own = number;
-        } else {
+        if (strcmp(address, c->profile.peer) != 0) {
             peers_add_founder(c->peers, address);
         }
     }
-    return own;
 }
 
 /* Removes the file that `dougong init` keeps writing. Returns true if it was there. */
@@ -56,7 +52,8 @@ static bool take_order(struct cluster *c)
 
 void cluster_auto_join_start(struct cluster *c)
 {
-    uint32_t number = cluster_auto_join_seed(c);
+    uint32_t number = bootstrap_place(c->options.initial_members, c->profile.peer);
+    cluster_auto_join_seed(c);
     if (number != 0 && !identity_id_is_set(c->identity.cluster)) {
         c->joining.founder_number = number;
         peers_set_founding(c->peers, PEER_FOUNDING_NEW);

@@ -9,7 +9,12 @@ static enum status parse(const char *initial_members,
                          uint32_t *out_number)
 {
     error = (struct error){0};
-    return bootstrap_parse_list(initial_members, own, out_count, out_number, &error);
+    *out_number = bootstrap_place(initial_members, own);
+    *out_count = 0;
+    for (const char *rest = initial_members; rest != NULL; ++*out_count) {
+        (void)bootstrap_take_address(&rest);
+    }
+    return bootstrap_check_list(initial_members, own, &error);
 }
 
 TEST(lists)
