@@ -468,7 +468,6 @@ void cluster_load_write_hot_keys(const struct cluster *c,
  * range begins and ends where a band or a group does.
  */
 uint64_t cluster_range_bytes(const struct cluster *c, struct slot_range range);
-uint64_t cluster_band_bytes(const struct cluster *c, uint32_t band);
 uint64_t cluster_group_bytes(const struct cluster *c, uint32_t group);
 /* Returns true if the group has slots, and those bytes are of all its keys. */
 bool cluster_group_is_counted(const struct cluster *c, uint32_t group);

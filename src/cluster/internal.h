@@ -19,6 +19,11 @@
 /* With more, a map that changes only the groups of others is made durable after this time. */
 #define NODE_MAP_LAZY_MS 10000u
 
+static inline uint64_t cluster_now_ms(const struct cluster *c)
+{
+    return env_now_us(c->env) / 1000;
+}
+
 static inline bool cluster_is_small(const struct cluster *c)
 {
     return c->map->node_count <= NODE_FEW;
@@ -247,6 +252,8 @@ void cluster_update_members(struct cluster *c);
 void cluster_status_send(struct cluster *c, uint32_t number);
 
 /* hand_over.c */
+typedef bool (*cluster_node_fn)(const struct cluster *c, uint32_t number);
+uint32_t cluster_count_voters(const struct cluster *c, uint32_t group, cluster_node_fn is_such);
 void cluster_lead_start(struct cluster *c);
 /* Returns true if a group that is led here would pause if that stopping node closed now. */
 bool cluster_lead_needs(const struct cluster *c, uint32_t number);

@@ -122,14 +122,11 @@ void cluster_copies_flush(struct cluster *c)
         return;
     }
     struct identity banned = c->identity;
-    if (c->ban.start_number_seen > 0 && banned.level < LEVEL_LINEAGE) {
-        banned.level = LEVEL_LINEAGE; /* The node had that level when it was sighted. */
-    }
-    if (c->ban.reason == IDENTITY_BAN_REPLACED && banned.level < LEVEL_STAND_INS) {
-        banned.level = LEVEL_STAND_INS;
-    }
-    if (origin_unattended_ms(c->map) != 0 && banned.level < LEVEL_LINEAGE) {
-        banned.level = LEVEL_LINEAGE; /* All builds with --auto-join understand it. */
+    if (c->ban.reason == IDENTITY_BAN_REPLACED) {
+        banned.level = MAX(banned.level, (uint32_t)LEVEL_STAND_INS);
+    } else if (c->ban.start_number_seen > 0 || origin_unattended_ms(c->map) != 0) {
+        /* A node that was sighted had this level, and all builds with --auto-join understand it. */
+        banned.level = MAX(banned.level, (uint32_t)LEVEL_LINEAGE);
     }
     if (banned.level < LEVEL_LINEAGE) {
         halt(c);
@@ -137,9 +134,7 @@ void cluster_copies_flush(struct cluster *c)
     }
     banned.ban = c->ban.reason;
     banned.replica_epoch_seen = c->ban.replica_epoch_seen;
-    if (c->ban.start_number_seen > banned.start_number) {
-        banned.start_number = c->ban.start_number_seen;
-    }
+    banned.start_number = MAX(banned.start_number, c->ban.start_number_seen);
     cluster_write_identity(c, &banned, on_ban_written);
 }
 
@@ -263,16 +258,6 @@ static bool must_give_way(const struct cluster *c, uint64_t other_stamp)
     return !c->ban.was_admitted || other_stamp <= cluster_stamp(c) || is_accused_by_most(c);
 }
 
-static void note_seen(struct ban *ban, const struct sighting *s)
-{
-    if (s->replica_epoch > ban->replica_epoch_seen) {
-        ban->replica_epoch_seen = s->replica_epoch;
-    }
-    if (s->start_number > ban->start_number_seen) {
-        ban->start_number_seen = s->start_number;
-    }
-}
-
 static enum peer_verdict judge_self(struct cluster *c,
                                     uint32_t from,
                                     const struct lineage_note *note,
@@ -285,7 +270,8 @@ static enum peer_verdict judge_self(struct cluster *c,
         const struct sighting *s = &note->of_receiver[i];
         /* What was seen of another node with this number says nothing about this one. */
         if (s->start_number / MAP_TENANCY_STARTS == c->identity.start_number / MAP_TENANCY_STARTS) {
-            note_seen(&c->ban, s);
+            c->ban.replica_epoch_seen = MAX(c->ban.replica_epoch_seen, s->replica_epoch);
+            c->ban.start_number_seen = MAX(c->ban.start_number_seen, s->start_number);
         }
         if (is_outdated(c, s)) {
             is_accused = true;

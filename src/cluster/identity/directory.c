@@ -110,12 +110,10 @@ static enum status create_identity(struct cluster *c, struct error *error)
     new_id(c->env, node_id);
     new_id(c->env, cluster_id);
     if (is_guest) {
-        memcpy(cluster_id,
-               c->identity.cluster,
-               IDENTITY_ID_BYTES); /* It is set if it starts over. */
-        c->identity = (struct identity){.has_joined = true, .level = LEVEL_MAP};
-        memcpy(c->identity.cluster, cluster_id, IDENTITY_ID_BYTES);
-        memcpy(c->identity.node, node_id, IDENTITY_ID_BYTES);
+        struct identity guest = {.has_joined = true, .level = LEVEL_MAP};
+        memcpy(guest.cluster, c->identity.cluster, IDENTITY_ID_BYTES); /* set if it starts over */
+        memcpy(guest.node, node_id, IDENTITY_ID_BYTES);
+        c->identity = guest;
     } else {
         bootstrap_identity(&c->identity, &flags, node_id, cluster_id);
     }

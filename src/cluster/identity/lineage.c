@@ -15,17 +15,12 @@ uint64_t lineage_stamp(uint64_t wall_ms, uint64_t random)
     return stamp != 0 ? stamp : 1;
 }
 
-static void cap(struct lineage_start *start, uint64_t batch)
-{
-    start->batch = MIN(batch, start->batch);
-}
-
 /* Earlier starts are capped too, because the log alone may have been replaced by an older one. */
 void lineage_add(struct lineage *l, uint32_t number, uint64_t stamp, uint64_t batch)
 {
-    cap(&l->forgotten, batch);
+    l->forgotten.batch = MIN(l->forgotten.batch, batch);
     for (uint32_t i = 0; i < l->count; i++) {
-        cap(&l->starts[i], batch);
+        l->starts[i].batch = MIN(l->starts[i].batch, batch);
     }
     if (l->count == LINEAGE_STARTS_MAX) {
         l->forgotten = l->starts[0];

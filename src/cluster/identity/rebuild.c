@@ -97,26 +97,6 @@ static enum status open_identity(struct env *env,
     return identity_load(env, dir, LEVEL_NEWEST, out_identity, error);
 }
 
-/* Each rebuild gets its own directory, so that nothing is ever overwritten. */
-static enum status make_aside(struct env *env,
-                              const char *dir,
-                              const char *kind,
-                              char out_aside[DISK_PATH_BYTES],
-                              struct error *error)
-{
-    enum status s = STATUS_EXISTS;
-    for (unsigned n = 1; n <= DAMAGED_MAX && s == STATUS_EXISTS; n++) {
-        char name[sizeof "replaced.1000"];
-        (void)snprintf(name, sizeof name, "%s.%u", kind, n);
-        disk_path(out_aside, dir, name);
-        s = env_dir_create(env, out_aside);
-    }
-    if (s == STATUS_OK) {
-        s = env_dir_sync(env, dir);
-    }
-    return s == STATUS_OK ? s : error_set(error, s, "%s: cannot make the directory", out_aside);
-}
-
 /* The move is durable on return. A missing directory was moved earlier or never created. */
 static enum status move_aside(struct env *env,
                               const char *dir,
@@ -141,14 +121,27 @@ static enum status move_aside(struct env *env,
     return s == STATUS_OK ? s : error_set(error, s, "%s: cannot be moved to %s", from, aside);
 }
 
+/* Each rebuild gets its own directory, so that nothing is ever overwritten. */
 static enum status move_data(struct env *env,
                              const char *dir,
                              const char *kind,
                              char out_aside[DISK_PATH_BYTES],
                              struct error *error)
 {
-    enum status s = make_aside(env, dir, kind, out_aside, error);
-    s = s == STATUS_OK ? move_aside(env, dir, out_aside, "log", error) : s;
+    enum status s = STATUS_EXISTS;
+    for (unsigned n = 1; n <= DAMAGED_MAX && s == STATUS_EXISTS; n++) {
+        char name[sizeof "replaced.1000"];
+        (void)snprintf(name, sizeof name, "%s.%u", kind, n);
+        disk_path(out_aside, dir, name);
+        s = env_dir_create(env, out_aside);
+    }
+    if (s == STATUS_OK) {
+        s = env_dir_sync(env, dir);
+    }
+    if (s != STATUS_OK) {
+        return error_set(error, s, "%s: cannot make the directory", out_aside);
+    }
+    s = move_aside(env, dir, out_aside, "log", error);
     return s == STATUS_OK ? move_aside(env, dir, out_aside, "store", error) : s;
 }
 
@@ -159,7 +152,9 @@ enum status node_set_aside(struct env *env,
 {
     char aside[DISK_PATH_BYTES];
     enum status s = move_data(env, data_dir, "replaced", aside, error);
-    s = s == STATUS_OK ? identity_store(env, aside, identity, error) : s;
+    if (s == STATUS_OK) {
+        s = identity_store(env, aside, identity, error);
+    }
     if (s == STATUS_OK) {
         env_log(env,
                 ENV_LEVEL_WARNING,
@@ -188,7 +183,9 @@ enum status node_rebuild(struct env *env, const char *data_dir, struct error *er
         begin_lineage(&identity);
     }
     identity.has_log = false;
-    s = s == STATUS_OK ? identity_store(env, data_dir, &identity, error) : s;
+    if (s == STATUS_OK) {
+        s = identity_store(env, data_dir, &identity, error);
+    }
     identity_deinit(&identity);
     if (s == STATUS_OK) {
         env_log(env,

@@ -50,11 +50,6 @@ struct growth {
     char verdict[VERDICT_BYTES];
 };
 
-static uint64_t now_ms(const struct cluster *c)
-{
-    return env_now_us(c->env) / MS_US;
-}
-
 static uint64_t lasting_ms(const struct cluster *c)
 {
     return (uint64_t)LASTING_TIMES * c->options.split_after_ms;
@@ -96,7 +91,7 @@ enum status cluster_growth_receive_traffic(struct cluster *c, struct bytes body)
         return STATUS_MALFORMED;
     }
     if (body.data[0] != 0) {
-        c->growth->busy_until_ms = now_ms(c) + NODE_PRESENT_MS + c->options.split_after_ms;
+        c->growth->busy_until_ms = cluster_now_ms(c) + NODE_PRESENT_MS + c->options.split_after_ms;
     }
     return traffic_merge(&c->growth->traffic, bytes_of(body.data + 1, body.size - 1));
 }
@@ -131,8 +126,7 @@ static uint32_t fullest_percent(const struct cluster *c)
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
         struct disk_use use = cluster_disk_use(c, n);
         if (map_is_wanted(map_node(c->map, n)) && use.total > 0 && use.counted >= MIB) {
-            uint64_t percent = use.stored / (use.capacity / 100 + 1);
-            most = MAX(most, percent);
+            most = MAX(most, use.stored / (use.capacity / 100 + 1));
         }
     }
     return most < 100 ? (uint32_t)most : 100;
@@ -145,10 +139,11 @@ static struct split_facts gather_facts(const struct cluster *c)
         .traffic = &g->traffic,
         .disk_percent = fullest_percent(c),
         .failed = g->intent.failures >= FAILURES_TOLERATED ? g->intent.failed : 0,
-        .is_busy = now_ms(c) < g->busy_until_ms,
+        .is_busy = cluster_now_ms(c) < g->busy_until_ms,
     };
     for (uint32_t band = 0; band < BAND_COUNT; band++) {
-        facts.bytes[band] = cluster_band_bytes(c, band);
+        uint16_t first = (uint16_t)(band * BAND_SLOTS);
+        facts.bytes[band] = cluster_range_bytes(c, (struct slot_range){first, first + BAND_SLOTS});
     }
     for (uint32_t group = 1; group < c->group_count; group++) {
         facts.is_counting |= !cluster_group_is_counted(c, group);
@@ -189,7 +184,7 @@ static uint64_t time_left_ms(struct cluster *c, const struct split_choice *choic
     struct intent *in = &c->growth->intent;
     if (has_failed || in->cause != choice->cause || in->node_count != c->map->node_count ||
         in->group_count != c->map->group_count) {
-        in->since_ms = now_ms(c);
+        in->since_ms = cluster_now_ms(c);
         in->cause = choice->cause;
         in->node_count = c->map->node_count;
         in->group_count = c->map->group_count;
@@ -200,7 +195,7 @@ static uint64_t time_left_ms(struct cluster *c, const struct split_choice *choic
     }
     uint64_t wait_ms = choice->is_prompt ? c->options.split_after_ms : lasting_ms(c);
     uint64_t due_ms = in->since_ms + (wait_ms << in->failures);
-    return due_ms > now_ms(c) ? due_ms - now_ms(c) : 0;
+    return due_ms > cluster_now_ms(c) ? due_ms - cluster_now_ms(c) : 0;
 }
 
 static void set_verdict(struct cluster *c, const char *text, uint64_t left_ms)
@@ -214,7 +209,7 @@ static void set_verdict(struct cluster *c, const char *text, uint64_t left_ms)
                        (left_ms + SECOND_MS - 1) / SECOND_MS,
                        g->intent.failures > 0 ? "; the last split was called off" : "");
     }
-    g->verdict_until_ms = now_ms(c) + NODE_PRESENT_MS;
+    g->verdict_until_ms = cluster_now_ms(c) + NODE_PRESENT_MS;
 }
 
 /* A series that cannot go on at once ends, because moves wait for it (SPLIT-24). */
@@ -276,7 +271,7 @@ enum status cluster_growth_receive_verdict(struct cluster *c, struct bytes body)
     }
     memcpy(c->growth->verdict, body.data, body.size);
     c->growth->verdict[body.size] = '\0';
-    c->growth->verdict_until_ms = now_ms(c) + NODE_PRESENT_MS;
+    c->growth->verdict_until_ms = cluster_now_ms(c) + NODE_PRESENT_MS;
     return STATUS_OK;
 }
 
@@ -295,7 +290,7 @@ void cluster_growth_describe(const struct cluster *c, struct buf *out)
         buf_append_text(out, text);
     } else if (c->level < LEVEL_SPLITS) {
         buf_printf(out, "none: splits need level %u", (unsigned)LEVEL_SPLITS);
-    } else if (now_ms(c) < c->growth->verdict_until_ms) {
+    } else if (cluster_now_ms(c) < c->growth->verdict_until_ms) {
         buf_append_text(out, c->growth->verdict);
     } else {
         buf_append_text(out, "unknown: no word from the leader of group 0");
@@ -311,8 +306,8 @@ void cluster_growth_tick(struct cluster *c)
         return;
     }
     send_traffic(c);
-    if (g->traffic.total > SAMPLES_KEPT && now_ms(c) >= g->faded_ms + lasting_ms(c)) {
-        g->faded_ms = now_ms(c);
+    if (g->traffic.total > SAMPLES_KEPT && cluster_now_ms(c) >= g->faded_ms + lasting_ms(c)) {
+        g->faded_ms = cluster_now_ms(c);
         traffic_halve(&g->traffic);
     }
     if (g->intent.epoch_judged != 0 && g->verdict[0] != '\0' &&

@@ -405,8 +405,12 @@ static void run(struct cluster *c)
         report_health(c);
         report_sizes(c);
         replan(c);
-        k->draft = k->draft != NULL ? k->draft : cluster_growth_lead(c);
-        k->draft = k->draft != NULL ? k->draft : cluster_spread(c);
+        if (k->draft == NULL) {
+            k->draft = cluster_growth_lead(c);
+        }
+        if (k->draft == NULL) {
+            k->draft = cluster_spread(c);
+        }
     } else {
         c->spread = (struct spread){0};
         cluster_growth_follow(c);

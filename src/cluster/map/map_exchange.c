@@ -12,8 +12,6 @@
 
 /* A node asks for a map at most this often, so that it does not get one from every other. */
 #define ASK_AGAIN_US (100u * 1000u)
-/* The figures of a snapshot stay below this, so that computing with them cannot overflow. */
-#define FIGURE_MASK (((uint64_t)1 << 48) - 1)
 #define PROGRESS_BYTES 34u
 
 /* ---- adopting -------------------------------------------------------------------------------- */
@@ -375,11 +373,11 @@ bool cluster_map_progress(const struct cluster *c,
     while (told.rest.size > 0) {
         struct decoder d = decoder_of(decode_bytes(&told, PROGRESS_BYTES));
         if (decode_u16(&d) == group) {
-            out->bytes = decode_u64(&d) & FIGURE_MASK;
+            out->bytes = decode_u64(&d) & LOAD_FIGURE_MAX;
             uint64_t rows = decode_u64(&d);
             out->rows_total = decode_u64(&d);
             out->rows = MIN(rows, out->rows_total);
-            out->elapsed_ms = decode_u64(&d) & FIGURE_MASK;
+            out->elapsed_ms = decode_u64(&d) & LOAD_FIGURE_MAX;
             return true;
         }
     }

@@ -58,7 +58,9 @@ static void get_ready(struct cluster *c, const struct map_group *plan)
     if (child_of(c, plan) == NULL || c->snapshots == NULL || *epoch_ready == plan->epoch) {
         return;
     }
-    steps->syncs = steps->syncs > 0 ? steps->syncs : store_sync_all(c->disk->store);
+    if (steps->syncs == 0) {
+        steps->syncs = store_sync_all(c->disk->store);
+    }
     if (c->disk->store->stats.syncs >= steps->syncs && !store_lacks_space(c->disk->store)) {
         *epoch_ready = plan->epoch;
         say(c, MAP_MESSAGE_READY, plan);

@@ -104,10 +104,12 @@ static struct map *spread_holders(struct cluster *c, const uint64_t *loads)
 static bool is_round_over(struct cluster *c)
 {
     struct spread *s = &c->spread;
-    uint64_t now_ms = env_now_us(c->env) / 1000;
+    uint64_t now_ms = cluster_now_ms(c);
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
         bool is_fit = cluster_lead_is_fit(c, n);
-        s->began_ms = s->is_fit[n] != is_fit ? now_ms : s->began_ms;
+        if (s->is_fit[n] != is_fit) {
+            s->began_ms = now_ms;
+        }
         s->is_fit[n] = is_fit;
     }
     if (now_ms < s->began_ms + c->options.spread_after_ms) {

@@ -55,10 +55,9 @@ static bool is_welcome(struct cluster *c, const struct peer_hello *hello, const 
     bool has_map = c->identity.is_formed && (c->map->epoch > 0 || hello->map_epoch > 0);
     if (has_map || hello->number == 0) {
         *out_reason = objection(c, hello);
-        return *out_reason == NULL && understands_level(c, hello, out_reason);
+        return *out_reason == NULL;
     }
-    return bootstrap_judge(&c->bootstrap, hello, out_reason) &&
-           understands_level(c, hello, out_reason);
+    return bootstrap_judge(&c->bootstrap, hello, out_reason);
 }
 
 enum peer_verdict cluster_judge(void *owner,
@@ -70,8 +69,8 @@ enum peer_verdict cluster_judge(void *owner,
         cluster_auto_join_note_member(c, hello, "");
         return PEER_ADMIT;
     }
-    return is_welcome(c, hello, out_reason) ? cluster_copies_judge(c, hello, out_reason)
-                                            : PEER_REFUSE;
+    bool is_fit = is_welcome(c, hello, out_reason) && understands_level(c, hello, out_reason);
+    return is_fit ? cluster_copies_judge(c, hello, out_reason) : PEER_REFUSE;
 }
 
 void cluster_refused(void *owner, uint32_t number, const char *reason)

@@ -35,21 +35,11 @@ static bool is_behind(const struct cluster *c, uint32_t group)
            (!replica_is_settled(r) && (due == 0 || replica_applied(r) < due));
 }
 
-static bool does_predecessor_vote(const struct cluster *c, uint32_t group)
-{
-    const struct map_group *row = &c->map->groups[group];
-    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
-        if (r->role == MAP_VOTER && cluster_is_predecessor(c, r->node)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool cluster_has_caught_up(const struct cluster *c)
 {
     for (uint32_t g = 0; g < c->group_count; g++) {
-        bool is_awaited = (is_needed(c, g) && is_behind(c, g)) || does_predecessor_vote(c, g);
+        bool is_awaited = (is_needed(c, g) && is_behind(c, g)) ||
+                          cluster_count_voters(c, g, cluster_is_predecessor) > 0;
         if (is_awaited && !cluster_lacks_majority(c, g)) {
             return false;
         }

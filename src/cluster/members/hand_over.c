@@ -79,7 +79,7 @@ static bool has_just_come(const struct cluster *c, uint32_t number)
 
 static unsigned other_voters(const struct cluster *c,
                              const struct replica *r,
-                             bool (*is_able)(const struct cluster *c, uint32_t number),
+                             cluster_node_fn is_able,
                              struct leadership_voter out_others[ENGINE_MEMBERS_MAX])
 {
     unsigned count = 0;
@@ -111,7 +111,7 @@ static bool may_hand_over(const struct cluster *c, uint32_t group)
     if (cluster_has_time_to_hand_over(c)) {
         return cluster_reaches_majority(c, group);
     }
-    return since_ms != 0 && env_now_us(c->env) / 1000 - since_ms >= NODE_LEAD_MS_MIN;
+    return since_ms != 0 && cluster_now_ms(c) - since_ms >= NODE_LEAD_MS_MIN;
 }
 
 static void hand_over(struct cluster *c, uint32_t group, uint64_t heir, const char *why)
@@ -121,7 +121,7 @@ static void hand_over(struct cluster *c, uint32_t group, uint64_t heir, const ch
         return;
     }
     /* A failed handover is not retried at once. */
-    seat->leads_since_ms = env_now_us(c->env) / 1000;
+    seat->leads_since_ms = cluster_now_ms(c);
     if (replica_transfer(c->groups[group].replica, heir)) {
         seat->heir = heir;
         env_log(c->env,
@@ -161,7 +161,9 @@ static bool check_group(struct cluster *c, uint32_t group, enum disk_health own)
     }
     cluster_outages_note_leader(c, group, c->identity.number, replica_term(r));
     bool is_new = *since_ms == 0;
-    *since_ms = is_new ? env_now_us(c->env) / 1000 : *since_ms;
+    if (is_new) {
+        *since_ms = cluster_now_ms(c);
+    }
     for (unsigned i = 0; is_stopping && i < count; i++) {
         rank_for_stop(c, group, &others[i]);
     }
@@ -218,16 +220,20 @@ void cluster_lead_flush(struct cluster *c)
 
 /* ---- what a stop waits for ------------------------------------------------------------------- */
 
-bool cluster_reaches_majority(const struct cluster *c, uint32_t group)
+uint32_t cluster_count_voters(const struct cluster *c, uint32_t group, cluster_node_fn is_such)
 {
     const struct map_group *row = &c->map->groups[group];
-    uint32_t reached_count = 0;
+    uint32_t count = 0;
     for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
-        if (r->role == MAP_VOTER && cluster_reaches(c, r->node)) {
-            reached_count++;
-        }
+        count += r->role == MAP_VOTER && is_such(c, r->node) ? 1 : 0;
     }
-    return reached_count > map_count_voters(row) / 2;
+    return count;
+}
+
+bool cluster_reaches_majority(const struct cluster *c, uint32_t group)
+{
+    uint32_t voters = map_count_voters(&c->map->groups[group]);
+    return cluster_count_voters(c, group, cluster_reaches) > voters / 2;
 }
 
 /* The heir may need this node's vote, so a handover ends only when the new leader is known. */
@@ -257,22 +263,17 @@ bool cluster_lead_awaits_heirs(const struct cluster *c)
 }
 
 /* A transfer that began before the news of the stop may have that node as its target. */
-static bool group_needs(const struct cluster *c, uint32_t group, uint32_t number)
-{
-    const struct replica *r = c->groups[group].replica;
-    const struct map_replica *row = map_replica(c->map, group, number);
-    struct leadership_voter others[ENGINE_MEMBERS_MAX];
-    if (r == NULL || !replica_is_leader(r) || row == NULL || row->role != MAP_VOTER) {
-        return false;
-    }
-    unsigned count = other_voters(c, r, can_take_over, others);
-    return replica_is_transferring(r) || leadership_needs_stopping(others, count);
-}
-
 bool cluster_lead_needs(const struct cluster *c, uint32_t number)
 {
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
     for (uint32_t g = 0; g < c->group_count; g++) {
-        if (group_needs(c, g, number)) {
+        const struct replica *r = c->groups[g].replica;
+        const struct map_replica *row = map_replica(c->map, g, number);
+        if (r == NULL || !replica_is_leader(r) || row == NULL || row->role != MAP_VOTER) {
+            continue;
+        }
+        unsigned count = other_voters(c, r, can_take_over, others);
+        if (replica_is_transferring(r) || leadership_needs_stopping(others, count)) {
             return true;
         }
     }
@@ -353,10 +354,8 @@ uint64_t cluster_lead_pace_us(const struct cluster *c)
  */
 static bool is_news(const struct cluster *c)
 {
-    uint64_t told_us = c->pace_told_us;
-    uint64_t own_us = cluster_lead_pace_us(c);
-    told_us = MAX(told_us, DISK_PACE_SOUND_US);
-    own_us = MAX(own_us, DISK_PACE_SOUND_US);
+    uint64_t told_us = MAX(c->pace_told_us, DISK_PACE_SOUND_US);
+    uint64_t own_us = MAX(cluster_lead_pace_us(c), DISK_PACE_SOUND_US);
     return own_us / 2 > told_us || told_us / 2 > own_us;
 }
 

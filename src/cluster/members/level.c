@@ -112,7 +112,9 @@ static void update_identity(struct cluster *c, uint32_t level)
         return;
     }
     struct identity next = c->identity;
-    next.level = has_level ? level : next.level;
+    if (has_level) {
+        next.level = level;
+    }
     cluster_write_identity(c, &next, write_done);
 }
 
@@ -123,19 +125,9 @@ static uint32_t level_of_groups(const struct cluster *c)
 {
     uint32_t highest = c->map->epoch > 0 ? LEVEL_MAP : LEVEL_FIRST;
     group_set_each(g, c->held) {
-        const struct shard *shard = c->groups[g].shard;
-        if (shard_level(shard) > highest) {
-            highest = shard_level(shard);
-        }
+        highest = MAX(highest, shard_level(c->groups[g].shard));
     }
     return highest;
-}
-
-static void raise_groups(struct cluster *c)
-{
-    group_set_each(g, c->held) {
-        shard_raise_level(c->groups[g].shard, c->level);
-    }
 }
 
 uint32_t cluster_level(const struct cluster *c)
@@ -164,9 +156,8 @@ uint32_t cluster_level_possible(const struct cluster *c)
 {
     uint32_t lowest = c->options.level_newest;
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
-        if (n != c->identity.number && peers_is_connected(c->peers, n) &&
-            peers_level(c->peers, n) < lowest) {
-            lowest = peers_level(c->peers, n);
+        if (n != c->identity.number && peers_is_connected(c->peers, n)) {
+            lowest = MIN(lowest, peers_level(c->peers, n));
         }
     }
     return lowest;
@@ -186,16 +177,16 @@ void cluster_level_update(struct cluster *c)
         return;
     }
     cluster_all_facts(c, facts);
-    uint32_t confirmed = levels_confirmed(facts, c->map->node_count);
-    uint32_t applied = level_of_groups(c);
-    confirmed = MAX(confirmed, applied);
+    uint32_t confirmed = MAX(levels_confirmed(facts, c->map->node_count), level_of_groups(c));
     if (confirmed > c->level) {
         env_log(c->env, ENV_LEVEL_INFO, "level confirmed level=%" PRIu32, confirmed);
         c->level = confirmed;
         cluster_status_broadcast(c);
     }
     server_set_level(c->server, c->level, cluster_level_possible(c));
-    raise_groups(c);
+    group_set_each(g, c->held) {
+        shard_raise_level(c->groups[g].shard, c->level);
+    }
     update_identity(c, levels_understood(facts, c->map->node_count));
 }
 

@@ -12,7 +12,9 @@ static const struct engine_member *member_of(const struct engine_config *config,
     for (const struct engine_member *m = config->members; m < config->members + config->count;
          m++) {
         bool is_it = replica_node(m->id) == r->node && replica_placed(m->id) == r->placed;
-        newest = is_it && (newest == NULL || m->id > newest->id) ? m : newest;
+        if (is_it && (newest == NULL || m->id > newest->id)) {
+            newest = m;
+        }
     }
     return newest;
 }

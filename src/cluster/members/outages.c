@@ -64,12 +64,8 @@ static bool is_silent(const struct cluster *c, uint32_t number)
 
 bool cluster_lacks_majority(const struct cluster *c, uint32_t group)
 {
-    const struct map_group *row = &c->map->groups[group];
-    uint32_t silent = 0;
-    for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
-        silent += r->role == MAP_VOTER && is_silent(c, r->node) ? 1 : 0;
-    }
-    return silent > 0 && 2 * silent >= map_count_voters(row);
+    uint32_t silent = cluster_count_voters(c, group, is_silent);
+    return silent > 0 && 2 * silent >= map_count_voters(&c->map->groups[group]);
 }
 
 uint32_t cluster_groups_lost(const struct cluster *c)

@@ -26,7 +26,9 @@ void cluster_reachability_tick(struct cluster *c)
         return;
     }
     r->waited_ms = 0;
-    r->asked = r->asked != 0 ? r->asked : c->identity.number;
+    if (r->asked == 0) {
+        r->asked = c->identity.number;
+    }
     for (uint32_t i = 0; i < c->map->node_count; i++) {
         r->asked = r->asked % c->map->node_count + 1;
         if (peers_level(c->peers, r->asked) >= LEVEL_ENDPOINTS) {

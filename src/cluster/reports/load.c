@@ -25,11 +25,6 @@ struct load {
     struct load_of_group groups[];
 };
 
-static uint64_t now_ms(const struct cluster *c)
-{
-    return env_now_us(c->env) / 1000;
-}
-
 /* A report may name a group whose birth this node has yet to learn of. */
 static uint32_t groups_possible(const struct cluster *c)
 {
@@ -39,7 +34,7 @@ static uint32_t groups_possible(const struct cluster *c)
 void cluster_load_create(struct cluster *c)
 {
     struct load *l = mem_alloc_zero(sizeof *l + groups_possible(c) * sizeof l->groups[0]);
-    l->ticked_ms = now_ms(c);
+    l->ticked_ms = cluster_now_ms(c);
     for (unsigned i = 0; i < STEPS; i++) {
         l->step_ms[i] = NODE_MESSAGE_EVERY_MS;
     }
@@ -151,7 +146,7 @@ static struct group_load rates_of(const struct load *l, uint32_t group)
 static void add_keys(struct cluster *c, struct buf *report)
 {
     struct hot_key keys[LIMIT_HOT_KEYS];
-    size_t count = hot_keys_top(&c->server->hot_keys, now_ms(c), keys);
+    size_t count = hot_keys_top(&c->server->hot_keys, cluster_now_ms(c), keys);
     for (size_t i = 0; i < count; i++) {
         load_report_add_key(report, &keys[i]);
     }
@@ -167,7 +162,7 @@ void cluster_load_report_hot_keys(void *owner, struct buf *out)
 size_t cluster_load_measure(struct cluster *c, struct buf *report)
 {
     struct load *l = c->load;
-    uint64_t now = now_ms(c);
+    uint64_t now = cluster_now_ms(c);
     l->step_ms[l->step] = now > l->ticked_ms ? now - l->ticked_ms : 1;
     l->ticked_ms = now;
     load_report_start(report);

@@ -5,12 +5,14 @@
 #ifndef CLUSTER_REPORTS_LOAD_REPORT_H
 #define CLUSTER_REPORTS_LOAD_REPORT_H
 
-#include "base/bytes.h"
+#include "base/codec.h"
 #include "base/status.h"
 #include "command/admin/hot_keys.h"
 
 /* Every figure is at most this, so that its sum over all nodes cannot overflow. */
 #define LOAD_FIGURE_MAX (((uint64_t)1 << 48) - 1)
+void figure_append(struct buf *out, uint64_t figure);
+uint64_t figure_decode(struct decoder *d);
 
 /* An empty report has only its number of groups. */
 #define LOAD_REPORT_BYTES_MIN 2u

@@ -61,13 +61,6 @@ uint64_t cluster_range_bytes(const struct cluster *c, struct slot_range range)
     return bytes;
 }
 
-uint64_t cluster_band_bytes(const struct cluster *c, uint32_t band)
-{
-    ensure(band < BAND_COUNT);
-    uint16_t first = (uint16_t)(band * BAND_SLOTS);
-    return cluster_range_bytes(c, (struct slot_range){first, (uint16_t)(first + BAND_SLOTS)});
-}
-
 uint64_t cluster_group_bytes(const struct cluster *c, uint32_t group)
 {
     return cluster_range_bytes(c, c->slots->ranges[group]);
@@ -147,8 +140,7 @@ static bool find_compression(const struct cluster *c, const struct map_group *ro
 {
     uint64_t largest = 0;
     for (uint32_t i = 0; i < row->count; i++) {
-        uint64_t counted = cluster_disk_use(c, row->replicas[i].node).counted;
-        largest = MAX(largest, counted);
+        largest = MAX(largest, cluster_disk_use(c, row->replicas[i].node).counted);
     }
     *out = 1;
     for (uint32_t i = 0; i < row->count; i++) {
