@@ -3,10 +3,15 @@
  * knows, runs the planner, and proposes the result. The metadata group stores it only if it follows
  * the stored map, so whoever comes second learns the newer map and looks again (MOVE-10).
  *
- *   who                        reports
- *   any node                   its own profile, displaced members, and nodes that ask it to join
- *   a group's leader           the roles of its replicas, those that have left, the end of a split
- *   the metadata's leader      which nodes are down, how far a removal has got, sizes, and load
+ *   node A    map 7 + its report ─► draft 8 ─┐
+ *                                            ▼
+ *   group 0   map 7 ─────────────────────── map 8 ─── refused ────────────────────── map 9
+ *                                                      ▲   ▼                           ▲
+ *   node B    map 7 + its report ─► draft 8 ───────────┘  map 8 + its report ─► draft 9
+ *
+ * Any node reports its own profile, displaced members, and nodes that ask it to join. A group's
+ * leader reports the roles of its replicas, those that have left, and the end of a split. The
+ * metadata's leader reports which nodes are down, how far a removal has got, sizes, and load.
  *
  * Hundreds of leaders may have roles to report, and would all lose but one. So they send them to
  * the metadata's leader, which proposes them together (MOVE-12). In a large cluster, so do the

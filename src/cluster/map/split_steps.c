@@ -1,12 +1,18 @@
 /*
- * This file takes a planned split to its end. Each step follows from the map and the parent's
- * state, so any leader can go on.
+ * This file takes a planned split to its end. Each node of the parent begins an empty child, syncs
+ * its store, and says READY. Once all voters have, the parent's leader logs SPLIT, or else it logs
+ * after down_ms that the plan is off. Only that log decides; the map follows it (SPLIT-1).
  *
- *   who                      does
- *   each node of the parent  begins an empty child, syncs its store, and says READY
- *   the parent's leader      logs SPLIT once all voters are ready, or calls the plan off
- *   whoever has applied it   says BORN, so that gateways need not wait for the metadata group
- *   the child's leader       ends the plan in the map once a majority has the child's state
+ *   the map           plan ──────────────────────────────────────────────► plan ended
+ *                      ▼                                                     ▲
+ *   parent's nodes    empty child, sync ─ READY     apply ─► BORN to all     │
+ *                                           ▼       ▲   │                    │
+ *   parent's leader                        logs SPLIT   ▼                    │
+ *   the child                                          state ─► leader ─► majority
+ *
+ * BORN lets gateways route to the child without waiting for the metadata group. The child's leader
+ * ends the plan once a majority has its state, and the parent's leader ends one that is off. Each
+ * step follows from the map and the parent's state, and is repeated, so any leader can go on.
  */
 #include "base/endian.h"
 #include "cluster/internal.h"
