@@ -21,6 +21,7 @@ sim_lib = static_library(
     'sim',
     sim_machine_sources,
     files(
+        'client_kinds.c',
         'run.c',
         'run_seed.c',
         'checkers/backup_image.c',

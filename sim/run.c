@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/limits.h"
+#include "sim/client_kinds.h"
 #include "sim/run_internal.h"
 
 #define ROUND_PATIENCE_US (15 * SECOND_US)
@@ -86,13 +87,7 @@ static bool is_formed(const struct run *r)
 static bool is_idle(const struct run *r)
 {
     bool is_lost = !is_cluster(r) && r->nodes[0].has_refused;
-    return is_lost ||
-           (workload_is_idle(&r->workload) && deals_is_idle(&r->deals) &&
-            dying_clients_is_idle(&r->dying_clients) && writers_is_idle(&r->writers) &&
-            fields_are_idle(&r->fields) && times_are_idle(&r->times) && large_is_idle(&r->large) &&
-            objects_is_idle(&r->objects) && lock_clients_is_idle(&r->lock_clients) &&
-            acl_clients_are_idle(&r->acl_clients) && subscribers_are_idle(&r->subscribers) &&
-            cache_is_idle(&r->cache) && znodes_are_idle(&r->znodes));
+    return is_lost || clients_are_idle(r);
 }
 
 static bool are_waiters_idle(const struct run *r)
@@ -178,8 +173,7 @@ static bool has_risen(const struct run *r)
 /* Waits for the replicas to converge. The check is expensive, so it runs only at intervals. */
 static bool settle(struct run *r)
 {
-    /* A snapshot that began while the disk-full check's keys existed carries them all, at the
-     * plan's rate. */
+    /* A snapshot that began while the disks were filled carries all those keys, at its rate. */
     uint64_t disk_filler_us =
         r->disk_filler.bytes_most * (r->plan.nodes - 1) * SECOND_US / r->plan.env.snapshot_rate;
     uint64_t until_us = r->world.now_us + ANSWER_PATIENCE_US + disk_filler_us;
@@ -467,9 +461,7 @@ static void heal(struct run *r)
 {
     failover_stop(&r->failover);
     orphans_stop(&r->orphans);
-    dying_clients_stop(&r->dying_clients);
-    writers_stop(&r->writers);
-    large_stop(&r->large);
+    clients_end(r, CLIENTS_END_WITH_FAULTS);
     expect(r, are_rounds_over, ROUND_PATIENCE_US, "a round of deaths did not end");
     waiters_heal(&r->waiters);
     r->znodes.options.has_elections = false;
@@ -488,13 +480,7 @@ static void heal(struct run *r)
     split_at_last(r);
     expect(r, is_placed, REPAIR_PATIENCE_US, "the replicas do not become as the map wishes");
     expect(r, are_backups_idle, REPAIR_PATIENCE_US, "no backup succeeds after healing");
-    workload_drain(&r->workload);
-    fields_drain(&r->fields);
-    cache_drain(&r->cache);
-    znodes_drain(&r->znodes);
-    lock_clients_drain(&r->lock_clients);
-    acl_clients_drain(&r->acl_clients);
-    subscribers_drain(&r->subscribers);
+    clients_end(r, CLIENTS_END_WHEN_HEALED);
     expect(r, is_idle, ANSWER_PATIENCE_US, "clients still wait for answers after healing");
     if (r->plan.kind == PLAN_SPREAD) {
         run_spread_judge(r);
@@ -502,11 +488,10 @@ static void heal(struct run *r)
         return;
     }
     run_for(r, WAITERS_LINGER_US);
-    waiters_drain(&r->waiters);
-    streams_drain(&r->streams);
+    clients_end(r, CLIENTS_END_AFTER_WRITERS);
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "a waiter is not served after healing");
     run_for(r, EXPIRY_PATIENCE_US - WAITERS_LINGER_US);
-    times_stop(&r->times);
+    clients_end(r, CLIENTS_END_LAST);
     expect(r, are_streams_idle, ANSWER_PATIENCE_US, "a reader of streams does not give up");
     expect(r, are_znodes_at_rest, REPAIR_PATIENCE_US, "a session or a znode outlives its time");
     expect(r, are_lock_clients_gone, LEASES_PATIENCE_US, "a lease outlives its client");
@@ -527,16 +512,7 @@ static void read_all(struct run *r, unsigned node, const char *what)
         return;
     }
     world_trace(&r->world, "reading all keys through %s %s", r->nodes[node].name, what);
-    workload_read_all(&r->workload, node);
-    deals_read_all(&r->deals, node);
-    large_read_all(&r->large, node);
-    objects_read_all(&r->objects, node);
-    waiters_read_all(&r->waiters, node);
-    streams_read_all(&r->streams, node);
-    lock_clients_read_all(&r->lock_clients, node);
-    acl_clients_read_all(&r->acl_clients, node);
-    cache_read_all(&r->cache, node);
-    znodes_read_all(&r->znodes, node);
+    clients_read_all(r, node);
     expect(r, is_idle, ANSWER_PATIENCE_US, "the last reader still waits for answers");
     expect(r, are_waiters_idle, ANSWER_PATIENCE_US, "the awaited keys cannot be read");
     expect(r, are_streams_idle, OPERATIONS_PATIENCE_US, "the streams cannot be read");
@@ -709,20 +685,7 @@ static void check_minimum(struct run *r)
 void run_phases(struct run *r)
 {
     form(r);
-    workload_start(&r->workload);
-    deals_start(&r->deals);
-    dying_clients_start(&r->dying_clients);
-    writers_start(&r->writers);
-    large_start(&r->large);
-    objects_start(&r->objects);
-    waiters_start(&r->waiters);
-    streams_start(&r->streams);
-    fields_start(&r->fields);
-    cache_start(&r->cache);
-    znodes_start(&r->znodes);
-    lock_clients_start(&r->lock_clients);
-    acl_clients_start(&r->acl_clients);
-    subscribers_start(&r->subscribers);
+    clients_start(r);
     if (r->plan.admin.is_on) {
         change_members(r);
     }

@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "cluster/identity/bootstrap.h"
+#include "sim/client_kinds.h"
 #include "sim/run_internal.h"
 
 #define PURPOSE_OPTIONS 1u
@@ -155,24 +156,11 @@ static void run_deinit(struct run *r)
     skew_deinit(&r->skew);
     admin_deinit(&r->admin);
     slow_reads_deinit(&r->slow_reads);
-    large_deinit(&r->large);
-    objects_deinit(&r->objects);
-    waiters_deinit(&r->waiters);
-    streams_deinit(&r->streams);
-    fields_deinit(&r->fields);
-    times_deinit(&r->times);
-    cache_deinit(&r->cache);
-    znodes_deinit(&r->znodes);
-    lock_clients_deinit(&r->lock_clients);
-    acl_clients_deinit(&r->acl_clients);
-    subscribers_deinit(&r->subscribers);
+    clients_deinit(r);
     heavy_deinit(&r->heavy);
     failover_deinit(&r->failover);
     disk_filler_deinit(&r->disk_filler);
     watch_deinit(&r->watch);
-    dying_clients_deinit(&r->dying_clients);
-    writers_deinit(&r->writers);
-    deals_deinit(&r->deals);
     workload_deinit(&r->workload);
     for (unsigned i = 0; i < r->plan.nodes; i++) {
         sim_env_deinit(&r->nodes[i]);
@@ -512,10 +500,7 @@ void run_seed(uint64_t seed,
         run_phases(&r);
     }
     if (!r.world.is_failed) {
-        workload_check(&r.workload, out_report);
-        deals_check(&r.deals, out_report);
-        cache_check(&r.cache, out_report);
-        large_check(&r.large, out_report);
+        clients_check(&r);
     }
     *out_result = run_result(&r);
     if (r.plan.kind == PLAN_BACKUPS && !r.world.is_failed) {
