@@ -322,7 +322,9 @@ struct summary {
 
 static void keep_least(uint64_t *least, uint64_t value, bool is_first)
 {
-    *least = is_first || value < *least ? value : *least;
+    if (is_first || value < *least) {
+        *least = value;
+    }
 }
 
 static void summary_add(struct summary *s, const struct run_result *r)

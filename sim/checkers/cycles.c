@@ -131,7 +131,9 @@ static void leave(struct graph *g)
         g->component[member] = g->component_count;
         size++;
     } while (member != node);
-    g->found = size > 1 && g->found == NONE ? g->component_count : g->found;
+    if (size > 1 && g->found == NONE) {
+        g->found = g->component_count;
+    }
     g->component_count++;
 }
 

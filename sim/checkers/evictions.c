@@ -84,7 +84,9 @@ const struct limit *evictions_sure_limit(const struct evictions *e)
         if (!s->is_over && found != NULL) {
             return NULL;
         }
-        found = s->is_over ? found : &s->limit;
+        if (!s->is_over) {
+            found = &s->limit;
+        }
     }
     return found;
 }

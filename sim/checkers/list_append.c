@@ -262,7 +262,9 @@ static const char *add_step(const struct append_history *h,
     if (span->end != APPEND_UNTOLD && span->end != before) {
         return "saw or has effects of others between its own";
     }
-    span->start = span->end == APPEND_UNTOLD ? before : span->start;
+    if (span->end == APPEND_UNTOLD) {
+        span->start = before;
+    }
     span->end = before + (is_write ? 1 : 0);
     span->has_writes = span->has_writes || is_write;
     return NULL;

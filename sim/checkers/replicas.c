@@ -437,8 +437,12 @@ bool watch_has_laggard(const struct watch *w)
         uint64_t most = 0;
         for (unsigned i = 0; i < w->network->machine_count; i++) {
             const struct node_group *seen = watch_seen(w, g, i);
-            least = seen->is_here && seen->last_index < least ? seen->last_index : least;
-            most = seen->is_here && seen->last_index > most ? seen->last_index : most;
+            if (seen->is_here && seen->last_index < least) {
+                least = seen->last_index;
+            }
+            if (seen->is_here && seen->last_index > most) {
+                most = seen->last_index;
+            }
         }
         if (most > least && most - least > LAGGARD_ENTRIES) {
             return true;
@@ -486,7 +490,9 @@ static bool is_group_settled(const struct watch *w, uint32_t g)
         if (seen->prepared > 0 || (seen->txn_records > 0 && !is_anybody_gone(w))) {
             return false; /* the finished watermarks must have passed every transaction */
         }
-        first = first != NULL ? first : seen;
+        if (first == NULL) {
+            first = seen;
+        }
         members++;
         if (seen->applied_index != first->applied_index) {
             return false;

@@ -16,7 +16,9 @@ static inline void tally_add(struct tally *t, const struct world *w, uint64_t do
 {
     if (done > 0) {
         t->faults_last = faults_count(w);
-        t->faults_first = t->done == 0 ? t->faults_last : t->faults_first;
+        if (t->done == 0) {
+            t->faults_first = t->faults_last;
+        }
         t->done += done;
     }
 }

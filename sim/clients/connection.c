@@ -177,7 +177,11 @@ static void fire_give_up(void *owner, void *item, uint64_t batch)
     struct asker *a = owner;
     (void)item;
     if (a->is_busy && a->batch == batch && !a->is_patient) {
-        (a->is_connected && prng_chance(&a->prng, 500) ? sim_conn_reset : sim_conn_hangup)(a->conn);
+        if (a->is_connected && prng_chance(&a->prng, 500)) {
+            sim_conn_reset(a->conn);
+        } else {
+            sim_conn_hangup(a->conn);
+        }
         on_ended(a);
     }
 }

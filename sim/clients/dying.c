@@ -49,7 +49,9 @@ static void end_round(struct dying_clients *g)
 static bool is_in_time(const struct dying_clients *g)
 {
     uint64_t timeout_ms = g->options.request_timeout_ms;
-    timeout_ms = timeout_ms > 0 ? timeout_ms : ROUTER_REQUEST_TIMEOUT_MS_DEFAULT;
+    if (timeout_ms == 0) {
+        timeout_ms = ROUTER_REQUEST_TIMEOUT_MS_DEFAULT;
+    }
     return g->world->now_us - g->sent_us < timeout_ms * MS_US / 10 * 9;
 }
 
@@ -58,7 +60,9 @@ static void fire_ask(void *owner, void *item, uint64_t tag)
     struct dying_clients *g = owner;
     (void)item;
     if (tag == g->life) {
-        g->phase = g->phase == DYING_CLIENTS_WAITING ? DYING_CLIENTS_LOOKING_AGAIN : g->phase;
+        if (g->phase == DYING_CLIENTS_WAITING) {
+            g->phase = DYING_CLIENTS_LOOKING_AGAIN;
+        }
         ask(g);
     }
 }

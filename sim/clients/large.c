@@ -88,7 +88,9 @@ static void ask(struct large_client *c)
     struct large *l = c->owner;
     struct buf out;
     buf_init(&out, LARGE_COMMAND_BYTES_MAX);
-    c->key = c->is_final ? c->key : (unsigned)prng_below(&l->prng, KEYS);
+    if (!c->is_final) {
+        c->key = (unsigned)prng_below(&l->prng, KEYS);
+    }
     const char *key = l->history.keys[c->key].name;
     if (!c->is_final && prng_chance(&l->prng, 500)) {
         size_t size = pick_size(&l->prng);
@@ -136,7 +138,9 @@ static enum fate take(struct large_client *c, const struct resp_value *v)
 static void note_done(struct large *l)
 {
     l->faults_last = faults_count(l->world);
-    l->faults_first = l->done == 0 ? l->faults_last : l->faults_first;
+    if (l->done == 0) {
+        l->faults_first = l->faults_last;
+    }
     l->done++;
 }
 
@@ -223,7 +227,9 @@ static void fire_act(void *owner, void *item, uint64_t tag)
         ask(c);
         return;
     }
-    c->node = c->is_final ? c->node : (unsigned)prng_below(&l->prng, n->machine_count);
+    if (!c->is_final) {
+        c->node = (unsigned)prng_below(&l->prng, n->machine_count);
+    }
     c->session = l->session_next++;
     c->conn = sim_connect(n,
                           sim_host_of_client(CLIENTS_HOST),

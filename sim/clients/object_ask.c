@@ -207,7 +207,11 @@ static struct model_command pick_read(const struct model *m, struct prng *p, uns
         c.verb = VERB_ZRANK;
         c.at = MODEL_MEMBER_FIRST + between(p, 0, MODEL_ITEMS_MAX - 1);
     } else if (prng_chance(p, c.verb == VERB_GET ? 700 : 200)) {
-        c.verb = c.verb == VERB_GET ? VERB_GETRANGE : c.verb == VERB_HGETALL ? VERB_HMGET : c.verb;
+        if (c.verb == VERB_GET) {
+            c.verb = VERB_GETRANGE;
+        } else if (c.verb == VERB_HGETALL) {
+            c.verb = VERB_HMGET;
+        }
         c.at = between(p, 0, m->keys[key].count);
         c.count = between(p, 1, c.verb == VERB_GETRANGE ? CELLS_AT_ONCE_MAX : BATCH_MAX);
     }
@@ -241,7 +245,9 @@ struct model_request model_pick_write(const struct model *m, struct prng *p, uns
         struct model_request step = {.count = 1, .commands = {c}};
         (void)model_run(&now, &step, bytes_of(NULL, 0));
         r.commands[r.count++] = c;
-        key = prng_chance(p, 500) ? key : c.other;
+        if (!prng_chance(p, 500)) {
+            key = c.other;
+        }
     }
     if (r.is_multi && now.keys[key].is_large && prng_chance(p, 250)) {
         unsigned ms = between(p, 1, BRIEF_MS_MAX);

@@ -47,7 +47,9 @@ static void add_change(struct acl_admin *w, struct grant *next, unsigned number)
         next->password = number;
     } else {
         next->may_write = choice < 8;
-        next->key = choice < 9 ? number : next->key;
+        if (choice < 9) {
+            next->key = number;
+        }
         asker_add(&w->asker,
                   "ACL SETUSER u%u resetkeys ~{u%u}k0 %s~{u%u}k%u",
                   u,

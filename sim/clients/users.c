@@ -71,7 +71,9 @@ static void add_any_command(struct acl_client *c)
     enum acl_client_verb verb = choice < 11 ? ACL_CLIENT_DIRECT : ACL_CLIENT_SCRIPT;
     struct need need = {.life = c->life, .number = pick_grant(c)->key};
     need.kind = prng_chance(&c->prng, 500) ? NEED_READ : NEED_WRITE;
-    need.number = prng_chance(&c->prng, 200) ? GRANTS_KEPT_KEY : need.number;
+    if (prng_chance(&c->prng, 200)) {
+        need.number = GRANTS_KEPT_KEY;
+    }
     add_command(c, choice == 0 ? ACL_CLIENT_POP : choice < 3 ? ACL_CLIENT_QUEUE : verb, need);
 }
 
@@ -132,7 +134,11 @@ static void fire_act(void *owner, void *item, uint64_t tag)
         act_later(c, 2 * RETRY_US);
         return;
     }
-    (is_reader ? add_last_read : add_any)(c);
+    if (is_reader) {
+        add_last_read(c);
+    } else {
+        add_any(c);
+    }
     asker_send(&c->asker, PATIENCE_US);
 }
 

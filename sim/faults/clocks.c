@@ -49,11 +49,15 @@ static void wrong_a_minority(struct faults *f)
     unsigned victim = (unsigned)prng_below(&f->prng, count);
     unsigned room = (count - 1) / 2 - 1;
     int64_t ms = pick_error_ms(f, ERROR_BITS_MAX);
-    ms = prng_chance(&f->prng, 500) ? ms : -ms;
+    if (!prng_chance(&f->prng, 500)) {
+        ms = -ms;
+    }
     bool shares = f->options.clocks == CLOCKS_MINORITY_ALIKE;
     for (unsigned i = (victim + 1) % count; i != victim; i = (i + 1) % count) {
         int64_t other_ms = f->clock_offset_ms[i];
-        ms = shares && other_ms != 0 ? other_ms : ms;
+        if (shares && other_ms != 0) {
+            ms = other_ms;
+        }
         if (other_ms != 0 && room > 0 && (shares || imaxabs(other_ms - ms) > DISAGREEMENT_MS)) {
             room--;
         } else if (other_ms != 0) {

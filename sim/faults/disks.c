@@ -136,7 +136,9 @@ static struct sim_env *pick_installed(struct faults *f)
         if (e->is_up && !e->env.is_halted && !e->is_wiped) {
             struct node_disk_stats stats = {0};
             node_disk_stats(e->node, &stats);
-            picked = stats.snapshots_taken > f->hunt_taken[i] ? e : picked;
+            if (stats.snapshots_taken > f->hunt_taken[i]) {
+                picked = e;
+            }
             f->hunt_taken[i] = stats.snapshots_taken;
         } else {
             f->hunt_taken[i] = 0;

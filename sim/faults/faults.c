@@ -242,7 +242,9 @@ static void inject_partition(struct faults *f, enum sim_fault fault)
     struct sim_env *special = f->network->machines[prng_below(&f->prng, f->network->machine_count)];
     if (fault == SIM_FAULT_ISOLATE) {
         struct sim_env *leader = faults_pick_leader(f);
-        special = leader != NULL ? leader : special;
+        if (leader != NULL) {
+            special = leader;
+        }
         shape = LINKS_ISOLATE;
     } else if (fault == SIM_FAULT_BRIDGE) {
         shape = LINKS_BRIDGE;

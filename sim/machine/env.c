@@ -220,7 +220,9 @@ static bool run_turn(struct sim_env *e)
 /* Carries out a halt or stop after the node's code has returned. Returns true if the node lives. */
 static bool settle(struct sim_env *e)
 {
-    e->number = e->node != NULL ? node_number(e->node) : e->number;
+    if (e->node != NULL) {
+        e->number = node_number(e->node);
+    }
     if (e->env.is_halted && is_farewell(e, e->halt_text)) {
         reached("sim: a removed node hears of it late");
         end_for_good(e);
@@ -297,7 +299,9 @@ static uint64_t hang(struct sim_env *e, const struct env_work *work)
     struct sim_sight *s = &e->sight;
     uint64_t delay_us = prng_between(&e->prng, e->slow_job_us_min, e->slow_job_us_max);
     uint64_t until_us = e->world->now_us + delay_us;
-    s->look_hangs_until_us = work == s->look ? until_us : s->look_hangs_until_us;
+    if (work == s->look) {
+        s->look_hangs_until_us = until_us;
+    }
     s->any_hangs_until_us = MAX(s->any_hangs_until_us, until_us);
     return delay_us;
 }

@@ -502,7 +502,11 @@ void run_copies(struct run *r)
         await(&s, is_whole, "the cluster does not become whole");
         s.subject = machine(&s, (unsigned)prng_below(s.prng, founders(&s)));
         if (is_running(&s)) {
-            (is_older ? repeat_start_number : tell_story)(&s);
+            if (is_older) {
+                repeat_start_number(&s);
+            } else {
+                tell_story(&s);
+            }
         }
     }
     await(&s, is_whole, "the cluster does not become whole");

@@ -137,7 +137,9 @@ static void pick_spread(struct plan *plan, struct prng *p)
     plan->has_objects = plan->deals.has_real_lists = plan->waiters.is_on = false;
     plan->workload.pipeliners = 0;
     o->groups = plan->deals.groups = SPREAD_GROUPS;
-    o->trailing_bytes = prng_chance(p, 700) ? 1 : o->trailing_bytes;
+    if (prng_chance(p, 700)) {
+        o->trailing_bytes = 1;
+    }
     o->store_write_back_rows += 64;
     o->log_segment_bytes = 64 * KIB;
     o->snapshot_rate = prng_between(p, 2, 20) * KIB;

@@ -198,8 +198,12 @@ static void drain_follower(struct scenario *s)
     note_leader(s);
     for (unsigned i = 0; i < n->machine_count; i++) {
         struct sim_env *e = n->machines[i];
-        s->member = e != s->leader && group_at(e).is_voter ? e : s->member;
-        s->learner = group_at(e).is_voter ? s->learner : e;
+        if (e != s->leader && group_at(e).is_voter) {
+            s->member = e;
+        }
+        if (!group_at(e).is_voter) {
+            s->learner = e;
+        }
     }
     orders_wish(&s->admin->orders, s->member->number, MAP_DRAINING, false);
     enter(s, SCENARIO_PROMOTING);

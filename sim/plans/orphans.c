@@ -95,7 +95,9 @@ static bool look(struct orphans *o)
         o->able_us = 0; /* an earlier leader had no majority, as other machines were down too */
         return false;
     }
-    o->able_us = o->able_us == 0 ? now_us : o->able_us;
+    if (o->able_us == 0) {
+        o->able_us = now_us;
+    }
     uint64_t count = count_orphans_at_leaders(o);
     if (count > 0) {
         uint64_t since_us = now_us - o->able_us;

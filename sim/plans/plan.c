@@ -745,12 +745,16 @@ void plan_init(struct plan *plan, uint64_t seed, struct prng *p, enum plan_kind 
     *plan = (struct plan){0};
     bool is_for_scripts = plan_is_for_scripts(seed);
     enum plan_kind picked = pick_kind(p);
-    picked = is_for_scripts && picked == PLAN_FAILOVER ? PLAN_DEALS : picked;
+    if (is_for_scripts && picked == PLAN_FAILOVER) {
+        picked = PLAN_DEALS;
+    }
     plan->kind = forced != PLAN_KIND_COUNT ? forced : picked;
     bool has_faults = plan->kind != PLAN_SOLE || prng_below(p, 16) != 0;
     plan->has_faults = has_faults && plan->kind != PLAN_CALM;
     plan->faults_us = plan->kind == PLAN_SOLE ? SOLE_FAULTS_US : FAULTS_US;
-    plan->faults_us = plan->kind == PLAN_WAITERS ? WAITERS_FAULTS_US : plan->faults_us;
+    if (plan->kind == PLAN_WAITERS) {
+        plan->faults_us = WAITERS_FAULTS_US;
+    }
     pick_network(plan, p);
     pick_env(plan, p);
     pick_cluster(plan, p);

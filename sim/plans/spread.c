@@ -73,7 +73,9 @@ static const char *judge_moves(const struct run *r)
 static const char *judge_shares(const struct run *r)
 {
     const char *wrong = judge_moves(r);
-    wrong = wrong != NULL ? wrong : shares_judge(&r->watch);
+    if (wrong == NULL) {
+        wrong = shares_judge(&r->watch);
+    }
     return wrong != NULL ? wrong : shares_judge_load(&r->watch, r->skew.groups, r->skew.count);
 }
 

@@ -58,14 +58,18 @@ int32_t zk_talk_ask(struct zk_talk *t, struct bytes request)
     struct zk_past_request *r = mem_alloc_zero(sizeof *r + request.size);
     r->opcode = (int32_t)get_u32_be(request.data);
     r->xid = t->last != NULL && t->last->xid > 0 ? t->last->xid + 1 : 1;
-    r->xid = r->opcode == ZK_SET_WATCHES2 ? ZK_XID_SET_WATCHES : r->xid;
+    if (r->opcode == ZK_SET_WATCHES2) {
+        r->xid = ZK_XID_SET_WATCHES;
+    }
     r->bytes = bytes_copy(r + 1, request);
     r->sent_us = t->history->world->now_us;
     r->zxid_min = t->history->zxid;
     buf_init(&r->body, SIZE_MAX / 2);
     *(t->last != NULL ? &t->last->next : &t->first) = r;
     t->last = r;
-    t->unanswered = t->unanswered != NULL ? t->unanswered : r;
+    if (t->unanswered == NULL) {
+        t->unanswered = r;
+    }
     return r->xid;
 }
 

@@ -100,8 +100,8 @@ static bool is_as_expected(const struct zk_past_request *r, const struct reply *
 {
     bool is_listing = r->opcode == ZK_GET_CHILDREN || r->opcode == ZK_GET_CHILDREN2 ||
                       r->opcode == ZK_GET_EPHEMERALS;
-    return r->error == got->error &&
-           (is_listing ? is_same_listing : bytes_equal)(buf_bytes(&r->body), got->body);
+    return r->error == got->error && (is_listing ? is_same_listing(buf_bytes(&r->body), got->body)
+                                                 : bytes_equal(buf_bytes(&r->body), got->body));
 }
 
 static const char *check_place(const struct zk_talk *t,
@@ -187,7 +187,8 @@ bool zk_talk_hear(struct zk_talk *t, struct bytes packet, uint64_t sent_us)
     struct zk_past_session *s = t->session;
     struct decoder d = decoder_of(packet);
     bool is_over = false;
-    const char *wrong = (t->is_greeted ? hear_packet : hear_greeting)(t, &d, &is_over);
+    const char *wrong =
+        t->is_greeted ? hear_packet(t, &d, &is_over) : hear_greeting(t, &d, &is_over);
     if (wrong != NULL) {
         zk_talk_fail(t, wrong);
     } else if (s == NULL || (is_over && s->ended_us == 0)) {

@@ -323,7 +323,7 @@ static int32_t update(struct step *s, int32_t opcode, const struct model_node *o
 {
     struct bytes value = {0};
     if (opcode == ZK_SET_DATA || opcode == ZK_SET_ACL) {
-        value = (opcode == ZK_SET_DATA ? jute_bytes : jute_acl)(&s->in);
+        value = opcode == ZK_SET_DATA ? jute_bytes(&s->in) : jute_acl(&s->in);
     }
     int32_t version = jute_i32(&s->in);
     int32_t error = check_access(s->call, old);
@@ -373,7 +373,9 @@ static void write_many(struct step *s)
     for (int32_t opcode; (opcode = next_part(&s->in)) != ZK_FAILED_PART; count++) {
         jute_put_part(s->out, opcode, ZK_OK);
         int32_t error = write_one(s, opcode);
-        first = first != ZK_OK ? first : error;
+        if (first == ZK_OK) {
+            first = error;
+        }
         good += first == ZK_OK ? 1 : 0;
     }
     if (first != ZK_OK) {

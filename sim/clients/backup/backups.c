@@ -49,14 +49,18 @@ enum status backup_file_take(struct backup_file *file, struct tool *t)
     if (file->base != NULL) {
         enum status s =
             backup_reader_open(&file->base->memory.source, file->secret, &base, &t->link.error);
-        s = s == STATUS_OK ? backup_versions_list(base, &versions.sink, &t->link.error) : s;
+        if (s == STATUS_OK) {
+            s = backup_versions_list(base, &versions.sink, &t->link.error);
+        }
         ensure(s == STATUS_OK); /* It has been read before. */
         options.base = backup_reader_manifest(base);
     }
     struct backup_writer *writer = backup_writer_create(&config);
     tool_begin_process(t, CALLS, STRUCK_PER_MILLE);
     enum status status = backup_take(&t->link, writer, &options);
-    status = tool_end_process(t) && status != STATUS_OK ? STATUS_IO : status;
+    if (tool_end_process(t) && status != STATUS_OK) {
+        status = STATUS_IO;
+    }
     world_trace(t->world, "backup: %s", status == STATUS_OK ? "done" : t->link.error.text);
     backup_writer_destroy(writer);
     backup_reader_close(base);

@@ -194,7 +194,9 @@ static enum status restore_once(struct restorer *r, const struct restore_options
     bool was_closed = r->phase == RESTORER_CLOSED;
     tool_begin_process(t, CALLS, STRUCK_PER_MILLE);
     enum status s = chain != NULL ? backup_restore(&t->link, chain, options, &result) : STATUS_IO;
-    s = tool_end_process(t) && s != STATUS_OK ? STATUS_IO : s;
+    if (tool_end_process(t) && s != STATUS_OK) {
+        s = STATUS_IO;
+    }
     world_trace(t->world, "restore: %s", s == STATUS_OK ? "done" : t->link.error.text);
     r->has_resumed = s == STATUS_OK && was_closed;
     backup_chain_close(chain);

@@ -104,7 +104,11 @@ static void on_ended(void *owner)
 void tool_hang_up(struct tool *t)
 {
     if (t->conn != NULL) {
-        (t->is_connected && t->input.size > t->lent ? sim_conn_reset : sim_conn_hangup)(t->conn);
+        if (t->is_connected && t->input.size > t->lent) {
+            sim_conn_reset(t->conn);
+        } else {
+            sim_conn_hangup(t->conn);
+        }
     }
     t->conn = NULL;
     t->is_connected = false;

@@ -167,7 +167,11 @@ void caller_vanish(struct caller *c, bool is_reset)
     if (c->conn == NULL) {
         return;
     }
-    (is_reset ? sim_conn_reset : sim_conn_hangup)(c->conn);
+    if (is_reset) {
+        sim_conn_reset(c->conn);
+    } else {
+        sim_conn_hangup(c->conn);
+    }
     c->conn = NULL;
     if (c->is_busy) {
         bool has_waited = call_is_blocking(&c->call) && c->call.conn != NULL && c->had_level;

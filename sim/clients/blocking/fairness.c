@@ -69,7 +69,9 @@ static struct line_leader find_leader(const struct lines *l)
             found.term = group.term;
         }
         if (group.is_leader) {
-            found.node = group.term == found.term ? i : found.node;
+            if (group.term == found.term) {
+                found.node = i;
+            }
             led_term_least = MIN(led_term_least, group.term);
         } else if (group.last_index > found.last_index) {
             found.last_index = group.last_index;

@@ -170,11 +170,17 @@ void cache_add_request(struct cache_client *c)
     struct append_history *h = &c->all->history;
     enum cache_form form = (enum cache_form)prng_below(&c->prng, CACHE_SCRIPT + 1);
     uint32_t key = (uint32_t)prng_below(&c->prng, h->key_count);
-    c->watch_us = asker_is_connected(&c->asker) ? c->watch_us : 0;
-    form = c->watch_us > 0 ? CACHE_MULTI : form;
+    if (!asker_is_connected(&c->asker)) {
+        c->watch_us = 0;
+    }
+    if (c->watch_us > 0) {
+        form = CACHE_MULTI;
+    }
     bool is_new =
         form == CACHE_SCRIPT && h->key_count < CACHE_KEYS_MAX && prng_chance(&c->prng, 200);
-    key = is_new ? append_add_key(h) : key;
+    if (is_new) {
+        key = append_add_key(h);
+    }
     begin(c, form, key);
     if (is_new || form == CACHE_WATCH) {
         add_step(c, key, is_new);
@@ -338,7 +344,11 @@ void cache_take_replies(struct cache_client *c, enum fate fate, struct bytes rep
         take_ok(c, &replies);
         c->watched = c->steps[0];
     }
-    (is_atomic(c) ? take_transaction : take_pipeline)(c, replies);
+    if (is_atomic(c)) {
+        take_transaction(c, replies);
+    } else {
+        take_pipeline(c, replies);
+    }
     c->watch_us = c->form == CACHE_WATCH ? c->asker.sent_us : 0;
 }
 

@@ -49,7 +49,9 @@ void lock_client_begin(struct sim_lock_client *c, const struct holding *holding)
 
 void lock_client_die(struct sim_lock_client *c)
 {
-    c->former = c->holds.count > 0 ? c->holds.claims[0] : c->former;
+    if (c->holds.count > 0) {
+        c->former = c->holds.claims[0];
+    }
     c->holds.count = 0;
     c->holding = NULL;
 }
@@ -234,7 +236,11 @@ static void act_freely(struct sim_lock_client *c)
 {
     uint64_t x = prng_below(&c->prng, 100);
     if (c->holds.count > 0) {
-        (now_us(c) < c->until_us ? use : let_go)(c);
+        if (now_us(c) < c->until_us) {
+            use(c);
+        } else {
+            let_go(c);
+        }
     } else if (x < 5) {
         break_any(c);
     } else if (x < 15 && c->former != NULL) {
@@ -280,7 +286,11 @@ static void fire_act(void *owner, void *item, uint64_t tag)
         }
         lock_client_begin(c, &c->wished);
     }
-    (has_role(c) ? act_in_role : act_freely)(c);
+    if (has_role(c)) {
+        act_in_role(c);
+    } else {
+        act_freely(c);
+    }
 }
 
 void lock_client_act_later(struct sim_lock_client *c)

@@ -34,7 +34,9 @@ void lock_clients_count_success(struct lock_clients *t)
         [TROUBLE_RESTART_OF_ALL] = faults[SIM_FAULT_KILL_ALL],
     };
     for (unsigned i = 0; i < TROUBLE_COUNT; i++) {
-        t->troubles_first[i] = t->done.done == 0 ? troubles[i] : t->troubles_first[i];
+        if (t->done.done == 0) {
+            t->troubles_first[i] = troubles[i];
+        }
         t->has_trouble[i] = troubles[i] > t->troubles_first[i];
     }
     tally_add(&t->done, t->workload->world, 1);

@@ -31,7 +31,9 @@ static void lose_session(struct sim_lock_client *c, const struct asker *a, const
     expect(a,
            h->is_closing || now_us(c) >= h->promised_us || c->all->options.groups > 1,
            "a session ends before its time");
-    c->until_us = c->holding == h ? 0 : c->until_us;
+    if (c->holding == h) {
+        c->until_us = 0;
+    }
 }
 
 /* ---- ACQUIRE --------------------------------------------------------------------------------- */

@@ -53,7 +53,9 @@ static void put_mget(struct txn_client *c,
     add(&w, "MGET");
     for (unsigned i = 0; i < count; i++) {
         size_t step = append_step(&c->deals->history, APPEND_READ, lists[i]);
-        item->step = i == 0 ? step : item->step;
+        if (i == 0) {
+            item->step = step;
+        }
         add_key(c, &w, "list", lists[i]);
     }
     put(c, out, &w);
@@ -203,7 +205,11 @@ static void ask_multi(struct txn_client *c, struct buf *out, bool may_write, boo
     c->may_change = c->watched_count > 0;
     c->must_fail = has_error && is_strict;
     put_multi(c, out, is_strict);
-    (has_script ? put_script : put_commands)(c, out, may_write);
+    if (has_script) {
+        put_script(c, out, may_write);
+    } else {
+        put_commands(c, out, may_write);
+    }
     if (has_error) {
         put_error(c, out, txn_client_pick_list(c));
     }

@@ -48,7 +48,9 @@ static void put_listed_lists(struct txn_client *c, struct buf *out)
     item->count = txn_client_pick_lists(c, lists, TXN_CLIENT_WATCHED_MAX);
     for (unsigned i = 0; i < item->count; i++) {
         size_t step = append_step(&c->deals->history, APPEND_READ, lists[i]);
-        item->step = i == 0 ? step : item->step;
+        if (i == 0) {
+            item->step = step;
+        }
         add_key(c, &w, "list", lists[i]);
     }
     put(c, out, &w);

@@ -91,7 +91,11 @@ void deal_put_step(struct txn_client *c,
                    bool is_write,
                    uint32_t list)
 {
-    (is_write ? put_append : put_read)(c, out, items, list);
+    if (is_write) {
+        put_append(c, out, items, list);
+    } else {
+        put_read(c, out, items, list);
+    }
 }
 
 static bool is_in_use(const struct deals *d, uint32_t list)

@@ -192,7 +192,9 @@ static bool take_trio(struct txn_client *c, const struct item *item, struct byte
             return false;
         }
         struct bytes text = resp_value_is_null(&v) ? bytes_of(NULL, 0) : v.text;
-        first = i == 0 ? text : first;
+        if (i == 0) {
+            first = text;
+        }
         if (!bytes_equal(text, first)) {
             world_fail(c->deals->world, "dealer %u: the trio differs", c->index);
             return false;
@@ -422,7 +424,9 @@ static void note_deal(struct txn_client *c,
                             : fate == FATE_REFUSED ? APPEND_NEVER
                                                    : APPEND_UNKNOWN;
     bool is_nil = item->kind == ITEM_EXEC && resp_value_is_null(v);
-    told = is_nil && c->watched_count > 0 ? APPEND_CHANGED : told;
+    if (is_nil && c->watched_count > 0) {
+        told = APPEND_CHANGED;
+    }
     append_end(&c->deals->history, item->deal, told, c->deals->world->now_us);
 }
 

@@ -306,7 +306,9 @@ bool deal_take_passing(struct txn_client *c, const struct item *item, const stru
         return item->is_loaded && starts_with(v->text, "NOSCRIPT ") &&
                !d->workload->options.is_calm;
     }
-    d->passing = item->is_loaded ? d->passing : v->integer;
+    if (!item->is_loaded) {
+        d->passing = v->integer;
+    }
     return v->type == RESP_TYPE_INTEGER && v->integer == (int64_t)item->step;
 }
 

@@ -321,7 +321,11 @@ static void txn_client_act(struct txn_client *c)
     buf_init(&out, INPUT_BYTES_MAX);
     c->direct = (struct items){0};
     consider_real_lists(d);
-    (c->is_auditor ? deal_ask_audit : deal_ask)(c, &out);
+    if (c->is_auditor) {
+        deal_ask_audit(c, &out);
+    } else {
+        deal_ask(c, &out);
+    }
     if (out.size > 0) {
         txn_client_send(c, &out);
     } else {

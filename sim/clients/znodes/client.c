@@ -177,7 +177,11 @@ static void hang_up(struct znodes_conn *k)
 {
     if (k->conn != NULL) {
         bool is_reset = k->talk != NULL && prng_chance(&k->client->author.prng, 300);
-        (is_reset ? sim_conn_reset : sim_conn_hangup)(k->conn);
+        if (is_reset) {
+            sim_conn_reset(k->conn);
+        } else {
+            sim_conn_hangup(k->conn);
+        }
         forget(k);
     }
 }
@@ -418,7 +422,9 @@ static void fire_act(void *owner, void *item, uint64_t tag)
     }
     bool is_retry = c->current->talk == NULL && former_of(c)->conn == NULL;
     uint64_t most_us = is_retry ? RETRY_US_MAX : c->all->options.think_us_max;
-    most_us = prng_chance(&c->author.prng, 300) ? most_us / 10 : most_us;
+    if (prng_chance(&c->author.prng, 300)) {
+        most_us = most_us / 10;
+    }
     uint64_t us = prng_between(&c->author.prng, 1, most_us);
     world_schedule(c->all->workload->world, us, fire_act, c, NULL, 0);
 }

@@ -39,7 +39,9 @@ static const struct model_node *pick_node(struct zk_author *a)
     const struct omap_node *at = NULL;
     uint64_t seen = 0;
     for (const struct model_node *n; (n = model_tree_next(a->tree, INT64_MAX, &at)) != NULL;) {
-        picked = prng_below(&a->prng, ++seen) == 0 ? n : picked;
+        if (prng_below(&a->prng, ++seen) == 0) {
+            picked = n;
+        }
     }
     return picked;
 }

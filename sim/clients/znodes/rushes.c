@@ -72,7 +72,9 @@ static void fire_rush(void *owner, void *item, uint64_t tag)
     }
     /* The leader gets a second chance. */
     unsigned node = pick_client(z)->current->machine->index;
-    node = node == leader ? node : pick_client(z)->current->machine->index;
+    if (node != leader) {
+        node = pick_client(z)->current->machine->index;
+    }
     struct sim_env *e = z->workload->network->machines[node];
     world_trace(e->world, "zk rush at %s", e->name);
     z->rushed = e;

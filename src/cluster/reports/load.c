@@ -110,7 +110,7 @@ void cluster_load_write_hot_keys(const struct cluster *c,
     }
     struct hot_key *keys = (struct hot_key *)(void *)all.data;
     size_t found = hot_keys_merge(keys, all.size / sizeof keys[0]);
-    found = found < count ? found : (size_t)count;
+    found = MIN(found, count);
     resp_write_array(reply, found);
     for (size_t i = 0; i < found; i++) {
         hot_keys_write(reply, resp, &keys[i], router_group_of_slot(c->router, keys[i].slot));
