@@ -249,6 +249,7 @@ PLANS = [
         sources=["src/cluster/", "src/peer/", "sim/plans/volumes"],
         quotas={"runs with volumes": {"*": 5}},
     ),
+    Plan("volumes", first(100, 2000), sample=4, sources=["src/cluster/identity/"]),
     Plan("rejoins", first(1), sample=1, sources=["src/consensus/"]),
     Plan(
         "restarts",

@@ -24,6 +24,9 @@
 /* A call that is under way may take 5 s to fail, and the next one follows within 3 s. */
 #define GIVE_WAY_US (10 * SECOND_US)
 #define SETTLE_US (90 * SECOND_US)
+/* From this seed on, founders that have all lost their volumes start with clocks so far behind. */
+#define BACKDATED_SEED_MIN 2001u
+#define BACKDATED_MS INT64_C(86400000)
 
 /* A set of machines has the bit 1 << index for each. */
 #define each_machine(e, v, set)                                                                    \
@@ -351,6 +354,13 @@ static void waver(struct volumes *v)
     }
 }
 
+static void move_clocks(struct volumes *v, uint32_t set, int64_t ms)
+{
+    each_machine(e, v, set) {
+        sim_env_clock_jump(e, ms);
+    }
+}
+
 /* The volumes that a majority needs come back together, and any others one at a time. */
 static void strike(struct volumes *v, uint32_t struck)
 {
@@ -364,10 +374,13 @@ static void strike(struct volumes *v, uint32_t struck)
     each_machine(e, v, struck) {
         take_volume(v, e);
     }
+    uint32_t backdated = struck == ALL_FOUNDERS && r->world.seed >= BACKDATED_SEED_MIN ? struck : 0;
+    move_clocks(v, backdated, -BACKDATED_MS);
     hinder(v, struck);
     uint64_t away_us = prng_between(&r->prng, TROUBLE_US / 4, TROUBLE_US);
     note_trouble(v, away_us);
     pass(v, away_us);
+    move_clocks(v, backdated, BACKDATED_MS);
     each_machine(e, v, struck & ~spared) {
         bool is_second = struck == ALL_FOUNDERS && v->second_boot[e->index] == e->boot;
         swap_volume(v, e);
@@ -378,7 +391,8 @@ static void strike(struct volumes *v, uint32_t struck)
             pass(v, TROUBLE_US / 4);
         }
     }
-    if (prng_chance(&r->prng, 300)) {
+    /* After a restart, only the dates could tell two new clusters apart. */
+    if (backdated == 0 && prng_chance(&r->prng, 300)) {
         pass(v, prng_below(&r->prng, 2 * SECOND_US));
         take_down(v, &r->nodes[run_pick_node(r)]);
     }

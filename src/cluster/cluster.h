@@ -279,6 +279,7 @@ struct cluster {
     struct sizes *sizes;   /* private to sizes.c */
     struct growth *growth; /* private to growth.c */
     struct announcement announcement;
+    uint64_t started_ms; /* cluster_now_ms at cluster_start */
     uint64_t report_ticks;
     uint64_t pace_told_us; /* cluster_lead_pace_us at the last status broadcast */
     uint64_t floor_due_us; /* when writes stop waiting for LEVEL_TERM_FLOOR; 0 until one waits */

@@ -34,6 +34,11 @@ static inline bool cluster_is_neighbour(const struct cluster *c, uint32_t number
     return cluster_is_small(c) || c->neighbours.shares_group[number];
 }
 
+static inline bool cluster_is_unbroken(const struct cluster *c)
+{
+    return c->identity.start_number == 1 && !c->identity.has_joined;
+}
+
 static inline bool cluster_is_stopping(const struct cluster *c)
 {
     return c->state >= NODE_STATE_DRAINING;
@@ -66,7 +71,11 @@ MUST_CHECK enum status cluster_receive_probed(struct cluster *c,
 /* neighbours.c */
 /* Call this with each new map. */
 void cluster_neighbours_update(struct cluster *c);
+
+/* time.c */
 void cluster_time_start(struct cluster *c);
+/* Returns the cluster's age, given the time of its founding. In doubt it is too high. */
+uint64_t cluster_age_ms(const struct cluster *c, uint64_t founded_ms);
 
 /* leave.c */
 /* Adds the stop to a status for that node. Returns how many bytes of it that node understands. */

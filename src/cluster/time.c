@@ -39,7 +39,22 @@ void cluster_time_start(struct cluster *c)
         .off_changed = off_changed,
         .owner = c,
     };
+    c->started_ms = cluster_now_ms(c);
     clock_start(&c->clock, &options);
+}
+
+/* A machine without a battery boots at the same time again, so the oldest witness counts. */
+uint64_t cluster_age_ms(const struct cluster *c, uint64_t founded_ms)
+{
+    uint64_t age_ms = cluster_now_ms(c) - c->started_ms;
+    if (cluster_is_unbroken(c)) {
+        return age_ms;
+    }
+    group_set_each(g, c->held) {
+        age_ms = MAX(age_ms, shard_time_ahead_ms(c->groups[g].shard, founded_ms));
+    }
+    uint64_t time_ms = env_time_ms(c->env);
+    return MAX(age_ms, MAX(time_ms, founded_ms) - MIN(time_ms, founded_ms));
 }
 
 void cluster_time_flush(struct cluster *c)

@@ -368,9 +368,7 @@ void cluster_copies_mistaken(struct cluster *c, const struct peer_hello *hello, 
     }
     struct lineage_note note;
     bool has_leader = cluster_note_of(hello, &note) && note.has_leader;
-    uint64_t now_ms = env_wall_ms(c->env);
-    uint64_t first_ms = lineage_stamp_ms(first->stamp);
-    uint64_t age_ms = now_ms > first_ms ? now_ms - first_ms : first_ms - now_ms;
+    uint64_t age_ms = cluster_age_ms(c, lineage_stamp_ms(first->stamp));
     if (age_ms < (has_leader ? EMPTIED_AGE_WITH_LEADER_MS : EMPTIED_AGE_MS)) {
         env_log(c->env,
                 ENV_LEVEL_WARNING,

@@ -38,11 +38,18 @@ uint64_t origin_unattended_ms(const struct map *map)
 }
 
 /* A node that is left over from a dead cluster serves nothing, and must not stop its successor. */
-bool origin_gives_way(const struct map *map, const struct origin_note *caller, uint64_t wall_ms)
+bool origin_gives_way(const struct map *map,
+                      const struct origin_note *caller,
+                      const struct origin_meeting *m)
 {
     uint64_t own_ms = origin_unattended_ms(map);
-    uint64_t age_ms = wall_ms > own_ms ? wall_ms - own_ms : own_ms - wall_ms;
-    return caller->founded_ms < own_ms && (caller->is_serving || age_ms < ORIGIN_PROBATION_MS);
+    bool seems_younger = caller->founded_ms < own_ms;
+    if (m->age_ms >= ORIGIN_PROBATION_MS) {
+        return m->is_unbroken && seems_younger && caller->is_serving;
+    }
+    /* An older build does not say whom it calls, so it may never have had this address. */
+    bool is_proven = m->is_unbroken != m->is_caller_unbroken && caller->callee != 0;
+    return own_ms != 0 && (is_proven ? m->is_unbroken : seems_younger);
 }
 
 /* ---- bytes ----------------------------------------------------------------------------------- */

@@ -27,8 +27,19 @@ struct origin_note {
 void origin_mark(uint8_t id[MAP_ID_BYTES], uint64_t wall_ms);
 /* Returns the time of an unattended founding by the median of the founders' clocks, or else 0. */
 uint64_t origin_unattended_ms(const struct map *map);
+/*
+ * A founder is *unbroken* during its first start. It has held its address since the founding, so
+ * another cluster can have had that address only before. No wrong clock can falsify that.
+ */
+struct origin_meeting {
+    uint64_t age_ms; /* of this cluster; in doubt too high */
+    bool is_unbroken;
+    bool is_caller_unbroken;
+};
 /* Returns true if the cluster with this map must stop serving, because that caller's was first. */
-bool origin_gives_way(const struct map *map, const struct origin_note *caller, uint64_t wall_ms);
+bool origin_gives_way(const struct map *map,
+                      const struct origin_note *caller,
+                      const struct origin_meeting *m);
 
 /* Returns 0 for NULL and for an empty text. */
 uint32_t origin_digest(const char *text);

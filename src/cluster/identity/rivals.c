@@ -164,7 +164,13 @@ const char *cluster_mistaken(void *owner, const struct peer_hello *hello, uint32
         c->rivals.serves_until_us = c->rivals.met_until_us;
     }
     caller.is_serving &= is_listed(c); /* At other addresses it counts only like a leftover. */
-    if (origin_gives_way(c->map, &caller, env_wall_ms(c->env))) {
+    uint32_t place = bootstrap_place(c->options.initial_members, caller.peer);
+    struct origin_meeting meeting = {
+        .age_ms = cluster_age_ms(c, origin_unattended_ms(c->map)),
+        .is_unbroken = cluster_is_unbroken(c),
+        .is_caller_unbroken = hello->start_number == 1 && hello->number == place,
+    };
+    if (origin_gives_way(c->map, &caller, &meeting)) {
         cluster_rivals_give_way(c);
     }
     return refusal_text(REFUSAL_RIVAL);

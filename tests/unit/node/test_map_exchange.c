@@ -412,6 +412,17 @@ TEST(an_idle_node_sends_only_its_sizes_and_those_once_on_each_connection)
     world_stop(w);
 }
 
+TEST(a_clock_that_is_set_back_does_not_make_a_lone_node_new)
+{
+    struct world *w = world_start();
+    struct cluster *c = &w->node->cluster;
+    run(w, 10000);
+    w->env.wall_ms -= 10000;
+    cluster_copies_mistaken(c, &(struct peer_hello){.number = 2}, 1);
+    CHECK_EQ(c->ban.reason, IDENTITY_BAN_NONE);
+    world_stop(w);
+}
+
 TEST(a_descriptor_is_kept_for_a_node_while_it_is_away)
 {
     struct world *w = world_with_member();
