@@ -24,7 +24,6 @@ READERS = {
     "src/client/link.c": "it is older than this rule",
     "src/gateway/txn/replan.c": "it is older than this rule",
     "src/migrate/target.c": "it is older than this rule",
-    "src/node/node_start.c": "it is older than this rule",
     "src/verbs/doctor.c": "it is older than this rule",
     "src/verbs/net/replication.c": "it is older than this rule",
     "src/verbs/query.c": "it is older than this rule",

@@ -309,13 +309,12 @@ static enum status explain(struct restore *r, enum status s)
         return error_set(error, s, "somebody else has ended the restore, or given it up");
     }
     if (r->has_sent_end && s == STATUS_INVALID && r->summary->counts.records[BACKUP_USERS] > 0) {
-        return error_set(error,
-                         s,
-                         "%s; all is loaded, and once the backup's users are in force the cluster "
-                         "opens by itself: run this again as one of them to be sure",
-                         cause.text);
+        return error_advise(error,
+                            s,
+                            "all is loaded, and once the backup's users are in force the cluster "
+                            "opens by itself: run this again as one of them to be sure");
     }
-    return r->number != 0 ? error_set(error, s, "%s; " GO_ON, cause.text) : s;
+    return r->number != 0 ? error_advise(error, s, GO_ON) : s;
 }
 
 static enum status check_files(struct restore *r)

@@ -50,6 +50,7 @@ enum status error_set(struct error *e, enum status code, const char *format, ...
         va_list args;
         va_start(args, format);
         e->code = code;
+        e->has_advice = false;
         (void)vsnprintf(e->text, sizeof e->text, format, args);
         va_end(args);
     }
@@ -72,5 +73,21 @@ enum status error_wrap(struct error *e, enum status code, const char *format, ..
     whole[sizeof e->text - 1] = '\0';
     memcpy(e->text, whole, sizeof e->text);
     e->code = code;
+    return code;
+}
+
+void error_join(struct error *all, enum status code, const char *text)
+{
+    size_t size = strlen(all->text);
+    (void)snprintf(all->text + size, sizeof all->text - size, "%s%s", size > 0 ? "; " : "", text);
+    all->code = code;
+}
+
+enum status error_advise(struct error *e, enum status code, const char *advice)
+{
+    if (e != NULL) {
+        error_join(e, code, advice);
+        e->has_advice = true;
+    }
     return code;
 }

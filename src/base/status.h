@@ -6,6 +6,8 @@
 #ifndef BASE_STATUS_H
 #define BASE_STATUS_H
 
+#include <stdbool.h>
+
 #define MUST_CHECK __attribute__((warn_unused_result))
 
 enum status {
@@ -31,6 +33,7 @@ enum status_class status_class(enum status s);
 struct error {
     enum status code;
     char text[1024];
+    bool has_advice; /* The text ends with what the operator can do; see error_advise. */
 };
 
 /*
@@ -42,5 +45,10 @@ enum status error_set(struct error *e, enum status code, const char *format, ...
 /* Prepends "<text>: " to the text of e and sets its code. Returns code. e may be NULL. */
 enum status error_wrap(struct error *e, enum status code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Appends "; <advice>" to the text of e and sets its code. Returns code. e may be NULL. */
+enum status error_advise(struct error *e, enum status code, const char *advice);
+/* Adds a failure to those that `all` lists, which begins as all zeros. */
+void error_join(struct error *all, enum status code, const char *text);
 
 #endif

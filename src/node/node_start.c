@@ -49,12 +49,11 @@ static enum status create_dir(struct node *node, const char *path, struct error 
 
 enum status node_add_hint(struct node *node, enum status s, struct error *error)
 {
-    if (s == STATUS_CORRUPT && strstr(error->text, node->cluster.damage_hint) == NULL) {
-        char text[sizeof error->text];
-        (void)snprintf(text, sizeof text, "%s", error->text);
-        return error_set(error, s, "%.*s; %s", NODE_DAMAGE_BYTES, text, node->cluster.damage_hint);
+    if (s != STATUS_CORRUPT || error->has_advice || node->cluster.damage_hint[0] == '\0') {
+        return s;
     }
-    return s;
+    error->text[NODE_DAMAGE_BYTES] = '\0';
+    return error_advise(error, s, node->cluster.damage_hint);
 }
 
 enum status node_name_dirs(struct node *node, struct error *error)

@@ -459,13 +459,13 @@ static enum status refuse_rows(const struct shard *s,
                                enum status status,
                                struct error *error)
 {
-    return error_set(error,
-                     status,
-                     "group %u: rows of generation %u: %s; %s",
-                     (unsigned)s->options.group,
-                     (unsigned)generation,
-                     status_text(status),
-                     shard_hint(s, status));
+    (void)error_set(error,
+                    status,
+                    "group %u: rows of generation %u: %s",
+                    (unsigned)s->options.group,
+                    (unsigned)generation,
+                    status_text(status));
+    return error_advise(error, status, shard_hint(s, status));
 }
 
 enum status shard_restore(void *owner,

@@ -245,14 +245,8 @@ static enum status diagnose(struct visits *all, struct diagnosis *out, struct er
             checkup_merge(&best->checkup, &v->checkup);
             continue;
         }
-        struct error before = said;
         best->checkup.nodes[v->node].problem = v->asker.error.text;
-        (void)error_set(&said,
-                        STATUS_IO,
-                        "%s%s%s",
-                        before.text,
-                        i > 0 ? "; " : "",
-                        v->asker.error.text);
+        error_join(&said, STATUS_IO, v->asker.error.text);
     }
     switch (best->outcome) {
     case OUTCOME_UNREACHABLE:

@@ -35,12 +35,10 @@ static enum status advise(struct asker *a, enum status s)
     if (s != STATUS_IO) {
         return s;
     }
-    struct error why = a->error;
-    return error_set(&a->error,
-                     s,
-                     "%s; is a node running there? (start some with `dougong local`, or give "
-                     "--connect HOST:PORT)",
-                     why.text);
+    return error_advise(
+        &a->error,
+        s,
+        "is a node running there? (start some with `dougong local`, or give --connect HOST:PORT)");
 }
 
 enum status query_ask(struct asker *a, const char *address, const struct question *q)
@@ -58,8 +56,7 @@ enum status query_ask_any(struct asker *a, const struct question *q)
         if (s == STATUS_OK) {
             return s;
         }
-        struct error before = all;
-        (void)error_set(&all, s, "%s%s%s", before.text, i > 0 ? "; " : "", a->error.text);
+        error_join(&all, s, a->error.text);
         ask_turn_to_next(a);
     }
     a->error = all;

@@ -125,8 +125,7 @@ enum status walker_connect(struct walker *w)
     for (uint32_t i = 0; i < w->source->servers && s == STATUS_IO; i++) {
         s = open_session(w);
     }
-    const struct error cause = w->link->error;
-    return s == STATUS_IO ? error_set(&w->link->error, s, "%s; " PORT_HINT, cause.text) : s;
+    return s == STATUS_IO ? error_advise(&w->link->error, s, PORT_HINT) : s;
 }
 
 /* ---- the tree -------------------------------------------------------------------------------- */

@@ -62,8 +62,7 @@ static enum status link_connect(struct client_link *port)
             return s;
         }
         may_pass = may_pass || s == STATUS_IO || s == STATUS_BUSY;
-        struct error before = all;
-        (void)error_set(&all, s, "%s%s%s", before.text, i > 0 ? "; " : "", port->error.text);
+        error_join(&all, s, port->error.text);
     }
     return error_set(&port->error, may_pass ? STATUS_IO : all.code, "%s", all.text);
 }

@@ -57,3 +57,17 @@ TEST(too_long_text_is_cut)
     (void)error_wrap(&e, STATUS_IO, "%s", text);
     CHECK_EQ(strlen(e.text), sizeof e.text - 1);
 }
+
+TEST(advice_is_remembered_until_the_error_is_replaced)
+{
+    struct error e = {0};
+    error_join(&e, STATUS_IO, "a");
+    error_join(&e, STATUS_IO, "b");
+    CHECK(!e.has_advice);
+    CHECK_EQ(error_advise(&e, STATUS_CORRUPT, "mend it"), STATUS_CORRUPT);
+    (void)error_wrap(&e, STATUS_CORRUPT, "log");
+    CHECK_TEXT(e.text, "log: a; b; mend it");
+    CHECK(e.has_advice);
+    (void)error_set(&e, STATUS_IO, "other");
+    CHECK(!e.has_advice);
+}
