@@ -19,14 +19,7 @@ ERROR_TEXT = re.compile(r"\berror(?:\.|->)text\b")
 # These files may read English, for these reasons.
 READERS = {
     "src/store/engine_rocks.c": "RocksDB's C interface gives a failure only as a text",
-    "src/backup/restore.c": "it is older than this rule",
-    "src/backup/take.c": "it is older than this rule",
-    "src/client/link.c": "it is older than this rule",
     "src/gateway/txn/replan.c": "it is older than this rule",
-    "src/migrate/target.c": "it is older than this rule",
-    "src/verbs/doctor.c": "it is older than this rule",
-    "src/verbs/net/replication.c": "it is older than this rule",
-    "src/verbs/query.c": "it is older than this rule",
 }
 
 

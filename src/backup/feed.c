@@ -223,9 +223,8 @@ static enum status launch(struct feed *f, const struct ahead *a)
 
 static enum status land(struct feed *f)
 {
-    struct resp_value value;
-    struct bytes rest;
-    enum status s = client_value(f->link, &value, &rest);
+    struct client_reply reply;
+    enum status s = client_receive(f->link, &reply);
     if (s == STATUS_OK) {
         blob_unref(f->flights[f->oldest].start.open);
         f->sent_bytes += f->flights[f->oldest].bytes;

@@ -276,36 +276,30 @@ static enum status try_restore(struct restore *r)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
-/* Returns what follows the code of an error reply, or NULL if the error is another. */
-static const char *behind(const struct error *error, const char *code)
-{
-    return strncmp(error->text, code, strlen(code)) == 0 ? error->text + strlen(code) : NULL;
-}
-
 /* Says what a failure means for the operator. */
 static enum status explain(struct restore *r, enum status s)
 {
     struct error *error = &r->link->error;
     const struct error cause = *error;
-    const char *reason = behind(&cause, "NOTEMPTY ");
-    if (reason != NULL) {
-        return error_set(error, STATUS_EXISTS, "%s", reason);
+    enum client_error kind = client_last_error(r->link, s);
+    if (kind == CLIENT_NOT_EMPTY) {
+        return error_set(error, STATUS_EXISTS, "%s", cause.text + strlen("NOTEMPTY "));
     }
-    if (behind(&cause, "LOADED ") != NULL) {
+    if (kind == CLIENT_LOADED) {
         return error_set(error,
                          STATUS_EXISTS,
                          "the cluster is not empty: this backup was restored into it completely, "
                          "and it has been in use since");
     }
-    if (behind(&cause, "MISCONF ") != NULL) {
+    if (kind == CLIENT_NO_SPACE) {
         return error_set(error,
                          STATUS_NO_SPACE,
                          "the cluster's disks are full; make room, and " GO_ON);
     }
-    if (behind(&cause, "OOM ") != NULL) {
-        return error_set(error, STATUS_TOO_LARGE, "%s, and " GO_ON, behind(&cause, "OOM "));
+    if (kind == CLIENT_OUT_OF_MEMORY) {
+        return error_set(error, STATUS_TOO_LARGE, "%s, and " GO_ON, cause.text + strlen("OOM "));
     }
-    if (behind(&cause, LOAD_HAS_ENDED) != NULL) {
+    if (kind == CLIENT_LOAD_ENDED) {
         return error_set(error, s, "somebody else has ended the restore, or given it up");
     }
     if (r->has_sent_end && s == STATUS_INVALID && r->summary->counts.records[BACKUP_USERS] > 0) {
@@ -428,7 +422,7 @@ static enum status try_shorten_delay(struct restore *r)
     enum status s =
         client_call(r->link, &reply, NULL, "LOAD DELAY %" PRIu64, r->options->lock_delay_ms);
     r->lock_delay_ms = (uint64_t)reply.value.integer;
-    if (client_is_unknown(r->link, s)) {
+    if (client_last_error(r->link, s) == CLIENT_SYNTAX) {
         return error_set(&r->link->error,
                          s,
                          "upgrade all nodes first: this one cannot shorten a lock delay");

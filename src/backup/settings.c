@@ -14,7 +14,7 @@ enum status backup_settings_read(struct client_link *link, struct backup_manifes
     m->settings = (struct backup_settings){0};
     enum status s = client_call(link, &reply, NULL, "CATALOG SETTINGS");
     if (s != STATUS_OK || reply.value.text.size == 0) {
-        return client_is_unknown(link, s) ? STATUS_OK : s;
+        return client_last_error(link, s) == CLIENT_SYNTAX ? STATUS_OK : s;
     }
     struct decoder d = decoder_of(reply.value.text);
     loading_facts_decode(&d, &facts);

@@ -217,21 +217,20 @@ static enum status send_request(struct take *t)
 
 static enum status pull(struct take *t)
 {
-    struct resp_value v;
-    struct bytes rest;
+    struct client_reply reply;
     enum status s = t->is_asked ? STATUS_OK : send_request(t);
     t->is_asked = false;
-    if (s != STATUS_OK || (s = client_value(t->link, &v, &rest)) != STATUS_OK) {
+    if (s != STATUS_OK || (s = client_receive(t->link, &reply)) != STATUS_OK) {
         return s;
     }
-    if (resp_value_is_null(&v)) {
+    if (resp_value_is_null(&reply.value)) {
         return error_set(&t->link->error,
                          STATUS_NOT_FOUND,
                          "no node that answers has kept group %u frozen: they have restarted, or "
                          "their logs say why they gave the backup up",
                          (unsigned)t->request.name.group);
     }
-    struct decoder d = decoder_of(v.text);
+    struct decoder d = decoder_of(reply.value.text);
     t->reply = cut_reply_decode(&d);
     if (d.has_failed || d.rest.size > buf_room(&t->records)) {
         return client_refuse_reply(t->link);
@@ -337,7 +336,7 @@ enum status backup_take_done(struct client_link *link, const struct backup_take_
     enum status s = persist(t, tell_done);
     mem_free(t);
     /* Builds before LEVEL_MONITORING keep no such time, so nothing is missing there. */
-    return s == STATUS_INVALID && strcmp(link->error.text, "ERR syntax error") == 0 ? STATUS_OK : s;
+    return client_last_error(link, s) == CLIENT_SYNTAX ? STATUS_OK : s;
 }
 
 enum status backup_take(struct client_link *link,

@@ -4,8 +4,6 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/glob.h"
-#include "gateway/router/reply_kind.h"
 
 #define ARGS_MAX 11u
 #define WORDS_BYTES_MAX 128u
@@ -15,26 +13,21 @@ enum status client_refuse_reply(struct client_link *l)
     return error_set(&l->error, STATUS_MALFORMED, "the node's answer makes no sense");
 }
 
-enum status client_value(struct client_link *l,
-                         struct resp_value *out_value,
-                         struct bytes *out_rest)
+enum status client_receive(struct client_link *l, struct client_reply *out_reply)
 {
-    enum status status = l->receive(l, out_rest);
+    enum status status = l->receive(l, &out_reply->rest);
     if (status != STATUS_OK) {
         return status;
     }
-    enum reply_kind kind = reply_kind_of(*out_rest);
-    if (resp_value_read(out_rest, out_value) != STATUS_OK) {
+    if (resp_value_read(&out_reply->rest, &out_reply->value) != STATUS_OK) {
         return client_refuse_reply(l);
     }
-    if (out_value->type != RESP_TYPE_ERROR) {
+    enum client_error kind = client_error_of(&out_reply->value);
+    if (kind == CLIENT_NO_ERROR) {
         return STATUS_OK;
     }
-    struct bytes text = out_value->text;
-    /* A gateway whose clock is ahead gets a plain ERR, but the next node may do better. */
-    bool may_pass = kind == REPLY_TRANSIENT || kind == REPLY_UNKNOWN ||
-                    glob_matches(bytes_of_text("ERR the clock of *"), text);
-    status = may_pass ? STATUS_BUSY : STATUS_INVALID;
+    struct bytes text = out_reply->value.text;
+    status = client_error_is_transient(kind) ? STATUS_BUSY : STATUS_INVALID;
     (void)error_set(&l->error, status, "%.*s", (int)text.size, (const char *)text.data);
     for (char *c = l->error.text; *c != '\0'; c++) {
         if (*c < ' ' || *c > '~') {
@@ -61,7 +54,7 @@ enum status client_config(struct client_link *l,
 {
     struct bytes args[ARGS_MAX] = {bytes_of_text("CONFIG"), bytes_of_text(verb)};
     enum status s = l->send(l, args, add_words(args, 2, words));
-    return s == STATUS_OK ? client_value(l, &out_reply->value, &out_reply->rest) : s;
+    return s == STATUS_OK ? client_receive(l, out_reply) : s;
 }
 
 enum status client_call(struct client_link *l,
@@ -82,10 +75,10 @@ enum status client_call(struct client_link *l,
         args[count++] = *last;
     }
     enum status s = l->send(l, args, count);
-    return s == STATUS_OK ? client_value(l, &out_reply->value, &out_reply->rest) : s;
+    return s == STATUS_OK ? client_receive(l, out_reply) : s;
 }
 
-bool client_is_unknown(const struct client_link *l, enum status s)
+enum client_error client_last_error(const struct client_link *l, enum status s)
 {
-    return s == STATUS_INVALID && strcmp(l->error.text, "ERR syntax error") == 0;
+    return s == STATUS_OK ? CLIENT_NO_ERROR : client_error_of_text(bytes_of_text(l->error.text));
 }

@@ -6,7 +6,7 @@
 #ifndef CLIENT_LINK_H
 #define CLIENT_LINK_H
 
-#include "protocol/resp_reply.h"
+#include "client/errors.h"
 
 struct client_link {
     /*
@@ -28,30 +28,28 @@ struct client_link {
     struct error error; /* of the last failure, whether the link's or its user's */
 };
 
-/*
- * Receives a reply, and lends its first value and what follows that. An error reply gives BUSY if
- * it may pass with time, and otherwise INVALID.
- */
-MUST_CHECK enum status client_value(struct client_link *l,
-                                    struct resp_value *out_value,
-                                    struct bytes *out_rest);
-
 struct client_reply {
     struct resp_value value;
     struct bytes rest;
 };
 
 /*
+ * Receives a reply, and lends its first value and what follows that. An error reply gives BUSY if
+ * it may pass with time, and otherwise INVALID.
+ */
+MUST_CHECK enum status client_receive(struct client_link *l, struct client_reply *out_reply);
+
+/*
  * Sends DOUGONG with the formatted words, and then `last` unless that is NULL. It goes on like
- * client_value.
+ * client_receive.
  */
 MUST_CHECK enum status client_call(struct client_link *l,
                                    struct client_reply *out_reply,
                                    const struct bytes *last,
                                    const char *format,
                                    ...) __attribute__((format(printf, 4, 5)));
-/* Returns true if that has failed because the node's build does not know the words. */
-bool client_is_unknown(const struct client_link *l, enum status s);
+/* Returns the kind of the error reply for which such a call has just returned s. */
+enum client_error client_last_error(const struct client_link *l, enum status s);
 /* Works like client_call, for CONFIG GET or CONFIG SET. */
 MUST_CHECK enum status client_config(struct client_link *l,
                                      struct client_reply *out_reply,

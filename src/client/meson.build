@@ -1,7 +1,8 @@
-client_needs = [router_dep]
+client_needs = [format_dep, protocol_dep, znode_dep]
 client_lib = static_library(
     'room_client',
     files(
+        'errors.c',
         'link.c',
     ),
     include_directories: root_inc,

@@ -3,8 +3,8 @@
 #define COMMAND_ARGUMENT_H
 
 #include "command/command.h"
+#include "protocol/error_texts.h"
 
-#define ERROR_SYNTAX "ERR syntax error"
 #define ERROR_NOT_AN_INTEGER "ERR value is not an integer or out of range"
 
 #define ARGUMENT_SHOWN_BYTES 128u

@@ -7,6 +7,7 @@
 #include "command/argument.h"
 #include "command/command.h"
 #include "command/help.h"
+#include "protocol/error_texts.h"
 #include "protocol/resp_writer.h"
 
 static const struct command *const families[] = {
@@ -215,7 +216,7 @@ static void unknown_command(const struct bytes *args, size_t arg_count, struct b
     }
     buf_append(&shown, "", 1);
     resp_write_errorf(reply,
-                      "ERR unknown command '%s', with args beginning with: %s",
+                      ERROR_UNKNOWN_COMMAND " '%s', with args beginning with: %s",
                       argument_shown(args[0]).text,
                       (const char *)shown.data);
     buf_deinit(&shown);
@@ -304,7 +305,7 @@ const struct command *command_resolve(const struct bytes *args, size_t arg_count
     }
     if (c->subcommands != NULL && arg_count > 1) {
         resp_write_errorf(reply,
-                          "ERR unknown subcommand '%s'. Try %s HELP.",
+                          ERROR_UNKNOWN_SUBCOMMAND " '%s'. Try %s HELP.",
                           argument_shown(args[1]).text,
                           help_title(c).text);
         return NULL;

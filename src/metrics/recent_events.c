@@ -29,7 +29,7 @@ static const struct recent_event_kind {
     {"time_stepped ", "time_stepped", false},
     {"time_disputed ", "time_disputed", false},
     {"backup_done ", "backup_done", false},
-    {"backup given up on this node: ", "backup_abandoned", false},
+    {RECENT_EVENTS_BACKUP_ABANDONED, "backup_abandoned", false},
     {"tls_loaded ", "tls_loaded", false},
     {"tls_not_loaded ", "tls_not_loaded", false},
     {"tls_expires ", "tls_expires", false},

@@ -15,6 +15,8 @@
 /* Lines that come once for each group make one event for so long, lest they push out their cause.
  */
 #define RECENT_EVENTS_FOLD_MS 10000u
+/* This event has a sentence where others have a name, so its writer shares the text. */
+#define RECENT_EVENTS_BACKUP_ABANDONED "backup given up on this node: "
 
 struct recent_event {
     const struct recent_event_kind *kind;

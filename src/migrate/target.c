@@ -105,33 +105,18 @@ struct quoted target_quote(struct bytes bytes)
 /* An attempt returns IO if another is worth making, and MALFORMED if a command has failed. */
 typedef enum status (*attempt_fn)(struct target *t, void *context);
 
-static enum status status_of(const struct resp_value *error)
+static enum status status_of(enum client_error kind)
 {
-    static const struct {
-        const char *code;
-        enum status status;
-    } codes[] = {
-        {"TRYAGAIN", STATUS_IO},
-        {"CLUSTERDOWN", STATUS_IO},
-        {"UNKNOWNRESULT", STATUS_IO},
-        {"LOADING", STATUS_INCOMPLETE},
-        {"LOADED", STATUS_EXISTS},
-        {"OOM", STATUS_TOO_LARGE},
-        {"ERR", STATUS_MALFORMED},
-        {"EXECABORT", STATUS_MALFORMED},
-    };
-    /* A gateway's wrong clock is not the fault of a command, which --skip would leave out. */
-    if (resp_value_has_code(error, "ERR") &&
-        memmem(error->text.data, error->text.size, "the clock of", strlen("the clock of")) !=
-            NULL) {
+    if (client_error_is_transient(kind)) {
         return STATUS_IO;
     }
-    for (size_t i = 0; i < COUNT_OF(codes); i++) {
-        if (resp_value_has_code(error, codes[i].code)) {
-            return codes[i].status;
-        }
+    if (kind == CLIENT_LOADING || kind == CLIENT_LOADED) {
+        return kind == CLIENT_LOADING ? STATUS_INCOMPLETE : STATUS_EXISTS;
     }
-    return STATUS_INVALID;
+    if (kind == CLIENT_OUT_OF_MEMORY) {
+        return STATUS_TOO_LARGE;
+    }
+    return kind >= CLIENT_BAD_COMMAND ? STATUS_MALFORMED : STATUS_INVALID;
 }
 
 static struct resp_value value_of(struct bytes reply)
@@ -151,7 +136,7 @@ static enum status receive(struct target *t, size_t count, struct bytes *out_rep
         struct resp_value v = value_of(*out_reply);
         if (v.type == RESP_TYPE_ERROR) {
             return error_set(&t->link->error,
-                             status_of(&v),
+                             status_of(client_error_of(&v)),
                              "the cluster answers %s",
                              target_quote(v.text).text);
         }

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/units.h"
+#include "metrics/recent_events.h"
 #include "snapshot/snapshots.h"
 
 /* The vote of an attempt that was given up may come behind that of the one that has committed. */
@@ -100,7 +101,7 @@ static void forget(struct backup *b)
 static void give_up(struct cuts *c, struct backup *b, const char *reason)
 {
     if (!list_is_empty(&b->cuts)) {
-        env_log(c->env, ENV_LEVEL_WARNING, "backup given up on this node: %s", reason);
+        env_log(c->env, ENV_LEVEL_WARNING, RECENT_EVENTS_BACKUP_ABANDONED "%s", reason);
     }
     forget(b);
 }

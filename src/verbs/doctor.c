@@ -11,7 +11,7 @@
 
 #include "base/mem.h"
 #include "doctor/diagnosis.h"
-#include "protocol/resp_reply.h"
+#include "protocol/error_texts.h"
 #include "verbs/exit.h"
 #include "verbs/query.h"
 #include "verbs/usage.h"
@@ -44,42 +44,41 @@ struct visits {
 
 /* ---- asking one node ------------------------------------------------------------------------- */
 
-static enum status ask_for_text(struct visit *v, const char *subcommand, struct bytes *out_text)
+static enum status ask(struct visit *v, const char *subcommand)
 {
     struct question q = {.words = {"DOUGONG", subcommand}, .timeout_ms = ASK_TIMEOUT_MS};
-    struct resp_value value = {0};
-    enum status s = ask_node(&v->asker, v->address, &q);
-    s = s == STATUS_OK ? query_check_reply(&v->asker, v->address) : s;
-    struct bytes reply = buf_bytes(&v->asker.reply);
-    s = s == STATUS_OK ? resp_value_read(&reply, &value) : s;
-    *out_text = value.text;
-    return s;
+    return query_try(&v->asker, v->address, &q);
+}
+
+/* The finding explains what follows from a lost majority, so only the cause is shown. */
+static void cut_consequence(char *text)
+{
+    char *consequence = strstr(text, ERROR_CONSEQUENCE);
+    if (consequence != NULL) {
+        *consequence = '\0';
+    }
 }
 
 static enum outcome ask_for_checkup(struct visit *v)
 {
-    struct bytes text;
     struct error *error = &v->asker.error;
-    enum status s = ask_for_text(v, "HEALTH", &text);
+    enum status s = ask(v, "HEALTH");
     if (s == STATUS_OK) {
-        v->map = checkup_read(text, &v->checkup);
+        v->map = checkup_read(v->asker.head.text, &v->checkup);
         s = v->map != NULL ? s : ask_refuse_reply(&v->asker, v->address);
     }
     if (s == STATUS_OK || s == STATUS_IO) {
         return s == STATUS_OK ? OUTCOME_ANSWERED : OUTCOME_UNREACHABLE;
     }
-    if (strstr(error->text, ": CLUSTERDOWN ") != NULL) {
-        char *consequence = strstr(error->text, ", so ");
-        if (consequence != NULL) {
-            *consequence = '\0'; /* The finding explains that. */
-        }
+    if (v->asker.refusal == CLIENT_CLUSTER_DOWN) {
+        cut_consequence(error->text);
         return OUTCOME_NO_MAJORITY;
     }
-    if (strstr(error->text, "WRONGPASS ") != NULL || strstr(error->text, "NOPERM ") != NULL) {
+    if (v->asker.refusal == CLIENT_WRONG_PASSWORD || v->asker.refusal == CLIENT_NO_PERMISSION) {
         return OUTCOME_DENIED;
     }
-    if (strstr(error->text, "unknown subcommand") != NULL) {
-        v->map = ask_for_text(v, "MAP", &text) == STATUS_OK ? map_parse(text) : NULL;
+    if (v->asker.refusal == CLIENT_UNKNOWN_SUBCOMMAND) {
+        v->map = ask(v, "MAP") == STATUS_OK ? map_parse(v->asker.head.text) : NULL;
         (void)error_set(error,
                         s,
                         "%s: its build is too old for the doctor; use `dougong status`",

@@ -59,31 +59,16 @@ static uint64_t left_until(uint64_t end_ms)
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-/*
- * Asks the current node, and takes the head off its reply. An error reply gives BUSY if another try
- * may mend it, else INVALID.
- */
-static enum status ask(struct lock *l,
-                       const struct question *q,
-                       struct resp_value *out_head,
-                       struct bytes *out_rest)
+/* Asks the current node. An error reply gives BUSY if another try may mend it, else INVALID. */
+static enum status ask(struct asker *a, const struct question *q)
 {
-    static const char *const transient[] = {"CLUSTERDOWN", "TRYAGAIN", "UNKNOWNRESULT", "LOADING"};
-    const char *address = ask_current(&l->asker);
-    enum status s = ask_node(&l->asker, address, q);
-    *out_rest = buf_bytes(&l->asker.reply);
-    s = s == STATUS_OK ? resp_value_read(out_rest, out_head) : s;
-    if (s != STATUS_OK ||
-        (out_head->type != RESP_TYPE_ERROR && out_head->type != RESP_TYPE_BULK_ERROR)) {
+    enum status s = ask_node(a, ask_current(a), q);
+    if (s != STATUS_OK || a->refusal == CLIENT_NO_ERROR) {
         return s;
     }
-    s = STATUS_INVALID;
-    for (size_t i = 0; i < COUNT_OF(transient); i++) {
-        s = resp_value_has_code(out_head, transient[i]) ? STATUS_BUSY : s;
-    }
-    char text[ASK_PRINTABLE_BYTES];
-    ask_printable(out_head->text, text);
-    return error_set(&l->asker.error, s, "%s: %s%s", address, text, ask_hint(text));
+    bool may_pass = client_error_is_transient(a->refusal) || a->refusal == CLIENT_LOADING;
+    s = may_pass ? STATUS_BUSY : STATUS_INVALID;
+    return ask_explain(&a->error, s, ask_current(a), a->head.text, NULL);
 }
 
 /* Sends LOCK.EXTEND or LOCK.RELEASE to the current node, and gives the number that it answers. */
@@ -94,9 +79,8 @@ static enum status ask_as_holder(struct lock *l,
 {
     unsigned ms = timeout_ms < ASK_TIMEOUT_MS ? (unsigned)timeout_ms : ASK_TIMEOUT_MS;
     struct question q = {.words = {command, l->options.name, l->owner, l->token}, .timeout_ms = ms};
-    struct resp_value v = {0};
-    struct bytes rest;
-    enum status s = ask(l, &q, &v, &rest);
+    enum status s = ask(&l->asker, &q);
+    struct resp_value v = l->asker.head;
     if (s == STATUS_OK && (v.type != RESP_TYPE_INTEGER || v.integer < 0)) {
         s = ask_refuse_reply(&l->asker, ask_current(&l->asker));
     }
@@ -154,15 +138,14 @@ static enum status ask_for_lock(struct lock *l, uint64_t wait_ms)
         .keeps_waiting = is_node_of_use,
         .owner = l,
     };
-    struct resp_value head = {0};
-    struct bytes rest;
     uint64_t sent_ms = guard_now_ms();
-    enum status s = ask(l, &q, &head, &rest);
-    if (s != STATUS_OK || resp_value_is_null(&head)) {
+    enum status s = ask(&l->asker, &q);
+    if (s != STATUS_OK || resp_value_is_null(&l->asker.head)) {
         return s == STATUS_OK ? STATUS_INCOMPLETE : s;
     }
-    return head.type == RESP_TYPE_ARRAY ? take_grant(l, rest, sent_ms)
-                                        : ask_refuse_reply(&l->asker, ask_current(&l->asker));
+    return l->asker.head.type == RESP_TYPE_ARRAY
+               ? take_grant(l, l->asker.rest, sent_ms)
+               : ask_refuse_reply(&l->asker, ask_current(&l->asker));
 }
 
 /* Asks the nodes in turn, and again while the wait lasts. It is safe to repeat the request. */

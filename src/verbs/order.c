@@ -48,7 +48,6 @@ struct sight {
 static enum status ask_rows(struct order *o, const char *what, struct bytes *out_rows)
 {
     struct question q = {.words = {"DOUGONG", what}, .timeout_ms = ASK_TIMEOUT_MS};
-    struct resp_value head = {0};
     enum status s = STATUS_OK;
     if (o->watched[0] == '\0') {
         s = query_ask_any(&o->asker, &q);
@@ -56,9 +55,8 @@ static enum status ask_rows(struct order *o, const char *what, struct bytes *out
     } else {
         s = query_ask(&o->asker, o->watched, &q);
     }
-    *out_rows = buf_bytes(&o->asker.reply);
-    if (s == STATUS_OK &&
-        (resp_value_read(out_rows, &head) != STATUS_OK || head.type != RESP_TYPE_ARRAY)) {
+    *out_rows = o->asker.rest;
+    if (s == STATUS_OK && o->asker.head.type != RESP_TYPE_ARRAY) {
         return ask_refuse_reply(&o->asker, o->watched);
     }
     return s;

@@ -13,20 +13,15 @@
 
 #define CLEAR_SCREEN "\033[H\033[2J"
 
-enum status query_check_reply(struct asker *a, const char *address)
+enum status query_try(struct asker *a, const char *address, const struct question *q)
 {
-    struct bytes rest = buf_bytes(&a->reply);
-    struct resp_value v = {0};
-    if (resp_value_read(&rest, &v) != STATUS_OK ||
-        (v.type != RESP_TYPE_ERROR && v.type != RESP_TYPE_BULK_ERROR)) {
-        return STATUS_OK;
+    enum status s = ask_node(a, address, q);
+    if (s != STATUS_OK || a->refusal == CLIENT_NO_ERROR) {
+        return s;
     }
-    char text[ASK_PRINTABLE_BYTES];
-    ask_printable(v.text, text);
-    const char *hint = strstr(text, "unknown command") != NULL
-                           ? "; is it a dougong node of this version?"
-                           : ask_hint(text);
-    return error_set(&a->error, STATUS_INVALID, "%s: %s%s", address, text, hint);
+    const char *advice =
+        a->refusal == CLIENT_UNKNOWN_COMMAND ? "is it a dougong node of this version?" : NULL;
+    return ask_explain(&a->error, STATUS_INVALID, address, a->head.text, advice);
 }
 
 /* Adds advice to the error if the node could not be reached. */
@@ -43,16 +38,14 @@ static enum status advise(struct asker *a, enum status s)
 
 enum status query_ask(struct asker *a, const char *address, const struct question *q)
 {
-    enum status s = ask_node(a, address, q);
-    return s == STATUS_OK ? query_check_reply(a, address) : advise(a, s);
+    return advise(a, query_try(a, address, q));
 }
 
 enum status query_ask_any(struct asker *a, const struct question *q)
 {
     struct error all = {0};
     for (uint32_t i = 0; i < a->nodes->count; i++) {
-        enum status s = ask_node(a, ask_current(a), q);
-        s = s == STATUS_OK ? query_check_reply(a, ask_current(a)) : s;
+        enum status s = query_try(a, ask_current(a), q);
         if (s == STATUS_OK) {
             return s;
         }
@@ -66,13 +59,11 @@ enum status query_ask_any(struct asker *a, const struct question *q)
 enum status query_map(struct asker *a, struct map **out_map)
 {
     struct question q = {.words = {"DOUGONG", "MAP"}, .timeout_ms = ASK_TIMEOUT_MS};
-    struct resp_value v = {0};
     enum status s = query_ask_any(a, &q);
     if (s != STATUS_OK) {
         return s;
     }
-    struct bytes reply = buf_bytes(&a->reply);
-    *out_map = resp_value_read(&reply, &v) == STATUS_OK ? map_parse(v.text) : NULL;
+    *out_map = map_parse(a->head.text);
     if (*out_map == NULL) {
         return error_set(&a->error,
                          STATUS_MALFORMED,

@@ -26,9 +26,9 @@ struct query {
 /* Takes the arguments after the verb, and returns the exit status. */
 int query_run(const struct query *query, int arg_count, char **args);
 
-/* If a->reply is an error reply, turns it into a printable error. */
-MUST_CHECK enum status query_check_reply(struct asker *a, const char *address);
-/* Works like ask_node, but an error reply is an error too, and errors come with advice. */
+/* Works like ask_node, but an error reply is an error too. */
+MUST_CHECK enum status query_try(struct asker *a, const char *address, const struct question *q);
+/* Does the same, and says what to do if the node cannot be reached. */
 MUST_CHECK enum status query_ask(struct asker *a, const char *address, const struct question *q);
 /*
  * Asks the nodes of --connect in turn until one answers without an error. That one is the current

@@ -20,12 +20,6 @@ struct plan {
     int64_t epoch;
 };
 
-static bool says_try_again(const struct asker *a)
-{
-    static const char code[] = "-TRYAGAIN ";
-    return a->reply.size >= strlen(code) && memcmp(a->reply.data, code, strlen(code)) == 0;
-}
-
 /* An order that is given twice splits twice, so only one that was refused is repeated. */
 static enum status give(struct asker *a, const char *group, struct plan *out)
 {
@@ -37,7 +31,7 @@ static enum status give(struct asker *a, const char *group, struct plan *out)
         return s;
     }
     s = query_ask(a, ask_current(a), &order);
-    while (s == STATUS_INVALID && says_try_again(a) && ask_now_ms() < end_ms) {
+    while (client_error_of(&a->head) == CLIENT_TRY_AGAIN && ask_now_ms() < end_ms) {
         (void)usleep(LOOK_US);
         s = query_ask(a, ask_current(a), &order);
     }

@@ -222,6 +222,7 @@ unit_tests = {
     'doctor': ['diagnosis'],
     'rescue': ['choice', 'ledger', 'verdict'],
     'node': ['map_exchange', 'rebuild', 'zookeeper'],
+    'client': ['errors'],
     'backup': ['chain', 'reader'],
     'migrate': ['export', 'import', 'rdb_file'],
     'verbs': ['key_file', 'show'],

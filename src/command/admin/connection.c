@@ -4,6 +4,7 @@
 #include "command/admin/login.h"
 #include "command/argument.h"
 #include "command/command.h"
+#include "protocol/error_texts.h"
 #include "protocol/resp_writer.h"
 
 static enum command_result ping_run(struct command_call *call);
@@ -178,7 +179,8 @@ static enum command_result auth_run(struct command_call *call)
     if (call->arg_count == 2 &&
         (users_default(&call->server->acl->users)->flags & USER_NOPASS) != 0) {
         return command_fail(call,
-                            "ERR AUTH <password> called without any password configured for the "
+                            ERROR_NEEDLESS_AUTH
+                            " <password> called without any password configured for the "
                             "default user. Are you sure your configuration is correct?");
     }
     return client_log_in(call, &credentials) ? command_ok(call) : COMMAND_ERROR;

@@ -3,9 +3,10 @@
 #define FRONT_RESP_REQUESTS_H
 
 #include "front/connection.h"
+#include "protocol/error_texts.h"
 
 #define RESP_TOO_MANY_CLIENTS "-ERR max number of clients reached\r\n"
-#define RESP_NEEDS_TLS "-ERR this port requires TLS\r\n"
+#define RESP_NEEDS_TLS "-" ERROR_NEEDS_TLS "\r\n"
 
 /* Offers the next request to a ready session. Returns false if no more can run in this turn. */
 bool resp_take_next(struct connection *c);

@@ -7,6 +7,7 @@
 #include "base/level.h"
 #include "command/admin/cluster.h"
 #include "gateway/catalog/internal.h"
+#include "protocol/error_texts.h"
 #include "snapshot/cuts.h"
 
 /* The nodes get so long to shrink their write buffers. A slower one only takes longer to freeze. */
@@ -104,7 +105,7 @@ void catalog_backup(struct catalog_job *job)
     } else if (bytes_equal_nocase(job->args[2], "done")) {
         note_success(job, name);
     } else if (!bytes_equal_nocase(job->args[2], "end")) {
-        (void)job_fail(job, "ERR syntax error");
+        (void)job_fail(job, ERROR_SYNTAX);
     } else if (ask_about(job, CATALOG_BACKUP_END, name)) {
         resp_write_simple(&job->out, "OK");
     }

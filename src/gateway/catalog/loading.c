@@ -10,6 +10,7 @@
 #include "acl/restored.h"
 #include "base/level.h"
 #include "gateway/catalog/internal.h"
+#include "protocol/error_texts.h"
 
 /* In this hash of the metadata group, the users of a backup wait for the end of its load. */
 #define STAGED_KEY "load"
@@ -525,7 +526,7 @@ void catalog_load(struct catalog_job *job)
     } else if (is_form(job, "state", 3, 3)) {
         report_all(job);
     } else {
-        resp_write_error(&job->out, "ERR syntax error");
+        resp_write_error(&job->out, ERROR_SYNTAX);
     }
 }
 

@@ -2,6 +2,7 @@
 #include "gateway/catalog/internal.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
+#include "protocol/error_texts.h"
 
 /* The first map is stored just after the cluster has reached its level. */
 #define FIRST_MAP_PAUSE_MS 50u
@@ -23,7 +24,7 @@ static bool read_order(struct catalog_job *job, struct order *o)
     o->node = (uint32_t)node;
     o->is_forced = job->arg_count > 3 && bytes_equal_nocase(job->args[3], "force");
     o->is_undone = job->arg_count > 3 && !o->is_removal && bytes_equal_nocase(job->args[3], "undo");
-    return job->arg_count == 3 || o->is_forced || o->is_undone || job_fail(job, "ERR syntax error");
+    return job->arg_count == 3 || o->is_forced || o->is_undone || job_fail(job, ERROR_SYNTAX);
 }
 
 static enum status edit(const struct catalog *c,

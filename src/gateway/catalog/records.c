@@ -7,6 +7,7 @@
 #include "acl/patches.h"
 #include "base/level.h"
 #include "gateway/catalog/internal.h"
+#include "protocol/error_texts.h"
 
 /* A piece of the scripts ends with the scan that reaches one of these. */
 #define PIECE_BYTES ((size_t)256 * KIB)
@@ -146,7 +147,7 @@ static void store(struct catalog_job *job)
     } else if (bytes_equal_nocase(kind, "users")) {
         catalog_stage_users(job);
     } else {
-        (void)job_fail(job, "ERR syntax error");
+        (void)job_fail(job, ERROR_SYNTAX);
     }
 }
 
@@ -168,7 +169,7 @@ void catalog_records(struct catalog_job *job)
     } else if (is_form(job, "store", 5)) {
         store(job);
     } else {
-        (void)job_fail(job, "ERR syntax error");
+        (void)job_fail(job, ERROR_SYNTAX);
     }
     buf_deinit(&records);
 }

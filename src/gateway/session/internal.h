@@ -5,6 +5,7 @@
 #include "command/admin/login.h"
 #include "command/rights.h"
 #include "gateway/session/session.h"
+#include "protocol/error_texts.h"
 
 #define REPLY_BYTES_KEPT 256u
 /* An unanswered command is charged this overhead: its request and a small reply. */
@@ -55,7 +56,8 @@ void session_finish_local(struct session_request *r);
 
 /* admission.c */
 #define SESSION_NO_MAJORITY "CLUSTERDOWN this node does not reach a majority of group 0"
-#define SESSION_NO_USERS ", so it cannot tell who may do what; the command was not executed"
+#define SESSION_NO_USERS                                                                           \
+    ERROR_CONSEQUENCE "it cannot tell who may do what; the command was not executed"
 #define SESSION_USERS_UNKNOWN SESSION_NO_MAJORITY SESSION_NO_USERS
 #define SESSION_TIME_UNKNOWN                                                                       \
     "CLUSTERDOWN this node does not reach a majority of nodes whose clocks agree; the command "    \

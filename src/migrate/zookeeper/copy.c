@@ -95,7 +95,7 @@ static enum status take_step(struct copy *c, enum znode_step_kind kind)
     c->step.zxid = c->walker.zxid;
     c->step.multi = buf_bytes(&c->batch);
     enum status s = ask(c->link, &c->step, &reply);
-    if (s == STATUS_INVALID && resp_value_has_code(&reply.value, "LOADING")) {
+    if (client_last_error(c->link, s) == CLIENT_LOADING) {
         return error_set(&c->link->error, s, "a restore or an import from Redis has to end first");
     }
     return s != STATUS_OK || reply.value.type == RESP_TYPE_SIMPLE
@@ -243,7 +243,7 @@ static enum status fill(struct copy *c)
              c->step.nodes);
     } else if (c->step.kind == ZNODE_STEP_OPEN && s != STATUS_INVALID) {
         note(c, "all is imported and compared; `dougong doctor` says if the tree is still closed");
-    } else if (strcmp(c->link->error.text, ZNODE_IMPORT_IS_OVER) != 0) {
+    } else if (client_last_error(c->link, s) != CLIENT_IMPORT_OVER) {
         note(c, "the tree stays closed: run this again, or give up with `dougong restore --abort`");
     }
     return s;

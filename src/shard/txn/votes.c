@@ -4,6 +4,7 @@
  */
 #include "base/assert.h"
 #include "base/level.h"
+#include "protocol/error_texts.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
@@ -96,8 +97,7 @@ static bool take_time(struct shard *s, uint64_t time_ms, struct buf *reply)
 {
     if (shard_is_too_far_ahead(s, time_ms)) {
         reached("shard: a gateway's clock is ahead");
-        resp_write_error(reply,
-                         "ERR the clock of the node this client talks to is ahead of the others'");
+        resp_write_error(reply, ERROR_CLOCK_AHEAD);
         return false;
     }
     shard_advance_time(s, time_ms);

@@ -28,32 +28,39 @@ uint64_t ask_now_ms(void)
     return (uint64_t)now.tv_sec * 1000u + (uint64_t)now.tv_nsec / 1000000u;
 }
 
-const char *ask_hint(const char *text)
+const char *ask_access_advice(enum client_error kind)
 {
-    static const struct {
-        const char *start;
-        const char *hint;
-    } hints[] = {
-        {"NOAUTH", "; give the password in " PASSWORD_VARIABLE " or with --pass"},
-        {"WRONGPASS", "; check --user, and --pass or " PASSWORD_VARIABLE},
-        {"NOPERM", "; give a --user who may run this command"},
-        {"ERR AUTH", "; leave out --pass and " PASSWORD_VARIABLE},
-        {"ERR this port requires TLS", "; give --tls and --cacert FILE"},
+    static const char *const advice[CLIENT_ERROR_COUNT] = {
+        [CLIENT_NO_AUTH] = "give the password in " PASSWORD_VARIABLE " or with --pass",
+        [CLIENT_WRONG_PASSWORD] = "check --user, and --pass or " PASSWORD_VARIABLE,
+        [CLIENT_NO_PERMISSION] = "give a --user who may run this command",
+        [CLIENT_NEEDLESS_AUTH] = "leave out --pass and " PASSWORD_VARIABLE,
+        [CLIENT_NEEDS_TLS] = "give --tls and --cacert FILE",
     };
-    for (size_t i = 0; i < COUNT_OF(hints); i++) {
-        if (strncmp(text, hints[i].start, strlen(hints[i].start)) == 0) {
-            return hints[i].hint;
-        }
-    }
-    return "";
+    return advice[kind];
+}
+
+enum status ask_explain(struct error *error,
+                        enum status s,
+                        const char *address,
+                        struct bytes text,
+                        const char *advice)
+{
+    char printable[ASK_PRINTABLE_BYTES];
+    ask_printable(text, printable);
+    (void)error_set(error, s, "%s: %s", address, printable);
+    const char *given = advice != NULL ? advice : ask_access_advice(client_error_of_text(text));
+    return given != NULL ? error_advise(error, s, given) : s;
 }
 
 enum status ask_node(struct asker *a, const char *address, const struct question *q)
 {
     ensure(q->words[ASK_WORDS_MAX] == NULL);
+    enum client_error of_login = CLIENT_NO_ERROR;
     struct remote_options options = {.access = a,
                                      .address = address,
                                      .error = &a->error,
+                                     .out_refusal = &of_login,
                                      .input_bytes_max = ASK_REPLY_BYTES_MAX,
                                      .keeps_waiting = q->keeps_waiting,
                                      .owner = q->owner,
@@ -71,6 +78,10 @@ enum status ask_node(struct asker *a, const char *address, const struct question
         buf_append_bytes(&a->reply, reply);
         remote_close(c);
     }
+    a->head = (struct resp_value){0};
+    a->rest = bytes_of(a->reply.data, reply.size);
+    s = s == STATUS_OK ? resp_value_read(&a->rest, &a->head) : s;
+    a->refusal = s == STATUS_OK ? client_error_of(&a->head) : of_login;
     if (s == STATUS_BUSY) {
         s = a->error.code = STATUS_INVALID;
     }

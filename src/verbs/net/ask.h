@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/status.h"
+#include "client/errors.h"
 #include "config/options.h"
 
 /* This outlasts the default --request-timeout, after which a node says why it cannot answer. */
@@ -27,6 +28,10 @@ struct asker {
     char password[LIMIT_PASSWORD_BYTES + 1]; /* empty if no AUTH is sent */
     struct buf reply;                        /* It must allow ASK_REPLY_BYTES_MAX bytes. */
     struct error error;
+    /* These describe that reply, and are empty without one. */
+    struct resp_value head;
+    struct bytes rest;
+    enum client_error refusal; /* It may also be that of the login. */
 };
 
 struct question {
@@ -71,8 +76,14 @@ MUST_CHECK enum status ask_node(struct asker *a, const char *address, const stru
 /* Returns MALFORMED, for a reply from this address that has the wrong shape. */
 MUST_CHECK enum status ask_refuse_reply(struct asker *a, const char *address);
 
-/* Returns advice, beginning with "; ", for an error reply about access. Otherwise returns "". */
-const char *ask_hint(const char *text);
+/* Turns an error reply into a printable error. Without other advice, it gives that about access. */
+enum status ask_explain(struct error *error,
+                        enum status s,
+                        const char *address,
+                        struct bytes text,
+                        const char *advice);
+/* Returns what to do about an error reply that denies access, or NULL for any other. */
+const char *ask_access_advice(enum client_error kind);
 
 /* Copies the start of a text that the other side sent, without control characters (MAIN-3). */
 void ask_printable(struct bytes text, char out_text[ASK_PRINTABLE_BYTES]);

@@ -312,23 +312,19 @@ static enum status expect(struct remote *c, enum resp_type type)
     if (s != STATUS_OK || (resp_value_read(&reply, &v) == STATUS_OK && v.type == type)) {
         return s;
     }
+    enum client_error kind = client_error_of(&v);
+    if (c->options.out_refusal != NULL) {
+        *c->options.out_refusal = kind;
+    }
+    if (kind == CLIENT_NO_AUTH) {
+        v.text = bytes_of_text("NOAUTH it requires a password"); /* The reply explains HELLO. */
+    }
+    s = client_error_is_transient(kind) || kind == CLIENT_LOADING ? STATUS_BUSY : STATUS_INVALID;
+    if (s == STATUS_BUSY || ask_access_advice(kind) != NULL || type != RESP_TYPE_MAP) {
+        return ask_explain(c->options.error, s, c->options.address, v.text, NULL);
+    }
     char text[ASK_PRINTABLE_BYTES];
     ask_printable(v.text, text);
-    const char *hint = ask_hint(text);
-    if (resp_value_has_code(&v, "CLUSTERDOWN") || resp_value_has_code(&v, "TRYAGAIN") ||
-        resp_value_has_code(&v, "LOADING")) {
-        return error_set(c->options.error, STATUS_BUSY, "%s: %s", c->options.address, text);
-    }
-    if (hint[0] != '\0' || type != RESP_TYPE_MAP) {
-        const char *shown =
-            strncmp(text, "NOAUTH", 6) == 0 ? "NOAUTH it requires a password" : text;
-        return error_set(c->options.error,
-                         STATUS_INVALID,
-                         "%s: %s%s",
-                         c->options.address,
-                         shown,
-                         hint);
-    }
     return error_set(c->options.error,
                      STATUS_MALFORMED,
                      "%s: it does not speak RESP3 (%s); is it a dougong node?",

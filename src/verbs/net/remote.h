@@ -15,7 +15,8 @@ struct remote_options {
     const struct asker *access; /* Only its TLS context, user and password are used. */
     const char *address;        /* borrowed */
     struct error *error;
-    size_t input_bytes_max; /* for all that has arrived and is not yet taken */
+    enum client_error *out_refusal; /* If set, it gets the kind of an error reply to the login. */
+    size_t input_bytes_max;         /* for all that has arrived and is not yet taken */
     /* If set, it is called after each ASK_QUIET_MS of silence, and false ends the wait. */
     bool (*keeps_waiting)(void *owner);
     void *owner;

@@ -66,21 +66,15 @@ static enum status open_remote(struct remote_options options, struct remote **ou
 
 static enum status check_reply(struct bytes reply, const char *address, struct error *error)
 {
-    static const char *const passing[] = {"LOADING", "BUSY", "NOMASTERLINK", "MASTERDOWN"};
-    char text[ASK_PRINTABLE_BYTES];
-    enum status s = STATUS_INVALID;
     struct resp_value v;
     if (resp_value_read(&reply, &v) != STATUS_OK || v.type != RESP_TYPE_ERROR) {
         return STATUS_OK;
     }
-    for (size_t i = 0; i < COUNT_OF(passing); i++) {
-        s = resp_value_has_code(&v, passing[i]) ? STATUS_IO : s;
-    }
-    ask_printable(v.text, text);
-    const char *hint = strstr(text, "unknown command") != NULL
-                           ? "; a service that withholds it can only be imported from a dump"
-                           : ask_hint(text);
-    return error_set(error, s, "%s: %s%s", address, text, hint);
+    enum client_error kind = client_error_of(&v);
+    enum status s =
+        kind == CLIENT_LOADING || kind == CLIENT_REDIS_BUSY ? STATUS_IO : STATUS_INVALID;
+    const char *advice = "a service that withholds it can only be imported from a dump";
+    return ask_explain(error, s, address, v.text, kind == CLIENT_UNKNOWN_COMMAND ? advice : NULL);
 }
 
 static enum status ask_all(struct import_source *port,

@@ -1,0 +1,18 @@
+/*
+ * These errors have no code of their own, yet tools act on them (client/errors.h). Released nodes
+ * and Redis send them too, so their words are part of the protocol and must not change.
+ */
+#ifndef PROTOCOL_ERROR_TEXTS_H
+#define PROTOCOL_ERROR_TEXTS_H
+
+#define ERROR_SYNTAX "ERR syntax error"
+#define ERROR_CLOCK_AHEAD "ERR the clock of the node this client talks to is ahead of the others'"
+#define ERROR_NEEDS_TLS "ERR this port requires TLS"
+/* Details follow these. */
+#define ERROR_UNKNOWN_COMMAND "ERR unknown command"
+#define ERROR_UNKNOWN_SUBCOMMAND "ERR unknown subcommand"
+#define ERROR_NEEDLESS_AUTH "ERR AUTH"
+/* This stands between the cause of a CLUSTERDOWN and what follows from it. */
+#define ERROR_CONSEQUENCE ", so "
+
+#endif
