@@ -133,6 +133,7 @@ PLANS = [
         checked=1,
         sources=[
             "src/backup/",
+            "src/client/",
             "src/snapshot/",
             "src/shard/loading/loading",
             "sim/clients/backup/",

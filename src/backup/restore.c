@@ -12,9 +12,9 @@
 #include "backup/settings.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "client/retry.h"
 
 #define PATIENCE_MS 60000u
-#define RETRY_PAUSE_MS 100u
 #define GO_ON "run the same command again to go on, or give the restore up with --abort"
 
 /* This sums up the reports of all groups. */
@@ -38,7 +38,8 @@ struct restore {
     char id[LOAD_ID_BYTES_MAX + 1];
     uint32_t number;        /* of the load, once this call has had a part in it */
     uint64_t lock_delay_ms; /* that the cluster has taken */
-    bool has_connected;
+    struct client_retry retry;
+    enum status (*attempt)(struct restore *r);
     bool has_sent_end;
     bool was_complete;
     struct survey survey;
@@ -84,27 +85,24 @@ static enum status take_survey(struct restore *r)
     return STATUS_OK;
 }
 
-/* Repeats an attempt while its failures may pass. A wrong address is reported at once. */
+static enum status survey_and_attempt(void *context)
+{
+    struct restore *r = context;
+    uint64_t sent_bytes = r->feed.sent_bytes;
+    enum status s = take_survey(r);
+    s = s == STATUS_OK ? r->attempt(r) : s;
+    if (r->feed.sent_bytes > sent_bytes) {
+        r->retry.end_ms = 0; /* Only time without progress counts. */
+    }
+    r->retry.is_hopeless = r->feed.has_bad_file;
+    return s;
+}
+
 static enum status persist(struct restore *r, enum status (*attempt)(struct restore *r))
 {
-    struct client_link *l = r->link;
-    uint64_t patience_ms = r->options->patience_ms > 0 ? r->options->patience_ms : PATIENCE_MS;
-    uint64_t until_ms = 0;
-    for (;;) {
-        uint64_t sent_bytes = r->feed.sent_bytes;
-        enum status s = l->connect(l);
-        r->has_connected = r->has_connected || s == STATUS_OK;
-        s = s == STATUS_OK ? take_survey(r) : s;
-        s = s == STATUS_OK ? attempt(r) : s;
-        if (until_ms == 0 || r->feed.sent_bytes > sent_bytes) {
-            until_ms = l->now_ms(l) + patience_ms;
-        }
-        if ((s != STATUS_IO && s != STATUS_BUSY) || r->feed.has_bad_file || !r->has_connected ||
-            l->now_ms(l) >= until_ms) {
-            return s;
-        }
-        l->sleep(l, RETRY_PAUSE_MS);
-    }
+    r->attempt = attempt;
+    enum status s = client_connect(&r->retry);
+    return s == STATUS_OK ? client_persist(&r->retry, survey_and_attempt, r) : s;
 }
 
 /* ---- beginning ------------------------------------------------------------------------------- */
@@ -357,6 +355,9 @@ static struct restore *create(struct client_link *link, const struct restore_opt
     struct restore *r = mem_alloc_zero(sizeof *r);
     r->link = r->feed.link = link;
     r->options = options;
+    r->retry = client_retry_of(link,
+                               STATUS_BUSY,
+                               options->patience_ms > 0 ? options->patience_ms : PATIENCE_MS);
     r->lock_delay_ms = options->lock_delay_ms;
     r->feed.batch_bytes = options->batch_bytes;
     feed_init(&r->feed);

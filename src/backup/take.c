@@ -7,6 +7,7 @@
 #include "backup/settings.h"
 #include "backup/versions.h"
 #include "base/mem.h"
+#include "client/retry.h"
 #include "format/cut_message.h"
 #include "format/txn_message.h"
 
@@ -35,32 +36,19 @@ struct take {
     uint64_t keys_done;
     uint64_t keys_total;
     uint64_t bytes_total;
-    bool is_connected;
+    struct client_retry retry;
     bool is_asked; /* `encoded` has been sent on this connection, and the reply is outstanding. */
 };
 
-/* ---- asking ---------------------------------------------------------------------------------- */
-
-/* Runs a step until it succeeds, each time on the next node, which may reach what this cannot. */
-static enum status persist(struct take *t, enum status (*step)(struct take *t))
+/* Another node may have kept the frozen group that this one has not found. */
+static struct client_retry retry_of(struct client_link *link, uint64_t patience_ms)
 {
-    struct client_link *l = t->link;
-    uint64_t end_ms = 0;
-    for (uint64_t pause_ms = PAUSE_MS_MIN;; pause_ms += pause_ms < PAUSE_MS_MAX ? pause_ms : 0) {
-        enum status s = t->is_connected ? STATUS_OK : l->connect(l);
-        t->is_connected = s == STATUS_OK;
-        s = t->is_connected ? step(t) : s;
-        if (s != STATUS_IO && s != STATUS_BUSY && s != STATUS_NOT_FOUND) {
-            return s;
-        }
-        t->is_connected = t->is_connected && s != STATUS_IO;
-        end_ms = end_ms > 0 ? end_ms : l->now_ms(l) + t->options.patience_ms;
-        if (l->now_ms(l) >= end_ms) {
-            return s;
-        }
-        t->is_connected = false;
-        l->sleep(l, pause_ms);
-    }
+    return (struct client_retry){.link = link,
+                                 .transient = {STATUS_BUSY, STATUS_NOT_FOUND},
+                                 .patience_ms =
+                                     patience_ms > 0 ? patience_ms : BACKUP_TAKE_PATIENCE_MS,
+                                 .pause_ms = PAUSE_MS_MIN,
+                                 .pause_ms_max = PAUSE_MS_MAX};
 }
 
 /* ---- the cut --------------------------------------------------------------------------------- */
@@ -127,8 +115,9 @@ static enum status freeze(struct take *t)
 }
 
 /* The metadata group takes no part in transactions, so it is read before and after (BACKUP-4). */
-static enum status cut(struct take *t)
+static enum status cut(void *context)
 {
+    struct take *t = context;
     struct backup_catalog before = {0};
     struct backup_catalog after = {0};
     buf_clear(&t->records, SIZE_MAX);
@@ -182,8 +171,9 @@ static enum status write_records(struct take *t)
     return s;
 }
 
-static enum status pull_scripts(struct take *t)
+static enum status pull_scripts(void *context)
 {
+    struct take *t = context;
     return backup_catalog_scripts(t->link, &t->script_cursor, &t->records);
 }
 
@@ -191,7 +181,7 @@ static enum status copy_catalog(struct take *t)
 {
     enum status s;
     do {
-        s = persist(t, pull_scripts);
+        s = client_persist(&t->retry, pull_scripts, t);
         s = s == STATUS_OK ? write_records(t) : s;
     } while (s == STATUS_OK && t->script_cursor != 0);
     return s;
@@ -215,8 +205,9 @@ static enum status send_request(struct take *t)
     return t->link->send(t->link, args, COUNT_OF(args));
 }
 
-static enum status pull(struct take *t)
+static enum status pull(void *context)
 {
+    struct take *t = context;
     struct client_reply reply;
     enum status s = t->is_asked ? STATUS_OK : send_request(t);
     t->is_asked = false;
@@ -239,7 +230,7 @@ static enum status pull(struct take *t)
     move_to(t, t->reply.next);
     if (!is_at_end(t)) { /* The node reads the next chunk while this one is compressed. */
         t->is_asked = send_request(t) == STATUS_OK;
-        t->is_connected = t->is_asked;
+        t->retry.is_connected = t->is_asked;
     }
     return STATUS_OK;
 }
@@ -268,7 +259,7 @@ static enum status copy_keys(struct take *t, const struct cut_summary *group, ui
     };
     move_to(t, (struct cut_position){0});
     do {
-        s = persist(t, pull);
+        s = client_persist(&t->retry, pull, t);
         if (s == STATUS_OK && t->reply.next.offset == 0) {
             t->keys_done += t->reply.keys;
             s = write_records(t);
@@ -291,9 +282,8 @@ static enum status copy_keys(struct take *t, const struct cut_summary *group, ui
 
 static enum status run(struct take *t)
 {
-    enum status s = t->link->connect(t->link); /* A wrong address is no reason to wait. */
-    t->is_connected = s == STATUS_OK;
-    s = s == STATUS_OK ? persist(t, cut) : s;
+    enum status s = client_connect(&t->retry);
+    s = s == STATUS_OK ? client_persist(&t->retry, cut, t) : s;
     s = s == STATUS_OK ? write_manifest(t) : s;
     s = s == STATUS_OK ? copy_catalog(t) : s;
     for (uint8_t database = 0; database < DATABASES_STORED; database++) {
@@ -310,8 +300,9 @@ static void end(struct take *t)
     struct client_link *l = t->link;
     struct error error = l->error;
     struct client_reply reply;
-    if (t->is_connected && (!t->is_asked || l->receive(l, &reply.rest) == STATUS_OK)) {
-        t->is_connected = client_call(l, &reply, NULL, "BACKUP END %" PRIu64, t->id) != STATUS_IO;
+    if (t->retry.is_connected && (!t->is_asked || l->receive(l, &reply.rest) == STATUS_OK)) {
+        t->retry.is_connected =
+            client_call(l, &reply, NULL, "BACKUP END %" PRIu64, t->id) != STATUS_IO;
     }
     l->error = error;
 }
@@ -321,8 +312,9 @@ static uint64_t id_of(const struct backup_take_options *options)
     return get_u64_le(options->id) >> 1 | 1;
 }
 
-static enum status tell_done(struct take *t)
+static enum status tell_done(void *context)
 {
+    struct take *t = context;
     struct client_reply reply;
     return client_call(t->link, &reply, NULL, "BACKUP DONE %" PRIu64, t->id);
 }
@@ -332,8 +324,8 @@ enum status backup_take_done(struct client_link *link, const struct backup_take_
     struct take *t = mem_alloc_zero(sizeof *t);
     t->link = link;
     t->id = id_of(options);
-    t->options.patience_ms = DONE_PATIENCE_MS;
-    enum status s = persist(t, tell_done);
+    t->retry = retry_of(link, DONE_PATIENCE_MS);
+    enum status s = client_persist(&t->retry, tell_done, t);
     mem_free(t);
     /* Builds before LEVEL_MONITORING keep no such time, so nothing is missing there. */
     return client_last_error(link, s) == CLIENT_SYNTAX ? STATUS_OK : s;
@@ -360,8 +352,7 @@ enum status backup_take(struct client_link *link,
     t->writer = writer;
     t->options = *options;
     t->options.chunk_bytes = options->chunk_bytes > 0 ? options->chunk_bytes : CUT_CHUNK_BYTES_MAX;
-    t->options.patience_ms =
-        options->patience_ms > 0 ? options->patience_ms : BACKUP_TAKE_PATIENCE_MS;
+    t->retry = retry_of(link, options->patience_ms);
     t->id = id_of(options);
     buf_init(&t->records, BACKUP_RECORD_BYTES_MAX + CUT_CHUNK_BYTES_MAX);
     buf_init(&t->encoded, SIZE_MAX / 2);

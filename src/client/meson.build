@@ -4,6 +4,7 @@ client_lib = static_library(
     files(
         'errors.c',
         'link.c',
+        'retry.c',
     ),
     include_directories: root_inc,
     dependencies: client_needs,

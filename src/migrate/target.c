@@ -12,7 +12,6 @@
 
 /* An import ends if one step keeps failing for this long. */
 #define PATIENCE_MS 120000u
-#define RETRY_MS 100u
 #define ALIVE_MS 1000u
 #define SCAN_COUNT "1000"
 /* These are the flags of a checkpoint. One of 0.2.0 has only the first, and shorter positions. */
@@ -24,11 +23,16 @@
 #define WORDS_MAX 8u
 #define WORDS(...) ((const char *[]){__VA_ARGS__, NULL})
 
+static enum status reconnect(void *context);
+
 struct target *target_create(const struct import_options *options)
 {
     struct target *t = mem_alloc_zero(sizeof *t);
     t->options = options;
     t->link = options->link;
+    t->retry = client_retry_of(t->link, STATUS_INCOMPLETE, PATIENCE_MS);
+    t->retry.connect = reconnect;
+    t->retry.owner = t;
     batch_init(&t->batch);
     omap_init(&t->uncertain);
     buf_init(&t->uncertain_name, SIZE_MAX);
@@ -103,7 +107,11 @@ struct quoted target_quote(struct bytes bytes)
 /* ---- attempts -------------------------------------------------------------------------------- */
 
 /* An attempt returns IO if another is worth making, and MALFORMED if a command has failed. */
-typedef enum status (*attempt_fn)(struct target *t, void *context);
+struct attempt {
+    enum status (*run)(struct target *t, void *context);
+    struct target *target;
+    void *context;
+};
 
 static enum status status_of(enum client_error kind)
 {
@@ -129,7 +137,7 @@ static struct resp_value value_of(struct bytes reply)
 static enum status receive(struct target *t, size_t count, struct bytes *out_reply)
 {
     for (; count > 0; count--) {
-        enum status s = t->is_connected ? t->link->receive(t->link, out_reply) : STATUS_IO;
+        enum status s = t->retry.is_connected ? t->link->receive(t->link, out_reply) : STATUS_IO;
         if (s != STATUS_OK) {
             return s;
         }
@@ -147,7 +155,8 @@ static enum status receive(struct target *t, size_t count, struct bytes *out_rep
 /* A failure shows when the reply is received. */
 static void send_args(struct target *t, const struct bytes *args, size_t count)
 {
-    t->is_connected = t->is_connected && t->link->send(t->link, args, count) == STATUS_OK;
+    t->retry.is_connected =
+        t->retry.is_connected && t->link->send(t->link, args, count) == STATUS_OK;
 }
 
 static size_t args_of(const char *const *words, struct bytes out_args[WORDS_MAX])
@@ -197,10 +206,11 @@ static enum status probe(struct target *t)
 }
 
 /* A cluster that has been opened meanwhile must not be closed again, even if it is empty. */
-static enum status reconnect(struct target *t)
+static enum status reconnect(void *context)
 {
+    struct target *t = context;
     enum status s = t->link->connect(t->link);
-    t->is_connected = s == STATUS_OK;
+    t->retry.is_connected = s == STATUS_OK;
     if (s == STATUS_OK && t->is_loading) {
         s = probe(t);
         if (s == STATUS_INCOMPLETE) {
@@ -215,20 +225,24 @@ static enum status reconnect(struct target *t)
     return s == STATUS_MALFORMED ? STATUS_INVALID : s;
 }
 
-/* Each failure ends the connection, and with it an open MULTI and the replies that are unread. */
-static enum status persist(struct target *t, attempt_fn attempt, void *context)
+static enum status run_attempt(void *attempt)
 {
-    uint64_t end_ms = target_now_ms(t) + PATIENCE_MS;
-    while (target_is_good(t)) {
-        enum status s = t->is_connected ? STATUS_OK : reconnect(t);
-        s = s == STATUS_OK ? attempt(t, context) : s;
-        t->is_connected = s == STATUS_OK;
-        if ((s != STATUS_IO && s != STATUS_INCOMPLETE) || target_now_ms(t) > end_ms) {
-            return s;
-        }
-        t->link->sleep(t->link, RETRY_MS);
+    const struct attempt *a = attempt;
+    return a->run(a->target, a->context);
+}
+
+/* Each failure ends the connection, and with it an open MULTI and the replies that are unread. */
+static enum status persist(struct target *t,
+                           enum status (*run)(struct target *t, void *context),
+                           void *context)
+{
+    if (!target_is_good(t)) {
+        return t->error.code;
     }
-    return t->error.code;
+    t->retry.end_ms = target_now_ms(t) + PATIENCE_MS;
+    enum status s = client_persist(&t->retry, run_attempt, &(struct attempt){run, t, context});
+    t->retry.is_connected = s == STATUS_OK;
+    return s;
 }
 
 static bool settle(struct target *t, enum status s)

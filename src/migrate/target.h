@@ -9,6 +9,7 @@
 #define MIGRATE_TARGET_H
 
 #include "base/omap.h"
+#include "client/retry.h"
 #include "migrate/batch.h"
 #include "migrate/import.h"
 
@@ -46,7 +47,7 @@ struct target {
     struct buf uncertain_name;
     bool is_owner; /* This run has taken the import over. */
     /* private */
-    bool is_connected;
+    struct client_retry retry;
     bool is_loading; /* Each new connection has to join the load. */
     const char *id;
     uint64_t committed_ms;

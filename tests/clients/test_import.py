@@ -98,7 +98,7 @@ def await_input(cluster: Cluster, running: Import, size: int) -> None:
     wait_until(lambda: has_come() or not running.is_running(), SECONDS, "a part of the list")
 
 
-@long("src/migrate/", "src/verbs/net/link.c")
+@long("src/migrate/", "src/client/", "src/verbs/net/link.c")
 def test_a_kill_and_the_loss_of_a_node() -> None:
     source, cluster = redis().start(), empty_cluster(3, 16)
     call(source, "RPUSH", "list", *(f"{i:02000}" for i in range(8000)))

@@ -222,7 +222,7 @@ unit_tests = {
     'doctor': ['diagnosis'],
     'rescue': ['choice', 'ledger', 'verdict'],
     'node': ['map_exchange', 'rebuild', 'zookeeper'],
-    'client': ['errors'],
+    'client': ['errors', 'retry'],
     'backup': ['chain', 'reader'],
     'migrate': ['export', 'import', 'rdb_file'],
     'verbs': ['key_file', 'show'],

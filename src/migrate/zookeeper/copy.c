@@ -60,22 +60,27 @@ static const char *shown(struct copy *c, struct bytes path)
 
 /* ---- the cluster ----------------------------------------------------------------------------- */
 
+struct request {
+    struct client_link *link;
+    struct client_reply *reply;
+    struct bytes step;
+};
+
+static enum status send_step(void *context)
+{
+    const struct request *r = context;
+    return client_call(r->link, r->reply, &r->step, "ZNODES " ZNODE_SUMMARY_KEY);
+}
+
 static enum status ask(struct client_link *l, const struct znode_step *step, struct client_reply *r)
 {
     struct buf encoded;
     buf_init(&encoded, SIZE_MAX / 2);
     znode_step_append(&encoded, step);
-    struct bytes last = buf_bytes(&encoded);
-    uint64_t end_ms = l->now_ms(l) + WALK_PATIENCE_MS;
-    enum status s = STATUS_OK;
-    for (;;) {
-        s = s == STATUS_OK ? client_call(l, r, &last, "ZNODES " ZNODE_SUMMARY_KEY) : s;
-        if ((s != STATUS_IO && s != STATUS_BUSY) || l->now_ms(l) >= end_ms) {
-            break;
-        }
-        l->sleep(l, WALK_RETRY_PAUSE_MS);
-        s = l->connect(l);
-    }
+    struct client_retry retry = client_retry_of(l, STATUS_BUSY, WALK_PATIENCE_MS);
+    retry.end_ms = l->now_ms(l) + WALK_PATIENCE_MS;
+    retry.is_connected = true;
+    enum status s = client_persist(&retry, send_step, &(struct request){l, r, buf_bytes(&encoded)});
     buf_deinit(&encoded);
     return s;
 }

@@ -109,21 +109,20 @@ static enum status log_in(struct walker *w)
     return read_reply(w, ZK_XID_AUTH, &reply);
 }
 
-static enum status open_session(struct walker *w)
+static enum status open_session(void *context)
 {
+    struct walker *w = context;
     w->xid_sent = w->xid_read = 0;
     enum status s = w->source->connect(w->source);
     s = s == STATUS_OK ? shake_hands(w) : s;
-    s = s == STATUS_OK && w->source->login.size > 0 ? log_in(w) : s;
-    w->is_connected = s == STATUS_OK;
-    return s;
+    return s == STATUS_OK && w->source->login.size > 0 ? log_in(w) : s;
 }
 
 enum status walker_connect(struct walker *w)
 {
     enum status s = STATUS_IO;
     for (uint32_t i = 0; i < w->source->servers && s == STATUS_IO; i++) {
-        s = open_session(w);
+        s = client_connect(&w->retry);
     }
     return s == STATUS_IO ? error_advise(&w->link->error, s, PORT_HINT) : s;
 }
@@ -172,29 +171,18 @@ static enum status ask_for_window(struct walker *w)
     return read_reply(w, ++w->xid_read, &reply);
 }
 
-static enum status try_next(struct walker *w)
+/* Gets the replies about the first open path. */
+static enum status read_next(void *context)
 {
-    enum status s = w->is_connected ? STATUS_OK : open_session(w);
-    s = s == STATUS_OK && w->xid_read == w->xid_sent ? ask_for_window(w) : s;
+    struct walker *w = context;
+    enum status s = w->xid_read == w->xid_sent ? ask_for_window(w) : STATUS_OK;
     for (enum question q = 0; q < QUESTIONS && s == STATUS_OK; q++) {
         struct bytes reply = {0};
         s = read_reply(w, ++w->xid_read, &reply);
         buf_clear(&w->replies[q], MIB);
         buf_append_bytes(&w->replies[q], reply);
     }
-    w->is_connected = s == STATUS_OK;
-    return s;
-}
-
-/* Gets the replies about the first open path. */
-static enum status read_next(struct walker *w)
-{
-    struct client_link *l = w->link;
-    uint64_t end_ms = l->now_ms(l) + WALK_PATIENCE_MS;
-    enum status s;
-    while ((s = try_next(w)) == STATUS_IO && l->now_ms(l) < end_ms) {
-        l->sleep(l, WALK_RETRY_PAUSE_MS);
-    }
+    w->retry.is_connected = s == STATUS_OK;
     return s;
 }
 
@@ -239,7 +227,8 @@ enum status walker_run(struct walker *w, walk_fn fn, void *ctx)
         if (w->open.size == 0) {
             fill_window(w);
         }
-        s = read_next(w);
+        w->retry.end_ms = w->link->now_ms(w->link) + WALK_PATIENCE_MS;
+        s = client_persist(&w->retry, read_next, w);
         s = s == STATUS_OK ? visit(w, fn, ctx) : s;
     }
     return s;
@@ -249,6 +238,9 @@ void walker_init(struct walker *w, struct walk_source *source, struct client_lin
 {
     _Static_assert(sizeof w->replies == QUESTIONS * sizeof(struct buf), "each has its reply");
     *w = (struct walker){.source = source, .link = link};
+    w->retry = client_retry_of(link, STATUS_IO, WALK_PATIENCE_MS);
+    w->retry.connect = open_session;
+    w->retry.owner = w;
     buf_init(&w->stack, SIZE_MAX / 2);
     buf_init(&w->window, SIZE_MAX / 2);
     buf_init(&w->out, SIZE_MAX / 2);
@@ -259,7 +251,7 @@ void walker_init(struct walker *w, struct walk_source *source, struct client_lin
 
 void walker_deinit(struct walker *w)
 {
-    if (w->is_connected) {
+    if (w->retry.is_connected) {
         struct error error = w->link->error;
         struct decoder reply;
         begin_request(w, ZK_CLOSE);

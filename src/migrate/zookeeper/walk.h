@@ -2,12 +2,11 @@
 #ifndef MIGRATE_ZOOKEEPER_WALK_H
 #define MIGRATE_ZOOKEEPER_WALK_H
 
-#include "client/link.h"
+#include "client/retry.h"
 #include "protocol/jute.h"
 
 /* For so long a failure of either side may last. */
 #define WALK_PATIENCE_MS 60000u
-#define WALK_RETRY_PAUSE_MS 100u
 /* This limits a reply, and so a list of children. */
 #define WALK_PACKET_BYTES_MAX (256u * MIB)
 
@@ -47,7 +46,7 @@ struct walker {
     struct buf replies[3]; /* about one node */
     int32_t xid_sent;
     int32_t xid_read;
-    bool is_connected;
+    struct client_retry retry;
 };
 
 /* The link gives the clock, and takes the errors. */
