@@ -28,12 +28,14 @@ enum action {
     ACTION_RELEASE,
     /* A command from here on is not part of a batch with others. */
     ACTION_FLUSH,
+    ACTION_FLUSH_ALL,
     ACTION_FUNCTION,
     ACTION_RESYNC,
     ACTION_MOVE,
     ACTION_OBSTACLE,
 };
 
+/* A master sends commands that our table lacks, so these go by name. All others are writes. */
 static const struct {
     const char *name;
     enum action action;
@@ -48,14 +50,14 @@ static const struct {
     {"script", ACTION_IGNORE},
     {"pfcount", ACTION_IGNORE}, /* It has only cached the count. */
     {"pfdebug", ACTION_IGNORE},
-    {"xcfgset",
-     ACTION_IGNORE}, /* These two are about XADD IDMP, whose records RESTORE drops too. */
+    /* These two are about XADD IDMP, whose records RESTORE drops too. */
+    {"xcfgset", ACTION_IGNORE},
     {"xidmprecord", ACTION_IGNORE},
     {"xadd", ACTION_TRIM},
     {"xtrim", ACTION_TRIM},
     {"xnack", ACTION_RELEASE},
     {"flushdb", ACTION_FLUSH},
-    {"flushall", ACTION_FLUSH},
+    {"flushall", ACTION_FLUSH_ALL},
     {"function", ACTION_FUNCTION},
     {"swapdb", ACTION_RESYNC},
     {"sflush", ACTION_RESYNC},
@@ -143,6 +145,16 @@ static enum action judge_write(struct replay *r, enum action action)
     return r->obstacle != NULL ? ACTION_OBSTACLE : action;
 }
 
+static enum action action_of(struct bytes name)
+{
+    for (size_t i = 0; i < COUNT_OF(actions); i++) {
+        if (bytes_equal_nocase(name, actions[i].name)) {
+            return actions[i].action;
+        }
+    }
+    return ACTION_WRITE;
+}
+
 static bool is_write(enum action action)
 {
     return action == ACTION_WRITE || action == ACTION_TRIM || action == ACTION_RELEASE;
@@ -159,12 +171,7 @@ static bool read_command(struct replay *r, struct bytes stream)
                            r->at.offset);
     }
     r->command = NULL;
-    r->action = ACTION_WRITE;
-    for (size_t i = 0; i < COUNT_OF(actions) && r->action == ACTION_WRITE; i++) {
-        if (bytes_equal_nocase(r->args[0], actions[i].name)) {
-            r->action = actions[i].action;
-        }
-    }
+    r->action = action_of(r->args[0]);
     if (is_write(r->action)) {
         r->action = judge_write(r, r->action);
     }
@@ -174,7 +181,7 @@ static bool read_command(struct replay *r, struct bytes stream)
 static bool is_block_whole(struct bytes stream)
 {
     struct resp_value name = {0};
-    for (struct bytes command; !bytes_equal_nocase(name.text, "exec");) {
+    for (struct bytes command; action_of(name.text) != ACTION_EXEC;) {
         if (!resp_reply_take(&stream, &command) || resp_value_read(&command, &name) != STATUS_OK ||
             resp_value_read(&command, &name) != STATUS_OK) {
             return false;
@@ -350,7 +357,7 @@ static bool commit_position(struct replay *r)
 /* A master of a Cluster flushes only its own keys. */
 static bool flush(struct replay *r)
 {
-    bool is_all = bytes_equal_nocase(r->args[0], "flushall");
+    bool is_all = r->action == ACTION_FLUSH_ALL;
     uint64_t first = is_all ? 0 : r->at.database;
     uint64_t end = is_all ? LIMIT_DATABASES : first + 1;
     if (first < LIMIT_DATABASES && r->master.all->count > 1) {
@@ -359,6 +366,24 @@ static bool flush(struct replay *r)
         batch_begin(&r->target->batch, first, is_all ? "FLUSHALL" : "FLUSHDB");
     }
     return commit_position(r) && uncertain_remove_all(r->target, r->master.number, first, end);
+}
+
+enum library_change {
+    LIBRARY_LOAD,
+    LIBRARY_RESTORE,
+    LIBRARY_DELETE,
+    LIBRARY_FLUSH,
+    LIBRARY_NO_CHANGE,
+};
+
+static enum library_change library_change_of(struct bytes subcommand)
+{
+    static const char *const names[LIBRARY_NO_CHANGE] = {"load", "restore", "delete", "flush"};
+    enum library_change change = LIBRARY_LOAD;
+    while (change < LIBRARY_NO_CHANGE && !bytes_equal_nocase(subcommand, names[change])) {
+        change++;
+    }
+    return change;
 }
 
 /*
@@ -374,17 +399,18 @@ static bool change_libraries(struct replay *r)
                            last,
                            bytes_of_text("REPLACE")};
     size_t count = COUNT_OF(args);
-    if (bytes_equal_nocase(args[1], "load")) {
+    enum library_change change = library_change_of(args[1]);
+    if (change == LIBRARY_LOAD) {
         args[2] = args[3];
         args[3] = last;
-    } else if (bytes_equal_nocase(args[1], "restore") && r->count > 2) {
+    } else if (change == LIBRARY_RESTORE && r->count > 2) {
         args[2] = r->args[2];
         if (bytes_equal_nocase(last, "flush")) {
             args[3] = last;
         }
-    } else if (bytes_equal_nocase(args[1], "delete")) {
+    } else if (change == LIBRARY_DELETE) {
         count = 3;
-    } else if (bytes_equal_nocase(args[1], "flush")) {
+    } else if (change == LIBRARY_FLUSH) {
         count = 2;
     } else {
         return commit_position(r);
@@ -394,7 +420,7 @@ static bool change_libraries(struct replay *r)
         target_try_call(t, args, count)) {
         return commit_position(r);
     }
-    if (target_is_good(t) && !bytes_equal_nocase(args[1], "delete")) {
+    if (target_is_good(t) && change != LIBRARY_DELETE) {
         target_note(t, "%s: a change of its libraries cannot be stored", master_address(r->master));
     }
     return commit_position(r);
@@ -425,7 +451,8 @@ static bool apply_alone(struct replay *r)
     if (r->action == ACTION_FUNCTION) {
         return change_libraries(r);
     }
-    return r->action == ACTION_FLUSH ? flush(r) : skip(r) && commit_position(r);
+    bool is_flush = r->action == ACTION_FLUSH || r->action == ACTION_FLUSH_ALL;
+    return is_flush ? flush(r) : skip(r) && commit_position(r);
 }
 
 /* A batch that fails is halved, until it is within all limits or shows the command at fault. */

@@ -8,23 +8,35 @@
  * call is uncertain if it has more arguments than `certain_count`, and the word if there is one.
  */
 static const struct {
-    const char *name;
-    size_t certain_count;
+    enum command_id id;
+    uint32_t certain_count;
     const char *word;
 } uncertain_commands[] = {
     /* Equal weights have no fixed order, and texts may be compared by the locale. */
-    {"sort", 0, "by"},
-    {"sort", 0, "alpha"},
+    {COMMAND_ID_SORT, 0, "by"},
+    {COMMAND_ID_SORT, 0, "alpha"},
     /* COUNT cuts between equal distances, and distances depend on the C library. */
-    {"georadius", 0, NULL},
-    {"georadiusbymember", 0, NULL},
-    {"geosearchstore", 0, NULL},
+    {COMMAND_ID_GEORADIUS, 0, NULL},
+    {COMMAND_ID_GEORADIUSBYMEMBER, 0, NULL},
+    {COMMAND_ID_GEOSEARCHSTORE, 0, NULL},
     /* Beyond two plain sources, a sum depends on the order in which they are taken. */
-    {"zunionstore", 5, NULL},
-    {"zinterstore", 5, NULL},
+    {COMMAND_ID_ZUNIONSTORE, 5, NULL},
+    {COMMAND_ID_ZINTERSTORE, 5, NULL},
     /* Among unequal scores, a lexical range depends on the random levels of a skip list. */
-    {"zrangestore", 0, "bylex"},
-    {"zremrangebylex", 0, NULL},
+    {COMMAND_ID_ZRANGESTORE, 0, "bylex"},
+    {COMMAND_ID_ZREMRANGEBYLEX, 0, NULL},
+};
+
+/* These write their first key, and only read the others. */
+static const bool stores_in_first[] = {
+    [COMMAND_ID_GEOSEARCHSTORE] = true,
+    [COMMAND_ID_SDIFFSTORE] = true,
+    [COMMAND_ID_SINTERSTORE] = true,
+    [COMMAND_ID_SUNIONSTORE] = true,
+    [COMMAND_ID_ZDIFFSTORE] = true,
+    [COMMAND_ID_ZINTERSTORE] = true,
+    [COMMAND_ID_ZRANGESTORE] = true,
+    [COMMAND_ID_ZUNIONSTORE] = true,
 };
 
 /* ---- the map --------------------------------------------------------------------------------- */
@@ -135,21 +147,16 @@ static bool has_word(const struct streamed_write *w, const char *word)
     return is_there;
 }
 
-static bool is_named(const struct streamed_write *w, const char *name)
-{
-    return strcmp(w->command->name, name) == 0;
-}
-
 static bool is_uncertain_itself(const struct target *t, const struct streamed_write *w)
 {
     for (size_t i = 0; i < COUNT_OF(uncertain_commands); i++) {
         if (w->count > uncertain_commands[i].certain_count &&
-            is_named(w, uncertain_commands[i].name) && has_word(w, uncertain_commands[i].word)) {
+            w->command->id == uncertain_commands[i].id && has_word(w, uncertain_commands[i].word)) {
             return true;
         }
     }
     /* A pattern may name any key. */
-    return t->uncertain.count > 0 && is_named(w, "sort") && has_word(w, "get");
+    return t->uncertain.count > 0 && w->command->id == COMMAND_ID_SORT && has_word(w, "get");
 }
 
 /* Returns the position of the only key that it writes, or 0 if it may write all of its keys. */
@@ -158,7 +165,7 @@ static size_t destination_at(const struct streamed_write *w)
     if (w->command->keys.stored_at != NULL) {
         return w->command->keys.stored_at(w->args, w->count);
     }
-    return strstr(w->command->name, "store") != NULL ? 1 : 0;
+    return w->command->id < COUNT_OF(stores_in_first) && stores_in_first[w->command->id] ? 1 : 0;
 }
 
 static bool inherit(void *context, uint8_t database, struct bytes key, bool is_written)
@@ -204,7 +211,7 @@ bool uncertain_note_write(struct target *t, const struct streamed_write *w)
         return false;
     }
     size_t at = destination_at(w);
-    m.deletes = is_named(w, "del") || is_named(w, "unlink");
+    m.deletes = w->command->id == COMMAND_ID_DEL || w->command->id == COMMAND_ID_UNLINK;
     if (at > 0) {
         return mark(&m, w->database, w->args[at], true);
     }
