@@ -329,62 +329,30 @@ enum status options_settle(struct options *o, struct error *error)
     return s == STATUS_OK ? check_place(o->zone, o->host, o->peer_listen, o->host_name, error) : s;
 }
 
-enum status options_parse(int arg_count,
-                          char **args,
-                          struct options *out_options,
-                          struct error *error)
-{
-    struct options o = {.port = OPTIONS_PORT_NOT_GIVEN};
-    struct parser p = {.table = options_server_table, .to = &o};
-    enum status s = parser_run(&p, arg_count, args, error);
-    o.repeated = p.repeated;
-    if (s == STATUS_OK) {
-        parser_find_small_sizes(&p, &o.small_sizes);
-        s = options_settle(&o, error);
-    }
-    if (s == STATUS_OK) {
-        *out_options = o;
-    }
-    return s;
-}
-
 /* ---- the other verbs ------------------------------------------------------------------------- */
 
-enum status options_parse_init(int arg_count,
-                               char **args,
-                               const char *default_data,
-                               struct options_init *out_options,
-                               struct error *error)
+static enum status parse_with_data(struct parser *p, struct command_line *line, const char **data)
 {
-    struct options_init o = {.data = default_data};
-    struct parser p = {.table = options_init_table, .to = &o};
-    enum status s = parser_run(&p, arg_count, args, error);
-    o.repeated = p.repeated;
-    if (s == STATUS_OK && !is_given(o.data)) {
-        s = error_set(error, STATUS_INVALID, "--data DIR is required");
-    }
-    if (s == STATUS_OK) {
-        *out_options = o;
-    }
-    return s;
+    enum status s = parser_run(p, line);
+    return s != STATUS_OK || is_given(*data)
+               ? s
+               : error_set(&line->error, STATUS_INVALID, "--data DIR is required");
 }
 
-enum status options_parse_rebuild(int arg_count,
-                                  char **args,
-                                  struct options_rebuild *out_options,
-                                  struct error *error)
+enum status options_parse_init(struct command_line *line,
+                               const char *default_data,
+                               struct options_init *o)
 {
-    struct options_rebuild o = {0};
-    struct parser p = {.table = options_rebuild_table, .to = &o};
-    enum status s = parser_run(&p, arg_count, args, error);
-    o.repeated = p.repeated;
-    if (s == STATUS_OK && !is_given(o.data)) {
-        s = error_set(error, STATUS_INVALID, "--data DIR is required");
-    }
-    if (s == STATUS_OK) {
-        *out_options = o;
-    }
-    return s;
+    *o = (struct options_init){.data = default_data};
+    struct parser p = {.table = options_init_table, .to = o};
+    return parse_with_data(&p, line, &o->data);
+}
+
+enum status options_parse_rebuild(struct command_line *line, struct options_rebuild *o)
+{
+    *o = (struct options_rebuild){0};
+    struct parser p = {.table = options_rebuild_table, .to = o};
+    return parse_with_data(&p, line, &o->data);
 }
 
 static enum status check_local_ports(const struct options_local *o, struct error *error)
@@ -416,137 +384,96 @@ static enum status check_local_ports(const struct options_local *o, struct error
     return STATUS_OK;
 }
 
-enum status options_parse_local(int arg_count,
-                                char **args,
-                                struct options_local *out_options,
-                                struct error *error)
+enum status options_parse_local(struct command_line *line, struct options_local *o)
 {
-    struct options_local o = {.http_port = OPTIONS_PORT_NOT_GIVEN};
-    struct parser p = {.table = options_local_table, .to = &o};
-    enum status s = parser_run(&p, arg_count, args, error);
-    o.repeated = p.repeated;
+    *o = (struct options_local){.http_port = OPTIONS_PORT_NOT_GIVEN};
+    struct parser p = {.table = options_local_table, .to = o};
+    enum status s = parse_with_data(&p, line, &o->data);
     if (s != STATUS_OK) {
         return s;
     }
-    if (!is_given(o.data)) {
-        return error_set(error, STATUS_INVALID, "--data DIR is required");
-    }
-    uint32_t peer_port_last = o.port + o.nodes - 1 + ADDRESS_PEER_PORT_DISTANCE;
+    uint32_t peer_port_last = o->port + o->nodes - 1 + ADDRESS_PEER_PORT_DISTANCE;
     if (peer_port_last > UINT16_MAX) {
-        return error_set(error,
+        return error_set(&line->error,
                          STATUS_INVALID,
                          "--port %" PRIu32 ": the peer port of node %" PRIu32 " would be %" PRIu32
                          ", over 65535; take a lower one",
-                         o.port,
-                         o.nodes,
+                         o->port,
+                         o->nodes,
                          peer_port_last);
     }
-    if (o.has_zookeeper && o.zookeeper_port == 0) {
-        o.zookeeper_port = OPTIONS_ZOOKEEPER_PORT;
+    if (o->has_zookeeper && o->zookeeper_port == 0) {
+        o->zookeeper_port = OPTIONS_ZOOKEEPER_PORT;
     }
-    *out_options = o;
-    return check_local_ports(&o, error);
+    return check_local_ports(o, &line->error);
 }
 
-enum status options_parse_cert(int arg_count,
-                               char **args,
-                               struct options_cert *out_options,
-                               struct error *error)
+enum status options_parse_cert(struct command_line *line, struct options_cert *o)
 {
-    struct options_cert o = {0};
-    struct parser p = {.table = options_cert_table, .to = &o};
-    enum status s = parser_run(&p, arg_count, args, error);
-    o.repeated = p.repeated;
-    if (s == STATUS_OK && !is_given(o.dir)) {
-        s = error_set(error, STATUS_INVALID, "--dir DIR is required");
+    *o = (struct options_cert){0};
+    struct parser p = {.table = options_cert_table, .to = o};
+    enum status s = parser_run(&p, line);
+    if (s == STATUS_OK && !is_given(o->dir)) {
+        s = error_set(&line->error, STATUS_INVALID, "--dir DIR is required");
     }
-    if (s == STATUS_OK && o.nodes.count + o.clients.count == 0 && !o.renews) {
-        s = error_set(error, STATUS_INVALID, "say for whom: --node HOST or --client NAME");
-    }
-    if (s == STATUS_OK) {
-        *out_options = o;
+    if (s == STATUS_OK && o->nodes.count + o->clients.count == 0 && !o->renews) {
+        s = error_set(&line->error, STATUS_INVALID, "say for whom: --node HOST or --client NAME");
     }
     return s;
 }
 
-enum status options_parse_query(int arg_count,
-                                char **args,
-                                bool needs_key,
-                                struct options_query *out_options,
-                                struct error *error)
+enum status options_parse_query(struct command_line *line, bool needs_key, struct options_query *o)
 {
-    struct options_query o = {0};
+    *o = (struct options_query){0};
     struct parser p = {
         .table = options_query_table,
-        .to = &o,
-        .out_word = needs_key ? &o.key : NULL,
+        .to = o,
+        .out_word = needs_key ? &o->key : NULL,
         .one_only = "one key only; quote it if it has blanks",
     };
-    enum status s = parser_run(&p, arg_count, args, error);
-    o.repeated = p.repeated;
+    enum status s = parser_run(&p, line);
     if (s != STATUS_OK) {
         return s;
     }
-    if (needs_key && o.key == NULL) {
-        return error_set(error, STATUS_INVALID, "a KEY is required: `dougong locate KEY`");
+    if (needs_key && o->key == NULL) {
+        return error_set(&line->error, STATUS_INVALID, "a KEY is required: `dougong locate KEY`");
     }
-    s = options_settle_access(o.connect, &o.access, error);
-    if (s == STATUS_OK) {
-        *out_options = o;
-    }
-    return s;
+    return options_settle_access(&o->access, &line->error);
 }
 
-enum status options_parse_order(int arg_count,
-                                char **args,
-                                bool is_removal,
-                                struct options_order *out_options,
-                                struct error *error)
+enum status options_parse_order(struct command_line *line, bool is_removal, struct options_order *o)
 {
-    struct options_order o = {0};
+    *o = (struct options_order){0};
     struct parser p = {
         .table = is_removal ? options_remove_table : options_drain_table,
-        .to = &o,
-        .out_word = &o.node,
+        .to = o,
+        .out_word = &o->node,
         .one_only = "one node at a time",
     };
-    enum status s = parser_run(&p, arg_count, args, error);
-    o.repeated = p.repeated;
-    if (s == STATUS_OK && !is_given(o.node)) {
+    enum status s = parser_run(&p, line);
+    if (s == STATUS_OK && !is_given(o->node)) {
         s = error_set(
-            error,
+            &line->error,
             STATUS_INVALID,
             "a NODE is required: its number or its address, as `dougong nodes` shows them");
     }
-    if (s == STATUS_OK && o.is_forced && o.is_undone) {
-        s = error_set(error, STATUS_INVALID, "--undo needs no --force");
+    if (s == STATUS_OK && o->is_forced && o->is_undone) {
+        s = error_set(&line->error, STATUS_INVALID, "--undo needs no --force");
     }
-    s = s == STATUS_OK ? options_settle_access(o.connect, &o.access, error) : s;
-    if (s == STATUS_OK) {
-        *out_options = o;
-    }
-    return s;
+    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
 
-enum status options_parse_split(int arg_count,
-                                char **args,
-                                struct options_split *out_options,
-                                struct error *error)
+enum status options_parse_split(struct command_line *line, struct options_split *o)
 {
-    struct options_split o = {0};
+    *o = (struct options_split){0};
     struct parser p = {
         .table = options_split_table,
-        .to = &o,
-        .out_word = &o.group,
+        .to = o,
+        .out_word = &o->group,
         .one_only = "one group at a time",
     };
-    enum status s = parser_run(&p, arg_count, args, error);
-    o.repeated = p.repeated;
-    s = s == STATUS_OK ? options_settle_access(o.connect, &o.access, error) : s;
-    if (s == STATUS_OK) {
-        *out_options = o;
-    }
-    return s;
+    enum status s = parser_run(&p, line);
+    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
 
 static enum status check_newcomer(struct options_ring *o, struct error *error)
@@ -565,63 +492,53 @@ static enum status check_newcomer(struct options_ring *o, struct error *error)
     return check_place(o->zone, o->host, o->add, o->host_name, error);
 }
 
-enum status options_parse_ring(int arg_count,
-                               char **args,
-                               struct options_ring *out_options,
-                               struct error *error)
+enum status options_parse_ring(struct command_line *line, struct options_ring *o)
 {
-    struct options_ring o = {0};
-    struct parser p = {.table = options_ring_table, .to = &o};
-    enum status s = parser_run(&p, arg_count, args, error);
-    o.repeated = p.repeated;
-    if (s == STATUS_OK && o.svg != NULL && !is_given(o.svg)) {
-        s = error_set(error, STATUS_INVALID, "--svg needs a value: FILE");
+    *o = (struct options_ring){0};
+    struct parser p = {.table = options_ring_table, .to = o};
+    enum status s = parser_run(&p, line);
+    if (s == STATUS_OK && o->svg != NULL && !is_given(o->svg)) {
+        s = error_set(&line->error, STATUS_INVALID, "--svg needs a value: FILE");
     }
-    if (s == STATUS_OK && o.remove != NULL && !is_given(o.remove)) {
-        s = error_set(error, STATUS_INVALID, "--remove needs a value: NODE");
+    if (s == STATUS_OK && o->remove != NULL && !is_given(o->remove)) {
+        s = error_set(&line->error, STATUS_INVALID, "--remove needs a value: NODE");
     }
-    s = s == STATUS_OK ? options_settle_access(o.connect, &o.access, error) : s;
-    s = s == STATUS_OK ? check_newcomer(&o, error) : s;
-    if (s == STATUS_OK) {
-        *out_options = o;
-    }
-    return s;
+    s = s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
+    return s == STATUS_OK ? check_newcomer(o, &line->error) : s;
 }
 
-enum status options_parse_lock(int arg_count,
-                               char **args,
-                               struct options_lock *out_options,
-                               struct error *error)
+enum status options_parse_lock(struct command_line *line, struct options_lock *o)
 {
-    struct options_lock o = {.wait_ms = OPTIONS_WAIT_FOR_EVER};
+    *o = (struct options_lock){.wait_ms = OPTIONS_WAIT_FOR_EVER};
     struct parser p = {
         .table = options_lock_table,
-        .to = &o,
-        .out_word = &o.name,
+        .to = o,
+        .out_word = &o->name,
         .one_only = "one NAME only; write " LOCK_USAGE,
     };
-    int dashes = 0;
-    while (dashes < arg_count && strcmp(args[dashes], "--") != 0) {
-        dashes++;
+    int all = line->count;
+    line->count = 0;
+    while (line->count < all && strcmp(line->args[line->count], "--") != 0) {
+        line->count++;
     }
-    enum status s = parser_run(&p, dashes, args, error);
-    o.repeated = p.repeated;
-    if (s == STATUS_OK && (!is_given(o.name) || dashes + 1 >= arg_count)) {
-        s = error_set(error, STATUS_INVALID, "a NAME and a COMMAND are required: " LOCK_USAGE);
+    o->command = line->count + 1 < all ? line->args + line->count + 1 : NULL;
+    enum status s = parser_run(&p, line);
+    if (s == STATUS_OK && (!is_given(o->name) || o->command == NULL)) {
+        s = error_set(&line->error,
+                      STATUS_INVALID,
+                      "a NAME and a COMMAND are required: " LOCK_USAGE);
     }
-    if (s == STATUS_OK && strlen(o.name) > LIMIT_LOCK_NAME_BYTES) {
-        s = error_set(error, STATUS_INVALID, "a NAME has at most %u bytes", LIMIT_LOCK_NAME_BYTES);
+    if (s == STATUS_OK && strlen(o->name) > LIMIT_LOCK_NAME_BYTES) {
+        s = error_set(&line->error,
+                      STATUS_INVALID,
+                      "a NAME has at most %u bytes",
+                      LIMIT_LOCK_NAME_BYTES);
     }
     /* The -n of flock would otherwise be the name of a lock that nobody else takes. */
-    if (s == STATUS_OK && o.name[0] == '-') {
-        s = error_set(error,
+    if (s == STATUS_OK && o->name[0] == '-') {
+        s = error_set(&line->error,
                       STATUS_INVALID,
                       "a NAME has no dash in front; see --wait and --shared");
     }
-    s = s == STATUS_OK ? options_settle_access(o.connect, &o.access, error) : s;
-    if (s == STATUS_OK) {
-        o.command = args + dashes + 1;
-        *out_options = o;
-    }
-    return s;
+    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }

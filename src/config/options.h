@@ -51,6 +51,15 @@ struct options_small_sizes {
     uint64_t bytes[OPTIONS_SIZES_MAX];
 };
 
+struct command_line {
+    const char *verb;
+    char **args; /* those after the verb, which end with NULL */
+    int count;
+    /* If an option that is no list has two different values, the last wins, and this names it. */
+    const char *repeated;
+    struct error error; /* a reason in one line, with a hint */
+};
+
 /* `dougong server` */
 struct options {
     const char *data;
@@ -120,7 +129,7 @@ struct options {
     char host_name[ADDRESS_BYTES]; /* --host, or else the host of peer_listen */
     uint64_t log_segment_bytes;    /* size of one log segment */
     uint32_t log_segments;         /* log_size in segments */
-    const char *repeated;          /* see options_parse */
+    const char *repeated;          /* as in a command line */
     struct options_small_sizes small_sizes;
 };
 
@@ -128,14 +137,12 @@ struct options {
 struct options_init {
     const char *data;
     uint32_t timeout_ms;
-    const char *repeated;
 };
 
 /* `dougong rebuild` */
 struct options_rebuild {
     const char *data;
     bool keeps_data;
-    const char *repeated;
 };
 
 /* `dougong local` */
@@ -148,7 +155,6 @@ struct options_local {
     uint32_t zookeeper_port;       /* likewise */
     bool has_zookeeper;
     uint32_t groups; /* 0 if not given */
-    const char *repeated;
 };
 
 /* These are the values of an option that may be repeated. */
@@ -164,12 +170,12 @@ struct options_cert {
     struct options_texts clients;
     uint32_t days;
     bool renews;
-    const char *repeated;
 };
 
 /* All verbs that talk to a node have these options. */
 struct options_access {
-    struct address_list nodes; /* from --connect */
+    const char *connect;
+    struct address_list nodes; /* from that */
     bool is_tls;
     struct tls_settings tls;                 /* the authority, and a client's certificate and key */
     const char *user;                        /* NULL if not given */
@@ -182,37 +188,30 @@ struct options_access {
 
 /* `dougong status`, `nodes`, `groups`, `transactions`, `moves`, `locate KEY` */
 struct options_query {
-    const char *connect;
     struct options_access access;
     const char *key; /* only for locate */
     bool is_json;
     bool is_watching;
-    const char *repeated;
 };
 
 /* `dougong drain NODE`, `dougong remove NODE` */
 struct options_order {
-    const char *connect;
     struct options_access access;
     const char *node; /* its number, or one of its addresses */
     bool is_forced;
     bool is_undone; /* only for drain */
     bool is_detached;
-    const char *repeated;
 };
 
 /* `dougong split [GROUP]` */
 struct options_split {
-    const char *connect;
     struct options_access access;
     const char *group; /* NULL if not given */
     bool is_detached;
-    const char *repeated;
 };
 
 /* `dougong ring` */
 struct options_ring {
-    const char *connect;
     struct options_access access;
     const char *svg;
     const char *add;    /* address for clients of a node that might join */
@@ -222,7 +221,6 @@ struct options_ring {
     uint32_t weight;
     bool is_json;
     char host_name[ADDRESS_BYTES]; /* --host, or else the host of --add */
-    const char *repeated;
 };
 
 #define OPTIONS_LOCK_TTL_MS_MIN 100u
@@ -230,75 +228,44 @@ struct options_ring {
 
 /* `dougong lock NAME -- COMMAND` */
 struct options_lock {
-    const char *connect;
     struct options_access access;
     const char *name;
     char **command; /* the arguments behind `--` */
     uint32_t ttl_ms;
     uint32_t wait_ms; /* OPTIONS_WAIT_FOR_EVER if not given */
     bool is_shared;
-    const char *repeated;
 };
 
 /* Returns true for --NAME and --NAME=VALUE, if the value of that option must never be shown. */
 bool options_is_secret(const char *arg);
 
-/*
- * These parse the arguments after the verb. On INVALID, error holds a one-line reason with a hint.
- * For `locate`, `--` ends the options, so that a key may start with two dashes. If an option that
- * is not a list is given twice, the last value wins. `repeated` names that option if the values
- * differ, and is NULL otherwise.
- */
-MUST_CHECK enum status options_parse(int arg_count,
-                                     char **args,
-                                     struct options *out_options,
-                                     struct error *error);
-/* This is the last step of options_parse: it checks the combination, and derives the rest. */
+/* This is the last step of sources_read: it checks the combination, and derives the rest. */
 MUST_CHECK enum status options_settle(struct options *o, struct error *error);
 /*
  * Returns INVALID if --cluster lacks this node, or if it is to found a cluster and to join one.
  * Only a node that has moved may start like that.
  */
 MUST_CHECK enum status options_check_founder(const struct options *o, struct error *error);
-/* default_data may be NULL. */
-MUST_CHECK enum status options_parse_init(int arg_count,
-                                          char **args,
+
+/*
+ * These fill in the options of a verb, or return INVALID and set line->error. For `locate`, `--`
+ * ends the options, so that a key may start with two dashes. default_data may be NULL.
+ */
+MUST_CHECK enum status options_parse_init(struct command_line *line,
                                           const char *default_data,
-                                          struct options_init *out_options,
-                                          struct error *error);
-MUST_CHECK enum status options_parse_rebuild(int arg_count,
-                                             char **args,
-                                             struct options_rebuild *out_options,
-                                             struct error *error);
-MUST_CHECK enum status options_parse_local(int arg_count,
-                                           char **args,
-                                           struct options_local *out_options,
-                                           struct error *error);
-MUST_CHECK enum status options_parse_cert(int arg_count,
-                                          char **args,
-                                          struct options_cert *out_options,
-                                          struct error *error);
-MUST_CHECK enum status options_parse_query(int arg_count,
-                                           char **args,
+                                          struct options_init *o);
+MUST_CHECK enum status options_parse_rebuild(struct command_line *line, struct options_rebuild *o);
+MUST_CHECK enum status options_parse_local(struct command_line *line, struct options_local *o);
+MUST_CHECK enum status options_parse_cert(struct command_line *line, struct options_cert *o);
+MUST_CHECK enum status options_parse_query(struct command_line *line,
                                            bool needs_key,
-                                           struct options_query *out_options,
-                                           struct error *error);
-MUST_CHECK enum status options_parse_order(int arg_count,
-                                           char **args,
+                                           struct options_query *o);
+MUST_CHECK enum status options_parse_order(struct command_line *line,
                                            bool is_removal,
-                                           struct options_order *out_options,
-                                           struct error *error);
-MUST_CHECK enum status options_parse_split(int arg_count,
-                                           char **args,
-                                           struct options_split *out_options,
-                                           struct error *error);
-MUST_CHECK enum status options_parse_ring(int arg_count,
-                                          char **args,
-                                          struct options_ring *out_options,
-                                          struct error *error);
-MUST_CHECK enum status options_parse_lock(int arg_count,
-                                          char **args,
-                                          struct options_lock *out_options,
-                                          struct error *error);
+                                           struct options_order *o);
+MUST_CHECK enum status options_parse_split(struct command_line *line, struct options_split *o);
+MUST_CHECK enum status options_parse_ring(struct command_line *line, struct options_ring *o);
+/* It lowers line->count to the arguments before `--`. */
+MUST_CHECK enum status options_parse_lock(struct command_line *line, struct options_lock *o);
 
 #endif

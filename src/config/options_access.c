@@ -174,12 +174,12 @@ static enum status take_url(struct bytes url, struct options_access *a, struct e
     return s == STATUS_OK ? take_hosts(behind(rest, hosts_at), true, &a->nodes, error) : s;
 }
 
-static enum status take_list(const char *connect, struct options_access *a, struct error *error)
+static enum status take_list(struct options_access *a, struct error *error)
 {
     bool has_plain = false;
     bool has_tls = false;
     enum status s = STATUS_OK;
-    for (const char *at = connect; s == STATUS_OK && *at != '\0';) {
+    for (const char *at = a->connect; s == STATUS_OK && *at != '\0';) {
         struct bytes part = bytes_of(at, size_before_url(at));
         has_plain = has_plain || begins_with(at, SCHEME_PLAIN);
         has_tls = has_tls || begins_with(at, SCHEME_TLS);
@@ -199,12 +199,10 @@ static enum status take_list(const char *connect, struct options_access *a, stru
     return s == STATUS_OK && a->nodes.count == 0 ? refuse("name a node as HOST:PORT", error) : s;
 }
 
-enum status options_settle_access(const char *connect,
-                                  struct options_access *access,
-                                  struct error *error)
+enum status options_settle_access(struct options_access *access, struct error *error)
 {
-    ensure(connect != NULL); /* It has a default. */
-    enum status s = take_list(connect, access, error);
+    ensure(access->connect != NULL); /* It has a default. */
+    enum status s = take_list(access, error);
     if (s != STATUS_OK) {
         return s;
     }

@@ -5,8 +5,6 @@
 #include "config/options.h"
 
 /* Fills in `nodes`, and what the URLs say of TLS, the user and the password. */
-MUST_CHECK enum status options_settle_access(const char *connect,
-                                             struct options_access *access,
-                                             struct error *error);
+MUST_CHECK enum status options_settle_access(struct options_access *access, struct error *error);
 
 #endif

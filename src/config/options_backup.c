@@ -20,29 +20,27 @@ static enum status check_inputs(const struct options_paths *files, struct error 
                      : STATUS_OK;
 }
 
-enum status options_parse_backup(int arg_count,
-                                 char **args,
-                                 struct options_backup *out,
-                                 struct error *error)
+enum status options_parse_backup(struct command_line *line, struct options_backup *o)
 {
-    *out = (struct options_backup){0};
-    struct parser p = {.table = options_backup_table, .to = out, .out_paths = &out->files};
-    enum status s = parser_run(&p, arg_count, args, error);
-    out->repeated = p.repeated;
+    *o = (struct options_backup){0};
+    struct parser p = {.table = options_backup_table, .to = o, .out_paths = &o->files};
+    enum status s = parser_run(&p, line);
     if (s != STATUS_OK) {
         return s;
     }
-    if (out->files.count == 0) {
-        return refuse("a FILE is required, or - for a pipe: `dougong backup FILE`", error);
+    if (o->files.count == 0) {
+        return refuse("a FILE is required, or - for a pipe: `dougong backup FILE`", &line->error);
     }
-    if (out->files.count > 1 && !out->verifies) {
-        return refuse("one FILE only; --since names the base of an incremental backup", error);
+    if (o->files.count > 1 && !o->verifies) {
+        return refuse("one FILE only; --since names the base of an incremental backup",
+                      &line->error);
     }
-    if (out->verifies && out->since != NULL) {
-        return refuse("--verify needs no --since; list the base before the other files", error);
+    if (o->verifies && o->since != NULL) {
+        return refuse("--verify needs no --since; list the base before the other files",
+                      &line->error);
     }
-    s = check_inputs(&out->files, error);
-    return s == STATUS_OK ? options_settle_access(out->connect, &out->access, error) : s;
+    s = check_inputs(&o->files, &line->error);
+    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
 
 static bool has_value(const struct parser *p, const char *name)
@@ -54,56 +52,49 @@ static bool has_value(const struct parser *p, const char *name)
     return p->given[row - p->table].value != NULL;
 }
 
-enum status options_parse_restore(int arg_count,
-                                  char **args,
-                                  struct options_restore *out,
-                                  struct error *error)
+enum status options_parse_restore(struct command_line *line, struct options_restore *o)
 {
-    *out = (struct options_restore){0};
-    struct parser p = {.table = options_restore_table, .to = out, .out_paths = &out->files};
-    enum status s = parser_run(&p, arg_count, args, error);
-    out->repeated = p.repeated;
+    *o = (struct options_restore){0};
+    struct parser p = {.table = options_restore_table, .to = o, .out_paths = &o->files};
+    enum status s = parser_run(&p, line);
     if (s != STATUS_OK) {
         return s;
     }
-    if (out->aborts && out->files.count > 0) {
-        return refuse("--abort takes no FILE", error);
+    if (o->aborts && o->files.count > 0) {
+        return refuse("--abort takes no FILE", &line->error);
     }
-    if (out->opens && (out->aborts || out->files.count > 0)) {
-        return refuse("--open takes neither a FILE nor --abort", error);
+    if (o->opens && (o->aborts || o->files.count > 0)) {
+        return refuse("--open takes neither a FILE nor --abort", &line->error);
     }
-    if (!out->aborts && !out->opens && out->files.count == 0 && !has_value(&p, "--lock-delay")) {
-        return refuse("a FILE is required: `dougong restore FILE`", error);
+    if (!o->aborts && !o->opens && o->files.count == 0 && !has_value(&p, "--lock-delay")) {
+        return refuse("a FILE is required: `dougong restore FILE`", &line->error);
     }
-    s = check_inputs(&out->files, error);
-    return s == STATUS_OK ? options_settle_access(out->connect, &out->access, error) : s;
+    s = check_inputs(&o->files, &line->error);
+    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
 
-enum status options_parse_rescue(int arg_count,
-                                 char **args,
-                                 struct options_rescue *out,
-                                 struct error *error)
+enum status options_parse_rescue(struct command_line *line, struct options_rescue *o)
 {
-    *out = (struct options_rescue){0};
+    *o = (struct options_rescue){0};
     struct options_paths files = {0};
-    struct parser p = {.table = options_rescue_table, .to = out, .out_paths = &files};
-    enum status s = parser_run(&p, arg_count, args, error);
-    out->repeated = p.repeated;
+    struct parser p = {.table = options_rescue_table, .to = o, .out_paths = &files};
+    enum status s = parser_run(&p, line);
     if (s != STATUS_OK) {
         return s;
     }
-    if (out->data.count == 0 || files.count == 0) {
-        return refuse("a DIR and a FILE are required: `dougong rescue --data DIR FILE`", error);
+    if (o->data.count == 0 || files.count == 0) {
+        return refuse("a DIR and a FILE are required: `dougong rescue --data DIR FILE`",
+                      &line->error);
     }
     if (files.count > 1) {
-        return refuse("one FILE only; write --data before each directory", error);
+        return refuse("one FILE only; write --data before each directory", &line->error);
     }
-    if (!out->accepts_loss) {
+    if (!o->accepts_loss) {
         return refuse("writes that only the lost nodes had will be missing. If a majority cannot "
                       "be started again, add --accept-loss",
-                      error);
+                      &line->error);
     }
-    out->file = files.path[0];
+    o->file = files.path[0];
     return STATUS_OK;
 }
 
@@ -147,7 +138,8 @@ static enum status settle_source(const struct parser *p,
         return refuse("--replace needs --follow", error);
     }
     if (o->follow != NULL) {
-        enum status s = options_settle_access(o->follow, &o->source, error);
+        o->source.connect = o->follow;
+        enum status s = options_settle_access(&o->source, error);
         return s == STATUS_OK ? s : options_blame_source("--follow", s, error);
     }
     if (o->zookeeper != NULL && !o->switches) {
@@ -155,7 +147,8 @@ static enum status settle_source(const struct parser *p,
             return refuse("--zookeeper takes HOST:PORT without a path; the whole tree is copied",
                           error);
         }
-        enum status s = options_settle_access(o->zookeeper, &o->source, error);
+        o->source.connect = o->zookeeper;
+        enum status s = options_settle_access(&o->source, error);
         return s == STATUS_OK ? s : options_blame_source("--zookeeper", s, error);
     }
     if (o->switches) {
@@ -171,41 +164,34 @@ static enum status settle_source(const struct parser *p,
                         : STATUS_OK;
 }
 
-enum status options_parse_import(int arg_count,
-                                 char **args,
-                                 struct options_import *out,
-                                 struct error *error)
+enum status options_parse_import(struct command_line *line, struct options_import *o)
 {
-    *out = (struct options_import){0};
-    struct parser p = {.table = options_import_table, .to = out, .out_paths = &out->files};
-    enum status s = parser_run(&p, arg_count, args, error);
-    out->repeated = p.repeated;
-    s = s == STATUS_OK ? settle_source(&p, out, error) : s;
+    *o = (struct options_import){0};
+    struct parser p = {.table = options_import_table, .to = o, .out_paths = &o->files};
+    enum status s = parser_run(&p, line);
+    s = s == STATUS_OK ? settle_source(&p, o, &line->error) : s;
     if (s != STATUS_OK) {
         return s;
     }
-    if ((out->follow != NULL) + (out->zookeeper != NULL) + (out->files.count > 0) != 1) {
-        return refuse("give either FILE.rdb or --follow HOST:PORT or --zookeeper HOST:PORT", error);
+    if ((o->follow != NULL) + (o->zookeeper != NULL) + (o->files.count > 0) != 1) {
+        return refuse("give either FILE.rdb or --follow HOST:PORT or --zookeeper HOST:PORT",
+                      &line->error);
     }
-    s = check_inputs(&out->files, error);
-    return s == STATUS_OK ? options_settle_access(out->connect, &out->access, error) : s;
+    s = check_inputs(&o->files, &line->error);
+    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
 
-enum status options_parse_export(int arg_count,
-                                 char **args,
-                                 struct options_export *out,
-                                 struct error *error)
+enum status options_parse_export(struct command_line *line, struct options_export *o)
 {
-    *out = (struct options_export){0};
-    struct parser p = {.table = options_export_table, .to = out, .out_paths = &out->backups};
-    enum status s = parser_run(&p, arg_count, args, error);
-    out->repeated = p.repeated;
+    *o = (struct options_export){0};
+    struct parser p = {.table = options_export_table, .to = o, .out_paths = &o->backups};
+    enum status s = parser_run(&p, line);
     if (s != STATUS_OK) {
         return s;
     }
-    if (out->backups.count < 2) {
-        return refuse("two files are required: `dougong export BACKUP FILE.rdb`", error);
+    if (o->backups.count < 2) {
+        return refuse("two files are required: `dougong export BACKUP FILE.rdb`", &line->error);
     }
-    out->file = out->backups.path[--out->backups.count];
-    return check_inputs(&out->backups, error);
+    o->file = o->backups.path[--o->backups.count];
+    return check_inputs(&o->backups, &line->error);
 }

@@ -17,18 +17,15 @@ struct options_paths {
 
 /* `dougong backup FILE`, `dougong backup --verify FILE...` */
 struct options_backup {
-    const char *connect;
     struct options_access access;
     struct options_paths files; /* exactly one, unless it verifies */
     const char *since;
     const char *key_file;
     bool verifies;
-    const char *repeated;
 };
 
 /* `dougong restore FILE...`, or without a file for `--abort` and the like */
 struct options_restore {
-    const char *connect;
     struct options_access access;
     struct options_paths files; /* With none, one option says what to do. */
     const char *key_file;
@@ -39,7 +36,6 @@ struct options_restore {
     bool keeps_settings;
     bool aborts;
     bool opens;
-    const char *repeated;
 };
 
 /* `dougong rescue --data DIR FILE --accept-loss` */
@@ -49,12 +45,10 @@ struct options_rescue {
     const char *key_file;
     const char *work_dir; /* NULL if not given */
     bool accepts_loss;
-    const char *repeated;
 };
 
 /* `dougong import FILE.rdb...`, `dougong import --follow HOST:PORT` */
 struct options_import {
-    const char *connect;
     struct options_access access;
     struct options_paths files;   /* none if the source runs */
     const char *follow;           /* NULL if not given */
@@ -64,7 +58,6 @@ struct options_import {
     bool switches;
     bool accepts_loss;
     bool replaces;
-    const char *repeated;
 };
 
 /* `dougong export BACKUP... FILE.rdb` */
@@ -73,30 +66,14 @@ struct options_export {
     const char *field_expiry; /* NULL if not given */
     const char *file;
     const char *key_file;
-    const char *repeated;
     bool has_new_listpacks;
 };
 
-MUST_CHECK enum status options_parse_backup(int arg_count,
-                                            char **args,
-                                            struct options_backup *out,
-                                            struct error *error);
-MUST_CHECK enum status options_parse_restore(int arg_count,
-                                             char **args,
-                                             struct options_restore *out,
-                                             struct error *error);
-MUST_CHECK enum status options_parse_rescue(int arg_count,
-                                            char **args,
-                                            struct options_rescue *out,
-                                            struct error *error);
-MUST_CHECK enum status options_parse_import(int arg_count,
-                                            char **args,
-                                            struct options_import *out,
-                                            struct error *error);
-MUST_CHECK enum status options_parse_export(int arg_count,
-                                            char **args,
-                                            struct options_export *out,
-                                            struct error *error);
+MUST_CHECK enum status options_parse_backup(struct command_line *line, struct options_backup *o);
+MUST_CHECK enum status options_parse_restore(struct command_line *line, struct options_restore *o);
+MUST_CHECK enum status options_parse_rescue(struct command_line *line, struct options_rescue *o);
+MUST_CHECK enum status options_parse_import(struct command_line *line, struct options_import *o);
+MUST_CHECK enum status options_parse_export(struct command_line *line, struct options_export *o);
 
 /* Makes an error about --connect and its companions name the options of the source. Returns s. */
 enum status options_blame_source(const char *option, enum status s, struct error *error);

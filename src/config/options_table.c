@@ -315,7 +315,7 @@ const struct option options_cert_table[] = {
 
 /* All verbs that talk to a node have these rows. */
 #define CONNECT_OPTIONS(options)                                                                   \
-    {"--connect", "HOST:PORT", OPTION_TEXT, offsetof(struct options, connect),                     \
+    {"--connect", "HOST:PORT", OPTION_TEXT, offsetof(struct options, access.connect),              \
      .fallback = "127.0.0.1:7379",                                                                 \
      .help = "the node to ask, by its address for clients or by a URL such as\n"                   \
              "rediss://USER:PASSWORD@HOST:PORT. Up to 16, separated by commas, are tried in\n"     \

@@ -542,10 +542,12 @@ enum status parser_take_args(struct parser *p, int arg_count, char **args, struc
     return first;
 }
 
-enum status parser_run(struct parser *p, int arg_count, char **args, struct error *error)
+enum status parser_run(struct parser *p, struct command_line *line)
 {
     parser_set_defaults(p);
-    return parser_take_args(p, arg_count, args, error);
+    enum status s = parser_take_args(p, line->count, line->args, &line->error);
+    line->repeated = p->repeated;
+    return s;
 }
 
 void parser_find_small_sizes(const struct parser *p, struct options_small_sizes *out)

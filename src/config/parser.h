@@ -19,14 +19,11 @@ struct parser {
     struct options_paths *out_paths;     /* the positional arguments of a verb that takes files */
     const struct option *previous;       /* the last option that was taken */
     struct given given[OPTION_ROWS_MAX]; /* the last value given for each option */
-    const char *repeated;                /* see options_parse */
+    const char *repeated;                /* as in a command line */
 };
 
 /* Sets the defaults, then takes the arguments from left to right. */
-MUST_CHECK enum status parser_run(struct parser *p,
-                                  int arg_count,
-                                  char **args,
-                                  struct error *error);
+MUST_CHECK enum status parser_run(struct parser *p, struct command_line *line);
 void parser_set_defaults(struct parser *p);
 /* Returns the first error but goes on behind it, because --log-format says how to print it. */
 MUST_CHECK enum status parser_take_args(struct parser *p,

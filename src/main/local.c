@@ -698,14 +698,13 @@ static int run_cluster(struct local *l)
     return l->has_failed ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
-int local_run(int arg_count, char **args)
+int local_run(struct command_line *line)
 {
-    struct error error;
     struct options_local options;
-    if (options_parse_local(arg_count, args, &options, &error) != STATUS_OK) {
-        return usage_refuse(&error);
+    if (options_parse_local(line, &options) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(options.repeated);
+    usage_note_repeated(line->repeated);
     configuration_drop_variables(); /* Ports or a password would not fit the nodes' flags. */
     struct local *l = mem_alloc_zero(sizeof *l);
     l->options = options;

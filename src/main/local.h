@@ -2,7 +2,9 @@
 #ifndef MAIN_LOCAL_H
 #define MAIN_LOCAL_H
 
-/* Takes the arguments after the verb. Returns the exit status once all child nodes have exited. */
-int local_run(int arg_count, char **args);
+struct command_line;
+
+/* Returns the exit status once all child nodes have exited. */
+int local_run(struct command_line *line);
 
 #endif

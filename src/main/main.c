@@ -19,22 +19,10 @@
 #include "node/node.h"
 #include "node/version.h"
 #include "store/engine.h"
-#include "verbs/backup.h"
-#include "verbs/cert.h"
-#include "verbs/doctor.h"
 #include "verbs/exit.h"
-#include "verbs/export.h"
 #include "verbs/files/tls_files.h"
-#include "verbs/import.h"
-#include "verbs/init.h"
-#include "verbs/lock.h"
-#include "verbs/order.h"
-#include "verbs/query.h"
-#include "verbs/rebuild.h"
-#include "verbs/restore.h"
-#include "verbs/ring.h"
-#include "verbs/split.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 struct program {
     struct uv_env *env;
@@ -42,19 +30,6 @@ struct program {
     struct env_timer trim;
     bool is_terminated; /* by a signal */
 };
-
-static const struct query queries[] = {
-    {.verb = "status", .command = "DOUGONG", .subcommand = "STATUS"},
-    {.verb = "nodes", .command = "DOUGONG", .subcommand = "NODES"},
-    {.verb = "groups", .command = "DOUGONG", .subcommand = "GROUPS"},
-    {.verb = "transactions", .command = "DOUGONG", .subcommand = "TRANSACTIONS"},
-    {.verb = "moves", .command = "DOUGONG", .subcommand = "MOVES"},
-    {.verb = "locks", .command = "DOUGONG", .subcommand = "LOCKS"},
-    {.verb = "hotkeys", .command = "HOTKEYS"},
-    {.verb = "locate", .command = "DOUGONG", .subcommand = "LOCATE", .needs_key = true},
-};
-
-#define QUERY_COUNT COUNT_OF(queries)
 
 /* Prints the help of one verb, or the list of verbs if `verb` is NULL. */
 static int print_help(const char *verb)
@@ -291,7 +266,7 @@ static enum status try_listening(const struct options *options, struct error *er
     return s;
 }
 
-static int serve(int arg_count, char **args)
+static int serve(struct command_line *line)
 {
     uv_block_sighup();
     if (getpid() == 1) {
@@ -301,7 +276,7 @@ static int serve(int arg_count, char **args)
     quota_report_as_full_disk();
     struct configuration c;
     int exit_status = EXIT_USAGE;
-    if (configuration_load(&c, arg_count, args)) {
+    if (configuration_load(&c, line->count, line->args)) {
         struct error error;
         bool is_joining = (c.options.join.count > 0 || c.options.is_auto_join) &&
                           !c.options.only_checks && configuration_is_new(&c);
@@ -314,7 +289,7 @@ static int serve(int arg_count, char **args)
 
 static const struct {
     const char *name;
-    int (*run)(int arg_count, char **args);
+    int (*run)(struct command_line *line);
 } verbs[] = {
     {"server", serve},
     {"init", init_run},
@@ -330,6 +305,8 @@ static const struct {
     {"ring", ring_run},
     {"split", split_run},
     {"backup", backup_run},
+    {"drain", order_run},
+    {"remove", order_run},
 };
 
 static bool is_one_of(const char *word, const char *a, const char *b, const char *c)
@@ -353,22 +330,14 @@ int main(int argc, char **argv)
     if (is_one_of(verb, "help", "--help", "-h")) {
         return print_help(arg_count > 0 && args[0][0] != '-' ? args[0] : NULL);
     }
-    struct error error;
-    if (manual_check_verb(verb, &error) != STATUS_OK) {
-        return usage_refuse(&error);
+    struct command_line line = {.verb = verb, .count = arg_count, .args = args};
+    if (manual_check_verb(verb, &line.error) != STATUS_OK) {
+        return usage_refuse(&line.error);
     }
     for (size_t i = 0; i < COUNT_OF(verbs); i++) {
         if (strcmp(verb, verbs[i].name) == 0) {
-            return verbs[i].run(arg_count, args);
+            return verbs[i].run(&line);
         }
     }
-    if (strcmp(verb, "drain") == 0 || strcmp(verb, "remove") == 0) {
-        return order_run(strcmp(verb, "remove") == 0, arg_count, args);
-    }
-    for (size_t i = 0; i < QUERY_COUNT; i++) {
-        if (strcmp(verb, queries[i].verb) == 0) {
-            return query_run(&queries[i], arg_count, args);
-        }
-    }
-    unreachable("every verb of the manual is handled");
+    return query_run(&line);
 }

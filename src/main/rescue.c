@@ -138,14 +138,14 @@ static enum status run(struct job *j, struct rescue *r)
     return s;
 }
 
-int rescue_run(int arg_count, char **args)
+int rescue_run(struct command_line *line)
 {
     struct job j = {0};
-    if (options_parse_rescue(arg_count, args, &j.options, &j.error) != STATUS_OK ||
-        key_file_read(&j.key, j.options.key_file, &j.error) != STATUS_OK) {
-        return usage_refuse(&j.error);
+    if (options_parse_rescue(line, &j.options) != STATUS_OK ||
+        key_file_read(&j.key, j.options.key_file, &line->error) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(j.options.repeated);
+    usage_note_repeated(line->repeated);
     memory_set_heap();
     enum status s = create_work_dir(&j);
     if (s == STATUS_OK) {

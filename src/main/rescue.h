@@ -1,7 +1,9 @@
 #ifndef MAIN_RESCUE_H
 #define MAIN_RESCUE_H
 
-/* Runs `dougong rescue` with the arguments after the verb, and returns the exit status. */
-int rescue_run(int arg_count, char **args);
+struct command_line;
+
+/* Runs `dougong rescue`, and returns the exit status. */
+int rescue_run(struct command_line *line);
 
 #endif

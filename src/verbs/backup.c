@@ -1,5 +1,4 @@
-#include "verbs/backup.h"
-
+/* `dougong backup FILE` writes a backup of a running cluster. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/random.h>
@@ -14,6 +13,7 @@
 #include "verbs/net/link.h"
 #include "verbs/progress.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 #include "verbs/verify.h"
 
 /* A rolling restart takes the frozen groups away, and the backup then starts over. */
@@ -141,20 +141,20 @@ static enum status run(struct job *j, struct error *error)
     return s;
 }
 
-int backup_run(int arg_count, char **args)
+int backup_run(struct command_line *line)
 {
     static struct job j;
     struct asker a = {0};
-    if (options_parse_backup(arg_count, args, &j.options, &a.error) != STATUS_OK ||
-        key_file_read(&j.key, j.options.key_file, &a.error) != STATUS_OK) {
-        return usage_refuse(&a.error);
+    if (options_parse_backup(line, &j.options) != STATUS_OK ||
+        key_file_read(&j.key, j.options.key_file, &line->error) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(j.options.repeated);
+    usage_note_repeated(line->repeated);
     if (j.options.verifies) {
         return verify_run(j.options.files.path, j.options.files.count, j.key.secret);
     }
-    if (asker_init(&a, &j.options.access, arg_count, args) != STATUS_OK) {
-        return usage_refuse(&a.error);
+    if (asker_init(&a, &j.options.access, line) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
     link_init(&j.link, &a, "backing up");
     int exit_status = usage_exit_status(run(&j, &j.link.port.error), &j.link.port.error);

@@ -1,5 +1,4 @@
-#include "verbs/cert.h"
-
+/* `dougong cert` makes an authority for tests, and certificates for nodes and clients. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -11,10 +10,10 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "config/options.h"
 #include "tls/issue.h"
 #include "verbs/files/tls_files.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 #define DAY_MS ((uint64_t)86400u * 1000u)
 #define AUTHORITY_NAME "ca"
@@ -308,13 +307,13 @@ static enum status run(struct cert *c)
     return s;
 }
 
-int cert_run(int arg_count, char **args)
+int cert_run(struct command_line *line)
 {
     static struct cert c;
-    if (options_parse_cert(arg_count, args, &c.options, &c.error) != STATUS_OK) {
-        return usage_refuse(&c.error);
+    if (options_parse_cert(line, &c.options) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(c.options.repeated);
+    usage_note_repeated(line->repeated);
     enum status s = run(&c);
     for (size_t i = 0; i < c.count; i++) {
         tls_pair_deinit(&c.items[i]->pair);

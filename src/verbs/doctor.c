@@ -3,8 +3,6 @@
  * thread, so that any number of hanging nodes costs one timeout. A node also passes on the reports
  * of those that it reaches, so one address is enough behind a tunnel or a load balancer.
  */
-#include "verbs/doctor.h"
-
 #include <pthread.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -15,6 +13,7 @@
 #include "verbs/exit.h"
 #include "verbs/query.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 enum outcome {
     OUTCOME_UNREACHABLE,
@@ -298,17 +297,19 @@ static int give_up(const struct error *error)
     return EXIT_USAGE;
 }
 
-int doctor_run(int arg_count, char **args)
+int doctor_run(struct command_line *line)
 {
     struct options_query options;
     struct asker a;
     enum severity verdict = SEVERITY_BROKEN;
-    if (options_parse_query(arg_count, args, false, &options, &a.error) != STATUS_OK) {
-        return give_up(&a.error);
+    if (options_parse_query(line, false, &options) != STATUS_OK) {
+        return give_up(&line->error);
     }
-    usage_note_repeated(options.repeated);
-    enum status s = asker_init(&a, &options.access, arg_count, args);
-    s = s == STATUS_OK ? examine(&a, &options, &verdict) : s;
+    usage_note_repeated(line->repeated);
+    if (asker_init(&a, &options.access, line) != STATUS_OK) {
+        return give_up(&line->error);
+    }
+    enum status s = examine(&a, &options, &verdict);
     while (s == STATUS_OK && options.is_watching && sleep(QUERY_WATCH_SECONDS) == 0) {
         s = examine(&a, &options, &verdict);
     }

@@ -1,4 +1,5 @@
-#include "verbs/export.h"
+/* `dougong export BACKUP... FILE.rdb` turns backups into a dump of Redis. */
+#include "migrate/export.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,13 +9,13 @@
 
 #include "base/list.h"
 #include "config/options_backup.h"
-#include "migrate/export.h"
 #include "verbs/files/descriptor.h"
 #include "verbs/files/input.h"
 #include "verbs/files/key_file.h"
 #include "verbs/files/output.h"
 #include "verbs/progress.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 #define SCRATCH_MEMORY_BYTES (8u * MIB)
 
@@ -190,24 +191,23 @@ static enum status write_dump(struct job *j, struct error *error)
     return s;
 }
 
-int export_run(int arg_count, char **args)
+int export_run(struct command_line *line)
 {
     struct job j = {.port = {write_scratch, read_scratch, show_progress}, .scratch = -1};
-    struct error error;
-    if (options_parse_export(arg_count, args, &j.options, &error) != STATUS_OK ||
-        choose_dialect(&j, &error) != STATUS_OK ||
-        key_file_read(&j.key, j.options.key_file, &error) != STATUS_OK) {
-        return usage_refuse(&error);
+    if (options_parse_export(line, &j.options) != STATUS_OK ||
+        choose_dialect(&j, &line->error) != STATUS_OK ||
+        key_file_read(&j.key, j.options.key_file, &line->error) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(j.options.repeated);
-    enum status s = open_files(&j, &error);
+    usage_note_repeated(line->repeated);
+    enum status s = open_files(&j, &line->error);
     if (s == STATUS_OK) {
-        s = write_dump(&j, &error);
+        s = write_dump(&j, &line->error);
     }
     input_chain_close(&j.inputs);
     output_close(j.output);
     if (j.scratch >= 0) {
         (void)close(j.scratch);
     }
-    return usage_exit_status(s, &error);
+    return usage_exit_status(s, &line->error);
 }

@@ -1,5 +1,4 @@
-#include "verbs/import.h"
-
+/* `dougong import` fills a cluster from dumps, a running Redis or a ZooKeeper. */
 #include <stdio.h>
 #include <sys/random.h>
 
@@ -12,6 +11,7 @@
 #include "verbs/net/replication.h"
 #include "verbs/progress.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 static void note(const char *line)
 {
@@ -69,25 +69,25 @@ static int run(const struct options_import *o, struct asker *cluster, struct ask
     return usage_exit_status(s, &link.port.error);
 }
 
-int import_run(int arg_count, char **args)
+int import_run(struct command_line *line)
 {
     struct options_import o;
     struct asker cluster = {0};
     struct asker origin = {0};
-    struct error error;
     int exit_status = 0;
-    if (options_parse_import(arg_count, args, &o, &error) != STATUS_OK) {
-        return usage_refuse(&error);
+    if (options_parse_import(line, &o) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(o.repeated);
-    if (asker_init(&cluster, &o.access, arg_count, args) != STATUS_OK) {
-        exit_status = usage_refuse(&cluster.error);
+    usage_note_repeated(line->repeated);
+    if (asker_init(&cluster, &o.access, line) != STATUS_OK) {
+        exit_status = usage_refuse(&line->error);
     } else if (o.files.count == 0 &&
-               asker_init_with(&origin, &o.source, OPTIONS_SOURCE_AUTH_VARIABLE) != STATUS_OK) {
+               asker_init_with(&origin, &o.source, OPTIONS_SOURCE_AUTH_VARIABLE, &line->error) !=
+                   STATUS_OK) {
         (void)options_blame_source(o.follow != NULL ? "--follow" : "--zookeeper",
                                    STATUS_INVALID,
-                                   &origin.error);
-        exit_status = usage_refuse(&origin.error);
+                                   &line->error);
+        exit_status = usage_refuse(&line->error);
     } else {
         exit_status = run(&o, &cluster, &origin);
     }

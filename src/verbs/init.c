@@ -3,8 +3,6 @@
  * port for clients and no users yet, so the order is a file in its directory, and DIR/node is the
  * answer. The node removes the file at once, so no order outlasts this command.
  */
-#include "verbs/init.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -13,9 +11,9 @@
 #include "base/level.h"
 #include "base/units.h"
 #include "cluster/identity/identity.h"
-#include "config/options.h"
 #include "disk/space.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 #define LOOK_MS 50u
 
@@ -81,20 +79,18 @@ static enum status found(struct env *env, const struct options_init *o, struct e
     return s;
 }
 
-int init_run(int arg_count, char **args)
+int init_run(struct command_line *line)
 {
     struct options_init options;
-    struct error error;
-    if (options_parse_init(arg_count, args, getenv("DOUGONG_DATA"), &options, &error) !=
-        STATUS_OK) {
-        return usage_refuse(&error);
+    if (options_parse_init(line, getenv("DOUGONG_DATA"), &options) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(options.repeated);
+    usage_note_repeated(line->repeated);
     struct uv_env *env = uv_env_create();
-    enum status s = found(uv_env_port(env), &options, &error);
+    enum status s = found(uv_env_port(env), &options, &line->error);
     uv_env_destroy(env);
     if (s != STATUS_OK && s != STATUS_EXISTS) {
-        return usage_exit_status(s, &error);
+        return usage_exit_status(s, &line->error);
     }
     (void)puts(s == STATUS_OK ? "The cluster is founded." : "The cluster exists already.");
     return EXIT_SUCCESS;

@@ -5,8 +5,6 @@
  *   0 ───── 1/4 ─────────────── 2/3 ─────── 5/6 ─────── 7/8
  *           renew, on any node  SIGTERM     SIGKILL     the lease may end (docs/locks.md)
  */
-#include "verbs/lock.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -16,12 +14,12 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "config/options.h"
 #include "protocol/resp_reply.h"
 #include "verbs/exit.h"
 #include "verbs/guard.h"
 #include "verbs/net/ask.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 #define RETRY_MS 50u
 /* A wait outlasts a time without a working node up to this length, such as that of a restart. */
@@ -290,14 +288,14 @@ static enum status name_owner(struct lock *l)
     return STATUS_OK;
 }
 
-int lock_run(int arg_count, char **args)
+int lock_run(struct command_line *line)
 {
     struct lock l = {.token = "1"};
-    if (options_parse_lock(arg_count, args, &l.options, &l.asker.error) != STATUS_OK ||
-        asker_init(&l.asker, &l.options.access, arg_count, args) != STATUS_OK) {
-        return usage_refuse(&l.asker.error);
+    if (options_parse_lock(line, &l.options) != STATUS_OK ||
+        asker_init(&l.asker, &l.options.access, line) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(l.options.repeated);
+    usage_note_repeated(line->repeated);
     enum status s = name_owner(&l);
     s = s == STATUS_OK ? take(&l) : s;
     int exit_status = EXIT_UNAVAILABLE;

@@ -1,15 +1,14 @@
-#include "verbs/order.h"
-
+/* `dougong drain NODE` and `dougong remove NODE` give the cluster an order and watch it work. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "config/options.h"
 #include "verbs/net/ask.h"
 #include "verbs/query.h"
 #include "verbs/show.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 #define LOOK_US (200u * 1000u)
 /* An order waits for a leader within the node's request timeout, which may have been raised. */
@@ -234,14 +233,15 @@ static enum status watch(struct order *o)
     return s;
 }
 
-int order_run(bool is_removal, int arg_count, char **args)
+int order_run(struct command_line *line)
 {
+    bool is_removal = strcmp(line->verb, "remove") == 0;
     struct order o = {.is_removal = is_removal};
-    if (options_parse_order(arg_count, args, is_removal, &o.options, &o.asker.error) != STATUS_OK ||
-        asker_init(&o.asker, &o.options.access, arg_count, args) != STATUS_OK) {
-        return usage_refuse(&o.asker.error);
+    if (options_parse_order(line, is_removal, &o.options) != STATUS_OK ||
+        asker_init(&o.asker, &o.options.access, line) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(o.options.repeated);
+    usage_note_repeated(line->repeated);
     enum status s = give(&o);
     if (s == STATUS_OK && o.options.is_undone) {
         (void)printf("node %" PRId64 " may hold copies and lead again\n", o.number);

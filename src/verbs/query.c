@@ -5,13 +5,29 @@
 #include <unistd.h>
 
 #include "base/limits.h"
-#include "config/options.h"
 #include "placement/map.h"
 #include "verbs/net/ask.h"
 #include "verbs/show.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 #define CLEAR_SCREEN "\033[H\033[2J"
+
+static const struct query {
+    const char *verb;
+    const char *command;
+    const char *subcommand; /* NULL if there is none */
+    bool needs_key;         /* The key follows the subcommand. */
+} queries[] = {
+    {.verb = "status", .command = "DOUGONG", .subcommand = "STATUS"},
+    {.verb = "nodes", .command = "DOUGONG", .subcommand = "NODES"},
+    {.verb = "groups", .command = "DOUGONG", .subcommand = "GROUPS"},
+    {.verb = "transactions", .command = "DOUGONG", .subcommand = "TRANSACTIONS"},
+    {.verb = "moves", .command = "DOUGONG", .subcommand = "MOVES"},
+    {.verb = "locks", .command = "DOUGONG", .subcommand = "LOCKS"},
+    {.verb = "hotkeys", .command = "HOTKEYS"},
+    {.verb = "locate", .command = "DOUGONG", .subcommand = "LOCATE", .needs_key = true},
+};
 
 enum status query_try(struct asker *a, const char *address, const struct question *q)
 {
@@ -135,21 +151,28 @@ enum status query_show(struct asker *a, bool is_json, bool is_watching)
     return s;
 }
 
-int query_run(const struct query *query, int arg_count, char **args)
+int query_run(struct command_line *line)
 {
-    struct options_query options;
-    struct error error;
-    if (options_parse_query(arg_count, args, query->needs_key, &options, &error) != STATUS_OK) {
-        return usage_refuse(&error);
+    const struct query *query = queries;
+    while (strcmp(query->verb, line->verb) != 0) {
+        query++;
+        ensure(query < queries + COUNT_OF(queries)); /* The manual knows no other verb. */
     }
-    usage_note_repeated(options.repeated);
+    struct options_query options;
+    if (options_parse_query(line, query->needs_key, &options) != STATUS_OK) {
+        return usage_refuse(&line->error);
+    }
+    usage_note_repeated(line->repeated);
     if (query->needs_key && strlen(options.key) > LIMIT_KEY_BYTES) {
-        (void)error_set(&error, STATUS_TOO_LARGE, "a key has at most %u bytes", LIMIT_KEY_BYTES);
-        return usage_refuse(&error);
+        (void)error_set(&line->error,
+                        STATUS_TOO_LARGE,
+                        "a key has at most %u bytes",
+                        LIMIT_KEY_BYTES);
+        return usage_refuse(&line->error);
     }
     struct asker a;
-    if (asker_init(&a, &options.access, arg_count, args) != STATUS_OK) {
-        return usage_refuse(&a.error);
+    if (asker_init(&a, &options.access, line) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
     struct question q = {.words = {query->command, query->subcommand, options.key},
                          .timeout_ms = ASK_TIMEOUT_MS};

@@ -16,16 +16,6 @@
 
 struct map;
 
-struct query {
-    const char *verb;
-    const char *command;
-    const char *subcommand; /* NULL if there is none */
-    bool needs_key;         /* The key follows the subcommand. */
-};
-
-/* Takes the arguments after the verb, and returns the exit status. */
-int query_run(const struct query *query, int arg_count, char **args);
-
 /* Works like ask_node, but an error reply is an error too. */
 MUST_CHECK enum status query_try(struct asker *a, const char *address, const struct question *q);
 /* Does the same, and says what to do if the node cannot be reached. */

@@ -1,6 +1,4 @@
 /* `dougong rebuild` turns a damaged node into an empty one that its peers fill again. */
-#include "verbs/rebuild.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -12,9 +10,9 @@
 
 #include "adapters/uv/uv_env.h"
 #include "cluster/identity/identity.h"
-#include "config/options.h"
 #include "node/node.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 /* Switches to the user who wrote the identity file in the open directory, unless root did. */
 static bool become_owner(int dir)
@@ -45,14 +43,13 @@ static const char *drop_root(const char *data_dir)
     return path;
 }
 
-int rebuild_run(int arg_count, char **args)
+int rebuild_run(struct command_line *line)
 {
     struct options_rebuild options;
-    struct error error;
-    if (options_parse_rebuild(arg_count, args, &options, &error) != STATUS_OK) {
-        return usage_refuse(&error);
+    if (options_parse_rebuild(line, &options) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(options.repeated);
+    usage_note_repeated(line->repeated);
     const char *data_dir = drop_root(options.data);
     if (data_dir == NULL) {
         (void)fprintf(stderr,
@@ -62,11 +59,11 @@ int rebuild_run(int arg_count, char **args)
         return EXIT_FAILURE;
     }
     struct uv_env *env = uv_env_create();
-    enum status s = options.keeps_data ? node_waive(uv_env_port(env), data_dir, &error)
-                                       : node_rebuild(uv_env_port(env), data_dir, &error);
+    enum status s = options.keeps_data ? node_waive(uv_env_port(env), data_dir, &line->error)
+                                       : node_rebuild(uv_env_port(env), data_dir, &line->error);
     uv_env_destroy(env);
     if (s != STATUS_OK) {
-        return usage_exit_status(s, &error);
+        return usage_exit_status(s, &line->error);
     }
     if (options.keeps_data) {
         (void)printf("The data is kept, and the node may start again. Writes that it has "

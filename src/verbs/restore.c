@@ -1,8 +1,8 @@
-#include "verbs/restore.h"
+/* `dougong restore` fills an empty cluster from backup files, or gives a load up. */
+#include "backup/restore.h"
 
 #include <stdio.h>
 
-#include "backup/restore.h"
 #include "backup/settings.h"
 #include "config/options_backup.h"
 #include "migrate/zookeeper/copy.h"
@@ -11,6 +11,7 @@
 #include "verbs/net/link.h"
 #include "verbs/progress.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 static void report(const struct backup_summary *summary,
                    const struct restore_options *options,
@@ -121,18 +122,18 @@ static enum status run(const struct options_restore *o,
     return o->files.count > 0 ? restore(o, secret, link) : shorten_delay(o, link);
 }
 
-int restore_run(int arg_count, char **args)
+int restore_run(struct command_line *line)
 {
     static struct options_restore o;
     static struct key_file key;
     struct asker a = {0};
     struct link l;
-    if (options_parse_restore(arg_count, args, &o, &a.error) != STATUS_OK ||
-        key_file_read(&key, o.key_file, &a.error) != STATUS_OK ||
-        asker_init(&a, &o.access, arg_count, args) != STATUS_OK) {
-        return usage_refuse(&a.error);
+    if (options_parse_restore(line, &o) != STATUS_OK ||
+        key_file_read(&key, o.key_file, &line->error) != STATUS_OK ||
+        asker_init(&a, &o.access, line) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(o.repeated);
+    usage_note_repeated(line->repeated);
     link_init(&l, &a, "restoring");
     enum status s = run(&o, key.secret, &l.port);
     int exit_status = usage_exit_status(s, &l.port.error);

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "config/options.h"
 #include "placement/domains.h"
 #include "placement/map_edit.h"
 #include "placement/moves.h"
@@ -16,6 +15,7 @@
 #include "verbs/query.h"
 #include "verbs/show.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 #define RESP3 3
 #define SHARE_BYTES 16u
@@ -283,14 +283,14 @@ static enum status run(struct ring *r)
     return s == STATUS_OK ? print(r) : s;
 }
 
-int ring_run(int arg_count, char **args)
+int ring_run(struct command_line *line)
 {
     struct ring r = {0};
-    if (options_parse_ring(arg_count, args, &r.options, &r.asker.error) != STATUS_OK ||
-        asker_init(&r.asker, &r.options.access, arg_count, args) != STATUS_OK) {
-        return usage_refuse(&r.asker.error);
+    if (options_parse_ring(line, &r.options) != STATUS_OK ||
+        asker_init(&r.asker, &r.options.access, line) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(r.options.repeated);
+    usage_note_repeated(line->repeated);
     buf_init(&r.rows, ASK_REPLY_BYTES_MAX);
     enum status s = run(&r);
     buf_deinit(&r.rows);

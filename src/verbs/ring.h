@@ -14,9 +14,6 @@ struct ring_view {
     uint32_t leads[LIMIT_NODES + 1];
 };
 
-/* Takes the arguments after the verb, and returns the exit status. */
-int ring_run(int arg_count, char **args);
-
 /* ring_svg.c */
 void ring_draw(const struct ring_view *view, struct buf *out);
 

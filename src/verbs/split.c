@@ -1,5 +1,4 @@
-#include "verbs/split.h"
-
+/* `dougong split [GROUP]` asks the cluster for a split, and waits for its end. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -8,6 +7,7 @@
 #include "verbs/query.h"
 #include "verbs/show.h"
 #include "verbs/usage.h"
+#include "verbs/verbs.h"
 
 #define LOOK_US (50u * 1000u)
 /* A group gets so long to come to rest, and a planned split so long to end. */
@@ -85,16 +85,16 @@ static enum status watch(struct asker *a, const struct plan *p)
     return s;
 }
 
-int split_run(int arg_count, char **args)
+int split_run(struct command_line *line)
 {
     struct options_split options;
     struct asker a = {0};
     struct plan p = {0};
-    if (options_parse_split(arg_count, args, &options, &a.error) != STATUS_OK ||
-        asker_init(&a, &options.access, arg_count, args) != STATUS_OK) {
-        return usage_refuse(&a.error);
+    if (options_parse_split(line, &options) != STATUS_OK ||
+        asker_init(&a, &options.access, line) != STATUS_OK) {
+        return usage_refuse(&line->error);
     }
-    usage_note_repeated(options.repeated);
+    usage_note_repeated(line->repeated);
     enum status s = give(&a, options.group, &p);
     if (s == STATUS_OK && !options.is_detached) {
         s = watch(&a, &p);

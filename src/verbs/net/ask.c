@@ -100,13 +100,14 @@ enum status ask_refuse_reply(struct asker *a, const char *address)
 
 static enum status find_password(struct asker *a,
                                  const struct options_access *options,
-                                 const char *variable)
+                                 const char *variable,
+                                 struct error *error)
 {
     if (options->pass_file != NULL) {
-        return password_read("--pass-file", options->pass_file, a->password, &a->error);
+        return password_read("--pass-file", options->pass_file, a->password, error);
     }
     if (options->pass[0] == '\0') {
-        return password_from_variable(variable, a->password, &a->error);
+        return password_from_variable(variable, a->password, error);
     }
     memcpy(a->password, options->pass, sizeof a->password);
     return STATUS_OK;
@@ -114,20 +115,20 @@ static enum status find_password(struct asker *a,
 
 enum status asker_init(struct asker *a,
                        const struct options_access *options,
-                       int arg_count,
-                       char **args)
+                       struct command_line *line)
 {
-    password_hide(arg_count, args);
-    return asker_init_with(a, options, PASSWORD_VARIABLE);
+    password_hide(line->count, line->args);
+    return asker_init_with(a, options, PASSWORD_VARIABLE, &line->error);
 }
 
 enum status asker_init_with(struct asker *a,
                             const struct options_access *options,
-                            const char *variable)
+                            const char *variable,
+                            struct error *error)
 {
     *a = (struct asker){.nodes = &options->nodes, .user = options->user};
     buf_init(&a->reply, ASK_REPLY_BYTES_MAX);
-    enum status s = find_password(a, options, variable);
+    enum status s = find_password(a, options, variable, error);
     if (s != STATUS_OK) {
         return s;
     }
@@ -137,7 +138,7 @@ enum status asker_init_with(struct asker *a,
         a->user = options->url_user;
     }
     if (a->user != NULL && a->password[0] == '\0') {
-        return error_set(&a->error,
+        return error_set(error,
                          STATUS_INVALID,
                          "--user needs a password, in " PASSWORD_VARIABLE
                          " or with --pass or --pass-file");
@@ -145,7 +146,7 @@ enum status asker_init_with(struct asker *a,
     struct tls_recipe recipe = {.settings = &options->tls,
                                 .reader = {.read = tls_files_read},
                                 .wall_ms = tls_files_wall_ms()};
-    return options->is_tls ? tls_context_create(&recipe, &a->tls, &a->error) : STATUS_OK;
+    return options->is_tls ? tls_context_create(&recipe, &a->tls, error) : STATUS_OK;
 }
 
 void asker_deinit(struct asker *a)

@@ -58,12 +58,12 @@ static inline void ask_turn_to_next(struct asker *a)
  */
 MUST_CHECK enum status asker_init(struct asker *a,
                                   const struct options_access *options,
-                                  int arg_count,
-                                  char **args);
+                                  struct command_line *line);
 /* Does the same with another variable, and hides nothing. */
 MUST_CHECK enum status asker_init_with(struct asker *a,
                                        const struct options_access *options,
-                                       const char *variable);
+                                       const char *variable,
+                                       struct error *error);
 void asker_deinit(struct asker *a);
 
 /*

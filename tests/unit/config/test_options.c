@@ -3,6 +3,7 @@
 #include "config/manual.h"
 #include "config/options.h"
 #include "harness.h"
+#include "typed.h"
 
 #define ARGS_MAX 24
 
@@ -11,7 +12,6 @@ static struct options_local local_options;
 static struct options_query query;
 static struct options_order order;
 static struct options_ring ring;
-static struct error error;
 
 /* Cuts text, which must outlive the options, into words. */
 static int words_of(char *text, char *args[ARGS_MAX])
@@ -25,7 +25,6 @@ static int words_of(char *text, char *args[ARGS_MAX])
             *at++ = '\0';
         }
     }
-    error = (struct error){0};
     return count;
 }
 
@@ -33,40 +32,35 @@ static enum status parse(char *text)
 {
     char *args[ARGS_MAX];
     int count = words_of(text, args);
-    options = (struct options){.data = "untouched"};
-    return options_parse(count, args, &options, &error);
+    return parse_server(type(count, args), &options);
 }
 
 static enum status parse_local(char *text)
 {
     char *args[ARGS_MAX];
     int count = words_of(text, args);
-    local_options = (struct options_local){.data = "untouched"};
-    return options_parse_local(count, args, &local_options, &error);
+    return options_parse_local(type(count, args), &local_options);
 }
 
 static enum status parse_query(char *text, bool needs_key)
 {
     char *args[ARGS_MAX];
     int count = words_of(text, args);
-    query = (struct options_query){.connect = "untouched"};
-    return options_parse_query(count, args, needs_key, &query, &error);
+    return options_parse_query(type(count, args), needs_key, &query);
 }
 
 static enum status parse_order(char *text, bool is_removal)
 {
     char *args[ARGS_MAX];
     int count = words_of(text, args);
-    order = (struct options_order){.connect = "untouched"};
-    return options_parse_order(count, args, is_removal, &order, &error);
+    return options_parse_order(type(count, args), is_removal, &order);
 }
 
 static enum status parse_ring(char *text)
 {
     char *args[ARGS_MAX];
     int count = words_of(text, args);
-    ring = (struct options_ring){.connect = "untouched"};
-    return options_parse_ring(count, args, &ring, &error);
+    return options_parse_ring(type(count, args), &ring);
 }
 
 TEST(defaults)
@@ -126,7 +120,6 @@ TEST(log_size)
         char text[64];
         (void)snprintf(text, sizeof text, "--data d --log-size %s", refused[i]);
         CHECK_EQ(parse(text), STATUS_INVALID);
-        CHECK_TEXT(options.data, "untouched");
     }
 }
 
@@ -141,22 +134,20 @@ TEST(disk_options)
     CHECK_TEXT(options.store, "mem");
     char unknown[] = "--data d --store tape";
     CHECK_EQ(parse(unknown), STATUS_INVALID);
-    CHECK(strstr(error.text, "rocks and mem") != NULL);
+    CHECK(strstr(typed.error.text, "rocks and mem") != NULL);
 }
 
 TEST(rebuild)
 {
-    struct options_rebuild rebuild = {.data = "untouched"};
+    struct options_rebuild rebuild;
     char *args[ARGS_MAX];
     char text[] = "--data d";
-    CHECK_EQ(options_parse_rebuild(words_of(text, args), args, &rebuild, &error), STATUS_OK);
+    CHECK_EQ(options_parse_rebuild(type(words_of(text, args), args), &rebuild), STATUS_OK);
     CHECK_TEXT(rebuild.data, "d");
-    rebuild.data = "untouched";
-    CHECK_EQ(options_parse_rebuild(0, args, &rebuild, &error), STATUS_INVALID);
-    CHECK_TEXT(error.text, "--data DIR is required");
+    CHECK_EQ(options_parse_rebuild(type(0, args), &rebuild), STATUS_INVALID);
+    CHECK_TEXT(typed.error.text, "--data DIR is required");
     char more[] = "--data d --listen x";
-    CHECK_EQ(options_parse_rebuild(words_of(more, args), args, &rebuild, &error), STATUS_INVALID);
-    CHECK_TEXT(rebuild.data, "untouched");
+    CHECK_EQ(options_parse_rebuild(type(words_of(more, args), args), &rebuild), STATUS_INVALID);
 }
 
 TEST(all_options)
@@ -210,7 +201,7 @@ TEST(listen_addresses_are_counted)
         CHECK_EQ(s, count <= LIMIT_LISTEN_ADDRESSES ? STATUS_OK : STATUS_INVALID);
         buf_deinit(&text);
     }
-    CHECK_TEXT(error.text, "--listen 127.0.0.1:17: more than 16 addresses");
+    CHECK_TEXT(typed.error.text, "--listen 127.0.0.1:17: more than 16 addresses");
 }
 
 /* The last value wins, and the option is reported as repeated if the values differ. */
@@ -226,11 +217,11 @@ TEST(repeated_options)
     char local[] = "--data a --data b";
     CHECK_EQ(parse_local(local), STATUS_OK);
     CHECK_TEXT(local_options.data, "b");
-    CHECK_TEXT(local_options.repeated, "--data");
+    CHECK_TEXT(typed.repeated, "--data");
     char asked[] = "k --connect a:1 --connect b:1";
     CHECK_EQ(parse_query(asked, true), STATUS_OK);
-    CHECK_TEXT(query.connect, "b:1");
-    CHECK_TEXT(query.repeated, "--connect");
+    CHECK_TEXT(query.access.connect, "b:1");
+    CHECK_TEXT(typed.repeated, "--connect");
 }
 
 /* Without --peer it is the client address, 10000 ports higher. */
@@ -269,7 +260,7 @@ TEST(founders_are_counted)
         CHECK_EQ(s, count <= OPTIONS_INITIAL_MEMBERS_MAX ? STATUS_OK : STATUS_INVALID);
         buf_deinit(&text);
     }
-    CHECK(strstr(error.text, "--cluster: more than 16 nodes") != NULL);
+    CHECK(strstr(typed.error.text, "--cluster: more than 16 nodes") != NULL);
 }
 
 TEST(sizes)
@@ -389,9 +380,8 @@ TEST(refusals)
         char text[96];
         memcpy(text, cases[i].text, sizeof text);
         CHECK_EQ(parse(text), STATUS_INVALID);
-        CHECK_EQ(error.code, STATUS_INVALID);
-        CHECK(strstr(error.text, cases[i].why) != NULL);
-        CHECK_TEXT(options.data, "untouched");
+        CHECK_EQ(typed.error.code, STATUS_INVALID);
+        CHECK(strstr(typed.error.text, cases[i].why) != NULL);
     }
 }
 
@@ -454,8 +444,8 @@ TEST(founder_must_be_in_the_list)
         char text[64];
         memcpy(text, cases[i].text, sizeof text);
         CHECK_EQ(parse(text), STATUS_OK);
-        CHECK_EQ(options_check_founder(&options, &error) == STATUS_OK, cases[i].why == NULL);
-        CHECK(cases[i].why == NULL || strstr(error.text, cases[i].why) != NULL);
+        CHECK_EQ(options_check_founder(&options, &typed.error) == STATUS_OK, cases[i].why == NULL);
+        CHECK(cases[i].why == NULL || strstr(typed.error.text, cases[i].why) != NULL);
     }
 }
 
@@ -544,8 +534,7 @@ TEST(local_refusals)
         char text[64];
         memcpy(text, cases[i].text, sizeof text);
         CHECK_EQ(parse_local(text), STATUS_INVALID);
-        CHECK(strstr(error.text, cases[i].why) != NULL);
-        CHECK_TEXT(local_options.data, "untouched");
+        CHECK(strstr(typed.error.text, cases[i].why) != NULL);
     }
 }
 
@@ -553,12 +542,12 @@ TEST(options_of_query)
 {
     char none[] = "";
     CHECK_EQ(parse_query(none, false), STATUS_OK);
-    CHECK_TEXT(query.connect, "127.0.0.1:7379");
+    CHECK_TEXT(query.access.connect, "127.0.0.1:7379");
     CHECK(!query.is_json && !query.is_watching);
     CHECK(query.key == NULL);
     char all[] = "--json --connect h:1 --watch";
     CHECK_EQ(parse_query(all, false), STATUS_OK);
-    CHECK_TEXT(query.connect, "h:1");
+    CHECK_TEXT(query.access.connect, "h:1");
     CHECK(query.is_json && query.is_watching);
     char key[] = "user:1 --json";
     CHECK_EQ(parse_query(key, true), STATUS_OK);
@@ -571,7 +560,7 @@ TEST(options_of_query)
     CHECK_EQ(parse_query(dash, true), STATUS_OK);
     CHECK_TEXT(query.key, "-");
     char *empty[] = {none};
-    CHECK_EQ(options_parse_query(1, empty, true, &query, &error), STATUS_OK);
+    CHECK_EQ(options_parse_query(type(1, empty), true, &query), STATUS_OK);
     CHECK_TEXT(query.key, "");
 }
 
@@ -598,8 +587,7 @@ TEST(query_refusals)
         char text[64];
         memcpy(text, cases[i].text, sizeof text);
         CHECK_EQ(parse_query(text, cases[i].needs_key), STATUS_INVALID);
-        CHECK(strstr(error.text, cases[i].why) != NULL);
-        CHECK_TEXT(query.connect, "untouched");
+        CHECK(strstr(typed.error.text, cases[i].why) != NULL);
     }
 }
 
@@ -608,7 +596,7 @@ TEST(options_of_drain_and_remove)
     char least[] = "3";
     CHECK_EQ(parse_order(least, false), STATUS_OK);
     CHECK_TEXT(order.node, "3");
-    CHECK_TEXT(order.connect, "127.0.0.1:7379");
+    CHECK_TEXT(order.access.connect, "127.0.0.1:7379");
     CHECK(!order.is_forced && !order.is_undone && !order.is_detached);
     char undo[] = "--undo a:1";
     CHECK_EQ(parse_order(undo, false), STATUS_OK);
@@ -617,7 +605,7 @@ TEST(options_of_drain_and_remove)
     for (int is_removal = 0; is_removal <= 1; is_removal++) {
         char all[] = "--force 3 --no-wait --connect h:1";
         CHECK_EQ(parse_order(all, is_removal), STATUS_OK);
-        CHECK_TEXT(order.connect, "h:1");
+        CHECK_TEXT(order.access.connect, "h:1");
         CHECK(order.is_forced && order.is_detached && !order.is_undone);
     }
 }
@@ -641,8 +629,7 @@ TEST(drain_and_remove_refusals)
         char text[64];
         memcpy(text, cases[i].text, sizeof text);
         CHECK_EQ(parse_order(text, cases[i].is_removal), STATUS_INVALID);
-        CHECK(strstr(error.text, cases[i].why) != NULL);
-        CHECK_TEXT(order.connect, "untouched");
+        CHECK(strstr(typed.error.text, cases[i].why) != NULL);
     }
 }
 
@@ -650,13 +637,13 @@ TEST(options_of_ring)
 {
     char none[] = "";
     CHECK_EQ(parse_ring(none), STATUS_OK);
-    CHECK_TEXT(ring.connect, "127.0.0.1:7379");
+    CHECK_TEXT(ring.access.connect, "127.0.0.1:7379");
     CHECK(ring.svg == NULL && ring.add == NULL && ring.remove == NULL && !ring.is_json);
     char removal[] = "--remove 3 --svg f --json --connect h:1";
     CHECK_EQ(parse_ring(removal), STATUS_OK);
     CHECK_TEXT(ring.remove, "3");
     CHECK_TEXT(ring.svg, "f");
-    CHECK_TEXT(ring.connect, "h:1");
+    CHECK_TEXT(ring.access.connect, "h:1");
     CHECK(ring.is_json);
     char plain[] = "--add [::1]:2";
     CHECK_EQ(parse_ring(plain), STATUS_OK);
@@ -696,8 +683,7 @@ TEST(ring_refusals)
         char text[64];
         memcpy(text, cases[i].text, sizeof text);
         CHECK_EQ(parse_ring(text), STATUS_INVALID);
-        CHECK(strstr(error.text, cases[i].why) != NULL);
-        CHECK_TEXT(ring.connect, "untouched");
+        CHECK(strstr(typed.error.text, cases[i].why) != NULL);
     }
 }
 

@@ -2,19 +2,17 @@
 
 #include "config/options.h"
 #include "harness.h"
+#include "typed.h"
 
 static struct options_query query;
-static struct error error;
 
 /* `option` and `value` may be NULL. */
 static enum status parse(const char *connect, const char *option, const char *value)
 {
     const char *args[] = {"--connect", connect, option, value};
-    return options_parse_query(option != NULL ? 4 : 2,
-                               (char **)(uintptr_t)args,
+    return options_parse_query(type(option != NULL ? 4 : 2, (char **)(uintptr_t)args),
                                false,
-                               &query,
-                               &error);
+                               &query);
 }
 
 TEST(urls_and_lists)
@@ -71,8 +69,8 @@ TEST(refusals_never_quote_a_password)
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         CHECK_EQ(parse(rows[i][0], rows[i][2], rows[i][3]), STATUS_INVALID);
-        CHECK(strstr(error.text, rows[i][1]) != NULL);
-        CHECK(strstr(error.text, "secret") == NULL);
+        CHECK(strstr(typed.error.text, rows[i][1]) != NULL);
+        CHECK(strstr(typed.error.text, "secret") == NULL);
     }
 }
 

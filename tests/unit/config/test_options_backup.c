@@ -1,18 +1,16 @@
 #include "config/options_backup.h"
 #include "harness.h"
-
-static struct error error;
+#include "typed.h"
 
 #define WORDS(...) ((const char *[]){__VA_ARGS__})
 #define PARSE(verb, out, ...)                                                                      \
-    options_parse_##verb((int)(sizeof WORDS(__VA_ARGS__) / sizeof(char *)),                        \
-                         (char **)(uintptr_t)WORDS(__VA_ARGS__),                                   \
-                         out,                                                                      \
-                         &error)
+    options_parse_##verb(type((int)(sizeof WORDS(__VA_ARGS__) / sizeof(char *)),                   \
+                              (char **)(uintptr_t)WORDS(__VA_ARGS__)),                             \
+                         out)
 
 static bool says(enum status s, const char *text)
 {
-    return s == STATUS_INVALID && strstr(error.text, text) != NULL;
+    return s == STATUS_INVALID && strstr(typed.error.text, text) != NULL;
 }
 
 TEST(a_dash_is_a_file_and_a_short_option_is_not)
@@ -42,8 +40,8 @@ TEST(restore_takes_files_up_to_the_limit_or_aborts)
     for (size_t i = 0; i <= OPTIONS_PATHS_MAX; i++) {
         args[i] = name;
     }
-    CHECK_EQ(options_parse_restore(OPTIONS_PATHS_MAX, args, &o, &error), STATUS_OK);
-    CHECK(says(options_parse_restore(OPTIONS_PATHS_MAX + 1, args, &o, &error), "more than"));
+    CHECK_EQ(options_parse_restore(type(OPTIONS_PATHS_MAX, args), &o), STATUS_OK);
+    CHECK(says(options_parse_restore(type(OPTIONS_PATHS_MAX + 1, args), &o), "more than"));
 }
 
 TEST(rescue_needs_consent)
@@ -52,7 +50,7 @@ TEST(rescue_needs_consent)
     CHECK(says(PARSE(rescue, &o, "--data", "d", "f"), "add --accept-loss"));
     CHECK(says(PARSE(rescue, &o, "--data", "d", "e", "f", "--accept-loss"), "before each"));
     CHECK_EQ(PARSE(rescue, &o, "--data", "d", "--data", "e", "f", "--accept-loss"), STATUS_OK);
-    CHECK(o.data.count == 2 && o.repeated == NULL);
+    CHECK(o.data.count == 2 && typed.repeated == NULL);
 }
 
 TEST(the_source_of_an_import_has_its_own_login)

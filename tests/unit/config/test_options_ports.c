@@ -2,12 +2,12 @@
 
 #include "config/options.h"
 #include "harness.h"
+#include "typed.h"
 
 #define ARGS_MAX 32
 #define FILES " --tls-cert-file c --tls-key-file k --tls-ca-cert-file a"
 
 static struct options options;
-static struct error error;
 
 /* Returns the complaint, or NULL. */
 static const char *complaint_about(const char *words)
@@ -20,7 +20,7 @@ static const char *complaint_about(const char *words)
     for (char *word = strtok_r(text, " ", &rest); word != NULL; word = strtok_r(NULL, " ", &rest)) {
         args[count++] = word;
     }
-    return options_parse(count, args, &options, &error) == STATUS_OK ? NULL : error.text;
+    return parse_server(type(count, args), &options) == STATUS_OK ? NULL : typed.error.text;
 }
 
 TEST(the_guard_names_exactly_what_is_missing)
@@ -107,7 +107,7 @@ TEST(wrong_options_of_tls_and_passwords_are_explained)
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         CHECK(complaint_about(cases[i][0]) != NULL);
-        CHECK(strstr(error.text, cases[i][1]) != NULL);
-        CHECK(strstr(error.text, "secret") == NULL);
+        CHECK(strstr(typed.error.text, cases[i][1]) != NULL);
+        CHECK(strstr(typed.error.text, "secret") == NULL);
     }
 }

@@ -2,16 +2,16 @@
 #include "config/manual.h"
 #include "config/options.h"
 #include "harness.h"
+#include "typed.h"
 
 #define WORDS(...)                                                                                 \
     (sizeof(const char *[]){__VA_ARGS__} / sizeof(char *)), (char **)(uintptr_t)(const char *[])   \
     {                                                                                              \
         __VA_ARGS__                                                                                \
     }
-#define PARSE(...) options_parse(WORDS("--data=d", __VA_ARGS__), &options, &error)
+#define PARSE(...) parse_server(type(WORDS("--data=d", __VA_ARGS__)), &options)
 
 static struct options options;
-static struct error error;
 
 TEST(a_value_may_follow_an_equals_sign)
 {
@@ -23,7 +23,7 @@ TEST(a_value_may_follow_an_equals_sign)
     CHECK_TEXT(options.data, "--zone=z");
     CHECK_EQ(PARSE("--data="), STATUS_INVALID);
     CHECK_EQ(PARSE("--insecure=no"), STATUS_INVALID);
-    CHECK_TEXT(error.text, "--insecure takes no value");
+    CHECK_TEXT(typed.error.text, "--insecure takes no value");
 }
 
 TEST(a_unit_may_be_a_word_of_its_own)
@@ -58,7 +58,7 @@ TEST(localhost_has_no_case)
     CHECK_EQ(options.listen.count, 1u);
     CHECK_TEXT(options.peer_listen, "LocalHost:10001");
     CHECK_TEXT(options.host_name, "localhost");
-    CHECK_EQ(options_check_founder(&options, &error), STATUS_OK);
+    CHECK_EQ(options_check_founder(&options, &typed.error), STATUS_OK);
 }
 
 TEST(a_name_that_begins_with_127_is_not_loopback)
@@ -76,7 +76,7 @@ TEST(a_name_that_begins_with_127_is_not_loopback)
     CHECK(address_host_is_loopback(bytes_of_text("127.255.0.255")));
     CHECK(address_host_is_loopback(bytes_of_text("127.1")));
     CHECK_EQ(PARSE("--peer", "127.example.com:1"), STATUS_INVALID);
-    CHECK(strstr(error.text, "beyond loopback") != NULL);
+    CHECK(strstr(typed.error.text, "beyond loopback") != NULL);
 }
 
 TEST(a_mistyped_option_gets_a_suggestion)
@@ -93,7 +93,7 @@ TEST(a_mistyped_option_gets_a_suggestion)
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         CHECK_EQ(PARSE(rows[i][0]), STATUS_INVALID);
-        CHECK(strstr(error.text, rows[i][1]) != NULL);
+        CHECK(strstr(typed.error.text, rows[i][1]) != NULL);
     }
 }
 
@@ -108,8 +108,8 @@ TEST(a_mistyped_verb_gets_a_suggestion)
         {"banana", "--help` lists them"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        CHECK_EQ(manual_check_verb(rows[i][0], &error), STATUS_INVALID);
-        CHECK(strstr(error.text, rows[i][1]) != NULL);
+        CHECK_EQ(manual_check_verb(rows[i][0], &typed.error), STATUS_INVALID);
+        CHECK(strstr(typed.error.text, rows[i][1]) != NULL);
     }
 }
 
@@ -123,7 +123,7 @@ TEST(help_is_wanted_only_where_an_option_may_stand)
     CHECK(!manual_is_wanted("locate", WORDS("-h")));
 }
 
-#define PARSE_LOCK(...) options_parse_lock(WORDS(__VA_ARGS__), &lock, &error)
+#define PARSE_LOCK(...) options_parse_lock(type(WORDS(__VA_ARGS__)), &lock)
 
 TEST(options_of_lock)
 {

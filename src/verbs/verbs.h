@@ -1,0 +1,21 @@
+/* Each of these runs a verb, and returns the exit status. */
+#ifndef VERBS_VERBS_H
+#define VERBS_VERBS_H
+
+#include "config/options.h"
+
+int backup_run(struct command_line *line);
+int cert_run(struct command_line *line);
+int doctor_run(struct command_line *line);
+int export_run(struct command_line *line);
+int import_run(struct command_line *line);
+int init_run(struct command_line *line);
+int lock_run(struct command_line *line);
+int order_run(struct command_line *line); /* drain and remove */
+int query_run(struct command_line *line); /* status, nodes and the others of query.h */
+int rebuild_run(struct command_line *line);
+int restore_run(struct command_line *line);
+int ring_run(struct command_line *line);
+int split_run(struct command_line *line);
+
+#endif
