@@ -109,7 +109,7 @@ static enum status check_cluster(const struct options *o, struct error *error)
 {
     struct bytes initial_members[OPTIONS_INITIAL_MEMBERS_MAX];
     size_t count = 0;
-    for (const char *at = o->cluster;; at++) {
+    for (const char *at = o->node.cluster;; at++) {
         if (count == OPTIONS_INITIAL_MEMBERS_MAX) {
             return error_set(error,
                              STATUS_INVALID,
@@ -135,7 +135,7 @@ static const char *find_in_cluster(const struct options *o,
                                    int (*compare)(const char *, const char *, size_t))
 {
     const char *found = NULL;
-    for (const char *at = o->cluster; at != NULL; at = at[0] != '\0' ? at + 1 : NULL) {
+    for (const char *at = o->node.cluster; at != NULL; at = at[0] != '\0' ? at + 1 : NULL) {
         size_t size = strcspn(at, ",");
         if (size == strlen(o->peer_listen) && compare(at, o->peer_listen, size) == 0) {
             found = at;
@@ -147,12 +147,12 @@ static const char *find_in_cluster(const struct options *o,
 
 enum status options_check_founder(const struct options *o, struct error *error)
 {
-    if (o->join.count > 0 && (o->cluster != NULL || o->groups != 0)) {
+    if (o->join.count > 0 && (o->node.cluster != NULL || o->node.groups != 0)) {
         return error_set(error,
                          STATUS_INVALID,
                          "a node that joins founds nothing; leave out --cluster and --groups");
     }
-    if (o->cluster == NULL || o->is_auto_join || find_in_cluster(o, strncmp) != NULL) {
+    if (o->node.cluster == NULL || o->node.is_auto_join || find_in_cluster(o, strncmp) != NULL) {
         return STATUS_OK;
     }
     return error_set(error,
@@ -174,11 +174,12 @@ static enum status refuse_address(const char *name, const char *address, struct 
 /* Fewer founders could not admit the successor of one, and a single one would found again. */
 static enum status check_auto_join(const struct options *o, struct error *error)
 {
-    if (o->awaits_init && !o->is_auto_join) {
+    if (o->node.awaits_init && !o->node.is_auto_join) {
         return error_set(error, STATUS_INVALID, "--await-init needs --auto-join");
     }
-    bool has_three = o->cluster != NULL && strchr(o->cluster, ',') != strrchr(o->cluster, ',');
-    if (!o->is_auto_join || (o->join.count > 0 ? o->cluster == NULL : has_three)) {
+    bool has_three =
+        o->node.cluster != NULL && strchr(o->node.cluster, ',') != strrchr(o->node.cluster, ',');
+    if (!o->node.is_auto_join || (o->join.count > 0 ? o->node.cluster == NULL : has_three)) {
         return STATUS_OK;
     }
     return error_set(error,
@@ -210,8 +211,8 @@ static enum status cut_log(struct options *o, struct error *error)
     bytes = MAX(bytes, OPTIONS_LOG_SEGMENT_BYTES_MIN);
     bytes = MIN(bytes, OPTIONS_LOG_SEGMENT_BYTES_MAX);
     /* Round down to whole pages, even where a page is 64 KiB. */
-    o->log_segment_bytes = bytes / (64u * KIB) * (64u * KIB);
-    o->log_segments = (uint32_t)(o->log_size / bytes);
+    o->node.log_segment_bytes = bytes / (64u * KIB) * (64u * KIB);
+    o->node.log_segments = (uint32_t)(o->log_size / bytes);
     return STATUS_OK;
 }
 
@@ -227,14 +228,14 @@ static void spell_as_in_cluster(struct options *o)
 /* A node that is alone has a peer address if one follows from --listen, so that others can join. */
 static enum status check_peer(struct options *o, struct error *error)
 {
-    bool is_needed =
-        o->cluster != NULL || o->join.count > 0 || o->peer != NULL || o->listen_peers.count > 0;
+    bool is_needed = o->node.cluster != NULL || o->join.count > 0 || o->peer != NULL ||
+                     o->listen_peers.count > 0;
     enum status s = find_peer(o, error);
     struct bytes host = address_host(bytes_of_text(o->peer_listen));
     if (s == STATUS_OK && host.size == 0) {
         s = refuse_address("--peer", o->peer_listen, error);
     }
-    if (s == STATUS_OK && o->cluster == NULL && address_host_is_any(host)) {
+    if (s == STATUS_OK && o->node.cluster == NULL && address_host_is_any(host)) {
         s = error_set(error,
                       STATUS_INVALID,
                       "other nodes cannot call %s; give --peer with one address of this machine",
@@ -282,7 +283,7 @@ static enum status check_place(const char *zone,
 
 enum status options_settle(struct options *o, struct error *error)
 {
-    if (!is_given(o->data)) {
+    if (!is_given(o->node.data_dir)) {
         return error_set(error, STATUS_INVALID, "--data DIR is required");
     }
     if (o->requirepass[0] != '\0' && o->requirepass_file != NULL) {
@@ -290,7 +291,7 @@ enum status options_settle(struct options *o, struct error *error)
                          STATUS_INVALID,
                          "give --requirepass or --requirepass-file, not both");
     }
-    if (o->resets_default_user && o->requirepass[0] == '\0' && o->requirepass_file == NULL) {
+    if (o->node.resets_default_user && o->requirepass[0] == '\0' && o->requirepass_file == NULL) {
         return error_set(error,
                          STATUS_INVALID,
                          "--reset-default-user needs a password; give --requirepass-file FILE");
@@ -322,11 +323,12 @@ enum status options_settle(struct options *o, struct error *error)
     s = s == STATUS_OK ? options_check_exposure(o, error) : s;
     s = s == STATUS_OK ? options_check_http(o, error) : s;
     struct master_names names;
-    s = s == STATUS_OK ? master_names_parse(o->sentinel_masters, &names, error) : s;
-    if (s == STATUS_OK && o->cluster != NULL) {
+    s = s == STATUS_OK ? master_names_parse(o->node.sentinel_masters, &names, error) : s;
+    if (s == STATUS_OK && o->node.cluster != NULL) {
         s = check_cluster(o, error);
     }
-    return s == STATUS_OK ? check_place(o->zone, o->host, o->peer_listen, o->host_name, error) : s;
+    return s == STATUS_OK ? check_place(o->node.zone, o->host, o->peer_listen, o->host_name, error)
+                          : s;
 }
 
 /* ---- the other verbs ------------------------------------------------------------------------- */

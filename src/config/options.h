@@ -9,9 +9,9 @@
 #include <stdint.h>
 
 #include "base/bytes.h"
-#include "base/endpoint.h"
 #include "base/status.h"
 #include "config/address.h"
+#include "config/node_config.h"
 #include "config/tls_settings.h"
 
 #define OPTIONS_INITIAL_MEMBERS_MAX 16u
@@ -62,16 +62,12 @@ struct command_line {
 
 /* `dougong server` */
 struct options {
-    const char *data;
+    struct node_config node;
     const char *config; /* the file that was read, or NULL */
     bool only_checks;
-    bool is_auto_join;
-    bool awaits_init;
     uint16_t maxmemory_mask; /* a bit for each of maxmemory_databases */
     const char *log_format;
-    const char *log_level;
     struct address_list listen; /* the first address is advertised to others */
-    const char *cluster;        /* peer addresses of all initial members, or NULL */
     const char *peer;           /* --peer as given, or NULL */
     struct address_list join;
     struct address_list listen_peers; /* empty if the peer address itself is bound */
@@ -79,38 +75,18 @@ struct options {
     struct address_list listen_cluster_tls;
     struct address_list listen_zookeeper;
     struct address_list listen_zookeeper_tls;
-    uint32_t zookeeper_timeout_min_ms;
-    uint32_t zookeeper_timeout_max_ms;
-    const char *zookeeper_user;              /* NULL if not given */
-    const char *announce_host;               /* NULL if not given */
-    uint32_t announce_ports[ENDPOINT_COUNT]; /* 0 if not given */
-    const char *sentinel_masters;            /* comma-separated; NULL if not given */
-    const char *zone;                        /* NULL if not given */
-    const char *host;                        /* --host as given, or NULL */
-    uint32_t weight;
-    uint32_t split_after_ms;
-    const char *split; /* "on", "off", or NULL if not given */
-    uint32_t down_out_ms;
-    uint32_t spread_after_ms;
-    uint32_t groups; /* 0 if not given */
-    uint32_t request_timeout_ms;
-    uint32_t script_time_ms;
-    uint32_t election_timeout_ms;
+    const char *host;    /* --host as given, or NULL */
+    const char *split;   /* "on", "off", or NULL if not given */
     uint32_t io_threads; /* including the loop; 0 if not given */
     bool are_io_threads_always_active;
-    uint64_t buffer_memory; /* bytes; 0 means an eighth of the machine's memory */
-    uint64_t cache_memory;  /* bytes; 0 means an eighth of the machine's memory */
-    uint64_t log_size;      /* bytes; determines log_segment_bytes and log_segments */
-    uint64_t snapshot_rate; /* bytes per second */
-    uint64_t disk_reserve;  /* bytes; 0 means a default based on the disk size */
-    const char *store;      /* one of OPTIONS_STORE_… */
-    uint64_t maxmemory;     /* bytes; 0 for no limit */
+    uint64_t log_size;  /* bytes; determines log_segment_bytes and log_segments */
+    const char *store;  /* one of OPTIONS_STORE_… */
+    uint64_t maxmemory; /* bytes; 0 for no limit */
     const char *maxmemory_policy;
     const char *maxmemory_databases;
     uint32_t port;     /* --port as given, or OPTIONS_PORT_NOT_GIVEN; it is applied to `listen` */
     uint32_t tls_port; /* 0 for none */
     struct address_list listen_tls; /* the hosts of `listen` with tls_port */
-    bool is_plain_closed;           /* Nothing listens at `listen` itself. */
     struct tls_settings tls;
     bool insecure;
     const char *http;              /* NULL if not given, like the next two */
@@ -119,16 +95,12 @@ struct options {
     const char *requirepass_file;  /* NULL if not given */
     /* This is empty if there is none. The caller fills it in from requirepass_file. */
     char requirepass[LIMIT_PASSWORD_BYTES + 1];
-    bool resets_default_user;
-    bool awaits_restore;
     /*
      * This node's peer address is given by --peer or derived from --listen. It is empty if none
      * can be derived, and neither `cluster` nor `join` needs one.
      */
     char peer_listen[ADDRESS_BYTES];
     char host_name[ADDRESS_BYTES]; /* --host, or else the host of peer_listen */
-    uint64_t log_segment_bytes;    /* size of one log segment */
-    uint32_t log_segments;         /* log_size in segments */
     const char *repeated;          /* as in a command line */
     struct options_small_sizes small_sizes;
 };

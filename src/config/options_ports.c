@@ -60,18 +60,18 @@ static enum status settle_pair(const struct options *o,
     if (tls->count > 0 && o->tls_port == 0) {
         return error_set(error, STATUS_INVALID, "%s-tls needs --tls-port", option);
     }
-    if (o->is_plain_closed && tls->count == 0) {
+    if (o->node.is_plain_closed && tls->count == 0) {
         *tls = *plain;
     }
-    plain->count = o->is_plain_closed ? 0 : plain->count;
+    plain->count = o->node.is_plain_closed ? 0 : plain->count;
     return STATUS_OK;
 }
 
 static enum status settle_further_ports(struct options *o, struct error *error)
 {
-    if (o->is_plain_closed && o->listen_cluster_tls.count == 0) {
-        uint32_t *port = &o->announce_ports[ENDPOINT_CLUSTER_TLS];
-        *port = *port != 0 ? *port : o->announce_ports[ENDPOINT_CLUSTER];
+    if (o->node.is_plain_closed && o->listen_cluster_tls.count == 0) {
+        uint32_t *port = &o->node.announce_ports[ENDPOINT_CLUSTER_TLS];
+        *port = *port != 0 ? *port : o->node.announce_ports[ENDPOINT_CLUSTER];
     }
     enum status s = settle_pair(o,
                                 "--listen-cluster-clients",
@@ -107,19 +107,19 @@ static bool is_callable_host(const char *given)
 
 enum status options_settle_ports(struct options *o, struct error *error)
 {
-    o->is_plain_closed = o->port == 0;
-    if (o->is_plain_closed && o->tls_port == 0) {
+    o->node.is_plain_closed = o->port == 0;
+    if (o->node.is_plain_closed && o->tls_port == 0) {
         return error_set(error,
                          STATUS_INVALID,
                          "--port 0 leaves no port for clients; give --tls-port");
     }
-    if (!o->is_plain_closed && o->port != OPTIONS_PORT_NOT_GIVEN) {
+    if (!o->node.is_plain_closed && o->port != OPTIONS_PORT_NOT_GIVEN) {
         o->listen = at_port(&o->listen, o->port);
     }
     if (o->tls_port != 0) {
         o->listen_tls = at_port(&o->listen, o->tls_port);
     }
-    for (uint32_t i = 0; i < o->listen_tls.count && !o->is_plain_closed; i++) {
+    for (uint32_t i = 0; i < o->listen_tls.count && !o->node.is_plain_closed; i++) {
         if (is_listed(&o->listen, o->listen_tls.text[i])) {
             return error_set(
                 error,
@@ -129,19 +129,19 @@ enum status options_settle_ports(struct options *o, struct error *error)
                 o->tls_port);
         }
     }
-    if (o->announce_host != NULL && !is_callable_host(o->announce_host)) {
+    if (o->node.announce_host != NULL && !is_callable_host(o->node.announce_host)) {
         return error_set(error,
                          STATUS_INVALID,
                          "--announce-host %s: name one host that clients can call, without a port",
-                         o->announce_host);
+                         o->node.announce_host);
     }
-    if (o->zookeeper_timeout_min_ms > o->zookeeper_timeout_max_ms) {
+    if (o->node.zookeeper_timeout_min_ms > o->node.zookeeper_timeout_max_ms) {
         return error_set(error,
                          STATUS_INVALID,
                          "--zookeeper-min-session-timeout %" PRIu32
                          " is above --zookeeper-max-session-timeout %" PRIu32,
-                         o->zookeeper_timeout_min_ms,
-                         o->zookeeper_timeout_max_ms);
+                         o->node.zookeeper_timeout_min_ms,
+                         o->node.zookeeper_timeout_max_ms);
     }
     enum status s = settle_further_ports(o, error);
     return s == STATUS_OK ? check_tls(o, error) : s;
@@ -168,7 +168,7 @@ static const char *find_exposed(const struct address_list *list)
 static int count_uses(const struct options *o, const char *address)
 {
     bool is_peer = address_is_same(bytes_of_text(address), bytes_of_text(o->peer_listen));
-    return (!o->is_plain_closed && is_listed(&o->listen, address)) +
+    return (!o->node.is_plain_closed && is_listed(&o->listen, address)) +
            is_listed(&o->listen_tls, address) + is_listed(&o->listen_cluster, address) +
            is_listed(&o->listen_cluster_tls, address) + is_listed(&o->listen_zookeeper, address) +
            is_listed(&o->listen_zookeeper_tls, address) +
@@ -283,10 +283,11 @@ static enum status check_list(const struct options *o,
 /* --zookeeper-user waives the password, so only certificates can keep strangers out. */
 static enum status check_zookeeper(const struct options *o, struct error *error)
 {
-    const char *with_tls = o->is_plain_closed ? "--listen-zookeeper" : "--listen-zookeeper-tls";
+    const char *with_tls =
+        o->node.is_plain_closed ? "--listen-zookeeper" : "--listen-zookeeper-tls";
     enum status s = check_list(o, "--listen-zookeeper", &o->listen_zookeeper, error);
     s = s == STATUS_OK ? check_list(o, with_tls, &o->listen_zookeeper_tls, error) : s;
-    if (s == STATUS_OK && o->zookeeper_user != NULL && !o->insecure &&
+    if (s == STATUS_OK && o->node.zookeeper_user != NULL && !o->insecure &&
         find_exposed(&o->listen_zookeeper_tls) != NULL &&
         tls_settings_auth_clients(&o->tls) != TLS_YES) {
         return error_set(
@@ -308,9 +309,9 @@ enum status options_check_exposure(const struct options *o, struct error *error)
     }
     const char *peer = is_exposed(o->peer_listen) ? o->peer_listen : NULL;
     const char *with_tls =
-        o->is_plain_closed ? "--listen-cluster-clients" : "--listen-cluster-clients-tls";
+        o->node.is_plain_closed ? "--listen-cluster-clients" : "--listen-cluster-clients-tls";
     enum status s =
-        check_guards(o, "--listen", find_exposed(&o->listen), !o->is_plain_closed, error);
+        check_guards(o, "--listen", find_exposed(&o->listen), !o->node.is_plain_closed, error);
     s = s == STATUS_OK ? check_list(o, "--listen-cluster-clients", &o->listen_cluster, error) : s;
     s = s == STATUS_OK ? check_list(o, with_tls, &o->listen_cluster_tls, error) : s;
     s = s == STATUS_OK ? check_zookeeper(o, error) : s;

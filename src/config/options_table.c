@@ -10,7 +10,7 @@ static const char *const log_levels[] = {"debug", "verbose", "notice", "warning"
 
 /* clang-format off */
 const struct option options_server_table[] = {
-    {"--data", "DIR", OPTION_TEXT, offsetof(struct options, data),
+    {"--data", "DIR", OPTION_TEXT, offsetof(struct options, node.data_dir),
      .help = "where this node keeps everything; created if missing. Required."},
     {"--config", "FILE", OPTION_TEXT, offsetof(struct options, config),
      .help = "reads options from this file, one on a line and without the dashes, as in\n"
@@ -22,14 +22,14 @@ const struct option options_server_table[] = {
      .fallback = "127.0.0.1:7379",
      .help = "address for clients. Give up to 16, separated by commas or in repeated\n"
              "options. Other nodes report the first one"},
-    {"--cluster", "P1,P2,P3", OPTION_TEXT, offsetof(struct options, cluster),
+    {"--cluster", "P1,P2,P3", OPTION_TEXT, offsetof(struct options, node.cluster),
      .help = "peer addresses of the initial members (the founders), including this node: up\n"
              "to 16, and the same list on each. Default: a cluster of one."},
-    {"--auto-join", NULL, OPTION_FLAG, offsetof(struct options, is_auto_join),
+    {"--auto-join", NULL, OPTION_FLAG, offsetof(struct options, node.is_auto_join),
      .help = "lets all nodes have the same --cluster, as in containers. An empty DIR founds\n"
              "the cluster only if all founders are new. Otherwise it joins, and replaces the\n"
              "member that had its address. With --join it never founds."},
-    {"--await-init", NULL, OPTION_FLAG, offsetof(struct options, awaits_init),
+    {"--await-init", NULL, OPTION_FLAG, offsetof(struct options, node.awaits_init),
      .help = "with --auto-join, new founders wait for `dougong init`. Then lost volumes never\n"
              "lead to a second cluster."},
     {"--join", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, join),
@@ -55,74 +55,79 @@ const struct option options_server_table[] = {
     {"--listen-zookeeper-tls", "HOST:PORT", OPTION_ADDRESSES,
      offsetof(struct options, listen_zookeeper_tls),
      .help = "the same with TLS. It needs --tls-port"},
-    {"--zookeeper-user", "NAME", OPTION_TEXT, offsetof(struct options, zookeeper_user),
+    {"--zookeeper-user", "NAME", OPTION_TEXT, offsetof(struct options, node.zookeeper_user),
      .help = "the user whose rights those clients have without a login. Default: the default\n"
              "user, while that has no password."},
     {"--zookeeper-min-session-timeout", "MS", OPTION_MILLISECONDS,
-     offsetof(struct options, zookeeper_timeout_min_ms),
+     offsetof(struct options, node.zookeeper_timeout_min_ms),
      .min = 100, .max = 86400000, .fallback = "4000", .blocks = true,
      .help = "the shortest timeout that their sessions get. Give all nodes the same"},
     {"--zookeeper-max-session-timeout", "MS", OPTION_MILLISECONDS,
-     offsetof(struct options, zookeeper_timeout_max_ms),
+     offsetof(struct options, node.zookeeper_timeout_max_ms),
      .min = 100, .max = 86400000, .fallback = "40000", .blocks = true,
      .help = "the longest one"},
-    {"--announce-host", "HOST", OPTION_TEXT, offsetof(struct options, announce_host),
+    {"--announce-host", "HOST", OPTION_TEXT, offsetof(struct options, node.announce_host),
      .help = "the host that clients are told for this node. Default: the first that is bound\n"
              "for them, loopback last, or that of --peer in place of 0.0.0.0 or [::]."},
     {"--announce-port", "PORT", OPTION_NUMBER,
-     offsetof(struct options, announce_ports[ENDPOINT_PLAIN]), .min = 1, .max = UINT16_MAX,
+     offsetof(struct options, node.announce_ports[ENDPOINT_PLAIN]), .min = 1, .max = UINT16_MAX,
      .help = "the port that clients are told instead of that of --listen"},
     {"--announce-tls-port", "PORT", OPTION_NUMBER,
-     offsetof(struct options, announce_ports[ENDPOINT_TLS]), .min = 1, .max = UINT16_MAX,
+     offsetof(struct options, node.announce_ports[ENDPOINT_TLS]), .min = 1, .max = UINT16_MAX,
      .help = "the same for --tls-port"},
     {"--announce-cluster-port", "PORT", OPTION_NUMBER,
-     offsetof(struct options, announce_ports[ENDPOINT_CLUSTER]), .min = 1, .max = UINT16_MAX,
+     offsetof(struct options, node.announce_ports[ENDPOINT_CLUSTER]), .min = 1, .max = UINT16_MAX,
      .help = "the same for --listen-cluster-clients"},
     {"--announce-cluster-tls-port", "PORT", OPTION_NUMBER,
-     offsetof(struct options, announce_ports[ENDPOINT_CLUSTER_TLS]), .min = 1, .max = UINT16_MAX,
+    
+     offsetof(struct options, node.announce_ports[ENDPOINT_CLUSTER_TLS]),
+     .min = 1, .max = UINT16_MAX,
      .help = "the same for --listen-cluster-clients-tls"},
-    {"--zone", "NAME", OPTION_TEXT, offsetof(struct options, zone),
+    {"--zone", "NAME", OPTION_TEXT, offsetof(struct options, node.zone),
      .help = "the rack or data centre of this node. Copies of a key avoid sharing one."},
     {"--host", "NAME", OPTION_TEXT, offsetof(struct options, host),
      .help = "the machine of this node. Copies of a key avoid sharing one. Default: the host\n"
              "of its peer address."},
-    {"--weight", "W", OPTION_NUMBER, offsetof(struct options, weight),
+    {"--weight", "W", OPTION_NUMBER, offsetof(struct options, node.weight),
      .min = 1, .max = LIMIT_WEIGHT, .fallback = "1",
      .help = "this node's share of the replicas, relative to the other nodes' weights"},
-    {"--sentinel-masters", "NAME,...", OPTION_TEXT, offsetof(struct options, sentinel_masters),
+    {"--sentinel-masters", "NAME,...", OPTION_TEXT, offsetof(struct options, node.sentinel_masters),
      .help = "the names that SENTINEL MASTERS lists, in which redis-py looks for its own. Other\n"
              "clients may use any name. With this option, patterns like * also get the events\n"
              "of Sentinel. Default: mymaster."},
-    {"--await-restore", NULL, OPTION_FLAG, offsetof(struct options, awaits_restore),
+    {"--await-restore", NULL, OPTION_FLAG, offsetof(struct options, node.awaits_restore),
      .help = "keeps a new cluster closed to clients until a restore or an import has ended.\n"
              "Give it to all founders. It has no effect once the cluster has been written to."},
-    {"--down-out", "TIME", OPTION_DURATION, offsetof(struct options, down_out_ms),
+    {"--down-out", "TIME", OPTION_DURATION, offsetof(struct options, node.down_out_ms),
      .min = 2000, .max = 720u * 3600000u, .fallback = "5m",
      .help = "how long a node may be absent before its copies are made anew on others, with s,\n"
              "m or h. Give all nodes the same"},
-    {"--spread-after", "TIME", OPTION_DURATION, offsetof(struct options, spread_after_ms),
+    {"--spread-after", "TIME", OPTION_DURATION, offsetof(struct options, node.spread_after_ms),
      .min = 2000, .max = 720u * 3600000u, .fallback = "5s",
      .help = "how long no node may come or go before the leaders of several groups are spread.\n"
              "Load moves leaders after 3 times as long, and copies after 120 times. Give all\n"
              "nodes the same"},
-    {"--groups", "G", OPTION_NUMBER, offsetof(struct options, groups),
+    {"--groups", "G", OPTION_NUMBER, offsetof(struct options, node.groups),
      .min = 1, .max = LIMIT_GROUPS,
      .help = "groups that share the keys when the cluster is founded, the same on each founder.\n"
              "They do not split unasked. Default: 1, or 16 with more than five founders"},
     {"--split", "WHEN", OPTION_TEXT, offsetof(struct options, split),
      .help = "off on any node: no group of the cluster splits by itself. on: they do so even\n"
              "if it was founded with --groups. Default: they do unless it was."},
-    {"--split-after", "TIME", OPTION_DURATION, offsetof(struct options, split_after_ms),
+    {"--split-after", "TIME", OPTION_DURATION, offsetof(struct options, node.split_after_ms),
      .min = 100, .max = 720u * 3600000u, .fallback = "20s",
      .help = "how long after the last join groups split, from six nodes on. Space and load\n"
              "split them after 30 times as long. Give all nodes the same"},
-    {"--request-timeout", "MS", OPTION_MILLISECONDS, offsetof(struct options, request_timeout_ms),
+    {"--request-timeout", "MS", OPTION_MILLISECONDS,
+     offsetof(struct options, node.request_timeout_ms),
      .min = 100, .max = 3600000, .fallback = "5000",
      .help = "how long a command may wait for a leader before an error answers it"},
-    {"--busy-reply-threshold", "MS", OPTION_MILLISECONDS, offsetof(struct options, script_time_ms),
+    {"--busy-reply-threshold", "MS", OPTION_MILLISECONDS,
+     offsetof(struct options, node.script_time_ms),
      .min = 1, .max = 86400000, .blocks = true,
      .help = "how long a script may run (default: half of --request-timeout)"},
-    {"--election-timeout", "MS", OPTION_MILLISECONDS, offsetof(struct options, election_timeout_ms),
+    {"--election-timeout", "MS", OPTION_MILLISECONDS,
+     offsetof(struct options, node.election_timeout_ms),
      .min = 50, .max = 60000, .fallback = "300",
      .help = "how long a leader may be silent before the others elect one"},
     {"--io-threads", "N", OPTION_NUMBER, offsetof(struct options, io_threads),
@@ -133,11 +138,11 @@ const struct option options_server_table[] = {
     {"--io-threads-always-active", NULL, OPTION_FLAG,
      offsetof(struct options, are_io_threads_always_active),
      .help = "uses those threads without load too, which is slower. It is meant for tests."},
-    {"--buffer-memory", "SIZE", OPTION_BYTES, offsetof(struct options, buffer_memory),
+    {"--buffer-memory", "SIZE", OPTION_BYTES, offsetof(struct options, node.buffer_memory),
      .min = OPTIONS_BUFFER_MEMORY_MIN,
      .help = "memory for the input, replies and pending writes of all clients. At most 1gb\n"
              "is used. Default: an eighth of the machine's or container's memory."},
-    {"--cache-memory", "SIZE", OPTION_BYTES, offsetof(struct options, cache_memory),
+    {"--cache-memory", "SIZE", OPTION_BYTES, offsetof(struct options, node.cache_memory),
      .help = "memory for cached data: half for rows, half for blocks of RocksDB's files. At\n"
              "most the machine's or container's memory is used. Default: an eighth of it, at\n"
              "least 64mb."},
@@ -158,11 +163,11 @@ const struct option options_server_table[] = {
      .fallback = "256mb",
      .help = "size above which old parts of the log are freed; under load it may grow to\n"
              "four times that. A longer log takes longer to replay at a start. At least 2mb"},
-    {"--snapshot-rate", "SIZE", OPTION_BYTES, offsetof(struct options, snapshot_rate),
+    {"--snapshot-rate", "SIZE", OPTION_BYTES, offsetof(struct options, node.snapshot_rate),
      .fallback = "64mb",
      .help = "most bytes per second that this node sends in snapshots, which fill nodes that\n"
              "are far behind"},
-    {"--disk-reserve", "SIZE", OPTION_BYTES, offsetof(struct options, disk_reserve),
+    {"--disk-reserve", "SIZE", OPTION_BYTES, offsetof(struct options, node.disk_reserve),
      .help = "free space on the disk of DIR below which writes are refused. Deletions work\n"
              "down to a quarter of it. Default: 5 % of the disk, between 64mb and 1gb, but\n"
              "at most a quarter of the disk."},
@@ -173,7 +178,7 @@ const struct option options_server_table[] = {
     {"--log-format", "FORM", OPTION_CHOICE, offsetof(struct options, log_format),
      .choices = log_formats, .fallback = "text",
      .help = "text, or json for one object on each line of the standard error"},
-    {"--loglevel", "LEVEL", OPTION_CHOICE, offsetof(struct options, log_level),
+    {"--loglevel", "LEVEL", OPTION_CHOICE, offsetof(struct options, node.log_level),
      .choices = log_levels, .fallback = "notice",
      .help = "debug or verbose: all log lines. notice: info and above. warning: warnings and\n"
              "errors. nothing: only errors"},
@@ -182,7 +187,7 @@ const struct option options_server_table[] = {
              "machine can see it while the node starts, so prefer the next option."},
     {"--requirepass-file", "FILE", OPTION_TEXT, offsetof(struct options, requirepass_file),
      .help = "the same, from the first line of a file."},
-    {"--reset-default-user", NULL, OPTION_FLAG, offsetof(struct options, resets_default_user),
+    {"--reset-default-user", NULL, OPTION_FLAG, offsetof(struct options, node.resets_default_user),
      .help = "ends a lock-out: turns the cluster's user default on, with this node's password\n"
              "and all rights. Give it for one start of one node."},
     {"--port", "PORT", OPTION_NUMBER, offsetof(struct options, port),

@@ -59,7 +59,7 @@ static char *absolute(const char *path)
 bool configuration_is_new(const struct configuration *c)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/" IDENTITY_FILE, c->options.data);
+    (void)snprintf(path, sizeof path, "%s/" IDENTITY_FILE, c->options.node.data_dir);
     return access(path, F_OK) != 0;
 }
 
@@ -152,12 +152,12 @@ bool configuration_load(struct configuration *c, int arg_count, char **args)
     }
     usage_note_repeated(o->repeated);
     usage_note_small_sizes(&o->small_sizes);
-    o->buffer_memory = o->buffer_memory > 0 ? o->buffer_memory : memory_of_buffers();
-    o->cache_memory =
-        o->cache_memory > 0 ? memory_of_wanted_cache(o->cache_memory) : memory_of_cache(1);
+    o->node.buffer_memory = o->node.buffer_memory > 0 ? o->node.buffer_memory : memory_of_buffers();
+    o->node.cache_memory = o->node.cache_memory > 0 ? memory_of_wanted_cache(o->node.cache_memory)
+                                                    : memory_of_cache(1);
     o->io_threads = o->io_threads > 0 ? o->io_threads : cores_io_threads(cores_usable());
     c->file = o->config != NULL ? absolute(o->config) : NULL;
-    c->log_level = level_of(o->log_level);
+    c->log_level = level_of(o->node.log_level);
     take_maxmemory(c);
     return true;
 }
@@ -221,7 +221,7 @@ static enum status check_addresses(const struct options *o, struct error *error)
     enum status s =
         o->listen_peers.count > 0
             ? check_list("--listen-peers", &o->listen_peers, error)
-            : check_address("--peer", o->peer, o->cluster != NULL || o->join.count > 0, error);
+            : check_address("--peer", o->peer, o->node.cluster != NULL || o->join.count > 0, error);
     s = s == STATUS_OK ? check_list("--listen", &o->listen, error) : s;
     s = s == STATUS_OK ? check_list("--listen-cluster-clients", &o->listen_cluster, error) : s;
     s = s == STATUS_OK ? check_list("--listen-cluster-clients-tls", &o->listen_cluster_tls, error)
@@ -236,7 +236,7 @@ enum status configuration_check(const struct configuration *c,
                                 struct error *error)
 {
     const struct options *o = &c->options;
-    enum status s = check_directory(o->data, error);
+    enum status s = check_directory(o->node.data_dir, error);
     s = s == STATUS_OK ? check_addresses(o, error) : s;
     s = s == STATUS_OK ? node_verify(node, error) : s;
     if (s != STATUS_OK) {

@@ -120,11 +120,11 @@ static struct node_options node_options_of(const struct configuration *c, struct
 {
     const struct options *options = &c->options;
     static const struct tls_reader tls_reader = {.read = tls_files_read};
-    (void)point_at(options->is_plain_closed ? &options->listen_tls : &options->listen,
+    (void)point_at(options->node.is_plain_closed ? &options->listen_tls : &options->listen,
                    lists->listen);
     bool is_mem = strcmp(options->store, OPTIONS_STORE_MEM) == 0;
     return (struct node_options){
-        .data_dir = options->data,
+        .config = options->node,
         .listen = lists->listen[0],
         .listen_also = &lists->listen[1],
         .listen_tls = point_at(&options->listen_tls, lists->listen_tls),
@@ -133,50 +133,22 @@ static struct node_options node_options_of(const struct configuration *c, struct
         .listen_zookeeper = point_at(&options->listen_zookeeper, lists->listen_zookeeper),
         .listen_zookeeper_tls =
             point_at(&options->listen_zookeeper_tls, lists->listen_zookeeper_tls),
-        .zookeeper_timeout_min_ms = options->zookeeper_timeout_min_ms,
-        .zookeeper_timeout_max_ms = options->zookeeper_timeout_max_ms,
-        .zookeeper_user = options->zookeeper_user,
         .listen_peers = point_at(&options->listen_peers, lists->listen_peers),
-        .announce_host = options->announce_host,
-        .announce_ports = options->announce_ports,
-        .is_plain_closed = options->is_plain_closed,
         .tls = &options->tls,
         .tls_reader = &tls_reader,
         .settings = &c->settings,
         .maxmemory = c->maxmemory,
         .is_maxmemory_flag = c->is_maxmemory_flag,
         .config_file = c->file,
-        .log_level = options->log_level,
-        .buffer_memory = options->buffer_memory,
-        .cache_memory = options->cache_memory,
-        .log_segment_bytes = options->log_segment_bytes,
-        .log_segments = options->log_segments,
-        .snapshot_rate = options->snapshot_rate,
-        .disk_reserve = options->disk_reserve,
         .open_engine = is_mem ? open_mem : NULL,
         .is_store_volatile = is_mem,
-        .is_auto_join = options->is_auto_join,
-        .awaits_init = options->awaits_init,
-        .cluster = options->cluster,
         .join = point_at(&options->join, lists->join),
         .peer_listen = options->peer_listen[0] != '\0' ? options->peer_listen : NULL,
-        .sentinel_masters = options->sentinel_masters,
-        .zone = options->zone,
         .host = options->host_name,
-        .weight = options->weight,
-        .down_out_ms = options->down_out_ms,
-        .spread_after_ms = options->spread_after_ms,
-        .groups = options->groups,
         .is_split_on = options->split != NULL && strcmp(options->split, "on") == 0,
         .is_split_off = options->split != NULL && strcmp(options->split, "off") == 0,
-        .split_after_ms = options->split_after_ms,
         .loop_cpu_us = process_loop_cpu_us,
-        .election_timeout_ms = options->election_timeout_ms,
-        .request_timeout_ms = options->request_timeout_ms,
-        .script_time_ms = options->script_time_ms,
         .requirepass = options->requirepass,
-        .resets_default_user = options->resets_default_user,
-        .awaits_restore = options->awaits_restore,
         .describe_process = process_describe,
         .stop_wanted = on_stop_wanted,
     };
@@ -257,7 +229,7 @@ static enum status try_listening(const struct options *options, struct error *er
                                           &options->listen_cluster_tls,
                                           &options->listen_zookeeper,
                                           &options->listen_zookeeper_tls};
-    for (size_t k = options->is_plain_closed ? 1 : 0; k < COUNT_OF(lists); k++) {
+    for (size_t k = options->node.is_plain_closed ? 1 : 0; k < COUNT_OF(lists); k++) {
         for (uint32_t i = 0; i < lists[k]->count && s == STATUS_OK; i++) {
             s = env_listen(uv_env_port(env), lists[k]->text[i], &listener, error);
         }
@@ -278,7 +250,7 @@ static int serve(struct command_line *line)
     int exit_status = EXIT_USAGE;
     if (configuration_load(&c, line->count, line->args)) {
         struct error error;
-        bool is_joining = (c.options.join.count > 0 || c.options.is_auto_join) &&
+        bool is_joining = (c.options.join.count > 0 || c.options.node.is_auto_join) &&
                           !c.options.only_checks && configuration_is_new(&c);
         enum status s = is_joining ? try_listening(&c.options, &error) : STATUS_OK;
         exit_status = s == STATUS_OK ? run(&c) : usage_exit_status(s, &error);

@@ -189,22 +189,23 @@ static void init_cluster(struct node *node)
 {
     const struct node_options *o = &node->options;
     struct cluster_options options = {
-        .data_dir = o->data_dir,
+        .data_dir = o->config.data_dir,
         .peer_listen = o->peer_listen,
         .join = o->join,
         .requirepass = o->requirepass,
-        .groups = o->groups,
-        .election_timeout_ms = o->election_timeout_ms,
-        .spread_after_ms =
-            o->spread_after_ms > 0 ? o->spread_after_ms : NODE_SPREAD_AFTER_MS_DEFAULT,
+        .groups = o->config.groups,
+        .election_timeout_ms = o->config.election_timeout_ms,
+        .spread_after_ms = o->config.spread_after_ms > 0 ? o->config.spread_after_ms
+                                                         : NODE_SPREAD_AFTER_MS_DEFAULT,
         .down_ms = o->down_ms > 0 ? o->down_ms : NODE_DOWN_MS_DEFAULT,
-        .down_out_ms = o->down_out_ms > 0 ? o->down_out_ms : NODE_DOWN_OUT_MS_DEFAULT,
-        .split_after_ms = o->split_after_ms > 0 ? o->split_after_ms : NODE_SPLIT_AFTER_MS_DEFAULT,
+        .down_out_ms = o->config.down_out_ms > 0 ? o->config.down_out_ms : NODE_DOWN_OUT_MS_DEFAULT,
+        .split_after_ms =
+            o->config.split_after_ms > 0 ? o->config.split_after_ms : NODE_SPLIT_AFTER_MS_DEFAULT,
         .splitting = splitting_of(o),
-        .is_auto_join = o->is_auto_join,
-        .awaits_init = o->awaits_init,
+        .is_auto_join = o->config.is_auto_join,
+        .awaits_init = o->config.awaits_init,
         .loop_cpu_us = o->loop_cpu_us,
-        .initial_members = o->cluster,
+        .initial_members = o->config.cluster,
         .version = DOUGONG_VERSION,
         .level_newest = LEVEL_NEWEST - o->levels_unknown,
         .open_member = node_open_member,
@@ -250,14 +251,14 @@ static void init_endpoints(struct node *node)
         }
         const char *const *others = k == ENDPOINT_PLAIN ? o->listen_also : bound[k] + 1;
         struct bytes chosen = bytes_of_text(choose_announced(bound[k][0], others));
-        struct bytes host =
-            o->announce_host != NULL ? bytes_of_text(o->announce_host) : address_host(chosen);
-        uint32_t port = o->announce_ports != NULL ? o->announce_ports[k] : 0;
+        struct bytes host = o->config.announce_host != NULL ? bytes_of_text(o->config.announce_host)
+                                                            : address_host(chosen);
+        uint32_t port = o->config.announce_ports[k];
         bool is_valid = address_join(host, port != 0 ? port : address_port(chosen), address);
         map_set_word(k == ENDPOINT_PLAIN ? c->profile.client : c->endpoints.at[k - 1],
                      is_valid ? address : bound[k][0]);
     }
-    if (o->is_plain_closed) {
+    if (o->config.is_plain_closed) {
         map_set_word(c->profile.client, c->endpoints.at[ENDPOINT_TLS - 1]);
     }
 }
@@ -272,11 +273,11 @@ struct node *node_create(struct env *env, const struct node_options *options)
     node->settings =
         options->settings != NULL ? *options->settings : (struct settings)SETTINGS_DEFAULT;
     node->settings.is_expiring = !options->is_expiry_off;
-    if (node->options.election_timeout_ms == 0) {
-        node->options.election_timeout_ms = NODE_ELECTION_TIMEOUT_MS_DEFAULT;
+    if (node->options.config.election_timeout_ms == 0) {
+        node->options.config.election_timeout_ms = NODE_ELECTION_TIMEOUT_MS_DEFAULT;
     }
-    if (node->options.cache_memory == 0) {
-        node->options.cache_memory = NODE_CACHE_MEMORY_DEFAULT;
+    if (node->options.config.cache_memory == 0) {
+        node->options.config.cache_memory = NODE_CACHE_MEMORY_DEFAULT;
     }
     init_cluster(node);
     init_endpoints(node);
@@ -303,9 +304,9 @@ void node_create_peers(struct node *node)
     node_channels_init(node);
     node->cluster.peers = node->peers;
     memcpy(node->cluster.profile.id, node->cluster.identity.node, MAP_ID_BYTES);
-    node->cluster.profile.weight = o->weight > 0 ? o->weight : 1;
+    node->cluster.profile.weight = o->config.weight > 0 ? o->config.weight : 1;
     map_set_word(node->cluster.profile.peer, o->peer_listen);
-    map_set_word(node->cluster.profile.zone, o->zone);
+    map_set_word(node->cluster.profile.zone, o->config.zone);
     map_set_word(node->cluster.profile.host, o->host);
 }
 
@@ -345,10 +346,10 @@ static void create_members(struct node *node)
     node->read_index = read_index_create(node->env, node->peers);
     if (node_store_lasts(node)) {
         struct snapshots_options snapshots_options = {
-            .rate = node->options.snapshot_rate,
+            .rate = node->options.config.snapshot_rate,
             .chunk_bytes = node->options.snapshot_chunk_bytes,
             .backlog_bytes = node->options.trailing_bytes,
-            .dir = node->options.data_dir,
+            .dir = node->options.config.data_dir,
             .loans = &node->loans,
             .may_take = node_may_take_snapshot,
             .owner = node,
@@ -356,7 +357,7 @@ static void create_members(struct node *node)
         node->snapshots =
             snapshots_create(node->env, &node->store, node->peers, &snapshots_options);
     }
-    node->cuts = cuts_create(node->env, &node->store, node->options.snapshot_rate);
+    node->cuts = cuts_create(node->env, &node->store, node->options.config.snapshot_rate);
     node_recency_create(node);
     node->census = census_create(node->cluster.identity.number);
     node->census_channel = census_channel_create(node->env, &node->channels, node->census);
@@ -376,7 +377,7 @@ static void create_router(struct node *node)
         .start_number = node->cluster.identity.start_number,
         .sequence_base = cluster_stamp(&node->cluster),
         .groups = node->groups,
-        .request_timeout_ms = node->options.request_timeout_ms,
+        .request_timeout_ms = node->options.config.request_timeout_ms,
         .slots = &node->slots,
         .wrote = node_notify_write,
         .start_closed = start_closed,
@@ -394,7 +395,7 @@ static void create_txn(struct node *node)
         .sequence_base = cluster_stamp(&node->cluster),
         .slots = &node->slots,
         .groups = node->groups,
-        .request_timeout_ms = node->options.request_timeout_ms,
+        .request_timeout_ms = node->options.config.request_timeout_ms,
         .level = &node->cluster.level,
         .scripts = &node->scripts,
         .script_time_ms = &node->settings.script_time_ms,
@@ -434,7 +435,7 @@ static void create_catalog(struct node *node)
         .owner = &node->cluster,
     };
     scripts_init(&node->scripts, node->env, router_request_timeout_ms(node->router));
-    uint32_t script_time_ms = node->options.script_time_ms;
+    uint32_t script_time_ms = node->options.config.script_time_ms;
     node->settings.script_time_ms =
         script_time_ms > 0 ? script_time_ms : node->scripts.time_limit_ms;
     node->catalog = catalog_create(&options);
@@ -447,20 +448,20 @@ static enum status start_server(struct node *node, struct error *error)
         .listen_also = node->options.listen_also,
         .listen_tls = node->options.listen_tls,
         .peer_address = node->cluster.profile.peer[0] != '\0' ? node->cluster.profile.peer : NULL,
-        .is_plain_closed = node->options.is_plain_closed,
+        .is_plain_closed = node->options.config.is_plain_closed,
         .tls = node->tls,
         .cluster = node_topology_create(node, false),
         .cluster_tls = node_topology_create(node, true),
         .zookeeper.listen = node->options.listen_zookeeper,
         .zookeeper.listen_tls = node->options.listen_zookeeper_tls,
-        .zookeeper.timeouts.min_ms = node->options.zookeeper_timeout_min_ms,
-        .zookeeper.timeouts.max_ms = node->options.zookeeper_timeout_max_ms,
-        .zookeeper.user = node->options.zookeeper_user,
+        .zookeeper.timeouts.min_ms = node->options.config.zookeeper_timeout_min_ms,
+        .zookeeper.timeouts.max_ms = node->options.config.zookeeper_timeout_max_ms,
+        .zookeeper.user = node->options.config.zookeeper_user,
         .zookeeper.feed = node->znode_feed,
         .zookeeper.node = node->cluster.identity.number,
     };
     struct server_options options = {
-        .buffer_memory = node->options.buffer_memory,
+        .buffer_memory = node->options.config.buffer_memory,
         .txn = node->txn,
         .catalog = node->catalog,
         .waits = node->waits,
@@ -514,7 +515,7 @@ static enum status open_all(struct node *node, struct error *error)
     node->cluster.txn = node->txn;
     create_catalog(node);
     node_pubsub_create(node);
-    node->sentinel = sentinel_create(&node->cluster, node->options.sentinel_masters);
+    node->sentinel = sentinel_create(&node->cluster, node->options.config.sentinel_masters);
     node_waits_create(node);
     node_locks_create(node);
     node_notify_create(node);
@@ -534,7 +535,7 @@ enum status node_open_member(void *owner, struct error *error)
     node->ready_us = env_now_us(node->env) - started_us;
     readings_start(node);
     node_limit_start(node);
-    node->server.holds_clients = node->options.awaits_restore;
+    node->server.holds_clients = node->options.config.awaits_restore;
     node->env->turn = turn;
     node_move(node, NODE_STATE_RUNNING);
     disk_start(&node->disk);

@@ -10,6 +10,7 @@
 
 #include "base/status.h"
 #include "cluster/identity/rebuild.h"
+#include "config/node_config.h"
 #include "env/env.h"
 #include "evict/settings.h"
 #include "gateway/txn/combine/combine.h"
@@ -43,25 +44,19 @@ struct node_process {
 };
 
 struct node_options {
-    const char *data_dir;           /* created if missing (not its parents) */
-    const char *listen;             /* the first "host:port" for clients */
-    const char *const *listen_also; /* further addresses, NULL-terminated; may be NULL */
-    uint64_t log_segment_bytes;     /* 0: the default */
-    uint32_t log_segments; /* closed segments kept before a sync frees them; 0: the default */
-    uint32_t store_files;  /* limit of open table files; 0: the default */
+    struct node_config config;
+    const char *listen;              /* the first "host:port" for clients */
+    const char *const *listen_also;  /* further addresses, NULL-terminated; may be NULL */
+    uint32_t store_files;            /* limit of open table files; 0: the default */
     uint64_t store_write_back_rows;  /* rows that trigger a write-back; 0: the default */
     uint64_t store_write_back_bytes; /* bytes that trigger a write-back; 0: the default */
-    uint64_t cache_memory;           /* for rows and blocks of the store; 0: the default */
-    uint64_t buffer_memory;          /* for input, replies and proposals; 0: the default */
     uint64_t trailing_bytes;         /* entries kept per group for slow followers; 0: the default */
     /* This caps a group's applied entries in memory. 0 derives it from buffer_memory and groups. */
     uint64_t payload_bytes;
     /* This caps a group's entries that stay for absent members. 0 derives it in the same way. */
     uint64_t missed_bytes;
     uint64_t pinned_bytes;         /* entries in memory behind a snapshot; 0: derived as well */
-    uint64_t snapshot_rate;        /* bytes a second; 0: the default */
     uint64_t snapshot_chunk_bytes; /* 0: the default */
-    uint64_t disk_reserve;         /* writes are refused when less is free; 0: the default */
     /*
      * node_start calls this once, after locking DIR, to open the store's engine. NULL selects
      * RocksDB in DIR/store.
@@ -76,26 +71,12 @@ struct node_options {
      * log, which is never freed; entries stay in memory, and no snapshots are sent or received.
      */
     bool is_store_volatile;
-    bool is_auto_join; /* A new directory founds only if all of `cluster` are new, else it joins. */
-    bool awaits_init;  /* Even then it founds only on an order of `dougong init`. */
     /* With neither `cluster` nor `join`, a new directory becomes a cluster of one. */
-    const char *cluster;          /* initial members "h:p,h:p,…", the same list on each of them */
-    const char *const *join;      /* addresses of members, NULL-terminated; may be NULL */
-    const char *peer_listen;      /* this node's address for other nodes; NULL if it has none */
-    const char *sentinel_masters; /* comma-separated, or NULL */
-    const char *zone;             /* may be NULL, like `host` */
-    const char *host;
-    uint32_t weight;              /* 0: the default */
-    uint32_t spread_after_ms;     /* length of a round in which leaders are spread; 0: default */
-    uint32_t down_out_ms;         /* absence after which a node's copies are remade; 0: default */
-    uint32_t groups;              /* data groups, at the first start; 0: the default */
-    uint32_t election_timeout_ms; /* 0: the default; a follower waits 1 to 2 times this long */
-    uint32_t request_timeout_ms;  /* 0: the default */
-    uint32_t script_time_ms;      /* 0: half of that */
-    const char *requirepass;      /* may be NULL or empty */
-    bool resets_default_user;     /* It gets requirepass and all rights, and is turned on. */
-    uint8_t password_cost;        /* acl/password.h; 0: the default */
-    bool is_plain_closed;         /* `listen` and `listen_also` repeat listen_tls. */
+    const char *const *join; /* addresses of members, NULL-terminated; may be NULL */
+    const char *peer_listen; /* this node's address for other nodes; NULL if it has none */
+    const char *host;        /* may be NULL */
+    const char *requirepass; /* may be NULL or empty */
+    uint8_t password_cost;   /* acl/password.h; 0: the default */
     /* Without these settings the node has no TLS, and CONFIG SET cannot give it any. */
     const struct tls_settings *tls;
     const struct tls_reader *tls_reader;
@@ -104,21 +85,14 @@ struct node_options {
     const char *const *listen_cluster_tls;
     const char *const *listen_zookeeper; /* likewise, for ZooKeeper's clients */
     const char *const *listen_zookeeper_tls;
-    uint32_t zookeeper_timeout_min_ms; /* 0: the default */
-    uint32_t zookeeper_timeout_max_ms;
-    const char *zookeeper_user;      /* They have its rights without a login. It may be NULL. */
     const char *const *listen_peers; /* likewise; they are bound instead of peer_listen */
-    const char *announce_host;       /* Clients are told this host, unless it is NULL. */
-    const uint32_t *announce_ports;  /* at [enum endpoint]; NULL or 0: the bound port */
     /* node_start lets the owner open its own ports, once DIR is locked. It may be NULL. */
     enum status (*open_ports)(void *ctx, struct node *node, struct tls *tls, struct error *error);
     void *open_ports_ctx;
     const struct settings *settings; /* those at the start; NULL: the defaults */
-    const char *config_file;         /* INFO and CONFIG only show these two, which may be NULL. */
-    const char *log_level;
-    struct evict_change maxmemory; /* the options among maxmemory and its policy */
-    bool awaits_restore;           /* A new cluster stays closed until it is loaded. */
-    bool is_maxmemory_flag;        /* One came as a flag, which no earlier build has ignored. */
+    const char *config_file;         /* INFO and CONFIG only show it. It may be NULL. */
+    struct evict_change maxmemory;   /* the options among maxmemory and its policy */
+    bool is_maxmemory_flag;          /* One came as a flag, which no earlier build has ignored. */
     /* Supplies process facts for INFO. It may be NULL. */
     void (*describe_process)(struct node_process *out);
     /* This runs at the end of a turn in which a client sent SHUTDOWN or the node was removed, and
@@ -128,8 +102,6 @@ struct node_options {
     bool is_expiry_off; /* Expired keys are removed only when they are accessed. */
     bool is_split_on;   /* Groups split by themselves even if the founders were given `groups`. */
     bool is_split_off;  /* They never do, whatever other nodes say. */
-    /* Joins cause splits after this time, and space or load after 30 times as long; 0: default. */
-    uint32_t split_after_ms;
     /* Returns the processor time of the loop's thread. If it is NULL, the node is never busy. */
     uint64_t (*loop_cpu_us)(struct env *env);
     /* Tests imitate an older build by hiding this many of the newest levels from the node. */

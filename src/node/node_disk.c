@@ -95,13 +95,13 @@ enum status node_open_disk(struct node *node, struct error *error)
         .held = &node->held,
     };
     struct disk_options options = {
-        .data_dir = o->data_dir,
+        .data_dir = o->config.data_dir,
         .rocks_dir = o->open_engine == NULL ? node->store_dir : NULL,
-        .reserve = o->disk_reserve,
-        .entries_memory = o->buffer_memory / NODE_ENTRIES_PART,
-        .log_segment_bytes =
-            o->log_segment_bytes > 0 ? o->log_segment_bytes : LOG_SEGMENT_BYTES_DEFAULT,
-        .log_segments = o->log_segments,
+        .reserve = o->config.disk_reserve,
+        .entries_memory = o->config.buffer_memory / NODE_ENTRIES_PART,
+        .log_segment_bytes = o->config.log_segment_bytes > 0 ? o->config.log_segment_bytes
+                                                             : LOG_SEGMENT_BYTES_DEFAULT,
+        .log_segments = o->config.log_segments,
         .is_store_volatile = o->is_store_volatile,
         .changed = on_changed,
         .are_most_full = are_most_full,

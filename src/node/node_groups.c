@@ -33,8 +33,8 @@ static uint64_t payload_bytes(const struct node *node, uint32_t sharers)
     if (node->options.payload_bytes > 0) {
         return node->options.payload_bytes;
     }
-    uint64_t share = node->options.buffer_memory / NODE_ENTRIES_PART / sharers;
-    if (node->options.buffer_memory == 0 || share > REPLICA_PAYLOAD_BYTES_DEFAULT) {
+    uint64_t share = node->options.config.buffer_memory / NODE_ENTRIES_PART / sharers;
+    if (node->options.config.buffer_memory == 0 || share > REPLICA_PAYLOAD_BYTES_DEFAULT) {
         return REPLICA_PAYLOAD_BYTES_DEFAULT;
     }
     return MAX(share, NODE_ENTRIES_BYTES_MIN);
@@ -46,7 +46,7 @@ static uint64_t pinned_bytes(const struct node *node, uint32_t sharers)
     if (node->options.pinned_bytes > 0) {
         return node->options.pinned_bytes;
     }
-    uint64_t share = node->options.buffer_memory / NODE_PINNED_PART / sharers;
+    uint64_t share = node->options.config.buffer_memory / NODE_PINNED_PART / sharers;
     return MAX(share, REPLICA_PINNED_BYTES_DEFAULT);
 }
 
@@ -66,7 +66,7 @@ static uint64_t missed_bytes(const struct node *node, uint32_t sharers)
     if (o->missed_bytes > 0 || o->trailing_bytes > 0) {
         return o->missed_bytes;
     }
-    uint64_t budget = MIN(o->buffer_memory, LIMIT_BUFFER_MEMORY_BYTES);
+    uint64_t budget = MIN(o->config.buffer_memory, LIMIT_BUFFER_MEMORY_BYTES);
     return budget / NODE_ENTRIES_PART / sharers;
 }
 
@@ -122,7 +122,7 @@ void node_create_group(struct node *node, uint16_t number, uint32_t placed)
         .step_work = node->options.step_work,
         .is_expiring = &node->settings.is_expiring,
     };
-    uint32_t election_ms = node->options.election_timeout_ms;
+    uint32_t election_ms = node->options.config.election_timeout_ms;
     struct replica_options replica_options = {
         .group = number,
         .id = replica_id_placed(node->cluster.identity.number,

@@ -17,7 +17,7 @@ void node_recency_create(struct node *node)
         .env = node->env,
         .channels = &node->channels,
         .node = node->cluster.identity.number,
-        .table_bytes = node->options.cache_memory / RECENCY_CACHE_PART,
+        .table_bytes = node->options.config.cache_memory / RECENCY_CACHE_PART,
         .holders = holders,
         .owner = node,
     };

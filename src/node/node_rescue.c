@@ -10,7 +10,7 @@ static enum status load_identity(struct node *node, struct error *error)
 {
     struct identity *identity = &node->cluster.identity;
     enum status s = identity_load(node->env,
-                                  node->options.data_dir,
+                                  node->options.config.data_dir,
                                   node->cluster.options.level_newest,
                                   identity,
                                   error);

@@ -58,7 +58,7 @@ enum status node_add_hint(struct node *node, enum status s, struct error *error)
 
 enum status node_name_dirs(struct node *node, struct error *error)
 {
-    const char *dir = node->options.data_dir;
+    const char *dir = node->options.config.data_dir;
     if (strlen(dir) >= NODE_PATH_BYTES) {
         return error_set(error, STATUS_INVALID, "the path of the data directory is too long");
     }
@@ -70,7 +70,7 @@ enum status node_name_dirs(struct node *node, struct error *error)
 /* Creates and locks DIR (NODE-1), and loads or creates the identity. */
 enum status node_open_dir(struct node *node, struct error *error)
 {
-    const char *dir = node->options.data_dir;
+    const char *dir = node->options.config.data_dir;
     enum status s = node_name_dirs(node, error);
     s = s == STATUS_OK ? create_dir(node, dir, error) : s;
     if (s != STATUS_OK) {
@@ -104,11 +104,11 @@ static enum status open_engine(struct node *node,
 {
     const struct node_options *o = &node->options;
     if (o->open_engine != NULL) {
-        return o->open_engine(o->open_engine_ctx, o->data_dir, out_engine, error);
+        return o->open_engine(o->open_engine_ctx, o->config.data_dir, out_engine, error);
     }
     struct store_rocks_options options = {
         .dir = node->store_dir,
-        .cache_bytes = o->cache_memory / 2,
+        .cache_bytes = o->config.cache_memory / 2,
         .open_files = o->store_files,
         .room_bytes = disk_room(&node->disk),
     };
@@ -136,7 +136,7 @@ static uint64_t write_back_bytes(const struct node_options *o)
     if (o->store_write_back_bytes > 0) {
         return o->store_write_back_bytes;
     }
-    uint64_t share = o->cache_memory / NODE_WRITE_BACK_PART;
+    uint64_t share = o->config.cache_memory / NODE_WRITE_BACK_PART;
     share = MAX(share, STORE_WRITE_BACK_BYTES_MIN);
     return MIN(share, STORE_WRITE_BACK_BYTES_DEFAULT);
 }
@@ -156,7 +156,8 @@ enum status node_open_store(struct node *node, struct error *error)
         .write_back_rows =
             is_on_disk ? bytes / STORE_WRITE_BACK_ROW_BYTES : STORE_WRITE_BACK_ROWS_MEM,
         .write_back_bytes = bytes,
-        .cache_bytes = is_on_disk ? o->cache_memory / 2 : 0, /* The mem engine needs no cache. */
+        .cache_bytes =
+            is_on_disk ? o->config.cache_memory / 2 : 0, /* The mem engine needs no cache. */
         .is_read = row_key_is_looked_up,
         .write_back_starts = node_write_back_starts,
         .written_back = node_written_back,
@@ -175,8 +176,10 @@ enum status node_open_store(struct node *node, struct error *error)
                              error);
     }
     /* The engine may have just created its directory, and does not make that name durable. */
-    s = env_dir_sync(node->env, o->data_dir);
-    return s == STATUS_OK ? s : error_set(error, s, "%s: cannot sync the directory", o->data_dir);
+    s = env_dir_sync(node->env, o->config.data_dir);
+    return s == STATUS_OK
+               ? s
+               : error_set(error, s, "%s: cannot sync the directory", o->config.data_dir);
 }
 
 /*

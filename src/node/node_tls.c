@@ -37,7 +37,7 @@ enum status node_tls_start(struct node *node, struct error *error)
     node->admin.tls = tls_settings(node->tls);
     node->admin.change_tls = change;
     node->admin.listen_tls = o->listen_tls != NULL ? o->listen_tls[0] : NULL;
-    node->admin.is_plain_closed = o->is_plain_closed;
+    node->admin.is_plain_closed = o->config.is_plain_closed;
     return tls_start(node->tls, error);
 }
 

@@ -13,7 +13,7 @@ static enum acl_seeding seeding_of(const struct node *node)
     if (node->cluster.state == NODE_STATE_JOINING) {
         return ACL_SEED_JOINS;
     }
-    if (node->options.resets_default_user) {
+    if (node->options.config.resets_default_user) {
         return ACL_SEED_RESETS;
     }
     bool is_first = !node->cluster.identity.is_formed || node->cluster.identity.start_number == 1;
@@ -29,7 +29,7 @@ struct acl_options node_users_options(struct node *node)
         .cost = node->options.password_cost,
         .seeding = seeding_of(node),
     };
-    disk_path(path, node->options.data_dir, USERS_FILE);
+    disk_path(path, node->options.config.data_dir, USERS_FILE);
     enum status s = env_file_open(node->env, path, ENV_OPEN_READ, &file);
     env_file_close(node->env, s == STATUS_OK ? file : NULL);
     node->users_mark.is_written = s == STATUS_OK;
@@ -76,7 +76,7 @@ void node_users_flush(struct node *node)
         *m = (struct users_mark){
             .work = {.run = write_run, .done = write_done},
             .env = node->env,
-            .dir = node->options.data_dir,
+            .dir = node->options.config.data_dir,
             .is_under_way = true,
         };
         env_work_submit(node->env, &m->work);

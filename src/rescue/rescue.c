@@ -82,8 +82,8 @@ enum status rescue_add(struct rescue *r,
 {
     struct survivor *v = mem_alloc_zero(sizeof *v);
     struct node_options options = {
-        .data_dir = dir,
-        .cache_memory = 2 * RESCUE_CACHE_BYTES,
+        .config.data_dir = dir,
+        .config.cache_memory = 2 * RESCUE_CACHE_BYTES,
         .trailing_bytes = 1, /* No follower will ask for an entry. */
         .open_engine = hand_over_engine,
         .open_engine_ctx = v,

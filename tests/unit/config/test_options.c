@@ -67,28 +67,28 @@ TEST(defaults)
 {
     char text[] = "--data d";
     CHECK_EQ(parse(text), STATUS_OK);
-    CHECK_TEXT(options.data, "d");
+    CHECK_TEXT(options.node.data_dir, "d");
     CHECK_EQ(options.listen.count, 1u);
     CHECK_TEXT(options.listen.text[0], "127.0.0.1:7379");
-    CHECK_EQ(options.buffer_memory, 0u);
+    CHECK_EQ(options.node.buffer_memory, 0u);
     CHECK(!options.insecure);
-    CHECK(options.cluster == NULL);
+    CHECK(options.node.cluster == NULL);
     CHECK(options.peer == NULL);
     CHECK_TEXT(options.peer_listen, "127.0.0.1:17379");
-    CHECK(options.join.count == 0 && options.zone == NULL);
+    CHECK(options.join.count == 0 && options.node.zone == NULL);
     CHECK_TEXT(options.host_name, "127.0.0.1");
-    CHECK_EQ(options.weight, 1u);
-    CHECK_EQ(options.down_out_ms, 300000u);
-    CHECK_EQ(options.spread_after_ms, 5000u);
-    CHECK_EQ(options.groups, 0u);
-    CHECK_EQ(options.request_timeout_ms, 5000u);
-    CHECK_EQ(options.election_timeout_ms, 300u);
-    CHECK_EQ(options.cache_memory, 0u);
+    CHECK_EQ(options.node.weight, 1u);
+    CHECK_EQ(options.node.down_out_ms, 300000u);
+    CHECK_EQ(options.node.spread_after_ms, 5000u);
+    CHECK_EQ(options.node.groups, 0u);
+    CHECK_EQ(options.node.request_timeout_ms, 5000u);
+    CHECK_EQ(options.node.election_timeout_ms, 300u);
+    CHECK_EQ(options.node.cache_memory, 0u);
     CHECK_EQ(options.log_size, 256u * 1024u * 1024u);
-    CHECK_EQ(options.log_segment_bytes, 32u * 1024u * 1024u);
-    CHECK_EQ(options.log_segments, 8u);
-    CHECK_EQ(options.snapshot_rate, 64u * 1024u * 1024u);
-    CHECK_EQ(options.disk_reserve, 0u);
+    CHECK_EQ(options.node.log_segment_bytes, 32u * 1024u * 1024u);
+    CHECK_EQ(options.node.log_segments, 8u);
+    CHECK_EQ(options.node.snapshot_rate, 64u * 1024u * 1024u);
+    CHECK_EQ(options.node.disk_reserve, 0u);
     CHECK_TEXT(options.store, "rocks");
 }
 
@@ -112,8 +112,8 @@ TEST(log_size)
         char text[64];
         (void)snprintf(text, sizeof text, "--data d --log-size %s", rows[i].size);
         CHECK_EQ(parse(text), STATUS_OK);
-        CHECK_EQ(options.log_segment_bytes, rows[i].segment_bytes);
-        CHECK_EQ(options.log_segments, rows[i].segments);
+        CHECK_EQ(options.node.log_segment_bytes, rows[i].segment_bytes);
+        CHECK_EQ(options.node.log_segments, rows[i].segments);
     }
     static const char *const refused[] = {"1mb", "2097151", "1025gb", "0", "lots"};
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
@@ -128,9 +128,9 @@ TEST(disk_options)
     char text[] =
         "--data d --cache-memory 1gb --snapshot-rate 1mb --disk-reserve 100mb --store mem";
     CHECK_EQ(parse(text), STATUS_OK);
-    CHECK_EQ(options.cache_memory, 1024u * 1024u * 1024u);
-    CHECK_EQ(options.snapshot_rate, 1024u * 1024u);
-    CHECK_EQ(options.disk_reserve, 100u * 1024u * 1024u);
+    CHECK_EQ(options.node.cache_memory, 1024u * 1024u * 1024u);
+    CHECK_EQ(options.node.snapshot_rate, 1024u * 1024u);
+    CHECK_EQ(options.node.disk_reserve, 100u * 1024u * 1024u);
     CHECK_TEXT(options.store, "mem");
     char unknown[] = "--data d --store tape";
     CHECK_EQ(parse(unknown), STATUS_INVALID);
@@ -156,17 +156,17 @@ TEST(all_options)
                   "--cluster 10.0.0.1:2,[fd00::2]:2,c:2 --peer [fd00::2]:2 --request-timeout 100 "
                   "--election-timeout 60000";
     CHECK_EQ(parse(text), STATUS_OK);
-    CHECK_TEXT(options.data, "/x/y");
+    CHECK_TEXT(options.node.data_dir, "/x/y");
     CHECK_EQ(options.listen.count, 1u);
     CHECK_TEXT(options.listen.text[0], "0.0.0.0:1");
-    CHECK_EQ(options.buffer_memory, 64u * 1024u * 1024u);
+    CHECK_EQ(options.node.buffer_memory, 64u * 1024u * 1024u);
     CHECK(options.insecure);
-    CHECK_TEXT(options.cluster, "10.0.0.1:2,[fd00::2]:2,c:2");
+    CHECK_TEXT(options.node.cluster, "10.0.0.1:2,[fd00::2]:2,c:2");
     CHECK_TEXT(options.peer, "[fd00::2]:2");
     CHECK_TEXT(options.peer_listen, "[fd00::2]:2");
-    CHECK_EQ(options.groups, 1024u);
-    CHECK_EQ(options.request_timeout_ms, 100u);
-    CHECK_EQ(options.election_timeout_ms, 60000u);
+    CHECK_EQ(options.node.groups, 1024u);
+    CHECK_EQ(options.node.request_timeout_ms, 100u);
+    CHECK_EQ(options.node.election_timeout_ms, 60000u);
 }
 
 /*
@@ -209,7 +209,7 @@ TEST(repeated_options)
 {
     char differing[] = "--data a --groups 3 --insecure --data a --groups 5 --insecure";
     CHECK_EQ(parse(differing), STATUS_OK);
-    CHECK_EQ(options.groups, 5u);
+    CHECK_EQ(options.node.groups, 5u);
     CHECK_TEXT(options.repeated, "--groups");
     char equal[] = "--data a --groups 3 --insecure --data a --groups 3 --insecure";
     CHECK_EQ(parse(equal), STATUS_OK);
@@ -299,7 +299,7 @@ TEST(sizes)
         enum status s = parse((char *)text.data);
         CHECK_EQ(s, cases[i].bytes > 0 ? STATUS_OK : STATUS_INVALID);
         if (s == STATUS_OK) {
-            CHECK_EQ(options.cache_memory, cases[i].bytes);
+            CHECK_EQ(options.node.cache_memory, cases[i].bytes);
         }
         buf_deinit(&text);
     }
@@ -391,9 +391,9 @@ TEST(options_of_a_node_that_joins)
     CHECK_EQ(parse(text), STATUS_OK);
     CHECK_EQ(options.join.count, 3u);
     CHECK_TEXT(options.join.text[2], "c:3");
-    CHECK_TEXT(options.zone, "z");
+    CHECK_TEXT(options.node.zone, "z");
     CHECK_TEXT(options.host_name, "h");
-    CHECK_EQ(options.weight, 1000u);
+    CHECK_EQ(options.node.weight, 1000u);
     static const struct {
         const char *text;
         uint32_t ms;
@@ -401,10 +401,10 @@ TEST(options_of_a_node_that_joins)
     for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
         (void)snprintf(text, sizeof text, "--data d --down-out %s", times[i].text);
         CHECK_EQ(parse(text), STATUS_OK);
-        CHECK_EQ(options.down_out_ms, times[i].ms);
+        CHECK_EQ(options.node.down_out_ms, times[i].ms);
         (void)snprintf(text, sizeof text, "--data d --spread-after %s", times[i].text);
         CHECK_EQ(parse(text), STATUS_OK);
-        CHECK_EQ(options.spread_after_ms, times[i].ms);
+        CHECK_EQ(options.node.spread_after_ms, times[i].ms);
     }
 }
 

@@ -63,7 +63,7 @@ TEST(without_a_plain_port_cluster_clients_get_tls)
                NULL);
     CHECK_EQ(options.listen_cluster.count, 0u);
     CHECK_TEXT(options.listen_cluster_tls.text[0], "[::1]:2");
-    CHECK_EQ(options.announce_ports[ENDPOINT_CLUSTER_TLS], 3u);
+    CHECK_EQ(options.node.announce_ports[ENDPOINT_CLUSTER_TLS], 3u);
 }
 
 TEST(wrong_options_of_tls_and_passwords_are_explained)

@@ -16,11 +16,11 @@ static struct options options;
 TEST(a_value_may_follow_an_equals_sign)
 {
     CHECK_EQ(PARSE("--data=a=b", "--log-size=1G", "--requirepass=x=y"), STATUS_OK);
-    CHECK_TEXT(options.data, "a=b");
+    CHECK_TEXT(options.node.data_dir, "a=b");
     CHECK_EQ(options.log_size, 1073741824u);
     CHECK_TEXT(options.requirepass, "x=y");
     CHECK_EQ(PARSE("--data", "--zone=z"), STATUS_OK);
-    CHECK_TEXT(options.data, "--zone=z");
+    CHECK_TEXT(options.node.data_dir, "--zone=z");
     CHECK_EQ(PARSE("--data="), STATUS_INVALID);
     CHECK_EQ(PARSE("--insecure=no"), STATUS_INVALID);
     CHECK_TEXT(typed.error.text, "--insecure takes no value");
@@ -30,9 +30,9 @@ TEST(a_unit_may_be_a_word_of_its_own)
 {
     CHECK_EQ(PARSE("--down-out", "7", "min", "--cache-memory=64", "MB", "--request-timeout", "2s"),
              STATUS_OK);
-    CHECK_EQ(options.down_out_ms, 420000u);
-    CHECK_EQ(options.cache_memory, 67108864u);
-    CHECK_EQ(options.request_timeout_ms, 2000u);
+    CHECK_EQ(options.node.down_out_ms, 420000u);
+    CHECK_EQ(options.node.cache_memory, 67108864u);
+    CHECK_EQ(options.node.request_timeout_ms, 2000u);
     CHECK_EQ(options.small_sizes.count, 0u);
     CHECK_EQ(PARSE("--down-out", "7", "min", "--down-out", "7"), STATUS_OK);
     CHECK_TEXT(options.repeated, "--down-out");
@@ -44,7 +44,7 @@ TEST(small_sizes_without_a_unit_are_noted)
 {
     CHECK_EQ(PARSE("--cache-memory=512", "--disk-reserve=1048575", "--snapshot-rate=1048576"),
              STATUS_OK);
-    CHECK_EQ(options.cache_memory, 512u);
+    CHECK_EQ(options.node.cache_memory, 512u);
     CHECK_EQ(options.small_sizes.count, 2u);
     CHECK_TEXT(options.small_sizes.name[1], "--disk-reserve");
     CHECK_EQ(PARSE("--cache-memory=512", "--cache-memory=512b"), STATUS_OK);

@@ -101,14 +101,14 @@ static struct world *world_start_with(uint32_t groups)
     struct error error;
     struct world *w = mem_alloc_zero(sizeof *w);
     const struct node_options options = {
-        .data_dir = "d",
+        .config.data_dir = "d",
         .listen = "a:2",
         .peer_listen = "a:10002",
-        .log_segment_bytes = 256 * KIB,
-        .disk_reserve = KIB,
+        .config.log_segment_bytes = 256 * KIB,
+        .config.disk_reserve = KIB,
         .open_engine = open_engine,
-        .groups = groups,
-        .buffer_memory = 64 * MIB,
+        .config.groups = groups,
+        .config.buffer_memory = 64 * MIB,
     };
     fake_net_init(&w->net);
     fake_env_init(&w->env);

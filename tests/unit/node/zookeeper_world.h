@@ -64,15 +64,15 @@ static inline struct world *world_start(const char *password)
 {
     static const char *const listen[] = {WORLD_ADDRESS, NULL};
     const struct node_options options = {
-        .data_dir = "d",
+        .config.data_dir = "d",
         .listen = "a:1",
         .listen_zookeeper = listen,
-        .log_segment_bytes = 64 * KIB,
-        .disk_reserve = MIB,
+        .config.log_segment_bytes = 64 * KIB,
+        .config.disk_reserve = MIB,
         .open_engine = open_engine,
-        .groups = 1,
-        .buffer_memory = WORLD_MEMORY,
-        .cache_memory = 8 * MIB,
+        .config.groups = 1,
+        .config.buffer_memory = WORLD_MEMORY,
+        .config.cache_memory = 8 * MIB,
         .requirepass = password,
         .password_cost = 1,
     };

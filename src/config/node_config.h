@@ -1,0 +1,47 @@
+/*
+ * These options of `dougong server` reach the node as they are: the parser writes them here, and
+ * the node reads them here. A number that is 0 selects the default, and all texts but the first may
+ * be NULL.
+ */
+#ifndef CONFIG_NODE_CONFIG_H
+#define CONFIG_NODE_CONFIG_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/endpoint.h"
+
+struct node_config {
+    const char *data_dir; /* created if missing (not its parents) */
+    const char *cluster;  /* initial members "h:p,h:p,…", the same list on each of them */
+    const char *zone;
+    const char *announce_host;    /* Clients are told this host. */
+    const char *sentinel_masters; /* comma-separated */
+    const char *zookeeper_user;   /* ZooKeeper's clients have its rights without a login. */
+    const char *log_level;        /* The node only shows it. */
+    uint64_t buffer_memory;       /* for input, replies and proposals */
+    uint64_t cache_memory;        /* for rows and blocks of the store */
+    uint64_t snapshot_rate;       /* bytes a second */
+    uint64_t disk_reserve;        /* Writes are refused when less is free. */
+    uint64_t log_segment_bytes;
+    uint32_t log_segments;                   /* closed segments kept before a sync frees them */
+    uint32_t announce_ports[ENDPOINT_COUNT]; /* The default is the bound port. */
+    uint32_t weight;
+    uint32_t groups;              /* data groups, at the first start */
+    uint32_t election_timeout_ms; /* A follower waits 1 to 2 times this long. */
+    uint32_t request_timeout_ms;
+    uint32_t script_time_ms;  /* The default is half of that. */
+    uint32_t spread_after_ms; /* length of a round in which leaders are spread */
+    uint32_t down_out_ms;     /* absence after which a node's copies are remade */
+    /* Joins cause splits after this time, and space or load after 30 times as long. */
+    uint32_t split_after_ms;
+    uint32_t zookeeper_timeout_min_ms;
+    uint32_t zookeeper_timeout_max_ms;
+    bool is_auto_join; /* A new directory founds only if all of `cluster` are new, else it joins. */
+    bool awaits_init;  /* Even then it founds only on an order of `dougong init`. */
+    bool awaits_restore;      /* A new cluster stays closed until it is loaded. */
+    bool resets_default_user; /* It gets requirepass and all rights, and is turned on. */
+    bool is_plain_closed;     /* Clients need TLS. The node's `listen` then repeats listen_tls. */
+};
+
+#endif
