@@ -226,9 +226,7 @@ static const struct verb verbs[] = {
     {.name = "version", .usage = "", .summary = "prints the version", .options = no_options},
 };
 
-#define VERB_COUNT COUNT_OF(verbs)
-
-#define VERBS_END (verbs + VERB_COUNT)
+#define VERBS_END (verbs + COUNT_OF(verbs))
 
 /* Returns the first verb of the next section. */
 static const struct verb *section_end(const struct verb *v)
@@ -266,7 +264,7 @@ enum status manual_check_verb(const char *verb, struct error *error)
         return STATUS_OK;
     }
     if (verb[0] == '\0') {
-        return error_set(error, STATUS_INVALID, "no verb; `dougong --help` lists them");
+        return options_refuse(error, "no verb; `dougong --help` lists them");
     }
     struct spelling spelling = {.typed = bytes_of_text(verb)};
     for (const struct verb *v = verbs; v < VERBS_END; v++) {
@@ -274,19 +272,17 @@ enum status manual_check_verb(const char *verb, struct error *error)
     }
     int size = (int)strcspn(verb, "=:"); /* A password may follow. */
     if (spelling.best != NULL) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%.*s: unknown verb; did you mean %s?",
-                         size,
-                         verb,
-                         spelling.best);
+        return options_refuse(error,
+                              "%.*s: unknown verb; did you mean %s?",
+                              size,
+                              verb,
+                              spelling.best);
     }
-    return error_set(error,
-                     STATUS_INVALID,
-                     "%.*s: unknown verb%s; `dougong --help` lists them",
-                     size,
-                     verb,
-                     verb[0] == '-' ? ", which must come before the options" : "");
+    return options_refuse(error,
+                          "%.*s: unknown verb%s; `dougong --help` lists them",
+                          size,
+                          verb,
+                          verb[0] == '-' ? ", which must come before the options" : "");
 }
 
 bool manual_is_wanted(const char *verb, int arg_count, char **args)
@@ -440,7 +436,7 @@ void manual_man(const char *version, struct buf *out)
                ".SH NAME\ndougong \\- replicated store that speaks the Redis protocol\n"
                ".SH SYNOPSIS\n.nf\n",
                version);
-    for (size_t i = 0; i < VERB_COUNT; i++) {
+    for (size_t i = 0; i < COUNT_OF(verbs); i++) {
         buf_printf(out, "\\fBdougong\\fR %s", verbs[i].name);
         append_roff(verbs[i].usage, out);
         buf_append_text(out, "\n");

@@ -32,15 +32,14 @@ static enum status derive_peer(struct options *o, struct error *error)
     ensure(is_address);
     uint32_t peer_port = port + ADDRESS_PEER_PORT_DISTANCE;
     if (peer_port > UINT16_MAX) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--listen %s: the peer port would be %" PRIu32
-                         ", over 65535; give --peer HOST:PORT, or listen below 55536",
-                         listen,
-                         peer_port);
+        return options_refuse(error,
+                              "--listen %s: the peer port would be %" PRIu32
+                              ", over 65535; give --peer HOST:PORT, or listen below 55536",
+                              listen,
+                              peer_port);
     }
     if (!address_for_peers(listen, o->peer_listen)) {
-        return error_set(error, STATUS_INVALID, "--listen %s: too long", listen);
+        return options_refuse(error, "--listen %s: too long", listen);
     }
     return STATUS_OK;
 }
@@ -57,14 +56,14 @@ static enum status find_peer(struct options *o, struct error *error)
     }
     for (uint32_t i = 0; i < o->listen.count && o->listen_peers.count == 0; i++) {
         if (address_is_same(bytes_of_text(o->peer), bytes_of_text(o->listen.text[i]))) {
-            return error_set(error,
-                             STATUS_INVALID,
-                             "--peer %s: that is --listen, for clients; peers need another port",
-                             o->peer);
+            return options_refuse(
+                error,
+                "--peer %s: that is --listen, for clients; peers need another port",
+                o->peer);
         }
     }
     if (strlen(o->peer) >= sizeof o->peer_listen) {
-        return error_set(error, STATUS_INVALID, "--peer: too long");
+        return options_refuse(error, "--peer: too long");
     }
     (void)snprintf(o->peer_listen, sizeof o->peer_listen, "%s", o->peer);
     return STATUS_OK;
@@ -80,26 +79,23 @@ static enum status check_initial_member(struct bytes initial_member,
     const char *text = (const char *)initial_member.data;
     struct bytes host = address_host(initial_member);
     if (host.size == 0) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--cluster: '%.*s' is no address; write H:P,H:P,… without blanks",
-                         size,
-                         text);
+        return options_refuse(error,
+                              "--cluster: '%.*s' is no address; write H:P,H:P,… without blanks",
+                              size,
+                              text);
     }
     if (address_host_is_any(host)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--cluster: %.*s: others cannot call that host; name one address",
-                         size,
-                         text);
+        return options_refuse(error,
+                              "--cluster: %.*s: others cannot call that host; name one address",
+                              size,
+                              text);
     }
     for (size_t i = 0; i < before_count; i++) {
         if (bytes_equal(initial_member, before[i])) {
-            return error_set(error,
-                             STATUS_INVALID,
-                             "--cluster: %.*s stands there twice; name each node once",
-                             size,
-                             text);
+            return options_refuse(error,
+                                  "--cluster: %.*s stands there twice; name each node once",
+                                  size,
+                                  text);
         }
     }
     return STATUS_OK;
@@ -111,10 +107,9 @@ static enum status check_cluster(const struct options *o, struct error *error)
     size_t count = 0;
     for (const char *at = o->node.cluster;; at++) {
         if (count == OPTIONS_INITIAL_MEMBERS_MAX) {
-            return error_set(error,
-                             STATUS_INVALID,
-                             "--cluster: more than %u nodes; found it with fewer",
-                             OPTIONS_INITIAL_MEMBERS_MAX);
+            return options_refuse(error,
+                                  "--cluster: more than %u nodes; found it with fewer",
+                                  OPTIONS_INITIAL_MEMBERS_MAX);
         }
         size_t size = strcspn(at, ",");
         initial_members[count] = bytes_of(at, size);
@@ -148,43 +143,37 @@ static const char *find_in_cluster(const struct options *o,
 enum status options_check_founder(const struct options *o, struct error *error)
 {
     if (o->join.count > 0 && (o->node.cluster != NULL || o->node.groups != 0)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "a node that joins founds nothing; leave out --cluster and --groups");
+        return options_refuse(error,
+                              "a node that joins founds nothing; leave out --cluster and --groups");
     }
     if (o->node.cluster == NULL || o->node.is_auto_join || find_in_cluster(o, strncmp) != NULL) {
         return STATUS_OK;
     }
-    return error_set(error,
-                     STATUS_INVALID,
-                     "--cluster: this node's own peer address %s is not in the list; give "
-                     "--peer just as it stands there",
-                     o->peer_listen);
+    return options_refuse(error,
+                          "--cluster: this node's own peer address %s is not in the list; give "
+                          "--peer just as it stands there",
+                          o->peer_listen);
 }
 
 static enum status refuse_address(const char *name, const char *address, struct error *error)
 {
-    return error_set(error,
-                     STATUS_INVALID,
-                     "%s %s: write it as HOST:PORT, IPv6 in brackets",
-                     name,
-                     address);
+    return options_refuse(error, "%s %s: write it as HOST:PORT, IPv6 in brackets", name, address);
 }
 
 /* Fewer founders could not admit the successor of one, and a single one would found again. */
 static enum status check_auto_join(const struct options *o, struct error *error)
 {
     if (o->node.awaits_init && !o->node.is_auto_join) {
-        return error_set(error, STATUS_INVALID, "--await-init needs --auto-join");
+        return options_refuse(error, "--await-init needs --auto-join");
     }
     bool has_three =
         o->node.cluster != NULL && strchr(o->node.cluster, ',') != strrchr(o->node.cluster, ',');
     if (!o->node.is_auto_join || (o->join.count > 0 ? o->node.cluster == NULL : has_three)) {
         return STATUS_OK;
     }
-    return error_set(error,
-                     STATUS_INVALID,
-                     "--auto-join needs either --cluster with three founders or more, or --join");
+    return options_refuse(
+        error,
+        "--auto-join needs either --cluster with three founders or more, or --join");
 }
 
 static enum status check_store(const struct options *o, struct error *error)
@@ -192,20 +181,18 @@ static enum status check_store(const struct options *o, struct error *error)
     if (strcmp(o->store, OPTIONS_STORE_ROCKS) == 0 || strcmp(o->store, OPTIONS_STORE_MEM) == 0) {
         return STATUS_OK;
     }
-    return error_set(error,
-                     STATUS_INVALID,
-                     "--store %s: there are " OPTIONS_STORE_ROCKS " and " OPTIONS_STORE_MEM,
-                     o->store);
+    return options_refuse(error,
+                          "--store %s: there are " OPTIONS_STORE_ROCKS " and " OPTIONS_STORE_MEM,
+                          o->store);
 }
 
 /* Chooses the segment size. A small log needs small segments, because only whole ones are freed. */
 static enum status cut_log(struct options *o, struct error *error)
 {
     if (o->log_size < OPTIONS_LOG_SIZE_MIN || o->log_size > OPTIONS_LOG_SIZE_MAX) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--log-size %" PRIu64 ": must be from 2mb to 1024gb",
-                         o->log_size);
+        return options_refuse(error,
+                              "--log-size %" PRIu64 ": must be from 2mb to 1024gb",
+                              o->log_size);
     }
     uint64_t bytes = o->log_size / OPTIONS_LOG_SEGMENTS;
     bytes = MAX(bytes, OPTIONS_LOG_SEGMENT_BYTES_MIN);
@@ -236,10 +223,10 @@ static enum status check_peer(struct options *o, struct error *error)
         s = refuse_address("--peer", o->peer_listen, error);
     }
     if (s == STATUS_OK && o->node.cluster == NULL && address_host_is_any(host)) {
-        s = error_set(error,
-                      STATUS_INVALID,
-                      "other nodes cannot call %s; give --peer with one address of this machine",
-                      o->peer_listen);
+        s = options_refuse(
+            error,
+            "other nodes cannot call %s; give --peer with one address of this machine",
+            o->peer_listen);
     }
     if (s != STATUS_OK && !is_needed) {
         o->peer_listen[0] = '\0';
@@ -266,9 +253,8 @@ static enum status check_place(const char *zone,
 {
     bool is_zone_good = zone == NULL || is_name(zone);
     if (!is_zone_good || (host != NULL && !is_name(host))) {
-        return error_set(
+        return options_refuse(
             error,
-            STATUS_INVALID,
             "%s: a name has 1 to %u printable ASCII characters, no blank, and no dash in front",
             is_zone_good ? "--host" : "--zone",
             OPTIONS_NAME_BYTES_MAX);
@@ -284,26 +270,23 @@ static enum status check_place(const char *zone,
 enum status options_settle(struct options *o, struct error *error)
 {
     if (!is_given(o->node.data_dir)) {
-        return error_set(error, STATUS_INVALID, "--data DIR is required");
+        return options_refuse(error, "--data DIR is required");
     }
     if (o->requirepass[0] != '\0' && o->requirepass_file != NULL) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "give --requirepass or --requirepass-file, not both");
+        return options_refuse(error, "give --requirepass or --requirepass-file, not both");
     }
     if (o->node.resets_default_user && o->requirepass[0] == '\0' && o->requirepass_file == NULL) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--reset-default-user needs a password; give --requirepass-file FILE");
+        return options_refuse(
+            error,
+            "--reset-default-user needs a password; give --requirepass-file FILE");
     }
     if (o->split != NULL && strcmp(o->split, "on") != 0 && strcmp(o->split, "off") != 0) {
-        return error_set(error, STATUS_INVALID, "--split %s: there are on and off", o->split);
+        return options_refuse(error, "--split %s: there are on and off", o->split);
     }
     if (!database_list_parse(bytes_of_text(o->maxmemory_databases), &o->maxmemory_mask)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--maxmemory-databases %s: " DATABASE_LIST_HINT,
-                         o->maxmemory_databases);
+        return options_refuse(error,
+                              "--maxmemory-databases %s: " DATABASE_LIST_HINT,
+                              o->maxmemory_databases);
     }
     enum status s = options_settle_ports(o, error);
     if (s == STATUS_OK) {
@@ -338,7 +321,7 @@ static enum status parse_with_data(struct parser *p, struct command_line *line, 
     enum status s = parser_run(p, line);
     return s != STATUS_OK || is_given(*data)
                ? s
-               : error_set(&line->error, STATUS_INVALID, "--data DIR is required");
+               : options_refuse(&line->error, "--data DIR is required");
 }
 
 enum status options_parse_init(struct command_line *line,
@@ -373,13 +356,13 @@ static enum status check_local_ports(const struct options_local *o, struct error
         for (size_t k = 0; k < i && port != 0; k++) {
             uint32_t first = ranges[k].first;
             if (first != 0 && port < first + o->nodes && first < port + o->nodes) {
-                return error_set(error,
-                                 STATUS_INVALID,
-                                 "%s %" PRIu32 ": the nodes use %" PRIu32 " to %" PRIu32 " already",
-                                 ranges[i].option,
-                                 port,
-                                 first,
-                                 first + o->nodes - 1);
+                return options_refuse(error,
+                                      "%s %" PRIu32 ": the nodes use %" PRIu32 " to %" PRIu32
+                                      " already",
+                                      ranges[i].option,
+                                      port,
+                                      first,
+                                      first + o->nodes - 1);
             }
         }
     }
@@ -396,13 +379,12 @@ enum status options_parse_local(struct command_line *line, struct options_local 
     }
     uint32_t peer_port_last = o->port + o->nodes - 1 + ADDRESS_PEER_PORT_DISTANCE;
     if (peer_port_last > UINT16_MAX) {
-        return error_set(&line->error,
-                         STATUS_INVALID,
-                         "--port %" PRIu32 ": the peer port of node %" PRIu32 " would be %" PRIu32
-                         ", over 65535; take a lower one",
-                         o->port,
-                         o->nodes,
-                         peer_port_last);
+        return options_refuse(&line->error,
+                              "--port %" PRIu32 ": the peer port of node %" PRIu32
+                              " would be %" PRIu32 ", over 65535; take a lower one",
+                              o->port,
+                              o->nodes,
+                              peer_port_last);
     }
     if (o->has_zookeeper && o->zookeeper_port == 0) {
         o->zookeeper_port = OPTIONS_ZOOKEEPER_PORT;
@@ -416,10 +398,10 @@ enum status options_parse_cert(struct command_line *line, struct options_cert *o
     struct parser p = {.table = options_cert_table, .to = o};
     enum status s = parser_run(&p, line);
     if (s == STATUS_OK && !is_given(o->dir)) {
-        s = error_set(&line->error, STATUS_INVALID, "--dir DIR is required");
+        s = options_refuse(&line->error, "--dir DIR is required");
     }
     if (s == STATUS_OK && o->nodes.count + o->clients.count == 0 && !o->renews) {
-        s = error_set(&line->error, STATUS_INVALID, "say for whom: --node HOST or --client NAME");
+        s = options_refuse(&line->error, "say for whom: --node HOST or --client NAME");
     }
     return s;
 }
@@ -438,7 +420,7 @@ enum status options_parse_query(struct command_line *line, bool needs_key, struc
         return s;
     }
     if (needs_key && o->key == NULL) {
-        return error_set(&line->error, STATUS_INVALID, "a KEY is required: `dougong locate KEY`");
+        return options_refuse(&line->error, "a KEY is required: `dougong locate KEY`");
     }
     return options_settle_access(&o->access, &line->error);
 }
@@ -454,13 +436,12 @@ enum status options_parse_order(struct command_line *line, bool is_removal, stru
     };
     enum status s = parser_run(&p, line);
     if (s == STATUS_OK && !is_given(o->node)) {
-        s = error_set(
+        s = options_refuse(
             &line->error,
-            STATUS_INVALID,
             "a NODE is required: its number or its address, as `dougong nodes` shows them");
     }
     if (s == STATUS_OK && o->is_forced && o->is_undone) {
-        s = error_set(&line->error, STATUS_INVALID, "--undo needs no --force");
+        s = options_refuse(&line->error, "--undo needs no --force");
     }
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
@@ -483,10 +464,10 @@ static enum status check_newcomer(struct options_ring *o, struct error *error)
     if (o->add == NULL) {
         return o->zone == NULL && o->host == NULL && o->weight == 1
                    ? STATUS_OK
-                   : error_set(error, STATUS_INVALID, "--zone, --host and --weight need --add");
+                   : options_refuse(error, "--zone, --host and --weight need --add");
     }
     if (o->remove != NULL) {
-        return error_set(error, STATUS_INVALID, "give --add or --remove, not both");
+        return options_refuse(error, "give --add or --remove, not both");
     }
     if (!is_name(o->add) || address_host(bytes_of_text(o->add)).size == 0) {
         return refuse_address("--add", o->add, error);
@@ -500,10 +481,10 @@ enum status options_parse_ring(struct command_line *line, struct options_ring *o
     struct parser p = {.table = options_ring_table, .to = o};
     enum status s = parser_run(&p, line);
     if (s == STATUS_OK && o->svg != NULL && !is_given(o->svg)) {
-        s = error_set(&line->error, STATUS_INVALID, "--svg needs a value: FILE");
+        s = options_refuse(&line->error, "--svg needs a value: FILE");
     }
     if (s == STATUS_OK && o->remove != NULL && !is_given(o->remove)) {
-        s = error_set(&line->error, STATUS_INVALID, "--remove needs a value: NODE");
+        s = options_refuse(&line->error, "--remove needs a value: NODE");
     }
     s = s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
     return s == STATUS_OK ? check_newcomer(o, &line->error) : s;
@@ -526,21 +507,14 @@ enum status options_parse_lock(struct command_line *line, struct options_lock *o
     o->command = line->count + 1 < all ? line->args + line->count + 1 : NULL;
     enum status s = parser_run(&p, line);
     if (s == STATUS_OK && (!is_given(o->name) || o->command == NULL)) {
-        s = error_set(&line->error,
-                      STATUS_INVALID,
-                      "a NAME and a COMMAND are required: " LOCK_USAGE);
+        s = options_refuse(&line->error, "a NAME and a COMMAND are required: " LOCK_USAGE);
     }
     if (s == STATUS_OK && strlen(o->name) > LIMIT_LOCK_NAME_BYTES) {
-        s = error_set(&line->error,
-                      STATUS_INVALID,
-                      "a NAME has at most %u bytes",
-                      LIMIT_LOCK_NAME_BYTES);
+        s = options_refuse(&line->error, "a NAME has at most %u bytes", LIMIT_LOCK_NAME_BYTES);
     }
     /* The -n of flock would otherwise be the name of a lock that nobody else takes. */
     if (s == STATUS_OK && o->name[0] == '-') {
-        s = error_set(&line->error,
-                      STATUS_INVALID,
-                      "a NAME has no dash in front; see --wait and --shared");
+        s = options_refuse(&line->error, "a NAME has no dash in front; see --wait and --shared");
     }
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }

@@ -57,7 +57,7 @@ static struct bytes behind(struct bytes text, size_t size)
 
 static enum status refuse(const char *why, struct error *error)
 {
-    return error_set(error, STATUS_INVALID, "--connect: %s", why);
+    return options_refuse(error, "--connect: %s", why);
 }
 
 /* ---- the login ------------------------------------------------------------------------------- */
@@ -207,16 +207,15 @@ enum status options_settle_access(struct options_access *access, struct error *e
         return s;
     }
     if (access->pass[0] != '\0' && access->pass_file != NULL) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "give --pass-file, or a password in --pass or a URL, not both");
+        return options_refuse(error,
+                              "give --pass-file, or a password in --pass or a URL, not both");
     }
     bool has_certificate = tls_settings_have(&access->tls, TLS_CLIENT_CERT_FILE);
     if (has_certificate != tls_settings_have(&access->tls, TLS_CLIENT_KEY_FILE)) {
-        return error_set(error, STATUS_INVALID, "--cert and --key need each other");
+        return options_refuse(error, "--cert and --key need each other");
     }
     if (!access->is_tls && (has_certificate || tls_settings_have(&access->tls, TLS_CA_CERT_FILE))) {
-        return error_set(error, STATUS_INVALID, "--cacert, --cert and --key need --tls");
+        return options_refuse(error, "--cacert, --cert and --key need --tls");
     }
     return STATUS_OK;
 }

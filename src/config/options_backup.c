@@ -5,18 +5,13 @@
 
 #define SOURCE_PREFIX "--source-"
 
-static enum status refuse(const char *why, struct error *error)
-{
-    return error_set(error, STATUS_INVALID, "%s", why);
-}
-
 static enum status check_inputs(const struct options_paths *files, struct error *error)
 {
     uint32_t pipes = 0;
     for (uint32_t i = 0; i < files->count; i++) {
         pipes += strcmp(files->path[i], "-") == 0 ? 1 : 0;
     }
-    return pipes > 1 ? refuse("only one of the files can be -, the standard input", error)
+    return pipes > 1 ? options_refuse(error, "only one of the files can be -, the standard input")
                      : STATUS_OK;
 }
 
@@ -29,15 +24,16 @@ enum status options_parse_backup(struct command_line *line, struct options_backu
         return s;
     }
     if (o->files.count == 0) {
-        return refuse("a FILE is required, or - for a pipe: `dougong backup FILE`", &line->error);
+        return options_refuse(&line->error,
+                              "a FILE is required, or - for a pipe: `dougong backup FILE`");
     }
     if (o->files.count > 1 && !o->verifies) {
-        return refuse("one FILE only; --since names the base of an incremental backup",
-                      &line->error);
+        return options_refuse(&line->error,
+                              "one FILE only; --since names the base of an incremental backup");
     }
     if (o->verifies && o->since != NULL) {
-        return refuse("--verify needs no --since; list the base before the other files",
-                      &line->error);
+        return options_refuse(&line->error,
+                              "--verify needs no --since; list the base before the other files");
     }
     s = check_inputs(&o->files, &line->error);
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
@@ -61,13 +57,13 @@ enum status options_parse_restore(struct command_line *line, struct options_rest
         return s;
     }
     if (o->aborts && o->files.count > 0) {
-        return refuse("--abort takes no FILE", &line->error);
+        return options_refuse(&line->error, "--abort takes no FILE");
     }
     if (o->opens && (o->aborts || o->files.count > 0)) {
-        return refuse("--open takes neither a FILE nor --abort", &line->error);
+        return options_refuse(&line->error, "--open takes neither a FILE nor --abort");
     }
     if (!o->aborts && !o->opens && o->files.count == 0 && !has_value(&p, "--lock-delay")) {
-        return refuse("a FILE is required: `dougong restore FILE`", &line->error);
+        return options_refuse(&line->error, "a FILE is required: `dougong restore FILE`");
     }
     s = check_inputs(&o->files, &line->error);
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
@@ -83,16 +79,17 @@ enum status options_parse_rescue(struct command_line *line, struct options_rescu
         return s;
     }
     if (o->data.count == 0 || files.count == 0) {
-        return refuse("a DIR and a FILE are required: `dougong rescue --data DIR FILE`",
-                      &line->error);
+        return options_refuse(&line->error,
+                              "a DIR and a FILE are required: `dougong rescue --data DIR FILE`");
     }
     if (files.count > 1) {
-        return refuse("one FILE only; write --data before each directory", &line->error);
+        return options_refuse(&line->error, "one FILE only; write --data before each directory");
     }
     if (!o->accepts_loss) {
-        return refuse("writes that only the lost nodes had will be missing. If a majority cannot "
-                      "be started again, add --accept-loss",
-                      &line->error);
+        return options_refuse(
+            &line->error,
+            "writes that only the lost nodes had will be missing. If a majority cannot "
+            "be started again, add --accept-loss");
     }
     o->file = files.path[0];
     return STATUS_OK;
@@ -128,14 +125,15 @@ static enum status settle_source(const struct parser *p,
                                  struct error *error)
 {
     if (o->accepts_loss && !o->switches) {
-        return refuse("--accept-loss needs --switch", error);
+        return options_refuse(error, "--accept-loss needs --switch");
     }
     if (o->accepts_loss && o->replaces) {
-        return refuse("--accept-loss keeps the copy, and --replace overwrites it; give only one",
-                      error);
+        return options_refuse(
+            error,
+            "--accept-loss keeps the copy, and --replace overwrites it; give only one");
     }
     if (o->replaces && o->follow == NULL) {
-        return refuse("--replace needs --follow", error);
+        return options_refuse(error, "--replace needs --follow");
     }
     if (o->follow != NULL) {
         o->source.connect = o->follow;
@@ -144,15 +142,16 @@ static enum status settle_source(const struct parser *p,
     }
     if (o->zookeeper != NULL && !o->switches) {
         if (strpbrk(o->zookeeper, "/@") != NULL) {
-            return refuse("--zookeeper takes HOST:PORT without a path; the whole tree is copied",
-                          error);
+            return options_refuse(
+                error,
+                "--zookeeper takes HOST:PORT without a path; the whole tree is copied");
         }
         o->source.connect = o->zookeeper;
         enum status s = options_settle_access(&o->source, error);
         return s == STATUS_OK ? s : options_blame_source("--zookeeper", s, error);
     }
     if (o->switches) {
-        return refuse("--switch needs --follow", error);
+        return options_refuse(error, "--switch needs --follow");
     }
     bool is_described = o->source.is_tls;
     for (const struct option *row = p->table; row->name != NULL; row++) {
@@ -160,8 +159,9 @@ static enum status settle_source(const struct parser *p,
             is_described || (p->given[row - p->table].value != NULL &&
                              strncmp(row->name, SOURCE_PREFIX, strlen(SOURCE_PREFIX)) == 0);
     }
-    return is_described ? refuse("the options of the source need --follow or --zookeeper", error)
-                        : STATUS_OK;
+    return is_described
+               ? options_refuse(error, "the options of the source need --follow or --zookeeper")
+               : STATUS_OK;
 }
 
 enum status options_parse_import(struct command_line *line, struct options_import *o)
@@ -174,8 +174,9 @@ enum status options_parse_import(struct command_line *line, struct options_impor
         return s;
     }
     if ((o->follow != NULL) + (o->zookeeper != NULL) + (o->files.count > 0) != 1) {
-        return refuse("give either FILE.rdb or --follow HOST:PORT or --zookeeper HOST:PORT",
-                      &line->error);
+        return options_refuse(
+            &line->error,
+            "give either FILE.rdb or --follow HOST:PORT or --zookeeper HOST:PORT");
     }
     s = check_inputs(&o->files, &line->error);
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
@@ -190,7 +191,8 @@ enum status options_parse_export(struct command_line *line, struct options_expor
         return s;
     }
     if (o->backups.count < 2) {
-        return refuse("two files are required: `dougong export BACKUP FILE.rdb`", &line->error);
+        return options_refuse(&line->error,
+                              "two files are required: `dougong export BACKUP FILE.rdb`");
     }
     o->file = o->backups.path[--o->backups.count];
     return check_inputs(&o->backups, &line->error);

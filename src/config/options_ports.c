@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "config/parser.h"
+
 static bool is_listed(const struct address_list *list, const char *address)
 {
     for (uint32_t i = 0; i < list->count; i++) {
@@ -41,10 +43,9 @@ static enum status check_tls(const struct options *o, struct error *error)
     for (unsigned i = 0; i < TLS_PATH_COUNT && !is_used; i++) {
         if (tls_settings_have(&o->tls, (enum tls_setting)i) &&
             !tls_settings_have(&o->tls, TLS_CLUSTER)) {
-            return error_set(error,
-                             STATUS_INVALID,
-                             "--%s has no effect without --tls-port or --tls-cluster",
-                             tls_setting_name((enum tls_setting)i));
+            return options_refuse(error,
+                                  "--%s has no effect without --tls-port or --tls-cluster",
+                                  tls_setting_name((enum tls_setting)i));
         }
     }
     return tls_settings_check(&o->tls, o->tls_port != 0, "--", error);
@@ -58,7 +59,7 @@ static enum status settle_pair(const struct options *o,
                                struct error *error)
 {
     if (tls->count > 0 && o->tls_port == 0) {
-        return error_set(error, STATUS_INVALID, "%s-tls needs --tls-port", option);
+        return options_refuse(error, "%s-tls needs --tls-port", option);
     }
     if (o->node.is_plain_closed && tls->count == 0) {
         *tls = *plain;
@@ -109,9 +110,7 @@ enum status options_settle_ports(struct options *o, struct error *error)
 {
     o->node.is_plain_closed = o->port == 0;
     if (o->node.is_plain_closed && o->tls_port == 0) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--port 0 leaves no port for clients; give --tls-port");
+        return options_refuse(error, "--port 0 leaves no port for clients; give --tls-port");
     }
     if (!o->node.is_plain_closed && o->port != OPTIONS_PORT_NOT_GIVEN) {
         o->listen = at_port(&o->listen, o->port);
@@ -121,27 +120,25 @@ enum status options_settle_ports(struct options *o, struct error *error)
     }
     for (uint32_t i = 0; i < o->listen_tls.count && !o->node.is_plain_closed; i++) {
         if (is_listed(&o->listen, o->listen_tls.text[i])) {
-            return error_set(
+            return options_refuse(
                 error,
-                STATUS_INVALID,
                 "--tls-port %" PRIu32
                 ": that is the plain port; take another, or close the plain one with --port 0",
                 o->tls_port);
         }
     }
     if (o->node.announce_host != NULL && !is_callable_host(o->node.announce_host)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--announce-host %s: name one host that clients can call, without a port",
-                         o->node.announce_host);
+        return options_refuse(
+            error,
+            "--announce-host %s: name one host that clients can call, without a port",
+            o->node.announce_host);
     }
     if (o->node.zookeeper_timeout_min_ms > o->node.zookeeper_timeout_max_ms) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--zookeeper-min-session-timeout %" PRIu32
-                         " is above --zookeeper-max-session-timeout %" PRIu32,
-                         o->node.zookeeper_timeout_min_ms,
-                         o->node.zookeeper_timeout_max_ms);
+        return options_refuse(error,
+                              "--zookeeper-min-session-timeout %" PRIu32
+                              " is above --zookeeper-max-session-timeout %" PRIu32,
+                              o->node.zookeeper_timeout_min_ms,
+                              o->node.zookeeper_timeout_max_ms);
     }
     enum status s = settle_further_ports(o, error);
     return s == STATUS_OK ? check_tls(o, error) : s;
@@ -197,41 +194,32 @@ enum status options_check_http(const struct options *o, struct error *error)
 {
     const char *when = o->http_auth_clients;
     if (when != NULL && strcasecmp(when, "yes") != 0 && strcasecmp(when, "no") != 0) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--http-auth-clients %s: there are yes and no",
-                         when);
+        return options_refuse(error, "--http-auth-clients %s: there are yes and no", when);
     }
     if (o->http_hosts != NULL && !are_host_names(o->http_hosts)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--http-hosts %s: write NAME,*.NAME without schemes or ports",
-                         o->http_hosts);
+        return options_refuse(error,
+                              "--http-hosts %s: write NAME,*.NAME without schemes or ports",
+                              o->http_hosts);
     }
     if (o->http == NULL) {
         return STATUS_OK;
     }
     if (address_host(bytes_of_text(o->http)).size == 0) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--http %s: write it as HOST:PORT, IPv6 in brackets",
-                         o->http);
+        return options_refuse(error, "--http %s: write it as HOST:PORT, IPv6 in brackets", o->http);
     }
     if (count_uses(o, o->http) > 0) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--http %s: that port is for clients or peers; take another",
-                         o->http);
+        return options_refuse(error,
+                              "--http %s: that port is for clients or peers; take another",
+                              o->http);
     }
     if (o->insecure || !is_exposed(o->http) || (is_password_given(o) && o->tls_port != 0)) {
         return STATUS_OK;
     }
-    return error_set(error,
-                     STATUS_INVALID,
-                     "--http %s: beyond loopback this node needs %s%sor else --insecure",
-                     o->http,
-                     is_password_given(o) ? "" : "a password (--requirepass-file), ",
-                     o->tls_port != 0 ? "" : "TLS (--tls-port), ");
+    return options_refuse(error,
+                          "--http %s: beyond loopback this node needs %s%sor else --insecure",
+                          o->http,
+                          is_password_given(o) ? "" : "a password (--requirepass-file), ",
+                          o->tls_port != 0 ? "" : "TLS (--tls-port), ");
 }
 
 /* The address is NULL if the option has none beyond loopback. */
@@ -252,14 +240,13 @@ static enum status check_guards(const struct options *o,
     const char *to_close = o->tls_port != 0
                                ? "no plain port (--port 0), "
                                : "TLS instead of the plain port (--tls-port and --port 0), ";
-    return error_set(error,
-                     STATUS_INVALID,
-                     "%s %s: beyond loopback this node needs %s%s%sor else --insecure",
-                     option,
-                     address,
-                     has_password ? "" : "a password (--requirepass-file), ",
-                     is_plain ? to_close : "",
-                     has_plain_peers ? "TLS between nodes (--tls-cluster yes), " : "");
+    return options_refuse(error,
+                          "%s %s: beyond loopback this node needs %s%s%sor else --insecure",
+                          option,
+                          address,
+                          has_password ? "" : "a password (--requirepass-file), ",
+                          is_plain ? to_close : "",
+                          has_plain_peers ? "TLS between nodes (--tls-cluster yes), " : "");
 }
 
 static enum status check_list(const struct options *o,
@@ -269,11 +256,10 @@ static enum status check_list(const struct options *o,
 {
     for (uint32_t i = 0; i < list->count; i++) {
         if (count_uses(o, list->text[i]) > 1) {
-            return error_set(error,
-                             STATUS_INVALID,
-                             "%s %s: that port has another use; take another",
-                             option,
-                             list->text[i]);
+            return options_refuse(error,
+                                  "%s %s: that port has another use; take another",
+                                  option,
+                                  list->text[i]);
         }
     }
     bool is_plain = list == &o->listen_cluster || list == &o->listen_zookeeper;
@@ -290,9 +276,8 @@ static enum status check_zookeeper(const struct options *o, struct error *error)
     if (s == STATUS_OK && o->node.zookeeper_user != NULL && !o->insecure &&
         find_exposed(&o->listen_zookeeper_tls) != NULL &&
         tls_settings_auth_clients(&o->tls) != TLS_YES) {
-        return error_set(
+        return options_refuse(
             error,
-            STATUS_INVALID,
             "--zookeeper-user: beyond loopback this node needs certificates of clients "
             "(--tls-auth-clients yes), or else --insecure");
     }
@@ -302,10 +287,9 @@ static enum status check_zookeeper(const struct options *o, struct error *error)
 enum status options_check_exposure(const struct options *o, struct error *error)
 {
     if (is_listed(&o->listen_tls, o->peer_listen)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "--tls-port %" PRIu32 ": that is the port for peers; take another",
-                         o->tls_port);
+        return options_refuse(error,
+                              "--tls-port %" PRIu32 ": that is the port for peers; take another",
+                              o->tls_port);
     }
     const char *peer = is_exposed(o->peer_listen) ? o->peer_listen : NULL;
     const char *with_tls =

@@ -37,167 +37,131 @@ const char *parser_show_time(uint32_t ms, char out_text[PARSER_TIME_BYTES])
     return out_text;
 }
 
-static enum status set_duration(const struct option *o,
-                                const char *value,
-                                uint32_t *out_field,
-                                struct error *error)
+struct assignment {
+    const struct option *option;
+    const char *value;
+    struct error *error;
+};
+
+/* The error shows the value, so this is not for secrets. */
+#define refuse_value(a, ...)                                                                       \
+    error_wrap((a)->error,                                                                         \
+               options_refuse((a)->error, __VA_ARGS__),                                            \
+               "%s %s",                                                                            \
+               (a)->option->name,                                                                  \
+               (a)->value)
+
+static enum status set_duration(const struct assignment *a, uint32_t *out_field)
 {
     uint64_t ms = 0;
-    bool fits = amount_parse(value, kind_of(o), &ms) && ms >= o->min && ms <= o->max;
-    if (fits && o->blocks && ms > AMOUNT_BARE_MS_MAX && amount_is_bare(value)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: without a unit this counts %s, and could hold clients up for "
-                         "%.1f hours; add ms, s, m or h",
-                         o->name,
-                         value,
-                         o->type == OPTION_DURATION ? "seconds" : "milliseconds",
-                         (double)ms / 3600000);
+    bool fits = amount_parse(a->value, kind_of(a->option), &ms) && ms >= a->option->min &&
+                ms <= a->option->max;
+    if (fits && a->option->blocks && ms > AMOUNT_BARE_MS_MAX && amount_is_bare(a->value)) {
+        return refuse_value(a,
+                            "without a unit this counts %s, and could hold clients up for "
+                            "%.1f hours; add ms, s, m or h",
+                            a->option->type == OPTION_DURATION ? "seconds" : "milliseconds",
+                            (double)ms / 3600000);
     }
     if (fits) {
         *out_field = (uint32_t)ms;
         return STATUS_OK;
     }
-    if (o->type == OPTION_MILLISECONDS) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: must be from %" PRIu32 " to %" PRIu32
-                         " ms; say a number, alone or with ms, s or m",
-                         o->name,
-                         value,
-                         o->min,
-                         o->max);
+    if (a->option->type == OPTION_MILLISECONDS) {
+        return refuse_value(a,
+                            "must be from %" PRIu32 " to %" PRIu32
+                            " ms; say a number, alone or with ms, s or m",
+                            a->option->min,
+                            a->option->max);
     }
     char min[PARSER_TIME_BYTES];
     char max[PARSER_TIME_BYTES];
-    return error_set(error,
-                     STATUS_INVALID,
-                     "%s %s: must be from %s to %s; say a number with s, m or h",
-                     o->name,
-                     value,
-                     parser_show_time(o->min, min),
-                     parser_show_time(o->max, max));
+    return refuse_value(a,
+                        "must be from %s to %s; say a number with s, m or h",
+                        parser_show_time(a->option->min, min),
+                        parser_show_time(a->option->max, max));
 }
 
-static enum status set_bytes(const struct option *o,
-                             const char *value,
-                             uint64_t *out_field,
-                             struct error *error)
+static enum status set_bytes(const struct assignment *a, uint64_t *out_field)
 {
     uint64_t bytes = 0;
-    if (!amount_parse(value, AMOUNT_SIZE, &bytes) || (bytes == 0 && !o->may_be_zero)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: not a size; say a number with kb, mb or gb",
-                         o->name,
-                         value);
+    if (!amount_parse(a->value, AMOUNT_SIZE, &bytes) || (bytes == 0 && !a->option->may_be_zero)) {
+        return refuse_value(a, "not a size; say a number with kb, mb or gb");
     }
-    if (bytes < o->min) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: must be %" PRIu32 " bytes or more; say a number with kb, mb or gb",
-                         o->name,
-                         value,
-                         o->min);
+    if (bytes < a->option->min) {
+        return refuse_value(a,
+                            "must be %" PRIu32 " bytes or more; say a number with kb, mb or gb",
+                            a->option->min);
     }
     *out_field = bytes;
     return STATUS_OK;
 }
 
-static enum status set_number(const struct option *o,
-                              const char *value,
-                              uint32_t *out_field,
-                              struct error *error)
+static enum status set_number(const struct assignment *a, uint32_t *out_field)
 {
     int64_t number = 0;
-    if (!bytes_to_i64(bytes_of_text(value), &number) || number < o->min || number > o->max) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: must be a number from %" PRIu32 " to %" PRIu32,
-                         o->name,
-                         value,
-                         o->min,
-                         o->max);
+    if (!bytes_to_i64(bytes_of_text(a->value), &number) || number < a->option->min ||
+        number > a->option->max) {
+        return refuse_value(a,
+                            "must be a number from %" PRIu32 " to %" PRIu32,
+                            a->option->min,
+                            a->option->max);
     }
     *out_field = (uint32_t)number;
     return STATUS_OK;
 }
 
-static enum status set_counter(const struct option *o,
-                               const char *value,
-                               uint64_t *out_field,
-                               struct error *error)
+static enum status set_counter(const struct assignment *a, uint64_t *out_field)
 {
     int64_t number = 0;
-    if (!bytes_to_i64(bytes_of_text(value), &number) || number < 0) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %s: must be a number from 0 to %" PRId64,
-                         o->name,
-                         value,
-                         INT64_MAX);
+    if (!bytes_to_i64(bytes_of_text(a->value), &number) || number < 0) {
+        return refuse_value(a, "must be a number from 0 to %" PRId64, INT64_MAX);
     }
     *out_field = (uint64_t)number;
     return STATUS_OK;
 }
 
-static enum status set_choice(const struct option *o,
-                              const char *value,
-                              const char **out_field,
-                              struct error *error)
+static enum status set_choice(const struct assignment *a, const char **out_field)
 {
-    for (const char *const *choice = o->choices; *choice != NULL; choice++) {
-        if (bytes_equal_nocase(bytes_of_text(value), *choice)) {
+    for (const char *const *choice = a->option->choices; *choice != NULL; choice++) {
+        if (bytes_equal_nocase(bytes_of_text(a->value), *choice)) {
             *out_field = *choice;
             return STATUS_OK;
         }
     }
     struct buf all;
-    buf_init(&all, sizeof error->text);
-    for (const char *const *choice = o->choices; *choice != NULL; choice++) {
+    buf_init(&all, sizeof a->error->text);
+    for (const char *const *choice = a->option->choices; *choice != NULL; choice++) {
         buf_printf(&all, "%s%s", all.size == 0 ? "" : choice[1] != NULL ? ", " : " and ", *choice);
     }
-    (void)error_set(error,
-                    STATUS_INVALID,
-                    "%s %s: there are %.*s",
-                    o->name,
-                    value,
-                    (int)all.size,
-                    (const char *)all.data);
+    (void)refuse_value(a, "there are %.*s", (int)all.size, (const char *)all.data);
     buf_deinit(&all);
     return STATUS_INVALID;
 }
 
 /* Only a file or a variable can give a flag a value. */
-static enum status set_flag(const struct option *o,
-                            const char *value,
-                            bool *out_field,
-                            struct error *error)
+static enum status set_flag(const struct assignment *a, bool *out_field)
 {
     static const char *const words[] = {"no", "yes", "false", "true", "off", "on", "0", "1"};
     for (size_t i = 0; i < COUNT_OF(words); i++) {
-        if (bytes_equal_nocase(bytes_of_text(value), words[i])) {
+        if (bytes_equal_nocase(bytes_of_text(a->value), words[i])) {
             *out_field = i % 2 == 1;
             return STATUS_OK;
         }
     }
-    return error_set(error, STATUS_INVALID, "%s %s: there are yes and no", o->name, value);
+    return refuse_value(a, "there are yes and no");
 }
 
-static enum status set_secret(const struct option *o,
-                              const char *value,
-                              char out_field[LIMIT_PASSWORD_BYTES + 1],
-                              struct error *error)
+static enum status set_secret(const struct assignment *a, char out_field[LIMIT_PASSWORD_BYTES + 1])
 {
-    size_t size = strlen(value);
+    size_t size = strlen(a->value);
     if (size == 0 || size > LIMIT_PASSWORD_BYTES) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s: a password has 1 to %u bytes",
-                         o->name,
-                         LIMIT_PASSWORD_BYTES);
+        return options_refuse(a->error,
+                              "%s: a password has 1 to %u bytes",
+                              a->option->name,
+                              LIMIT_PASSWORD_BYTES);
     }
-    memcpy(out_field, value, size + 1);
+    memcpy(out_field, a->value, size + 1);
     return STATUS_OK;
 }
 
@@ -209,12 +173,11 @@ enum status parser_add_address(const char *name,
     int size = address.size < ADDRESS_BYTES ? (int)address.size : (int)ADDRESS_BYTES;
     const char *text = (const char *)address.data;
     if (address_host(address).size == 0) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %.*s: write it as HOST:PORT, IPv6 in brackets",
-                         name,
-                         size,
-                         text);
+        return options_refuse(error,
+                              "%s %.*s: write it as HOST:PORT, IPv6 in brackets",
+                              name,
+                              size,
+                              text);
     }
     for (uint32_t i = 0; i < list->count; i++) {
         if (address_is_same(address, bytes_of_text(list->text[i]))) {
@@ -223,13 +186,12 @@ enum status parser_add_address(const char *name,
         }
     }
     if (list->count == LIMIT_LISTEN_ADDRESSES) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s %.*s: more than %u addresses",
-                         name,
-                         size,
-                         text,
-                         LIMIT_LISTEN_ADDRESSES);
+        return options_refuse(error,
+                              "%s %.*s: more than %u addresses",
+                              name,
+                              size,
+                              text,
+                              LIMIT_LISTEN_ADDRESSES);
     }
     char *added = list->text[list->count++];
     memcpy(added, address.data, address.size);
@@ -237,17 +199,14 @@ enum status parser_add_address(const char *name,
     return STATUS_OK;
 }
 
-static enum status add_addresses(const struct option *o,
-                                 const char *value,
-                                 struct address_list *list,
-                                 struct error *error)
+static enum status add_addresses(const struct assignment *a, struct address_list *list)
 {
-    if (strchr(value, '@') != NULL) { /* A password may stand before it. */
-        return error_set(error, STATUS_INVALID, "%s takes no URL; write HOST:PORT", o->name);
+    if (strchr(a->value, '@') != NULL) { /* A password may stand before it. */
+        return options_refuse(a->error, "%s takes no URL; write HOST:PORT", a->option->name);
     }
-    for (const char *at = value;; at++) {
+    for (const char *at = a->value;; at++) {
         size_t size = strcspn(at, ",");
-        enum status s = parser_add_address(o->name, bytes_of(at, size), list, error);
+        enum status s = parser_add_address(a->option->name, bytes_of(at, size), list, a->error);
         at += size;
         if (s != STATUS_OK || *at == '\0') {
             return s;
@@ -255,77 +214,68 @@ static enum status add_addresses(const struct option *o,
     }
 }
 
-static enum status add_text(const struct option *o,
-                            const char *value,
-                            struct options_texts *list,
-                            struct error *error)
+static enum status add_text(const struct assignment *a, struct options_texts *list)
 {
     if (list->count == LIMIT_LISTEN_ADDRESSES) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "%s: more than %u of them",
-                         o->name,
-                         LIMIT_LISTEN_ADDRESSES);
+        return options_refuse(a->error,
+                              "%s: more than %u of them",
+                              a->option->name,
+                              LIMIT_LISTEN_ADDRESSES);
     }
-    list->text[list->count++] = value;
+    list->text[list->count++] = a->value;
     return STATUS_OK;
 }
 
 static enum status add_path(const char *path, struct options_paths *list, struct error *error)
 {
     if (path[0] == '\0') {
-        return error_set(error, STATUS_INVALID, "the name of a file or directory is empty");
+        return options_refuse(error, "the name of a file or directory is empty");
     }
     if (list->count == OPTIONS_PATHS_MAX) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "more than %u files or directories",
-                         OPTIONS_PATHS_MAX);
+        return options_refuse(error, "more than %u files or directories", OPTIONS_PATHS_MAX);
     }
     list->path[list->count++] = path;
     return STATUS_OK;
 }
 
-static enum status set_tls(const struct option *o,
-                           const char *value,
-                           struct tls_settings *settings,
-                           struct error *error)
+static enum status set_tls(const struct assignment *a, struct tls_settings *settings)
 {
-    const char *problem = tls_settings_set(settings, o->setting, bytes_of_text(value));
+    const char *problem = tls_settings_set(settings, a->option->setting, bytes_of_text(a->value));
     return problem == NULL ? STATUS_OK
-                           : error_set(error, STATUS_INVALID, "%s: %s", o->name, problem);
+                           : options_refuse(a->error, "%s: %s", a->option->name, problem);
 }
 
 static enum status set(const struct option *o, const char *value, void *to, struct error *error)
 {
+    const struct assignment a = {o, value, error};
     void *field = (char *)to + o->offset;
     switch (o->type) {
     case OPTION_FLAG:
-        return set_flag(o, value, field, error);
+        return set_flag(&a, field);
     case OPTION_CHOICE:
-        return set_choice(o, value, field, error);
+        return set_choice(&a, field);
     case OPTION_TEXT:
         *(const char **)field = value;
         return STATUS_OK;
     case OPTION_SECRET:
-        return set_secret(o, value, field, error);
+        return set_secret(&a, field);
     case OPTION_NUMBER:
-        return set_number(o, value, field, error);
+        return set_number(&a, field);
     case OPTION_COUNTER:
-        return set_counter(o, value, field, error);
+        return set_counter(&a, field);
     case OPTION_DURATION:
     case OPTION_MILLISECONDS:
-        return set_duration(o, value, field, error);
+        return set_duration(&a, field);
     case OPTION_ADDRESSES:
-        return add_addresses(o, value, field, error);
+        return add_addresses(&a, field);
     case OPTION_TEXTS:
-        return add_text(o, value, field, error);
+        return add_text(&a, field);
     case OPTION_PATHS:
         return add_path(value, field, error);
     case OPTION_TLS:
-        return set_tls(o, value, field, error);
+        return set_tls(&a, field);
     case OPTION_BYTES:
-        return set_bytes(o, value, field, error);
+        return set_bytes(&a, field);
     }
     unreachable("every option type is handled");
 }
@@ -420,18 +370,18 @@ static enum status refuse_word(const struct parser *p,
                                struct error *error)
 {
     if (parser_is_secret(p->previous)) {
-        return error_set(error,
-                         STATUS_INVALID,
-                         "an unknown option follows the value of %s; quote a password with blanks",
-                         p->previous->name);
+        return options_refuse(
+            error,
+            "an unknown option follows the value of %s; quote a password with blanks",
+            p->previous->name);
     }
     size_t size = name_in(arg).size;
     const char *login_end = strrchr(arg, '@');
     if (login_end != NULL && (arg[0] != '-' || arg[size] != '=')) {
-        return error_set(error, STATUS_INVALID, "...%s: %s", login_end, why);
+        return options_refuse(error, "...%s: %s", login_end, why);
     }
     const char *rest = arg[size] == '=' ? "=..." : "";
-    return error_set(error, STATUS_INVALID, "%.*s%s: %s", (int)size, arg, rest, why);
+    return options_refuse(error, "%.*s%s: %s", (int)size, arg, rest, why);
 }
 
 static enum status refuse_unknown(const struct parser *p, const char *arg, struct error *error)
@@ -441,7 +391,7 @@ static enum status refuse_unknown(const struct parser *p, const char *arg, struc
         return refuse_word(p, arg, "unknown option; --help lists those of this verb", error);
     }
     struct error why;
-    (void)error_set(&why, STATUS_INVALID, "unknown option; did you mean %s?", meant);
+    (void)options_refuse(&why, "unknown option; did you mean %s?", meant);
     return refuse_word(p, arg, why.text, error);
 }
 
@@ -475,7 +425,7 @@ enum status parser_take_value(struct parser *p,
         return set(o, value, p->to, error);
     }
     if ((size_t)snprintf(joined, sizeof joined, "%s %s", value, unit) >= sizeof joined) {
-        return error_set(error, STATUS_INVALID, "%s: the number is too long", o->name);
+        return options_refuse(error, "%s: the number is too long", o->name);
     }
     return set(o, joined, p->to, error);
 }
@@ -496,10 +446,10 @@ static enum status take_option(struct parser *p,
     const char *equals = strchr(arg, '=');
     if (o->type == OPTION_FLAG) {
         return equals == NULL ? parser_take_value(p, o, "yes", NULL, error)
-                              : error_set(error, STATUS_INVALID, "%s takes no value", o->name);
+                              : options_refuse(error, "%s takes no value", o->name);
     }
     if (equals == NULL && *index + 1 == arg_count) {
-        return error_set(error, STATUS_INVALID, "%s needs a value: %s", o->name, o->value);
+        return options_refuse(error, "%s needs a value: %s", o->name, o->value);
     }
     const char *value = equals != NULL ? equals + 1 : args[++*index];
     /* In `--down-out 5 min` the last word is a unit, unless the verb still lacks a word. */

@@ -6,6 +6,9 @@
 
 #define PARSER_TIME_BYTES 16u
 
+/* Whatever is wrong with options is INVALID. */
+#define options_refuse(error, ...) error_set(error, STATUS_INVALID, __VA_ARGS__)
+
 struct given {
     const char *value;
     const char *unit; /* empty unless it was a word of its own */
