@@ -83,7 +83,7 @@ void configuration_drop_variables(void)
 static void say(bool is_error, const char *text)
 {
     if (is_error) {
-        usage_say(ENV_LEVEL_ERROR, "%s", text);
+        usage_error("%s", text);
     } else {
         usage_warn("%s", text);
     }

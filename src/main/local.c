@@ -25,7 +25,6 @@
 #include "adapters/uv/uv_env.h"
 #include "base/assert.h"
 #include "base/level.h"
-#include "base/mem.h"
 #include "config/options.h"
 #include "main/configuration.h"
 #include "main/cores.h"
@@ -191,11 +190,10 @@ static void choose_listen(const struct local_node *n, uint32_t first, char out[A
     if (ipv6 == LOOPBACK_FREE) {
         (void)snprintf(out + size, ADDRESS_BYTES - (size_t)size, "," HOST_IPV6 ":%" PRIu32, port);
     } else if (ipv6 == LOOPBACK_TAKEN) {
-        (void)fprintf(stderr,
-                      "dougong: node %" PRIu32 ": another program listens at " HOST_IPV6 ":%" PRIu32
-                      "; clients that say localhost may reach that one\n",
-                      n->number,
-                      port);
+        usage_error("node %" PRIu32 ": another program listens at " HOST_IPV6 ":%" PRIu32
+                    "; clients that say localhost may reach that one",
+                    n->number,
+                    port);
     }
 }
 
@@ -230,11 +228,9 @@ static void choose_http(const struct local *l, struct local_node *n)
         } while (is_port_of_cluster(l, port));
     }
     if (wanted > 0 && port != wanted) {
-        (void)fprintf(stderr,
-                      "dougong: node %" PRIu32 ": port %" PRIu32
-                      " is not free; its console gets another\n",
-                      n->number,
-                      wanted);
+        usage_error("node %" PRIu32 ": port %" PRIu32 " is not free; its console gets another",
+                    n->number,
+                    wanted);
     }
     if (port > 0) {
         (void)snprintf(n->http, sizeof n->http, HOST ":%" PRIu32, port);
@@ -254,7 +250,7 @@ static bool start_node(const struct local *l, struct local_node *n)
         become_node(l, n, parent);
     }
     if (pid < 0) {
-        (void)fprintf(stderr, "dougong: node %" PRIu32 ": fork: %s\n", n->number, strerror(errno));
+        usage_error("node %" PRIu32 ": fork: %s", n->number, strerror(errno));
         return false;
     }
     n->pid = pid;
@@ -322,9 +318,7 @@ static bool start_nodes(struct local *l)
     for (uint32_t i = 0; i < l->options.nodes && is_started; i++) {
         struct local_node *n = &l->nodes[i];
         if (n->is_foreign) {
-            (void)fprintf(stderr,
-                          "dougong: node %" PRIu32 " runs already: it is left alone\n",
-                          n->number);
+            usage_error("node %" PRIu32 " runs already: it is left alone", n->number);
         } else {
             is_started = start_node(l, n);
         }
@@ -549,18 +543,16 @@ static void watch(struct local *l)
         has_changed = find_foreign(l) || has_changed;
         if (is_lost(l)) {
             l->has_failed = true;
-            (void)fprintf(stderr,
-                          "dougong: %" PRIu32 " of %" PRIu32 " nodes are left, no majority: "
-                          "stopping\n",
-                          running_count(l),
-                          l->options.nodes);
+            usage_error("%" PRIu32 " of %" PRIu32 " nodes are left, no majority: "
+                        "stopping",
+                        running_count(l),
+                        l->options.nodes);
             return;
         }
         if (has_changed && has_majority(l)) {
-            (void)fprintf(stderr,
-                          "dougong: going on with %" PRIu32 " of %" PRIu32 " nodes\n",
-                          running_count(l),
-                          l->options.nodes);
+            usage_error("going on with %" PRIu32 " of %" PRIu32 " nodes",
+                        running_count(l),
+                        l->options.nodes);
         }
         uint64_t took_ms = ask_now_ms() - started_ms;
         if (!l->is_ready && is_cluster_ready(l)) {
@@ -568,7 +560,7 @@ static void watch(struct local *l)
             print_ready(l, ask_now_ms() - started_ms);
         } else if (!l->is_ready && !has_noted && took_ms > NOT_READY_NOTE_MS) {
             has_noted = true;
-            (void)fprintf(stderr, "dougong: not ready yet: %s\n", l->asker.error.text);
+            usage_error("not ready yet: %s", l->asker.error.text);
         }
     }
 }
@@ -597,15 +589,12 @@ static void stop_all(struct local *l)
         return;
     }
     l->has_failed = true;
-    (void)fprintf(stderr,
-                  "dougong: did not stop in time, killed: %" PRIu32 " of %" PRIu32 " nodes\n",
-                  child_count(l),
-                  l->options.nodes);
+    usage_error("did not stop in time, killed: %" PRIu32 " of %" PRIu32 " nodes",
+                child_count(l),
+                l->options.nodes);
     signal_all(l, SIGKILL);
     if (!wait_all(l, KILL_LIMIT_MS)) {
-        (void)fprintf(stderr,
-                      "dougong: still there after SIGKILL: %" PRIu32 " nodes\n",
-                      child_count(l));
+        usage_error("still there after SIGKILL: %" PRIu32 " nodes", child_count(l));
     }
 }
 
@@ -651,11 +640,10 @@ static bool make_dir(const char *path)
         problem = stat(path, &about) != 0 ? errno : S_ISDIR(about.st_mode) ? 0 : ENOTDIR;
     }
     if (problem != 0) {
-        (void)fprintf(stderr,
-                      "dougong: %s: %s%s\n",
-                      path,
-                      strerror(problem),
-                      problem == ENOENT ? "; its parent must exist" : "");
+        usage_error("%s: %s%s",
+                    path,
+                    strerror(problem),
+                    problem == ENOENT ? "; its parent must exist" : "");
     }
     return problem == 0;
 }
@@ -666,10 +654,7 @@ static bool are_zookeeper_ports_free(const struct local *l)
     for (uint32_t i = 0; i < l->options.nodes && l->options.zookeeper_port != 0; i++) {
         uint32_t port = l->options.zookeeper_port + i;
         if (!l->nodes[i].is_foreign && loopback_reserve((uint16_t)port) == 0) {
-            (void)fprintf(stderr,
-                          "dougong: port %" PRIu32
-                          " is not free; take others with --zookeeper-port\n",
-                          port);
+            usage_error("port %" PRIu32 " is not free; take others with --zookeeper-port", port);
             return false;
         }
     }
@@ -680,7 +665,7 @@ static int run_cluster(struct local *l)
 {
     find_running(l);
     if (running_count(l) == l->options.nodes) {
-        (void)fprintf(stderr, "dougong: %s: all its nodes run already\n", l->options.data);
+        usage_error("%s: all its nodes run already", l->options.data);
         return EXIT_FAILURE;
     }
     if (!are_zookeeper_ports_free(l)) {
@@ -700,24 +685,22 @@ static int run_cluster(struct local *l)
 
 int local_run(struct command_line *line)
 {
-    struct options_local options;
-    if (options_parse_local(line, &options) != STATUS_OK) {
+    static struct local local;
+    struct local *l = &local;
+    if (options_parse_local(line, &l->options) != STATUS_OK) {
         return usage_refuse(&line->error);
     }
     usage_note_repeated(line->repeated);
     configuration_drop_variables(); /* Ports or a password would not fit the nodes' flags. */
-    struct local *l = mem_alloc_zero(sizeof *l);
-    l->options = options;
     buf_init(&l->asker.reply, ASK_REPLY_BYTES_MAX);
     int exit_status = EXIT_FAILURE;
     if (!lay_out(l)) {
-        (void)fprintf(stderr, "dougong: --data: the path is too long\n");
-    } else if (make_dir(options.data)) {
+        usage_error("--data: the path is too long");
+    } else if (make_dir(l->options.data)) {
         (void)setvbuf(stdout, NULL, _IOLBF, 0);
         take_signals(l);
         exit_status = run_cluster(l);
     }
     asker_deinit(&l->asker);
-    mem_free(l);
     return exit_status;
 }

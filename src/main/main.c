@@ -163,9 +163,8 @@ static int run_node(struct configuration *c, bool *out_starts_over)
     uv_env_set_log_level(program.env, c->log_level);
     node_options.store_files = uv_env_keep_files(program.env, STORE_FILES_MIN, STORE_FILES_MAX);
     if (node_options.store_files == 0) {
-        usage_say(ENV_LEVEL_ERROR,
-                  "too few files may be open; raise `ulimit -n` to %u or more",
-                  UV_FILE_RESERVE + 2 * STORE_FILES_MIN);
+        usage_error("too few files may be open; raise `ulimit -n` to %u or more",
+                    UV_FILE_RESERVE + 2 * STORE_FILES_MIN);
         uv_env_destroy(program.env);
         return EXIT_FAILURE;
     }

@@ -32,27 +32,16 @@ struct ring {
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-static enum status ask(struct ring *r,
-                       const char *what,
-                       struct resp_value *out_head,
-                       struct bytes *out_rest)
-{
-    struct question q = {.words = {"DOUGONG", what}, .timeout_ms = ASK_TIMEOUT_MS};
-    enum status s = query_ask_any(&r->asker, &q);
-    *out_rest = buf_bytes(&r->asker.reply);
-    return s == STATUS_OK ? resp_value_read(out_rest, out_head) : s;
-}
-
 static enum status fetch(struct ring *r)
 {
-    struct resp_value v = {0};
-    struct bytes rows;
+    struct question q = {.words = {"DOUGONG", "GROUPS"}, .timeout_ms = ASK_TIMEOUT_MS};
     struct bytes row;
     enum status s = query_map(&r->asker, &r->map);
     if (s != STATUS_OK) {
         return s;
     }
-    s = ask(r, "GROUPS", &v, &rows);
+    s = query_ask_any(&r->asker, &q);
+    struct bytes rows = r->asker.rest;
     for (uint32_t g = 0; s == STATUS_OK && g < r->map->group_count && resp_reply_take(&rows, &row);
          g++) {
         r->bytes[g] = show_number(row, "bytes");
@@ -141,10 +130,10 @@ static enum status add(struct ring *r)
 
 static enum status remove_node(struct ring *r)
 {
-    struct resp_value head = {0};
-    struct bytes rows;
+    struct question q = {.words = {"DOUGONG", "NODES"}, .timeout_ms = ASK_TIMEOUT_MS};
     int64_t number = 0;
-    enum status s = ask(r, "NODES", &head, &rows);
+    enum status s = query_ask_any(&r->asker, &q);
+    struct bytes rows = r->asker.rest;
     s = s == STATUS_OK ? query_find_node(rows, r->options.remove, &number, &r->asker.error) : s;
     if (s == STATUS_OK && (number < 1 || number > LIMIT_NODES)) {
         return error_set(&r->asker.error, STATUS_INVALID, "there is no node %" PRId64, number);
@@ -199,10 +188,7 @@ static void note_absent(const struct map *map)
 {
     for (uint32_t n = 1; n <= map->node_count; n++) {
         if (map_is_wanted(map_node(map, n)) && map_node(map, n)->health == MAP_DOWN) {
-            (void)fprintf(stderr,
-                          "dougong: node %" PRIu32
-                          " is down, so more may move once it is back or out\n",
-                          n);
+            usage_error("node %" PRIu32 " is down, so more may move once it is back or out", n);
         }
     }
 }
@@ -212,7 +198,7 @@ static void note_splits(const struct map *map)
 {
     static const struct traffic idle;
     if (splits_choose(map, &(struct split_facts){.traffic = &idle}).is_series) {
-        (void)fprintf(stderr, "dougong: groups may split for so many nodes, and then more moves\n");
+        usage_error("groups may split for so many nodes, and then more moves");
     }
 }
 

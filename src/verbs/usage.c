@@ -27,14 +27,14 @@ void usage_say(enum env_level level, const char *format, ...)
 
 int usage_refuse(const struct error *error)
 {
-    usage_say(ENV_LEVEL_ERROR, "%s", error->text);
+    usage_error("%s", error->text);
     return EXIT_USAGE;
 }
 
 int usage_exit_status(enum status s, const struct error *error)
 {
     if (s != STATUS_OK) {
-        usage_say(ENV_LEVEL_ERROR, "%s", error->text);
+        usage_error("%s", error->text);
     }
     return s == STATUS_OK ? EXIT_SUCCESS : EXIT_FAILURE;
 }

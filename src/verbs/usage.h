@@ -8,6 +8,7 @@
 
 /* Prints one line to stderr, as a log line if those are in JSON. */
 void usage_say(enum env_level level, const char *format, ...) __attribute__((format(printf, 2, 3)));
+#define usage_error(...) usage_say(ENV_LEVEL_ERROR, __VA_ARGS__)
 #define usage_warn(...) usage_say(ENV_LEVEL_WARNING, __VA_ARGS__)
 
 /* Prints the error and returns EXIT_USAGE. */

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "verbs/files/descriptor.h"
 
 #define HEX "[0-9a-f]"
 #define HASHED_NAME HEX HEX HEX HEX HEX HEX HEX HEX ".[0-9]*"
@@ -33,13 +34,9 @@ static enum status read_open(int fd, struct buf *out, struct error *error)
     if ((uint64_t)about.st_size >= buf_room(out)) {
         return error_set(error, STATUS_TOO_LARGE, "it is too large for certificates or a key");
     }
-    for (size_t left = (size_t)about.st_size; left > 0;) {
-        ssize_t size = read(fd, buf_reserve(out, left + 1), left);
-        if (size < 0 && errno != EINTR) {
-            return fail(errno, error);
-        }
-        buf_extend(out, size > 0 ? (size_t)size : 0);
-        left = size == 0 ? 0 : left - (size > 0 ? (size_t)size : 0);
+    (void)buf_reserve(out, (size_t)about.st_size + 1); /* Growing would leave a copy of a key. */
+    if (!descriptor_read(fd, DESCRIPTOR_NEXT, (size_t)about.st_size, out)) {
+        return fail(errno, error);
     }
     buf_append_text(out, "\n");
     return STATUS_OK;
