@@ -288,7 +288,9 @@ static enum status run(struct take *t)
     s = s == STATUS_OK ? copy_catalog(t) : s;
     for (uint8_t database = 0; database < DATABASES_STORED; database++) {
         for (uint32_t i = 0; i < t->manifest.range_count && s == STATUS_OK; i++) {
-            s = t->groups[i].keys[database] > 0 ? copy_keys(t, &t->groups[i], database) : s;
+            if (t->groups[i].keys[database] > 0) {
+                s = copy_keys(t, &t->groups[i], database);
+            }
         }
     }
     return s == STATUS_OK ? backup_writer_finish(t->writer, &t->link->error) : s;

@@ -27,7 +27,9 @@ enum status backup_versions_list(struct backup_reader *base,
             buf_clear(&piece, SIZE_MAX);
         }
     }
-    s = s == STATUS_NOT_FOUND ? list->write(list, buf_bytes(&piece), error) : s;
+    if (s == STATUS_NOT_FOUND) {
+        s = list->write(list, buf_bytes(&piece), error);
+    }
     buf_deinit(&piece);
     return s;
 }

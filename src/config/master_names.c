@@ -29,7 +29,9 @@ void master_names_add(struct master_names *names, struct bytes name)
 {
     ensure(master_name_is_valid(name));
     size_t at = index_of(names, name);
-    at = at == LIMIT_MASTER_NAMES ? 0 : at;
+    if (at == LIMIT_MASTER_NAMES) {
+        at = 0;
+    }
     if (at < names->count) {
         names->count--;
         memmove(names->text + at, names->text + at + 1, (names->count - at) * sizeof *names->text);

@@ -64,7 +64,9 @@ static enum status settle_pair(const struct options *o,
     if (o->node.is_plain_closed && tls->count == 0) {
         *tls = *plain;
     }
-    plain->count = o->node.is_plain_closed ? 0 : plain->count;
+    if (o->node.is_plain_closed) {
+        plain->count = 0;
+    }
     return STATUS_OK;
 }
 
@@ -72,7 +74,9 @@ static enum status settle_further_ports(struct options *o, struct error *error)
 {
     if (o->node.is_plain_closed && o->listen_cluster_tls.count == 0) {
         uint32_t *port = &o->node.announce_ports[ENDPOINT_CLUSTER_TLS];
-        *port = *port != 0 ? *port : o->node.announce_ports[ENDPOINT_CLUSTER];
+        if (*port == 0) {
+            *port = o->node.announce_ports[ENDPOINT_CLUSTER];
+        }
     }
     enum status s = settle_pair(o,
                                 "--listen-cluster-clients",

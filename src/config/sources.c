@@ -61,7 +61,9 @@ static const struct option *option_of(const char *name)
         {"lua-time-limit", "busy-reply-threshold"},
     };
     for (size_t i = 0; i < COUNT_OF(of_redis); i++) {
-        name = is(name, of_redis[i][0]) ? of_redis[i][1] : name;
+        if (is(name, of_redis[i][0])) {
+            name = of_redis[i][1];
+        }
     }
     return sources_find_option(bytes_of_text(name));
 }
@@ -178,7 +180,9 @@ static void take_option(struct sources *s, const struct option *o, const struct 
     if (s->origins[row].source != s->at.source || is(d->name, "bind")) {
         s->parser.given[row] = (struct given){0};
     }
-    s->is_bound = is(o->name, "--listen") ? is(d->name, "bind") : s->is_bound;
+    if (is(o->name, "--listen")) {
+        s->is_bound = is(d->name, "bind");
+    }
     s->parser.repeated = NULL;
     struct error error;
     if (parser_take_value(&s->parser, o, value_of(s, o, d), NULL, &error) != STATUS_OK) {

@@ -152,10 +152,14 @@ bool configuration_load(struct configuration *c, int arg_count, char **args)
     }
     usage_note_repeated(o->repeated);
     usage_note_small_sizes(&o->small_sizes);
-    o->node.buffer_memory = o->node.buffer_memory > 0 ? o->node.buffer_memory : memory_of_buffers();
+    if (o->node.buffer_memory == 0) {
+        o->node.buffer_memory = memory_of_buffers();
+    }
     o->node.cache_memory = o->node.cache_memory > 0 ? memory_of_wanted_cache(o->node.cache_memory)
                                                     : memory_of_cache(1);
-    o->io_threads = o->io_threads > 0 ? o->io_threads : cores_io_threads(cores_usable());
+    if (o->io_threads == 0) {
+        o->io_threads = cores_io_threads(cores_usable());
+    }
     c->file = o->config != NULL ? absolute(o->config) : NULL;
     c->log_level = level_of(o->node.log_level);
     take_maxmemory(c);

@@ -283,10 +283,13 @@ static void *grow_alone(struct region *r, size_t size)
     if (base != NULL) {
         atomic_store(slot_of(r->base), NULL);
         void *moved = mremap(r->base, r->alone, whole, MREMAP_MAYMOVE | MREMAP_FIXED, base);
-        r->base = moved != MAP_FAILED ? base : r->base;
-        r->alone = moved != MAP_FAILED ? whole : r->alone;
+        if (moved != MAP_FAILED) {
+            r->base = base;
+            r->alone = whole;
+        } else {
+            base = NULL;
+        }
         atomic_store(slot_of(r->base), r);
-        base = moved != MAP_FAILED ? base : NULL;
     }
     (void)pthread_mutex_unlock(&lock);
     return base;
@@ -349,7 +352,11 @@ EXPORTED void *malloc(size_t size)
 
 RARE static void free_aligned(void *memory)
 {
-    (large_size(memory) > 0 ? large_free : small()->release)(memory);
+    if (large_size(memory) > 0) {
+        large_free(memory);
+    } else {
+        small()->release(memory);
+    }
 }
 
 EXPORTED void free(void *memory)

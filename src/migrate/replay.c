@@ -130,7 +130,9 @@ static enum action judge_write(struct replay *r, enum action action)
     if (r->at.database >= LIMIT_DATABASES) {
         r->obstacle = "the databases end at 15";
     } else if (action == ACTION_RELEASE && r->count > XNACK_IDS_AT) {
-        action = master_owns(r->master, r->args[1]) ? action : ACTION_MOVE;
+        if (!master_owns(r->master, r->args[1])) {
+            action = ACTION_MOVE;
+        }
     } else if (c != NULL && (c->flags & COMMAND_SCRIPT) != 0) {
         r->obstacle = "it is a script instead of its effects; set lua-replicate-commands to yes";
     } else if (c == NULL || (c->flags & COMMAND_WRITE) == 0 || !command_is_of_body(c) ||

@@ -86,7 +86,9 @@ static enum status add_hash(struct reading *r,
     tree_open(&r->hash, view, bytes_of_text(key), &object);
     hash_begin(&r->hash);
     s = add(r);
-    s = tree_is_good(&r->hash) ? s : refuse(r);
+    if (!tree_is_good(&r->hash)) {
+        s = refuse(r);
+    }
     tree_close(&r->hash);
     return s;
 }

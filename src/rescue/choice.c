@@ -27,7 +27,9 @@ void choice_make(struct choice *c, const struct node_copy *copies, size_t count)
             c->of_group[copy->group] = copy;
         }
         for (uint32_t slot = copy->slots.first; slot < copy->slots.end; slot++) {
-            c->of_slot[slot] = is_better(copy, c->of_slot[slot]) ? copy : c->of_slot[slot];
+            if (is_better(copy, c->of_slot[slot])) {
+                c->of_slot[slot] = copy;
+            }
         }
     }
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {

@@ -120,7 +120,7 @@ static enum status include(struct rescue *r,
             (struct backup_range){state->operations, state->time_ms, slots};
     }
     m->time_ms = MAX(m->time_ms, state->time_ms);
-    m->level = state->level > m->level ? (uint8_t)state->level : m->level;
+    m->level = (uint8_t)MAX(m->level, state->level);
     if (state->maxmemory.version > m->settings.limit.version) {
         m->settings.limit = state->maxmemory;
     }
@@ -250,7 +250,9 @@ enum status rescue_write(struct rescue *r,
     enum status s = backup_writer_begin(writer, &r->manifest, error);
     if (s == STATUS_OK && metadata != NULL) {
         s = rescue_catalog_write(metadata->shard, writer, error);
-        s = s == STATUS_CORRUPT ? blame(rescue_holder(r, metadata), s, error) : s;
+        if (s == STATUS_CORRUPT) {
+            s = blame(rescue_holder(r, metadata), s, error);
+        }
     }
     record_chunk_init(&w.chunk);
     for (uint8_t database = 0; database < DATABASES_STORED; database++) {

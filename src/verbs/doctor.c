@@ -64,7 +64,9 @@ static enum outcome ask_for_checkup(struct visit *v)
     enum status s = ask(v, "HEALTH");
     if (s == STATUS_OK) {
         v->map = checkup_read(v->asker.head.text, &v->checkup);
-        s = v->map != NULL ? s : ask_refuse_reply(&v->asker, v->address);
+        if (v->map == NULL) {
+            s = ask_refuse_reply(&v->asker, v->address);
+        }
     }
     if (s == STATUS_OK || s == STATUS_IO) {
         return s == STATUS_OK ? OUTCOME_ANSWERED : OUTCOME_UNREACHABLE;

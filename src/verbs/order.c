@@ -208,7 +208,9 @@ static enum status judge(struct order *o, const struct sight *seen)
         (void)printf("node %" PRId64 " is %s\n", o->number, o->is_removal ? "removed" : "drained");
         return STATUS_OK;
     }
-    o->moving_ms = seen->moving > 0 || seen->replicas == 0 ? ask_now_ms() : o->moving_ms;
+    if (seen->moving > 0 || seen->replicas == 0) {
+        o->moving_ms = ask_now_ms();
+    }
     uint64_t patience_ms = seen->leads > 0 ? HAND_OVER_MS : PROGRESS_EVERY_MS;
     if (ask_now_ms() >= o->moving_ms + patience_ms) {
         return end_stuck(o, seen);

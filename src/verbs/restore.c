@@ -79,7 +79,9 @@ static enum status give_up(struct client_link *link)
     if (s == STATUS_NOT_FOUND && is_awaited) {
         return error_set(&link->error, s, "the cluster has no load to give up, and %s", awaits);
     }
-    s = s == STATUS_NOT_FOUND ? import_znodes_abort(link) : s;
+    if (s == STATUS_NOT_FOUND) {
+        s = import_znodes_abort(link);
+    }
     if (s == STATUS_OK) {
         (void)printf("the load is given up, and what it had written is gone; the cluster %s\n",
                      is_awaited ? awaits : "serves");

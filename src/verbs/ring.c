@@ -60,7 +60,9 @@ static void look(struct ring_view *view, const struct map *map)
     domains_share(&domains, map->group_count - 1, planner_copies(map, 1), view->shares);
     view->map = map;
     for (uint32_t g = 1; g < map->group_count; g++) {
-        view->leaders[g] = map_replica(map, g, view->leaders[g]) != NULL ? view->leaders[g] : 0;
+        if (map_replica(map, g, view->leaders[g]) == NULL) {
+            view->leaders[g] = 0;
+        }
         view->leads[view->leaders[g]]++;
         for (uint32_t i = 0; i < map->groups[g].count; i++) {
             view->copies[map->groups[g].replicas[i].node]++;
@@ -152,7 +154,9 @@ struct forecast {
 static uint32_t next_giver(struct forecast *f, uint32_t group)
 {
     const struct map_group *row = &f->ring->map->groups[group];
-    f->next = f->group == group ? f->next : 0;
+    if (f->group != group) {
+        f->next = 0;
+    }
     f->group = group;
     while (f->next < row->count) {
         uint32_t node = row->replicas[f->next++].node;

@@ -67,7 +67,9 @@ static enum status read_reply(struct walker *w, int32_t xid, struct bytes *out_r
     if (d.has_failed) {
         return refuse_reply(w);
     }
-    w->zxid = zxid > (int64_t)w->zxid ? (uint64_t)zxid : w->zxid;
+    if (zxid > (int64_t)w->zxid) {
+        w->zxid = (uint64_t)zxid;
+    }
     if (error == ZK_AUTH_FAILED || error == ZK_AUTH_REQUIRED) {
         return error_set(&w->link->error,
                          STATUS_INVALID,
@@ -204,7 +206,9 @@ static enum status visit(struct walker *w, walk_fn fn, void *ctx)
     w->open = paths.rest;
     for (enum question q = 0; q < QUESTIONS; q++) {
         d[q] = decoder_of(buf_bytes(&w->replies[q]));
-        node.error = node.error != ZK_OK ? node.error : jute_i32(&d[q]);
+        if (node.error == ZK_OK) {
+            node.error = jute_i32(&d[q]);
+        }
     }
     if (node.error == ZK_OK) {
         node.data = jute_bytes(&d[ASK_DATA]);

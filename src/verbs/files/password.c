@@ -68,7 +68,9 @@ enum status password_from_variable(const char *name,
                                    struct error *error)
 {
     const char *text = getenv(name);
-    text = text != NULL ? text : "";
+    if (text == NULL) {
+        text = "";
+    }
     struct bytes line = without_mark(bytes_of(text, strcspn(text, "\r\n")));
     if (line.size > LIMIT_PASSWORD_BYTES) {
         return error_set(error, STATUS_INVALID, "%s is longer than 512 bytes", name);

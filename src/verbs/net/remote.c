@@ -80,7 +80,9 @@ static int connect_to(struct remote *c, const struct addrinfo *where)
             problem = ETIMEDOUT;
         } else if (problem == EINPROGRESS) {
             int failed = getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &problem, &size);
-            problem = failed != 0 ? errno : problem;
+            if (failed != 0) {
+                problem = errno;
+            }
         }
     }
     if (problem != 0) {
