@@ -1,3 +1,24 @@
+/*
+ * The records of a backup form one stream, in the order of their databases and slots. Each group
+ * stores its *position*: the offset in that stream up to which it has all of its own records. The
+ * feed cuts the stream into DOUGONG FILL commands, each for one group, and sends several before it
+ * awaits a reply. Each of those is a *flight*.
+ *
+ *   window_offset     first_needed                          next
+ *   │  acknowledged   │  flight   │  flight   │   flight    │ read ahead │ still in the files
+ *   ├─────────────────┼─ group 1 ─┼─ group 1 ─┼── group 2 ──┼────────────┤
+ *   └───────────────────── the window, in memory ────────────────────────┘
+ *
+ * Each turn of feed_run looks at the record at `next`. If its group has it already, the feed passes
+ * it. Otherwise it launches a flight, which also takes the following records of that group. When no
+ * further flight fits, it awaits the oldest. A very large record goes in pieces, and `next` stays
+ * before it until its group's position has reached its end.
+ *
+ * After a failure nobody knows which flights have arrived. So the caller asks the groups for their
+ * positions, `next` goes back to the oldest flight, and the same loop passes what is there. A child
+ * inherits the position of its parent, so a split needs nothing more (LOAD-4). A new process does
+ * the same from offset 0.
+ */
 #include "backup/feed.h"
 
 #include "backup/catalog.h"

@@ -1,8 +1,4 @@
-/*
- * A feed cuts the records of keys into DOUGONG FILL commands, each for one group, and keeps several
- * in flight. It holds all that is not acknowledged. So after any failure it needs only the groups'
- * positions to go on, also if they have split meanwhile (LOAD-4).
- */
+/* A feed sends each group the records of a backup that it lacks. feed.c explains how. */
 #ifndef BACKUP_FEED_H
 #define BACKUP_FEED_H
 

@@ -1,3 +1,20 @@
+/*
+ * An import sends commands such as RPUSH, which must run exactly once although replies get lost and
+ * processes are killed (IMPORT-1). So each batch is one transaction that also replaces the
+ * *checkpoint*, a key that says how far the import has come. No two checkpoints are equal.
+ *
+ * The target knows the checkpoint that the cluster has, `stored`, and the one that the batch will
+ * leave, `next`. Each attempt begins by finding out which of them is there:
+ *
+ *   ┌─► WATCH, GET ─┬─ stored ──► MULTI, the batch, SET next, EXEC ─┬─► done
+ *   │               ├─ next ────► done; only the reply was lost     │
+ *   │               └─ another ─► stop; another run has taken over  │ nil, or no reply
+ *   └───────────── connect again, and join the load ◄───────────────┘
+ *
+ * The EXEC of an earlier attempt may still be on its way. Both have watched the checkpoint, so at
+ * most one of them runs. A new run takes over in the same way: it adopts whatever it finds and
+ * commits an empty batch, after which no transaction of an earlier run can succeed.
+ */
 #include "migrate/target.h"
 
 #include <inttypes.h>

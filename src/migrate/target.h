@@ -1,9 +1,6 @@
 /*
  * The cluster that an import fills. It is loading, so nobody else sees it, and nothing expires.
- *
- * Each batch is one transaction that watches and replaces the *checkpoint*, a key that says how far
- * the import has come. So a batch runs once, whatever is lost or killed (IMPORT-1). The import's
- * own keys have an expiry in the past, so they end at the instant at which the cluster opens.
+ * The import's own keys have an expiry in the past, so they end at the instant at which it opens.
  */
 #ifndef MIGRATE_TARGET_H
 #define MIGRATE_TARGET_H
