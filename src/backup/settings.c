@@ -38,6 +38,10 @@ struct backup_settings_text backup_settings_text(const struct backup_settings *s
     if (settings->event_flags != 0) {
         buf_printf(&words, "%snotify-keyspace-events ", words.size > 0 ? " " : "");
         event_flags_append(&words, settings->event_flags);
+        /* That is the text of CONFIG GET, which hides "n" beside an "A" that does not include it.
+         */
+        unsigned hiding = EVENTS_ALL | EVENTS_NEW;
+        buf_append_text(&words, (settings->event_flags & hiding) == hiding ? "n" : "");
     }
     bytes_copy(t.text, buf_bytes(&words));
     buf_deinit(&words);

@@ -56,6 +56,16 @@ def test_the_settings_come_with_the_keys() -> None:
     check_eq(done(new, "CONFIG", "GET", "maxmemory")[1], b"1000000", "after a restart")
 
 
+def test_events_of_new_keys_outlast_a_restore() -> None:
+    old, new = lone(), lone()
+    done(old, "CONFIG", "SET", "notify-keyspace-events", "AKn")
+    new.verb("restore", backup(old))
+    with new.client() as listener:
+        listener.call("SUBSCRIBE", "__keyspace@0__:k")
+        done(new, "SET", "k", 1)
+        check_eq(listener.read()[2], b"new", "the first event")
+
+
 def refused_bytes(node: Member, *words: Any) -> int:
     said = node.verb(*words, status=1)
     check_eq(node.call("DBSIZE"), 0, "an open and empty cluster")
