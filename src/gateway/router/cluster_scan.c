@@ -57,8 +57,7 @@ static void create_step(struct router *r,
         buf_bytes(&cluster_scan->pattern),
     };
     size_t arg_count = is_all ? SCAN_ARGS_MAX : SCAN_ARGS_MAX - 2;
-    request->task =
-        router_task_create(r, request, scan_command(), &r->routes[group], args, arg_count);
+    request->task = router_task_create(r, request, scan_command(), group, args, arg_count);
     request->task->cluster_scan = cluster_scan;
     router_task_charge(request->task);
 }
@@ -177,9 +176,7 @@ static bool take_keys(struct router_request *request,
     cluster_scan->count += step->count;
     cluster_scan->cursor = step->cursor;
     if (is_too_large(cluster_scan)) {
-        resp_write_errorf(request->reply,
-                          "ERR values of more than %u bytes in one reply",
-                          LIMIT_REPLY_VALUES_BYTES);
+        router_write_too_large(request->reply);
         return false;
     }
     if (step->cursor != 0) {
@@ -250,7 +247,7 @@ bool router_cluster_scan_goes_on(struct router_request *request)
         return false;
     }
     if (!read_step(reply, t->cluster_scan->cursor, &step)) {
-        router_write_unexpected(request);
+        router_write_unexpected(request->reply);
         return false;
     }
     if (scan_cursor_slot(next_place(t->cluster_scan, step.cursor)) >= SLOT_COUNT) {

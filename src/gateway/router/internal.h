@@ -4,7 +4,6 @@
 
 #include "base/level.h"
 #include "data/slot_set.h"
-#include "gateway/router/fan_out_plan.h"
 #include "gateway/router/forward_message.h"
 #include "gateway/router/router.h"
 
@@ -87,13 +86,6 @@ struct cluster_scan {
     uint64_t count_max;    /* A scan of one slot ends after so many keys. */
 };
 
-/* This collects the replies to the parts of a fanned-out command. */
-struct fan_out {
-    struct fan_out_plan plan;
-    uint32_t waiting; /* parts without an answer */
-    uint64_t bytes;   /* size of the replies so far; those beyond the reply limit are dropped */
-};
-
 enum span_state {
     SPAN_NONE,      /* The task is in no span. */
     SPAN_RUNNING,   /* It is in a request batch, which is not so in the states below. */
@@ -112,7 +104,6 @@ struct router_task {
     struct router_request *request; /* NULL if given up while the local shard still has the task */
     struct router_batch *batch;     /* NULL before dispatch and after the answer */
     struct router_task *next_part;
-    struct fan_out *fan_out;           /* set only on the first part of a fan-out */
     struct cluster_scan *cluster_scan; /* set only on a step of KEYS or RANDOMKEY */
     struct route *route;
     uint64_t sequence; /* assigned to a write when its run starts */
@@ -271,7 +262,6 @@ struct router {
 
     struct bytes *args; /* scratch */
     size_t args_capacity;
-    uint32_t *part_of_group; /* scratch [slots->group_max + 1], zeros between calls */
 };
 
 /* router.c */
@@ -287,13 +277,15 @@ struct bytes *router_args(struct router *r, size_t count);
 void router_start_deadline(struct router *r, struct router_request *request, bool has_leader);
 /* Schedules done() for a request whose reply is complete. */
 void router_finish_request(struct router *r, struct router_request *request);
-/* `command` is the request's own command, or SCAN for a step of a cluster scan. */
+/* Encodes args[0 … arg_count), which follow the name of `command`, as a task of the request. */
 struct router_task *router_task_create(struct router *r,
                                        struct router_request *request,
                                        const struct command *command,
-                                       struct route *route,
+                                       uint32_t group,
                                        const struct bytes *args,
                                        size_t arg_count);
+/* Does so with the request's own command and arguments. */
+struct router_task *router_task_of(struct router *r, struct router_request *q, uint32_t group);
 /* Releases a task. If the local shard still has it, that happens when the shard returns it. */
 void router_task_release(struct router_task *t);
 /* Leaves a small read to the local shard that has it, and gives its request a copy (ROUTER-8). */
@@ -304,24 +296,10 @@ void router_send_replies(struct router *r, struct router_peer *peer);
 void router_drop_replies(struct router *r, struct router_peer *peer);
 
 /* fan_out.c */
-/* Creates a task per group. Returns false after finishing the request with an error instead. */
-bool router_fan_out(struct router *r, struct router_request *request);
-static inline bool router_covers(const struct router *r,
-                                 const struct router_request *request,
-                                 uint32_t group)
-{
-    return request->only == NULL ||
-           slot_set_has(request->only, r->options.slots->ranges[group].first);
-}
-/* Creates a task with the same command for every data group that it covers. */
-void router_fan_out_all(struct router *r, struct router_request *request);
-void router_fan_out_destroy(struct fan_out *fan_out);
-/* Keeps the part's reply for the merge. */
-void router_part_answered(struct router_task *t);
+/* Gives the request a task for each data group that it covers, which may be none. */
+void router_fan_out(struct router *r, struct router_request *request);
 /* Writes request->reply from those of the parts. */
-void router_merge(struct router_request *request);
-/* Writes the error for a reply that does not fit the command, as when nodes disagree about it. */
-void router_write_unexpected(struct router_request *request);
+void router_merge(struct router *r, struct router_request *request);
 /* Returns whether an answered part of a write may have been executed. */
 bool router_part_is_possible(const struct router_task *t);
 

@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "format/zk_message.h"
 #include "gateway/router/internal.h"
-#include "protocol/resp_writer.h"
 
 /* The arguments are borrowed from a task. The caller frees their list. */
 struct decoded {
@@ -39,12 +38,7 @@ static struct router_task *copy_for(const struct router_task *t,
     struct router *r = t->router;
     t->request->memory = NULL;
     t->request->groups_seen = 0;
-    return router_task_create(r,
-                              t->request,
-                              d->command,
-                              &r->routes[group],
-                              d->args + 1,
-                              d->count - 1);
+    return router_task_create(r, t->request, d->command, group, d->args + 1, d->count - 1);
 }
 
 void router_group_split(struct router *r, uint32_t parent)
@@ -161,8 +155,6 @@ static void divide_part(struct router *r, struct router_task *t)
         struct router_task *part = copy_for(t, &d, slots->owners[slot]);
         part->next_part = t->next_part;
         t->next_part = part;
-        t->request->task->fan_out->plan.part_count++;
-        t->request->task->fan_out->waiting++;
         router_start_task(router_batch_create(r, part->route), part);
         router_batch_wait(r, part->batch);
     }
@@ -191,12 +183,8 @@ bool router_reroute_batch(struct router *r, struct router_batch *b)
         }
         first->request->stream->groups_seen = 0;
         router_stream_return(r, b);
-    } else if (first->request->command->policy == COMMAND_ALL_GROUPS) {
-        divide_part(r, first);
     } else {
-        /* No session fans out by key: it gives such commands to the coordinator. */
-        resp_write_errorf(&first->reply, "%s the group has split", status_prefix(STATUS_BUSY));
-        router_task_answered(first);
+        divide_part(r, first);
     }
     return list_is_empty(&b->tasks);
 }

@@ -29,12 +29,7 @@ static void end_deferral(struct router *r, struct router_request *request)
 
 static void create_task(struct router *r, struct router_request *request)
 {
-    request->task = router_task_create(r,
-                                       request,
-                                       request->command,
-                                       &r->routes[request->deferred_group],
-                                       request->args + 1,
-                                       request->arg_count - 1);
+    request->task = router_task_of(r, request, request->deferred_group);
     end_deferral(r, request);
 }
 

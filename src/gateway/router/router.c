@@ -15,7 +15,6 @@ static void create_routes(struct router *r)
 {
     size_t count = (size_t)r->options.slots->group_max + 1;
     r->routes = mem_alloc_zero(count * sizeof r->routes[0]);
-    r->part_of_group = mem_alloc_zero(count * sizeof r->part_of_group[0]);
     for (uint32_t g = 0; g < count; g++) {
         struct route *route = &r->routes[g];
         route->group = g;
@@ -88,18 +87,10 @@ void router_stop(struct router *r)
     router_end_lingering(r);
 }
 
-static void destroy_extras(struct router_task *t)
-{
-    router_fan_out_destroy(t->fan_out);
-    router_cluster_scan_destroy(t->cluster_scan);
-    t->fan_out = NULL;
-    t->cluster_scan = NULL;
-}
-
 static void task_destroy(struct router_task *t)
 {
     list_remove(&t->all_link);
-    destroy_extras(t);
+    router_cluster_scan_destroy(t->cluster_scan);
     shared_unref(t->memory);
     buf_deinit(&t->bytes);
     buf_deinit(&t->reply);
@@ -124,7 +115,6 @@ void router_destroy(struct router *r)
     }
     mem_free(r->peer_table);
     mem_free(r->routes);
-    mem_free(r->part_of_group);
     mem_free(r->args);
     mem_free(r);
 }
@@ -203,16 +193,15 @@ static void take_command(struct router_task *t,
 struct router_task *router_task_create(struct router *r,
                                        struct router_request *request,
                                        const struct command *command,
-                                       struct route *route,
+                                       uint32_t group,
                                        const struct bytes *args,
                                        size_t arg_count)
 {
     ensure(command->id != COMMAND_ID_NONE);
     struct router_task *t = task_take(r);
-    task_init(t, request, command, route);
+    task_init(t, request, command, &r->routes[group]);
     if (request->groups_seen != 0) {
-        t->range_version =
-            slot_table_version_at(r->options.slots, route->group, request->groups_seen);
+        t->range_version = slot_table_version_at(r->options.slots, group, request->groups_seen);
     }
     struct entry_command c = {
         .range_version = t->range_version,
@@ -229,6 +218,11 @@ struct router_task *router_task_create(struct router *r,
     return t;
 }
 
+struct router_task *router_task_of(struct router *r, struct router_request *q, uint32_t group)
+{
+    return router_task_create(r, q, q->command, group, q->args + 1, q->arg_count - 1);
+}
+
 void router_task_release(struct router_task *t)
 {
     struct router *r = t->router;
@@ -238,7 +232,8 @@ void router_task_release(struct router_task *t)
     if (t->is_in_shard) {
         return; /* on_shard_done releases the task later */
     }
-    destroy_extras(t);
+    router_cluster_scan_destroy(t->cluster_scan);
+    t->cluster_scan = NULL;
     r->memory -= t->charged;
     t->charged = 0;
     if (r->free_task_count >= ROUTER_FREE_MAX) {
@@ -357,12 +352,7 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
 {
     ensure(group <= r->options.slots->group_count && request->arg_count > 0);
     start_request(r, request);
-    request->task = router_task_create(r,
-                                       request,
-                                       request->command,
-                                       &r->routes[group],
-                                       request->args + 1,
-                                       request->arg_count - 1);
+    request->task = router_task_of(r, request, group);
     enqueue(r, request);
 }
 
@@ -394,19 +384,13 @@ static void submit_keys(struct router *r, struct router_request *request)
         size_t count = command_key_count(request->command, request->args, request->arg_count);
         group = router_group_of_keys(r, request->command, request->args, request->arg_count, count);
     }
-    if (group != 0 && request->keeps_args && (request->command->flags & COMMAND_READ) != 0) {
+    ensure(group != 0); /* Its owner has asked txn_needs. */
+    if (request->keeps_args && (request->command->flags & COMMAND_READ) != 0) {
         start_request(r, request);
         router_defer_task(r, group, request);
         enqueue(r, request);
-        return;
-    }
-    if (group != 0) {
+    } else {
         router_submit_to_group(r, group, request);
-        return;
-    }
-    start_many(r, request);
-    if (router_fan_out(r, request)) {
-        enqueue(r, request);
     }
 }
 
@@ -424,26 +408,14 @@ static void submit_cursor(struct router *r, struct router_request *request)
 
 static void submit_all(struct router *r, struct router_request *request)
 {
-    uint32_t count = 0;
-    uint32_t last = 0;
-    for (uint32_t g = 1; g <= r->options.slots->group_count; g++) {
-        if (router_covers(r, request, g)) {
-            count++;
-            last = g;
-        }
-    }
-    if (count == 1) {
-        router_submit_to_group(r, last, request);
-        return;
-    }
     start_many(r, request);
-    if (count == 0) {
+    router_fan_out(r, request);
+    if (request->task == NULL) {
         ensure(request->command->merge == COMMAND_MERGE_SUM);
         resp_write_integer(request->reply, 0);
         router_finish_request(r, request);
         return;
     }
-    router_fan_out_all(r, request);
     enqueue(r, request);
 }
 

@@ -182,9 +182,9 @@ static inline uint32_t router_group_of_keys(const struct router *r,
 uint32_t router_leader_of(const struct router *r, uint32_t group);
 
 /*
- * Submits a command that has passed command_resolve and is not LOCAL. Unless the router is
- * destroyed first, done() is always called, but never from inside this call. done() may submit more
- * requests, even to the same stream.
+ * Submits a command that has passed command_resolve, is not LOCAL, and has no keys in several
+ * groups (txn_needs). Unless the router is destroyed first, done() is always called, but never from
+ * inside this call. done() may submit more requests, even to the same stream.
  */
 void router_submit(struct router *r, struct router_request *request);
 /* Submits a metadata (group 0) or internal command to the given group, regardless of its keys. */
@@ -257,6 +257,15 @@ void router_stream_renews(struct router *r, struct router_stream *stream);
  * all its parts until its outcome is known, and an active barrier stays active.
  */
 void router_stream_drop(struct router *r, struct router_stream *stream);
+
+/* Merges replies that are no errors. Returns false, and writes nothing, if they do not fit. */
+MUST_CHECK bool router_merge_replies(enum command_merge merge,
+                                     const struct bytes *replies,
+                                     uint32_t count,
+                                     struct buf *out);
+/* These write the errors for replies that do not fit their command, or the limit for one reply. */
+void router_write_unexpected(struct buf *out);
+void router_write_too_large(struct buf *out);
 
 /* Returns whether a stream is ready, so that router_flush would start sending. */
 bool router_is_ready(const struct router *r);

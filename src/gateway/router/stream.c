@@ -428,11 +428,11 @@ void router_task_deliver(struct router_task *t)
             return;
         }
     } else if (request->task->next_part != NULL) {
-        router_part_answered(t);
-        if (request->task->fan_out->waiting > 0) {
-            return;
+        router_task_charge(t);
+        if (request->stream->outstanding > 0) {
+            return; /* Only other parts can be outstanding (ROUTER-1). */
         }
-        router_merge(request);
+        router_merge(r, request);
     } else {
         if (reply_kind_of(buf_bytes(&t->reply)) == REPLY_UNKNOWN) {
             request->outcome = ROUTER_UNKNOWN;

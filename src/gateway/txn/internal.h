@@ -8,10 +8,8 @@
 #include "base/deadlines.h"
 #include "base/fiber.h"
 #include "base/level.h"
-#include "base/prng.h"
 #include "command/script/script.h"
 #include "gateway/call/call.h"
-#include "gateway/router/fan_out_plan.h"
 #include "gateway/txn/txn.h"
 #include "keyspace/view_recorded.h"
 #include "keyspace/write_set.h"
@@ -107,11 +105,15 @@ struct plan_group {
     size_t watch_bytes; /* size of the part of `compares` that covers watched keys */
 };
 
+/* A command that is fanned out has a part in each of several groups. */
 struct plan_command {
     const struct command *command;
-    uint32_t place; /* index into plan.groups, unless the command is fanned out */
-    /* A part_count of 0 means no fan-out. Otherwise NULL `groups` means all groups of the plan. */
-    struct fan_out_plan fan_out;
+    uint32_t place;      /* index into plan.groups, unless the command is fanned out */
+    uint32_t part_count; /* 0 unless it is */
+    /* These are zeros unless it is fanned out by key, and not to all groups of the plan. */
+    size_t key_count;
+    uint32_t *places;      /* [part_count], in the order of their first keys */
+    uint32_t *part_of_key; /* [key_count] */
 };
 
 struct txn_plan {
@@ -529,14 +531,6 @@ void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_re
 void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
 /* Works like plan_make, but the plan is always large. */
 void plan_make_grown(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
-/*
- * Decodes the next command of plan->flat, for plan_free_command. It spends the work on `view`,
- * unless that is NULL, and returns false with nothing to free if the run must end.
- */
-MUST_CHECK bool plan_read_command(struct entry_reader *flat,
-                                  struct view *view,
-                                  struct txn_command *out);
-void plan_free_command(struct txn_command *c);
 /* Adds the request's current portion of commands to a large plan. */
 void plan_add_portion(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
 void plan_add_watches(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
@@ -565,40 +559,35 @@ uint64_t plan_bytes(const struct txn_plan *plan);
 /* Returns the index of a group in plan->groups. The group must be in the plan. */
 uint32_t plan_place(const struct txn_plan *plan, uint32_t group);
 
+/* commands.c */
+/* Returns whether the command iterates over a database's keys, bounded by LIMIT_MULTI_WALK_…. */
+bool whole_walks(const struct command *command);
+/* Encodes a command as for an entry. `resp` applies if the command has none of its own. */
+void plan_append(struct buf *out, struct txn_command c, uint8_t resp);
+/* Encodes the only command into plan->flat where it was read. Returns false if it cannot. */
+bool plan_take_flat(struct txn_plan *plan, const struct txn_request *r);
+/* These give a command to the groups of its keys, and to all groups of the plan. */
+void plan_fan_out(struct txn_plan *plan, struct txn_manager *m, struct txn_command c);
+void plan_fan_out_whole(struct txn_plan *plan, struct txn_command c);
+/*
+ * Decodes the next command, for plan_free_command, and spends the work on `view` unless that is
+ * NULL. Returns false, with nothing to free, if there is none or the run must end.
+ */
+MUST_CHECK bool plan_read_command(struct entry_reader *flat,
+                                  struct view *view,
+                                  struct txn_command *out);
+void plan_free_command(struct txn_command *c);
+/* These return an array for plan_free_commands, which borrows from the bytes or the plan. */
+struct txn_command *plan_decode(struct bytes flat, size_t count);
+struct txn_command *plan_list_commands(const struct txn_plan *plan);
+void plan_free_commands(struct txn_command *commands, size_t count);
+
 /* merge.c */
 /*
  * Merges the groups' replies, consuming them, into one reply per command, in command order. Returns
  * false and writes nothing if the replies do not match the commands.
  */
 MUST_CHECK bool plan_merge(const struct txn_plan *plan, struct bytes *replies, struct buf *out);
-
-/* whole_database.c */
-/* Returns whether the command iterates over a database's keys, bounded by LIMIT_MULTI_WALK_…. */
-bool whole_walks(const struct command *command);
-/* Each group is sent this in place of the client's command. `args` excludes the command name. */
-struct whole_question {
-    const struct command *command;
-    const struct bytes *args; /* points to the client's arguments or to `own` */
-    struct bytes own[3];
-    size_t arg_count;
-};
-/* Builds the question for c. It may point into itself, so it must not be moved or copied. */
-void whole_ask(const struct txn_command *c, struct whole_question *out);
-/* All walks of one transaction share this state while their replies are merged. */
-struct whole_walks {
-    uint64_t keys; /* keys examined so far, in all groups */
-    struct prng random;
-    uint8_t resp;
-};
-/*
- * Merges the groups' WALK replies, consuming them, into the reply to the client's command. No part
- * may be an error. Returns false if a part is malformed.
- */
-MUST_CHECK bool whole_merge_walk(struct whole_walks *walks,
-                                 const struct command *command,
-                                 struct bytes *parts,
-                                 uint32_t part_count,
-                                 struct buf *out);
 
 /* vote/prepare.c */
 /* Gives the transaction an attempt that has sent nothing. Returns false if too many are open. */

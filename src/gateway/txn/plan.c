@@ -184,35 +184,10 @@ static void find_groups(struct txn_plan *plan, struct txn_manager *m, const stru
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-static struct entry_command header_of(const struct command *command,
-                                      uint8_t database,
-                                      uint8_t resp,
-                                      size_t arg_count)
-{
-    return (struct entry_command){
-        .id = (uint16_t)command->id,
-        .semantics = command->semantics,
-        .resp = resp,
-        .database = database,
-        .arg_count = (uint32_t)arg_count,
-    };
-}
-
-static void append_command(struct buf *out,
-                           const struct txn_command *c,
-                           uint8_t resp,
-                           const struct bytes *args,
-                           size_t arg_count)
-{
-    struct entry_command header =
-        header_of(c->command, c->database, c->resp != 0 ? c->resp : resp, arg_count);
-    entry_append(out, &header, args);
-}
-
 /* An MSET with a missing value is not fanned out, so that its handler reports the error. */
 static bool can_fan_out(const struct txn_command *c)
 {
-    return router_can_fan_out(c->command) &&
+    return c->command->policy == COMMAND_FAN_OUT_BY_KEY &&
            key_count(c) * (size_t)c->command->keys.step == c->arg_count - 1;
 }
 
@@ -222,51 +197,21 @@ static void add_key(struct plan_group *group, const struct txn_key *key)
     group->key_count++;
 }
 
-static void add_fan_out(struct txn_plan *plan, struct plan_command *p, const struct txn_command *c)
-{
-    struct bytes *args = mem_alloc(c->arg_count * sizeof args[0]);
-    size_t *ends = mem_alloc(p->fan_out.part_count * sizeof ends[0]);
-    fan_out_plan_args(&p->fan_out, c->command, c->args, c->arg_count, args, ends);
-    for (uint32_t i = 0; i < p->fan_out.part_count; i++) {
-        struct plan_group *group = &plan->groups[plan_place(plan, p->fan_out.groups[i])];
-        size_t begin = i > 0 ? ends[i - 1] : 0;
-        append_command(&group->body, c, plan->resp, args + begin, ends[i] - begin);
-        group->command_count++;
-    }
-    mem_free(ends);
-    mem_free(args);
-}
-
-/* Gives a whole-database command to every group; find_groups has put them all in the plan. */
-static void add_whole(struct txn_plan *plan, struct plan_command *p, const struct txn_command *c)
-{
-    struct whole_question q;
-    whole_ask(c, &q);
-    struct entry_command header = header_of(q.command, c->database, plan->resp, q.arg_count);
-    p->fan_out.part_count = plan->group_count;
-    for (uint32_t i = 0; i < plan->group_count; i++) {
-        struct plan_group *group = &plan->groups[i];
-        entry_append(&group->body, &header, q.args);
-        group->command_count++;
-    }
-}
-
 static void add_command(struct txn_plan *plan, struct txn_manager *m, const struct txn_command *c)
 {
     struct plan_command *p = &plan->commands[plan->command_count++];
     *p = (struct plan_command){.command = c->command};
     if (command_is_of_databases(c->command)) {
-        add_whole(plan, p, c);
+        plan_fan_out_whole(plan, *c);
         return;
     }
     /* A lone group needs no list of keys, because nothing is validated or reserved there. */
     bool is_divided = plan->way != TXN_WAY_ONE;
     p->place = is_divided ? plan_place(plan, group_of(plan, m, key_of(c, 0).key)) : 0;
     if (is_divided && spans_groups(m->router, c->command, c->args, c->arg_count)) {
-        fan_out_plan_init(&p->fan_out, m->router, c->command, c->args, c->arg_count);
-        add_fan_out(plan, p, c);
+        plan_fan_out(plan, m, *c);
     } else {
-        append_command(&plan->groups[p->place].body, c, plan->resp, c->args + 1, c->arg_count - 1);
+        plan_append(&plan->groups[p->place].body, *c, plan->resp);
         plan->groups[p->place].command_count++;
     }
     for (size_t k = 0, count = is_divided ? key_count(c) : 0; k < count; k++) {
@@ -310,62 +255,14 @@ static void add_flat(struct txn_plan *plan, struct txn_manager *m, const struct 
     omap_init(&seen);
     for (size_t i = 0; i < r->command_count; i++) {
         const struct txn_command *c = &r->commands[i];
-        /* KEYS and RANDOMKEY have no id, so they keep their names. They never leave the gateway. */
-        size_t skipped = c->command->id == COMMAND_ID_NONE ? 0 : 1;
-        ensure(skipped > 0 || plan->is_large);
-        append_command(&plan->flat, c, r->resp, c->args + skipped, c->arg_count - skipped);
+        ensure(c->command->id != COMMAND_ID_NONE || plan->is_large);
+        plan_append(&plan->flat, *c, r->resp);
         plan->command_count++;
         if (plan->way == TXN_WAY_GATEWAY && !plan->is_large) {
             add_fetched(plan, m, &seen, c);
         }
     }
     omap_deinit(&seen);
-}
-
-/* Encodes the only command where it was read. Returns false if it must be copied instead. */
-static bool take_flat(struct txn_plan *plan, const struct txn_request *r)
-{
-    const struct txn_command *c = r->commands;
-    struct entry_command header = header_of(c->command, c->database, r->resp, c->arg_count - 1);
-    struct bytes encoded;
-    if (r->memory == NULL || !entry_join(r->memory, &header, c->args + 1, &encoded)) {
-        return false;
-    }
-    ensure(r->command_count == 1 && header.id != COMMAND_ID_NONE);
-    buf_move(&plan->flat, r->memory);
-    buf_skip_front(&plan->flat, (size_t)(encoded.data - plan->flat.data));
-    plan->flat.size = encoded.size;
-    plan->command_count = 1;
-    return true;
-}
-
-bool plan_read_command(struct entry_reader *flat, struct view *view, struct txn_command *out)
-{
-    struct entry_command c;
-    enum status status = entry_next(flat, &c);
-    ensure(status == STATUS_OK);
-    const struct command *command = c.id != COMMAND_ID_NONE ? command_by_id(c.id) : NULL;
-    struct bytes *args = mem_alloc(((size_t)c.arg_count + 1) * sizeof args[0]);
-    size_t count = 0;
-    if (command != NULL) {
-        args[count++] = bytes_of_text(command->name);
-    }
-    for (uint32_t i = 0; i < c.arg_count; i++) {
-        status = entry_next_arg(flat, &args[count++]);
-        ensure(status == STATUS_OK);
-        if (view != NULL && !view_spend(view, WORK_ITEM)) {
-            mem_free(args);
-            return false;
-        }
-    }
-    command = command != NULL ? command : command_find(args, count);
-    *out = (struct txn_command){command, args, count, c.database, c.resp};
-    return true;
-}
-
-void plan_free_command(struct txn_command *c)
-{
-    mem_free((void *)(uintptr_t)c->args);
 }
 
 void plan_take_back(struct txn_plan *plan, struct txn_manager *m)
@@ -376,7 +273,7 @@ void plan_take_back(struct txn_plan *plan, struct txn_manager *m)
     plan->way = TXN_WAY_GATEWAY;
     entry_reader_of(buf_bytes(&plan->flat), &flat);
     omap_init(&seen);
-    for (struct txn_command c; !entry_is_read(&flat) && plan_read_command(&flat, NULL, &c);) {
+    for (struct txn_command c; plan_read_command(&flat, NULL, &c);) {
         add_fetched(plan, m, &seen, &c);
         plan_free_command(&c);
     }
@@ -654,7 +551,7 @@ static void ready_to_combine(struct txn_plan *plan, const struct txn_request *r)
         const struct txn_command *c = &r->commands[i];
         plan->may_combine = plan_may_combine(c->command);
         if (plan->may_combine && (plan->way == TXN_WAY_VOTE || plan->way == TXN_WAY_READ)) {
-            append_command(&plan->flat, c, r->resp, c->args + 1, c->arg_count - 1);
+            plan_append(&plan->flat, *c, r->resp);
         }
     }
 }
@@ -673,7 +570,7 @@ void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_re
     }
     plan_make_large(plan, m);
     plan->named_keys = r->watch_count + count_keys(r);
-    if (!take_flat(plan, r)) {
+    if (!plan_take_flat(plan, r)) {
         add_flat(plan, m, r);
     }
     plan_add_watches(plan, m, r);
@@ -763,7 +660,8 @@ void plan_deinit(struct txn_plan *plan)
         plan_group_deinit(&plan->groups[i]);
     }
     for (size_t i = 0; plan->commands != NULL && i < plan->command_count; i++) {
-        fan_out_plan_deinit(&plan->commands[i].fan_out);
+        mem_free(plan->commands[i].places);
+        mem_free(plan->commands[i].part_of_key);
     }
     mem_free(plan->groups);
     mem_free(plan->commands);

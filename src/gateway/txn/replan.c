@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "gateway/txn/fetched/large.h"
 
-/* ---- what the client has asked for ----------------------------------------------------------- */
+/* ---- new plans ------------------------------------------------------------------------------- */
 
 static size_t list_watches(const struct txn_plan *plan, struct txn_compare *out_watches)
 {
@@ -23,95 +23,17 @@ static size_t list_watches(const struct txn_plan *plan, struct txn_compare *out_
     return count;
 }
 
-static struct txn_command next_command(struct entry_reader *reader)
-{
-    struct txn_command c;
-    bool is_read = plan_read_command(reader, NULL, &c);
-    ensure(is_read);
-    return c;
-}
-
-/* Puts the keys of a fan-out, with their values, back into the client's order. */
-static struct txn_command join_parts(const struct txn_plan *plan,
-                                     const struct plan_command *p,
-                                     struct entry_reader *bodies)
-{
-    const struct fan_out_plan *f = &p->fan_out;
-    size_t step = (size_t)p->command->keys.step;
-    struct bytes *args = mem_alloc((1 + f->key_count * step) * sizeof args[0]);
-    struct entry_command head = {0};
-    for (uint32_t i = 0; i < f->part_count; i++) {
-        enum status status = entry_next(&bodies[plan_place(plan, f->groups[i])], &head);
-        ensure(status == STATUS_OK);
-    }
-    args[0] = bytes_of_text(p->command->name);
-    for (size_t i = 0; i < f->key_count * step; i++) {
-        uint32_t place = plan_place(plan, f->groups[f->part_of_key[i / step]]);
-        enum status status = entry_next_arg(&bodies[place], &args[1 + i]);
-        ensure(status == STATUS_OK);
-    }
-    return (
-        struct txn_command){p->command, args, 1 + f->key_count * step, head.database, head.resp};
-}
-
-/* Undoes whole_ask, whose last argument is the pattern of KEYS. */
-static struct txn_command join_whole(const struct txn_plan *plan,
-                                     const struct plan_command *p,
-                                     struct entry_reader *bodies)
-{
-    struct txn_command c = next_command(&bodies[0]);
-    for (uint32_t i = 1; i < plan->group_count; i++) {
-        struct txn_command same = next_command(&bodies[i]);
-        plan_free_command(&same);
-    }
-    struct bytes *args = (struct bytes *)(uintptr_t)c.args;
-    c.command = p->command;
-    args[0] = bytes_of_text(c.command->name);
-    if (c.command->policy == COMMAND_CLUSTER_SCAN) {
-        args[1] = args[c.arg_count - 1];
-        c.arg_count = command_arity_min(c.command);
-    }
-    return c;
-}
-
-/* The commands borrow from the plan. Each is for plan_free_command. */
-static void list_commands(const struct txn_plan *plan, struct txn_command *out_commands)
-{
-    struct entry_reader flat;
-    struct entry_reader *bodies = mem_alloc(plan->group_count * sizeof bodies[0]);
-    entry_reader_of(buf_bytes(&plan->flat), &flat);
-    for (uint32_t i = 0; i < plan->group_count; i++) {
-        entry_reader_of(buf_bytes(&plan->groups[i].body), &bodies[i]);
-    }
-    for (size_t i = 0; i < plan->command_count; i++) {
-        const struct plan_command *p = plan->commands != NULL ? &plan->commands[i] : NULL;
-        if (p == NULL || p->fan_out.part_count == 0) {
-            out_commands[i] = next_command(p == NULL ? &flat : &bodies[p->place]);
-        } else {
-            out_commands[i] =
-                (p->fan_out.groups != NULL ? join_parts : join_whole)(plan, p, bodies);
-        }
-    }
-    mem_free(bodies);
-}
-
-/* ---- new plans ------------------------------------------------------------------------------- */
-
 typedef void plan_fn(struct txn *t, struct txn_plan *old, struct txn_request *r);
 
 static void plan_commands(struct txn *t, struct txn_plan *old, struct txn_request *r)
 {
-    struct txn_command *commands = mem_alloc(old->command_count * sizeof commands[0]);
-    list_commands(old, commands);
+    struct txn_command *commands = plan_list_commands(old);
     r->commands = commands;
     r->command_count = old->command_count;
     t->databases = 0;
     (t->must_grow ? plan_make_grown : plan_make_direct)(&t->plan, t->m, r);
     t->must_grow = false;
-    for (size_t i = 0; i < old->command_count; i++) {
-        plan_free_command(&commands[i]);
-    }
-    mem_free(commands);
+    plan_free_commands(commands, old->command_count);
 }
 
 /* The commands of a large plan are too many for one turn, and do not depend on the groups. */

@@ -723,7 +723,7 @@ TEST(destroyed_busy)
     world_start(&w);
     submit(&w, &a[0], 0, "set b 1");
     submit(&w, &a[1], 1, "set c 1");
-    submit(&w, &a[2], 2, "mget b c d");
+    submit(&w, &a[2], 2, "dbsize");
     turn(&w);
     w.peers.is_connected[3] = w.peers.is_connected[2] = false;
     submit(&w, &a[3], 3, "set d 1");

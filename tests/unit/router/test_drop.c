@@ -9,12 +9,12 @@ TEST(drop_ends_what_has_not_begun)
     world_start(&w);
     submit(&w, &a[0], 0, "set b 1");
     submit(&w, &a[1], 0, "set c 1");
-    submit(&w, &a[2], 0, "mget b c d");
+    submit(&w, &a[2], 0, "dbsize");
     submit(&w, &a[3], 0, "flushdb");
     turn(&w);
     CHECK_EVENTS(&w, "here g1 set b 1 #1/0\n");
     router_stream_drop(w.router, &w.streams[0]);
-    CHECK_EVENTS(&w, "done set c 1: \ndone mget b c d: \ndone flushdb: \n");
+    CHECK_EVENTS(&w, "done set c 1: \ndone dbsize: \ndone flushdb: \n");
     CHECK_EQ(a[1].request.outcome, ROUTER_REFUSED);
     turn(&w);
     answer_here(&w, 1, SHARD_DONE, "+OK\r\n");

@@ -340,7 +340,6 @@ static void start(struct world *w, uint64_t seed)
         struct node *n = &w->nodes[number];
         n->world = w;
         n->router.options.slots = found_slots(GROUPS);
-        n->router.part_of_group = mem_alloc_zero((GROUPS + 1) * sizeof n->router.part_of_group[0]);
         for (uint32_t g = 1; g <= GROUPS; g++) {
             n->shards[g] = (struct shard){.node = number, .group = &w->groups[g], .world = w};
             n->groups[g].shard = &n->shards[g];
@@ -360,7 +359,6 @@ static void stop(struct world *w)
         struct node *n = &w->nodes[number];
         txn_stop(n->m);
         txn_destroy(n->m);
-        mem_free(n->router.part_of_group);
     }
     while (w->message_count > 0) {
         forget_message(w, 0);

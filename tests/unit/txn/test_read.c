@@ -51,6 +51,38 @@ TEST(two_looks_that_agree)
     world_end(&w);
 }
 
+/* All but the first pair are replies that only a broken peer sends. */
+TEST(parts_are_merged_in_key_order_if_they_fit)
+{
+    static const char *const replies[][2] = {
+        {"*1\r\n:2\r\n", "*2\r\n:1\r\n:3\r\n"},
+        {"*1\r\n:2\r\n", "*3\r\n:1\r\n:3\r\n:4\r\n"},
+        {"*0\r\n", "*3\r\n:1\r\n:3\r\n:4\r\n"},
+        {"*1\r\n:2\r\n", "*0\r\n"},
+        {"*1\r\n:2\r\n", "*-1\r\n"},
+        {"*1\r\n:2\r\n", ":1\r\n"},
+    };
+    for (size_t i = 0; i < COUNT_OF(replies); i++) {
+        struct world w;
+        struct deal d;
+        world_start(&w);
+        submit(&w, &d, "mget c b g", "", false);
+        raise_barrier(&w);
+        CHECK_EVENTS(&w, "g1 execread [mget b]\ng2 execread [mget c g]\n");
+        answer_read(&w, 1, 1, replies[i][0], (uint64_t[]){5}, 1);
+        answer_read(&w, 2, 1, replies[i][1], (uint64_t[]){8, 9}, 2);
+        fake_env_forget(&w.env);
+        answer_version(&w, 1, 5);
+        answer_read(&w, 2, 0, "", (uint64_t[]){8, 9}, 2);
+        CHECK_EVENTS(&w,
+                     i == 0 ? "barrier ends\ncommitted: *3 :1 :2 :3\n"
+                            : "barrier ends\ncommitted: -ERR the groups of these keys answered in "
+                              "different ways\n");
+        deal_end(&d);
+        world_end(&w);
+    }
+}
+
 /* Again, and after three times as an ordinary transaction with locks. */
 TEST(looks_that_differ)
 {

@@ -340,7 +340,6 @@ static inline void world_start_as(struct world *w, uint32_t start_number)
     the_world = w;
     fake_env_init(&w->env);
     w->router.options.slots = found_slots(GROUPS);
-    w->router.part_of_group = mem_alloc_zero((GROUPS + 1) * sizeof w->router.part_of_group[0]);
     router_stream_init(&w->stream);
     for (uint32_t g = 0; g <= GROUPS; g++) {
         w->shards[g].group = g;
@@ -370,7 +369,6 @@ static inline void world_stop(struct world *w)
         buf_deinit(&w->held[--w->held_count].argument);
     }
     txn_destroy(w->m);
-    mem_free(w->router.part_of_group);
     fake_env_deinit(&w->env);
 }
 

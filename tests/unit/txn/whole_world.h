@@ -590,7 +590,6 @@ static inline void gateway_start(struct world *w, uint32_t number)
     g->start_number++;
     memset(g->sequences, 0, sizeof g->sequences);
     g->router.options.slots = found_slots(GROUPS);
-    g->router.part_of_group = mem_alloc_zero((GROUPS + 1) * sizeof g->router.part_of_group[0]);
     for (uint32_t i = 1; i <= GROUPS; i++) {
         g->groups[i].shard = number == LEADER ? w->groups[i].shard : NULL;
     }
@@ -622,8 +621,6 @@ static inline void gateway_kill(struct world *w, uint32_t number)
     w->barrier_count = kept;
     txn_stop(g->m);
     txn_destroy(g->m);
-    mem_free(g->router.part_of_group);
-    g->router.part_of_group = NULL;
     g->m = NULL;
 }
 

@@ -256,15 +256,10 @@ static bool is_worth_waiting(const struct combination *c, const struct txn *t)
  */
 static void append_gate(struct buf *out)
 {
-    const struct bytes args[] = {bytes_of_text(""), bytes_of_text("0"), bytes_of_text("")};
-    struct entry_command setrange = {
-        .id = COMMAND_ID_SETRANGE,
-        .semantics = command_by_id(COMMAND_ID_SETRANGE)->semantics,
-        .resp = 2,
-        .database = LIMIT_DATABASES - 1, /* It is the least likely to be locked as a whole. */
-        .arg_count = COUNT_OF(args),
-    };
-    entry_append(out, &setrange, args);
+    const struct bytes args[] = {{0}, bytes_of_text(""), bytes_of_text("0"), bytes_of_text("")};
+    struct txn_command c = {command_by_id(COMMAND_ID_SETRANGE), args, .arg_count = COUNT_OF(args)};
+    c.database = LIMIT_DATABASES - 1; /* It is the least likely to be locked as a whole. */
+    plan_append(out, c, 2);
 }
 
 static bool may_lock_gate(const struct combination *c)
@@ -383,8 +378,6 @@ static void carry(struct combination *c, bool is_contended)
 {
     struct combiner *k = c->combiner;
     uint32_t count = c->size.commands + (c->has_gate ? 1 : 0);
-    struct txn_command *commands = mem_alloc(count * sizeof commands[0]);
-    struct entry_reader reader;
     buf_clear(&k->flat, SIZE_MAX);
     list_each(link, &c->members) {
         member_append_commands(member_of(link), &k->flat);
@@ -392,11 +385,7 @@ static void carry(struct combination *c, bool is_contended)
     if (c->has_gate) {
         append_gate(&k->flat);
     }
-    entry_reader_of(buf_bytes(&k->flat), &reader);
-    for (uint32_t i = 0; i < count; i++) {
-        bool is_read = plan_read_command(&reader, NULL, &commands[i]);
-        ensure(is_read);
-    }
+    struct txn_command *commands = plan_decode(buf_bytes(&k->flat), count);
     router_stream_init(&c->stream);
     c->stream.writer = c->writer;
     c->stream.pass = c->pass;
@@ -417,10 +406,7 @@ static void carry(struct combination *c, bool is_contended)
     t->added_bytes = c->size.growth;
     c->expects_conflict = c->has_gate || (is_contended && is_worth_waiting(c, t));
     t->attempts = t->conflicts = c->expects_conflict ? TXN_CONFLICTS_MAX : 0;
-    for (uint32_t i = 0; i < count; i++) {
-        plan_free_command(&commands[i]);
-    }
-    mem_free(commands);
+    plan_free_commands(commands, count);
 }
 
 static void stop_gathering(struct combination *c)
@@ -546,7 +532,7 @@ static void find_buckets(struct combiner *k, const struct member *member)
     buf_clear(&k->flat, SIZE_MAX);
     member_append_commands(member, &k->flat);
     entry_reader_of(buf_bytes(&k->flat), &reader);
-    while (member->size.writes && !entry_is_read(&reader) && plan_read_command(&reader, NULL, &c)) {
+    while (member->size.writes && plan_read_command(&reader, NULL, &c)) {
         (void)command_each_key(c.command, c.args, c.arg_count, c.database, want_key, k);
         plan_free_command(&c);
     }

@@ -115,15 +115,11 @@ static bool count_keys(struct txn *t, uint32_t place, uint32_t databases)
 static bool lock_databases(struct txn *t)
 {
     struct plan_group share;
-    struct entry_command c = {
-        .id = COMMAND_ID_DBSIZE,
-        .semantics = command_by_id(COMMAND_ID_DBSIZE)->semantics,
-        .resp = 2,
-    };
+    struct txn_command c = {command_by_id(COMMAND_ID_DBSIZE), &(struct bytes){0}, .arg_count = 1};
     plan_group_init(&share, 0);
     for (; c.database < LIMIT_DATABASES; c.database++) {
         if ((t->databases & 1u << c.database) != 0) {
-            entry_append(&share.body, &c, NULL);
+            plan_append(&share.body, c, 2);
             share.command_count++;
         }
     }

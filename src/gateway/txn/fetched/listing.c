@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/endian.h"
 #include "base/glob.h"
+#include "base/prng.h"
 #include "command/events.h"
 #include "command/keys/scan.h"
 #include "data/slot.h"
@@ -82,14 +83,8 @@ static void append_scan(struct buf *out,
                         struct bytes cursor)
 {
     _Static_assert(SCAN_KEYS_MAX == 4096, "the COUNT below is that");
-    struct bytes args[7] = {cursor, bytes_of_text("COUNT"), bytes_of_text("4096")};
-    struct entry_command c = {
-        .id = COMMAND_ID_SCAN,
-        .semantics = scan_command()->semantics,
-        .resp = 2,
-        .database = database,
-        .arg_count = 3,
-    };
+    struct bytes args[8] = {{0}, cursor, bytes_of_text("COUNT"), bytes_of_text("4096")};
+    struct txn_command c = {scan_command(), args, .arg_count = 4, .database = database};
     if (o->has_pattern) {
         args[c.arg_count++] = bytes_of_text("MATCH");
         args[c.arg_count++] = o->pattern;
@@ -99,7 +94,7 @@ static void append_scan(struct buf *out,
         args[c.arg_count++] = o->type;
     }
     buf_clear(out, TXN_SCRATCH_BYTES_KEPT);
-    entry_append(out, &c, args);
+    plan_append(out, c, 2);
 }
 
 static struct bytes chunk_name(struct txn *t, uint64_t place)

@@ -80,7 +80,7 @@ uint64_t window_growth(struct bytes commands)
     struct txn_command c;
     uint64_t sum = 0;
     entry_reader_of(commands, &reader);
-    while (!entry_is_read(&reader) && plan_read_command(&reader, NULL, &c)) {
+    while (plan_read_command(&reader, NULL, &c)) {
         uint64_t bytes = command_growth(c.command, c.args, c.arg_count);
         bool is_unknown = bytes > 0 && (c.command->flags & COMMAND_COPIES) != 0;
         sum += is_unknown ? LIMIT_TRANSACTION_ROWS_BYTES : bytes;

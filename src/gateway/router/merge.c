@@ -1,0 +1,68 @@
+/* This file merges the replies that several groups give to one command, also for transactions. */
+#include "gateway/router/router.h"
+#include "protocol/resp_reply.h"
+#include "protocol/resp_writer.h"
+
+static bool merge_sum(const struct bytes *replies, uint32_t count, struct buf *out)
+{
+    int64_t sum = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct bytes rest = replies[i];
+        struct resp_value value;
+        if (resp_value_read(&rest, &value) != STATUS_OK || value.type != RESP_TYPE_INTEGER ||
+            rest.size > 0 || __builtin_add_overflow(sum, value.integer, &sum)) {
+            return false;
+        }
+    }
+    resp_write_integer(out, sum);
+    return true;
+}
+
+/* Appends the common reply. Returns false if the parts replied differently. */
+static bool merge_same(const struct bytes *replies, uint32_t count, struct buf *out)
+{
+    for (uint32_t i = 1; i < count; i++) {
+        if (!bytes_equal(replies[i], replies[0])) {
+            return false;
+        }
+    }
+    buf_append_bytes(out, replies[0]);
+    return true;
+}
+
+bool router_merge_replies(enum command_merge merge,
+                          const struct bytes *replies,
+                          uint32_t count,
+                          struct buf *out)
+{
+    switch (merge) {
+    case COMMAND_MERGE_SUM:
+        return merge_sum(replies, count, out);
+    case COMMAND_MERGE_OK:
+        return merge_same(replies, count, out);
+    case COMMAND_MERGE_EACH:
+        resp_write_array(out, count);
+        for (uint32_t i = 0; i < count; i++) {
+            buf_append_bytes(out, replies[i]);
+        }
+        return true;
+    case COMMAND_MERGE_FIRST:
+    case COMMAND_MERGE_ARRAY:
+    case COMMAND_MERGE_WALK:
+        break;
+    }
+    unreachable("only the coordinator merges replies key by key");
+}
+
+void router_write_unexpected(struct buf *out)
+{
+    reached("router: replies that cannot be merged");
+    resp_write_error(out, "ERR the groups of these keys answered in different ways");
+}
+
+void router_write_too_large(struct buf *out)
+{
+    resp_write_errorf(out,
+                      "ERR values of more than %u bytes in one reply",
+                      LIMIT_REPLY_VALUES_BYTES);
+}
