@@ -67,7 +67,7 @@ static uint64_t room_in_batch(const struct replica *r)
 
 /*
  * A sole voter logs entries whole and at once. In a one-node cluster, a connection's writes to
- * several groups must share a batch (gateway/router/stream.c), and a long sync cannot cause an
+ * several groups must share a batch (gateway/router/round.c), and a long sync cannot cause an
  * election.
  */
 static bool goes_at_once(const struct replica *r)

@@ -370,7 +370,7 @@ static bool is_store_over_quota(const struct disk *d)
 }
 
 /*
- * Groups that the map places only here must propose in the same turn (gateway/router/stream.c), so
+ * Groups that the map places only here must propose in the same turn (gateway/router/round.c), so
  * a transfer to a replica that has just left the map must not hold one of them back.
  */
 static void flush_snapshots(struct disk *d)

@@ -44,7 +44,7 @@ static uint64_t memory_below_router(const struct node *node)
 
 /*
  * The answer holds for all groups: in a cluster of one, a connection's writes to several groups
- * rely on landing in the same log batch (gateway/router/stream.c).
+ * rely on landing in the same log batch (gateway/router/round.c).
  *
  * A leader completes no write before it has synced it, and only one batch is synced at a time. So
  * writes that arrive meanwhile gather for the next batch and go to the followers with it. With an

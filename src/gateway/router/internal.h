@@ -5,7 +5,7 @@
 #include "base/level.h"
 #include "data/slot_set.h"
 #include "gateway/router/forward_message.h"
-#include "gateway/router/router.h"
+#include "gateway/router/round.h"
 
 /* While requests wait, deadlines, back-offs and resends are checked at this interval. */
 #define ROUTER_TICK_MS 20u
@@ -178,12 +178,13 @@ struct route {
     const struct router_group *where;
     uint64_t sequence_last;
     uint64_t mark; /* Committed entries have raised the operation counter at least this far. */
-    struct router_batch *starting; /* its batch in the run that is being formed, or NULL */
-    struct list open;              /* struct router_task by sequence: not answered, not given up */
-    struct list window_blocked;    /* struct router_stream.dirty_link: the window is full */
-    struct list waiting;           /* struct router_batch */
-    struct list waiting_link;      /* in router.waiting_routes */
-    uint32_t hint;                 /* the leader according to other nodes, or 0 */
+    struct router_batch *starting; /* Invariant: NULL, except for its batch while a round starts. */
+    uint32_t chosen;  /* Invariant: 0, except for its requests in a run that is being chosen. */
+    struct list open; /* struct router_task by sequence: not answered, not given up */
+    struct list window_blocked; /* struct router_stream.dirty_link: the window is full */
+    struct list waiting;        /* struct router_batch */
+    struct list waiting_link;   /* in router.waiting_routes */
+    uint32_t hint;              /* the leader according to other nodes, or 0 */
     uint32_t hints_followed;
     uint32_t member_next; /* the member to ask next if there is no local replica */
     uint32_t backoff_ms;  /* the last back-off; 0 after a success */
@@ -210,10 +211,10 @@ struct router {
     struct peers *peers;
     struct stats *stats;
     struct router_options options;
-    struct route *routes;           /* [0 … slots->group_max] */
-    struct router_peer *peer_table; /* [0 … PEER_NODES_MAX] */
-    router_offer_fn offer;          /* may be NULL */
-    void *offer_owner;
+    struct route *routes;                  /* [0 … slots->group_max] */
+    struct router_peer *peer_table;        /* [0 … PEER_NODES_MAX] */
+    const struct round_combiner *combiner; /* may be NULL */
+    void *combiner_owner;
 
     struct list dirty;          /* struct router_stream: may start their next run */
     struct list lingering;      /* streams whose renewal waits for others (renewals.c) */
@@ -313,13 +314,15 @@ bool router_cluster_scan_begin(struct router *r, struct router_request *request)
 bool router_cluster_scan_goes_on(struct router_request *request);
 void router_cluster_scan_destroy(struct cluster_scan *cluster_scan);
 
+/* round.c */
+/* Chooses the next round of an idle stream with queued requests. The caller must start it. */
+enum round_kind round_choose(struct router *r, struct router_stream *stream, struct round *out);
+
 /* stream.c */
 void router_stream_changed(struct router *r, struct router_stream *stream);
 void router_stream_start(struct router *r, struct router_stream *stream);
-/* Moves the first request of its stream into a run, which is a list of request batches. */
-void router_run_add(struct router *r, struct list *run, struct router_task *t, bool has_leader);
-/* Returns true if the window of sequences allows one more write. */
-bool router_has_room(const struct route *route);
+/* Returns how many more writes the window of sequences allows. */
+uint64_t router_window_room(const struct route *route);
 void router_start_task(struct router_batch *b, struct router_task *t);
 /* Returns a request to the front of its queue, to restart or take its next step next turn. */
 void router_put_back(struct router *r, struct router_request *request);
@@ -333,8 +336,6 @@ void router_task_answered(struct router_task *t);
 void router_task_deliver(struct router_task *t);
 /* Removes a task from its batch and from the open writes, so that its stream can continue. */
 void router_task_end(struct router_task *t);
-/* Removes a request from its stream's queue. */
-void router_dequeue(struct router_request *request);
 /* Returns the sequence up to which all writes to the group are answered or given up. */
 uint64_t router_acked_watermark(const struct route *route);
 
@@ -343,19 +344,16 @@ uint64_t router_acked_watermark(const struct route *route);
 void router_defer_task(struct router *r, uint32_t group, struct router_request *request);
 /* Gives all queued reads their tasks, after which none is a rider. */
 void router_create_deferred(struct router *r, struct router_stream *stream);
-/* Returns true if the first read must start alone. Otherwise all queued reads have their tasks. */
-bool router_choose_riders(struct router *r, struct router_stream *stream);
+/* Gives the first queued read its task, and makes all others its riders. */
+void router_start_riders(struct router *r, struct router_stream *stream);
 /* Runs the riders of a read inside the shard's done(). Returns how many have their replies. */
 uint32_t router_run_riders(const struct router_task *t);
 /* Finishes those, after the read that they came with. */
 void router_finish_riders(struct router *r, const struct router_request *first, uint32_t count);
 
 /* span.c */
-/* Extends a run of reads, whose commands have `bytes`, by those of other groups, if it can. */
-void router_span_start(struct router *r,
-                       struct router_stream *stream,
-                       struct list *run,
-                       size_t bytes);
+/* Adds a read that has just entered its batch to the stream's span, which the first one opens. */
+void router_span_add(struct router_task *t, bool is_speculative);
 /* These two take a read out of its batch: with its reply, or to run again. */
 void router_span_answered(struct router_task *t);
 void router_span_return(struct router_task *t);
@@ -367,7 +365,7 @@ void router_span_settle(struct router *r, struct router_span *span);
 void router_raise_mark(struct route *route, uint64_t operations);
 
 /* moved.c */
-/* Routes queued commands anew. Returns true if the first goes back to its owner instead. */
+/* Routes queued commands anew. Returns true if the first must go back to its owner instead. */
 bool router_reroute_stream(struct router *r, struct router_stream *stream);
 /* Routes an outdated batch anew if none of it can be in a log. Returns true if it is empty then. */
 bool router_reroute_batch(struct router *r, struct router_batch *b);
@@ -385,8 +383,6 @@ void router_drop(struct router *r, struct router_request *request);
 bool router_drop_untouched(struct router *r, struct router_batch *b);
 
 /* leader.c */
-/* Returns whether there is a node to which the group's commands could be sent now. */
-bool router_has_leader(struct router *r, struct route *route);
 /* A settled replica here learns of a new leader as soon as any node does. */
 bool router_hears_of_leaders(const struct route *route);
 /* Returns the node to send to, or 0 if there is none at the moment. */

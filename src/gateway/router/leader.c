@@ -32,9 +32,19 @@ uint32_t router_target_of(struct router *r, struct route *route)
     return 0;
 }
 
-bool router_has_leader(struct router *r, struct route *route)
+/* A node without a replica learns that a leader is lost only from the batches that wait for one. */
+bool router_is_steady(const struct router *r, uint32_t group)
 {
-    return router_target_of(r, route) != 0;
+    const struct route *route = &r->routes[group];
+    uint32_t leader = router_leader_of(r, group);
+    return leader != 0 && list_is_empty(&route->waiting) &&
+           (leader == r->options.node || peers_is_connected(r->peers, leader));
+}
+
+bool router_is_heard(const struct router *r, uint32_t group)
+{
+    uint32_t node = router_leader_of(r, group);
+    return router_is_steady(r, group) && (node == r->options.node || router_hears(r, node));
 }
 
 void router_back_off(struct router *r, struct route *route)

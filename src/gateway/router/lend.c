@@ -2,44 +2,25 @@
 #include "base/assert.h"
 #include "gateway/router/internal.h"
 
-void router_offer_to(struct router *r, router_offer_fn fn, void *owner)
+void router_set_combiner(struct router *r, const struct round_combiner *combiner, void *owner)
 {
-    r->offer = fn;
-    r->offer_owner = owner;
+    r->combiner = combiner;
+    r->combiner_owner = owner;
 }
 
-/* A node without a replica learns that a leader is lost only from the batches that wait for one. */
-bool router_is_steady(const struct router *r, uint32_t group)
+struct bytes router_command_of(const struct router_request *request)
 {
-    const struct route *route = &r->routes[group];
-    uint32_t leader = router_leader_of(r, group);
-    return leader != 0 && list_is_empty(&route->waiting) &&
-           (leader == r->options.node || peers_is_connected(r->peers, leader));
+    return request->task->command;
 }
 
-bool router_is_heard(const struct router *r, uint32_t group)
+void router_lend(struct router_stream *stream, uint32_t count, struct list *lent)
 {
-    uint32_t node = router_leader_of(r, group);
-    return router_is_steady(r, group) && (node == r->options.node || router_hears(r, node));
-}
-
-uint32_t router_request_group(const struct router_request *request, struct bytes *out_command)
-{
-    const struct router_task *t = request->task;
-    if (request->is_barrier) {
-        return 0;
+    for (; stream->outstanding < count; stream->outstanding++) {
+        struct router_request *request = router_next_queued(stream, NULL);
+        ensure(request != NULL && list_is_empty(&stream->dirty_link));
+        router_dequeue(request);
+        list_append(lent, &request->link);
     }
-    *out_command = t->command; /* The borrower needs it even if its group has split since. */
-    return router_is_plain(t) ? t->route->group : 0;
-}
-
-void router_lend(struct router_stream *stream, struct list *lent)
-{
-    struct router_request *request = router_next_queued(stream, NULL);
-    ensure(request != NULL && list_is_empty(&stream->dirty_link));
-    router_dequeue(request);
-    stream->outstanding++;
-    list_append(lent, &request->link);
 }
 
 void router_return_lent(struct router *r, struct router_stream *stream, struct list *lent)

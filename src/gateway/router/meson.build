@@ -14,6 +14,7 @@ router_lib = static_library(
         'renewals.c',
         'reply_kind.c',
         'riders.c',
+        'round.c',
         'router.c',
         'serve_forwarded.c',
         'span.c',

@@ -102,14 +102,7 @@ bool router_reroute_stream(struct router *r, struct router_stream *stream)
             }
         }
     }
-    if (!is_outdated(first)) {
-        return false;
-    }
-    router_dequeue(first);
-    stream->outstanding = 1; /* until router_hand_back */
-    r->has_barrier_up = true;
-    list_append(&r->finished, &first->link);
-    return true;
+    return is_outdated(first);
 }
 
 void router_hand_back(struct router *r, struct router_request *request)
@@ -144,7 +137,7 @@ static void divide_part(struct router *r, struct router_task *t)
     uint16_t border = slots->ranges[t->route->group].end;
     for (uint32_t slot = border; slot < t->slot_end;
          slot = slots->ranges[slots->owners[slot]].end) {
-        if (!router_has_room(&r->routes[slots->owners[slot]])) {
+        if (router_window_room(&r->routes[slots->owners[slot]]) == 0) {
             t->batch->is_turned_away = true;
             return;
         }

@@ -45,35 +45,12 @@ void router_create_deferred(struct router *r, struct router_stream *stream)
     }
 }
 
-/* Any other queue is better off with spans, logged reads or the combiner. */
-static bool is_of_group(const struct router *r, const struct router_stream *stream, uint32_t group)
-{
-    list_each(link, &stream->queue) {
-        const struct router_request *request = router_request_of(link);
-        if (request->deferred_group != group ||
-            request->groups_seen != r->options.slots->group_count) {
-            return false;
-        }
-    }
-    return true;
-}
-
-bool router_choose_riders(struct router *r, struct router_stream *stream)
+void router_start_riders(struct router *r, struct router_stream *stream)
 {
     struct router_request *first = router_request_of(stream->queue.next);
-    uint32_t group = first->deferred_group;
-    const struct route *route = &r->routes[group];
-    /* Riders that were left behind do not ride again, or each might cost a round trip. */
-    if (stream->deferred < 2 || stream->riders > 0 || group == 0 ||
-        !router_hears_of_leaders(route) || !is_of_group(r, stream, group) ||
-        !shard_takes_riders(route->where->shard)) {
-        router_create_deferred(r, stream);
-        return false;
-    }
     create_task(r, first);
     list_append(&r->cold, &first->task->cold_link);
     stream->riders = stream->deferred;
-    return true;
 }
 
 /* A walk visits the riders of a read in portions of the size that a shard takes. */

@@ -4,11 +4,7 @@
  * leader changes.
  *
  * The commands of one stream take effect in the order submitted (ORD-7). Only the commands of one
- * run are in flight together: consecutive reads, or consecutive writes, for one group, sent as one
- * request batch. A run of reads may also span groups, with a batch for each. The next run starts
- * when all is answered. The parts of a fanned-out command run concurrently with each other, but
- * with nothing else in their stream. The SCANs that implement KEYS and RANDOMKEY run one at a time,
- * each with a full timeout.
+ * round are in flight together, and the next starts when all are answered (round.c).
  *
  * Each write gets the next sequence number for its group and keeps it across retries (DUP-1 to
  * DUP-4). Every write also carries the acked watermark, up to which all writes are answered or
@@ -213,28 +209,13 @@ static inline struct router_request *router_next_queued(const struct router_stre
     return next != &stream->queue ? router_request_of(next) : NULL;
 }
 
-/* Removes a barrier that waits behind an active one. Its done() is not called. */
-static inline void router_withdraw_barrier(struct router_request *request)
+/* Other rooms may do this to a barrier behind an active one. Its done() is then not called. */
+static inline void router_dequeue(struct router_request *request)
 {
     list_remove(&request->link);
     request->is_queued = false;
 }
 
-/*
- * The router offers each stream before it starts the next run or barrier. If the function borrows
- * requests, it returns true, and the stream waits until all are returned or ended. It may submit
- * requests, but must not end any.
- */
-typedef bool (*router_offer_fn)(void *owner, struct router_stream *stream);
-void router_offer_to(struct router *r, router_offer_fn fn, void *owner);
-/* Moves the first request of an offered stream to the end of a list. */
-void router_lend(struct router_stream *stream, struct list *lent);
-/* Puts all lent requests back, unexecuted. If the stream was dropped, they end as that says. */
-void router_return_lent(struct router *r, struct router_stream *stream, struct list *lent);
-/* Forgets a lent request. The borrower gives it its reply and outcome, and calls done(). */
-void router_end_lent(struct router *r, struct router_request *request);
-/* Returns the only group of a queued or lent request, and its encoded command; or else 0. */
-uint32_t router_request_group(const struct router_request *request, struct bytes *out_command);
 /* Returns true if the group's leader is known and can be reached. */
 bool router_is_steady(const struct router *r, uint32_t group);
 /* Returns true if the group is steady, and its leader's node has not missed a keepalive. */

@@ -19,35 +19,6 @@
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-static bool can_span(const struct router_request *request)
-{
-    const struct router_task *t = request->task;
-    return !request->is_barrier && router_is_plain(t) && t->memory == NULL && router_reads_keys(t);
-}
-
-/* Reads behind those of an older build, or of a group in trouble, would probably run in vain. */
-static bool is_ready(const struct router *r, const struct route *route)
-{
-    uint32_t leader = router_leader_of(r, route->group);
-    return router_is_steady(r, route->group) &&
-           (leader == r->options.node || peers_level(r->peers, leader) >= LEVEL_MANY_GROUPS);
-}
-
-static bool can_extend(const struct router *r,
-                       const struct router_batch *first,
-                       const struct router_request *next)
-{
-    if (next == NULL || !can_span(next) || next->task->route == first->route) {
-        return false;
-    }
-    list_each(link, &first->tasks) {
-        if (!can_span(container_of(link, struct router_task, link)->request)) {
-            return false;
-        }
-    }
-    return is_ready(r, first->route) && is_ready(r, next->task->route);
-}
-
 void router_raise_mark(struct route *route, uint64_t operations)
 {
     if (operations > route->mark) {
@@ -55,55 +26,28 @@ void router_raise_mark(struct route *route, uint64_t operations)
     }
 }
 
-static void add_read(struct router_span *span, struct router_task *t)
+void router_span_add(struct router_task *t, bool is_speculative)
 {
+    struct router_span *span = &t->request->stream->span;
     struct router_batch *b = t->batch;
+    if (list_is_empty(&span->reads)) {
+        reached("router: reads span groups");
+        t->request->stream->outstanding++; /* Its replies wait outside their batches. */
+        span->changed = NULL;
+        span->bytes = 0;
+        span->delivered = 0;
+    }
     if (!b->is_spanning) {
         if (b->route->where->shard != NULL) {
             router_raise_mark(b->route, shard_operations(b->route->where->shard));
         }
         b->is_spanning = true;
+        b->is_speculative = is_speculative;
         b->mark = b->route->mark;
     }
     t->span_state = SPAN_RUNNING;
+    t->is_speculative = is_speculative;
     list_append(&span->reads, &t->request->link);
-}
-
-void router_span_start(struct router *r,
-                       struct router_stream *stream,
-                       struct list *run,
-                       size_t bytes)
-{
-    struct router_span *span = &stream->span;
-    struct router_batch *first = container_of(run->next, struct router_batch, link);
-    if (!can_extend(r, first, router_next_queued(stream, NULL))) {
-        return;
-    }
-    reached("router: reads span groups");
-    ensure(list_is_empty(&span->reads) && span->credit > 0);
-    stream->outstanding++; /* The span counts too, because replies wait outside their batches. */
-    span->changed = NULL;
-    span->bytes = 0;
-    span->delivered = 0;
-    list_each(link, &first->tasks) {
-        add_read(span, container_of(link, struct router_task, link));
-    }
-    for (uint32_t i = 0; i < span->credit; i++) {
-        struct router_request *request = router_next_queued(stream, NULL);
-        if (request == NULL || !can_span(request)) {
-            return;
-        }
-        struct router_task *t = request->task;
-        bytes += t->command.size;
-        if (bytes > ROUTER_BATCH_BYTES_MAX ||
-            (t->route->starting == NULL && !is_ready(r, t->route))) {
-            return;
-        }
-        router_run_add(r, run, t, true);
-        t->is_speculative = true;
-        t->batch->is_speculative = t->batch != first;
-        add_read(span, t);
-    }
 }
 
 /* ---- reads that leave their batches ---------------------------------------------------------- */

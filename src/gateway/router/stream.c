@@ -1,4 +1,4 @@
-/* This file keeps a connection's commands in order with runs and sequences (ORD-7, DUP-3). */
+/* This file starts the rounds of a connection, and numbers their writes (ORD-7, DUP-3). */
 #include "base/assert.h"
 #include "gateway/router/internal.h"
 
@@ -7,23 +7,12 @@
 
 void router_stream_init(struct router_stream *stream)
 {
+    *stream = (struct router_stream){.reads_max = ROUTER_RUN_READS_FIRST};
+    stream->span.credit = ROUTER_SPAN_CREDIT_FIRST;
     list_init(&stream->queue);
     list_init(&stream->dirty_link);
-    stream->span = (struct router_span){.credit = ROUTER_SPAN_CREDIT_FIRST};
     list_init(&stream->span.reads);
     list_init(&stream->span.link);
-    stream->outstanding = 0;
-    stream->reads_max = ROUTER_RUN_READS_FIRST;
-    stream->deferred = 0;
-    stream->riders = 0;
-    stream->groups_seen = 0;
-    stream->is_paused = false;
-    stream->is_dropped = false;
-    stream->writer = 0;
-    stream->pass = 0;
-    stream->combines_from_us = 0;
-    stream->is_lingering = false;
-    stream->leisure_from_us = 0;
 }
 
 static struct router_request *first_of(const struct router_stream *stream)
@@ -76,18 +65,10 @@ uint64_t router_acked_watermark(const struct route *route)
     return container_of(route->open.next, struct router_task, open_link)->sequence - 1;
 }
 
-/*
- * Returns how many more writes may start. A sequence that reached the acked watermark plus
- * CLIENT_SESSION_WINDOW would never execute.
- */
-static uint64_t window_room(const struct route *route)
+/* A sequence at the acked watermark plus CLIENT_SESSION_WINDOW would never execute. */
+uint64_t router_window_room(const struct route *route)
 {
     return CLIENT_SESSION_WINDOW - 1 - (route->sequence_last - router_acked_watermark(route));
-}
-
-bool router_has_room(const struct route *route)
-{
-    return window_room(route) > 0;
 }
 
 static void open_write(struct router_task *t)
@@ -111,54 +92,7 @@ static void close_write(struct router_task *t)
     }
 }
 
-/* ---- runs ------------------------------------------------------------------------------------ */
-
-/* Counts consecutive reads starting at `from`. Returns 0 if too many or not next to a write. */
-static uint32_t count_between_writes(const struct router_stream *stream,
-                                     const struct router_request *from,
-                                     bool is_behind_writes)
-{
-    const struct route *route = from->task->route;
-    uint32_t count = 0;
-    for (const struct list *link = &from->link; link != &stream->queue; link = link->next) {
-        const struct router_request *request =
-            container_of(link, const struct router_request, link);
-        const struct router_task *t = request->task;
-        bool is_alike = !request->is_barrier && t->route == route && router_is_plain(t);
-        if (!is_alike || t->is_write) {
-            return is_alike || is_behind_writes ? count : 0;
-        }
-        if (count == ROUTER_PLACED_MAX) {
-            return 0;
-        }
-        count++;
-    }
-    return is_behind_writes ? count : 0;
-}
-
-/*
- * Returns how many reads starting at `from` go into the log with the writes: all or none. Logged
- * reads need no round trip of their own, but every replica has to run them.
- */
-static uint32_t count_places(const struct router_stream *stream,
-                             const struct router_request *from,
-                             bool is_behind_writes)
-{
-    const struct route *route = from->task->route;
-    struct shard *shard = route->where->shard;
-    if (shard == NULL || stream->is_paused || window_room(route) <= ROUTER_PLACED_MAX) {
-        return 0;
-    }
-    uint32_t count = count_between_writes(stream, from, is_behind_writes);
-    const struct list *link = &from->link;
-    for (uint32_t i = 0; i < count; i++, link = link->next) {
-        const struct router_task *t = container_of(link, const struct router_request, link)->task;
-        if (t->memory != NULL || !shard_gives_place(shard, t->command)) {
-            return 0;
-        }
-    }
-    return count;
-}
+/* ---- rounds ---------------------------------------------------------------------------------- */
 
 static void take_place(struct router_task *t)
 {
@@ -189,158 +123,81 @@ void router_start_task(struct router_batch *b, struct router_task *t)
     }
 }
 
-void router_dequeue(struct router_request *request)
+/* All tasks enter their batches before any is sent, because a shard may answer at once. */
+static void send_round(struct router *r,
+                       struct router_stream *stream,
+                       enum round_kind kind,
+                       const struct round *round)
 {
-    list_remove(&request->link);
-    request->is_queued = false;
-}
-
-static void start_request(struct router *r, struct router_request *request, bool has_leader)
-{
-    router_dequeue(request);
-    router_start_deadline(r, request, has_leader);
-}
-
-static void start_parts(struct router *r, struct router_request *request)
-{
-    start_request(r, request, true);
-    for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
-        router_start_task(router_batch_create(r, t->route), t);
-    }
-    /* Start all parts before dispatching any, so that an immediate answer cannot end the
-     * request. */
-    struct router_task *next = NULL;
-    for (struct router_task *t = request->task; t != NULL; t = next) {
-        next = t->next_part; /* the last answer releases all parts */
-        router_batch_dispatch(r, t->batch);
-    }
-}
-
-/*
- * In a one-node cluster all groups share one log. Everything proposed in a turn goes into one log
- * batch, which becomes durable atomically and is applied before any reply. So writes to different
- * groups may form one run, unless one of them might enter a lock queue, where a later write to
- * another group would overtake it.
- */
-static bool shares_a_log(const struct router_task *a, const struct router_task *b)
-{
-    return a->is_write && b->is_write && a->route->where->node_count == 1 &&
-           b->route->where->node_count == 1 && a->route->where->shard != NULL &&
-           b->route->where->shard != NULL && !shard_may_queue(a->route->where->shard) &&
-           !shard_may_queue(b->route->where->shard);
-}
-
-/* Returns whether t can join the run that starts with `first` and has `bytes` bytes so far. */
-static bool joins(const struct router_task *first, const struct router_task *t, size_t bytes)
-{
-    return (t->route == first->route || shares_a_log(first, t)) && router_is_plain(t) &&
-           first->cluster_scan == NULL && bytes + t->command.size <= ROUTER_BATCH_BYTES_MAX;
-}
-
-static uint64_t room_for(const struct router_task *t)
-{
-    return t->is_write ? window_room(t->route) : UINT64_MAX;
-}
-
-/* Returns the first window-blocked task of a request, or NULL. */
-static struct router_task *find_roomless(struct router_task *first)
-{
-    for (struct router_task *t = first; t != NULL; t = t->next_part) {
-        if (room_for(t) == 0) {
-            return t;
-        }
-    }
-    return NULL;
-}
-
-void router_run_add(struct router *r, struct list *run, struct router_task *t, bool has_leader)
-{
-    struct route *route = t->route;
-    if (route->starting == NULL) {
-        route->starting = router_batch_create(r, route);
-        list_append(run, &route->starting->link);
-    }
-    start_request(r, t->request, has_leader);
-    router_start_task(route->starting, t);
-}
-
-static void start_run(struct router *r, struct router_stream *stream)
-{
-    struct router_task *first = first_of(stream)->task;
-    struct list run;
-    list_init(&run);
-    size_t bytes = 0;
-    uint32_t count = 0;
-    uint32_t placed = 0;
-    uint32_t places = first->is_write ? 0 : count_places(stream, first->request, false);
-    bool is_writing = first->is_write || places > 0;
-    uint32_t count_max = is_writing ? UINT32_MAX : stream->reads_max;
-    bool has_leader = router_has_leader(r, first->route);
-    while (!list_is_empty(&stream->queue) && count < count_max) {
+    bool has_leader = kind == ROUND_RIDERS || kind == ROUND_FAN_OUT ||
+                      router_target_of(r, first_of(stream)->task->route) != 0;
+    struct list batches;
+    list_init(&batches);
+    for (uint32_t left = round->count; left > 0; left--) {
         struct router_request *request = first_of(stream);
-        struct router_task *t = request->task;
-        if (count > 0 && (request->is_barrier || !joins(first, t, bytes) || room_for(t) == 0)) {
-            break;
+        router_dequeue(request);
+        router_start_deadline(r, request, has_leader);
+        if (kind == ROUND_WRITES && !request->task->is_write) {
+            take_place(request->task);
         }
-        if (t->is_write != is_writing) {
-            bool is_next = is_writing && places == 0 && placed < ROUTER_PLACED_RUN_MAX;
-            places = is_next ? count_places(stream, request, true) : places;
-            if (!is_writing || places == 0) {
-                break;
+        for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
+            if (t->route->starting == NULL) {
+                t->route->starting = router_batch_create(r, t->route);
+                list_append(&batches, &t->route->starting->link);
             }
-            take_place(t);
-            places--;
-            placed++;
+            router_start_task(t->route->starting, t);
         }
-        router_run_add(r, &run, t, has_leader);
-        bytes += t->command.size;
-        count++;
+        if (kind == ROUND_SPAN) {
+            router_span_add(request->task, left <= round->speculative);
+        }
     }
-    if (!is_writing && stream->reads_max <= ROUTER_RUN_READS_MAX / 2) {
-        stream->reads_max *= 2;
-    }
-    if (!is_writing) {
-        router_span_start(r, stream, &run, bytes);
-    }
-    list_drain(link, &run) {
+    list_drain(link, &batches) {
         struct router_batch *b = container_of(link, struct router_batch, link);
         b->route->starting = NULL;
+        b->route->chosen = 0;
         router_batch_dispatch(r, b);
     }
 }
 
-static void start_barrier(struct router *r, struct router_request *request)
+static void pass_to_owner(struct router *r, struct router_request *request)
 {
     router_dequeue(request);
-    request->stream->outstanding = 1; /* until router_end_barrier */
+    request->stream->outstanding = 1; /* until router_end_barrier or router_hand_back */
     r->has_barrier_up = true;
-    router_finish_request(r, request);
+    list_append(&r->finished, &request->link);
 }
 
 void router_stream_start(struct router *r, struct router_stream *stream)
 {
     ensure(stream->outstanding == 0 && !list_is_empty(&stream->queue));
-    if (router_choose_riders(r, stream)) {
-        start_parts(r, first_of(stream));
-        return;
-    }
-    if (router_reroute_stream(r, stream) ||
-        (r->offer != NULL && r->offer(r->offer_owner, stream))) {
-        return;
-    }
-    if (first_of(stream)->is_barrier) {
-        start_barrier(r, first_of(stream));
-        return;
-    }
-    struct router_task *first = first_of(stream)->task;
-    struct router_task *roomless = find_roomless(first);
-    if (roomless != NULL) {
+    struct round round;
+    enum round_kind kind = round_choose(r, stream, &round);
+    switch (kind) {
+    case ROUND_RIDERS:
+        router_start_riders(r, stream);
+        send_round(r, stream, kind, &round);
+        break;
+    case ROUND_COMBINED:
+        r->combiner->combine(r->combiner_owner, stream, &round);
+        break;
+    case ROUND_SCRIPTS:
+        r->combiner->join(first_of(stream), round.count - 1);
+        pass_to_owner(r, first_of(stream));
+        break;
+    case ROUND_MOVED:
+    case ROUND_BARRIER:
+        pass_to_owner(r, first_of(stream));
+        break;
+    case ROUND_BLOCKED:
         reached("router: window of sequences full");
-        list_append(&roomless->route->window_blocked, &stream->dirty_link);
-    } else if (first->next_part != NULL) {
-        start_parts(r, first->request);
-    } else {
-        start_run(r, stream);
+        list_append(&round.full->window_blocked, &stream->dirty_link);
+        break;
+    case ROUND_FAN_OUT:
+    case ROUND_WRITES:
+    case ROUND_READS:
+    case ROUND_SPAN:
+        send_round(r, stream, kind, &round);
+        break;
     }
 }
 

@@ -266,11 +266,9 @@ struct txn {
     uint16_t pass;       /* likewise */
     uint32_t command_at; /* for GATEWAY: the index of the command that has run last */
     struct router_request barrier;
-    struct list joined;    /* for SCRIPT: the later txns that its request in flight includes */
-    struct list join_link; /* in that list of an earlier txn */
-    uint32_t
-        joined_count; /* at the start of that request; the list loses those of a departed client */
-    unsigned splits;  /* Each halves the number of scripts that may be joined. */
+    uint32_t joinable;     /* for SCRIPT: the scripts behind it in its round */
+    uint32_t joined_count; /* Its request in flight has so many. Invariant: at most `joinable`. */
+    unsigned splits;       /* Each halves the number of scripts that may be joined. */
     struct txn_due pause;
     void (*after_pause)(struct txn *t);
     struct txn_attempt *attempt;  /* the open attempt, or NULL */
@@ -665,6 +663,9 @@ void txn_create_reads(struct txn *t);
 void txn_forget_reads(struct txn *t);
 
 /* combine/join_scripts.c */
+/* These two belong to struct round_combiner. */
+uint32_t txn_script_group(const struct router_request *barrier, size_t *inout_bytes);
+void txn_allow_joining(struct router_request *barrier, uint32_t count);
 /* Lets later txns join a SCRIPT txn, and returns their number. */
 uint32_t txn_join(struct txn *t);
 void txn_append_joined(const struct txn *t, struct buf *body);

@@ -61,9 +61,6 @@ static void txn_free(struct txn *t)
     window_release(&t->claim);
     txn_due_clear(&t->pause);
     list_remove(&t->link);
-    list_remove(&t->join_link);
-    while (list_take_first(&t->joined) != NULL) {
-    }
     txn_due_clear(&t->timeout);
     txn_forget_reads(t);
     plan_deinit(&t->plan);
@@ -563,8 +560,6 @@ static struct txn *txn_new(struct txn_manager *m)
     struct txn *t = mem_alloc_zero(sizeof *t);
     t->m = m;
     t->timeout.set = &m->timeouts;
-    list_init(&t->joined);
-    list_init(&t->join_link);
     list_append(&m->txns, &t->link);
     view_recorded_init(&t->recorded);
     buf_init(&t->replies, SIZE_MAX / 2);

@@ -78,7 +78,7 @@ struct combiner {
     uint64_t gated_until_us;       /* Pipelines have met a conflict, and so lock the gate. */
     uint32_t pass;
     bool is_pass_due;
-    /* The router reaches this barrier after it has offered all streams that are ready. */
+    /* The router reaches this barrier after it has started all streams that are ready. */
     struct router_request barrier;
     struct router_stream stream;
     struct buf flat;   /* scratch: encoded commands */
@@ -162,7 +162,7 @@ static void end(struct combination *c)
     combination_free(c);
 }
 
-/* Returns the requests to their streams, which offer them again. None may have been executed. */
+/* Returns the requests to their streams, for another round. None may have been executed. */
 static void return_members(struct combination *c)
 {
     list_drain(link, &c->members) {
@@ -332,10 +332,10 @@ static void settle_after_error(const struct combination *c, const struct txn *t)
         if (is_late) {
             pass_error_on(&c->replies, member_txn_at(member, 0));
         } else if (is_killed && t->command_at >= first &&
-                   t->command_at < first + member->size.commands) {
+                   t->command_at < first + member->round.size.commands) {
             pass_error_on(&t->replies, member_txn_at(member, t->command_at - first));
         }
-        first += member->size.commands;
+        first += member->round.size.commands;
     }
 }
 
@@ -532,7 +532,7 @@ static void find_buckets(struct combiner *k, const struct member *member)
     buf_clear(&k->flat, SIZE_MAX);
     member_append_commands(member, &k->flat);
     entry_reader_of(buf_bytes(&k->flat), &reader);
-    while (member->size.writes && plan_read_command(&reader, NULL, &c)) {
+    while (member->round.size.writes && plan_read_command(&reader, NULL, &c)) {
         (void)command_each_key(c.command, c.args, c.arg_count, c.database, want_key, k);
         plan_free_command(&c);
     }
@@ -546,14 +546,14 @@ static bool admits(struct combination *c, const struct member *member)
     }
     return c != NULL && c->writer == member->stream->writer && !member->is_apart &&
            !member_of(c->members.next)->is_apart &&
-           work_size_add(c->combiner->m, &c->size, &member->size);
+           work_size_add(c->combiner->m, &c->size, &member->round.size);
 }
 
 static struct combination *combination_create(struct combiner *k, const struct member *member)
 {
     struct combination *c = mem_alloc_zero(sizeof *c);
     c->combiner = k;
-    c->size = member->size;
+    c->size = member->round.size;
     c->writer = member->stream->writer;
     c->pass = member->stream->pass;
     c->since_us = env_now_us(k->m->env);
@@ -569,7 +569,8 @@ static struct combination *combination_create(struct combiner *k, const struct m
 /* Pipelines go together even without a common key, as each has only a few commands for a group. */
 static struct combination *combination_for(struct combiner *k, const struct member *member)
 {
-    bool is_pipeline = member->rounds > 1 && member->size.writes && !member->size.runs_here;
+    bool is_pipeline =
+        member->round.replaced > 1 && member->round.size.writes && !member->round.size.runs_here;
     /* A NOLOOP client shares no carrier, so all pipelines would wait for one of each such client.
      */
     if (is_pipeline && member->stream->writer == 0 && !member->is_apart) {
@@ -583,7 +584,7 @@ static struct combination *combination_for(struct combiner *k, const struct memb
     for (size_t i = 0; i < bucket_count(&k->wanted); i++) {
         struct combination *c = bucket_at(&k->wanted, i)->gathering;
         /* One script must not make the gateway fetch the keys of all pipelines. */
-        if ((c != k->pipelines || !member->size.runs_here) && admits(c, member)) {
+        if ((c != k->pipelines || !member->round.size.runs_here) && admits(c, member)) {
             reached("combine: transactions want the same key");
             return c;
         }
@@ -591,19 +592,27 @@ static struct combination *combination_for(struct combiner *k, const struct memb
     return combination_create(k, member);
 }
 
-static bool on_offer(void *owner, struct router_stream *stream)
+static bool on_examine(void *owner, const struct router_request *request, struct round_candidate *c)
+{
+    const struct combiner *k = owner;
+    return txn_combines(k->m) && member_examine(k->m, request, c);
+}
+
+static bool on_add(void *owner, struct work_size *sum, const struct work_size *more)
+{
+    return work_size_add(((struct combiner *)owner)->m, sum, more);
+}
+
+static void on_combine(void *owner, struct router_stream *stream, const struct round *round)
 {
     struct combiner *k = owner;
-    struct member *member = txn_combines(k->m) ? member_take(k->m, stream) : NULL;
-    if (member == NULL) {
-        return false;
-    }
+    struct member *member = member_take(stream, round);
     find_buckets(k, member);
     struct combination *c = combination_for(k, member);
     list_append(&c->members, &member->link);
-    c->request_count += member->request_count;
-    c->vote_count += member->vote_count;
-    c->rounds = MAX(c->rounds, member->rounds);
+    c->request_count += round->count;
+    c->vote_count += round->votes;
+    c->rounds = MAX(c->rounds, round->replaced);
     for (size_t i = 0; i < bucket_count(&k->wanted); i++) {
         struct bucket *b = bucket_at(&k->wanted, i);
         if (b->gathering != c) {
@@ -611,8 +620,15 @@ static bool on_offer(void *owner, struct router_stream *stream)
             bucket_append(&c->buckets, b);
         }
     }
-    return true;
 }
+
+static const struct round_combiner for_router = {
+    .examine = on_examine,
+    .add = on_add,
+    .script_group = txn_script_group,
+    .combine = on_combine,
+    .join = txn_allow_joining,
+};
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
@@ -626,7 +642,7 @@ struct combiner *combiner_create(struct txn_manager *m)
     k->barrier = (struct router_request){.stream = &k->stream, .done = on_pass};
     buf_init(&k->flat, SIZE_MAX / 2); /* The size of a combination bounds both. */
     buf_init(&k->wanted, SIZE_MAX / 2);
-    router_offer_to(m->router, on_offer, k);
+    router_set_combiner(m->router, &for_router, k);
     return k;
 }
 

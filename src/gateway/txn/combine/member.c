@@ -1,4 +1,4 @@
-/* This file decides which requests of a stream are combined, and gives them their answers. */
+/* This file says which requests can be combined, and gives them their answers. */
 #include "gateway/txn/combine/member.h"
 
 #include "base/assert.h"
@@ -7,12 +7,6 @@
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 
-/* A vote takes two entries in each group, so it pays only if it replaces this many rounds. */
-#define ROUNDS_MIN 3u
-/* From this length on a run is cheaper by itself, and so are reads, which all replicas would run.
- */
-#define LONG_RUN_REQUESTS 64u
-#define LONG_READS 32u
 /* Applying a combination takes some milliseconds. Running one at the gateway costs more. */
 #define COMBINED_KEYS 2048u
 #define COMBINED_BYTES (1u * MIB)
@@ -34,7 +28,9 @@ bool work_size_add(const struct txn_manager *m, struct work_size *sum, const str
         (sum->commands == 0 || more->growth == 0 || both.growth <= window_combined_max(m)) &&
         (!both.runs_here ||
          (both.commands <= COMBINED_COMMANDS_HERE && both.keys <= COMBINED_KEYS_HERE));
-    *sum = fits ? both : *sum;
+    if (fits) {
+        *sum = both;
+    }
     return fits;
 }
 
@@ -56,28 +52,19 @@ bool member_may_use_all(const struct txn_manager *m, const struct txn_plan *plan
 
 /* ---- one request ----------------------------------------------------------------------------- */
 
-struct candidate {
-    struct work_size size;
-    struct txn *txn;
-    uint32_t group;     /* the lowest of its groups */
-    bool spans_groups;  /* It has further ones. */
-    bool is_plain_read; /* The router sends such reads to several groups at once. */
-};
-
 static struct bytes commands_of(const struct router_request *request)
 {
     const struct txn *t = txn_of_request(request);
-    struct bytes command = {0};
     if (t != NULL) {
         return buf_bytes(t->plan.way == TXN_WAY_ONE ? &t->plan.groups[0].body : &t->plan.flat);
     }
-    (void)router_request_group(request, &command);
-    return command;
+    return router_command_of(request);
 }
 
-static bool examine_txn(const struct txn_manager *m, struct candidate *c)
+static bool examine_txn(const struct txn_manager *m,
+                        const struct txn_plan *plan,
+                        struct round_candidate *c)
 {
-    const struct txn_plan *plan = &c->txn->plan;
     if (!plan->may_combine || !member_may_use_all(m, plan)) {
         return false;
     }
@@ -96,12 +83,10 @@ static bool examine_txn(const struct txn_manager *m, struct candidate *c)
 /* The arguments are gone, so all count as keys unless the command has only one. */
 static bool examine_command(const struct txn_manager *m,
                             const struct router_request *request,
-                            struct candidate *c)
+                            struct round_candidate *c)
 {
-    struct bytes encoded;
-    c->group = router_request_group(request, &encoded);
     if (c->group == 0 || !plan_may_combine(request->command) ||
-        encoded.size > TXN_COMBINABLE_BYTES || !member_may_use(m, c->group)) {
+        router_command_of(request).size > TXN_COMBINABLE_BYTES || !member_may_use(m, c->group)) {
         return false;
     }
     const struct command *command = request->command;
@@ -112,92 +97,32 @@ static bool examine_command(const struct txn_manager *m,
     return true;
 }
 
-/* Returns false if the request must run by itself (COMBINE-2, COMBINE-5). */
-static bool examine(const struct txn_manager *m,
+bool member_examine(const struct txn_manager *m,
                     const struct router_request *request,
-                    struct candidate *out)
+                    struct round_candidate *c)
 {
-    *out = (struct candidate){.txn = txn_of_request(request)};
-    if (out->txn != NULL ? !examine_txn(m, out) : !examine_command(m, request, out)) {
+    const struct txn *t = txn_of_request(request);
+    if (t != NULL ? !examine_txn(m, &t->plan, c) : !examine_command(m, request, c)) {
         return false;
     }
-    out->size.bytes = (uint32_t)commands_of(request).size;
-    if (out->size.writes && window_applies(m, request->stream->pass)) {
-        out->size.growth = window_growth(commands_of(request));
+    c->size.bytes = (uint32_t)commands_of(request).size;
+    if (c->size.writes && window_applies(m, request->stream->pass)) {
+        c->size.growth = window_growth(commands_of(request));
     }
-    return out->size.writes || !request->stream->is_paused;
+    return true;
 }
 
-/* ---- choosing -------------------------------------------------------------------------------- */
+/* ---- members --------------------------------------------------------------------------------- */
 
-/* Returns true if the two would share a round anyway. On one node, all writes do (ROUTER-13). */
-static bool share_a_round(const struct txn_manager *m,
-                          const struct candidate *a,
-                          const struct candidate *b)
+struct member *member_take(struct router_stream *stream, const struct round *round)
 {
-    if (a->spans_groups || b->spans_groups) {
-        return false;
-    }
-    bool are_writes = a->size.writes && b->size.writes && !a->size.runs_here && !b->size.runs_here;
-    return a->group == b->group || (a->is_plain_read && b->is_plain_read) ||
-           (are_writes && m->options.groups[a->group].node_count == 1);
-}
-
-/* Extends a member of one request, which is `last`, by those that follow it. */
-static void extend(const struct txn_manager *m, struct member *member, struct candidate last)
-{
-    const struct router_request *request = router_next_queued(member->stream, NULL);
-    uint32_t in_round = 1;
-    uint32_t reads = 0;
-    uint32_t fetched_in_vain = 0;
-    struct candidate c;
-    while ((request = router_next_queued(member->stream, request)) != NULL &&
-           examine(m, request, &c)) {
-        in_round = share_a_round(m, &last, &c) ? in_round + 1 : 1;
-        reads = c.is_plain_read ? reads + 1 : 0;
-        /* Commands that their groups can run are not dragged to the gateway in numbers. */
-        fetched_in_vain = c.size.runs_here && member->size.runs_here ? 0 : fetched_in_vain + 1;
-        bool is_dragging =
-            (c.size.runs_here || member->size.runs_here) && fetched_in_vain > LONG_READS;
-        if (in_round > LONG_RUN_REQUESTS || reads > LONG_READS || is_dragging ||
-            !work_size_add(m, &member->size, &c.size)) {
-            return;
-        }
-        member->request_count++;
-        member->vote_count += c.spans_groups && c.size.writes ? 1 : 0;
-        member->rounds += in_round == 1 ? 1 : 0;
-        last = c;
-    }
-}
-
-struct member *member_take(struct txn_manager *m, struct router_stream *stream)
-{
-    const struct router_request *request = router_next_queued(stream, NULL);
-    ensure(request != NULL); /* The router offers no empty stream. */
-    bool has_more = router_next_queued(stream, request) != NULL;
-    struct member chosen = {.stream = stream, .request_count = 1, .rounds = 1};
-    struct candidate first;
-    if ((!request->is_barrier && !has_more) || !examine(m, request, &first) ||
-        !work_size_add(m, &chosen.size, &first.size)) {
-        return NULL;
-    }
-    bool votes_anyway = first.spans_groups && first.size.writes;
-    chosen.vote_count = votes_anyway ? 1 : 0;
-    if (has_more && env_now_us(m->env) >= stream->combines_from_us) {
-        extend(m, &chosen, first);
-    }
-    if (chosen.rounds < ROUNDS_MIN && !votes_anyway) {
-        return NULL;
-    }
-    chosen.is_apart = chosen.rounds > 1 && stream->carriers_apart > 0;
-    stream->carriers_apart -= chosen.is_apart ? 1 : 0;
     struct member *member = mem_alloc(sizeof *member);
-    *member = chosen;
+    *member = (struct member){.stream = stream, .round = *round};
+    member->is_apart = round->replaced > 1 && stream->carriers_apart > 0;
+    stream->carriers_apart -= member->is_apart ? 1 : 0;
     list_init(&member->link);
     list_init(&member->requests);
-    for (uint32_t i = 0; i < member->request_count; i++) {
-        router_lend(stream, &member->requests);
-    }
+    router_lend(stream, round->count, &member->requests);
     return member;
 }
 
@@ -271,7 +196,7 @@ static void note_coverage(const struct txn *t)
 
 void member_answer(struct txn_manager *m, struct member *member, struct bytes *replies)
 {
-    m->counts.combined += member->request_count;
+    m->counts.combined += member->round.count;
     list_drain(link, &member->requests) {
         struct router_request *request = router_request_of(link);
         struct bytes own = *replies;

@@ -5,26 +5,14 @@
 #ifndef GATEWAY_TXN_COMBINE_MEMBER_H
 #define GATEWAY_TXN_COMBINE_MEMBER_H
 
+#include "gateway/router/round.h"
 #include "gateway/txn/internal.h"
-
-/* This measures a request, a member or a combination. */
-struct work_size {
-    uint32_t commands;
-    uint32_t keys;
-    uint32_t bytes;
-    uint64_t growth; /* what it may add to the data, if there is a limit */
-    bool runs_here;  /* Some command needs the way GATEWAY, so all take it. */
-    bool writes;
-};
 
 struct member {
     struct list link; /* in combination.members */
     struct router_stream *stream;
     struct list requests; /* struct router_request, lent by the router */
-    uint32_t request_count;
-    uint32_t vote_count; /* requests that write in several groups */
-    uint32_t rounds;     /* that the requests would take one after the other */
-    struct work_size size;
+    struct round round;
     bool is_apart; /* It shares no carrier, as it may exceed a limit. */
 };
 
@@ -37,8 +25,12 @@ MUST_CHECK bool work_size_add(const struct txn_manager *m,
 bool member_may_use(const struct txn_manager *m, uint32_t group);
 bool member_may_use_all(const struct txn_manager *m, const struct txn_plan *plan);
 
-/* Borrows the requests that are worth combining from an offered stream. Returns NULL for none. */
-struct member *member_take(struct txn_manager *m, struct router_stream *stream);
+/* Returns false if the request must run by itself (COMBINE-2, COMBINE-5). */
+bool member_examine(const struct txn_manager *m,
+                    const struct router_request *request,
+                    struct round_candidate *c);
+/* Borrows the requests of a COMBINED round. */
+struct member *member_take(struct router_stream *stream, const struct round *round);
 /* Appends the member's commands, as entry_append encodes them. */
 void member_append_commands(const struct member *member, struct buf *out);
 /* Returns the transaction that has the command with this index, or NULL for a plain command. */

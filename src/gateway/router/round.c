@@ -1,0 +1,336 @@
+/*
+ * This file chooses what starts next on a connection. Its commands must take effect in their order
+ * (ORD-7), so a stream has one round under way at a time. Each round costs at least a round trip.
+ * It therefore takes as many requests from the front of the queue as can keep their order together.
+ *
+ *     queue     SET a   GET a   SET a   DBSIZE   GET a   GET b   GET a   EVAL b   EVAL b
+ *     group       1       1       1      all       1       2       1       2        2
+ *     round     └───── WRITES ──────┘  FAN_OUT   └────── SPAN ───────┘   └── SCRIPTS ──┘
+ *
+ * The first kind that applies is chosen, and router_stream_start starts it:
+ *
+ *     kind      the queue begins with                  what it gains
+ *     RIDERS    only small reads, for a replica here   All but the first need no task.
+ *     MOVED     a command that a split has divided     Its owner plans it anew, in its place.
+ *     COMBINED  three rounds of work, or a vote        One vote serves them and other streams.
+ *     SCRIPTS   several scripts for one leader         They share one request to that leader.
+ *     BARRIER   another transaction over groups        Its owner takes as many steps as it needs.
+ *     BLOCKED   a write that can get no sequence       Its group remembers all retries (ROUTER-5).
+ *     FAN_OUT   a command for all groups               They work at the same time.
+ *     WRITES    writes of a group, and short reads     The log orders them, so none has to wait.
+ *     SPAN      reads of several groups                A change of group costs no round trip.
+ *     READS     reads of one group                     They share a message and a read round.
+ *
+ * Choosing only counts requests: it takes none off the queue, and sends nothing.
+ */
+#include "gateway/router/round.h"
+
+#include "base/assert.h"
+#include "gateway/router/internal.h"
+
+/* A vote takes two entries in each group, so it pays only if it replaces this many rounds. */
+#define REPLACED_MIN 3u
+/* Longer runs are cheaper by themselves, and so are more reads, which all replicas would run. */
+#define LONG_RUN_REQUESTS 64u
+#define LONG_READS 32u
+
+/* Returns the request behind a queued one, or NULL. */
+static const struct router_request *behind(const struct router_request *q)
+{
+    return q->link.next != &q->stream->queue ? router_request_of(q->link.next) : NULL;
+}
+
+/*
+ * In a one-node cluster all groups share one log. Everything proposed in a turn goes into one log
+ * batch, which becomes durable atomically and is applied before any reply. So writes to different
+ * groups may form one run there.
+ */
+static bool share_a_run(const struct route *a, const struct route *b, bool are_writes)
+{
+    return a == b || (are_writes && a->where->node_count == 1);
+}
+
+/* ---- riders ---------------------------------------------------------------------------------- */
+
+/* Riders that were left behind do not ride again, or each might cost a round trip. */
+static bool has_riders(const struct router *r, const struct router_request *first)
+{
+    const struct route *route = &r->routes[first->deferred_group];
+    if (first->stream->deferred < 2 || first->stream->riders > 0 || route->group == 0 ||
+        !router_hears_of_leaders(route)) {
+        return false;
+    }
+    for (const struct router_request *q = first; q != NULL; q = behind(q)) {
+        if (q->deferred_group != route->group || q->groups_seen != r->options.slots->group_count) {
+            return false;
+        }
+    }
+    return shard_takes_riders(route->where->shard);
+}
+
+/* ---- combinations and scripts ---------------------------------------------------------------- */
+
+static bool examine(const struct router *r,
+                    const struct router_request *q,
+                    struct round_candidate *out)
+{
+    bool is_plain = !q->is_barrier && router_is_plain(q->task);
+    *out = (struct round_candidate){.group = is_plain ? q->task->route->group : 0};
+    return r->combiner->examine(r->combiner_owner, q, out) &&
+           (out->size.writes || !q->stream->is_paused);
+}
+
+/* Returns true if the two are likely to be in one run or span, unless they are combined. */
+static bool share_a_round(const struct router *r,
+                          const struct round_candidate *a,
+                          const struct round_candidate *b)
+{
+    bool are_writes = a->size.writes && b->size.writes && !a->size.runs_here && !b->size.runs_here;
+    return !a->spans_groups && !b->spans_groups &&
+           ((a->is_plain_read && b->is_plain_read) ||
+            share_a_run(&r->routes[a->group], &r->routes[b->group], are_writes));
+}
+
+static bool choose_combined(const struct router *r,
+                            const struct router_request *q,
+                            struct round *out)
+{
+    struct round round = {.count = 1, .replaced = 1};
+    struct round_candidate last;
+    if (r->combiner == NULL || (!q->is_barrier && behind(q) == NULL) || !examine(r, q, &last) ||
+        !r->combiner->add(r->combiner_owner, &round.size, &last.size)) {
+        return false;
+    }
+    bool votes_anyway = last.spans_groups && last.size.writes;
+    bool goes_on = behind(q) != NULL && env_now_us(r->env) >= q->stream->combines_from_us;
+    uint32_t in_round = 1;
+    uint32_t reads = 0;
+    uint32_t fetched_in_vain = 0;
+    round.votes = votes_anyway ? 1 : 0;
+    for (struct round_candidate c; goes_on && (q = behind(q)) != NULL && examine(r, q, &c);) {
+        in_round = share_a_round(r, &last, &c) ? in_round + 1 : 1;
+        reads = c.is_plain_read ? reads + 1 : 0;
+        /* Commands that their groups can run are not dragged to the gateway in numbers. */
+        fetched_in_vain = c.size.runs_here && round.size.runs_here ? 0 : fetched_in_vain + 1;
+        bool drags = (c.size.runs_here || round.size.runs_here) && fetched_in_vain > LONG_READS;
+        if (in_round > LONG_RUN_REQUESTS || reads > LONG_READS || drags ||
+            !r->combiner->add(r->combiner_owner, &round.size, &c.size)) {
+            break;
+        }
+        round.count++;
+        round.votes += c.spans_groups && c.size.writes ? 1 : 0;
+        round.replaced += in_round == 1 ? 1 : 0;
+        last = c;
+    }
+    if (round.replaced < REPLACED_MIN && !votes_anyway) {
+        return false;
+    }
+    *out = round;
+    return true;
+}
+
+static bool choose_scripts(const struct router *r,
+                           const struct router_request *q,
+                           struct round *out)
+{
+    size_t bytes = 0;
+    uint32_t group = r->combiner != NULL ? r->combiner->script_group(q, &bytes) : 0;
+    while (group != 0 && out->count < ROUND_SCRIPTS_MAX && (q = behind(q)) != NULL &&
+           q->is_barrier && r->combiner->script_group(q, &bytes) == group &&
+           bytes <= LIMIT_ENTRY_BYTES) {
+        out->count++;
+    }
+    return out->count > 1;
+}
+
+/* ---- runs and spans -------------------------------------------------------------------------- */
+
+/* A run grows by `next` for as long as that fits. */
+struct run {
+    const struct router_task *first;
+    const struct router_request *next; /* NULL at the end of the queue */
+    uint32_t count;
+    size_t bytes;
+};
+
+static void take(struct run *run)
+{
+    run->next->task->route->chosen++;
+    run->bytes += run->next->task->command.size;
+    run->count++;
+    run->next = behind(run->next);
+}
+
+/* Returns how many more writes a run of writes may have for the group. */
+static uint64_t room_of(const struct route *route)
+{
+    return router_window_room(route) - route->chosen;
+}
+
+/* A write in a lock queue would be overtaken by a later one to another group (ROUTER-13). */
+static bool logs_at_once(const struct route *route)
+{
+    const struct router_group *g = route->where;
+    return g->node_count == 1 && g->shard != NULL && !shard_may_queue(g->shard);
+}
+
+static bool joins(const struct run *run, bool is_writing)
+{
+    if (run->next == NULL || run->next->is_barrier) {
+        return false;
+    }
+    const struct route *route = run->first->route;
+    const struct router_task *t = run->next->task;
+    return share_a_run(route, t->route, is_writing && t->is_write) &&
+           (t->route == route || (logs_at_once(route) && logs_at_once(t->route))) &&
+           router_is_plain(t) && run->first->cluster_scan == NULL &&
+           run->bytes + t->command.size <= ROUTER_BATCH_BYTES_MAX;
+}
+
+/* Counts the reads from run->next on. Returns 0 if they are too many, or not next to a write. */
+static uint32_t count_between_writes(const struct run *run)
+{
+    uint32_t count = 0;
+    for (const struct router_request *q = run->next; q != NULL; q = behind(q)) {
+        if (q->is_barrier || q->task->route != run->first->route || !router_is_plain(q->task)) {
+            break;
+        }
+        if (q->task->is_write) {
+            return count;
+        }
+        if (++count > ROUTER_PLACED_MAX) {
+            return 0;
+        }
+    }
+    return run->count > 0 ? count : 0;
+}
+
+/* Returns how many of those reads go into the log with the writes: all or none (ROUTER-18). */
+static uint32_t count_places(const struct run *run)
+{
+    const struct router_request *q = run->next;
+    struct shard *shard = run->first->route->where->shard;
+    if (shard == NULL || q->stream->is_paused || room_of(run->first->route) <= ROUTER_PLACED_MAX) {
+        return 0;
+    }
+    uint32_t count = count_between_writes(run);
+    for (uint32_t i = 0; i < count; i++, q = router_request_of(q->link.next)) {
+        if (q->task->memory != NULL || !shard_gives_place(shard, q->task->command)) {
+            return 0;
+        }
+    }
+    return count;
+}
+
+/* Takes nothing if the first request is a read that gets no place in the log. */
+static void take_writes(struct run *run)
+{
+    uint32_t places = 0; /* So many reads have been given places, and so many have taken theirs. */
+    uint32_t placed = 0;
+    do {
+        const struct router_task *t = run->next->task;
+        if (!t->is_write && placed == places && placed < ROUTER_PLACED_RUN_MAX) {
+            places += count_places(run);
+        }
+        if (t->is_write ? room_of(t->route) == 0 : placed == places) {
+            return;
+        }
+        placed += t->is_write ? 0 : 1;
+        take(run);
+    } while (joins(run, true));
+}
+
+static void take_reads(struct run *run, struct router_stream *stream)
+{
+    do {
+        take(run);
+    } while (run->count < stream->reads_max && joins(run, false) && !run->next->task->is_write);
+    if (stream->reads_max <= ROUTER_RUN_READS_MAX / 2) {
+        stream->reads_max *= 2;
+    }
+}
+
+static bool can_span(const struct router_request *request)
+{
+    const struct router_task *t = request->task;
+    return !request->is_barrier && router_is_plain(t) && t->memory == NULL && router_reads_keys(t);
+}
+
+/* Reads behind those of an older build, or of a group in trouble, would probably run in vain. */
+static bool is_ready(const struct router *r, const struct route *route)
+{
+    uint32_t leader = router_leader_of(r, route->group);
+    return router_is_steady(r, route->group) &&
+           (leader == r->options.node || peers_level(r->peers, leader) >= LEVEL_MANY_GROUPS);
+}
+
+/* Returns false if the run of reads does not go on in other groups. */
+static bool take_span(const struct router *r, struct run *run, uint32_t credit)
+{
+    if (run->next == NULL || !can_span(run->next) || run->next->task->route == run->first->route ||
+        !is_ready(r, run->first->route) || !is_ready(r, run->next->task->route)) {
+        return false;
+    }
+    for (struct list *at = &run->first->request->link; at != &run->next->link; at = at->next) {
+        if (!can_span(router_request_of(at))) {
+            return false;
+        }
+    }
+    for (; credit > 0 && run->next != NULL && can_span(run->next); credit--) {
+        const struct router_task *t = run->next->task;
+        if (run->bytes + t->command.size > ROUTER_BATCH_BYTES_MAX ||
+            (t->route->chosen == 0 && !is_ready(r, t->route))) {
+            break;
+        }
+        take(run);
+    }
+    return true;
+}
+
+/* ---- the choice ------------------------------------------------------------------------------ */
+
+static enum round_kind choose_run(const struct router *r,
+                                  const struct router_request *first,
+                                  struct round *out)
+{
+    struct run run = {.first = first->task, .next = first};
+    take_writes(&run);
+    if (run.count > 0) {
+        out->count = run.count;
+        return ROUND_WRITES;
+    }
+    take_reads(&run, first->stream);
+    uint32_t plain = run.count;
+    bool spans = take_span(r, &run, first->stream->span.credit);
+    out->count = run.count;
+    out->speculative = run.count - plain;
+    return spans ? ROUND_SPAN : ROUND_READS;
+}
+
+enum round_kind round_choose(struct router *r, struct router_stream *stream, struct round *out)
+{
+    const struct router_request *first = router_request_of(stream->queue.next);
+    *out = (struct round){.count = 1};
+    if (has_riders(r, first)) {
+        return ROUND_RIDERS;
+    }
+    /* All other kinds look at tasks, which must exist and go by the current slot table. */
+    router_create_deferred(r, stream);
+    if (router_reroute_stream(r, stream)) {
+        return ROUND_MOVED;
+    }
+    if (choose_combined(r, first, out)) {
+        return ROUND_COMBINED;
+    }
+    if (first->is_barrier) {
+        return choose_scripts(r, first, out) ? ROUND_SCRIPTS : ROUND_BARRIER;
+    }
+    ensure(first->task != NULL);
+    for (const struct router_task *t = first->task; t != NULL; t = t->next_part) {
+        if (t->is_write && router_window_room(t->route) == 0) {
+            out->full = t->route;
+            return ROUND_BLOCKED;
+        }
+    }
+    return first->task->next_part != NULL ? ROUND_FAN_OUT : choose_run(r, first, out);
+}

@@ -1,0 +1,75 @@
+/* A round is what one stream starts at a time. round.c chooses it, and describes each kind. */
+#ifndef GATEWAY_ROUTER_ROUND_H
+#define GATEWAY_ROUTER_ROUND_H
+
+#include "gateway/router/router.h"
+
+/* A round has at most so many scripts, because they must run without a pause. */
+#define ROUND_SCRIPTS_MAX 32u
+
+enum round_kind {
+    ROUND_RIDERS,
+    ROUND_MOVED,
+    ROUND_COMBINED,
+    ROUND_SCRIPTS,
+    ROUND_BARRIER,
+    ROUND_BLOCKED,
+    ROUND_FAN_OUT,
+    ROUND_WRITES,
+    ROUND_READS,
+    ROUND_SPAN,
+};
+
+/* This measures a request, a member or a combination. */
+struct work_size {
+    uint32_t commands;
+    uint32_t keys;
+    uint32_t bytes;
+    uint64_t growth; /* what it may add to the data, if there is a limit */
+    bool runs_here;  /* Some command needs the way GATEWAY, so all take it. */
+    bool writes;
+};
+
+struct round {
+    uint32_t count;        /* It takes so many requests from the front of the queue. */
+    uint32_t speculative;  /* SPAN: So many of them come behind the first change of group. */
+    struct route *full;    /* BLOCKED: This group has no free sequence. */
+    uint32_t replaced;     /* COMBINED: The requests would take so many other rounds. */
+    uint32_t votes;        /* COMBINED: So many of them write in several groups. */
+    struct work_size size; /* COMBINED */
+};
+
+/* This is a request that could be combined. */
+struct round_candidate {
+    struct work_size size;
+    uint32_t group;     /* the lowest of its groups */
+    bool spans_groups;  /* It has further ones. */
+    bool is_plain_read; /* It is no transaction, and so could be in a span. */
+};
+
+/* Through this the room above describes its transactions, and starts the rounds that need it. */
+struct round_combiner {
+    /* Returns false if the request must run by itself. `group` is set, except for a barrier. */
+    bool (*examine)(void *owner, const struct router_request *request, struct round_candidate *c);
+    /* Adds to the sum and returns true, unless that would be too much for one combination. */
+    bool (*add)(void *owner, struct work_size *sum, const struct work_size *more);
+    /* If the barrier is a lone script for one leader, adds its size and returns its group; or 0. */
+    uint32_t (*script_group)(const struct router_request *barrier, size_t *inout_bytes);
+    /* Starts COMBINED, by router_lend. It may submit requests, but must not end any. */
+    void (*combine)(void *owner, struct router_stream *stream, const struct round *round);
+    /* Tells the first barrier of SCRIPTS how many others may go with it. */
+    void (*join)(struct router_request *barrier, uint32_t count);
+};
+
+/* Without a combiner, no round is COMBINED or SCRIPTS. It must outlive the router's last flush. */
+void router_set_combiner(struct router *r, const struct round_combiner *combiner, void *owner);
+/* Moves the first requests of a stream to a list. It waits until all are returned or ended. */
+void router_lend(struct router_stream *stream, uint32_t count, struct list *lent);
+/* Puts all lent requests back, unexecuted. If the stream was dropped, they end as that says. */
+void router_return_lent(struct router *r, struct router_stream *stream, struct list *lent);
+/* Forgets a lent request. The borrower gives it its reply and outcome, and calls done(). */
+void router_end_lent(struct router *r, struct router_request *request);
+/* Returns the encoded command of a queued or lent request that is no barrier. */
+struct bytes router_command_of(const struct router_request *request);
+
+#endif
