@@ -218,8 +218,7 @@ struct txn_attempt {
 
 /* This tracks a transaction's reads from one group. */
 struct txn_reading {
-    struct call call;
-    struct txn *t;
+    struct call call;              /* Its owner is the txn. */
     struct buf seen;               /* for READ: the reply that awaits validation */
     struct txn_answer seen_answer; /* borrows from `seen` */
     struct buf expected;           /* the versions that validation must find, one u64 each */
@@ -400,6 +399,17 @@ static inline uint32_t plan_owner(const struct txn_plan *plan,
     return group;
 }
 
+/* Takes the first of some keys that this gateway has encoded. Returns false at their end. */
+static inline bool plan_next_key(struct bytes *keys, struct txn_key *out_key)
+{
+    if (keys->size == 0) {
+        return false;
+    }
+    enum status status = txn_key_take(keys, out_key);
+    ensure(status == STATUS_OK);
+    return true;
+}
+
 static inline bool txn_combines(const struct txn_manager *m)
 {
     return txn_group_count(m) > 1 && txn_has_level(m, LEVEL_MANY_GROUPS);
@@ -472,6 +482,11 @@ void txn_call(struct txn_manager *m,
               struct call *c,
               struct call_request *request,
               struct buf *argument);
+/* Starts a call whose argument is an order, such as CHECK or MARK. */
+void txn_send_order(struct txn_manager *m,
+                    struct call *c,
+                    struct call_request request,
+                    struct txn_order order);
 /* Clears and returns the manager's scratch buffer. */
 struct buf *txn_scratch(struct txn_manager *m);
 /* Skips room in an empty buffer for `size` bytes, and for all that precedes them in an entry. */
@@ -483,8 +498,10 @@ void txn_finish(struct txn *t, enum txn_outcome outcome);
 /* These two append an error reply and then call txn_finish. */
 void txn_finish_error(struct txn *t, enum txn_outcome outcome, struct bytes error);
 void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text);
-/* Frees t if it is answered and has no reads in flight. */
-void txn_release(struct txn *t);
+/* Counts a call of the txn as ended. Returns false if t has been answered, and may now be freed. */
+bool txn_call_ends(struct txn *t);
+/* This is done() for a call of a txn whose answer does not matter. */
+void txn_ignore_answer(struct call *c);
 /* Starts or restarts the transaction as plan.way says. */
 void txn_begin(struct txn *t);
 /*
@@ -524,11 +541,15 @@ bool txn_grow_after(struct txn *t, const struct call *c);
 /* plan.c */
 /* Returns true if the command does the same in a transaction as outside, whatever precedes it. */
 bool plan_may_combine(const struct command *command);
-void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
-/* Works like plan_make, but the plan is never large. */
-void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
-/* Works like plan_make, but the plan is always large. */
-void plan_make_grown(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
+enum plan_size {
+    PLAN_FITTING, /* It is large if the request needs that, and may otherwise be combined. */
+    PLAN_DIRECT,
+    PLAN_LARGE,
+};
+void plan_make(struct txn_plan *plan,
+               struct txn_manager *m,
+               const struct txn_request *r,
+               enum plan_size size);
 /* Adds the request's current portion of commands to a large plan. */
 void plan_add_portion(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
 void plan_add_watches(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r);
@@ -599,11 +620,8 @@ void txn_send_prepare(struct call *c,
                       struct txn_work work);
 struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_count);
 void txn_attempt_destroy(struct txn_attempt *attempt);
-/*
- * Collects the votes on another coordinator's attempt and sends the outcome that follows from them.
- * The caller must have set each part's group.
- */
-void txn_attempt_recover(struct txn_attempt *attempt);
+/* Asks for the votes that are missing. A recovery starts so, once each part has its group. */
+void txn_attempt_ask(struct txn_attempt *attempt);
 /* Returns true if some participant has not been sent its PREPARE, so that leaving aborts. */
 bool txn_attempt_has_unasked(const struct txn_attempt *attempt);
 /* Marks the groups that owe the attempt a vote, unless they may be waiting for locks. */
@@ -619,8 +637,6 @@ void txn_attempt_check_withheld(struct txn_attempt *attempt);
 uint64_t txn_watermark(const struct txn_manager *m, uint32_t group);
 /* Sends the COMMITs of all attempts in manager.commits. */
 void txn_commit_all(struct txn_manager *m);
-/* Returns the state that `dougong transactions` shows. */
-const char *txn_attempt_state(const struct txn_attempt *attempt);
 
 /* vote/answer.c */
 enum txn_outcome txn_answer_commit(struct txn *t, const struct txn_attempt *attempt);
@@ -681,6 +697,8 @@ void txn_gateway_run(struct txn *t);
 void txn_gateway_run_once(struct txn *t);
 /* On the fiber: adds the rows and pages of an answer about these keys to the recorded view. */
 MUST_CHECK bool txn_gateway_record(struct txn *t, struct bytes keys, struct txn_answer *answer);
+/* Adds a compare for a key that the run has read. */
+void txn_gateway_compare(struct txn *t, struct plan_group *share, struct txn_key key);
 /* On the fiber: appends an effect to a share, whose compares must be complete. */
 MUST_CHECK bool txn_gateway_keep(struct txn *t, struct plan_group *share, const struct effect *e);
 /* On the fiber: calls fn for each effect of a run, and then for each of its events. */
@@ -698,8 +716,6 @@ void txn_gateway_answer(struct txn *t);
 
 /* vote/recover.c */
 void txn_recover_init(struct txn_manager *m);
-/* Removes an id from the set of running recoveries. */
-void txn_recover_forget(struct txn_manager *m, const struct txn_id *id);
 
 /* vote/watermark.c */
 void txn_watermark_init(struct txn_manager *m);

@@ -528,20 +528,6 @@ static void divide(struct txn_plan *plan, struct txn_manager *m, const struct tx
     plan_add_watches(plan, m, r);
 }
 
-void plan_make_direct(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
-{
-    plan_init(plan, m, r);
-    divide(plan, m, r);
-}
-
-void plan_make_grown(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
-{
-    plan_init(plan, m, r);
-    plan_make_large(plan, m);
-    add_flat(plan, m, r);
-    plan_add_watches(plan, m, r);
-}
-
 /* Decides whether a divided plan may be combined, and keeps its commands whole for that. */
 static void ready_to_combine(struct txn_plan *plan, const struct txn_request *r)
 {
@@ -556,20 +542,23 @@ static void ready_to_combine(struct txn_plan *plan, const struct txn_request *r)
     }
 }
 
-void plan_make(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+void plan_make(struct txn_plan *plan,
+               struct txn_manager *m,
+               const struct txn_request *r,
+               enum plan_size size)
 {
     plan_init(plan, m, r);
-    bool must_be_large = is_large(plan, m, r);
-    plan->is_bulk = !must_be_large && is_bulk(plan, m, r);
+    bool must_be_large = size == PLAN_LARGE || (size == PLAN_FITTING && is_large(plan, m, r));
+    plan->is_bulk = size == PLAN_FITTING && !must_be_large && is_bulk(plan, m, r);
     if (!must_be_large && !plan->is_bulk) {
         divide(plan, m, r);
-        if (txn_combines(m)) {
+        if (size == PLAN_FITTING && txn_combines(m)) {
             ready_to_combine(plan, r);
         }
         return;
     }
     plan_make_large(plan, m);
-    plan->named_keys = r->watch_count + count_keys(r);
+    plan->named_keys = size == PLAN_FITTING ? r->watch_count + count_keys(r) : 0;
     if (!plan_take_flat(plan, r)) {
         add_flat(plan, m, r);
     }

@@ -19,8 +19,8 @@ void txn_create_reads(struct txn *t)
     }
     t->readings = mem_alloc_zero(t->plan.group_count * sizeof t->readings[0]);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        t->readings[i].t = t;
         call_init(&t->readings[i].call, NULL);
+        t->readings[i].call.owner = t;
         buf_init(&t->readings[i].seen, SIZE_MAX / 2);
         buf_init(&t->readings[i].expected, SIZE_MAX / 2);
     }
@@ -39,14 +39,15 @@ void txn_forget_reads(struct txn *t)
 
 static const struct plan_group *group_of(const struct txn_reading *reading)
 {
-    return &reading->t->plan.groups[reading - reading->t->readings];
+    const struct txn *t = reading->call.owner;
+    return &t->plan.groups[reading - t->readings];
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
 static void ask(struct txn_reading *reading, enum command_id command, struct bytes argument)
 {
-    struct txn *t = reading->t;
+    struct txn *t = reading->call.owner;
     reading->call.done = on_read;
     t->reads_busy++;
     struct call_request request = {
@@ -334,7 +335,7 @@ static void validation_done(struct txn *t)
 /* The first read that fails answers the client, and the last that succeeds ends the phase. */
 static void take_read(struct txn_reading *reading)
 {
-    struct txn *t = reading->t;
+    struct txn *t = reading->call.owner;
     struct txn_answer answer;
     enum txn_state state = txn_answer_of(&reading->call, &answer) ? answer.state : TXN_STATE_NONE;
     bool is_watch = t->plan.way == TXN_WAY_WATCH;
@@ -353,12 +354,11 @@ static void take_read(struct txn_reading *reading)
 static void on_read(struct call *c)
 {
     struct txn_reading *reading = container_of(c, struct txn_reading, call);
-    struct txn *t = reading->t;
-    t->reads_busy--;
-    if (t->phase == TXN_PHASE_ANSWERED) {
-        txn_release(t);
-    } else if (t->phase == TXN_PHASE_DRAINING || c->outcome == REPLY_MOVED ||
-               txn_grow_after(t, c)) {
+    struct txn *t = reading->call.owner;
+    if (!txn_call_ends(t)) {
+        return;
+    }
+    if (t->phase == TXN_PHASE_DRAINING || c->outcome == REPLY_MOVED || txn_grow_after(t, c)) {
         t->phase = TXN_PHASE_DRAINING;
         if (t->reads_busy == 0) {
             (t->must_grow ? txn_again : txn_moved)(t);
@@ -427,12 +427,12 @@ static void one_answered(struct txn *t, const struct txn_answer *answer)
 
 static void on_one(struct call *c)
 {
-    struct txn *t = container_of(c, struct txn_reading, call)->t;
+    struct txn *t = c->owner;
     struct txn_answer answer;
-    t->reads_busy--;
-    if (t->phase == TXN_PHASE_ANSWERED) {
-        txn_release(t);
-    } else if (txn_answer_of(c, &answer)) {
+    if (!txn_call_ends(t)) {
+        return;
+    }
+    if (txn_answer_of(c, &answer)) {
         one_answered(t, &answer);
     } else if (c->outcome == REPLY_MOVED) {
         txn_moved(t);
@@ -478,7 +478,6 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
         .stream = stream,
     };
     t->readings[0].call.done = t->plan.way == TXN_WAY_WATCH ? on_read : on_one;
-    t->readings[0].call.owner = stream != NULL ? t : NULL; /* See txn_of_request. */
     t->reads_busy = 1;
     txn_call(t->m, &t->readings[0].call, &request, argument);
 }

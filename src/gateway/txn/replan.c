@@ -31,7 +31,7 @@ static void plan_commands(struct txn *t, struct txn_plan *old, struct txn_reques
     r->commands = commands;
     r->command_count = old->command_count;
     t->databases = 0;
-    (t->must_grow ? plan_make_grown : plan_make_direct)(&t->plan, t->m, r);
+    plan_make(&t->plan, t->m, r, t->must_grow ? PLAN_LARGE : PLAN_DIRECT);
     t->must_grow = false;
     plan_free_commands(commands, old->command_count);
 }

@@ -226,6 +226,15 @@ void txn_call(struct txn_manager *m,
     call_start(c, m->router, request);
 }
 
+void txn_send_order(struct txn_manager *m,
+                    struct call *c,
+                    struct call_request request,
+                    struct txn_order order)
+{
+    txn_order_append(txn_scratch(m), &order);
+    txn_call(m, c, &request, &m->scratch);
+}
+
 void txn_append_work(struct buf *argument, const struct txn_work *work)
 {
     if (work->body.size >= ROUTER_LARGE_BYTES) {
@@ -244,11 +253,19 @@ static void count_outcome(struct txn_counts *counts, enum txn_outcome outcome)
     counts->unknown += outcome == TXN_UNKNOWN ? 1 : 0;
 }
 
-void txn_release(struct txn *t)
+bool txn_call_ends(struct txn *t)
 {
-    if (t->phase == TXN_PHASE_ANSWERED && t->reads_busy == 0) {
+    bool is_answered = t->phase == TXN_PHASE_ANSWERED;
+    ensure(t->reads_busy > 0);
+    if (--t->reads_busy == 0 && is_answered) {
         txn_free(t);
     }
+    return !is_answered;
+}
+
+void txn_ignore_answer(struct call *c)
+{
+    (void)txn_call_ends(c->owner);
 }
 
 void txn_finish(struct txn *t, enum txn_outcome outcome)
@@ -275,7 +292,9 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     if (t->is_barrier_up) {
         router_end_barrier(m->router, &t->barrier);
     }
-    txn_release(t);
+    if (t->reads_busy == 0) {
+        txn_free(t);
+    }
     /* done() comes last because it may submit more requests or free the stream. */
     if (watch != NULL) {
         watch->done(watch, outcome == TXN_COMMITTED);
@@ -354,13 +373,6 @@ static void deadline_passed(struct txn_due *due)
     }
 }
 
-static void on_checked(struct call *c)
-{
-    struct txn *t = container_of(c, struct txn_reading, call)->t;
-    t->reads_busy--;
-    txn_release(t);
-}
-
 /* A CHECK makes a group vote no on a PREPARE that is still in its lock queue (TXN-6). */
 void txn_stop_waiting(struct txn *t)
 {
@@ -373,12 +385,10 @@ void txn_stop_waiting(struct txn *t)
     for (uint32_t i = 0; attempt != NULL && i < attempt->part_count; i++) {
         if (attempt->parts[i].phase == PART_PREPARE && attempt->is_pessimistic) {
             struct call_request request = {attempt->parts[i].group, .id = COMMAND_ID_TXNCHECK};
-            struct buf *argument = txn_scratch(t->m);
-            txn_order_append(argument, &(struct txn_order){.id = attempt->id});
             txn_create_reads(t);
-            t->readings[i].call.done = on_checked;
+            t->readings[i].call.done = txn_ignore_answer;
             t->reads_busy++;
-            txn_call(t->m, &t->readings[i].call, &request, argument);
+            txn_send_order(t->m, &t->readings[i].call, request, (struct txn_order){attempt->id, 0});
         }
     }
     if (attempt != NULL && txn_attempt_has_unasked(attempt)) {
@@ -432,7 +442,8 @@ struct txn *txn_of_request(const struct router_request *request)
     }
     bool is_exec =
         request->command->id == COMMAND_ID_EXEC || request->command->id == COMMAND_ID_EXECREAD;
-    return is_exec ? container_of(request, struct call, route)->owner : NULL;
+    const struct call *c = is_exec ? container_of(request, struct call, route) : NULL;
+    return c != NULL && call_has_place(c) ? c->owner : NULL;
 }
 
 /* The first pessimistic attempt needs no back-off, because it waits in the lock queues. */
@@ -617,7 +628,8 @@ void txn_submit(struct txn_manager *m, struct txn_request *r)
     r->txn = t;
     t->is_carrier = r->is_carrier;
     m->counts.open -= r->is_carrier ? 1 : 0; /* It is no client's. */
-    (r->is_carrier || r->absence_id.node != 0 ? plan_make_direct : plan_make)(&t->plan, m, r);
+    bool is_direct = r->is_carrier || r->absence_id.node != 0;
+    plan_make(&t->plan, m, r, is_direct ? PLAN_DIRECT : PLAN_FITTING);
     start(t, r->stream);
 }
 
@@ -673,13 +685,18 @@ static void show_prepared(void *ctx,
 /* If show->now_us is 0, all ages are reported as 0. */
 static void show_own(const struct txn_manager *m, const struct show *show)
 {
+    static const char *const states[] = {
+        [TXN_OPEN] = "voting",
+        [TXN_COMMITS] = "committing",
+        [TXN_ABORTS] = "aborting",
+    };
     list_each(link, &m->attempts) {
         const struct txn_attempt *attempt = container_of(link, struct txn_attempt, link);
         struct txn_shown shown = {
             .id = attempt->id,
             .is_coordinator = true,
             .is_carrier = (attempt->flags & TXN_IS_COMBINED) != 0 && attempt->withheld == NULL,
-            .state = txn_attempt_state(attempt),
+            .state = states[attempt->decision],
             .age_us = show->now_us > attempt->since_us ? show->now_us - attempt->since_us : 0,
         };
         copy_participants(&shown, buf_bytes(&attempt->participants));

@@ -46,14 +46,6 @@ static uint64_t send_piece(struct txn *t, struct call *c, struct plan_group *sha
     return work.id.sequence;
 }
 
-/* The answer does not matter, because the vote on the head shows whether a group has given up. */
-static void on_renewed(struct call *c)
-{
-    struct txn *t = c->owner;
-    t->reads_busy--;
-    txn_release(t);
-}
-
 static void renew(struct txn_due *due)
 {
     struct txn *t = container_of(due, struct txn_large, renewal_due)->t;
@@ -148,7 +140,8 @@ void txn_large_create(struct txn *t)
     buf_init(&l->filter, SIZE_MAX / 2);
     omap_init(&l->chunks);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        call_init(&l->groups[i].renewal, on_renewed);
+        /* The vote on the head shows whether a group has given up. */
+        call_init(&l->groups[i].renewal, txn_ignore_answer);
         l->groups[i].renewal.owner = t;
     }
     t->large = l;

@@ -30,15 +30,6 @@ struct division {
     struct buf name;
 };
 
-static bool has_name(struct division *d,
-                     const struct omap *names,
-                     uint8_t database,
-                     struct bytes key)
-{
-    key_name(&d->name, database, key);
-    return omap_has(names, buf_bytes(&d->name));
-}
-
 /* Returns true if the key had an extent that it, or another key, still has afterwards. */
 static bool had_live_extent(struct division *d, uint8_t database, struct bytes key)
 {
@@ -52,8 +43,9 @@ static struct plan_group *share_of(struct division *d, uint8_t database, struct 
 {
     uint32_t place = txn_run_place(d->t, slot_of_key(key));
     const struct group_pieces *g = &d->groups[place];
-    bool is_of_head = g->count == 0 || has_name(d, &d->watched, database, key) ||
-                      has_name(d, &d->paged, database, key) || had_live_extent(d, database, key);
+    struct bytes name = key_name(&d->name, database, key);
+    bool is_of_head = g->count == 0 || omap_has(&d->watched, name) || omap_has(&d->paged, name) ||
+                      had_live_extent(d, database, key);
     return is_of_head ? &d->t->plan.groups[place] : &g->pieces[row_key_hash(key) % g->count];
 }
 
@@ -103,7 +95,8 @@ static bool each_compared(struct division *d,
         if (!view_spend(&d->t->recorded.base, WORK_SEEK + key.size)) {
             return false;
         }
-        if (needs_compare(d->t, database, key) && !has_name(d, &d->watched, database, key)) {
+        if (needs_compare(d->t, database, key) &&
+            !omap_has(&d->watched, key_name(&d->name, database, key))) {
             fn(d, database, key);
         }
     }
@@ -148,14 +141,7 @@ static bool create_pieces(struct division *d)
 
 static void keep_compare(struct division *d, uint8_t database, struct bytes key)
 {
-    struct plan_group *share = share_of(d, database, key);
-    struct txn_compare compare = {
-        .database = database,
-        .version = view_recorded_version(&d->t->recorded, database, key),
-        .key = key,
-    };
-    txn_compare_append(&share->compares, &compare);
-    share->compare_count++;
+    txn_gateway_compare(d->t, share_of(d, database, key), (struct txn_key){database, .key = key});
 }
 
 /* With smaller pieces than usual, as in the simulator, a head takes no pages. */

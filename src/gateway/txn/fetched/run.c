@@ -34,11 +34,8 @@ bool txn_gateway_record(struct txn *t, struct bytes keys, struct txn_answer *ans
     if (t->run != NULL && !t->plan.is_large && !txn_used_note_versions(t, keys, answer->versions)) {
         return false;
     }
-    while (keys.size > 0) {
-        struct txn_key key;
+    for (struct txn_key key; plan_next_key(&keys, &key);) {
         struct bytes row;
-        enum status status = txn_key_take(&keys, &key);
-        ensure(status == STATUS_OK);
         if (answer->rows.size == 0 || txn_row_take(&answer->rows, &row) != STATUS_OK ||
             !view_recorded_add(&t->recorded, key.database, key.key, row)) {
             return false;
@@ -248,44 +245,35 @@ void txn_gateway_watched(struct txn *t, struct omap *out_watched)
     omap_init(out_watched);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         struct bytes rest = buf_bytes(&t->plan.groups[i].watched);
-        while (rest.size > 0) {
-            struct txn_key key;
-            enum status status = txn_key_take(&rest, &key);
-            ensure(status == STATUS_OK);
-            key_name(&t->m->scratch, key.database, key.key);
-            omap_put(out_watched, buf_bytes(&t->m->scratch), NULL);
+        for (struct txn_key key; plan_next_key(&rest, &key);) {
+            omap_put(out_watched, key_name(&t->m->scratch, key.database, key.key), NULL);
         }
     }
+}
+
+void txn_gateway_compare(struct txn *t, struct plan_group *share, struct txn_key key)
+{
+    struct txn_compare compare = {
+        .database = key.database,
+        .version = view_recorded_version(&t->recorded, key.database, key.key),
+        .key = key.key,
+    };
+    txn_compare_append(&share->compares, &compare);
+    share->compare_count++;
 }
 
 /* Adds a compare for each key that was read, except for watched keys, which already have one. */
-static void add_compares(struct txn *t, uint32_t place, const struct omap *watched)
-{
-    struct plan_group *group = &t->plan.groups[place];
-    struct bytes rest = buf_bytes(&group->keys);
-    while (rest.size > 0) {
-        struct txn_key key;
-        enum status status = txn_key_take(&rest, &key);
-        ensure(status == STATUS_OK);
-        struct txn_compare compare = {
-            .database = key.database,
-            .version = view_recorded_version(&t->recorded, key.database, key.key),
-            .key = key.key,
-        };
-        key_name(&t->m->scratch, key.database, key.key);
-        if (!omap_has(watched, buf_bytes(&t->m->scratch))) {
-            txn_compare_append(&group->compares, &compare);
-            group->compare_count++;
-        }
-    }
-}
-
 static void add_all_compares(struct txn *t)
 {
     struct omap watched;
     txn_gateway_watched(t, &watched);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        add_compares(t, i, &watched);
+        struct bytes rest = buf_bytes(&t->plan.groups[i].keys);
+        for (struct txn_key key; plan_next_key(&rest, &key);) {
+            if (!omap_has(&watched, key_name(&t->m->scratch, key.database, key.key))) {
+                txn_gateway_compare(t, &t->plan.groups[i], key);
+            }
+        }
     }
     omap_deinit(&watched);
 }

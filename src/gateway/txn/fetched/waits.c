@@ -98,10 +98,8 @@ static void judge_answer(struct txn *t, const struct call *c)
 static void on_answer(struct call *c)
 {
     struct txn *t = c->owner;
-    t->reads_busy--;
     t->run->awaited--;
-    if (t->phase == TXN_PHASE_ANSWERED) {
-        txn_release(t);
+    if (!txn_call_ends(t)) {
         return;
     }
     judge_answer(t, c);

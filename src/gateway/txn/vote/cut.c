@@ -34,11 +34,9 @@ static void probe(struct txn *t);
 static void on_probed(struct call *c)
 {
     struct txn_reading *reading = container_of(c, struct txn_reading, call);
-    struct txn *t = reading->t;
+    struct txn *t = c->owner;
     struct txn_answer answer;
-    t->reads_busy--;
-    if (t->phase == TXN_PHASE_ANSWERED) {
-        txn_release(t);
+    if (!txn_call_ends(t)) {
         return;
     }
     if (!txn_answer_of(c, &answer)) {
@@ -75,11 +73,9 @@ static void probe(struct txn *t)
     t->probed_us = env_now_us(m->env);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         struct call_request request = {t->plan.groups[i].group, .id = COMMAND_ID_TXNMARK};
-        struct buf *argument = txn_scratch(m);
-        txn_order_append(argument, &order);
         t->readings[i].call.done = on_probed;
         t->reads_busy++;
-        txn_call(m, &t->readings[i].call, &request, argument);
+        txn_send_order(m, &t->readings[i].call, request, order);
     }
 }
 

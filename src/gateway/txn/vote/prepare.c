@@ -82,16 +82,6 @@ uint64_t txn_watermark(const struct txn_manager *m, uint32_t group)
     return container_of(open->next, struct txn_part, open_link)->attempt->id.sequence - 1;
 }
 
-const char *txn_attempt_state(const struct txn_attempt *attempt)
-{
-    static const char *const states[] = {
-        [TXN_OPEN] = "voting",
-        [TXN_COMMITS] = "committing",
-        [TXN_ABORTS] = "aborting",
-    };
-    return states[attempt->decision];
-}
-
 /* ---- sending --------------------------------------------------------------------------------- */
 
 /* Effects serve only one attempt, so the router may take over their memory. */
@@ -167,15 +157,12 @@ static void part_send(struct txn_part *part, enum part_phase phase)
         txn_send_prepare(&part->call, attempt, &plan->groups[plan_place(plan, part->group)], work);
         return;
     }
-    struct buf *argument = txn_scratch(m);
-    txn_order_append(argument,
-                     &(struct txn_order){.id = attempt->id, .watermark = part->watermark});
     struct call_request request = {.group = part->group, .id = phases[phase].command};
     if (attempt->txn != NULL) {
         request.resp = attempt->txn->resp;
         request.writer = attempt->txn->writer;
     }
-    txn_call(m, &part->call, &request, argument);
+    txn_send_order(m, &part->call, request, (struct txn_order){attempt->id, part->watermark});
 }
 
 static void again_due(struct txn_due *due)
@@ -260,7 +247,7 @@ static bool is_idle(const struct txn_part *part)
 }
 
 /* Asks all participants at once or, if pessimistic, each after the previous one voted (TXN-16). */
-static void ask_parts(struct txn_attempt *attempt)
+void txn_attempt_ask(struct txn_attempt *attempt)
 {
     bool awaits_slow = txn_cut_awaits_slow(attempt);
     for (uint32_t i = 0; i < attempt->part_count; i++) {
@@ -343,7 +330,7 @@ static void end(struct txn_attempt *attempt)
         txn_finish(t, t->outcome);
     }
     if (is_recovery) {
-        txn_recover_forget(m, &id);
+        omap_remove(&m->recovering, txn_id_name(&id));
     } else {
         /* All participants have confirmed, so the finished watermark may advance (TXN-9). */
         txn_watermark_changed(m);
@@ -397,23 +384,20 @@ static void decided(struct txn_attempt *attempt)
     struct txn *t = attempt->txn;
     bool is_answered = true;
     enum txn_outcome outcome = TXN_COMMITTED;
-    if (t != NULL && txn_run_is_stopped(t)) {
-        is_answered =
-            false; /* The vote had no effects, and has only ended reservations (SCRIPT-9). */
-    } else if (t != NULL && attempt->decision == TXN_COMMITS) {
-        outcome = txn_answer_commit(t, attempt);
-    } else if (t != NULL) {
-        is_answered = txn_answer_abort(t, attempt, &outcome);
-    }
     if (t != NULL) {
+        if (txn_run_is_stopped(t)) {
+            is_answered = false; /* The vote has only ended reservations (SCRIPT-9). */
+        } else if (attempt->decision == TXN_COMMITS) {
+            outcome = txn_answer_commit(t, attempt);
+        } else {
+            is_answered = txn_answer_abort(t, attempt, &outcome);
+        }
         t->outcome = outcome;
-    }
-    if (t != NULL && keeps_answer(t, attempt, is_answered)) {
-        t->phase = TXN_PHASE_APPLYING;
-        tell_parts(attempt);
-        return;
-    }
-    if (t != NULL) {
+        if (keeps_answer(t, attempt, is_answered)) {
+            t->phase = TXN_PHASE_APPLYING;
+            tell_parts(attempt);
+            return;
+        }
         t->attempt = NULL;
         attempt->txn = NULL;
     }
@@ -491,7 +475,7 @@ static void attempt_step(struct txn_attempt *attempt)
             attempt->m->counts.recovered += attempt->is_recovery ? 1 : 0;
             decided(attempt);
         } else if (!attempt->m->env->is_halted) {
-            ask_parts(attempt);
+            txn_attempt_ask(attempt);
             hand_over_if_held(attempt);
         }
     } else {
@@ -597,15 +581,6 @@ static void on_part(struct call *c)
 
 /* ---- entry points ---------------------------------------------------------------------------- */
 
-static void name_participants(struct txn_attempt *attempt, const struct txn_plan *plan)
-{
-    for (uint32_t i = 0; i < attempt->part_count; i++) {
-        struct encoder e = encoder_append(&attempt->participants, sizeof(uint16_t));
-        attempt->parts[i].group = plan->groups[i].group;
-        encode_u16(&e, (uint16_t)plan->groups[i].group);
-    }
-}
-
 /* Bounds what a group without a quorum can pile up: attempts here, and records in other groups. */
 static bool is_too_much_open(const struct txn *t)
 {
@@ -625,6 +600,9 @@ static void open_attempt(struct txn_attempt *attempt)
     list_append(&m->attempts, &attempt->link);
     m->attempt_count++;
     for (uint32_t i = 0; i < attempt->part_count; i++) {
+        struct encoder e = encoder_append(&attempt->participants, sizeof(uint16_t));
+        attempt->parts[i].group = attempt->txn->plan.groups[i].group;
+        encode_u16(&e, (uint16_t)attempt->parts[i].group);
         struct txn_group *group = &m->groups[attempt->parts[i].group];
         group->used = attempt->id.sequence;
         list_append(&group->open, &attempt->parts[i].open_link);
@@ -649,7 +627,6 @@ bool txn_attempt_open(struct txn *t)
     if (t->withheld_group != 0) {
         attempt->withheld = &attempt->parts[plan_place(&t->plan, t->withheld_group)];
     }
-    name_participants(attempt, &t->plan);
     open_attempt(attempt);
     t->attempt = attempt;
     return true;
@@ -679,12 +656,7 @@ void txn_vote(struct txn *t)
         txn_cut_bound(attempt);
     }
     t->phase = TXN_PHASE_VOTING;
-    ask_parts(attempt);
-}
-
-void txn_attempt_recover(struct txn_attempt *attempt)
-{
-    ask_parts(attempt);
+    txn_attempt_ask(attempt);
 }
 
 void txn_attempt_check_withheld(struct txn_attempt *attempt)

@@ -22,16 +22,6 @@ struct search {
     struct list found; /* struct txn_attempt: recoveries to start */
 };
 
-static bool is_known(const struct txn_manager *m, const struct txn_id *id)
-{
-    return omap_has(&m->recovering, txn_id_name(id));
-}
-
-void txn_recover_forget(struct txn_manager *m, const struct txn_id *id)
-{
-    omap_remove(&m->recovering, txn_id_name(id));
-}
-
 static void begin(struct search *s, const struct txn_id *id, const struct txn_record *record)
 {
     struct txn_attempt *attempt = txn_attempt_create(s->m, record->participant_count);
@@ -77,7 +67,8 @@ static void on_prepared(void *ctx,
         return;
     }
     /* This process is already driving its own attempts to their outcome. */
-    if (!is_own && has_room && s->now_us >= since_us + patience_us(m, id) && !is_known(m, id)) {
+    if (!is_own && has_room && s->now_us >= since_us + patience_us(m, id) &&
+        !omap_has(&m->recovering, txn_id_name(id))) {
         reached("txn: recovery of a transaction");
         begin(s, id, record);
     }
@@ -96,7 +87,7 @@ static void look_through(struct txn_due *due)
     }
     list_drain(link, &s.found) {
         list_append(&m->recoveries, link);
-        txn_attempt_recover(container_of(link, struct txn_attempt, link));
+        txn_attempt_ask(container_of(link, struct txn_attempt, link));
     }
     txn_due_set(m, due, look_through, TXN_RECOVERY_TICK_MS);
 }

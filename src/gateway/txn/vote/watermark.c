@@ -33,17 +33,6 @@ void txn_watermark_changed(struct txn_manager *m)
     }
 }
 
-static void tell(struct txn_manager *m,
-                 struct call *c,
-                 uint32_t group,
-                 enum command_id id,
-                 const struct txn_order *order)
-{
-    struct buf *argument = txn_scratch(m);
-    txn_order_append(argument, order);
-    txn_call(m, c, &(struct call_request){.group = group, .id = id}, argument);
-}
-
 static void tell_watermark(struct txn_group *group)
 {
     struct txn_manager *m = group->m;
@@ -53,7 +42,8 @@ static void tell_watermark(struct txn_group *group)
     };
     group->sent = order.watermark;
     group->call.done = on_watermark;
-    tell(m, &group->call, group->group, COMMAND_ID_TXNMARK, &order);
+    struct call_request request = {group->group, .id = COMMAND_ID_TXNMARK};
+    txn_send_order(m, &group->call, request, order);
 }
 
 static void on_watermark(struct call *c)
@@ -119,11 +109,8 @@ static void close_old_starts(struct txn_group *group)
         return;
     }
     group->call.done = on_close;
-    tell(m,
-         &group->call,
-         group->group,
-         is_all_closed ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE,
-         &order);
+    enum command_id id = is_all_closed ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE;
+    txn_send_order(m, &group->call, (struct call_request){group->group, .id = id}, order);
 }
 
 static void on_close(struct call *c)
@@ -164,8 +151,8 @@ static void close_next(struct txn_manager *m)
     struct txn_closing *c = &m->closing;
     bool is_end = c->next_close > txn_group_count(m);
     uint32_t group = is_end ? c->next_end : c->next_close;
-    struct txn_order order = {.id = c->id};
-    tell(m, &c->call, group, is_end ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE, &order);
+    struct call_request request = {group, .id = is_end ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE};
+    txn_send_order(m, &c->call, request, (struct txn_order){.id = c->id});
 }
 
 /* A group that still has a prepared transaction recovers it by itself, and is asked again. */
