@@ -27,29 +27,13 @@ static struct router_batch *batch_of(struct list *link)
 struct router_batch *router_batch_create(struct router *r, struct route *route)
 {
     struct list *link = list_take_first(&r->free_batches);
-    struct router_batch *b = NULL;
-    if (link != NULL) {
-        b = batch_of(link);
-    } else {
-        b = mem_alloc_zero(sizeof *b);
-        list_init(&b->link);
-        list_init(&b->bucket_link);
-        list_init(&b->tasks);
-        list_append(&r->all_batches, &b->all_link);
-    }
-    b->route = route;
-    b->cursor = &b->tasks;
-    b->state = BATCH_STATE_WAITING;
-    b->has_failed = false;
-    b->is_full = false;
-    b->is_out_of_space = false;
-    b->is_spent = false;
-    b->is_turned_away = false;
-    b->is_following = false;
-    b->is_for_leader = false;
-    b->is_moved = false;
-    b->is_spanning = false;
-    b->is_speculative = false;
+    struct router_batch *b =
+        link != NULL ? container_of(link, struct router_batch, all_link) : mem_alloc(sizeof *b);
+    *b = (struct router_batch){.route = route, .cursor = &b->tasks, .state = BATCH_STATE_WAITING};
+    list_init(&b->link);
+    list_init(&b->bucket_link);
+    list_init(&b->tasks);
+    list_append(&r->batches, &b->all_link);
     return b;
 }
 
@@ -62,7 +46,8 @@ static void batch_release(struct router *r, struct router_batch *b)
     if (list_is_empty(&route->waiting)) {
         list_remove(&route->waiting_link);
     }
-    list_append(&r->free_batches, &b->link); /* bounded by the peak number in use */
+    list_remove(&b->all_link);
+    list_append(&r->free_batches, &b->all_link); /* bounded by the peak number in use */
 }
 
 /*

@@ -20,6 +20,21 @@ void router_leave_batch(struct router *r, struct router_task *t)
     router_batch_settle(r, b);
 }
 
+/* Takes a request out of its queue or its batches, and releases its tasks. */
+static void withdraw(struct router *r, struct router_request *request)
+{
+    if (request->is_queued) {
+        router_dequeue(request);
+        router_stream_changed(r, request->stream);
+    }
+    for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
+        if (t->batch != NULL) {
+            router_leave_batch(r, t);
+        }
+    }
+    router_parts_release(request);
+}
+
 /* ---- out of time ----------------------------------------------------------------------------- */
 
 /* A leader may have put the command off, as for a lock or for room. */
@@ -37,24 +52,20 @@ static void give_up(struct router *r, struct router_request *request)
 {
     bool may_have_executed = false;
     bool is_named = false;
-    bool has_started = !request->is_queued;
     uint32_t group = request->task->route->group;
-    if (request->is_queued) {
-        router_dequeue(request);
-        router_stream_changed(r, request->stream);
-    }
     for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
         if (t->batch != NULL) {
-            group = is_named ? group : t->route->group;
+            if (!is_named) {
+                group = t->route->group;
+            }
             is_named = true;
             may_have_executed |=
                 t->is_write && !t->has_place && (t->is_sent || t->may_have_executed);
-            router_leave_batch(r, t);
-        } else if (has_started) {
+        } else if (!request->is_queued) {
             may_have_executed |= t->is_write && router_part_is_possible(t);
         }
     }
-    router_parts_release(request);
+    withdraw(r, request);
     r->stats->requests_given_up++;
     request->outcome = may_have_executed ? ROUTER_UNKNOWN : ROUTER_REFUSED;
     if (may_have_executed) {
@@ -90,16 +101,7 @@ void router_give_up(struct router *r, struct router_request *request)
 
 void router_drop(struct router *r, struct router_request *request)
 {
-    if (request->is_queued) {
-        router_dequeue(request);
-        router_stream_changed(r, request->stream);
-    }
-    for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
-        if (t->batch != NULL) {
-            router_leave_batch(r, t);
-        }
-    }
-    router_parts_release(request);
+    withdraw(r, request);
     request->outcome = ROUTER_REFUSED;
     router_finish_request(r, request);
 }

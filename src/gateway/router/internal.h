@@ -147,8 +147,8 @@ enum batch_state {
 
 /* A request batch is the commands of a run that travel to one group, with their current attempt. */
 struct router_batch {
-    struct list link; /* in the list for its state, or in router.free_batches */
-    struct list all_link;
+    struct list link;        /* in the list for its state */
+    struct list all_link;    /* in router.batches, or in router.free_batches */
     struct list bucket_link; /* in router.buckets while remote */
     struct route *route;
     struct list tasks;   /* not answered, in order */
@@ -253,7 +253,7 @@ struct router {
     bool is_stopped;
 
     struct list all_tasks;
-    struct list all_batches;
+    struct list batches; /* those in use */
     struct list all_served;
     struct list free_tasks;
     struct list free_batches;

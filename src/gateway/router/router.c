@@ -64,7 +64,7 @@ struct router *router_create(struct env *env,
     struct list *lists[] = {
         &r->dirty,        &r->lingering,      &r->resting,      &r->cold,        &r->waiting_routes,
         &r->staged_peers, &r->replying_peers, &r->in_flight,    &r->failed,      &r->turned_away,
-        &r->deadlines,    &r->unsettled,      &r->finished,     &r->all_tasks,   &r->all_batches,
+        &r->deadlines,    &r->unsettled,      &r->finished,     &r->all_tasks,   &r->batches,
         &r->all_served,   &r->free_tasks,     &r->free_batches, &r->free_served,
     };
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
@@ -105,7 +105,8 @@ void router_destroy(struct router *r)
     while (!list_is_empty(&r->all_tasks)) {
         task_destroy(container_of(r->all_tasks.next, struct router_task, all_link));
     }
-    list_drain(link, &r->all_batches) {
+    list_move_all(&r->batches, &r->free_batches);
+    list_drain(link, &r->batches) {
         mem_free(container_of(link, struct router_batch, all_link));
     }
     router_serve_destroy(r);

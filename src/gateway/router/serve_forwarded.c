@@ -221,36 +221,6 @@ static struct bytes pin_command(struct router *r,
     return buf_bytes(&s->bytes);
 }
 
-static struct served *serve_one(struct router *r,
-                                struct router_peer *peer,
-                                const struct forward_batch *batch,
-                                uint32_t item,
-                                struct bytes command,
-                                bool is_last)
-{
-    struct served *s = served_create(r);
-    s->router = r;
-    s->peer = peer;
-    s->route = &r->routes[batch->group];
-    s->ticket = batch->ticket;
-    s->item = item;
-    s->wants_versions = batch->wants_versions;
-    s->start_number = peer->start_number;
-    s->charged = sizeof *s + command.size;
-    s->shard = (struct shard_request){
-        .bytes = pin_command(r, s, command, is_last),
-        .memory = s->memory,
-        .reply = &s->reply,
-        .done = on_served,
-        .order_token = r->order_token_last, /* shared by the whole batch */
-        .is_speculative = batch->is_speculative,
-    };
-    r->stats->requests_served++;
-    r->memory += s->charged;
-    *served_bytes(peer, command.size) += s->charged;
-    return s;
-}
-
 /* Returns false if the command is refused unproposed; the rest of its batch must be refused too. */
 static bool serve_command(struct router *r,
                           struct router_peer *peer,
@@ -274,7 +244,26 @@ static bool serve_command(struct router *r,
         reached("router: bad request of a peer");
         return false;
     }
-    struct served *s = serve_one(r, peer, batch, item, command, is_last);
+    struct served *s = served_create(r);
+    s->router = r;
+    s->peer = peer;
+    s->route = &r->routes[batch->group];
+    s->ticket = batch->ticket;
+    s->item = item;
+    s->wants_versions = batch->wants_versions;
+    s->start_number = peer->start_number;
+    s->charged = sizeof *s + command.size;
+    s->shard = (struct shard_request){
+        .bytes = pin_command(r, s, command, is_last),
+        .memory = s->memory,
+        .reply = &s->reply,
+        .done = on_served,
+        .order_token = r->order_token_last, /* shared by the whole batch */
+        .is_speculative = batch->is_speculative,
+    };
+    r->stats->requests_served++;
+    r->memory += s->charged;
+    *served_bytes(peer, command.size) += s->charged;
     shard_submit(shard, &s->shard); /* may release s */
     return true;
 }
