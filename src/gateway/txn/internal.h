@@ -6,14 +6,10 @@
 #define GATEWAY_TXN_INTERNAL_H
 
 #include "base/deadlines.h"
-#include "base/fiber.h"
 #include "base/level.h"
-#include "command/script/script.h"
 #include "gateway/call/call.h"
+#include "gateway/txn/fetched/run.h"
 #include "gateway/txn/txn.h"
-#include "keyspace/view_recorded.h"
-#include "keyspace/write_set.h"
-#include "notify/changes.h"
 
 /*
  * A transaction times out this much later than its first router requests, so that those end first.
@@ -245,6 +241,13 @@ struct txn_observer {
     void (*ends)(struct txn_observer *observer, struct txn *t, enum txn_outcome outcome);
 };
 
+/* A backup's cut keeps this (vote/cut.c). */
+struct txn_cut {
+    unsigned probes;    /* the rounds of probes that this attempt has begun */
+    uint64_t probed_us; /* when the last of them began */
+    size_t replies_at;  /* where its answer begins in the request's replies */
+};
+
 /* A txn is one client's transaction or WATCH, across all its attempts. */
 struct txn {
     struct list link;       /* in manager.txns */
@@ -261,9 +264,8 @@ struct txn {
     bool must_grow;  /* Its next plan is large. */
     bool is_resized; /* It has gone from a direct plan to a large one, or back, for its size. */
     uint8_t resp;
-    uint32_t writer;     /* of the client's stream */
-    uint16_t pass;       /* likewise */
-    uint32_t command_at; /* for GATEWAY: the index of the command that has run last */
+    uint32_t writer; /* of the client's stream */
+    uint16_t pass;   /* likewise */
     struct router_request barrier;
     uint32_t joinable;     /* for SCRIPT: the scripts behind it in its round */
     uint32_t joined_count; /* Its request in flight has so many. Invariant: at most `joinable`. */
@@ -277,34 +279,12 @@ struct txn {
     unsigned conflicts;          /* attempts that failed on a lock conflict */
     unsigned failed_validations; /* failed validations */
     uint64_t charged;
-    struct claim *claim;            /* for its next vote, or NULL */
-    uint64_t added_bytes;           /* for GATEWAY: about what its last run would add to the data */
-    struct view_recorded recorded;  /* for GATEWAY: the fetched rows */
-    struct buf replies;             /* for GATEWAY: the replies computed here */
-    struct command_lookups lookups; /* for GATEWAY: keyspace hits and misses */
-    bool has_error;                 /* for strict GATEWAY: `replies` has only the error */
-    bool has_effects;
-    bool cannot_reserve;
-    bool is_out_of_memory; /* for GATEWAY: a group has said OOM, which its scripts are now told */
-    unsigned growth;       /* for GATEWAY: TXN_GROWS and TXN_IS_DENIABLE, as the run has found */
-    uint32_t reserved; /* for GATEWAY: the groups that this attempt has asked to reserve its keys */
-    uint64_t fetched_pages; /* for GATEWAY: its pages, if they are many; otherwise 0 */
-    unsigned key_runs;      /* for GATEWAY: runs that have missed keys since it last reserved */
-    bool fits;              /* for GATEWAY: the run stayed within the limits */
-    /* For GATEWAY: unless its last script has returned, `replies` has only the error. */
-    struct script_runner runner;
-    unsigned guessed_steps;   /* for GATEWAY: steps of the run since it first missed something */
-    bool is_in_commands;      /* for GATEWAY: the fiber is running them */
-    struct fiber *fiber;      /* for GATEWAY: runs the commands in steps, or NULL */
-    uint64_t guessed_keys;    /* for GATEWAY: the keys that it had missed at its last pause */
-    unsigned steps;           /* for GATEWAY: pauses of this attempt */
-    uint32_t databases;       /* for GATEWAY: bit mask of those that it must lock before it runs */
-    struct txn_run *run;      /* for GATEWAY with a script, or large: see waits.h */
-    struct txn_large *large;  /* if the plan is large: the state of this attempt */
+    struct claim *claim;        /* for its next vote, or NULL */
+    struct txn_fetched fetched; /* for GATEWAY */
+    struct txn_run *run;        /* for GATEWAY with a script, or large: see fetched/waits.h */
+    struct txn_large *large;    /* Invariant: NULL unless the plan is large. */
+    struct txn_cut cut;
     enum txn_outcome outcome; /* while APPLYING */
-    unsigned probes;          /* for a cut: the rounds of probes that this attempt has begun */
-    uint64_t probed_us;       /* for a cut: when the last of them began */
-    size_t replies_at;        /* for a cut: where its answer begins in the request's replies */
     uint32_t withheld_group;  /* for an absence lock: its target; otherwise 0 */
     struct txn_attempt *held; /* for an absence lock: the attempt, once all others have said yes */
 };
@@ -358,7 +338,7 @@ struct txn_manager {
     uint64_t sequence_last;
     uint64_t runs; /* runs of commands at this gateway, which number their extents by it */
     uint64_t memory;
-    uint64_t fetched_pages; /* the sum of that field over all txns */
+    uint64_t fetched_pages; /* Invariant: the sum of fetched.pages over all txns. */
     uint64_t large_bytes;   /* what all txns with a `run` have fetched */
     struct env_timer timer;
     uint64_t timer_us; /* when the timer fires; 0 if it is not running */
@@ -456,16 +436,16 @@ static inline bool txn_only_reads(const struct txn *t)
 /* Returns true if a KILL has ended the run. `replies` then has only the error. */
 static inline bool txn_is_killed(const struct txn *t)
 {
-    return t->runner.end == SCRIPT_KILLED && !t->runner.is_out_of_time;
+    return t->fetched.runner.end == SCRIPT_KILLED && !t->fetched.runner.is_out_of_time;
 }
 
 /* Returns the outcome of a transaction whose reads have been confirmed and whose writes commit. */
 static inline enum txn_outcome txn_outcome_of_run(const struct txn *t)
 {
-    if (t->runner.end != SCRIPT_RETURNED) {
+    if (t->fetched.runner.end != SCRIPT_RETURNED) {
         return TXN_NOT_EXECUTED;
     }
-    return t->has_error ? TXN_FAILED : TXN_COMMITTED;
+    return t->fetched.has_error ? TXN_FAILED : TXN_COMMITTED;
 }
 
 /* txn.c */
@@ -689,30 +669,6 @@ void txn_append_joined(const struct txn *t, struct buf *body);
 void txn_split(struct txn *t);
 /* Finishes t and those that have joined it: each with the next reply, or all with one error. */
 void txn_finish_joined(struct txn *t, enum txn_outcome outcome, struct bytes replies);
-
-/* fetched/run.c */
-/* Runs the commands on the fetched rows, then starts a vote or a validation. */
-void txn_gateway_run(struct txn *t);
-/* On the fiber: runs the commands once, and keeps the effects if no row was missing. */
-void txn_gateway_run_once(struct txn *t);
-/* On the fiber: adds the rows and pages of an answer about these keys to the recorded view. */
-MUST_CHECK bool txn_gateway_record(struct txn *t, struct bytes keys, struct txn_answer *answer);
-/* Adds a compare for a key that the run has read. */
-void txn_gateway_compare(struct txn *t, struct plan_group *share, struct txn_key key);
-/* On the fiber: appends an effect to a share, whose compares must be complete. */
-MUST_CHECK bool txn_gateway_keep(struct txn *t, struct plan_group *share, const struct effect *e);
-/* On the fiber: calls fn for each effect of a run, and then for each of its events. */
-MUST_CHECK bool txn_gateway_each_effect(struct txn *t,
-                                        const struct write_set *write_set,
-                                        const struct changes *events,
-                                        write_set_effect_fn fn,
-                                        void *ctx);
-/* Appends the error for keys that plan_add_keys has found too many. */
-void txn_gateway_write_too_many(struct buf *out);
-/* Collects the names of the keys that the client watches. */
-void txn_gateway_watched(struct txn *t, struct omap *out_watched);
-/* Answers the client after validation has succeeded. */
-void txn_gateway_answer(struct txn *t);
 
 /* vote/recover.c */
 void txn_recover_init(struct txn_manager *m);

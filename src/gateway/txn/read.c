@@ -112,7 +112,7 @@ static void append_wanted(struct txn *t, struct bytes keys, struct buf *out)
     buf_init(&numbers, SIZE_MAX / 2);
     while (txn_key_take(&keys, &key) == STATUS_OK) {
         buf_clear(&numbers, SIZE_MAX);
-        key.wants_all = view_recorded_wants(&t->recorded, key.database, key.key, &numbers);
+        key.wants_all = view_recorded_wants(&t->fetched.view, key.database, key.key, &numbers);
         key.pages = buf_bytes(&numbers);
         txn_key_append(out, &key);
     }
@@ -135,23 +135,25 @@ static void ask_about_keys(struct txn *t, uint32_t place, enum command_id comman
  */
 static bool should_reserve(const struct txn *t)
 {
+    const struct txn_fetched *f = &t->fetched;
     bool is_busy = t->plan.is_reading
                        ? t->attempts >= TXN_READS_MAX
-                       : t->attempts > 0 || (t->recorded.has_missed && t->recorded.has_changed);
-    return (is_busy || t->key_runs >= TXN_READS_MAX) && !t->cannot_reserve &&
-           !t->recorded.is_unsettled && txn_has_level(t->m, LEVEL_PAGES);
+                       : t->attempts > 0 || (f->view.has_missed && f->view.has_changed);
+    return (is_busy || f->key_runs >= TXN_READS_MAX) && !f->cannot_reserve &&
+           !f->view.is_unsettled && txn_has_level(t->m, LEVEL_PAGES);
 }
 
 void txn_read_rows(struct txn *t)
 {
+    struct txn_fetched *f = &t->fetched;
     txn_create_reads(t);
     uint32_t reserved_max = txn_waits_once(t) ? 1 : t->plan.group_count;
-    if (t->reserved < reserved_max && should_reserve(t)) {
+    if (f->reserved < reserved_max && should_reserve(t)) {
         /* The groups are in the order of pessimistic PREPAREs, so nobody waits in a circle. */
         reached("txn: a gateway reserves busy keys");
         t->phase = TXN_PHASE_RESERVING;
-        t->key_runs = t->reserved + 1 < reserved_max ? t->key_runs : 0;
-        ask_about_keys(t, t->reserved++, COMMAND_ID_TXNRESERVE);
+        f->key_runs = f->reserved + 1 < reserved_max ? f->key_runs : 0;
+        ask_about_keys(t, f->reserved++, COMMAND_ID_TXNRESERVE);
         return;
     }
     t->phase = TXN_PHASE_READING;
@@ -366,8 +368,9 @@ static void on_read(struct call *c)
     } else if (t->phase == TXN_PHASE_RESERVING && !call_is_refused(c)) {
         txn_read_rows(t); /* An unknown result costs at most another attempt. */
     } else if (t->phase == TXN_PHASE_RESERVING && t->plan.is_reading) {
-        t->cannot_reserve = true; /* A full disk refuses reservations, but must not end reads. */
-        t->reserved = 0;
+        t->fetched.cannot_reserve =
+            true; /* A full disk refuses reservations, but must not end reads. */
+        t->fetched.reserved = 0;
         txn_read_rows(t);
     } else {
         take_read(reading);

@@ -30,7 +30,7 @@ static void plan_commands(struct txn *t, struct txn_plan *old, struct txn_reques
     struct txn_command *commands = plan_list_commands(old);
     r->commands = commands;
     r->command_count = old->command_count;
-    t->databases = 0;
+    t->fetched.databases = 0;
     plan_make(&t->plan, t->m, r, t->must_grow ? PLAN_LARGE : PLAN_DIRECT);
     t->must_grow = false;
     plan_free_commands(commands, old->command_count);
@@ -65,23 +65,12 @@ static void plan_watch(struct txn *t, struct txn_plan *old, struct txn_request *
     mem_free(keys);
 }
 
-static void forget_attempts(struct txn *t)
-{
-    ensure(t->reads_busy == 0 && t->attempt == NULL && t->fiber == NULL);
-    txn_large_destroy(t);
-    txn_run_destroy(t);
-    txn_forget_reads(t);
-    view_recorded_deinit(&t->recorded);
-    view_recorded_init(&t->recorded);
-    t->lookups = (struct command_lookups){0};
-    t->has_error = false;
-    t->runner.end = SCRIPT_RETURNED; /* A direct plan has no run that would set this anew. */
-    t->key_runs = 0;
-}
-
 static void replace_plan(struct txn *t, plan_fn *make)
 {
-    forget_attempts(t);
+    ensure(t->reads_busy == 0 && t->attempt == NULL && t->fetched.fiber == NULL);
+    txn_gateway_forget(t);
+    view_recorded_init(&t->fetched.view);
+    txn_forget_reads(t);
     struct txn_plan old = t->plan;
     size_t watch_count = t->request != NULL ? t->request->watch_count : 0;
     struct txn_compare *watches = mem_alloc(watch_count * sizeof watches[0]);

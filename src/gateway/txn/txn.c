@@ -55,19 +55,16 @@ void txn_stop(struct txn_manager *m)
 
 static void txn_free(struct txn *t)
 {
-    fiber_destroy(t->fiber);
-    txn_large_destroy(t);
-    txn_run_destroy(t);
+    txn_gateway_forget(t);
     window_release(&t->claim);
     txn_due_clear(&t->pause);
     list_remove(&t->link);
     txn_due_clear(&t->timeout);
     txn_forget_reads(t);
     plan_deinit(&t->plan);
-    view_recorded_deinit(&t->recorded);
-    buf_deinit(&t->replies);
+    buf_deinit(&t->fetched.replies);
     t->m->memory -= t->charged;
-    t->m->fetched_pages -= t->fetched_pages;
+    t->m->fetched_pages -= t->fetched.pages;
     mem_free(t);
 }
 
@@ -286,8 +283,8 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
         t->observer->ends(t->observer, t, outcome);
     }
     if (outcome == TXN_COMMITTED) {
-        m->stats->keyspace_hits += t->lookups.hits;
-        m->stats->keyspace_misses += t->lookups.misses;
+        m->stats->keyspace_hits += t->fetched.lookups.hits;
+        m->stats->keyspace_misses += t->fetched.lookups.misses;
     }
     if (t->is_barrier_up) {
         router_end_barrier(m->router, &t->barrier);
@@ -344,7 +341,7 @@ static void deadline_passed(struct txn_due *due)
     bool is_certain = t->plan.way != TXN_WAY_SCRIPT || txn_only_reads(t);
     if (attempt != NULL) {
         bool writes_nothing =
-            t->plan.way == TXN_WAY_GATEWAY && !t->plan.is_large && !t->has_effects;
+            t->plan.way == TXN_WAY_GATEWAY && !t->plan.is_large && !t->fetched.has_effects;
         if (attempt->hold_ms > 0) {
             txn_cut_time_out(t);
         }
@@ -461,9 +458,9 @@ void txn_again(struct txn *t)
     bool needs_plan = txn_needs_plan(t); /* That is no sign of busy keys. */
     (needs_plan ? txn_large_give_up : txn_large_escalate)(t);
     t->phase = TXN_PHASE_PAUSING;
-    t->steps = 0;
+    t->fetched.steps = 0;
     t->attempts += needs_plan ? 0 : 1;
-    t->reserved = 0;
+    t->fetched.reserved = 0;
     window_release(&t->claim);
     txn_pause(t, txn_begin, needs_plan || goes_in_line(t) ? 0 : pause_ms);
 }
@@ -548,7 +545,7 @@ void txn_begin(struct txn *t)
         return;
     case TXN_WAY_GATEWAY:
         /* A further attempt locks its keys before it runs, and could not wait after that. */
-        if (window_claim(t, t->added_bytes, txn_begin)) {
+        if (window_claim(t, t->fetched.added_bytes, txn_begin)) {
             (t->plan.is_large ? txn_large_begin : txn_read_rows)(t);
         }
         return;
@@ -572,8 +569,8 @@ static struct txn *txn_new(struct txn_manager *m)
     t->m = m;
     t->timeout.set = &m->timeouts;
     list_append(&m->txns, &t->link);
-    view_recorded_init(&t->recorded);
-    buf_init(&t->replies, SIZE_MAX / 2);
+    view_recorded_init(&t->fetched.view);
+    buf_init(&t->fetched.replies, SIZE_MAX / 2);
     m->counts.open++;
     return t;
 }
@@ -607,12 +604,12 @@ void txn_moved(struct txn *t)
         start(t, t->request != NULL ? t->request->stream : t->watch->stream);
     } else if (t->joined_count > 0) {
         txn_split(t);
-    } else if (t->reserved > 0) {
+    } else if (t->fetched.reserved > 0) {
         /* This vote only ends the reservations (HOLD-3). The group that has split cannot say yes.
          */
         plan_compare_instead(&t->plan);
-        t->has_effects = false;
-        t->recorded.now_ms = env_time_ms(t->m->env);
+        t->fetched.has_effects = false;
+        t->fetched.view.now_ms = env_time_ms(t->m->env);
         txn_vote(t);
     } else {
         txn_again(t);

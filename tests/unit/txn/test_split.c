@@ -218,7 +218,7 @@ TEST(a_new_plan_forgets_how_the_last_run_has_ended)
     uint64_t before = txn_counts(gw->m).committed;
     split_shard(1);
     say(0, "INCR b & INCR k");
-    container_of(gw->m->txns.prev, struct txn, link)->runner.end = SCRIPT_FENCED;
+    container_of(gw->m->txns.prev, struct txn, link)->fetched.runner.end = SCRIPT_FENCED;
     announce(1);
     CHECK_TEXT(told(0), ":2:5");
     CHECK_EQ(txn_counts(gw->m).committed, before + 1);

@@ -331,9 +331,10 @@ static void settle_after_error(const struct combination *c, const struct txn *t)
         const struct member *member = member_of(link);
         if (is_late) {
             pass_error_on(&c->replies, member_txn_at(member, 0));
-        } else if (is_killed && t->command_at >= first &&
-                   t->command_at < first + member->round.size.commands) {
-            pass_error_on(&t->replies, member_txn_at(member, t->command_at - first));
+        } else if (is_killed && t->fetched.command_at >= first &&
+                   t->fetched.command_at < first + member->round.size.commands) {
+            pass_error_on(&t->fetched.replies,
+                          member_txn_at(member, t->fetched.command_at - first));
         }
         first += member->round.size.commands;
     }
@@ -348,8 +349,9 @@ static void on_carrier_ends(struct txn_observer *observer, struct txn *t, enum t
         bucket_at(&c->buckets, i)->contended_until_us = until_us;
     }
     if (outcome == TXN_NOT_EXECUTED) {
-        fiber_destroy(t->fiber); /* A paused script learns only as it ends that it was killed. */
-        t->fiber = NULL;
+        fiber_destroy(
+            t->fetched.fiber); /* A paused script learns only as it ends that it was killed. */
+        t->fetched.fiber = NULL;
         settle_after_error(c, t);
     }
 }
@@ -403,7 +405,7 @@ static void carry(struct combination *c, bool is_contended)
     struct txn *t = c->request.txn;
     ensure(t->plan.group_count > 1); /* Each member has several, so the carrier is a barrier. */
     t->observer = &c->observer;
-    t->added_bytes = c->size.growth;
+    t->fetched.added_bytes = c->size.growth;
     c->expects_conflict = c->has_gate || (is_contended && is_worth_waiting(c, t));
     t->attempts = t->conflicts = c->expects_conflict ? TXN_CONFLICTS_MAX : 0;
     plan_free_commands(commands, count);

@@ -36,20 +36,20 @@
 
 uint64_t txn_fetch_guesses_max(const struct txn *t)
 {
-    uint64_t keys = GUESSES_MIN + GROWTH * view_recorded_key_count(&t->recorded);
+    uint64_t keys = GUESSES_MIN + GROWTH * view_recorded_key_count(&t->fetched.view);
     return MIN(keys, GUESSES_MAX);
 }
 
 void txn_fetch_grant(struct txn *t, uint64_t keys)
 {
     t->run->granted_us += keys * TXN_KEY_US;
-    t->runner.granted_us += keys * TXN_KEY_US;
+    t->fetched.runner.granted_us += keys * TXN_KEY_US;
 }
 
 bool txn_fetch_fits(struct txn *t)
 {
     struct txn_run *r = t->run;
-    uint64_t bytes = view_recorded_memory(&t->recorded) +
+    uint64_t bytes = view_recorded_memory(&t->fetched.view) +
                      (t->large != NULL ? omap_memory(&t->large->chunks) : 0);
     t->m->large_bytes += bytes - r->charged;
     r->charged = bytes;
@@ -85,7 +85,7 @@ void txn_fetch_look(struct txn *t, uint32_t place, bool is_scan, struct bytes bo
     struct buf *argument = txn_scratch(t->m);
     struct txn_look look = {
         .lock = t->attempt->id,
-        .time_ms = t->recorded.now_ms,
+        .time_ms = t->fetched.view.now_ms,
         .is_scan = is_scan,
         .body = body,
     };
@@ -117,7 +117,7 @@ static bool record(struct txn *t, const struct run_group *g)
 {
     struct txn_answer answer;
     if (!txn_answer_of(&g->call, &answer) || !txn_gateway_record(t, buf_bytes(&g->keys), &answer) ||
-        t->recorded.has_any_changed) {
+        t->fetched.view.has_any_changed) {
         return txn_run_stop(t, RUN_CONFLICT);
     }
     return true;
@@ -127,7 +127,7 @@ static bool record(struct txn *t, const struct run_group *g)
 static bool fetch(struct txn *t, uint8_t database)
 {
     struct txn_run *r = t->run;
-    bool is_in_commands = t->is_in_commands;
+    bool is_in_commands = t->fetched.is_in_commands;
     for (uint32_t i = 0; i < t->plan.groups_seen && r->stop == RUN_GOES_ON; i++) {
         struct bytes keys =
             r->groups[i] != NULL ? buf_bytes(&r->groups[i]->keys) : (struct bytes){0};
@@ -136,14 +136,14 @@ static bool fetch(struct txn *t, uint8_t database)
         }
     }
     bool goes_on = txn_run_wait(t);
-    t->is_in_commands = false; /* A guess that has gone on long enough must not end this. */
+    t->fetched.is_in_commands = false; /* A guess that has gone on long enough must not end this. */
     for (uint32_t i = 0; i < t->plan.groups_seen; i++) {
         if (r->groups[i] != NULL && r->groups[i]->keys.size > 0) {
             goes_on = goes_on && record(t, r->groups[i]);
             buf_clear(&r->groups[i]->keys, TXN_SCRATCH_BYTES_KEPT);
         }
     }
-    t->is_in_commands = is_in_commands;
+    t->fetched.is_in_commands = is_in_commands;
     return goes_on && txn_fetch_fits(t);
 }
 
@@ -172,12 +172,12 @@ bool txn_fetch_count(struct txn *t, uint64_t keys)
     uint32_t direct_max = t->is_carrier ? LIMIT_DIRECT_KEYS : FOUND_KEYS_MAX;
     r->needed_keys += keys;
     txn_fetch_grant(t, keys);
-    uint64_t used = r->needed_keys + t->recorded.used_spares;
+    uint64_t used = r->needed_keys + t->fetched.view.used_spares;
     if (r->stop != RUN_GOES_ON) {
         return false;
     }
     bool has_many = r->needed_keys > 0 && txn_is_many(t->m, used, direct_max);
-    if (!t->plan.is_large && (has_many || t->recorded.has_transfers)) {
+    if (!t->plan.is_large && (has_many || t->fetched.view.has_transfers)) {
         txn_large_create(t);
     }
     if (!t->plan.is_large) {
@@ -223,7 +223,7 @@ static bool add_company(void *ctx, uint8_t database, struct bytes key, bool is_w
     }
     if (database == c->database && !bytes_equal(key, c->missed) &&
         router_is_steady(t->m->router, router_group_of_slot(t->m->router, slot_of_key(key))) &&
-        view_recorded_spare(&t->recorded, database, key)) {
+        view_recorded_spare(&t->fetched.view, database, key)) {
         gather_key(t, database, key);
         c->count++;
         c->bytes += key.size;
@@ -254,7 +254,7 @@ static uint32_t gather_company(struct txn *t, uint8_t database, struct bytes key
     struct prediction wanted = {
         .missed = key,
         /* Each of the later scripts of a transaction is likely to go on with the series. */
-        .keys_min = (uint32_t)t->plan.command_count - t->command_at - 1,
+        .keys_min = (uint32_t)t->plan.command_count - t->fetched.command_at - 1,
         .keys_max = r->batch_keys - 1 - c.count,
         .fn = add_predicted,
         .ctx = &c,
@@ -287,12 +287,12 @@ static bool is_patient(const struct txn *t)
     const struct txn_run *r = t->run;
     bool is_crowded = r->call != NULL && r->guesses < CROWDED_GUESSES &&
                       t->m->options.scripts->running_count > SCRIPTS_RUNNING_MAX / 2;
-    return !is_crowded && r->waits < r->patience + t->recorded.used_spares / GOOD_GUESS_KEYS;
+    return !is_crowded && r->waits < r->patience + t->fetched.view.used_spares / GOOD_GUESS_KEYS;
 }
 
 static void fetch_key(struct view_recorded *v, uint8_t database, struct bytes key)
 {
-    struct txn *t = container_of(v, struct txn, recorded);
+    struct txn *t = container_of(v, struct txn, fetched.view);
     if (txn_listing_each_from(t, database, key, gather_key)) {
         reached("txn: keys that were listed are fetched together");
         (void)(fetch(t, database) || shrink_batch(t));
@@ -305,17 +305,18 @@ static void fetch_key(struct view_recorded *v, uint8_t database, struct bytes ke
 /* Decides how the next run guesses. */
 static void judge_guess(struct txn *t)
 {
+    struct txn_fetched *f = &t->fetched;
     struct txn_run *r = t->run;
-    bool was_good = t->recorded.missed_keys.count >= GOOD_GUESS_KEYS;
+    bool was_good = f->view.missed_keys.count >= GOOD_GUESS_KEYS;
     uint64_t patience = r->patience > 0 ? GROWTH * r->patience : TXN_PATIENCE_MIN;
     /* The other kind of guess gets its turn, as the script may have failed on a missing value. */
-    t->recorded.guesses_alike = t->recorded.guesses_alike == was_good;
+    f->view.guesses_alike = f->view.guesses_alike == was_good;
     r->patience = was_good ? 0 : patience < LIMIT_LARGE_KEYS ? patience : LIMIT_LARGE_KEYS;
     /* A run that gets no further with the fetched keys has named others, as after TIME or INFO. */
-    if (t->recorded.sure_gets <= r->sure_gets && r->patience_min < LIMIT_LARGE_KEYS) {
+    if (f->view.sure_gets <= r->sure_gets && r->patience_min < LIMIT_LARGE_KEYS) {
         r->patience_min = (r->patience_min + 1) * TXN_PATIENCE_MIN;
     }
-    r->sure_gets = t->recorded.sure_gets;
+    r->sure_gets = f->view.sure_gets;
     r->patience = MAX(r->patience, r->patience_min);
 }
 
@@ -323,7 +324,7 @@ static void judge_guess(struct txn *t)
 static bool fetch_missed(struct txn *t)
 {
     struct txn_run *r = t->run;
-    struct omap *missed = &t->recorded.missed_keys;
+    struct omap *missed = &t->fetched.view.missed_keys;
     r->guesses++;
     judge_guess(t);
     bool goes_on = txn_fetch_count(t, missed->count);
@@ -366,7 +367,7 @@ static uint32_t next_page_run(struct txn *t, const struct extent_id *extent)
 /* The object's row comes again with its pages, which shows whether it has changed meanwhile. */
 static void fetch_page(struct view_recorded *v, const struct page_name *name)
 {
-    struct txn *t = container_of(v, struct txn, recorded);
+    struct txn *t = container_of(v, struct txn, fetched.view);
     struct txn_key key = {0};
     struct object object;
     struct buf numbers;
@@ -398,24 +399,24 @@ const struct view_source txn_fetch_source = {.fetch_key = fetch_key, .fetch_page
 
 void txn_fetch_run(struct txn *t)
 {
-    struct view_recorded *v = &t->recorded;
+    struct view_recorded *v = &t->fetched.view;
     do {
         v->has_missed = false;
         v->sure_gets = 0;
         t->run->waits = 0;
         txn_gateway_run_once(t);
     } while (v->has_missed && !v->is_damaged && !txn_run_is_stopped(t) &&
-             t->runner.end != SCRIPT_KILLED && fetch_missed(t));
+             t->fetched.runner.end != SCRIPT_KILLED && fetch_missed(t));
 }
 
 void txn_fetch_forget(struct txn *t)
 {
     struct txn_run *r = t->run;
-    view_recorded_empty(&t->recorded);
-    view_empty_map(&t->recorded.base, &r->page_runs);
-    view_empty_map(&t->recorded.base, &r->versions);
+    view_recorded_empty(&t->fetched.view);
+    view_empty_map(&t->fetched.view.base, &r->page_runs);
+    view_empty_map(&t->fetched.view.base, &r->versions);
     if (t->large != NULL) {
-        view_empty_map(&t->recorded.base, &t->large->chunks);
+        view_empty_map(&t->fetched.view.base, &t->large->chunks);
         t->large->scanned_slots = 0;
     }
     predictor_deinit(&r->predictor);

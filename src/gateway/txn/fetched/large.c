@@ -35,7 +35,7 @@ static uint64_t send_piece(struct txn *t, struct call *c, struct plan_group *sha
     struct txn_attempt *attempt = t->attempt;
     struct txn_work work = {
         .id = attempt->id,
-        .time_ms = t->recorded.now_ms,
+        .time_ms = t->fetched.view.now_ms,
         .flags = TXN_IS_LARGE | flag,
     };
     work.id.sequence = m->groups[share->group].used = ++m->sequence_last;
@@ -94,7 +94,7 @@ static bool count_keys(struct txn *t, uint32_t place, uint32_t databases)
         if ((databases & 1u << i) != 0) {
             is_good = resp_value_read(&answer.replies, &count) == STATUS_OK &&
                       count.type == RESP_TYPE_INTEGER;
-            t->recorded.counts[i] += is_good ? (uint64_t)count.integer : 0;
+            t->fetched.view.counts[i] += is_good ? (uint64_t)count.integer : 0;
         }
     }
     return is_good || txn_run_stop(t, RUN_CONFLICT);
@@ -106,25 +106,26 @@ static bool count_keys(struct txn *t, uint32_t place, uint32_t databases)
  */
 static bool lock_databases(struct txn *t)
 {
+    struct txn_fetched *f = &t->fetched;
     struct plan_group share;
     struct txn_command c = {command_by_id(COMMAND_ID_DBSIZE), &(struct bytes){0}, .arg_count = 1};
     plan_group_init(&share, 0);
     for (; c.database < LIMIT_DATABASES; c.database++) {
-        if ((t->databases & 1u << c.database) != 0) {
+        if ((f->databases & 1u << c.database) != 0) {
             plan_append(&share.body, c, 2);
             share.command_count++;
         }
     }
-    memset(t->recorded.counts, 0, sizeof t->recorded.counts);
+    memset(f->view.counts, 0, sizeof f->view.counts);
     bool goes_on = true;
-    for (uint32_t i = 0; i < t->plan.group_count && goes_on && t->databases != 0; i++) {
+    for (uint32_t i = 0; i < t->plan.group_count && goes_on && f->databases != 0; i++) {
         reached("txn: a transaction locks its databases");
         share.group = i + 1;
         goes_on = txn_large_send_piece(t, &share, TXN_WAITS_FOR_LOCKS) && txn_run_wait(t) &&
-                  count_keys(t, i, t->databases);
+                  count_keys(t, i, f->databases);
     }
     plan_group_deinit(&share);
-    t->large->locked = t->databases;
+    t->large->locked = f->databases;
     return goes_on;
 }
 
@@ -145,9 +146,9 @@ void txn_large_create(struct txn *t)
         l->groups[i].renewal.owner = t;
     }
     t->large = l;
-    t->reserved = 0; /* A reservation lapses by itself. */
-    t->m->fetched_pages -= t->fetched_pages;
-    t->fetched_pages = 0;
+    t->fetched.reserved = 0; /* A reservation lapses by itself. */
+    t->m->fetched_pages -= t->fetched.pages;
+    t->fetched.pages = 0;
 }
 
 void txn_large_destroy(struct txn *t)
@@ -179,7 +180,7 @@ void txn_large_begin(struct txn *t)
 /* The time of the attempt is taken once it has its locks, which may take long. */
 void txn_large_run(struct txn *t)
 {
-    struct view_recorded *v = &t->recorded;
+    struct view_recorded *v = &t->fetched.view;
     txn_fetch_forget(t);
     if (t->run->stop != RUN_GOES_ON) {
         return;
@@ -194,12 +195,12 @@ void txn_large_run(struct txn *t)
 
 void txn_large_escalate(struct txn *t)
 {
-    bool is_long = t->steps >= LONG_STEPS && (t->plan.has_script || t->attempts > 0);
+    bool is_long = t->fetched.steps >= LONG_STEPS && (t->plan.has_script || t->attempts > 0);
     txn_large_give_up(t);
     if (t->plan.way == TXN_WAY_GATEWAY && txn_has_level(t->m, LEVEL_LARGE) &&
-        (t->plan.is_large || is_long) && !t->recorded.is_unsettled) {
+        (t->plan.is_large || is_long) && !t->fetched.view.is_unsettled) {
         reached("txn: busy keys make a transaction lock their databases");
-        t->databases |= t->recorded.databases & CLIENT_DATABASES;
+        t->fetched.databases |= t->fetched.view.databases & CLIENT_DATABASES;
         if (t->large == NULL) {
             txn_large_create(t);
         }

@@ -46,7 +46,7 @@ MUST_CHECK bool txn_large_send_piece(struct txn *t, struct plan_group *share, un
 static inline bool txn_run_is_stopped(const struct txn *t)
 {
     return (t->run != NULL && t->run->stop != RUN_GOES_ON) ||
-           t->databases != (t->large != NULL ? t->large->locked : 0);
+           t->fetched.databases != (t->large != NULL ? t->large->locked : 0);
 }
 
 static inline bool txn_large_has_pieces(const struct txn *t)

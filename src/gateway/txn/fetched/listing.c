@@ -173,7 +173,7 @@ static bool fetch_chunk(struct txn *t,
     txn_fetch_look(t, place, true, buf_bytes(&scan));
     buf_deinit(&scan);
     buf_deinit(&cursor);
-    uint64_t granted_us = t->runner.granted_us;
+    uint64_t granted_us = t->fetched.runner.granted_us;
     if (!txn_run_wait(t) || !txn_answer_of(&txn_run_group(t, place)->call, &answer)) {
         return txn_run_stop(t, RUN_CONFLICT);
     }
@@ -191,7 +191,7 @@ static bool fetch_chunk(struct txn *t,
     if (t->large->scanned_slots <= (uint64_t)FREE_PASSES * SLOT_COUNT) {
         txn_fetch_grant(t, header.count);
     } else {
-        t->runner.granted_us = granted_us;
+        t->fetched.runner.granted_us = granted_us;
     }
     return txn_fetch_fits(t);
 }
@@ -261,7 +261,7 @@ static bool add_own(void *ctx, struct bytes key, const struct object *object)
     uint8_t database = l->call->database;
     bool is_new = object != NULL && has_type(l, object) &&
                   (write_set_has_flushed(l->write_set, database) ||
-                   view_recorded_find(&l->t->recorded, database, key, &before) != STATUS_OK ||
+                   view_recorded_find(&l->t->fetched.view, database, key, &before) != STATUS_OK ||
                    !has_type(l, &before));
     if (is_new && (!l->options.has_pattern || glob_matches(l->options.pattern, key))) {
         add_key(l, key);
@@ -381,7 +381,7 @@ enum command_result txn_listing_run(struct txn *t, struct command_call *call)
         return COMMAND_ERROR;
     }
     bool is_of_all = call->command->id == COMMAND_ID_FLUSHALL;
-    t->databases |= is_of_all ? (1u << LIMIT_DATABASES) - 1 : 1u << call->database;
+    t->fetched.databases |= is_of_all ? (1u << LIMIT_DATABASES) - 1 : 1u << call->database;
     if (txn_run_is_stopped(t)) {
         return COMMAND_NOT_CACHED;
     }

@@ -35,7 +35,7 @@ static bool had_live_extent(struct division *d, uint8_t database, struct bytes k
 {
     struct object object;
     return d->extents.count > 0 &&
-           view_recorded_find(&d->t->recorded, database, key, &object) == STATUS_OK &&
+           view_recorded_find(&d->t->fetched.view, database, key, &object) == STATUS_OK &&
            object_has_pages(&object) && omap_has(&d->extents, extent_id_bytes(&object.extent.id));
 }
 
@@ -64,7 +64,7 @@ static bool measure_effect(void *ctx, const struct effect *e)
         omap_put(&d->paged, buf_bytes(&d->name), NULL);
         omap_put(&d->extents, extent_id_bytes(&e->object.extent.id), NULL);
     }
-    return view_spend(&d->t->recorded.base, WORK_SEEK + e->key.size);
+    return view_spend(&d->t->fetched.view.base, WORK_SEEK + e->key.size);
 }
 
 static void measure_compare(struct division *d, uint8_t database, struct bytes key)
@@ -80,9 +80,9 @@ static bool needs_compare(struct txn *t, uint8_t database, struct bytes key)
 {
     struct object object;
     return !txn_large_has_locked(t, database) ||
-           (view_recorded_has_expired(&t->recorded) &&
-            view_recorded_find(&t->recorded, database, key, &object) == STATUS_OK &&
-            object_has_due_fields(&object, t->recorded.now_ms));
+           (view_recorded_has_expired(&t->fetched.view) &&
+            view_recorded_find(&t->fetched.view, database, key, &object) == STATUS_OK &&
+            object_has_due_fields(&object, t->fetched.view.now_ms));
 }
 
 /* A watched key has a compare already. */
@@ -91,8 +91,8 @@ static bool each_compared(struct division *d,
 {
     const struct omap_node *at = NULL;
     uint8_t database = 0;
-    for (struct bytes key; view_recorded_next(&d->t->recorded, &at, &database, &key);) {
-        if (!view_spend(&d->t->recorded.base, WORK_SEEK + key.size)) {
+    for (struct bytes key; view_recorded_next(&d->t->fetched.view, &at, &database, &key);) {
+        if (!view_spend(&d->t->fetched.view.base, WORK_SEEK + key.size)) {
             return false;
         }
         if (needs_compare(d->t, database, key) &&
@@ -166,7 +166,7 @@ static bool keep_effect(void *ctx, const struct effect *e)
 {
     struct division *d = ctx;
     struct txn *t = d->t;
-    bool goes_on = view_spend(&t->recorded.base, WORK_SEEK + e->key.size);
+    bool goes_on = view_spend(&t->fetched.view.base, WORK_SEEK + e->key.size);
     if (e->kind == EFFECT_FLUSH || (e->kind == EFFECT_EVENT && e->event == EVENT_FLUSHED)) {
         for (uint32_t i = 0; i < t->plan.group_count && goes_on; i++) {
             goes_on = txn_gateway_keep(t, &t->plan.groups[i], e);

@@ -37,12 +37,12 @@ bool txn_gateway_record(struct txn *t, struct bytes keys, struct txn_answer *ans
     for (struct txn_key key; plan_next_key(&keys, &key);) {
         struct bytes row;
         if (answer->rows.size == 0 || txn_row_take(&answer->rows, &row) != STATUS_OK ||
-            !view_recorded_add(&t->recorded, key.database, key.key, row)) {
+            !view_recorded_add(&t->fetched.view, key.database, key.key, row)) {
             return false;
         }
     }
     for (struct effect e; effect_take(&answer->pages, &e) == STATUS_OK;) {
-        if (e.kind != EFFECT_PAGE || !view_recorded_add_page(&t->recorded, &e.name, e.page)) {
+        if (e.kind != EFFECT_PAGE || !view_recorded_add_page(&t->fetched.view, &e.name, e.page)) {
             return false;
         }
     }
@@ -67,7 +67,7 @@ static bool record_rows(struct txn *t, uint32_t place)
 
 static bool record_all(struct txn *t)
 {
-    view_recorded_begin(&t->recorded, env_time_ms(t->m->env));
+    view_recorded_begin(&t->fetched.view, env_time_ms(t->m->env));
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         if (!record_rows(t, i)) {
             return false;
@@ -87,14 +87,14 @@ static bool writes_fit(const struct view *view)
 /* No member of a combination may meet a limit that the others have used up (COMBINE-2). */
 static bool replies_fit(const struct txn *t)
 {
-    return t->is_carrier ? t->replies.size <= TXN_COMBINED_REPLIES_BYTES &&
-                               t->runner.published_steps <= LIMIT_PUBLISH_STEPS
-                         : t->replies.size <= LIMIT_TRANSACTION_REPLIES_BYTES;
+    return t->is_carrier ? t->fetched.replies.size <= TXN_COMBINED_REPLIES_BYTES &&
+                               t->fetched.runner.published_steps <= LIMIT_PUBLISH_STEPS
+                         : t->fetched.replies.size <= LIMIT_TRANSACTION_REPLIES_BYTES;
 }
 
 static enum command_result run_command(struct txn *t, struct command_call *call)
 {
-    t->growth |= command_needs_room(call->command) ? TXN_GROWS : 0u;
+    t->fetched.growth |= command_needs_room(call->command) ? TXN_GROWS : 0u;
     return command_is_of_databases(call->command) ? txn_listing_run(t, call)
                                                   : command_run_named(call);
 }
@@ -102,15 +102,15 @@ static enum command_result run_command(struct txn *t, struct command_call *call)
 /* Only leaders know whether there is room, so the first run assumes it, and they check that. */
 static bool is_out_of_memory(struct script_runner *runner, const struct command_call *call)
 {
-    struct txn *t = container_of(runner, struct txn, runner);
+    struct txn *t = container_of(runner, struct txn, fetched.runner);
     (void)call;
-    t->growth |= t->is_out_of_memory ? 0u : TXN_IS_DENIABLE;
-    return t->is_out_of_memory;
+    t->fetched.growth |= t->fetched.is_out_of_memory ? 0u : TXN_IS_DENIABLE;
+    return t->fetched.is_out_of_memory;
 }
 
 static enum command_result run_for_script(struct script_runner *runner, struct command_call *call)
 {
-    struct txn *t = container_of(runner, struct txn, runner);
+    struct txn *t = container_of(runner, struct txn, fetched.runner);
     if (t->is_carrier && call->command->id == COMMAND_ID_OBJECT_VERSION) {
         return COMMAND_NOT_CACHED; /* Another member may have created the key (COMBINE-2). */
     }
@@ -118,7 +118,7 @@ static enum command_result run_for_script(struct script_runner *runner, struct c
     t->run->call = call;
     enum command_result result = run_command(t, call);
     t->run->call = NULL;
-    if (result == COMMAND_DONE && !t->recorded.has_missed) {
+    if (result == COMMAND_DONE && !t->fetched.view.has_missed) {
         predictor_note_reply(&t->run->predictor,
                              bytes_of(call->reply->data + before, call->reply->size - before));
     }
@@ -128,19 +128,20 @@ static enum command_result run_for_script(struct script_runner *runner, struct c
 /* Runs one command and appends its reply. Returns true if it failed. */
 static bool run_one(struct txn *t, struct view *view, const struct txn_command *c, uint64_t seed)
 {
+    struct txn_fetched *f = &t->fetched;
     struct command_call call = {
         .command = c->command,
         .args = c->args,
         .arg_count = c->arg_count,
         .resp = c->resp,
-        .reply = &t->replies,
+        .reply = &f->replies,
         .view = view,
         .database = c->database,
-        .now_ms = t->recorded.now_ms,
-        .keeps_expired = t->recorded.keeps_expired,
+        .now_ms = f->view.now_ms,
+        .keeps_expired = f->view.keeps_expired,
         .seed = seed,
-        .lookups = &t->lookups,
-        .runner = &t->runner,
+        .lookups = &f->lookups,
+        .runner = &f->runner,
         .recency = t->m->options.scripts != NULL ? t->m->options.scripts->recency : NULL,
         /* Replicas get only rows. The view knows if they may be pages, and the level if sets. */
         .level = txn_has_level(t->m, LEVEL_PAGES) ? *t->m->options.level : LEVEL_PAGES,
@@ -149,10 +150,10 @@ static bool run_one(struct txn *t, struct view *view, const struct txn_command *
         t->run->predictor.args = c->args;
         t->run->predictor.arg_count = c->arg_count - 1; /* The last one is the program. */
     }
-    t->growth |= command_needs_room(c->command) ? TXN_IS_DENIABLE : 0u;
+    f->growth |= command_needs_room(c->command) ? TXN_IS_DENIABLE : 0u;
     view_select(view, c->database);
     enum command_result result = run_command(t, &call);
-    script_runner_note_guard(&t->runner, call.command, result);
+    script_runner_note_guard(&f->runner, call.command, result);
     return result == COMMAND_ERROR;
 }
 
@@ -162,33 +163,34 @@ static bool run_one(struct txn *t, struct view *view, const struct txn_command *
  */
 static bool run_commands(struct txn *t, struct write_set *write_set)
 {
+    struct txn_fetched *f = &t->fetched;
     struct entry_reader reader;
     uint64_t seed = t->plan.seed; /* The same choices need the same pages in the next run. */
     entry_reader_of(buf_bytes(&t->plan.flat), &reader);
-    buf_clear(&t->replies, TXN_SCRATCH_BYTES_KEPT);
-    t->has_error = false;
-    t->lookups = (struct command_lookups){0};
-    while (!entry_is_read(&reader) && !t->has_error) {
+    buf_clear(&f->replies, TXN_SCRATCH_BYTES_KEPT);
+    f->has_error = false;
+    f->lookups = (struct command_lookups){0};
+    while (!entry_is_read(&reader) && !f->has_error) {
         struct txn_command c;
         if (!view_spend(&write_set->base, WORK_PAGE) ||
             !plan_read_command(&reader, &write_set->base, &c)) {
             return false;
         }
-        size_t before = t->replies.size;
-        t->command_at = (uint32_t)(seed - t->plan.seed);
+        size_t before = f->replies.size;
+        f->command_at = (uint32_t)(seed - t->plan.seed);
         bool has_failed = run_one(t, &write_set->base, &c, seed++);
         plan_free_command(&c);
-        if (t->runner.end == SCRIPT_STOPPED || txn_run_is_stopped(t) ||
+        if (f->runner.end == SCRIPT_STOPPED || txn_run_is_stopped(t) ||
             !writes_fit(&write_set->base) || !replies_fit(t)) {
             reached("txn: a run at the gateway becomes too large");
-            buf_drop_front(&t->replies, before); /* A killed script's error is the whole answer. */
+            buf_drop_front(&f->replies, before); /* A killed script's error is the whole answer. */
             return false;
         }
         /* An error may come from a guess, and the further commands have keys to be found. */
-        bool is_guessing = t->run != NULL && t->recorded.has_missed;
-        if (has_failed && ((t->is_strict && !is_guessing) || t->runner.end != SCRIPT_RETURNED)) {
-            t->has_error = true;
-            buf_drop_front(&t->replies, before);
+        bool is_guessing = t->run != NULL && f->view.has_missed;
+        if (has_failed && ((t->is_strict && !is_guessing) || f->runner.end != SCRIPT_RETURNED)) {
+            f->has_error = true;
+            buf_drop_front(&f->replies, before);
         }
     }
     return true;
@@ -203,8 +205,8 @@ bool txn_gateway_keep(struct txn *t, struct plan_group *share, const struct effe
         txn_leave_room(&share->body,
                        txn_work_head_bytes(t->plan.group_count, share->compares.size));
     }
-    t->has_effects = true;
-    return effect_write(&t->recorded.base, &share->body, e);
+    t->fetched.has_effects = true;
+    return effect_write(&t->fetched.view.base, &share->body, e);
 }
 
 static bool keep_effect(void *ctx, const struct effect *e)
@@ -226,14 +228,14 @@ bool txn_gateway_each_effect(struct txn *t,
     if (!write_set_each_effect(write_set, fn, ctx)) {
         return false;
     }
-    for (struct key_change c; t->has_effects && change_take(&rest, &c);) {
+    for (struct key_change c; t->fetched.has_effects && change_take(&rest, &c);) {
         struct effect e = {
             .kind = EFFECT_EVENT,
             .database = c.database,
             .key = c.key,
             .event = (uint8_t)c.event,
         };
-        if (!view_spend(&t->recorded.base, WORK_SEEK + c.key.size) || !fn(ctx, &e)) {
+        if (!view_spend(&t->fetched.view.base, WORK_SEEK + c.key.size) || !fn(ctx, &e)) {
             return false;
         }
     }
@@ -255,7 +257,7 @@ void txn_gateway_compare(struct txn *t, struct plan_group *share, struct txn_key
 {
     struct txn_compare compare = {
         .database = key.database,
-        .version = view_recorded_version(&t->recorded, key.database, key.key),
+        .version = view_recorded_version(&t->fetched.view, key.database, key.key),
         .key = key.key,
     };
     txn_compare_append(&share->compares, &compare);
@@ -304,23 +306,24 @@ static bool is_too_large(const struct txn *t)
 /* A script that has lost its patience guesses for as long as it finds keys, up to a bound. */
 static bool has_guessed_enough(struct txn *t)
 {
-    uint64_t missed = t->recorded.missed_keys.count;
-    if (!t->is_in_commands || !t->plan.has_script || !t->recorded.has_missed) {
+    struct txn_fetched *f = &t->fetched;
+    uint64_t missed = f->view.missed_keys.count;
+    if (!f->is_in_commands || !t->plan.has_script || !f->view.has_missed) {
         return false;
     }
-    if (missed > t->guessed_keys && missed < txn_fetch_guesses_max(t)) {
-        t->runner.granted_us += (missed - t->guessed_keys) * TXN_KEY_US;
-        t->guessed_keys = missed;
-        t->guessed_steps = 0;
+    if (missed > f->guessed_keys && missed < txn_fetch_guesses_max(t)) {
+        f->runner.granted_us += (missed - f->guessed_keys) * TXN_KEY_US;
+        f->guessed_keys = missed;
+        f->guessed_steps = 0;
     }
-    return ++t->guessed_steps > GUESSED_STEPS_MAX;
+    return ++f->guessed_steps > GUESSED_STEPS_MAX;
 }
 
 /* A missed page ends only its command, so that one run finds the missing pages of all. */
 static bool on_pause(struct execution *e)
 {
     struct txn *t = e->owner;
-    if (has_guessed_enough(t) || (t->is_in_commands && txn_run_is_stopped(t)) ||
+    if (has_guessed_enough(t) || (t->fetched.is_in_commands && txn_run_is_stopped(t)) ||
         e->work <= e->work_max || !txn_run_pause(t)) {
         return false;
     }
@@ -334,19 +337,20 @@ static bool keep_outcome(struct txn *t, struct write_set *write_set, const struc
         return false;
     }
     if (t->plan.is_large) {
-        return txn_pieces_send(t, t->has_error ? NULL : write_set, events);
+        return txn_pieces_send(t, t->fetched.has_error ? NULL : write_set, events);
     }
     if (t->run != NULL && !txn_used_adopt(t)) {
         return false;
     }
     add_all_compares(t);
-    return t->has_error || txn_gateway_each_effect(t, write_set, events, keep_effect, t);
+    return t->fetched.has_error || txn_gateway_each_effect(t, write_set, events, keep_effect, t);
 }
 
 void txn_gateway_run_once(struct txn *t)
 {
+    struct txn_fetched *f = &t->fetched;
     const struct txn_options *o = &t->m->options;
-    struct execution *execution = t->recorded.base.execution;
+    struct execution *execution = f->view.base.execution;
     struct write_set write_set;
     struct changes events;
     struct event_namer namer;
@@ -354,40 +358,39 @@ void txn_gateway_run_once(struct txn *t)
         .origin = EXTENT_ORIGIN_GATEWAY | (uint64_t)o->node << 32 | o->start_number,
         .serial = o->sequence_base + t->m->runs++ * RUN_EXTENTS,
     };
-    execution->has_pages = t->recorded.has_pages || txn_has_level(t->m, LEVEL_PAGES);
+    execution->has_pages = f->view.has_pages || txn_has_level(t->m, LEVEL_PAGES);
     execution->has_sizes = txn_has_level(t->m, LEVEL_SPLITS);
     execution->has_leaf_sizes = txn_has_level(t->m, LEVEL_EVICTION);
     execution->has_rewinds = txn_has_level(t->m, LEVEL_CLOCKS);
-    t->recorded.guesses = t->run != NULL;
-    t->guessed_steps = 0;
-    t->guessed_keys = 0;
-    t->growth = 0;
+    f->view.guesses = t->run != NULL;
+    f->guessed_steps = 0;
+    f->guessed_keys = 0;
+    f->growth = 0;
     forget_last_run(t);
     txn_transfer_begin(t);
-    t->runner = (struct script_runner){
+    f->runner = (struct script_runner){
         .is_strict = t->is_strict,
         .scripts = o->scripts,
         .run = run_for_script,
         .is_out_of_memory = is_out_of_memory,
         .time_limit_ms = txn_script_time_ms(t->m),
         .granted_us = t->run != NULL ? t->run->granted_us : 0,
-        .first_time_ms = t->runner.first_time_ms,
+        .first_time_ms = f->runner.first_time_ms,
     };
-    write_set_init(&write_set, &t->recorded.base);
-    t->recorded.keeps_expired = t->pass != 0;
-    write_set.now_ms = t->recorded.keeps_expired ? 0 : t->recorded.now_ms;
+    write_set_init(&write_set, &f->view.base);
+    f->view.keeps_expired = t->pass != 0;
+    write_set.now_ms = f->view.keeps_expired ? 0 : f->view.now_ms;
     write_set.says_due = true;
     write_set.says_created = txn_has_level(t->m, LEVEL_LOCKS);
     changes_init(&events);
     event_namer_init(&namer, &events);
     write_set.base.observer = txn_has_level(t->m, LEVEL_CHANGES) ? &namer.observer : NULL;
-    t->is_in_commands = true;
-    t->fits =
-        !t->recorded.is_damaged && run_commands(t, &write_set) && view_spend(&write_set.base, 0);
-    t->is_in_commands = false;
-    t->has_effects = false;
-    if (t->fits && !t->recorded.has_missed) {
-        t->fits = keep_outcome(t, &write_set, &events);
+    f->is_in_commands = true;
+    f->fits = !f->view.is_damaged && run_commands(t, &write_set) && view_spend(&write_set.base, 0);
+    f->is_in_commands = false;
+    f->has_effects = false;
+    if (f->fits && !f->view.has_missed) {
+        f->fits = keep_outcome(t, &write_set, &events);
     }
     changes_deinit(&events);
     write_set_empty(&write_set);
@@ -397,11 +400,11 @@ void txn_gateway_run_once(struct txn *t)
 static void run_scripts(struct txn *t)
 {
     txn_used_begin(t);
-    t->recorded.is_damaged = !record_all(t);
-    if (t->recorded.is_damaged) {
+    t->fetched.view.is_damaged = !record_all(t);
+    if (t->fetched.view.is_damaged) {
         return;
     }
-    if (t->recorded.has_any_changed) {
+    if (t->fetched.view.has_any_changed) {
         (void)txn_run_stop(t, RUN_CONFLICT);
     }
     txn_fetch_run(t);
@@ -415,7 +418,7 @@ static void run(void *ctx)
 {
     struct txn *t = ctx;
     struct execution execution = {.work_max = WORK_STEP, .pause = on_pause, .owner = t};
-    t->recorded.base.execution = &execution;
+    t->fetched.view.base.execution = &execution;
     if (t->plan.is_large || t->plan.has_script) {
         txn_run_begin(t);
         if (t->plan.is_large) {
@@ -425,10 +428,10 @@ static void run(void *ctx)
         }
         txn_fetch_forget(t);
     } else {
-        t->recorded.is_damaged = !record_all(t);
+        t->fetched.view.is_damaged = !record_all(t);
         txn_gateway_run_once(t);
     }
-    t->recorded.base.execution = NULL;
+    t->fetched.view.base.execution = NULL;
 }
 
 static void refuse_size(struct txn *t)
@@ -436,7 +439,7 @@ static void refuse_size(struct txn *t)
     if (txn_fall_back(t)) {
         return;
     }
-    if (t->fits && txn_grow(t)) {
+    if (t->fetched.fits && txn_grow(t)) {
         txn_again(t);
         return;
     }
@@ -459,17 +462,18 @@ static void resume_vote(struct txn *t)
 /* Goes on from a run that had all its rows. */
 static void conclude(struct txn *t)
 {
-    if (!t->fits || is_too_large(t)) {
+    struct txn_fetched *f = &t->fetched;
+    if (!f->fits || is_too_large(t)) {
         refuse_size(t);
-    } else if (t->has_effects && t->recorded.is_unsettled) {
+    } else if (f->has_effects && f->view.is_unsettled) {
         /* No compare would notice that the pages have moved on before the vote (PAGE-4). */
         reached("txn: a run at the gateway waits for pages to move");
         txn_again(t);
-    } else if (t->has_effects || t->plan.is_large || t->reserved > 0 || t->plan.watches_absent ||
-               view_recorded_has_expired(&t->recorded)) {
+    } else if (f->has_effects || t->plan.is_large || f->reserved > 0 || t->plan.watches_absent ||
+               view_recorded_has_expired(&f->view)) {
         /* A vote also ends reservations, and makes the groups log an expiry before the client sees
          * it (ORD-5). */
-        if (window_claim(t, t->added_bytes, resume_vote)) {
+        if (window_claim(t, f->added_bytes, resume_vote)) {
             txn_vote(t);
         }
     } else if (t->plan.group_count == 0) {
@@ -489,9 +493,9 @@ static void end_stopped(struct txn *t)
         txn_large_begin(t);
         return;
     case RUN_CONFLICT:
-        if (t->reserved > 0) {
+        if (t->fetched.reserved > 0) {
             reached("txn: a vote only ends reservations");
-            ensure(!t->has_effects);
+            ensure(!t->fetched.has_effects);
             txn_vote(t); /* The next attempt would wait for them to lapse (SCRIPT-9). */
         } else {
             txn_again(t);
@@ -511,14 +515,14 @@ static void end_stopped(struct txn *t)
 /* Rows of different moments may send a sound script into a loop, so it gets a second chance. */
 static bool may_have_looped(const struct txn *t)
 {
-    return t->runner.is_out_of_time && t->attempts == 0 && t->fits && !t->recorded.has_missed &&
-           !t->plan.is_large && !t->is_carrier;
+    return t->fetched.runner.is_out_of_time && t->attempts == 0 && t->fetched.fits &&
+           !t->fetched.view.has_missed && !t->plan.is_large && !t->is_carrier;
 }
 
 static bool has_outgrown(const struct txn *t)
 {
-    uint64_t missed = t->recorded.missed_keys.count;
-    return (t->recorded.has_transfers && t->run == NULL) ||
+    uint64_t missed = t->fetched.view.missed_keys.count;
+    return (t->fetched.view.has_transfers && t->run == NULL) ||
            (missed > 0 && txn_is_many(t->m, t->plan.key_count + missed, LIMIT_DIRECT_KEYS));
 }
 
@@ -534,26 +538,27 @@ void txn_gateway_write_too_many(struct buf *out)
 /* Returns false if the keys that the run has missed are too many. */
 static bool add_missed_keys(struct txn *t)
 {
-    if (t->recorded.missed_keys.count == 0) {
+    struct txn_fetched *f = &t->fetched;
+    if (f->view.missed_keys.count == 0) {
         return true;
     }
     reached("txn: a run at the gateway needs more keys");
-    t->key_runs++;
+    f->key_runs++;
     txn_forget_reads(t);
-    bool fits = plan_add_keys(&t->plan, t->m, &t->recorded.missed_keys);
+    bool fits = plan_add_keys(&t->plan, t->m, &f->view.missed_keys);
     /* Reserving keys for a second time would wait for the first reservation. */
-    t->reserved = t->reserved > 0 ? t->plan.group_count : 0;
+    f->reserved = f->reserved > 0 ? t->plan.group_count : 0;
     return fits;
 }
 
 /* A transaction that waits does not count, so nobody waits in a circle. */
 static void fetch_more(struct txn *t)
 {
-    uint64_t pages = view_recorded_wanted_pages(&t->recorded);
-    uint64_t others = t->m->fetched_pages - t->fetched_pages;
+    uint64_t pages = view_recorded_wanted_pages(&t->fetched.view);
+    uint64_t others = t->m->fetched_pages - t->fetched.pages;
     bool must_wait = pages >= MANY_PAGES && others > 0 && others + pages > FETCHED_PAGES_MAX;
-    t->fetched_pages = pages >= MANY_PAGES && !must_wait ? pages : 0;
-    t->m->fetched_pages = others + t->fetched_pages;
+    t->fetched.pages = pages >= MANY_PAGES && !must_wait ? pages : 0;
+    t->m->fetched_pages = others + t->fetched.pages;
     if (!must_wait) {
         txn_read_rows(t);
     } else if (!txn_is_dropped(t)) {
@@ -563,44 +568,45 @@ static void fetch_more(struct txn *t)
 
 void txn_gateway_run(struct txn *t)
 {
+    struct txn_fetched *f = &t->fetched;
     if (txn_is_dropped(t)) {
         /* The transaction has only read so far, so there is nothing to undo. */
         return;
     }
     t->plan.seed = t->plan.seed != 0 ? t->plan.seed : env_random(t->m->env);
-    t->fiber = t->fiber != NULL ? t->fiber
+    f->fiber = f->fiber != NULL ? f->fiber
                                 : (t->plan.has_script ? fiber_create_deep : fiber_create)(run, t);
-    if (!fiber_resume(t->fiber)) {
+    if (!fiber_resume(f->fiber)) {
         /* Waits make an attempt long only if they use up its own reservations (PIECE-6). */
-        t->steps += !txn_run_is_waiting(t) || (t->reserved > 0 && !t->is_carrier) ? 1 : 0;
+        f->steps += !txn_run_is_waiting(t) || (f->reserved > 0 && !t->is_carrier) ? 1 : 0;
         if (!txn_run_is_waiting(t)) {
             txn_extend_deadline(t);
             txn_pause(t, txn_gateway_run, TXN_STEP_PAUSE_MS);
         }
         return;
     }
-    fiber_destroy(t->fiber);
-    t->fiber = NULL;
+    fiber_destroy(f->fiber);
+    f->fiber = NULL;
     if (txn_run_is_stopped(t) && !txn_is_killed(t)) {
         end_stopped(t);
-    } else if (t->recorded.is_damaged) {
+    } else if (f->view.is_damaged) {
         txn_finish_text(t,
                         TXN_NOT_EXECUTED,
                         "ERR the rows of these keys are too large, or make no sense; nothing was "
                         "executed");
     } else if (may_have_looped(t)) {
-        t->steps = 0; /* A script that may never end gets no locks on databases (PIECE-6). */
+        f->steps = 0; /* A script that may never end gets no locks on databases (PIECE-6). */
         conclude(t);
-    } else if (t->runner.end == SCRIPT_KILLED) {
-        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->replies));
+    } else if (f->runner.end == SCRIPT_KILLED) {
+        txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&f->replies));
     } else if (has_outgrown(t)) {
         txn_large_begin(t);
     } else if (!add_missed_keys(t)) {
         txn_gateway_write_too_many(t->request->replies);
         txn_finish(t, TXN_NOT_EXECUTED);
-    } else if (t->recorded.has_missed && t->reserved > 0 && t->key_runs > TXN_READS_MAX) {
+    } else if (f->view.has_missed && f->reserved > 0 && f->key_runs > TXN_READS_MAX) {
         txn_again(t); /* Its keys still change, so the reservation has lapsed or was refused. */
-    } else if (t->recorded.has_missed) {
+    } else if (f->view.has_missed) {
         reached("txn: a run at the gateway needs more pages");
         fetch_more(t);
     } else {
@@ -610,6 +616,19 @@ void txn_gateway_run(struct txn *t)
 
 void txn_gateway_answer(struct txn *t)
 {
-    buf_take(t->request->replies, &t->replies);
+    buf_take(t->request->replies, &t->fetched.replies);
     txn_finish(t, txn_outcome_of_run(t));
+}
+
+void txn_gateway_forget(struct txn *t)
+{
+    struct txn_fetched *f = &t->fetched;
+    fiber_destroy(f->fiber);
+    txn_large_destroy(t);
+    txn_run_destroy(t);
+    view_recorded_deinit(&f->view);
+    f->lookups = (struct command_lookups){0};
+    f->has_error = false;
+    f->runner.end = SCRIPT_RETURNED; /* A direct plan has no run that sets this anew. */
+    f->key_runs = 0;
 }

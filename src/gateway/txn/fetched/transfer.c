@@ -21,13 +21,13 @@ struct progress {
 
 static bool is_one_group(struct view_recorded *v, uint16_t slot, uint16_t other)
 {
-    const struct txn *t = container_of(v, struct txn, recorded);
+    const struct txn *t = container_of(v, struct txn, fetched.view);
     return txn_run_place(t, slot) == txn_run_place(t, other);
 }
 
 void txn_transfer_begin(struct txn *t)
 {
-    struct view_recorded *v = &t->recorded;
+    struct view_recorded *v = &t->fetched.view;
     view_recorded_forget_transfers(v);
     v->is_one_group = txn_has_level(t->m, LEVEL_SPLITS) ? is_one_group : NULL;
     v->copied_bytes_max = t->m->options.piece_keys > 0 ? txn_piece_bytes(t->m) : COPIED_BYTES_MAX;
@@ -64,7 +64,8 @@ static bool fetch_batch(struct progress *p, struct bytes *out_pages)
     }
     *out_pages = answer.pages;
     answer.pages = (struct bytes){0};
-    return (txn_gateway_record(t, buf_bytes(&p->asked), &answer) && !t->recorded.has_any_changed) ||
+    return (txn_gateway_record(t, buf_bytes(&p->asked), &answer) &&
+            !t->fetched.view.has_any_changed) ||
            txn_run_stop(t, RUN_CONFLICT);
 }
 
@@ -117,10 +118,10 @@ static bool transfer_for(void *ctx, const struct effect *e)
     struct txn *t = ctx;
     struct progress p = {.t = t, .to = e->object.extent, .batch = 1};
     if (e->kind != EFFECT_PUT || !object_has_pages(&e->object) ||
-        !view_recorded_origin(&t->recorded, &p.to.id, &p.from)) {
-        return view_spend(&t->recorded.base, WORK_SEEK);
+        !view_recorded_origin(&t->fetched.view, &p.to.id, &p.from)) {
+        return view_spend(&t->fetched.view.base, WORK_SEEK);
     }
-    bool is_owned = view_recorded_owner(&t->recorded, &p.from.id, &p.key.database, &p.key.key);
+    bool is_owned = view_recorded_owner(&t->fetched.view, &p.from.id, &p.key.database, &p.key.key);
     ensure(is_owned && p.key.database == e->database && p.from.count <= p.to.count);
     buf_init(&p.asked, SIZE_MAX / 2);
     bool goes_on = t->run->stop == RUN_GOES_ON;
@@ -134,6 +135,6 @@ static bool transfer_for(void *ctx, const struct effect *e)
 /* A run that has met moving pages never comes to its vote (PAGE-4). */
 bool txn_transfer_all(struct txn *t, const struct write_set *write_set)
 {
-    return !t->recorded.has_transfers || t->recorded.is_unsettled ||
+    return !t->fetched.view.has_transfers || t->fetched.view.is_unsettled ||
            write_set_each_effect(write_set, transfer_for, t);
 }

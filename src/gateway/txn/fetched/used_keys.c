@@ -10,7 +10,8 @@ bool txn_used_note_versions(struct txn *t, struct bytes keys, struct bytes versi
 {
     size_t at = 0;
     for (struct txn_key key; txn_key_take(&keys, &key) == STATUS_OK; at += sizeof(uint64_t)) {
-        if (at + sizeof(uint64_t) > versions.size || !view_spend(&t->recorded.base, WORK_SEEK)) {
+        if (at + sizeof(uint64_t) > versions.size ||
+            !view_spend(&t->fetched.view.base, WORK_SEEK)) {
             return false;
         }
         struct bytes name = key_name(&t->m->scratch, key.database, key.key);
@@ -27,11 +28,12 @@ bool txn_used_note_versions(struct txn *t, struct bytes keys, struct bytes versi
 /* Only a PREPARE that names a key ends its reservation (HOLD-3). */
 void txn_used_begin(struct txn *t)
 {
-    for (uint32_t i = t->reserved; i < t->plan.group_count; i++) {
+    for (uint32_t i = t->fetched.reserved; i < t->plan.group_count; i++) {
         struct bytes keys = buf_bytes(&t->plan.groups[i].keys);
         struct txn_key key;
-        while (view_spend(&t->recorded.base, WORK_SEEK) && txn_key_take(&keys, &key) == STATUS_OK) {
-            (void)view_recorded_spare(&t->recorded, key.database, key.key);
+        while (view_spend(&t->fetched.view.base, WORK_SEEK) &&
+               txn_key_take(&keys, &key) == STATUS_OK) {
+            (void)view_recorded_spare(&t->fetched.view, key.database, key.key);
         }
     }
 }
@@ -50,8 +52,8 @@ static bool list_used(struct txn *t, struct omap *out_names)
 {
     const struct omap_node *at = NULL;
     struct txn_key key;
-    while (view_recorded_next(&t->recorded, &at, &key.database, &key.key)) {
-        if (!view_spend(&t->recorded.base, WORK_SEEK + key.key.size)) {
+    while (view_recorded_next(&t->fetched.view, &at, &key.database, &key.key)) {
+        if (!view_spend(&t->fetched.view.base, WORK_SEEK + key.key.size)) {
             return false;
         }
         omap_put(out_names, key_name(&t->m->scratch, key.database, key.key), NULL);

@@ -20,11 +20,11 @@ void txn_run_begin(struct txn *t)
         omap_init(&r->versions);
         predictor_init(&r->predictor);
         t->run = r;
-        t->recorded.source = &txn_fetch_source;
+        t->fetched.view.source = &txn_fetch_source;
     }
     t->run->stop = RUN_GOES_ON;
     /* Whoever has changed a key since the last attempt may have stored a later time in it. */
-    t->runner.first_time_ms = 0;
+    t->fetched.runner.first_time_ms = 0;
 }
 
 void txn_run_destroy(struct txn *t)
@@ -71,7 +71,7 @@ bool txn_run_refuse(struct txn *t, const char *what, uint64_t limit)
 
 bool txn_run_pause(struct txn *t)
 {
-    bool goes_on = fiber_pause(t->fiber);
+    bool goes_on = fiber_pause(t->fetched.fiber);
     if (!goes_on && t->run != NULL) {
         t->run->stop = RUN_GIVEN_UP;
     }
@@ -141,7 +141,7 @@ bool txn_run_wait(struct txn *t)
     }
     uint64_t since_us = env_now_us(t->m->env);
     if (txn_run_pause(t)) {
-        t->runner.granted_us += env_now_us(t->m->env) - since_us;
+        t->fetched.runner.granted_us += env_now_us(t->m->env) - since_us;
     }
     return r->stop == RUN_GOES_ON;
 }

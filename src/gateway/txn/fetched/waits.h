@@ -39,7 +39,7 @@ struct txn_run {
     uint64_t charged;      /* its part of manager.large_bytes */
     uint64_t patience;     /* A run waits for keys so many times, before it guesses. */
     uint64_t patience_min; /* It grows when a run names other keys than the one before. */
-    uint64_t sure_gets;    /* that of `recorded` after the run before */
+    uint64_t sure_gets;    /* that of the view after the run before */
     uint64_t waits;        /* for keys, in this run */
     uint64_t granted_us;   /* what each run of a script gets on top of its time */
     uint64_t needed_keys;  /* waited for or guessed, in all runs */

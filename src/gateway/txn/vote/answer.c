@@ -17,7 +17,7 @@ static struct bytes replies_of(const struct txn_part *part, uint32_t *out_count)
 static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
 {
     if (t->plan.way == TXN_WAY_GATEWAY) {
-        buf_take(t->request->replies, &t->replies);
+        buf_take(t->request->replies, &t->fetched.replies);
         return true;
     }
     struct bytes *replies = mem_alloc(attempt->part_count * sizeof replies[0]);
@@ -48,8 +48,8 @@ enum txn_outcome txn_answer_commit(struct txn *t, const struct txn_attempt *atte
 static bool tells_scripts(struct txn *t, const struct call *refused)
 {
     bool is_news = refused->outcome == REPLY_OOM && t->plan.has_script && !t->is_carrier &&
-                   !t->is_out_of_memory;
-    t->is_out_of_memory = t->is_out_of_memory || is_news;
+                   !t->fetched.is_out_of_memory;
+    t->fetched.is_out_of_memory = t->fetched.is_out_of_memory || is_news;
     return is_news;
 }
 

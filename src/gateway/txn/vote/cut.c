@@ -48,15 +48,15 @@ static void on_probed(struct call *c)
         txn_finish(t, TXN_NOT_EXECUTED);
         return;
     }
-    uint64_t took_us = env_now_us(t->m->env) - t->probed_us;
-    if (t->probes == 1 || took_us < reading->round_us) {
+    uint64_t took_us = env_now_us(t->m->env) - t->cut.probed_us;
+    if (t->cut.probes == 1 || took_us < reading->round_us) {
         reading->round_us = took_us;
     }
     if (t->reads_busy > 0 || txn_is_dropped(t)) {
         return;
     }
     txn_extend_deadline(t);
-    if (t->probes < PROBES) {
+    if (t->cut.probes < PROBES) {
         probe(t);
     } else {
         txn_vote(t);
@@ -69,8 +69,8 @@ static void probe(struct txn *t)
     struct txn_manager *m = t->m;
     struct txn_order order = {.id = {m->options.node, m->options.start_number, 0}};
     ensure(t->reads_busy == 0);
-    t->probes++;
-    t->probed_us = env_now_us(m->env);
+    t->cut.probes++;
+    t->cut.probed_us = env_now_us(m->env);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         struct call_request request = {t->plan.groups[i].group, .id = COMMAND_ID_TXNMARK};
         t->readings[i].call.done = on_probed;
@@ -83,7 +83,7 @@ void txn_cut_begin(struct txn *t)
 {
     txn_create_reads(t);
     t->phase = TXN_PHASE_READING;
-    t->probes = 0;
+    t->cut.probes = 0;
     probe(t);
 }
 
@@ -95,7 +95,7 @@ void txn_cut_bound(struct txn_attempt *attempt)
     uint64_t slowest_us = 0;
     attempt->is_pessimistic = false;
     attempt->flags |= TXN_WAITS_FOR_LOCKS;
-    attempt->txn->replies_at = attempt->txn->request->replies->size;
+    attempt->txn->cut.replies_at = attempt->txn->request->replies->size;
     attempt->txn->outcome = TXN_COMMITTED;
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         slowest_us = MAX(slowest_us, readings[i].round_us);
@@ -126,7 +126,7 @@ void txn_cut_give_way(struct txn *t, uint32_t group, const char *reason)
 {
     if (t->outcome == TXN_COMMITTED) {
         t->outcome = TXN_NOT_EXECUTED;
-        t->request->replies->size = t->replies_at;
+        t->request->replies->size = t->cut.replies_at;
         resp_write_errorf(t->request->replies,
                           "TRYAGAIN the backup's cut has given way to writers: group %u %s",
                           (unsigned)group,

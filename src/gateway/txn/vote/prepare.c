@@ -93,7 +93,7 @@ void txn_send_prepare(struct call *c,
     struct buf *argument = txn_scratch(attempt->m);
     bool is_effects = (work.flags & TXN_IS_EFFECTS) != 0;
     work.flags |=
-        is_effects && txn_has_level(attempt->m, LEVEL_EVICTION) ? attempt->txn->growth : 0;
+        is_effects && txn_has_level(attempt->m, LEVEL_EVICTION) ? attempt->txn->fetched.growth : 0;
     work.participant_count = attempt->part_count;
     work.participants = buf_bytes(&attempt->participants);
     if (attempt->hold_ms > 0) {
@@ -645,12 +645,12 @@ void txn_vote(struct txn *t)
     attempt->claim = t->claim;
     t->claim = NULL;
     attempt->is_pessimistic =
-        t->conflicts >= TXN_CONFLICTS_MAX && t->reserved == 0 && !t->plan.is_large;
+        t->conflicts >= TXN_CONFLICTS_MAX && t->fetched.reserved == 0 && !t->plan.is_large;
     attempt->waits_once = txn_waits_once(t);
     m->counts.pessimistic += t->conflicts == TXN_CONFLICTS_MAX ? 1 : 0;
-    attempt->time_ms = is_gateway ? t->recorded.now_ms : env_time_ms(m->env);
+    attempt->time_ms = is_gateway ? t->fetched.view.now_ms : env_time_ms(m->env);
     attempt->flags = txn_flags_of(t) | (is_gateway ? TXN_IS_EFFECTS : 0u) |
-                     (t->reserved > 0 ? TXN_HAS_RESERVED : 0u) |
+                     (t->fetched.reserved > 0 ? TXN_HAS_RESERVED : 0u) |
                      (t->plan.is_large ? TXN_IS_LARGE : 0u);
     if (txn_is_cut(t) && txn_has_level(m, LEVEL_CUT_LAPSE)) {
         txn_cut_bound(attempt);

@@ -71,7 +71,7 @@ uint64_t window_combined_max(const struct txn_manager *m)
 
 bool window_is_outgrown(const struct txn *t)
 {
-    return t->is_carrier && t->plan.has_script && t->added_bytes > window_bytes(t->m);
+    return t->is_carrier && t->plan.has_script && t->fetched.added_bytes > window_bytes(t->m);
 }
 
 uint64_t window_growth(struct bytes commands)
@@ -157,7 +157,7 @@ bool window_claim(struct txn *t, uint64_t bytes, void (*resume)(struct txn *t))
         return !window_is_awaited(t);
     }
     /* Nobody waits while holding keys or a claim, for which the others may be waiting. */
-    bool holds_keys = t->reserved > 0 || t->attempt != NULL;
+    bool holds_keys = t->fetched.reserved > 0 || t->attempt != NULL;
     struct claim *earlier = t->claim;
     struct claim *c = mem_alloc(sizeof *c);
     *c = (struct claim){
@@ -198,14 +198,15 @@ static bool count_effect(void *ctx, const struct effect *e)
 
 bool window_measure_run(struct txn *t, const struct write_set *write_set)
 {
-    struct net_growth net = {.before = &t->recorded};
-    bool grows = (t->growth & TXN_GROWS) != 0 && !t->has_error && window_applies(t->m, t->pass);
+    struct txn_fetched *f = &t->fetched;
+    struct net_growth net = {.before = &f->view};
+    bool grows = (f->growth & TXN_GROWS) != 0 && !f->has_error && window_applies(t->m, t->pass);
     bool goes_on = !grows || write_set_each_effect(write_set, count_effect, &net);
-    t->added_bytes = net.bytes > 0 ? (uint64_t)net.bytes : 0;
+    f->added_bytes = net.bytes > 0 ? (uint64_t)net.bytes : 0;
     if (goes_on && window_is_outgrown(t)) {
         return txn_run_stop(t, RUN_CONFLICT); /* That ends its reservations too. */
     }
-    while (goes_on && t->plan.is_large && !window_claim(t, t->added_bytes, NULL)) {
+    while (goes_on && t->plan.is_large && !window_claim(t, f->added_bytes, NULL)) {
         goes_on = txn_run_pause(t);
     }
     return goes_on;

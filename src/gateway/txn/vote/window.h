@@ -31,8 +31,8 @@ MUST_CHECK bool window_claim(struct txn *t, uint64_t bytes, void (*resume)(struc
 /* Does the same for the commands of a VOTE plan, and resumes with txn_begin. */
 MUST_CHECK bool window_claim_plan(struct txn *t);
 /*
- * On the fiber: sets t->added_bytes after a run, and returns false if that must end. A large
- * transaction sends its pieces next, so it waits for its claim here.
+ * On the fiber: sets t->fetched.added_bytes after a run, and returns false if that must end. A
+ * large transaction sends its pieces next, so it waits for its claim here.
  */
 MUST_CHECK bool window_measure_run(struct txn *t, const struct write_set *write_set);
 bool window_is_awaited(const struct txn *t);
