@@ -221,6 +221,7 @@ struct txn_reading {
     uint64_t round_us;             /* for a cut: the duration of its fastest probe */
 };
 
+/* Only txn_enter changes the phase. Its table has the transitions. */
 enum txn_phase {
     TXN_PHASE_QUEUED,     /* waiting for earlier commands of its stream */
     TXN_PHASE_RESERVING,  /* reserving the keys of GATEWAY, one group after the other */
@@ -449,6 +450,7 @@ static inline enum txn_outcome txn_outcome_of_run(const struct txn *t)
 }
 
 /* txn.c */
+void txn_enter(struct txn *t, enum txn_phase phase);
 void txn_due_set(struct txn_manager *m, struct txn_due *due, txn_due_fn fn, uint64_t delay_ms);
 /* Lets the transaction go on with fn after a pause. */
 void txn_pause(struct txn *t, void (*fn)(struct txn *t), uint64_t delay_ms);

@@ -91,7 +91,7 @@ static void append_work(struct txn *t,
 void txn_read(struct txn *t)
 {
     txn_create_reads(t);
-    t->phase = TXN_PHASE_READING;
+    txn_enter(t, TXN_PHASE_READING);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         const struct plan_group *group = &t->plan.groups[i];
         if (t->plan.way == TXN_WAY_WATCH) {
@@ -151,12 +151,12 @@ void txn_read_rows(struct txn *t)
     if (f->reserved < reserved_max && should_reserve(t)) {
         /* The groups are in the order of pessimistic PREPAREs, so nobody waits in a circle. */
         reached("txn: a gateway reserves busy keys");
-        t->phase = TXN_PHASE_RESERVING;
+        txn_enter(t, TXN_PHASE_RESERVING);
         f->key_runs = f->reserved + 1 < reserved_max ? f->key_runs : 0;
         ask_about_keys(t, f->reserved++, COMMAND_ID_TXNRESERVE);
         return;
     }
-    t->phase = TXN_PHASE_READING;
+    txn_enter(t, TXN_PHASE_READING);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         if (t->plan.groups[i].key_count > 0) {
             struct buf *argument = txn_scratch(t->m);
@@ -171,7 +171,7 @@ void txn_read_rows(struct txn *t)
 
 void txn_validate(struct txn *t)
 {
-    t->phase = TXN_PHASE_VALIDATING;
+    txn_enter(t, TXN_PHASE_VALIDATING);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         ask_about_keys(t, i, COMMAND_ID_VERSIONS);
     }
@@ -361,7 +361,7 @@ static void on_read(struct call *c)
         return;
     }
     if (t->phase == TXN_PHASE_DRAINING || c->outcome == REPLY_MOVED || txn_grow_after(t, c)) {
-        t->phase = TXN_PHASE_DRAINING;
+        txn_enter(t, TXN_PHASE_DRAINING);
         if (t->reads_busy == 0) {
             (t->must_grow ? txn_again : txn_moved)(t);
         }
@@ -463,7 +463,7 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
     struct buf *argument = txn_scratch(t->m);
     enum command_id command = COMMAND_ID_VERSIONS;
     txn_create_reads(t);
-    t->phase = TXN_PHASE_READING;
+    txn_enter(t, TXN_PHASE_READING);
     if (t->plan.way == TXN_WAY_WATCH) {
         buf_append_bytes(argument, buf_bytes(&group->keys));
     } else {

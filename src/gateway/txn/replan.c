@@ -130,7 +130,7 @@ bool txn_fall_back(struct txn *t)
     }
     t->is_resized = true;
     txn_large_give_up(t);
-    t->phase = TXN_PHASE_PAUSING;
+    txn_enter(t, TXN_PHASE_PAUSING);
     txn_pause(t, go_direct, TXN_STEP_PAUSE_MS);
     return true;
 }

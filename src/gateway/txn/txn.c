@@ -11,6 +11,28 @@
 #include "gateway/txn/vote/window.h"
 #include "protocol/resp_writer.h"
 
+#define TO(phase) (1u << TXN_PHASE_##phase)
+#define TO_BEGINNING (TO(RESERVING) | TO(READING) | TO(VOTING))
+
+/* These phases may follow each. A timeout can bring the answer in any of them. */
+static const unsigned next_phases[] = {
+    [TXN_PHASE_QUEUED] = TO_BEGINNING | TO(ANSWERED),
+    [TXN_PHASE_RESERVING] = TO(RESERVING) | TO(READING) | TO(DRAINING) | TO(ANSWERED),
+    [TXN_PHASE_READING] = TO_BEGINNING | TO(VALIDATING) | TO(DRAINING) | TO(PAUSING) | TO(ANSWERED),
+    [TXN_PHASE_VALIDATING] = TO_BEGINNING | TO(DRAINING) | TO(PAUSING) | TO(ANSWERED),
+    [TXN_PHASE_DRAINING] = TO(DRAINING) | TO(READING) | TO(VOTING) | TO(PAUSING) | TO(ANSWERED),
+    [TXN_PHASE_VOTING] = TO(APPLYING) | TO(PAUSING) | TO(ANSWERED),
+    [TXN_PHASE_APPLYING] = TO(APPLYING) | TO(ANSWERED),
+    [TXN_PHASE_PAUSING] = TO_BEGINNING | TO(ANSWERED),
+    [TXN_PHASE_ANSWERED] = 0,
+};
+
+void txn_enter(struct txn *t, enum txn_phase phase)
+{
+    ensure((next_phases[t->phase] & 1u << phase) != 0);
+    t->phase = phase;
+}
+
 static void on_timer(struct env_timer *timer);
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
@@ -271,8 +293,8 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     struct txn_request *request = t->request;
     struct txn_watch_request *watch = t->watch;
     txn_large_give_up(t);
-    ensure(t->phase != TXN_PHASE_ANSWERED && t->attempt == NULL);
-    t->phase = TXN_PHASE_ANSWERED;
+    ensure(t->attempt == NULL);
+    txn_enter(t, TXN_PHASE_ANSWERED);
     t->request = NULL;
     t->watch = NULL;
     window_release(&t->claim);
@@ -457,7 +479,7 @@ void txn_again(struct txn *t)
     uint64_t pause_ms = txn_delay_ms(t->m, t->attempts, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
     bool needs_plan = txn_needs_plan(t); /* That is no sign of busy keys. */
     (needs_plan ? txn_large_give_up : txn_large_escalate)(t);
-    t->phase = TXN_PHASE_PAUSING;
+    txn_enter(t, TXN_PHASE_PAUSING);
     t->fetched.steps = 0;
     t->attempts += needs_plan ? 0 : 1;
     t->fetched.reserved = 0;

@@ -172,7 +172,7 @@ void txn_large_begin(struct txn *t)
     if (t->large == NULL) {
         txn_large_create(t);
     }
-    t->phase = TXN_PHASE_READING;
+    txn_enter(t, TXN_PHASE_READING);
     t->large->has_pieces = false;
     txn_gateway_run(t);
 }

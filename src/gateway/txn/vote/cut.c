@@ -82,7 +82,7 @@ static void probe(struct txn *t)
 void txn_cut_begin(struct txn *t)
 {
     txn_create_reads(t);
-    t->phase = TXN_PHASE_READING;
+    txn_enter(t, TXN_PHASE_READING);
     t->cut.probes = 0;
     probe(t);
 }
@@ -155,5 +155,5 @@ void txn_cut_time_out(struct txn *t)
         }
     }
     ensure(t->outcome != TXN_COMMITTED);
-    t->phase = TXN_PHASE_APPLYING;
+    txn_enter(t, TXN_PHASE_APPLYING);
 }

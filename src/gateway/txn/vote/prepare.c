@@ -394,7 +394,7 @@ static void decided(struct txn_attempt *attempt)
         }
         t->outcome = outcome;
         if (keeps_answer(t, attempt, is_answered)) {
-            t->phase = TXN_PHASE_APPLYING;
+            txn_enter(t, TXN_PHASE_APPLYING);
             tell_parts(attempt);
             return;
         }
@@ -655,7 +655,7 @@ void txn_vote(struct txn *t)
     if (txn_is_cut(t) && txn_has_level(m, LEVEL_CUT_LAPSE)) {
         txn_cut_bound(attempt);
     }
-    t->phase = TXN_PHASE_VOTING;
+    txn_enter(t, TXN_PHASE_VOTING);
     txn_attempt_ask(attempt);
 }
 
