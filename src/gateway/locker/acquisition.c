@@ -272,7 +272,9 @@ static void on_looked(struct operation *e)
     const struct call *c = e->calls;
     for (uint32_t from = 0, end = 0; from < a->claimed; from = end, c++) {
         end = run_end(a, from, a->claimed);
-        failed = take_stubs(a, c, from, end) < end - from ? c : failed;
+        if (take_stubs(a, c, from, end) < end - from) {
+            failed = c;
+        }
     }
     for (uint32_t i = 0; i < a->claimed; i++) {
         if (a->wants[i].stub.number == 0) {
@@ -530,12 +532,16 @@ static void go_on(struct acquisition *a)
     }
     if (a->has_failed) {
         wind_up(a);
+    } else if (is_waiting(a) && is_over(a)) {
+        cancel(a);
     } else if (is_waiting(a)) {
-        (is_over(a) ? cancel : look)(a);
+        look(a);
     } else if (a->claimed < a->count) {
         ask(a);
+    } else if (is_final(a)) {
+        answer_grants(a);
     } else {
-        (is_final(a) ? answer_grants : look)(a);
+        look(a);
     }
 }
 

@@ -162,8 +162,9 @@ static void fail(struct router *r, struct router_batch *b)
 static bool answer_no_space(struct router_task *t)
 {
     struct router_batch *b = t->batch;
-    b->is_spent = b->is_out_of_space ? b->is_spent : t->is_freeing;
-    if (b->is_out_of_space && t->is_freeing && !b->is_spent) {
+    if (!b->is_out_of_space) {
+        b->is_spent = t->is_freeing;
+    } else if (t->is_freeing && !b->is_spent) {
         reached("router: a deletion stood behind a write without space");
         b->is_turned_away = true;
         return false;

@@ -152,7 +152,9 @@ void txn_read_rows(struct txn *t)
         /* The groups are in the order of pessimistic PREPAREs, so nobody waits in a circle. */
         reached("txn: a gateway reserves busy keys");
         txn_enter(t, TXN_PHASE_RESERVING);
-        f->key_runs = f->reserved + 1 < reserved_max ? f->key_runs : 0;
+        if (f->reserved + 1 == reserved_max) {
+            f->key_runs = 0;
+        }
         ask_about_keys(t, f->reserved++, COMMAND_ID_TXNRESERVE);
         return;
     }
@@ -348,8 +350,10 @@ static void take_read(struct txn_reading *reading)
     } else if (state != TXN_STATE_COMMITTED ||
                (is_watch && !has_versions(&answer, group_of(reading)->key_count))) {
         finish_strange(t);
+    } else if (t->reads_busy == 0 && t->phase == TXN_PHASE_READING) {
+        first_read_done(t);
     } else if (t->reads_busy == 0) {
-        (t->phase == TXN_PHASE_READING ? first_read_done : validation_done)(t);
+        validation_done(t);
     }
 }
 
@@ -362,8 +366,10 @@ static void on_read(struct call *c)
     }
     if (t->phase == TXN_PHASE_DRAINING || c->outcome == REPLY_MOVED || txn_grow_after(t, c)) {
         txn_enter(t, TXN_PHASE_DRAINING);
-        if (t->reads_busy == 0) {
-            (t->must_grow ? txn_again : txn_moved)(t);
+        if (t->reads_busy == 0 && t->must_grow) {
+            txn_again(t);
+        } else if (t->reads_busy == 0) {
+            txn_moved(t);
         }
     } else if (t->phase == TXN_PHASE_RESERVING && !call_is_refused(c)) {
         txn_read_rows(t); /* An unknown result costs at most another attempt. */
@@ -467,8 +473,8 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
     if (t->plan.way == TXN_WAY_WATCH) {
         buf_append_bytes(argument, buf_bytes(&group->keys));
     } else {
-        command = t->plan.is_reading ? COMMAND_ID_EXECREAD : COMMAND_ID_EXEC;
-        command = t->plan.way == TXN_WAY_SCRIPT ? COMMAND_ID_SCRIPTRUN : command;
+        enum command_id exec = t->plan.is_reading ? COMMAND_ID_EXECREAD : COMMAND_ID_EXEC;
+        command = t->plan.way == TXN_WAY_SCRIPT ? COMMAND_ID_SCRIPTRUN : exec;
         append_work(t, group, true, argument);
     }
     struct call_request request = {

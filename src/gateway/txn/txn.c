@@ -138,7 +138,9 @@ static void wake_at(struct txn_manager *m, uint64_t due_us)
 void txn_due_set(struct txn_manager *m, struct txn_due *due, txn_due_fn fn, uint64_t delay_ms)
 {
     due->fn = fn;
-    due->set = due->set != NULL ? due->set : &m->dues;
+    if (due->set == NULL) {
+        due->set = &m->dues;
+    }
     deadlines_set(due->set, &due->deadline, env_now_us(m->env) + delay_ms * MS_US, m->due_order++);
     wake_at(m, due->deadline.due_us);
 }
@@ -478,7 +480,10 @@ void txn_again(struct txn *t)
     }
     uint64_t pause_ms = txn_delay_ms(t->m, t->attempts, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
     bool needs_plan = txn_needs_plan(t); /* That is no sign of busy keys. */
-    (needs_plan ? txn_large_give_up : txn_large_escalate)(t);
+    txn_large_give_up(t);
+    if (!needs_plan) {
+        txn_large_escalate(t);
+    }
     txn_enter(t, TXN_PHASE_PAUSING);
     t->fetched.steps = 0;
     t->attempts += needs_plan ? 0 : 1;
@@ -568,7 +573,11 @@ void txn_begin(struct txn *t)
     case TXN_WAY_GATEWAY:
         /* A further attempt locks its keys before it runs, and could not wait after that. */
         if (window_claim(t, t->fetched.added_bytes, txn_begin)) {
-            (t->plan.is_large ? txn_large_begin : txn_read_rows)(t);
+            if (t->plan.is_large) {
+                txn_large_begin(t);
+            } else {
+                txn_read_rows(t);
+            }
         }
         return;
     case TXN_WAY_SCRIPT:

@@ -416,9 +416,13 @@ static void stop_gathering(struct combination *c)
     struct combiner *k = c->combiner;
     for (size_t i = 0; i < bucket_count(&c->buckets); i++) {
         struct bucket *b = bucket_at(&c->buckets, i);
-        b->gathering = b->gathering == c ? NULL : b->gathering;
+        if (b->gathering == c) {
+            b->gathering = NULL;
+        }
     }
-    k->pipelines = k->pipelines == c ? NULL : k->pipelines;
+    if (k->pipelines == c) {
+        k->pipelines = NULL;
+    }
     list_remove(&c->link);
     list_append(&k->running, &c->link);
 }
@@ -528,8 +532,9 @@ static void find_buckets(struct combiner *k, const struct member *member)
 {
     struct entry_reader reader;
     struct txn_command c;
-    k->buckets =
-        k->buckets != NULL ? k->buckets : mem_alloc_zero((BUCKETS + 1) * sizeof k->buckets[0]);
+    if (k->buckets == NULL) {
+        k->buckets = mem_alloc_zero((BUCKETS + 1) * sizeof k->buckets[0]);
+    }
     buf_clear(&k->wanted, SIZE_MAX);
     buf_clear(&k->flat, SIZE_MAX);
     member_append_commands(member, &k->flat);

@@ -78,7 +78,9 @@ bool txn_large_send_piece(struct txn *t, struct plan_group *share, unsigned flag
         txn_due_set(t->m, &l->renewal_due, renew, RENEWAL_MS);
     }
     uint64_t sequence = send_piece(t, txn_run_ask(t, place), share, flag);
-    l->groups[place].lock_id = flag == TXN_WAITS_FOR_LOCKS ? sequence : l->groups[place].lock_id;
+    if (flag == TXN_WAITS_FOR_LOCKS) {
+        l->groups[place].lock_id = sequence;
+    }
     return true;
 }
 
@@ -196,7 +198,6 @@ void txn_large_run(struct txn *t)
 void txn_large_escalate(struct txn *t)
 {
     bool is_long = t->fetched.steps >= LONG_STEPS && (t->plan.has_script || t->attempts > 0);
-    txn_large_give_up(t);
     if (t->plan.way == TXN_WAY_GATEWAY && txn_has_level(t->m, LEVEL_LARGE) &&
         (t->plan.is_large || is_long) && !t->fetched.view.is_unsettled) {
         reached("txn: busy keys make a transaction lock their databases");

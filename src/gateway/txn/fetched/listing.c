@@ -133,7 +133,7 @@ static struct blob *read_chunk(struct bytes reply, uint64_t from)
         (header.end != 0 && header.end <= from)) {
         return NULL;
     }
-    header.end = header.end == 0 || header.end > PLACE_END ? PLACE_END : header.end;
+    header.end = header.end == 0 ? PLACE_END : MIN(header.end, PLACE_END);
     header.count = (uint64_t)keys.count;
     size_t at = sizeof header + header.count * sizeof(struct listed);
     struct blob *chunk = blob_create(at + reply.size);
@@ -361,7 +361,9 @@ static enum command_result list(struct listing *l)
         return command_fail(call, error);
     }
     /* Outside a script, a transaction cannot go on with a cursor. */
-    l->options.count = is_scan && call->is_in_script ? l->options.count : INT64_MAX;
+    if (!is_scan || !call->is_in_script) {
+        l->options.count = INT64_MAX;
+    }
     if (!collect(l)) {
         return COMMAND_NOT_CACHED;
     }

@@ -573,9 +573,12 @@ void txn_gateway_run(struct txn *t)
         /* The transaction has only read so far, so there is nothing to undo. */
         return;
     }
-    t->plan.seed = t->plan.seed != 0 ? t->plan.seed : env_random(t->m->env);
-    f->fiber = f->fiber != NULL ? f->fiber
-                                : (t->plan.has_script ? fiber_create_deep : fiber_create)(run, t);
+    if (t->plan.seed == 0) {
+        t->plan.seed = env_random(t->m->env);
+    }
+    if (f->fiber == NULL) {
+        f->fiber = t->plan.has_script ? fiber_create_deep(run, t) : fiber_create(run, t);
+    }
     if (!fiber_resume(f->fiber)) {
         /* Waits make an attempt long only if they use up its own reservations (PIECE-6). */
         f->steps += !txn_run_is_waiting(t) || (f->reserved > 0 && !t->is_carrier) ? 1 : 0;

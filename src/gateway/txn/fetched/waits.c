@@ -53,7 +53,9 @@ void txn_run_destroy(struct txn *t)
 
 bool txn_run_stop(struct txn *t, enum run_stop why)
 {
-    t->run->stop = t->run->stop == RUN_GOES_ON ? why : t->run->stop;
+    if (t->run->stop == RUN_GOES_ON) {
+        t->run->stop = why;
+    }
     return false;
 }
 

@@ -65,8 +65,12 @@ bool txn_answer_abort(struct txn *t,
         const struct txn_part *part = &attempt->parts[i];
         is_changed = is_changed || (part->state == TXN_STATE_NO_COMPARE && part->is_watched);
         is_conflict = is_conflict || part->state == TXN_STATE_NO_CONFLICT;
-        failed = part->state == TXN_STATE_NO_ERROR ? part : failed;
-        refused = part->is_refused && part->call.outcome != REPLY_MOVED ? part : refused;
+        if (part->state == TXN_STATE_NO_ERROR) {
+            failed = part;
+        }
+        if (part->is_refused && part->call.outcome != REPLY_MOVED) {
+            refused = part;
+        }
     }
     if (is_changed) {
         *out_outcome = TXN_CHANGED;
