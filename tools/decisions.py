@@ -19,7 +19,6 @@ ERROR_TEXT = re.compile(r"\berror(?:\.|->)text\b")
 # These files may read English, for these reasons.
 READERS = {
     "src/store/engine_rocks.c": "RocksDB's C interface gives a failure only as a text",
-    "src/gateway/txn/replan.c": "it is older than this rule",
 }
 
 

@@ -14,5 +14,12 @@
 #define ERROR_NEEDLESS_AUTH "ERR AUTH"
 /* This stands between the cause of a CLUSTERDOWN and what follows from it. */
 #define ERROR_CONSEQUENCE ", so "
+/* After these two, a coordinator gives its transaction a large plan (PIECE-7). */
+#define ERROR_ROWS_TOO_LARGE                                                                       \
+    "ERR the values that the transaction reads are too large: over several groups, at most %u "    \
+    "bytes from each"
+#define ERROR_VOTE_TOO_LARGE                                                                       \
+    "ERR the transaction is too large: in one group it may write at most %u bytes, and until it "  \
+    "is decided keep at most %u bytes of keys, values and replies; nothing was executed"
 
 #endif

@@ -2,27 +2,41 @@
 
 #include <string.h>
 
+#include "protocol/error_texts.h"
+
 /* Released builds send and expect these codes, so none may change. */
 static const struct {
     const char *start;
     enum reply_kind kind;
 } codes[] = {
-    {"-ERR ", REPLY_INVALID},
-    {"-NOSCRIPT ", REPLY_INVALID},
-    {"-UNKNOWNRESULT ", REPLY_UNKNOWN},
-    {"-CLUSTERDOWN ", REPLY_TRANSIENT},
-    {"-TRYAGAIN ", REPLY_TRANSIENT},
-    {"-MISCONF ", REPLY_NO_SPACE},
-    {"-OOM ", REPLY_OOM},
-    {"-NOSESSION ", REPLY_NO_SESSION},
-    {"-FENCED ", REPLY_FENCED},
+    {"ERR ", REPLY_INVALID},
+    {"NOSCRIPT ", REPLY_INVALID},
+    {"UNKNOWNRESULT ", REPLY_UNKNOWN},
+    {"CLUSTERDOWN ", REPLY_TRANSIENT},
+    {"TRYAGAIN ", REPLY_TRANSIENT},
+    {"MISCONF ", REPLY_NO_SPACE},
+    {"OOM ", REPLY_OOM},
+    {"NOSESSION ", REPLY_NO_SESSION},
+    {"FENCED ", REPLY_FENCED},
 };
+
+/* Compares an error with a text, up to its first figure, which may differ between builds. */
+static bool is_written_from(struct bytes reply, const char *format)
+{
+    size_t size = strcspn(format, "%");
+    return reply_is_error(reply) && reply.size > size && memcmp(reply.data + 1, format, size) == 0;
+}
+
+bool reply_asks_for_large_plan(struct bytes reply)
+{
+    return is_written_from(reply, ERROR_ROWS_TOO_LARGE) ||
+           is_written_from(reply, ERROR_VOTE_TOO_LARGE);
+}
 
 enum reply_kind reply_kind_of_error(struct bytes reply)
 {
     for (size_t i = 0; i < COUNT_OF(codes); i++) {
-        size_t size = strlen(codes[i].start);
-        if (reply.size >= size && memcmp(reply.data, codes[i].start, size) == 0) {
+        if (is_written_from(reply, codes[i].start)) {
             return codes[i].kind;
         }
     }

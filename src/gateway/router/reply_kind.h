@@ -25,6 +25,8 @@ enum reply_kind {
 
 /* Looks up the code of a reply that is an error. */
 enum reply_kind reply_kind_of_error(struct bytes reply);
+/* Returns true for a group's two refusals for size, which are of the kind INVALID. */
+bool reply_asks_for_large_plan(struct bytes reply);
 
 static inline bool reply_is_error(struct bytes reply)
 {

@@ -4,7 +4,6 @@
  * client's request has lent its commands only for a moment, so they come from the old plan.
  */
 #include "base/assert.h"
-#include "base/glob.h"
 #include "base/mem.h"
 #include "gateway/txn/fetched/large.h"
 
@@ -105,11 +104,10 @@ bool txn_grow(struct txn *t)
     return t->must_grow;
 }
 
-/* These refusals have no code of their own, because clients of released builds know them so. */
 bool txn_grow_after(struct txn *t, const struct call *c)
 {
-    return c->outcome == REPLY_INVALID &&
-           glob_matches(bytes_of_text("* too large: *"), c->value.text) && txn_grow(t);
+    return c->outcome == REPLY_INVALID && reply_asks_for_large_plan(buf_bytes(&c->reply)) &&
+           txn_grow(t);
 }
 
 static void go_direct(struct txn *t)

@@ -3,6 +3,7 @@
 #include "base/codec.h"
 #include "base/level.h"
 #include "keyspace/pages.h"
+#include "protocol/error_texts.h"
 #include "protocol/resp_writer.h"
 #include "shard/txn/internal.h"
 
@@ -418,11 +419,7 @@ static enum status read_rows(struct shard *s, const struct command_call *call, s
         is_done = !txn_key_wants_pages(&key) || add_pages(view, &key, SHARD_TXN_ROWS_BYTES, &rows);
     }
     if (is_done && rows.size > SHARD_TXN_ROWS_BYTES) {
-        resp_write_errorf(
-            call->reply,
-            "ERR the values that the transaction reads are too large: over several groups, "
-            "at most %u bytes from each",
-            SHARD_TXN_ROWS_BYTES);
+        resp_write_errorf(call->reply, ERROR_ROWS_TOO_LARGE, SHARD_TXN_ROWS_BYTES);
     } else if (is_done) {
         struct txn_answer answer = {
             .state = TXN_STATE_COMMITTED,

@@ -56,9 +56,7 @@ static void answer_recorded(struct shard *s, const struct txn_id *id, struct buf
 static void refuse_size(struct buf *reply)
 {
     resp_write_errorf(reply,
-                      "ERR the transaction is too large: in one group it may write at most %u "
-                      "bytes, and until it is decided keep at most %u bytes of keys, values and "
-                      "replies; nothing was executed",
+                      ERROR_VOTE_TOO_LARGE,
                       LIMIT_TRANSACTION_ROWS_BYTES,
                       SHARD_TXN_RECORD_BYTES);
 }
