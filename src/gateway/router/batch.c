@@ -1,6 +1,16 @@
 /*
- * This file sends a request batch to the presumed leader, local or remote, and retries until every
- * command is answered or given up. README.md explains why retries keep the order.
+ * This file brings a request batch to its group's leader, until each command is answered or given
+ * up. An attempt sends all unanswered commands, in order, to the node that is believed to lead.
+ *
+ *     WAITING ─┬─► LOCAL ─────────────┬─ all answered ─► released
+ *        ▲     └─► STAGED ─► REMOTE ──┤
+ *        └────────────────────────────┴─ refused, lost, silent or disconnected: the attempt is void
+ *
+ * Each command gets a verdict of its own. A write that is done is answered at once, because the log
+ * has ordered it. A read waits for the reads before it, and runs again if one of them must
+ * (ROUTER-4). A write without a verdict may be in a log. It goes again under the same sequence, so
+ * it executes once, but from then on a timeout means UNKNOWNRESULT (ROUTER-6). README.md proves
+ * that no retry swaps two writes.
  */
 #include "base/assert.h"
 #include "base/mem.h"

@@ -1,6 +1,25 @@
 /*
- * This file takes a client's transaction from submission to its answer. It also provides the timers
- * of the room, and the arguments and answers of its calls.
+ * This file takes a client's transaction from submission to its answer. Its plan chooses a way.
+ * With one group it is a single command. Otherwise it puts a barrier into the client's stream, and
+ * goes in steps once that is reached. Each step sends calls, and the last answer starts the next
+ * step.
+ *
+ *   plan ─┬─ ONE      EXEC or EXECREAD, in the client's stream ─────────► answer
+ *         └─ barrier ─┬─ READ     EXECREAD ─► VERSIONS ─┬─ equal ───────► answer
+ *                     │              ▲                  ├─ differ, third time ─► VOTE
+ *                     │              └───── differ ─────┘
+ *                     ├─ VOTE     PREPARE ─┬─ all yes ──────────────────► answer, COMMIT
+ *                     │              ▲     ├─ a final no ───────────────► answer, ABORT
+ *                     │              └─────┴─ a conflict: ABORT, retry
+ *                     ├─ SCRIPT   SCRIPTRUN ─┬──────────────────────────► answer
+ *                     │                      └─ keys of other groups ───► GATEWAY
+ *                     ├─ large    lock, fetch, run here, send pieces ───► VOTE on the head
+ *                     └─ GATEWAY  ROWS ─► run here ─┬─ effects ─► VOTE (a retry starts at ROWS)
+ *                                                   └─ none ────► VERSIONS (likewise)
+ *
+ * Every attempt starts in txn_begin, which first ends the txn if its client is gone, and renews a
+ * plan that a split has outdated. Every txn ends in txn_finish. Calls cannot be taken back, so it
+ * is freed only when the last has returned. The timers of the room are here too.
  */
 #include "gateway/txn/txn.h"
 

@@ -1,11 +1,16 @@
 /*
- * This file decides which members form a combination, and when that runs.
+ * This file decides which members form a combination, and when that runs. Transactions that want
+ * the same key would take turns in its group, at a vote each. Here they gather while an earlier one
+ * runs, and then share one ordinary transaction, their carrier.
  *
  *   gathering ─(no earlier one has its keys)─► running ─┬─ committed, or unknown ─► answered
  *       └─────────────(overdue)─────────────────────────┴─ not executed ──────────► dissolved
  *
- * A combination runs as an ordinary transaction, its carrier. Nothing here is needed for isolation,
- * which comes from the locks in the groups, so keys are told apart only by a hash.
+ * Each key has a bucket, which counts the running combinations that hold it and names the newest
+ * gathering one that wants it. A new member joins such a combination if it fits; all pipelines want
+ * one further bucket. Whenever a combination begins or lets go of its keys, we go through those
+ * that gather, oldest first, and run each whose buckets are free. Nothing here is needed for
+ * isolation, which comes from the locks in the groups, so keys may share a bucket.
  */
 #include "gateway/txn/combine/combine.h"
 

@@ -1,3 +1,22 @@
+/*
+ * A script that runs at the gateway pays a round trip for each key that it misses. But most scripts
+ * with many keys build them in a loop, so a few misses give the others away. A *series* is a row of
+ * keys that differ in one place only, where they have a counter or the words of a list. The lists
+ * are the script's arguments and its latest replies with several elements.
+ *
+ *     reply to SMEMBERS      ann   bob   eve   joe
+ *                             │     │     │     └──► user:joe:age   predicted
+ *                             │     │     └────────► user:eve:age   predicted
+ *                             │     └──────────────► user:bob:age   missed now
+ *                             └────────────────────► user:ann:age   the last key of a series
+ *
+ * For each miss we try every word and every number that its key contains. One matches if the last
+ * key of some series is the same around it, and has a nearby word or number in its place. The
+ * longest match wins, and the order of the two gives the direction. A miss without a match begins a
+ * new series. Each prediction of a series is PREDICT_GROWTH times as long as the one before, so a
+ * long loop waits rarely and a short one wastes little. A wrong key costs only its fetch
+ * (SCRIPT-8).
+ */
 #include "gateway/txn/fetched/predict.h"
 
 #include <inttypes.h>

@@ -1,13 +1,4 @@
-/*
- * A predictor names the keys that a script will probably want after one that it has just missed.
- * It looks for a series: two misses that differ only in a counter, or in a word that stands close
- * to the other's in a list. The lists are the script's arguments and its latest long replies.
- *
- *   SMEMBERS ─► ann bob eve joe      missed: user:ann:age, user:bob:age
- *                                    likely: user:eve:age, user:joe:age
- *
- * A wrong prediction costs only the fetch (SCRIPT-8).
- */
+/* A predictor names the keys that a script will probably want after one that it has missed. */
 #ifndef GATEWAY_TXN_FETCHED_PREDICT_H
 #define GATEWAY_TXN_FETCHED_PREDICT_H
 

@@ -4,9 +4,16 @@
  * groups as effects, with a compare for every key read. The client sees the replies only once those
  * keys are known to be unchanged.
  *
+ *     reserve ─► fetch ─► run on a write set ─┬─ effects ─► vote, with compares ─┬─► answer
+ *     if busy      ▲              │           └─ none ────► validate versions ───┤
+ *        ▲         └── it missed ─┘                                              │
+ *        └─────────────────────── a key has changed ─────────────────────────────┘
+ *
  * Which pages and further keys the commands need shows only as they run. Scripts and large
  * transactions wait for them (waits.h). Any other run shows all that it lacks at once. It is
  * discarded, and all rows are fetched again together with those, so that they are of one moment.
+ * The commands run on a fiber, so a long run can pause. txn_gateway_run resumes it, and chooses the
+ * next step when it has ended.
  */
 #include "base/assert.h"
 #include "base/level.h"

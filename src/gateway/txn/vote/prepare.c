@@ -1,7 +1,17 @@
 /*
  * This file drives one attempt from its votes until all participants have confirmed the outcome
  * (TXN-1 to TXN-9, TXN-16). The gateway decides nothing: like any recovering node, it derives the
- * outcome from the votes that the groups have applied.
+ * outcome from the votes that the groups have applied. Each participant goes through these phases:
+ *
+ *     NEW ─► PREPARE ─────────────► VOTED ─┬─ all say yes ─► COMMIT ─┬─► DONE
+ *      │        │ no answer           ▲    └─ one says no ─► ABORT ──┘
+ *      └────────┴───────────► CHECK ──┘
+ *      recovery
+ *
+ * A CHECK makes a group that has not voted vote no, so asking always settles the matter. After each
+ * answer, attempt_step judges all votes anew and gives every idle participant its next command. The
+ * client is usually answered as soon as the outcome follows. The attempt lives on until all are
+ * DONE, because only then may the groups forget their votes.
  */
 #include <inttypes.h>
 
