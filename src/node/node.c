@@ -148,6 +148,9 @@ void node_check(const struct node *node)
         return; /* A guest has none of these parts. */
     }
     server_check(&node->server);
+    router_check(node->router);
+    txn_check(node->txn);
+    combiner_check(node->combiner);
 }
 
 /* ---- starting -------------------------------------------------------------------------------- */

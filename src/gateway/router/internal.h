@@ -149,9 +149,9 @@ enum batch_state {
 struct router_batch {
     struct list link;        /* in the list for its state */
     struct list all_link;    /* in router.batches, or in router.free_batches */
-    struct list bucket_link; /* in router.buckets while remote */
+    struct list bucket_link; /* Invariant: in router.buckets exactly while it is remote. */
     struct route *route;
-    struct list tasks;   /* not answered, in order */
+    struct list tasks;   /* not answered, in order. Invariant: not empty. */
     struct list *cursor; /* the task last answered in this attempt, or the list head */
     enum batch_state state;
     bool has_failed;      /* a task of this attempt was refused or lost */
@@ -168,7 +168,7 @@ struct router_batch {
     uint64_t mark;        /* the route's mark when that span started */
     uint64_t attempt;     /* ticket of the remote attempt; other tickets are ignored */
     uint32_t target;      /* the node to which the attempt goes */
-    uint32_t in_shard;    /* tasks in the local shard */
+    uint32_t in_shard;    /* tasks in the local shard. Invariant: 0 unless it is LOCAL. */
     uint64_t due_us;      /* when a remote batch is resent */
 };
 
@@ -176,14 +176,14 @@ struct router_batch {
 struct route {
     uint32_t group;
     const struct router_group *where;
-    uint64_t sequence_last;
+    uint64_t sequence_last; /* Invariant: within the window above the acked watermark. */
     uint64_t mark; /* Committed entries have raised the operation counter at least this far. */
     struct router_batch *starting; /* Invariant: NULL, except for its batch while a round starts. */
     uint32_t chosen;  /* Invariant: 0, except for its requests in a run that is being chosen. */
     struct list open; /* struct router_task by sequence: not answered, not given up */
     struct list window_blocked; /* struct router_stream.dirty_link: the window is full */
     struct list waiting;        /* struct router_batch */
-    struct list waiting_link;   /* in router.waiting_routes */
+    struct list waiting_link;   /* Invariant: in router.waiting_routes while batches wait. */
     uint32_t hint;              /* the leader according to other nodes, or 0 */
     uint32_t hints_followed;
     uint32_t member_next; /* the member to ask next if there is no local replica */
@@ -242,7 +242,7 @@ struct router {
     bool has_barrier_up;
     bool has_served_failed;   /* a served request was refused or lost, see serve_forwarded.c */
     bool has_served_no_space; /* a served request was refused because the disks are full */
-    struct env_timer tick;    /* runs while there are deadlines */
+    struct env_timer tick;    /* Invariant: it runs while there are deadlines. */
     struct env_timer wake;    /* asks for another turn */
     struct env_timer linger;  /* runs while streams linger */
 
@@ -254,7 +254,7 @@ struct router {
 
     struct list all_tasks;
     struct list batches; /* those in use */
-    struct list all_served;
+    struct list served;  /* forwarded commands that a shard has */
     struct list free_tasks;
     struct list free_batches;
     struct list free_served;
@@ -421,6 +421,7 @@ bool router_is_good(struct router *r,
 /* serve_forwarded.c */
 void router_serve(struct router *r, uint32_t node, struct forward_reader *reader);
 void router_serve_destroy(struct router *r);
+void router_served_check(const struct router *r);
 
 /* Returns true if the task's group has split since it was routed, and would answer MOVED. */
 static inline bool router_is_outdated(const struct router_task *t)

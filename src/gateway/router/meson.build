@@ -7,6 +7,7 @@ router_lib = static_library(
         'fan_out.c',
         'forward_message.c',
         'give_up.c',
+        'invariants.c',
         'leader.c',
         'lend.c',
         'merge.c',

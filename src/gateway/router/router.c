@@ -65,7 +65,7 @@ struct router *router_create(struct env *env,
         &r->dirty,        &r->lingering,      &r->resting,      &r->cold,        &r->waiting_routes,
         &r->staged_peers, &r->replying_peers, &r->in_flight,    &r->failed,      &r->turned_away,
         &r->deadlines,    &r->unsettled,      &r->finished,     &r->all_tasks,   &r->batches,
-        &r->all_served,   &r->free_tasks,     &r->free_batches, &r->free_served,
+        &r->served,       &r->free_tasks,     &r->free_batches, &r->free_served,
     };
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
         list_init(lists[i]);

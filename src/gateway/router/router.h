@@ -53,7 +53,7 @@ struct router_options {
 
 /* A span is a stream's run of reads over several groups (span.c). All fields are private. */
 struct router_span {
-    struct list reads;           /* struct router_request: started and not delivered, in order */
+    struct list reads;           /* undelivered requests, in order. Invariant: the first runs. */
     struct list link;            /* in router.unsettled, but never while a done() runs */
     const struct route *changed; /* The group of the first changed read, once that is delivered. */
     uint64_t bytes;              /* of the replies to speculative reads */
@@ -65,10 +65,10 @@ struct router_span {
 struct router_stream {
     /* private */
     struct list queue;      /* struct router_request: not sent yet, in order */
-    struct list dirty_link; /* in a router list only while `queue` is not empty */
+    struct list dirty_link; /* Invariant: linked only with a queue and nothing outstanding. */
     struct router_span span;
-    uint32_t outstanding;      /* requests of the current run, or parts of the current command */
-    uint32_t deferred;         /* queued reads that have no task yet */
+    uint32_t outstanding;      /* the tasks, span, barrier or lent requests of the current round */
+    uint32_t deferred;         /* queued reads without a task. Invariant: at least `riders`. */
     uint32_t riders;           /* So many at the front may run with the last read that started. */
     uint32_t reads_max;        /* most reads in the next run */
     uint32_t groups_seen;      /* The queue was last routed when there were so many groups. */
@@ -278,6 +278,8 @@ void router_group_changed(struct router *r, uint32_t group);
 /* Returns whether that process is alive: it has sent requests, and its node sent data recently. */
 bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_number);
 
+/* Asserts the invariants that hold between two turns. */
+void router_check(const struct router *r);
 /* Returns the bytes of memory that commands use in the router, not counting the shards. */
 uint64_t router_memory(const struct router *r);
 /* Returns how long a command may wait for its reply. */

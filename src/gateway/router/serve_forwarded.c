@@ -9,8 +9,7 @@
 
 /* This tracks one forwarded command while a local shard has it. */
 struct served {
-    struct list all_link; /* in router.all_served */
-    struct list link;     /* in router.free_served */
+    struct list link; /* in router.served, or in router.free_served */
     struct router *router;
     struct router_peer *peer;
     struct route *route;
@@ -18,7 +17,7 @@ struct served {
     uint32_t item;
     uint32_t start_number; /* start number of the requesting node */
     bool wants_versions;
-    uint64_t charged;
+    uint64_t charged;      /* Invariant: the peer's served_bytes include it. */
     struct shared *memory; /* the message taken over for a large command, or NULL */
     struct buf bytes;      /* a copy of the command if `memory` is NULL */
     struct buf reply;
@@ -27,7 +26,6 @@ struct served {
 
 static void served_destroy(struct served *s)
 {
-    list_remove(&s->all_link);
     shared_unref(s->memory);
     buf_deinit(&s->bytes);
     buf_deinit(&s->reply);
@@ -42,8 +40,6 @@ static struct served *served_create(struct router *r)
         return container_of(link, struct served, link);
     }
     struct served *s = mem_alloc_zero(sizeof *s);
-    list_init(&s->link);
-    list_append(&r->all_served, &s->all_link);
     buf_init(&s->bytes, ROUTER_COMMAND_BYTES_MAX);
     buf_init(&s->reply, SIZE_MAX / 2);
     return s;
@@ -51,6 +47,7 @@ static struct served *served_create(struct router *r)
 
 static void served_release(struct router *r, struct served *s)
 {
+    list_remove(&s->link);
     if (r->free_served_count >= ROUTER_FREE_MAX) {
         served_destroy(s);
         return;
@@ -65,8 +62,9 @@ static void served_release(struct router *r, struct served *s)
 
 void router_serve_destroy(struct router *r)
 {
-    while (!list_is_empty(&r->all_served)) {
-        served_destroy(container_of(r->all_served.next, struct served, all_link));
+    list_move_all(&r->served, &r->free_served);
+    list_drain(link, &r->served) {
+        served_destroy(container_of(link, struct served, link));
     }
 }
 
@@ -245,6 +243,7 @@ static bool serve_command(struct router *r,
         return false;
     }
     struct served *s = served_create(r);
+    list_append(&r->served, &s->link);
     s->router = r;
     s->peer = peer;
     s->route = &r->routes[batch->group];
@@ -306,5 +305,13 @@ void router_serve(struct router *r, uint32_t node, struct forward_reader *reader
     struct forward_batch batch;
     while (forward_next_batch(reader, &batch)) {
         serve_batch(r, peer, &batch, reader);
+    }
+}
+
+void router_served_check(const struct router *r)
+{
+    list_each(link, &r->served) {
+        const struct served *s = container_of(link, struct served, link);
+        ensure(s->charged <= *served_bytes(s->peer, s->charged - sizeof *s));
     }
 }

@@ -193,7 +193,7 @@ struct txn_attempt {
     struct txn_part *withheld; /* for an absence lock: the part that gets no PREPARE */
     struct claim *claim;       /* its part of the window (window.h), or NULL */
     struct txn_id id;
-    enum txn_decision decision;
+    enum txn_decision decision; /* Invariant: COMMITS only if all parts have said yes. */
     bool is_pessimistic;
     bool waits_once; /* Only the first PREPARE is pessimistic, and the others follow together. */
     bool is_recovery;
@@ -252,7 +252,7 @@ struct txn_cut {
 /* A txn is one client's transaction or WATCH, across all its attempts. */
 struct txn {
     struct list link;       /* in manager.txns */
-    struct txn_due timeout; /* in manager.timeouts */
+    struct txn_due timeout; /* Invariant: set from the barrier to the answer, except for ONE. */
     struct txn_manager *m;
     struct txn_request *request;     /* NULL for a WATCH, and once answered */
     struct txn_watch_request *watch; /* NULL for a transaction, and once answered */
@@ -273,12 +273,12 @@ struct txn {
     unsigned splits;       /* Each halves the number of scripts that may be joined. */
     struct txn_due pause;
     void (*after_pause)(struct txn *t);
-    struct txn_attempt *attempt;  /* the open attempt, or NULL */
+    struct txn_attempt *attempt;  /* Invariant: set while it votes, and before only if large. */
     struct txn_reading *readings; /* [plan.group_count]; or NULL */
-    uint32_t reads_busy;
-    unsigned attempts;           /* failed attempts */
-    unsigned conflicts;          /* attempts that failed on a lock conflict */
-    unsigned failed_validations; /* failed validations */
+    uint32_t reads_busy;          /* calls in flight. Invariant: not 0 once it is ANSWERED. */
+    unsigned attempts;            /* failed attempts */
+    unsigned conflicts;           /* attempts that failed on a lock conflict */
+    unsigned failed_validations;  /* failed validations */
     uint64_t charged;
     struct claim *claim;        /* for its next vote, or NULL */
     struct txn_fetched fetched; /* for GATEWAY */
@@ -299,7 +299,7 @@ struct txn_group {
     struct list open; /* struct txn_part of this node's attempts, by sequence */
     uint32_t group;
     uint64_t used; /* the last sequence in which the group took part */
-    uint64_t told; /* the finished watermark that the group has confirmed */
+    uint64_t told; /* the confirmed finished watermark. Invariant: below all that are `open`. */
     uint64_t sent; /* the finished watermark in flight */
     uint64_t told_us;
     uint64_t late;  /* the sequence of a late vote, if the group has answered no attempt since */
@@ -335,7 +335,7 @@ struct txn_manager {
     struct deadlines dues;
     struct deadlines timeouts; /* They fire after the dues, which may still extend them. */
     uint64_t due_order;
-    size_t attempt_count; /* length of `attempts` */
+    size_t attempt_count; /* Invariant: the length of `attempts`. */
     uint64_t sequence_last;
     uint64_t runs; /* runs of commands at this gateway, which number their extents by it */
     uint64_t memory;
@@ -506,6 +506,7 @@ void txn_moved(struct txn *t);
 
 /* vote/absence.c */
 void absence_deinit(struct txn_manager *m);
+void absence_check(const struct txn_manager *m);
 
 /* replan.c */
 /* Makes the plan anew, by the current slot table. Nothing of the transaction may be in flight. */

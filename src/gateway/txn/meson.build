@@ -14,6 +14,7 @@ txn_lib = static_library(
         'fetched/transfer.c',
         'fetched/used_keys.c',
         'fetched/waits.c',
+        'invariants.c',
         'merge.c',
         'plan.c',
         'read.c',

@@ -192,6 +192,8 @@ void txn_each_own(const struct txn_manager *m,
                   void (*fn)(void *ctx, const struct txn_shown *shown),
                   void *ctx);
 
+/* Asserts the invariants that hold between two turns. */
+void txn_check(const struct txn_manager *m);
 /* Returns the bytes of memory that open transactions use. */
 uint64_t txn_memory(const struct txn_manager *m);
 

@@ -455,6 +455,7 @@ static inline void turn(struct world *w)
     router_flush(w->router);
     router_flush_replies(w->router);
     router_warm_riders(w->router);
+    router_check(w->router);
 }
 
 static inline void advance(struct world *w, uint64_t ms)

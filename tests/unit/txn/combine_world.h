@@ -71,6 +71,9 @@ static inline void turn(void)
     }
     router_flush_replies(gw->router);
     scripts_end_turn(&gw->scripts);
+    router_check(gw->router);
+    txn_check(gw->m);
+    combiner_check(gw->combiner);
 }
 
 /* Takes one turn for each millisecond. */

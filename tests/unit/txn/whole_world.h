@@ -415,6 +415,7 @@ static inline void pump(struct world *w)
     for (uint32_t n = 1; n <= GATEWAYS; n++) {
         if (w->gateways[n].m != NULL) {
             txn_flush(w->gateways[n].m);
+            txn_check(w->gateways[n].m);
         }
     }
 }

@@ -48,7 +48,7 @@ struct bucket {
 struct combination {
     struct list link; /* in combiner.gathering or combiner.running */
     struct combiner *combiner;
-    struct list members;
+    struct list members; /* Invariant: their streams have nothing else under way (COMBINE-1). */
     struct work_size size;
     uint32_t request_count;
     uint32_t vote_count;
@@ -64,9 +64,9 @@ struct combination {
     struct buf buckets;    /* struct bucket *, for the keys of its commands */
     uint64_t since_us;
     uint64_t run_us;
-    uint64_t combined; /* txn_counts.combined, when `overdue` was set */
-    struct txn_due overdue;
-    struct txn_due hold_end;
+    uint64_t combined;       /* txn_counts.combined, when `overdue` was set */
+    struct txn_due overdue;  /* Invariant: set while it gathers. */
+    struct txn_due hold_end; /* Invariant: set while it is holding. */
     struct txn_observer observer;
     struct txn *lone; /* the only request, if that runs without a carrier */
     struct txn_request request;
@@ -670,6 +670,21 @@ struct combiner_counts combiner_counts(const struct combiner *k)
         counts.fetching += t->is_carrier && is_fetching ? 1 : 0;
     }
     return counts;
+}
+
+void combiner_check(const struct combiner *k)
+{
+    list_each(link, &k->gathering) {
+        const struct combination *c = combination_of(link);
+        ensure(!list_is_empty(&c->members) && !c->is_holding && c->overdue.deadline.is_set);
+    }
+    list_each(link, &k->running) {
+        const struct combination *c = combination_of(link);
+        ensure(c != k->pipelines && (!c->is_holding || c->hold_end.deadline.is_set));
+        list_each(at, &c->members) {
+            ensure(member_of(at)->stream->outstanding == member_of(at)->round.count);
+        }
+    }
 }
 
 void combiner_destroy(struct combiner *k)

@@ -13,6 +13,8 @@ struct combiner;
 struct combiner *combiner_create(struct txn_manager *m);
 /* Frees memory and does nothing else. Call it after txn_destroy. Accepts NULL. */
 void combiner_destroy(struct combiner *k);
+/* Asserts the invariants that hold between two turns. */
+void combiner_check(const struct combiner *k);
 
 /* These count the combinations that txn_each_own cannot show, because they have no attempt. */
 struct combiner_counts {

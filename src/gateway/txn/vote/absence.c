@@ -20,10 +20,11 @@
 struct absence_lock {
     struct list link; /* in manager.absence_locks */
     struct txn_manager *m;
-    struct buf name;             /* in manager.absence_names while it is voting or held */
-    struct list waiting;         /* struct absence_use, while it is voting */
-    size_t use_count;            /* granted and not released */
-    struct txn_attempt *attempt; /* NULL unless it is held */
+    struct buf name;     /* in manager.absence_names while it is voting or held */
+    struct list waiting; /* struct absence_use, while it is voting */
+    size_t use_count;    /* granted and not released */
+    struct txn_attempt
+        *attempt; /* NULL unless it is held. Invariant: undecided, with a hold_end. */
     struct txn_id id;
     bool is_outdated; /* A split during the vote may have changed which keys must be absent. */
     struct txn_due hold_end;
@@ -221,4 +222,14 @@ void absence_submit(const struct absence_use *use, struct txn_request *r)
     r->absence_id = use->lock->id;
     txn_submit(use->lock->m, r);
     ensure(r->txn->plan.way == TXN_WAY_ONE && !r->txn->plan.is_reading);
+}
+
+void absence_check(const struct txn_manager *m)
+{
+    list_each(link, &m->absence_locks) {
+        const struct absence_lock *lock = container_of(link, struct absence_lock, link);
+        const struct txn_attempt *a = lock->attempt;
+        ensure((a != NULL) == lock->hold_end.deadline.is_set);
+        ensure(a == NULL || (a->decision == TXN_OPEN && a->withheld->phase == PART_NEW));
+    }
 }

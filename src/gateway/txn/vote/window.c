@@ -17,7 +17,7 @@ enum claim_kind {
 
 struct claim_queue {
     struct list waiting; /* struct claim, oldest first */
-    uint64_t granted;    /* bytes */
+    uint64_t granted;    /* bytes. Invariant: not 0 while claims wait, or none would wake them. */
 };
 
 struct window {
@@ -49,6 +49,13 @@ void window_destroy(struct window *w)
         ensure(w->queues[i].granted == 0 && list_is_empty(&w->queues[i].waiting));
     }
     mem_free(w);
+}
+
+void window_check(const struct txn_manager *m)
+{
+    for (unsigned i = 0; i < CLAIM_KINDS && !m->is_stopped; i++) {
+        ensure(m->window->queues[i].granted > 0 || list_is_empty(&m->window->queues[i].waiting));
+    }
 }
 
 /* ---- sizes ----------------------------------------------------------------------------------- */

@@ -13,6 +13,7 @@
 struct window *window_create(void);
 /* No claim may be left. */
 void window_destroy(struct window *w);
+void window_check(const struct txn_manager *m);
 
 /* Returns true if the writes of a stream with this pass count against a limit. */
 bool window_applies(const struct txn_manager *m, uint16_t pass);
