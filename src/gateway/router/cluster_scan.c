@@ -85,7 +85,7 @@ static const char *choose_slot(const struct router_request *request,
 bool router_cluster_scan_begin(struct router *r, struct router_request *request)
 {
     struct cluster_scan *cluster_scan = mem_alloc_zero(sizeof *cluster_scan);
-    buf_init(&cluster_scan->keys, SIZE_MAX / 2); /* is_too_large() bounds it */
+    buf_init(&cluster_scan->keys, SIZE_MAX / 2); /* take_keys bounds it */
     buf_init(&cluster_scan->pattern, LIMIT_VALUE_BYTES);
     if (request->command->form != SCAN_FORM_DATABASE) {
         const char *error = choose_slot(request, cluster_scan);
@@ -123,59 +123,16 @@ void router_cluster_scan_destroy(struct cluster_scan *cluster_scan)
 
 /* ---- replies --------------------------------------------------------------------------------- */
 
-/* A step is the decoded reply to one SCAN. */
-struct step {
-    uint64_t cursor;
-    size_t count;
-    struct bytes keys; /* `count` bulk strings */
-};
-
-/* Returns false if this is not a SCAN reply or its cursor does not advance. */
-static bool read_step(struct bytes reply, uint64_t asked, struct step *out)
-{
-    struct resp_value value;
-    if (resp_value_read(&reply, &value) != STATUS_OK || value.type != RESP_TYPE_ARRAY ||
-        value.count != 2 || resp_value_read(&reply, &value) != STATUS_OK ||
-        value.type != RESP_TYPE_BULK || !scan_cursor_read(value.text, &out->cursor) ||
-        resp_value_read(&reply, &value) != STATUS_OK || value.type != RESP_TYPE_ARRAY ||
-        value.count < 0) {
-        return false;
-    }
-    out->count = (size_t)value.count;
-    out->keys = reply;
-    return out->cursor == 0 || (out->cursor > asked && scan_cursor_slot(out->cursor) < SLOT_COUNT);
-}
-
-/* RESP framing counts too, because with many short keys it can outweigh the keys themselves. */
-static bool is_too_large(const struct cluster_scan *cluster_scan)
-{
-    return cluster_scan->keys.size > LIMIT_REPLY_VALUES_BYTES;
-}
-
-/* Appends a random key from the step. Returns false if there is none. */
-static bool write_random_key(struct router *r, const struct step *step, struct buf *out)
-{
-    struct bytes rest = step->keys;
-    size_t skipped = step->count > 0 ? (size_t)(env_random(r->env) % step->count) : 0;
-    struct bytes key = {0};
-    for (size_t i = 0; i <= skipped; i++) {
-        if (step->count == 0 || !resp_reply_take(&rest, &key)) {
-            return false;
-        }
-    }
-    buf_append_bytes(out, key);
-    return true;
-}
-
 /* Returns true if KEYS needs another step. */
 static bool take_keys(struct router_request *request,
                       struct cluster_scan *cluster_scan,
-                      const struct step *step)
+                      const struct scan_step *step)
 {
     buf_append_bytes(&cluster_scan->keys, step->keys);
     cluster_scan->count += step->count;
     cluster_scan->cursor = step->cursor;
-    if (is_too_large(cluster_scan)) {
+    /* RESP framing counts too, because with many short keys it can outweigh the keys. */
+    if (cluster_scan->keys.size > LIMIT_REPLY_VALUES_BYTES) {
         router_write_too_large(request->reply);
         return false;
     }
@@ -190,9 +147,9 @@ static bool take_keys(struct router_request *request,
 /* Works like take_keys for one slot, whose keys come first in the step. */
 static bool take_slot(struct router_request *request,
                       struct cluster_scan *cluster_scan,
-                      const struct step *step)
+                      const struct scan_step *step)
 {
-    struct step own = {.cursor = step->cursor, .keys = {.data = step->keys.data}};
+    struct scan_step own = {.cursor = step->cursor, .keys = {.data = step->keys.data}};
     struct bytes rest = step->keys;
     struct resp_value key;
     while (own.count < step->count) {
@@ -220,9 +177,10 @@ static bool take_slot(struct router_request *request,
 static bool take_one(struct router *r,
                      struct router_request *request,
                      struct cluster_scan *cluster_scan,
-                     const struct step *step)
+                     const struct scan_step *step)
 {
-    if (write_random_key(r, step, request->reply)) {
+    uint64_t at = step->count > 0 ? env_random(r->env) % step->count : 0;
+    if (router_pick_value(step->keys, &at, request->reply)) {
         return false;
     }
     bool is_end = step->cursor == 0;
@@ -241,12 +199,13 @@ bool router_cluster_scan_goes_on(struct router_request *request)
     struct router_task *t = request->task;
     struct router *r = t->router;
     struct bytes reply = buf_bytes(&t->reply);
-    struct step step = {0};
+    struct scan_step step = {0};
     if (reply_is_error(reply)) {
         buf_append_bytes(request->reply, reply);
         return false;
     }
-    if (!read_step(reply, t->cluster_scan->cursor, &step)) {
+    if (!router_read_scan(reply, t->cluster_scan->cursor, &step) ||
+        scan_cursor_slot(step.cursor) >= SLOT_COUNT) {
         router_write_unexpected(request->reply);
         return false;
     }

@@ -1,4 +1,5 @@
-/* This file merges the replies that several groups give to one command, also for transactions. */
+/* This file reads and merges the replies of several groups to one command, also for transactions.
+ */
 #include "gateway/router/router.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
@@ -52,6 +53,32 @@ bool router_merge_replies(enum command_merge merge,
         break;
     }
     unreachable("only the coordinator merges replies key by key");
+}
+
+bool router_read_scan(struct bytes reply, uint64_t asked, struct scan_step *out)
+{
+    struct resp_value value;
+    if (resp_value_read(&reply, &value) != STATUS_OK || value.type != RESP_TYPE_ARRAY ||
+        value.count != 2 || resp_value_read(&reply, &value) != STATUS_OK ||
+        value.type != RESP_TYPE_BULK || !scan_cursor_read(value.text, &out->cursor) ||
+        resp_value_read(&reply, &value) != STATUS_OK || value.type != RESP_TYPE_ARRAY ||
+        value.count < 0) {
+        return false;
+    }
+    out->count = (size_t)value.count;
+    out->keys = reply;
+    return out->cursor == 0 || out->cursor > asked;
+}
+
+bool router_pick_value(struct bytes values, uint64_t *inout_at, struct buf *out)
+{
+    for (struct bytes value; values.size > 0 && resp_reply_take(&values, &value); --*inout_at) {
+        if (*inout_at == 0) {
+            buf_append_bytes(out, value);
+            return true;
+        }
+    }
+    return false;
 }
 
 void router_write_unexpected(struct buf *out)

@@ -239,6 +239,16 @@ void router_stream_renews(struct router *r, struct router_stream *stream);
  */
 void router_stream_drop(struct router *r, struct router_stream *stream);
 
+/* A step is the decoded reply to one SCAN. */
+struct scan_step {
+    uint64_t cursor;
+    size_t count;
+    struct bytes keys; /* `count` bulk strings */
+};
+/* Returns false if this is not a SCAN reply, or its cursor does not advance. */
+MUST_CHECK bool router_read_scan(struct bytes reply, uint64_t asked, struct scan_step *out);
+/* Appends the value with this index. If there are fewer, subtracts them and returns false. */
+bool router_pick_value(struct bytes values, uint64_t *inout_at, struct buf *out);
 /* Merges replies that are no errors. Returns false, and writes nothing, if they do not fit. */
 MUST_CHECK bool router_merge_replies(enum command_merge merge,
                                      const struct bytes *replies,

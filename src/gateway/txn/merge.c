@@ -40,24 +40,6 @@ static bool open_walk(struct bytes *reply, uint64_t *looked_at, size_t *count)
     return is_good;
 }
 
-/* Appends the key at index `at`, counting across all parts. */
-static bool append_key(struct bytes *parts, uint32_t part_count, uint64_t at, struct buf *out)
-{
-    for (uint32_t i = 0; i < part_count; i++) {
-        while (parts[i].size > 0) {
-            struct bytes key;
-            if (!resp_reply_take(&parts[i], &key)) {
-                return false;
-            }
-            if (at-- == 0) {
-                buf_append_bytes(out, key);
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 /* Turns the replies to WALK into that of KEYS, SCAN or RANDOMKEY. */
 static bool merge_walk(struct whole_walks *walks,
                        const struct command *command,
@@ -77,8 +59,11 @@ static bool merge_walk(struct whole_walks *walks,
         return true;
     }
     if (command->policy == COMMAND_CLUSTER_SCAN && command->merge != COMMAND_MERGE_ARRAY) {
-        if (count > 0) {
-            return append_key(parts, part_count, prng_below(&walks->random, count), out);
+        uint64_t at = count > 0 ? prng_below(&walks->random, count) : 0;
+        for (uint32_t i = 0; i < part_count; i++) {
+            if (router_pick_value(parts[i], &at, out)) {
+                return true;
+            }
         }
         resp_write_null(out, walks->resp);
         return true;

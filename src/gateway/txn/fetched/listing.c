@@ -122,25 +122,18 @@ static bool find_chunk(struct txn *t, uint64_t place, struct bytes *out_chunk)
 /* Returns NULL if the reply is not that of a SCAN from this place. */
 static struct blob *read_chunk(struct bytes reply, uint64_t from)
 {
-    struct resp_value pair;
-    struct resp_value cursor;
-    struct resp_value keys;
-    struct chunk header = {.from = from};
-    if (resp_value_read(&reply, &pair) != STATUS_OK ||
-        resp_value_read(&reply, &cursor) != STATUS_OK ||
-        resp_value_read(&reply, &keys) != STATUS_OK || keys.type != RESP_TYPE_ARRAY ||
-        keys.count < 0 || !scan_cursor_read(cursor.text, &header.end) ||
-        (header.end != 0 && header.end <= from)) {
+    struct scan_step step;
+    if (!router_read_scan(reply, from, &step)) {
         return NULL;
     }
-    header.end = header.end == 0 ? PLACE_END : MIN(header.end, PLACE_END);
-    header.count = (uint64_t)keys.count;
+    struct chunk header = {.from = from, .count = step.count};
+    header.end = step.cursor == 0 ? PLACE_END : MIN(step.cursor, PLACE_END);
     size_t at = sizeof header + header.count * sizeof(struct listed);
-    struct blob *chunk = blob_create(at + reply.size);
+    struct blob *chunk = blob_create(at + step.keys.size);
     memcpy(chunk->data, &header, sizeof header);
     for (size_t i = 0; i < header.count; i++) {
         struct resp_value key;
-        if (resp_value_read(&reply, &key) != STATUS_OK || key.type != RESP_TYPE_BULK ||
+        if (resp_value_read(&step.keys, &key) != STATUS_OK || key.type != RESP_TYPE_BULK ||
             key.count < 0 || key.text.size > LIMIT_KEY_BYTES) {
             blob_unref(chunk);
             return NULL;
@@ -313,21 +306,6 @@ static bool collect(struct listing *l)
     return !l->is_stopped;
 }
 
-static void write_one_of(struct listing *l, struct prng *random)
-{
-    struct bytes keys = buf_bytes(&l->keys);
-    struct resp_value key = {0};
-    if (l->count == 0) {
-        resp_write_null(l->call->reply, l->call->resp);
-        return;
-    }
-    for (uint64_t skipped = prng_below(random, l->count) + 1; skipped > 0; skipped--) {
-        enum status status = resp_value_read(&keys, &key);
-        ensure(status == STATUS_OK); /* add_key has written them. */
-    }
-    resp_write_bulk(l->call->reply, key.text);
-}
-
 static bool list_random(struct listing *l)
 {
     struct prng random;
@@ -338,7 +316,10 @@ static bool list_random(struct listing *l)
     if (!collect(l) || (l->count < RANDOM_AMONG && !collect(l))) {
         return false;
     }
-    write_one_of(l, &random);
+    uint64_t at = l->count > 0 ? prng_below(&random, l->count) : 0;
+    if (!router_pick_value(buf_bytes(&l->keys), &at, l->call->reply)) {
+        resp_write_null(l->call->reply, l->call->resp);
+    }
     return true;
 }
 
