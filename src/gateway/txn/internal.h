@@ -121,6 +121,7 @@ struct txn_plan {
     bool has_whole;  /* some command works on whole databases */
     bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
     bool has_script;
+    bool has_bulk;     /* some command is a bulk write */
     bool has_blocking; /* some command is a blocking pop */
     bool is_large;     /* GATEWAY over all groups, with rows that are fetched as they are needed */
     bool is_bulk;      /* It is large only because of a bulk write. */
@@ -589,7 +590,9 @@ void plan_free_commands(struct txn_command *commands, size_t count);
  * Merges the groups' replies, consuming them, into one reply per command, in command order. Returns
  * false and writes nothing if the replies do not match the commands.
  */
-MUST_CHECK bool plan_merge(const struct txn_plan *plan, struct bytes *replies, struct buf *out);
+MUST_CHECK bool plan_merge(const struct txn_plan *plan,
+                           struct txn_answer *answers,
+                           struct buf *out);
 
 /* vote/prepare.c */
 /* Gives the transaction an attempt that has sent nothing. Returns false if too many are open. */
@@ -605,8 +608,8 @@ struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_coun
 void txn_attempt_destroy(struct txn_attempt *attempt);
 /* Asks for the votes that are missing. A recovery starts so, once each part has its group. */
 void txn_attempt_ask(struct txn_attempt *attempt);
-/* Returns true if some participant has not been sent its PREPARE, so that leaving aborts. */
-bool txn_attempt_has_unasked(const struct txn_attempt *attempt);
+/* Counts the parts in a phase. While one is NEW, leaving the attempt aborts it. */
+uint32_t txn_parts_in(const struct txn_attempt *attempt, enum part_phase phase);
 /* Marks the groups that owe the attempt a vote, unless they may be waiting for locks. */
 void txn_attempt_mark_late(const struct txn_attempt *attempt);
 /* Detaches the attempt from its client, and may free it. Returns true if it will have no effect. */

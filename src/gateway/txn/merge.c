@@ -132,17 +132,18 @@ static void write_merged(const struct plan_command *p,
 }
 
 static bool merge_one(const struct plan_command *p,
-                      struct bytes *replies,
+                      struct txn_answer *answers,
                       struct whole_walks *walks,
                       struct buf *out)
 {
     if (p->part_count == 0) {
-        return pass_on(&replies[p->place], out);
+        return pass_on(&answers[p->place].replies, out);
     }
     struct bytes *parts = mem_alloc(p->part_count * sizeof parts[0]);
     bool is_good = true;
     for (uint32_t i = 0; i < p->part_count && is_good; i++) {
-        is_good = resp_reply_take(&replies[p->places != NULL ? p->places[i] : i], &parts[i]);
+        is_good =
+            resp_reply_take(&answers[p->places != NULL ? p->places[i] : i].replies, &parts[i]);
     }
     if (is_good) {
         write_merged(p, parts, walks, out);
@@ -151,17 +152,18 @@ static bool merge_one(const struct plan_command *p,
     return is_good;
 }
 
-bool plan_merge(const struct txn_plan *plan, struct bytes *replies, struct buf *out)
+bool plan_merge(const struct txn_plan *plan, struct txn_answer *answers, struct buf *out)
 {
     size_t before = out->size;
     bool is_good = true;
     struct whole_walks walks = {.resp = plan->resp};
     prng_init(&walks.random, plan->seed);
     for (size_t i = 0; i < plan->command_count && is_good; i++) {
-        is_good = merge_one(&plan->commands[i], replies, &walks, out);
+        is_good = merge_one(&plan->commands[i], answers, &walks, out);
     }
     for (uint32_t i = 0; i < plan->group_count && is_good; i++) {
-        is_good = replies[i].size == 0;
+        is_good =
+            answers[i].replies.size == 0 && answers[i].reply_count == plan->groups[i].command_count;
     }
     if (!is_good) {
         out->size = before;

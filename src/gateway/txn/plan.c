@@ -414,26 +414,16 @@ static bool check_limits(struct txn_plan *plan, const struct txn_request *r)
     return plan->error.size == 0;
 }
 
-static bool is_reading(const struct txn_request *r)
-{
-    for (size_t i = 0; i < r->command_count; i++) {
-        const struct command *command = r->commands[i].command;
-        if ((command->flags & COMMAND_READ) == 0 || whole_walks(command)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static void find_kinds(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
 {
     for (size_t i = 0; i < r->command_count; i++) {
-        plan->has_whole = plan->has_whole || command_is_of_databases(r->commands[i].command);
-        plan->has_walk = plan->has_walk || whole_walks(r->commands[i].command);
-        plan->has_blocking =
-            plan->has_blocking || (r->commands[i].command->flags & COMMAND_BLOCKING) != 0;
-        plan->has_script =
-            plan->has_script || (r->commands[i].command->flags & COMMAND_SCRIPT) != 0;
+        const struct txn_command *c = &r->commands[i];
+        plan->has_whole |= command_is_of_databases(c->command);
+        plan->has_walk |= whole_walks(c->command);
+        plan->has_blocking |= (c->command->flags & COMMAND_BLOCKING) != 0;
+        plan->has_script |= (c->command->flags & COMMAND_SCRIPT) != 0;
+        plan->has_bulk |= is_bulk_write(c->command, c->args, c->arg_count);
+        plan->is_reading &= (c->command->flags & COMMAND_READ) != 0 && !plan->has_walk;
     }
     plan->seed = plan->has_walk ? env_random(m->env) : 0;
 }
@@ -457,17 +447,6 @@ static bool is_large(const struct txn_plan *plan,
     uint64_t keys = r->watch_count + count_keys(r);
     return r->next_portion != NULL || txn_is_many(m, keys, LIMIT_DIRECT_KEYS) ||
            (plan->has_script && plan->has_whole && txn_has_level(m, LEVEL_LARGE));
-}
-
-static bool is_bulk(const struct txn_plan *plan,
-                    const struct txn_manager *m,
-                    const struct txn_request *r)
-{
-    bool has_bulk = false;
-    for (const struct txn_command *c = r->commands; c < r->commands + r->command_count; c++) {
-        has_bulk = has_bulk || is_bulk_write(c->command, c->args, c->arg_count);
-    }
-    return has_bulk && !plan->has_script && !plan->has_whole && txn_has_level(m, LEVEL_LARGE);
 }
 
 void plan_make_large(struct txn_plan *plan, struct txn_manager *m)
@@ -495,15 +474,11 @@ void plan_add_portion(struct txn_plan *plan, struct txn_manager *m, const struct
     add_flat(plan, m, r);
 }
 
-static void plan_init(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
+static void plan_init(struct txn_plan *plan, const struct txn_manager *m, bool is_reading)
 {
-    ensure(r->command_count > 0);
-    *plan =
-        (struct txn_plan){.is_reading = r->next_portion == NULL && is_reading(r), .resp = r->resp};
-    plan->groups_seen = txn_group_count(m);
+    *plan = (struct txn_plan){.is_reading = is_reading, .groups_seen = txn_group_count(m)};
     buf_init(&plan->flat, SIZE_MAX / 2);
     buf_init(&plan->error, SIZE_MAX / 2);
-    find_kinds(plan, m, r);
 }
 
 static void divide(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)
@@ -547,9 +522,13 @@ void plan_make(struct txn_plan *plan,
                const struct txn_request *r,
                enum plan_size size)
 {
-    plan_init(plan, m, r);
+    ensure(r->command_count > 0);
+    plan_init(plan, m, r->next_portion == NULL);
+    plan->resp = r->resp;
+    find_kinds(plan, m, r);
     bool must_be_large = size == PLAN_LARGE || (size == PLAN_FITTING && is_large(plan, m, r));
-    plan->is_bulk = size == PLAN_FITTING && !must_be_large && is_bulk(plan, m, r);
+    plan->is_bulk = size == PLAN_FITTING && !must_be_large && plan->has_bulk && !plan->has_script &&
+                    !plan->has_whole && txn_has_level(m, LEVEL_LARGE);
     if (!must_be_large && !plan->is_bulk) {
         divide(plan, m, r);
         if (size == PLAN_FITTING && txn_combines(m)) {
@@ -628,10 +607,8 @@ void plan_make_watch(struct txn_plan *plan,
                      struct txn_manager *m,
                      const struct txn_watch_request *r)
 {
-    *plan = (struct txn_plan){.way = TXN_WAY_WATCH, .is_reading = true};
-    plan->groups_seen = txn_group_count(m);
-    buf_init(&plan->flat, SIZE_MAX / 2);
-    buf_init(&plan->error, SIZE_MAX / 2);
+    plan_init(plan, m, true);
+    plan->way = TXN_WAY_WATCH;
     for (size_t i = 0; i < r->key_count; i++) {
         include_key(plan, m, r->keys[i].key);
     }

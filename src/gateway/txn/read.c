@@ -282,16 +282,12 @@ static enum validation validate_one(const struct txn_reading *reading)
 
 static void answer_seen(struct txn *t)
 {
-    struct bytes *replies = mem_alloc_zero(t->plan.group_count * sizeof replies[0]);
-    bool is_good = true;
-    for (uint32_t i = 0; i < t->plan.group_count && is_good; i++) {
-        if (t->plan.groups[i].command_count > 0) {
-            is_good = t->readings[i].seen_answer.reply_count == t->plan.groups[i].command_count;
-            replies[i] = t->readings[i].seen_answer.replies;
-        }
+    struct txn_answer *answers = mem_alloc(t->plan.group_count * sizeof answers[0]);
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        answers[i] = t->readings[i].seen_answer;
     }
-    is_good = is_good && plan_merge(&t->plan, replies, t->request->replies);
-    mem_free(replies);
+    bool is_good = plan_merge(&t->plan, answers, t->request->replies);
+    mem_free(answers);
     if (is_good) {
         txn_finish(t, TXN_COMMITTED);
     } else {
@@ -386,12 +382,12 @@ static void on_read(struct call *c)
 /* ---- a single group -------------------------------------------------------------------------- */
 
 /* Passes the replies on unchanged, except that WALK replies are converted for the client. */
-static bool write_one(struct txn *t, struct bytes replies)
+static bool write_one(struct txn *t, struct txn_answer answer)
 {
     if (t->plan.has_walk) {
-        return plan_merge(&t->plan, &replies, t->request->replies);
+        return plan_merge(&t->plan, &answer, t->request->replies);
     }
-    buf_append_bytes(t->request->replies, replies);
+    buf_append_bytes(t->request->replies, answer.replies);
     return true;
 }
 
@@ -427,7 +423,7 @@ static void one_answered(struct txn *t, const struct txn_answer *answer)
     } else if (answer->state == TXN_STATE_NO_ERROR) {
         txn_finish_error(t, TXN_FAILED, answer->replies);
     } else if (answer->state == TXN_STATE_COMMITTED &&
-               answer->reply_count == t->plan.command_count && write_one(t, answer->replies)) {
+               answer->reply_count == t->plan.command_count && write_one(t, *answer)) {
         txn_finish(t, TXN_COMMITTED);
     } else {
         finish_unfit(t);

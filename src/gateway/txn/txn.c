@@ -109,21 +109,16 @@ static void txn_free(struct txn *t)
     mem_free(t);
 }
 
-static void destroy_attempts(struct list *attempts)
-{
-    while (!list_is_empty(attempts)) {
-        txn_attempt_destroy(container_of(attempts->next, struct txn_attempt, link));
-    }
-}
-
 void txn_destroy(struct txn_manager *m)
 {
     if (m == NULL) {
         return;
     }
     m->is_stopped = true; /* The env may be gone, so nobody is woken. */
-    destroy_attempts(&m->attempts);
-    destroy_attempts(&m->recoveries);
+    list_move_all(&m->attempts, &m->recoveries);
+    list_drain(link, &m->attempts) {
+        txn_attempt_destroy(container_of(link, struct txn_attempt, link));
+    }
     omap_deinit(&m->recovering);
     while (!list_is_empty(&m->txns)) {
         txn_free(container_of(m->txns.next, struct txn, link));
@@ -431,7 +426,7 @@ void txn_stop_waiting(struct txn *t)
             txn_send_order(t->m, &t->readings[i].call, request, (struct txn_order){attempt->id, 0});
         }
     }
-    if (attempt != NULL && txn_attempt_has_unasked(attempt)) {
+    if (attempt != NULL && txn_parts_in(attempt, PART_NEW) > 0) {
         t->attempt = NULL;
         (void)txn_attempt_leave(attempt);
         txn_finish(t, TXN_NOT_EXECUTED);

@@ -2,16 +2,11 @@
 #include "base/mem.h"
 #include "gateway/txn/fetched/large.h"
 
-/* Returns the replies that came with a vote. They are valid until the part sends again. */
-static struct bytes replies_of(const struct txn_part *part, uint32_t *out_count)
+/* The replies that came with a vote are valid until the part sends again. */
+static struct txn_answer vote_of(const struct txn_part *part)
 {
     struct txn_answer answer;
-    *out_count = 0;
-    if (!txn_answer_of(&part->call, &answer)) {
-        return (struct bytes){0};
-    }
-    *out_count = answer.reply_count;
-    return answer.replies;
+    return txn_answer_of(&part->call, &answer) ? answer : (struct txn_answer){0};
 }
 
 static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
@@ -20,15 +15,12 @@ static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
         buf_take(t->request->replies, &t->fetched.replies);
         return true;
     }
-    struct bytes *replies = mem_alloc(attempt->part_count * sizeof replies[0]);
-    bool is_good = true;
+    struct txn_answer *answers = mem_alloc(attempt->part_count * sizeof answers[0]);
     for (uint32_t i = 0; i < attempt->part_count; i++) {
-        uint32_t count = 0;
-        replies[i] = replies_of(&attempt->parts[i], &count);
-        is_good = is_good && count == t->plan.groups[i].command_count;
+        answers[i] = vote_of(&attempt->parts[i]);
     }
-    is_good = is_good && plan_merge(&t->plan, replies, t->request->replies);
-    mem_free(replies);
+    bool is_good = plan_merge(&t->plan, answers, t->request->replies);
+    mem_free(answers);
     return is_good;
 }
 
@@ -77,8 +69,7 @@ bool txn_answer_abort(struct txn *t,
         return true;
     }
     if (failed != NULL) {
-        uint32_t count = 0;
-        buf_append_bytes(t->request->replies, replies_of(failed, &count));
+        buf_append_bytes(t->request->replies, vote_of(failed).replies);
         *out_outcome = TXN_FAILED;
         return true;
     }

@@ -318,14 +318,13 @@ static void tell_parts(struct txn_attempt *attempt)
     }
 }
 
-static bool are_all_done(const struct txn_attempt *attempt)
+uint32_t txn_parts_in(const struct txn_attempt *attempt, enum part_phase phase)
 {
+    uint32_t count = 0;
     for (uint32_t i = 0; i < attempt->part_count; i++) {
-        if (attempt->parts[i].phase != PART_DONE) {
-            return false;
-        }
+        count += attempt->parts[i].phase == phase ? 1 : 0;
     }
-    return true;
+    return count;
 }
 
 static void end(struct txn_attempt *attempt)
@@ -491,7 +490,7 @@ static void attempt_step(struct txn_attempt *attempt)
     } else {
         tell_parts(attempt);
     }
-    if (are_all_done(attempt)) {
+    if (txn_parts_in(attempt, PART_DONE) == attempt->part_count) {
         end(attempt);
     }
 }
@@ -685,18 +684,9 @@ void txn_attempt_mark_late(const struct txn_attempt *attempt)
     }
 }
 
-bool txn_attempt_has_unasked(const struct txn_attempt *attempt)
-{
-    bool has_unasked = false;
-    for (uint32_t i = 0; i < attempt->part_count; i++) {
-        has_unasked = has_unasked || attempt->parts[i].phase == PART_NEW;
-    }
-    return has_unasked;
-}
-
 bool txn_attempt_leave(struct txn_attempt *attempt)
 {
-    bool is_certain = txn_attempt_has_unasked(attempt) || attempt->hold_ms > 0;
+    bool is_certain = txn_parts_in(attempt, PART_NEW) > 0 || attempt->hold_ms > 0;
     ensure(!attempt->is_recovery);
     attempt->txn = NULL;
     if (is_certain) {
@@ -705,7 +695,7 @@ bool txn_attempt_leave(struct txn_attempt *attempt)
         attempt->decision = TXN_ABORTS;
         tell_parts(attempt);
     }
-    if (is_certain && are_all_done(attempt)) {
+    if (is_certain && txn_parts_in(attempt, PART_DONE) == attempt->part_count) {
         end(attempt);
     }
     return is_certain;

@@ -7,13 +7,6 @@
 #include "base/endian.h"
 #include "gateway/txn/internal.h"
 
-static void look_through(struct txn_due *due);
-
-void txn_recover_init(struct txn_manager *m)
-{
-    txn_due_set(m, &m->recovery_due, look_through, TXN_RECOVERY_TICK_MS);
-}
-
 struct search {
     struct txn_manager *m;
     uint32_t group;
@@ -90,4 +83,9 @@ static void look_through(struct txn_due *due)
         txn_attempt_ask(container_of(link, struct txn_attempt, link));
     }
     txn_due_set(m, due, look_through, TXN_RECOVERY_TICK_MS);
+}
+
+void txn_recover_init(struct txn_manager *m)
+{
+    txn_due_set(m, &m->recovery_due, look_through, TXN_RECOVERY_TICK_MS);
 }
