@@ -634,7 +634,7 @@ void router_receive_replies(struct router *r, uint32_t node, struct forward_read
     while (forward_next_reply(reader, &reply)) {
         /* A reply that comes after a cut still keeps the next span from being cut too. */
         if (reply.has_versions && reply.group <= r->options.slots->group_count) {
-            router_raise_mark(&r->routes[reply.group], reply.operations);
+            r->routes[reply.group].mark = MAX(r->routes[reply.group].mark, reply.operations);
         }
         struct router_batch *b = find_attempt(r, node, reply.ticket);
         struct router_task *t = b != NULL ? find_item(b, reply.item) : NULL;

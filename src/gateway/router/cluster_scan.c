@@ -82,7 +82,7 @@ static const char *choose_slot(const struct router_request *request,
     return NULL;
 }
 
-bool router_cluster_scan_begin(struct router *r, struct router_request *request)
+void router_cluster_scan_begin(struct router *r, struct router_request *request)
 {
     struct cluster_scan *cluster_scan = mem_alloc_zero(sizeof *cluster_scan);
     buf_init(&cluster_scan->keys, SIZE_MAX / 2); /* take_keys bounds it */
@@ -92,8 +92,7 @@ bool router_cluster_scan_begin(struct router *r, struct router_request *request)
         if (error != NULL) {
             router_cluster_scan_destroy(cluster_scan);
             resp_write_error(request->reply, error);
-            router_finish_request(r, request);
-            return false;
+            return;
         }
     } else if (wants_all(request)) {
         buf_append_bytes(&cluster_scan->pattern, request->args[1]);
@@ -107,8 +106,8 @@ bool router_cluster_scan_begin(struct router *r, struct router_request *request)
         cluster_scan->only = mem_alloc(sizeof *cluster_scan->only);
         *cluster_scan->only = *request->only;
     }
+    request->memory = NULL; /* No step may take it over. */
     create_step(r, request, cluster_scan);
-    return true;
 }
 
 void router_cluster_scan_destroy(struct cluster_scan *cluster_scan)

@@ -6,11 +6,16 @@
 void router_fan_out(struct router *r, struct router_request *request)
 {
     const struct slot_table *slots = r->options.slots;
-    struct router_task **tail = &request->task;
-    for (uint32_t g = 1; g <= slots->group_count; g++) {
+    request->memory = NULL; /* No part may take it over. */
+    for (uint32_t g = slots->group_count; g > 0; g--) {
         if (request->only == NULL || slot_set_has(request->only, slots->ranges[g].first)) {
-            *tail = router_task_of(r, request, g);
-            tail = &(*tail)->next_part;
+            struct router_task *part = router_task_of(r, request, g);
+            part->next_part = request->task;
+            request->task = part;
+        }
+        if (request->task == NULL) {
+            ensure(request->command->merge == COMMAND_MERGE_SUM);
+            resp_write_integer(request->reply, 0);
         }
     }
 }

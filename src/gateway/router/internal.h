@@ -274,6 +274,11 @@ void router_end_lingering(struct router *r);
 bool router_hears(const struct router *r, uint32_t node);
 void router_leave(struct router *r);
 struct bytes *router_args(struct router *r, size_t count);
+/* Returns the one group that has all of a client's command, or 0. */
+uint32_t router_group_of(const struct router *r,
+                         const struct command *command,
+                         const struct bytes *args,
+                         size_t arg_count);
 /* Starts the request's timeout. Call when its run starts. */
 void router_start_deadline(struct router *r, struct router_request *request, bool has_leader);
 /* Schedules done() for a request whose reply is complete. */
@@ -297,7 +302,7 @@ void router_send_replies(struct router *r, struct router_peer *peer);
 void router_drop_replies(struct router *r, struct router_peer *peer);
 
 /* fan_out.c */
-/* Gives the request a task for each data group that it covers, which may be none. */
+/* Gives the request a task for each data group that it covers, or else its reply. */
 void router_fan_out(struct router *r, struct router_request *request);
 /* Writes request->reply from those of the parts. */
 void router_merge(struct router *r, struct router_request *request);
@@ -305,8 +310,8 @@ void router_merge(struct router *r, struct router_request *request);
 bool router_part_is_possible(const struct router_task *t);
 
 /* cluster_scan.c */
-/* Returns false if it has finished the request with an error. */
-bool router_cluster_scan_begin(struct router *r, struct router_request *request);
+/* Gives the request its first step, or else an error as its reply. */
+void router_cluster_scan_begin(struct router *r, struct router_request *request);
 /*
  * Consumes the reply to a step whose task has left its batch. Returns true if request->task is now
  * the next step, or false if request->reply is complete.
@@ -361,8 +366,6 @@ void router_span_return(struct router_task *t);
 void router_span_leave(struct router_task *t);
 /* Delivers the replies whose turn has come, and ends the span if no more can follow. */
 void router_span_settle(struct router *r, struct router_span *span);
-/* Notes the operation counter of any replica of the group. */
-void router_raise_mark(struct route *route, uint64_t operations);
 
 /* moved.c */
 /* Routes queued commands anew. Returns true if the first must go back to its owner instead. */

@@ -54,11 +54,8 @@ void router_back_off(struct router *r, struct route *route)
     if (now_us < route->retry_us) {
         return; /* already backing off: many batches fail for the same reason */
     }
-    uint32_t doubled = route->backoff_ms * 2;
-    route->backoff_ms = doubled == 0 ? ROUTER_BACKOFF_MS_MIN : doubled;
-    if (route->backoff_ms > ROUTER_BACKOFF_MS_MAX) {
-        route->backoff_ms = ROUTER_BACKOFF_MS_MAX;
-    }
+    route->backoff_ms =
+        MIN(MAX(2 * route->backoff_ms, ROUTER_BACKOFF_MS_MIN), ROUTER_BACKOFF_MS_MAX);
     route->retry_us = now_us + (uint64_t)route->backoff_ms * 1000;
 }
 

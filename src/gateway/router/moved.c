@@ -4,7 +4,6 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "format/zk_message.h"
 #include "gateway/router/internal.h"
 
 /* The arguments are borrowed from a task. The caller frees their list. */
@@ -49,20 +48,6 @@ void router_group_split(struct router *r, uint32_t parent)
 
 /* ---- queued commands ------------------------------------------------------------------------- */
 
-/* Returns the one group that has all of a client's command, or 0. */
-static uint32_t group_of(const struct router *r, const struct decoded *d)
-{
-    uint64_t cursor = 0;
-    if (d->command->argument == ARGUMENT_ZNODES) {
-        return ZK_GROUP;
-    }
-    if (d->command->policy == COMMAND_BY_CURSOR && scan_cursor_read(d->args[1], &cursor)) {
-        return router_group_of_cursor(r, cursor);
-    }
-    size_t keys = command_key_count(d->command, d->args, d->count);
-    return keys > 0 ? router_group_of_keys(r, d->command, d->args, d->count, keys) : 0;
-}
-
 static bool is_outdated(const struct router_request *request)
 {
     return !request->is_barrier && request->task->next_part == NULL &&
@@ -73,7 +58,7 @@ static void reroute(struct router *r, struct router_request *request)
 {
     struct router_task *old = request->task;
     struct decoded d = decode(old);
-    uint32_t group = group_of(r, &d);
+    uint32_t group = router_group_of(r, d.command, d.args, d.count);
     if (group != 0) {
         reached("router: a command follows its keys after a split");
         request->submitted_us = env_now_us(r->env); /* The child may have no leader yet. */

@@ -309,13 +309,6 @@ static void start_request(struct router *r, struct router_request *request)
     request->submitted_us = request->arrived_us != 0 ? request->arrived_us : env_now_us(r->env);
 }
 
-/* Starts a request that may become several tasks, so none of them may take over its memory. */
-static void start_many(struct router *r, struct router_request *request)
-{
-    start_request(r, request);
-    request->memory = NULL;
-}
-
 static void enqueue(struct router *r, struct router_request *request)
 {
     ensure(!request->stream->is_dropped);
@@ -376,74 +369,57 @@ void router_end_barrier(struct router *r, struct router_request *request)
     }
 }
 
-static void submit_keys(struct router *r, struct router_request *request)
-{
-    uint32_t group = 1;
-    if (request->command->argument == ARGUMENT_ZNODES) {
-        group = ZK_GROUP;
-    } else if (r->options.slots->group_count > 1) {
-        size_t count = command_key_count(request->command, request->args, request->arg_count);
-        group = router_group_of_keys(r, request->command, request->args, request->arg_count, count);
-    }
-    ensure(group != 0); /* Its owner has asked txn_needs. */
-    if (request->keeps_args && (request->command->flags & COMMAND_READ) != 0) {
-        start_request(r, request);
-        router_defer_task(r, group, request);
-        enqueue(r, request);
-    } else {
-        router_submit_to_group(r, group, request);
-    }
-}
-
-static void submit_cursor(struct router *r, struct router_request *request)
+uint32_t router_group_of(const struct router *r,
+                         const struct command *command,
+                         const struct bytes *args,
+                         size_t arg_count)
 {
     uint64_t cursor = 0;
-    if (scan_cursor_read(request->args[1], &cursor)) {
-        router_submit_to_group(r, router_group_of_cursor(r, cursor), request);
-        return;
+    if (command->argument == ARGUMENT_ZNODES) {
+        return ZK_GROUP;
     }
-    start_request(r, request);
-    resp_write_error(request->reply, scan_invalid_cursor);
-    router_finish_request(r, request);
+    if (command->policy == COMMAND_BY_CURSOR) {
+        return scan_cursor_read(args[1], &cursor) ? router_group_of_cursor(r, cursor) : 0;
+    }
+    if (r->options.slots->group_count == 1) {
+        return 1;
+    }
+    size_t keys = command_key_count(command, args, arg_count);
+    return keys > 0 ? router_group_of_keys(r, command, args, arg_count, keys) : 0;
 }
 
-static void submit_all(struct router *r, struct router_request *request)
+static void route_to_one(struct router *r, struct router_request *request)
 {
-    start_many(r, request);
-    router_fan_out(r, request);
-    if (request->task == NULL) {
-        ensure(request->command->merge == COMMAND_MERGE_SUM);
-        resp_write_integer(request->reply, 0);
-        router_finish_request(r, request);
-        return;
+    uint32_t group = router_group_of(r, request->command, request->args, request->arg_count);
+    bool has_cursor = request->command->policy == COMMAND_BY_CURSOR;
+    if (group == 0) {
+        ensure(has_cursor); /* The owner of a command with keys has asked txn_needs. */
+        resp_write_error(request->reply, scan_invalid_cursor);
+    } else if (request->keeps_args && (request->command->flags & COMMAND_READ) != 0 &&
+               !has_cursor) {
+        router_defer_task(r, group, request);
+    } else {
+        request->task = router_task_of(r, request, group);
     }
-    enqueue(r, request);
 }
 
 void router_submit(struct router *r, struct router_request *request)
 {
-    switch (request->command->policy) {
-    case COMMAND_ONE_SHARD:
-    case COMMAND_FAN_OUT_BY_KEY:
-        submit_keys(r, request);
-        return;
-    case COMMAND_BY_CURSOR:
-        submit_cursor(r, request);
-        return;
-    case COMMAND_ALL_GROUPS:
-        submit_all(r, request);
-        return;
-    case COMMAND_CLUSTER_SCAN:
-        start_many(r, request);
-        if (router_cluster_scan_begin(r, request)) {
-            enqueue(r, request);
-        }
-        return;
-    case COMMAND_LOCAL:
-    case COMMAND_LOCKER:
-        break;
+    enum command_policy policy = request->command->policy;
+    ensure(policy != COMMAND_LOCAL && policy != COMMAND_LOCKER);
+    start_request(r, request);
+    if (policy == COMMAND_ALL_GROUPS) {
+        router_fan_out(r, request);
+    } else if (policy == COMMAND_CLUSTER_SCAN) {
+        router_cluster_scan_begin(r, request);
+    } else {
+        route_to_one(r, request);
     }
-    unreachable("LOCAL and LOCKER commands are never submitted");
+    if (request->task != NULL || request->deferred_group != 0) {
+        enqueue(r, request);
+    } else {
+        router_finish_request(r, request); /* It has its reply already. */
+    }
 }
 
 /* ---- done() ---------------------------------------------------------------------------------- */
@@ -507,18 +483,14 @@ static void start_streams(struct router *r)
     router_send_staged(r);
 }
 
+/* Requests that a barrier's done() has submitted are sent in the same turn, by a further pass. */
 void router_flush(struct router *r)
 {
-    router_enter(r);
-    if (!list_is_empty(&r->waiting_routes)) {
-        router_dispatch_waiting(r);
-    }
-    r->has_barrier_up = false;
-    start_streams(r);
-    router_leave(r);
-    /* Requests that a barrier's done() has submitted are sent in the same turn. */
-    for (unsigned i = 1; i < ROUTER_FLUSHES_MAX && r->has_barrier_up; i++) {
+    for (unsigned i = 0; i == 0 || (i < ROUTER_FLUSHES_MAX && r->has_barrier_up); i++) {
         router_enter(r);
+        if (i == 0 && !list_is_empty(&r->waiting_routes)) {
+            router_dispatch_waiting(r);
+        }
         r->has_barrier_up = false;
         start_streams(r);
         router_leave(r);

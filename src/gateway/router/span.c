@@ -19,13 +19,6 @@
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-void router_raise_mark(struct route *route, uint64_t operations)
-{
-    if (operations > route->mark) {
-        route->mark = operations;
-    }
-}
-
 void router_span_add(struct router_task *t, bool is_speculative)
 {
     struct router_span *span = &t->request->stream->span;
@@ -39,7 +32,7 @@ void router_span_add(struct router_task *t, bool is_speculative)
     }
     if (!b->is_spanning) {
         if (b->route->where->shard != NULL) {
-            router_raise_mark(b->route, shard_operations(b->route->where->shard));
+            b->route->mark = MAX(b->route->mark, shard_operations(b->route->where->shard));
         }
         b->is_spanning = true;
         b->is_speculative = is_speculative;
