@@ -217,7 +217,6 @@ struct router {
     void *combiner_owner;
 
     struct list dirty;          /* struct router_stream: may start their next run */
-    struct list lingering;      /* streams whose renewal waits for others (renewals.c) */
     struct list resting;        /* streams whose reads were put back; dirty from the next turn on */
     struct list cold;           /* struct router_task: reads that got riders in this turn */
     struct list waiting_routes; /* struct route with batches that wait */
@@ -244,9 +243,6 @@ struct router {
     bool has_served_no_space; /* a served request was refused because the disks are full */
     struct env_timer tick;    /* Invariant: it runs while there are deadlines. */
     struct env_timer wake;    /* asks for another turn */
-    struct env_timer linger;  /* runs while streams linger */
-
-    uint64_t company_until_us; /* A renewal before this time closely follows another. */
 
     bool is_checking_old; /* The forwarded command was routed before a split of its group. */
     bool is_ticking;
@@ -269,7 +265,6 @@ struct router {
 void router_enter(struct router *r);
 /* Asks for another turn. */
 void router_wake(struct router *r);
-void router_end_lingering(struct router *r);
 /* Returns whether the node has sent anything within ROUTER_HEARD_MS. */
 bool router_hears(const struct router *r, uint32_t node);
 void router_leave(struct router *r);

@@ -33,10 +33,6 @@ static bool is_read(const struct router_request *request)
  */
 void router_stream_changed(struct router *r, struct router_stream *stream)
 {
-    if (stream->is_lingering) {
-        stream->is_lingering = false;
-        list_remove(&stream->dirty_link);
-    }
     bool may_start =
         !list_is_empty(&stream->queue) && (!stream->is_paused || !is_read(first_of(stream)));
     if (!may_start) {

@@ -61,12 +61,6 @@ void router_stream_init(struct router_stream *stream)
     *stream = (struct router_stream){0};
 }
 
-void router_stream_renews(struct router *r, struct router_stream *stream)
-{
-    (void)r;
-    (void)stream;
-}
-
 uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
 {
     (void)r;
