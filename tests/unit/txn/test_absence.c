@@ -131,9 +131,9 @@ TEST(a_push_waits_until_the_lock_is_idle_and_waiters_learn_of_it)
     CHECK(!acquire_in(0));
     CHECK_TEXT(say("LLEN b;RPUSH d 4"), "0 4");
     const uint8_t list_b[] = {OBJECT_TYPE_LIST, 0, 'b'};
-    CHECK(!shard_stock(world.groups[1].shard, bytes_of(list_b, sizeof list_b)).is_locked);
+    CHECK(!shard_available(world.groups[1].shard, bytes_of(list_b, sizeof list_b)).is_locked);
     CHECK_TEXT(say("RPUSH b x"), "");
-    CHECK(shard_stock(world.groups[1].shard, bytes_of(list_b, sizeof list_b)).is_locked);
+    CHECK(shard_available(world.groups[1].shard, bytes_of(list_b, sizeof list_b)).is_locked);
     deliver(send_pop());
     pass(ABSENCE_IDLE_MS);
     CHECK(session_is_idle(&other));
