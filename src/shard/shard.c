@@ -162,7 +162,7 @@ void shard_flush_reads(struct shard *s)
 /* Keys are decoded only for an internal command or while the lock queue is needed. */
 bool shard_queue_write(struct shard *s, struct shard_request *r, struct shard_command *c)
 {
-    r->ticket = s->script_queue.ticket_last;
+    r->write.ticket = s->script_queue.ticket_last;
     if (s->lock_queue.is_needed || c->command->handler == NULL) {
         shard_decode(s, r->bytes, c);
     }
@@ -264,7 +264,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
         r->done(r, shard_no_space_verdict(s));
         return;
     }
-    r->id = c.head.request;
+    r->write.id = c.head.request;
     cut_hold_submit(s, c.command);
     if (shard_has_limit(s) || !list_is_empty(&s->admission.waiting)) {
         admission_submit(s, r);

@@ -47,7 +47,38 @@ enum shard_space {
 /* Reads produce at most this many bytes of replies in a turn, plus one more reply. */
 #define SHARD_TURN_REPLY_BYTES (4u * MIB)
 
-/* The caller sets the fields above "private", and keeps the request alive until done(). */
+/* The shard keeps this for a request that does not go into the log. */
+struct shard_read {
+    uint64_t index;         /* the read index, which done() may look at too */
+    uint64_t round;         /* its read round or, at a follower, its request for the index */
+    uint64_t clock_ms;      /* the leader's clock just after the read arrived */
+    uint64_t ran_ms;        /* that clock if it is answered as it runs; else 0 */
+    uint64_t since_us;      /* at a follower: start of the current wait */
+    uint64_t copied_bytes;  /* at a follower: large replies so far for its order token */
+    uint64_t proposal;      /* that of the expiry that it waits for */
+    uint64_t vote;          /* for a whole database: newest vote whose outcome it awaits */
+    struct read_line *line; /* the line it waits in, or NULL */
+    /* Invariant: at most one of these three works for the read. */
+    struct read_fetch *fetch; /* brings its rows, or those of a script */
+    struct read_copy *copy;   /* copies large values into its reply */
+    struct reader *reader;    /* runs it in steps */
+    unsigned expiries_met;    /* how often it has found a key or fields due */
+    bool has_missed;          /* It has needed a fetch before. */
+    bool is_copied;           /* Its copy or reader has completed the reply. */
+    bool is_turned_away;      /* Its reader was given up, because others have large replies. */
+    bool was_outdated;        /* A reader has failed, so apply waits for the next. */
+};
+
+/* It keeps this for a write or a placed read. */
+struct shard_write {
+    struct request_id id;
+    uint64_t proposal; /* that of the deletion that may make room for it */
+    uint64_t age_ms;   /* transaction time of a PREPARE in the lock queue, else 0 */
+    uint64_t ticket;   /* the last script that arrived before it */
+    bool is_own;       /* The leader has made this write, which is DONE once it is gathered. */
+};
+
+/* The caller sets the fields above "private", zeroes the rest, and keeps all until done(). */
 struct shard_request {
     /*
      * This is the command as entry_append encodes it, with a current acked watermark. It is
@@ -77,32 +108,9 @@ struct shard_request {
      */
     uint64_t changed_at;
     /* private */
-    bool is_own;          /* The leader has made this write, which is DONE once it is gathered. */
-    struct list link;     /* in proposal.writes or one of the shard's queues */
-    struct request_id id; /* writes only */
-    uint64_t index;       /* a write's entry, or a read's read index */
-    /*
-     * A read waits for this read round to be confirmed. At a follower, this is the number of the
-     * read-index request.
-     */
-    uint64_t round;
-    uint64_t since_us;        /* follower read: start of the current wait */
-    uint64_t clock_ms;        /* read: the leader's clock just after the read arrived */
-    uint64_t ran_ms;          /* read: that clock if it is answered as it runs; else 0 */
-    uint64_t copied_bytes;    /* follower read: large replies so far for its order token */
-    uint64_t proposal;        /* that of the expiry or deletion that it waits for */
-    struct read_fetch *fetch; /* read: the fetch it waits for, or NULL */
-    unsigned expiries_met;    /* read: how often it has found a key or fields due */
-    bool has_missed;          /* read: has needed a fetch before */
-    struct read_copy *copy;   /* read: the copy of large values it waits for, or NULL */
-    struct reader *reader;    /* read: the task that runs it in steps, or NULL */
-    bool is_copied;           /* read: that copy or task has completed the reply */
-    bool is_turned_away;      /* read: its task was given up, because others have large replies */
-    bool was_outdated;        /* read: a task has failed, so apply waits for the next */
-    struct read_line *line;   /* read: the line it waits in, or NULL */
-    uint64_t vote;            /* whole-database read: newest vote whose outcome it awaits */
-    uint64_t age_ms;          /* transaction time of a PREPARE in the lock queue, else 0 */
-    uint64_t ticket;          /* write: the last script that arrived before it */
+    struct list link; /* in proposal.writes or one of the shard's queues */
+    struct shard_read read;
+    struct shard_write write;
 };
 
 /* The shards of a node share this account of the current turn. Its fields are private. */

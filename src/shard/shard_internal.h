@@ -208,7 +208,7 @@ static inline bool shard_is_turn_full(const struct shard *s)
 /* Returns true while a fetch, a copy or a task works for the read. */
 static inline bool shard_read_is_busy(const struct shard_request *r)
 {
-    return r->fetch != NULL || r->copy != NULL || r->reader != NULL;
+    return r->read.fetch != NULL || r->read.copy != NULL || r->read.reader != NULL;
 }
 
 /* Scales an amount of work to the size of this node's steps, which tests make small. */

@@ -281,7 +281,7 @@ static void on_shard_done(struct shard_request *shard, enum shard_verdict verdic
         const struct router_request *request = t->request;
         uint32_t riders = 0;
         if (verdict == SHARD_DONE && !t->is_write && t->request->task->next_part == NULL) {
-            t->request->read_index = shard->index;
+            t->request->read_index = shard->read.index;
             t->changed_at = shard->changed_at;
             riders = router_run_riders(t);
         }

@@ -35,7 +35,7 @@ static struct shard_request *find_waiting(struct proposal *p, const struct reque
         return NULL;
     }
     struct shard_request *r = container_of(p->writes.next, struct shard_request, link);
-    ensure(is_same_request(&r->id, id)); /* The entry must be the one we proposed. */
+    ensure(is_same_request(&r->write.id, id)); /* The entry must be the one we proposed. */
     return r;
 }
 

@@ -266,7 +266,7 @@ static void on_read_fetched(struct store_fetch *fetch)
         script_queue_wake(&s->script_queue);
     }
     if (r != NULL) {
-        r->fetch = NULL;
+        r->read.fetch = NULL;
     }
     fetch_destroy(f);
     if (r != NULL) {
@@ -325,7 +325,7 @@ unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_
     list_each(link, reads) {
         const struct shard_request *r = container_of(link, struct shard_request, link);
         struct shard_command c;
-        if (r->round > round || r->index > replica_applied(s->replica)) {
+        if (r->read.round > round || r->read.index > replica_applied(s->replica)) {
             break;
         }
         shard_decode(s, r->bytes, &c);
@@ -343,7 +343,7 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
 {
     struct read_fetch *f = fetch_create(s, r);
     enum status status = STATUS_OK;
-    ensure(r->fetch == NULL);
+    ensure(r->read.fetch == NULL);
     if (view != NULL && view->is_range) {
         f->fetch.is_seek = true;
         f->fetch.same_bytes = ROW_KEY_SPACE_BYTES;
@@ -351,7 +351,7 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
         f->fetch.rows_wanted = view->base.range_keys + 1;
         f->fetch.passed_max = VIEW_LOCAL_PASSED_MAX;
         store_fetch_add(&f->fetch, buf_bytes(&view->row_key));
-        if (r->has_missed) {
+        if (r->read.has_missed) {
             /* Fetch the start of the range too, or large rows could evict each other forever. */
             store_fetch_add(&f->fetch, buf_bytes(&view->range_key));
         }
@@ -361,8 +361,10 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
             ensure(s->fetches.early_reads > 0);
             s->fetches.early_reads--;
         }
-        status =
-            add_keys(s, r, has_run && r->has_missed ? PREFETCH_ALL : PREFETCH_MISSING, &f->fetch);
+        status = add_keys(s,
+                          r,
+                          has_run && r->read.has_missed ? PREFETCH_ALL : PREFETCH_MISSING,
+                          &f->fetch);
         if (status == STATUS_OK && has_run && store_fetch_count(&f->fetch) == 0) {
             /* The missing row has become cached since the read ran. */
             status = add_keys(s, r, PREFETCH_ALL, &f->fetch);
@@ -375,8 +377,8 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
         fetch_destroy(f);
         return;
     }
-    r->has_missed = true;
-    r->fetch = f;
+    r->read.has_missed = true;
+    r->read.fetch = f;
     s->fetches.early_reads = f->fetch.is_seek ? s->fetches.early_reads : SHARD_AHEAD_COMMANDS;
     store_fetch_start(s->store, &f->fetch);
 }
@@ -385,26 +387,26 @@ void shard_fetch_script(struct shard *s, struct shard_request *r, struct bytes k
 {
     enum status damage = STATUS_OK; /* The run reports it. */
     struct txn_key key;
-    ensure(r->fetch == NULL);
+    ensure(r->read.fetch == NULL);
     while (keys.size > 0 && txn_key_take(&keys, &key) == STATUS_OK) {
         if (shard_lacks_row(s, key.database, key.key, &damage)) {
-            r->fetch = r->fetch != NULL ? r->fetch : fetch_create(s, r);
-            store_fetch_add(&r->fetch->fetch, buf_bytes(&s->row_key));
+            r->read.fetch = r->read.fetch != NULL ? r->read.fetch : fetch_create(s, r);
+            store_fetch_add(&r->read.fetch->fetch, buf_bytes(&s->row_key));
         }
     }
-    if (r->fetch != NULL) {
+    if (r->read.fetch != NULL) {
         reached("shard: a script waits for its rows");
-        r->fetch->is_of_script = true;
-        store_fetch_start(s->store, &r->fetch->fetch);
+        r->read.fetch->is_of_script = true;
+        store_fetch_start(s->store, &r->read.fetch->fetch);
     }
 }
 
 void shard_forget_fetch(struct shard_request *r)
 {
-    if (r->fetch != NULL) {
+    if (r->read.fetch != NULL) {
         reached("shard: read refused during its fetch");
-        r->fetch->request = NULL;
-        r->fetch = NULL;
+        r->read.fetch->request = NULL;
+        r->read.fetch = NULL;
     }
 }
 

@@ -71,7 +71,7 @@ static struct demand demand_of(struct shard *s, const struct shard_command *c)
 static void note_deletion(const struct shard_admission *a, struct shard_request *r)
 {
     if (r->order_token != 0 && r->order_token == a->freeing_token) {
-        r->proposal = a->freeing_proposal;
+        r->write.proposal = a->freeing_proposal;
     }
 }
 
@@ -84,7 +84,7 @@ static enum shard_room room_for(struct shard *s, const struct shard_request *r, 
     if (!d.is_deniable) {
         return SHARD_ROOM_ENOUGH;
     }
-    return r->proposal > s->proposals.applied ? SHARD_ROOM_SOON : SHARD_ROOM_NONE;
+    return r->write.proposal > s->proposals.applied ? SHARD_ROOM_SOON : SHARD_ROOM_NONE;
 }
 
 static void pass_on(struct shard *s,
@@ -119,8 +119,8 @@ static void pass_on(struct shard *s,
 
 bool admission_release(struct shard *s, struct shard_request *r, struct shard_command *c)
 {
-    struct demand d = r->is_own ? (struct demand){0} : demand_of(s, c);
-    r->proposal = 0;
+    struct demand d = r->write.is_own ? (struct demand){0} : demand_of(s, c);
+    r->write.proposal = 0;
     note_deletion(&s->admission, r);
     enum shard_room room = room_for(s, r, d);
     if (room == SHARD_ROOM_SOON) {
@@ -157,7 +157,7 @@ void admission_submit(struct shard *s, struct shard_request *r)
     struct shard_command c;
     shard_decode(s, r->bytes, &c);
     struct demand d = demand_of(s, &c);
-    r->proposal = 0;
+    r->write.proposal = 0;
     note_deletion(a, r);
     enum shard_room room = must_queue(a, r, d) ? SHARD_ROOM_SOON : room_for(s, r, d);
     if (room != SHARD_ROOM_SOON) {
@@ -167,7 +167,7 @@ void admission_submit(struct shard *s, struct shard_request *r)
     } else {
         reached("evict: a write waits for room");
         s->stats->room_waits++;
-        r->ticket = s->script_queue.ticket_last;
+        r->write.ticket = s->script_queue.ticket_last;
         a->waiting_bytes += r->bytes.size;
         list_append(&a->waiting, &r->link);
     }
@@ -206,6 +206,6 @@ void admission_refuse(struct shard *s)
 bool admission_holds_script(struct shard *s, uint64_t ticket, uint64_t bytes)
 {
     struct list *waiting = &s->admission.waiting;
-    return (!list_is_empty(waiting) && request_of(waiting->next)->ticket < ticket) ||
+    return (!list_is_empty(waiting) && request_of(waiting->next)->write.ticket < ticket) ||
            shard_room(s, bytes) == SHARD_ROOM_SOON;
 }

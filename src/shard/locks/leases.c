@@ -114,7 +114,7 @@ static void end_lease(struct shard *s, const struct lock_stub *stub)
     e->number = stub->number;
     e->request.bytes = buf_bytes(&e->command);
     e->request.done = on_gathered;
-    e->request.is_own = true;
+    e->request.write.is_own = true;
     list_append(&s->leases.endings, &e->link);
     shard_submit(s, &e->request);
 }

@@ -29,8 +29,8 @@ static void on_copied(struct store_copy *copy)
     struct shard_request *r = c->request;
     if (r != NULL) {
         buf_move(r->reply, &copy->to);
-        r->copy = NULL;
-        r->is_copied = true;
+        r->read.copy = NULL;
+        r->read.is_copied = true;
         s->reads.reply_bytes += c->bytes;
     }
     *bytes_under_way(s, c->bytes) -= c->bytes;
@@ -63,7 +63,7 @@ bool shard_copy_read(struct shard *s, struct shard_request *r)
         store_copy_add(&c->copy, gap->at, gap->bytes, row);
     }
     gaps->count = 0;
-    r->copy = c;
+    r->read.copy = c;
     list_append(&s->copies.running, &c->link);
     store_copy_start(s->store, &c->copy);
     return true;
@@ -71,10 +71,10 @@ bool shard_copy_read(struct shard *s, struct shard_request *r)
 
 void shard_forget_copy(struct shard_request *r)
 {
-    if (r->copy != NULL) {
+    if (r->read.copy != NULL) {
         reached("shard: read refused while its reply is copied");
-        r->copy->request = NULL;
-        r->copy = NULL;
+        r->read.copy->request = NULL;
+        r->read.copy = NULL;
     }
 }
 

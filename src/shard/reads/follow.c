@@ -32,7 +32,8 @@ void shard_follow_refuse(struct shard *s)
 
 static bool is_late(const struct list *reads, uint64_t now_us, uint64_t limit_ms)
 {
-    return !list_is_empty(reads) && now_us - request_of(reads->next)->since_us >= limit_ms * 1000;
+    return !list_is_empty(reads) &&
+           now_us - request_of(reads->next)->read.since_us >= limit_ms * 1000;
 }
 
 /* One periodic timer runs while reads wait; it is not restarted for each read. */
@@ -81,12 +82,12 @@ bool shard_can_follow(const struct shard *s)
 
 bool shard_follow(struct shard *s, struct shard_request *r)
 {
-    r->round = r->may_follow ? replica_ask_index(s->replica) : 0;
-    if (r->round == 0) {
+    r->read.round = r->may_follow ? replica_ask_index(s->replica) : 0;
+    if (r->read.round == 0) {
         return false;
     }
-    r->copied_bytes = 0;
-    r->since_us = env_now_us(s->env);
+    r->read.copied_bytes = 0;
+    r->read.since_us = env_now_us(s->env);
     list_append(&s->follow.asking, &r->link);
     watch_time(s);
     return true;
@@ -101,8 +102,8 @@ static enum read_step run(struct shard *s, struct shard_request *r)
         reached("shard: a follower's read meets a lock");
         return READ_NEEDS_LEADER;
     }
-    enum read_step step = shard_try_read(s, r, &c, r->clock_ms);
-    if (r->fetch != NULL) {
+    enum read_step step = shard_try_read(s, r, &c, r->read.clock_ms);
+    if (r->read.fetch != NULL) {
         reached("shard: a follower's read waits for rows");
     }
     return step;
@@ -149,8 +150,8 @@ static void pass_on(const struct list *reads, const struct shard_request *r)
 {
     struct list *link = r->link.next;
     if (link != reads && r->order_token != 0 && request_of(link)->order_token == r->order_token) {
-        uint64_t own = r->is_copied ? r->reply->size : 0;
-        request_of(link)->copied_bytes = r->copied_bytes + own;
+        uint64_t own = r->read.is_copied ? r->reply->size : 0;
+        request_of(link)->read.copied_bytes = r->read.copied_bytes + own;
     }
 }
 
@@ -158,9 +159,9 @@ static void pass_on(const struct list *reads, const struct shard_request *r)
 static void answer(struct shard *s, struct list *reads, struct shard_request *r)
 {
     struct follow *f = &s->follow;
-    bool is_full = !r->is_copied && (r->is_turned_away || shard_is_turn_full(s) ||
-                                     r->copied_bytes > SHARD_TURN_REPLY_BYTES);
-    enum read_step step = is_full || r->is_copied ? READ_IS_ANSWERED : run(s, r);
+    bool is_full = !r->read.is_copied && (r->read.is_turned_away || shard_is_turn_full(s) ||
+                                          r->read.copied_bytes > SHARD_TURN_REPLY_BYTES);
+    enum read_step step = is_full || r->read.is_copied ? READ_IS_ANSWERED : run(s, r);
     is_full = is_full || (step == READ_IS_FULL && r->is_speculative);
     if (step == READ_IS_ANSWERED || is_full) {
         if (!is_full) {
@@ -171,7 +172,7 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
         list_remove(&r->link);
         r->done(r, is_full ? SHARD_FULL : SHARD_DONE);
     } else if (step == READ_WAITS_FOR_WORKER && s->reads.view.damage == STATUS_OK) {
-        r->since_us = env_now_us(s->env);
+        r->read.since_us = env_now_us(s->env);
         take_reads_with_token(reads, r, &f->blocked);
         watch_time(s);
     } else {
@@ -204,7 +205,7 @@ void shard_follow_run(struct shard *s)
     unsigned prefetched = 0;
     while (!list_is_empty(&f->waiting)) {
         struct shard_request *r = request_of(f->waiting.next);
-        if (r->index > replica_applied(s->replica)) {
+        if (r->read.index > replica_applied(s->replica)) {
             return;
         }
         prefetched = prefetched > 0 ? prefetched : shard_prefetch_reads(s, &f->waiting, UINT64_MAX);
@@ -219,12 +220,12 @@ void shard_follow_told(void *owner, uint64_t question, uint64_t index, uint64_t 
     struct follow *f = &s->follow;
     uint64_t now_us = env_now_us(s->env);
     ensure_slow(list_is_empty(&f->asking) || f->is_timed || s->is_stopped);
-    while (!list_is_empty(&f->asking) && request_of(f->asking.next)->round <= question) {
+    while (!list_is_empty(&f->asking) && request_of(f->asking.next)->read.round <= question) {
         struct shard_request *r = request_of(f->asking.next);
         list_remove(&r->link);
-        r->index = index;
-        r->clock_ms = clock_ms;
-        r->since_us = now_us;
+        r->read.index = index;
+        r->read.clock_ms = clock_ms;
+        r->read.since_us = now_us;
         list_append(&f->waiting, &r->link);
     }
     shard_follow_run(s);

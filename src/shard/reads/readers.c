@@ -57,14 +57,14 @@ static void reader_destroy(struct reader *reader)
 
 void shard_forget_reader(struct shard_request *r)
 {
-    if (r->reader != NULL) {
-        struct shard *s = r->reader->task->shard;
+    if (r->read.reader != NULL) {
+        struct shard *s = r->read.reader->task->shard;
         s->readers.read_count--;
-        s->readers.holding_count -= r->was_outdated ? 1 : 0;
+        s->readers.holding_count -= r->read.was_outdated ? 1 : 0;
         ensure(s->readers.holding_count <= s->readers.read_count &&
                s->readers.read_count < SHARD_READERS_MAX);
-        reader_destroy(r->reader);
-        r->reader = NULL;
+        reader_destroy(r->read.reader);
+        r->read.reader = NULL;
     }
 }
 
@@ -151,8 +151,8 @@ static void finish(struct shard *s, struct reader *reader, bool is_answered)
         buf_take(r->reply, &t->reply);
     }
     shard_forget_reader(r);
-    r->is_copied = is_answered;
-    r->was_outdated = !is_answered;
+    r->read.is_copied = is_answered;
+    r->read.was_outdated = !is_answered;
     shard_resume_read(s, r);
 }
 
@@ -166,7 +166,7 @@ static void on_wake(struct task *t)
     } else if (is_long && reader->older_bytes > SHARD_COPY_BYTES) {
         /* Those replies may lie unread, and only the gateway knows if there is room for more. */
         reached("shard: a long read is turned away after large replies");
-        reader->request->is_turned_away = true;
+        reader->request->read.is_turned_away = true;
         finish(s, reader, false);
     } else if (is_long && must_yield(s, reader)) {
         task_sleep(t);
@@ -197,11 +197,11 @@ bool shard_start_reader(struct shard *s, struct shard_request *r)
     reached("shard: a read goes on in steps");
     s->stats->commands_paused++;
     s->readers.read_count++;
-    s->readers.holding_count += r->was_outdated ? 1 : 0;
-    r->reader = reader_create(s, (struct task_options){.command = r->bytes, .run = run_read});
-    r->reader->request = r;
-    r->reader->wall_ms = s->reads.view.wall_ms;
-    start(r->reader);
+    s->readers.holding_count += r->read.was_outdated ? 1 : 0;
+    r->read.reader = reader_create(s, (struct task_options){.command = r->bytes, .run = run_read});
+    r->read.reader->request = r;
+    r->read.reader->wall_ms = s->reads.view.wall_ms;
+    start(r->read.reader);
     return true;
 }
 

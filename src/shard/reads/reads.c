@@ -127,7 +127,7 @@ static uint64_t fields_time(const struct shard *s,
     if (c->command->id == COMMAND_ID_ROWS || c->command->id == COMMAND_ID_TXNREAD) {
         return 0;
     }
-    return replica_is_leader(s->replica) && r->clock_ms < now_ms ? r->clock_ms : now_ms;
+    return replica_is_leader(s->replica) && r->read.clock_ms < now_ms ? r->read.clock_ms : now_ms;
 }
 
 /*
@@ -143,7 +143,8 @@ static enum command_result run_on_view(struct shard *s,
     struct view_local *v = &s->reads.view;
     v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
     v->has_lock = c->command->id == COMMAND_ID_TXNREAD ? NULL : shard_has_lock;
-    v->wants_purge = c->command->id == COMMAND_ID_VERSIONS && r->expiries_met < SHARD_WATCH_PURGES;
+    v->wants_purge =
+        c->command->id == COMMAND_ID_VERSIONS && r->read.expiries_met < SHARD_WATCH_PURGES;
     s->reads.gaps.count = 0;
     enum command_result result =
         shard_read_on(s, v, c, wall_ms, fields_time(s, r, c, wall_ms), reply);
@@ -198,11 +199,11 @@ enum read_step shard_try_read(struct shard *s,
     if (run_on_view(s, c, wall_ms, r, r->reply) != COMMAND_NOT_CACHED) {
         r->changed_at = reads_only_objects(c->command) ? v->changed_at : VERSION_UNKNOWN;
         enum read_step step = finish(s, r, reply_before);
-        r->ran_ms = step == READ_IS_ANSWERED ? wall_ms : 0;
+        r->read.ran_ms = step == READ_IS_ANSWERED ? wall_ms : 0;
         return step;
     }
     if (v->is_due || v->is_locked) {
-        r->expiries_met++;
+        r->read.expiries_met++;
         return READ_NEEDS_LEADER;
     }
     if (v->execution.must_pause) {
@@ -227,9 +228,9 @@ static enum read_step wait_for_expiry(struct shard *s, struct shard_request *r)
     }
     reached("shard: reader proposes an expiry");
     struct bytes key = buf_bytes(&v->due_key);
-    r->proposal = v->are_fields_due
-                      ? shard_expire_fields(s, v->space.database, key)
-                      : shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, v->space.database, &key, 1);
+    r->read.proposal = v->are_fields_due
+                           ? shard_expire_fields(s, v->space.database, key)
+                           : shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, v->space.database, &key, 1);
     return READ_WAITS_FOR_EXPIRY;
 }
 
@@ -239,13 +240,13 @@ static enum read_step read_named_locks(struct shard *s,
                                        const struct entry_command *c)
 {
     size_t reply_before = r->reply->size;
-    r->proposal = shard_locks_read(s, c, r->reply);
+    r->read.proposal = shard_locks_read(s, c, r->reply);
     s->reads.reply_bytes += r->reply->size - reply_before;
-    if (r->proposal != 0 && shard_is_out_of_space(s)) {
+    if (r->read.proposal != 0 && shard_is_out_of_space(s)) {
         refuse_due(r);
         return READ_IS_ANSWERED;
     }
-    return r->proposal != 0 ? READ_WAITS_FOR_EXPIRY : READ_IS_ANSWERED;
+    return r->read.proposal != 0 ? READ_WAITS_FOR_EXPIRY : READ_IS_ANSWERED;
 }
 
 /* Locks and values are checked at the same instant, at or after the read index (READ-4). */
@@ -277,13 +278,13 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
 /* Advances a read that has reached its read index and is not behind another read in a line. */
 static enum read_step answer_read(struct shard *s, struct shard_request *r)
 {
-    if (r->is_copied) {
+    if (r->read.is_copied) {
         return READ_IS_ANSWERED;
     }
-    if (r->is_turned_away) {
+    if (r->read.is_turned_away) {
         return READ_IS_FULL;
     }
-    if (r->fetch != NULL && lock_queue_has_order_token(s, r->order_token)) {
+    if (r->read.fetch != NULL && lock_queue_has_order_token(s, r->order_token)) {
         /*
          * run_read must put this read in the lock queue after those with its token. From a line it
          * would overtake them.
@@ -293,7 +294,7 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
     if (shard_read_is_busy(r)) {
         return READ_WAITS_FOR_WORKER;
     }
-    if (r->proposal > s->proposals.applied) {
+    if (r->read.proposal > s->proposals.applied) {
         if (!shard_is_out_of_space(s)) {
             return READ_WAITS_FOR_EXPIRY;
         }
@@ -358,7 +359,7 @@ static bool run_rider(struct shard *s,
     if (shard_is_turn_full(s) || c.command->level > s->state.level || !lock_queue_permits(s, &c)) {
         return false;
     }
-    if (run_on_view(s, &c, with->ran_ms, with, reply) == COMMAND_NOT_CACHED ||
+    if (run_on_view(s, &c, with->read.ran_ms, with, reply) == COMMAND_NOT_CACHED ||
         s->reads.gaps.count > 0) {
         buf_clear(reply, 0);
         return false;
@@ -376,11 +377,11 @@ uint32_t shard_run_riders(struct shard *s,
                           uint32_t count)
 {
     uint32_t answered = 0;
-    if (with->ran_ms == 0) {
+    if (with->read.ran_ms == 0) {
         return 0;
     }
     bool leads = replica_is_leader(s->replica);
-    ensure(with->index <= replica_applied(s->replica));
+    ensure(with->read.index <= replica_applied(s->replica));
     while (answered < count && run_rider(s, with, &riders[answered])) {
         answered++;
     }
@@ -388,7 +389,7 @@ uint32_t shard_run_riders(struct shard *s,
         reached("shard: a rider is left behind");
     }
     s->stats->reads_followed += leads ? 0 : answered;
-    s->stats->reads_waited += leads && with->round > 0 ? answered : 0;
+    s->stats->reads_waited += leads && with->read.round > 0 ? answered : 0;
     return answered;
 }
 
@@ -416,7 +417,7 @@ static struct read_line *find_line(struct shard *s, uint64_t order_token)
 
 static void stand_behind(struct read_line *line, struct shard_request *r)
 {
-    r->line = line;
+    r->read.line = line;
     list_append(&line->reads, &r->link);
 }
 
@@ -455,18 +456,18 @@ static void run_line(struct shard *s, struct read_line *line)
     while (!list_is_empty(&line->reads)) {
         struct shard_request *r = request_of(line->reads.next);
         list_remove(&r->link);
-        r->line = NULL;
-        if (is_full || (line->copied_bytes > SHARD_TURN_REPLY_BYTES && !r->is_copied)) {
+        r->read.line = NULL;
+        if (is_full || (line->copied_bytes > SHARD_TURN_REPLY_BYTES && !r->read.is_copied)) {
             reached("shard: enough large replies for one connection");
             shard_forget_fetch(r);
             r->done(r, SHARD_FULL);
             continue;
         }
-        line->copied_bytes += r->is_copied ? r->reply->size : 0;
+        line->copied_bytes += r->read.is_copied ? r->reply->size : 0;
         enum read_step step = take_read(s, r);
         is_full = step == READ_IS_FULL;
         if (step < READ_WAITS_COUNT) {
-            r->line = line;
+            r->read.line = line;
             list_insert_before(line->reads.next, &r->link);
             list_remove(&line->link);
             list_append(&s->reads.lines[step], &line->link);
@@ -478,8 +479,8 @@ static void run_line(struct shard *s, struct read_line *line)
 
 void shard_resume_read(struct shard *s, struct shard_request *r)
 {
-    if (r->line != NULL && r->line->reads.next == &r->link) {
-        run_line(s, r->line);
+    if (r->read.line != NULL && r->read.line->reads.next == &r->link) {
+        run_line(s, r->read.line);
     }
     shard_follow_run(s);
 }
@@ -490,7 +491,7 @@ static void run_expired(struct shard *s)
     struct list *lines = &s->reads.lines[READ_WAITS_FOR_EXPIRY];
     while (!list_is_empty(lines)) {
         struct read_line *line = line_of(lines->next);
-        if (request_of(line->reads.next)->proposal > s->proposals.applied &&
+        if (request_of(line->reads.next)->read.proposal > s->proposals.applied &&
             !shard_is_out_of_space(s)) {
             return;
         }
@@ -503,13 +504,14 @@ static void run_expired(struct shard *s)
 /* Returns true once the read round is confirmed and the read index applied (READ-1, READ-2). */
 static bool is_at_read_point(const struct shard *s, const struct shard_request *r)
 {
-    return r->round <= replica_confirmed(s->replica) && r->index <= replica_applied(s->replica);
+    return r->read.round <= replica_confirmed(s->replica) &&
+           r->read.index <= replica_applied(s->replica);
 }
 
 /* After recent cache misses, this fetches a read's rows while it is still waiting to run. */
 static void fetch_early(struct shard *s, struct shard_request *r)
 {
-    if (s->fetches.early_reads > 0 && r->fetch == NULL && !r->has_missed) {
+    if (s->fetches.early_reads > 0 && r->read.fetch == NULL && !r->read.has_missed) {
         shard_fetch_read(s, r, NULL);
     }
 }
@@ -542,25 +544,13 @@ void shard_run_reads(struct shard *s)
 void shard_submit_read(struct shard *s, struct shard_request *r)
 {
     r->changed_at = VERSION_UNKNOWN;
-    r->ran_ms = 0;
-    r->proposal = 0;
-    r->expiries_met = 0;
-    r->fetch = NULL;
-    r->has_missed = false;
-    r->copy = NULL;
-    r->reader = NULL;
-    r->is_copied = false;
-    r->is_turned_away = false;
-    r->was_outdated = false;
-    r->line = NULL;
-    r->vote = 0;
-    if (!replica_read_begin(s->replica, &r->index, &r->round)) {
+    if (!replica_read_begin(s->replica, &r->read.index, &r->read.round)) {
         if (!shard_follow(s, r)) {
             r->done(r, SHARD_REFUSED);
         }
         return;
     }
-    r->clock_ms = shard_now_ms(s);
+    r->read.clock_ms = shard_now_ms(s);
     bool is_next = list_is_empty(&s->reads.queue) && is_at_read_point(s, r);
     struct read_line *line = is_next ? find_line(s, r->order_token) : NULL;
     if (is_next && line == NULL) {

@@ -249,7 +249,7 @@ static void make_wait(struct shard *s, struct script_job *job)
         at = at->prev;
     }
     list_insert_before(at, &job->link);
-    if (job->request->fetch == NULL) {
+    if (job->request->read.fetch == NULL) {
         script_keys_hold(s, job); /* A row on disk must delay only the job that needs it. */
     }
 }
@@ -428,7 +428,7 @@ static bool awaits_room(struct shard *s, const struct script_job *job)
 static bool is_ready(struct shard *s, const struct script_job *job)
 {
     return s->state.level >= LEVEL_SCRIPTS && s->raise.proposal <= s->proposals.applied &&
-           job->index <= replica_applied(s->replica) && job->request->fetch == NULL &&
+           job->index <= replica_applied(s->replica) && job->request->read.fetch == NULL &&
            !awaits_room(s, job) && script_keys_are_free(s, job);
 }
 

@@ -362,7 +362,7 @@ static bool are_databases_wanted(struct shard *s, uint32_t databases)
 static bool must_wait(struct shard *s, const struct shard_request *r, const struct shard_command *c)
 {
     struct lock_queue *h = &s->lock_queue;
-    h->ticket = r->ticket;
+    h->ticket = r->write.ticket;
     if (!h->is_needed || !may_wait(s, c->command)) {
         return false;
     }
@@ -419,7 +419,8 @@ static uint64_t age_of(struct shard *s, const struct command *command)
 static void stand_in_line(struct lock_queue *h, struct shard_request *r)
 {
     struct list *at = &h->writes;
-    while (r->age_ms != 0 && at->prev != &h->writes && request_of(at->prev)->age_ms > r->age_ms) {
+    while (r->write.age_ms != 0 && at->prev != &h->writes &&
+           request_of(at->prev)->write.age_ms > r->write.age_ms) {
         at = at->prev;
     }
     list_insert_before(at, &r->link);
@@ -438,7 +439,7 @@ static void enqueue_write(struct shard *s, struct shard_request *r, const struct
             omap_put(&h->names, database_name(h, i), NULL);
         }
     }
-    r->age_ms = age_of(s, c->command);
+    r->write.age_ms = age_of(s, c->command);
     (void)shard_each_key(s, c, add_name, s);
     stand_in_line(h, r);
     h->write_count++;
@@ -525,8 +526,8 @@ static bool are_databases_readable(struct shard *s, struct shard_request *r, uin
     if (!has_locks || cut_has_locks(s)) {
         return true; /* A cut changes nothing, and shares its databases with nobody. */
     }
-    r->vote = r->vote == 0 ? s->votes.last : r->vote;
-    return shard_txn_oldest_vote(s) > r->vote && !shard_txn_is_between_pieces(s);
+    r->read.vote = r->read.vote == 0 ? s->votes.last : r->read.vote;
+    return shard_txn_oldest_vote(s) > r->read.vote && !shard_txn_is_between_pieces(s);
 }
 
 bool lock_queue_may_change(struct shard *s, uint8_t database, struct bytes key)

@@ -103,7 +103,7 @@ void shard_gather_write(struct shard *s, struct shard_request *r, const struct s
     p->count++;
     p->arg_count += c->head.arg_count;
     s->proposals.gathered_bytes += r->bytes.size;
-    if (!r->is_own) {
+    if (!r->write.is_own) {
         list_append(&p->writes, &r->link);
     }
     if (c->command->id == COMMAND_ID_TXNRESERVE) {
@@ -118,7 +118,7 @@ void shard_gather_write(struct shard *s, struct shard_request *r, const struct s
     if (s->script_queue.flights != NULL) {
         script_keys_note_write(s, r->bytes, p->number);
     }
-    if (r->is_own) {
+    if (r->write.is_own) {
         r->done(r, SHARD_DONE);
     }
 }
@@ -146,7 +146,7 @@ void shard_gather_denial(struct shard *s, struct shard_request *r, const struct 
     denial.id = COMMAND_ID_DENY;
     denial.semantics = command_by_id(COMMAND_ID_DENY)->semantics;
     denial.arg_count = 1;
-    ensure(!r->is_own);
+    ensure(!r->write.is_own);
     list_append(&append_command(s, &denial, &argument, 0)->writes, &r->link);
 }
 

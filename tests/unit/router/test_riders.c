@@ -30,7 +30,7 @@ TEST(a_later_read_needs_a_read_index_of_its_own)
     submit(&w, &a[3], 0, "get n");
     turn(&w);
     CHECK_EVENTS(&w, "here g1 get b\n");
-    w.shards[1].held[0]->index = 77;
+    w.shards[1].held[0]->read.index = 77;
     answer_here(&w, 1, SHARD_DONE, NIL);
     turn(&w);
     CHECK_EVENTS(&w, "done get b: $-1\ndone get f: +f\ndone exists j n: +j\nhere g1 get n\n");
