@@ -180,7 +180,7 @@ static bool is_transact_good(struct shard *s, struct shard_request *r)
     entry_reader_of(r->bytes, &reader);
     enum status status = shard_read_command(s, &s->args, &reader, &c);
     if (status == STATUS_OK) {
-        status = shard_txn_check(s, c.command, s->args.list[1]);
+        status = shard_validate(s, c.command, s->args.list[1]);
     }
     if (status == STATUS_OK && r->bytes.size > SHARD_TXN_REQUEST_BYTES) {
         resp_write_error(r->reply, "ERR the transaction is too large");

@@ -223,7 +223,7 @@ static enum status check_order(struct bytes argument, bool is_of_one)
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 
-enum status shard_txn_check(struct shard *s, const struct command *command, struct bytes argument)
+enum status shard_validate(struct shard *s, const struct command *command, struct bytes argument)
 {
     switch ((enum internal_argument)command->argument) {
     case ARGUMENT_WORK:
@@ -239,27 +239,27 @@ enum status shard_txn_check(struct shard *s, const struct command *command, stru
     case ARGUMENT_SCRIPTS:
         return check_script_request(s, argument);
     case ARGUMENT_LOCKS:
-        return shard_locks_check(command, argument);
+        return shard_locks_validate(command, argument);
     case ARGUMENT_ZNODES:
-        return shard_znodes_check(s, command, argument);
+        return shard_znodes_validate(s, command, argument);
     case ARGUMENT_LOAD:
-        return shard_loading_check(argument);
+        return shard_loading_validate(argument);
     case ARGUMENT_LIMIT:
-        return shard_limit_check(argument);
+        return shard_limit_validate(argument);
     case ARGUMENT_EMPTY:
         return argument.size == 0 ? STATUS_OK : STATUS_CORRUPT;
     case ARGUMENT_OUTCOMES:
         return check_outcomes(s, argument);
     case ARGUMENT_LEVEL:
-        return shard_level_check(s, argument);
+        return shard_level_validate(s, argument);
     case ARGUMENT_CHORE:
-        return shard_chore_check(argument);
+        return shard_chore_validate(argument);
     case ARGUMENT_BAND:
-        return shard_band_check(s, argument);
+        return shard_band_validate(s, argument);
     case ARGUMENT_VICTIMS:
-        return shard_evict_check(s, argument);
+        return shard_evict_validate(s, argument);
     case ARGUMENT_SPLIT:
-        return shard_split_check(s, argument);
+        return shard_split_validate(s, argument);
     case ARGUMENT_NONE:
         break;
     }
@@ -427,7 +427,7 @@ struct shard_databases shard_work_databases(const struct txn_work *work)
     for (uint32_t i = 0; i < work->command_count && entry_skip(&reader, &c) == STATUS_OK; i++) {
         const struct command *command = command_by_id(c.id);
         if (command == NULL || c.database >= LIMIT_DATABASES) {
-            break; /* Prefetch asks before shard_txn_check has validated the body. */
+            break; /* Prefetch asks before shard_validate has validated the body. */
         }
         add_databases(command, c.database, &databases);
     }

@@ -145,8 +145,7 @@ static enum status check_logged(struct shard *s, const struct shard_command *c)
     if ((c->command->flags & COMMAND_SCRIPT) != 0 || c->command->id == COMMAND_ID_SCRIPTRUN) {
         return STATUS_CORRUPT; /* No replica runs Lua (SCRIPT-1). */
     }
-    return c->command->handler == NULL ? shard_txn_check(s, c->command, s->args.list[1])
-                                       : STATUS_OK;
+    return c->command->handler == NULL ? shard_validate(s, c->command, s->args.list[1]) : STATUS_OK;
 }
 
 /* Ends a command. Its reply starts at `before` in that of r, if a request waits here. */

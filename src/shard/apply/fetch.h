@@ -29,7 +29,7 @@ struct read_ahead {
     uint32_t commands; /* commands of arriving entries still to prefetch for */
 };
 
-/* Tracks the collection of the keys that the next entry walks over (txn/walk.c). */
+/* Tracks the collection of the keys that the next entry walks over (apply/walk.c). */
 struct walk {
     uint64_t index;   /* index of that entry, or 0 */
     uint8_t database; /* current database; lower ones are done */
@@ -93,7 +93,7 @@ MUST_CHECK bool shard_ahead_await(struct shard *s, struct bytes row_key);
 /* Frees memory only; no request is answered. */
 void shard_ahead_deinit(struct shard *s);
 
-/* ---- txn/walk.c ------------------------------------------------------------------------------ */
+/* ---- apply/walk.c ---------------------------------------------------------------------------- */
 /*
  * Collects the keys of these databases into apply.view, as far as the entry may walk over them;
  * they stay until shard_walk_end. On NOT_CACHED, run the fetch that shard_walk_fetch sets up and

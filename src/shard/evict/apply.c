@@ -29,7 +29,7 @@ void shard_evict_begin(const struct shard *s, uint64_t bytes, struct buf *out_ar
     buf_append_u64(out_argument, bytes);
 }
 
-enum status shard_evict_check(const struct shard *s, struct bytes argument)
+enum status shard_evict_validate(const struct shard *s, struct bytes argument)
 {
     struct order order;
     bool is_good =

@@ -52,7 +52,7 @@ void shard_eviction_resign(struct shard *s);
 void shard_eviction_report(struct shard *s, uint64_t settings_version);
 void shard_eviction_flush(struct shard *s);
 
-MUST_CHECK enum status shard_evict_check(const struct shard *s, struct bytes argument);
+MUST_CHECK enum status shard_evict_validate(const struct shard *s, struct bytes argument);
 bool shard_evict_each_key(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx);
 shard_run_fn shard_evict_apply;
 

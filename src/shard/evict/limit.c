@@ -25,7 +25,7 @@ void shard_offer_limit(struct shard *s, const struct evict_settings *settings)
     buf_deinit(&encoded);
 }
 
-enum status shard_limit_check(struct bytes argument)
+enum status shard_limit_validate(struct bytes argument)
 {
     struct evict_settings settings;
     return evict_settings_read(argument, &settings) ? STATUS_OK : STATUS_CORRUPT;

@@ -10,7 +10,7 @@ const struct evict_settings *shard_limit(const struct shard *s);
 void shard_offer_limit(struct shard *s, const struct evict_settings *settings);
 
 /* The rest is private to the room. */
-MUST_CHECK enum status shard_limit_check(struct bytes argument);
+MUST_CHECK enum status shard_limit_validate(struct bytes argument);
 MUST_CHECK enum status shard_limit_apply(struct shard *s, const struct command_call *call);
 MUST_CHECK enum status shard_deny_apply(struct shard *s, const struct command_call *call);
 

@@ -215,7 +215,7 @@ enum status shard_loading_facts(struct shard *s, const struct command_call *call
 
 /* ---- phases ---------------------------------------------------------------------------------- */
 
-enum status shard_loading_check(struct bytes argument)
+enum status shard_loading_validate(struct bytes argument)
 {
     struct decoder d = decoder_of(argument);
     struct loading_order order;

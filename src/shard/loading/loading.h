@@ -9,7 +9,7 @@ shard_run_fn shard_loading_step;
 shard_run_fn shard_loading_look;
 shard_run_fn shard_loading_facts;
 shard_run_fn shard_loading_shorten_delay;
-MUST_CHECK enum status shard_loading_check(struct bytes argument);
+MUST_CHECK enum status shard_loading_validate(struct bytes argument);
 /*
  * Returns true, after writing an error, if a command with this pass must not run now (LOAD-1). Ask
  * at the moment at which it would take effect.

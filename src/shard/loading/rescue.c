@@ -152,7 +152,7 @@ void shard_rescue_visit_entry(struct shard *s, struct bytes entry, struct txn_vi
         if (!is_prepare && c.head.id != COMMAND_ID_TXNCOMMIT && c.head.id != COMMAND_ID_TXNABORT) {
             continue;
         }
-        is_good = shard_txn_check(s, c.command, s->args.list[1]) == STATUS_OK;
+        is_good = shard_validate(s, c.command, s->args.list[1]) == STATUS_OK;
         if (is_good && is_prepare) {
             visit_prepare(s, &c, v);
         } else if (is_good && txn_order_read(s->args.list[1], &order) == STATUS_OK) {

@@ -75,7 +75,7 @@ uint64_t shard_lease_count(const struct shard *s)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-enum status shard_locks_check(const struct command *command, struct bytes argument)
+enum status shard_locks_validate(const struct command *command, struct bytes argument)
 {
     struct lock_request request;
     enum status status = lock_request_read(argument, &request);
@@ -107,7 +107,7 @@ static struct lock_request request_in(const struct shard *s)
 {
     struct lock_request request;
     enum status status = lock_request_read(s->args.list[1], &request);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    ensure(status == STATUS_OK); /* shard_validate has validated it. */
     return request;
 }
 

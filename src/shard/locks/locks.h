@@ -23,8 +23,8 @@ struct lease_watch {
 struct lock_table *shard_locks_create(struct shard *s);
 /* Implements view_local.holders. */
 struct blob *shard_holders(void *shard, struct bytes name);
-/* These work like shard_txn_check and shard_each_key for a command that carries a lock request. */
-MUST_CHECK enum status shard_locks_check(const struct command *command, struct bytes argument);
+/* These work like shard_validate and shard_each_key for a command that carries a lock request. */
+MUST_CHECK enum status shard_locks_validate(const struct command *command, struct bytes argument);
 bool shard_locks_each_key(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx);
 /* Applies the validated request in s->args. */
 MUST_CHECK enum status shard_locks_apply(struct shard *s, const struct command_call *call);

@@ -37,7 +37,7 @@ static void read_outcomes(struct applying *a, struct bytes outcomes)
             a->items = mem_realloc(a->items, capacity * sizeof a->items[0]);
         }
         enum status status = script_outcome_open(&outcomes, &a->items[a->count++].outcome);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+        ensure(status == STATUS_OK); /* shard_validate has validated it. */
     }
 }
 

@@ -213,7 +213,7 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
 {
     struct script_request request;
     enum status status = script_request_open(s->args.list[1], &request);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    ensure(status == STATUS_OK); /* shard_validate has validated it. */
     struct script_job *job = request.is_repeated ? find_job(&s->script_queue, &c->request) : NULL;
     struct bytes remembered;
     if (job == NULL && client_sessions_find(s->state.client_sessions, &c->request, &remembered)) {

@@ -31,7 +31,7 @@ static void run(struct task *t, const struct shard_command *c)
     struct script_request request;
     (void)c;
     enum status status = script_request_open(t->shard->args.list[1], &request);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    ensure(status == STATUS_OK); /* shard_validate has validated it. */
     task_limit_fetches(t);
     solo->verdict = script_run(&solo->batch, solo->job, &request.work);
 }

@@ -219,7 +219,7 @@ bool exec_compare(struct shard *s,
         struct txn_compare c;
         struct object object;
         enum status status = txn_compare_take(&compares, &c);
-        ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+        ensure(status == STATUS_OK); /* shard_validate has validated it. */
         if (!c.is_watched && (own & 1u << c.database) != 0) {
             continue; /* The key cannot have changed. It is named only for its due fields (EXP-8).
                        */
@@ -449,7 +449,7 @@ static enum status read_scan(struct shard *s,
     struct shard_command c;
     struct buf keys;
     enum status status = shard_read_scan(s, look, &c);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    ensure(status == STATUS_OK); /* shard_validate has validated it. */
     buf_init(&keys, SIZE_MAX / 2);
     struct command_call call = shard_call(s, &c, view, &keys);
     call.args = s->body_args.list;
@@ -473,7 +473,7 @@ enum status shard_read_locked(struct shard *s, const struct command_call *call)
     struct txn_look look;
     struct txn_record lock;
     enum status status = txn_look_read(call->args[1], &look);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    ensure(status == STATUS_OK); /* shard_validate has validated it. */
     if (!participant_find(s->state.participant, &look.lock, &lock) || lock.state != TXN_STATE_YES) {
         reached("shard: a transaction has lost the lock on its database");
         exec_answer(call->reply, &(struct txn_answer){.state = TXN_STATE_NO_VOTE});

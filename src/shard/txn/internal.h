@@ -38,11 +38,11 @@ static inline bool shard_is_too_far_ahead(const struct shard *s, uint64_t time_m
  * Validates the argument of an internal command. Returns CORRUPT if it is invalid and UNSUPPORTED
  * if a newer build wrote it. After OK, decoding its parts cannot fail.
  */
-MUST_CHECK enum status shard_txn_check(struct shard *s,
-                                       const struct command *command,
-                                       struct bytes argument);
+MUST_CHECK enum status shard_validate(struct shard *s,
+                                      const struct command *command,
+                                      struct bytes argument);
 
-/* Decodes an argument that shard_txn_check has validated. */
+/* Decodes an argument that shard_validate has validated. */
 static inline struct txn_work shard_work_in(struct bytes argument)
 {
     struct txn_work work;
@@ -78,7 +78,7 @@ static inline struct body body_of_scripts(const struct txn_work *work)
 /* Returns false at the end of the body, or at an invalid command. */
 bool body_try_next(struct shard *s, struct body *b);
 
-/* Does the same for a body that shard_txn_check has validated. */
+/* Does the same for a body that shard_validate has validated. */
 static inline bool body_next(struct shard *s, struct body *b)
 {
     bool has_next = body_try_next(s, b);

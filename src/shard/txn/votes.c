@@ -634,7 +634,7 @@ static enum status take_order(struct shard *s,
                               struct txn_order *out_order)
 {
     enum status status = txn_order_read(call->args[1], out_order);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    ensure(status == STATUS_OK); /* shard_validate has validated it. */
     return raise_watermark(s, &out_order->id, out_order->watermark);
 }
 

@@ -195,7 +195,7 @@ void shard_chores_deinit(struct shard *s)
     store_fetch_deinit(&s->chores.fetch);
 }
 
-enum status shard_chore_check(struct bytes argument)
+enum status shard_chore_validate(struct bytes argument)
 {
     return argument.size == 1 && argument.data[0] <= 1 ? STATUS_OK : STATUS_CORRUPT;
 }
@@ -212,7 +212,7 @@ enum status shard_chore_apply(struct shard *s, const struct command_call *call)
     return status == STATUS_NOT_CACHED ? shard_apply_stopped(s) : STATUS_OK;
 }
 
-enum status shard_band_check(const struct shard *s, struct bytes argument)
+enum status shard_band_validate(const struct shard *s, struct bytes argument)
 {
     uint32_t keys = argument.size == BAND_ARGUMENT_BYTES ? get_u32_le(argument.data) : 0;
     bool is_good = keys > 0 && keys <= BANDS_SORT_KEYS && s->state.level >= LEVEL_PAGES;

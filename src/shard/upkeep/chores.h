@@ -21,10 +21,10 @@ void shard_chores_deinit(struct shard *s);
 /* Starts the timer for the next CHORE entry if this node leads and there are chores. */
 void shard_watch_chores(struct shard *s);
 /* Validates the argument of CHORE. */
-MUST_CHECK enum status shard_chore_check(struct bytes argument);
+MUST_CHECK enum status shard_chore_validate(struct bytes argument);
 MUST_CHECK enum status shard_chore_apply(struct shard *s, const struct command_call *call);
 /* These do the same for BAND. */
-MUST_CHECK enum status shard_band_check(const struct shard *s, struct bytes argument);
+MUST_CHECK enum status shard_band_validate(const struct shard *s, struct bytes argument);
 MUST_CHECK enum status shard_band_apply(struct shard *s, const struct command_call *call);
 
 #endif

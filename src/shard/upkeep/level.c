@@ -62,7 +62,7 @@ bool shard_awaits_level(const struct shard *s)
            o->expects_level(o->owner) && env_now_us(s->env) - s->led_since_us < LEVEL_WAIT_US;
 }
 
-enum status shard_level_check(const struct shard *s, struct bytes argument)
+enum status shard_level_validate(const struct shard *s, struct bytes argument)
 {
     if (argument.size != LEVEL_BYTES || get_u32_le(argument.data) == LEVEL_FIRST) {
         return STATUS_CORRUPT;

@@ -23,7 +23,7 @@ void shard_count_from_stamp(struct shard *s);
 /* Returns what an entry with this time would raise it to. */
 uint64_t shard_counter_at(const struct shard *s, uint64_t time_ms);
 /* Validates the argument of LEVEL. Returns CORRUPT if invalid, UNSUPPORTED if too high. */
-MUST_CHECK enum status shard_level_check(const struct shard *s, struct bytes argument);
+MUST_CHECK enum status shard_level_validate(const struct shard *s, struct bytes argument);
 /* Gives the state and its views another deletions table. The caller has freed the old one. */
 void shard_use_deletions(struct shard *s, struct deletions *deletions);
 MUST_CHECK enum status shard_level_apply(struct shard *s, const struct command_call *call);

@@ -118,7 +118,7 @@ void shard_split_flush(struct shard *s)
 
 /* ---- applying -------------------------------------------------------------------------------- */
 
-enum status shard_split_check(const struct shard *s, struct bytes argument)
+enum status shard_split_validate(const struct shard *s, struct bytes argument)
 {
     struct split_order order;
     bool is_good = decode_order(argument, &order) && s->state.level >= LEVEL_SPLITS &&

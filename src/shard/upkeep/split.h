@@ -48,7 +48,7 @@ static inline bool split_holds(const struct split_attempt *a, const struct comma
 }
 
 void shard_split_flush(struct shard *s);
-MUST_CHECK enum status shard_split_check(const struct shard *s, struct bytes argument);
+MUST_CHECK enum status shard_split_validate(const struct shard *s, struct bytes argument);
 MUST_CHECK enum status shard_split_apply(struct shard *s, const struct command_call *call);
 
 #endif

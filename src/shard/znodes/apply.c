@@ -309,9 +309,9 @@ static const struct verb {
     [ZK_VERB_SWEEP] = {sweep, false},
 };
 
-enum status shard_znodes_check(const struct shard *s,
-                               const struct command *command,
-                               struct bytes argument)
+enum status shard_znodes_validate(const struct shard *s,
+                                  const struct command *command,
+                                  struct bytes argument)
 {
     struct zk_order order;
     enum status status = zk_order_read(argument, &order);
@@ -387,7 +387,7 @@ enum status shard_znodes_run(struct shard *s, const struct command_call *call)
 {
     struct run r = {.shard = s};
     enum status status = zk_order_read(call->args[1], &r.order);
-    ensure(status == STATUS_OK); /* shard_txn_check has validated it. */
+    ensure(status == STATUS_OK); /* shard_validate has validated it. */
     r.call = (struct znode_call){
         .view = call->view,
         .database = DATABASE_ZNODES,

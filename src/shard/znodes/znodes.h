@@ -18,10 +18,10 @@ struct znode_sweeper {
 
 /* ---- apply.c --------------------------------------------------------------------------------- */
 
-/* These work like shard_txn_check and shard_each_key for a command that carries an order. */
-MUST_CHECK enum status shard_znodes_check(const struct shard *s,
-                                          const struct command *command,
-                                          struct bytes argument);
+/* These work like shard_validate and shard_each_key for a command that carries an order. */
+MUST_CHECK enum status shard_znodes_validate(const struct shard *s,
+                                             const struct command *command,
+                                             struct bytes argument);
 bool shard_znodes_each_key(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx);
 shard_run_fn shard_znodes_run;
 

@@ -224,13 +224,13 @@ TEST(a_round_has_a_limit)
     uint8_t bytes[4];
     world_start(&w);
     put_u32_le(bytes, BANDS_SORT_KEYS);
-    CHECK_EQ(shard_band_check(w.shard, bytes_of(bytes, 4)), STATUS_CORRUPT);
+    CHECK_EQ(shard_band_validate(w.shard, bytes_of(bytes, 4)), STATUS_CORRUPT);
     shard_raise_level(w.shard, LEVEL_PAGES);
     world_settle(&w);
-    CHECK_EQ(shard_band_check(w.shard, bytes_of(bytes, 4)), STATUS_OK);
-    CHECK_EQ(shard_band_check(w.shard, bytes_of(bytes, 3)), STATUS_CORRUPT);
+    CHECK_EQ(shard_band_validate(w.shard, bytes_of(bytes, 4)), STATUS_OK);
+    CHECK_EQ(shard_band_validate(w.shard, bytes_of(bytes, 3)), STATUS_CORRUPT);
     put_u32_le(bytes, BANDS_SORT_KEYS + 1);
-    CHECK_EQ(shard_band_check(w.shard, bytes_of(bytes, 4)), STATUS_CORRUPT);
+    CHECK_EQ(shard_band_validate(w.shard, bytes_of(bytes, 4)), STATUS_CORRUPT);
     world_stop(&w);
 }
 

@@ -181,10 +181,11 @@ TEST(no_entry_names_a_database_of_the_group_itself)
 {
     begin(EVICT_ALLKEYS_LRU, EVICT_ALL_DATABASES);
     struct buf chosen = choose(KIB);
-    CHECK_EQ(shard_evict_check(w->shard, buf_bytes(&chosen)), STATUS_OK);
-    CHECK_EQ(shard_evict_check(w->shard, bytes_of(chosen.data, chosen.size - 1)), STATUS_CORRUPT);
+    CHECK_EQ(shard_evict_validate(w->shard, buf_bytes(&chosen)), STATUS_OK);
+    CHECK_EQ(shard_evict_validate(w->shard, bytes_of(chosen.data, chosen.size - 1)),
+             STATUS_CORRUPT);
     txn_compare_append(&chosen, &(struct txn_compare){DATABASE_MARKS, .key = bytes_of_text("a")});
-    CHECK_EQ(shard_evict_check(w->shard, buf_bytes(&chosen)), STATUS_CORRUPT);
+    CHECK_EQ(shard_evict_validate(w->shard, buf_bytes(&chosen)), STATUS_CORRUPT);
     buf_deinit(&chosen);
     end(0);
 }
