@@ -1,8 +1,17 @@
 #include "keyspace/view.h"
 
+#include "base/level.h"
 #include "base/omap.h"
 
 #define COPY_PIECE_BYTES (256u * KIB)
+
+void execution_set_level(struct execution *e, unsigned level)
+{
+    e->has_pages = level >= LEVEL_PAGES;
+    e->has_sizes = level >= LEVEL_SPLITS;
+    e->has_leaf_sizes = level >= LEVEL_EVICTION;
+    e->has_rewinds = level >= LEVEL_CLOCKS;
+}
 
 bool view_pause(struct view *v)
 {

@@ -47,6 +47,9 @@ struct execution {
     bool must_pause;
 };
 
+/* Sets the four flags above. All who run one command must agree on them, or their rows differ. */
+void execution_set_level(struct execution *e, unsigned level);
+
 struct omap;
 struct view;
 

@@ -419,11 +419,10 @@ struct shard_page_counts shard_page_counts(const struct shard *s);
 /* Adds up the bytes of all databases by band. Returns false if some keys are not counted yet. */
 bool shard_band_bytes(const struct shard *s, uint64_t out_bytes[BAND_COUNT]);
 /*
- * These return the bytes that count towards maxmemory: those of the clients' databases, or of one.
+ * Returns the bytes that count towards maxmemory, which are those of the clients' databases.
  * Until shard_is_counted, keys of earlier levels are missing, so they are never too high.
  */
 uint64_t shard_bytes(const struct shard *s);
-uint64_t shard_database_bytes(const struct shard *s, uint8_t database);
 bool shard_is_counted(const struct shard *s);
 /* Returns a database's key counts for INFO, from this replica's possibly stale state. */
 struct view_counts shard_counts(const struct shard *s, uint8_t database);

@@ -287,10 +287,7 @@ static enum status apply_command(struct shard *s,
     s->progress.is_blocked = false;
     s->progress.is_moved = false;
     s->lookups = (struct command_lookups){0};
-    e->has_pages = s->state.level >= LEVEL_PAGES;
-    e->has_sizes = s->state.level >= LEVEL_SPLITS;
-    e->has_leaf_sizes = s->state.level >= LEVEL_EVICTION;
-    e->has_rewinds = s->state.level >= LEVEL_CLOCKS;
+    execution_set_level(e, s->state.level);
     e->work = 0;
     e->work_max = shard_may_pause(s) ? shard_work(s, WORK_STEP) : UINT64_MAX;
     /* An earlier COMMIT of this entry may have changed which piece is next. */

@@ -56,7 +56,6 @@ void script_batch_init(struct script_batch *b, struct shard *s)
     *b = (struct script_batch){.shard = s};
     shard_view_init(s, &b->view, s->state.databases);
     b->view.has_lock = NULL; /* A run checks the lock of a key when it first uses it. */
-    b->view.execution.has_pages = true;
     /* No node has the number 0, so no stored extent has such an id. */
     b->view.execution.extent_next.origin = EXTENT_ORIGIN_GATEWAY;
     write_set_init(&b->write_set, &b->view.base);
@@ -105,9 +104,7 @@ void script_batch_begin(struct script_batch *b)
     b->write_set.now_ms = shard_expired_ms(s, b->now_ms);
     b->view.deletions = s->state.deletions;
     /* Sizes decide what MAXLEN ~ trims, and the entry must repeat what the script has seen. */
-    b->view.execution.has_sizes = s->state.level >= LEVEL_SPLITS;
-    b->view.execution.has_leaf_sizes = s->state.level >= LEVEL_EVICTION;
-    b->view.execution.has_rewinds = s->state.level >= LEVEL_CLOCKS;
+    execution_set_level(&b->view.execution, s->state.level);
 }
 
 void script_batch_clear(struct script_batch *b)

@@ -257,12 +257,6 @@ uint64_t shard_bytes(const struct shard *s)
     return bytes;
 }
 
-uint64_t shard_database_bytes(const struct shard *s, uint8_t database)
-{
-    ensure(database < LIMIT_DATABASES);
-    return s->state.databases[database].bytes;
-}
-
 bool shard_is_counted(const struct shard *s)
 {
     for (unsigned i = 0; i < DATABASES_STORED; i++) {

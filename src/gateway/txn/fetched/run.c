@@ -365,10 +365,8 @@ void txn_gateway_run_once(struct txn *t)
         .origin = EXTENT_ORIGIN_GATEWAY | (uint64_t)o->node << 32 | o->start_number,
         .serial = o->sequence_base + t->m->runs++ * RUN_EXTENTS,
     };
-    execution->has_pages = f->view.has_pages || txn_has_level(t->m, LEVEL_PAGES);
-    execution->has_sizes = txn_has_level(t->m, LEVEL_SPLITS);
-    execution->has_leaf_sizes = txn_has_level(t->m, LEVEL_EVICTION);
-    execution->has_rewinds = txn_has_level(t->m, LEVEL_CLOCKS);
+    execution_set_level(execution, o->level != NULL ? *o->level : LEVEL_FIRST);
+    execution->has_pages |= f->view.has_pages;
     f->view.guesses = t->run != NULL;
     f->guessed_steps = 0;
     f->guessed_keys = 0;
