@@ -57,20 +57,32 @@ void shard_attach(struct shard *s, struct replica *replica)
     s->replica = replica;
 }
 
+static void on_timer(struct env_timer *timer)
+{
+    struct shard_timer *t = container_of(timer, struct shard_timer, timer);
+    if (t->cb != NULL) {
+        t->cb(t->shard);
+    }
+}
+
+void shard_timer_start(struct shard *s, struct shard_timer *t, shard_fn *cb, uint64_t delay_ms)
+{
+    if (t->shard == NULL) {
+        *t = (struct shard_timer){.timer.cb = on_timer, .shard = s, .next = s->timers, .cb = cb};
+        s->timers = t;
+    }
+    if (!s->is_stopped) {
+        env_timer_start(s->env, &t->timer, delay_ms);
+    }
+}
+
 void shard_stop(struct shard *s)
 {
     s->is_stopped = true;
     shard_turn_leave(s);
-    env_timer_stop(s->env, &s->expiry.timer);
-    env_timer_stop(s->env, &s->turn_share.resume_timer);
-    env_timer_stop(s->env, &s->follow.timer);
-    env_timer_stop(s->env, &s->chores.timer);
-    env_timer_stop(s->env, &s->eviction.rest_timer);
-    env_timer_stop(s->env, &s->leases.timer);
-    env_timer_stop(s->env, &s->sweeper.timer);
-    env_timer_stop(s->env, &s->lock_queue.lapse_timer);
-    env_timer_stop(s->env, &s->cut.timer);
-    env_timer_stop(s->env, &s->script_queue.timer);
+    for (struct shard_timer *t = s->timers; t != NULL; t = t->next) {
+        env_timer_stop(s->env, &t->timer);
+    }
     tasks_stop(s);
 }
 

@@ -65,7 +65,8 @@ struct shard {
     struct shard_admission admission;
     struct shard_changes changes;
     struct available_fetch available;
-    struct list tasks; /* struct task */
+    struct list tasks;          /* struct task */
+    struct shard_timer *timers; /* all that have ever been started */
 
     /* All parts add to these two accounts. */
     struct shard_turn *turn; /* that of the options, or turn_share.own */
@@ -90,6 +91,13 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r);
 enum shard_verdict shard_no_space_verdict(const struct shard *s);
 
 /* ---- shard.c --------------------------------------------------------------------------------- */
+/* Starts the timer anew, unless the shard has stopped. Without cb it only causes a turn. */
+void shard_timer_start(struct shard *s, struct shard_timer *t, shard_fn *cb, uint64_t delay_ms);
+/* A timer no longer runs when its callback begins. */
+static inline bool shard_timer_runs(const struct shard_timer *t)
+{
+    return t->timer.deadline.is_set;
+}
 /* Refuses all that was admitted under an earlier range and is not in an entry. */
 void shard_range_narrowed(struct shard *s);
 /* Sets up a view for reads. */

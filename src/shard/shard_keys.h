@@ -16,6 +16,16 @@ struct shard_args {
     size_t capacity;
 };
 
+typedef void shard_fn(struct shard *s);
+
+/* A part's timer knows its shard, and never runs after shard_stop. It starts all zero. */
+struct shard_timer {
+    struct env_timer timer;
+    struct shard *shard;      /* NULL before its first start */
+    struct shard_timer *next; /* in shard.timers */
+    shard_fn *cb;
+};
+
 /* Decodes one command with its arguments, repeating the gateway's checks. */
 MUST_CHECK enum status shard_read_command(const struct shard *s,
                                           struct shard_args *args,

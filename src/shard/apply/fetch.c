@@ -263,7 +263,7 @@ static void on_read_fetched(struct store_fetch *fetch)
     struct shard_request *r = f->request;
     bool is_expiry = f->is_expiry;
     if (f->is_of_script) {
-        script_queue_wake(&s->script_queue);
+        script_queue_wake(s);
     }
     if (r != NULL) {
         r->read.fetch = NULL;

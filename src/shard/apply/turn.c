@@ -59,17 +59,16 @@ static bool is_held(const struct shard *s)
 }
 
 /* The timer of any waiting shard serves the whole queue, so the order of timers does not matter. */
-static void on_resume(struct env_timer *timer)
+static void on_resume(struct shard *s)
 {
-    struct shard *s = container_of(timer, struct shard, turn_share.resume_timer);
     struct shard_turn *turn = s->turn;
     if (list_is_empty(&s->turn_share.link) && !is_held(s)) {
         list_append(&turn->waiting, &s->turn_share.link);
     }
-    env_timer_start(s->env, timer, SHARD_RESUME_MS);
+    shard_timer_start(s, &s->turn_share.resume_timer, on_resume, SHARD_RESUME_MS);
     while (!list_is_empty(&turn->waiting) && !is_spent(s) && !s->env->is_halted) {
         turn->served = container_of(list_take_first(&turn->waiting), struct shard, turn_share.link);
-        env_timer_stop(s->env, &turn->served->turn_share.resume_timer);
+        env_timer_stop(s->env, &turn->served->turn_share.resume_timer.timer);
         replica_resume(turn->served->replica);
     }
     turn->served = NULL;
@@ -77,10 +76,7 @@ static void on_resume(struct env_timer *timer)
 
 static enum status resume_later(struct shard *s)
 {
-    if (!s->is_stopped) {
-        s->turn_share.resume_timer.cb = on_resume;
-        env_timer_start(s->env, &s->turn_share.resume_timer, SHARD_RESUME_MS);
-    }
+    shard_timer_start(s, &s->turn_share.resume_timer, on_resume, SHARD_RESUME_MS);
     return STATUS_NOT_CACHED;
 }
 

@@ -2,7 +2,7 @@
 #ifndef SHARD_APPLY_TURN_H
 #define SHARD_APPLY_TURN_H
 
-#include "shard/shard.h"
+#include "shard/shard_keys.h"
 
 /* The shards of a node read no further ahead in a turn after this time. */
 #define SHARD_AHEAD_US 3000u
@@ -17,9 +17,9 @@
 #define SHARD_RESUME_MS 1u
 
 struct turn_share {
-    struct shard_turn own;         /* serves a shard that has the loop to itself */
-    struct list link;              /* in turn->waiting, but never after shard_stop */
-    struct env_timer resume_timer; /* runs while apply waits for room or for a turn */
+    struct shard_turn own;           /* serves a shard that has the loop to itself */
+    struct list link;                /* in turn->waiting, but never after shard_stop */
+    struct shard_timer resume_timer; /* runs while apply waits for room or for a turn */
 };
 
 void shard_turn_join(struct shard *s);

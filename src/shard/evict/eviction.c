@@ -184,7 +184,7 @@ void shard_eviction_flush(struct shard *s)
     }
     if (s->eviction.is_awaited && has_verdict(census)) {
         s->eviction.is_awaited = false;
-        script_queue_wake(&s->script_queue);
+        script_queue_wake(s);
         script_queue_flush(s);
         admission_flush(s);
     }

@@ -26,7 +26,7 @@ struct eviction {
     uint64_t settings_version; /* by which the census goes */
     uint64_t noted_steps;      /* apply.steps when the census was last told */
     uint64_t rests_until_us;
-    struct env_timer rest_timer;
+    struct shard_timer rest_timer;
     /* A database's bit is set when a key with an expiry is written, and cleared by the sweep. */
     uint32_t timed;
     bool is_limited; /* The census has a limit, if only that of a disk. */

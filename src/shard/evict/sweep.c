@@ -348,9 +348,8 @@ static void choose(struct sweep *w)
     if (f->locked >= MIN(2 * f->keys + 1, LOCKED_MAX)) {
         reached("evict: all keys are locked");
         f->locked = 0;
-        s->eviction.rest_timer.cb = env_timer_do_nothing;
         s->eviction.rests_until_us = env_now_us(s->env) + EVICTION_REST_MS * MS_US;
-        env_timer_start(s->env, &s->eviction.rest_timer, EVICTION_REST_MS + 1);
+        shard_timer_start(s, &s->eviction.rest_timer, NULL, EVICTION_REST_MS + 1);
     }
     if (sample->is_lap_over) {
         end_lap(w, sample->database);

@@ -133,9 +133,8 @@ static uint64_t apply_stall_us(struct shard *s, uint64_t now_us)
     return w->stuck_us > STALL_US ? now_us - w->ticked_us : 0;
 }
 
-static void on_tick(struct env_timer *timer)
+static void on_tick(struct shard *s)
 {
-    struct shard *s = container_of(timer, struct shard, leases.timer);
     struct lease_watch *w = &s->leases;
     struct lock_stub stub;
     uint64_t now_us = env_now_us(s->env);
@@ -165,7 +164,7 @@ static void on_tick(struct env_timer *timer)
 
 static void stop_timer(struct shard *s)
 {
-    env_timer_stop(s->env, &s->leases.timer);
+    env_timer_stop(s->env, &s->leases.timer.timer);
     s->leases.due_us = 0;
     s->leases.had_pending = false;
 }
@@ -189,8 +188,7 @@ void shard_watch_leases(struct shard *s)
     uint64_t wait_ms = (MIN(wait_us, TICK_US) + MS_US - 1) / MS_US;
     if (w->due_us == 0 || now_us + (wait_ms + 1) * MS_US < w->due_us) {
         w->due_us = now_us + wait_ms * MS_US;
-        w->timer.cb = on_tick;
-        env_timer_start(s->env, &w->timer, wait_ms);
+        shard_timer_start(s, &w->timer, on_tick, wait_ms);
     }
 }
 

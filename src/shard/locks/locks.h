@@ -2,11 +2,11 @@
 #ifndef SHARD_LOCKS_LOCKS_H
 #define SHARD_LOCKS_LOCKS_H
 
-#include "shard/shard.h"
+#include "shard/shard_keys.h"
 
 /* The leader times the leases of the lock table with this (locks/leases.c). */
 struct lease_watch {
-    struct env_timer timer;
+    struct shard_timer timer;
     struct list endings; /* the ENDs that wait in the lock queue */
     uint64_t stood_us;   /* So long has the clock of the leases stood still. */
     uint64_t due_us;     /* when the timer should fire; 0 if it is not running */

@@ -36,22 +36,10 @@ static bool is_late(const struct list *reads, uint64_t now_us, uint64_t limit_ms
            now_us - request_of(reads->next)->read.since_us >= limit_ms * 1000;
 }
 
-/* One periodic timer runs while reads wait; it is not restarted for each read. */
-static void watch_time(struct shard *s)
+static void on_time(struct shard *s)
 {
-    struct follow *f = &s->follow;
-    if (!f->is_timed && !s->is_stopped) {
-        f->is_timed = true;
-        env_timer_start(s->env, &f->timer, FOLLOW_APPLY_MS);
-    }
-}
-
-static void on_time(struct env_timer *timer)
-{
-    struct shard *s = container_of(timer, struct shard, follow.timer);
     struct follow *f = &s->follow;
     uint64_t now_us = env_now_us(s->env);
-    f->is_timed = false;
     if (is_late(&f->blocked, now_us, FOLLOW_BLOCKED_MS) ||
         is_late(&f->waiting, now_us, FOLLOW_APPLY_MS) ||
         is_late(&f->asking, now_us, FOLLOW_ANSWER_MS)) {
@@ -60,7 +48,15 @@ static void on_time(struct env_timer *timer)
         shard_follow_refuse(s);
     } else if (!list_is_empty(&f->blocked) || !list_is_empty(&f->waiting) ||
                !list_is_empty(&f->asking)) {
-        watch_time(s);
+        shard_timer_start(s, &f->timer, on_time, FOLLOW_APPLY_MS);
+    }
+}
+
+/* One periodic timer runs while reads wait; it is not restarted for each read. */
+static void watch_time(struct shard *s)
+{
+    if (!shard_timer_runs(&s->follow.timer)) {
+        shard_timer_start(s, &s->follow.timer, on_time, FOLLOW_APPLY_MS);
     }
 }
 
@@ -69,7 +65,6 @@ void shard_follow_init(struct shard *s)
     list_init(&s->follow.asking);
     list_init(&s->follow.waiting);
     list_init(&s->follow.blocked);
-    s->follow.timer.cb = on_time;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -219,7 +214,7 @@ void shard_follow_told(void *owner, uint64_t question, uint64_t index, uint64_t 
     struct shard *s = owner;
     struct follow *f = &s->follow;
     uint64_t now_us = env_now_us(s->env);
-    ensure_slow(list_is_empty(&f->asking) || f->is_timed || s->is_stopped);
+    ensure_slow(list_is_empty(&f->asking) || shard_timer_runs(&f->timer) || s->is_stopped);
     while (!list_is_empty(&f->asking) && request_of(f->asking.next)->read.round <= question) {
         struct shard_request *r = request_of(f->asking.next);
         list_remove(&r->link);

@@ -45,8 +45,7 @@ struct follow {
     struct list asking;  /* struct shard_request without a read index, in arrival order */
     struct list waiting; /* reads whose read index is not applied yet */
     struct list blocked; /* reads that wait for a worker, and later ones with their token */
-    struct env_timer timer;
-    bool is_timed;      /* The timer is running. It does while reads wait, until shard_stop. */
+    struct shard_timer timer;
     uint64_t resume_us; /* After a timeout, all reads go to the leader until this time. */
 };
 

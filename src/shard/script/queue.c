@@ -22,20 +22,17 @@ static struct script_job *job_of(struct list *link)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-static void on_timer(struct env_timer *timer)
+void script_queue_wake(struct shard *s)
 {
-    struct script_queue *q = container_of(timer, struct script_queue, timer);
-    q->is_timed = false;
-    q->has_changed = true;
+    s->script_queue.has_changed = true;
 }
 
 /* Looks at the waiting jobs in the next turn, because no event may announce that they can run. */
 static void look_again(struct shard *s)
 {
     struct script_queue *q = &s->script_queue;
-    if (!q->is_timed && !s->is_stopped) {
-        q->is_timed = true;
-        env_timer_start(s->env, &q->timer, SHARD_RESUME_MS);
+    if (!shard_timer_runs(&q->timer)) {
+        shard_timer_start(s, &q->timer, script_queue_wake, SHARD_RESUME_MS);
     }
 }
 
@@ -52,7 +49,6 @@ void script_queue_init(struct shard *s)
     omap_init(&q->by_id);
     omap_init(&q->held);
     buf_init(&q->name, 1 + LIMIT_KEY_BYTES);
-    q->timer.cb = on_timer;
 }
 
 static struct bytes name_of(const struct request_id *id)
@@ -564,7 +560,7 @@ void script_queue_flush(struct shard *s)
         start_solos(s);
     }
     if (has_changed) {
-        lock_queue_wake(&s->lock_queue);
+        lock_queue_wake(s);
         lock_queue_release(s);
         shard_run_reads(s);
     }

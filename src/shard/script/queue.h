@@ -2,7 +2,7 @@
 #ifndef SHARD_SCRIPT_QUEUE_H
 #define SHARD_SCRIPT_QUEUE_H
 
-#include "shard/shard.h"
+#include "shard/shard_keys.h"
 
 struct script_queue {
     /* These are lists of struct script_job. */
@@ -25,17 +25,12 @@ struct script_queue {
     struct script_batch *batch; /* NULL before the first script */
     uint64_t seen_index;        /* applied index when the waiting jobs were last looked at */
     bool has_changed;           /* They must be looked at, even if that is unchanged. */
-    bool is_timed;              /* The timer is running. */
-    struct env_timer timer;
+    struct shard_timer timer;
     struct buf name; /* scratch */
 };
 
 /* Says that something may no longer have to wait. */
-static inline void script_queue_wake(struct script_queue *q)
-{
-    q->has_changed = true;
-}
-
+void script_queue_wake(struct shard *s);
 void script_queue_init(struct shard *s);
 /* Frees memory only; no request is answered. */
 void script_queue_deinit(struct shard *s);

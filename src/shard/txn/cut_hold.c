@@ -15,8 +15,8 @@ void cut_hold_end(struct shard *s)
 {
     if (s->cut.phase != CUT_NONE) {
         s->cut.phase = CUT_NONE;
-        env_timer_stop(s->env, &s->cut.timer);
-        lock_queue_wake(&s->lock_queue);
+        env_timer_stop(s->env, &s->cut.timer.timer);
+        lock_queue_wake(s);
     }
 }
 
@@ -31,9 +31,8 @@ static void release(struct shard *s)
     buf_deinit(&order);
 }
 
-static void on_time_up(struct env_timer *timer)
+static void on_time_up(struct shard *s)
 {
-    struct shard *s = container_of(timer, struct shard, cut.timer);
     if (s->cut.phase == CUT_LOCKS) {
         reached("cut: its locks lapse");
         release(s);
@@ -47,9 +46,8 @@ static void on_time_up(struct env_timer *timer)
 static void enter(struct shard *s, enum cut_phase phase, uint32_t duration_ms)
 {
     s->cut.phase = phase;
-    s->cut.timer.cb = on_time_up;
-    env_timer_start(s->env, &s->cut.timer, duration_ms);
-    lock_queue_wake(&s->lock_queue);
+    shard_timer_start(s, &s->cut.timer, on_time_up, duration_ms);
+    lock_queue_wake(s);
     lock_queue_update(s);
 }
 

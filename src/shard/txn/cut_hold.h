@@ -28,7 +28,7 @@ struct cut_hold {
     enum cut_phase phase; /* NONE unless this node leads */
     struct txn_id id;     /* all zeros for a plain command */
     uint32_t hold_ms;
-    struct env_timer timer; /* It runs in every phase but NONE, until TXNRELEASE is gathered. */
+    struct shard_timer timer; /* It runs in every phase but NONE, until TXNRELEASE is gathered. */
 };
 
 static inline bool cut_holds_votes(const struct cut_hold *h)

@@ -63,6 +63,11 @@ void lock_queue_deinit(struct shard *s)
     buf_deinit(&h->name);
 }
 
+void lock_queue_wake(struct shard *s)
+{
+    s->lock_queue.has_changed = true;
+}
+
 void lock_queue_update(struct shard *s)
 {
     struct lock_queue *h = &s->lock_queue;
@@ -84,10 +89,8 @@ bool shard_may_queue(const struct shard *s)
 
 static void watch_lapses(struct shard *s);
 
-static void on_lapse_tick(struct env_timer *timer)
+static void on_lapse_tick(struct shard *s)
 {
-    struct shard *s = container_of(timer, struct shard, lock_queue.lapse_timer);
-    s->lock_queue.is_lapse_watched = false;
     if (reservations_lapse(&s->lock_queue.reserved, env_now_us(s->env))) {
         reached("shard: a reservation lapses");
         lock_queue_recheck(s);
@@ -98,10 +101,8 @@ static void on_lapse_tick(struct env_timer *timer)
 static void watch_lapses(struct shard *s)
 {
     struct lock_queue *h = &s->lock_queue;
-    if (!h->is_lapse_watched && !s->is_stopped && h->reserved.names.count > 0) {
-        h->is_lapse_watched = true;
-        h->lapse_timer.cb = on_lapse_tick;
-        env_timer_start(s->env, &h->lapse_timer, LAPSE_TICK_MS);
+    if (!shard_timer_runs(&h->lapse_timer) && h->reserved.names.count > 0) {
+        shard_timer_start(s, &h->lapse_timer, on_lapse_tick, LAPSE_TICK_MS);
     }
 }
 
@@ -616,7 +617,7 @@ void lock_queue_release(struct shard *s)
 void lock_queue_recheck(struct shard *s)
 {
     s->lock_queue.has_changed = true;
-    script_queue_wake(&s->script_queue);
+    script_queue_wake(s);
     lock_queue_release(s);
     shard_run_reads(s);
 }

@@ -24,18 +24,13 @@ struct lock_queue {
     bool is_needed;      /* Keys must be checked: locks exist or are coming, or writes wait. */
     bool has_changed;    /* A lock may have been released, so the queue must be rechecked. */
     struct reservations reserved;
-    struct env_timer lapse_timer;
-    bool is_lapse_watched; /* That timer runs. */
-    uint64_t ticket;       /* of the write that is being checked */
-    struct buf name;       /* scratch */
+    struct shard_timer lapse_timer;
+    uint64_t ticket; /* of the write that is being checked */
+    struct buf name; /* scratch */
 };
 
 /* Says that something may no longer have to wait. */
-static inline void lock_queue_wake(struct lock_queue *q)
-{
-    q->has_changed = true;
-}
-
+void lock_queue_wake(struct shard *s);
 void lock_queue_init(struct shard *s);
 /* Frees memory only; no request is answered. */
 void lock_queue_deinit(struct shard *s);

@@ -528,7 +528,7 @@ static void settle(struct shard *s, const struct txn_id *id, bool is_commit)
     participant_settle(s->state.participant, id, is_commit);
     shard_prepared_remove(s, id);
     shard_changes_forget(s, id);
-    lock_queue_wake(&s->lock_queue);
+    lock_queue_wake(s);
 }
 
 static void settle_with_pages(struct shard *s, const struct txn_id *head, bool is_commit)
@@ -643,7 +643,7 @@ enum status shard_check_apply(struct shard *s, const struct command_call *call)
     struct txn_order order;
     enum status status = take_order(s, call, &order);
     if (status == STATUS_OK) {
-        lock_queue_wake(&s->lock_queue); /* Its PREPARE may be waiting, and so gets its answer. */
+        lock_queue_wake(s); /* Its PREPARE may be waiting, and so gets its answer. */
         (void)participant_check_or_abort(s->state.participant, &order.id);
         answer_recorded(s, &order.id, call->reply);
     }

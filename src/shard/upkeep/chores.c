@@ -153,12 +153,11 @@ static bool would_spoil_a_run(struct shard *s)
     return is_reserved || script_queue_has_long(s, c->ticket);
 }
 
-static void on_tick(struct env_timer *timer)
+static void on_tick(struct shard *s)
 {
-    struct shard *s = container_of(timer, struct shard, chores.timer);
     uint8_t database = 0;
     if (s->chores.has_swept && would_spoil_a_run(s)) {
-        env_timer_start(s->env, timer, TICK_MS);
+        shard_timer_start(s, &s->chores.timer, on_tick, TICK_MS);
         return;
     }
     if (!find_round(s, &database)) {
@@ -183,11 +182,10 @@ void shard_watch_chores(struct shard *s)
         return;
     }
     c->is_watched = true;
-    c->timer.cb = on_tick;
     /* Whoever compares the version of a stream needs time between two sweeps (STREAM-5). */
     bool yields = c->has_swept && c->has_seen_conflict;
     c->has_seen_conflict = false;
-    env_timer_start(s->env, &c->timer, c->has_advanced && !yields ? TICK_MS : SLOW_TICK_MS);
+    shard_timer_start(s, &c->timer, on_tick, c->has_advanced && !yields ? TICK_MS : SLOW_TICK_MS);
 }
 
 void shard_chores_deinit(struct shard *s)

@@ -2,10 +2,10 @@
 #ifndef SHARD_UPKEEP_CHORES_H
 #define SHARD_UPKEEP_CHORES_H
 
-#include "shard/shard.h"
+#include "shard/shard_keys.h"
 
 struct chores {
-    struct env_timer timer;
+    struct shard_timer timer;
     struct store_fetch fetch;  /* reads the rows of the next BAND */
     bool is_watched;           /* The timer or that fetch runs. */
     bool has_advanced;         /* The last entry got some work done. */

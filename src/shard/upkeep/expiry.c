@@ -265,12 +265,14 @@ static void expire(struct shard *s, bool may_fetch)
     s->expiry.took_us = env_now_us(s->env) - since_us;
 }
 
+static shard_fn on_tick;
+
 static void start_timer(struct shard *s)
 {
     uint64_t rest_ms = 1 + SHARD_EXPIRY_REST * s->expiry.took_us / 1000;
     bool is_hurried =
         (s->expiry.is_behind || s->rewind.holds_writes) && rest_ms < SHARD_EXPIRY_TICK_MS;
-    env_timer_start(s->env, &s->expiry.timer, is_hurried ? rest_ms : SHARD_EXPIRY_TICK_MS);
+    shard_timer_start(s, &s->expiry.timer, on_tick, is_hurried ? rest_ms : SHARD_EXPIRY_TICK_MS);
 }
 
 void shard_expiry_fetched(struct shard *s)
@@ -280,34 +282,34 @@ void shard_expiry_fetched(struct shard *s)
     if (has_expiring(s) && may_expire(s)) {
         expire(s, false); /* Any further fetch waits for the next tick. */
     }
-    if (s->expiry.is_watched && s->expiry.is_behind) {
+    if (shard_timer_runs(&s->expiry.timer) && s->expiry.is_behind) {
         start_timer(s);
     }
 }
 
-static void on_tick(struct env_timer *timer)
+static void on_tick(struct shard *s)
 {
-    struct shard *s = container_of(timer, struct shard, expiry.timer);
-    s->expiry.is_watched = false;
     if (!is_active(s) || shard_is_out_of_space(s)) {
         s->expiry.is_behind = false; /* Expiry cannot run, so fast ticks are useless. */
     }
-    if (has_expiring(s) && !s->is_stopped && may_expire(s)) {
+    if (has_expiring(s) && may_expire(s)) {
         expire(s, true);
         s->expiry.database = (uint8_t)((s->expiry.database + 1) % LIMIT_DATABASES);
     }
     shard_watch_expiry(s);
 }
 
+static bool lacks_timer(const struct shard *s)
+{
+    return !shard_timer_runs(&s->expiry.timer) && s->options.is_expiring != NULL &&
+           replica_is_leader(s->replica) && has_expiring(s);
+}
+
 void shard_watch_expiry(struct shard *s)
 {
-    if (s->expiry.is_watched || s->is_stopped || s->options.is_expiring == NULL ||
-        !replica_is_leader(s->replica) || !has_expiring(s)) {
-        return;
+    if (lacks_timer(s)) {
+        start_timer(s);
     }
-    s->expiry.is_watched = true;
-    s->expiry.timer.cb = on_tick;
-    start_timer(s);
 }
 
 void shard_limit_expiry_scans(struct shard *s, uint64_t scan_us)

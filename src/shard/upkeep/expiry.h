@@ -2,7 +2,7 @@
 #ifndef SHARD_UPKEEP_EXPIRY_H
 #define SHARD_UPKEEP_EXPIRY_H
 
-#include "shard/shard.h"
+#include "shard/shard_keys.h"
 
 /* The leader scans for due keys at this interval. */
 #define SHARD_EXPIRY_TICK_MS 100u
@@ -20,11 +20,10 @@ struct active_expiry {
         uint64_t hash;
         uint64_t proposal;
     } asked[SHARD_EXPIRY_ASKED];
-    struct env_timer timer;
+    struct shard_timer timer;
     uint64_t proposal; /* the last one; only one is in flight */
     uint64_t took_us;  /* duration of the last scan */
     uint8_t database;  /* where the next scan starts */
-    bool is_watched;   /* The timer runs: this node leads and some key has an expiry. */
     bool is_fetching;  /* One fetch of the index runs, and no scan starts. */
     bool is_behind;    /* The last scan did not reach all due keys. */
 };

@@ -112,7 +112,7 @@ void shard_split_flush(struct shard *s)
         return;
     }
     a->hold = SPLIT_HOLDS_NONE;
-    lock_queue_wake(&s->lock_queue);
+    lock_queue_wake(s);
     lock_queue_release(s);
 }
 

@@ -32,10 +32,8 @@ static void propose(struct shard *s)
     buf_deinit(&order);
 }
 
-static void on_tick(struct env_timer *timer)
+static void on_tick(struct shard *s)
 {
-    struct shard *s = container_of(timer, struct shard, sweeper.timer);
-    s->sweeper.is_watched = false;
     if (is_due(&s->sweeper, shard_now_ms(s)) && may_propose(s)) {
         propose(s);
     }
@@ -47,11 +45,9 @@ void sweeper_watch(struct shard *s)
     struct znode_sweeper *w = &s->sweeper;
     if (s->state.databases[DATABASE_ZNODES].keys == 0 || loading_owns_tree(&s->state.load)) {
         w->is_informed = false; /* A restore may fill it. */
-    } else if (!w->is_watched && !s->is_stopped && replica_is_leader(s->replica) &&
+    } else if (!shard_timer_runs(&w->timer) && replica_is_leader(s->replica) &&
                is_due(w, UINT64_MAX)) {
-        w->is_watched = true;
-        w->timer.cb = on_tick;
-        env_timer_start(s->env, &w->timer, TICK_MS);
+        shard_timer_start(s, &w->timer, on_tick, TICK_MS);
     }
 }
 

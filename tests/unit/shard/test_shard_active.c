@@ -432,14 +432,14 @@ TEST(timer_only_while_it_is_of_use)
     struct shard_world w;
     start(&w);
     check_command(&w, "SET a v", OK);
-    CHECK(!w.shard->expiry.is_watched);
+    CHECK(!shard_timer_runs(&w.shard->expiry.timer));
     check_command(&w, "SET a v PX 100", OK);
-    CHECK(w.shard->expiry.is_watched);
+    CHECK(shard_timer_runs(&w.shard->expiry.timer));
     check_command(&w, "DEL a", ":1\r\n");
     fake_env_advance(&w.env, TICK);
-    CHECK(!w.shard->expiry.is_watched);
+    CHECK(!shard_timer_runs(&w.shard->expiry.timer));
     check_command(&w, "SET a v PX 100", OK);
-    CHECK(w.shard->expiry.is_watched);
+    CHECK(shard_timer_runs(&w.shard->expiry.timer));
     shard_stop(w.shard);
     check_nothing_ends(&w);
     world_stop(&w);
