@@ -4,7 +4,7 @@
 #include "evict/census.h"
 #include "evict/recency.h"
 #include "node/node_internal.h"
-#include "shard/evict/limit.h"
+#include "shard/evict/eviction.h"
 
 /*
  * No key may be evicted by a line that earlier builds have ignored, or that a joining node happens

@@ -2,6 +2,7 @@ shard_lib = static_library(
     'room_shard',
     files(
         'client_sessions.c',
+        'parts.c',
         'shard.c',
         'shard_keys.c',
         'shard_state.c',

@@ -2,10 +2,7 @@
 
 #include "base/assert.h"
 #include "base/level.h"
-#include "base/mem.h"
 #include "protocol/resp_writer.h"
-#include "shard/evict/sweep.h"
-#include "shard/task.h"
 #include "shard/txn/internal.h"
 #include "snapshot/snapshots.h"
 
@@ -23,97 +20,9 @@ void shard_view_init(struct shard *s, struct view_local *v, struct database *dat
     v->owner = s;
 }
 
-struct shard *shard_create(struct env *env,
-                           struct store *store,
-                           struct stats *stats,
-                           const struct shard_options *options)
-{
-    struct shard *s = mem_alloc_zero(sizeof *s);
-    s->env = env;
-    s->store = store;
-    s->stats = stats;
-    s->options = *options;
-    list_init(&s->tasks);
-    list_init(&s->admission.waiting);
-    group_state_init(&s->state, s);
-    shard_turn_join(s);
-    shard_proposals_init(s);
-    shard_reads_init(s);
-    shard_fetch_init(s);
-    shard_leases_init(s);
-    shard_prepared_init(s);
-    lock_queue_init(s);
-    script_queue_init(s);
-    buf_init(&s->row_key, ROW_KEY_BYTES_MAX);
-    shard_apply_init(s);
-    shard_changes_init(s);
-    buf_init(&s->scratch_reply, SIZE_MAX / 2);
-    shard_update_home(s);
-    return s;
-}
-
 void shard_attach(struct shard *s, struct replica *replica)
 {
     s->replica = replica;
-}
-
-static void on_timer(struct env_timer *timer)
-{
-    struct shard_timer *t = container_of(timer, struct shard_timer, timer);
-    if (t->cb != NULL) {
-        t->cb(t->shard);
-    }
-}
-
-void shard_timer_start(struct shard *s, struct shard_timer *t, shard_fn *cb, uint64_t delay_ms)
-{
-    if (t->shard == NULL) {
-        *t = (struct shard_timer){.timer.cb = on_timer, .shard = s, .next = s->timers, .cb = cb};
-        s->timers = t;
-    }
-    if (!s->is_stopped) {
-        env_timer_start(s->env, &t->timer, delay_ms);
-    }
-}
-
-void shard_stop(struct shard *s)
-{
-    s->is_stopped = true;
-    shard_turn_leave(s);
-    for (struct shard_timer *t = s->timers; t != NULL; t = t->next) {
-        env_timer_stop(s->env, &t->timer);
-    }
-    tasks_stop(s);
-}
-
-void shard_destroy(struct shard *s)
-{
-    if (s == NULL) {
-        return;
-    }
-    s->is_stopped = true; /* The env may be gone, so no timer is touched. */
-    shard_turn_leave(s);
-    shard_apply_cancel(s);
-    shard_readers_deinit(s);
-    script_queue_deinit(s);
-    tasks_deinit(s);
-    shard_proposals_deinit(s);
-    shard_fetch_deinit(s);
-    shard_chores_deinit(s);
-    sweep_deinit(s);
-    shard_reads_deinit(s);
-    shard_available_deinit(s);
-    lock_queue_deinit(s);
-    shard_changes_deinit(s);
-    shard_leases_deinit(s);
-    shard_prepared_deinit(s);
-    shard_apply_deinit(s);
-    group_state_deinit(&s->state);
-    buf_deinit(&s->row_key);
-    buf_deinit(&s->scratch_reply);
-    mem_free(s->args.list);
-    mem_free(s->body_args.list);
-    mem_free(s);
 }
 
 uint64_t shard_memory(const struct shard *s)
@@ -174,11 +83,11 @@ void shard_flush_reads(struct shard *s)
 /* Keys are decoded only for an internal command or while the lock queue is needed. */
 bool shard_queue_write(struct shard *s, struct shard_request *r, struct shard_command *c)
 {
-    r->write.ticket = s->script_queue.ticket_last;
-    if (s->lock_queue.is_needed || c->command->handler == NULL) {
+    r->write.ticket = s->script_ticket;
+    if (s->checks_locks || c->command->handler == NULL) {
         shard_decode(s, r->bytes, c);
     }
-    return s->lock_queue.is_needed && lock_queue_write(s, r, c);
+    return s->checks_locks && lock_queue_write(s, r, c);
 }
 
 /*
@@ -278,7 +187,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
     }
     r->write.id = c.head.request;
     cut_hold_submit(s, c.command);
-    if (shard_has_limit(s) || !list_is_empty(&s->admission.waiting)) {
+    if (admission_is_needed(s)) {
         admission_submit(s, r);
     } else if (!shard_queue_write(s, r, &c)) {
         shard_gather_write(s, r, &c);
@@ -303,19 +212,8 @@ static void on_leadership(void *owner, bool is_leader)
     if (!is_leader) {
         reached("shard: leadership lost");
     }
-    s->split = (struct split_attempt){0};
-    shard_leases_resign(s);
-    shard_watch_expiry(s);
-    shard_proposals_lose(s);
-    shard_refuse_reads(s);
-    shard_follow_refuse(s);
-    script_queue_refuse(s);
-    lock_queue_refuse(s);
-    lock_queue_inherit(s);
-    shard_eviction_resign(s);
+    shard_refuse_all(s);
     s->led_since_us = env_now_us(s->env);
-    shard_watch_chores(s);
-    sweeper_forget(s);
     if (is_leader) {
         s->stats->elections_won++;
         shard_watch_leases(s);
@@ -343,14 +241,6 @@ void shard_retire(struct shard *s)
     shard_stop(s);
     replica_retire(s->replica);
     shard_drop_state(s);
-}
-
-bool shard_is_idle(const struct shard *s)
-{
-    return list_is_empty(&s->fetches.running) && list_is_empty(&s->copies.running) &&
-           list_is_empty(&s->tasks) && !s->fetches.is_entry_running && s->ahead.count == 0 &&
-           s->available.fetching.count == 0 && store_fetch_count(&s->chores.fetch) == 0 &&
-           !sweep_is_fetching(s);
 }
 
 static bool on_is_staged(void *owner, uint64_t index, uint64_t term, uint32_t *out_generation)

@@ -4,10 +4,6 @@
 
 #include "base/assert.h"
 #include "shard/apply/apply.h"
-#include "shard/apply/changes.h"
-#include "shard/apply/fetch.h"
-#include "shard/apply/turn.h"
-#include "shard/evict/admission.h"
 #include "shard/evict/eviction.h"
 #include "shard/loading/loading.h"
 #include "shard/locks/locks.h"
@@ -15,18 +11,13 @@
 #include "shard/script/queue.h"
 #include "shard/shard_keys.h"
 #include "shard/shard_state.h"
-#include "shard/txn/cut_hold.h"
 #include "shard/txn/lock_queue.h"
-#include "shard/txn/prepared.h"
-#include "shard/upkeep/chores.h"
-#include "shard/upkeep/expiry.h"
-#include "shard/upkeep/level.h"
-#include "shard/upkeep/rewind.h"
 #include "shard/upkeep/split.h"
+#include "shard/upkeep/upkeep.h"
 #include "shard/writes/proposals.h"
 #include "shard/znodes/znodes.h"
 
-/* A part may be read anywhere in the room, but only the files behind its header change it. */
+/* A shard consists of the parts that parts.c lists. */
 struct shard {
     struct env *env;
     struct store *store;
@@ -37,34 +28,43 @@ struct shard {
     bool is_stopped;
     bool is_rescued; /* It applies entries that may never have been committed. */
 
+    /* The whole room may read these parts. Commands change `state` and `apply` as they run. */
     struct group_state state;
     struct saved_state saved;
     struct proposals proposals;
     struct apply apply;
     struct progress progress;
-    struct turn_share turn_share;
-    struct reads reads;
-    struct follow follow;
-    struct read_copies copies;
-    struct readers readers;
-    struct fetches fetches;
-    struct read_ahead ahead;
-    struct walk walk;
-    struct lock_queue lock_queue;
-    struct cut_hold cut;
-    struct vote_ages votes;
-    struct script_queue script_queue;
-    struct lease_watch leases;
-    struct znode_sweeper sweeper;
-    struct active_expiry expiry;
     struct rewind rewind;
-    struct eviction eviction;
-    struct chores chores;
     struct level_raise raise;
     struct split_attempt split;
-    struct shard_admission admission;
-    struct shard_changes changes;
-    struct available_fetch available;
+
+    /* The fields of these are private to a folder, whose parts.h has them. */
+    struct turn_share *turn_share;
+    struct fetches *fetches;
+    struct shard_changes *changes;
+    struct reads *reads;
+    struct follow *follow;
+    struct readers *readers;
+    struct available_fetch *available;
+    struct lock_queue *lock_queue;
+    struct cut_hold *cut;
+    struct vote_ages *votes;
+    struct script_queue *script_queue;
+    struct lease_watch *leases;
+    struct znode_sweeper *sweeper;
+    struct active_expiry *expiry;
+    struct chores *chores;
+    struct eviction *eviction;
+    struct shard_admission *admission;
+
+    /* With these, one folder tells another what it must allow for. */
+    bool checks_locks;        /* Key locks exist or are coming, or writes wait for them. */
+    bool has_seen_conflict;   /* A script or a gateway has had to start again, so chores yield. */
+    uint32_t holding_readers; /* reads in steps that apply waits for */
+    uint32_t early_reads;     /* submitted reads still to prefetch for */
+    uint32_t timed_databases; /* Writing an expiry sets a bit, and eviction's sweep clears it. */
+    uint64_t script_ticket;   /* of the script that has arrived last */
+
     struct list tasks;          /* struct task */
     struct shard_timer *timers; /* all that have ever been started */
 
@@ -73,6 +73,7 @@ struct shard {
     struct shard_load load;
 
     /* The rest is scratch for whichever command is running. */
+    struct view_local read_view; /* for whatever reads without a pause */
     struct shard_args args;
     struct shard_args body_args; /* of a command inside a transaction */
     struct command_lookups lookups;
@@ -90,7 +91,11 @@ bool shard_has_space_for(struct shard *s, const struct shard_request *r);
 /* Returns the verdict for a write that the disks have no space for. */
 enum shard_verdict shard_no_space_verdict(const struct shard *s);
 
-/* ---- shard.c --------------------------------------------------------------------------------- */
+/* ---- parts.c --------------------------------------------------------------------------------- */
+/* Has all parts give up what they were doing for a leader. */
+void shard_refuse_all(struct shard *s);
+/* Asserts that no request waits for this node as the leader. */
+void shard_ensure_unled(const struct shard *s);
 /* Starts the timer anew, unless the shard has stopped. Without cb it only causes a turn. */
 void shard_timer_start(struct shard *s, struct shard_timer *t, shard_fn *cb, uint64_t delay_ms);
 /* A timer no longer runs when its callback begins. */
@@ -98,6 +103,8 @@ static inline bool shard_timer_runs(const struct shard_timer *t)
 {
     return t->timer.deadline.is_set;
 }
+
+/* ---- shard.c --------------------------------------------------------------------------------- */
 /* Refuses all that was admitted under an earlier range and is not in an entry. */
 void shard_range_narrowed(struct shard *s);
 /* Sets up a view for reads. */
@@ -115,12 +122,6 @@ static inline uint64_t shard_now_ms(const struct shard *s)
 {
     uint64_t time_ms = env_time_ms(s->env);
     return MAX(time_ms, s->state.time_ms);
-}
-
-/* A filling disk limits the data even without maxmemory. */
-static inline bool shard_has_limit(const struct shard *s)
-{
-    return s->state.maxmemory.max_bytes > 0 || s->eviction.is_limited;
 }
 
 static inline struct keyspace shard_keyspace(const struct shard *s, uint8_t database)
@@ -207,18 +208,6 @@ static inline bool shard_fits_range(const struct shard *s, const struct shard_co
            command_has_trait(c->command, TRAIT_ANY_RANGE);
 }
 
-/* Returns true if reads have used up this turn. */
-static inline bool shard_is_turn_full(const struct shard *s)
-{
-    return s->reads.reply_bytes > SHARD_TURN_REPLY_BYTES || s->reads.work > 2 * SHARD_TURN_WORK;
-}
-
-/* Returns true while a fetch, a copy or a task works for the read. */
-static inline bool shard_read_is_busy(const struct shard_request *r)
-{
-    return r->read.fetch != NULL || r->read.copy != NULL || r->read.reader != NULL;
-}
-
 /* Scales an amount of work to the size of this node's steps, which tests make small. */
 static inline uint64_t shard_work(const struct shard *s, uint64_t work)
 {
@@ -243,13 +232,6 @@ static inline void shard_count_load(struct shard *s,
 {
     *(is_write ? &s->load.writes : &s->load.reads) += commands;
     s->load.bytes += r->bytes.size + r->reply->size;
-}
-
-/* Accounts for the lookups and the reply size of a completed read. */
-static inline void shard_count_read(struct shard *s, size_t reply_bytes)
-{
-    shard_count_lookups(s);
-    s->reads.reply_bytes += reply_bytes;
 }
 
 /* ---- writes/grow.c --------------------------------------------------------------------------- */

@@ -6,9 +6,9 @@
 #include "base/endian.h"
 #include "base/mem.h"
 #include "command/keys/scan.h"
+#include "format/script_message.h"
 #include "keyspace/effects.h"
-#include "shard/evict/limit.h"
-#include "shard/script/internal.h"
+#include "shard/txn/internal.h"
 
 /* ---- decoding -------------------------------------------------------------------------------- */
 

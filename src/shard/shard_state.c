@@ -428,7 +428,7 @@ void shard_update_home(struct shard *s)
                                    s->saved.generation,
                                    range,
                                    s->state.range_version);
-    struct view *views[] = {&s->apply.view.base, &s->apply.write_set.base, &s->reads.view.base};
+    struct view *views[] = {&s->apply.view.base, &s->apply.write_set.base, &s->read_view.base};
     for (size_t i = 0; i < COUNT_OF(views); i++) {
         views[i]->slot_first = range.first;
         views[i]->slot_end = range.end;
@@ -441,17 +441,6 @@ static void drop_state(struct shard *s)
     if (s->saved.is_restored && !s->saved.is_superseded) {
         loans_drop_state(s->options.loans, s->store, s->saved.home, s->state.databases);
     }
-}
-
-/*
- * The leader's queues must be empty: only a follower installs, and it has reported stepping down.
- */
-static void check_idle(const struct shard *s)
-{
-    ensure(list_is_empty(&s->proposals.gathered));
-    ensure(list_is_empty(&s->proposals.proposed));
-    ensure(list_is_empty(&s->reads.queue) && s->reads.line_count == 0);
-    ensure(list_is_empty(&s->lock_queue.writes) && list_is_empty(&s->lock_queue.reads));
 }
 
 static enum status refuse_rows(const struct shard *s,
@@ -474,7 +463,7 @@ enum status shard_restore(void *owner,
                           struct error *error)
 {
     struct shard *s = owner;
-    check_idle(s);
+    shard_ensure_unled(s); /* Only a follower installs, and it has reported stepping down. */
     struct restoring to = {.shard = s,
                            .loan = loans_find(s->options.loans, s->options.group, generation)};
     group_state_init(&to.state, s);
@@ -591,7 +580,7 @@ struct view_counts shard_counts(const struct shard *s, uint8_t database)
 
 enum status shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value)
 {
-    struct view_local *v = &s->reads.view;
+    struct view_local *v = &s->read_view;
     shard_view_begin(s, v, database);
     struct object object;
     enum status status = view_get(&v->base, key, &object);

@@ -186,6 +186,11 @@ void tasks_stop(struct shard *s)
     }
 }
 
+bool tasks_are_idle(const struct shard *s)
+{
+    return list_is_empty(&s->tasks);
+}
+
 void tasks_deinit(struct shard *s)
 {
     while (!list_is_empty(&s->tasks)) {

@@ -57,6 +57,7 @@ MUST_CHECK bool task_keep_keys(struct task *t, const struct shard_command *c);
 
 /* Stops the timers of all tasks of the shard for good. */
 void tasks_stop(struct shard *s);
+bool tasks_are_idle(const struct shard *s);
 /* Frees the tasks whose fetches never ended. All others must have been destroyed. */
 void tasks_deinit(struct shard *s);
 

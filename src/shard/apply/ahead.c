@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "format/script_message.h"
+#include "shard/apply/parts.h"
 #include "shard/txn/internal.h"
 
 struct ahead_fetch {
@@ -21,16 +22,9 @@ struct ahead_fetch {
     bool is_awaited;
 };
 
-void shard_ahead_init(struct shard *s)
-{
-    for (unsigned i = 0; i < SHARD_AHEAD_BUCKETS; i++) {
-        list_init(&s->ahead.buckets[i]);
-    }
-}
-
 void shard_ahead_begin(struct shard *s)
 {
-    s->ahead.commands = SHARD_AHEAD_COMMANDS;
+    s->fetches->ahead.commands = SHARD_AHEAD_COMMANDS;
 }
 
 static void forget(struct ahead_fetch *a)
@@ -45,9 +39,9 @@ static void on_fetched(struct store_fetch *fetch)
     struct ahead_fetch *a = container_of(fetch, struct ahead_fetch, fetch);
     struct shard *s = a->shard;
     bool is_awaited = a->is_awaited;
-    s->ahead.count--;
-    s->ahead.awaited -= is_awaited ? 1 : 0;
-    ensure(s->ahead.awaited <= s->ahead.count);
+    s->fetches->ahead.count--;
+    s->fetches->ahead.awaited -= is_awaited ? 1 : 0;
+    ensure(s->fetches->ahead.awaited <= s->fetches->ahead.count);
     forget(a);
     if (is_awaited) {
         shard_resume_apply(s);
@@ -56,7 +50,7 @@ static void on_fetched(struct store_fetch *fetch)
 
 static struct ahead_fetch *find(struct shard *s, uint32_t hash)
 {
-    list_each(link, &s->ahead.buckets[hash % SHARD_AHEAD_BUCKETS]) {
+    list_each(link, &s->fetches->ahead.buckets[hash % SHARD_AHEAD_BUCKETS]) {
         struct ahead_fetch *a = container_of(link, struct ahead_fetch, link);
         if (a->hash == hash) {
             return a;
@@ -70,7 +64,7 @@ static struct ahead_fetch *start(struct shard *s, struct bytes row_key)
 {
     uint32_t hash = row_key_hash(row_key);
     struct ahead_fetch *a = find(s, hash);
-    if (a != NULL || s->ahead.count >= SHARD_AHEAD_MAX) {
+    if (a != NULL || s->fetches->ahead.count >= SHARD_AHEAD_MAX) {
         return a;
     }
     a = mem_alloc_zero(sizeof *a);
@@ -78,8 +72,8 @@ static struct ahead_fetch *start(struct shard *s, struct bytes row_key)
     a->fetch.priority = STORE_PRIORITY_AHEAD;
     a->shard = s;
     a->hash = hash;
-    list_append(&s->ahead.buckets[hash % SHARD_AHEAD_BUCKETS], &a->link);
-    s->ahead.count++;
+    list_append(&s->fetches->ahead.buckets[hash % SHARD_AHEAD_BUCKETS], &a->link);
+    s->fetches->ahead.count++;
     store_fetch_add(&a->fetch, row_key);
     store_fetch_start(s->store, &a->fetch);
     return a;
@@ -90,7 +84,7 @@ bool shard_ahead_await(struct shard *s, struct bytes row_key)
     struct ahead_fetch *a = start(s, row_key);
     if (a != NULL && !a->is_awaited) {
         a->is_awaited = true;
-        s->ahead.awaited++;
+        s->fetches->ahead.awaited++;
     }
     return a != NULL;
 }
@@ -137,14 +131,14 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
     if (entry_read(entry, &reader) != STATUS_OK) {
         return;
     }
-    for (uint32_t i = 0; i < reader.header.count && s->ahead.commands > 0; i++) {
+    for (uint32_t i = 0; i < reader.header.count && s->fetches->ahead.commands > 0; i++) {
         struct shard_command c;
         const uint8_t *at = reader.at;
-        if (s->ahead.count >= SHARD_AHEAD_MAX ||
+        if (s->fetches->ahead.count >= SHARD_AHEAD_MAX ||
             shard_read_command(s, &s->args, &reader, &c) != STATUS_OK) {
             return; /* An invalid command is reported when the entry is applied. */
         }
-        s->ahead.commands--;
+        s->fetches->ahead.commands--;
         if (!shard_fits_range(s, &c)) {
             continue; /* Its pages may be changing under the child. */
         }
@@ -160,7 +154,8 @@ static void read_entry_ahead(struct shard *s, struct bytes entry)
 void shard_entry_arrived(void *owner, struct bytes entry)
 {
     struct shard *s = owner;
-    if (s->ahead.commands > 0 && store_may_miss(s->store) && s->turn->ahead_us < SHARD_AHEAD_US) {
+    if (s->fetches->ahead.commands > 0 && store_may_miss(s->store) &&
+        s->turn->ahead_us < SHARD_AHEAD_US) {
         uint64_t since_us = env_now_us(s->env);
         read_entry_ahead(s, entry);
         s->turn->ahead_us += env_now_us(s->env) - since_us;
@@ -170,8 +165,8 @@ void shard_entry_arrived(void *owner, struct bytes entry)
 void shard_ahead_deinit(struct shard *s)
 {
     for (unsigned i = 0; i < SHARD_AHEAD_BUCKETS; i++) {
-        while (!list_is_empty(&s->ahead.buckets[i])) {
-            forget(container_of(s->ahead.buckets[i].next, struct ahead_fetch, link));
+        while (!list_is_empty(&s->fetches->ahead.buckets[i])) {
+            forget(container_of(s->fetches->ahead.buckets[i].next, struct ahead_fetch, link));
         }
     }
 }

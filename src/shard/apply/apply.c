@@ -1,6 +1,7 @@
 /* This file applies committed entries, with the same result on every replica and every replay. */
 #include "base/assert.h"
 #include "base/level.h"
+#include "shard/apply/parts.h"
 #include "shard/task.h"
 #include "shard/txn/internal.h"
 

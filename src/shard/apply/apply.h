@@ -2,8 +2,11 @@
 #ifndef SHARD_APPLY_APPLY_H
 #define SHARD_APPLY_APPLY_H
 
+#include "format/txn_message.h"
 #include "keyspace/write_set.h"
-#include "shard/shard.h"
+#include "notify/znodes.h"
+#include "shard/shard_keys.h"
+#include "store/trail.h"
 
 /* Says how far the entry after the applied index has come. */
 struct progress {
@@ -34,8 +37,6 @@ struct apply {
     uint64_t admitted_index;    /* the last entry that has got a turn */
 };
 
-void shard_apply_init(struct shard *s);
-void shard_apply_deinit(struct shard *s);
 /* Goes on from the place in the next entry that a restored state has reached. */
 void shard_apply_restart(struct shard *s, bool is_inside, uint32_t commands);
 /* Raises group time to stamp_ms, unless it is there already (ORD-4). */
@@ -46,5 +47,112 @@ MUST_CHECK enum status shard_apply_stopped(const struct shard *s);
 void shard_apply_cancel(struct shard *s);
 /* Implements replica_events.apply. */
 MUST_CHECK enum status shard_apply(void *owner, uint64_t index, struct bytes entry);
+
+/* ---- turn.c ---------------------------------------------------------------------------------- */
+/* The shards of a node read no further ahead in a turn after this time. */
+#define SHARD_AHEAD_US 3000u
+/*
+ * An entry collects commands up to this many names and arguments, because the rows of all its keys
+ * are looked up in one step.
+ */
+#define SHARD_ENTRY_WORDS 4096u
+/* Apply and reads each start nothing more in a turn after this much work (keyspace/view.h). */
+#define SHARD_TURN_WORK (3u * WORK_STEP)
+/* Work that was put off goes on after this time. */
+#define SHARD_RESUME_MS 1u
+
+/*
+ * Returns true if apply may stop inside an entry. Only a group row can say that one is half done.
+ * It cannot below LEVEL_PAGES, and none is written for a group's very first entries. Replay has no
+ * turns.
+ */
+bool shard_may_pause(const struct shard *s);
+/* Returns NOT_CACHED if apply must wait for the store or a reader. replica_resume then follows. */
+MUST_CHECK enum status shard_await_room(struct shard *s);
+/* Works like shard_await_room, and also waits if this turn has nothing left for the shard. */
+MUST_CHECK enum status shard_await_turn(struct shard *s);
+
+/* ---- fetch.c --------------------------------------------------------------------------------- */
+
+/* Forgets what is known about the next entry, because the state has been replaced. */
+void shard_fetch_forget_entry(struct shard *s);
+/*
+ * Returns OK if all rows that the entry reads are cached until the end of this turn. Returns
+ * NOT_CACHED if they are being fetched; replica_resume is called afterwards. The store reports IO
+ * or CORRUPT only during startup.
+ */
+MUST_CHECK enum status shard_prefetch_entry(struct shard *s,
+                                            uint64_t index,
+                                            struct bytes entry,
+                                            struct store_trail *trail);
+/*
+ * Starts a fetch of the rows that the read lacks, if any. `view` is the view that the read ran on
+ * and says where a range stopped; NULL means that the read has not run yet, and uses up one of
+ * shard.early_reads.
+ */
+void shard_fetch_read(struct shard *s, struct shard_request *r, const struct view_local *view);
+/* Does the same for a script's keys, as txn_key_append has written them. */
+void shard_fetch_script(struct shard *s, struct shard_request *r, struct bytes keys);
+/* Detaches a request that is about to end from its running fetch. */
+void shard_forget_fetch(struct shard_request *r);
+/* Returns true if the key's row is not cached. Leaves the row key in s->row_key. */
+bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum status *out_damage);
+/*
+ * Warms the CPU cache for the lookups of the first reads in the list that are ready to run, up to
+ * this read round. Returns the number of reads covered.
+ */
+unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_t round);
+/* Resumes applying if all the fetches that the next entry waits for have finished. */
+void shard_resume_apply(struct shard *s);
+/* Seeks from each listed key (store_keys_append) of the index, then calls shard_expiry_fetched. */
+void shard_fetch_expiry(struct shard *s, struct bytes keys);
+/*
+ * Fetches a row in the background so that it is cached next time, unless a read fetch is running.
+ */
+void shard_fetch_row(struct shard *s, struct bytes row_key);
+
+/* ---- ahead.c --------------------------------------------------------------------------------- */
+/* Turns read-ahead on for the next SHARD_AHEAD_COMMANDS commands, after a cache miss. */
+void shard_ahead_begin(struct shard *s);
+/* Implements replica_events.arrived. */
+void shard_entry_arrived(void *owner, struct bytes entry);
+/*
+ * Makes the next entry wait for a read-ahead fetch of this row, starting one if necessary. Applying
+ * resumes once all awaited rows are cached. Returns false if there are too many fetches.
+ */
+MUST_CHECK bool shard_ahead_await(struct shard *s, struct bytes row_key);
+
+/* ---- walk.c ---------------------------------------------------------------------------------- */
+/*
+ * Collects the keys of these databases into apply.view, as far as the entry may walk over them;
+ * they stay until shard_walk_end. On NOT_CACHED, run the fetch that shard_walk_fetch sets up and
+ * call again. Any other error means damage.
+ */
+MUST_CHECK enum status shard_walk_entry(struct shard *s,
+                                        uint64_t index,
+                                        struct bytes entry,
+                                        uint32_t databases);
+/* Sets up a fetch that starts at the row where shard_walk_entry stopped. */
+void shard_walk_fetch(const struct shard *s, struct store_fetch *fetch);
+/* Frees the collected keys after the entry has been applied. */
+void shard_walk_end(struct shard *s);
+
+/* ---- changes.c ------------------------------------------------------------------------------- */
+/* Says that the state has been replaced. */
+void shard_changes_lose(struct shard *s);
+/* Call this before each run of a logged command. */
+void shard_changes_begin(struct shard *s, const struct command *command);
+/* Says which request makes the following changes, if not that of the command. */
+void shard_changes_origin(struct shard *s, const struct request_id *id);
+/* Names no more changes of the apply view until the next command. */
+void shard_changes_mute(struct shard *s);
+/* Reports the changes of the write set, which has been committed. */
+void shard_changes_commit(struct shard *s);
+/* Reports a change of the tree that has taken effect (ZK-13). */
+void shard_changes_znode(struct shard *s, const struct znode_change *change);
+/* These keep the changes of a yes vote, report them at COMMIT, and free them at either outcome. */
+void shard_changes_prepare(struct shard *s, const struct txn_work *work);
+void shard_changes_release(struct shard *s, const struct txn_id *id, struct bytes effects);
+void shard_changes_forget(struct shard *s, const struct txn_id *id);
 
 #endif

@@ -3,33 +3,34 @@
  * write set wait for its commit, and those of a vote for COMMIT. Nothing here is part of the
  * group's state, and no reply depends on it.
  */
+#include "shard/apply/parts.h"
 #include "shard/txn/internal.h"
 
 /* Waiters hear of every change. Events are named only while somebody listens. */
 static void on_applied(struct view_observer *observer, const struct touch *t)
 {
-    struct shard *s = container_of(observer, struct shard, changes.direct.observer);
+    struct shard *s = container_of(observer, struct shard_changes, direct.observer)->shard;
     if (t->database == DATABASE_ZNODES) {
         return; /* The tree has a feed of its own. */
     }
     if (t->object != NULL && t->object->expires_ms != 0) {
-        s->eviction.timed |= 1u << t->database;
+        s->timed_databases |= 1u << t->database;
     }
     if (s->options.key_changed != NULL) {
         const struct bytes *key = t->kind != TOUCH_FLUSHED ? &t->key : NULL;
         enum object_type type = t->object != NULL ? t->object->type : 0;
         s->options.key_changed(s->options.owner, t->database, key, type);
     }
-    if (s->changes.direct.out != NULL) {
+    if (s->changes->direct.out != NULL) {
         event_namer_touched(observer, t);
     }
 }
 
 void shard_changes_init(struct shard *s)
 {
-    struct shard_changes *c = &s->changes;
+    struct shard_changes *c = s->changes;
     changes_init(&c->pending);
-    omap_init(&c->prepared);
+    c->shard = s;
     event_namer_init(&c->direct, NULL);
     event_namer_init(&c->deferred, &c->pending);
     c->direct.observer.touched = on_applied;
@@ -38,50 +39,50 @@ void shard_changes_init(struct shard *s)
 
 void shard_changes_deinit(struct shard *s)
 {
-    changes_deinit(&s->changes.pending);
-    omap_deinit(&s->changes.prepared);
+    changes_deinit(&s->changes->pending);
+    omap_deinit(&s->changes->prepared);
 }
 
 /* A paused command keeps its namer, and with it the buffer that it began with. */
 void shard_watch(struct shard *s, struct changes *out)
 {
-    s->changes.out = out;
+    s->changes->out = out;
 }
 
 void shard_watch_znodes(struct shard *s, struct changes *out)
 {
-    s->changes.znodes = out;
+    s->changes->znodes = out;
 }
 
 void shard_changes_znode(struct shard *s, const struct znode_change *change)
 {
-    if (s->changes.znodes != NULL) {
-        changes_add_znode(s->changes.znodes, s->progress.index, change);
+    if (s->changes->znodes != NULL) {
+        changes_add_znode(s->changes->znodes, s->progress.index, change);
     }
 }
 
 void shard_changes_lose(struct shard *s)
 {
-    omap_deinit(&s->changes.prepared);
-    if (s->changes.out != NULL) {
-        changes_lose(s->changes.out);
+    omap_deinit(&s->changes->prepared);
+    if (s->changes->out != NULL) {
+        changes_lose(s->changes->out);
     }
-    if (s->changes.znodes != NULL) {
-        changes_lose(s->changes.znodes);
+    if (s->changes->znodes != NULL) {
+        changes_lose(s->changes->znodes);
     }
 }
 
 void shard_changes_origin(struct shard *s, const struct request_id *id)
 {
     uint64_t origin = change_origin(s->options.group, id->node, id->start_number, id->sequence);
-    s->changes.direct.origin = origin;
-    s->changes.deferred.origin = origin;
+    s->changes->direct.origin = origin;
+    s->changes->deferred.origin = origin;
 }
 
 /* A vote is always observed, because somebody may begin to listen before its COMMIT. */
 void shard_changes_begin(struct shard *s, const struct command *command)
 {
-    struct shard_changes *c = &s->changes;
+    struct shard_changes *c = s->changes;
     bool is_observed = c->out != NULL || command->id == COMMAND_ID_TXNPREPARE;
     c->direct.out = c->out;
     c->direct.index = s->progress.index;
@@ -94,7 +95,7 @@ void shard_changes_begin(struct shard *s, const struct command *command)
 
 void shard_changes_mute(struct shard *s)
 {
-    s->changes.direct.out = NULL;
+    s->changes->direct.out = NULL;
 }
 
 static void report(struct shard_changes *c, struct bytes records)
@@ -107,7 +108,7 @@ static void report(struct shard_changes *c, struct bytes records)
 
 void shard_changes_commit(struct shard *s)
 {
-    struct shard_changes *c = &s->changes;
+    struct shard_changes *c = s->changes;
     if (c->out == NULL || s->apply.write_set.base.observer == NULL) {
         return; /* This entry was committed before anybody listened. */
     }
@@ -134,7 +135,7 @@ static void take_events(struct shard_changes *c, struct bytes effects)
 
 void shard_changes_prepare(struct shard *s, const struct txn_work *work)
 {
-    struct shard_changes *c = &s->changes;
+    struct shard_changes *c = s->changes;
     if ((work->flags & TXN_IS_EFFECTS) != 0) {
         take_events(c, work->body);
     }
@@ -160,7 +161,7 @@ static bool changes_keys(struct bytes effects)
 
 void shard_changes_release(struct shard *s, const struct txn_id *id, struct bytes effects)
 {
-    struct shard_changes *c = &s->changes;
+    struct shard_changes *c = s->changes;
     struct omap_item item;
     if (c->out == NULL) {
         return;
@@ -174,5 +175,5 @@ void shard_changes_release(struct shard *s, const struct txn_id *id, struct byte
 
 void shard_changes_forget(struct shard *s, const struct txn_id *id)
 {
-    omap_remove(&s->changes.prepared, txn_id_name(id));
+    omap_remove(&s->changes->prepared, txn_id_name(id));
 }

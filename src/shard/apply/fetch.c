@@ -8,6 +8,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "shard/apply/parts.h"
 #include "shard/txn/internal.h"
 
 #define ROW_KEYS_BYTES_KEPT (64u * KIB)
@@ -42,7 +43,7 @@ bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum s
 
 /* Collects row keys for one call of store_warm_cpu_cache. */
 struct gathered_keys {
-    struct shard *shard;       /* The keys are in shard->fetches.row_keys. */
+    struct shard *shard;       /* The keys are in shard->fetches->row_keys. */
     struct store_trail *trail; /* or NULL */
     unsigned count;
     size_t ends[STORE_PREFETCH_MAX];
@@ -51,7 +52,7 @@ struct gathered_keys {
 static void gather_clear(struct gathered_keys *g)
 {
     g->count = 0;
-    buf_clear(&g->shard->fetches.row_keys, ROW_KEYS_BYTES_KEPT);
+    buf_clear(&g->shard->fetches->row_keys, ROW_KEYS_BYTES_KEPT);
 }
 
 static void gather_start(struct gathered_keys *g, struct shard *s)
@@ -68,8 +69,8 @@ static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
     struct keyspace space = shard_keyspace(g->shard, database);
     (void)is_written;
     if (database_has_rows(database)) {
-        row_key_append(&g->shard->fetches.row_keys, &space, key);
-        g->ends[g->count++] = g->shard->fetches.row_keys.size;
+        row_key_append(&g->shard->fetches->row_keys, &space, key);
+        g->ends[g->count++] = g->shard->fetches->row_keys.size;
     }
     return g->count < STORE_PREFETCH_MAX;
 }
@@ -79,7 +80,7 @@ static uint32_t gather_end(const struct gathered_keys *g, struct bytes out_keys[
 {
     size_t at = 0;
     for (unsigned i = 0; i < g->count; i++) {
-        out_keys[i] = bytes_of(g->shard->fetches.row_keys.data + at, g->ends[i] - at);
+        out_keys[i] = bytes_of(g->shard->fetches->row_keys.data + at, g->ends[i] - at);
         at = g->ends[i];
     }
     return g->trail != NULL ? store_trail_add(g->shard->store, g->trail, out_keys, g->count)
@@ -149,7 +150,7 @@ static enum status prefetch_commands(struct shard *s,
     struct prefetch p;
     struct entry_reader reader;
     enum status status = entry_read(entry, &reader);
-    prefetch_start(&p, s, mode, &s->fetches.entry);
+    prefetch_start(&p, s, mode, &s->fetches->entry);
     p.gathered.trail = trail;
     for (uint32_t i = 0; status == STATUS_OK && i < reader.header.count; i++) {
         struct shard_command c;
@@ -165,16 +166,16 @@ static enum status prefetch_commands(struct shard *s,
 
 void shard_resume_apply(struct shard *s)
 {
-    if (!s->fetches.is_entry_running && s->ahead.awaited == 0) {
+    if (!s->fetches->is_entry_running && s->fetches->ahead.awaited == 0) {
         replica_resume(s->replica);
     }
 }
 
 static void on_apply_fetched(struct store_fetch *fetch)
 {
-    struct shard *s = container_of(fetch, struct shard, fetches.entry);
-    ensure(s->fetches.is_entry_running);
-    s->fetches.is_entry_running = false;
+    struct shard *s = container_of(fetch, struct fetches, entry)->shard;
+    ensure(s->fetches->is_entry_running);
+    s->fetches->is_entry_running = false;
     store_fetch_deinit(fetch);
     shard_resume_apply(s);
 }
@@ -182,7 +183,7 @@ static void on_apply_fetched(struct store_fetch *fetch)
 /* Returns true if the entry needs rows from its own fetch or from read-ahead fetches. */
 static bool is_lacking(const struct shard *s)
 {
-    return store_fetch_count(&s->fetches.entry) > 0 || s->ahead.awaited > 0;
+    return store_fetch_count(&s->fetches->entry) > 0 || s->fetches->ahead.awaited > 0;
 }
 
 /*
@@ -202,8 +203,8 @@ static bool prefetch_walk(struct shard *s,
     if (*inout_status != STATUS_NOT_CACHED) {
         return false;
     }
-    store_fetch_deinit(&s->fetches.entry);
-    shard_walk_fetch(s, &s->fetches.entry);
+    store_fetch_deinit(&s->fetches->entry);
+    shard_walk_fetch(s, &s->fetches->entry);
     *inout_status = STATUS_OK;
     return true;
 }
@@ -217,33 +218,33 @@ enum status shard_prefetch_entry(struct shard *s,
     if (!store_may_miss(s->store)) {
         return STATUS_OK;
     }
-    if (s->fetches.is_entry_running || s->ahead.awaited > 0) {
+    if (s->fetches->is_entry_running || s->fetches->ahead.awaited > 0) {
         reached("shard: entry behind a fetch of an older one");
         return STATUS_NOT_CACHED;
     }
-    s->fetches.entry = (struct store_fetch){
+    s->fetches->entry = (struct store_fetch){
         .done = on_apply_fetched,
         .priority = STORE_PRIORITY_APPLY,
     };
-    bool is_again = s->fetches.missed_index == index;
+    bool is_again = s->fetches->missed_index == index;
     enum prefetch_mode mode = is_again ? PREFETCH_MISSING : PREFETCH_BESIDE;
     enum status status = prefetch_commands(s, entry, mode, trail, &walked);
     bool is_of_walk = prefetch_walk(s, index, entry, walked, &status);
     if (status == STATUS_OK && !is_of_walk && is_lacking(s)) {
         if (is_again) {
             reached("shard: rows of an entry left before it applied");
-            store_fetch_deinit(&s->fetches.entry);
+            store_fetch_deinit(&s->fetches->entry);
             status = prefetch_commands(s, entry, PREFETCH_ALL, NULL, &walked);
         }
-        s->fetches.missed_index = index;
+        s->fetches->missed_index = index;
         shard_ahead_begin(s);
     }
-    if (status != STATUS_OK || store_fetch_count(&s->fetches.entry) == 0) {
-        store_fetch_deinit(&s->fetches.entry);
-        return status == STATUS_OK && s->ahead.awaited > 0 ? STATUS_NOT_CACHED : status;
+    if (status != STATUS_OK || store_fetch_count(&s->fetches->entry) == 0) {
+        store_fetch_deinit(&s->fetches->entry);
+        return status == STATUS_OK && s->fetches->ahead.awaited > 0 ? STATUS_NOT_CACHED : status;
     }
-    s->fetches.is_entry_running = true;
-    store_fetch_start(s->store, &s->fetches.entry);
+    s->fetches->is_entry_running = true;
+    store_fetch_start(s->store, &s->fetches->entry);
     return STATUS_NOT_CACHED;
 }
 
@@ -283,7 +284,7 @@ static struct read_fetch *fetch_create(struct shard *s, struct shard_request *r)
     f->fetch.done = on_read_fetched;
     f->shard = s;
     f->request = r;
-    list_append(&s->fetches.running, &f->link);
+    list_append(&s->fetches->running, &f->link);
     return f;
 }
 
@@ -335,7 +336,7 @@ unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_
         }
     }
     (void)gather_end(&g, keys);
-    buf_clear(&s->fetches.row_keys, ROW_KEYS_BYTES_KEPT);
+    buf_clear(&s->fetches->row_keys, ROW_KEYS_BYTES_KEPT);
     return count;
 }
 
@@ -358,8 +359,8 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
     } else {
         bool has_run = view != NULL;
         if (!has_run) {
-            ensure(s->fetches.early_reads > 0);
-            s->fetches.early_reads--;
+            ensure(s->early_reads > 0);
+            s->early_reads--;
         }
         status = add_keys(s,
                           r,
@@ -379,7 +380,7 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
     }
     r->read.has_missed = true;
     r->read.fetch = f;
-    s->fetches.early_reads = f->fetch.is_seek ? s->fetches.early_reads : SHARD_AHEAD_COMMANDS;
+    s->early_reads = f->fetch.is_seek ? s->early_reads : SHARD_AHEAD_COMMANDS;
     store_fetch_start(s->store, &f->fetch);
 }
 
@@ -412,7 +413,7 @@ void shard_forget_fetch(struct shard_request *r)
 
 void shard_fetch_row(struct shard *s, struct bytes row_key)
 {
-    if (!list_is_empty(&s->fetches.running)) {
+    if (!list_is_empty(&s->fetches->running)) {
         return; /* At most one background fetch runs at a time. */
     }
     struct read_fetch *f = fetch_create(s, NULL);
@@ -441,27 +442,36 @@ void shard_fetch_expiry(struct shard *s, struct bytes keys)
 
 void shard_fetch_init(struct shard *s)
 {
-    list_init(&s->fetches.running);
-    shard_ahead_init(s);
-    buf_init(&s->fetches.row_keys, (size_t)STORE_PREFETCH_MAX * ROW_KEY_BYTES_MAX);
-    buf_init(&s->walk.from, ROW_KEY_BYTES_MAX + 1);
+    list_init(&s->fetches->running);
+    s->fetches->shard = s;
+    for (unsigned i = 0; i < SHARD_AHEAD_BUCKETS; i++) {
+        list_init(&s->fetches->ahead.buckets[i]);
+    }
+    buf_init(&s->fetches->row_keys, (size_t)STORE_PREFETCH_MAX * ROW_KEY_BYTES_MAX);
+    buf_init(&s->fetches->walk.from, ROW_KEY_BYTES_MAX + 1);
 }
 
 void shard_fetch_forget_entry(struct shard *s)
 {
     shard_walk_end(s);
-    s->fetches.missed_index = 0;
+    s->fetches->missed_index = 0;
 }
 
 void shard_fetch_deinit(struct shard *s)
 {
-    while (!list_is_empty(&s->fetches.running)) {
-        fetch_destroy(container_of(s->fetches.running.next, struct read_fetch, link));
+    while (!list_is_empty(&s->fetches->running)) {
+        fetch_destroy(container_of(s->fetches->running.next, struct read_fetch, link));
     }
     shard_ahead_deinit(s);
-    buf_deinit(&s->fetches.row_keys);
-    buf_deinit(&s->walk.from);
-    if (s->fetches.is_entry_running) {
-        store_fetch_deinit(&s->fetches.entry);
+    buf_deinit(&s->fetches->row_keys);
+    buf_deinit(&s->fetches->walk.from);
+    if (s->fetches->is_entry_running) {
+        store_fetch_deinit(&s->fetches->entry);
     }
+}
+
+bool shard_fetch_is_idle(const struct shard *s)
+{
+    const struct fetches *f = s->fetches;
+    return list_is_empty(&f->running) && !f->is_entry_running && f->ahead.count == 0;
 }

@@ -3,11 +3,9 @@
  * shards of a node share one budget for each turn, and get it in the order in which they ask
  * (STEP-5).
  */
-#include "shard/apply/turn.h"
-
 #include "base/assert.h"
 #include "base/level.h"
-#include "shard/shard_internal.h"
+#include "shard/apply/parts.h"
 
 /*
  * Work is only an estimate. A row that is not in the processor's cache, or a busy machine, makes a
@@ -30,15 +28,16 @@ void shard_turn_end(struct shard_turn *turn)
 
 void shard_turn_join(struct shard *s)
 {
-    s->turn = s->options.turn != NULL ? s->options.turn : &s->turn_share.own;
-    shard_turn_init(&s->turn_share.own);
-    list_init(&s->turn_share.link);
+    s->turn = s->options.turn != NULL ? s->options.turn : &s->turn_share->own;
+    shard_turn_init(&s->turn_share->own);
+    s->turn_share->shard = s;
+    list_init(&s->turn_share->link);
 }
 
 void shard_turn_leave(struct shard *s)
 {
     ensure(s->is_stopped);
-    list_remove(&s->turn_share.link);
+    list_remove(&s->turn_share->link);
 }
 
 bool shard_may_pause(const struct shard *s)
@@ -55,20 +54,21 @@ static bool is_spent(const struct shard *s)
 /* Returns true if the store must write back first, or if a reader must end. */
 static bool is_held(const struct shard *s)
 {
-    return store_is_pressed(s->store) || (shard_may_pause(s) && s->readers.holding_count > 0);
+    return store_is_pressed(s->store) || (shard_may_pause(s) && s->holding_readers > 0);
 }
 
 /* The timer of any waiting shard serves the whole queue, so the order of timers does not matter. */
 static void on_resume(struct shard *s)
 {
     struct shard_turn *turn = s->turn;
-    if (list_is_empty(&s->turn_share.link) && !is_held(s)) {
-        list_append(&turn->waiting, &s->turn_share.link);
+    if (list_is_empty(&s->turn_share->link) && !is_held(s)) {
+        list_append(&turn->waiting, &s->turn_share->link);
     }
-    shard_timer_start(s, &s->turn_share.resume_timer, on_resume, SHARD_RESUME_MS);
+    shard_timer_start(s, &s->turn_share->resume_timer, on_resume, SHARD_RESUME_MS);
     while (!list_is_empty(&turn->waiting) && !is_spent(s) && !s->env->is_halted) {
-        turn->served = container_of(list_take_first(&turn->waiting), struct shard, turn_share.link);
-        env_timer_stop(s->env, &turn->served->turn_share.resume_timer.timer);
+        turn->served =
+            container_of(list_take_first(&turn->waiting), struct turn_share, link)->shard;
+        env_timer_stop(s->env, &turn->served->turn_share->resume_timer.timer);
         replica_resume(turn->served->replica);
     }
     turn->served = NULL;
@@ -76,7 +76,7 @@ static void on_resume(struct shard *s)
 
 static enum status resume_later(struct shard *s)
 {
-    shard_timer_start(s, &s->turn_share.resume_timer, on_resume, SHARD_RESUME_MS);
+    shard_timer_start(s, &s->turn_share->resume_timer, on_resume, SHARD_RESUME_MS);
     return STATUS_NOT_CACHED;
 }
 
@@ -97,8 +97,8 @@ enum status shard_await_turn(struct shard *s)
         return shard_await_room(s);
     }
     reached("shard: apply waits for a later turn");
-    if (!s->is_stopped && list_is_empty(&s->turn_share.link)) {
-        list_append(&turn->waiting, &s->turn_share.link);
+    if (!s->is_stopped && list_is_empty(&s->turn_share->link)) {
+        list_append(&turn->waiting, &s->turn_share->link);
     }
     return resume_later(s);
 }

@@ -6,6 +6,7 @@
  */
 #include "base/assert.h"
 #include "base/level.h"
+#include "shard/apply/parts.h"
 #include "shard/txn/internal.h"
 
 /* Counts the keys that an entry names, since commands before the walk may delete them. */
@@ -60,7 +61,7 @@ static size_t key_bytes(struct shard *s, struct bytes row_key)
 static enum status collect(struct shard *s, uint8_t database, const struct named *spare)
 {
     struct view_local *v = &s->apply.view;
-    struct walk *w = &s->walk;
+    struct walk *w = &s->fetches->walk;
     uint64_t keys = s->state.databases[database].keys;
     if (keys > LIMIT_MULTI_WALK_KEYS + spare->keys) {
         return STATUS_OK;
@@ -89,16 +90,16 @@ static enum status collect(struct shard *s, uint8_t database, const struct named
 static void begin_database(struct shard *s, uint8_t database)
 {
     struct keyspace space = shard_keyspace(s, database);
-    s->walk.bytes = 0;
-    buf_clear(&s->walk.from, SIZE_MAX);
-    row_key_append_prefix(&s->walk.from, &space, space.bounds.first, 0);
+    s->fetches->walk.bytes = 0;
+    buf_clear(&s->fetches->walk.from, SIZE_MAX);
+    row_key_append_prefix(&s->fetches->walk.from, &space, space.bounds.first, 0);
 }
 
 static void begin(struct shard *s, uint64_t index)
 {
     view_local_begin_walk(&s->apply.view);
-    s->walk.index = index;
-    s->walk.database = 0;
+    s->fetches->walk.index = index;
+    s->fetches->walk.database = 0;
     begin_database(s, 0);
 }
 
@@ -107,7 +108,7 @@ enum status shard_walk_entry(struct shard *s,
                              struct bytes entry,
                              uint32_t databases)
 {
-    struct walk *w = &s->walk;
+    struct walk *w = &s->fetches->walk;
     if (w->index != index) {
         begin(s, index);
     }
@@ -130,15 +131,15 @@ void shard_walk_fetch(const struct shard *s, struct store_fetch *fetch)
     reached("shard: an entry waits for the keys of a database");
     fetch->is_seek = true;
     fetch->same_bytes = ROW_KEY_SPACE_BYTES;
-    fetch->rows_wanted = s->state.databases[s->walk.database].keys;
-    store_fetch_add(fetch, buf_bytes(&s->walk.from));
+    fetch->rows_wanted = s->state.databases[s->fetches->walk.database].keys;
+    store_fetch_add(fetch, buf_bytes(&s->fetches->walk.from));
 }
 
 void shard_walk_end(struct shard *s)
 {
     if (s->apply.view.is_walking) {
         view_local_end_walk(&s->apply.view);
-        buf_clear(&s->walk.from, 0);
-        s->walk.index = 0;
+        buf_clear(&s->fetches->walk.from, 0);
+        s->fetches->walk.index = 0;
     }
 }

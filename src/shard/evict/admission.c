@@ -3,6 +3,7 @@
  * normal state, so only the first is looked at, and no keys are indexed (EVICT-7).
  */
 #include "command/growth.h"
+#include "shard/evict/parts.h"
 #include "shard/txn/internal.h"
 
 struct demand {
@@ -11,6 +12,22 @@ struct demand {
     bool is_deniable;
     bool copies; /* It may also add as much as its keys have. */
 };
+
+void admission_init(struct shard *s)
+{
+    list_init(&s->admission->waiting);
+}
+
+/* A filling disk limits the data even without maxmemory. */
+static bool shard_has_limit(const struct shard *s)
+{
+    return s->state.maxmemory.max_bytes > 0 || s->eviction->is_limited;
+}
+
+bool admission_is_needed(const struct shard *s)
+{
+    return shard_has_limit(s) || !list_is_empty(&s->admission->waiting);
+}
 
 bool admission_is_limited(const struct shard *s, uint16_t pass)
 {
@@ -112,8 +129,8 @@ static void pass_on(struct shard *s,
         shard_room_take(s, d.bytes + copied);
         shard_room_guess(s, guessed);
     } else if ((c->command->flags & COMMAND_FREES) != 0) {
-        s->admission.freeing_token = token;
-        s->admission.freeing_proposal = s->proposals.last;
+        s->admission->freeing_token = token;
+        s->admission->freeing_proposal = s->proposals.last;
     }
 }
 
@@ -121,10 +138,10 @@ bool admission_release(struct shard *s, struct shard_request *r, struct shard_co
 {
     struct demand d = r->write.is_own ? (struct demand){0} : demand_of(s, c);
     r->write.proposal = 0;
-    note_deletion(&s->admission, r);
+    note_deletion(s->admission, r);
     enum shard_room room = room_for(s, r, d);
     if (room == SHARD_ROOM_SOON) {
-        s->admission.holds_lock_queue = true;
+        s->admission->holds_lock_queue = true;
         return false;
     }
     pass_on(s, r, c, d, room, true);
@@ -133,8 +150,8 @@ bool admission_release(struct shard *s, struct shard_request *r, struct shard_co
 
 void admission_resume(struct shard *s)
 {
-    if (s->admission.holds_lock_queue) {
-        s->admission.holds_lock_queue = false;
+    if (s->admission->holds_lock_queue) {
+        s->admission->holds_lock_queue = false;
         lock_queue_recheck(s);
     }
 }
@@ -153,7 +170,7 @@ static bool must_queue(const struct shard_admission *a,
 
 void admission_submit(struct shard *s, struct shard_request *r)
 {
-    struct shard_admission *a = &s->admission;
+    struct shard_admission *a = s->admission;
     struct shard_command c;
     shard_decode(s, r->bytes, &c);
     struct demand d = demand_of(s, &c);
@@ -167,7 +184,7 @@ void admission_submit(struct shard *s, struct shard_request *r)
     } else {
         reached("evict: a write waits for room");
         s->stats->room_waits++;
-        r->write.ticket = s->script_queue.ticket_last;
+        r->write.ticket = s->script_ticket;
         a->waiting_bytes += r->bytes.size;
         list_append(&a->waiting, &r->link);
     }
@@ -175,7 +192,7 @@ void admission_submit(struct shard *s, struct shard_request *r)
 
 void admission_flush(struct shard *s)
 {
-    struct shard_admission *a = &s->admission;
+    struct shard_admission *a = s->admission;
     while (!list_is_empty(&a->waiting)) {
         struct shard_request *r = request_of(a->waiting.next);
         struct shard_command c;
@@ -198,14 +215,14 @@ void admission_flush(struct shard *s)
 
 void admission_refuse(struct shard *s)
 {
-    s->admission.waiting_bytes = 0;
-    shard_fail_writes(&s->admission.waiting, SHARD_REFUSED);
+    s->admission->waiting_bytes = 0;
+    shard_fail_writes(&s->admission->waiting, SHARD_REFUSED);
 }
 
 /* Scripts run first in a turn, so they leave the room to writes that have waited longer. */
 bool admission_holds_script(struct shard *s, uint64_t ticket, uint64_t bytes)
 {
-    struct list *waiting = &s->admission.waiting;
+    struct list *waiting = &s->admission->waiting;
     return (!list_is_empty(waiting) && request_of(waiting->next)->write.ticket < ticket) ||
            shard_room(s, bytes) == SHARD_ROOM_SOON;
 }

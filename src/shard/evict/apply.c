@@ -5,7 +5,7 @@
 #include "base/codec.h"
 #include "base/level.h"
 #include "keyspace/bands.h"
-#include "shard/evict/sweep.h"
+#include "shard/evict/parts.h"
 #include "shard/txn/internal.h"
 
 struct order {
@@ -127,6 +127,6 @@ enum status shard_evict_apply(struct shard *s, const struct command_call *call)
         }
         freed += status == STATUS_OK ? evict(s, &victim, &object) : 0;
     }
-    s->eviction.evicted += freed;
+    s->eviction->evicted += freed;
     return STATUS_OK;
 }

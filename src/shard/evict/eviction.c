@@ -1,8 +1,7 @@
 #include "shard/evict/eviction.h"
 
 #include "evict/census.h"
-#include "shard/evict/sweep.h"
-#include "shard/shard_internal.h"
+#include "shard/evict/parts.h"
 
 /* ---- proposals in flight --------------------------------------------------------------------- */
 
@@ -24,11 +23,11 @@ static void place(struct shard *s)
     struct proposal *p = last_of(&s->proposals.gathered);
     p = p != NULL ? p : last_of(&s->proposals.proposed);
     if (p != NULL) {
-        p->admitted += s->eviction.unplaced;
+        p->admitted += s->eviction->unplaced;
     } else {
-        release(s, s->eviction.unplaced);
+        release(s, s->eviction->unplaced);
     }
-    s->eviction.unplaced = 0;
+    s->eviction->unplaced = 0;
 }
 
 void shard_eviction_expect(struct shard *s, uint64_t bytes)
@@ -36,15 +35,15 @@ void shard_eviction_expect(struct shard *s, uint64_t bytes)
     struct proposal *p = last_of(&s->proposals.gathered);
     ensure(p != NULL);
     p->leaving += bytes;
-    s->eviction.leaving += bytes;
+    s->eviction->leaving += bytes;
 }
 
 /* The census gets the window back only together with what the writes have added. */
 void shard_eviction_settle(struct shard *s, const struct proposal *p)
 {
-    ensure(s->eviction.leaving >= p->leaving);
-    s->eviction.leaving -= p->leaving;
-    s->eviction.settled += p->admitted + p->guessed;
+    ensure(s->eviction->leaving >= p->leaving);
+    s->eviction->leaving -= p->leaving;
+    s->eviction->settled += p->admitted + p->guessed;
 }
 
 /* ---- the census ------------------------------------------------------------------------------ */
@@ -52,7 +51,7 @@ void shard_eviction_settle(struct shard *s, const struct proposal *p)
 bool shard_can_evict(const struct shard *s)
 {
     return replica_is_settled(s->replica) && !s->is_stopped && !s->env->is_halted &&
-           s->eviction.settings_version == s->state.maxmemory.version &&
+           s->eviction->settings_version == s->state.maxmemory.version &&
            !loading_is_closed(&s->state.load) && !shard_is_out_of_space(s) && !sweep_is_resting(s);
 }
 
@@ -69,21 +68,21 @@ void shard_eviction_note(struct shard *s)
         .settings_version = s->state.maxmemory.version,
         .range = s->state.range,
         .bytes = shard_bytes(s),
-        .evicted = s->eviction.evicted,
+        .evicted = s->eviction->evicted,
         .can_evict = can_make_room(s),
     };
     sweep_describe(s, &usage);
-    usage.leaving = MIN(s->eviction.leaving, usage.evictable);
+    usage.leaving = MIN(s->eviction->leaving, usage.evictable);
     census_note(s->options.census, s->options.census->self, s->options.group, &usage);
-    s->eviction.noted_steps = s->apply.steps;
+    s->eviction->noted_steps = s->apply.steps;
 }
 
 void shard_eviction_resign(struct shard *s)
 {
     if (s->options.census != NULL) {
         place(s);
-        release(s, s->eviction.settled);
-        s->eviction.settled = 0;
+        release(s, s->eviction->settled);
+        s->eviction->settled = 0;
         census_resign(s->options.census, s->options.census->self, s->options.group);
     }
     sweep_forget(s);
@@ -92,13 +91,13 @@ void shard_eviction_resign(struct shard *s)
 static bool is_noted(const struct shard *s)
 {
     const struct census_group *g = &s->options.census->groups[s->options.group];
-    return g->node == s->options.census->self && s->eviction.noted_steps == s->apply.steps &&
-           g->usage.leaving == s->eviction.leaving && g->usage.can_evict == can_make_room(s);
+    return g->node == s->options.census->self && s->eviction->noted_steps == s->apply.steps &&
+           g->usage.leaving == s->eviction->leaving && g->usage.can_evict == can_make_room(s);
 }
 
 void shard_eviction_report(struct shard *s, uint64_t settings_version)
 {
-    struct eviction *e = &s->eviction;
+    struct eviction *e = s->eviction;
     e->settings_version = settings_version;
     place(s);
     release(s, e->settled);
@@ -126,7 +125,7 @@ enum shard_room shard_room(struct shard *s, uint64_t bytes)
     if (!census_is_exhausted(census) && census_has_room(census)) {
         return SHARD_ROOM_ENOUGH;
     }
-    s->eviction.is_awaited = true;
+    s->eviction->is_awaited = true;
     return SHARD_ROOM_SOON;
 }
 
@@ -134,7 +133,7 @@ void shard_room_take(struct shard *s, uint64_t bytes)
 {
     if (s->options.census != NULL) {
         census_admit(s->options.census, bytes);
-        s->eviction.unplaced += bytes;
+        s->eviction->unplaced += bytes;
     }
 }
 
@@ -149,7 +148,7 @@ static uint64_t admitted_in(const struct list *proposals)
 
 uint64_t shard_room_taken(const struct shard *s)
 {
-    return s->eviction.unplaced + admitted_in(&s->proposals.gathered) +
+    return s->eviction->unplaced + admitted_in(&s->proposals.gathered) +
            admitted_in(&s->proposals.proposed);
 }
 
@@ -178,12 +177,12 @@ static bool has_verdict(const struct census *census)
 void shard_eviction_flush(struct shard *s)
 {
     const struct census *census = s->options.census;
-    s->eviction.is_limited = census->limit > 0;
+    s->eviction->is_limited = census->limit > 0;
     if (has_verdict(census)) {
         admission_resume(s); /* Those writes have waited longest. */
     }
-    if (s->eviction.is_awaited && has_verdict(census)) {
-        s->eviction.is_awaited = false;
+    if (s->eviction->is_awaited && has_verdict(census)) {
+        s->eviction->is_awaited = false;
         script_queue_wake(s);
         script_queue_flush(s);
         admission_flush(s);

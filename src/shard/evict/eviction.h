@@ -5,32 +5,13 @@
 #ifndef SHARD_EVICT_EVICTION_H
 #define SHARD_EVICT_EVICTION_H
 
+#include "evict/settings.h"
 #include "shard/writes/proposals.h"
-
-/* A group whose keys are all locked looks at them again after this time. */
-#define EVICTION_REST_MS 20u
 
 enum shard_room {
     SHARD_ROOM_ENOUGH,
     SHARD_ROOM_SOON, /* Ask again after shard_eviction_flush. */
     SHARD_ROOM_NONE,
-};
-
-struct eviction {
-    struct sweep *sweep; /* NULL until the group first has to evict */
-    uint64_t evicted;    /* bytes, since this process began */
-    uint64_t leaving;    /* the sum over the proposals */
-    /* These bytes are in census.in_flight, but not yet or no longer in a proposal. */
-    uint64_t unplaced;
-    uint64_t settled;
-    uint64_t settings_version; /* by which the census goes */
-    uint64_t noted_steps;      /* apply.steps when the census was last told */
-    uint64_t rests_until_us;
-    struct shard_timer rest_timer;
-    /* A database's bit is set when a key with an expiry is written, and cleared by the sweep. */
-    uint32_t timed;
-    bool is_limited; /* The census has a limit, if only that of a disk. */
-    bool is_awaited; /* A write has been told SHARD_ROOM_SOON. */
 };
 
 /* Says whether the leader may propose a write that adds about so many bytes. */
@@ -55,5 +36,36 @@ void shard_eviction_flush(struct shard *s);
 MUST_CHECK enum status shard_evict_validate(const struct shard *s, struct bytes argument);
 bool shard_evict_each_key(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx);
 shard_run_fn shard_evict_apply;
+
+/* ---- admission.c ----------------------------------------------------------------------------- */
+/* Returns false if writes may go past admission, because there is no limit and none waits. */
+bool admission_is_needed(const struct shard *s);
+/* Returns true if growing writes with this pass must ask for room. */
+bool admission_is_limited(const struct shard *s, uint16_t pass);
+/* Takes a validated write, and passes it on now or later, or denies it. */
+void admission_submit(struct shard *s, struct shard_request *r);
+/*
+ * Gathers or denies a write of the lock queue, decoded in s->args, whose keys are free. Returns
+ * false if it must stay there until admission_resume (EVICT-18).
+ */
+MUST_CHECK bool admission_release(struct shard *s,
+                                  struct shard_request *r,
+                                  struct shard_command *c);
+void admission_resume(struct shard *s);
+/* Lets the waiting writes go for which there is room. */
+void admission_flush(struct shard *s);
+/* Refuses all waiting writes, which must not overtake one that was refused ahead of them (ORD-7).
+ */
+void admission_refuse(struct shard *s);
+/* Returns true if the script with this ticket must wait before it adds so many bytes. */
+bool admission_holds_script(struct shard *s, uint64_t ticket, uint64_t bytes);
+
+/* ---- limit.c --------------------------------------------------------------------------------- */
+const struct evict_settings *shard_limit(const struct shard *s);
+/* A leader proposes these settings if its group has older ones. Repeated calls are cheap. */
+void shard_offer_limit(struct shard *s, const struct evict_settings *settings);
+MUST_CHECK enum status shard_limit_validate(struct bytes argument);
+MUST_CHECK enum status shard_limit_apply(struct shard *s, const struct command_call *call);
+MUST_CHECK enum status shard_deny_apply(struct shard *s, const struct command_call *call);
 
 #endif

@@ -1,7 +1,7 @@
-#include "shard/evict/limit.h"
-
+/* A group keeps a copy of maxmemory and its policy, and answers OOM by its log. */
 #include "base/level.h"
 #include "protocol/resp_writer.h"
+#include "shard/evict/parts.h"
 #include "shard/txn/internal.h"
 
 const struct evict_settings *shard_limit(const struct shard *s)
@@ -13,7 +13,7 @@ const struct evict_settings *shard_limit(const struct shard *s)
 void shard_offer_limit(struct shard *s, const struct evict_settings *settings)
 {
     if (settings->version <= s->state.maxmemory.version || !replica_is_leader(s->replica) ||
-        s->admission.offer > s->proposals.applied || s->state.level < LEVEL_EVICTION ||
+        s->admission->offer > s->proposals.applied || s->state.level < LEVEL_EVICTION ||
         shard_is_out_of_space(s)) {
         return;
     }
@@ -21,7 +21,7 @@ void shard_offer_limit(struct shard *s, const struct evict_settings *settings)
     buf_init(&encoded, EVICT_SETTINGS_BYTES);
     evict_settings_append(&encoded, settings);
     struct bytes argument = buf_bytes(&encoded);
-    s->admission.offer = shard_gather_own(s, COMMAND_ID_SETLIMIT, 0, &argument, 1);
+    s->admission->offer = shard_gather_own(s, COMMAND_ID_SETLIMIT, 0, &argument, 1);
     buf_deinit(&encoded);
 }
 

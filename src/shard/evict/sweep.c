@@ -4,14 +4,12 @@
  * EVICT. Where a volatile policy would find few keys that way, the cursor goes over the expiry
  * index.
  */
-#include "shard/evict/sweep.h"
-
 #include "base/mem.h"
 #include "evict/recency.h"
 #include "evict/victims.h"
 #include "format/txn_message.h"
 #include "keyspace/bands.h"
-#include "shard/shard_internal.h"
+#include "shard/evict/parts.h"
 
 #define SAMPLE_ROWS_MIN 64u
 #define SAMPLE_ROWS_MAX 4096u
@@ -85,7 +83,7 @@ struct findings {
     uint64_t time_ms; /* the group time then */
     uint64_t locked;  /* keys in a row */
     uint32_t rows;    /* The next sample has at least so many, as the last one has had no victim. */
-    /* In these databases only fields expire, unless eviction.timed has them too. */
+    /* In these databases only fields expire, unless shard.timed_databases has them too. */
     uint32_t barren;
 };
 
@@ -111,14 +109,14 @@ struct sweep {
 static uint64_t evictable_keys(const struct shard *s, uint8_t database)
 {
     const struct database *d = &s->state.databases[database];
-    const struct sweep *w = s->eviction.sweep;
+    const struct sweep *w = s->eviction->sweep;
     if (shard_spares_database(s, database)) {
         return 0;
     }
     if (!evict_policy_is_volatile(s->state.maxmemory.policy)) {
         return d->keys;
     }
-    uint32_t barren = w != NULL ? w->found.barren & ~s->eviction.timed : 0;
+    uint32_t barren = w != NULL ? w->found.barren & ~s->timed_databases : 0;
     return (barren & 1u << database) != 0 ? 0 : d->expiring;
 }
 
@@ -129,7 +127,7 @@ static uint64_t mean_bytes(const struct database *d)
 
 void sweep_describe(struct shard *s, struct group_usage *inout_usage)
 {
-    struct sweep *w = s->eviction.sweep;
+    struct sweep *w = s->eviction->sweep;
     if (w != NULL && w->found.settings_version != s->state.maxmemory.version) {
         sweep_forget(s);
     }
@@ -174,7 +172,7 @@ static unsigned victim_percent(const struct shard *s)
     if (evict_policy_order(s->state.maxmemory.policy) == EVICT_BY_CHANCE) {
         return 100;
     }
-    bool is_hurried = s->options.census->is_far_above || s->eviction.sweep->pace.is_flood;
+    bool is_hurried = s->options.census->is_far_above || s->eviction->sweep->pace.is_flood;
     return is_hurried ? HURRIED_PERCENT : VICTIMS_PERCENT;
 }
 
@@ -192,7 +190,7 @@ static void consider(struct sweep *w, size_t key_at, size_t key_end, const struc
         return;
     }
     w->cursors[sample->database].has_found = true;
-    if (s->lock_queue.is_needed && shard_expiry_must_wait(s, sample->database, key)) {
+    if (s->checks_locks && shard_expiry_must_wait(s, sample->database, key)) {
         reached("evict: a sampled key is locked");
         w->found.locked++;
         return;
@@ -348,8 +346,8 @@ static void choose(struct sweep *w)
     if (f->locked >= MIN(2 * f->keys + 1, LOCKED_MAX)) {
         reached("evict: all keys are locked");
         f->locked = 0;
-        s->eviction.rests_until_us = env_now_us(s->env) + EVICTION_REST_MS * MS_US;
-        shard_timer_start(s, &s->eviction.rest_timer, NULL, EVICTION_REST_MS + 1);
+        s->eviction->rests_until_us = env_now_us(s->env) + EVICTION_REST_MS * MS_US;
+        shard_timer_start(s, &s->eviction->rest_timer, NULL, EVICTION_REST_MS + 1);
     }
     if (sample->is_lap_over) {
         end_lap(w, sample->database);
@@ -413,7 +411,7 @@ static void on_fetched(struct store_fetch *fetch)
     struct shard *s = w->shard;
     struct sample *sample = w->sample;
     store_fetch_deinit(fetch);
-    s->eviction.leaving -= sample->promised;
+    s->eviction->leaving -= sample->promised;
     sample->promised = 0;
     if (!is_still_wanted(w)) {
         w->cursors[sample->database].has_found = true; /* The lap has a hole, and proves nothing. */
@@ -453,7 +451,7 @@ static void begin_lap(struct sweep *w, uint8_t database)
     }
     cursor->has_begun = true;
     w->found.barren &= ~(1u << database);
-    s->eviction.timed &= ~(1u << database);
+    s->timed_databases &= ~(1u << database);
 }
 
 static uint32_t rows_for(const struct sweep *w, uint8_t database, uint64_t quota)
@@ -514,15 +512,15 @@ static void begin_sample(struct sweep *w, uint8_t database, uint64_t quota)
 
 static struct sweep *sweep_of(struct shard *s)
 {
-    if (s->eviction.sweep == NULL) {
-        s->eviction.sweep = mem_alloc_zero(sizeof(struct sweep));
-        s->eviction.sweep->shard = s;
+    if (s->eviction->sweep == NULL) {
+        s->eviction->sweep = mem_alloc_zero(sizeof(struct sweep));
+        s->eviction->sweep->shard = s;
         for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
-            buf_init(&s->eviction.sweep->cursors[i].next, SIZE_MAX / 2);
+            buf_init(&s->eviction->sweep->cursors[i].next, SIZE_MAX / 2);
         }
         sweep_forget(s);
     }
-    return s->eviction.sweep;
+    return s->eviction->sweep;
 }
 
 /* Draws a database by its keys, so that each key is sampled equally often. */
@@ -546,7 +544,7 @@ void sweep_flush(struct shard *s)
     uint8_t database = 0;
     bool is_wanted = quota > 0 || usage->rank_median == CENSUS_RANK_UNKNOWN;
     /* An eviction may leave a chore, for which a split would wait in vain. */
-    if (!is_wanted || sweep_is_fetching(s) || !usage->can_evict || usage->keys == 0 ||
+    if (!is_wanted || !sweep_is_idle(s) || !usage->can_evict || usage->keys == 0 ||
         !shard_can_evict(s) || s->split.hold == SPLIT_HOLDS_WRITES ||
         !draw_database(s, &database)) {
         return;
@@ -570,23 +568,23 @@ void sweep_flush(struct shard *s)
     begin_sample(w, database, quota);
     /* No other group needs to take a sample for these bytes. */
     w->sample->promised = MIN(quota, w->sample->rows_left * mean_bytes(d));
-    s->eviction.leaving += w->sample->promised;
+    s->eviction->leaving += w->sample->promised;
     shard_eviction_note(s);
 }
 
 bool sweep_is_resting(const struct shard *s)
 {
-    return s->eviction.rests_until_us > 0 && env_now_us(s->env) < s->eviction.rests_until_us;
+    return s->eviction->rests_until_us > 0 && env_now_us(s->env) < s->eviction->rests_until_us;
 }
 
-bool sweep_is_fetching(const struct shard *s)
+bool sweep_is_idle(const struct shard *s)
 {
-    return s->eviction.sweep != NULL && s->eviction.sweep->sample != NULL;
+    return s->eviction->sweep == NULL || s->eviction->sweep->sample == NULL;
 }
 
 void sweep_forget(struct shard *s)
 {
-    struct sweep *w = s->eviction.sweep;
+    struct sweep *w = s->eviction->sweep;
     if (w == NULL) {
         return;
     }
@@ -602,7 +600,7 @@ void sweep_forget(struct shard *s)
 
 void sweep_deinit(struct shard *s)
 {
-    struct sweep *w = s->eviction.sweep;
+    struct sweep *w = s->eviction->sweep;
     if (w == NULL) {
         return;
     }

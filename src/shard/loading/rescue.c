@@ -86,7 +86,7 @@ struct frozen_group shard_rescue_freeze(struct shard *s)
 
 struct view *shard_rescue_view(struct shard *s)
 {
-    struct view_local *v = &s->reads.view;
+    struct view_local *v = &s->read_view;
     shard_view_begin(s, v, 0);
     v->execution = (struct execution){.work_max = UINT64_MAX};
     return &v->base;

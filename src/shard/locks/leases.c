@@ -8,7 +8,7 @@
 #include "command/locks.h"
 #include "command/znodes.h"
 #include "lock/zk_sessions.h"
-#include "shard/shard_internal.h"
+#include "shard/locks/parts.h"
 
 /* The timer fires at least this often while there are leases, because stalls show in its delay. */
 #define TICK_US ((uint64_t)250 * MS_US)
@@ -41,7 +41,7 @@ static uint64_t loop_stall_us(const struct lease_watch *w, uint64_t now_us)
 uint64_t shard_lease_clock_us(const struct shard *s)
 {
     uint64_t now_us = env_now_us(s->env);
-    return now_us - s->leases.stood_us - loop_stall_us(&s->leases, now_us) + 1;
+    return now_us - s->leases->stood_us - loop_stall_us(s->leases, now_us) + 1;
 }
 
 void shard_lease_argument(struct buf *out,
@@ -115,7 +115,7 @@ static void end_lease(struct shard *s, const struct lock_stub *stub)
     e->request.bytes = buf_bytes(&e->command);
     e->request.done = on_gathered;
     e->request.write.is_own = true;
-    list_append(&s->leases.endings, &e->link);
+    list_append(&s->leases->endings, &e->link);
     shard_submit(s, &e->request);
 }
 
@@ -124,7 +124,7 @@ static void end_lease(struct shard *s, const struct lock_stub *stub)
 /* Returns for how much of the time since the last tick entries have waited to be applied. */
 static uint64_t apply_stall_us(struct shard *s, uint64_t now_us)
 {
-    struct lease_watch *w = &s->leases;
+    struct lease_watch *w = s->leases;
     uint64_t applied = replica_applied(s->replica);
     bool is_stuck = w->had_pending && applied == w->applied;
     w->stuck_us = is_stuck ? w->stuck_us + (now_us - w->ticked_us) : 0;
@@ -135,7 +135,7 @@ static uint64_t apply_stall_us(struct shard *s, uint64_t now_us)
 
 static void on_tick(struct shard *s)
 {
-    struct lease_watch *w = &s->leases;
+    struct lease_watch *w = s->leases;
     struct lock_stub stub;
     uint64_t now_us = env_now_us(s->env);
     uint64_t late_us = loop_stall_us(w, now_us);
@@ -164,14 +164,14 @@ static void on_tick(struct shard *s)
 
 static void stop_timer(struct shard *s)
 {
-    env_timer_stop(s->env, &s->leases.timer.timer);
-    s->leases.due_us = 0;
-    s->leases.had_pending = false;
+    env_timer_stop(s->env, &s->leases->timer.timer);
+    s->leases->due_us = 0;
+    s->leases->had_pending = false;
 }
 
 void shard_watch_leases(struct shard *s)
 {
-    struct lease_watch *w = &s->leases;
+    struct lease_watch *w = s->leases;
     if (lock_table_term(s->state.locks) == 0 && replica_is_settled(s->replica)) {
         lock_table_lead(s->state.locks, replica_term(s->replica), shard_lease_clock_us(s));
     }
@@ -221,12 +221,12 @@ void shard_leases_resign(struct shard *s)
 
 void shard_leases_init(struct shard *s)
 {
-    list_init(&s->leases.endings);
+    list_init(&s->leases->endings);
 }
 
 void shard_leases_deinit(struct shard *s)
 {
-    while (!list_is_empty(&s->leases.endings)) {
-        ending_destroy(container_of(s->leases.endings.next, struct ending, link));
+    while (!list_is_empty(&s->leases->endings)) {
+        ending_destroy(container_of(s->leases->endings.next, struct ending, link));
     }
 }

@@ -4,21 +4,7 @@
 
 #include "shard/shard_keys.h"
 
-/* The leader times the leases of the lock table with this (locks/leases.c). */
-struct lease_watch {
-    struct shard_timer timer;
-    struct list endings; /* the ENDs that wait in the lock queue */
-    uint64_t stood_us;   /* So long has the clock of the leases stood still. */
-    uint64_t due_us;     /* when the timer should fire; 0 if it is not running */
-    /* These describe the last tick. */
-    uint64_t ticked_us;
-    uint64_t applied;
-    uint64_t stuck_us; /* how long entries had waited without any being applied */
-    bool had_pending;
-    bool was_late;
-};
-
-/* ---- locks/locks.c --------------------------------------------------------------------------- */
+/* ---- locks.c --------------------------------------------------------------------------------- */
 
 struct lock_table *shard_locks_create(struct shard *s);
 /* Implements view_local.holders. */
@@ -34,9 +20,8 @@ MUST_CHECK enum status shard_locks_apply(struct shard *s, const struct command_c
  */
 uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct buf *reply);
 
-/* ---- locks/leases.c -------------------------------------------------------------------------- */
+/* ---- leases.c -------------------------------------------------------------------------------- */
 
-void shard_leases_init(struct shard *s);
 uint64_t shard_lease_clock_us(const struct shard *s);
 /* Initializes `out` with a request of the leader's own that has one stub. */
 void shard_lease_argument(struct buf *out,
@@ -44,9 +29,5 @@ void shard_lease_argument(struct buf *out,
                           const struct lock_stub *stub);
 /* Starts the leases' time if this node has begun to lead, and sets the timer for the next one. */
 void shard_watch_leases(struct shard *s);
-/* Forgets the deadlines, because the leadership has changed. */
-void shard_leases_resign(struct shard *s);
-/* Frees memory only. */
-void shard_leases_deinit(struct shard *s);
 
 #endif

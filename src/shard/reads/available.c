@@ -3,7 +3,7 @@
  * that may have grown. Both are hints, so they need neither a read round nor the log.
  */
 #include "command/types/awaited.h"
-#include "shard/shard_internal.h"
+#include "shard/reads/parts.h"
 
 /* A fetch reads the rows of at most this many keys. */
 #define FETCH_KEYS_MAX 256u
@@ -20,7 +20,7 @@ static bool count(struct shard *s,
                   struct store_fetch *fetch,
                   struct shard_available *available)
 {
-    struct view_local *v = &s->reads.view;
+    struct view_local *v = &s->read_view;
     shard_view_begin(s, v, awaited->database);
     v->execution = (struct execution){.work_max = UINT64_MAX};
     v->looked_up = fetch;
@@ -46,27 +46,28 @@ static void fetch_missed(struct shard *s);
 
 static void on_fetched(struct store_fetch *fetch)
 {
-    struct shard *s = container_of(fetch, struct shard, available.fetch);
+    struct shard *s = container_of(fetch, struct available_fetch, fetch)->shard;
     const struct omap_node *at = NULL;
     struct omap_item item;
-    ensure(s->available.fetching.count > 0);
+    ensure(s->available->fetching.count > 0);
     store_fetch_deinit(fetch);
-    while (omap_next(&s->available.fetching, &at, &item)) {
+    while (omap_next(&s->available->fetching, &at, &item)) {
         struct awaited_key awaited = awaited_of(item.key);
         s->options.key_changed(s->options.owner, awaited.database, &awaited.key, awaited.type);
     }
-    omap_deinit(&s->available.fetching);
+    omap_deinit(&s->available->fetching);
     fetch_missed(s);
 }
 
 /* The rows on the way to a missed page are fetched again, so that no cache is too small for it. */
 static void fetch_missed(struct shard *s)
 {
-    struct available_fetch *f = &s->available;
+    struct available_fetch *f = s->available;
     struct omap_item item;
     if (f->fetching.count > 0 || f->missed.count == 0 || s->is_stopped) {
         return;
     }
+    f->shard = s;
     f->fetch = (struct store_fetch){.done = on_fetched};
     while (f->fetching.count < FETCH_KEYS_MAX && omap_seek(&f->missed, bytes_of_text(""), &item)) {
         struct awaited_key awaited = awaited_of(item.key);
@@ -81,11 +82,16 @@ static void fetch_missed(struct shard *s)
     }
 }
 
+bool shard_available_is_idle(const struct shard *s)
+{
+    return s->available->fetching.count == 0;
+}
+
 void shard_available_deinit(struct shard *s)
 {
-    store_fetch_deinit(&s->available.fetch);
-    omap_deinit(&s->available.missed);
-    omap_deinit(&s->available.fetching);
+    store_fetch_deinit(&s->available->fetch);
+    omap_deinit(&s->available->missed);
+    omap_deinit(&s->available->fetching);
 }
 
 /* ---- counting -------------------------------------------------------------------------------- */
@@ -96,16 +102,15 @@ struct shard_available shard_available(struct shard *s, struct bytes name)
     if (!awaited_key_read(name, &awaited)) {
         return (struct shard_available){.is_wrong = true};
     }
-    if (!owns(s, awaited.key)) {
-        return (struct shard_available){.is_unknown =
-                                            true}; /* Its waiters will leave for the child. */
+    if (!owns(s, awaited.key)) { /* Its waiters will leave for the child. */
+        return (struct shard_available){.is_unknown = true};
     }
     struct shard_available available = {
         .is_locked = lock_queue_may_change(s, awaited.database, awaited.key)};
     if (!count(s, &awaited, NULL, &available)) {
         reached("shard: the row of an awaited key is not cached");
         available.is_unknown = true;
-        omap_put(&s->available.missed, name, NULL);
+        omap_put(&s->available->missed, name, NULL);
         fetch_missed(s);
     }
     return available;

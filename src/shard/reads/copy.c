@@ -5,7 +5,7 @@
  */
 #include "base/assert.h"
 #include "base/mem.h"
-#include "shard/shard_internal.h"
+#include "shard/reads/parts.h"
 
 /* Describes a worker's running copy of large values into a reply. */
 struct read_copy {
@@ -19,7 +19,7 @@ struct read_copy {
 /* Very large replies have a separate budget, so that they do not delay the others. */
 static uint64_t *bytes_under_way(struct shard *s, uint64_t bytes)
 {
-    return bytes > SHARD_COPY_BYTES ? &s->copies.large_bytes : &s->copies.bytes;
+    return bytes > SHARD_COPY_BYTES ? &s->reads->copies.large_bytes : &s->reads->copies.bytes;
 }
 
 static void on_copied(struct store_copy *copy)
@@ -31,11 +31,12 @@ static void on_copied(struct store_copy *copy)
         buf_move(r->reply, &copy->to);
         r->read.copy = NULL;
         r->read.is_copied = true;
-        s->reads.reply_bytes += c->bytes;
+        s->reads->reply_bytes += c->bytes;
     }
     *bytes_under_way(s, c->bytes) -= c->bytes;
     list_remove(&c->link);
-    ensure(!list_is_empty(&s->copies.running) || s->copies.bytes + s->copies.large_bytes == 0);
+    ensure(!list_is_empty(&s->reads->copies.running) ||
+           s->reads->copies.bytes + s->reads->copies.large_bytes == 0);
     store_copy_deinit(copy);
     mem_free(c);
     if (r != NULL) {
@@ -45,7 +46,7 @@ static void on_copied(struct store_copy *copy)
 
 bool shard_copy_read(struct shard *s, struct shard_request *r)
 {
-    struct command_gaps *gaps = &s->reads.gaps;
+    struct command_gaps *gaps = &s->reads->gaps;
     uint64_t bytes = r->reply->size;
     if (*bytes_under_way(s, bytes) >= SHARD_COPY_BYTES) {
         reached("shard: many large replies are being copied");
@@ -59,12 +60,12 @@ bool shard_copy_read(struct shard *s, struct shard_request *r)
     buf_move(&c->copy.to, r->reply);
     for (size_t i = 0; i < gaps->count; i++) {
         const struct command_gap *gap = &gaps->items[i];
-        struct blob *row = view_local_large(&s->reads.view, gap->bytes);
+        struct blob *row = view_local_large(&s->read_view, gap->bytes);
         store_copy_add(&c->copy, gap->at, gap->bytes, row);
     }
     gaps->count = 0;
     r->read.copy = c;
-    list_append(&s->copies.running, &c->link);
+    list_append(&s->reads->copies.running, &c->link);
     store_copy_start(s->store, &c->copy);
     return true;
 }
@@ -80,10 +81,10 @@ void shard_forget_copy(struct shard_request *r)
 
 void shard_copy_deinit(struct shard *s)
 {
-    list_drain(link, &s->copies.running) {
+    list_drain(link, &s->reads->copies.running) {
         struct read_copy *c = container_of(link, struct read_copy, link);
         store_copy_deinit(&c->copy);
         mem_free(c);
     }
-    mem_free(s->reads.gaps.items);
+    mem_free(s->reads->gaps.items);
 }

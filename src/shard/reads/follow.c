@@ -10,7 +10,7 @@
  */
 #include "base/assert.h"
 #include "base/level.h"
-#include "shard/shard_internal.h"
+#include "shard/reads/parts.h"
 
 /* Reads are refused if the leader does not supply a read index within this time. */
 #define FOLLOW_ANSWER_MS 100u
@@ -23,9 +23,9 @@
 
 void shard_follow_refuse(struct shard *s)
 {
-    shard_refuse_each(&s->follow.blocked);
-    shard_refuse_each(&s->follow.waiting);
-    shard_refuse_each(&s->follow.asking);
+    shard_refuse_each(&s->follow->blocked);
+    shard_refuse_each(&s->follow->waiting);
+    shard_refuse_each(&s->follow->asking);
 }
 
 /* ---- time ------------------------------------------------------------------------------------ */
@@ -38,7 +38,7 @@ static bool is_late(const struct list *reads, uint64_t now_us, uint64_t limit_ms
 
 static void on_time(struct shard *s)
 {
-    struct follow *f = &s->follow;
+    struct follow *f = s->follow;
     uint64_t now_us = env_now_us(s->env);
     if (is_late(&f->blocked, now_us, FOLLOW_BLOCKED_MS) ||
         is_late(&f->waiting, now_us, FOLLOW_APPLY_MS) ||
@@ -55,23 +55,23 @@ static void on_time(struct shard *s)
 /* One periodic timer runs while reads wait; it is not restarted for each read. */
 static void watch_time(struct shard *s)
 {
-    if (!shard_timer_runs(&s->follow.timer)) {
-        shard_timer_start(s, &s->follow.timer, on_time, FOLLOW_APPLY_MS);
+    if (!shard_timer_runs(&s->follow->timer)) {
+        shard_timer_start(s, &s->follow->timer, on_time, FOLLOW_APPLY_MS);
     }
 }
 
 void shard_follow_init(struct shard *s)
 {
-    list_init(&s->follow.asking);
-    list_init(&s->follow.waiting);
-    list_init(&s->follow.blocked);
+    list_init(&s->follow->asking);
+    list_init(&s->follow->waiting);
+    list_init(&s->follow->blocked);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
 bool shard_can_follow(const struct shard *s)
 {
-    return s->options.level_newest >= LEVEL_READS && env_now_us(s->env) >= s->follow.resume_us &&
+    return s->options.level_newest >= LEVEL_READS && env_now_us(s->env) >= s->follow->resume_us &&
            replica_can_ask_index(s->replica);
 }
 
@@ -83,7 +83,7 @@ bool shard_follow(struct shard *s, struct shard_request *r)
     }
     r->read.copied_bytes = 0;
     r->read.since_us = env_now_us(s->env);
-    list_append(&s->follow.asking, &r->link);
+    list_append(&s->follow->asking, &r->link);
     watch_time(s);
     return true;
 }
@@ -153,7 +153,7 @@ static void pass_on(const struct list *reads, const struct shard_request *r)
 /* Answers, refuses or blocks the first read of an order token, which removes it from `reads`. */
 static void answer(struct shard *s, struct list *reads, struct shard_request *r)
 {
-    struct follow *f = &s->follow;
+    struct follow *f = s->follow;
     bool is_full = !r->read.is_copied && (r->read.is_turned_away || shard_is_turn_full(s) ||
                                           r->read.copied_bytes > SHARD_TURN_REPLY_BYTES);
     enum read_step step = is_full || r->read.is_copied ? READ_IS_ANSWERED : run(s, r);
@@ -166,7 +166,7 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
         pass_on(reads, r);
         list_remove(&r->link);
         r->done(r, is_full ? SHARD_FULL : SHARD_DONE);
-    } else if (step == READ_WAITS_FOR_WORKER && s->reads.view.damage == STATUS_OK) {
+    } else if (step == READ_WAITS_FOR_WORKER && s->read_view.damage == STATUS_OK) {
         r->read.since_us = env_now_us(s->env);
         take_reads_with_token(reads, r, &f->blocked);
         watch_time(s);
@@ -178,7 +178,7 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
 /* Continues the reads whose workers have finished. They may block again. */
 static void run_blocked(struct shard *s)
 {
-    struct follow *f = &s->follow;
+    struct follow *f = s->follow;
     struct list blocked;
     list_take_all(&blocked, &f->blocked);
     while (!list_is_empty(&blocked)) {
@@ -193,7 +193,7 @@ static void run_blocked(struct shard *s)
 
 void shard_follow_run(struct shard *s)
 {
-    struct follow *f = &s->follow;
+    struct follow *f = s->follow;
     if (!list_is_empty(&f->blocked)) {
         run_blocked(s);
     }
@@ -212,7 +212,7 @@ void shard_follow_run(struct shard *s)
 void shard_follow_told(void *owner, uint64_t question, uint64_t index, uint64_t clock_ms)
 {
     struct shard *s = owner;
-    struct follow *f = &s->follow;
+    struct follow *f = s->follow;
     uint64_t now_us = env_now_us(s->env);
     ensure_slow(list_is_empty(&f->asking) || shard_timer_runs(&f->timer) || s->is_stopped);
     while (!list_is_empty(&f->asking) && request_of(f->asking.next)->read.round <= question) {

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "protocol/resp_writer.h"
+#include "shard/reads/parts.h"
 #include "shard/txn/internal.h"
 
 /*
@@ -69,12 +70,12 @@ void shard_write_lost(struct buf *reply, const struct command *command, const ch
 void shard_bound_placed(struct shard *s, struct buf *reply, size_t before)
 {
     size_t size = reply->size - before;
-    if (size > CLIENT_SESSION_REPLY_BYTES_MAX && s->reads.reply_bytes > SHARD_TURN_REPLY_BYTES) {
+    if (size > CLIENT_SESSION_REPLY_BYTES_MAX && s->reads->reply_bytes > SHARD_TURN_REPLY_BYTES) {
         reached("shard: values that grew behind reads with a place");
         reply->size = before;
         resp_write_errorf(reply,
                           "%s the value has just grown, and this pipeline reads too much at once",
                           status_prefix(STATUS_BUSY));
     }
-    s->reads.reply_bytes += reply->size - before;
+    s->reads->reply_bytes += reply->size - before;
 }

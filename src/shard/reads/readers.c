@@ -8,6 +8,7 @@
  */
 #include "base/level.h"
 #include "base/mem.h"
+#include "shard/reads/parts.h"
 #include "shard/task.h"
 
 /* This is enough work to look up some elements, and yields no reply worth counting. */
@@ -43,7 +44,7 @@ static struct reader *reader_create(struct shard *s, struct task_options options
     options.wake = on_wake;
     options.owner = reader;
     reader->task = task_create(s, &options);
-    list_append(&s->readers.running, &reader->link);
+    list_append(&s->readers->running, &reader->link);
     return reader;
 }
 
@@ -59,10 +60,10 @@ void shard_forget_reader(struct shard_request *r)
 {
     if (r->read.reader != NULL) {
         struct shard *s = r->read.reader->task->shard;
-        s->readers.read_count--;
-        s->readers.holding_count -= r->read.was_outdated ? 1 : 0;
-        ensure(s->readers.holding_count <= s->readers.read_count &&
-               s->readers.read_count < SHARD_READERS_MAX);
+        s->readers->read_count--;
+        s->holding_readers -= r->read.was_outdated ? 1 : 0;
+        ensure(s->holding_readers <= s->readers->read_count &&
+               s->readers->read_count < SHARD_READERS_MAX);
         reader_destroy(r->read.reader);
         r->read.reader = NULL;
     }
@@ -70,16 +71,16 @@ void shard_forget_reader(struct shard_request *r)
 
 void shard_readers_deinit(struct shard *s)
 {
-    while (!list_is_empty(&s->readers.running)) {
-        reader_destroy(reader_of(s->readers.running.next));
+    while (!list_is_empty(&s->readers->running)) {
+        reader_destroy(reader_of(s->readers->running.next));
     }
-    s->readers.rehearsal_count = 0;
+    s->readers->rehearsal_count = 0;
 }
 
 void shard_page_changes(void *shard, const struct page_name *name, struct bytes row_key)
 {
     struct shard *s = shard;
-    list_each(link, &s->readers.running) {
+    list_each(link, &s->readers->running) {
         view_local_keep_page(&reader_of(link)->view, name, row_key);
     }
     script_page_changes(s, name, row_key);
@@ -92,7 +93,7 @@ static bool step(struct reader *reader, uint64_t work_max)
     uint64_t step_work = shard_work(reader->task->shard, WORK_STEP);
     bool has_ended = task_resume(reader->task, MIN(work_max, step_work));
     reader->work += reader->view.execution.work;
-    reader->task->shard->reads.work += reader->view.execution.work;
+    reader->task->shard->reads->work += reader->view.execution.work;
     return has_ended;
 }
 
@@ -123,13 +124,13 @@ static bool must_yield(struct shard *s, const struct reader *reader)
     uint64_t bytes = 0;
     bool is_oldest = true;
     bool is_older = true;
-    list_each(link, &s->readers.running) {
+    list_each(link, &s->readers->running) {
         const struct reader *other = reader_of(link);
         is_older = is_older && other != reader;
         is_oldest = is_oldest && !(is_older && other->work >= SHORT_WORK);
         bytes += other->task->reply.size + other->view.execution.memory;
     }
-    return !is_oldest && (s->reads.work > SHARD_TURN_WORK || bytes > SHARD_COPY_BYTES);
+    return !is_oldest && (s->reads->work > SHARD_TURN_WORK || bytes > SHARD_COPY_BYTES);
 }
 
 static void finish(struct shard *s, struct reader *reader, bool is_answered)
@@ -137,14 +138,14 @@ static void finish(struct shard *s, struct reader *reader, bool is_answered)
     struct shard_request *r = reader->request;
     struct task *t = reader->task;
     if (r == NULL) {
-        s->readers.rehearsal_count--;
+        s->readers->rehearsal_count--;
         reader_destroy(reader);
         return;
     }
     if (is_answered) {
         s->lookups = t->lookups;
         shard_count_read(s, t->reply.size);
-        for (struct list *link = reader->link.next; link != &s->readers.running;
+        for (struct list *link = reader->link.next; link != &s->readers->running;
              link = link->next) {
             reader_of(link)->older_bytes += t->reply.size;
         }
@@ -191,16 +192,16 @@ static void run_read(struct task *t, const struct shard_command *c)
 
 bool shard_start_reader(struct shard *s, struct shard_request *r)
 {
-    if (s->readers.read_count >= SHARD_READERS_MAX) {
+    if (s->readers->read_count >= SHARD_READERS_MAX) {
         return false;
     }
     reached("shard: a read goes on in steps");
     s->stats->commands_paused++;
-    s->readers.read_count++;
-    s->readers.holding_count += r->read.was_outdated ? 1 : 0;
+    s->readers->read_count++;
+    s->holding_readers += r->read.was_outdated ? 1 : 0;
     r->read.reader = reader_create(s, (struct task_options){.command = r->bytes, .run = run_read});
     r->read.reader->request = r;
-    r->read.reader->wall_ms = s->reads.view.wall_ms;
+    r->read.reader->wall_ms = s->read_view.wall_ms;
     start(r->read.reader);
     return true;
 }
@@ -250,13 +251,13 @@ void shard_rehearse(struct shard *s,
     bool edits = (c->command->flags & COMMAND_WRITE) != 0 && c->command->keys.first != 0 &&
                  (c->command->level >= LEVEL_PAGES || (c->command->flags & COMMAND_REWRITES) != 0);
     if (!edits || s->state.databases[c->head.database].pages == 0 || encoded.size > SHORT_WORK ||
-        s->readers.rehearsal_count >= SHARD_REHEARSALS_MAX || s->reads.work > SHARD_TURN_WORK) {
+        s->readers->rehearsal_count >= SHARD_REHEARSALS_MAX || s->reads->work > SHARD_TURN_WORK) {
         return;
     }
-    shard_view_begin(s, &s->reads.view, c->head.database);
-    s->reads.view.execution = (struct execution){.work_max = SHORT_WORK};
-    bool is_cached = rehearse_on(s, &s->reads.view, c, args);
-    s->reads.work += s->reads.view.execution.work;
+    shard_view_begin(s, &s->read_view, c->head.database);
+    s->read_view.execution = (struct execution){.work_max = SHORT_WORK};
+    bool is_cached = rehearse_on(s, &s->read_view, c, args);
+    s->reads->work += s->read_view.execution.work;
     if (!is_cached) {
         struct task_options options = {
             .command = encoded,
@@ -265,7 +266,7 @@ void shard_rehearse(struct shard *s,
         };
         reached("shard: pages are read ahead of their entry");
         shard_ahead_begin(s);
-        s->readers.rehearsal_count++;
+        s->readers->rehearsal_count++;
         start(reader_create(s, options));
     }
 }

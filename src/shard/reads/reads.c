@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "protocol/resp_writer.h"
-#include "shard/shard_internal.h"
+#include "shard/reads/parts.h"
 
 /*
  * A line holds reads with the same order token that have reached their read index. The first waits
@@ -30,17 +30,16 @@ static struct read_line *line_of(struct list *link)
 
 void shard_reads_init(struct shard *s)
 {
-    list_init(&s->reads.queue);
-    list_init(&s->copies.running);
-    list_init(&s->readers.running);
-    shard_follow_init(s);
-    shard_view_init(s, &s->reads.view, s->state.databases);
-    s->reads.view.notes_changes = true;
+    list_init(&s->reads->queue);
+    list_init(&s->reads->copies.running);
+    list_init(&s->readers->running);
+    shard_view_init(s, &s->read_view, s->state.databases);
+    s->read_view.notes_changes = true;
     for (unsigned i = 0; i < READ_WAITS_COUNT; i++) {
-        list_init(&s->reads.lines[i]);
+        list_init(&s->reads->lines[i]);
     }
     for (unsigned i = 0; i < SHARD_READ_BUCKETS; i++) {
-        list_init(&s->reads.buckets[i]);
+        list_init(&s->reads->buckets[i]);
     }
 }
 
@@ -62,8 +61,8 @@ static void refuse_due(struct shard_request *r)
 
 uint64_t shard_read_seed(struct shard *s)
 {
-    s->reads.seed += LIMIT_MULTI_COMMANDS;
-    return s->reads.seed + s->state.time_ms;
+    s->reads->seed += LIMIT_MULTI_COMMANDS;
+    return s->reads->seed + s->state.time_ms;
 }
 
 enum command_result shard_read_on(struct shard *s,
@@ -80,7 +79,7 @@ enum command_result shard_read_on(struct shard *s,
                      shard_expired_ms(s, wall_ms));
     struct command_call call = shard_call(s, c, &v->base, reply);
     v->fields_ms = shard_expired_ms(s, fields_ms);
-    call.gaps = v == &s->reads.view ? &s->reads.gaps : NULL;
+    call.gaps = v == &s->read_view ? &s->reads->gaps : NULL;
     call.now_ms = MAX(wall_ms, s->state.time_ms);
     call.seed = shard_read_seed(s);
     call.recency = s->options.recency;
@@ -131,7 +130,7 @@ static uint64_t fields_time(const struct shard *s,
 }
 
 /*
- * Runs the read on s->reads.view, which explains a NOT_CACHED. If that has execution.must_pause
+ * Runs the read on s->read_view, which explains a NOT_CACHED. If that has execution.must_pause
  * set, all the read's keys are cached, and none is due.
  */
 static enum command_result run_on_view(struct shard *s,
@@ -140,15 +139,15 @@ static enum command_result run_on_view(struct shard *s,
                                        const struct shard_request *r,
                                        struct buf *reply)
 {
-    struct view_local *v = &s->reads.view;
+    struct view_local *v = &s->read_view;
     v->execution = (struct execution){.work_max = shard_work(s, WORK_STEP)};
     v->has_lock = c->command->id == COMMAND_ID_TXNREAD ? NULL : shard_has_lock;
     v->wants_purge =
         c->command->id == COMMAND_ID_VERSIONS && r->read.expiries_met < SHARD_WATCH_PURGES;
-    s->reads.gaps.count = 0;
+    s->reads->gaps.count = 0;
     enum command_result result =
         shard_read_on(s, v, c, wall_ms, fields_time(s, r, c, wall_ms), reply);
-    s->reads.work += v->execution.work;
+    s->reads->work += v->execution.work;
     if (v->execution.must_pause) {
         ensure(result == COMMAND_NOT_CACHED);
         v->execution.must_pause =
@@ -176,7 +175,7 @@ static enum read_step finish(struct shard *s, struct shard_request *r, size_t re
         r->reply->size = reply_before;
         return READ_IS_FULL;
     }
-    if (s->reads.gaps.count == 0) {
+    if (s->reads->gaps.count == 0) {
         shard_count_read(s, r->reply->size - reply_before);
         return READ_IS_ANSWERED;
     }
@@ -193,7 +192,7 @@ enum read_step shard_try_read(struct shard *s,
                               const struct shard_command *c,
                               uint64_t wall_ms)
 {
-    const struct view_local *v = &s->reads.view;
+    const struct view_local *v = &s->read_view;
     size_t reply_before = r->reply->size;
     ensure_slow(!shard_read_is_busy(r));
     if (run_on_view(s, c, wall_ms, r, r->reply) != COMMAND_NOT_CACHED) {
@@ -221,7 +220,7 @@ enum read_step shard_try_read(struct shard *s,
 /* The log decides about the due key that the read has met (ORD-5). */
 static enum read_step wait_for_expiry(struct shard *s, struct shard_request *r)
 {
-    const struct view_local *v = &s->reads.view;
+    const struct view_local *v = &s->read_view;
     if (shard_is_out_of_space(s)) {
         refuse_due(r);
         return READ_IS_ANSWERED;
@@ -241,7 +240,7 @@ static enum read_step read_named_locks(struct shard *s,
 {
     size_t reply_before = r->reply->size;
     r->read.proposal = shard_locks_read(s, c, r->reply);
-    s->reads.reply_bytes += r->reply->size - reply_before;
+    s->reads->reply_bytes += r->reply->size - reply_before;
     if (r->read.proposal != 0 && shard_is_out_of_space(s)) {
         refuse_due(r);
         return READ_IS_ANSWERED;
@@ -265,7 +264,7 @@ static enum read_step run_read(struct shard *s, struct shard_request *r)
     if (step != READ_NEEDS_LEADER) {
         return step;
     }
-    const struct view_local *v = &s->reads.view;
+    const struct view_local *v = &s->read_view;
     bool is_busy =
         v->is_locked ||
         (v->are_fields_due && shard_expiry_must_wait(s, v->space.database, buf_bytes(&v->due_key)));
@@ -325,7 +324,7 @@ static enum read_step take_read(struct shard *s, struct shard_request *r)
 /* After cache misses a leader needs to see each read, so that it can fetch their rows together. */
 bool shard_takes_riders(const struct shard *s)
 {
-    return replica_is_leader(s->replica) ? s->fetches.early_reads == 0 : shard_can_follow(s);
+    return replica_is_leader(s->replica) ? s->early_reads == 0 : shard_can_follow(s);
 }
 
 /* Works like shard_decode. */
@@ -360,7 +359,7 @@ static bool run_rider(struct shard *s,
         return false;
     }
     if (run_on_view(s, &c, with->read.ran_ms, with, reply) == COMMAND_NOT_CACHED ||
-        s->reads.gaps.count > 0) {
+        s->reads->gaps.count > 0) {
         buf_clear(reply, 0);
         return false;
     }
@@ -397,13 +396,13 @@ uint32_t shard_run_riders(struct shard *s,
 
 static struct list *bucket_of(struct shard *s, uint64_t order_token)
 {
-    return &s->reads.buckets[order_token % SHARD_READ_BUCKETS];
+    return &s->reads->buckets[order_token % SHARD_READ_BUCKETS];
 }
 
 /* Returns the line of this order token, or NULL. */
 static struct read_line *find_line(struct shard *s, uint64_t order_token)
 {
-    if (s->reads.line_count == 0 || order_token == 0) {
+    if (s->reads->line_count == 0 || order_token == 0) {
         return NULL;
     }
     list_each(link, bucket_of(s, order_token)) {
@@ -431,8 +430,8 @@ static void line_start(struct shard *s, struct shard_request *r, enum read_step 
     if (r->order_token != 0) {
         list_append(bucket_of(s, r->order_token), &line->bucket);
     }
-    list_append(&s->reads.lines[wait], &line->link);
-    s->reads.line_count++;
+    list_append(&s->reads->lines[wait], &line->link);
+    s->reads->line_count++;
     stand_behind(line, r);
 }
 
@@ -441,7 +440,7 @@ static void line_end(struct shard *s, struct read_line *line)
     ensure(list_is_empty(&line->reads));
     list_remove(&line->link);
     list_remove(&line->bucket);
-    s->reads.line_count--;
+    s->reads->line_count--;
     mem_free(line);
 }
 
@@ -470,7 +469,7 @@ static void run_line(struct shard *s, struct read_line *line)
             r->read.line = line;
             list_insert_before(line->reads.next, &r->link);
             list_remove(&line->link);
-            list_append(&s->reads.lines[step], &line->link);
+            list_append(&s->reads->lines[step], &line->link);
             return;
         }
     }
@@ -488,7 +487,7 @@ void shard_resume_read(struct shard *s, struct shard_request *r)
 /* Proposal numbers only grow, so the line that waits for the oldest proposal comes first. */
 static void run_expired(struct shard *s)
 {
-    struct list *lines = &s->reads.lines[READ_WAITS_FOR_EXPIRY];
+    struct list *lines = &s->reads->lines[READ_WAITS_FOR_EXPIRY];
     while (!list_is_empty(lines)) {
         struct read_line *line = line_of(lines->next);
         if (request_of(line->reads.next)->read.proposal > s->proposals.applied &&
@@ -511,7 +510,7 @@ static bool is_at_read_point(const struct shard *s, const struct shard_request *
 /* After recent cache misses, this fetches a read's rows while it is still waiting to run. */
 static void fetch_early(struct shard *s, struct shard_request *r)
 {
-    if (s->fetches.early_reads > 0 && r->read.fetch == NULL && !r->read.has_missed) {
+    if (s->early_reads > 0 && r->read.fetch == NULL && !r->read.has_missed) {
         shard_fetch_read(s, r, NULL);
     }
 }
@@ -520,13 +519,13 @@ void shard_run_reads(struct shard *s)
 {
     unsigned prefetched = 0;
     run_expired(s);
-    while (!list_is_empty(&s->reads.queue) &&
-           is_at_read_point(s, request_of(s->reads.queue.next)) && !s->env->is_halted) {
+    while (!list_is_empty(&s->reads->queue) &&
+           is_at_read_point(s, request_of(s->reads->queue.next)) && !s->env->is_halted) {
         prefetched = prefetched > 0
                          ? prefetched
-                         : shard_prefetch_reads(s, &s->reads.queue, replica_confirmed(s->replica));
+                         : shard_prefetch_reads(s, &s->reads->queue, replica_confirmed(s->replica));
         prefetched--;
-        struct shard_request *r = request_of(s->reads.queue.next);
+        struct shard_request *r = request_of(s->reads->queue.next);
         list_remove(&r->link);
         struct read_line *line = find_line(s, r->order_token);
         if (line != NULL) {
@@ -551,7 +550,7 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
         return;
     }
     r->read.clock_ms = shard_now_ms(s);
-    bool is_next = list_is_empty(&s->reads.queue) && is_at_read_point(s, r);
+    bool is_next = list_is_empty(&s->reads->queue) && is_at_read_point(s, r);
     struct read_line *line = is_next ? find_line(s, r->order_token) : NULL;
     if (is_next && line == NULL) {
         enum read_step step = take_read(s, r);
@@ -565,22 +564,24 @@ void shard_submit_read(struct shard *s, struct shard_request *r)
     if (line != NULL) {
         stand_behind(line, r);
     } else {
-        list_append(&s->reads.queue, &r->link);
+        list_append(&s->reads->queue, &r->link);
     }
     fetch_early(s, r);
 }
 
 void shard_requeue_reads(struct shard *s, struct list *reads)
 {
-    list_move_all(reads, &s->reads.queue);
-    list_move_all(&s->reads.queue, reads);
+    list_move_all(reads, &s->reads->queue);
+    list_move_all(&s->reads->queue, reads);
 }
 
 void shard_end_turn(struct shard *s)
 {
-    s->reads.reply_bytes = 0;
-    s->reads.work = 0;
-    shard_turn_end(&s->turn_share.own);
+    s->reads->reply_bytes = 0;
+    s->reads->work = 0;
+    if (s->options.turn == NULL) {
+        shard_turn_end(s->turn);
+    }
     run_expired(s); /* If space has run out, reads would wait for an expiry in vain. */
 }
 
@@ -600,25 +601,30 @@ void shard_refuse_each(struct list *reads)
 void shard_refuse_reads(struct shard *s)
 {
     for (unsigned i = 0; i < READ_WAITS_COUNT; i++) {
-        while (!list_is_empty(&s->reads.lines[i])) {
-            struct read_line *line = line_of(s->reads.lines[i].next);
+        while (!list_is_empty(&s->reads->lines[i])) {
+            struct read_line *line = line_of(s->reads->lines[i].next);
             shard_refuse_each(&line->reads);
             line_end(s, line);
         }
     }
-    ensure(s->reads.line_count == 0);
-    shard_refuse_each(&s->reads.queue);
+    ensure(s->reads->line_count == 0);
+    shard_refuse_each(&s->reads->queue);
 }
 
 void shard_reads_deinit(struct shard *s)
 {
     shard_copy_deinit(s);
-    view_local_deinit(&s->reads.view);
+    view_local_deinit(&s->read_view);
     for (unsigned i = 0; i < READ_WAITS_COUNT; i++) {
-        while (!list_is_empty(&s->reads.lines[i])) {
-            struct read_line *line = line_of(s->reads.lines[i].next);
+        while (!list_is_empty(&s->reads->lines[i])) {
+            struct read_line *line = line_of(s->reads->lines[i].next);
             list_init(&line->reads);
             line_end(s, line);
         }
     }
+}
+
+bool shard_reads_are_idle(const struct shard *s)
+{
+    return list_is_empty(&s->reads->copies.running);
 }

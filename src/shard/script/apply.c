@@ -5,7 +5,7 @@
  */
 #include "base/level.h"
 #include "base/mem.h"
-#include "shard/script/internal.h"
+#include "shard/script/parts.h"
 
 /* A name is that of a key, or this tag followed by the id of a request. */
 #define NAME_REQUEST 0xffu

@@ -3,7 +3,7 @@
  * applied. If it is what their commands would write again, they need not run (SCRIPT-10).
  */
 #include "base/mem.h"
-#include "shard/script/internal.h"
+#include "shard/script/parts.h"
 
 struct script_draft *script_draft_create(struct script_batch *b)
 {
@@ -12,7 +12,7 @@ struct script_draft *script_draft_create(struct script_batch *b)
     /* The id of a new extent comes from the index of its entry, which is not known yet. */
     bool has_new_extent = b->view.execution.extent_next.serial > 0;
     if (b->has_unlogged || has_new_extent ||
-        s->script_queue.draft_bytes + bytes > SCRIPT_DRAFTS_BYTES) {
+        s->script_queue->draft_bytes + bytes > SCRIPT_DRAFTS_BYTES) {
         return NULL;
     }
     struct script_draft *d = mem_alloc(sizeof *d);
@@ -22,14 +22,14 @@ struct script_draft *script_draft_create(struct script_batch *b)
     d->rewrites = s->apply.view.rewrites;
     write_set_init(&d->write_set, &s->apply.view.base);
     write_set_move(&d->write_set, &b->write_set);
-    s->script_queue.draft_bytes += bytes;
+    s->script_queue->draft_bytes += bytes;
     return d;
 }
 
 void script_draft_destroy(struct shard *s, struct script_draft *d)
 {
     if (d != NULL) {
-        s->script_queue.draft_bytes -= d->bytes;
+        s->script_queue->draft_bytes -= d->bytes;
         write_set_deinit(&d->write_set);
         mem_free(d);
     }

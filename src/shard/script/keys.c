@@ -5,7 +5,7 @@
  */
 #include "base/endian.h"
 #include "base/mem.h"
-#include "shard/script/internal.h"
+#include "shard/script/parts.h"
 
 /* Keys in flight are in a table of this size, where a newer one may replace an older one. */
 #define FLIGHTS 4096u
@@ -21,7 +21,7 @@ struct flight {
 
 void script_keys_follow_writes(struct shard *s)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     if (q->flights == NULL) {
         q->flights = mem_alloc_zero(FLIGHTS * sizeof q->flights[0]);
     }
@@ -45,15 +45,18 @@ static bool note_key(void *ctx, uint8_t database, struct bytes key, bool is_writ
 
 void script_keys_note_key(struct shard *s, uint8_t database, struct bytes key, uint64_t proposal)
 {
-    if (s->script_queue.flights != NULL) {
-        (void)note_key(&(struct noting){s->script_queue.flights, proposal}, database, key, true);
+    if (s->script_queue->flights != NULL) {
+        (void)note_key(&(struct noting){s->script_queue->flights, proposal}, database, key, true);
     }
 }
 
 void script_keys_note_write(struct shard *s, struct bytes write, uint64_t proposal)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     struct shard_command c;
+    if (q->flights == NULL) {
+        return;
+    }
     if (proposal > q->followed_until) {
         mem_free(q->flights);
         q->flights = NULL;
@@ -65,7 +68,7 @@ void script_keys_note_write(struct shard *s, struct bytes write, uint64_t propos
 
 static bool is_in_flight(const struct shard *s, uint8_t database, struct bytes key)
 {
-    const struct flight *flights = s->script_queue.flights;
+    const struct flight *flights = s->script_queue->flights;
     uint64_t hash = omap_hash(key, database);
     return flights != NULL && flights[hash % FLIGHTS].hash == hash &&
            flights[hash % FLIGHTS].proposal > s->proposals.applied;
@@ -73,9 +76,14 @@ static bool is_in_flight(const struct shard *s, uint8_t database, struct bytes k
 
 /* ---- holds ----------------------------------------------------------------------------------- */
 
+bool script_keys_are_held(const struct shard *s)
+{
+    return s->script_queue->held.count > 0;
+}
+
 bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uint64_t ticket)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     struct omap_item item;
     return q->held.count > 0 && omap_get(&q->held, key_name(&q->name, database, key), &item) &&
            get_u64_le(item.value->data) <= ticket;
@@ -83,7 +91,7 @@ bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uin
 
 bool script_database_is_awaited(const struct shard *s, uint8_t database, uint64_t ticket)
 {
-    const struct omap *held = &s->script_queue.held;
+    const struct omap *held = &s->script_queue->held;
     const struct omap_node *at = NULL;
     struct omap_item item;
     bool is_there = omap_seek_at(held, bytes_of(&database, 1), &at, &item);
@@ -97,7 +105,7 @@ bool script_database_is_awaited(const struct shard *s, uint8_t database, uint64_
 
 void script_keys_hold(struct shard *s, const struct script_job *job)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     struct bytes keys = buf_bytes(&job->keys);
     struct txn_key k;
     uint64_t ticket = job->solo != NULL ? 0 : job->ticket;

@@ -8,7 +8,7 @@
  */
 #include "base/level.h"
 #include "base/mem.h"
-#include "shard/script/internal.h"
+#include "shard/script/parts.h"
 
 /* At most this many scripts of a group run alone at a time. */
 #define ALONE_MAX 64u
@@ -24,13 +24,13 @@ static struct script_job *job_of(struct list *link)
 
 void script_queue_wake(struct shard *s)
 {
-    s->script_queue.has_changed = true;
+    s->script_queue->has_changed = true;
 }
 
 /* Looks at the waiting jobs in the next turn, because no event may announce that they can run. */
 static void look_again(struct shard *s)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     if (!shard_timer_runs(&q->timer)) {
         shard_timer_start(s, &q->timer, script_queue_wake, SHARD_RESUME_MS);
     }
@@ -38,7 +38,7 @@ static void look_again(struct shard *s)
 
 void script_queue_init(struct shard *s)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     list_init(&q->arrived);
     list_init(&q->failed);
     list_init(&q->waiting);
@@ -79,7 +79,7 @@ static struct script_job *find_job(struct script_queue *q, const struct request_
 
 static void forget_id(struct script_job *job)
 {
-    struct script_queue *q = &job->shard->script_queue;
+    struct script_queue *q = job->shard->script_queue;
     list_remove(&job->unindexed_link);
     if (find_indexed(q, &job->id) == job) {
         omap_remove(&q->by_id, name_of(&job->id));
@@ -114,7 +114,7 @@ static void finish_all(struct list *jobs, enum shard_verdict verdict)
 
 void script_queue_refuse_unanswered(struct shard *s)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     list_each(link, &q->logged) {
         q->reply_bytes -= job_of(link)->reply.size;
     }
@@ -129,7 +129,7 @@ void script_queue_refuse_unanswered(struct shard *s)
 
 void script_queue_refuse(struct shard *s)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     finish_all(&q->answered, SHARD_LOST);
     script_queue_refuse_unanswered(s);
     q->reply_bytes = 0;
@@ -137,7 +137,7 @@ void script_queue_refuse(struct shard *s)
 
 void script_queue_deinit(struct shard *s)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     struct list *lists[] =
         {&q->arrived, &q->failed, &q->waiting, &q->alone, &q->logged, &q->answered};
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
@@ -185,14 +185,14 @@ static void declare_keys(struct shard *s, struct script_job *job)
 
 static struct script_job *job_create(struct shard *s, const struct request_id *id)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     struct script_job *job = mem_alloc_zero(sizeof *job);
     uint64_t timeout_ms = 2 * (uint64_t)s->options.scripts->time_limit_ms;
     list_append(&q->unindexed, &job->unindexed_link);
     job->shard = s;
     job->id = *id;
     job->index = replica_read_index(s->replica);
-    job->ticket = ++q->ticket_last;
+    job->ticket = ++s->script_ticket;
     job->deadline_us = env_now_us(s->env) + timeout_ms * 1000;
     buf_init(&job->keys, SIZE_MAX / 2);
     buf_init(&job->reply, SIZE_MAX / 2);
@@ -210,7 +210,7 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
     struct script_request request;
     enum status status = script_request_open(s->args.list[1], &request);
     ensure(status == STATUS_OK); /* shard_validate has validated it. */
-    struct script_job *job = request.is_repeated ? find_job(&s->script_queue, &c->request) : NULL;
+    struct script_job *job = request.is_repeated ? find_job(s->script_queue, &c->request) : NULL;
     struct bytes remembered;
     if (job == NULL && client_sessions_find(s->state.client_sessions, &c->request, &remembered)) {
         write_remembered(r->reply, remembered);
@@ -231,7 +231,7 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
     } else {
         reached("shard: a script is asked for again");
         shard_forget_fetch(earlier);
-        s->script_queue.has_changed = true;
+        s->script_queue->has_changed = true;
         earlier->done(earlier, SHARD_LOST);
     }
 }
@@ -240,8 +240,8 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
 
 static void make_wait(struct shard *s, struct script_job *job)
 {
-    struct list *at = &s->script_queue.waiting;
-    while (at->prev != &s->script_queue.waiting && job_of(at->prev)->ticket > job->ticket) {
+    struct list *at = &s->script_queue->waiting;
+    while (at->prev != &s->script_queue->waiting && job_of(at->prev)->ticket > job->ticket) {
         at = at->prev;
     }
     list_insert_before(at, &job->link);
@@ -259,8 +259,8 @@ static void answer_as_read(struct shard *s, struct script_job *job)
         finish(job, SHARD_REFUSED);
         return;
     }
-    s->script_queue.reply_bytes += job->reply.size;
-    list_append(&s->script_queue.answered, &job->link);
+    s->script_queue->reply_bytes += job->reply.size;
+    list_append(&s->script_queue->answered, &job->link);
 }
 
 static void follow_verdict(struct script_batch *b,
@@ -268,7 +268,7 @@ static void follow_verdict(struct script_batch *b,
                            enum script_verdict verdict)
 {
     struct shard *s = b->shard;
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     if (b->view.damage != STATUS_OK) {
         shard_halt_damaged(s, b->view.damage);
     }
@@ -303,7 +303,7 @@ static void follow_verdict(struct script_batch *b,
 static struct script_job *gather(struct script_batch *b)
 {
     struct shard *s = b->shard;
-    struct list *logged = &s->script_queue.logged;
+    struct list *logged = &s->script_queue->logged;
     struct bytes outcomes = buf_bytes(&b->outcomes);
     struct script_job *first = NULL;
     if (outcomes.size == 0) {
@@ -320,7 +320,7 @@ static struct script_job *gather(struct script_batch *b)
 
 void script_queue_ran(struct script_batch *b, struct script_job *job, enum script_verdict verdict)
 {
-    struct script_queue *q = &b->shard->script_queue;
+    struct script_queue *q = b->shard->script_queue;
     list_remove(&job->link);
     ensure(q->alone_count > 0);
     q->alone_count--;
@@ -332,7 +332,7 @@ void script_queue_ran(struct script_batch *b, struct script_job *job, enum scrip
 /* Finds the job that waits for this outcome of the entry being applied, if there is one. */
 static struct script_job *find_logged(struct shard *s, const struct request_id *id)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     if (list_is_empty(&q->logged) || list_is_empty(&s->proposals.proposed)) {
         return NULL;
     }
@@ -367,7 +367,7 @@ struct script_draft *script_queue_take_draft(struct shard *s, const struct reque
 
 void script_queue_answer(struct shard *s, const struct request_id *id, const struct bytes *reply)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     struct script_job *job = take_logged(s, id);
     if (job == NULL) {
         return;
@@ -386,17 +386,17 @@ void script_queue_run_again(struct shard *s, const struct request_id *id)
 {
     struct script_job *job = take_logged(s, id);
     if (job != NULL) {
-        s->script_queue.reply_bytes -= job->reply.size;
+        s->script_queue->reply_bytes -= job->reply.size;
         buf_clear(&job->reply, 0);
-        list_append(&s->script_queue.failed, &job->link);
+        list_append(&s->script_queue->failed, &job->link);
         script_keys_hold(s, job);
-        s->script_queue.has_changed = true;
+        s->script_queue->has_changed = true;
     }
 }
 
 void script_queue_deliver(struct shard *s)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     struct list *next = NULL;
     for (struct list *link = q->answered.next; link != &q->answered; link = next) {
         struct script_job *job = job_of(link);
@@ -435,7 +435,7 @@ static bool is_full(const struct script_batch *b)
            b->work > shard_work(b->shard, SHARD_TURN_WORK) ||
            b->outcomes.size > LIMIT_ENTRY_BYTES ||
            b->write_set.written_bytes > LIMIT_ENTRY_ROWS_BYTES ||
-           b->shard->script_queue.reply_bytes > REPLY_BYTES_MAX;
+           b->shard->script_queue->reply_bytes > REPLY_BYTES_MAX;
 }
 
 static void run_in_batch(struct script_batch *b, struct script_job *job)
@@ -480,7 +480,7 @@ static bool run_batch(struct script_batch *b, struct list *jobs)
 
 static void start_solos(struct shard *s)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     struct list ready;
     struct list *link = NULL;
     struct list *next = NULL;
@@ -508,7 +508,7 @@ static void start_solos(struct shard *s)
 
 bool script_queue_has_long(struct shard *s, uint64_t ticket)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     struct list *lists[] = {&q->alone, &q->logged, &q->failed, &q->waiting};
     uint64_t now_us = env_now_us(s->env);
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
@@ -526,10 +526,10 @@ bool script_queue_has_long(struct shard *s, uint64_t ticket)
 /* Takes all waiting jobs, which hold their keys anew if they have to go on waiting. */
 static void take_waiting(struct shard *s, struct list *out_jobs)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     q->has_changed = false;
     q->seen_index = replica_applied(s->replica);
-    s->chores.has_seen_conflict |= !list_is_empty(&q->failed);
+    s->has_seen_conflict |= !list_is_empty(&q->failed);
     list_move_all(out_jobs, &q->failed);
     list_move_all(out_jobs, &q->waiting);
     omap_deinit(&q->held);
@@ -540,7 +540,7 @@ static void take_waiting(struct shard *s, struct list *out_jobs)
 
 void script_queue_flush(struct shard *s)
 {
-    struct script_queue *q = &s->script_queue;
+    struct script_queue *q = s->script_queue;
     struct list jobs;
     bool has_changed = q->has_changed || (!list_is_empty(&q->waiting) &&
                                           q->seen_index != replica_applied(s->replica));

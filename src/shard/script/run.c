@@ -8,7 +8,7 @@
 #include "command/growth.h"
 #include "data/slot.h"
 #include "protocol/resp_writer.h"
-#include "shard/script/internal.h"
+#include "shard/script/parts.h"
 
 #define SCRATCH_BYTES_KEPT (64u * KIB)
 /* After this many runs with guesses, a job runs alone and waits for its rows. */

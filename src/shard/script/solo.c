@@ -3,7 +3,7 @@
  * are applied during its pauses. Like a reader, it keeps each key as it has first seen it (STEP-3).
  */
 #include "base/mem.h"
-#include "shard/script/internal.h"
+#include "shard/script/parts.h"
 #include "shard/task.h"
 
 struct script_solo {
@@ -104,7 +104,7 @@ void script_solo_start(struct shard *s, struct script_job *job)
 
 void script_page_changes(struct shard *s, const struct page_name *name, struct bytes row_key)
 {
-    list_each(link, &s->script_queue.alone) {
+    list_each(link, &s->script_queue->alone) {
         struct script_solo *solo = container_of(link, struct script_job, link)->solo;
         view_local_keep_page(&solo->batch.view, name, row_key);
     }

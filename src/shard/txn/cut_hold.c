@@ -1,7 +1,18 @@
-#include "shard/txn/cut_hold.h"
-
+/*
+ * A leader bounds the time for which a backup's cut holds others up (BACKUP-7). It serves one cut
+ * at a time, and any other votes no. The request itself waits in the lock queue, but nobody has to
+ * line up behind it.
+ *
+ *   phase   the cut                        who waits for it   when its time is up
+ *   WAITS   waits for a large transaction  nobody             it votes no
+ *   DRAINS  waits for open votes           new votes          it votes no
+ *   LOCKS   is proposed, or has its locks  all writes         the leader logs TXNRELEASE
+ *
+ * DRAINS and LOCKS share one bound. In a cluster of one group the cut is a plain command, which
+ * takes no locks. When its time is up it merely goes on waiting.
+ */
 #include "base/endian.h"
-#include "shard/txn/internal.h"
+#include "shard/txn/parts.h"
 
 /* A cut waits so long for a large transaction, so that it also gets between two in a row. */
 #define WAIT_MS 2000u
@@ -13,9 +24,9 @@ static bool is_current(const struct cut_hold *h, const struct txn_id *id)
 
 void cut_hold_end(struct shard *s)
 {
-    if (s->cut.phase != CUT_NONE) {
-        s->cut.phase = CUT_NONE;
-        env_timer_stop(s->env, &s->cut.timer.timer);
+    if (s->cut->phase != CUT_NONE) {
+        s->cut->phase = CUT_NONE;
+        env_timer_stop(s->env, &s->cut->timer.timer);
         lock_queue_wake(s);
     }
 }
@@ -23,9 +34,9 @@ void cut_hold_end(struct shard *s)
 static void release(struct shard *s)
 {
     struct buf order;
-    ensure(s->cut.phase == CUT_LOCKS && s->cut.id.sequence > 0);
+    ensure(s->cut->phase == CUT_LOCKS && s->cut->id.sequence > 0);
     buf_init(&order, SIZE_MAX / 2);
-    txn_order_append(&order, &(struct txn_order){.id = s->cut.id});
+    txn_order_append(&order, &(struct txn_order){.id = s->cut->id});
     struct bytes argument = buf_bytes(&order);
     (void)shard_gather_own(s, COMMAND_ID_TXNRELEASE, 0, &argument, 1);
     buf_deinit(&order);
@@ -33,7 +44,7 @@ static void release(struct shard *s)
 
 static void on_time_up(struct shard *s)
 {
-    if (s->cut.phase == CUT_LOCKS) {
+    if (s->cut->phase == CUT_LOCKS) {
         reached("cut: its locks lapse");
         release(s);
     } else {
@@ -45,8 +56,8 @@ static void on_time_up(struct shard *s)
 
 static void enter(struct shard *s, enum cut_phase phase, uint32_t duration_ms)
 {
-    s->cut.phase = phase;
-    shard_timer_start(s, &s->cut.timer, on_time_up, duration_ms);
+    s->cut->phase = phase;
+    shard_timer_start(s, &s->cut->timer, on_time_up, duration_ms);
     lock_queue_wake(s);
     lock_queue_update(s);
 }
@@ -57,12 +68,12 @@ void cut_hold_submit(struct shard *s, const struct command *command)
     if (command->id == COMMAND_ID_TXNPREPARE) {
         work = shard_work_in(s->args.list[1]);
     }
-    if (work.hold_ms == 0 || s->cut.phase != CUT_NONE || s->is_stopped ||
+    if (work.hold_ms == 0 || s->cut->phase != CUT_NONE || s->is_stopped ||
         (work.id.sequence > 0 && shard_txn_state(s, &work.id) != TXN_STATE_NONE)) {
         return;
     }
-    s->cut.id = work.id;
-    s->cut.hold_ms = work.hold_ms;
+    s->cut->id = work.id;
+    s->cut->hold_ms = work.hold_ms;
     enter(s, CUT_WAITS, WAIT_MS);
     cut_hold_update(s);
 }
@@ -86,18 +97,18 @@ static bool find_locking_cut(const struct shard *s, struct txn_id *out_id)
 
 static bool is_over(const struct shard *s)
 {
-    if (s->cut.phase == CUT_NONE || s->cut.id.sequence == 0) {
+    if (s->cut->phase == CUT_NONE || s->cut->id.sequence == 0) {
         return false;
     }
-    enum txn_state state = shard_txn_state(s, &s->cut.id);
+    enum txn_state state = shard_txn_state(s, &s->cut->id);
     return state != TXN_STATE_NONE && state != TXN_STATE_YES;
 }
 
 void cut_hold_update(struct shard *s)
 {
-    struct cut_hold *h = &s->cut;
+    struct cut_hold *h = s->cut;
     struct txn_id id;
-    if (!s->lock_queue.is_needed || s->is_stopped || !replica_is_leader(s->replica)) {
+    if (!s->checks_locks || s->is_stopped || !replica_is_leader(s->replica)) {
         return;
     }
     if (is_over(s)) {
@@ -109,7 +120,7 @@ void cut_hold_update(struct shard *s)
         h->id = id;
         h->phase = CUT_LOCKS;
         release(s);
-    } else if (h->phase == CUT_WAITS && !s->lock_queue.is_inheriting &&
+    } else if (h->phase == CUT_WAITS && !s->lock_queue->is_inheriting &&
                !participant_has_pieces(s->state.participant)) {
         enter(s, CUT_DRAINS, h->hold_ms);
     }
@@ -117,7 +128,7 @@ void cut_hold_update(struct shard *s)
 
 void cut_hold_flush(struct shard *s)
 {
-    if (s->cut.phase == CUT_NONE) {
+    if (s->cut->phase == CUT_NONE) {
         cut_hold_update(s); /* A hand-over that failed may have refused TXNRELEASE. */
     } else {
         lock_queue_release(s);
@@ -126,23 +137,23 @@ void cut_hold_flush(struct shard *s)
 
 bool cut_hold_delays(const struct shard *s, const struct txn_work *cut, bool are_databases_free)
 {
-    return is_current(&s->cut, &cut->id) &&
-           (s->cut.phase == CUT_WAITS || (s->cut.phase == CUT_DRAINS && !are_databases_free));
+    return is_current(s->cut, &cut->id) &&
+           (s->cut->phase == CUT_WAITS || (s->cut->phase == CUT_DRAINS && !are_databases_free));
 }
 
 /* In its first group it has no locks yet. A large transaction would lose too much work. */
 bool cut_hold_turns_away(const struct shard *s, const struct txn_work *work)
 {
-    ensure(cut_holds_votes(&s->cut));
+    ensure(cut_holds_votes(s->cut));
     return (work->flags & TXN_IS_LARGE) == 0 &&
            get_u16_le(work->participants.data) != s->options.group;
 }
 
 bool cut_hold_lock(struct shard *s, const struct txn_work *cut)
 {
-    if (s->cut.phase != CUT_DRAINS || !is_current(&s->cut, &cut->id)) {
+    if (s->cut->phase != CUT_DRAINS || !is_current(s->cut, &cut->id)) {
         return false;
     }
-    s->cut.phase = CUT_LOCKS;
+    s->cut->phase = CUT_LOCKS;
     return true;
 }

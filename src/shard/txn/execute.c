@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/codec.h"
 #include "base/level.h"
+#include "command/events.h"
 #include "keyspace/pages.h"
 #include "protocol/error_texts.h"
 #include "protocol/resp_writer.h"

@@ -7,12 +7,12 @@
  * therefore, no write finds one of its keys locked. A queued write delays later writes that share
  * its order token or one of its keys. A queued read delays later reads with its order token. A
  * script that waits for its keys delays later writes to them too (script/keys.c).
- * A backup's cut delays others only as cut_hold.h says.
+ * A backup's cut delays others only as cut_hold.c says.
  */
 #include "base/assert.h"
 #include "base/codec.h"
-#include "shard/txn/internal.h"
 #include "shard/txn/key_locks.h"
+#include "shard/txn/parts.h"
 
 /* Requests beyond these limits are refused, except that a single write may have any size. */
 #define LOCK_QUEUE_WRITES_MAX 4096u
@@ -43,7 +43,7 @@ static struct bytes database_name(struct lock_queue *h, uint8_t database)
 
 void lock_queue_init(struct shard *s)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     list_init(&h->writes);
     list_init(&h->reads);
     omap_init(&h->names);
@@ -55,7 +55,7 @@ void lock_queue_init(struct shard *s)
 
 void lock_queue_deinit(struct shard *s)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     omap_deinit(&h->names);
     omap_deinit(&h->order_tokens);
     omap_deinit(&h->tail);
@@ -65,33 +65,38 @@ void lock_queue_deinit(struct shard *s)
 
 void lock_queue_wake(struct shard *s)
 {
-    s->lock_queue.has_changed = true;
+    s->lock_queue->has_changed = true;
 }
 
 void lock_queue_update(struct shard *s)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     ensure_slow((h->write_count == 0) == list_is_empty(&h->writes));
     ensure_slow((h->read_count == 0) == list_is_empty(&h->reads));
     ensure(h->tail_count > 0 || (h->tail.count == 0 && h->deferred == NULL));
-    h->is_needed = h->is_inheriting || s->split.hold != SPLIT_HOLDS_NONE || h->tail_count > 0 ||
-                   h->write_count > 0 || h->reserved.names.count > 0 ||
-                   s->script_queue.held.count > 0 || s->cut.phase != CUT_NONE ||
-                   participant_prepared_count(s->state.participant) > 0;
+    s->checks_locks = h->is_inheriting || s->split.hold != SPLIT_HOLDS_NONE || h->tail_count > 0 ||
+                      h->write_count > 0 || h->reserved.names.count > 0 ||
+                      script_keys_are_held(s) || s->cut->phase != CUT_NONE ||
+                      participant_prepared_count(s->state.participant) > 0;
 }
 
 bool shard_may_queue(const struct shard *s)
 {
-    return s->lock_queue.is_needed || shard_has_limit(s) || !list_is_empty(&s->admission.waiting);
+    return s->checks_locks || admission_is_needed(s);
 }
 
 /* ---- reservations ---------------------------------------------------------------------------- */
+
+bool lock_queue_has_reservations(const struct shard *s)
+{
+    return s->lock_queue->reserved.names.count > 0;
+}
 
 static void watch_lapses(struct shard *s);
 
 static void on_lapse_tick(struct shard *s)
 {
-    if (reservations_lapse(&s->lock_queue.reserved, env_now_us(s->env))) {
+    if (reservations_lapse(&s->lock_queue->reserved, env_now_us(s->env))) {
         reached("shard: a reservation lapses");
         lock_queue_recheck(s);
     }
@@ -100,7 +105,7 @@ static void on_lapse_tick(struct shard *s)
 
 static void watch_lapses(struct shard *s)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     if (!shard_timer_runs(&h->lapse_timer) && h->reserved.names.count > 0) {
         shard_timer_start(s, &h->lapse_timer, on_lapse_tick, LAPSE_TICK_MS);
     }
@@ -115,7 +120,7 @@ struct reserving {
 static bool reserve_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     const struct reserving *r = ctx;
-    struct lock_queue *h = &r->shard->lock_queue;
+    struct lock_queue *h = r->shard->lock_queue;
     (void)is_written;
     reservations_add(&h->reserved,
                      key_name(&h->name, database, key),
@@ -128,15 +133,15 @@ void lock_queue_reserve(struct shard *s, const struct shard_command *c)
 {
     struct reserving r = {.shard = s, .node = c->head.request.node};
     (void)shard_each_key(s, c, reserve_key, &r);
-    s->chores.has_seen_conflict = true;
-    s->lock_queue.is_needed = true;
+    s->has_seen_conflict = true;
+    s->checks_locks = true;
     watch_lapses(s);
 }
 
 static bool release_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct reserving *r = ctx;
-    struct lock_queue *h = &r->shard->lock_queue;
+    struct lock_queue *h = r->shard->lock_queue;
     (void)is_written;
     r->had_any = reservations_release(&h->reserved, key_name(&h->name, database, key), r->node) ||
                  r->had_any;
@@ -149,7 +154,7 @@ static bool take_reservation(struct shard *s, const struct entry_command *c)
 {
     struct reserving r = {.shard = s, .node = c->request.node};
     struct txn_work work;
-    if (s->lock_queue.reserved.names.count > 0 &&
+    if (s->lock_queue->reserved.names.count > 0 &&
         txn_work_open(s->args.list[1], &work) == STATUS_OK &&
         (work.flags & TXN_HAS_RESERVED) != 0) {
         (void)shard_each_work_key(s, &work, release_key, &r);
@@ -158,6 +163,11 @@ static bool take_reservation(struct shard *s, const struct entry_command *c)
 }
 
 /* ---- PREPAREs in flight ---------------------------------------------------------------------- */
+
+bool lock_queue_expects_votes(const struct shard *s)
+{
+    return s->lock_queue->tail_count > 0;
+}
 
 /* Enters the deferred names into the tail, and returns it. Call it before any lookup. */
 static const struct omap *index_tail(struct lock_queue *h)
@@ -197,7 +207,7 @@ static bool has_any_of(struct lock_queue *h, const struct omap *names, uint8_t d
 /* Returns true if the key is not reserved, and no queued write or script waits for it. */
 static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
-    struct lock_queue *h = &((struct shard *)ctx)->lock_queue;
+    struct lock_queue *h = ((struct shard *)ctx)->lock_queue;
     (void)is_written;
     return !omap_has(&h->names, database_name(h, database)) &&
            !omap_has(&h->names, key_name(&h->name, database, key)) &&
@@ -215,13 +225,13 @@ static struct txn_work prepare_of(const struct shard *s, const struct command *c
 static bool would_overtake(struct shard *s, const struct shard_command *c, uint32_t databases)
 {
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
-        if ((databases & 1u << i) != 0 && has_any_of(&s->lock_queue, &s->lock_queue.names, i)) {
+        if ((databases & 1u << i) != 0 && has_any_of(s->lock_queue, &s->lock_queue->names, i)) {
             reached("shard: others wait for a key of a database that is to be locked");
             return true;
         }
     }
-    bool is_contended = s->lock_queue.write_count > 0 || s->lock_queue.reserved.names.count > 0 ||
-                        s->script_queue.held.count > 0;
+    bool is_contended = s->lock_queue->write_count > 0 || s->lock_queue->reserved.names.count > 0 ||
+                        script_keys_are_held(s);
     return is_contended && !take_reservation(s, &c->head) && !shard_each_key(s, c, is_unwanted, s);
 }
 
@@ -231,7 +241,7 @@ static bool must_yield(struct shard *s, const struct shard_command *c, uint32_t 
     if (work.hold_ms > 0) {
         return !cut_hold_lock(s, &work);
     }
-    bool is_held = s->split.hold != SPLIT_HOLDS_NONE || cut_holds_votes(&s->cut);
+    bool is_held = s->split.hold != SPLIT_HOLDS_NONE || cut_holds_votes(s->cut);
     /* The writes that a piece would give way to may wait for its own transaction (PIECE-2). */
     return (would_overtake(s, c, databases) || is_held) &&
            (work.flags & (TXN_IS_LARGE | TXN_WAITS_FOR_LOCKS)) != TXN_IS_LARGE;
@@ -239,7 +249,7 @@ static bool must_yield(struct shard *s, const struct shard_command *c, uint32_t 
 
 bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_command *c)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     uint32_t databases = shard_any_database(shard_databases(s, c));
     if (must_yield(s, c, databases)) {
         return false;
@@ -253,7 +263,7 @@ bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_c
         h->deferred_at = p->lock_names.size;
     }
     h->tail_count++;
-    h->is_needed = true;
+    s->checks_locks = true;
     (void)shard_each_key(s, c, expect_key, h);
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0) {
@@ -268,7 +278,7 @@ bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_c
 
 void lock_queue_settle(struct shard *s, struct proposal *p)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     struct decoder names = decoder_of(buf_bytes(&p->lock_names));
     if (p->prepare_count == 0) {
         return;
@@ -306,7 +316,7 @@ static bool may_wait(struct shard *s, const struct command *command)
 
 bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     if (shard_has_lock(s, database, key)) {
         return true;
     }
@@ -319,7 +329,7 @@ bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key)
 static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct shard *s = ctx;
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     (void)is_written;
     if (lock_queue_is_taken(s, database, key) || script_key_is_held(s, database, key, h->ticket)) {
         return false;
@@ -337,7 +347,7 @@ static bool are_databases_free(struct shard *s, uint32_t databases)
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0 &&
             (participant_has_locks(s->state.participant, i) ||
-             has_any_of(&s->lock_queue, index_tail(&s->lock_queue), i))) {
+             has_any_of(s->lock_queue, index_tail(s->lock_queue), i))) {
             return false;
         }
     }
@@ -350,7 +360,7 @@ static bool are_databases_free(struct shard *s, uint32_t databases)
  */
 static bool are_databases_wanted(struct shard *s, uint32_t databases)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0 &&
             (has_any_of(h, &h->reserved.names, i) || script_database_is_awaited(s, i, h->ticket))) {
@@ -362,9 +372,9 @@ static bool are_databases_wanted(struct shard *s, uint32_t databases)
 
 static bool must_wait(struct shard *s, const struct shard_request *r, const struct shard_command *c)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     h->ticket = r->write.ticket;
-    if (!h->is_needed || !may_wait(s, c->command)) {
+    if (!s->checks_locks || !may_wait(s, c->command)) {
         return false;
     }
     if (h->is_inheriting ||
@@ -376,11 +386,11 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
     if (work.hold_ms > 0) {
         return cut_hold_delays(s, &work, are_databases_free(s, databases));
     }
-    if (cut_holds_votes(&s->cut) && c->command->id == COMMAND_ID_TXNPREPARE) {
+    if (cut_holds_votes(s->cut) && c->command->id == COMMAND_ID_TXNPREPARE) {
         return !cut_hold_turns_away(s, &work);
     }
     if (split_holds(&s->split, c->command) ||
-        (cut_holds_votes(&s->cut) && c->command->id == COMMAND_ID_TXNRESERVE)) {
+        (cut_holds_votes(s->cut) && c->command->id == COMMAND_ID_TXNRESERVE)) {
         return true;
     }
     return !are_databases_free(s, databases) ||
@@ -392,7 +402,7 @@ static bool add_name(void *ctx, uint8_t database, struct bytes key, bool is_writ
 {
     struct shard *s = ctx;
     (void)is_written;
-    omap_put(&s->lock_queue.names, key_name(&s->lock_queue.name, database, key), NULL);
+    omap_put(&s->lock_queue->names, key_name(&s->lock_queue->name, database, key), NULL);
     return true;
 }
 
@@ -429,7 +439,7 @@ static void stand_in_line(struct lock_queue *h, struct shard_request *r)
 
 static void enqueue_write(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     if (r->order_token != 0) {
         omap_put(&h->names, order_token_name(h, r->order_token), NULL);
     }
@@ -449,7 +459,7 @@ static void enqueue_write(struct shard *s, struct shard_request *r, const struct
 
 bool lock_queue_write(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     if (!must_wait(s, r, c)) {
         return false;
     }
@@ -470,7 +480,7 @@ bool lock_queue_write(struct shard *s, struct shard_request *r, const struct sha
 /* Rechecks the writes in order. Each stays if it lacks room, or a lock or a write blocks it. */
 static void release_writes(struct shard *s)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     struct list waiting;
     list_take_all(&waiting, &h->writes);
     omap_deinit(&h->names);
@@ -481,7 +491,7 @@ static void release_writes(struct shard *s)
         struct shard_request *r = request_of(link);
         struct shard_command c;
         shard_decode(s, r->bytes, &c);
-        h->is_needed = true; /* This is conservative; lock_queue_update corrects it later. */
+        s->checks_locks = true; /* This is conservative; lock_queue_update corrects it later. */
         bool has_room = shard_has_space_for(s, r);
         is_refusing = is_refusing || !has_room;
         if (is_refusing) {
@@ -527,13 +537,13 @@ static bool are_databases_readable(struct shard *s, struct shard_request *r, uin
     if (!has_locks || cut_has_locks(s)) {
         return true; /* A cut changes nothing, and shares its databases with nobody. */
     }
-    r->read.vote = r->read.vote == 0 ? s->votes.last : r->read.vote;
+    r->read.vote = r->read.vote == 0 ? s->votes->last : r->read.vote;
     return shard_txn_oldest_vote(s) > r->read.vote && !shard_txn_is_between_pieces(s);
 }
 
 bool lock_queue_may_change(struct shard *s, uint8_t database, struct bytes key)
 {
-    s->lock_queue.ticket = UINT64_MAX;
+    s->lock_queue->ticket = UINT64_MAX;
     return shard_has_lock(s, database, key) &&
            !(is_readable(s, database, key, false) && is_unwanted(s, database, key, false));
 }
@@ -552,7 +562,7 @@ static bool is_read_free(struct shard *s, struct shard_request *r, const struct 
 
 bool lock_queue_has_order_token(struct shard *s, uint64_t order_token)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     return h->read_count > 0 && order_token != 0 &&
            omap_has(&h->order_tokens, order_token_name(h, order_token));
 }
@@ -562,7 +572,7 @@ bool lock_queue_read(struct shard *s,
                      const struct shard_command *c,
                      bool is_locked)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     bool is_behind = lock_queue_has_order_token(s, r->order_token);
     bool is_looked_at = participant_prepared_count(s->state.participant) > 0;
     if (!is_locked && !is_behind && (!is_looked_at || is_read_free(s, r, c))) {
@@ -585,7 +595,7 @@ bool lock_queue_read(struct shard *s,
 
 static void release_reads(struct shard *s)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     shard_requeue_reads(s, &h->reads);
     omap_deinit(&h->order_tokens);
     h->read_count = 0;
@@ -595,7 +605,7 @@ static void release_reads(struct shard *s)
 
 void lock_queue_release(struct shard *s)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     if (h->is_inheriting && replica_is_settled(s->replica)) {
         h->is_inheriting = false;
         h->has_changed = true;
@@ -616,7 +626,7 @@ void lock_queue_release(struct shard *s)
 
 void lock_queue_recheck(struct shard *s)
 {
-    s->lock_queue.has_changed = true;
+    s->lock_queue->has_changed = true;
     script_queue_wake(s);
     lock_queue_release(s);
     shard_run_reads(s);
@@ -624,7 +634,7 @@ void lock_queue_recheck(struct shard *s)
 
 void lock_queue_refuse(struct shard *s)
 {
-    struct lock_queue *h = &s->lock_queue;
+    struct lock_queue *h = s->lock_queue;
     omap_deinit(&h->names);
     omap_deinit(&h->order_tokens);
     h->write_count = 0;
@@ -640,6 +650,7 @@ void lock_queue_refuse(struct shard *s)
 
 void lock_queue_inherit(struct shard *s)
 {
-    s->lock_queue.is_inheriting = replica_is_leader(s->replica) && !replica_is_settled(s->replica);
+    lock_queue_refuse(s);
+    s->lock_queue->is_inheriting = replica_is_leader(s->replica) && !replica_is_settled(s->replica);
     lock_queue_update(s);
 }

@@ -3,37 +3,10 @@
 #define SHARD_TXN_LOCK_QUEUE_H
 
 #include "shard/shard.h"
-#include "shard/txn/reservations.h"
 #include "shard/writes/proposals.h"
-
-struct lock_queue {
-    struct list writes;       /* struct shard_request, in the order they will be served */
-    struct list reads;        /* struct shard_request, in arrival order */
-    struct omap names;        /* keys, databases and order tokens of the queued writes */
-    struct omap order_tokens; /* order tokens of the queued reads */
-    uint32_t write_count;     /* length of `writes` */
-    uint32_t read_count;      /* length of `reads` */
-    uint64_t write_bytes;
-    /* Maps each key that an unapplied PREPARE may lock to the number of the last such proposal. */
-    struct omap tail;
-    /* This proposal's lock names, from that offset on, enter `tail` only if somebody asks. */
-    struct proposal *deferred;
-    size_t deferred_at;
-    uint32_t tail_count; /* number of unapplied PREPAREs; `tail` is empty without any */
-    bool is_inheriting;  /* Entries of an earlier leader are not applied yet. */
-    bool is_needed;      /* Keys must be checked: locks exist or are coming, or writes wait. */
-    bool has_changed;    /* A lock may have been released, so the queue must be rechecked. */
-    struct reservations reserved;
-    struct shard_timer lapse_timer;
-    uint64_t ticket; /* of the write that is being checked */
-    struct buf name; /* scratch */
-};
 
 /* Says that something may no longer have to wait. */
 void lock_queue_wake(struct shard *s);
-void lock_queue_init(struct shard *s);
-/* Frees memory only; no request is answered. */
-void lock_queue_deinit(struct shard *s);
 /* Returns true if the write, decoded in s->args, was queued or refused; false if it may go on. */
 bool lock_queue_write(struct shard *s, struct shard_request *r, const struct shard_command *c);
 /* Returns true if a read with this order token is in the lock queue. */
@@ -60,17 +33,24 @@ void lock_queue_settle(struct shard *s, struct proposal *p);
 bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key);
 /* Returns true if the key is locked for writing, or a write waits for its shared locks. */
 bool lock_queue_may_change(struct shard *s, uint8_t database, struct bytes key);
-/* Recomputes is_needed after a change of locks or leadership. */
+/* Recomputes shard.checks_locks after a change of locks or leadership. */
 void lock_queue_update(struct shard *s);
 /* Releases the queued requests that no longer have to wait. */
 void lock_queue_release(struct shard *s);
 /* Does the same, and wakes scripts and reads, after a change that no entry has brought. */
 void lock_queue_recheck(struct shard *s);
-/*
- * On a change of leadership, lock_queue_refuse refuses all queued requests, and lock_queue_inherit
- * makes a new leader queue writes until its inherited entries are applied.
- */
 void lock_queue_refuse(struct shard *s);
-void lock_queue_inherit(struct shard *s);
+bool lock_queue_has_reservations(const struct shard *s);
+/* Returns true if a PREPARE is gathered or proposed, and not applied yet. */
+bool lock_queue_expects_votes(const struct shard *s);
+
+/* Call this for each write that arrives. An internal command must be decoded in s->args. */
+void cut_hold_submit(struct shard *s, const struct command *command);
+/* Updates the cut's phase before proposing, and lets the lock queue act on it. */
+void cut_hold_flush(struct shard *s);
+/* Forgets the cut. If it has locks, or gets them yet, cut_hold_update ends those at once. */
+void cut_hold_end(struct shard *s);
+/* Forgets the ages of all votes. More may be added afterwards. */
+void shard_prepared_deinit(struct shard *s);
 
 #endif

@@ -1,32 +1,32 @@
 /* This file knows since when each transaction is prepared here, and shows them to recovery. */
 #include "base/endian.h"
-#include "shard/txn/internal.h"
+#include "shard/txn/parts.h"
 
 #define SINCE_BYTES 16u /* time of the vote in microseconds, then its number */
 #define SINCE_NUMBER 8u
 
 void shard_prepared_init(struct shard *s)
 {
-    omap_init(&s->votes.since);
-    s->votes.last = 1;
+    omap_init(&s->votes->since);
+    s->votes->last = 1;
 }
 
 void shard_prepared_deinit(struct shard *s)
 {
-    omap_deinit(&s->votes.since);
+    omap_deinit(&s->votes->since);
 }
 
 void shard_prepared_add(struct shard *s, const struct txn_id *id)
 {
     struct blob *value = blob_create(SINCE_BYTES);
     put_u64_le(value->data, env_now_us(s->env));
-    put_u64_le(value->data + SINCE_NUMBER, ++s->votes.last);
-    omap_put(&s->votes.since, txn_id_name(id), value);
+    put_u64_le(value->data + SINCE_NUMBER, ++s->votes->last);
+    omap_put(&s->votes->since, txn_id_name(id), value);
 }
 
 void shard_prepared_remove(struct shard *s, const struct txn_id *id)
 {
-    omap_remove(&s->votes.since, txn_id_name(id));
+    omap_remove(&s->votes->since, txn_id_name(id));
 }
 
 uint64_t shard_txn_oldest_vote(const struct shard *s)
@@ -34,11 +34,11 @@ uint64_t shard_txn_oldest_vote(const struct shard *s)
     const struct omap_node *at = NULL;
     struct omap_item item;
     uint64_t oldest = UINT64_MAX;
-    ensure_slow(s->votes.since.count <= participant_prepared_count(s->state.participant));
-    if (s->votes.since.count < participant_prepared_count(s->state.participant)) {
+    ensure_slow(s->votes->since.count <= participant_prepared_count(s->state.participant));
+    if (s->votes->since.count < participant_prepared_count(s->state.participant)) {
         return 0;
     }
-    while (omap_next(&s->votes.since, &at, &item)) {
+    while (omap_next(&s->votes->since, &at, &item)) {
         uint64_t number = get_u64_le(item.value->data + SINCE_NUMBER);
         oldest = MIN(oldest, number);
     }
@@ -88,7 +88,7 @@ static bool tell_prepared(void *ctx, const struct txn_id *id, const struct txn_r
          shard_txn_state(e->shard, &head) == TXN_STATE_YES)) {
         return true;
     }
-    if (omap_get(&e->shard->votes.since, txn_id_name(id), &item)) {
+    if (omap_get(&e->shard->votes->since, txn_id_name(id), &item)) {
         uint64_t voted_us = get_u64_le(item.value->data);
         since_us = MAX(since_us, voted_us);
     }

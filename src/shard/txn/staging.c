@@ -5,7 +5,7 @@
  */
 #include "base/level.h"
 #include "keyspace/chores.h"
-#include "shard/txn/internal.h"
+#include "shard/txn/parts.h"
 
 static bool take_stage(struct bytes *effects, struct effect *out_stage)
 {

@@ -7,7 +7,7 @@
 #include "protocol/error_texts.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "shard/txn/internal.h"
+#include "shard/txn/parts.h"
 
 /* ---- answers --------------------------------------------------------------------------------- */
 

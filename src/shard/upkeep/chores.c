@@ -10,7 +10,7 @@
 #include "base/endian.h"
 #include "base/level.h"
 #include "keyspace/bands.h"
-#include "shard/shard_internal.h"
+#include "shard/upkeep/parts.h"
 
 #define TICK_MS 2u
 /* Chores that cannot go on, for lack of space or because of a lock, are tried at this interval. */
@@ -64,7 +64,7 @@ static void propose(struct shard *s)
         const struct database *d = &s->state.databases[i];
         bool has_work = database_chores(d) > 0 && (may_move == 1 || d->garbage > 0);
         for (uint64_t rounds = has_work ? rounds_for(d) : 0; rounds > 0; rounds--) {
-            s->chores.proposal = shard_gather_own(s, COMMAND_ID_CHORE, i, &argument, 1);
+            s->chores->proposal = shard_gather_own(s, COMMAND_ID_CHORE, i, &argument, 1);
         }
     }
 }
@@ -115,16 +115,16 @@ static void propose_band(struct shard *s, uint8_t database)
     keys -= keys > 0 && status != STATUS_NOT_FOUND ? 1 : 0;
     put_u32_le(number, keys > 0 ? keys : 1);
     uint8_t named = database == DATABASE_MARKS ? DATABASE_BEFORE_MARKS : database;
-    s->chores.proposal = shard_gather_own(s, COMMAND_ID_BAND, named, &argument, 1);
+    s->chores->proposal = shard_gather_own(s, COMMAND_ID_BAND, named, &argument, 1);
 }
 
 static void end_tick(struct shard *s)
 {
     uint8_t database = 0;
-    ensure(s->chores.is_watched);
-    s->chores.is_watched = false;
-    s->chores.has_advanced = false;
-    s->chores.patient_until_us = 0;
+    ensure(s->chores->is_watched);
+    s->chores->is_watched = false;
+    s->chores->has_advanced = false;
+    s->chores->patient_until_us = 0;
     if (!s->is_stopped && replica_is_leader(s->replica) && !shard_is_out_of_space(s)) {
         propose(s);
         if (find_round(s, &database)) {
@@ -137,60 +137,66 @@ static void end_tick(struct shard *s)
 static void on_fetched(struct store_fetch *fetch)
 {
     store_fetch_deinit(fetch);
-    end_tick(container_of(fetch, struct shard, chores.fetch));
+    end_tick(container_of(fetch, struct chores, fetch)->shard);
 }
 
 /* The wait is bounded however many scripts and reservations follow, so the sweep goes on too. */
 static bool would_spoil_a_run(struct shard *s)
 {
-    struct chores *c = &s->chores;
+    struct chores *c = s->chores;
     uint64_t now_us = env_now_us(s->env);
     if (c->patient_until_us == 0) {
         c->patient_until_us = now_us + PATIENCE_US;
-        c->ticket = s->script_queue.ticket_last;
+        c->ticket = s->script_ticket;
     }
-    bool is_reserved = s->lock_queue.reserved.names.count > 0 && now_us < c->patient_until_us;
+    bool is_reserved = lock_queue_has_reservations(s) && now_us < c->patient_until_us;
     return is_reserved || script_queue_has_long(s, c->ticket);
 }
 
 static void on_tick(struct shard *s)
 {
     uint8_t database = 0;
-    if (s->chores.has_swept && would_spoil_a_run(s)) {
-        shard_timer_start(s, &s->chores.timer, on_tick, TICK_MS);
+    if (s->chores->has_swept && would_spoil_a_run(s)) {
+        shard_timer_start(s, &s->chores->timer, on_tick, TICK_MS);
         return;
     }
     if (!find_round(s, &database)) {
         end_tick(s);
         return;
     }
-    s->chores.fetch = (struct store_fetch){
+    s->chores->shard = s;
+    s->chores->fetch = (struct store_fetch){
         .done = on_fetched,
         .is_seek = true,
         .same_bytes = ROW_KEY_SPACE_BYTES,
         .rows_wanted = BANDS_SORT_KEYS,
     };
-    store_fetch_add(&s->chores.fetch, buf_bytes(&s->row_key));
-    store_fetch_start(s->store, &s->chores.fetch);
+    store_fetch_add(&s->chores->fetch, buf_bytes(&s->row_key));
+    store_fetch_start(s->store, &s->chores->fetch);
 }
 
 void shard_watch_chores(struct shard *s)
 {
-    struct chores *c = &s->chores;
+    struct chores *c = s->chores;
     if (c->is_watched || c->proposal > s->proposals.applied || s->is_stopped ||
         !replica_is_leader(s->replica) || count_chores(s) == 0) {
         return;
     }
     c->is_watched = true;
     /* Whoever compares the version of a stream needs time between two sweeps (STREAM-5). */
-    bool yields = c->has_swept && c->has_seen_conflict;
-    c->has_seen_conflict = false;
+    bool yields = c->has_swept && s->has_seen_conflict;
+    s->has_seen_conflict = false;
     shard_timer_start(s, &c->timer, on_tick, c->has_advanced && !yields ? TICK_MS : SLOW_TICK_MS);
+}
+
+bool shard_chores_are_idle(const struct shard *s)
+{
+    return store_fetch_count(&s->chores->fetch) == 0;
 }
 
 void shard_chores_deinit(struct shard *s)
 {
-    store_fetch_deinit(&s->chores.fetch);
+    store_fetch_deinit(&s->chores->fetch);
 }
 
 enum status shard_chore_validate(struct bytes argument)
@@ -203,7 +209,7 @@ enum status shard_chore_apply(struct shard *s, const struct command_call *call)
     uint64_t operations = s->state.operations;
     enum status status = chores_run(&s->apply.view, call->args[1].data[0] == 1);
     if (status == STATUS_OK) {
-        struct chores *c = &s->chores;
+        struct chores *c = s->chores;
         c->has_swept = (c->has_advanced && c->has_swept) || s->state.operations != operations;
         c->has_advanced = true;
     }
@@ -227,8 +233,8 @@ enum status shard_band_apply(struct shard *s, const struct command_call *call)
     if (bands_run(v, get_u32_le(call->args[1].data)) != STATUS_OK) {
         return shard_apply_stopped(s);
     }
-    s->chores.has_advanced = true;
-    if (++s->chores.band_rounds % BAND_SYNC_ROUNDS == 0) {
+    s->chores->has_advanced = true;
+    if (++s->chores->band_rounds % BAND_SYNC_ROUNDS == 0) {
         store_sync_soon(s->store);
     }
     return STATUS_OK;

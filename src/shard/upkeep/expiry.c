@@ -9,7 +9,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "keyspace/bands.h"
-#include "shard/shard_internal.h"
+#include "shard/upkeep/parts.h"
 
 /*
  * While more keys are due than fit into an entry, the next scan follows once that entry is applied.
@@ -54,11 +54,12 @@ uint64_t shard_expire_fields(struct shard *s, uint8_t database, struct bytes key
 {
     uint64_t hash = omap_hash(key, database);
     size_t at = hash % SHARD_EXPIRY_ASKED;
-    if (s->expiry.asked[at].hash != hash || s->expiry.asked[at].proposal <= s->proposals.applied) {
-        s->expiry.asked[at].hash = hash;
-        s->expiry.asked[at].proposal = propose(s, database, &key, 1);
+    if (s->expiry->asked[at].hash != hash ||
+        s->expiry->asked[at].proposal <= s->proposals.applied) {
+        s->expiry->asked[at].hash = hash;
+        s->expiry->asked[at].proposal = propose(s, database, &key, 1);
     }
-    return s->expiry.asked[at].proposal;
+    return s->expiry->asked[at].proposal;
 }
 
 /* ---- one row of the index -------------------------------------------------------------------- */
@@ -144,7 +145,7 @@ static enum status scan_band(struct shard *s, struct scan *scan, unsigned band, 
             scan->locked++;
         } else {
             scan->ends[scan->count++] = scan->keys.size;
-            s->expiry.is_behind = s->expiry.is_behind || scan->now_ms - ms > OVERDUE_MS;
+            s->expiry->is_behind = s->expiry->is_behind || scan->now_ms - ms > OVERDUE_MS;
         }
     }
     return STATUS_OK;
@@ -163,7 +164,7 @@ static enum status scan_bands(struct shard *s, struct scan *scan)
             status = STATUS_OK;
         } else if (status == STATUS_BUSY) {
             reached("shard: more keys due than one look takes");
-            s->expiry.is_behind = true;
+            s->expiry->is_behind = true;
             fronts->turn = i > 0 ? band : band + 1;
             return STATUS_OK;
         }
@@ -179,9 +180,10 @@ static void propose_due(struct shard *s, const struct scan *scan)
         keys[i] = bytes_of(scan->keys.data + at, scan->ends[i] - at);
     }
     reached("shard: keys due that nobody asked for");
-    ensure(s->expiry.proposal <= s->proposals.applied);
-    s->expiry.proposal = propose(s, scan->space.database, keys, scan->count);
-    s->expiry.is_behind = s->expiry.is_behind || scan->missed.size > 0; /* Those may be due too. */
+    ensure(s->expiry->proposal <= s->proposals.applied);
+    s->expiry->proposal = propose(s, scan->space.database, keys, scan->count);
+    s->expiry->is_behind =
+        s->expiry->is_behind || scan->missed.size > 0; /* Those may be due too. */
     mem_free(keys);
 }
 
@@ -203,7 +205,7 @@ static void expire_database(struct shard *s, uint8_t database, bool may_fetch)
     } else if (scan->count > 0) {
         propose_due(s, scan);
     } else if (scan->missed.size > 0 && may_fetch && !s->env->is_halted) {
-        s->expiry.is_fetching = true;
+        s->expiry->is_fetching = true;
         shard_fetch_expiry(s, buf_bytes(&scan->missed));
     }
     buf_deinit(&scan->from);
@@ -247,7 +249,7 @@ static bool is_active(const struct shard *s)
 static bool may_expire(const struct shard *s)
 {
     return is_active(s) && replica_is_leader(s->replica) && !s->env->is_halted &&
-           !s->expiry.is_fetching && s->expiry.proposal <= s->proposals.applied &&
+           !s->expiry->is_fetching && s->expiry->proposal <= s->proposals.applied &&
            !shard_is_out_of_space(s);
 }
 
@@ -255,34 +257,34 @@ static bool may_expire(const struct shard *s)
 static void expire(struct shard *s, bool may_fetch)
 {
     uint64_t since_us = env_now_us(s->env);
-    s->expiry.is_behind = false;
+    s->expiry->is_behind = false;
     for (unsigned i = 0; i < LIMIT_DATABASES && may_expire(s); i++) {
-        uint8_t database = (uint8_t)((s->expiry.database + i) % LIMIT_DATABASES);
+        uint8_t database = (uint8_t)((s->expiry->database + i) % LIMIT_DATABASES);
         if (s->state.databases[database].expiring > 0) {
             expire_database(s, database, may_fetch);
         }
     }
-    s->expiry.took_us = env_now_us(s->env) - since_us;
+    s->expiry->took_us = env_now_us(s->env) - since_us;
 }
 
 static shard_fn on_tick;
 
 static void start_timer(struct shard *s)
 {
-    uint64_t rest_ms = 1 + SHARD_EXPIRY_REST * s->expiry.took_us / 1000;
+    uint64_t rest_ms = 1 + SHARD_EXPIRY_REST * s->expiry->took_us / 1000;
     bool is_hurried =
-        (s->expiry.is_behind || s->rewind.holds_writes) && rest_ms < SHARD_EXPIRY_TICK_MS;
-    shard_timer_start(s, &s->expiry.timer, on_tick, is_hurried ? rest_ms : SHARD_EXPIRY_TICK_MS);
+        (s->expiry->is_behind || s->rewind.holds_writes) && rest_ms < SHARD_EXPIRY_TICK_MS;
+    shard_timer_start(s, &s->expiry->timer, on_tick, is_hurried ? rest_ms : SHARD_EXPIRY_TICK_MS);
 }
 
 void shard_expiry_fetched(struct shard *s)
 {
-    ensure(s->expiry.is_fetching);
-    s->expiry.is_fetching = false;
+    ensure(s->expiry->is_fetching);
+    s->expiry->is_fetching = false;
     if (has_expiring(s) && may_expire(s)) {
         expire(s, false); /* Any further fetch waits for the next tick. */
     }
-    if (shard_timer_runs(&s->expiry.timer) && s->expiry.is_behind) {
+    if (shard_timer_runs(&s->expiry->timer) && s->expiry->is_behind) {
         start_timer(s);
     }
 }
@@ -290,18 +292,18 @@ void shard_expiry_fetched(struct shard *s)
 static void on_tick(struct shard *s)
 {
     if (!is_active(s) || shard_is_out_of_space(s)) {
-        s->expiry.is_behind = false; /* Expiry cannot run, so fast ticks are useless. */
+        s->expiry->is_behind = false; /* Expiry cannot run, so fast ticks are useless. */
     }
     if (has_expiring(s) && may_expire(s)) {
         expire(s, true);
-        s->expiry.database = (uint8_t)((s->expiry.database + 1) % LIMIT_DATABASES);
+        s->expiry->database = (uint8_t)((s->expiry->database + 1) % LIMIT_DATABASES);
     }
     shard_watch_expiry(s);
 }
 
 static bool lacks_timer(const struct shard *s)
 {
-    return !shard_timer_runs(&s->expiry.timer) && s->options.is_expiring != NULL &&
+    return !shard_timer_runs(&s->expiry->timer) && s->options.is_expiring != NULL &&
            replica_is_leader(s->replica) && has_expiring(s);
 }
 

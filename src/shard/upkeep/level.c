@@ -73,7 +73,7 @@ enum status shard_level_validate(const struct shard *s, struct bytes argument)
 
 void shard_use_deletions(struct shard *s, struct deletions *deletions)
 {
-    s->state.deletions = s->apply.view.deletions = s->reads.view.deletions = deletions;
+    s->state.deletions = s->apply.view.deletions = s->read_view.deletions = deletions;
     deletions_forget_moments(deletions, s->state.operations);
 }
 

@@ -6,7 +6,7 @@
 #include "base/codec.h"
 #include "base/level.h"
 #include "base/mem.h"
-#include "shard/shard_internal.h"
+#include "shard/upkeep/parts.h"
 
 #define ORDER_BYTES 16u
 /* An attempt holds requests back for at most this long, and then lets them pass for as long. */
@@ -93,6 +93,11 @@ void shard_split(struct shard *s, const struct split_order *order)
     }
 }
 
+void shard_split_forget(struct shard *s)
+{
+    s->split = (struct split_attempt){0};
+}
+
 void shard_split_flush(struct shard *s)
 {
     struct split_attempt *a = &s->split;
@@ -101,7 +106,7 @@ void shard_split_flush(struct shard *s)
     }
     uint64_t now_us = env_now_us(s->env);
     a->hold = shard_page_counts(s).chores > 0 ? SPLIT_HOLDS_WRITES : a->hold;
-    if (is_at_rest(s) && s->lock_queue.tail_count == 0 &&
+    if (is_at_rest(s) && !lock_queue_expects_votes(s) &&
         (a->hold == SPLIT_HOLDS_VOTES || s->proposals.applied == s->proposals.last)) {
         propose(s, &a->order);
         a->until_us = 0;

@@ -115,9 +115,7 @@ void shard_gather_write(struct shard *s, struct shard_request *r, const struct s
         size_t argument_bytes = s->args.list[1].size; /* The argument ends the command. */
         txn_work_forbid_overtaking(p->bytes.data + p->bytes.size - argument_bytes);
     }
-    if (s->script_queue.flights != NULL) {
-        script_keys_note_write(s, r->bytes, p->number);
-    }
+    script_keys_note_write(s, r->bytes, p->number);
     if (r->write.is_own) {
         r->done(r, SHARD_DONE);
     }

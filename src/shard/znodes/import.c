@@ -2,7 +2,7 @@
 #include "znode/import.h"
 
 #include "protocol/resp_writer.h"
-#include "shard/shard_internal.h"
+#include "shard/znodes/parts.h"
 #include "znode/acl.h"
 
 enum status shard_znodes_import(struct shard *s, const struct command_call *call)
@@ -31,6 +31,6 @@ enum status shard_znodes_import(struct shard *s, const struct command_call *call
         return shard_apply_stopped(s);
     }
     /* The feed needs no record: there is no session, and the next one takes a new zxid. */
-    s->sweeper.summary = c.summary;
+    s->sweeper->summary = c.summary;
     return STATUS_OK;
 }

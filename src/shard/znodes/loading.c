@@ -1,6 +1,6 @@
 /* A restore replaces the tree, and any other load leaves it in service (LOAD-10). */
 #include "lock/zk_sessions.h"
-#include "shard/shard_internal.h"
+#include "shard/znodes/parts.h"
 
 static bool has_tree(const struct shard *s)
 {
@@ -45,6 +45,6 @@ void shard_znodes_clear(struct shard *s)
         view_select(view, DATABASE_ZNODES);
         view_flush(view);
     }
-    s->sweeper.summary = (struct znode_summary){0};
+    s->sweeper->summary = (struct znode_summary){0};
     sweeper_forget(s);
 }

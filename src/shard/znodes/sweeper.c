@@ -1,5 +1,5 @@
 /* The leader proposes a SWEEP while containers, TTL nodes or restored sessions are due (ZK-8). */
-#include "shard/shard_internal.h"
+#include "shard/znodes/parts.h"
 #include "znode/znode.h"
 
 #define TICK_MS 100u
@@ -15,7 +15,7 @@ static bool is_due(const struct znode_sweeper *w, uint64_t now_ms)
 static bool may_propose(struct shard *s)
 {
     return replica_is_leader(s->replica) && replica_is_settled(s->replica) &&
-           s->sweeper.proposal <= s->proposals.applied && !shard_is_out_of_space(s) &&
+           s->sweeper->proposal <= s->proposals.applied && !shard_is_out_of_space(s) &&
            !loading_owns_tree(&s->state.load) &&
            !lock_queue_is_taken(s, DATABASE_ZNODES, bytes_of_text(ZNODE_SUMMARY_KEY));
 }
@@ -26,15 +26,15 @@ static void propose(struct shard *s)
     buf_init(&order, KIB);
     zk_order_append(&order, &(struct zk_order){.verb = ZK_VERB_SWEEP});
     struct bytes argument = buf_bytes(&order);
-    for (uint64_t i = 0; i <= s->sweeper.orphans && i < ENTRY_SWEEPS_MAX; i++) {
-        s->sweeper.proposal = shard_gather_own(s, COMMAND_ID_ZKFREE, 0, &argument, 1);
+    for (uint64_t i = 0; i <= s->sweeper->orphans && i < ENTRY_SWEEPS_MAX; i++) {
+        s->sweeper->proposal = shard_gather_own(s, COMMAND_ID_ZKFREE, 0, &argument, 1);
     }
     buf_deinit(&order);
 }
 
 static void on_tick(struct shard *s)
 {
-    if (is_due(&s->sweeper, shard_now_ms(s)) && may_propose(s)) {
+    if (is_due(s->sweeper, shard_now_ms(s)) && may_propose(s)) {
         propose(s);
     }
     sweeper_watch(s);
@@ -42,7 +42,7 @@ static void on_tick(struct shard *s)
 
 void sweeper_watch(struct shard *s)
 {
-    struct znode_sweeper *w = &s->sweeper;
+    struct znode_sweeper *w = s->sweeper;
     if (s->state.databases[DATABASE_ZNODES].keys == 0 || loading_owns_tree(&s->state.load)) {
         w->is_informed = false; /* A restore may fill it. */
     } else if (!shard_timer_runs(&w->timer) && replica_is_leader(s->replica) &&
@@ -53,20 +53,20 @@ void sweeper_watch(struct shard *s)
 
 void sweeper_inform(struct shard *s, const struct znode_summary *summary, uint64_t orphans)
 {
-    s->sweeper.summary = *summary;
-    s->sweeper.orphans = orphans;
-    s->sweeper.is_informed = true;
+    s->sweeper->summary = *summary;
+    s->sweeper->orphans = orphans;
+    s->sweeper->is_informed = true;
 }
 
 struct znode_summary shard_znode_summary(const struct shard *s)
 {
-    return s->state.databases[DATABASE_ZNODES].keys > 0 ? s->sweeper.summary
+    return s->state.databases[DATABASE_ZNODES].keys > 0 ? s->sweeper->summary
                                                         : (struct znode_summary){0};
 }
 
 void sweeper_forget(struct shard *s)
 {
-    s->sweeper.is_informed = false;
-    s->sweeper.orphans = 0;
+    s->sweeper->is_informed = false;
+    s->sweeper->orphans = 0;
     sweeper_watch(s);
 }

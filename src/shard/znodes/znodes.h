@@ -6,15 +6,6 @@
 #include "shard/shard_keys.h"
 #include "znode/znode.h"
 
-/* The leader proposes sweeps by what the last order has seen, so it reads no row for them. */
-struct znode_sweeper {
-    struct shard_timer timer;
-    uint64_t proposal; /* of the last sweep */
-    struct znode_summary summary;
-    uint64_t orphans; /* sessions that a restore has brought back without their leases */
-    bool is_informed; /* Otherwise the two above are unknown, and a sweep finds them out. */
-};
-
 /* ---- apply.c --------------------------------------------------------------------------------- */
 
 /* These work like shard_validate and shard_each_key for a command that carries an order. */

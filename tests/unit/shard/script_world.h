@@ -5,7 +5,7 @@
 #ifndef SHARD_SCRIPT_WORLD_H
 #define SHARD_SCRIPT_WORLD_H
 
-#include "shard/script/internal.h"
+#include "shard/script/parts.h"
 #include "txn_world.h"
 
 #define TIMEOUT_MS 2000u
@@ -165,7 +165,7 @@ static inline void expect_error(struct shard_world *w, struct ask *a, const char
 
 static inline void run_until_alone(struct shard_world *w)
 {
-    for (unsigned i = 0; w->shard->script_queue.alone_count == 0; i++) {
+    for (unsigned i = 0; w->shard->script_queue->alone_count == 0; i++) {
         CHECK(i < 10);
         tick(w);
     }

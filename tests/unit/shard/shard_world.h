@@ -10,7 +10,12 @@
 #include "fake_env.h"
 #include "fake_replica.h"
 #include "harness.h"
-#include "shard/shard_internal.h"
+#include "shard/apply/parts.h"
+#include "shard/evict/parts.h"
+#include "shard/locks/parts.h"
+#include "shard/reads/parts.h"
+#include "shard/upkeep/parts.h"
+#include "shard/znodes/parts.h"
 #include "snapshot/snapshots.h"
 
 #define GROUP 3u
@@ -181,7 +186,7 @@ static inline bool world_is_busy(const struct shard_world *w)
 {
     const struct shard *s = w->shard;
     return !list_is_empty(&s->proposals.gathered) || !list_is_empty(&s->proposals.proposed) ||
-           !list_is_empty(&s->reads.queue) || s->reads.line_count > 0 || w->replica.is_held;
+           !list_is_empty(&s->reads->queue) || s->reads->line_count > 0 || w->replica.is_held;
 }
 
 /* Turns until nothing waits. */

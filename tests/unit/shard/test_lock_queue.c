@@ -136,11 +136,11 @@ TEST(writes_wait_for_the_prepares_of_every_proposal)
     world_turn(&w);
     ask_prepare(&w, &prepares[1], 2, 0, "SET l 1");
     ask(&w, &a, "INCR k");
-    CHECK_EQ(w.shard->lock_queue.write_count, 1u);
+    CHECK_EQ(w.shard->lock_queue->write_count, 1u);
     ask_prepare(&w, &prepares[2], 3, 0, "SET m 1"); /* Its proposal is now indexed in part. */
     world_turn(&w);
     world_apply_all(&w);
-    CHECK_EQ(w.shard->lock_queue.tail.count, 0u);
+    CHECK_EQ(w.shard->lock_queue->tail.count, 0u);
     for (unsigned i = 0; i < 3; i++) {
         check_answer(&prepares[i], TXN_STATE_YES, OK);
         check_order(&w, COMMIT, i + 1, 0, TXN_STATE_COMMITTED);
@@ -505,14 +505,14 @@ TEST(entry_on_a_locked_key_has_no_effect)
     struct ask a;
     world_start(&w);
     check_prepare(&w, 1, "SET k 1", TXN_STATE_YES, OK);
-    w.shard->lock_queue.is_needed = false; /* forgets to look */
+    w.shard->checks_locks = false; /* forgets to look */
     ask(&w, &a, "INCR k");
     struct request_id id = a.id;
     uint64_t operations = w.shard->state.operations;
     world_settle(&w);
     check_verdict(&a, SHARD_REFUSED);
     CHECK_EQ(w.shard->state.operations, operations);
-    w.shard->lock_queue.is_needed = false;
+    w.shard->checks_locks = false;
     ask(&w, &a, "FLUSHALL");
     world_settle(&w);
     check_verdict(&a, SHARD_REFUSED);

@@ -43,7 +43,7 @@ TEST(batches_in_flight_commit_their_own_drafts)
     expect_answer(w, &second, ":42\r\n");
     expect_answer(w, &apart, ":1\r\n");
     CHECK_EQ(drafts_committed(), before + 2);
-    CHECK_EQ(w->shard->script_queue.draft_bytes, 0);
+    CHECK_EQ(w->shard->script_queue->draft_bytes, 0);
     stop(&sw);
 }
 
@@ -134,10 +134,10 @@ TEST(drafts_are_bounded_and_end_with_the_leadership)
         world_turn(w);
         scripts_end_turn(&sw.scripts);
     }
-    CHECK(w->shard->script_queue.draft_bytes > SCRIPT_DRAFTS_BYTES / 2);
-    CHECK(w->shard->script_queue.draft_bytes <= SCRIPT_DRAFTS_BYTES);
+    CHECK(w->shard->script_queue->draft_bytes > SCRIPT_DRAFTS_BYTES / 2);
+    CHECK(w->shard->script_queue->draft_bytes <= SCRIPT_DRAFTS_BYTES);
     world_lose(w);
-    CHECK_EQ(w->shard->script_queue.draft_bytes, 0);
+    CHECK_EQ(w->shard->script_queue->draft_bytes, 0);
     for (unsigned i = 0; i < sizeof a / sizeof a[0]; i++) {
         check_verdict(&a[i], SHARD_LOST);
     }

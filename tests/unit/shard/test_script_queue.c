@@ -341,7 +341,7 @@ TEST(a_long_read_does_not_show_keys_of_different_moments)
          LONG "local a = redis.call('get', 'a') " LONG LONG "return a - redis.call('get', 'b')",
          "0");
     run_until_alone(w);
-    while (container_of(w->shard->script_queue.alone.next, struct script_job, link)->key_count ==
+    while (container_of(w->shard->script_queue->alone.next, struct script_job, link)->key_count ==
            0) {
         tick(w);
     }
@@ -495,7 +495,7 @@ static struct shard_world *start_sweep(struct script_world *sw)
                   "1 s",
                   ":1\r\n");
     expect(w, "XGROUP DELCONSUMER s g c", ":6000\r\n");
-    for (unsigned i = 0; !w->shard->chores.has_swept; i++) {
+    for (unsigned i = 0; !w->shard->chores->has_swept; i++) {
         CHECK(i < TIMEOUT_MS);
         tick(w);
     }

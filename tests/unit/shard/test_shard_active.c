@@ -221,7 +221,7 @@ TEST(full_looks_follow_each_other)
     fake_env_advance(&w.env, TICK / 2);
     turn(&w);
     CHECK_EQ(w.replica.index_last, index); /* No key is left, so the next scan can wait. */
-    CHECK(!w.shard->expiry.is_behind);
+    CHECK(!w.shard->expiry->is_behind);
     world_stop(&w);
 }
 
@@ -432,14 +432,14 @@ TEST(timer_only_while_it_is_of_use)
     struct shard_world w;
     start(&w);
     check_command(&w, "SET a v", OK);
-    CHECK(!shard_timer_runs(&w.shard->expiry.timer));
+    CHECK(!shard_timer_runs(&w.shard->expiry->timer));
     check_command(&w, "SET a v PX 100", OK);
-    CHECK(shard_timer_runs(&w.shard->expiry.timer));
+    CHECK(shard_timer_runs(&w.shard->expiry->timer));
     check_command(&w, "DEL a", ":1\r\n");
     fake_env_advance(&w.env, TICK);
-    CHECK(!shard_timer_runs(&w.shard->expiry.timer));
+    CHECK(!shard_timer_runs(&w.shard->expiry->timer));
     check_command(&w, "SET a v PX 100", OK);
-    CHECK(shard_timer_runs(&w.shard->expiry.timer));
+    CHECK(shard_timer_runs(&w.shard->expiry->timer));
     shard_stop(w.shard);
     check_nothing_ends(&w);
     world_stop(&w);
@@ -486,10 +486,10 @@ TEST(fetch_of_a_former_leader)
         world_turn(&w);
     }
     fake_env_advance(&w.env, TICK);
-    CHECK(w.shard->expiry.is_fetching);
+    CHECK(w.shard->expiry->is_fetching);
     world_lose(&w);
     fake_env_run_all(&w.env);
-    CHECK(!w.shard->expiry.is_fetching);
+    CHECK(!w.shard->expiry->is_fetching);
     world_turn(&w);
     CHECK_EQ(w.replica.index_last, 1u);
     world_win(&w);
@@ -511,7 +511,7 @@ TEST(destroyed_while_the_index_is_read)
         world_turn(&w);
     }
     fake_env_advance(&w.env, TICK);
-    CHECK(w.shard->expiry.is_fetching);
+    CHECK(w.shard->expiry->is_fetching);
     w.env.job_count = 0;
     world_stop(&w);
 }

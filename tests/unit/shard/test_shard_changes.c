@@ -52,7 +52,7 @@ TEST(a_vote_reports_at_its_commit)
     check_order(&w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
     check_order(&w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
     check_changes(&changes, "new a;incrby a;del a;");
-    CHECK_EQ(w.shard->changes.prepared.count, 0u);
+    CHECK_EQ(w.shard->changes->prepared.count, 0u);
     world_stop(&w);
     changes_deinit(&changes);
 }

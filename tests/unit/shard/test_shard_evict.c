@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "script_world.h"
-#include "shard/evict/sweep.h"
+#include "shard/evict/parts.h"
 
 #define NO ":0\r\n"
 #define YES ":1\r\n"
@@ -151,7 +151,7 @@ TEST(a_locked_key_stays)
     evict(chosen);
     limit_to(1);
     expect(w, "EXISTS a", YES);
-    CHECK(w->shard->eviction.rests_until_us > 0 && !census_is_exhausted(census));
+    CHECK(w->shard->eviction->rests_until_us > 0 && !census_is_exhausted(census));
     check_order(w, COMMAND_ID_TXNCOMMIT, 1, 0, TXN_STATE_COMMITTED);
     limit_to(1);
     end(2);
@@ -199,7 +199,7 @@ TEST(the_sweep_takes_what_is_needed_and_then_is_idle)
     limit_to(shard_bytes(w->shard) - oldest);
     expect(w, "EXISTS a b", NO);
     shard_eviction_flush(w->shard);
-    CHECK(!sweep_is_fetching(w->shard));
+    CHECK(sweep_is_idle(w->shard));
     end(2);
 }
 

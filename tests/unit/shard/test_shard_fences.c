@@ -105,11 +105,11 @@ TEST(a_waiting_end_goes_with_the_leadership_or_the_shard)
     check_prepare(w, 1, with("FENCE a #", take(w, "a", "me", 0).token), TXN_STATE_YES, OK);
     for (unsigned i = 0; i < 2; i++) {
         world_lose(w);
-        CHECK(list_is_empty(&w->shard->leases.endings));
+        CHECK(list_is_empty(&w->shard->leases->endings));
         w->replica.terms_passed++;
         world_win(w);
         pass(w, 2 * TTL_MS);
-        CHECK(!list_is_empty(&w->shard->leases.endings));
+        CHECK(!list_is_empty(&w->shard->leases->endings));
     }
     stop(&sw);
 }
@@ -182,7 +182,7 @@ TEST(an_end_waits_for_a_long_script_that_has_fenced)
     CHECK(is_held(w, "a"));
     fake_env_advance(&w->env, 3 * STEP_MS);
     tick(w);
-    CHECK(!a.is_done && !list_is_empty(&w->shard->leases.endings));
+    CHECK(!a.is_done && !list_is_empty(&w->shard->leases->endings));
     expect_answer(w, &a, NIL);
     expect(w, "EXISTS k", ":1\r\n");
     CHECK(!is_held(w, "a"));

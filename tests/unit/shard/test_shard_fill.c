@@ -36,9 +36,9 @@ static void repeat(struct shard_world *w, unsigned count, const char *text)
 static void append_key(struct shard_world *w, const char *name, struct buf *out)
 {
     struct backup_record r = {BACKUP_OBJECT, .key.name = bytes_of_text(name)};
-    struct view *view = &w->shard->reads.view.base;
+    struct view *view = &w->shard->read_view.base;
     w->store.is_starting = true; /* It then misses no row. */
-    shard_view_begin(w->shard, &w->shard->reads.view, 0);
+    shard_view_begin(w->shard, &w->shard->read_view, 0);
     CHECK_EQ(view_get(view, r.key.name, &r.object), STATUS_OK);
     r.object.version = r.object.created_version = 1;
     backup_record_append(out, &r);

@@ -157,7 +157,7 @@ static void offer_riders(struct shard_request *r, enum shard_verdict verdict)
     CHECK_EQ(ride(w, a, "GET locked"), 1u);
     CHECK_EQ(ride(w, a, "GET due"), 1u);
     CHECK_EQ(ride(w, a, "GET large"), 1u);
-    w->shard->reads.reply_bytes = SHARD_TURN_REPLY_BYTES;
+    w->shard->reads->reply_bytes = SHARD_TURN_REPLY_BYTES;
     CHECK_EQ(ride(w, a, "GET m"), 1u);
     on_done(r, verdict);
 }
@@ -270,7 +270,7 @@ TEST(replies_of_a_turn_are_limited)
     struct shard_world w;
     struct ask a;
     world_follow(&w);
-    w.shard->reads.reply_bytes = SHARD_TURN_REPLY_BYTES + 1;
+    w.shard->reads->reply_bytes = SHARD_TURN_REPLY_BYTES + 1;
     ask(&w, &a, "GET k");
     told(&w, w.replica.index_applied);
     check_verdict(&a, SHARD_FULL);

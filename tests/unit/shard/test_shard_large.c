@@ -251,8 +251,8 @@ TEST(copies_are_bounded)
     for (unsigned i = 0; i < COUNT - 2; i++) {
         check_bulk(&a[i], 'v', VALUE);
     }
-    CHECK_EQ(w.shard->copies.bytes, 0u);
-    CHECK_EQ(w.shard->copies.large_bytes, 0u);
+    CHECK_EQ(w.shard->reads->copies.bytes, 0u);
+    CHECK_EQ(w.shard->reads->copies.large_bytes, 0u);
     world_stop(&w);
 }
 
@@ -290,7 +290,7 @@ TEST(read_refused_while_it_is_copied)
     check_verdict(&a, SHARD_REFUSED);
     fake_env_run_all(&w.env);
     CHECK(!store_is_busy(&w.store));
-    CHECK(list_is_empty(&w.shard->copies.running));
+    CHECK(list_is_empty(&w.shard->reads->copies.running));
     world_win(&w);
     ask(&w, &a, "GET k");
     world_confirm(&w);
@@ -308,7 +308,7 @@ TEST(destroyed_while_copying)
     set_large(&w, "k", 'v', LARGE);
     ask(&w, &a, "GET k");
     world_confirm(&w);
-    CHECK(!list_is_empty(&w.shard->copies.running));
+    CHECK(!list_is_empty(&w.shard->reads->copies.running));
     world_stop(&w);
     forget(&a);
 }

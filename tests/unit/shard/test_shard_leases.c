@@ -37,7 +37,7 @@ TEST(a_keepalive_needs_a_read_round_and_no_entry)
     CHECK_EQ(w->replica.index_last, entries + 1);
     CHECK(w->stats.locks_granted == 1 && w->stats.locks_lost == 1);
     pass(w, 500);
-    CHECK_EQ(w->shard->leases.due_us, 0); /* Without leases there is no timer. */
+    CHECK_EQ(w->shard->leases->due_us, 0); /* Without leases there is no timer. */
     stop(&sw);
 }
 

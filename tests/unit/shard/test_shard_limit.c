@@ -1,7 +1,7 @@
 /* These tests show what becomes of writes once the census says that they must wait or fail. */
 #include "evict/census.h"
 #include "script_world.h"
-#include "shard/evict/limit.h"
+#include "shard/evict/eviction.h"
 
 #define OOM "-" ERROR_OOM "\r\n"
 #define ROOMY ((uint64_t)MIB)

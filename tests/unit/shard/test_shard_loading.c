@@ -28,7 +28,7 @@ TEST(a_script_that_pauses_over_the_closing_is_shut_out)
     eval(w, &a, "for i = 1, 5e6 do end return redis.call('SET', KEYS[1], 1)", "1 a");
     run_until_alone(w);
     CHECK_EQ(enter(w, LOAD_LOADING), LOAD_LOADING);
-    CHECK(w->shard->script_queue.alone_count > 0);
+    CHECK(w->shard->script_queue->alone_count > 0);
     expect_error(w, &a, "LOADING");
     stop(&sw);
 }

@@ -12,8 +12,8 @@
 
 static unsigned fetches_under_way(struct shard_world *w)
 {
-    unsigned count = w->shard->ahead.count + (w->shard->fetches.is_entry_running ? 1 : 0);
-    list_each(link, &w->shard->fetches.running) {
+    unsigned count = w->shard->fetches->ahead.count + (w->shard->fetches->is_entry_running ? 1 : 0);
+    list_each(link, &w->shard->fetches->running) {
         count++;
     }
     return count;
@@ -62,7 +62,7 @@ TEST(reads_behind_a_fetch_are_fetched_beside_it)
         check_command(&w, text, OK);
     }
     world_push_out(&w);
-    CHECK_EQ(w.shard->fetches.early_reads, 0u);
+    CHECK_EQ(w.shard->early_reads, 0u);
     for (unsigned i = 0; i < count; i++) {
         (void)snprintf(text, sizeof text, "GET k%u", i);
         ask(&w, &a[i], text);
@@ -245,7 +245,7 @@ TEST(scan_of_rows_larger_than_the_cache_goes_on)
     struct shard_world w;
     struct ask a;
     world_start_missing(&w, NULL, ALL);
-    w.shard->reads.view.base.slot_end = SLOT_COUNT;
+    w.shard->read_view.base.slot_end = SLOT_COUNT;
     static char text[40000];
     for (unsigned i = 0; i < 3; i++) {
         int size = snprintf(text, sizeof text, "SET k%u ", i);
@@ -361,7 +361,7 @@ TEST(read_refused_during_its_fetch)
     world_start_missing(&w, NULL, ALL);
     check_command(&w, "SET k v", OK);
     world_push_out(&w);
-    w.shard->fetches.early_reads = 1;
+    w.shard->early_reads = 1;
     ask(&w, &a, "GET k");
     CHECK_EQ(fetches_under_way(&w), 1u);
     world_lose(&w);
@@ -385,7 +385,7 @@ TEST(destroyed_during_a_fetch)
     world_start_missing(&w, NULL, ALL);
     check_command(&w, "SET k v", OK);
     world_push_out(&w);
-    w.shard->fetches.early_reads = 1;
+    w.shard->early_reads = 1;
     ask(&w, &get, "GET k");
     ask(&w, &set, "SET other v GET");
     shard_flush(w.shard);
@@ -604,12 +604,12 @@ TEST(rows_read_ahead_are_bounded)
     ask_args(&w, &a, args, KEYS + 1, (struct request_id){0}, 0);
     shard_flush(w.shard);
     world_apply_all(&w);
-    CHECK_EQ(w.shard->ahead.count, SHARD_AHEAD_MAX);
-    CHECK(w.shard->fetches.is_entry_running);
+    CHECK_EQ(w.shard->fetches->ahead.count, SHARD_AHEAD_MAX);
+    CHECK(w.shard->fetches->is_entry_running);
     fake_env_run_all(&w.env);
     check_reply(&a, ":0\r\n");
     CHECK_EQ(w.replica.holds, 1u);
-    CHECK_EQ(w.shard->ahead.count, 0u);
+    CHECK_EQ(w.shard->fetches->ahead.count, 0u);
     world_stop(&w);
 }
 

@@ -325,7 +325,7 @@ static void read_across(const char *write, const char *reply, bool is_rerun, uin
     ask(&w, &read, "LPOS l last");
     world_push_out(&w);
     world_confirm(&w);
-    while (w.shard->readers.read_count == 0) {
+    while (w.shard->readers->read_count == 0) {
         CHECK(fake_env_run(&w.env));
     }
     ask(&w, &a, write);
@@ -364,7 +364,7 @@ TEST(a_long_read_passes_the_cache_and_sees_one_moment)
     w.store.cache.bytes_max = UINT64_MAX;
     ask(&w, &read, "LPOS l last");
     tick(&w, 0);
-    while (w.shard->readers.read_count == 0) {
+    while (w.shard->readers->read_count == 0) {
         CHECK(fake_env_run(&w.env));
     }
     ask(&w, &a, "LSET l -1 other");
@@ -416,16 +416,16 @@ TEST(apply_waits_for_the_second_run_of_a_read)
     start(&w, NULL, 60);
     ask(&w, &read, "LPOS l first RANK -1");
     tick(&w, 0);
-    while (w.shard->readers.read_count == 0) {
+    while (w.shard->readers->read_count == 0) {
         CHECK(fake_env_run(&w.env));
     }
     /* This is what the reader sees of a flush, which it ignores. */
     w.shard->state.databases[1].epoch++;
     CHECK(fake_env_run(&w.env));
     struct task *task = container_of(w.shard->tasks.next, struct task, link);
-    CHECK(w.shard->readers.read_count == 1 && w.shard->readers.holding_count == 0);
+    CHECK(w.shard->readers->read_count == 1 && w.shard->holding_readers == 0);
     task->options.view->is_outdated = true;
-    while (w.shard->readers.holding_count == 0) {
+    while (w.shard->holding_readers == 0) {
         CHECK(fake_env_run(&w.env));
     }
     ask(&w, &a, "FLUSHDB");
@@ -576,7 +576,7 @@ TEST(a_new_leadership_takes_up_chores_that_were_only_gathered)
     start(&w, NULL, 5);
     expect(&w, "DEL l", ":1\r\n");
     fake_env_advance(&w.env, 100);
-    CHECK(w.shard->chores.proposal > w.shard->proposals.applied);
+    CHECK(w.shard->chores->proposal > w.shard->proposals.applied);
     world_lose(&w);
     world_win(&w);
     finish(&w, 0);

@@ -1,5 +1,5 @@
 /* Tests how the shards of a node share a turn. */
-#include "shard/apply/turn.h"
+#include "shard/apply/apply.h"
 #include "shard_world.h"
 
 #define SHARDS 3u

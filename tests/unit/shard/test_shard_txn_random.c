@@ -264,7 +264,7 @@ static void finish(struct bout *b)
     }
     CHECK(!shard_may_queue(b->w.shard));
     CHECK_EQ(participant_prepared_count(b->w.shard->state.participant), 0u);
-    CHECK_EQ(b->w.shard->lock_queue.tail.count, 0u);
+    CHECK_EQ(b->w.shard->lock_queue->tail.count, 0u);
     check_databases(&b->w);
 }
 

@@ -355,7 +355,7 @@ TEST(sessions_and_sweeps_outlast_a_restart_with_cold_rows)
     pass(here, 3 * TTL_MS - 10 * STEP_MS);
     CHECK_EQ(count_nodes(), 1);
     pass(here, TTL_MS);
-    CHECK(count_nodes() == 0 && !shard_timer_runs(&here->shard->sweeper.timer));
+    CHECK(count_nodes() == 0 && !shard_timer_runs(&here->shard->sweeper->timer));
     end();
     store_medium_destroy(medium);
 }

@@ -18,7 +18,7 @@ static struct view *writer(struct shard_world *w, uint64_t now_ms)
 
 static struct view *reader(struct shard_world *w, uint64_t now_ms, uint64_t wall_ms)
 {
-    struct view_local *v = &w->shard->reads.view;
+    struct view_local *v = &w->shard->read_view;
     struct keyspace space = shard_keyspace(w->shard, 0);
     view_local_begin(v, &space, now_ms, wall_ms);
     return &v->base;
@@ -293,9 +293,9 @@ TEST(range_over_keys_that_end)
     CHECK_EQ(seen, 2u);
     struct view *r = reader(&w, NOW_MS, 2000);
     CHECK_EQ(view_range(r, 0, 0, count_one, &seen), STATUS_NOT_CACHED);
-    CHECK(w.shard->reads.view.is_due);
-    CHECK(!w.shard->reads.view.is_range);
-    CHECK_BYTES(buf_bytes(&w.shard->reads.view.due_key), bytes_of_text("k"));
+    CHECK(w.shard->read_view.is_due);
+    CHECK(!w.shard->read_view.is_range);
+    CHECK_BYTES(buf_bytes(&w.shard->read_view.due_key), bytes_of_text("k"));
     seen = 0;
     CHECK_EQ(view_range(reader(&w, 2000, 2000), 0, 0, count_one, &seen), STATUS_OK);
     CHECK_EQ(seen, HIDDEN + 1u); /* passed, without being shown */
@@ -326,13 +326,13 @@ TEST(range_over_many_deleted_keys)
         if (i == 0) {
             CHECK_EQ(view_range(reader(&w, NOW_MS, NOW_MS), 0, 0, count_one, &seen), STATUS_OK);
             CHECK_EQ(seen, VIEW_LOCAL_PASSED_MAX + 2);
-            CHECK(!w.shard->reads.view.base.is_range_long);
+            CHECK(!w.shard->read_view.base.is_range_long);
             v = writer(&w, NOW_MS);
         }
     }
     seen = 0;
     CHECK_EQ(view_range(reader(&w, NOW_MS, NOW_MS), 0, 0, count_one, &seen), STATUS_OK);
-    CHECK(w.shard->reads.view.base.is_range_long);
+    CHECK(w.shard->read_view.base.is_range_long);
     CHECK_EQ(seen, 2 * HIDDEN + 1); /* behind the limit each deleted key is one to stop at */
     seen = 0;
     CHECK_EQ(view_range(writer(&w, NOW_MS), 0, 0, count_one, &seen), STATUS_OK);

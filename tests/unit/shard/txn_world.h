@@ -4,7 +4,7 @@
 
 #include "base/endian.h"
 #include "protocol/resp_reply.h"
-#include "shard/txn/internal.h"
+#include "shard/txn/parts.h"
 #include "shard_world.h"
 
 #define OK "+OK\r\n"

@@ -6,6 +6,7 @@
 #include "gateway/txn/internal.h"
 #include "gateway/txn/vote/absence.h"
 #include "shard/txn/participant.h"
+#include "shard/txn/parts.h"
 
 #define MOMENTS 6u
 #define LAG_MS 3u
@@ -248,7 +249,7 @@ TEST(reservations_do_not_outlast_their_plan)
     say(0, "RENAME b k");
     container_of(gw->m->txns.prev, struct txn, link)->attempts = 1;
     pass(2 * LAG_MS);
-    CHECK_EQ(gw->groups[1].shard->lock_queue.reserved.names.count, 1u);
+    CHECK_EQ(gw->groups[1].shard->lock_queue->reserved.names.count, 1u);
     announce(2);
     CHECK(await(0) < RESERVATION_MS / 4);
     CHECK_TEXT(reply_to("MGET b k"), "+OK *2$-1$11");

@@ -24,6 +24,7 @@
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
 #include "shard/fake_replica.h"
+#include "shard/reads/parts.h"
 #include "snapshot/snapshots.h"
 #include "txn_describe.h"
 #include "txn_slots.h"
@@ -437,7 +438,7 @@ static inline bool group_is_busy(const struct group *g)
 {
     const struct shard *s = g->shard;
     return !list_is_empty(&s->proposals.gathered) || !list_is_empty(&s->proposals.proposed) ||
-           !list_is_empty(&s->reads.queue) || s->reads.line_count > 0;
+           !list_is_empty(&s->reads->queue) || s->reads->line_count > 0;
 }
 
 /* The log is committed and applied, a quorum has confirmed the leader; what that lets go on, too.

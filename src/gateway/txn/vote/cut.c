@@ -1,6 +1,6 @@
 /*
  * A backup's cut writes nothing, so its groups need no common outcome. Each votes as the only
- * participant, and may end its locks whenever it likes (shard/txn/cut_hold.h).
+ * participant, and may end its locks whenever it likes (shard/txn/lock_queue.h).
  *
  *   1. All groups log a probe that locks nothing. That finds those that hang (BACKUP-2), and tells
  *      how long a round through the logs takes.

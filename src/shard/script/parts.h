@@ -1,6 +1,6 @@
-/* The shard's files about scripts share these definitions. Include this only within src/shard. */
-#ifndef SHARD_SCRIPT_INTERNAL_H
-#define SHARD_SCRIPT_INTERNAL_H
+/* Only this folder, the table of parts and the tests see these fields. */
+#ifndef SHARD_SCRIPT_PARTS_H
+#define SHARD_SCRIPT_PARTS_H
 
 #include "command/script/script.h"
 #include "format/script_message.h"
@@ -13,6 +13,30 @@
 #define SCRIPT_LOGGED_BYTES (16u * MIB)
 /* A group keeps no further drafts beyond this size, as its log may stand still. */
 #define SCRIPT_DRAFTS_BYTES ((uint64_t)4u * MIB)
+
+struct script_queue {
+    /* These are lists of struct script_job. */
+    struct list arrived; /* in this turn */
+    struct list failed;  /* Their outcomes have had no effect, so they are to run again. */
+    struct list waiting; /* by ticket */
+    struct list alone;
+    struct list logged; /* in log order */
+    struct list answered;
+    struct list unindexed; /* by unindexed_link: jobs that are yet to enter by_id */
+    struct omap by_id;     /* request id → the newest job for it, unless that is answered */
+    uint32_t alone_count;  /* length of `alone` */
+    uint64_t reply_bytes;  /* of the logged and answered jobs */
+    uint64_t draft_bytes;
+    /* Maps a key to the ticket of the oldest job that waits for it; 0 if that runs alone. */
+    struct omap held;
+    struct flight *flights;     /* keys of unapplied writes; NULL while no scripts come */
+    uint64_t followed_until;    /* the last proposal whose keys go there */
+    struct script_batch *batch; /* NULL before the first script */
+    uint64_t seen_index;        /* applied index when the waiting jobs were last looked at */
+    bool has_changed;           /* They must be looked at, even if that is unchanged. */
+    struct shard_timer timer;
+    struct buf name; /* scratch */
+};
 
 /* A job is a SCRIPTRUN at the leader, from its arrival to its answer, over all its runs. */
 struct script_job {
@@ -131,6 +155,8 @@ void script_solo_cancel(struct script_job *job);
 
 /* ---- queue.c --------------------------------------------------------------------------------- */
 
+shard_fn script_queue_init;
+shard_fn script_queue_deinit;
 /* Takes back a job that has run alone, in a batch of its own. */
 void script_queue_ran(struct script_batch *b, struct script_job *job, enum script_verdict verdict);
 /* Hands over the draft, or NULL, of the SCRIPTED being applied, which begins with this request. */

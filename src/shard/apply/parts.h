@@ -1,0 +1,71 @@
+/* Only this folder, the table of parts and the tests see these fields. */
+#ifndef SHARD_APPLY_PARTS_H
+#define SHARD_APPLY_PARTS_H
+
+#include "command/events.h"
+#include "shard/shard_internal.h"
+
+/* At most this many read-ahead fetches are running or queued at a time. */
+#define SHARD_AHEAD_MAX 256u
+/* The hash table of read-ahead fetches has this many buckets. */
+#define SHARD_AHEAD_BUCKETS 64u
+/* After a cache miss, rows are prefetched for this many arriving commands. */
+#define SHARD_AHEAD_COMMANDS 4096u
+
+/* Invariant: awaited <= count <= SHARD_AHEAD_MAX (apply/ahead.c). */
+struct read_ahead {
+    struct list buckets[SHARD_AHEAD_BUCKETS]; /* struct ahead_fetch */
+    uint32_t count;
+    uint32_t awaited;  /* fetches that the next entry waits for */
+    uint32_t commands; /* commands of arriving entries still to prefetch for */
+};
+
+/* Tracks the collection of the keys that the next entry walks over (apply/walk.c). */
+struct walk {
+    uint64_t index;   /* index of that entry, or 0 */
+    uint8_t database; /* current database; lower ones are done */
+    struct buf from;  /* row key to continue from */
+    uint64_t bytes;   /* bytes of keys collected from the current database */
+};
+
+struct fetches {
+    struct shard *shard;
+    struct list running;      /* struct read_fetch */
+    struct store_fetch entry; /* for the next entry; holds memory only while is_entry_running */
+    uint64_t missed_index;    /* index of the last entry that had a cache miss */
+    struct buf row_keys;      /* scratch for keys that are prefetched together */
+    struct read_ahead ahead;
+    struct walk walk;
+    bool is_entry_running;
+};
+
+struct turn_share {
+    struct shard *shard;
+    struct shard_turn own;           /* serves a shard that has the loop to itself */
+    struct list link;                /* in turn->waiting, but never after shard_stop */
+    struct shard_timer resume_timer; /* runs while apply waits for room or for a turn */
+};
+
+/* Holds the changes of keys that are still to be reported (apply/changes.c). */
+struct shard_changes {
+    struct shard *shard;
+    struct changes *out;         /* NULL while nobody listens */
+    struct changes *znodes;      /* likewise, for ZooKeeper's tree */
+    struct event_namer direct;   /* observes apply.view, and adds to `out` */
+    struct event_namer deferred; /* observes the write set, and adds to `pending` */
+    struct changes pending;
+    struct omap prepared; /* transaction id → the records of its changes */
+};
+
+shard_fn shard_apply_init;
+shard_fn shard_apply_deinit;
+shard_fn shard_turn_join;
+shard_fn shard_turn_leave;
+shard_fn shard_fetch_init;
+shard_fn shard_fetch_deinit;
+bool shard_fetch_is_idle(const struct shard *s);
+shard_fn shard_ahead_deinit;
+shard_fn shard_changes_init;
+shard_fn shard_changes_deinit;
+
+#endif

@@ -1,0 +1,85 @@
+/* Only this folder, the table of parts and the tests see these fields. */
+#ifndef SHARD_TXN_PARTS_H
+#define SHARD_TXN_PARTS_H
+
+#include "shard/txn/internal.h"
+#include "shard/txn/reservations.h"
+
+struct lock_queue {
+    struct list writes;       /* struct shard_request, in the order they will be served */
+    struct list reads;        /* struct shard_request, in arrival order */
+    struct omap names;        /* keys, databases and order tokens of the queued writes */
+    struct omap order_tokens; /* order tokens of the queued reads */
+    uint32_t write_count;     /* length of `writes` */
+    uint32_t read_count;      /* length of `reads` */
+    uint64_t write_bytes;
+    /* Maps each key that an unapplied PREPARE may lock to the number of the last such proposal. */
+    struct omap tail;
+    /* This proposal's lock names, from that offset on, enter `tail` only if somebody asks. */
+    struct proposal *deferred;
+    size_t deferred_at;
+    uint32_t tail_count; /* number of unapplied PREPAREs; `tail` is empty without any */
+    bool is_inheriting;  /* Entries of an earlier leader are not applied yet. */
+    bool has_changed;    /* A lock may have been released, so the queue must be rechecked. */
+    struct reservations reserved;
+    struct shard_timer lapse_timer;
+    uint64_t ticket; /* of the write that is being checked */
+    struct buf name; /* scratch */
+};
+
+shard_fn lock_queue_init;
+shard_fn lock_queue_deinit;
+/* Refuses all, and makes a new leader queue writes until its inherited entries are applied. */
+shard_fn lock_queue_inherit;
+
+/* ---- cut_hold.c ------------------------------------------------------------------------------ */
+enum cut_phase {
+    CUT_NONE,
+    CUT_WAITS,
+    CUT_DRAINS,
+    CUT_LOCKS,
+};
+
+struct cut_hold {
+    enum cut_phase phase; /* NONE unless this node leads */
+    struct txn_id id;     /* all zeros for a plain command */
+    uint32_t hold_ms;
+    struct shard_timer timer; /* It runs in every phase but NONE, until TXNRELEASE is gathered. */
+};
+
+static inline bool cut_holds_votes(const struct cut_hold *h)
+{
+    return h->phase == CUT_DRAINS || h->phase == CUT_LOCKS;
+}
+
+/* Returns true if a cut has locked all databases in the applied state. */
+bool cut_has_locks(const struct shard *s);
+/* Moves on to the phase that the applied state allows. It may gather a command. */
+void cut_hold_update(struct shard *s);
+/* Returns true if the PREPARE of a cut has to stay in the lock queue. */
+bool cut_hold_delays(const struct shard *s, const struct txn_work *cut, bool are_databases_free);
+/* Returns true if this pessimistic PREPARE must vote no instead of waiting (BACKUP-9). */
+bool cut_hold_turns_away(const struct shard *s, const struct txn_work *work);
+/* Notes that the PREPARE of a cut joins a proposal. Returns false if it must vote no. */
+MUST_CHECK bool cut_hold_lock(struct shard *s, const struct txn_work *cut);
+
+/* ---- prepared.c ------------------------------------------------------------------------------ */
+struct vote_ages {
+    /* Maps an id to the time and number of its vote. It has only open votes, and none restored. */
+    struct omap since;
+    uint64_t last; /* local number of the last yes vote applied; starts at 1 */
+};
+
+void shard_prepared_init(struct shard *s);
+/* These note that a yes vote, or its outcome, has been applied just now. */
+void shard_prepared_add(struct shard *s, const struct txn_id *id);
+void shard_prepared_remove(struct shard *s, const struct txn_id *id);
+/*
+ * Returns the number of the oldest yes vote without an outcome: 0 if that vote was restored from
+ * rows, UINT64_MAX if there is none.
+ */
+uint64_t shard_txn_oldest_vote(const struct shard *s);
+/* Returns true if a head is committed, and some of its pieces are not yet. */
+bool shard_txn_is_between_pieces(const struct shard *s);
+
+#endif

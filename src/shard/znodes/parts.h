@@ -1,0 +1,16 @@
+/* Only this folder, the table of parts and the tests see these fields. */
+#ifndef SHARD_ZNODES_PARTS_H
+#define SHARD_ZNODES_PARTS_H
+
+#include "shard/shard_internal.h"
+
+/* The leader proposes sweeps by what the last order has seen, so it reads no row for them. */
+struct znode_sweeper {
+    struct shard_timer timer;
+    uint64_t proposal; /* of the last sweep */
+    struct znode_summary summary;
+    uint64_t orphans; /* sessions that a restore has brought back without their leases */
+    bool is_informed; /* Otherwise the two above are unknown, and a sweep finds them out. */
+};
+
+#endif
