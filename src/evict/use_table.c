@@ -109,9 +109,7 @@ static void grow(struct use_table *t, struct use_segment *s)
 {
     struct use_segment old = *s;
     s->buckets = old.buckets > 0 ? 2 * old.buckets : 1;
-    if (s->buckets > t->buckets_max) {
-        s->buckets = t->buckets_max;
-    }
+    s->buckets = MIN(s->buckets, t->buckets_max);
     s->cells = mem_alloc_zero(s->buckets * BUCKET_BYTES);
     t->bytes += (s->buckets - old.buckets) * BUCKET_BYTES;
     for (size_t i = 0; i < (size_t)old.buckets * USE_WAYS; i++) {

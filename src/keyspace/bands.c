@@ -275,9 +275,9 @@ static enum status await_object(struct view_local *v, struct round r, size_t at)
 {
     struct object *out = &r.keys[at].object;
     enum status status = STATUS_OK;
-    while ((status = local_find(v, blob_bytes(r.keys[at].name), out)) == STATUS_NOT_CACHED) {
+    while ((status = view_local_find(v, blob_bytes(r.keys[at].name), out)) == STATUS_NOT_CACHED) {
         for (size_t i = at + 1; i < r.count; i++) {
-            enum status ahead = local_find(v, blob_bytes(r.keys[i].name), out);
+            enum status ahead = view_local_find(v, blob_bytes(r.keys[i].name), out);
             (void)ahead;
         }
         if (!view_pause(&v->base)) {

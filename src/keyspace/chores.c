@@ -24,9 +24,7 @@ static void enqueue(struct view_local *v, enum chore_kind kind, struct bytes sub
 {
     struct blob *row = blob_create(1 + subject.size);
     row->data[0] = (uint8_t)kind;
-    if (subject.size > 0) {
-        memcpy(row->data + 1, subject.data, subject.size);
-    }
+    bytes_copy(row->data + 1, subject);
     store_put(v->store, row_key_of(v, local_database(v)->chore_end++), row);
 }
 
@@ -120,7 +118,7 @@ static enum status await_object(struct view_local *v, struct bytes key, struct o
 {
     enum status status = STATUS_OK;
     do {
-        status = local_find(v, key, out_object);
+        status = view_local_find(v, key, out_object);
     } while (status == STATUS_NOT_CACHED && view_pause(&v->base));
     return status;
 }

@@ -26,9 +26,7 @@ void estimate_add_element(struct estimate *e, const struct element_parts *elemen
     e->count++;
     e->expiring += element->expires_ms != 0;
     e->has_text = e->has_text || !bytes_to_i64(element->name, &number);
-    if (longer > e->longest) {
-        e->longest = longer;
-    }
+    e->longest = MAX(e->longest, longer);
 }
 
 void estimate_add_part(struct estimate *e, enum estimate_part part, uint64_t size)

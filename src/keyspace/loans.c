@@ -36,7 +36,6 @@ static struct loan *add(struct loans *l, struct loan loan)
         return NULL;
     }
     l->list[l->count] = loan;
-    omap_init(&l->list[l->count].birth);
     return &l->list[l->count++];
 }
 

@@ -47,8 +47,7 @@ static void put_changed(struct pages *p, uint32_t number, struct blob *page)
         p->few[p->few_count++] = page;
     } else {
         if (p->more == NULL) {
-            p->more = mem_alloc(sizeof *p->more);
-            omap_init(p->more);
+            p->more = mem_alloc_zero(sizeof *p->more);
         }
         omap_put(p->more, key_of(number, key), page);
     }

@@ -115,7 +115,7 @@ __attribute__((unused)) static bool is_at_row_of(const struct view_local *v, str
 }
 
 /* The row key is left in v->row_key. */
-enum status local_find(struct view_local *v, struct bytes key, struct object *out_object)
+enum status view_local_find(struct view_local *v, struct bytes key, struct object *out_object)
 {
     if (is_known(v, key)) {
         reached("keyspace: a lookup is used again");
@@ -270,15 +270,13 @@ static enum status need_expiry(struct view_local *v, struct bytes key)
 
 static void note_change(struct view_local *v, uint64_t changed_at)
 {
-    if (changed_at > v->changed_at) {
-        v->changed_at = changed_at;
-    }
+    v->changed_at = MAX(v->changed_at, changed_at);
 }
 
 enum status view_local_hide_fields(struct view_local *v, struct bytes key)
 {
     struct object old;
-    enum status s = local_find(v, key, &old);
+    enum status s = view_local_find(v, key, &old);
     if (s == STATUS_OK && object_has_due_fields(&old, v->now_ms) &&
         !object_is_expired(&old, v->now_ms)) {
         struct object new = old;
@@ -305,7 +303,7 @@ static enum status meet_fields(struct view_local *v, struct bytes key, struct ob
         return s;
     }
     enum status s = view_local_hide_fields(v, key);
-    return s == STATUS_OK ? local_find(v, key, inout_hash) : s;
+    return s == STATUS_OK ? view_local_find(v, key, inout_hash) : s;
 }
 
 static enum touch_kind touch_of_expired(const struct object *o)
@@ -318,7 +316,7 @@ static enum status local_get(struct view *view, struct bytes key, struct object 
 {
     struct view_local *v = local_of(view);
     struct object object;
-    enum status s = local_find(v, key, &object);
+    enum status s = view_local_find(v, key, &object);
     if (s == STATUS_NOT_FOUND && v->notes_changes) {
         note_change(v, deletions_last_moment(v->deletions, hash_of(v, key)));
         note_change(v, local_database(v)->flushed_at);
@@ -361,7 +359,7 @@ static enum status local_put(struct view *view, struct bytes key, const struct o
     struct view_local *v = local_of(view);
     ensure(v->operations != NULL);
     struct object old;
-    enum status s = local_find(v, key, &old);
+    enum status s = view_local_find(v, key, &old);
     if (s != STATUS_OK && s != STATUS_NOT_FOUND) {
         return s;
     }
@@ -411,11 +409,6 @@ static enum status local_delete(struct view *view, struct bytes key)
         deletions_note(v->deletions, hash_of(v, key), ++*v->operations);
     }
     return s;
-}
-
-enum status view_local_peek(struct view_local *v, struct bytes key, struct object *out_object)
-{
-    return local_find(v, key, out_object);
 }
 
 void view_local_evict(struct view_local *v, struct bytes key, const struct object *object)
@@ -511,14 +504,13 @@ static enum status local_range(struct view *view,
         slot = v->space.bounds.first;
         hash = 0;
     }
-    buf_init(&key, ROW_KEY_BYTES_MAX);
     row_key_append_prefix(local_new_row_key(v), &v->space, slot, hash);
     buf_clear(&v->range_key, SIZE_MAX);
     buf_append_bytes(&v->range_key, buf_bytes(&v->row_key));
     if (v->is_walking) {
-        buf_deinit(&key);
         return walk_range(v, fn, ctx);
     }
+    buf_init(&key, ROW_KEY_BYTES_MAX);
     enum status s = STATUS_OK;
     /*
      * Apply has no limit: replicas must see the same keys, but differ in how many deletions they
@@ -630,15 +622,8 @@ static const struct view_ops local_ops = {
 void view_local_init(struct view_local *v, struct store *store, struct database *databases)
 {
     *v = (struct view_local){.base.ops = &local_ops, .store = store, .databases = databases};
-    omap_init(&v->walked_rows);
     v->base.execution = &v->execution;
     v->execution.work_max = UINT64_MAX;
-    omap_init(&v->spared);
-    omap_init(&v->absent);
-    omap_init(&v->kept);
-    omap_init(&v->kept_extents);
-    omap_init(&v->missed);
-    omap_init(&v->passing);
     buf_init(&v->missed_first, ROW_KEY_BYTES_MAX);
     buf_init(&v->due_key, LIMIT_KEY_BYTES);
     buf_init(&v->known_key, ROW_KEY_BYTES_MAX);
@@ -661,7 +646,6 @@ void view_local_begin_walk(struct view_local *v)
 void view_local_end_walk(struct view_local *v)
 {
     omap_deinit(&v->walked_rows);
-    omap_init(&v->walked_rows);
     v->is_walking = false;
     v->walked = 0;
 }
@@ -715,7 +699,7 @@ bool view_local_keep(struct view_local *v, uint8_t database, struct bytes key)
 {
     struct object object;
     local_select(&v->base, database);
-    enum status s = local_find(v, key, &object);
+    enum status s = view_local_find(v, key, &object);
     if (s == STATUS_OK && v->is_keeping && object_has_pages(&object)) {
         omap_put(&v->kept_extents, extent_id_bytes(&object.extent.id), NULL);
         v->needed |= 1u << database;
@@ -758,7 +742,7 @@ void view_local_take_fetched(struct view_local *v, struct store_fetch *fetch)
 enum status view_local_has_expired(struct view_local *v, struct bytes key, bool *out_has)
 {
     struct object object;
-    enum status s = local_find(v, key, &object);
+    enum status s = view_local_find(v, key, &object);
     *out_has = s == STATUS_OK && expiry_has_come(object_due_ms(&object), v->now_ms);
     return s == STATUS_NOT_FOUND ? STATUS_OK : s;
 }
@@ -772,7 +756,7 @@ uint64_t view_local_last_version(struct view_local *v, struct bytes key)
     last = MAX(last, evicted);
     last = MAX(last, flushed);
     /* A row whose time has come is left by a read, and noted when it goes. */
-    bool is_left = local_find(v, key, &object) == STATUS_OK;
+    bool is_left = view_local_find(v, key, &object) == STATUS_OK;
     return is_left && object.version > last ? object.version : last;
 }
 

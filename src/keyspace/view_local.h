@@ -167,10 +167,10 @@ struct blob *view_local_large(const struct view_local *v, struct bytes bytes);
 /* Works like view_put, without the lookup, for a key that is known to have no row. */
 void view_local_create(struct view_local *v, struct bytes key, const struct object *object);
 /* Works like view_get, but changes nothing, and also finds an expired key. */
-MUST_CHECK enum status view_local_peek(struct view_local *v,
+MUST_CHECK enum status view_local_find(struct view_local *v,
                                        struct bytes key,
                                        struct object *out_object);
-/* Deletes the key that view_local_peek has just found. If its time has come, that is an expiry. */
+/* Deletes the key that view_local_find has just found. If its time has come, that is an expiry. */
 void view_local_evict(struct view_local *v, struct bytes key, const struct object *object);
 /* Hides the fields that are due by group time, even under a lock. Returns OK or NOT_CACHED. */
 MUST_CHECK enum status view_local_hide_fields(struct view_local *v, struct bytes key);

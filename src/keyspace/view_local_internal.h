@@ -20,10 +20,6 @@ static inline struct database *local_database(const struct view_local *v)
 struct buf *local_new_row_key(struct view_local *v);
 /* Works like store_get, but prefers kept rows, notes a miss, and turns damage into NOT_CACHED. */
 MUST_CHECK enum status local_row(struct view_local *v, struct bytes row_key, struct blob **out_row);
-/* Looks up a key's object, expired or not. */
-MUST_CHECK enum status local_find(struct view_local *v,
-                                  struct bytes key,
-                                  struct object *out_object);
 /* Changes how an object is stored. Its version stays, so WATCH does not notice. */
 void local_rewrite(struct view_local *v,
                    struct bytes key,

@@ -223,14 +223,6 @@ void view_recorded_init(struct view_recorded *v)
     *v = (struct view_recorded){
         .base = {.ops = &recorded_ops, .spans_groups = true, .slot_end = SLOT_COUNT},
     };
-    omap_init(&v->rows);
-    omap_init(&v->pages);
-    omap_init(&v->wanted);
-    omap_init(&v->missed);
-    omap_init(&v->missed_keys);
-    omap_init(&v->owners);
-    omap_init(&v->transfers);
-    omap_init(&v->spares);
     buf_init(&v->name, 1 + LIMIT_KEY_BYTES);
 }
 

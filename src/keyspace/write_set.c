@@ -269,18 +269,14 @@ static bool write_set_transfer(struct view *view, struct extent_transfer *transf
     return true;
 }
 
-typedef void (*page_fn)(void *ctx,
-                        uint8_t database,
-                        const struct page_name *name,
-                        struct blob *page);
+typedef void (*page_fn)(void *ctx, struct effect *e, struct blob *page);
 
 /* Visits the changed pages, except those of objects that the transaction has deleted again. */
 static void each_live_page(const struct write_set *v, page_fn fn, void *ctx)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
-    struct omap live;
-    omap_init(&live);
+    struct omap live = {0};
     while (v->pages.count > 0 && omap_next(&v->rows, &at, &item)) {
         struct object object = item.value != NULL ? decode(item.value) : (struct object){0};
         if (object_has_pages(&object)) {
@@ -290,7 +286,8 @@ static void each_live_page(const struct write_set *v, page_fn fn, void *ctx)
     for (at = NULL; omap_next(&v->pages, &at, &item);) {
         struct page_name name = page_name_decode(item.key.data + 1);
         if (omap_has(&live, extent_id_bytes(&name.extent))) {
-            fn(ctx, item.key.data[0], &name, item.value);
+            struct effect e = {EFFECT_PAGE, item.key.data[0], .name = name};
+            fn(ctx, &e, item.value);
         }
     }
     omap_deinit(&live);
@@ -389,9 +386,6 @@ void write_set_init(struct write_set *v, struct view *below)
                  .slot_end = below->slot_end},
         .below = below,
     };
-    omap_init(&v->rows);
-    omap_init(&v->pages);
-    omap_init(&v->recreated);
     buf_init(&v->row_key, 1 + LIMIT_KEY_BYTES);
 }
 
@@ -435,9 +429,7 @@ void write_set_assume_absent(struct write_set *v, uint8_t database, struct bytes
 
 void write_set_deinit(struct write_set *v)
 {
-    omap_deinit(&v->rows);
-    omap_deinit(&v->pages);
-    omap_deinit(&v->recreated);
+    write_set_clear(v);
     buf_deinit(&v->row_key);
 }
 
@@ -478,15 +470,10 @@ static void visit_keys(const struct write_set *v, struct visit *to)
     }
 }
 
-static void visit_page(void *ctx, uint8_t database, const struct page_name *name, struct blob *page)
+static void visit_page(void *ctx, struct effect *e, struct blob *page)
 {
-    struct effect e = {
-        .kind = EFFECT_PAGE,
-        .database = database,
-        .name = *name,
-        .page = blob_bytes(page),
-    };
-    visit(ctx, &e);
+    e->page = blob_bytes(page);
+    visit(ctx, e);
 }
 
 bool write_set_each_effect(const struct write_set *v, write_set_effect_fn fn, void *ctx)
@@ -531,14 +518,11 @@ bool write_set_equal(const struct write_set *a, const struct write_set *b)
     return is_equal;
 }
 
-static void commit_page(void *ctx,
-                        uint8_t database,
-                        const struct page_name *name,
-                        struct blob *page)
+static void commit_page(void *ctx, struct effect *e, struct blob *page)
 {
     struct view *below = ctx;
-    view_select(below, database);
-    below->ops->put_page(below, name, blob_ref(page));
+    view_select(below, e->database);
+    below->ops->put_page(below, &e->name, blob_ref(page));
 }
 
 /* Keys are committed in their order, so a renamed object may go before it is put again. */

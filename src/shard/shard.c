@@ -80,16 +80,6 @@ void shard_flush_reads(struct shard *s)
 
 /* ---- submitting ------------------------------------------------------------------------------ */
 
-/* Keys are decoded only for an internal command or while the lock queue is needed. */
-bool shard_queue_write(struct shard *s, struct shard_request *r, struct shard_command *c)
-{
-    r->write.ticket = s->script_ticket;
-    if (s->checks_locks || c->command->handler == NULL) {
-        shard_decode(s, r->bytes, c);
-    }
-    return s->checks_locks && lock_queue_write(s, r, c);
-}
-
 /*
  * Keeps invalid, oversized or too new arguments out of the log. Returns false after answering such
  * a request with an error.
@@ -189,7 +179,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
     cut_hold_submit(s, c.command);
     if (admission_is_needed(s)) {
         admission_submit(s, r);
-    } else if (!shard_queue_write(s, r, &c)) {
+    } else if (!lock_queue_write(s, r, &c)) {
         shard_gather_write(s, r, &c);
     }
 }

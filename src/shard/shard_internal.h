@@ -114,9 +114,6 @@ void shard_halt_damaged(struct shard *s, enum status status);
 /* Returns the advice to the operator that goes into the message about such a row. */
 const char *shard_hint(const struct shard *s, enum status status);
 
-/* Returns true if the lock queue has taken or refused a write. Otherwise gather it next. */
-bool shard_queue_write(struct shard *s, struct shard_request *r, struct shard_command *c);
-
 /* Returns the group time that an entry would have if it were proposed now. */
 static inline uint64_t shard_now_ms(const struct shard *s)
 {

@@ -46,8 +46,7 @@ struct saving {
 
 static struct saving saving_of(struct shard *s)
 {
-    return (
-        struct saving){.shard = s, .group = s->options.group, .generation = s->saved.generation};
+    return (struct saving){s, s->options.group, s->saved.generation, NULL};
 }
 
 static struct buf *start_key(const struct saving *to)
@@ -247,62 +246,37 @@ static enum status load_group_row(struct restoring *to, struct bytes value)
     return status;
 }
 
-static enum status load_client_sessions_row(struct restoring *to,
-                                            struct bytes row_key,
-                                            struct bytes value)
-{
-    uint32_t node = 0;
-    uint64_t sequence = 0;
-    enum status status = row_key_decode_client_sessions(row_key, &node, &sequence);
-    to->heads.client_sessions++;
-    return status == STATUS_OK
-               ? client_sessions_load(to->state.client_sessions, node, sequence, value)
-               : STATUS_CORRUPT;
-}
-
-static enum status load_txn_row(struct restoring *to, struct bytes row_key, struct bytes value)
-{
-    struct txn_id id;
-    enum status status = row_key_decode_txn(row_key, &id.node, &id.start_number, &id.sequence);
-    to->heads.txn++;
-    return status == STATUS_OK ? participant_load(to->state.participant, &id, value)
-                               : STATUS_CORRUPT;
-}
-
-static enum status load_deletions_row(struct restoring *to,
-                                      struct bytes row_key,
-                                      struct bytes value)
-{
-    uint32_t block = 0;
-    enum status status = row_key_decode_deletions(row_key, &block);
-    to->heads.deletions++;
-    return status == STATUS_OK ? deletions_load(to->state.deletions, block, value) : STATUS_CORRUPT;
-}
-
-static enum status load_lease_row(struct restoring *to, struct bytes row_key, struct bytes value)
-{
-    uint64_t number = 0;
-    enum status status = row_key_decode_lease(row_key, &number);
-    to->heads.leases++;
-    return status == STATUS_OK ? lock_table_load(to->state.locks, number, value) : STATUS_CORRUPT;
-}
-
 /* Loads any other head row. Rows must come in key order. */
 static enum status load_row(struct restoring *to, struct omap_item row)
 {
     struct bytes value = blob_bytes(row.value);
+    struct txn_id id;
+    uint64_t number = 0;
+    uint32_t block = 0;
     if (row.key.size <= ROW_GENERATION_BYTES) {
         return STATUS_CORRUPT;
     }
     switch ((int)row.key.data[ROW_GENERATION_BYTES]) {
     case ROW_KIND_LEASE:
-        return load_lease_row(to, row.key, value);
+        to->heads.leases++;
+        return row_key_decode_lease(row.key, &number) == STATUS_OK
+                   ? lock_table_load(to->state.locks, number, value)
+                   : STATUS_CORRUPT;
     case ROW_KIND_CLIENT_SESSION:
-        return load_client_sessions_row(to, row.key, value);
+        to->heads.client_sessions++;
+        return row_key_decode_client_sessions(row.key, &id.node, &number) == STATUS_OK
+                   ? client_sessions_load(to->state.client_sessions, id.node, number, value)
+                   : STATUS_CORRUPT;
     case ROW_KIND_TXN:
-        return load_txn_row(to, row.key, value);
+        to->heads.txn++;
+        return row_key_decode_txn(row.key, &id.node, &id.start_number, &id.sequence) == STATUS_OK
+                   ? participant_load(to->state.participant, &id, value)
+                   : STATUS_CORRUPT;
     case ROW_KIND_DELETIONS:
-        return load_deletions_row(to, row.key, value);
+        to->heads.deletions++;
+        return row_key_decode_deletions(row.key, &block) == STATUS_OK
+                   ? deletions_load(to->state.deletions, block, value)
+                   : STATUS_CORRUPT;
     case ROW_KIND_GROUP:
         return is_groups(row.key) ? STATUS_OK : STATUS_CORRUPT;
     default:

@@ -104,7 +104,7 @@ bool znode_identity_add_digest(struct buf *identities, struct bytes secret)
     return is_added;
 }
 
-bool znode_is_super(struct bytes identities)
+static bool is_super(struct bytes identities)
 {
     struct decoder d = decoder_of(identities);
     for (struct identity own; next_identity(&d, &own);) {
@@ -190,7 +190,7 @@ bool znode_acl_allows(struct bytes acl, struct bytes identities, unsigned permis
             return true;
         }
     }
-    return znode_is_super(identities);
+    return is_super(identities);
 }
 
 static bool is_valid(struct identity to)

@@ -15,7 +15,6 @@
 bool znode_identity_add(struct buf *identities, const char *scheme, struct bytes id);
 /* Does that for the digest of user:password. */
 bool znode_identity_add_digest(struct buf *identities, struct bytes secret);
-bool znode_is_super(struct bytes identities);
 /* Appends the body of the reply to ZK_WHO_AM_I. */
 void znode_who_am_i(struct bytes identities, struct buf *out);
 

@@ -701,8 +701,7 @@ void stream_verify_groups(struct stream *s)
     struct key of_groups = tag_key(STREAM_TAG_OF_GROUP);
     struct stream_group live;
     struct item item;
-    struct omap numbers;
-    omap_init(&numbers);
+    struct omap numbers = {0};
     /* So no number wraps around, neither below nor when further ones are given. */
     (void)require(s, s->summary.serial >> (8 * NUMBER_BYTES - 1) == 0);
     for (uint64_t i = 0; stream_group_at(s, i, &live); i++) {

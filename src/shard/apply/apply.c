@@ -89,10 +89,7 @@ static bool is_blocked(struct shard *s, const struct shard_command *c)
  * Runs the command unless it has run before (DUP-2, DUP-3), and writes its reply. A command blocked
  * by a lock has no effect and leaves no record (DUP-5).
  */
-static enum status execute(struct shard *s,
-                           const struct shard_command *c,
-                           struct buf *reply,
-                           bool *out_is_blocked)
+static enum status execute(struct shard *s, const struct shard_command *c, struct buf *reply)
 {
     struct bytes remembered;
     size_t before = reply->size;
@@ -107,8 +104,8 @@ static enum status execute(struct shard *s,
             s->progress.is_moved = true;
             break;
         }
-        *out_is_blocked = is_blocked(s, c);
-        if (*out_is_blocked) {
+        s->progress.is_blocked = is_blocked(s, c);
+        if (s->progress.is_blocked) {
             break;
         }
         status = run(s, c, reply);
@@ -184,8 +181,7 @@ static void run_task(struct task *t, const struct shard_command *c)
 {
     struct shard *s = t->shard;
     shard_view_begin(s, &s->apply.view, c->head.database);
-    s->progress.status = task_keep_keys(t, c) ? execute(s, c, &t->reply, &s->progress.is_blocked)
-                                              : shard_apply_stopped(s);
+    s->progress.status = task_keep_keys(t, c) ? execute(s, c, &t->reply) : shard_apply_stopped(s);
 }
 
 static void wake_task(struct task *t)
@@ -299,9 +295,8 @@ static enum status apply_command(struct shard *s,
         participant_next_piece(s->state.participant, &order.id, 0, &piece)) {
         is_prefetched = false;
     }
-    status = is_prefetched || shard_each_key(s, &c, is_cached, s)
-                 ? execute(s, &c, reply, &s->progress.is_blocked)
-                 : STATUS_NOT_CACHED;
+    status = is_prefetched || shard_each_key(s, &c, is_cached, s) ? execute(s, &c, reply)
+                                                                  : STATUS_NOT_CACHED;
     s->turn->apply_work += e->work;
     if (status != STATUS_NOT_CACHED) {
         return conclude(s, r, before, status);

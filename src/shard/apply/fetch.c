@@ -41,98 +41,85 @@ bool shard_lacks_row(struct shard *s, uint8_t database, struct bytes key, enum s
     return database_has_rows(database) && is_lacking_row(s, row_key, out_damage);
 }
 
-/* Collects row keys for one call of store_warm_cpu_cache. */
-struct gathered_keys {
-    struct shard *shard;       /* The keys are in shard->fetches->row_keys. */
-    struct store_trail *trail; /* or NULL */
-    unsigned count;
-    size_t ends[STORE_PREFETCH_MAX];
-};
-
-static void gather_clear(struct gathered_keys *g)
-{
-    g->count = 0;
-    buf_clear(&g->shard->fetches->row_keys, ROW_KEYS_BYTES_KEPT);
-}
-
-static void gather_start(struct gathered_keys *g, struct shard *s)
-{
-    g->shard = s;
-    g->trail = NULL;
-    gather_clear(g);
-}
-
-/* Adds a key. Returns false if the collection is now full. */
-static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
-{
-    struct gathered_keys *g = ctx;
-    struct keyspace space = shard_keyspace(g->shard, database);
-    (void)is_written;
-    if (database_has_rows(database)) {
-        row_key_append(&g->shard->fetches->row_keys, &space, key);
-        g->ends[g->count++] = g->shard->fetches->row_keys.size;
-    }
-    return g->count < STORE_PREFETCH_MAX;
-}
-
-/* Returns the bit mask of the keys that are known to be cached. */
-static uint32_t gather_end(const struct gathered_keys *g, struct bytes out_keys[STORE_PREFETCH_MAX])
-{
-    size_t at = 0;
-    for (unsigned i = 0; i < g->count; i++) {
-        out_keys[i] = bytes_of(g->shard->fetches->row_keys.data + at, g->ends[i] - at);
-        at = g->ends[i];
-    }
-    return g->trail != NULL ? store_trail_add(g->shard->store, g->trail, out_keys, g->count)
-                            : store_warm_cpu_cache(g->shard->store, out_keys, g->count);
-}
-
 enum prefetch_mode {
     PREFETCH_MISSING, /* the rows that are not cached */
     PREFETCH_ALL,
     PREFETCH_BESIDE, /* like MISSING, but in parallel read-ahead fetches where possible */
 };
 
+/* Collects row keys for one call of store_warm_cpu_cache. */
 struct prefetch {
+    struct shard *shard;       /* The keys are in shard->fetches->row_keys. */
+    struct store_trail *trail; /* or NULL */
+    struct store_fetch *fetch; /* gets the rows that `mode` names; NULL if none is fetched */
     enum prefetch_mode mode;
-    struct store_fetch *fetch;
     enum status damage;
-    struct gathered_keys gathered;
+    unsigned count;
+    size_t ends[STORE_PREFETCH_MAX];
 };
 
-static void prefetch_start(struct prefetch *p,
-                           struct shard *s,
-                           enum prefetch_mode mode,
-                           struct store_fetch *fetch)
+static void gather_clear(struct prefetch *p)
 {
-    p->mode = mode;
+    p->count = 0;
+    buf_clear(&p->shard->fetches->row_keys, ROW_KEYS_BYTES_KEPT);
+}
+
+static void prefetch_start(struct prefetch *p, struct shard *s, struct store_fetch *fetch)
+{
+    p->shard = s;
+    p->trail = NULL;
     p->fetch = fetch;
     p->damage = STATUS_OK;
-    gather_start(&p->gathered, s);
+    gather_clear(p);
+}
+
+/* Adds a key. Returns false if the collection is now full. */
+static bool gather_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct prefetch *p = ctx;
+    struct keyspace space = shard_keyspace(p->shard, database);
+    (void)is_written;
+    if (database_has_rows(database)) {
+        row_key_append(&p->shard->fetches->row_keys, &space, key);
+        p->ends[p->count++] = p->shard->fetches->row_keys.size;
+    }
+    return p->count < STORE_PREFETCH_MAX;
+}
+
+/* Returns the bit mask of the keys that are known to be cached. */
+static uint32_t gather_end(const struct prefetch *p, struct bytes out_keys[STORE_PREFETCH_MAX])
+{
+    size_t at = 0;
+    for (unsigned i = 0; i < p->count; i++) {
+        out_keys[i] = bytes_of(p->shard->fetches->row_keys.data + at, p->ends[i] - at);
+        at = p->ends[i];
+    }
+    return p->trail != NULL ? store_trail_add(p->shard->store, p->trail, out_keys, p->count)
+                            : store_warm_cpu_cache(p->shard->store, out_keys, p->count);
 }
 
 /* Looks up the collected keys and adds them to the fetch as the mode requires. */
 static enum status prefetch_gathered(struct prefetch *p)
 {
-    struct shard *s = p->gathered.shard;
+    struct shard *s = p->shard;
     struct bytes keys[STORE_PREFETCH_MAX];
     enum status damage = STATUS_OK;
-    uint32_t cached = gather_end(&p->gathered, keys);
-    for (unsigned i = 0; i < p->gathered.count && damage == STATUS_OK; i++) {
+    uint32_t cached = gather_end(p, keys);
+    for (unsigned i = 0; i < p->count && damage == STATUS_OK; i++) {
         bool is_missing = (cached >> i & 1) == 0 && is_lacking_row(s, keys[i], &damage);
         bool is_beside = is_missing && p->mode == PREFETCH_BESIDE && shard_ahead_await(s, keys[i]);
         if (p->mode == PREFETCH_ALL || (is_missing && !is_beside)) {
             store_fetch_add(p->fetch, keys[i]);
         }
     }
-    gather_clear(&p->gathered);
+    gather_clear(p);
     return damage;
 }
 
 static bool prefetch_one(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct prefetch *p = ctx;
-    if (!gather_key(&p->gathered, database, key, is_written)) {
+    if (!gather_key(p, database, key, is_written)) {
         p->damage = prefetch_gathered(p);
     }
     return p->damage == STATUS_OK;
@@ -150,8 +137,9 @@ static enum status prefetch_commands(struct shard *s,
     struct prefetch p;
     struct entry_reader reader;
     enum status status = entry_read(entry, &reader);
-    prefetch_start(&p, s, mode, &s->fetches->entry);
-    p.gathered.trail = trail;
+    prefetch_start(&p, s, &s->fetches->entry);
+    p.mode = mode;
+    p.trail = trail;
     for (uint32_t i = 0; status == STATUS_OK && i < reader.header.count; i++) {
         struct shard_command c;
         if (shard_read_command(s, &s->args, &reader, &c) != STATUS_OK) {
@@ -266,11 +254,9 @@ static void on_read_fetched(struct store_fetch *fetch)
     if (f->is_of_script) {
         script_queue_wake(s);
     }
-    if (r != NULL) {
-        r->read.fetch = NULL;
-    }
     fetch_destroy(f);
     if (r != NULL) {
+        r->read.fetch = NULL;
         shard_resume_read(s, r);
     }
     if (is_expiry) {
@@ -296,33 +282,34 @@ static enum status add_keys(struct shard *s,
     struct shard_command c;
     shard_decode(s, r->bytes, &c);
     struct prefetch p;
-    prefetch_start(&p, s, mode, fetch);
+    prefetch_start(&p, s, fetch);
+    p.mode = mode;
     (void)shard_each_key(s, &c, prefetch_one, &p);
     return p.damage == STATUS_OK ? prefetch_gathered(&p) : p.damage;
 }
 
 void shard_prefetch_riders(struct shard *s, const struct shard_rider *riders, uint32_t count)
 {
-    struct gathered_keys g;
+    struct prefetch p;
     struct bytes keys[STORE_PREFETCH_MAX];
-    gather_start(&g, s);
+    prefetch_start(&p, s, NULL);
     for (const struct shard_rider *r = riders; r < riders + count; r++) {
-        if (!command_each_key(r->command, r->args, r->arg_count, r->database, gather_key, &g)) {
+        if (!command_each_key(r->command, r->args, r->arg_count, r->database, gather_key, &p)) {
             break;
         }
     }
-    (void)gather_end(&g, keys);
+    (void)gather_end(&p, keys);
 }
 
 unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_t round)
 {
-    struct gathered_keys g;
+    struct prefetch p;
     struct bytes keys[STORE_PREFETCH_MAX];
     unsigned count = 0;
     if (reads->next->next == reads) {
         return 1; /* A single read has no other lookups to overlap with. */
     }
-    gather_start(&g, s);
+    prefetch_start(&p, s, NULL);
     list_each(link, reads) {
         const struct shard_request *r = container_of(link, struct shard_request, link);
         struct shard_command c;
@@ -331,11 +318,11 @@ unsigned shard_prefetch_reads(struct shard *s, const struct list *reads, uint64_
         }
         shard_decode(s, r->bytes, &c);
         count++;
-        if (!shard_each_key(s, &c, gather_key, &g) || count == STORE_PREFETCH_MAX) {
+        if (!shard_each_key(s, &c, gather_key, &p) || count == STORE_PREFETCH_MAX) {
             break;
         }
     }
-    (void)gather_end(&g, keys);
+    (void)gather_end(&p, keys);
     buf_clear(&s->fetches->row_keys, ROW_KEYS_BYTES_KEPT);
     return count;
 }
@@ -465,9 +452,7 @@ void shard_fetch_deinit(struct shard *s)
     shard_ahead_deinit(s);
     buf_deinit(&s->fetches->row_keys);
     buf_deinit(&s->fetches->walk.from);
-    if (s->fetches->is_entry_running) {
-        store_fetch_deinit(&s->fetches->entry);
-    }
+    store_fetch_deinit(&s->fetches->entry);
 }
 
 bool shard_fetch_is_idle(const struct shard *s)

@@ -95,14 +95,6 @@ static void begin_database(struct shard *s, uint8_t database)
     row_key_append_prefix(&s->fetches->walk.from, &space, space.bounds.first, 0);
 }
 
-static void begin(struct shard *s, uint64_t index)
-{
-    view_local_begin_walk(&s->apply.view);
-    s->fetches->walk.index = index;
-    s->fetches->walk.database = 0;
-    begin_database(s, 0);
-}
-
 enum status shard_walk_entry(struct shard *s,
                              uint64_t index,
                              struct bytes entry,
@@ -110,7 +102,10 @@ enum status shard_walk_entry(struct shard *s,
 {
     struct walk *w = &s->fetches->walk;
     if (w->index != index) {
-        begin(s, index);
+        view_local_begin_walk(&s->apply.view);
+        w->index = index;
+        w->database = 0;
+        begin_database(s, 0);
     }
     struct named spare = count_named(s, entry);
     while (w->database < LIMIT_DATABASES) {

@@ -87,39 +87,10 @@ static bool is_owned(struct audit *a, struct bytes row_key)
 
 /* ---- pages ----------------------------------------------------------------------------------- */
 
-/* Adds the row keys of an object's pages. Returns false if they are misplaced or have an owner. */
-static bool claim_pages(const struct omap_item *row, struct omap *owned)
+/* Adds the row keys of an extent's pages. Returns false if one has an owner already. */
+static bool claim_extent(struct audit *a, struct keyspace space, const struct extent *extent)
 {
-    struct keyspace space;
-    struct object object;
-    struct buf key;
-    buf_init(&key, ROW_KEY_BYTES_MAX);
-    bool is_sound = row_key_decode(row->key, &space, &key) == STATUS_OK &&
-                    object_of_row(row->value, &object) == STATUS_OK &&
-                    extent_is_settled(&object.extent, buf_bytes(&key));
-    for (uint32_t i = 0; is_sound && i < object.extent.count; i++) {
-        struct page_name name = extent_page(&object.extent, i);
-        buf_clear(&key, SIZE_MAX);
-        row_key_append_page(&key, &space, &name);
-        is_sound = !omap_has(owned, buf_bytes(&key));
-        omap_put(owned, buf_bytes(&key), NULL);
-    }
-    buf_deinit(&key);
-    return is_sound;
-}
-
-static bool check_pages(struct audit *a, const struct omap_item *row)
-{
-    uint8_t kind = row->key.data[ROW_GENERATION_BYTES];
-    if (kind == ROW_KIND_PAGE) {
-        return is_owned(a, row->key);
-    }
-    return kind == ROW_KIND_OBJECT ? claim_pages(row, &a->owned) : kind != ROW_KIND_CHORE;
-}
-
-static void claim_extent(struct audit *a, uint8_t database, const struct extent *extent)
-{
-    struct keyspace space = shard_keyspace(a->shard, database);
+    uint64_t before = a->owned.count;
     struct buf key;
     buf_init(&key, ROW_KEY_BYTES_MAX);
     for (uint32_t i = 0; i < extent->count; i++) {
@@ -129,23 +100,41 @@ static void claim_extent(struct audit *a, uint8_t database, const struct extent 
         omap_put(&a->owned, buf_bytes(&key), NULL);
     }
     buf_deinit(&key);
+    return a->owned.count == before + extent->count;
+}
+
+/* Does the same for an object, and also returns false if its pages are misplaced. */
+static bool claim_pages(struct audit *a, const struct omap_item *row)
+{
+    struct keyspace space;
+    struct object object;
+    struct buf key;
+    buf_init(&key, ROW_KEY_BYTES_MAX);
+    bool is_sound = row_key_decode(row->key, &space, &key) == STATUS_OK &&
+                    object_of_row(row->value, &object) == STATUS_OK &&
+                    extent_is_settled(&object.extent, buf_bytes(&key));
+    buf_deinit(&key);
+    return is_sound && claim_extent(a, space, &object.extent);
+}
+
+static bool check_pages(struct audit *a, const struct omap_item *row)
+{
+    uint8_t kind = row->key.data[ROW_GENERATION_BYTES];
+    if (kind == ROW_KIND_PAGE) {
+        return is_owned(a, row->key);
+    }
+    return kind == ROW_KIND_OBJECT ? claim_pages(a, row) : kind != ROW_KIND_CHORE;
 }
 
 /* Adds the row keys of the pages that a piece has staged, unless a flush has dropped them. */
-static bool claim_staged(void *ctx, const struct txn_id *id, const struct txn_record *record)
+static void claim_staged(struct audit *a, struct bytes effects)
 {
-    struct audit *a = ctx;
-    struct bytes effects = record->effects;
     struct effect stage;
-    (void)id;
-    if (effect_take(&effects, &stage) != STATUS_OK || stage.kind != EFFECT_STAGE) {
-        return true;
-    }
-    if (stage.epoch == a->shard->state.databases[stage.database].epoch) {
+    if (effect_take(&effects, &stage) == STATUS_OK && stage.kind == EFFECT_STAGE &&
+        stage.epoch == a->shard->state.databases[stage.database].epoch) {
         struct extent extent = {stage.name.extent, stage.name.number + 1, .slot = stage.name.slot};
-        claim_extent(a, stage.database, &extent);
+        (void)claim_extent(a, shard_keyspace(a->shard, stage.database), &extent);
     }
-    return true;
 }
 
 bool shard_audit_pages(const struct shard *s)
@@ -155,10 +144,12 @@ bool shard_audit_pages(const struct shard *s)
     if (counts.chores > 0) {
         return false;
     }
-    participant_each_prepared(s->state.participant, claim_staged, &a);
+    for (struct prepared p = {0}; participant_next_prepared(s->state.participant, &p);) {
+        claim_staged(&a, p.record.effects);
+    }
     const struct loading_progress *load = &s->state.load.progress;
-    claim_extent(&a, loading_last_database(load), &load->pages);
-    claim_extent(&a, 0, &load->pieces);
+    (void)claim_extent(&a, shard_keyspace(s, loading_last_database(load)), &load->pages);
+    (void)claim_extent(&a, shard_keyspace(s, 0), &load->pieces);
     uint64_t staged = a.owned.count;
     return each_row(&a, check_pages) && counts.garbage == staged &&
            a.found == counts.pages + staged;

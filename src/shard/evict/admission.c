@@ -121,7 +121,7 @@ static void pass_on(struct shard *s,
     uint64_t copied = d.copies ? shard_rows_bytes(s, c->command, r->bytes) : 0;
     /* What it copies may itself be in flight, and so not in the rows yet. */
     uint64_t guessed = d.further + (d.copies ? shard_room_taken(s) : 0);
-    if (!has_keys && shard_queue_write(s, r, c)) {
+    if (!has_keys && lock_queue_write(s, r, c)) {
         return; /* It takes no room while it waits for locks, and asks again afterwards. */
     }
     shard_gather_write(s, r, c);
@@ -174,7 +174,6 @@ void admission_submit(struct shard *s, struct shard_request *r)
     struct shard_command c;
     shard_decode(s, r->bytes, &c);
     struct demand d = demand_of(s, &c);
-    r->write.proposal = 0;
     note_deletion(a, r);
     enum shard_room room = must_queue(a, r, d) ? SHARD_ROOM_SOON : room_for(s, r, d);
     if (room != SHARD_ROOM_SOON) {

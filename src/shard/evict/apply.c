@@ -119,7 +119,7 @@ enum status shard_evict_apply(struct shard *s, const struct command_call *call)
         enum status status = txn_compare_take(&order.victims, &victim);
         ensure(status == STATUS_OK);
         view_select(call->view, victim.database);
-        status = view_local_peek(&s->apply.view, victim.key, &object);
+        status = view_local_find(&s->apply.view, victim.key, &object);
         if (status == STATUS_NOT_CACHED) {
             status = shard_apply_stopped(s);
             ensure(status != STATUS_NOT_CACHED); /* The rows of all victims were fetched. */

@@ -10,24 +10,19 @@ static struct proposal *last_of(struct list *proposals)
     return list_is_empty(proposals) ? NULL : container_of(proposals->prev, struct proposal, link);
 }
 
-static void release(struct shard *s, uint64_t admitted)
+/*
+ * Gives the census back what is no longer in flight. A write is admitted before it is gathered, so
+ * it is in the newest proposal or an earlier one.
+ */
+static void release_settled(struct shard *s)
 {
-    if (admitted > 0) {
-        census_settle(s->options.census, admitted);
-    }
-}
-
-/* A write is admitted before it is gathered, so it is in the newest proposal or an earlier one. */
-static void place(struct shard *s)
-{
-    struct proposal *p = last_of(&s->proposals.gathered);
-    p = p != NULL ? p : last_of(&s->proposals.proposed);
-    if (p != NULL) {
-        p->admitted += s->eviction->unplaced;
-    } else {
-        release(s, s->eviction->unplaced);
-    }
-    s->eviction->unplaced = 0;
+    struct eviction *e = s->eviction;
+    struct proposals *all = &s->proposals;
+    struct proposal *p = last_of(list_is_empty(&all->gathered) ? &all->proposed : &all->gathered);
+    *(p != NULL ? &p->admitted : &e->settled) += e->unplaced;
+    census_settle(s->options.census, e->settled);
+    e->unplaced = 0;
+    e->settled = 0;
 }
 
 void shard_eviction_expect(struct shard *s, uint64_t bytes)
@@ -80,9 +75,7 @@ void shard_eviction_note(struct shard *s)
 void shard_eviction_resign(struct shard *s)
 {
     if (s->options.census != NULL) {
-        place(s);
-        release(s, s->eviction->settled);
-        s->eviction->settled = 0;
+        release_settled(s);
         census_resign(s->options.census, s->options.census->self, s->options.group);
     }
     sweep_forget(s);
@@ -97,11 +90,8 @@ static bool is_noted(const struct shard *s)
 
 void shard_eviction_report(struct shard *s, uint64_t settings_version)
 {
-    struct eviction *e = s->eviction;
-    e->settings_version = settings_version;
-    place(s);
-    release(s, e->settled);
-    e->settled = 0;
+    s->eviction->settings_version = settings_version;
+    release_settled(s);
     if (replica_is_settled(s->replica) && !is_noted(s)) {
         shard_eviction_note(s);
     }

@@ -245,9 +245,7 @@ static void close_if_empty(struct shard *s, const struct loading_order *order)
     if (s->options.group == 0) {
         return;
     }
-    if (order->floor > s->state.operations) {
-        s->state.operations = order->floor;
-    }
+    s->state.operations = MAX(s->state.operations, order->floor);
     /* Records have no events, so clients must forget that they have seen their keys absent. */
     view_tell(&s->apply.view.base, (struct touch){.kind = TOUCH_FLUSHED});
     if (loading_is_restore(order)) {

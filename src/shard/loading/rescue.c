@@ -94,24 +94,16 @@ struct view *shard_rescue_view(struct shard *s)
 
 /* ---- visiting transactions ------------------------------------------------------------------- */
 
-static bool visit_record(void *ctx, const struct txn_id *id, const struct txn_record *record)
-{
-    struct txn_visitor *v = ctx;
-    struct txn_id head = txn_head_of(id, record->piece);
-    struct bytes locks = record->locks;
-    struct txn_lock lock;
-    bool wants_keys = v->prepare(v, &head, record->participants, record->piece > 0);
-    while (wants_keys && txn_lock_next(&locks, &lock)) {
-        if (lock.is_exclusive) {
-            v->written(v, &lock);
-        }
-    }
-    return true;
-}
-
 void shard_rescue_visit_prepared(const struct shard *s, struct txn_visitor *v)
 {
-    participant_each_prepared(s->state.participant, visit_record, v);
+    for (struct prepared p = {0}; participant_next_prepared(s->state.participant, &p);) {
+        bool wants_keys = v->prepare(v, &p.head, p.record.participants, p.record.piece > 0);
+        for (struct txn_lock lock; wants_keys && txn_lock_next(&p.record.locks, &lock);) {
+            if (lock.is_exclusive) {
+                v->written(v, &lock);
+            }
+        }
+    }
 }
 
 static bool visit_key(void *ctx, uint8_t database, struct bytes key, bool is_written)

@@ -81,7 +81,6 @@ bool shard_follow(struct shard *s, struct shard_request *r)
     if (r->read.round == 0) {
         return false;
     }
-    r->read.copied_bytes = 0;
     r->read.since_us = env_now_us(s->env);
     list_append(&s->follow->asking, &r->link);
     watch_time(s);
@@ -104,27 +103,23 @@ static enum read_step run(struct shard *s, struct shard_request *r)
     return step;
 }
 
-/* Returns the first link after r with another order token. Reads with one token are adjacent. */
-static struct list *behind_order_token(const struct list *reads, const struct shard_request *r)
+/* Returns the next read if it has the order token of r. Reads with one token are adjacent. */
+static struct shard_request *next_with_token(const struct list *reads,
+                                             const struct shard_request *r)
 {
-    struct list *link = r->link.next;
-    while (link != reads && r->order_token != 0 &&
-           request_of(link)->order_token == r->order_token) {
-        link = link->next;
-    }
-    return link;
+    bool has_next = r->link.next != reads && r->order_token != 0 &&
+                    request_of(r->link.next)->order_token == r->order_token;
+    return has_next ? request_of(r->link.next) : NULL;
 }
 
 /* Moves r and the following reads with its order token to the list `to`. */
 static void take_reads_with_token(struct list *reads, struct shard_request *r, struct list *to)
 {
-    const struct list *end = behind_order_token(reads, r);
-    struct list *link = &r->link;
-    while (link != end) {
-        struct list *next = link->next;
-        list_remove(link);
-        list_append(to, link);
-        link = next;
+    while (r != NULL) {
+        struct shard_request *next = next_with_token(reads, r);
+        list_remove(&r->link);
+        list_append(to, &r->link);
+        r = next;
     }
 }
 
@@ -143,10 +138,9 @@ static void refuse_reads_with_token(struct list *reads, struct shard_request *r)
  */
 static void pass_on(const struct list *reads, const struct shard_request *r)
 {
-    struct list *link = r->link.next;
-    if (link != reads && r->order_token != 0 && request_of(link)->order_token == r->order_token) {
-        uint64_t own = r->read.is_copied ? r->reply->size : 0;
-        request_of(link)->read.copied_bytes = r->read.copied_bytes + own;
+    struct shard_request *next = next_with_token(reads, r);
+    if (next != NULL) {
+        next->read.copied_bytes = r->read.copied_bytes + (r->read.is_copied ? r->reply->size : 0);
     }
 }
 
@@ -194,9 +188,7 @@ static void run_blocked(struct shard *s)
 void shard_follow_run(struct shard *s)
 {
     struct follow *f = s->follow;
-    if (!list_is_empty(&f->blocked)) {
-        run_blocked(s);
-    }
+    run_blocked(s);
     unsigned prefetched = 0;
     while (!list_is_empty(&f->waiting)) {
         struct shard_request *r = request_of(f->waiting.next);

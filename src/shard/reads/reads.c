@@ -49,7 +49,7 @@ void shard_reads_init(struct shard *s)
  * The key is due, but there is no space to log its expiry, so it may be reported neither as present
  * nor as gone (ORD-5). Reads of other keys continue.
  */
-static void refuse_due(struct shard_request *r)
+static enum read_step refuse_due(struct shard_request *r)
 {
     reached("shard: key due while disks are full");
     resp_write_errorf(
@@ -57,6 +57,7 @@ static void refuse_due(struct shard_request *r)
         "%s the key or lease is about to expire, which cannot be written down: the disks of "
         "this group's replicas are nearly full",
         status_prefix(STATUS_NO_SPACE));
+    return READ_IS_ANSWERED;
 }
 
 uint64_t shard_read_seed(struct shard *s)
@@ -108,11 +109,6 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
     return view_get(ctx, key, &object) != STATUS_NOT_CACHED;
 }
 
-static uint64_t at_least_group_time(const struct shard *s, uint64_t ms)
-{
-    return MAX(ms, s->state.time_ms);
-}
-
 /*
  * Returns the time by which a read must see fields expired. That is when it arrived, or it would
  * never get a hash that loses a field every millisecond. A gateway hides fields itself (EXP-8).
@@ -122,7 +118,7 @@ static uint64_t fields_time(const struct shard *s,
                             const struct shard_command *c,
                             uint64_t wall_ms)
 {
-    uint64_t now_ms = at_least_group_time(s, wall_ms);
+    uint64_t now_ms = MAX(wall_ms, s->state.time_ms);
     if (c->command->id == COMMAND_ID_ROWS || c->command->id == COMMAND_ID_TXNREAD) {
         return 0;
     }
@@ -222,8 +218,7 @@ static enum read_step wait_for_expiry(struct shard *s, struct shard_request *r)
 {
     const struct view_local *v = &s->read_view;
     if (shard_is_out_of_space(s)) {
-        refuse_due(r);
-        return READ_IS_ANSWERED;
+        return refuse_due(r);
     }
     reached("shard: reader proposes an expiry");
     struct bytes key = buf_bytes(&v->due_key);
@@ -242,8 +237,7 @@ static enum read_step read_named_locks(struct shard *s,
     r->read.proposal = shard_locks_read(s, c, r->reply);
     s->reads->reply_bytes += r->reply->size - reply_before;
     if (r->read.proposal != 0 && shard_is_out_of_space(s)) {
-        refuse_due(r);
-        return READ_IS_ANSWERED;
+        return refuse_due(r);
     }
     return r->read.proposal != 0 ? READ_WAITS_FOR_EXPIRY : READ_IS_ANSWERED;
 }
@@ -294,11 +288,7 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
         return READ_WAITS_FOR_WORKER;
     }
     if (r->read.proposal > s->proposals.applied) {
-        if (!shard_is_out_of_space(s)) {
-            return READ_WAITS_FOR_EXPIRY;
-        }
-        refuse_due(r);
-        return READ_IS_ANSWERED;
+        return shard_is_out_of_space(s) ? refuse_due(r) : READ_WAITS_FOR_EXPIRY;
     }
     return shard_is_turn_full(s) ? READ_IS_FULL : run_read(s, r);
 }
@@ -425,7 +415,6 @@ static void line_start(struct shard *s, struct shard_request *r, enum read_step 
     struct read_line *line = mem_alloc_zero(sizeof *line);
     line->order_token = r->order_token;
     list_init(&line->reads);
-    list_init(&line->link);
     list_init(&line->bucket);
     if (r->order_token != 0) {
         list_append(bucket_of(s, r->order_token), &line->bucket);
@@ -521,9 +510,9 @@ void shard_run_reads(struct shard *s)
     run_expired(s);
     while (!list_is_empty(&s->reads->queue) &&
            is_at_read_point(s, request_of(s->reads->queue.next)) && !s->env->is_halted) {
-        prefetched = prefetched > 0
-                         ? prefetched
-                         : shard_prefetch_reads(s, &s->reads->queue, replica_confirmed(s->replica));
+        if (prefetched == 0) {
+            prefetched = shard_prefetch_reads(s, &s->reads->queue, replica_confirmed(s->replica));
+        }
         prefetched--;
         struct shard_request *r = request_of(s->reads->queue.next);
         list_remove(&r->link);

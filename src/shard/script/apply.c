@@ -229,7 +229,6 @@ static void conclude(struct shard *s, const struct applied *item)
 enum status script_apply(struct shard *s, const struct command_call *call)
 {
     struct applying a = {.shard = s};
-    omap_init(&a.names);
     buf_init(&a.name, 1 + LIMIT_KEY_BYTES);
     read_outcomes(&a, call->args[1]);
     a.may_have_copies = may_have_copies(&a);

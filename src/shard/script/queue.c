@@ -46,8 +46,6 @@ void script_queue_init(struct shard *s)
     list_init(&q->logged);
     list_init(&q->answered);
     list_init(&q->unindexed);
-    omap_init(&q->by_id);
-    omap_init(&q->held);
     buf_init(&q->name, 1 + LIMIT_KEY_BYTES);
 }
 

@@ -60,7 +60,6 @@ void script_batch_init(struct script_batch *b, struct shard *s)
     b->view.execution.extent_next.origin = EXTENT_ORIGIN_GATEWAY;
     write_set_init(&b->write_set, &b->view.base);
     b->write_set.says_due = true;
-    omap_init(&b->keys);
     buf_init(&b->outcomes, SIZE_MAX / 2);
     buf_init(&b->name, 1 + LIMIT_KEY_BYTES);
     buf_init(&b->compares, SIZE_MAX / 2);

@@ -130,13 +130,8 @@ void shard_staging_end(struct shard *s, const struct txn_id *id, bool is_commit)
 shard_run_fn shard_exec_apply;
 shard_run_fn shard_reserve_apply;
 shard_run_fn shard_prepare_apply;
-shard_run_fn shard_check_apply;
-shard_run_fn shard_commit_apply;
-shard_run_fn shard_abort_apply;
-shard_run_fn shard_release_apply;
-shard_run_fn shard_mark_apply;
-shard_run_fn shard_close_apply;
-shard_run_fn shard_end_apply;
+shard_run_fn shard_order_apply; /* those whose argument is a struct txn_order */
+bool shard_has_locks_in(const struct shard *s, uint32_t databases);
 /* Returns the effects that this COMMIT would write next: its record's, or those of a piece. */
 struct bytes shard_commit_effects(const struct shard *s, struct bytes argument);
 /* Returns their size, together with that of the pages in pieces. */

@@ -27,7 +27,6 @@ struct key_locks {
 struct key_locks *key_locks_create(void)
 {
     struct key_locks *k = mem_alloc_zero(sizeof *k);
-    omap_init(&k->map);
     buf_init(&k->name, 1 + LIMIT_KEY_BYTES);
     return k;
 }

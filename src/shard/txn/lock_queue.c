@@ -46,10 +46,6 @@ void lock_queue_init(struct shard *s)
     struct lock_queue *h = s->lock_queue;
     list_init(&h->writes);
     list_init(&h->reads);
-    omap_init(&h->names);
-    omap_init(&h->order_tokens);
-    omap_init(&h->tail);
-    reservations_init(&h->reserved);
     buf_init(&h->name, 1 + LIMIT_KEY_BYTES);
 }
 
@@ -196,12 +192,18 @@ static bool expect_key(void *ctx, uint8_t database, struct bytes key, bool is_wr
     return true;
 }
 
-/* Returns true if `names` contains the database or any key in it. */
-static bool has_any_of(struct lock_queue *h, const struct omap *names, uint8_t database)
+/* Returns true if `names` contains one of these databases, or any key in them. */
+static bool has_any_of(struct lock_queue *h, const struct omap *names, uint32_t databases)
 {
     struct omap_item item;
-    return omap_has(names, database_name(h, database)) ||
-           (omap_seek(names, bytes_of(&database, 1), &item) && item.key.data[0] == database);
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
+        if ((databases & 1u << i) != 0 &&
+            (omap_has(names, database_name(h, i)) ||
+             (omap_seek(names, bytes_of(&i, 1), &item) && item.key.data[0] == i))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns true if the key is not reserved, and no queued write or script waits for it. */
@@ -224,11 +226,9 @@ static struct txn_work prepare_of(const struct shard *s, const struct command *c
 
 static bool would_overtake(struct shard *s, const struct shard_command *c, uint32_t databases)
 {
-    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
-        if ((databases & 1u << i) != 0 && has_any_of(s->lock_queue, &s->lock_queue->names, i)) {
-            reached("shard: others wait for a key of a database that is to be locked");
-            return true;
-        }
+    if (has_any_of(s->lock_queue, &s->lock_queue->names, databases)) {
+        reached("shard: others wait for a key of a database that is to be locked");
+        return true;
     }
     bool is_contended = s->lock_queue->write_count > 0 || s->lock_queue->reserved.names.count > 0 ||
                         script_keys_are_held(s);
@@ -344,14 +344,9 @@ static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_writt
  */
 static bool are_databases_free(struct shard *s, uint32_t databases)
 {
-    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
-        if ((databases & 1u << i) != 0 &&
-            (participant_has_locks(s->state.participant, i) ||
-             has_any_of(s->lock_queue, index_tail(s->lock_queue), i))) {
-            return false;
-        }
-    }
-    return true;
+    struct lock_queue *h = s->lock_queue;
+    return databases == 0 ||
+           (!shard_has_locks_in(s, databases) && !has_any_of(h, index_tail(h), databases));
 }
 
 /*
@@ -362,8 +357,8 @@ static bool are_databases_wanted(struct shard *s, uint32_t databases)
 {
     struct lock_queue *h = s->lock_queue;
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
-        if ((databases & 1u << i) != 0 &&
-            (has_any_of(h, &h->reserved.names, i) || script_database_is_awaited(s, i, h->ticket))) {
+        if ((databases & 1u << i) != 0 && (has_any_of(h, &h->reserved.names, 1u << i) ||
+                                           script_database_is_awaited(s, i, h->ticket))) {
             return true;
         }
     }
@@ -374,7 +369,7 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
 {
     struct lock_queue *h = s->lock_queue;
     h->ticket = r->write.ticket;
-    if (!s->checks_locks || !may_wait(s, c->command)) {
+    if (!may_wait(s, c->command)) {
         return false;
     }
     if (h->is_inheriting ||
@@ -457,10 +452,15 @@ static void enqueue_write(struct shard *s, struct shard_request *r, const struct
     h->write_bytes += r->bytes.size;
 }
 
-bool lock_queue_write(struct shard *s, struct shard_request *r, const struct shard_command *c)
+/* Keys are decoded only for an internal command or while the lock queue is needed. */
+bool lock_queue_write(struct shard *s, struct shard_request *r, struct shard_command *c)
 {
     struct lock_queue *h = s->lock_queue;
-    if (!must_wait(s, r, c)) {
+    r->write.ticket = s->script_ticket;
+    if (s->checks_locks || c->command->handler == NULL) {
+        shard_decode(s, r->bytes, c);
+    }
+    if (!s->checks_locks || !must_wait(s, r, c)) {
         return false;
     }
     s->stats->lock_waits++;
@@ -529,12 +529,7 @@ static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_w
  */
 static bool are_databases_readable(struct shard *s, struct shard_request *r, uint32_t databases)
 {
-    bool has_locks = false;
-    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
-        has_locks = has_locks ||
-                    ((databases & 1u << i) != 0 && participant_has_locks(s->state.participant, i));
-    }
-    if (!has_locks || cut_has_locks(s)) {
+    if (!shard_has_locks_in(s, databases) || cut_has_locks(s)) {
         return true; /* A cut changes nothing, and shares its databases with nobody. */
     }
     r->read.vote = r->read.vote == 0 ? s->votes->last : r->read.vote;

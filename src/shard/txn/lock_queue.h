@@ -7,8 +7,8 @@
 
 /* Says that something may no longer have to wait. */
 void lock_queue_wake(struct shard *s);
-/* Returns true if the write, decoded in s->args, was queued or refused; false if it may go on. */
-bool lock_queue_write(struct shard *s, struct shard_request *r, const struct shard_command *c);
+/* Returns true if the write was queued or refused. Otherwise gather it next. */
+bool lock_queue_write(struct shard *s, struct shard_request *r, struct shard_command *c);
 /* Returns true if a read with this order token is in the lock queue. */
 bool lock_queue_has_order_token(struct shard *s, uint64_t order_token);
 /* Returns true if the read was queued or refused. It must be in s->args and in no list. */

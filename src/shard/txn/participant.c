@@ -285,13 +285,6 @@ static struct blob *row_of(const struct txn_record *record)
     return value;
 }
 
-static void put_record(struct participant *p,
-                       const struct txn_id *id,
-                       const struct txn_record *record)
-{
-    row_put(p, id, row_of(record));
-}
-
 void participant_vote_row(struct participant *p, const struct txn_id *id, struct blob *row)
 {
     struct txn_record record = record_of(blob_bytes(row));
@@ -315,7 +308,7 @@ void participant_vote(struct participant *p,
 static void put_tombstone(struct participant *p, const struct txn_id *id)
 {
     struct txn_record record = {.state = TXN_STATE_NO_VOTE};
-    put_record(p, id, &record);
+    row_put(p, id, row_of(&record));
 }
 
 enum txn_state participant_check_or_abort(struct participant *p, const struct txn_id *id)
@@ -359,7 +352,9 @@ void participant_drop_reply(struct participant *p, const struct txn_id *id)
     if (participant_find(p, id, &record) && record.state == TXN_STATE_COMMITTED &&
         record.reply.size > 0) {
         record.reply = (struct bytes){0};
-        put_record(p, id, &record); /* Nothing else is borrowed from the record being replaced. */
+        row_put(p,
+                id,
+                row_of(&record)); /* Nothing else is borrowed from the record being replaced. */
     }
 }
 
@@ -391,7 +386,7 @@ void participant_settle(struct participant *p, const struct txn_id *id, bool is_
         .time_ms = prepared.time_ms,
         .reply = is_commit ? kept_reply(prepared.reply) : (struct bytes){0},
     };
-    put_record(p, id, &record);
+    row_put(p, id, row_of(&record));
 }
 
 /* ---- pieces of large transactions ------------------------------------------------------------ */
@@ -536,24 +531,17 @@ uint64_t participant_record_count(const struct participant *p)
     return count;
 }
 
-void participant_each_prepared(const struct participant *p,
-                               bool (*fn)(void *ctx,
-                                          const struct txn_id *id,
-                                          const struct txn_record *record),
-                               void *ctx)
+bool participant_next_prepared(const struct participant *p, struct prepared *inout)
 {
-    const struct omap_node *at = NULL;
     struct omap_item item;
-    while (omap_next(&p->prepared, &at, &item)) {
-        struct txn_id id = row_id(item.key);
-        struct bytes value;
-        bool is_there = row_get(p, &id, &value);
-        ensure(is_there);
-        struct txn_record record = record_of(value);
-        if (!fn(ctx, &id, &record)) {
-            return;
-        }
+    if (!omap_next(&p->prepared, &inout->at, &item)) {
+        return false;
     }
+    inout->id = row_id(item.key);
+    bool is_there = participant_find(p, &inout->id, &inout->record);
+    ensure(is_there);
+    inout->head = txn_head_of(&inout->id, inout->record.piece);
+    return true;
 }
 
 /* ---- saving ---------------------------------------------------------------------------------- */
@@ -570,7 +558,6 @@ void participant_save(struct participant *p,
         row(ctx, &id, omap_get(&p->rows, item.key, &found) ? found.value : NULL);
     }
     omap_deinit(&p->unsaved);
-    omap_init(&p->unsaved);
 }
 
 /*
@@ -641,12 +628,8 @@ enum status participant_load(struct participant *p, const struct txn_id *id, str
 struct participant *participant_create(void)
 {
     struct participant *p = mem_alloc_zero(sizeof *p);
-    omap_init(&p->rows);
-    omap_init(&p->unsaved);
     p->fresh = blob_create(0);
     p->locks = key_locks_create();
-    omap_init(&p->prepared);
-    omap_init(&p->pieces);
     return p;
 }
 

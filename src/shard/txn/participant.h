@@ -122,15 +122,14 @@ uint64_t participant_prepared_count(const struct participant *p);
 uint64_t participant_prepared_bytes(const struct participant *p);
 /* Counts the records in all states, in linear time. */
 uint64_t participant_record_count(const struct participant *p);
-/*
- * Calls fn for each prepared transaction in id order, until fn returns false. fn must not change
- * the table.
- */
-void participant_each_prepared(const struct participant *p,
-                               bool (*fn)(void *ctx,
-                                          const struct txn_id *id,
-                                          const struct txn_record *record),
-                               void *ctx);
+struct prepared {
+    struct txn_id id;
+    struct txn_id head; /* the same, unless it is a piece */
+    struct txn_record record;
+    const struct omap_node *at;
+};
+/* Steps through them in id order, from all zeros on. The table must not change meanwhile. */
+bool participant_next_prepared(const struct participant *p, struct prepared *inout);
 
 /* ---- the table as rows, for write-backs and snapshots (docs/disk-format.md) ------------------ */
 

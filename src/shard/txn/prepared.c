@@ -7,7 +7,6 @@
 
 void shard_prepared_init(struct shard *s)
 {
-    omap_init(&s->votes->since);
     s->votes->last = 1;
 }
 
@@ -45,55 +44,14 @@ uint64_t shard_txn_oldest_vote(const struct shard *s)
     return oldest;
 }
 
-struct piece_search {
-    const struct shard *shard;
-    bool is_found;
-};
-
-static bool find_committed_head(void *ctx, const struct txn_id *id, const struct txn_record *record)
-{
-    struct piece_search *search = ctx;
-    struct txn_id head = txn_head_of(id, record->piece);
-    search->is_found =
-        search->is_found || shard_txn_state(search->shard, &head) == TXN_STATE_COMMITTED;
-    return !search->is_found;
-}
-
 bool shard_txn_is_between_pieces(const struct shard *s)
 {
-    struct piece_search search = {.shard = s};
-    participant_each_prepared(s->state.participant, find_committed_head, &search);
-    return search.is_found;
-}
-
-struct each_prepared {
-    struct shard *shard;
-    void (*fn)(void *ctx,
-               const struct txn_id *id,
-               const struct txn_record *record,
-               uint64_t since_us);
-    void *ctx;
-};
-
-/* A head that has not voted, or is settled, is as old as its latest piece (PIECE-5). */
-static bool tell_prepared(void *ctx, const struct txn_id *id, const struct txn_record *record)
-{
-    struct each_prepared *e = ctx;
-    struct omap_item item;
-    struct txn_id head = txn_head_of(id, record->piece);
-    struct txn_id later;
-    uint64_t since_us = e->shard->led_since_us;
-    if (record->piece > 0 &&
-        (participant_next_piece(e->shard->state.participant, &head, id->sequence, &later) ||
-         shard_txn_state(e->shard, &head) == TXN_STATE_YES)) {
-        return true;
+    for (struct prepared p = {0}; participant_next_prepared(s->state.participant, &p);) {
+        if (shard_txn_state(s, &p.head) == TXN_STATE_COMMITTED) {
+            return true;
+        }
     }
-    if (omap_get(&e->shard->votes->since, txn_id_name(id), &item)) {
-        uint64_t voted_us = get_u64_le(item.value->data);
-        since_us = MAX(since_us, voted_us);
-    }
-    e->fn(e->ctx, &head, record, since_us);
-    return true;
+    return false;
 }
 
 void shard_each_prepared(struct shard *s,
@@ -103,9 +61,21 @@ void shard_each_prepared(struct shard *s,
                                     uint64_t since_us),
                          void *ctx)
 {
-    struct each_prepared e = {.shard = s, .fn = fn, .ctx = ctx};
-    if (replica_is_leader(s->replica)) {
-        participant_each_prepared(s->state.participant, tell_prepared, &e);
+    if (!replica_is_leader(s->replica)) {
+        return;
+    }
+    for (struct prepared p = {0}; participant_next_prepared(s->state.participant, &p);) {
+        struct omap_item item;
+        struct txn_id later;
+        /* A head that has not voted, or is settled, is as old as its latest piece (PIECE-5). */
+        if (p.record.piece > 0 &&
+            (participant_next_piece(s->state.participant, &p.head, p.id.sequence, &later) ||
+             shard_txn_state(s, &p.head) == TXN_STATE_YES)) {
+            continue;
+        }
+        bool has_age = omap_get(&s->votes->since, txn_id_name(&p.id), &item);
+        uint64_t voted_us = has_age ? get_u64_le(item.value->data) : 0;
+        fn(ctx, &p.head, &p.record, MAX(voted_us, s->led_since_us));
     }
 }
 

@@ -18,12 +18,6 @@ static struct claim claim_of(const struct omap_item *item)
     return claim;
 }
 
-void reservations_init(struct reservations *r)
-{
-    omap_init(&r->names);
-    omap_init(&r->bans);
-}
-
 void reservations_clear(struct reservations *r)
 {
     omap_deinit(&r->names);
@@ -53,8 +47,7 @@ bool reservations_lapse(struct reservations *r, uint64_t now_us)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
-    struct omap lapsed;
-    omap_init(&lapsed);
+    struct omap lapsed = {0};
     while (omap_next(&r->names, &at, &item)) {
         uint32_t node = (uint32_t)claim_of(&item).node;
         if (claim_of(&item).end_us <= now_us) {

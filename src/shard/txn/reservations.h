@@ -20,7 +20,6 @@ struct reservations {
     struct omap bans; /* node → the same */
 };
 
-void reservations_init(struct reservations *r);
 /* Forgets everything and frees the memory. */
 void reservations_clear(struct reservations *r);
 /* Reserves a free name, unless the node is banned. */

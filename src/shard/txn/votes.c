@@ -30,12 +30,6 @@ static void answer_state(enum txn_state state, struct buf *reply)
     exec_answer(reply, &answer);
 }
 
-static void answer_count(uint64_t prepared, struct buf *reply)
-{
-    struct txn_answer answer = {.prepared = prepared};
-    exec_answer(reply, &answer);
-}
-
 /* Answers with the recorded state and replies, or with NONE or FINISHED if there is no record. */
 static void answer_recorded(struct shard *s, const struct txn_id *id, struct buf *reply)
 {
@@ -209,6 +203,16 @@ bool shard_has_lock(const void *shard, uint8_t database, struct bytes key)
            participant_find_lock(s->state.participant, database, key, &holder, &is_exclusive);
 }
 
+bool shard_has_locks_in(const struct shard *s, uint32_t databases)
+{
+    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
+        if ((databases & 1u << i) != 0 && participant_has_locks(s->state.participant, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns true if a row in one of these databases has an expiry, whether past or not. */
 static bool has_expiries(const struct shard *s, uint32_t databases)
 {
@@ -267,12 +271,15 @@ static struct txn_record record_of(const struct vote *v, enum txn_state state, s
     };
 }
 
-/* Votes no. */
-static void give(struct shard *s, struct vote *v, enum txn_state state, struct bytes reply)
+static enum status give_no(struct shard *s,
+                           struct vote *v,
+                           enum txn_state state,
+                           struct bytes reply)
 {
     struct txn_record record = record_of(v, state, reply);
     participant_vote(s->state.participant, &v->work->id, &record);
     answer_recorded(s, &v->work->id, v->reply);
+    return STATUS_OK;
 }
 
 static enum status record_yes(struct shard *s,
@@ -321,13 +328,13 @@ static enum status give_yes(struct shard *s, struct vote *v, const struct exec *
     uint64_t prepared_max = is_large ? SHARD_TXN_PIECES_BYTES : SHARD_TXN_PREPARED_BYTES;
     if (e->is_too_large || size > SHARD_TXN_RECORD_BYTES) {
         v->is_too_large = true;
-    } else if (prepared > 0 && prepared + size > prepared_max) {
-        reached("shard: too much is prepared already");
-        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
-    } else {
-        return record_yes(s, v, effects, e);
+        return STATUS_OK;
     }
-    return STATUS_OK;
+    if (prepared > 0 && prepared + size > prepared_max) {
+        reached("shard: too much is prepared already");
+        return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
+    }
+    return record_yes(s, v, effects, e);
 }
 
 /* Computes the effects and replies once the lock checks and compares have passed. */
@@ -344,7 +351,7 @@ static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t see
     } else if (e.writes_too_much) {
         v->is_too_large = true;
     } else if (exec_is_undone(&e, v->work)) {
-        give(s, v, TXN_STATE_NO_ERROR, exec_error(&e));
+        status = give_no(s, v, TXN_STATE_NO_ERROR, exec_error(&e));
     } else {
         status = write_set_effects(&s->apply.write_set, &v->effects) ? give_yes(s, v, &e)
                                                                      : shard_apply_stopped(s);
@@ -362,19 +369,16 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
     struct comparison found;
     if ((v->work->flags & TXN_MUST_NOT_OVERTAKE) != 0) {
         reached("shard: a PREPARE does not overtake what waits");
-        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
-        return STATUS_OK;
+        return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
     }
     struct txn_id head = txn_head_of(&v->work->id, v->work->piece);
     if (v->work->piece > 0 && participant_state(s->state.participant, &head) != TXN_STATE_NONE) {
         reached("shard: a piece comes after its head");
-        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* PIECE-2 */
-        return STATUS_OK;
+        return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* PIECE-2 */
     }
     bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
     if ((is_large || v->work->piece > 0) && !shard_staging_allows(s, v->work)) {
-        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* PIECE-10 */
-        return STATUS_OK;
+        return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0}); /* PIECE-10 */
     }
     uint32_t own = is_large ? participant_own_databases(s->state.participant, &head) : 0;
     uint32_t databases = 0;
@@ -393,16 +397,14 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
     /* Conflicts come first, because a compare on a locked key is not conclusive (TXN-17). */
     if (meets ||
         participant_conflicts(s->state.participant, buf_bytes(&v->locks), v->lock_count, own)) {
-        give(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
-        return STATUS_OK;
+        return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
     }
     if ((may_expire && !shard_txn_settle_keys(s, v->work, &is_heavy)) ||
         !exec_compare(s, &s->apply.view, v->work, &found)) {
         return shard_apply_stopped(s);
     }
     if (found.differs) {
-        give(s, v, TXN_STATE_NO_COMPARE, bytes_of(&one, found.is_watched ? 1 : 0));
-        return STATUS_OK;
+        return give_no(s, v, TXN_STATE_NO_COMPARE, bytes_of(&one, found.is_watched ? 1 : 0));
     }
     return vote_by_running(s, v, seed);
 }
@@ -619,8 +621,9 @@ static enum status apply_outcome(struct shard *s,
                         is_commit ? "COMMIT where the vote was no, or none (TXN-7)"
                                   : "ABORT where it was committed (TXN-7)");
     }
-    status = status == STATUS_OK ? settle_pieces(s, id, is_commit, outcome != PARTICIPANT_APPLIES)
-                                 : status;
+    if (status == STATUS_OK) {
+        status = settle_pieces(s, id, is_commit, outcome != PARTICIPANT_APPLIES);
+    }
     if (status == STATUS_OK) {
         bool has_more = participant_next_piece(s->state.participant, id, 0, &piece);
         answer_state(has_more ? TXN_STATE_YES : participant_state(s->state.participant, id), reply);
@@ -628,103 +631,63 @@ static enum status apply_outcome(struct shard *s,
     return status;
 }
 
-/* Decodes an order, and raises the finished watermark that comes with it. */
-static enum status take_order(struct shard *s,
-                              const struct command_call *call,
-                              struct txn_order *out_order)
-{
-    enum status status = txn_order_read(call->args[1], out_order);
-    ensure(status == STATUS_OK); /* shard_validate has validated it. */
-    return raise_watermark(s, &out_order->id, out_order->watermark);
-}
-
-enum status shard_check_apply(struct shard *s, const struct command_call *call)
-{
-    struct txn_order order;
-    enum status status = take_order(s, call, &order);
-    if (status == STATUS_OK) {
-        lock_queue_wake(s); /* Its PREPARE may be waiting, and so gets its answer. */
-        (void)participant_check_or_abort(s->state.participant, &order.id);
-        answer_recorded(s, &order.id, call->reply);
-    }
-    return status;
-}
-
-enum status shard_commit_apply(struct shard *s, const struct command_call *call)
-{
-    struct txn_order order;
-    enum status status = take_order(s, call, &order);
-    status = status == STATUS_OK ? apply_outcome(s, &order.id, true, call->reply) : status;
-    if (status == STATUS_OK && order.watermark > 0) {
-        /* Only the coordinator sends a watermark, and it already has the replies. */
-        participant_drop_reply(s->state.participant, &order.id);
-    }
-    return status;
-}
-
-enum status shard_abort_apply(struct shard *s, const struct command_call *call)
-{
-    struct txn_order order;
-    enum status status = take_order(s, call, &order);
-    return status == STATUS_OK ? apply_outcome(s, &order.id, false, call->reply) : status;
-}
-
 /* It commits, as recovery would. Only the first to come is answered YES (BACKUP-8). */
-enum status shard_release_apply(struct shard *s, const struct command_call *call)
+static void release_cut(struct shard *s, const struct txn_id *id, struct buf *reply)
 {
-    struct txn_order order;
     struct txn_record record;
-    enum status status = take_order(s, call, &order);
+    enum txn_state found = participant_check_or_abort(s->state.participant, id);
+    if (participant_find(s->state.participant, id, &record) && txn_record_is_releasable(&record)) {
+        settle(s, id, true);
+    }
+    answer_state(found, reply);
+}
+
+enum status shard_order_apply(struct shard *s, const struct command_call *call)
+{
+    struct participant *votes = s->state.participant;
+    struct txn_order order;
+    const struct txn_id *id = &order.id;
+    uint64_t prepared = 0;
+    enum status status = txn_order_read(call->args[1], &order);
+    ensure(status == STATUS_OK); /* shard_validate has validated it. */
+    status = raise_watermark(s, id, order.watermark);
     if (status != STATUS_OK) {
         return status;
     }
-    enum txn_state found = participant_check_or_abort(s->state.participant, &order.id);
-    if (participant_find(s->state.participant, &order.id, &record) &&
-        txn_record_is_releasable(&record)) {
-        settle(s, &order.id, true);
-    }
-    answer_state(found, call->reply);
-    return STATUS_OK;
-}
-
-enum status shard_mark_apply(struct shard *s, const struct command_call *call)
-{
-    struct txn_order order;
-    enum status status = take_order(s, call, &order);
-    if (status == STATUS_OK) {
-        answer_count(0, call->reply);
-    }
-    return status;
-}
-
-enum status shard_close_apply(struct shard *s, const struct command_call *call)
-{
-    struct txn_order order;
-    enum status status = take_order(s, call, &order);
-    const struct txn_id *id = &order.id;
-    if (status == STATUS_OK) {
+    switch ((int)call->command->id) {
+    case COMMAND_ID_TXNCHECK:
+        lock_queue_wake(s); /* Its PREPARE may be waiting, and so gets its answer. */
+        (void)participant_check_or_abort(votes, id);
+        answer_recorded(s, id, call->reply);
+        return STATUS_OK;
+    case COMMAND_ID_TXNCOMMIT:
+        status = apply_outcome(s, id, true, call->reply);
+        if (status == STATUS_OK && order.watermark > 0) {
+            /* Only the coordinator sends a watermark, and it already has the replies. */
+            participant_drop_reply(votes, id);
+        }
+        return status;
+    case COMMAND_ID_TXNABORT:
+        return apply_outcome(s, id, false, call->reply);
+    case COMMAND_ID_TXNRELEASE:
+        release_cut(s, id, call->reply);
+        return STATUS_OK;
+    case COMMAND_ID_TXNCLOSE:
         /* A node that closes its own earlier starts has done this with the request's id. */
         if (id->node != s->progress.request.node) {
             client_sessions_close(s->state.client_sessions, id->node, id->start_number);
         }
-        answer_count(participant_close(s->state.participant, id->node, id->start_number),
-                     call->reply);
+        prepared = participant_close(votes, id->node, id->start_number);
+        break;
+    case COMMAND_ID_TXNEND:
+        if (!participant_end(votes, id->node, id->start_number)) {
+            return violated(s, id, "its coordinator was ended, and it is not over here (TXN-12)");
+        }
+        break;
+    default:
+        ensure(call->command->id == COMMAND_ID_TXNMARK);
     }
-    return status;
-}
-
-enum status shard_end_apply(struct shard *s, const struct command_call *call)
-{
-    struct txn_order order;
-    enum status status = take_order(s, call, &order);
-    const struct txn_id *id = &order.id;
-    if (status != STATUS_OK) {
-        return status;
-    }
-    if (!participant_end(s->state.participant, id->node, id->start_number)) {
-        return violated(s, id, "its coordinator was ended, and it is not over here (TXN-12)");
-    }
-    answer_count(0, call->reply);
+    exec_answer(call->reply, &(struct txn_answer){.prepared = prepared});
     return STATUS_OK;
 }
 
@@ -751,10 +714,5 @@ bool shard_txn_blocks(struct shard *s, const struct shard_command *c)
         return false;
     }
     uint32_t databases = shard_any_database(shard_databases(s, c));
-    for (uint8_t i = 0; i < DATABASES_STORED; i++) {
-        if ((databases & 1u << i) != 0 && participant_has_locks(s->state.participant, i)) {
-            return true;
-        }
-    }
-    return !shard_each_key(s, c, key_is_free, s);
+    return shard_has_locks_in(s, databases) || !shard_each_key(s, c, key_is_free, s);
 }

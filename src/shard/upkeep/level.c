@@ -94,11 +94,6 @@ uint64_t shard_counter_at(const struct shard *s, uint64_t time_ms)
     return MAX(s->state.operations, least);
 }
 
-static void count_from(struct shard *s, uint64_t time_ms)
-{
-    s->state.operations = shard_counter_at(s, time_ms);
-}
-
 /*
  * Every entry does this, and not only the first of a term, because a leader whose machine is
  * resumed from a snapshot goes on in its term. Group time is not used, as gateways can push it
@@ -107,7 +102,7 @@ static void count_from(struct shard *s, uint64_t time_ms)
 void shard_count_from_stamp(struct shard *s)
 {
     if (s->state.level >= LEVEL_TERM_FLOOR) {
-        count_from(s, s->progress.stamp_ms);
+        s->state.operations = shard_counter_at(s, s->progress.stamp_ms);
     }
 }
 
@@ -127,7 +122,7 @@ enum status shard_level_apply(struct shard *s, const struct command_call *call)
         begin_deletions(s);
     }
     if (s->state.level < LEVEL_LOCKS && level >= LEVEL_LOCKS) {
-        count_from(s, s->state.time_ms);
+        s->state.operations = shard_counter_at(s, s->state.time_ms);
     }
     s->state.level = level;
     /* A replica that resumes the entry after this command does so too. */

@@ -344,27 +344,26 @@ TEST(a_dead_coordinator_is_closed_drained_and_forgotten)
     participant_destroy(p);
 }
 
-static bool count_one(void *ctx, const struct txn_id *id, const struct txn_record *record)
+static uint64_t sum_of_prepared(const struct participant *p)
 {
-    uint64_t *sum = ctx;
-    CHECK_EQ(record->state, TXN_STATE_YES);
-    CHECK_EQ(record->participant_count, 2u);
-    *sum += id->sequence;
-    return true;
+    uint64_t sum = 0;
+    for (struct prepared each = {0}; participant_next_prepared(p, &each);) {
+        CHECK_EQ(each.record.state, TXN_STATE_YES);
+        CHECK_EQ(each.record.participant_count, 2u);
+        sum += each.id.sequence;
+    }
+    return sum;
 }
 
 TEST(prepared_ones_are_found)
 {
     struct participant *p = participant_create();
-    uint64_t sum = 0;
-    participant_each_prepared(p, count_one, &sum);
-    CHECK_EQ(sum, 0u);
+    CHECK_EQ(sum_of_prepared(p), 0u);
     prepare(p, id_of(1, 1), "!a");
     prepare(p, id_of(1, 10), "!b");
     prepare(p, id_of(2, 100), "!c");
     participant_settle(p, &(struct txn_id){7, 1, 10}, true);
-    participant_each_prepared(p, count_one, &sum);
-    CHECK_EQ(sum, 101u);
+    CHECK_EQ(sum_of_prepared(p), 101u);
     participant_destroy(p);
 }
 

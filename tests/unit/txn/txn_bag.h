@@ -280,19 +280,6 @@ void shard_each_prepared(struct shard *s,
                                     uint64_t since_us),
                          void *ctx);
 
-struct telling {
-    void (*fn)(void *ctx, const struct txn_id *id, const struct txn_record *record, uint64_t since);
-    void *ctx;
-    uint64_t since_us;
-};
-
-static bool tell_one(void *ctx, const struct txn_id *id, const struct txn_record *record)
-{
-    struct telling *t = ctx;
-    t->fn(t->ctx, id, record, t->since_us);
-    return true;
-}
-
 void shard_each_prepared(struct shard *s,
                          void (*fn)(void *ctx,
                                     const struct txn_id *id,
@@ -300,9 +287,9 @@ void shard_each_prepared(struct shard *s,
                                     uint64_t since_us),
                          void *ctx)
 {
-    struct telling t = {.fn = fn, .ctx = ctx, .since_us = s->group->led_since_us};
-    if (s->group->leader == s->node) {
-        participant_each_prepared(s->group->participant, tell_one, &t);
+    struct prepared p = {0};
+    while (s->group->leader == s->node && participant_next_prepared(s->group->participant, &p)) {
+        fn(ctx, &p.id, &p.record, s->group->led_since_us);
     }
 }
 
