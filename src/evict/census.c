@@ -110,7 +110,9 @@ static bool fit_range(struct census *c, struct census_group *g, const struct gro
         if (theirs.first < range.first && range.first < theirs.end) {
             narrow(&other->usage, usage);
         }
-        other->parted = theirs.end == range.first ? 0 : other->parted;
+        if (theirs.end == range.first) {
+            other->parted = 0;
+        }
         awaits_child = awaits_child && theirs.first != range.end;
     }
     g->parted = awaits_child ? minus(g->usage.bytes, usage->bytes) : 0;
@@ -334,7 +336,9 @@ void census_update(struct census *c, uint64_t now_us)
     c->window = 1 + c->limit / 100 * CENSUS_WINDOW_PERCENT / c->leaders;
     c->is_exhausted = c->excess > 0 && sums->ready == 0;
     c->is_far_above = c->excess > c->limit / 100 * CENSUS_EXCESS_PERCENT;
-    c->credit = c->is_far_above ? c->credit : 0;
+    if (!c->is_far_above) {
+        c->credit = 0;
+    }
     ensure(!c->is_exhausted || (c->max_bytes > 0 && sums->spared > c->max_bytes));
     if (c->excess == 0 || c->is_exhausted) {
         c->patient_until_us = 0;

@@ -187,7 +187,9 @@ static void tell_changes(struct census_channel *c)
         if (untold_bytes(c, group) > 0) {
             r->group = (uint16_t)group;
             r->leads = census->groups[group].node == census->self;
-            r->usage = r->leads ? census->groups[group].usage : r->usage;
+            if (r->leads) {
+                r->usage = census->groups[group].usage;
+            }
             record_append(&c->message, r);
         }
     }

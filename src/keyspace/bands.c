@@ -41,7 +41,9 @@ static void front_add(struct front *f, struct expiry_point row, bool is_alone)
     if (is_alone) {
         *f = (struct front){.first = row}; /* This also forgets the rows of a flush. */
     }
-    f->first = expiry_is_before(row, f->first) ? row : f->first;
+    if (expiry_is_before(row, f->first)) {
+        f->first = row;
+    }
     f->between += f->between > 0 && expiry_is_before(row, f->next) ? 1 : 0;
 }
 

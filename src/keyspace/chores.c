@@ -209,7 +209,9 @@ enum status chores_run(struct view_local *v, bool may_move)
         status = local_row(v, row_key_of(v, d->chore_first), &row);
     } while (status == STATUS_NOT_CACHED && view_pause(&v->base));
     if (status != STATUS_OK) {
-        v->damage = status == STATUS_NOT_FOUND ? STATUS_CORRUPT : v->damage;
+        if (status == STATUS_NOT_FOUND) {
+            v->damage = STATUS_CORRUPT;
+        }
         return STATUS_NOT_CACHED;
     }
     row = blob_ref(row);

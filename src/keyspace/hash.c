@@ -228,7 +228,9 @@ void hash_settle(struct tree *t)
     }
     e->first_ms = expiry_at(t, hash_stored(t));
     e->last_ms = e->count == hash_stored(t) ? expiry_at(t, t->count - 1) : 0;
-    e->horizon_ms = t->fields.hidden > 0 ? e->horizon_ms : 0;
+    if (t->fields.hidden == 0) {
+        e->horizon_ms = 0;
+    }
 }
 
 void hash_save(struct tree *t)

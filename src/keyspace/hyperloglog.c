@@ -39,7 +39,9 @@
 
 static void fail(struct hyperloglog *h, enum hyperloglog_state state)
 {
-    h->state = hyperloglog_is_ok(h) ? state : h->state;
+    if (hyperloglog_is_ok(h)) {
+        h->state = state;
+    }
 }
 
 static bool spend(struct hyperloglog *h, uint64_t work)
@@ -72,7 +74,7 @@ static void mark_changed(struct hyperloglog *h)
 
 static void keep_higher(uint8_t *to, uint32_t value)
 {
-    *to = value > *to ? (uint8_t)value : *to;
+    *to = (uint8_t)MAX(value, *to);
 }
 
 /* ---- dense registers ------------------------------------------------------------------------- */

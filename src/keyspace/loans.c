@@ -161,7 +161,9 @@ static uint64_t next_lent(const struct loans *l, uint64_t first, uint64_t end)
         uint64_t home = generation_order(loan->home_group, loan->home_generation);
         uint64_t head = generation_order(loan->child, GENERATION_BIRTH);
         uint64_t next = home >= first ? home : head;
-        end = !loan->has_ended && next >= first && next < end ? next : end;
+        if (!loan->has_ended && next >= first && next < end) {
+            end = next;
+        }
     }
     return end;
 }

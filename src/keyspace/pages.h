@@ -48,7 +48,9 @@ static inline bool pages_spend(struct pages *p, uint64_t work)
 /* Fails the handle with this status, unless that is OK or the handle has failed before. */
 static inline void pages_fail(struct pages *p, enum status status)
 {
-    p->status = p->status == STATUS_OK ? status : p->status;
+    if (p->status == STATUS_OK) {
+        p->status = status;
+    }
 }
 /* Fails the handle because stored bytes make no sense. */
 void pages_damaged(struct pages *p);

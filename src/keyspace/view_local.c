@@ -65,7 +65,8 @@ enum status local_row(struct view_local *v, struct bytes row_key, struct blob **
     if (v->looked_up != NULL) {
         store_fetch_add(v->looked_up, row_key);
     }
-    enum status s = (is_passing(v) ? store_peek : store_get)(v->store, row_key, out_row);
+    enum status s = is_passing(v) ? store_peek(v->store, row_key, out_row)
+                                  : store_get(v->store, row_key, out_row);
     if (s == STATUS_NOT_CACHED && v->is_keeping) {
         if (v->missed_first.size == 0) {
             buf_append_bytes(&v->missed_first, row_key);

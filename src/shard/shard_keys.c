@@ -186,7 +186,9 @@ static enum status check_outcomes(struct shard *s, struct bytes outcomes)
     while (outcomes.size > 0 && status == STATUS_OK) {
         struct script_outcome o;
         status = script_outcome_take(&outcomes, &o);
-        status = status == STATUS_OK ? check_body(s, body_of(&o.work), true) : status;
+        if (status == STATUS_OK) {
+            status = check_body(s, body_of(&o.work), true);
+        }
         if (status == STATUS_OK && shard_any_database(shard_work_databases(&o.work)) != 0) {
             status = STATUS_CORRUPT;
         }

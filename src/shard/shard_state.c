@@ -371,7 +371,9 @@ static enum status find_rows(struct restoring *to, uint32_t generation)
     to->is_install = staged != NULL;
     if (to->is_install) {
         status = load_last(to, staged);
-        status = status == STATUS_OK ? load_rows(to, staged) : status;
+        if (status == STATUS_OK) {
+            status = load_rows(to, staged);
+        }
     } else {
         status = read_rows(to, generation);
     }

@@ -105,7 +105,7 @@ struct task *task_create(struct shard *s, const struct task_options *options)
     view_local_set_keeping(v, true);
     v->execution.pause = on_pause;
     v->execution.owner = t;
-    t->fiber = (options->is_deep ? fiber_create_deep : fiber_create)(run, t);
+    t->fiber = options->is_deep ? fiber_create_deep(run, t) : fiber_create(run, t);
     list_append(&s->tasks, &t->link);
     return t;
 }

@@ -162,7 +162,7 @@ static bool open_tree(struct znode_call *call, const struct znode_step *step, st
     }
     struct znode_edit e;
     znode_edit_begin(&e, call);
-    e.summary.zxid = step->zxid < e.summary.zxid ? e.summary.zxid : step->zxid + 1;
+    e.summary.zxid = MAX(e.summary.zxid, step->zxid + 1);
     e.summary.offset = e.summary.zxid - call->zxid_min;
     e.summary.import = 0;
     e.is_changed = true;

@@ -181,9 +181,13 @@ bool znode_read(struct znode_call *call, struct bytes request, struct buf *out_r
     r.at = znode_reply_begin(out_reply);
     znode_rows_open(&r.rows, call, call->view, false);
     enum zk_error error = znode_request_decode(request, &q) ? run(&r, &q) : ZK_MARSHALLING_ERROR;
-    error = has_room(&r) ? error : ZK_MARSHALLING_ERROR;
-    znode_reply_end(out_reply, r.at, call->summary.zxid, error);
-    out_reply->size = r.rows.has_stopped ? r.at : out_reply->size;
+    znode_reply_end(out_reply,
+                    r.at,
+                    call->summary.zxid,
+                    has_room(&r) ? error : ZK_MARSHALLING_ERROR);
+    if (r.rows.has_stopped) {
+        out_reply->size = r.at;
+    }
     return !r.rows.has_stopped;
 }
 

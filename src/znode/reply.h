@@ -16,7 +16,9 @@ static inline void znode_reply_end(struct buf *out, size_t at, uint64_t zxid, en
 {
     put_u64_be(out->data + at, zxid);
     put_u32_be(out->data + at + sizeof zxid, (uint32_t)error);
-    out->size = error == ZK_OK ? out->size : at + ZNODE_REPLY_HEAD_BYTES;
+    if (error != ZK_OK) {
+        out->size = at + ZNODE_REPLY_HEAD_BYTES;
+    }
 }
 
 static inline void znode_reply_failed_part(struct buf *out, enum zk_error error)

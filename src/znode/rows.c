@@ -84,7 +84,9 @@ static bool decode_node(struct bytes value, struct znode *node)
     node->acl = jute_bytes(&d);
     node->data = jute_bytes(&d);
     s->cversion = (int32_t)(2 * node->creates - (uint32_t)s->children);
-    s->data_length = znode_has_data_row(node) ? s->data_length : (int32_t)node->data.size;
+    if (!znode_has_data_row(node)) {
+        s->data_length = (int32_t)node->data.size;
+    }
     return decoder_is_done(&d) && mask == 0 && node->acl.size <= LIMIT_ZNODE_ACL_BYTES;
 }
 

@@ -319,6 +319,8 @@ bool znode_write(struct znode_call *call, struct bytes request, struct buf *out_
     buf_deinit(&w.acl);
     buf_deinit(&w.path);
     znode_reply_end(out_reply, at, call->summary.zxid, error);
-    out_reply->size = is_done ? out_reply->size : at;
+    if (!is_done) {
+        out_reply->size = at;
+    }
     return is_done;
 }

@@ -254,7 +254,9 @@ void stream_group_put(struct stream *s, struct stream_group *group)
 {
     uint8_t value[GROUP_BYTES];
     struct encoder e = encoder_of(value, sizeof value);
-    group->number = group->number != 0 ? group->number : ++s->summary.serial;
+    if (group->number == 0) {
+        group->number = ++s->summary.serial;
+    }
     encode_u64(&e, group->number);
     stream_id_encode(&e, group->delivered);
     encode_u64(&e, (uint64_t)group->read);

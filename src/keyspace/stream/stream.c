@@ -337,7 +337,9 @@ void stream_trim(struct stream *s, uint64_t count)
     ensure(count <= m->length || !tree_is_good(s->tree));
     m->length -= count;
     m->trimmed += count;
-    m->top = m->length > 0 ? m->top : STREAM_ID_MIN;
+    if (m->length == 0) {
+        m->top = STREAM_ID_MIN;
+    }
 }
 
 /* ---- verifying ------------------------------------------------------------------------------- */

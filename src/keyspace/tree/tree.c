@@ -181,7 +181,9 @@ struct blob *tree_child(struct tree *t, unsigned height, uint32_t at)
     if (child == NULL && height == 1) {
         read_ahead(t, at);
     }
-    child = child != NULL ? child : pages_get(&t->pages, link.page);
+    if (child == NULL) {
+        child = pages_get(&t->pages, link.page);
+    }
     if (child == NULL) {
         return NULL;
     }

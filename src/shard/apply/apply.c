@@ -270,7 +270,9 @@ static enum status apply_command(struct shard *s,
     struct shard_command c;
     const uint8_t *start = reader->at;
     enum status status = shard_read_command(s, &s->args, reader, &c);
-    status = status == STATUS_OK ? check_logged(s, &c) : status;
+    if (status == STATUS_OK) {
+        status = check_logged(s, &c);
+    }
     if (status != STATUS_OK) {
         return status;
     }

@@ -367,7 +367,9 @@ void shard_fetch_read(struct shard *s, struct shard_request *r, const struct vie
     }
     r->read.has_missed = true;
     r->read.fetch = f;
-    s->early_reads = f->fetch.is_seek ? s->early_reads : SHARD_AHEAD_COMMANDS;
+    if (!f->fetch.is_seek) {
+        s->early_reads = SHARD_AHEAD_COMMANDS;
+    }
     store_fetch_start(s->store, &f->fetch);
 }
 
@@ -378,7 +380,9 @@ void shard_fetch_script(struct shard *s, struct shard_request *r, struct bytes k
     ensure(r->read.fetch == NULL);
     while (keys.size > 0 && txn_key_take(&keys, &key) == STATUS_OK) {
         if (shard_lacks_row(s, key.database, key.key, &damage)) {
-            r->read.fetch = r->read.fetch != NULL ? r->read.fetch : fetch_create(s, r);
+            if (r->read.fetch == NULL) {
+                r->read.fetch = fetch_create(s, r);
+            }
             store_fetch_add(&r->read.fetch->fetch, buf_bytes(&s->row_key));
         }
     }

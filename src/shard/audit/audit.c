@@ -371,12 +371,18 @@ uint64_t shard_hash(const struct shard *s)
     for (unsigned i = 0; i < DATABASES_STORED; i++) {
         const struct database *d = &s->state.databases[i];
         hash = mix(mix(mix(hash, d->epoch), d->keys), d->expiring);
-        hash = s->state.level >= LEVEL_DELETIONS ? mix(hash, d->flushed_at) : hash;
+        if (s->state.level >= LEVEL_DELETIONS) {
+            hash = mix(hash, d->flushed_at);
+        }
         hash = mix(mix(mix(mix(hash, d->pages), d->garbage), d->chore_first), d->chore_end);
         hash = mix(mix(mix(hash, d->sorted_to), d->uncounted), d->counted_to);
-        hash = d->keys > 0 ? mix_bytes(hash, bytes_of(d->bands, sizeof d->bands)) : hash;
+        if (d->keys > 0) {
+            hash = mix_bytes(hash, bytes_of(d->bands, sizeof d->bands));
+        }
     }
-    hash = s->state.level >= LEVEL_DELETIONS ? mix(hash, deletions_hash(s->state.deletions)) : hash;
+    if (s->state.level >= LEVEL_DELETIONS) {
+        hash = mix(hash, deletions_hash(s->state.deletions));
+    }
     struct audit a = {.shard = s, .hash = hash};
     return each_row(&a, hash_row) ? a.hash : 0;
 }

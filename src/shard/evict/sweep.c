@@ -315,7 +315,9 @@ static void propose(struct sweep *w, size_t victims, uint64_t quota)
     struct bytes word = buf_bytes(&argument);
     uint64_t proposal = shard_gather_own(s, COMMAND_ID_EVICT, 0, &word, 1);
     buf_deinit(&argument);
-    cursor->proposal = cursor->proposal > 0 ? cursor->proposal : proposal;
+    if (cursor->proposal == 0) {
+        cursor->proposal = proposal;
+    }
     shard_eviction_expect(s, bytes);
     shard_eviction_note(s);
 }
@@ -342,7 +344,9 @@ static void choose(struct sweep *w)
     f->has_ranks = victims_percentile(&f->window, f->keys, VICTIMS_PERCENT, &f->rank_low) &&
                    victims_percentile(&f->window, f->keys, 50, &f->rank_median);
     f->rows = victims > 0 ? 0 : (uint32_t)MIN(4 * (f->rows + SAMPLE_ROWS_MIN), SAMPLE_ROWS_MAX);
-    f->locked = sample->count > 0 ? 0 : f->locked;
+    if (sample->count > 0) {
+        f->locked = 0;
+    }
     if (f->locked >= MIN(2 * f->keys + 1, LOCKED_MAX)) {
         reached("evict: all keys are locked");
         f->locked = 0;
@@ -462,7 +466,9 @@ static uint32_t rows_for(const struct sweep *w, uint8_t database, uint64_t quota
     uint64_t rows = MIN(quota / mean_bytes(d) + 1, SAMPLE_ROWS_MAX) * 100 / victim_percent(s);
     uint64_t evictable = evictable_keys(s, database);
     ensure(evictable > 0); /* The database was drawn by them. */
-    rows = is_in_index ? rows : rows * d->keys / evictable;
+    if (!is_in_index) {
+        rows = rows * d->keys / evictable;
+    }
     rows = MAX(rows, MAX(w->found.rows, SAMPLE_ROWS_MIN));
     return (uint32_t)MIN(rows, is_in_index ? INDEX_ROWS_MAX : SAMPLE_ROWS_MAX);
 }

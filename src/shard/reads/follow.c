@@ -195,7 +195,9 @@ void shard_follow_run(struct shard *s)
         if (r->read.index > replica_applied(s->replica)) {
             return;
         }
-        prefetched = prefetched > 0 ? prefetched : shard_prefetch_reads(s, &f->waiting, UINT64_MAX);
+        if (prefetched == 0) {
+            prefetched = shard_prefetch_reads(s, &f->waiting, UINT64_MAX);
+        }
         prefetched--;
         answer(s, &f->waiting, r);
     }

@@ -215,7 +215,9 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
         r->done(r, SHARD_DONE);
         return;
     }
-    job = job != NULL ? job : job_create(s, &c->request);
+    if (job == NULL) {
+        job = job_create(s, &c->request);
+    }
     struct shard_request *earlier = job->request;
     job->request = r;
     job->watermark = c->watermark;

@@ -231,7 +231,9 @@ static bool use_known_keys(struct run *r)
     bool are_late = is_late(b);
     while (goes_on && keys.size > 0 && txn_key_take(&keys, &k) == STATUS_OK) {
         struct script_key_use *use = find_use(b, k.database, k.key);
-        use = use != NULL ? use : load(b, k.database, k.key, are_late);
+        if (use == NULL) {
+            use = load(b, k.database, k.key, are_late);
+        }
         goes_on = use_key(r, use, k.database, k.key);
     }
     return goes_on;
@@ -249,7 +251,9 @@ static struct script_key_use *find_in_batch(struct run *r, uint8_t database, str
         return NULL;
     }
     struct script_key_use *use = find_use(b, database, key);
-    use = use != NULL ? use : load(b, database, key, false);
+    if (use == NULL) {
+        use = load(b, database, key, false);
+    }
     if (use != NULL || b->view.damage != STATUS_OK || r->job->guessed_runs >= GUESSED_RUNS_MAX) {
         return use;
     }
@@ -307,10 +311,10 @@ static bool admit_key(void *ctx, uint8_t database, struct bytes key, bool is_wri
     }
     reached("shard: a script uses a key that it has not declared");
     script_job_add_key(r->job, database, key);
-    return use_key(r,
-                   (r->job->solo != NULL ? find_alone : find_in_batch)(r, database, key),
-                   database,
-                   key);
+    if (r->job->solo != NULL) {
+        return use_key(r, find_alone(r, database, key), database, key);
+    }
+    return use_key(r, find_in_batch(r, database, key), database, key);
 }
 
 static bool note_written(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -474,7 +478,9 @@ static bool answer(struct run *r, enum txn_state state, uint32_t reply_count, si
         a.replies = bytes_of(replies->data + from, replies->size - from);
     }
     bool is_done = txn_answer_reply(&r->batch->view.base, &r->job->reply, &a);
-    r->answer = is_done ? a : r->answer;
+    if (is_done) {
+        r->answer = a;
+    }
     return is_done;
 }
 
@@ -516,7 +522,9 @@ static bool run_body(struct run *r, const struct txn_work *work)
         }
         size_t before = replies->size;
         size_t traced = r->runner.traces.envelope_bytes;
-        r->runner.published_steps = r->job->is_joined ? 0 : r->runner.published_steps;
+        if (r->job->is_joined) {
+            r->runner.published_steps = 0;
+        }
         enum command_result result = run_next(r, &body.c, i);
         if (result == COMMAND_NOT_CACHED) {
             return false;

@@ -532,7 +532,9 @@ static bool are_databases_readable(struct shard *s, struct shard_request *r, uin
     if (!shard_has_locks_in(s, databases) || cut_has_locks(s)) {
         return true; /* A cut changes nothing, and shares its databases with nobody. */
     }
-    r->read.vote = r->read.vote == 0 ? s->votes->last : r->read.vote;
+    if (r->read.vote == 0) {
+        r->read.vote = s->votes->last;
+    }
     return shard_txn_oldest_vote(s) > r->read.vote && !shard_txn_is_between_pieces(s);
 }
 

@@ -293,7 +293,9 @@ static enum status record_yes(struct shard *s,
     }
     struct txn_record record = record_of(v, TXN_STATE_YES, buf_bytes(&e->replies));
     record.piece = v->work->piece;
-    record.time_ms = record.piece > 0 ? s->state.time_ms : record.time_ms; /* for TXNREAD */
+    if (record.piece > 0) {
+        record.time_ms = s->state.time_ms; /* for TXNREAD */
+    }
     record.participant_count = v->work->participant_count;
     record.participants = v->work->participants;
     record.lock_count = v->lock_count;

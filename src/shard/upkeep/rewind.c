@@ -32,7 +32,9 @@ void shard_watch_time(struct shard *s, uint64_t time_ms)
         return;
     }
     uint64_t now_us = env_now_us(s->env);
-    r->since_us = r->is_wanted ? r->since_us : now_us;
+    if (!r->is_wanted) {
+        r->since_us = now_us;
+    }
     r->is_wanted = true;
     r->holds_writes = (now_us - r->since_us) % SHARD_REWIND_PERIOD_US < SHARD_REWIND_HOLD_US;
 }

@@ -86,7 +86,9 @@ void shard_split(struct shard *s, const struct split_order *order)
         lock_table_rows(s->state.locks) - shard_lock_counts(s).zk_sessions <= LEASES_MAX) {
         /* An earlier SPLIT of this plan has failed because a write before it left a chore. */
         bool has_failed = a->order.epoch == order->epoch && a->proposal > 0;
-        a->proposal = has_failed ? a->proposal : 0;
+        if (!has_failed) {
+            a->proposal = 0;
+        }
         a->hold = has_failed ? SPLIT_HOLDS_WRITES : SPLIT_HOLDS_VOTES;
         a->order = *order;
         lock_queue_update(s);
@@ -105,7 +107,9 @@ void shard_split_flush(struct shard *s)
         return;
     }
     uint64_t now_us = env_now_us(s->env);
-    a->hold = shard_page_counts(s).chores > 0 ? SPLIT_HOLDS_WRITES : a->hold;
+    if (shard_page_counts(s).chores > 0) {
+        a->hold = SPLIT_HOLDS_WRITES;
+    }
     if (is_at_rest(s) && !lock_queue_expects_votes(s) &&
         (a->hold == SPLIT_HOLDS_VOTES || s->proposals.applied == s->proposals.last)) {
         propose(s, &a->order);
