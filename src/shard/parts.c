@@ -20,6 +20,7 @@ struct part {
     shard_fn *refuse; /* Leadership has changed: it ends its requests, and starts anew. */
     bool (*is_idle)(const struct shard *s); /* No worker has a job of it. */
     shard_fn *destroy; /* It only frees memory: it answers no request, and the env may be gone. */
+    void (*check)(const struct shard *s); /* asserts its invariants, and changes nothing */
 };
 
 #define PRIVATE(field) offsetof(struct shard, field), sizeof *((struct shard *)NULL)->field
@@ -31,37 +32,42 @@ struct part {
 /* clang-format off */
 static const struct part parts[] = {
     {PRIVATE(turn_share), .init = shard_turn_join, .stop = shard_turn_leave,
-     .destroy = shard_turn_leave},
+     .destroy = shard_turn_leave, .check = shard_turn_check},
     {.destroy = shard_apply_cancel},
-    {PRIVATE(readers), .destroy = shard_readers_deinit},
-    {PRIVATE(script_queue), .init = script_queue_init, .destroy = script_queue_deinit},
-    {.stop = tasks_stop, .is_idle = tasks_are_idle, .destroy = tasks_deinit},
-    {.refuse = shard_split_forget},
+    {PRIVATE(readers), .destroy = shard_readers_deinit, .check = shard_readers_check},
+    {PRIVATE(script_queue), .init = script_queue_init, .destroy = script_queue_deinit,
+     .check = script_queue_check},
+    {.stop = tasks_stop, .is_idle = tasks_are_idle, .destroy = tasks_deinit, .check = tasks_check},
+    {.refuse = shard_split_forget, .check = shard_split_check},
     {PRIVATE(leases), .init = shard_leases_init, .refuse = shard_leases_resign,
-     .destroy = shard_leases_deinit},
-    {PRIVATE(expiry), .refuse = shard_watch_expiry},
+     .destroy = shard_leases_deinit, .check = shard_leases_check},
+    {PRIVATE(expiry), .refuse = shard_watch_expiry, .check = shard_expiry_check},
     {.init = shard_proposals_init, .refuse = shard_proposals_lose,
-     .destroy = shard_proposals_deinit},
+     .destroy = shard_proposals_deinit, .check = shard_proposals_check},
     {PRIVATE(fetches), .init = shard_fetch_init, .is_idle = shard_fetch_is_idle,
-     .destroy = shard_fetch_deinit},
+     .destroy = shard_fetch_deinit, .check = shard_fetch_check},
     {PRIVATE(reads), .init = shard_reads_init, .refuse = shard_refuse_reads,
-     .is_idle = shard_reads_are_idle, .destroy = shard_reads_deinit},
-    {PRIVATE(follow), .init = shard_follow_init, .refuse = shard_follow_refuse},
-    {PRIVATE(available), .is_idle = shard_available_is_idle, .destroy = shard_available_deinit},
+     .is_idle = shard_reads_are_idle, .destroy = shard_reads_deinit, .check = shard_reads_check},
+    {PRIVATE(follow), .init = shard_follow_init, .refuse = shard_follow_refuse,
+     .check = shard_follow_check},
+    {PRIVATE(available), .is_idle = shard_available_is_idle, .destroy = shard_available_deinit,
+     .check = shard_available_check},
     {.refuse = script_queue_refuse}, /* Scripts let go of their keys before the lock queue looks. */
     {PRIVATE(lock_queue), .init = lock_queue_init, .refuse = lock_queue_inherit,
-     .destroy = lock_queue_deinit},
-    {PRIVATE(cut), .refuse = NULL}, /* The lock queue refuses for this part and the next. */
-    {PRIVATE(admission), .init = admission_init},
+     .destroy = lock_queue_deinit, .check = lock_queue_check},
+    {PRIVATE(cut), .check = cut_hold_check}, /* The lock queue refuses for these two. */
+    {PRIVATE(admission), .init = admission_init, .check = admission_check},
     {PRIVATE(eviction), .refuse = shard_eviction_resign, .is_idle = sweep_is_idle,
-     .destroy = sweep_deinit},
+     .destroy = sweep_deinit, .check = sweep_check},
     {PRIVATE(chores), .refuse = shard_watch_chores, .is_idle = shard_chores_are_idle,
-     .destroy = shard_chores_deinit},
-    {PRIVATE(sweeper), .refuse = sweeper_forget},
-    {PRIVATE(votes), .init = shard_prepared_init, .destroy = shard_prepared_deinit},
-    {.init = shard_apply_init, .destroy = shard_apply_deinit},
-    {PRIVATE(changes), .init = shard_changes_init, .destroy = shard_changes_deinit},
-    {.init = shard_update_home},
+     .destroy = shard_chores_deinit, .check = shard_chores_check},
+    {PRIVATE(sweeper), .refuse = sweeper_forget, .check = sweeper_check},
+    {PRIVATE(votes), .init = shard_prepared_init, .destroy = shard_prepared_deinit,
+     .check = shard_prepared_check},
+    {.init = shard_apply_init, .destroy = shard_apply_deinit, .check = shard_apply_check},
+    {PRIVATE(changes), .init = shard_changes_init, .destroy = shard_changes_deinit,
+     .check = shard_changes_check},
+    {.init = shard_update_home, .check = shard_state_check},
 };
 /* clang-format on */
 
@@ -146,6 +152,16 @@ bool shard_is_idle(const struct shard *s)
         is_idle = is_idle && p->is_idle(s);
     }
     return is_idle;
+}
+
+void shard_check(const struct shard *s)
+{
+    if (s->is_stopped || s->env->is_halted) {
+        return;
+    }
+    each_part(p, check) {
+        p->check(s);
+    }
 }
 
 void shard_destroy(struct shard *s)

@@ -265,6 +265,8 @@ void shard_begin(struct shard *s, uint32_t generation);
  */
 void shard_retire(struct shard *s);
 bool shard_is_idle(const struct shard *s);
+/* Asserts the invariants of all parts. Tests call it between turns. */
+void shard_check(const struct shard *s);
 /* Drops all rows of the groups from `first` to before `end`, like shard_drop_leftovers. */
 void shard_drop_groups(struct store *store,
                        const struct loans *loans,

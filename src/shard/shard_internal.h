@@ -58,7 +58,7 @@ struct shard {
     struct shard_admission *admission;
 
     /* With these, one folder tells another what it must allow for. */
-    bool checks_locks;        /* Key locks exist or are coming, or writes wait for them. */
+    bool checks_locks;        /* Invariant: true whenever the lock queue might hold a write. */
     bool has_seen_conflict;   /* A script or a gateway has had to start again, so chores yield. */
     uint32_t holding_readers; /* reads in steps that apply waits for */
     uint32_t early_reads;     /* submitted reads still to prefetch for */
@@ -73,7 +73,7 @@ struct shard {
     struct shard_load load;
 
     /* The rest is scratch for whichever command is running. */
-    struct view_local read_view; /* for whatever reads without a pause */
+    struct view_local read_view; /* Invariant: it has the state's range and deletions. */
     struct shard_args args;
     struct shard_args body_args; /* of a command inside a transaction */
     struct command_lookups lookups;

@@ -569,3 +569,11 @@ enum status shard_peek(struct shard *s, uint8_t database, struct bytes key, stru
     }
     return status;
 }
+
+void shard_state_check(const struct shard *s)
+{
+    const struct saved_state *saved = &s->saved;
+    ensure(saved->sync_index <= saved->write_back_index && saved->write_back_index <= saved->index);
+    ensure(s->read_view.deletions == s->state.deletions &&
+           s->read_view.base.slot_end == s->state.range.end);
+}

@@ -66,5 +66,6 @@ void shard_save_birth(struct shard *s,
                       const struct group_state *state,
                       const struct replica_base *base);
 void shard_drop_state(struct shard *s);
+void shard_state_check(const struct shard *s);
 
 #endif

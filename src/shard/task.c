@@ -199,3 +199,11 @@ void tasks_deinit(struct shard *s)
         task_free(t);
     }
 }
+
+void tasks_check(const struct shard *s)
+{
+    list_each(link, &s->tasks) {
+        const struct task *t = container_of(link, struct task, link);
+        ensure(t->is_fetching || (t->fiber != NULL && t->is_asleep == t->timer.deadline.is_set));
+    }
+}

@@ -30,7 +30,7 @@ struct task {
     struct task_options options;
     struct buf reply;
     struct command_lookups lookups;
-    bool is_asleep; /* wake() is still to come. */
+    bool is_asleep; /* wake() is still to come. Invariant: its fetch or its timer then runs. */
     /* private */
     struct list link;    /* in shard.tasks */
     struct fiber *fiber; /* NULL once the task is destroyed and only its fetch is left */
@@ -60,5 +60,6 @@ void tasks_stop(struct shard *s);
 bool tasks_are_idle(const struct shard *s);
 /* Frees the tasks whose fetches never ended. All others must have been destroyed. */
 void tasks_deinit(struct shard *s);
+void tasks_check(const struct shard *s);
 
 #endif

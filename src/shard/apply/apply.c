@@ -443,3 +443,10 @@ uint64_t shard_apply_steps(const struct shard *s)
 {
     return s->apply.steps;
 }
+
+void shard_apply_check(const struct shard *s)
+{
+    const struct progress *at = &s->progress;
+    ensure(at->is_inside || (at->commands == 0 && at->offset == 0 && at->task == NULL));
+    ensure(at->task != NULL || s->apply.write_set.rows.count == 0);
+}

@@ -8,7 +8,7 @@
 #include "shard/shard_keys.h"
 #include "store/trail.h"
 
-/* Says how far the entry after the applied index has come. */
+/* Says how far the next entry has come. Invariant between turns: all zero unless is_inside. */
 struct progress {
     /* These two are part of the group's state. */
     bool is_inside;    /* The entry has begun to change the state. */
@@ -32,7 +32,7 @@ struct progress {
 /* The command that is being applied may set up the view and the write set. */
 struct apply {
     struct view_local view;
-    struct write_set write_set; /* layered over `view`; empty between commands */
+    struct write_set write_set; /* It lies over `view`. Invariant: empty between commands. */
     uint64_t steps;             /* commands and steps of tasks that this process has applied */
     uint64_t admitted_index;    /* the last entry that has got a turn */
 };

@@ -177,3 +177,8 @@ void shard_changes_forget(struct shard *s, const struct txn_id *id)
 {
     omap_remove(&s->changes->prepared, txn_id_name(id));
 }
+
+void shard_changes_check(const struct shard *s)
+{
+    ensure(s->changes->prepared.count <= participant_prepared_count(s->state.participant));
+}

@@ -18,7 +18,7 @@ struct read_fetch {
     struct store_fetch fetch;
     struct list link; /* in fetches.running */
     struct shard *shard;
-    struct shard_request *request; /* NULL if already answered, or if no request waits */
+    struct shard_request *request; /* NULL if none waits. Invariant: its fetch is this one. */
     bool is_of_script;
     bool is_expiry; /* reads the expiry index; ends in shard_expiry_fetched */
 };
@@ -463,4 +463,15 @@ bool shard_fetch_is_idle(const struct shard *s)
 {
     const struct fetches *f = s->fetches;
     return list_is_empty(&f->running) && !f->is_entry_running && f->ahead.count == 0;
+}
+
+void shard_fetch_check(const struct shard *s)
+{
+    const struct fetches *all = s->fetches;
+    ensure(all->is_entry_running || store_fetch_count(&all->entry) == 0);
+    ensure(all->ahead.awaited <= all->ahead.count && all->ahead.count <= SHARD_AHEAD_MAX);
+    list_each(link, &all->running) {
+        const struct read_fetch *f = container_of(link, struct read_fetch, link);
+        ensure(f->request == NULL || f->request->read.fetch == f);
+    }
 }

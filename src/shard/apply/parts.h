@@ -31,7 +31,7 @@ struct walk {
 struct fetches {
     struct shard *shard;
     struct list running;      /* struct read_fetch */
-    struct store_fetch entry; /* for the next entry; holds memory only while is_entry_running */
+    struct store_fetch entry; /* for the next entry. Invariant: empty unless is_entry_running. */
     uint64_t missed_index;    /* index of the last entry that had a cache miss */
     struct buf row_keys;      /* scratch for keys that are prefetched together */
     struct read_ahead ahead;
@@ -43,7 +43,7 @@ struct turn_share {
     struct shard *shard;
     struct shard_turn own;           /* serves a shard that has the loop to itself */
     struct list link;                /* in turn->waiting, but never after shard_stop */
-    struct shard_timer resume_timer; /* runs while apply waits for room or for a turn */
+    struct shard_timer resume_timer; /* Invariant: it runs while the shard is in that list. */
 };
 
 /* Holds the changes of keys that are still to be reported (apply/changes.c). */
@@ -54,7 +54,7 @@ struct shard_changes {
     struct event_namer direct;   /* observes apply.view, and adds to `out` */
     struct event_namer deferred; /* observes the write set, and adds to `pending` */
     struct changes pending;
-    struct omap prepared; /* transaction id → the records of its changes */
+    struct omap prepared; /* transaction id → its changes. Invariant: only open votes. */
 };
 
 shard_fn shard_apply_init;
@@ -67,5 +67,9 @@ bool shard_fetch_is_idle(const struct shard *s);
 shard_fn shard_ahead_deinit;
 shard_fn shard_changes_init;
 shard_fn shard_changes_deinit;
+void shard_apply_check(const struct shard *s);
+void shard_turn_check(const struct shard *s);
+void shard_fetch_check(const struct shard *s);
+void shard_changes_check(const struct shard *s);
 
 #endif

@@ -102,3 +102,9 @@ enum status shard_await_turn(struct shard *s)
     }
     return resume_later(s);
 }
+
+void shard_turn_check(const struct shard *s)
+{
+    ensure(list_is_empty(&s->turn_share->link) || shard_timer_runs(&s->turn_share->resume_timer));
+    ensure(s->turn->served == NULL);
+}

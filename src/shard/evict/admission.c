@@ -225,3 +225,12 @@ bool admission_holds_script(struct shard *s, uint64_t ticket, uint64_t bytes)
     return (!list_is_empty(waiting) && request_of(waiting->next)->write.ticket < ticket) ||
            shard_room(s, bytes) == SHARD_ROOM_SOON;
 }
+
+void admission_check(const struct shard *s)
+{
+    uint64_t bytes = 0;
+    list_each(link, &s->admission->waiting) {
+        bytes += request_of(link)->bytes.size;
+    }
+    ensure(bytes == s->admission->waiting_bytes);
+}

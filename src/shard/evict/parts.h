@@ -11,9 +11,9 @@
 #define EVICTION_REST_MS 20u
 
 struct shard_admission {
-    uint64_t offer;      /* the proposal of the last shard_offer_limit */
-    struct list waiting; /* struct shard_request, oldest first */
-    uint64_t waiting_bytes;
+    uint64_t offer;         /* the proposal of the last shard_offer_limit */
+    struct list waiting;    /* struct shard_request, oldest first */
+    uint64_t waiting_bytes; /* Invariant: the size of those requests. */
     /* These are the order token and the proposal of the last write that may have made room. */
     uint64_t freeing_token;
     uint64_t freeing_proposal;
@@ -23,7 +23,7 @@ struct shard_admission {
 struct eviction {
     struct sweep *sweep; /* NULL until the group first has to evict */
     uint64_t evicted;    /* bytes, since this process began */
-    uint64_t leaving;    /* the sum over the proposals */
+    uint64_t leaving;    /* Invariant: the sum over the proposals and the running sample. */
     /* These bytes are in census.in_flight, but not yet or no longer in a proposal. */
     uint64_t unplaced;
     uint64_t settled;
@@ -36,6 +36,8 @@ struct eviction {
 };
 
 shard_fn admission_init;
+void admission_check(const struct shard *s);
+void sweep_check(const struct shard *s);
 /* Sets what the group could evict, and its ranks. */
 void sweep_describe(struct shard *s, struct group_usage *inout_usage);
 /* Takes the next sample, if one is wanted. */

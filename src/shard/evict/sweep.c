@@ -617,3 +617,15 @@ void sweep_deinit(struct shard *s)
     }
     mem_free(w);
 }
+
+void sweep_check(const struct shard *s)
+{
+    uint64_t leaving = sweep_is_idle(s) ? 0 : s->eviction->sweep->sample->promised;
+    list_each(link, &s->proposals.gathered) {
+        leaving += container_of(link, struct proposal, link)->leaving;
+    }
+    list_each(link, &s->proposals.proposed) {
+        leaving += container_of(link, struct proposal, link)->leaving;
+    }
+    ensure(leaving == s->eviction->leaving);
+}

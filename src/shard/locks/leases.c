@@ -144,7 +144,6 @@ static void on_tick(struct shard *s)
      */
     bool waits = stuck_us > 0 || (late_us > 0 && !w->was_late);
     w->stood_us += MAX(stuck_us, late_us);
-    ensure_slow(w->due_us != 0);
     w->was_late = late_us > 0;
     w->ticked_us = now_us;
     w->due_us = 0;
@@ -229,4 +228,9 @@ void shard_leases_deinit(struct shard *s)
     while (!list_is_empty(&s->leases->endings)) {
         ending_destroy(container_of(s->leases->endings.next, struct ending, link));
     }
+}
+
+void shard_leases_check(const struct shard *s)
+{
+    ensure(shard_timer_runs(&s->leases->timer) == (s->leases->due_us != 0));
 }

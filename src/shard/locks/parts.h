@@ -9,7 +9,7 @@ struct lease_watch {
     struct shard_timer timer;
     struct list endings; /* the ENDs that wait in the lock queue */
     uint64_t stood_us;   /* So long has the clock of the leases stood still. */
-    uint64_t due_us;     /* when the timer should fire; 0 if it is not running */
+    uint64_t due_us;     /* when the timer should fire. Invariant: 0 unless it runs. */
     /* These describe the last tick. */
     uint64_t ticked_us;
     uint64_t applied;
@@ -20,6 +20,7 @@ struct lease_watch {
 
 shard_fn shard_leases_init;
 shard_fn shard_leases_deinit;
+void shard_leases_check(const struct shard *s);
 /* Forgets the deadlines, because the leadership has changed. */
 void shard_leases_resign(struct shard *s);
 

@@ -115,3 +115,8 @@ struct shard_available shard_available(struct shard *s, struct bytes name)
     }
     return available;
 }
+
+void shard_available_check(const struct shard *s)
+{
+    ensure(s->available->missed.count == 0 || s->available->fetching.count > 0);
+}

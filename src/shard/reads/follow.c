@@ -208,7 +208,6 @@ void shard_follow_told(void *owner, uint64_t question, uint64_t index, uint64_t 
     struct shard *s = owner;
     struct follow *f = s->follow;
     uint64_t now_us = env_now_us(s->env);
-    ensure_slow(list_is_empty(&f->asking) || shard_timer_runs(&f->timer) || s->is_stopped);
     while (!list_is_empty(&f->asking) && request_of(f->asking.next)->read.round <= question) {
         struct shard_request *r = request_of(f->asking.next);
         list_remove(&r->link);
@@ -218,4 +217,11 @@ void shard_follow_told(void *owner, uint64_t question, uint64_t index, uint64_t 
         list_append(&f->waiting, &r->link);
     }
     shard_follow_run(s);
+}
+
+void shard_follow_check(const struct shard *s)
+{
+    const struct follow *f = s->follow;
+    ensure(shard_timer_runs(&f->timer) ||
+           (list_is_empty(&f->asking) && list_is_empty(&f->waiting) && list_is_empty(&f->blocked)));
 }

@@ -34,7 +34,7 @@ struct reads {
     struct list queue; /* struct shard_request short of its read index, in arrival order */
     struct list lines[READ_WAITS_COUNT];     /* struct read_line, longest waiting first */
     struct list buckets[SHARD_READ_BUCKETS]; /* the lines that have an order token */
-    uint32_t line_count;                     /* total length of `lines` */
+    uint32_t line_count;                     /* Invariant: the total length of `lines`. */
     uint64_t reply_bytes;                    /* in this turn */
     uint64_t work;                           /* in this turn */
     uint64_t seed;
@@ -44,18 +44,18 @@ struct reads {
 
 /* Holds the reads that wait at a follower (reads/follow.c). */
 struct follow {
-    struct list asking;  /* struct shard_request without a read index, in arrival order */
-    struct list waiting; /* reads whose read index is not applied yet */
-    struct list blocked; /* reads that wait for a worker, and later ones with their token */
-    struct shard_timer timer;
-    uint64_t resume_us; /* After a timeout, all reads go to the leader until this time. */
+    struct list asking;       /* struct shard_request without a read index, in arrival order */
+    struct list waiting;      /* reads whose read index is not applied yet */
+    struct list blocked;      /* reads that wait for a worker, and later ones with their token */
+    struct shard_timer timer; /* Invariant: it runs while reads wait. */
+    uint64_t resume_us;       /* After a timeout, all reads go to the leader until this time. */
 };
 
 /* Invariant: shard.holding_readers <= read_count <= SHARD_READERS_MAX (reads/readers.c). */
 struct readers {
     struct list running; /* struct reader, oldest first: reads and rehearsals */
     uint32_t read_count;
-    uint32_t rehearsal_count;
+    uint32_t rehearsal_count; /* Invariant: the two counts add up to the length of `running`. */
 };
 
 /* Reads the rows of keys that clients wait for. The maps hold names of waits. */
@@ -63,7 +63,7 @@ struct available_fetch {
     struct shard *shard;
     struct store_fetch fetch;
     struct omap fetching; /* empty unless that fetch runs */
-    struct omap missed;   /* for the next one */
+    struct omap missed;   /* for the next one. Invariant: empty unless a fetch runs. */
 };
 
 shard_fn shard_reads_init;
@@ -73,6 +73,10 @@ shard_fn shard_copy_deinit;
 shard_fn shard_follow_init;
 shard_fn shard_available_deinit;
 bool shard_available_is_idle(const struct shard *s);
+void shard_reads_check(const struct shard *s);
+void shard_follow_check(const struct shard *s);
+void shard_readers_check(const struct shard *s);
+void shard_available_check(const struct shard *s);
 
 /*
  * Runs the read in s->args, at a leader or a follower, and starts the worker or task that it needs.

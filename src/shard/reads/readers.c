@@ -270,3 +270,17 @@ void shard_rehearse(struct shard *s,
         start(reader_create(s, options));
     }
 }
+
+void shard_readers_check(const struct shard *s)
+{
+    uint32_t count = 0;
+    uint32_t holding = 0;
+    list_each(link, &s->readers->running) {
+        const struct shard_request *r = reader_of(link)->request;
+        ensure(r == NULL || r->read.reader == reader_of(link));
+        holding += r != NULL && r->read.was_outdated ? 1 : 0;
+        count++;
+    }
+    ensure(count == s->readers->read_count + s->readers->rehearsal_count);
+    ensure(holding == s->holding_readers);
+}

@@ -20,7 +20,7 @@ struct read_line {
     struct list bucket; /* in reads.buckets, if order_token is not 0 */
     uint64_t order_token;
     uint64_t copied_bytes; /* total size of the large replies given to these reads */
-    struct list reads;     /* struct shard_request; never empty between two calls */
+    struct list reads;     /* struct shard_request. Invariant: the first one waits. */
 };
 
 static struct read_line *line_of(struct list *link)
@@ -616,4 +616,20 @@ void shard_reads_deinit(struct shard *s)
 bool shard_reads_are_idle(const struct shard *s)
 {
     return list_is_empty(&s->reads->copies.running);
+}
+
+void shard_reads_check(const struct shard *s)
+{
+    uint32_t count = 0;
+    for (unsigned i = 0; i < READ_WAITS_COUNT; i++) {
+        list_each(link, &s->reads->lines[i]) {
+            const struct read_line *line = line_of(link);
+            const struct shard_read *first = &request_of(line->reads.next)->read;
+            ensure(!list_is_empty(&line->reads) && first->line == line);
+            int workers = (first->fetch != NULL) + (first->copy != NULL) + (first->reader != NULL);
+            ensure(workers == (i == READ_WAITS_FOR_WORKER ? 1 : 0));
+            count++;
+        }
+    }
+    ensure(count == s->reads->line_count);
 }

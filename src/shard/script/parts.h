@@ -24,8 +24,8 @@ struct script_queue {
     struct list answered;
     struct list unindexed; /* by unindexed_link: jobs that are yet to enter by_id */
     struct omap by_id;     /* request id → the newest job for it, unless that is answered */
-    uint32_t alone_count;  /* length of `alone` */
-    uint64_t reply_bytes;  /* of the logged and answered jobs */
+    uint32_t alone_count;  /* Invariant: the length of `alone`, whose jobs all have a task. */
+    uint64_t reply_bytes;  /* Invariant: those of the logged and answered jobs. */
     uint64_t draft_bytes;
     /* Maps a key to the ticket of the oldest job that waits for it; 0 if that runs alone. */
     struct omap held;
@@ -157,6 +157,7 @@ void script_solo_cancel(struct script_job *job);
 
 shard_fn script_queue_init;
 shard_fn script_queue_deinit;
+void script_queue_check(const struct shard *s);
 /* Takes back a job that has run alone, in a batch of its own. */
 void script_queue_ran(struct script_batch *b, struct script_job *job, enum script_verdict verdict);
 /* Hands over the draft, or NULL, of the SCRIPTED being applied, which begins with this request. */

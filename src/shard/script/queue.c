@@ -566,3 +566,15 @@ void script_queue_flush(struct shard *s)
     }
     script_queue_deliver(s);
 }
+
+void script_queue_check(const struct shard *s)
+{
+    const struct script_queue *q = s->script_queue;
+    uint32_t alone = 0;
+    list_each(link, &q->alone) {
+        ensure(job_of(link)->solo != NULL);
+        alone++;
+    }
+    ensure(alone == q->alone_count && alone <= ALONE_MAX);
+    ensure(q->reply_bytes == 0 || !list_is_empty(&q->logged) || !list_is_empty(&q->answered));
+}

@@ -157,3 +157,9 @@ bool cut_hold_lock(struct shard *s, const struct txn_work *cut)
     s->cut->phase = CUT_LOCKS;
     return true;
 }
+
+void cut_hold_check(const struct shard *s)
+{
+    ensure(s->cut->phase == CUT_LOCKS ||
+           shard_timer_runs(&s->cut->timer) == (s->cut->phase != CUT_NONE));
+}

@@ -64,16 +64,19 @@ void lock_queue_wake(struct shard *s)
     s->lock_queue->has_changed = true;
 }
 
+static bool may_hold_writes(const struct shard *s)
+{
+    const struct lock_queue *h = s->lock_queue;
+    return h->is_inheriting || s->split.hold != SPLIT_HOLDS_NONE || h->tail_count > 0 ||
+           h->write_count > 0 || h->reserved.names.count > 0 || script_keys_are_held(s) ||
+           s->cut->phase != CUT_NONE || participant_prepared_count(s->state.participant) > 0;
+}
+
 void lock_queue_update(struct shard *s)
 {
-    struct lock_queue *h = s->lock_queue;
-    ensure_slow((h->write_count == 0) == list_is_empty(&h->writes));
-    ensure_slow((h->read_count == 0) == list_is_empty(&h->reads));
+    const struct lock_queue *h = s->lock_queue;
     ensure(h->tail_count > 0 || (h->tail.count == 0 && h->deferred == NULL));
-    s->checks_locks = h->is_inheriting || s->split.hold != SPLIT_HOLDS_NONE || h->tail_count > 0 ||
-                      h->write_count > 0 || h->reserved.names.count > 0 ||
-                      script_keys_are_held(s) || s->cut->phase != CUT_NONE ||
-                      participant_prepared_count(s->state.participant) > 0;
+    s->checks_locks = may_hold_writes(s);
 }
 
 bool shard_may_queue(const struct shard *s)
@@ -650,4 +653,13 @@ void lock_queue_inherit(struct shard *s)
     lock_queue_refuse(s);
     s->lock_queue->is_inheriting = replica_is_leader(s->replica) && !replica_is_settled(s->replica);
     lock_queue_update(s);
+}
+
+void lock_queue_check(const struct shard *s)
+{
+    const struct lock_queue *h = s->lock_queue;
+    ensure(list_is_empty(&h->writes) ? h->write_count + h->names.count == 0 : h->write_count > 0);
+    ensure((h->read_count == 0) == list_is_empty(&h->reads));
+    ensure(h->reserved.names.count == 0 || shard_timer_runs(&h->lapse_timer));
+    ensure(s->checks_locks || !may_hold_writes(s));
 }

@@ -10,8 +10,8 @@ struct lock_queue {
     struct list reads;        /* struct shard_request, in arrival order */
     struct omap names;        /* keys, databases and order tokens of the queued writes */
     struct omap order_tokens; /* order tokens of the queued reads */
-    uint32_t write_count;     /* length of `writes` */
-    uint32_t read_count;      /* length of `reads` */
+    uint32_t write_count;     /* Invariant: the length of `writes`. */
+    uint32_t read_count;      /* Invariant: the length of `reads`. */
     uint64_t write_bytes;
     /* Maps each key that an unapplied PREPARE may lock to the number of the last such proposal. */
     struct omap tail;
@@ -22,13 +22,16 @@ struct lock_queue {
     bool is_inheriting;  /* Entries of an earlier leader are not applied yet. */
     bool has_changed;    /* A lock may have been released, so the queue must be rechecked. */
     struct reservations reserved;
-    struct shard_timer lapse_timer;
-    uint64_t ticket; /* of the write that is being checked */
-    struct buf name; /* scratch */
+    struct shard_timer lapse_timer; /* Invariant: it runs while a key is reserved. */
+    uint64_t ticket;                /* of the write that is being checked */
+    struct buf name;                /* scratch */
 };
 
 shard_fn lock_queue_init;
 shard_fn lock_queue_deinit;
+void lock_queue_check(const struct shard *s);
+void cut_hold_check(const struct shard *s);
+void shard_prepared_check(const struct shard *s);
 /* Refuses all, and makes a new leader queue writes until its inherited entries are applied. */
 shard_fn lock_queue_inherit;
 
@@ -44,7 +47,7 @@ struct cut_hold {
     enum cut_phase phase; /* NONE unless this node leads */
     struct txn_id id;     /* all zeros for a plain command */
     uint32_t hold_ms;
-    struct shard_timer timer; /* It runs in every phase but NONE, until TXNRELEASE is gathered. */
+    struct shard_timer timer; /* Invariant: it runs in WAITS and DRAINS, and never in NONE. */
 };
 
 static inline bool cut_holds_votes(const struct cut_hold *h)
@@ -65,7 +68,7 @@ MUST_CHECK bool cut_hold_lock(struct shard *s, const struct txn_work *cut);
 
 /* ---- prepared.c ------------------------------------------------------------------------------ */
 struct vote_ages {
-    /* Maps an id to the time and number of its vote. It has only open votes, and none restored. */
+    /* Maps an id to the time and number of its vote. Invariant: only open votes, none restored. */
     struct omap since;
     uint64_t last; /* local number of the last yes vote applied; starts at 1 */
 };

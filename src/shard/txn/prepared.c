@@ -33,7 +33,6 @@ uint64_t shard_txn_oldest_vote(const struct shard *s)
     const struct omap_node *at = NULL;
     struct omap_item item;
     uint64_t oldest = UINT64_MAX;
-    ensure_slow(s->votes->since.count <= participant_prepared_count(s->state.participant));
     if (s->votes->since.count < participant_prepared_count(s->state.participant)) {
         return 0;
     }
@@ -90,4 +89,9 @@ struct shard_txn_counts shard_txn_counts(const struct shard *s)
 enum txn_state shard_txn_state(const struct shard *s, const struct txn_id *id)
 {
     return participant_state(s->state.participant, id);
+}
+
+void shard_prepared_check(const struct shard *s)
+{
+    ensure(s->votes->since.count <= participant_prepared_count(s->state.participant));
 }

@@ -280,3 +280,9 @@ struct shard_page_counts shard_page_counts(const struct shard *s)
     }
     return counts;
 }
+
+void shard_chores_check(const struct shard *s)
+{
+    const struct chores *c = s->chores;
+    ensure(c->is_watched == (shard_timer_runs(&c->timer) || !shard_chores_are_idle(s)));
+}

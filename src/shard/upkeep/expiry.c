@@ -318,3 +318,8 @@ void shard_limit_expiry_scans(struct shard *s, uint64_t scan_us)
 {
     s->options.expiry_scan_us = scan_us;
 }
+
+void shard_expiry_check(const struct shard *s)
+{
+    ensure(s->progress.is_inside || !lacks_timer(s));
+}

@@ -13,19 +13,19 @@ struct active_expiry {
         uint64_t hash;
         uint64_t proposal;
     } asked[SHARD_EXPIRY_ASKED];
-    struct shard_timer timer;
-    uint64_t proposal; /* the last one; only one is in flight */
-    uint64_t took_us;  /* duration of the last scan */
-    uint8_t database;  /* where the next scan starts */
-    bool is_fetching;  /* One fetch of the index runs, and no scan starts. */
-    bool is_behind;    /* The last scan did not reach all due keys. */
+    struct shard_timer timer; /* Invariant: it runs at a leader while some key has an expiry. */
+    uint64_t proposal;        /* the last one; only one is in flight */
+    uint64_t took_us;         /* duration of the last scan */
+    uint8_t database;         /* where the next scan starts */
+    bool is_fetching;         /* One fetch of the index runs, and no scan starts. */
+    bool is_behind;           /* The last scan did not reach all due keys. */
 };
 
 struct chores {
     struct shard *shard;
     struct shard_timer timer;
     struct store_fetch fetch;  /* reads the rows of the next BAND */
-    bool is_watched;           /* The timer or that fetch runs. */
+    bool is_watched;           /* Invariant: true just while the timer or that fetch runs. */
     bool has_advanced;         /* The last entry got some work done. */
     bool has_swept;            /* The last one that did has changed the version of a stream. */
     uint64_t ticket;           /* The next sweep waits for long scripts up to this one. */
@@ -37,5 +37,8 @@ struct chores {
 shard_fn shard_chores_deinit;
 bool shard_chores_are_idle(const struct shard *s);
 shard_fn shard_split_forget;
+void shard_expiry_check(const struct shard *s);
+void shard_chores_check(const struct shard *s);
+void shard_split_check(const struct shard *s);
 
 #endif

@@ -261,3 +261,9 @@ enum status shard_split_apply(struct shard *s, const struct command_call *call)
     }
     return split(s, &order, &base);
 }
+
+void shard_split_check(const struct shard *s)
+{
+    ensure(s->split.hold == SPLIT_HOLDS_NONE ||
+           (s->split.until_us > 0 && s->split.order.border > 0));
+}

@@ -35,9 +35,9 @@ enum split_hold {
 /* It is all zero unless this node leads. */
 struct split_attempt {
     struct split_order order;
-    enum split_hold hold;
-    uint64_t until_us; /* the end of the hold, or of the rest after it */
-    uint64_t proposal; /* number of the last one with a SPLIT */
+    enum split_hold hold; /* Invariant: a hold has an end, and an order with a border. */
+    uint64_t until_us;    /* the end of the hold, or of the rest after it */
+    uint64_t proposal;    /* number of the last one with a SPLIT */
 };
 
 static inline bool split_holds(const struct split_attempt *a, const struct command *command)

@@ -300,3 +300,13 @@ void shard_finish_proposal(struct shard *s, struct proposal *p)
     shard_eviction_settle(s, p);
     mem_free(p);
 }
+
+void shard_proposals_check(const struct shard *s)
+{
+    uint64_t bytes = 0;
+    list_each(link, &s->proposals.gathered) {
+        ensure(proposal_of(link)->count > 0 && proposal_of(link)->number > s->proposals.applied);
+        bytes += size_of(proposal_of(link)) - ENTRY_HEADER_BYTES;
+    }
+    ensure(bytes == s->proposals.gathered_bytes && s->proposals.applied <= s->proposals.last);
+}

@@ -31,9 +31,9 @@ struct proposal {
 struct proposals {
     struct list gathered;    /* struct proposal; the last one is still filling */
     struct list proposed;    /* struct proposal, in index order */
-    uint64_t gathered_bytes; /* of the commands in `gathered`, and so 0 without any */
+    uint64_t gathered_bytes; /* Invariant: the size of the commands in `gathered`. */
     uint64_t last;           /* the highest number given out */
-    uint64_t applied;        /* at most `last`; all proposals up to it are applied or lost */
+    uint64_t applied;        /* All up to this one are applied or lost. Invariant: <= last. */
 };
 
 void shard_proposals_init(struct shard *s);
@@ -64,5 +64,6 @@ void shard_proposals_lose(struct shard *s);
 /* Finds our proposal for this index. Returns NULL if the entry is from another leadership. */
 struct proposal *shard_find_proposal(struct shard *s, uint64_t index);
 void shard_finish_proposal(struct shard *s, struct proposal *p);
+void shard_proposals_check(const struct shard *s);
 
 #endif

@@ -6,11 +6,13 @@
 
 /* The leader proposes sweeps by what the last order has seen, so it reads no row for them. */
 struct znode_sweeper {
-    struct shard_timer timer;
-    uint64_t proposal; /* of the last sweep */
+    struct shard_timer timer; /* Invariant: it runs at a leader while a sweep may become due. */
+    uint64_t proposal;        /* of the last sweep */
     struct znode_summary summary;
     uint64_t orphans; /* sessions that a restore has brought back without their leases */
     bool is_informed; /* Otherwise the two above are unknown, and a sweep finds them out. */
 };
+
+void sweeper_check(const struct shard *s);
 
 #endif

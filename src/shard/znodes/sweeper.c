@@ -40,14 +40,23 @@ static void on_tick(struct shard *s)
     sweeper_watch(s);
 }
 
+static bool has_own_tree(const struct shard *s)
+{
+    return s->state.databases[DATABASE_ZNODES].keys > 0 && !loading_owns_tree(&s->state.load);
+}
+
+static bool lacks_timer(const struct shard *s)
+{
+    return has_own_tree(s) && !shard_timer_runs(&s->sweeper->timer) &&
+           replica_is_leader(s->replica) && is_due(s->sweeper, UINT64_MAX);
+}
+
 void sweeper_watch(struct shard *s)
 {
-    struct znode_sweeper *w = s->sweeper;
-    if (s->state.databases[DATABASE_ZNODES].keys == 0 || loading_owns_tree(&s->state.load)) {
-        w->is_informed = false; /* A restore may fill it. */
-    } else if (!shard_timer_runs(&w->timer) && replica_is_leader(s->replica) &&
-               is_due(w, UINT64_MAX)) {
-        shard_timer_start(s, &w->timer, on_tick, TICK_MS);
+    if (!has_own_tree(s)) {
+        s->sweeper->is_informed = false; /* A restore may fill it. */
+    } else if (lacks_timer(s)) {
+        shard_timer_start(s, &s->sweeper->timer, on_tick, TICK_MS);
     }
 }
 
@@ -69,4 +78,9 @@ void sweeper_forget(struct shard *s)
     s->sweeper->is_informed = false;
     s->sweeper->orphans = 0;
     sweeper_watch(s);
+}
+
+void sweeper_check(const struct shard *s)
+{
+    ensure(s->progress.is_inside || !lacks_timer(s));
 }

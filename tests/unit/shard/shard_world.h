@@ -43,6 +43,7 @@ struct shard_world {
     struct snapshots snapshots;
     struct shard *shard;
     bool is_older_build; /* from the next start on: it knows LEVEL_FIRST alone */
+    bool is_tampered;    /* The test breaks an invariant of the shard on purpose. */
     enum shard_space space;
     bool is_expiring; /* keys that are due end unasked */
     uint64_t sequence;
@@ -169,6 +170,9 @@ static inline void world_turn(struct shard_world *w)
 {
     shard_flush(w->shard);
     store_flush(&w->store);
+    if (!w->is_tampered) {
+        shard_check(w->shard);
+    }
     fake_env_run_all(&w->env);
 }
 

@@ -506,6 +506,7 @@ TEST(entry_on_a_locked_key_has_no_effect)
     world_start(&w);
     check_prepare(&w, 1, "SET k 1", TXN_STATE_YES, OK);
     w.shard->checks_locks = false; /* forgets to look */
+    w.is_tampered = true;
     ask(&w, &a, "INCR k");
     struct request_id id = a.id;
     uint64_t operations = w.shard->state.operations;

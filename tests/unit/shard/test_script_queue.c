@@ -171,6 +171,7 @@ TEST(what_only_the_gateway_can_run_comes_back_without_effect)
     static struct script_world sw;
     struct shard_world *w = start(&sw);
     w->shard->state.range.end = SLOT_COUNT / 2;
+    shard_update_home(w->shard);
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         struct ask a;
         eval(w, &a, texts[i], "1 b");

@@ -278,8 +278,10 @@ TEST(no_key_is_created_twice)
     CHECK_EQ(fill_next(w, strings("b", 0)), 'E');
     CHECK_EQ(fill_next(w, strings("c", 0)), 'E');
     w->shard->state.range.end = slot_of_key(bytes_of_text("a"));
+    shard_update_home(w->shard);
     CHECK_EQ(fill_next(w, strings("da", 0)), 'T');
     w->shard->state.range.end = SLOT_COUNT;
+    shard_update_home(w->shard);
     finish(w, LOAD_ABORTED);
     CHECK_EQ(fill_next(w, strings("b", 0)), 'E');
     order.number++;

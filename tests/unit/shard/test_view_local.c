@@ -234,6 +234,7 @@ TEST(hash_is_of_the_epoch_that_counts)
 {
     struct shard_world w;
     world_start(&w);
+    w.is_tampered = true; /* A key gets an expiry without an entry. */
     struct view *v = writer(&w, NOW_MS);
     put(v, "k", 5000);
     store_write_back_soon(&w.store);
