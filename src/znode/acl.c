@@ -265,6 +265,7 @@ bool znode_acl_resolve(struct bytes sent, struct bytes identities, struct buf *o
                   (add_resolved(out, grant, identities) && fits(buf_bytes(out)));
         earlier = bytes_of(sent.data, sent.size - d.rest.size);
     }
+    ensure(!is_good || out->size <= LIMIT_ZNODE_ACL_BYTES); /* or the row could not be read again */
     return is_good;
 }
 

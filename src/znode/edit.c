@@ -110,6 +110,7 @@ static void count_in_ancestors(struct znode_edit *e, struct bytes path, int step
 /* Counts a node that comes, if `step` is 1, or goes, if that is -1. This saves the parent. */
 static void count(struct znode_edit *e, struct znode *parent, const struct znode *node, int step)
 {
+    ensure(step == 1 || step == -1);
     uint64_t owner = (uint64_t)node->stat.ephemeral_owner;
     if (owner != 0) {
         struct bytes name = znode_session_name(&owner);
@@ -138,6 +139,8 @@ void znode_save(struct znode_edit *e, struct znode *node)
 
 bool znode_insert(struct znode_edit *e, struct znode *parent, struct znode *node, struct bytes data)
 {
+    ensure(bytes_equal(parent->path, znode_path_parent(node->path)));
+    ensure(node->path.size <= LIMIT_ZNODE_PATH_BYTES);
     if (parent->stat.children == 0) {
         znode_know_absent(&e->rows, ZNODE_ROW_CHILDREN, parent->path);
     }
@@ -163,6 +166,7 @@ void znode_update(struct znode_edit *e, struct znode *node, struct bytes data)
 void znode_remove(struct znode_edit *e, struct znode *parent, struct znode *node)
 {
     struct bytes name = znode_path_name(node->path);
+    ensure(bytes_equal(parent->path, znode_path_parent(node->path)));
     znode_require(&e->rows, node->stat.children == 0);
     znode_require(&e->rows, change_set(e, ZNODE_ROW_CHILDREN, parent->path, name, -1));
     note(e, ZK_EVENT_DELETED, node);
@@ -232,6 +236,7 @@ bool znode_edit_is_full(const struct znode_edit *e)
 static bool commit(struct znode_edit *e)
 {
     struct znode_call *call = e->rows.call;
+    ensure(e->is_changed && !call->has_new_zxid); /* An edit takes one zxid, once. */
     buf_clear(&e->value, SIZE_MAX);
     znode_summary_encode(&e->summary, &e->value);
     znode_put_row(&e->rows, ZNODE_ROW_SUMMARY, none, buf_bytes(&e->value));
@@ -247,6 +252,7 @@ static bool commit(struct znode_edit *e)
         event.event = (enum zk_event)decode_u32(&d);
         event.path = decode_sized(&d);
         event.acl = decode_sized(&d);
+        ensure(!d.has_failed && call->changed != NULL); /* `note` has written it. */
         call->changed(call->ctx, &event);
     }
     return true;
@@ -255,6 +261,7 @@ static bool commit(struct znode_edit *e)
 bool znode_edit_end(struct znode_edit *e)
 {
     bool is_done = !e->rows.has_stopped && (!e->is_changed || commit(e));
+    ensure(e->rows.call->has_new_zxid == (is_done && e->is_changed));
     write_set_deinit(&e->changes);
     buf_deinit(&e->events);
     buf_deinit(&e->value);

@@ -157,6 +157,7 @@ static bool compare(struct znode_rows *r, struct bytes multi, struct buf *reply)
 
 static bool open_tree(struct znode_call *call, const struct znode_step *step, struct buf *reply)
 {
+    ensure(call->summary.import == step->run);
     if (call->summary.nodes != step->nodes) {
         return answer(reply, "ERR the cluster has another number of znodes than the source");
     }

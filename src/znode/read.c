@@ -188,6 +188,7 @@ bool znode_read(struct znode_call *call, struct bytes request, struct buf *out_r
     if (r.rows.has_stopped) {
         out_reply->size = r.at;
     }
+    ensure(out_reply->size - r.at <= LIMIT_ZNODE_REPLY_BYTES && !call->has_new_zxid);
     return !r.rows.has_stopped;
 }
 

@@ -14,6 +14,7 @@ static inline size_t znode_reply_begin(struct buf *out)
 /* An error drops the body. */
 static inline void znode_reply_end(struct buf *out, size_t at, uint64_t zxid, enum zk_error error)
 {
+    ensure(at + ZNODE_REPLY_HEAD_BYTES <= out->size);
     put_u64_be(out->data + at, zxid);
     put_u32_be(out->data + at + sizeof zxid, (uint32_t)error);
     if (error != ZK_OK) {

@@ -209,6 +209,7 @@ struct bytes znode_data(struct znode_rows *r, const struct znode *node)
 
 void znode_open_set(struct znode_rows *r, enum znode_row row, struct bytes name, struct tree *t)
 {
+    ensure(row == ZNODE_ROW_CHILDREN || row == ZNODE_ROW_EPHEMERALS || row == ZNODE_ROW_DUE);
     struct bytes key = znode_key(&r->key, row, name);
     enum object_type type = row == ZNODE_ROW_DUE ? OBJECT_TYPE_ZSET : OBJECT_TYPE_SET;
     struct object object;
@@ -219,9 +220,16 @@ void znode_open_set(struct znode_rows *r, enum znode_row row, struct bytes name,
     pages_fail(&t->pages, r->has_stopped ? STATUS_NOT_CACHED : STATUS_OK);
 }
 
+/* All changes go to the write set of an edit, so that a failure leaves nothing behind. */
+static bool is_of_edit(const struct znode_rows *r)
+{
+    return r->view != r->call->view;
+}
+
 void znode_close_set(struct znode_rows *r, struct tree *t)
 {
     ensure(tree_status(t) != STATUS_TOO_LARGE); /* Only one member changes at a time. */
+    ensure(!t->is_changed || is_of_edit(r));
     r->has_stopped = r->has_stopped || !tree_is_good(t);
     if (!r->has_stopped) {
         tree_save(t);
@@ -250,6 +258,7 @@ void znode_know_absent(struct znode_rows *r, enum znode_row row, struct bytes na
 void znode_put_row(struct znode_rows *r, enum znode_row row, struct bytes name, struct bytes value)
 {
     struct object object = {.type = OBJECT_TYPE_STRING, .value = value};
+    ensure(is_of_edit(r));
     if (znode_spend(r, WORK_PAGE + name.size + value.size)) {
         enum status status = view_put(r->view, znode_key(&r->key, row, name), &object);
         r->has_stopped = status != STATUS_OK; /* The disk may have failed. */
@@ -258,6 +267,7 @@ void znode_put_row(struct znode_rows *r, enum znode_row row, struct bytes name, 
 
 void znode_delete_row(struct znode_rows *r, enum znode_row row, struct bytes name)
 {
+    ensure(is_of_edit(r) && (row == ZNODE_ROW_NODE || row == ZNODE_ROW_DATA));
     if (znode_spend(r, WORK_PAGE + name.size)) {
         enum status status = view_delete(r->view, znode_key(&r->key, row, name));
         r->has_stopped = status != STATUS_OK;

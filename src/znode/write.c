@@ -316,6 +316,7 @@ bool znode_write(struct znode_call *call, struct bytes request, struct buf *out_
     }
     w.edit.is_changed = w.edit.is_changed && is_good;
     bool is_done = znode_edit_end(&w.edit);
+    ensure(is_good || !call->has_new_zxid); /* A request that fails changes nothing. */
     buf_deinit(&w.acl);
     buf_deinit(&w.path);
     znode_reply_end(out_reply, at, call->summary.zxid, error);
