@@ -1,3 +1,19 @@
+/*
+ * Each node adds up the bytes that the leaders report, and deals what is above the limit out to the
+ * groups. Nodes that have heard the same deal alike, and each acts for the groups that it leads.
+ *
+ * The groups are sorted by the median rank of their keys. The first few, which together could give
+ * the excess, set the cold rank. A group takes part only if its victims are at least that cold:
+ *
+ *     rank      cold ──────────────┬──────────────► warm
+ *     group 2     low ── median    │                        evicts
+ *     group 1          low ───── median                     evicts; with group 2 it has enough
+ *     group 4                 low ─┼──── median             evicts
+ *     group 3                      │  low ──── median       keeps its keys
+ *
+ * Those groups get quotas in proportion to their evictable bytes (EVICT-9). Meanwhile each node
+ * admits a window of writes. Far above the limit, it must earn even that by evictions (EVICT-10).
+ */
 #include "evict/census.h"
 
 #include <stdlib.h>

@@ -1,27 +1,37 @@
 /*
- * An edit of a block leaves *pieces* in its place: none if it became empty, several if it became
- * too large. Unless there is exactly one, that is an edit of the parent in turn. Above the last
- * edited block only the counts change.
+ * An edit replaces some items of one block, and works its way up the path from there. It leaves
+ * *fragments* in the block's place: none if that became empty, several if it became too large.
+ * Unless there is exactly one, their links are an edit of the parent in turn. Here c is inserted
+ * into a full leaf, and each link shows how many elements lie below it:
+ *
+ *     root          [ 6 | 9 ]                   [ 7 | 9 ]          only the count changes
+ *                     │                           │
+ *     parent    [ 4    |   2 ]     ──►    [ 2  |  3   |  2 ]       one link becomes two
+ *                 │        │                │     │      │
+ *     leaves  [a b d e]  [f g]           [a b] [c d e] [f g]       the edit leaves two fragments
+ *
+ * A lone fragment that has become small joins a neighbour, so that two links become one. A root
+ * that falls apart gets a new root above it, and a root with a single child gives way to that.
  */
 #include "base/mem.h"
 #include "keyspace/tree/tree_internal.h"
 
-/* The most pieces are: half a block, the items before a large one, that one, and the rest. */
-#define PIECES_MAX 4u
+/* The most fragments are: half a block, the items before a large one, that one, and the rest. */
+#define FRAGMENTS_MAX 4u
 /* A block that shrinks below the first size joins a neighbour if both fit into the second. */
 #define MERGE_BELOW_BYTES (BLOCK_BYTES_MAX / 4u)
 #define MERGED_BYTES_MAX (BLOCK_BYTES_MAX * 3u / 4u)
 /* The lists of a stream grow at their ends, so a split there leaves this much behind. */
 #define APPENDED_BYTES (BLOCK_BYTES_MAX * 7u / 8u)
 
-struct pieces {
-    struct blob *blocks[PIECES_MAX];
+struct fragments {
+    struct blob *blocks[FRAGMENTS_MAX];
     uint32_t count;
-    struct item links[PIECES_MAX]; /* the items for the parent, once the blocks are pages */
-    uint8_t link_bytes[PIECES_MAX][BLOCK_LINK_BYTES];
+    struct item links[FRAGMENTS_MAX]; /* the items for the parent, once the blocks are pages */
+    uint8_t link_bytes[FRAGMENTS_MAX][BLOCK_LINK_BYTES];
 };
 
-static void pieces_clear(struct pieces *p)
+static void fragments_clear(struct fragments *p)
 {
     while (p->count > 0) {
         blob_unref(p->blocks[--p->count]);
@@ -29,11 +39,11 @@ static void pieces_clear(struct pieces *p)
 }
 
 /* Takes over a block. NULL is what block_build returns if the command must stop. */
-static void pieces_add(struct tree *t, struct pieces *p, struct blob *block)
+static void fragments_add(struct tree *t, struct fragments *p, struct blob *block)
 {
     if (block == NULL) {
         t->pages.status = STATUS_NOT_CACHED;
-    } else if (p->count == PIECES_MAX || !block_is_valid(blob_bytes(block))) {
+    } else if (p->count == FRAGMENTS_MAX || !block_is_valid(blob_bytes(block))) {
         pages_damaged(&t->pages);
         blob_unref(block);
     } else {
@@ -68,8 +78,9 @@ static uint32_t take_page(struct tree *t)
     return page;
 }
 
-/* Stores the pieces and makes their links. The first takes `page`, unless that is TREE_NO_PAGE. */
-static void store_pieces(struct tree *t, struct pieces *p, uint32_t page)
+/* Stores the fragments and makes their links. The first takes `page`, unless that is TREE_NO_PAGE.
+ */
+static void store_fragments(struct tree *t, struct fragments *p, uint32_t page)
 {
     for (uint32_t i = 0; i < p->count; i++) {
         struct bytes block = blob_bytes(p->blocks[i]);
@@ -112,7 +123,7 @@ static bool goes_beside(const struct tree *t, const struct block_edit *edit)
 static void split(struct tree *t,
                   struct bytes block,
                   const struct block_edit *edit,
-                  struct pieces *out)
+                  struct fragments *out)
 {
     uint32_t count = block_count(block) - edit->removed + edit->count;
     struct item *items = mem_alloc(count * sizeof items[0]);
@@ -129,16 +140,19 @@ static void split(struct tree *t,
                size + block_item_bytes(&items[end]) <= BLOCK_BYTES_MAX) {
             size += block_item_bytes(&items[end++]);
         }
-        pieces_add(t,
-                   out,
-                   block_build(t->pages.view, block_height(block), items + first, end - first));
+        fragments_add(t,
+                      out,
+                      block_build(t->pages.view, block_height(block), items + first, end - first));
         enough = BLOCK_BYTES_MAX;
     }
     mem_free(items);
 }
 
 /* Computes what the edit leaves of the path's block at this height. */
-static void cut(struct tree *t, unsigned height, const struct block_edit *edit, struct pieces *out)
+static void cut(struct tree *t,
+                unsigned height,
+                const struct block_edit *edit,
+                struct fragments *out)
 {
     const struct tree_stop *stop = &t->path[height];
     if (edit->count == 0 && edit->removed == block_count(stop->block)) {
@@ -146,12 +160,12 @@ static void cut(struct tree *t, unsigned height, const struct block_edit *edit, 
     }
     struct blob *whole = block_splice(stop->block, edit);
     if (whole != NULL) {
-        pieces_add(t, out, whole);
+        fragments_add(t, out, whole);
     } else if (height == 0 && goes_beside(t, edit)) {
         struct blob *old = blob_ref(stop->blob);
         struct blob *new = block_build(t->pages.view, 0, edit->items, edit->count);
-        pieces_add(t, out, edit->at == 0 ? new : old);
-        pieces_add(t, out, edit->at == 0 ? old : new);
+        fragments_add(t, out, edit->at == 0 ? new : old);
+        fragments_add(t, out, edit->at == 0 ? old : new);
     } else {
         split(t, stop->block, edit, out);
     }
@@ -172,7 +186,7 @@ static struct blob *join(struct bytes left, struct bytes separator, struct bytes
 }
 
 /* The ends of a long list are spared, because a queue empties them soon anyway. */
-static bool should_merge(const struct tree *t, unsigned height, const struct pieces *p)
+static bool should_merge(const struct tree *t, unsigned height, const struct fragments *p)
 {
     if (p->count != 1 || p->blocks[0]->size >= MERGE_BELOW_BYTES ||
         p->blocks[0]->size >= t->path[height].block.size) {
@@ -183,8 +197,9 @@ static bool should_merge(const struct tree *t, unsigned height, const struct pie
                              !tree_is_at_edge(t, height, false));
 }
 
-/* Joins the only piece with a neighbour if they fit, and widens the parent's edit to both links. */
-static void merge(struct tree *t, unsigned height, struct pieces *p, struct block_edit *above)
+/* Joins the only fragment with a neighbour if they fit, and widens the parent's edit to both links.
+ */
+static void merge(struct tree *t, unsigned height, struct fragments *p, struct block_edit *above)
 {
     bool is_left = above->at == 0;
     uint32_t left = is_left ? 0 : above->at - 1;
@@ -195,8 +210,8 @@ static void merge(struct tree *t, unsigned height, struct pieces *p, struct bloc
         struct bytes separator = block_item(t->path[height + 1].block, left + 1).key;
         struct blob *joined = is_left ? join(own, separator, other) : join(other, separator, own);
         if (joined != NULL) {
-            pieces_clear(p);
-            pieces_add(t, p, joined);
+            fragments_clear(p);
+            fragments_add(t, p, joined);
             *above = (struct block_edit){.at = left, .removed = 2};
         }
     }
@@ -242,7 +257,7 @@ static void lower_root(struct tree *t)
     }
 }
 
-static void replace_root(struct tree *t, struct pieces *p)
+static void replace_root(struct tree *t, struct fragments *p)
 {
     if (p->count == 0 || (p->count == 1 && p->blocks[0]->size <= BLOCK_BYTES_MAX)) {
         set_root(t, p->count > 0 ? blob_ref(p->blocks[0]) : NULL);
@@ -253,7 +268,7 @@ static void replace_root(struct tree *t, struct pieces *p)
         return;
     }
     reached("keyspace: a tree grows higher");
-    store_pieces(t, p, TREE_NO_PAGE);
+    store_fragments(t, p, TREE_NO_PAGE);
     struct blob *root = block_build(t->pages.view, t->height + 1, p->links, p->count);
     if (root != NULL) {
         set_root(t, root);
@@ -295,10 +310,10 @@ static void recount(struct tree *t, unsigned height, int64_t added)
 }
 
 /*
- * Puts the pieces in the place of the path's block, which is not the root. Returns true if the
+ * Puts the fragments in the place of the path's block, which is not the root. Returns true if the
  * parent needs *out_edit, and false if only its count changes.
  */
-static bool place(struct tree *t, unsigned height, struct pieces *p, struct block_edit *out_edit)
+static bool place(struct tree *t, unsigned height, struct fragments *p, struct block_edit *out_edit)
 {
     struct bytes parent = t->path[height + 1].block;
     struct block_edit edit = {.at = t->path[height + 1].at, .removed = 1};
@@ -312,7 +327,7 @@ static bool place(struct tree *t, unsigned height, struct pieces *p, struct bloc
     for (uint32_t i = p->count; i < edit.removed; i++) {
         free_page(t, block_link(parent, edit.at + i).page);
     }
-    store_pieces(t, p, block_link(parent, edit.at).page);
+    store_fragments(t, p, block_link(parent, edit.at).page);
     p->links[0].key = block_item(parent, edit.at).key;
     edit.items = p->links;
     edit.count = p->count;
@@ -323,14 +338,14 @@ static bool place(struct tree *t, unsigned height, struct pieces *p, struct bloc
 /* Edits the path's block at this height, which adds `added` elements to the tree. */
 static void edit_path(struct tree *t, unsigned height, struct block_edit edit, int64_t added)
 {
-    /* An edit borrows from the pieces of the height below, so two sets take turns. */
-    struct pieces sets[2];
+    /* An edit borrows from the fragments of the height below, so two sets take turns. */
+    struct fragments sets[2];
     sets[0].count = sets[1].count = 0;
     t->count += (uint64_t)added;
     t->is_changed = true;
     for (; pages_spend(&t->pages, WORK_SEEK); height++) {
-        struct pieces *p = &sets[height % 2];
-        pieces_clear(p);
+        struct fragments *p = &sets[height % 2];
+        fragments_clear(p);
         cut(t, height, &edit, p);
         forget_path(t, height);
         if (!tree_is_good(t)) {
@@ -345,8 +360,8 @@ static void edit_path(struct tree *t, unsigned height, struct block_edit edit, i
             break;
         }
     }
-    pieces_clear(&sets[0]);
-    pieces_clear(&sets[1]);
+    fragments_clear(&sets[0]);
+    fragments_clear(&sets[1]);
     lower_root(t);
 }
 

@@ -1,4 +1,17 @@
-/* This file applies committed entries, with the same result on every replica and every replay. */
+/*
+ * This file applies committed entries, with the same result on every replica and every replay.
+ *
+ * An entry first waits for its share of a turn, and until the rows of all its keys are cached. It
+ * then sets group time, and runs its commands in order. The client session table says whether a
+ * command is new; a repeated one only gets its earlier reply (DUP-2).
+ *
+ *     turn ─► rows ─► time ─► next command ─► runs ──────────────┬─► remembered, answered ─┐
+ *                                  ▲            └─ must pause ─► task, in steps            │
+ *                                  └───────────────────────────────────────────────────────┘
+ *
+ * To wait, shard_apply returns NOT_CACHED, and the replica later offers the same entry again. Then
+ * `progress` says where to go on. It is saved with the state, so a restart does the same (STEP-2).
+ */
 #include "base/assert.h"
 #include "base/level.h"
 #include "shard/apply/parts.h"

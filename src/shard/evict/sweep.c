@@ -1,8 +1,13 @@
 /*
- * Rows lie in hash order, so a run of them is a sample. Each database has a cursor, which goes over
- * its rows in *laps*. A worker reads the run, the loop ranks it, and the worst keys become an
- * EVICT. Where a volatile policy would find few keys that way, the cursor goes over the expiry
- * index.
+ * The leader finds victims without keeping its keys in any order of use. Rows lie in hash order, so
+ * a run of them is a sample. Each database has a cursor, which goes over its rows in *laps*.
+ *
+ *     rows   ···········[ sample ]·············   a worker reads the run behind the cursor
+ *     ranks              7 2 9 4 8                the loop ranks the keys that may go
+ *     EVICT                2   4                  the worst are proposed, up to the quota
+ *
+ * The ranks go to the census first, which may find that this group is warm and take its quota back.
+ * Where a volatile policy would find few keys in the rows, the cursor goes over the expiry index.
  */
 #include "base/mem.h"
 #include "evict/recency.h"

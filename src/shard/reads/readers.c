@@ -3,6 +3,10 @@
  * applied. It keeps the rows of its keys, and apply hands it the old version of each of their pages
  * that changes (STEP-3). If that fails, the read starts again, and this time apply waits for it.
  *
+ *     reader   keeps the row, reads page 0 ┄┄┄ pause ┄┄┄ reads page 1 ┄┄┄ reads the kept page 2
+ *                                                ▲ old page 2
+ *     apply                              writes the row and page 2
+ *
  * A reader without a request is a *rehearsal*: it runs a write that has entered the log, and
  * discards the result. The pages that the write needs are then cached when its entry is applied.
  */

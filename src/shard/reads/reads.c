@@ -4,7 +4,12 @@
  * All reads wait in one queue for their read round and read index (READ-1, READ-2), which are
  * reached in arrival order. Then each read runs. If it has to wait again, for rows, an expiry or a
  * worker's copy, it starts a line of its own. Only reads with the same order token join that line
- * (ORD-7); all others pass it.
+ * (ORD-7); all others pass it. Here the letters are order tokens:
+ *
+ *     queue   c1 a2 b1 a1 ─► run ─┬─► b1 is answered
+ *                       ▲         ├─► a1 lacks a row, and a2 stands behind it ─► fetched ─► run
+ *                       │         └─► c1 meets a lock, and goes into the lock queue ─┐
+ *                       └────────────────────────────────────────────────────────────┘
  */
 #include "base/assert.h"
 #include "base/mem.h"

@@ -1,7 +1,16 @@
 /*
  * This file runs a transaction with scripts at the leader, on a write set over the applied state.
  * It notes the version of each key that is used and each command that writes, which together are
- * the outcome that replicas apply (SCRIPT-1, SCRIPT-2).
+ * the outcome that replicas apply (SCRIPT-1, SCRIPT-2). The runs of a batch share one write set,
+ * and so see each other's writes, but all compare the versions from before the batch:
+ *
+ *     run   does            outcome                        applied: a at 5, b at 8
+ *     1     INCR a          if a is at 5, INCR a
+ *     2     GET a           if a is at 5, nothing          It has seen run 1, so it is logged too.
+ *     3     GET b           none                           It is answered after a read round.
+ *
+ * The write set cannot undo a run. One that is given up *spoils* the keys that it has written, and
+ * later runs that want those wait for the next batch.
  */
 #include "base/level.h"
 #include "base/prng.h"

@@ -4,10 +4,15 @@
  *
  * A write is not proposed while one of its keys is locked in the applied state or may be locked by
  * an unapplied PREPARE, nor before all entries of earlier leaders are applied. In log order,
- * therefore, no write finds one of its keys locked. A queued write delays later writes that share
- * its order token or one of its keys. A queued read delays later reads with its order token. A
- * script that waits for its keys delays later writes to them too (script/keys.c).
- * A backup's cut delays others only as cut_hold.c says.
+ * therefore, no write finds one of its keys locked.
+ *
+ *     applied     │ not applied (`tail`) │ queued (`names`) │ arriving
+ *     a is locked │ PREPARE of b         │ MSET a c         │ SET a, SET b and SET c wait
+ *                 │                      │                  │ SET d is gathered
+ *
+ * A queued write delays later writes that share its order token or one of its keys. A queued read
+ * delays later reads with its order token. Waiting scripts (script/keys.c) and a backup's cut
+ * (cut_hold.c) delay writes too. After each change, all queued requests are judged again in order.
  */
 #include "base/assert.h"
 #include "base/codec.h"
