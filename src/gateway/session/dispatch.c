@@ -1,4 +1,19 @@
-/* This file starts a session's commands, unless they have to wait. */
+/*
+ * This file starts a session's commands. Each passes three stages, and any of them may refuse it or
+ * make it wait. A command that waits is not kept: its request is released, and the front offers it
+ * again later. So it is judged by the rights and the level that hold when it really starts, and no
+ * check may have an effect that must not be repeated.
+ *
+ *   session_run ─► admit ────────► prepare ─────────► start ─┬─ inside MULTI: queued
+ *       ▲          rights, level,  the catalog finds         ├─ LOCAL: its handler, at once
+ *       │          time, pause,    a script, or stores       ├─ a named lock: the locker
+ *       │          password        a user                    ├─ blocking: a waiter (blocking.c)
+ *       │            │               │                       ├─ several groups, a script: txn
+ *       └── waits ───┴───────────────┘                       └─ otherwise: the router
+ *
+ * There is one exception. What the catalog has begun may have had its effect, so it is not admitted
+ * a second time. Commands start in order but may end in any, and reply.c puts their replies back.
+ */
 #include "acl/rights.h"
 #include "base/assert.h"
 #include "base/level.h"
