@@ -4,6 +4,7 @@ Options and commands are looked up in docs/configuration.md and docs/commands.md
 checked against the program's tables, so nothing has to be built for this.
 """
 
+import functools
 import posixpath
 import re
 from collections.abc import Iterator
@@ -11,7 +12,9 @@ from collections.abc import Iterator
 import files
 
 RULE = re.compile(r"\b(?!(?:UTF|CRC|SHA|L?GPL|LICENSE)-)(?:[A-Z]{2,}-|G)[1-9]\d*\b")
-OPTION = re.compile(r"(?<![\w-])--[a-z]\w*(?:-\w+)*(?![\w-])")
+# A pattern that begins with a literal is found many times faster than one that looks behind first.
+NUMBERED = re.compile(r"-(?<=[A-Z]-)[1-9]|G[1-9]")
+OPTION = re.compile(r"--(?<![\w-]--)[a-z]\w*(?:-\w+)*(?![\w-])")
 CAPITALS = r"[A-Z][A-Z_-]*[A-Z](?![\w-])"
 ADVICE = re.compile(rf"(?i:[;:.,] (?:see|use|try|run|send)) ({CAPITALS})")
 # A word after a bracket is an optional argument.
@@ -51,6 +54,7 @@ def markdown_lines(text: str) -> Iterator[tuple[int, str, bool]]:
         yield number, line, is_fence or is_fenced or is_indented
 
 
+@functools.cache
 def anchors(text: str) -> set[str]:
     headings = re.findall(r"(?m)^#+ (.*)", text)
     return {re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings}
@@ -69,6 +73,7 @@ class Tree:
 
     def __init__(self, texts: dict[str, str]) -> None:
         self.texts = texts
+        self.paths = "".join(f"/{name}\n" for name in texts)
         self.rules = set(re.findall(r"(?m)^- \*\*(\S+)\*\*", texts["docs/rules.md"]))
         self.targets = set(re.findall(r"(?m)^([a-z-]+):", texts["Makefile"]))
         self.verbs = {
@@ -93,6 +98,7 @@ class Tree:
     def has_path(self, path: str) -> bool:
         return path in self.texts or any(name.startswith(path + "/") for name in self.texts)
 
+    @functools.cache
     def options_below(self, folder: str) -> set[str]:
         """The options that the programs of a folder mention."""
         names = [n for n in self.mentions if n.startswith(folder + "/")]
@@ -156,7 +162,7 @@ class Tree:
             if not is_pattern and not self.has_path(match[0].rstrip("./")):
                 yield f"no file {match[0]}"
         for end in SOURCE_FILE.findall(PATH.sub("", line)):
-            if not any(f"/{n}".endswith(f"/{end}") for n in self.texts) and end not in self.headers:
+            if f"/{end}\n" not in self.paths and end not in self.headers:
                 yield f"no file {end}"
 
     def check_page(self, page: str) -> Iterator[tuple[int, str]]:
@@ -178,9 +184,10 @@ class Tree:
     def check(self, name: str) -> Iterator[tuple[int, str]]:
         """Yields the line number and a complaint for each thing that the file names in vain."""
         text = self.texts[name]
-        for match in RULE.finditer(text):
-            if match[0] not in self.rules:
-                yield text.count("\n", 0, match.start()) + 1, f"no rule {match[0]} in docs/rules.md"
+        for start in sorted({text.rfind("\n", 0, m.start()) + 1 for m in NUMBERED.finditer(text)}):
+            for rule in RULE.findall(text[start:].partition("\n")[0]):
+                if rule not in self.rules:
+                    yield text.count("\n", 0, start) + 1, f"no rule {rule} in docs/rules.md"
         if name.endswith(".md"):
             yield from self.check_page(name)
         elif name.startswith("install/dougong."):
