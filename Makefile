@@ -3,13 +3,15 @@
 #   build/trained/ the same with profile-guided optimization, as in the package
 #   build/check/   tests and simulator (clang, sanitizers, slow checks)
 #   build/fuzz/    fuzzing (the same, and coverage marks)
-#   build/sim/     simulator, and programs for planted defects (gcc, slow checks)
+#   build/sim/     simulator, node of `make test`, planted defects (gcc, slow checks)
 #   build/threads/ the program with the thread sanitizer (clang)
 SEED ?= 1
 SEEDS ?= 1-20000
 PORT ?= 7379
 PREFIX ?= /usr/local
 RELEASES = 0 8 18
+# `make run` and `make install` use this build. Their tests may name build/sim instead.
+BUILD = build
 
 # Reports of sanitizers need only line numbers. For a debugger, build/sim has the variables too.
 SANITIZED = -Doptimization=1 -Dc_args=-g1 -Db_sanitize=address,undefined -Db_lundef=false \
@@ -40,7 +42,8 @@ endef
 .DEFAULT_GOAL = help
 .PHONY: help setup build build-check build-sim build-all install run quick test test-long test-changed \
 	sim soak mutants fuzz bench fmt lint clean deb package-test build-for-prefix build-fuzz build-scale \
-	build-released test-threads build-trained image image-files image-test
+	build-released test-threads build-trained image image-files image-test build-tests test-for \
+	lint-changed
 
 help:
 	@echo 'make run                  build, then run three nodes on 127.0.0.1:$(PORT) and up'
@@ -48,15 +51,16 @@ help:
 	@echo 'make deb                  a package for this Debian release, in build/'
 	@echo 'make image                a container image, in build/; image-test also runs it'
 	@echo 'make package-test         run the image, and the package in a bare Debian (DEBIAN=trixie)'
+	@echo 'make test-for FILE=path   what concerns one file: usually within 20 s'
 	@echo 'make quick                before every commit: at most a minute'
 	@echo 'make test                 every feature once: at most 10 minutes on two cores'
 	@echo 'make test-long            many seeds, fuzzing, scale, old builds, planted defects'
-	@echo 'make test-changed         of those, what the last commits touch and a fifth of the rest'
+	@echo 'make test-changed         of those, what the last commits touch and a share of the rest'
 	@echo 'make test-threads         the tests of sockets, with I/O threads and the thread sanitizer'
 	@echo 'make mutants              plant all defects that some test must catch'
 	@echo 'make lint                 formatters, linters, types of all that is written here'
 	@echo 'make fmt                  format it'
-	@echo '.ci/run                   what CI does, test, lint and test-changed: at most 45 minutes'
+	@echo '.ci/run                   what CI does: test, lint-changed, test-changed; at most 35 minutes'
 	@echo 'make sim SEED=n           replay one simulated run, event by event'
 	@echo 'make soak SEEDS=from-to   many simulated runs'
 	@echo 'make fuzz                 five minutes of fuzzing for each parser'
@@ -70,7 +74,7 @@ setup-%:
 	@tools/setup $*
 
 build: setup
-	$(call build,build,release)
+	$(call build,$(BUILD),$(if $(filter build/sim,$(BUILD)),sim,release))
 
 build-trained: setup
 	$(call build,build/trained,trained,build.ninja)
@@ -93,19 +97,23 @@ build-released: setup
 	@for level in $(RELEASES); do \
 		tools/build-released $$level >/dev/null || [ $$? -eq 77 ] || exit 1; done
 
-build-all: setup-check build build-check build-sim
+build-tests: build-check
+	$(call build,build/sim,sim)
+
+build-all: build-tests build
 
 # The systemd unit names the program's path, so the build stays one for PREFIX until the next time.
 build-for-prefix: build
-	@meson configure build -Dprefix='$(abspath $(PREFIX))' >build/configure.log
-	@ninja -C build >>build/configure.log || { cat build/configure.log; exit 1; }
+	@meson configure $(BUILD) -Dprefix='$(abspath $(PREFIX))' >build/configure.log
+	@ninja -C $(BUILD) >>build/configure.log || { cat build/configure.log; exit 1; }
 
 # Files of root in build/ would break the user's next make. So under sudo the owner of the checkout
 # builds, and the log of the installation goes.
 IS_SUDO = $(filter 0:$(SUDO_UID),$(shell id -u):$(shell stat -c %u .))
 install: setup
 	@$(if $(IS_SUDO),sudo -u '#$(SUDO_UID)') $(MAKE) -s build-for-prefix PREFIX='$(PREFIX)'
-	@trap 'rm -f build/meson-logs/install-log.txt' EXIT; meson install -C build --no-rebuild --quiet
+	@trap 'rm -f $(BUILD)/meson-logs/install-log.txt' EXIT; \
+		meson install -C $(BUILD) --no-rebuild --quiet
 	@[ -n '$(DESTDIR)' ] || [ ! -w /etc/ld.so.cache ] || /sbin/ldconfig
 
 deb: setup-deb
@@ -125,18 +133,22 @@ package-test: setup-package-test image-test
 	@DEBIAN='$(DEBIAN)' tests/package/test_package.py
 
 run: build
-	@exec build/dougong local --nodes 3 --data build/run --port $(PORT)
+	@exec $(BUILD)/dougong local --nodes 3 --data build/run --port $(PORT)
 
-quick: build-all
+test-for: setup-test
+	$(call build,build/sim,sim,build.ninja)
+	@tools/run-tests for --file '$(FILE)' $(if $(ALL),--all)
+
+quick: build-tests
 	@tools/run-tests quick
 
-test: setup-test build-all
+test: setup-test build-tests
 	@tools/run-tests test
 
-test-long: setup-test build-all
+test-long: setup-long build-all
 	@tools/run-tests long
 
-test-changed: setup-test build-all
+test-changed: setup-long build-all
 	@tools/run-tests changed
 
 test-threads: setup-test setup-check
@@ -163,6 +175,9 @@ fmt: setup-lint
 
 lint: setup-lint build-check
 	@tools/lint
+
+lint-changed: setup-lint build-check
+	@tools/lint --changed
 
 clean:
 	@rm -rf build

@@ -1,21 +1,38 @@
-"""What the last commits changed, and which share of the long tests CI therefore runs."""
+"""What the last commits changed, and which share of the long work CI therefore runs."""
 
 import functools
+import re
 import subprocess
 from collections.abc import Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from files import ROOT
 
 # A fresh clone does not say where a change began, so the newer a commit is, the more it counts.
 COMMITS_RECENT = 20
-SHARES = 5
+# CI spends so many CPU seconds on each kind of long work, however much of it there is.
+SUITES_SECONDS = 600
+MUTANTS_SECONDS = 220
+ANALYZER_SECONDS = 180
+# These targets of the Makefile are built only for a suite that needs them, and count once.
+BUILD_SECONDS = {"": 0, "build-fuzz": 430, "build-released": 300, "build-scale": 15}
+# This is about what one planted defect costs, by the kind of test that catches it.
+MUTANT_SECONDS = {"unit": 2, "sim": 7, "process": 7, "long": 20}
 
 
 class Candidate(NamedTuple):
     name: str
     cost: float
     sources: Sequence[str]  # A change to a path that begins with one of these touches it.
+    needs: str = ""
+
+
+def candidate_of_mutant(path: Path) -> Candidate:
+    text = path.read_text()
+    kind = re.findall(r"(?m)^catch: *(\w+)", text)[0]
+    sources = re.findall(r"(?m)^(?:file:|--- file) *(\S+)", text)
+    return Candidate(path.stem, MUTANT_SECONDS[kind], [str(path.relative_to(ROOT)), *sources])
 
 
 def git(*words: str) -> str:
@@ -38,29 +55,43 @@ def ages() -> dict[str, int]:
     return found
 
 
-def choose(candidates: list[Candidate], changed: dict[str, int], turn: int) -> set[str]:
-    """Returns the share whose turn it is, and what the changes touch, the latest first.
+def cost_of(candidates: list[Candidate]) -> float:
+    builds = {candidate.needs for candidate in candidates}
+    return sum(c.cost for c in candidates) + sum(BUILD_SECONDS[build] for build in builds)
 
-    Both together cost at most two shares, so that CI ends in time after a change to all files.
-    """
-    shares: list[list[Candidate]] = [[] for _ in range(SHARES)]
+
+def shares_of(candidates: list[Candidate], budget: float) -> list[list[Candidate]]:
+    """A share takes half of what its build leaves of the budget. The rest is for changes."""
+    shares: list[list[Candidate]] = []
     for candidate in sorted(candidates, key=lambda c: (-c.cost, c.name)):
-        min(shares, key=lambda share: sum(c.cost for c in share)).append(candidate)
-    chosen = {candidate.name for candidate in shares[turn % SHARES]}
-
-    touched = []
-    for name, cost, sources in candidates:
-        its = [age for path, age in changed.items() if path.startswith(tuple(sources))]
-        if its and name not in chosen:
-            touched.append((min(its), cost, name))
-    budget = 2 * sum(c.cost for c in candidates) / SHARES
-    room = budget - sum(c.cost for c in shares[turn % SHARES])
-    for _, cost, name in sorted(touched):
-        if cost <= room:
-            room -= cost
-            chosen.add(name)
-    return chosen
+        most = (budget + BUILD_SECONDS[candidate.needs]) / 2
+        for share in shares:
+            if share[0].needs == candidate.needs and cost_of([*share, candidate]) <= most:
+                share.append(candidate)
+                break
+        else:
+            shares.append([candidate])
+    return shares
 
 
-def share_of_ci(candidates: list[Candidate]) -> set[str]:
-    return choose(candidates, ages(), commit_number())
+def choose(
+    candidates: list[Candidate], changed: dict[str, int], turn: int, budget: float
+) -> set[str]:
+    """Fills the budget with one candidate that the latest change touches, then with the share whose
+    turn it is, and then with all else that changes touch, the latest first."""
+    by_age = []
+    for candidate in candidates:
+        sources = tuple(candidate.sources)
+        if its := [age for path, age in changed.items() if path.startswith(sources)]:
+            by_age.append((min(its), cost_of([candidate]), candidate))
+    touched = [candidate for _, _, candidate in sorted(by_age)]
+    shares = shares_of(candidates, budget)
+    chosen: list[Candidate] = []
+    for candidate in touched[:1] + shares[turn % len(shares)] + touched[1:]:
+        if not chosen or (candidate not in chosen and cost_of([*chosen, candidate]) <= budget):
+            chosen.append(candidate)
+    return {candidate.name for candidate in chosen}
+
+
+def share_of_ci(candidates: list[Candidate], budget: float) -> set[str]:
+    return choose(candidates, ages(), commit_number(), budget)

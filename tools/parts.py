@@ -31,6 +31,7 @@ class Part:
     has_closing_line: bool = True  # Without one it is a single test, judged by its exit status.
     shown: Optional[str] = None  # Lines with this pattern are printed even if it passes.
     seconds: Optional[float] = None  # It hangs after so long. None leaves that to the schedule.
+    guessed_seconds: float = 0  # This stands in for a duration that is not recorded.
 
 
 @dataclass

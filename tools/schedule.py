@@ -25,7 +25,7 @@ DURATIONS = ROOT / "tests/durations.txt"
 DURATIONS_HEAD = (
     "# Seconds, CPU seconds and name of each slow part: tools/run-tests TIER --record\n"
 )
-SLOW_SECONDS = 1.0
+SLOW_SECONDS = 0.4  # A part that computes for less is recorded only to correct a guess.
 # Each part that starts nodes has one of these ranges to itself (tests/process/lib.py).
 PORT_RANGES = [f"{first} {first + 450}" for first in range(20000, 22700, 450)]
 MEMORY = "/dev/shm"
@@ -56,7 +56,7 @@ RECORDED = read_durations()
 
 
 def recorded(part: Part) -> Duration:
-    return RECORDED.get(part.name, Duration())
+    return RECORDED.get(part.name, Duration(part.guessed_seconds, part.guessed_seconds))
 
 
 def record(ran: list[tuple[Part, Verdict]]) -> None:
@@ -66,10 +66,14 @@ def record(ran: list[tuple[Part, Verdict]]) -> None:
         its = [verdict for part, verdict in ran if part.name == name]
         seconds, cpu = sum(v.seconds for v in its), sum(v.cpu_seconds for v in its)
         durations[name] = Duration(seconds / len(its), cpu / len(its))
+    for part, _ in ran:
+        if (
+            not part.guessed_seconds
+            and durations.get(part.name, Duration()).cpu_seconds < SLOW_SECONDS
+        ):
+            durations.pop(part.name, None)
     rows = [
-        f"{seconds:6.1f} {cpu:6.1f} {name}\n"
-        for name, (seconds, cpu) in sorted(durations.items())
-        if seconds >= SLOW_SECONDS
+        f"{seconds:6.1f} {cpu:6.1f} {name}\n" for name, (seconds, cpu) in sorted(durations.items())
     ]
     DURATIONS.write_text(DURATIONS_HEAD + "".join(rows))
 

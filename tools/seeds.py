@@ -14,8 +14,10 @@ FAST, CHECKED = (
     "build/sim",
     "build/check",
 )  # The second has sanitizers, and takes four times longer.
+SEED_SECONDS = {FAST: 0.8, CHECKED: 4.0}
 PINNED = ROOT / "tests/seeds.txt"
 CHUNK_SEEDS = 100  # A suite of so many seeds demands rare events by itself (sim/README.md).
+CHECKED_PLANS = 2  # `make test` repeats one seed of so many plans with sanitizers.
 SEED_LINE = re.compile(r"^(?:ok|FAIL) .*?\bseed=(\d+)\b.*\bhash=(\w+)")
 TLS = 2_000_000  # From this seed on, nodes use TLS (sim/machine/tls.h).
 SCRIPTS = 1_000_000  # From this seed on, runs have scripts.
@@ -32,7 +34,7 @@ class Plan:
     seeds: range  # `make test-long` runs all of them.
     sample: int  # `make test` runs so many, chosen by the commit.
     quick: Sequence[int] = ()  # `make quick` runs these, none of which computes for a second.
-    checked: int = 0  # In `make test-long`, so many also run with sanitizers; elsewhere one does.
+    checked: int = 0  # In `make test-long`, so many also run with sanitizers.
     sources: Sequence[str] = ()  # A change here makes CI run all seeds.
     quotas: Quotas = field(default_factory=dict)
 
@@ -51,8 +53,8 @@ PLANS = [
     Plan(
         "",
         first(400),
-        sample=20,
-        quick=[7, 1, 2, 3, 5, 8, 9, 10, 11, 13, 14, 15],
+        sample=5,
+        quick=[7, 1, 2, 3, 5, 8],
         checked=24,
         sources=[
             "sim/",
@@ -73,12 +75,12 @@ PLANS = [
     ),
     Plan("", first(8, SCRIPTS), sample=1, sources=["src/sandbox/", "src/gateway/catalog/"]),
     Plan("", first(6, TLS), sample=1, sources=["src/tls/"]),
-    Plan("deals", first(15), sample=2, sources=["src/gateway/txn/"]),
-    Plan("gateways", first(10), sample=2, sources=["src/gateway/txn/"]),
+    Plan("deals", first(15), sample=1, sources=["src/gateway/txn/"]),
+    Plan("gateways", first(10), sample=1, sources=["src/gateway/txn/"]),
     Plan(
         "large",
         first(60),
-        sample=6,
+        sample=2,
         quick=[1],
         checked=4,
         sources=["src/gateway/txn/", "src/shard/txn/participant"],
@@ -87,7 +89,7 @@ PLANS = [
     Plan(
         "combined",
         first(100),
-        sample=10,
+        sample=3,
         quick=[1, 2],
         checked=6,
         sources=["src/gateway/txn/", "src/gateway/router/", "sim/plans/combined"],
@@ -99,7 +101,7 @@ PLANS = [
     Plan(
         "splits",
         first(230),
-        sample=16,
+        sample=5,
         quick=[2],
         checked=8,
         sources=[
@@ -113,14 +115,14 @@ PLANS = [
             "runs with crashes in splits": {"*": 15},
         },
     ),
-    Plan("spans", first(40), sample=3, sources=["src/gateway/router/", "src/shard/reads/reads"]),
+    Plan("spans", first(40), sample=1, sources=["src/gateway/router/", "src/shard/reads/reads"]),
     Plan("failover", first(4), sample=1, sources=["src/consensus/"]),
     Plan("full", first(4), sample=1, sources=["src/log/"]),
-    Plan("waiters", first(20), sample=4, sources=["src/wait/"]),
+    Plan("waiters", first(20), sample=1, sources=["src/wait/"]),
     Plan(
         "streams",
         first(40),
-        sample=4,
+        sample=1,
         quick=[2],
         checked=2,
         sources=["src/wait/", "src/keyspace/stream", "src/command/stream/", "sim/clients/streams/"],
@@ -129,7 +131,7 @@ PLANS = [
     Plan(
         "backups",
         first(40),
-        sample=4,
+        sample=1,
         checked=1,
         sources=[
             "src/backup/",
@@ -143,7 +145,7 @@ PLANS = [
     Plan(
         "evictions",
         first(60),
-        sample=4,
+        sample=1,
         checked=2,
         sources=[
             "src/evict/",
@@ -164,7 +166,7 @@ PLANS = [
     Plan(
         "znodes",
         first(100),
-        sample=6,
+        sample=2,
         checked=2,
         sources=[
             "src/znode/",
@@ -180,7 +182,7 @@ PLANS = [
     Plan(
         "clocks",
         first(60),
-        sample=8,
+        sample=3,
         checked=2,
         sources=[
             "src/clock/",
@@ -193,19 +195,19 @@ PLANS = [
     Plan(
         "locks",
         first(150),
-        sample=12,
-        quick=first(4),
+        sample=4,
+        quick=first(2),
         checked=6,
         sources=["src/lock"],
         quotas={"runs with locks": {"*": 100}},
     ),
-    Plan("locks", first(1, TLS), sample=1, quick=first(1, TLS), checked=1, sources=["src/tls/"]),
-    Plan("leases", first(6), sample=6, quick=[4], sources=["src/lock", "sim/plans/leases"]),
+    Plan("locks", first(1, TLS), sample=1, checked=1, sources=["src/tls/"]),
+    Plan("leases", first(6), sample=2, quick=[4], sources=["src/lock", "sim/plans/leases"]),
     Plan(
         "users",
         first(64),
-        sample=8,
-        quick=first(4),
+        sample=3,
+        quick=first(2),
         checked=4,
         sources=["src/acl/", "src/gateway/catalog/"],
         quotas={"runs with users": {"*": 50}},
@@ -213,8 +215,8 @@ PLANS = [
     Plan(
         "subscribers",
         first(80),
-        sample=12,
-        quick=first(6),
+        sample=4,
+        quick=first(3),
         checked=4,
         sources=["src/pubsub/", "src/notify/", "sim/plans/subscribers"],
         quotas={"runs with subscribers": {"*": 15}},
@@ -222,7 +224,7 @@ PLANS = [
     Plan(
         "copies",
         first(48),
-        sample=10,
+        sample=3,
         quick=[1, 8],
         checked=1,
         sources=["src/cluster/", "src/node/", "src/peer/", "sim/plans/copies"],
@@ -231,21 +233,21 @@ PLANS = [
     Plan(
         "members",
         first(112),
-        sample=12,
-        quick=first(6),
+        sample=4,
+        quick=first(3),
         checked=6,
         sources=["src/cluster/", "src/node/", "src/placement/", "src/consensus/"],
         quotas={"runs with members": {"changes": 100, "*": 20}, "crashes in steps": {"*": 1}},
     ),
     Plan("members", first(2, TLS), sample=1, sources=["src/tls/"]),
     Plan("heirs", first(1), sample=1, quick=[1], sources=["src/consensus/"]),
-    Plan("learners", first(20), sample=2, quick=[1], sources=["src/consensus/"]),
-    Plan("cuts", first(60), sample=3, checked=1, sources=["src/shard/txn/", "src/gateway/txn/"]),
-    Plan("joins", first(20), sample=2, sources=["src/snapshot/", "src/consensus/"]),
+    Plan("learners", first(20), sample=1, quick=[1], sources=["src/consensus/"]),
+    Plan("cuts", first(60), sample=1, checked=1, sources=["src/shard/txn/", "src/gateway/txn/"]),
+    Plan("joins", first(20), sample=1, sources=["src/snapshot/", "src/consensus/"]),
     Plan(
         "volumes",
         first(200),
-        sample=10,
+        sample=3,
         checked=4,
         sources=["src/cluster/", "src/peer/", "sim/plans/volumes"],
         quotas={"runs with volumes": {"*": 5}},
@@ -255,14 +257,14 @@ PLANS = [
     Plan(
         "restarts",
         first(20),
-        sample=4,
+        sample=1,
         quick=[2, 5],
         sources=["src/cluster/", "src/node/", "sim/plans/restarts"],
     ),
     Plan(
         "spread",
         first(58),
-        sample=2,
+        sample=1,
         quick=[1],
         checked=1,
         sources=["src/placement/"],
@@ -274,11 +276,16 @@ PLANS = [
 ]
 
 
+def is_checked_by_make_test(plan: Plan) -> bool:
+    plans = [each for each in PLANS if each.checked]
+    return plan in random.Random(changes.commit_number()).sample(plans, CHECKED_PLANS)
+
+
 def sample(plan: Plan) -> list[int]:
     """Returns seeds of `make test-long`, so that `make test` passes whenever that does. For the same
-    reason the first, which also runs with sanitizers, is one that does so there."""
+    reason the first, if it also runs with sanitizers, is one that does so there."""
     dice = random.Random(changes.commit_number())
-    checked = dice.sample(plan.seeds[: plan.checked], min(plan.checked, 1))
+    checked = dice.sample(plan.seeds[: plan.checked], int(is_checked_by_make_test(plan)))
     others = [seed for seed in plan.seeds if seed not in checked]
     return checked + dice.sample(others, plan.sample - len(checked))
 
@@ -312,7 +319,8 @@ def part(title: str, build: str, plan: str, seeds: range) -> Part:
         detail = f"(make sim SEED={seeds[0]}{plan and ' PLAN='}{plan})"
     else:
         name, detail = f"{name}, {len(seeds)} seeds", f"from {seeds[0]}"
-    return Part(name, argv + (["--plan", plan] if plan else []), detail)
+    guess = len(seeds) * SEED_SECONDS[build]
+    return Part(name, argv + (["--plan", plan] if plan else []), detail, guessed_seconds=guess)
 
 
 def in_chunks(plan: Plan, build: str, seeds: range, size: int = CHUNK_SEEDS) -> list[Part]:

@@ -32,7 +32,7 @@ ALIASES = ["default", "ledger"]
 # This runs on import, so that a test can import Django below this module.
 SOURCE = SOURCES / os.environ.get("DJANGO_VERSION", DEFAULT_VERSION)
 if not SOURCE.is_dir():
-    sys.exit(f"{SOURCE} is missing: tools/setup test")
+    sys.exit(f"{SOURCE} is missing: tools/setup long")
 sys.path.insert(0, str(SOURCE))
 
 

@@ -175,12 +175,14 @@ def check_nothing_lost(site: Site, writers: Sequence[Writer]) -> int:
     return len(wanted)
 
 
-def check_failovers(site: Site, programs: dict[tuple[str, ...], list[str]]) -> None:
+def check_failovers(
+    site: Site, programs: dict[tuple[str, ...], list[str]], survivors: int = 0
+) -> None:
     writers = [Writer(site, program, names) for program, names in programs.items()]
     spared = list(site.nodes)
     rounds = []
     try:
-        while spared:
+        while len(spared) > survivors:
             now = time.monotonic()
             for writer in writers:
                 for name in writer.times:

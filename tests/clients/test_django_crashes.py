@@ -16,7 +16,7 @@ from typing import Any
 from unittest import mock
 
 from django_site import ALIASES, count_prepared, recover, run_on_site, site
-from lib import check, check_eq, die_with_parent, wait_until
+from lib import check, check_eq, die_with_parent, long, wait_until
 
 # These come from the folders that django_site has put on the path.
 from django.db import Error, connections
@@ -174,6 +174,7 @@ def check_all(cluster: Any, cases: list[Case]) -> None:
     print(f"    {len(cases)} steps: {committed} workers committed, the others left nothing")
 
 
+@long("clients/django/")
 def test_paused_past_the_lease(cluster: Any) -> None:
     cases = stop_at_each_step("paused", signal.SIGSTOP)
     with taken_over(cases):

@@ -20,9 +20,9 @@ def check_passes(version, *names):
         raise lib.Skipped(f"tools/setup gets Django {version} only through micromamba")
     env = os.environ | {
         "DJANGO_VERSION": version,
-        "DOUGONG_TIER": "test",
         "PYTHONPATH": str(source),
     }
+    env.pop("DOUGONG_TIER", None)
     for name in names:
         done = subprocess.run(
             [Path(__file__).with_name(name)],

@@ -4,7 +4,7 @@
 import sys
 
 from failover import Site, check_failovers
-from lib import ROOT, long, run
+from lib import ROOT, long, run, sample_or_all
 from test_ioredis import node_version
 
 WATCHDOG_SECONDS = 400
@@ -25,7 +25,7 @@ USUAL[NODE].append(
 
 
 def test_with_a_password_and_tls() -> None:
-    check_failovers(Site(4, PASSWORD, has_tls=True).start(), USUAL)
+    check_failovers(Site(4, PASSWORD, has_tls=True).start(), USUAL, survivors=sample_or_all(2, 0))
 
 
 @long("src/node/sentinel/", "src/cluster/reports/serving.c", "docs/connecting.md")

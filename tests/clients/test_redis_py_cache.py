@@ -6,7 +6,7 @@ import sys
 import warnings
 
 from harness import TEST_SECONDS, run
-from lib import ROOT, check_eq, wait_until
+from lib import ROOT, check_eq, long, wait_until
 
 PACKAGES = ROOT / "build/django/5.2"
 if not PACKAGES.is_dir() and not shutil.which("micromamba"):
@@ -18,6 +18,7 @@ from redis import Redis  # noqa: E402
 from redis.cache import CacheConfig  # noqa: E402
 
 
+@long("src/notify/")
 def test_client_side_cache(cluster) -> None:
     cached = Redis("127.0.0.1", cluster.nodes[0].port, protocol=3, cache_config=CacheConfig())
     writer = Redis("127.0.0.1", cluster.nodes[-1].port)
@@ -37,6 +38,7 @@ def test_client_side_cache(cluster) -> None:
     wait_until(lambda: cached.get("key") is None, TEST_SECONDS, "the key expires from the cache")
 
 
+@long("src/command/")
 def test_later_commands(cluster) -> None:
     client = Redis("127.0.0.1", cluster.nodes[0].port)
     check_eq(client.client_info()["lib-name"], "redis-py", "CLIENT INFO")

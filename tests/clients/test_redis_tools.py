@@ -8,10 +8,10 @@ import shutil
 import subprocess
 
 from harness import run
-from lib import check, check_eq, wait_until
+from lib import check, check_eq, sample_or_all, wait_until
 
 TOOL_SECONDS = 40
-REQUESTS = 20000
+REQUESTS = sample_or_all(6000, 20000)
 BULK = 2000
 BENCHMARKS = ["PING_INLINE", "PING_MBULK", "SET", "GET", "INCR"]
 

@@ -19,7 +19,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "process"))
 
 import lib  # noqa: E402
 from cluster import Cluster, Node  # noqa: E402
-from lib import Client, ReplyError, check, check_eq, wait_until  # noqa: E402
+from lib import Client, ReplyError, check, check_eq, long, sample_or_all, wait_until  # noqa: E402
 
 WATCHDOG_SECONDS = 240
 SECONDS = 40
@@ -201,7 +201,7 @@ def check_rolling_restart(groups: int, password: str) -> None:
     tasks = Tasks()
     with working(cluster.nodes[0], tasks) as worker:
         tasks.send(cluster.nodes[1])
-        for node in cluster.nodes:
+        for node in sample_or_all(cluster.nodes[:1], cluster.nodes):
             tasks.await_all(worker)
             restart(cluster, node, tasks)
         tasks.await_all(worker)
@@ -211,6 +211,7 @@ def test_one_group_with_a_password() -> None:
     check_rolling_restart(1, "secret")
 
 
+@long("src/node/", "src/consensus/")
 def test_sixteen_groups() -> None:
     check_rolling_restart(16, "")
 

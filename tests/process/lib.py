@@ -1,10 +1,12 @@
 """What the process tests share: servers of their own, a RESP2 client, checks.
 
 Every wait has an end. Only processes started here are ended, by their id; they also die with us.
-DOUGONG names the binary (default: build/dougong). A redis-server works too, so that a test can be
-tried against the original: DOUGONG=/usr/bin/redis-server tests/process/TOPIC/test_x.py
+DOUGONG names the binary; the default is the newer of build/dougong and build/sim/dougong. A
+redis-server works too, so that a test can be tried against the original:
+DOUGONG=/usr/bin/redis-server tests/process/TOPIC/test_x.py
 
-DOUGONG_TIER=test leaves out the tests that are marked @long, and DOUGONG_TIER=long the others.
+DOUGONG_TIER=test leaves out the tests that are marked @long, and takes samples of the others.
+DOUGONG_TIER=full runs those others with all their rounds, and DOUGONG_TIER=long only the marked.
 """
 
 import atexit
@@ -25,7 +27,11 @@ import traceback
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
-BINARY = os.environ.get("DOUGONG", str(ROOT / "build/dougong"))
+_built = [ROOT / "build/dougong", ROOT / "build/sim/dougong"]
+_newest = max(_built, key=lambda path: path.stat().st_mtime if path.exists() else 0)
+BINARY = os.environ.get("DOUGONG", str(_newest))
+# The tests of `make install` and `make run` use this build.
+BUILD = "build/sim" if Path(BINARY).resolve() == _built[1].resolve() else "build"
 # Where the machine's own Redis is not 7.0, tools/setup has put that version into build/reference.
 REDIS = (
     shutil.which("redis-server", path=ROOT / "build/reference")
@@ -250,11 +256,12 @@ class Server:
         die_with_parent()
 
     def defaults(self) -> dict[str, str]:
-        """Variables that options override. Filling the usual reserve is half the cost of a start,
-        so only a node on a disk of its own, which the test may fill, does that."""
+        """Variables that options override. Most of a first start is spent on filling the reserve
+        and the log's first segment. So `make test` keeps both small, except on a disk to fill."""
+        small = {"DOUGONG_DISK_RESERVE": "4mb", "DOUGONG_LOG_SIZE": "64mb"}
         folder = next(p for p in (Path(self.data), *Path(self.data).parents) if p.exists())
         has_own_disk = folder.stat().st_dev != os.stat(tempfile.gettempdir()).st_dev
-        return {} if has_own_disk else {"DOUGONG_DISK_RESERVE": "4mb"}
+        return {} if has_own_disk else sample_or_all(small, {})
 
     def spawn(self):
         with open(self.output, "ab") as out:
@@ -396,10 +403,15 @@ def long(*sources):
     after a change to a path that begins with one of the sources (tools/run-tests)."""
 
     def mark(test):
-        test.tier = "long"
+        test.is_long = True
         return test
 
     return mark
+
+
+def sample_or_all(sample, whole):
+    """Returns the first in `make test`. The long tier runs each file that calls this once more."""
+    return sample if os.environ.get("DOUGONG_TIER") == "test" else whole
 
 
 def chosen(tests):
@@ -408,7 +420,7 @@ def chosen(tests):
     return [
         test
         for test in tests
-        if tier in (None, getattr(test, "tier", "test"))
+        if (tier is None or (tier == "long") == hasattr(test, "is_long"))
         and any(word in test.__name__.removeprefix("test_") for word in words)
     ]
 

@@ -86,16 +86,38 @@ def test_parts_with_nodes_never_share_ports():
         check_eq(schedule_of(*parts)[1], 0, "exit status")
 
 
-def test_ci_runs_everything_in_five_turns_and_a_change_at_once():
+def test_ci_runs_everything_in_turns_and_a_change_at_once():
     candidates = [changes.Candidate(f"t{i}", 1 + i % 3, [f"src/{i}/"]) for i in range(60)]
-    turns = [changes.choose(candidates, {}, turn) for turn in range(5)]
+    turns = [changes.choose(candidates, {}, turn, 48) for turn in range(5)]
     check_eq(sorted(sum(map(list, turns), [])), sorted(c.name for c in candidates), "five turns")
     everything = {f"src/{i}/a.c": 1 if i == 7 else 2 for i in range(60)}
     for turn in range(5):
-        check_eq(changes.choose(candidates, {"src/7/a.c": 1}, turn), turns[turn] | {"t7"}, "one")
-        chosen = changes.choose(candidates, everything, turn)
+        check_eq(
+            changes.choose(candidates, {"src/7/a.c": 1}, turn, 48), turns[turn] | {"t7"}, "one"
+        )
+        chosen = changes.choose(candidates, everything, turn, 48)
         check("t7" in chosen, "the latest change is left out")
         check_eq(sum(c.cost for c in candidates if c.name in chosen), 48, "two shares")
+
+
+def test_a_build_counts_once_towards_the_budget():
+    candidates = [changes.Candidate(f"t{i}", 10, ["src/"], "build-fuzz") for i in range(9)]
+    budget = changes.BUILD_SECONDS["build-fuzz"] + 40
+    check_eq(len(changes.choose(candidates, {"src/a.c": 1}, 0, budget)), 4, "chosen")
+
+
+def test_a_file_finds_its_tests():
+    runner = runpy.run_path(str(ROOT / "tools/run-tests"))
+
+    def chosen(file):
+        with contextlib.redirect_stdout(io.StringIO()):
+            return [suite.name for suite in runner["concerning"](file, wants_all=False)]
+
+    check_eq(chosen("src/base/bytes.h")[0], "unit test_base_bytes", "a header")
+    check_eq(chosen("tests/process/disks/test_disk.py"), ["process test_disk.py"], "a test")
+    check("process test_readme.py" in chosen("docs/tutorial.md"), "a page that is typed")
+    kinds = {name.split()[0] for name in chosen("src/pubsub/pubsub.c")}
+    check(kinds >= {"unit", "sim", "mutant"}, f"a source file: {kinds}")
 
 
 def test_ci_has_room_for_each_real_suite_that_a_change_touches():
@@ -107,9 +129,10 @@ def test_ci_has_room_for_each_real_suite_that_a_change_touches():
         check(candidate.sources, f"no change touches {candidate.name}")
         for source in candidate.sources:
             check(any(path.startswith(source) for path in paths), f"there is no {source}")
+    for candidate in sorted(candidates, key=lambda c: -changes.cost_of([c]))[::20]:
         alone = [c if c is candidate else c._replace(sources=()) for c in candidates]
-        for turn in range(changes.SHARES):
-            chosen = changes.choose(alone, {candidate.sources[0]: 1}, turn)
+        for turn in (0, -1):
+            chosen = changes.choose(alone, {candidate.sources[0]: 1}, turn, changes.SUITES_SECONDS)
             check(candidate.name in chosen, f"no room for {candidate.name} in turn {turn}")
 
 

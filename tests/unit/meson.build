@@ -282,7 +282,15 @@ unit_link_args = {
 }
 
 # Optimizing a test takes longer than running it, except for these, which compute much themselves.
-optimized_tests = ['cluster_bootstrap_schedules', 'main_large_blocks', 'placement_histories']
+optimized_tests = [
+    'adapters_uv_io',
+    'adapters_uv_net',
+    'cluster_bootstrap_schedules',
+    'front_output',
+    'main_large_blocks',
+    'placement_histories',
+    'sim_linearizability',
+]
 fast_linker = cc.get_supported_link_arguments('-fuse-ld=lld')
 
 harness_lib = static_library('harness', 'harness.c', include_directories: root_inc)

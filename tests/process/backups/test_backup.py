@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import helpers  # noqa: F401
-from lib import check, check_eq, die_with_parent, long, run, temp_dir, wait_until
+from lib import check, check_eq, die_with_parent, long, run, sample_or_all, temp_dir, wait_until
 from load import info, value_of
 from members import SETTLE_SECONDS, VERB_SECONDS, Members, Stock, check_says
 from released_state import (
@@ -98,7 +98,7 @@ def busy(nodes):
         with node.client() as client:
             done(client, "SELECT", BUSY_DATABASE)
             count = 0
-            while not end.wait(0.002):
+            while not end.wait(sample_or_all(0.02, 0.002)):
                 work(client, count := count + 1)
 
     with ThreadPoolExecutor() as pool:

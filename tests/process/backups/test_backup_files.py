@@ -91,6 +91,7 @@ def test_export_to_redis_7_0() -> None:
     verb("export", *chain, "-", "--field-expiry", "keep", status=2, says="redis, valkey or drop")
 
 
+@long("src/migrate/export", "src/command/rdb/")
 def test_export_to_later_servers() -> None:
     for name, form in ("redis74", "redis"), ("redis8", "redis"), ("valkey9", "valkey"):
         if later_server(name) is None:

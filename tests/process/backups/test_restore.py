@@ -72,6 +72,7 @@ def check_restores(count: int, groups: int) -> None:
         restore(cluster, backup)
 
 
+@long("src/cluster/", "src/node/", "src/lock/")
 def test_one_group() -> None:
     check_restores(3, 1)
 

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import helpers  # noqa: F401
 from cluster import Cluster, Node, group_of, keys_of_all_groups
-from lib import Client, ReplyError, Server, check, check_eq, run, wait_until
+from lib import Client, ReplyError, Server, check, check_eq, long, run, wait_until
 from waiting import (
     PATIENT,
     WAIT_SECONDS,
@@ -292,6 +292,7 @@ def check_limit(fitting: list[list[str]], beyond: str, instead: str) -> None:
     check_eq(answered(waiters, 0), [], "the others")
 
 
+@long("src/wait/")
 def test_the_limit_of_awaited_keys() -> None:
     keys = [str(number) for number in range(WAIT_KEYS - 1)]
     fitting = [keys[at : at + COMMAND_KEYS] for at in range(0, len(keys), COMMAND_KEYS)]

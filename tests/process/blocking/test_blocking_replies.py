@@ -17,7 +17,7 @@ from typing import NamedTuple, Optional
 
 import helpers  # noqa: F401
 from cluster import group_of
-from lib import REDIS, ROOT, Server, check, run
+from lib import REDIS, ROOT, Server, check, run, sample_or_all
 
 sys.path.append(str(ROOT / "tests/differential"))
 
@@ -27,7 +27,7 @@ WATCHDOG_SECONDS = 280
 WAIT_SECONDS = 30
 POLL_SECONDS = 0.001
 UNSETTLED_SECONDS = 0.004  # more than UNSETTLED_MS in src/wait/queues.c, however a timer rounds it
-SEQUENCES = int(os.environ.get("SEQUENCES", 6))
+SEQUENCES = int(os.environ.get("SEQUENCES", sample_or_all(2, 6)))
 STEPS = 100
 CONNECTIONS = 6
 GROUPS = 4

@@ -7,7 +7,18 @@ from collections.abc import Callable, Sequence
 
 import helpers  # noqa: F401
 from cluster import Cluster, keys_of_all_groups, shared_cluster
-from lib import Client, Server, check, check_eq, keep, later_server, long, run, wait_until
+from lib import (
+    Client,
+    Server,
+    check,
+    check_eq,
+    keep,
+    later_server,
+    long,
+    run,
+    sample_or_all,
+    wait_until,
+)
 from waiting import (
     PATIENT,
     WAIT_SECONDS,
@@ -64,7 +75,7 @@ def reply_of(client: Client):
 
 @functools.cache
 def reference() -> list[Server]:
-    binary = later_server("redis74")
+    binary = sample_or_all(None, later_server("redis74"))
     servers = [Server(binary, redis_options=["--appendonly", "no"]).start()] if binary else []
     keep(servers)
     return servers

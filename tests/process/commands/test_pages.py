@@ -8,12 +8,13 @@ from typing import Any
 
 import helpers  # noqa: F401
 from cluster import Cluster, Node, group_of
-from lib import BINARY, Client, check, check_eq, long, run, wait_until
+from lib import BINARY, Client, check, check_eq, long, run, sample_or_all, wait_until
 from load import info
 from released import VERSION_0_1, binary_of
-from timed_cluster import BULK, ELEMENTS, WAIT_SECONDS, Command, TimedCluster, check_cost, element
+from timed_cluster import BULK, WAIT_SECONDS, Command, TimedCluster, check_cost, element
 
 MIB = 1 << 20
+ELEMENTS = sample_or_all(250_000, 1_000_000)
 BATCH = 250_000  # Each HSET rewrites most pages of the hash, so there must be few.
 SAMPLES = 200
 CHANGE_BYTES_MAX = 16 * 1024

@@ -11,7 +11,7 @@ from typing import Any
 
 import helpers  # noqa: F401
 from cluster import Cluster
-from lib import Client, Server, check, check_eq, long, run, wait_until
+from lib import Client, Server, check, check_eq, long, run, sample_or_all, wait_until
 from timed_cluster import BULK, ELEMENTS, WAIT_SECONDS, Command, TimedCluster, check_cost, element
 
 SAMPLES = 200
@@ -59,6 +59,7 @@ def test_a_million_members() -> None:
     check_ranks(cluster, "restored", numbers)
 
 
+@long("src/shard/reads/", "src/gateway/txn/")
 def test_long_reads_take_turns() -> None:
     """Each needs some 10 MiB, so together they would exceed the bound several times."""
     count = ELEMENTS // 8
@@ -82,7 +83,7 @@ def test_long_reads_take_turns() -> None:
 
 def test_a_union_between_groups() -> None:
     """The gateway fetches each operand once, and not in ever longer parts."""
-    count = ELEMENTS // 5
+    count = ELEMENTS // sample_or_all(20, 5)
     cluster = TimedCluster(groups=2).start()
     source, target = cluster.keys[1], cluster.keys[2]
     cluster.call("DEL", source)

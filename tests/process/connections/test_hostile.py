@@ -13,7 +13,19 @@ import struct
 import time
 
 import helpers  # noqa: F401
-from lib import REDIS, Client, ReplyError, Server, check, check_eq, run, seed, shorten, wait_until
+from lib import (
+    REDIS,
+    Client,
+    ReplyError,
+    Server,
+    check,
+    check_eq,
+    run,
+    sample_or_all,
+    seed,
+    shorten,
+    wait_until,
+)
 
 MIB = 1 << 20
 VALUE_BYTES_MAX = 64 * MIB  # src/base/limits.h, as all of these
@@ -26,7 +38,7 @@ IDLE_MEMORY_GROWTH_MAX = 64 * MIB  # for clients that only claim to send much
 EXCHANGE_SECONDS = 15
 BUSY_SECONDS_MAX = 5.0
 WATCHDOG_SECONDS = 280
-CASES = int(os.environ.get("CASES", 400))
+CASES = int(os.environ.get("CASES", sample_or_all(100, 400)))
 
 SEED = seed()
 

@@ -6,7 +6,7 @@ import threading
 import time
 
 import helpers  # noqa: F401
-from lib import Client, Server, check, check_eq, run, wait_until
+from lib import Client, Server, check, check_eq, run, sample_or_all, wait_until
 
 MIB = 1024 * 1024
 WATCHDOG_SECONDS = 240
@@ -122,7 +122,7 @@ def test_deep_pipeline_of_large_replies():
     threading.Thread(target=send, daemon=True).start()
     before = server.memory_bytes()
     s.settimeout(20)
-    end = time.monotonic() + 6
+    end = time.monotonic() + sample_or_all(2, 6)
     got = 0
     while got <= 100 * MIB or time.monotonic() < end:
         part = s.recv(4 * MIB)

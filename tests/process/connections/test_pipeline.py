@@ -14,9 +14,9 @@ import time
 
 import helpers  # noqa: F401
 from cluster import Cluster, group_of
-from lib import Client, ReplyError, check, check_eq, run, seed, shorten, wait_until
+from lib import Client, ReplyError, check, check_eq, run, sample_or_all, seed, shorten, wait_until
 
-COMMANDS = int(os.environ.get("PIPELINE_COMMANDS", 10000))
+COMMANDS = int(os.environ.get("PIPELINE_COMMANDS", sample_or_all(2500, 10000)))
 CLIENTS = 3
 GROUPS = 16
 TEXTS = 32  # keys of each client

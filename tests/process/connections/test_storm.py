@@ -23,13 +23,14 @@ from lib import (
     die_with_parent,
     long,
     run,
+    sample_or_all,
     seed,
     wait_until,
 )
 from timed_cluster import LOADED_TURN_MS_MAX, TimedCluster
 
 MIB = 1 << 20
-STORM_SECONDS = float(os.environ.get("STORM_SECONDS", 5))
+STORM_SECONDS = float(os.environ.get("STORM_SECONDS", sample_or_all(1.5, 5)))
 STORMERS = 3  # processes
 CONNECTIONS = int(os.environ.get("CONNECTIONS", 10000))  # LIMIT_CONNECTIONS in src/base/limits.h
 BYTES_PER_CONNECTION_MAX = 4096

@@ -7,7 +7,7 @@ import time
 
 import helpers  # noqa: F401
 from cluster import Cluster
-from lib import Server, check, check_eq, long, run, wait_until
+from lib import Server, check, check_eq, long, run, sample_or_all, wait_until
 from load import Load, info
 from small_disk import (
     MIB,
@@ -19,8 +19,9 @@ from small_disk import (
     takes_writes,
 )
 
-DISK_MIB = 400
+DISK_MIB = sample_or_all(260, 400)
 VALUE_BYTES = 20000
+WRITES = sample_or_all(1000, 3000)
 FILL_SECONDS = 120
 FULL_SECONDS = 6
 WATCHDOG_SECONDS = 280
@@ -63,8 +64,8 @@ def test_a_file_that_takes_all_space():
         node = Server(data=disk.data).start()
         load = Load([node], value_bytes=2000, keys=4000)
         load.start()
-        for round_number in range(3):
-            load.wait_writes(3000, 20, f"round {round_number}: writes go on")
+        for round_number in range(sample_or_all(2, 3)):
+            load.wait_writes(WRITES, 20, f"round {round_number}: writes go on")
             disk.fill()
             wait_until(lambda: is_full(node), RESUME_SECONDS, f"round {round_number}: MISCONF")
             if round_number == 1:
@@ -121,10 +122,10 @@ def test_one_of_three_has_no_space():
         cluster.start()
         load = Load(cluster.nodes, value_bytes=2000, keys=4000)
         load.start()
-        load.wait_writes(3000, 20)
+        load.wait_writes(WRITES, 20)
         disk.fill()
         wait_until(lambda: info(small).get("disk_full") == 1, RESUME_SECONDS, "disk_full in INFO")
-        load.wait_writes(3000, 20, "two of three go on")
+        load.wait_writes(WRITES, 20, "two of three go on")
         time.sleep(2)
         check_eq(len(cluster.living()), 3, "living nodes")
         load.finish()
@@ -133,7 +134,7 @@ def test_one_of_three_has_no_space():
 
         load = Load(cluster.nodes, "second", value_bytes=2000, keys=4000)
         load.start()
-        load.wait_writes(3000, 20, "two of three go on")
+        load.wait_writes(WRITES, 20, "two of three go on")
         disk.empty()
         check_all_take_writes(cluster, "with space again")
         wait_until(lambda: info(small)["disk_full"] == 0, RESUME_SECONDS, "disk_full in INFO")

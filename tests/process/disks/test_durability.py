@@ -22,13 +22,14 @@ from lib import (
     check_eq,
     is_redis,
     run,
+    sample_or_all,
     seed,
     temp_dir,
     use_the_disk,
     wait_until,
 )
 
-ROUNDS = int(os.environ.get("ROUNDS", 6))
+ROUNDS = int(os.environ.get("ROUNDS", sample_or_all(2, 6)))
 WRITERS = 8
 KEYS_EACH = 40
 SHARED = 4
@@ -364,7 +365,8 @@ def test_one_flipped_bit_in_the_log_is_refused():
     whole = Segment(data)
     check(len(whole.batches) > 5, "too few batches to damage one in the middle")
     offsets = [
-        rng.choice(list(whole.covered_offsets(b))) for b in rng.sample(whole.batches[:-1], 5)
+        rng.choice(list(whole.covered_offsets(b)))
+        for b in rng.sample(whole.batches[:-1], sample_or_all(1, 5))
     ]
     middle = whole.batches[len(whole.batches) // 2]
     offsets += [middle[0], middle[0] + 16, middle[0] + BATCH_HEADER + RECORD_HEADER]
@@ -409,7 +411,7 @@ def test_garbage_behind_the_end_is_cut():
         return
     rng = random.Random(SEED + 3)
     data = write_and_kill(PAIRS, is_marked=False)
-    for size in (1, 8, 100, 5000):
+    for size in sample_or_all((100,), (1, 8, 100, 5000)):
         broken = Segment(copy_of(data))
         broken.bytes[broken.end : broken.end + size] = rng.randbytes(size)
         broken.save()
@@ -427,7 +429,7 @@ def test_a_torn_last_batch_is_cut():
             break
         check(attempt < 19, "a mark always came before the kill")
     at, size, _ = whole.batches[-1]
-    for cut in (8, 100, size - 8):
+    for cut in sample_or_all((100,), (8, 100, size - 8)):
         broken = Segment(copy_of(data))
         broken.bytes[at + size - cut : at + size] = bytes(cut)
         broken.save()

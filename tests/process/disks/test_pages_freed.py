@@ -59,6 +59,7 @@ def test_small_elements() -> None:
     check_list_frees(500)
 
 
+@long("src/keyspace/", "src/shard/upkeep/chores")
 def test_elements_of_a_mebibyte() -> None:
     check_list_frees(MIB)
 

@@ -157,6 +157,7 @@ def snapshots_after_missing(cluster: Members, node: Member, mib: int) -> int:
     return taken
 
 
+@long("src/consensus/", "src/snapshot/")
 def test_a_node_that_returns_copies_only_the_difference() -> None:
     """The others keep it in a quarter of --buffer-memory, even when their logs have dropped it."""
     small = ["--buffer-memory", "128mb", "--cache-memory", "8mb", "--log-size", "4mb"]

@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import helpers  # noqa: F401
 from cluster import Cluster, Node, as_dict
-from lib import REDIS, ROOT, Server, check, check_eq, run, wait_until
+from lib import REDIS, ROOT, Server, check, check_eq, run, sample_or_all, wait_until
 
 sys.path.append(str(ROOT / "tests/differential"))
 
@@ -25,7 +25,7 @@ from resp import CLOSED, Connection, encode, show  # noqa: E402
 WATCHDOG_SECONDS = 280
 WAIT_SECONDS = 60
 GROUPS = 4
-SEQUENCES = int(os.environ.get("SEQUENCES", 3))
+SEQUENCES = int(os.environ.get("SEQUENCES", sample_or_all(1, 3)))
 STEPS = 120
 ROUNDS = 40
 # So much is written that a node which was away needs a snapshot.

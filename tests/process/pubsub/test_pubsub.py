@@ -14,7 +14,7 @@ from pathlib import Path
 
 import helpers  # noqa: F401
 from cluster import Cluster, Node
-from lib import Client, ReplyError, check, check_eq, run, shorten, wait_until
+from lib import Client, ReplyError, check, check_eq, long, run, shorten, wait_until
 from members import Members
 
 WATCHDOG_SECONDS = 280
@@ -605,6 +605,7 @@ def check_a_deaf_subscriber_is_cut_off(cluster: Cluster) -> None:
         check(deaf.bytes_until_closed() < in_sockets, "the node kept the unread messages")
 
 
+@long("src/pubsub/")
 def test_limits() -> None:
     cluster = started()
     check_names(cluster)

@@ -15,7 +15,7 @@ from itertools import groupby
 
 import helpers  # noqa: F401
 from cluster import Cluster
-from lib import REDIS, ROOT, Server, check, run, wait_until
+from lib import REDIS, ROOT, Server, check, run, sample_or_all, wait_until
 
 sys.path.append(str(ROOT / "tests/differential"))
 
@@ -23,7 +23,7 @@ from resp import CLOSED, Connection, encode, show  # noqa: E402
 
 WATCHDOG_SECONDS = 280
 WAIT_SECONDS = 60
-SEQUENCES = int(os.environ.get("SEQUENCES", 30))
+SEQUENCES = int(os.environ.get("SEQUENCES", sample_or_all(5, 30)))
 STEPS = 100
 CONNECTIONS = 4
 FENCE = b"end of the step"

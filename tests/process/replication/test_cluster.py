@@ -13,7 +13,7 @@ import time
 
 import helpers  # noqa: F401
 from cluster import Cluster
-from lib import Client, ReplyError, check, check_eq, run, seed, wait_until
+from lib import Client, ReplyError, check, check_eq, long, run, sample_or_all, seed, wait_until
 from timed_cluster import LOADED_TURN_MS_MAX, TimedCluster
 
 WATCHDOG_SECONDS = 280
@@ -117,13 +117,13 @@ def test_death_of_one_and_of_all():
     rng = random.Random(SEED)
     cluster = Cluster().start()
     counters = start_counters(cluster, rng)
-    for _ in range(3):
+    for _ in range(sample_or_all(1, 3)):
         victim = rng.choice(cluster.nodes)
         time.sleep(rng.uniform(0.3, 1.0))
         victim.kill()
         time.sleep(rng.uniform(0.3, 2.0))
         victim.spawn()
-    for _ in range(2):
+    for _ in range(sample_or_all(1, 2)):
         time.sleep(rng.uniform(0.3, 1.0))
         cluster.kill_all()
         cluster.spawn()
@@ -173,6 +173,7 @@ def test_other_flags_are_refused():
     node.start()
 
 
+@long("src/gateway/router/")
 def test_deep_pipeline_of_reads_elsewhere():
     """What does not fit a turn of the leader's must not cost its length squared at the gateway."""
     cluster = TimedCluster(groups=16).start()

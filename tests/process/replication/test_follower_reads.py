@@ -8,10 +8,10 @@ from itertools import product
 import helpers  # noqa: F401
 from cluster import shared_cluster
 from command_forms import Data, all_forms
-from lib import Client, check, check_eq, run
+from lib import Client, check, check_eq, run, sample_or_all
 
-ROUNDS = 2000
-PIPELINES = 100
+ROUNDS = sample_or_all(400, 2000)
+PIPELINES = sample_or_all(20, 100)
 WATCHDOG_SECONDS = 120
 # The replies of these depend on chance or on the time.
 VARYING = re.compile("rand|ttl|idletime|xinfo|xpending|lock")

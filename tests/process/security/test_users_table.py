@@ -11,12 +11,13 @@ import helpers  # noqa: F401
 import lib
 from cluster import Cluster
 from command_forms import Data, Form, all_forms
-from lib import Client, ReplyError, check, check_eq
+from lib import Client, ReplyError, check, check_eq, sample_or_all
 
 Call = list[Any]
 Way = Callable[[Client, list[Call]], list[Any]]
 
 PREFIXES = {"rw": {"r", "w"}, "r": {"r"}, "w": {"w"}, "none": set()}
+SEED = lib.seed()
 BY_PREFIX = "~rw:* %R~r:* %W~w:* &rw:* &rw:channel:0 &rw:channel:1 +@all"
 SCRIPT = "return redis.pcall(unpack(ARGV))"
 OPEN_TO_ALL = {"auth", "hello", "quit", "reset"}
@@ -118,8 +119,12 @@ class Table:
         words = ["ACL", "SETUSER", "user", "reset", "on", "nopass", *rules.split()]
         check_eq(self.admin.call(*words), "OK", rules)
 
+    def chosen(self) -> list[Form]:
+        stride = sample_or_all(6, 1)
+        return self.forms[SEED % stride :: stride]
+
     def guarded(self) -> list[Form]:
-        return [form for form in self.forms if form.name not in OPEN_TO_ALL]
+        return [form for form in self.chosen() if form.name not in OPEN_TO_ALL]
 
     def ways_of(self, form: Form) -> list[Way]:
         ways = PLAIN_WAYS + ([] if form.name in NOT_QUEUED else [in_multi])
@@ -186,7 +191,7 @@ def test_forms_are_valid_and_have_effects() -> None:
         check_eq(keys, told if isinstance(told, list) else [], f"the keys of {call}")
         if "@pubsub" in form.categories and not WITHOUT_CHANNELS.fullmatch(form.name):
             check(form.slots, f"the form of {form.name} has no channel")
-        if form.name in FAILING or " ".join(form.words) in SPOILED:
+        if form.name in FAILING or " ".join(form.words) in SPOILED or form not in t.chosen():
             continue
         writes = "write" in form.flags and all(slot.needs != {"r"} for slot in form.slots[:1])
         writes = writes and form.name != "dougong|cut"  # It is logged, but changes no key.
@@ -246,7 +251,7 @@ def test_by_key_lock_and_channel() -> None:
     t = Table(list(PREFIXES))
     refused: dict[str, list[tuple[Form, Call]]] = {"key": [], "channel": []}
     allowed = []
-    for form in t.forms:
+    for form in t.chosen():
         for slot, (prefix, has) in itertools.product(form.slots, PREFIXES.items()):
             why = "channel" if slot.kind == "channel" else "key"
             may = prefix == "rw" or (why == "key" and has and slot.needs <= has)

@@ -8,7 +8,18 @@ import subprocess
 from pathlib import Path
 
 import helpers  # noqa: F401
-from lib import BINARY, ROOT, Server, Skipped, check, check_eq, later_server, run, temp_dir
+from lib import (
+    BINARY,
+    ROOT,
+    Server,
+    Skipped,
+    check,
+    check_eq,
+    later_server,
+    run,
+    sample_or_all,
+    temp_dir,
+)
 
 WATCHDOG_SECONDS = 120
 FILE_BYTES = 1 << 20
@@ -153,7 +164,7 @@ def test_includes_and_limits():
 
 
 def test_each_directive_of_a_stock_file_holds_or_is_named():
-    servers = filter(None, map(later_server, ("redis74", "redis8")))
+    servers = filter(None, map(later_server, sample_or_all((), ("redis74", "redis8"))))
     paths = [Path(server).parent.parent / "etc/redis.conf" for server in servers]
     paths += [Path("/etc/redis/redis.conf"), Path("/etc/valkey/valkey.conf")]
     texts = [path.read_text() for path in paths if os.access(path, os.R_OK)]

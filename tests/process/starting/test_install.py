@@ -9,6 +9,7 @@ from pathlib import Path
 
 import helpers  # noqa: F401
 from lib import (
+    BUILD,
     ROOT,
     Server,
     Skipped,
@@ -60,7 +61,7 @@ def call(words, folder, **env):
 
 def install(folder):
     """The prefix below folder."""
-    words = ["meson", "install", "-C", ROOT / "build", "--no-rebuild", "--destdir", folder]
+    words = ["meson", "install", "-C", ROOT / BUILD, "--no-rebuild", "--destdir", folder]
     status, out, complaint = call(words, ROOT)
     check_eq(status, 0, f"exit status of meson install ({out}{complaint})")
     (program,) = Path(folder).rglob("bin/dougong")

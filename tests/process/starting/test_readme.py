@@ -18,7 +18,7 @@ import time
 from pathlib import Path
 
 import helpers  # noqa: F401
-from lib import BINARY, ROOT, Skipped, check, check_eq, run
+from lib import BINARY, BUILD, ROOT, Skipped, check, check_eq, run
 
 README = "README.md"
 TUTORIAL = "docs/tutorial.md"
@@ -57,6 +57,7 @@ class Terminal:
             "PATH": f"/usr/local/bin:{os.environ['PATH']}",
             "HOME": os.environ["HOME"],
             "TERM": "dumb",
+            "MAKEFLAGS": f"BUILD={BUILD}",
         }
         self.pid, self.fd = pty.fork()
         if self.pid == 0:

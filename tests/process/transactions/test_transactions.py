@@ -14,14 +14,26 @@ from concurrent.futures import ThreadPoolExecutor
 import helpers
 from cluster import Cluster, group_of, shared_cluster
 from isolation import PLACEMENTS, orders, parse, play
-from lib import BINARY, REDIS, Client, ReplyError, Server, check, check_eq, is_redis, run, seed
+from lib import (
+    BINARY,
+    REDIS,
+    Client,
+    ReplyError,
+    Server,
+    check,
+    check_eq,
+    is_redis,
+    run,
+    sample_or_all,
+    seed,
+)
 from lib import REPLY_SECONDS, wait_until
 
 IS_REDIS = is_redis(BINARY)
 ACCOUNTS = 12
 BALANCE = 100
 BANKERS = 6
-BANK_SECONDS = 3.0
+BANK_SECONDS = sample_or_all(1.0, 3.0)
 MOVES_MIN = 20
 MANY_KEYS = 200
 

@@ -8,14 +8,24 @@ import time
 
 import helpers  # noqa: F401
 from cluster import Cluster, as_dict, shared_cluster
-from lib import BINARY, ReplyError, Server, check, check_eq, is_redis, run, wait_until
+from lib import (
+    BINARY,
+    ReplyError,
+    Server,
+    check,
+    check_eq,
+    is_redis,
+    run,
+    sample_or_all,
+    wait_until,
+)
 from load import info
 
 IS_REDIS = is_redis(BINARY)
 GROUPS = (1, 16)
 LIMIT = 10000  # LIMIT_MULTI_WALK_KEYS
 LEVEL = 12  # LEVEL_SPLITS
-STORM_SECONDS = 1.5
+STORM_SECONDS = sample_or_all(0.5, 1.5)
 LOOKS_MIN = 20
 PAIRS = 40
 

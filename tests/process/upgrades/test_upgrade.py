@@ -8,7 +8,7 @@ from typing import Any
 import helpers  # noqa: F401
 from cluster import Cluster, as_dict
 from history import History
-from lib import BINARY, Server, check, check_eq, long, run, wait_until
+from lib import BINARY, Server, check, check_eq, long, run, sample_or_all, wait_until
 from load import info, is_whole
 from members import Member, Members, Stock, check_says
 from released import (
@@ -90,7 +90,9 @@ def check_holds(node: Server, level: int, name: str, what: str) -> None:
             check_tree(node, state["tree"])
 
 
-def test_directory_of_one_node(chosen: Sequence[int] = RELEASES) -> None:
+def test_directory_of_one_node(
+    chosen: Sequence[int] = sample_or_all(RELEASES[1:2], RELEASES)
+) -> None:
     for level in chosen:
         node = with_zookeeper(Server(data=str(unpack(level, "one") / "1"))).start()
         check_holds(node, level, "one", "at the first start")
@@ -104,7 +106,9 @@ def recovered(cluster: Cluster) -> int:
     return sum(info(node, "transactions")["transactions_recovered"] for node in cluster.nodes)
 
 
-def test_directories_of_three_nodes(chosen: Sequence[int] = (FIRST, VERSION_0_2)) -> None:
+def test_directories_of_three_nodes(
+    chosen: Sequence[int] = sample_or_all((FIRST,), (FIRST, VERSION_0_2))
+) -> None:
     for level in chosen:
         cluster = open_cluster(unpack(level, "three"))
         for node in cluster.nodes[:2]:
@@ -123,7 +127,9 @@ def test_directories_of_three_nodes(chosen: Sequence[int] = (FIRST, VERSION_0_2)
         check_eq(cluster.stop_all(), [0, 0, 0], "exit status")
 
 
-def test_damage_in_an_old_directory(chosen: Sequence[int] = RELEASES) -> None:
+def test_damage_in_an_old_directory(
+    chosen: Sequence[int] = sample_or_all(RELEASES[1:2], RELEASES)
+) -> None:
     """What an older build wrote is no excuse to pass over it."""
     for level in chosen:
         for damage in (damage_identity, damage_log, damage_tables):

@@ -172,7 +172,7 @@ static bool choose(uint32_t choice)
     return true;
 }
 
-TEST(every_schedule_of_two)
+LONG_TEST(every_schedule_of_two)
 {
     memset(&met, 0, sizeof(met));
     world_init(2);

@@ -9,7 +9,7 @@
 
 #define GROUPS_MAX 4u
 #define NODES_MAX 16u
-#define SEEDS 1500u
+#define SEEDS sample_or_all(100u, 1500u)
 #define ROUNDS_MAX 60u
 
 struct group {

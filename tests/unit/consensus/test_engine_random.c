@@ -12,7 +12,7 @@
 #include "group.c"
 #include "harness.h"
 
-#define SEED_COUNT 60u
+#define SEED_COUNT sample_or_all(10u, 60u)
 #define RUN_MS 12000u
 #define HEAL_MS 90000u
 #define ACTION_MS_MAX 25u

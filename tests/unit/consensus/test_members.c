@@ -342,7 +342,7 @@ TEST(every_small_configuration_gets_there)
         configs[config_count] = config_of_code(code);
         config_count += engine_config_is_valid(&configs[config_count]) ? 1 : 0;
     }
-    for (unsigned wish = 1; wish < 81; wish++) {
+    for (unsigned wish = 1; wish < 81; wish += sample_or_all(13, 1)) {
         uint64_t wished[4];
         unsigned count = 0;
         unsigned lives = wish;
@@ -364,5 +364,5 @@ TEST(every_small_configuration_gets_there)
             }
         }
     }
-    CHECK(walks > 1300000);
+    CHECK(walks > sample_or_all(50000, 1300000));
 }

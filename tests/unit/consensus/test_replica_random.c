@@ -517,7 +517,7 @@ static void run_seed(uint64_t seed, bool has_states)
 
 TEST(chaos_contradicts_nothing)
 {
-    for (uint64_t seed = 1; seed <= 6; seed++) {
+    for (uint64_t seed = 1; seed <= sample_or_all(1, 6); seed++) {
         run_seed(seed, false);
     }
 }
@@ -526,7 +526,7 @@ TEST(chaos_contradicts_nothing)
 TEST(chaos_of_states_contradicts_nothing)
 {
     uint64_t from = 1;
-    uint64_t to = 8;
+    uint64_t to = sample_or_all(2, 8);
     const char *range = getenv("REPLICA_RANDOM_SEEDS");
     if (range != NULL) {
         char *rest = NULL;

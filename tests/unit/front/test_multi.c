@@ -233,7 +233,7 @@ TEST(what_cannot_be_gathered_aborts)
     one_stop(&o);
 }
 
-TEST(too_many_commands)
+LONG_TEST(too_many_commands)
 {
     struct one o;
     one_start(&o);

@@ -279,15 +279,15 @@ static void run_histories(uint32_t histories, uint32_t nodes_max, uint32_t group
 
 TEST(small_clusters_copy_as_little_as_possible)
 {
-    run_histories(2000, 10, 16);
+    run_histories(sample_or_all(200, 2000), 10, 16);
 }
 
 TEST(medium_clusters_copy_as_little_as_possible)
 {
-    run_histories(100, OPTIMUM_NODES_MAX, OPTIMUM_GROUPS_MAX);
+    run_histories(sample_or_all(5, 100), OPTIMUM_NODES_MAX, OPTIMUM_GROUPS_MAX);
 }
 
-TEST(large_clusters_copy_as_little_as_possible)
+LONG_TEST(large_clusters_copy_as_little_as_possible)
 {
     run_histories(40, LIMIT_NODES, LIMIT_GROUPS);
 }
@@ -337,7 +337,7 @@ static double time_plan(struct history *h)
     return sorts;
 }
 
-TEST(the_largest_cluster_is_planned_in_time)
+LONG_TEST(the_largest_cluster_is_planned_in_time)
 {
     static const struct history kinds[] = {
         {.zones = 0},

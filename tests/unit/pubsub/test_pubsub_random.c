@@ -5,9 +5,9 @@
  */
 #include "pubsub/pubsub_world.h"
 
-#define SEEDS 6000u
+#define SEEDS sample_or_all(450u, 6000u)
 /* In these further runs, work often stays in the backlogs. */
-#define BUSY_SEEDS 2000u
+#define BUSY_SEEDS sample_or_all(150u, 2000u)
 #define STEPS 250u
 #define LISTENERS 10u
 

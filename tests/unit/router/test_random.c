@@ -24,7 +24,7 @@
 #define ASKS 1500u
 #define COPIES_MAX 100000u
 #define MESSAGES_MAX 20000u
-#define SEEDS 200u
+#define SEEDS sample_or_all(20u, 200u)
 #define STEPS_MAX 1000000u
 #define START_NUMBER 3u
 

@@ -368,7 +368,7 @@ TEST(window_holds_back)
 }
 
 /* The writes that fill the window time out, so nothing stays window-blocked forever. */
-TEST(window_empties_in_time)
+LONG_TEST(window_empties_in_time)
 {
     struct world w;
     struct ask a[1] = {0};

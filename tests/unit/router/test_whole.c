@@ -462,7 +462,7 @@ static uint64_t pages_taken(size_t count, size_t key_size)
 }
 
 /* One reply holds no more than the largest value, however small the keys are. */
-TEST(too_many_keys)
+LONG_TEST(too_many_keys)
 {
     const size_t mib = 1024u * 1024u;
     CHECK_EQ(pages_taken(1, 31 * mib), 3u);

@@ -167,13 +167,13 @@ TEST(memory_is_limited_and_given_back)
     CHECK(sandbox_memory(shared_host()->sandbox) < 32 * MIB);
 }
 
-TEST(small_blocks_count_too)
+LONG_TEST(small_blocks_count_too)
 {
     CHECK_TEXT(eval("local s, t = ('x'):rep(980), {} for i = 1, 270000 do t[i] = s .. i end"),
                TOO_MUCH_MEMORY);
 }
 
-TEST(garbage_does_not_reach_the_limit)
+LONG_TEST(garbage_does_not_reach_the_limit)
 {
     CHECK_TEXT(eval(HOARDER "for i = 1, 200 do t[i] = s .. i end "
                             "collectgarbage('stop') "

@@ -444,7 +444,7 @@ static void check_content(struct twin *t)
 
 TEST(like_a_naive_twin)
 {
-    for (uint64_t seed = 1; seed <= 12; seed++) {
+    for (uint64_t seed = 1; seed <= sample_or_all(1, 12); seed++) {
         struct twin *t = mem_alloc_zero(sizeof *t);
         t->client_sessions = client_sessions_create();
         prng_init(&t->prng, seed);

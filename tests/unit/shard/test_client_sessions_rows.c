@@ -280,11 +280,11 @@ static void check_verdicts(struct random_run *r, struct client_sessions *back)
 
 TEST(random_saves_and_loads)
 {
-    for (uint64_t seed = 1; seed <= 10; seed++) {
+    for (uint64_t seed = 1; seed <= sample_or_all(1, 10); seed++) {
         struct random_run r = {.client_sessions = client_sessions_create()};
         omap_init(&r.rows.map);
         prng_init(&r.prng, seed);
-        for (unsigned step = 0; step < 4000; step++) {
+        for (unsigned step = 0; step < sample_or_all(2000, 4000); step++) {
             random_step(&r);
             if (prng_chance(&r.prng, 30)) {
                 save(r.client_sessions, &r.rows);

@@ -277,7 +277,7 @@ static void check_too_large(struct shard_world *w, enum command_id number, const
 }
 
 /* Short commands make long rows, which are in memory at once: all of it is refused, or nothing. */
-TEST(growth_is_bounded)
+LONG_TEST(growth_is_bounded)
 {
     struct shard_world w;
     world_start(&w);

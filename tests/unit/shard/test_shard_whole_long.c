@@ -52,7 +52,7 @@ TEST(a_walk_over_too_long_names)
     }
 }
 
-TEST(zeros_in_keys_count_once)
+LONG_TEST(zeros_in_keys_count_once)
 {
     static uint8_t key[LIMIT_KEY_BYTES];
     struct shard_world w;

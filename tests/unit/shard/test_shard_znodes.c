@@ -274,7 +274,7 @@ TEST(an_expiry_counts_only_in_its_term)
     end();
 }
 
-TEST(too_many_ephemerals_for_one_entry_go_in_the_next)
+LONG_TEST(too_many_ephemerals_for_one_entry_go_in_the_next)
 {
     begin();
     struct zk_order patient = hello(0);

@@ -101,7 +101,8 @@ TEST(each_message_with_a_flipped_bit)
 {
     uint64_t count = count_letters();
     for (uint64_t at = 0; at < count; at++) {
-        for (uint64_t bit = 0; bit < 64 * 8; bit += at < 2 || at + 2 == count ? 1 : 13) {
+        for (uint64_t bit = 0; bit < 64 * 8;
+             bit += at < 2 || at + 2 == count ? sample_or_all(11, 1) : sample_or_all(131, 13)) {
             check_fault(FAULT_BIT, at, bit);
         }
         check_fault(FAULT_BIT, at, 3001 + at);
@@ -156,7 +157,7 @@ TEST(each_side_lost_at_each_step)
 {
     for (unsigned loss = 0; loss < LOSS_KINDS; loss++) {
         for (uint32_t number = 1; number <= 2; number++) {
-            for (unsigned steps = 0; steps < 70; steps++) {
+            for (unsigned steps = 0; steps < 70; steps += sample_or_all(5, 1)) {
                 struct world w;
                 start(&w);
                 world_heartbeat(&w, 2);

@@ -10,8 +10,8 @@
 #define ROWS 210u
 #define PIECE_BYTES 3000u /* and all at once: an iterator goes from table to table */
 /* Blocks of rows have 4 KiB; after them come small ones: filter, index, properties, footer. */
-#define STEP_IN_ROWS 1500
-#define STEP_BEHIND 60
+#define STEP_IN_ROWS sample_or_all(13500, 1500)
+#define STEP_BEHIND sample_or_all(540, 60)
 #define BEHIND_BYTES 1700
 #define WAIT_STEPS 2000u
 #define WAIT_STEP_US 5000u

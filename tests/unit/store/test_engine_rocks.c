@@ -9,7 +9,7 @@
 #include "store/store.h"
 
 #define ROWS 400u
-#define FLIPS 400u
+#define FLIPS sample_or_all(30u, 400u)
 
 static void key_of(unsigned i, char out_key[16])
 {
@@ -314,7 +314,7 @@ static void await_flushes(struct store_engine *engine)
     }
 }
 
-TEST(data_larger_than_the_caches)
+LONG_TEST(data_larger_than_the_caches)
 {
     struct place place;
     struct prng prng;

@@ -471,21 +471,21 @@ static void run_world(enum engine_kind kind, uint64_t seed, uint64_t steps)
 
 TEST(rows_in_memory_match_the_model)
 {
-    for (uint64_t seed = 1; seed <= 4; seed++) {
+    for (uint64_t seed = 1; seed <= sample_or_all(1, 4); seed++) {
         run_world(ENGINE_MEM, seed, 20000);
     }
 }
 
 TEST(rows_not_at_hand_match_the_model)
 {
-    for (uint64_t seed = 1; seed <= 4; seed++) {
+    for (uint64_t seed = 1; seed <= sample_or_all(1, 4); seed++) {
         run_world(ENGINE_MEM_MISS, seed, 20000);
     }
 }
 
 TEST(rocksdb_matches_the_model)
 {
-    for (uint64_t seed = 1; seed <= 2; seed++) {
+    for (uint64_t seed = 1; seed <= sample_or_all(1, 2); seed++) {
         run_world(ENGINE_ROCKS, seed, 8000);
     }
 }

@@ -26,8 +26,8 @@
  * Runs of one spec in one placement: every order until it is so many, then so many by chance.
  * ISOLATION_RUNS in the environment: another number for both; by hand, with time.
  */
-#define RUNS_EVERY 40u
-#define RUNS_CHANCE 50u
+#define RUNS_EVERY sample_or_all(3u, 40u)
+#define RUNS_CHANCE sample_or_all(6u, 50u)
 
 struct spec_session {
     char steps[STEPS_MAX][TEXT_BYTES];

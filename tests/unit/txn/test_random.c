@@ -545,7 +545,7 @@ TEST(any_schedule)
 {
     const char *only = getenv("DOUGONG_SEED");
     uint64_t from = only != NULL ? strtoull(only, NULL, 10) : 1;
-    uint64_t to = only != NULL ? from : SEEDS;
+    uint64_t to = only != NULL ? from : sample_or_all(SEEDS / 3, SEEDS);
     unsigned outcomes[TXN_UNKNOWN + 1] = {0};
     for (uint64_t seed = from; seed <= to; seed++) {
         (void)printf("seed %" PRIu64 "\r", seed);

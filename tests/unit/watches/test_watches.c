@@ -252,7 +252,7 @@ static bool restore(struct world *w, uint32_t first, uint32_t count)
     return watcher_request(&w->watcher, ZK_SET_WATCHES, buf_bytes(&w->body)) && answer(w, 1, 0);
 }
 
-TEST(watched_paths_have_a_limit)
+LONG_TEST(watched_paths_have_a_limit)
 {
     struct world *w = start();
     CHECK(restore(w, 0, LIMIT_WATCHED_PATHS));
