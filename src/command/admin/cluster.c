@@ -27,40 +27,38 @@ static enum command_result slowlog_run(struct command_call *call);
 static enum command_result shards_own_run(struct command_call *call);
 static enum command_result map_swap_run(struct command_call *call);
 
+#define SUBCOMMAND .container = "dougong", .section = SECTION_CLUSTER, .since = "7.0.0"
+
 #define DOUGONG_ROW(name_, what, arity_, complexity_, summary_)                                    \
     {                                                                                              \
-        .name = (name_), .container = "dougong", .handler = report_run, .form = (what),            \
-        .arity = (arity_), .flags = COMMAND_STALE_OK, .section = SECTION_CLUSTER,                  \
-        .since = "7.0.0", .complexity = (complexity_), .summary = (summary_),                      \
+        .name = (name_), SUBCOMMAND, .handler = report_run, .form = (what), .arity = (arity_),     \
+        .flags = COMMAND_STALE_OK, .complexity = (complexity_), .summary = (summary_),             \
     }
 
 /* The catalog gathers the health reports of all nodes for these. */
 #define DOUGONG_CHECKUP(name_, handler_, summary_)                                                 \
     {                                                                                              \
-        .name = (name_), .container = "dougong", .handler = (handler_), .arity = 2,                \
+        .name = (name_), SUBCOMMAND, .handler = (handler_), .arity = 2,                            \
         .preparation = PREPARE_HEALTH, .only_asks_nodes = true,                                    \
         .flags = COMMAND_PREPARED | COMMAND_STALE_OK | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,       \
-        .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
     }
 
 /* The catalog carries these out, because they wait for the metadata group. */
 #define DOUGONG_ORDER(name_, job, level_, words, summary_)                                         \
     {                                                                                              \
-        .name = (name_), .container = "dougong", .handler = command_reply_prepared,                \
-        .preparation = (job), .level = (level_), .arity = -(words), .arity_max = (words) + 1,      \
+        .name = (name_), SUBCOMMAND, .handler = command_reply_prepared, .preparation = (job),      \
+        .level = (level_), .arity = -(words), .arity_max = (words) + 1,                            \
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,          \
-        .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
     }
 
 #define DOUGONG_BACKUP(name_, job, audit_, arity_, summary_)                                       \
     {                                                                                              \
-        .name = (name_), .container = "dougong", .handler = command_reply_prepared,                \
-        .preparation = (job), .audit = (audit_), .level = LEVEL_BACKUP, .arity = (arity_),         \
+        .name = (name_), SUBCOMMAND, .handler = command_reply_prepared, .preparation = (job),      \
+        .audit = (audit_), .level = LEVEL_BACKUP, .arity = (arity_),                               \
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |         \
                  COMMAND_SKIP_SLOWLOG,                                                             \
-        .section = SECTION_CLUSTER, .since = "7.0.0",                                              \
         .complexity = "O(N) where N is the number of nodes", .summary = (summary_),                \
     }
 
@@ -122,6 +120,12 @@ static bool aborts_import(struct command_call *call)
     return znode_step_is(call->args[3], ZNODE_STEP_ABORT);
 }
 
+#define LOADING_COMMAND                                                                            \
+    SUBCOMMAND, .handler = shards_own_run, .semantics = 1, .policy = COMMAND_ONE_SHARD,            \
+                .flags = COMMAND_WRITE | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |    \
+                         COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,                              \
+                .not_in = CATEGORY_WRITE
+
 static const struct command dougong_subcommands[] = {
     DOUGONG_ROW("status",
                 COMMAND_CLUSTER_STATUS,
@@ -154,13 +158,11 @@ static const struct command dougong_subcommands[] = {
                 "Lists the transactions that this node coordinates or whose outcome it waits for"),
     {
         .name = "metrics",
-        .container = "dougong",
+        SUBCOMMAND,
         .handler = report_run,
         .form = COMMAND_CLUSTER_METRICS,
         .arity = 2,
         .flags = COMMAND_STALE_OK | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,
-        .section = SECTION_CLUSTER,
-        .since = "7.0.0",
         .complexity = "O(N) where N is the number of groups and clients",
         .summary = "Returns this node's figures in the text format of Prometheus",
         .also_in = CATEGORY_DANGEROUS, /* like INFO, whose figures it has */
@@ -177,13 +179,11 @@ static const struct command dougong_subcommands[] = {
                 "Returns the table of nodes and replicas as text"),
     {
         .name = "events",
-        .container = "dougong",
+        SUBCOMMAND,
         .handler = report_run,
         .form = COMMAND_CLUSTER_EVENTS,
         .arity = 2,
         .flags = COMMAND_STALE_OK | COMMAND_NO_SCRIPT,
-        .section = SECTION_CLUSTER,
-        .since = "7.0.0",
         .complexity = "O(1)",
         .summary = "Lists what this node has lately seen happen to the cluster",
         .also_in = CATEGORY_DANGEROUS, /* Like INFO, it shows the paths of files. */
@@ -193,26 +193,22 @@ static const struct command dougong_subcommands[] = {
         .audit = AUDIT_NEVER,
         .preparation = PREPARE_SLOWLOG,
         .only_asks_nodes = true,
-        .container = "dougong",
+        SUBCOMMAND,
         .handler = slowlog_run,
         .arity = 2,
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_STALE_OK | COMMAND_NO_SCRIPT |
                  COMMAND_NO_MULTI | COMMAND_SKIP_SLOWLOG,
-        .section = SECTION_CLUSTER,
-        .since = "7.0.0",
         .complexity = "O(N) where N is the number of nodes",
         .summary = "Lists the latest slow commands of all nodes",
     },
     {
         .name = "locks",
-        .container = "dougong",
+        SUBCOMMAND,
         .handler = locks_summary_run,
         .level = LEVEL_LOCKS,
         .arity = -2,
         .flags = COMMAND_READ | COMMAND_NO_MULTI | COMMAND_NO_SCRIPT,
         .policy = COMMAND_LOCKER,
-        .section = SECTION_CLUSTER,
-        .since = "7.0.0",
         .complexity = "O(N) where N is the number of locks",
         .summary = "Lists the named locks that are in use, each with its oldest holder",
         .also_in = CATEGORY_DANGEROUS,
@@ -222,15 +218,13 @@ static const struct command dougong_subcommands[] = {
         .preparation = PREPARE_RECORDS,
         .secrets = SECRETS_RECORDS,
         .audit = AUDIT_RECORDS,
-        .container = "dougong",
+        SUBCOMMAND,
         .handler = command_reply_prepared,
         .level = LEVEL_BACKUP,
         .arity = -3,
         .arity_max = 5,
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
                  COMMAND_STALE_OK | COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
-        .section = SECTION_CLUSTER,
-        .since = "7.0.0",
         .complexity = "O(N) where N is the size of the users, libraries or scripts",
         .summary = "Gives or takes the users, libraries and scripts of a backup",
     },
@@ -257,7 +251,7 @@ static const struct command dougong_subcommands[] = {
     {
         /* It is logged like a write, but changes no key, and must work on full disks. */
         .name = "cut",
-        .container = "dougong",
+        SUBCOMMAND,
         .handler = shards_own_run,
         .id = COMMAND_ID_CUT,
         .semantics = 1,
@@ -267,8 +261,6 @@ static const struct command dougong_subcommands[] = {
             COMMAND_WRITE | COMMAND_FREES | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,
         .policy = COMMAND_ALL_GROUPS,
         .merge = COMMAND_MERGE_EACH,
-        .section = SECTION_CLUSTER,
-        .since = "7.0.0",
         .complexity = "O(N) where N is the number of groups",
         .summary = "Freezes all groups at one moment, for a backup",
         .not_in = CATEGORY_WRITE,
@@ -281,45 +273,31 @@ static const struct command dougong_subcommands[] = {
                    "Closes an empty cluster to other clients, or opens it again"),
     {
         .name = "fill",
+        LOADING_COMMAND,
         .audit = AUDIT_NEVER,
-        .container = "dougong",
-        .handler = shards_own_run,
         .id = COMMAND_ID_FILL,
-        ONE_SHARD_COMMAND(SECTION_CLUSTER),
         .level = LEVEL_BACKUP,
         .arity = 5,
-        .flags = COMMAND_WRITE | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
-                 COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
         .keys = {.first = 2, .last = 2, .step = 1, .access = "OW insert"},
-        .since = "7.0.0",
         .complexity = "O(N) where N is the size of the records",
         .summary = "Gives a loading group records of a backup",
-        .not_in = CATEGORY_WRITE,
     },
     {
         .name = "znodes",
+        LOADING_COMMAND,
         .audit = AUDIT_IMPORT,
-        .container = "dougong",
-        .handler = shards_own_run,
         .id = COMMAND_ID_ZNODES,
-        ONE_SHARD_COMMAND(SECTION_CLUSTER),
         .level = LEVEL_ZOOKEEPER,
         .arity = 4,
-        .flags = COMMAND_WRITE | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
-                 COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
         .keys =
             {.first = 2, .last = 2, .step = 1, .access = "OW insert", .database = DATABASE_ZNODES},
         .frees_with = aborts_import,
-        .since = "7.0.0",
         .complexity = "O(N) where N is the size of the step",
         .summary = "Takes a step of an import from ZooKeeper",
-        .not_in = CATEGORY_WRITE,
     },
     {
         HELP_COMMAND(help_lines),
-        .container = "dougong",
-        .section = SECTION_CLUSTER,
-        .since = "7.0.0",
+        SUBCOMMAND,
         .summary = "Show helpful text about the subcommands",
     },
     {.name = NULL},

@@ -15,6 +15,9 @@ static enum command_result select_run(struct command_call *call);
 static enum command_result reset_run(struct command_call *call);
 static enum command_result quit_run(struct command_call *call);
 
+#define BEFORE_LOGIN_FLAGS                                                                         \
+    (COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_FAST | COMMAND_NO_AUTH | COMMAND_ALLOW_BUSY)
+
 const struct command command_table_connection[] = {
     {
         .name = "ping",
@@ -46,8 +49,7 @@ const struct command command_table_connection[] = {
         .secrets = SECRETS_LOGIN_OPTION,
         .handler = hello_run,
         .arity = -1,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_FAST | COMMAND_NO_AUTH |
-                 COMMAND_ALLOW_BUSY,
+        .flags = BEFORE_LOGIN_FLAGS,
         .section = SECTION_CONNECTION,
         .since = "6.0.0",
         .complexity = "O(1)",
@@ -59,8 +61,7 @@ const struct command command_table_connection[] = {
         .secrets = SECRETS_LOGIN,
         .handler = auth_run,
         .arity = -2,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_FAST | COMMAND_NO_AUTH |
-                 COMMAND_ALLOW_BUSY,
+        .flags = BEFORE_LOGIN_FLAGS,
         .section = SECTION_CONNECTION,
         .since = "1.0.0",
         .complexity = "O(N) where N is the number of passwords defined for the user",
@@ -85,8 +86,7 @@ const struct command command_table_connection[] = {
         .serves_subscribers = true,
         .handler = reset_run,
         .arity = 1,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_FAST | COMMAND_NO_AUTH |
-                 COMMAND_ALLOW_BUSY | COMMAND_NOT_QUEUED,
+        .flags = BEFORE_LOGIN_FLAGS | COMMAND_NOT_QUEUED,
         .section = SECTION_CONNECTION,
         .since = "6.2.0",
         .complexity = "O(1)",
@@ -98,8 +98,7 @@ const struct command command_table_connection[] = {
         .serves_subscribers = true,
         .handler = quit_run,
         .arity = -1,
-        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_FAST | COMMAND_NO_AUTH |
-                 COMMAND_ALLOW_BUSY | COMMAND_NOT_QUEUED,
+        .flags = BEFORE_LOGIN_FLAGS | COMMAND_NOT_QUEUED,
         .section = SECTION_CONNECTION,
         .since = "1.0.0",
         .complexity = "O(1)",

@@ -103,28 +103,24 @@ static const char *const latency_help[] = {
     NULL,
 };
 
+#define LATENCY_REPORT_COMMAND                                                                     \
+    .audit = AUDIT_NEVER, LATENCY_COMMAND, .since = "2.8.13", .complexity = "O(1)",                \
+    .tips = "nondeterministic_output request_policy:all_nodes response_policy:special"
+
 static const struct command latency_subcommands[] = {
     {
         .name = "doctor",
-        .audit = AUDIT_NEVER,
-        LATENCY_COMMAND,
+        LATENCY_REPORT_COMMAND,
         .handler = latency_doctor_run,
         .arity = 2,
-        .since = "2.8.13",
-        .complexity = "O(1)",
         .summary = "Return a human readable latency analysis report.",
-        .tips = "nondeterministic_output request_policy:all_nodes response_policy:special",
     },
     {
         .name = "graph",
-        .audit = AUDIT_NEVER,
-        LATENCY_COMMAND,
+        LATENCY_REPORT_COMMAND,
         .handler = latency_graph_run,
         .arity = 3,
-        .since = "2.8.13",
-        .complexity = "O(1)",
         .summary = "Return a latency graph for the event.",
-        .tips = "nondeterministic_output request_policy:all_nodes response_policy:special",
     },
     {
         HELP_COMMAND(latency_help),
@@ -148,25 +144,17 @@ static const struct command latency_subcommands[] = {
     },
     {
         .name = "history",
-        .audit = AUDIT_NEVER,
-        LATENCY_COMMAND,
+        LATENCY_REPORT_COMMAND,
         .handler = latency_history_run,
         .arity = 3,
-        .since = "2.8.13",
-        .complexity = "O(1)",
         .summary = "Return timestamp-latency samples for the event.",
-        .tips = "nondeterministic_output request_policy:all_nodes response_policy:special",
     },
     {
         .name = "latest",
-        .audit = AUDIT_NEVER,
-        LATENCY_COMMAND,
+        LATENCY_REPORT_COMMAND,
         .handler = latency_latest_run,
         .arity = 2,
-        .since = "2.8.13",
-        .complexity = "O(1)",
         .summary = "Return the latest latency samples for all events.",
-        .tips = "nondeterministic_output request_policy:all_nodes response_policy:special",
     },
     {
         .name = "reset",

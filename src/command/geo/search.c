@@ -20,6 +20,12 @@ static const struct command_option_key by_member_options[] = {
     {.access = NULL},
 };
 
+#define RADIUS_COMMAND                                                                             \
+    .handler = search_run, GEO_COMMAND,                                                            \
+    .complexity =                                                                                  \
+        "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "   \
+        "area delimited by center and radius and M is the number of items inside the index."
+
 const struct command command_table_geo_search[] = {
     {
         .name = "geosearch",
@@ -54,9 +60,8 @@ const struct command command_table_geo_search[] = {
     },
     {
         .name = "georadius",
-        .handler = search_run,
+        RADIUS_COMMAND,
         .id = COMMAND_ID_GEORADIUS,
-        GEO_COMMAND,
         .arity = -6,
         .flags =
             COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_INEXACT,
@@ -71,31 +76,23 @@ const struct command command_table_geo_search[] = {
                 .options = radius_options,
             },
         .since = "3.2.0",
-        .complexity =
-            "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "
-            "area delimited by center and radius and M is the number of items inside the index.",
         .summary = "Query a sorted set representing a geospatial index to fetch members matching a "
                    "given maximum distance from a point",
     },
     {
         .name = "georadius_ro",
-        .handler = search_run,
+        RADIUS_COMMAND,
         .id = COMMAND_ID_GEORADIUS_RO,
-        GEO_COMMAND,
         .arity = -6,
         .flags = COMMAND_READ | COMMAND_INEXACT,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "3.2.10",
-        .complexity =
-            "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "
-            "area delimited by center and radius and M is the number of items inside the index.",
         .summary = "A read-only variant for GEORADIUS",
     },
     {
         .name = "georadiusbymember",
-        .handler = search_run,
+        RADIUS_COMMAND,
         .id = COMMAND_ID_GEORADIUSBYMEMBER,
-        GEO_COMMAND,
         .arity = -5,
         .flags =
             COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_INEXACT,
@@ -110,24 +107,17 @@ const struct command command_table_geo_search[] = {
                 .options = by_member_options,
             },
         .since = "3.2.0",
-        .complexity =
-            "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "
-            "area delimited by center and radius and M is the number of items inside the index.",
         .summary = "Query a sorted set representing a geospatial index to fetch members matching a "
                    "given maximum distance from a member",
     },
     {
         .name = "georadiusbymember_ro",
-        .handler = search_run,
+        RADIUS_COMMAND,
         .id = COMMAND_ID_GEORADIUSBYMEMBER_RO,
-        GEO_COMMAND,
         .arity = -5,
         .flags = COMMAND_READ | COMMAND_INEXACT,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "3.2.10",
-        .complexity =
-            "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "
-            "area delimited by center and radius and M is the number of items inside the index.",
         .summary = "A read-only variant for GEORADIUSBYMEMBER",
     },
     {.name = NULL},

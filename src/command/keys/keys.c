@@ -34,6 +34,11 @@ static uint8_t move_database_of(const struct bytes *args,
 #define RENAME_COMPLEXITY "O(1) within a group, otherwise O(N) where N is the size of the value."
 #define MULTI_SHARD_SUM "request_policy:multi_shard response_policy:agg_sum"
 
+#define EXISTS_COMMAND                                                                             \
+    .handler = exists_run, FAN_OUT_COMMAND(SECTION_GENERIC, COMMAND_MERGE_SUM), .arity = -2,       \
+    .flags = COMMAND_READ | COMMAND_FAST,                                                          \
+    .keys = {.first = 1, .last = -1, .step = 1, .access = "RO"}, .tips = MULTI_SHARD_SUM
+
 const struct command command_table_keys[] = {
     {
         .name = "del",
@@ -69,30 +74,20 @@ const struct command command_table_keys[] = {
     },
     {
         .name = "exists",
-        .handler = exists_run,
+        EXISTS_COMMAND,
         .id = COMMAND_ID_EXISTS,
-        FAN_OUT_COMMAND(SECTION_GENERIC, COMMAND_MERGE_SUM),
-        .arity = -2,
-        .flags = COMMAND_READ | COMMAND_FAST,
-        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO"},
         .since = "1.0.0",
         .complexity = "O(N) where N is the number of keys to check.",
         .summary = "Determine if a key exists",
-        .tips = MULTI_SHARD_SUM,
     },
     {
         .name = "touch",
-        .handler = exists_run,
+        EXISTS_COMMAND,
         .id = COMMAND_ID_TOUCH,
-        FAN_OUT_COMMAND(SECTION_GENERIC, COMMAND_MERGE_SUM),
-        .arity = -2,
-        .flags = COMMAND_READ | COMMAND_FAST,
-        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO"},
         .since = "3.2.1",
         .complexity = "O(N) where N is the number of keys that will be touched.",
         .summary = "Alters the last access time of a key(s). Returns the number of existing keys "
                    "specified.",
-        .tips = MULTI_SHARD_SUM,
     },
     {
         .name = "type",

@@ -24,6 +24,12 @@ static enum command_result dbsize_run(struct command_call *call);
 static enum command_result flushdb_run(struct command_call *call);
 static enum command_result flushall_run(struct command_call *call);
 
+#define FLUSH_COMMAND                                                                              \
+    .semantics = 1, .arity = -1, .flags = COMMAND_WRITE | COMMAND_FREES,                           \
+    .policy = COMMAND_ALL_GROUPS, .merge = COMMAND_MERGE_OK, .section = SECTION_SERVER,            \
+    .since = "1.0.0", .also_in = CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,                           \
+    .tips = "request_policy:all_shards response_policy:all_succeeded"
+
 const struct command command_table_scan[] = {
     {
         .name = "scan",
@@ -87,35 +93,19 @@ const struct command command_table_scan[] = {
     },
     {
         .name = "flushdb",
+        FLUSH_COMMAND,
         .handler = flushdb_run,
         .id = COMMAND_ID_FLUSHDB,
-        .semantics = 1,
-        .arity = -1,
-        .flags = COMMAND_WRITE | COMMAND_FREES,
-        .policy = COMMAND_ALL_GROUPS,
-        .merge = COMMAND_MERGE_OK,
-        .section = SECTION_SERVER,
-        .since = "1.0.0",
         .complexity = "O(N) where N is the number of keys in the selected database",
         .summary = "Remove all keys from the current database",
-        .also_in = CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,
-        .tips = "request_policy:all_shards response_policy:all_succeeded",
     },
     {
         .name = "flushall",
+        FLUSH_COMMAND,
         .handler = flushall_run,
         .id = COMMAND_ID_FLUSHALL,
-        .semantics = 1,
-        .arity = -1,
-        .flags = COMMAND_WRITE | COMMAND_FREES,
-        .policy = COMMAND_ALL_GROUPS,
-        .merge = COMMAND_MERGE_OK,
-        .section = SECTION_SERVER,
-        .since = "1.0.0",
         .complexity = "O(N) where N is the total number of keys in all databases",
         .summary = "Remove all keys from all databases",
-        .also_in = CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,
-        .tips = "request_policy:all_shards response_policy:all_succeeded",
     },
     {.name = NULL},
 };

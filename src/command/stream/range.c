@@ -6,6 +6,10 @@ static enum command_result xlen_run(struct command_call *call);
 static enum command_result xrange_run(struct command_call *call);
 static enum command_result xpending_run(struct command_call *call);
 
+#define RANGE_COMMAND                                                                              \
+    .handler = xrange_run, STREAM_COMMAND, .arity = -4, .flags = COMMAND_READ,                     \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"}, .since = "5.0.0"
+
 const struct command command_table_stream_range[] = {
     {
         .name = "xlen",
@@ -21,13 +25,8 @@ const struct command command_table_stream_range[] = {
     },
     {
         .name = "xrange",
-        .handler = xrange_run,
+        RANGE_COMMAND,
         .id = COMMAND_ID_XRANGE,
-        STREAM_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .since = "5.0.0",
         .complexity =
             "O(N) with N being the number of elements being returned. If N is constant (e.g. "
             "always asking for the first 10 elements with COUNT), you can consider it O(1).",
@@ -36,13 +35,8 @@ const struct command command_table_stream_range[] = {
     },
     {
         .name = "xrevrange",
-        .handler = xrange_run,
+        RANGE_COMMAND,
         .id = COMMAND_ID_XREVRANGE,
-        STREAM_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .since = "5.0.0",
         .complexity =
             "O(N) with N being the number of elements returned. If N is constant (e.g. always "
             "asking for the first 10 elements with COUNT), you can consider it O(1).",

@@ -24,27 +24,28 @@
 
 static enum command_result blocking_run(struct command_call *call);
 
+#define LIST_POP_COMMAND                                                                           \
+    BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),                                              \
+        .arity = -3, .flags = POPS, .keys = {KEYS_BEFORE_TIMEOUT}, .since = "2.0.0",               \
+        .complexity = "O(N) where N is the number of provided keys."
+
+#define ZSET_POP_COMMAND                                                                           \
+    BLOCKING_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET),                                        \
+        .arity = -3, .flags = POPS | COMMAND_FAST, .keys = {KEYS_BEFORE_TIMEOUT},                  \
+        .since = "5.0.0",                                                                          \
+        .complexity = "O(log(N)) with N being the number of elements in the sorted set."
+
 const struct command command_table_blocking[] = {
     {
         .name = "blpop",
+        LIST_POP_COMMAND,
         .id = COMMAND_ID_BLPOP,
-        BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
-        .arity = -3,
-        .flags = POPS,
-        .keys = {KEYS_BEFORE_TIMEOUT},
-        .since = "2.0.0",
-        .complexity = "O(N) where N is the number of provided keys.",
         .summary = "Remove and get the first element in a list, or block until one is available",
     },
     {
         .name = "brpop",
+        LIST_POP_COMMAND,
         .id = COMMAND_ID_BRPOP,
-        BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
-        .arity = -3,
-        .flags = POPS,
-        .keys = {KEYS_BEFORE_TIMEOUT},
-        .since = "2.0.0",
-        .complexity = "O(N) where N is the number of provided keys.",
         .summary = "Remove and get the last element in a list, or block until one is available",
     },
     {
@@ -85,25 +86,15 @@ const struct command command_table_blocking[] = {
     },
     {
         .name = "bzpopmin",
+        ZSET_POP_COMMAND,
         .id = COMMAND_ID_BZPOPMIN,
-        BLOCKING_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET),
-        .arity = -3,
-        .flags = POPS | COMMAND_FAST,
-        .keys = {KEYS_BEFORE_TIMEOUT},
-        .since = "5.0.0",
-        .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
         .summary = "Remove and return the member with the lowest score from one or more sorted "
                    "sets, or block until one is available",
     },
     {
         .name = "bzpopmax",
+        ZSET_POP_COMMAND,
         .id = COMMAND_ID_BZPOPMAX,
-        BLOCKING_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET),
-        .arity = -3,
-        .flags = POPS | COMMAND_FAST,
-        .keys = {KEYS_BEFORE_TIMEOUT},
-        .since = "5.0.0",
-        .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
         .summary = "Remove and return the member with the highest score from one or more sorted "
                    "sets, or block until one is available",
     },

@@ -7,46 +7,39 @@
 
 static enum command_result choose_run(struct command_call *call);
 
+#define RANDOM_COMMAND                                                                             \
+    .handler = choose_run, .arity = -2, .flags = COMMAND_READ,                                     \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},                             \
+    .tips = "nondeterministic_output"
+
 const struct command command_table_collection_random[] = {
     {
         .name = "hrandfield",
-        .handler = choose_run,
+        RANDOM_COMMAND,
         .id = COMMAND_ID_HRANDFIELD,
         HASH_COMMAND,
-        .arity = -2,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "6.2.0",
         .complexity = "O(N) where N is the number of fields returned",
         .summary = "Get one or multiple random fields from a hash",
-        .tips = "nondeterministic_output",
     },
     {
         .name = "srandmember",
-        .handler = choose_run,
+        RANDOM_COMMAND,
         .id = COMMAND_ID_SRANDMEMBER,
         SET_COMMAND,
-        .arity = -2,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "1.0.0",
         .complexity = "Without the count argument O(1), otherwise O(N) where N is the absolute "
                       "value of the passed count.",
         .summary = "Get one or multiple random members from a set",
-        .tips = "nondeterministic_output",
     },
     {
         .name = "zrandmember",
-        .handler = choose_run,
+        RANDOM_COMMAND,
         .id = COMMAND_ID_ZRANDMEMBER,
         ZSET_COMMAND,
-        .arity = -2,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "6.2.0",
         .complexity = "O(N) where N is the number of elements returned",
         .summary = "Get one or multiple random elements from a sorted set",
-        .tips = "nondeterministic_output",
     },
     {.name = NULL},
 };

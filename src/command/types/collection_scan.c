@@ -5,16 +5,18 @@
 
 static enum command_result scan_run(struct command_call *call);
 
-#define HSCAN_ROW(id_, level_)                                                                     \
-    .name = "hscan", .handler = scan_run, .form = COLLECTION_PAIRS, .id = (id_),                   \
-    COLLECTION_COMMAND(SECTION_HASH, OBJECT_TYPE_HASH, level_), .arity = -3,                       \
-    .flags = COMMAND_READ, .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},      \
-    .since = "2.8.0",                                                                              \
+#define SCAN_COMMAND                                                                               \
+    .handler = scan_run, .arity = -3, .flags = COMMAND_READ,                                       \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"}, .since = "2.8.0",           \
     .complexity = "O(1) for every call. O(N) for a complete iteration, including enough "          \
                   "command calls for the cursor to return back to 0. N is the number of "          \
                   "elements inside the collection..",                                              \
-    .summary = "Incrementally iterate hash fields and associated values",                          \
     .tips = "nondeterministic_output"
+
+#define HSCAN_ROW(id_, level_)                                                                     \
+    .name = "hscan", SCAN_COMMAND, .form = COLLECTION_PAIRS, .id = (id_),                          \
+    COLLECTION_COMMAND(SECTION_HASH, OBJECT_TYPE_HASH, level_),                                    \
+    .summary = "Incrementally iterate hash fields and associated values"
 
 static const struct command hscan_novalues = {HSCAN_ROW(COMMAND_ID_HSCAN_NOVALUES, LEVEL_REDIS_8)};
 
@@ -37,35 +39,19 @@ const struct command command_table_collection_scan[] = {
     },
     {
         .name = "sscan",
-        .handler = scan_run,
+        SCAN_COMMAND,
         .form = COLLECTION_FIELDS,
         .id = COMMAND_ID_SSCAN,
         SET_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .since = "2.8.0",
-        .complexity = "O(1) for every call. O(N) for a complete iteration, including enough "
-                      "command calls for the cursor to return back to 0. N is the number of "
-                      "elements inside the collection..",
         .summary = "Incrementally iterate Set elements",
-        .tips = "nondeterministic_output",
     },
     {
         .name = "zscan",
-        .handler = scan_run,
+        SCAN_COMMAND,
         .form = COLLECTION_PAIRS | COLLECTION_SCORE_TEXTS,
         .id = COMMAND_ID_ZSCAN,
         ZSET_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .since = "2.8.0",
-        .complexity = "O(1) for every call. O(N) for a complete iteration, including enough "
-                      "command calls for the cursor to return back to 0. N is the number of "
-                      "elements inside the collection..",
         .summary = "Incrementally iterate sorted sets elements and associated scores",
-        .tips = "nondeterministic_output",
     },
     {.name = NULL},
 };

@@ -10,81 +10,74 @@
 
 static enum command_result combine_run(struct command_call *call);
 
+#define SET_READ_COMMAND                                                                           \
+    .handler = combine_run, SET_COMMAND, .arity = -2, .flags = COMMAND_READ,                       \
+    .keys = {.first = 1, .last = -1, .step = 1, .access = "RO access"}, .since = "1.0.0",          \
+    .tips = "nondeterministic_output_order"
+
+#define SET_STORE_COMMAND                                                                          \
+    .handler = combine_run, SET_COMMAND, .arity = -3,                                              \
+    .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES, .since = "1.0.0"
+
+#define ZSET_READ_COMMAND                                                                          \
+    .handler = combine_run, ZSET_COMMAND, .arity = -3, .flags = COMMAND_READ,                      \
+    .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"}
+
+#define ZSET_STORE_COMMAND                                                                         \
+    .handler = combine_run, ZSET_COMMAND, .arity = -4,                                             \
+    .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,                    \
+    .keys = {.first = 3,                                                                           \
+             .last = -1,                                                                           \
+             .step = 1,                                                                            \
+             .is_counted = true,                                                                   \
+             .has_destination = true,                                                              \
+             .access = "OW update|RO access"}
+
 const struct command command_table_combine[] = {
     {
         .name = "sunion",
-        .handler = combine_run,
+        SET_READ_COMMAND,
         .id = COMMAND_ID_SUNION,
-        SET_COMMAND,
-        .arity = -2,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO access"},
-        .since = "1.0.0",
         .complexity = "O(N) where N is the total number of elements in all given sets.",
         .summary = "Add multiple sets",
-        .tips = "nondeterministic_output_order",
     },
     {
         .name = "sunionstore",
-        .handler = combine_run,
+        SET_STORE_COMMAND,
         .id = COMMAND_ID_SUNIONSTORE,
-        SET_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
         .keys = {.first = 1, .last = -1, .step = 1, .access = "OW update|RO access"},
-        .since = "1.0.0",
         .complexity = "O(N) where N is the total number of elements in all given sets.",
         .summary = "Add multiple sets and store the resulting set in a key",
     },
     {
         .name = "sinter",
-        .handler = combine_run,
+        SET_READ_COMMAND,
         .id = COMMAND_ID_SINTER,
-        SET_COMMAND,
-        .arity = -2,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO access"},
-        .since = "1.0.0",
         .complexity = "O(N*M) worst case where N is the cardinality of the smallest set and M is "
                       "the number of sets.",
         .summary = "Intersect multiple sets",
-        .tips = "nondeterministic_output_order",
     },
     {
         .name = "sinterstore",
-        .handler = combine_run,
+        SET_STORE_COMMAND,
         .id = COMMAND_ID_SINTERSTORE,
-        SET_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
         .keys = {.first = 1, .last = -1, .step = 1, .access = "RW update|RO access"},
-        .since = "1.0.0",
         .complexity = "O(N*M) worst case where N is the cardinality of the smallest set and M is "
                       "the number of sets.",
         .summary = "Intersect multiple sets and store the resulting set in a key",
     },
     {
         .name = "sdiff",
-        .handler = combine_run,
+        SET_READ_COMMAND,
         .id = COMMAND_ID_SDIFF,
-        SET_COMMAND,
-        .arity = -2,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = -1, .step = 1, .access = "RO access"},
-        .since = "1.0.0",
         .complexity = "O(N) where N is the total number of elements in all given sets.",
         .summary = "Subtract multiple sets",
-        .tips = "nondeterministic_output_order",
     },
     {
         .name = "sdiffstore",
-        .handler = combine_run,
+        SET_STORE_COMMAND,
         .id = COMMAND_ID_SDIFFSTORE,
-        SET_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
         .keys = {.first = 1, .last = -1, .step = 1, .access = "OW update|RO access"},
-        .since = "1.0.0",
         .complexity = "O(N) where N is the total number of elements in all given sets.",
         .summary = "Subtract multiple sets and store the resulting set in a key",
     },
@@ -103,12 +96,8 @@ const struct command command_table_combine[] = {
     },
     {
         .name = "zunion",
-        .handler = combine_run,
+        ZSET_READ_COMMAND,
         .id = COMMAND_ID_ZUNION,
-        ZSET_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_READ,
-        .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"},
         .since = "6.2.0",
         .complexity = "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted "
                       "sets, and M being the number of elements in the resulting sorted set.",
@@ -116,20 +105,8 @@ const struct command command_table_combine[] = {
     },
     {
         .name = "zunionstore",
-        .handler = combine_run,
+        ZSET_STORE_COMMAND,
         .id = COMMAND_ID_ZUNIONSTORE,
-        ZSET_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
-        .keys =
-            {
-                .first = 3,
-                .last = -1,
-                .step = 1,
-                .is_counted = true,
-                .has_destination = true,
-                .access = "OW update|RO access",
-            },
         .since = "2.0.0",
         .complexity = "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted "
                       "sets, and M being the number of elements in the resulting sorted set.",
@@ -137,12 +114,8 @@ const struct command command_table_combine[] = {
     },
     {
         .name = "zinter",
-        .handler = combine_run,
+        ZSET_READ_COMMAND,
         .id = COMMAND_ID_ZINTER,
-        ZSET_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_READ,
-        .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"},
         .since = "6.2.0",
         .complexity = "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
                       "being the number of input sorted sets and M being the number of elements in "
@@ -151,20 +124,8 @@ const struct command command_table_combine[] = {
     },
     {
         .name = "zinterstore",
-        .handler = combine_run,
+        ZSET_STORE_COMMAND,
         .id = COMMAND_ID_ZINTERSTORE,
-        ZSET_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
-        .keys =
-            {
-                .first = 3,
-                .last = -1,
-                .step = 1,
-                .is_counted = true,
-                .has_destination = true,
-                .access = "OW update|RO access",
-            },
         .since = "2.0.0",
         .complexity = "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
                       "being the number of input sorted sets and M being the number of elements in "
@@ -173,12 +134,8 @@ const struct command command_table_combine[] = {
     },
     {
         .name = "zdiff",
-        .handler = combine_run,
+        ZSET_READ_COMMAND,
         .id = COMMAND_ID_ZDIFF,
-        ZSET_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_READ,
-        .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"},
         .since = "6.2.0",
         .complexity =
             "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the "
@@ -187,20 +144,8 @@ const struct command command_table_combine[] = {
     },
     {
         .name = "zdiffstore",
-        .handler = combine_run,
+        ZSET_STORE_COMMAND,
         .id = COMMAND_ID_ZDIFFSTORE,
-        ZSET_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
-        .keys =
-            {
-                .first = 3,
-                .last = -1,
-                .step = 1,
-                .is_counted = true,
-                .has_destination = true,
-                .access = "OW update|RO access",
-            },
         .since = "6.2.0",
         .complexity =
             "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the "
@@ -209,12 +154,8 @@ const struct command command_table_combine[] = {
     },
     {
         .name = "zintercard",
-        .handler = combine_run,
+        ZSET_READ_COMMAND,
         .id = COMMAND_ID_ZINTERCARD,
-        ZSET_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_READ,
-        .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"},
         .since = "7.0.0",
         .complexity = "O(N*K) worst case with N being the smallest input sorted set, K being the "
                       "number of input sorted sets.",

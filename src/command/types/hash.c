@@ -16,6 +16,11 @@ static enum command_result hsetnx_run(struct command_call *call);
 static enum command_result hincrby_run(struct command_call *call);
 static enum command_result hincrbyfloat_run(struct command_call *call);
 
+#define HSET_COMMAND                                                                               \
+    .handler = hset_run, HASH_COMMAND, .arity = -4,                                                \
+    .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,                                         \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"}, .since = "2.0.0"
+
 const struct command command_table_hash[] = {
     {
         .name = "hget",
@@ -67,26 +72,16 @@ const struct command command_table_hash[] = {
     },
     {
         .name = "hset",
-        .handler = hset_run,
+        HSET_COMMAND,
         .id = COMMAND_ID_HSET,
-        HASH_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"},
-        .since = "2.0.0",
         .complexity = "O(1) for each field/value pair added, so O(N) to add N field/value pairs "
                       "when the command is called with multiple field/value pairs.",
         .summary = "Set the string value of a hash field",
     },
     {
         .name = "hmset",
-        .handler = hset_run,
+        HSET_COMMAND,
         .id = COMMAND_ID_HMSET,
-        HASH_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"},
-        .since = "2.0.0",
         .complexity = "O(N) where N is the number of fields being set.",
         .summary = "Set multiple hash fields to multiple values",
     },

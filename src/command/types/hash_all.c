@@ -4,6 +4,11 @@
 
 static enum command_result all_run(struct command_call *call);
 
+#define WHOLE_HASH_COMMAND                                                                         \
+    .handler = all_run, HASH_COMMAND, .arity = 2, .flags = COMMAND_READ,                           \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"}, .since = "2.0.0",           \
+    .complexity = "O(N) where N is the size of the hash.", .tips = "nondeterministic_output_order"
+
 const struct command command_table_hash_all[] = {
     {
         .name = "hlen",
@@ -19,45 +24,24 @@ const struct command command_table_hash_all[] = {
     },
     {
         .name = "hgetall",
-        .handler = all_run,
+        WHOLE_HASH_COMMAND,
         .form = COLLECTION_PAIRS,
         .id = COMMAND_ID_HGETALL,
-        HASH_COMMAND,
-        .arity = 2,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .since = "2.0.0",
-        .complexity = "O(N) where N is the size of the hash.",
         .summary = "Get all the fields and values in a hash",
-        .tips = "nondeterministic_output_order",
     },
     {
         .name = "hkeys",
-        .handler = all_run,
+        WHOLE_HASH_COMMAND,
         .form = COLLECTION_FIELDS,
         .id = COMMAND_ID_HKEYS,
-        HASH_COMMAND,
-        .arity = 2,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .since = "2.0.0",
-        .complexity = "O(N) where N is the size of the hash.",
         .summary = "Get all the fields in a hash",
-        .tips = "nondeterministic_output_order",
     },
     {
         .name = "hvals",
-        .handler = all_run,
+        WHOLE_HASH_COMMAND,
         .form = COLLECTION_VALUES,
         .id = COMMAND_ID_HVALS,
-        HASH_COMMAND,
-        .arity = 2,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
-        .since = "2.0.0",
-        .complexity = "O(N) where N is the size of the hash.",
         .summary = "Get all the values in a hash",
-        .tips = "nondeterministic_output_order",
     },
     {.name = NULL},
 };

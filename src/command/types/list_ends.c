@@ -10,87 +10,64 @@ static enum command_result lmpop_run(struct command_call *call);
 static enum command_result lmove_run(struct command_call *call);
 static enum command_result rpoplpush_run(struct command_call *call);
 
+#define PUSH_COMMAND                                                                               \
+    .handler = push_run, LIST_COMMAND, .arity = -3,                                                \
+    .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,                                         \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RW insert"},                             \
+    .complexity = "O(1) for each element added, so O(N) to add N elements when the command is "    \
+                  "called with multiple arguments."
+
+#define POP_COMMAND                                                                                \
+    .handler = pop_run, LIST_COMMAND, .arity = -2,                                                 \
+    .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,                                         \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"}, .since = "1.0.0",    \
+    .complexity = "O(N) where N is the number of elements returned"
+
 const struct command command_table_list_ends[] = {
     {
         .name = "lpush",
-        .handler = push_run,
+        PUSH_COMMAND,
         .form = LIST_END_HEAD,
         .id = COMMAND_ID_LPUSH,
-        LIST_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW insert"},
         .since = "1.0.0",
-        .complexity = "O(1) for each element added, so O(N) to add N elements when the command is "
-                      "called with multiple arguments.",
         .summary = "Prepend one or multiple elements to a list",
     },
     {
         .name = "rpush",
-        .handler = push_run,
+        PUSH_COMMAND,
         .form = LIST_END_TAIL,
         .id = COMMAND_ID_RPUSH,
-        LIST_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW insert"},
         .since = "1.0.0",
-        .complexity = "O(1) for each element added, so O(N) to add N elements when the command is "
-                      "called with multiple arguments.",
         .summary = "Append one or multiple elements to a list",
     },
     {
         .name = "lpushx",
-        .handler = push_run,
+        PUSH_COMMAND,
         .form = LIST_END_HEAD,
         .id = COMMAND_ID_LPUSHX,
-        LIST_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW insert"},
         .since = "2.2.0",
-        .complexity = "O(1) for each element added, so O(N) to add N elements when the command is "
-                      "called with multiple arguments.",
         .summary = "Prepend an element to a list, only if the list exists",
     },
     {
         .name = "rpushx",
-        .handler = push_run,
+        PUSH_COMMAND,
         .form = LIST_END_TAIL,
         .id = COMMAND_ID_RPUSHX,
-        LIST_COMMAND,
-        .arity = -3,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW insert"},
         .since = "2.2.0",
-        .complexity = "O(1) for each element added, so O(N) to add N elements when the command is "
-                      "called with multiple arguments.",
         .summary = "Append an element to a list, only if the list exists",
     },
     {
         .name = "lpop",
-        .handler = pop_run,
+        POP_COMMAND,
         .form = LIST_END_HEAD,
         .id = COMMAND_ID_LPOP,
-        LIST_COMMAND,
-        .arity = -2,
-        .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"},
-        .since = "1.0.0",
-        .complexity = "O(N) where N is the number of elements returned",
         .summary = "Remove and get the first elements in a list",
     },
     {
         .name = "rpop",
-        .handler = pop_run,
+        POP_COMMAND,
         .form = LIST_END_TAIL,
         .id = COMMAND_ID_RPOP,
-        LIST_COMMAND,
-        .arity = -2,
-        .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"},
-        .since = "1.0.0",
-        .complexity = "O(N) where N is the number of elements returned",
         .summary = "Remove and get the last elements in a list",
     },
     {

@@ -19,53 +19,43 @@ static enum command_result incrby_run(struct command_call *call);
 static enum command_result decrby_run(struct command_call *call);
 static enum command_result incrbyfloat_run(struct command_call *call);
 
+#define INTEGER_COMMAND                                                                            \
+    ONE_SHARD_COMMAND(SECTION_STRING),                                                             \
+        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,                                     \
+        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},                  \
+        .since = "1.0.0", .complexity = "O(1)"
+
 const struct command command_table_number[] = {
     {
         .name = "incr",
+        INTEGER_COMMAND,
         .handler = incr_run,
         .id = COMMAND_ID_INCR,
-        ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 2,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
-        .since = "1.0.0",
-        .complexity = "O(1)",
         .summary = "Increment the integer value of a key by one",
     },
     {
         .name = "decr",
+        INTEGER_COMMAND,
         .handler = decr_run,
         .id = COMMAND_ID_DECR,
-        ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 2,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
-        .since = "1.0.0",
-        .complexity = "O(1)",
         .summary = "Decrement the integer value of a key by one",
     },
     {
         .name = "incrby",
+        INTEGER_COMMAND,
         .handler = incrby_run,
         .id = COMMAND_ID_INCRBY,
-        ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 3,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
-        .since = "1.0.0",
-        .complexity = "O(1)",
         .summary = "Increment the integer value of a key by the given amount",
     },
     {
         .name = "decrby",
+        INTEGER_COMMAND,
         .handler = decrby_run,
         .id = COMMAND_ID_DECRBY,
-        ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 3,
-        .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
-        .since = "1.0.0",
-        .complexity = "O(1)",
         .summary = "Decrement the integer value of a key by the given number",
     },
     {

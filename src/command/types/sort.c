@@ -33,14 +33,19 @@ static const struct command_option_key sort_ro_options[] = {
     {.access = NULL},
 };
 
+#define SORT_COMMAND                                                                               \
+    .handler = sort_run, ONE_SHARD_COMMAND(SECTION_GENERIC), .level = LEVEL_SETS, .arity = -2,     \
+    .complexity =                                                                                  \
+        "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the "   \
+        "number of returned elements. When the elements are not sorted, complexity is O(N).",      \
+    .also_in = CATEGORY_SET | CATEGORY_SORTEDSET | CATEGORY_LIST | CATEGORY_DANGEROUS,             \
+    .not_in = CATEGORY_KEYSPACE
+
 const struct command command_table_sort[] = {
     {
         .name = "sort",
-        .handler = sort_run,
+        SORT_COMMAND,
         .id = COMMAND_ID_SORT,
-        ONE_SHARD_COMMAND(SECTION_GENERIC),
-        .level = LEVEL_SETS,
-        .arity = -2,
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES,
         .keys =
             {
@@ -54,20 +59,12 @@ const struct command command_table_sort[] = {
                 .finds_more = has_patterns,
             },
         .since = "1.0.0",
-        .complexity =
-            "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the "
-            "number of returned elements. When the elements are not sorted, complexity is O(N).",
         .summary = "Sort the elements in a list, set or sorted set",
-        .also_in = CATEGORY_SET | CATEGORY_SORTEDSET | CATEGORY_LIST | CATEGORY_DANGEROUS,
-        .not_in = CATEGORY_KEYSPACE,
     },
     {
         .name = "sort_ro",
-        .handler = sort_run,
+        SORT_COMMAND,
         .id = COMMAND_ID_SORT_RO,
-        ONE_SHARD_COMMAND(SECTION_GENERIC),
-        .level = LEVEL_SETS,
-        .arity = -2,
         .flags = COMMAND_READ,
         .keys =
             {
@@ -79,12 +76,7 @@ const struct command command_table_sort[] = {
                 .finds_more = has_patterns,
             },
         .since = "7.0.0",
-        .complexity =
-            "O(N+M*log(M)) where N is the number of elements in the list or set to sort, and M the "
-            "number of returned elements. When the elements are not sorted, complexity is O(N).",
         .summary = "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
-        .also_in = CATEGORY_SET | CATEGORY_SORTEDSET | CATEGORY_LIST | CATEGORY_DANGEROUS,
-        .not_in = CATEGORY_KEYSPACE,
     },
     {.name = NULL},
 };

@@ -10,6 +10,15 @@ static enum command_result setrange_run(struct command_call *call);
 
 static uint64_t setrange_growth(const struct bytes *args, size_t arg_count);
 
+#define GETRANGE_COMMAND                                                                           \
+    .handler = getrange_run, ONE_SHARD_COMMAND(SECTION_STRING), .arity = 4, .flags = COMMAND_READ, \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},                             \
+    .complexity =                                                                                  \
+        "O(N) where N is the length of the returned string. The complexity is ultimately "         \
+        "determined by the returned length, but because creating a substring from an existing "    \
+        "string is very cheap, it can be considered O(1) for small strings.",                      \
+    .summary = "Get a substring of the string stored at a key"
+
 const struct command command_table_string_range[] = {
     {
         .name = "append",
@@ -37,33 +46,15 @@ const struct command command_table_string_range[] = {
     },
     {
         .name = "getrange",
-        .handler = getrange_run,
+        GETRANGE_COMMAND,
         .id = COMMAND_ID_GETRANGE,
-        ONE_SHARD_COMMAND(SECTION_STRING),
-        .arity = 4,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.4.0",
-        .complexity =
-            "O(N) where N is the length of the returned string. The complexity is ultimately "
-            "determined by the returned length, but because creating a substring from an existing "
-            "string is very cheap, it can be considered O(1) for small strings.",
-        .summary = "Get a substring of the string stored at a key",
     },
     {
         .name = "substr",
-        .handler = getrange_run,
+        GETRANGE_COMMAND,
         .id = COMMAND_ID_SUBSTR,
-        ONE_SHARD_COMMAND(SECTION_STRING),
-        .arity = 4,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "1.0.0",
-        .complexity =
-            "O(N) where N is the length of the returned string. The complexity is ultimately "
-            "determined by the returned length, but because creating a substring from an existing "
-            "string is very cheap, it can be considered O(1) for small strings.",
-        .summary = "Get a substring of the string stored at a key",
     },
     {
         .name = "setrange",

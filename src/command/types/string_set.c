@@ -24,32 +24,27 @@ static const struct command set_if = {SET_COMMAND_ROW,
                                       .id = COMMAND_ID_SET_IF,
                                       .level = LEVEL_REDIS_8};
 
+#define SETEX_COMMAND                                                                              \
+    .handler = setex_run, ONE_SHARD_COMMAND(SECTION_STRING), .arity = 4,                           \
+    .flags = COMMAND_WRITE | COMMAND_GROWS,                                                        \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "OW update"}, .complexity = "O(1)"
+
 const struct command command_table_string_set[] = {
     {SET_COMMAND_ROW, .id = COMMAND_ID_SET, .extension = &set_if, .is_extended = has_comparison},
     {
         .name = "setex",
-        .handler = setex_run,
+        SETEX_COMMAND,
         .form = EXPIRY_EX,
         .id = COMMAND_ID_SETEX,
-        ONE_SHARD_COMMAND(SECTION_STRING),
-        .arity = 4,
-        .flags = COMMAND_WRITE | COMMAND_GROWS,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "OW update"},
         .since = "2.0.0",
-        .complexity = "O(1)",
         .summary = "Set the value and expiration of a key",
     },
     {
         .name = "psetex",
-        .handler = setex_run,
+        SETEX_COMMAND,
         .form = EXPIRY_PX,
         .id = COMMAND_ID_PSETEX,
-        ONE_SHARD_COMMAND(SECTION_STRING),
-        .arity = 4,
-        .flags = COMMAND_WRITE | COMMAND_GROWS,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "OW update"},
         .since = "2.6.0",
-        .complexity = "O(1)",
         .summary = "Set the value and expiration in milliseconds of a key",
     },
     {

@@ -5,31 +5,24 @@
 static enum command_result zpop_run(struct command_call *call);
 static enum command_result zmpop_run(struct command_call *call);
 
+#define POP_COMMAND                                                                                \
+    .handler = zpop_run, ZSET_COMMAND, .arity = -2,                                                \
+    .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,                                         \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"}, .since = "5.0.0",    \
+    .complexity = "O(log(N)*M) with N being the number of elements in the sorted set, and M "      \
+                  "being the number of elements popped."
+
 const struct command command_table_zset_pop[] = {
     {
         .name = "zpopmin",
-        .handler = zpop_run,
+        POP_COMMAND,
         .id = COMMAND_ID_ZPOPMIN,
-        ZSET_COMMAND,
-        .arity = -2,
-        .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"},
-        .since = "5.0.0",
-        .complexity = "O(log(N)*M) with N being the number of elements in the sorted set, and M "
-                      "being the number of elements popped.",
         .summary = "Remove and return members with the lowest scores in a sorted set",
     },
     {
         .name = "zpopmax",
-        .handler = zpop_run,
+        POP_COMMAND,
         .id = COMMAND_ID_ZPOPMAX,
-        ZSET_COMMAND,
-        .arity = -2,
-        .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"},
-        .since = "5.0.0",
-        .complexity = "O(log(N)*M) with N being the number of elements in the sorted set, and M "
-                      "being the number of elements popped.",
         .summary = "Remove and return members with the highest scores in a sorted set",
     },
     {

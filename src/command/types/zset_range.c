@@ -9,15 +9,33 @@ static enum command_result zrangestore_run(struct command_call *call);
 static enum command_result zcount_run(struct command_call *call);
 static enum command_result zremrange_run(struct command_call *call);
 
+#define RANGE_COMMAND                                                                              \
+    .handler = zrange_run, ZSET_COMMAND, .arity = -4, .flags = COMMAND_READ,                       \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"}
+
+#define LIMITED_RANGE_COMMAND                                                                      \
+    RANGE_COMMAND,                                                                                 \
+        .complexity =                                                                              \
+            "O(log(N)+M) with N being the number of elements in the sorted set and M the "         \
+            "number of elements being returned. If M is constant (e.g. always asking for "         \
+            "the first 10 elements with LIMIT), you can consider it O(log(N))."
+
+#define COUNT_COMMAND                                                                              \
+    .handler = zcount_run, ZSET_COMMAND, .arity = 4, .flags = COMMAND_READ | COMMAND_FAST,         \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},                             \
+    .complexity = "O(log(N)) with N being the number of elements in the sorted set."
+
+#define REMOVE_COMMAND                                                                             \
+    .handler = zremrange_run, ZSET_COMMAND, .arity = 4, .flags = COMMAND_WRITE | COMMAND_FREES,    \
+    .keys = {.first = 1, .last = 1, .step = 1, .access = "RW delete"},                             \
+    .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "   \
+                  "number of elements removed by the operation."
+
 const struct command command_table_zset_range[] = {
     {
         .name = "zrange",
-        .handler = zrange_run,
+        RANGE_COMMAND,
         .id = COMMAND_ID_ZRANGE,
-        ZSET_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "1.2.0",
         .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
                       "number of elements returned.",
@@ -25,12 +43,8 @@ const struct command command_table_zset_range[] = {
     },
     {
         .name = "zrevrange",
-        .handler = zrange_run,
+        RANGE_COMMAND,
         .id = COMMAND_ID_ZREVRANGE,
-        ZSET_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "1.2.0",
         .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
                       "number of elements returned.",
@@ -39,59 +53,31 @@ const struct command command_table_zset_range[] = {
     },
     {
         .name = "zrangebyscore",
-        .handler = zrange_run,
+        LIMITED_RANGE_COMMAND,
         .id = COMMAND_ID_ZRANGEBYSCORE,
-        ZSET_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "1.0.5",
-        .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                      "number of elements being returned. If M is constant (e.g. always asking for "
-                      "the first 10 elements with LIMIT), you can consider it O(log(N)).",
         .summary = "Return a range of members in a sorted set, by score",
     },
     {
         .name = "zrevrangebyscore",
-        .handler = zrange_run,
+        LIMITED_RANGE_COMMAND,
         .id = COMMAND_ID_ZREVRANGEBYSCORE,
-        ZSET_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.2.0",
-        .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                      "number of elements being returned. If M is constant (e.g. always asking for "
-                      "the first 10 elements with LIMIT), you can consider it O(log(N)).",
         .summary = "Return a range of members in a sorted set, by score, with scores ordered from "
                    "high to low",
     },
     {
         .name = "zrangebylex",
-        .handler = zrange_run,
+        LIMITED_RANGE_COMMAND,
         .id = COMMAND_ID_ZRANGEBYLEX,
-        ZSET_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.8.9",
-        .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                      "number of elements being returned. If M is constant (e.g. always asking for "
-                      "the first 10 elements with LIMIT), you can consider it O(log(N)).",
         .summary = "Return a range of members in a sorted set, by lexicographical range",
     },
     {
         .name = "zrevrangebylex",
-        .handler = zrange_run,
+        LIMITED_RANGE_COMMAND,
         .id = COMMAND_ID_ZREVRANGEBYLEX,
-        ZSET_COMMAND,
-        .arity = -4,
-        .flags = COMMAND_READ,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.8.9",
-        .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                      "number of elements being returned. If M is constant (e.g. always asking for "
-                      "the first 10 elements with LIMIT), you can consider it O(log(N)).",
         .summary = "Return a range of members in a sorted set, by lexicographical range, ordered "
                    "from higher to lower strings.",
     },
@@ -110,66 +96,38 @@ const struct command command_table_zset_range[] = {
     },
     {
         .name = "zcount",
-        .handler = zcount_run,
+        COUNT_COMMAND,
         .id = COMMAND_ID_ZCOUNT,
-        ZSET_COMMAND,
-        .arity = 4,
-        .flags = COMMAND_READ | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.0.0",
-        .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
         .summary = "Count the members in a sorted set with scores within the given values",
     },
     {
         .name = "zlexcount",
-        .handler = zcount_run,
+        COUNT_COMMAND,
         .id = COMMAND_ID_ZLEXCOUNT,
-        ZSET_COMMAND,
-        .arity = 4,
-        .flags = COMMAND_READ | COMMAND_FAST,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.8.9",
-        .complexity = "O(log(N)) with N being the number of elements in the sorted set.",
         .summary =
             "Count the number of members in a sorted set between a given lexicographical range",
     },
     {
         .name = "zremrangebyrank",
-        .handler = zremrange_run,
+        REMOVE_COMMAND,
         .id = COMMAND_ID_ZREMRANGEBYRANK,
-        ZSET_COMMAND,
-        .arity = 4,
-        .flags = COMMAND_WRITE | COMMAND_FREES,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW delete"},
         .since = "2.0.0",
-        .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                      "number of elements removed by the operation.",
         .summary = "Remove all members in a sorted set within the given indexes",
     },
     {
         .name = "zremrangebyscore",
-        .handler = zremrange_run,
+        REMOVE_COMMAND,
         .id = COMMAND_ID_ZREMRANGEBYSCORE,
-        ZSET_COMMAND,
-        .arity = 4,
-        .flags = COMMAND_WRITE | COMMAND_FREES,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW delete"},
         .since = "1.2.0",
-        .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                      "number of elements removed by the operation.",
         .summary = "Remove all members in a sorted set within the given scores",
     },
     {
         .name = "zremrangebylex",
-        .handler = zremrange_run,
+        REMOVE_COMMAND,
         .id = COMMAND_ID_ZREMRANGEBYLEX,
-        ZSET_COMMAND,
-        .arity = 4,
-        .flags = COMMAND_WRITE | COMMAND_FREES,
-        .keys = {.first = 1, .last = 1, .step = 1, .access = "RW delete"},
         .since = "2.8.9",
-        .complexity = "O(log(N)+M) with N being the number of elements in the sorted set and M the "
-                      "number of elements removed by the operation.",
         .summary = "Remove all members in a sorted set between the given lexicographical range",
     },
     {.name = NULL},
