@@ -51,46 +51,28 @@ static double seconds_of(struct bytes text)
     return MIN(seconds, SLEEP_SECONDS_MAX);
 }
 
-/* Only this connection sleeps, whereas Redis would block all clients. */
-static void debug_sleep(struct command_call *call)
+static bool is_subcommand(const struct command_call *call, const char *name, size_t arg_count)
 {
-    call->client->sleep_us = (uint64_t)(seconds_of(call->args[2]) * SECOND_US);
+    return call->arg_count == arg_count && bytes_equal_nocase(call->args[1], name);
 }
-
-static void set_active_expire(struct command_call *call)
-{
-    ensure(call->server->admin != NULL);
-    call->server->admin->settings->is_expiring = seconds_of(call->args[2]) >= 1;
-}
-
-/* JMAP is accepted and does nothing, as there is no Java heap to dump. */
-static void debug_jmap(struct command_call *call)
-{
-    (void)call;
-}
-
-static const struct {
-    const char *name;
-    size_t arg_count;
-    void (*run)(struct command_call *call);
-} subcommands[] = {
-    {"sleep", 3, debug_sleep},
-    {"jmap", 2, debug_jmap},
-    {"set-active-expire", 3, set_active_expire},
-};
 
 static enum command_result debug_run(struct command_call *call)
 {
-    struct bytes name = call->args[1];
-    if (call->arg_count == 2 && bytes_equal_nocase(name, "help")) {
+    if (is_subcommand(call, "help", 2)) {
         return command_help(call);
     }
-    for (size_t i = 0; i < COUNT_OF(subcommands); i++) {
-        if (call->arg_count == subcommands[i].arg_count &&
-            bytes_equal_nocase(name, subcommands[i].name)) {
-            subcommands[i].run(call);
-            return command_ok(call);
-        }
+    if (is_subcommand(call, "sleep", 3)) {
+        /* Only this connection sleeps, whereas Redis would block all clients. */
+        call->client->sleep_us = (uint64_t)(seconds_of(call->args[2]) * SECOND_US);
+        return command_ok(call);
+    }
+    if (is_subcommand(call, "set-active-expire", 3)) {
+        ensure(call->server->admin != NULL);
+        call->server->admin->settings->is_expiring = seconds_of(call->args[2]) >= 1;
+        return command_ok(call);
+    }
+    if (is_subcommand(call, "jmap", 2)) {
+        return command_ok(call); /* There is no Java heap to dump. */
     }
     return command_refuse_subcommand(call);
 }

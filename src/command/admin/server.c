@@ -1,9 +1,8 @@
 /* Commands about the server as a whole: INFO, TIME, ROLE, WAIT, SHUTDOWN and the like. */
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/decimal.h"
 #include "base/redis_version.h"
 #include "base/units.h"
 #include "command/admin/admin.h"
@@ -14,7 +13,6 @@
 #define INFO_BYTES_MAX (4u * MIB)
 /* INFO ignores section names beyond this count, which exceeds the number of sections. */
 #define INFO_NAMES_MAX 64u
-#define TIME_TEXT_BYTES 24u
 
 static enum command_result info_run(struct command_call *call);
 static enum command_result lastsave_run(struct command_call *call);
@@ -183,20 +181,13 @@ static uint64_t wall_us(const struct command_call *call)
     return admin->wall_us(admin->owner);
 }
 
-static void write_number_text(struct buf *out, uint64_t value)
-{
-    char text[TIME_TEXT_BYTES];
-    int size = snprintf(text, sizeof text, "%" PRIu64, value);
-    ensure(size > 0 && (size_t)size < sizeof text);
-    resp_write_bulk_text(out, text);
-}
-
 static enum command_result time_run(struct command_call *call)
 {
     uint64_t now_us = wall_us(call);
+    uint8_t text[DECIMAL_BYTES];
     resp_write_array(call->reply, 2);
-    write_number_text(call->reply, now_us / SECOND_US);
-    write_number_text(call->reply, now_us % SECOND_US);
+    resp_write_bulk(call->reply, decimal_of_i64((int64_t)(now_us / SECOND_US), text));
+    resp_write_bulk(call->reply, decimal_of_i64((int64_t)(now_us % SECOND_US), text));
     return COMMAND_DONE;
 }
 
@@ -263,35 +254,13 @@ static enum command_result waitaof_run(struct command_call *call)
 
 /* ---- SHUTDOWN -------------------------------------------------------------------------------- */
 
-struct shutdown_words {
-    bool has_save;
-    bool has_nosave;
-    bool has_now;
-    bool has_force;
-    bool has_abort;
-};
-
-static bool shutdown_parse(const struct command_call *call, struct shutdown_words *out_words)
+static size_t count_word(const struct command_call *call, const char *word)
 {
+    size_t count = 0;
     for (size_t i = 1; i < call->arg_count; i++) {
-        struct bytes word = call->args[i];
-        if (bytes_equal_nocase(word, "nosave")) {
-            out_words->has_nosave = true;
-        } else if (bytes_equal_nocase(word, "save")) {
-            out_words->has_save = true;
-        } else if (bytes_equal_nocase(word, "now")) {
-            out_words->has_now = true;
-        } else if (bytes_equal_nocase(word, "force")) {
-            out_words->has_force = true;
-        } else if (bytes_equal_nocase(word, "abort")) {
-            out_words->has_abort = true;
-        } else {
-            return false;
-        }
+        count += bytes_equal_nocase(call->args[i], word) ? 1 : 0;
     }
-    bool has_other =
-        out_words->has_save || out_words->has_nosave || out_words->has_now || out_words->has_force;
-    return !(out_words->has_abort && has_other) && !(out_words->has_save && out_words->has_nosave);
+    return count;
 }
 
 /*
@@ -300,12 +269,15 @@ static bool shutdown_parse(const struct command_call *call, struct shutdown_word
  */
 static enum command_result shutdown_run(struct command_call *call)
 {
-    struct shutdown_words words = {0};
-    if (!shutdown_parse(call, &words)) {
-        return command_fail(call, ERROR_SYNTAX);
-    }
-    if (words.has_abort) {
+    size_t words = call->arg_count - 1;
+    if (words > 0 && count_word(call, "abort") == words) {
         return command_fail(call, "ERR No shutdown in progress.");
+    }
+    size_t saves = count_word(call, "save");
+    size_t nosaves = count_word(call, "nosave");
+    size_t known = saves + nosaves + count_word(call, "now") + count_word(call, "force");
+    if (known < words || (saves > 0 && nosaves > 0)) {
+        return command_fail(call, ERROR_SYNTAX);
     }
     const struct command_admin *admin = admin_of(call);
     if (!admin->stop(admin->owner)) {

@@ -2,14 +2,9 @@
 
 #define HINT "ERR ZK only names rights of users; ZooKeeper's clients use --listen-zookeeper"
 
-static enum command_result refuse_run(struct command_call *call)
-{
-    return command_fail(call, HINT);
-}
-
 #define RIGHT(name_, categories_, access_)                                                         \
     {                                                                                              \
-        .name = (name_), .container = "zk", .handler = refuse_run, .arity = 3,                     \
+        .name = (name_), .container = "zk", .handler = command_refuse, .arity = 3,                 \
         .flags = COMMAND_REFUSED | COMMAND_NO_SCRIPT, .hint = HINT, .also_in = (categories_),      \
         .keys = {.first = 2, .last = 2, .step = 1, .access = (access_)},                           \
     }

@@ -287,7 +287,10 @@ static enum command_result blocking_run(struct command_call *call)
             return pop_from(call, &pop, key);
         }
     }
-    bool is_move = plain_of(call->command)->shape == SHAPE_MOVE;
-    (is_move ? resp_write_null : resp_write_null_array)(call->reply, call->resp);
+    if (plain_of(call->command)->shape == SHAPE_MOVE) {
+        resp_write_null(call->reply, call->resp);
+    } else {
+        resp_write_null_array(call->reply, call->resp);
+    }
     return COMMAND_DONE;
 }

@@ -15,8 +15,6 @@
 
 static enum command_result incr_run(struct command_call *call);
 static enum command_result decr_run(struct command_call *call);
-static enum command_result incrby_run(struct command_call *call);
-static enum command_result decrby_run(struct command_call *call);
 static enum command_result incrbyfloat_run(struct command_call *call);
 
 #define INTEGER_COMMAND                                                                            \
@@ -45,7 +43,7 @@ const struct command command_table_number[] = {
     {
         .name = "incrby",
         INTEGER_COMMAND,
-        .handler = incrby_run,
+        .handler = incr_run,
         .id = COMMAND_ID_INCRBY,
         .arity = 3,
         .summary = "Increment the integer value of a key by the given amount",
@@ -53,7 +51,7 @@ const struct command command_table_number[] = {
     {
         .name = "decrby",
         INTEGER_COMMAND,
-        .handler = decrby_run,
+        .handler = decr_run,
         .id = COMMAND_ID_DECRBY,
         .arity = 3,
         .summary = "Decrement the integer value of a key by the given number",
@@ -104,27 +102,17 @@ static enum command_result add(struct command_call *call, int64_t increment)
 
 static enum command_result incr_run(struct command_call *call)
 {
-    return add(call, 1);
-}
-
-static enum command_result decr_run(struct command_call *call)
-{
-    return add(call, -1);
-}
-
-static enum command_result incrby_run(struct command_call *call)
-{
-    int64_t increment = 0;
-    if (!argument_integer(call, call->args[2], &increment)) {
+    int64_t increment = 1;
+    if (call->arg_count > 2 && !argument_integer(call, call->args[2], &increment)) {
         return COMMAND_ERROR;
     }
     return add(call, increment);
 }
 
-static enum command_result decrby_run(struct command_call *call)
+static enum command_result decr_run(struct command_call *call)
 {
-    int64_t decrement = 0;
-    if (!argument_integer(call, call->args[2], &decrement)) {
+    int64_t decrement = 1;
+    if (call->arg_count > 2 && !argument_integer(call, call->args[2], &decrement)) {
         return COMMAND_ERROR;
     }
     if (decrement == INT64_MIN) { /* cannot be negated */
