@@ -539,40 +539,23 @@ static enum command_result client_unpause_run(struct command_call *call)
     return command_ok(call);
 }
 
-struct unblocking {
-    const struct command_clients *clients;
-    int64_t id;
-    const char *error;
-    bool was_blocked;
-};
-
-static bool unblock_one(void *ctx, struct client *client)
-{
-    struct unblocking *u = ctx;
-    if (client->id != (uint64_t)u->id) {
-        return true;
-    }
-    u->was_blocked = u->clients->unblock(u->clients->owner, client, u->error);
-    return false;
-}
-
 static enum command_result client_unblock_run(struct command_call *call)
 {
     if (call->arg_count > 4) {
         return command_refuse_subcommand(call);
     }
-    if (call->arg_count == 4 && !bytes_equal_nocase(call->args[3], "timeout") &&
-        !bytes_equal_nocase(call->args[3], "error")) {
+    bool is_error = call->arg_count == 4 && bytes_equal_nocase(call->args[3], "error");
+    if (call->arg_count == 4 && !is_error && !bytes_equal_nocase(call->args[3], "timeout")) {
         return command_fail(call, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     }
-    struct unblocking u = {.clients = clients_of(call)};
-    if (!bytes_to_i64(call->args[2], &u.id)) {
+    int64_t id = 0;
+    if (!bytes_to_i64(call->args[2], &id)) {
         return command_fail(call, ERROR_NOT_AN_INTEGER);
     }
-    if (call->arg_count == 4 && bytes_equal_nocase(call->args[3], "error")) {
-        u.error = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
-    }
-    u.clients->each(u.clients->owner, unblock_one, &u);
-    resp_write_integer(call->reply, u.was_blocked ? 1 : 0);
+    const struct command_clients *clients = clients_of(call);
+    struct client *client = client_find(clients, (uint64_t)id);
+    const char *error = is_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
+    bool was_blocked = client != NULL && clients->unblock(clients->owner, client, error);
+    resp_write_integer(call->reply, was_blocked ? 1 : 0);
     return COMMAND_DONE;
 }

@@ -2,6 +2,7 @@
 
 #include "acl/acl.h"
 #include "base/units.h"
+#include "command/admin/clients.h"
 #include "command/argument.h"
 #include "protocol/resp_writer.h"
 
@@ -80,23 +81,19 @@ static bool read_option(struct command_call *call,
 
 bool client_filter_read(struct command_call *call, struct client_filter *out)
 {
-    struct client_filter f = {0};
     if (call->arg_count == 3) {
-        f.address = call->args[2];
-        f.has_address = true;
-        *out = f;
+        *out = (struct client_filter){.address = call->args[2], .has_address = true};
         return true;
     }
-    f.skips_me = true;
+    *out = (struct client_filter){.skips_me = true};
     for (size_t i = 2; i < call->arg_count; i += 2) {
         if (i + 1 == call->arg_count) {
             return argument_refuse(call, ERROR_SYNTAX);
         }
-        if (!read_option(call, call->args[i], call->args[i + 1], &f)) {
+        if (!read_option(call, call->args[i], call->args[i + 1], out)) {
             return false;
         }
     }
-    *out = f;
     return true;
 }
 
@@ -109,4 +106,23 @@ bool client_filter_fits(const struct client_filter *f,
            (!f->has_address || bytes_equal_text(f->address, client->peer)) &&
            (!f->has_local_address || bytes_equal_text(f->local_address, client->local)) &&
            (f->user == NULL || f->user == client->user) && !(f->skips_me && client == me);
+}
+
+struct search {
+    uint64_t id;
+    struct client *found;
+};
+
+static bool is_other(void *ctx, struct client *client)
+{
+    struct search *s = ctx;
+    s->found = client->id == s->id ? client : NULL;
+    return s->found == NULL;
+}
+
+struct client *client_find(const struct command_clients *clients, uint64_t id)
+{
+    struct search search = {.id = id};
+    clients->each(clients->owner, is_other, &search);
+    return search.found;
 }

@@ -1,4 +1,4 @@
-/* The filters with which CLIENT KILL and CLIENT LIST select connections. */
+/* The filters with which the subcommands of CLIENT select connections. */
 #ifndef COMMAND_ADMIN_CLIENT_FILTER_H
 #define COMMAND_ADMIN_CLIENT_FILTER_H
 
@@ -32,5 +32,7 @@ bool client_filter_read(struct command_call *call, struct client_filter *out);
 bool client_filter_fits(const struct client_filter *f,
                         const struct client *client,
                         const struct client *me);
+/* Returns NULL if no connection of this node has the id. */
+struct client *client_find(const struct command_clients *clients, uint64_t id);
 
 #endif

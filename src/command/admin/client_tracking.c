@@ -1,6 +1,6 @@
 #include "command/admin/client_tracking.h"
 
-#include "command/admin/clients.h"
+#include "command/admin/client_filter.h"
 #include "command/argument.h"
 #include "command/pubsub.h"
 #include "protocol/resp_writer.h"
@@ -36,22 +36,9 @@ bool command_listens(const struct command *command, const struct bytes *args, si
 
 /* ---- options --------------------------------------------------------------------------------- */
 
-struct search {
-    uint64_t id;
-    struct client *found;
-};
-
-static bool is_other(void *ctx, struct client *client)
-{
-    struct search *s = ctx;
-    s->found = client->id == s->id ? client : NULL;
-    return s->found == NULL;
-}
-
 /* This and the following functions return the text of an error, or NULL. */
 static const char *read_target(struct command_call *call, struct bytes text, struct options *o)
 {
-    const struct command_clients *clients = call->server->clients;
     int64_t id = 0;
     if (o->target != NULL) {
         return "ERR A client can only redirect to a single other client";
@@ -59,9 +46,7 @@ static const char *read_target(struct command_call *call, struct bytes text, str
     if (!bytes_to_i64(text, &id)) {
         return ERROR_NOT_AN_INTEGER;
     }
-    struct search search = {.id = (uint64_t)id};
-    clients->each(clients->owner, is_other, &search);
-    o->target = search.found;
+    o->target = client_find(call->server->clients, (uint64_t)id);
     return o->target != NULL ? NULL : "ERR The client ID you want redirect to does not exist";
 }
 
