@@ -163,9 +163,7 @@ struct node_member {
 struct node_disk_stats {
     uint64_t segments; /* current number of log segments */
     uint64_t segments_released;
-    uint64_t snapshots_sent;
     uint64_t snapshots_taken;
-    uint64_t snapshots_failed;
     uint32_t snapshots_sending; /* in progress now, like snapshots_taking */
     uint32_t snapshots_taking;
 };

@@ -467,11 +467,6 @@ void cluster_write_status(struct buf *reply, int resp, const struct cluster_stat
     write_number(reply, "script_age_ms", status->blocks.script_age_ms);
 }
 
-void cluster_write_count(struct buf *reply, size_t count)
-{
-    resp_write_array(reply, count);
-}
-
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node)
 {
     bool has_sizes = node->disk_total_bytes > 0;

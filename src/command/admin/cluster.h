@@ -135,8 +135,7 @@ struct cluster_move {
 
 /* Writes the whole reply to STATUS. */
 void cluster_write_status(struct buf *reply, int resp, const struct cluster_status *status);
-/* For NODES, GROUPS, TRANSACTIONS and MOVES, write the count first and then that many items. */
-void cluster_write_count(struct buf *reply, size_t count);
+/* The replies to NODES, GROUPS, TRANSACTIONS and MOVES are arrays of these items. */
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node);
 void cluster_write_group(struct buf *reply, int resp, const struct cluster_group *group);
 void cluster_write_transaction(struct buf *reply, int resp, const struct cluster_transaction *t);

@@ -132,7 +132,7 @@ static void count_groups(struct node *node, struct cluster_node *row)
 
 static void write_nodes(struct node *node, int resp, struct buf *reply)
 {
-    cluster_write_count(reply, node->cluster.map->node_count);
+    resp_write_array(reply, node->cluster.map->node_count);
     for (uint32_t n = 1; n <= node->cluster.map->node_count; n++) {
         const struct map_node *mapped = map_node(node->cluster.map, n);
         struct buf client;
@@ -164,7 +164,7 @@ static void write_nodes(struct node *node, int resp, struct buf *reply)
 
 static void write_groups(struct node *node, int resp, struct buf *reply)
 {
-    cluster_write_count(reply, node_groups(node));
+    resp_write_array(reply, node_groups(node));
     for (uint32_t g = 0; g < node_groups(node); g++) {
         struct node_group facts;
         node_group(node, g, &facts);
@@ -258,7 +258,7 @@ static void write_transactions(struct node *node, int resp, struct buf *reply)
     struct row_writer w = {node, reply, resp};
     size_t count = 0;
     txn_each_open(node->txn, count_transaction, &count);
-    cluster_write_count(reply, count);
+    resp_write_array(reply, count);
     txn_each_open(node->txn, write_transaction, &w);
 }
 
@@ -285,7 +285,7 @@ static void write_move(void *ctx, const struct move *m)
 static void write_moves(struct node *node, int resp, struct buf *reply)
 {
     struct row_writer w = {node, reply, resp};
-    cluster_write_count(reply, moves_each(node->cluster.map, NULL, NULL));
+    resp_write_array(reply, moves_each(node->cluster.map, NULL, NULL));
     (void)moves_each(node->cluster.map, write_move, &w);
 }
 

@@ -44,15 +44,13 @@ static void note_time(const struct node *node, uint64_t *figures)
     }
 }
 
-static void note_machine(const struct node *node, uint64_t *figures)
+static void note_machine(struct node *node, uint64_t *figures)
 {
-    struct node_process process = {0};
-    if (node->options.describe_process != NULL) {
-        node->options.describe_process(&process);
-    }
+    struct readings r = {.node = node};
+    readings_of_process(&r);
     note_time(node, figures);
-    figures[HEALTH_CPU_US] = process.user_us + process.system_us;
-    figures[HEALTH_MEMORY_BYTES] = process.resident_bytes;
+    figures[HEALTH_CPU_US] = r.process.user_us + r.process.system_us;
+    figures[HEALTH_MEMORY_BYTES] = r.process.resident_bytes;
     figures[HEALTH_DISK_FREE_BYTES] = node->disk.watch.free;
     figures[HEALTH_DISK_TOTAL_BYTES] = node->disk.watch.total;
     figures[HEALTH_DISK_RESERVE_BYTES] = node->disk.watch.reserve;
@@ -88,26 +86,19 @@ static void note_command(void *ctx, const struct command_stat *stat)
     }
 }
 
-static void note_transaction(void *ctx, const struct txn_shown *shown)
-{
-    uint64_t *oldest_ms = ctx;
-    if (shown->age_us / MS_US > *oldest_ms) {
-        *oldest_ms = shown->age_us / MS_US;
-    }
-}
-
 static void note_clients(struct node *node, struct health *h)
 {
-    struct server_client_counts counts;
-    server_count_clients(&node->server, &counts);
+    struct readings r = {.node = node};
+    readings_of_clients(&r);
+    readings_of_cluster(&r);
     node_note_rates(node);
-    h->figures[HEALTH_CLIENTS] = counts.connected;
+    h->figures[HEALTH_CLIENTS] = r.clients.connected;
     h->figures[HEALTH_COMMANDS] = node->stats.commands_processed;
     h->figures[HEALTH_ERRORS] = node->stats.commands_failed;
     h->figures[HEALTH_REQUEST_RATE] = rates_per_second(&node->rates, RATE_KEYED_REQUESTS);
     h->figures[HEALTH_CROSSING_RATE] = rates_per_second(&node->rates, RATE_CROSSING_REQUESTS);
     command_stats_each(&node->server.command_stats, note_command, h);
-    txn_each_open(node->txn, note_transaction, &h->figures[HEALTH_TRANSACTION_AGE_MS]);
+    h->figures[HEALTH_TRANSACTION_AGE_MS] = r.cluster.oldest_transaction_us / MS_US;
 }
 
 /* Rights cannot be checked on the start of a key, so a truncated one gets no name. */

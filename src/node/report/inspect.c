@@ -200,9 +200,7 @@ void node_disk_stats(const struct node *node, struct node_disk_stats *out_stats)
     };
     if (node->snapshots != NULL) {
         const struct snapshots_stats *s = snapshots_stats(node->snapshots);
-        out_stats->snapshots_sent = s->sent;
         out_stats->snapshots_taken = s->taken;
-        out_stats->snapshots_failed = s->failed;
         out_stats->snapshots_sending = s->sending;
         out_stats->snapshots_taking = s->receiving;
     }

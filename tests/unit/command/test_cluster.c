@@ -296,7 +296,7 @@ TEST(nodes_golden)
     };
     struct buf out;
     buf_init(&out, REPLY_BYTES_MAX);
-    cluster_write_count(&out, 1);
+    resp_write_array(&out, 1);
     cluster_write_node(&out, 2, &node);
     check_reply(&out,
                 "*1\r\n*32\r\n$4\r\nnode\r\n:1\r\n$4\r\npeer\r\n$3\r\nh:2\r\n"
