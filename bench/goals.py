@@ -113,7 +113,7 @@ def write_units(test: str, trailer: bytes = b"") -> str:
 
 
 @cache
-def write_stock() -> str:
+def write_dataset() -> str:
     sets = (
         request("SET", f"key:{n:012d}", VALUE) + request("SET", f"counter:{n:012d}", 0)
         for n in range(KEYS)
@@ -241,9 +241,9 @@ class Client:
         rate, p50, p99 = map(float, done.stdout.split())
         return Figures(rate * load.each, p50, p99)
 
-    def stock(self, system: System) -> None:
+    def load_dataset(self, system: System) -> None:
         """Writes all keys, so that each GET finds one in every system, however short the runs."""
-        self.send(system, Load("stock", "", 50, 16), KEYS, write_stock(), "in-order")
+        self.send(system, Load("stock", "", 50, 16), KEYS, write_dataset(), "in-order")
         system.settle()
 
     def pipe(self, port: str) -> Figures:
@@ -555,7 +555,7 @@ def measure(options: argparse.Namespace) -> Report:
     with running(chosen(KINDS, options)) as systems:
         for system in systems:
             if isinstance(system, RespSystem):
-                client.stock(system)
+                client.load_dataset(system)
         return compare([Loaded(system, client) for system in systems], goals, options)
 
 

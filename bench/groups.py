@@ -61,7 +61,7 @@ def measure(options: argparse.Namespace) -> Report:
     client = Client(options.seconds)
     with running((OneGroup, ManyGroups), NODES) as systems:
         for system in systems:
-            client.stock(system)
+            client.load_dataset(system)
         return compare([Loaded(system, client) for system in systems], goals, options)
 
 

@@ -122,10 +122,10 @@ def scale(options: argparse.Namespace) -> Report:
     gains: dict[str, dict[int, float]] = {test: {} for test in ("set", "get")}
     client = Client(options.seconds)
     with cluster(NODE_COUNTS[0]) as base, cluster(NODE_COUNTS[0], QUICK) as system:
-        client.stock(base)
+        client.load_dataset(base)
         for nodes in NODE_COUNTS:
             lines.append(f"| {nodes} | {grow(system, nodes)} |")
-            client.stock(system)  # New copies have cold caches.
+            client.load_dataset(system)  # New copies have cold caches.
             for test in gains:
                 rate, gains[test][nodes] = compare([base, system], test, options)
                 record("gains", command=test.upper(), nodes=nodes, gain=gains[test][nodes])

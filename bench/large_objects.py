@@ -165,7 +165,7 @@ RATES = [
 ]
 
 
-class Stocked(Loaded):
+class Filled(Loaded):
     """Adds what a run of pops takes, since popping from an absent key costs next to nothing."""
 
     def measure(self, cell: AnyCell, requests: int) -> Figures:
@@ -185,7 +185,7 @@ def rates(options: argparse.Namespace) -> Report:
             fill(system, "list", RANGED_ELEMENTS)
             fill(system, "hash", 100)
             fill(system, "zset", RANGED_ELEMENTS)
-        return compare([Stocked(system, client) for system in systems], RATES, options)
+        return compare([Filled(system, client) for system in systems], RATES, options)
 
 
 # ---- more than the cache holds -------------------------------------------------------------------

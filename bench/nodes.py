@@ -188,7 +188,7 @@ def reads(options: argparse.Namespace) -> Report:
     missed = []
     with cluster(3) as three, cluster(5) as five:
         for system in (three, five):
-            Client(options.seconds).stock(system)
+            Client(options.seconds).load_dataset(system)
         for cell in READS:
             requests = calibrate(three, cell, options.seconds)
             rounds = [

@@ -76,7 +76,7 @@ def gain(way: Way, options: argparse.Namespace) -> Report:
     client = Client(options.seconds)
     with running(kinds, way.nodes) as systems:
         for system in systems:
-            client.stock(system)
+            client.load_dataset(system)
         goal = Goal(way.cell, without, "rate", GAIN_MIN)
         return compare([Loaded(system, client) for system in systems], [goal], options)
 

@@ -76,7 +76,7 @@ static void on_drop(struct subscriber *subscriber)
     (void)subscriber;
 }
 
-static const struct pubsub_events events = {.deliver = on_deliver, .drop = on_drop};
+static const struct pubsub_events events = {.deliver = on_deliver, .disconnect = on_drop};
 
 /* A gap drops the subscriber and voids the mark, so both are renewed for each message. */
 static void take(struct notify *n, struct pubsub *p, struct tracker *t, struct bytes message)

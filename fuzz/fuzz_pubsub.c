@@ -64,7 +64,7 @@ static struct channels channels = {.has_room = has_room, .send = send_to};
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct pubsub_events events = {.deliver = on_deliver, .drop = on_drop};
+    static const struct pubsub_events events = {.deliver = on_deliver, .disconnect = on_drop};
     static const struct env_ops ops = {.timer_start = start_timer, .now_us = now_us};
     static const uint32_t level = LEVEL_NEWEST;
     const struct topic_name all = {TOPIC_PATTERN, bytes_of_text("*")};

@@ -8,9 +8,9 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "tls/engine.h"
 #include "tls/issue.h"
 #include "tls/seeded.h"
-#include "tls/stream.h"
 
 #define NOW_MS 1700000000000u
 #define ADDRESS "node:1"
@@ -70,7 +70,7 @@ static void make_contexts(void)
 }
 
 struct side {
-    struct tls_stream *stream;
+    struct tls_engine *stream;
     struct buf output;
 };
 
@@ -78,14 +78,14 @@ static struct side side_create(uint8_t choice, bool is_dialler)
 {
     struct side s;
     enum tls_role role = is_dialler ? TLS_ROLE_DIAL : TLS_ROLE_SERVE_PEER;
-    s.stream = tls_stream_create(contexts[choice & CHOICE_OLDER], role, ADDRESS, NOW_MS);
+    s.stream = tls_engine_create(contexts[choice & CHOICE_OLDER], role, ADDRESS, NOW_MS);
     buf_init(&s.output, MIB);
     return s;
 }
 
 static void side_destroy(struct side *s)
 {
-    tls_stream_destroy(s->stream);
+    tls_engine_destroy(s->stream);
     buf_deinit(&s->output);
 }
 
@@ -94,19 +94,19 @@ static void fuzz_handshake(struct side *victim, struct bytes input)
 {
     struct bytes half = bytes_of(input.data, input.size / 2);
     struct bytes rest = bytes_of(input.data + half.size, input.size - half.size);
-    enum tls_step step = tls_stream_shake(victim->stream, &half, &victim->output);
+    enum tls_step step = tls_engine_shake(victim->stream, &half, &victim->output);
     if (step == TLS_STEP_WAITS) {
         ensure(half.size == 0);
-        step = tls_stream_shake(victim->stream, &rest, &victim->output);
+        step = tls_engine_shake(victim->stream, &rest, &victim->output);
     }
     ensure(step != TLS_STEP_SHAKEN);
-    ensure(step == TLS_STEP_WAITS || tls_stream_reason(victim->stream)[0] != '\0');
+    ensure(step == TLS_STEP_WAITS || tls_engine_reason(victim->stream)[0] != '\0');
 }
 
 static bool shake(struct side *s, struct side *other)
 {
     struct bytes input = buf_bytes(&other->output);
-    enum tls_step step = tls_stream_shake(s->stream, &input, &s->output);
+    enum tls_step step = tls_engine_shake(s->stream, &input, &s->output);
     ensure(input.size == 0 && (step == TLS_STEP_WAITS || step == TLS_STEP_SHAKEN));
     other->output.size = 0;
     return step == TLS_STEP_SHAKEN;
@@ -136,22 +136,22 @@ static void fuzz_records(struct side *victim, struct side *sender, struct bytes 
         is_done = shake(sender, victim) && is_done;
     }
     for (size_t at = 0, size = 1; at + size <= text.size; at += size, size *= 2) {
-        tls_stream_write(sender->stream, bytes_of(text.data + at, size), &sender->output);
+        tls_engine_write(sender->stream, bytes_of(text.data + at, size), &sender->output);
     }
-    tls_stream_end(sender->stream, &sender->output);
+    tls_engine_end(sender->stream, &sender->output);
     struct buf plain;
     buf_init(&plain, MIB);
     enum tls_step step = TLS_STEP_WAITS;
     while (edits.size >= 2 && step == TLS_STEP_WAITS && sender->output.size > 0) {
-        step = tls_stream_read(victim->stream,
+        step = tls_engine_read(victim->stream,
                                edit_next(&edits, &sender->output),
                                &plain,
                                &victim->output);
     }
     ensure(plain.size <= text.size &&
            bytes_equal(buf_bytes(&plain), bytes_of(text.data, plain.size)));
-    tls_stream_write(victim->stream, text, &victim->output);
-    tls_stream_end(victim->stream, &victim->output);
+    tls_engine_write(victim->stream, text, &victim->output);
+    tls_engine_end(victim->stream, &victim->output);
     buf_deinit(&plain);
 }
 

@@ -25,13 +25,14 @@ static void start_timer(struct env *env, struct env_timer *timer, uint64_t delay
     (void)delay_ms;
 }
 
-/* The first byte of a name chooses its stock. */
-static struct wait_stock stock_of(void *owner, uint32_t group, struct bytes name)
+/* The first byte of a name chooses what is available. */
+static struct wait_available available_of(void *owner, uint32_t group, struct bytes name)
 {
     uint8_t bits = name.size > 0 ? name.data[0] : 0;
     (void)owner;
     ensure(group == 1);
-    return (struct wait_stock){bits & 3u, (bits & 4u) != 0, (bits & 8u) != 0, (bits & 16u) != 0};
+    return (
+        struct wait_available){bits & 3u, (bits & 4u) != 0, (bits & 8u) != 0, (bits & 16u) != 0};
 }
 
 static bool has_room(void *owner, uint32_t node, bool is_late)
@@ -65,7 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .env = &env,
         .node = 1,
         .slots = &slots,
-        .stock = stock_of,
+        .available = available_of,
         .channels = &channels,
     });
     struct waiter waiter = {.wanted = 1, .noticed = on_noticed};

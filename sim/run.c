@@ -607,13 +607,13 @@ static void resize(struct run *r, bool is_large)
 }
 
 /*
- * Below LEVEL_PIECES, small writes wait while the log writes a whole large value. A wiped member
+ * Below LEVEL_FRAGMENTS, small writes wait while the log writes a whole large value. A wiped member
  * keeps the level down for good if the others last saw it running an older build.
  */
-static bool can_log_pieces(const struct run *r)
+static bool can_log_fragments(const struct run *r)
 {
     for (unsigned i = 0; i < r->plan.nodes; i++) {
-        if (r->nodes[i].is_up && node_level(r->nodes[i].node) < LEVEL_PIECES) {
+        if (r->nodes[i].is_up && node_level(r->nodes[i].node) < LEVEL_FRAGMENTS) {
             return false;
         }
     }
@@ -623,7 +623,7 @@ static bool can_log_pieces(const struct run *r)
 /* Runs the heavy check. There are no faults, so only the value's size can cause an election. */
 static void bear_heavy(struct run *r)
 {
-    if (!is_running(r) || !r->plan.has_heavy || !can_log_pieces(r)) {
+    if (!is_running(r) || !r->plan.has_heavy || !can_log_fragments(r)) {
         return;
     }
     /* From now on a snapshot may carry the value, as thousands of pages. */

@@ -190,7 +190,7 @@ static void note_contents(const struct run *r, bool out_contains[RUN_CONTENT_COU
     out_contains[RUN_LISTINGS_IN_SIXTEEN] = has_listings && r->plan.env.groups == BOOTSTRAP_GROUPS;
     bool has_served = out_contains[RUN_SERVED] = tally_is_contained(&r->waiters.handouts.served);
     out_contains[RUN_VANISHED] = has_served && tally_is_contained(&r->waiters.handouts.vanished);
-    out_contains[RUN_ORDERED] = has_served && tally_is_contained(&r->waiters.lines.ordered);
+    out_contains[RUN_ORDERED] = has_served && tally_is_contained(&r->waiters.lineups.ordered);
     out_contains[RUN_BEREAVED] = has_served && r->waiters.has_lost_leader;
 }
 

@@ -1,5 +1,5 @@
 /*
- * An exact model of a family: a few keys that hold objects of any type. It knows what each
+ * An exact model of a key set: a few keys that hold objects of any type. It knows what each
  * command does to them and what it must answer. Contents are numbers, from which every byte
  * follows.
  */
@@ -148,9 +148,9 @@ struct model_request model_pick_write(const struct model *m, struct prng *p, uns
 struct model_request model_pick_read(const struct model *m, struct prng *p, unsigned key);
 /* Returns a request that reads all of `count` keys. */
 struct model_request model_read_whole(const struct model *m, unsigned key, unsigned count);
-/* Appends the request in RESP to out, and in short to out_trace. `family` is part of each key. */
+/* Appends the request in RESP to out, and in short to out_trace. `key_set` is part of each key. */
 void model_put(const struct model_request *r,
-               unsigned family,
+               unsigned key_set,
                struct buf *out,
                struct buf *out_trace);
 

@@ -18,14 +18,14 @@ struct element {
     struct stay stays[2];
 };
 
-static struct call *call_at(const struct handouts *h, size_t number)
+static struct queue_op *call_at(const struct handouts *h, size_t number)
 {
-    return (struct call *)(void *)h->calls.data + number;
+    return (struct queue_op *)(void *)h->calls.data + number;
 }
 
 static uint32_t call_count(const struct handouts *h)
 {
-    return (uint32_t)(h->calls.size / sizeof(struct call));
+    return (uint32_t)(h->calls.size / sizeof(struct queue_op));
 }
 
 static struct element *element_at(const struct handouts *h, size_t number)
@@ -38,7 +38,7 @@ static uint32_t element_count(const struct handouts *h)
     return (uint32_t)(h->elements.size / sizeof(struct element));
 }
 
-static const struct call *push_of(const struct handouts *h, uint32_t element)
+static const struct queue_op *push_of(const struct handouts *h, uint32_t element)
 {
     return call_at(h, element_at(h, element)->stays[0].giver);
 }
@@ -65,7 +65,7 @@ void handouts_deinit(struct handouts *h)
 
 /* ---- recording ------------------------------------------------------------------------------- */
 
-void handouts_begin(struct handouts *h, struct call *c)
+void handouts_begin(struct handouts *h, struct queue_op *c)
 {
     c->number = call_count(h);
     c->first_element = element_count(h);
@@ -82,7 +82,7 @@ static void fail(const struct handouts *h, uint32_t call, const char *what, uint
     world_fail(h->world, "call %" PRIu32 " %s element %" PRIu32, call, what, element);
 }
 
-static void hand_out(struct handouts *h, const struct call *c, uint32_t key, uint32_t element)
+static void hand_out(struct handouts *h, const struct queue_op *c, uint32_t key, uint32_t element)
 {
     struct stay *stay = element < element_count(h) ? stay_in(h, element, key) : NULL;
     world_trace(h->world, "call %" PRIu32 " gets element %" PRIu32, c->number, element);
@@ -92,19 +92,19 @@ static void hand_out(struct handouts *h, const struct call *c, uint32_t key, uin
         fail(h, c->number, "is the second to get", element);
     } else {
         stay->taker = c->number;
-        if (call_is_move(c)) {
+        if (queue_op_is_move(c)) {
             element_at(h, element)->stays[1].giver = c->number;
         }
     }
 }
 
-void handouts_end(struct handouts *h, const struct call *c, const struct haul *haul)
+void handouts_end(struct handouts *h, const struct queue_op *c, const struct haul *haul)
 {
     *call_at(h, c->number) = *c;
     for (uint32_t i = 0; i < c->given; i++) {
         hand_out(h, c, haul->key, ((const uint32_t *)(const void *)haul->elements.data)[i]);
     }
-    tally_add(&h->served, h->world, call_is_blocking(c) && c->given > 0 ? 1 : 0);
+    tally_add(&h->served, h->world, queue_op_is_blocking(c) && c->given > 0 ? 1 : 0);
 }
 
 /* ---- no element is lost, or popped for a closed connection ----------------------------------- */
@@ -128,26 +128,26 @@ static bool is_missing(const struct handouts *h, uint32_t element, uint32_t key)
 }
 
 /* No notice can have come for a call if none of its keys has ever had an element. */
-static bool may_be_noticed(const struct handouts *h, const struct call *c, uint64_t by_us)
+static bool may_be_noticed(const struct handouts *h, const struct queue_op *c, uint64_t by_us)
 {
     for (uint32_t i = 0; i < element_count(h) && push_of(h, i)->sent_us <= by_us; i++) {
-        if (call_has_key(c, element_at(h, i)->stays[0].key)) {
+        if (queue_op_has_key(c, element_at(h, i)->stays[0].key)) {
             return true;
         }
     }
-    return call_has_key(c, KEY_MOVED);
+    return queue_op_has_key(c, KEY_MOVED);
 }
 
 /* Returns whether the call may, without saying so, have popped what was pushed at that time. */
 static bool may_have_popped(const struct handouts *h,
                             const struct fault_free *fault_free,
-                            const struct call *c,
+                            const struct queue_op *c,
                             uint64_t pushed_us)
 {
-    if (!call_is_pop(c) || c->fate != FATE_UNKNOWN) {
+    if (!queue_op_is_pop(c) || c->fate != FATE_UNKNOWN) {
         return false;
     }
-    if (c->is_answered || !call_is_blocking(c)) {
+    if (c->is_answered || !queue_op_is_blocking(c)) {
         return true;
     }
     uint64_t over_us = sim_conn_over_us(c->conn);
@@ -167,8 +167,8 @@ static void check_missing(const struct handouts *h,
         missing += is_missing(h, i, key) ? 1 : 0;
     }
     for (uint32_t i = 0; i < call_count(h) && excused < missing; i++) {
-        const struct call *c = call_at(h, i);
-        if (call_has_key(c, key) &&
+        const struct queue_op *c = call_at(h, i);
+        if (queue_op_has_key(c, key) &&
             may_have_popped(h, fault_free, c, push_of(h, element)->sent_us)) {
             excused += c->count;
         }
@@ -196,7 +196,7 @@ static void check_element(const struct handouts *h,
             check_missing(h, fault_free, element, e->stays[i].key);
         }
     }
-    if (is_seen_moved(e) && taker != NOBODY && !call_is_move(call_at(h, taker))) {
+    if (is_seen_moved(e) && taker != NOBODY && !queue_op_is_move(call_at(h, taker))) {
         fail(h, taker, "and a move have both got", element);
     }
 }
@@ -204,26 +204,26 @@ static void check_element(const struct handouts *h,
 /* ---- nil is true, and nobody sleeps beside an element ---------------------------------------- */
 
 /* The client of a machine that has lost power may wait on for seconds. */
-static uint64_t waited_until_us(const struct call *c)
+static uint64_t waited_until_us(const struct queue_op *c)
 {
     return MIN(c->ended_us, sim_conn_over_us(c->conn));
 }
 
-static bool is_nil(const struct call *c)
+static bool is_nil(const struct queue_op *c)
 {
-    return call_is_pop(c) && c->fate == FATE_TOLD && c->given == 0;
+    return queue_op_is_pop(c) && c->fate == FATE_TOLD && c->given == 0;
 }
 
 static void check_beside(const struct handouts *h,
                          const struct fault_free *fault_free,
-                         const struct call *c,
+                         const struct queue_op *c,
                          uint32_t element,
                          const struct stay *stay)
 {
     if (stay == NULL || !is_given(h, stay) || stay->taker == NOBODY) {
         return;
     }
-    const struct call *taker = call_at(h, stay->taker);
+    const struct queue_op *taker = call_at(h, stay->taker);
     uint64_t there_us = call_at(h, stay->giver)->ended_us;
     if (is_nil(c) && there_us < c->sent_us && c->ended_us < taker->sent_us) {
         fail(h, c->number, "is told nil in spite of", element);
@@ -237,7 +237,7 @@ static void check_beside(const struct handouts *h,
 
 static void check_timeout(const struct handouts *h,
                           const struct fault_free *fault_free,
-                          const struct call *c)
+                          const struct queue_op *c)
 {
     uint64_t due_us = c->sent_us + c->timeout_ms * MS_US;
     if (is_nil(c) && (c->timeout_ms == 0 || c->ended_us + EARLY_US < due_us)) {
@@ -250,9 +250,9 @@ static void check_timeout(const struct handouts *h,
 
 static void check_pop(const struct handouts *h,
                       const struct fault_free *fault_free,
-                      const struct call *c)
+                      const struct queue_op *c)
 {
-    if (call_is_blocking(c)) {
+    if (queue_op_is_blocking(c)) {
         check_timeout(h, fault_free, c);
     }
     if (!is_nil(c) && c->sent_us + PROMPT_US > c->ended_us) {
@@ -273,7 +273,7 @@ static void check_priority(const struct handouts *h, const struct stay *taken)
     if (taken->taker == NOBODY || taken->giver == NOBODY) {
         return;
     }
-    const struct call *c = call_at(h, taken->taker);
+    const struct queue_op *c = call_at(h, taken->taker);
     uint64_t pushed_us = call_at(h, taken->giver)->sent_us;
     uint64_t from_us = MAX(pushed_us, c->sent_us);
     for (unsigned i = 0; i < c->key_count && c->keys[i] != taken->key; i++) {
@@ -296,7 +296,7 @@ void handouts_check(const struct handouts *h, const struct fault_free *fault_fre
         check_priority(h, &element_at(h, i)->stays[1]);
     }
     for (uint32_t i = 0; i < call_count(h); i++) {
-        if (call_is_pop(call_at(h, i))) {
+        if (queue_op_is_pop(call_at(h, i))) {
             check_pop(h, fault_free, call_at(h, i));
         }
     }

@@ -20,16 +20,16 @@ struct handouts {
     struct tally served;   /* blocking pops that got elements */
     struct tally vanished; /* clients that left while they waited */
     /* private */
-    struct buf calls;    /* struct call, by number */
+    struct buf calls;    /* struct queue_op, by number */
     struct buf elements; /* struct element, by number */
 };
 
 void handouts_init(struct handouts *h, struct world *world);
 void handouts_deinit(struct handouts *h);
 /* Gives numbers to a call that is being sent, and to the elements that it pushes. */
-void handouts_begin(struct handouts *h, struct call *c);
+void handouts_begin(struct handouts *h, struct queue_op *c);
 /* Records a call that has ended. The haul is NULL unless its fate is FATE_TOLD. */
-void handouts_end(struct handouts *h, const struct call *c, const struct haul *haul);
+void handouts_end(struct handouts *h, const struct queue_op *c, const struct haul *haul);
 /* Judges the whole run. All calls must have ended, and each key must have been read once. */
 void handouts_check(const struct handouts *h, const struct fault_free *fault_free);
 

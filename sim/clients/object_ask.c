@@ -1,4 +1,4 @@
-/* Picks the requests on a family of objects, and writes them in RESP. */
+/* Picks the requests on a key set of objects, and writes them in RESP. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -304,11 +304,11 @@ static void put_number(struct arguments *a, unsigned number)
     put_word(a, bytes_of_text(text));
 }
 
-/* The first two keys of all families share a slot, so that their commands often share an entry. */
-static void put_key(struct arguments *a, unsigned family, unsigned key)
+/* The first two keys of all key sets share a slot, so that their commands often share an entry. */
+static void put_key(struct arguments *a, unsigned key_set, unsigned key)
 {
     char text[WORD_BYTES];
-    (void)snprintf(text, sizeof text, "%s%u.%u", key < 2 ? "{object}" : "object", family, key);
+    (void)snprintf(text, sizeof text, "%s%u.%u", key < 2 ? "{object}" : "object", key_set, key);
     put_word(a, bytes_of_text(text));
 }
 
@@ -343,15 +343,15 @@ static void put_scored(struct arguments *a, const struct model_command *c)
     buf_printf(a->trace, " (%u at %u from %u)", c->count, c->at, c->value);
 }
 
-/* The pattern matches those keys of the family that have slots of their own. */
+/* The pattern matches those keys of the key set that have slots of their own. */
 static void put_pattern(struct arguments *a,
                         const struct model_command *c,
-                        unsigned family,
+                        unsigned key_set,
                         bool has_field)
 {
     struct buf pattern;
     buf_init(&pattern, KIB);
-    buf_printf(&pattern, "object%u.*%s", family, has_field ? "->" : "");
+    buf_printf(&pattern, "object%u.*%s", key_set, has_field ? "->" : "");
     if (has_field) {
         element_print(c->at, &pattern);
     }
@@ -372,14 +372,14 @@ static void put_cells(struct arguments *a, const struct model_command *c)
 
 static void expand(struct arguments *a,
                    const struct model_command *c,
-                   unsigned family,
+                   unsigned key_set,
                    struct bytes word)
 {
     char letter = (char)word.data[0];
     switch (letter) {
     case 'k':
     case 'o':
-        put_key(a, family, letter == 'k' ? c->key : c->other);
+        put_key(a, key_set, letter == 'k' ? c->key : c->other);
         break;
     case 'a':
     case 'x':
@@ -409,7 +409,7 @@ static void expand(struct arguments *a,
         break;
     case 'g':
     case 'q':
-        put_pattern(a, c, family, letter == 'q');
+        put_pattern(a, c, key_set, letter == 'q');
         break;
     case 'c':
         put_cells(a, c);
@@ -420,7 +420,7 @@ static void expand(struct arguments *a,
 }
 
 void model_put(const struct model_request *r,
-               unsigned family,
+               unsigned key_set,
                struct buf *out,
                struct buf *out_trace)
 {
@@ -437,7 +437,7 @@ void model_put(const struct model_request *r,
         buf_init(&a.bytes, MIB);
         for (const char *at = patterns[r->commands[i].verb]; *at != '\0'; at += strspn(at, " ")) {
             size_t size = strcspn(at, " ");
-            expand(&a, &r->commands[i], family, bytes_of(at, size));
+            expand(&a, &r->commands[i], key_set, bytes_of(at, size));
             at += size;
         }
         resp_write_array(out, a.count);

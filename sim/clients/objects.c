@@ -10,7 +10,7 @@
 #include "sim/clients/values.h"
 
 #define PURPOSE_OBJECTS 920u
-#define FAMILIES OBJECTS_FAMILIES
+#define KEY_SETS OBJECTS_KEY_SETS
 #define CLIENTS 3u
 #define KEEPER 0u
 #define FINAL_READER 1u
@@ -25,7 +25,7 @@
 #define SCRIPT_PER_MILLE 180
 #define SHOWN_BYTES_MAX 160u
 
-struct family {
+struct key_set {
     unsigned name;
     struct model *states;
     size_t count;
@@ -46,8 +46,8 @@ enum purpose {
 struct asked {
     enum purpose purpose;
     struct model_request request;
-    struct family *family;
-    unsigned name; /* This and `sure` are those of the family when the request was sent. */
+    struct key_set *key_set;
+    unsigned name; /* This and `sure` are those of the key set when the request was sent. */
     size_t sure;
     bool has_expired; /* The brief key of that state must be gone. */
     unsigned replies; /* to MULTI and to queued commands so far */
@@ -63,7 +63,7 @@ struct object_client {
     bool had_level; /* The node knew all types of this run when the requests were sent. */
     uint64_t sent_us;
     struct buf input;
-    struct asked asked[FAMILIES];
+    struct asked asked[KEY_SETS];
     unsigned asked_count;
     unsigned answered;
     unsigned final_left; /* keys that it has yet to read as the final reader */
@@ -71,27 +71,27 @@ struct object_client {
 
 static void fire_act(void *owner, void *item, uint64_t tag);
 
-/* ---- families -------------------------------------------------------------------------------- */
+/* ---- key sets -------------------------------------------------------------------------------- */
 
-static struct model *add_state(struct family *f, struct model state)
+static struct model *add_state(struct key_set *f, struct model state)
 {
     f->states = mem_realloc(f->states, (f->count + 1) * sizeof state);
     f->states[f->count] = state;
     return &f->states[f->count++];
 }
 
-static void take_new_keys(struct objects *o, struct family *f)
+static void take_new_keys(struct objects *o, struct key_set *f)
 {
-    *f = (struct family){.name = o->name_next++, .states = f->states, .renamed_key = MODEL_KEYS};
+    *f = (struct key_set){.name = o->name_next++, .states = f->states, .renamed_key = MODEL_KEYS};
     (void)add_state(f, (struct model){.has_sets = o->has_sets});
 }
 
-static bool is_in_doubt(const struct family *f)
+static bool is_in_doubt(const struct key_set *f)
 {
     return f->sure + 1 < f->count;
 }
 
-static void note_reached(struct objects *o, struct family *f, size_t state)
+static void note_reached(struct objects *o, struct key_set *f, size_t state)
 {
     if (state > f->sure) {
         const struct model *was = &f->states[f->sure];
@@ -109,7 +109,7 @@ static void note_reached(struct objects *o, struct family *f, size_t state)
 
 static void pick_for_keeper(struct objects *o, struct asked *a)
 {
-    struct family *f = a->family;
+    struct key_set *f = a->key_set;
     const struct model *newest = &f->states[f->count - 1];
     if (f->is_given_up) {
         a->purpose = FOR_DELETING;
@@ -129,12 +129,12 @@ static void pick_for_keeper(struct objects *o, struct asked *a)
     }
 }
 
-static void ask_family(struct object_client *c, struct family *f, struct buf *out)
+static void ask_key_set(struct object_client *c, struct key_set *f, struct buf *out)
 {
     struct objects *o = c->owner;
     struct asked *a = &c->asked[c->asked_count++];
     struct buf line;
-    *a = (struct asked){.family = f, .name = f->name, .sure = f->sure};
+    *a = (struct asked){.key_set = f, .name = f->name, .sure = f->sure};
     if (c->index == KEEPER) {
         pick_for_keeper(o, a);
     } else if (c->final_left > 0) {
@@ -175,13 +175,13 @@ static void ask(struct object_client *c)
     c->had_level = sim_env_has_level(o->workload->network->machines[c->node],
                                      o->workload->scripts.is_on ? LEVEL_SCRIPTS : level);
     if (c->index == KEEPER) {
-        for (unsigned i = 0; i < FAMILIES; i++) {
-            ask_family(c, &o->families[i], &out);
+        for (unsigned i = 0; i < KEY_SETS; i++) {
+            ask_key_set(c, &o->key_sets[i], &out);
         }
     } else if (c->final_left > 0) {
-        ask_family(c, &o->families[(c->final_left - 1) / MODEL_KEYS], &out);
+        ask_key_set(c, &o->key_sets[(c->final_left - 1) / MODEL_KEYS], &out);
     } else {
-        ask_family(c, &o->families[prng_below(&o->prng, FAMILIES)], &out);
+        ask_key_set(c, &o->key_sets[prng_below(&o->prng, KEY_SETS)], &out);
     }
     sim_conn_send(c->conn, buf_bytes(&out));
     buf_deinit(&out);
@@ -191,7 +191,7 @@ static void ask(struct object_client *c)
 
 static bool shows(const struct asked *a, size_t state, struct bytes reply)
 {
-    struct model m = a->family->states[state];
+    struct model m = a->key_set->states[state];
     if (!(a->has_expired && state == a->sure) && model_run(&m, &a->request, reply)) {
         return true;
     }
@@ -201,7 +201,7 @@ static bool shows(const struct asked *a, size_t state, struct bytes reply)
 
 static bool take_read(struct objects *o, const struct asked *a, struct bytes reply)
 {
-    struct family *f = a->family;
+    struct key_set *f = a->key_set;
     if (f->is_given_up || f->name != a->name) {
         return true;
     }
@@ -218,7 +218,7 @@ static bool take_read(struct objects *o, const struct asked *a, struct bytes rep
 /* Returns whether the reply is right for a request that was executed. */
 static bool take_result(struct object_client *c, const struct asked *a, struct bytes reply)
 {
-    struct family *f = a->family;
+    struct key_set *f = a->key_set;
     if (a->purpose == FOR_DELETING) {
         take_new_keys(c->owner, f);
         return true;
@@ -268,7 +268,7 @@ static bool take_reply(struct object_client *c, const struct resp_value *v, stru
                 (int)(is_error ? v->text.size : 1),
                 (const char *)(is_error ? v->text.data : reply.data));
     if (fate == FATE_REFUSED && a->purpose == FOR_WRITING) {
-        return a->family->sure < --a->family->count; /* No reader may have seen its effect. */
+        return a->key_set->sure < --a->key_set->count; /* No reader may have seen its effect. */
     }
     return is_error ? fate != FATE_BAD : !a->is_aborted && take_result(c, a, reply);
 }
@@ -291,14 +291,14 @@ static void fail_reply(struct object_client *c, struct bytes reply)
 struct objects_known objects_known(const struct objects *o)
 {
     struct objects_known known;
-    for (unsigned i = 0; i < FAMILIES; i++) {
-        known.states[i] = o->families[i].sure;
-        known.names[i] = o->families[i].name;
+    for (unsigned i = 0; i < KEY_SETS; i++) {
+        known.states[i] = o->key_sets[i].sure;
+        known.names[i] = o->key_sets[i].name;
     }
     return known;
 }
 
-static bool is_in_image(struct family *f, size_t state, struct image *m)
+static bool is_in_image(struct key_set *f, size_t state, struct image *m)
 {
     struct buf command;
     struct buf line;
@@ -306,7 +306,7 @@ static bool is_in_image(struct family *f, size_t state, struct image *m)
     buf_init(&command, BUFFER_BYTES_MAX);
     buf_init(&line, BUFFER_BYTES_MAX);
     for (unsigned key = 0; is_there && key < MODEL_KEYS; key++) {
-        struct asked a = {.family = f, .request = model_read_whole(&f->states[state], key, 1)};
+        struct asked a = {.key_set = f, .request = model_read_whole(&f->states[state], key, 1)};
         buf_clear(&command, SIZE_MAX);
         model_put(&a.request, f->name, &command, &line);
         is_there = shows(&a, state, image_run(m, 0, buf_bytes(&command)));
@@ -318,8 +318,8 @@ static bool is_in_image(struct family *f, size_t state, struct image *m)
 
 void objects_judge_backup(struct objects *o, struct image *m, const struct objects_known *known)
 {
-    for (unsigned i = 0; i < FAMILIES; i++) {
-        struct family *f = &o->families[i];
+    for (unsigned i = 0; i < KEY_SETS; i++) {
+        struct key_set *f = &o->key_sets[i];
         size_t state = known->states[i];
         if (f->is_given_up || f->name != known->names[i]) {
             continue;
@@ -444,8 +444,8 @@ static void fire_round(void *owner, void *item, uint64_t tag)
     struct objects *o = owner;
     (void)item;
     (void)tag;
-    for (unsigned i = 0; i < FAMILIES; i++) {
-        struct family *f = &o->families[i];
+    for (unsigned i = 0; i < KEY_SETS; i++) {
+        struct key_set *f = &o->key_sets[i];
         unsigned any = (unsigned)prng_below(&o->prng, MODEL_BRIEF_KEY);
         f->hot_key = f->renamed_key < MODEL_KEYS ? f->renamed_key : any; /* Its pages may move. */
     }
@@ -468,10 +468,10 @@ void objects_init(struct objects *o, struct workload *workload, bool is_on, bool
                           .is_on = is_on,
                           .has_sets = has_sets};
     o->prng = world_prng(o->world, PURPOSE_OBJECTS);
-    o->families = mem_alloc_zero(FAMILIES * sizeof o->families[0]);
+    o->key_sets = mem_alloc_zero(KEY_SETS * sizeof o->key_sets[0]);
     o->clients = mem_alloc_zero(CLIENTS * sizeof o->clients[0]);
-    for (unsigned i = 0; i < FAMILIES; i++) {
-        take_new_keys(o, &o->families[i]);
+    for (unsigned i = 0; i < KEY_SETS; i++) {
+        take_new_keys(o, &o->key_sets[i]);
     }
     for (unsigned i = 0; i < CLIENTS; i++) {
         o->clients[i].owner = o;
@@ -482,13 +482,13 @@ void objects_init(struct objects *o, struct workload *workload, bool is_on, bool
 
 void objects_deinit(struct objects *o)
 {
-    for (unsigned i = 0; i < FAMILIES; i++) {
-        mem_free(o->families[i].states);
+    for (unsigned i = 0; i < KEY_SETS; i++) {
+        mem_free(o->key_sets[i].states);
     }
     for (unsigned i = 0; i < CLIENTS; i++) {
         buf_deinit(&o->clients[i].input);
     }
-    mem_free(o->families);
+    mem_free(o->key_sets);
     mem_free(o->clients);
     *o = (struct objects){0};
 }
@@ -505,7 +505,7 @@ void objects_read_all(struct objects *o, unsigned node)
     struct object_client *c = &o->clients[FINAL_READER];
     if (o->is_on) {
         ensure(objects_is_idle(o));
-        c->final_left = FAMILIES * MODEL_KEYS;
+        c->final_left = KEY_SETS * MODEL_KEYS;
         c->node = node;
         act_later(c, 1);
     }

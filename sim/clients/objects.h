@@ -1,12 +1,12 @@
 /*
  * Clients that work on objects of every type with pages, under all faults. One client, the
- * keeper, writes. It has at most one write in flight per family of keys (checkers/object_model.h),
- * so the states of a family form one known sequence. The other clients read at the same moments.
+ * keeper, writes. It has at most one write in flight per key set of keys (checkers/object_model.h),
+ * so the states of a key set form one known sequence. The other clients read at the same moments.
  * Each reply must show one state, no older than any that was acknowledged or seen before the read
  * was sent.
  *
  * A write with an unknown outcome may take effect at any time. The keeper goes on if a read shows
- * that it has. Otherwise it deletes the family's keys and takes new ones.
+ * that it has. Otherwise it deletes the key set's keys and takes new ones.
  */
 #ifndef SIM_CLIENTS_OBJECTS_H
 #define SIM_CLIENTS_OBJECTS_H
@@ -14,7 +14,7 @@
 #include "sim/checkers/tally.h"
 #include "sim/clients/workload.h"
 
-#define OBJECTS_FAMILIES 4u
+#define OBJECTS_KEY_SETS 4u
 
 struct image;
 
@@ -30,7 +30,7 @@ struct objects {
     struct tally on_paged_sets;
     /* private */
     struct prng prng;
-    struct family *families;
+    struct key_set *key_sets;
     struct object_client *clients;
     unsigned name_next;
 };
@@ -42,10 +42,10 @@ void objects_start(struct objects *o);
 void objects_read_all(struct objects *o, unsigned node);
 bool objects_is_idle(const struct objects *o);
 
-/* These are the states that the families are known to have reached. */
+/* These are the states that the key sets are known to have reached. */
 struct objects_known {
-    size_t states[OBJECTS_FAMILIES];
-    unsigned names[OBJECTS_FAMILIES];
+    size_t states[OBJECTS_KEY_SETS];
+    unsigned names[OBJECTS_KEY_SETS];
 };
 struct objects_known objects_known(const struct objects *o);
 /* Judges a backup that has just ended, by what was known at its start. */

@@ -35,7 +35,7 @@ struct command_words {
 };
 
 /* The keys are borrowed from the commands. */
-struct call {
+struct queue_op {
     struct buf args;
     size_t arg_count;
     struct bytes keys[KEYS_MAX];
@@ -62,7 +62,7 @@ static void put_number(struct buf *out, size_t number)
     resp_put_text(out, text);
 }
 
-static void add_key(struct call *call, struct bytes key)
+static void add_key(struct queue_op *call, struct bytes key)
 {
     for (size_t i = 0; i < call->key_count; i++) {
         if (bytes_equal(call->keys[i], key)) {
@@ -73,7 +73,7 @@ static void add_key(struct call *call, struct bytes key)
     call->keys[call->key_count++] = key;
 }
 
-static void note_needs(struct call *call, const struct command_words *c)
+static void note_needs(struct queue_op *call, const struct command_words *c)
 {
     for (unsigned i = 0; i < SCRIPT_VERB_COUNT; i++) {
         if (bytes_equal_text(c->words[0], script_verbs[i].name)) {
@@ -93,7 +93,7 @@ static void note_needs(struct call *call, const struct command_words *c)
     }
 }
 
-static void add_command(struct call *call, const struct command_words *c)
+static void add_command(struct queue_op *call, const struct command_words *c)
 {
     note_needs(call, c);
     put_number(&call->args, c->count);
@@ -104,7 +104,7 @@ static void add_command(struct call *call, const struct command_words *c)
 }
 
 /* With small steps the script pauses here, while others change the keys that it has read. */
-static void add_spin(struct call *call, struct prng *p)
+static void add_spin(struct queue_op *call, struct prng *p)
 {
     char rounds[NAME_BYTES];
     (void)snprintf(rounds, sizeof rounds, "%u", (unsigned)prng_below(p, SPIN_ROUNDS_MAX));
@@ -154,7 +154,7 @@ static const struct script_load *pick_load(const struct scripts *s, struct prng 
 
 static bool put_call(const struct scripts *s,
                      struct prng *p,
-                     const struct call *call,
+                     const struct queue_op *call,
                      struct buf *out)
 {
     const struct script_load *load = call->verbs > SCRIPT_VERBS_LOADED ? NULL : pick_load(s, p);
@@ -191,7 +191,7 @@ bool scripts_wrap(struct scripts *s,
     buf_init(&commands, BUFFER_BYTES_MAX);
     buf_append(&commands, out->data + from, out->size - from);
     out->size = from;
-    struct call call = {.arg_count = 1};
+    struct queue_op call = {.arg_count = 1};
     buf_init(&call.args, BUFFER_BYTES_MAX);
     resp_put_text(&call.args, reply == SCRIPT_REPLY_ALL ? "all" : "first");
     for (struct bytes rest = buf_bytes(&commands); rest.size > 0;) {

@@ -52,7 +52,7 @@ struct sim_end {
     const struct sim_client_events *events; /* NULL once closed */
     void *owner;
     bool is_client_paused;     /* the client is paused; input collects in `received` */
-    struct tls_stream *stream; /* NULL without TLS */
+    struct tls_engine *stream; /* NULL without TLS */
     bool is_shaken;
     /* These fields are for a node's end. */
     struct sim_env *env;       /* NULL for a client, or until accepted */

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "sim/machine/conn.h"
 #include "sim/machine/tls.h"
-#include "tls/stream.h"
+#include "tls/engine.h"
 
 #define RECEIVE_BYTES_MAX (256u * MIB)
 #define CUT_BREAKS_PER_MILLE 300
@@ -42,7 +42,7 @@ static void end_deinit(struct sim_end *end)
     sim_pipe_drop(end, 0);
     buf_deinit(&end->received);
     mem_free(end->socket);
-    tls_stream_destroy(end->stream);
+    tls_engine_destroy(end->stream);
 }
 
 void sim_network_deinit(struct sim_network *n)

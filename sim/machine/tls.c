@@ -4,9 +4,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "tls/engine.h"
 #include "tls/issue.h"
 #include "tls/seeded.h"
-#include "tls/stream.h"
 
 #define PURPOSE_TLS 950u
 #define VALID_MS ((uint64_t)30u * 86400u * 1000u)
@@ -209,7 +209,7 @@ void sim_tls_begin(struct sim_end *end)
     struct sim_network *n = end->conn->network;
     uint64_t wall_ms = SIM_WALL_START_MS + n->world->now_us / MS_US;
     const char *address = end->conn->target->addresses[SIM_PORT_CLIENT];
-    end->stream = tls_stream_create(n->tls->clients, TLS_ROLE_DIAL, address, wall_ms);
+    end->stream = tls_engine_create(n->tls->clients, TLS_ROLE_DIAL, address, wall_ms);
     sim_tls_receive(end, bytes_of(NULL, 0));
 }
 
@@ -219,17 +219,17 @@ void sim_tls_receive(struct sim_end *end, struct bytes bytes)
     struct buf plain;
     buf_init(&output, BUFFER_BYTES_MAX);
     buf_init(&plain, BUFFER_BYTES_MAX);
-    enum tls_step step = end->is_shaken ? tls_stream_read(end->stream, bytes, &plain, &output)
-                                        : tls_stream_shake(end->stream, &bytes, &output);
+    enum tls_step step = end->is_shaken ? tls_engine_read(end->stream, bytes, &plain, &output)
+                                        : tls_engine_shake(end->stream, &bytes, &output);
     if (step == TLS_STEP_SHAKEN) {
         end->is_shaken = true;
-        (void)tls_stream_read(end->stream, bytes, &plain, &output);
+        (void)tls_engine_read(end->stream, bytes, &plain, &output);
     }
     send_and_free(end, &output);
-    if (tls_stream_has_failed(end->stream)) {
+    if (tls_engine_has_failed(end->stream)) {
         world_fail(end->conn->network->world,
                    "a client's TLS fails: %s",
-                   tls_stream_reason(end->stream));
+                   tls_engine_reason(end->stream));
     } else if (step == TLS_STEP_SHAKEN) {
         end->events->connected(end->owner);
     }
@@ -244,6 +244,6 @@ void sim_tls_send(struct sim_end *end, struct bytes bytes)
     struct buf output;
     buf_init(&output, BUFFER_BYTES_MAX);
     ensure(end->is_shaken);
-    tls_stream_write(end->stream, bytes, &output);
+    tls_engine_write(end->stream, bytes, &output);
     send_and_free(end, &output);
 }

@@ -2,13 +2,13 @@
 
 #include "acl/rights.h"
 
-static void seed(struct acl *acl, struct user *user, const char *password)
+static void preset(struct acl *acl, struct user *user, const char *password)
 {
-    acl->has_seed = true;
-    acl->seed = password_digest(bytes_of_text(password));
-    struct digest hash = password_hash(&user->salt, &acl->seed);
+    acl->has_preset = true;
+    acl->preset = password_digest(bytes_of_text(password));
+    struct digest hash = password_hash(&user->salt, &acl->preset);
     user_set_only_password(user, &hash);
-    acl_remember(acl, user, &acl->seed, &hash);
+    acl_remember(acl, user, &acl->preset, &hash);
 }
 
 void acl_init(struct acl *acl, struct env *env, const struct acl_options *options)
@@ -28,7 +28,7 @@ void acl_init(struct acl *acl, struct env *env, const struct acl_options *option
     user->rights.size = 0;
     buf_append_text(&user->rights, RIGHTS_ALL);
     if (options->requirepass != NULL && options->requirepass[0] != '\0') {
-        seed(acl, user, options->requirepass);
+        preset(acl, user, options->requirepass);
     }
     acl->users_bytes = users_bytes(&acl->users);
 }
@@ -87,7 +87,8 @@ void acl_install_patch(struct acl *acl, struct users *patch, int64_t version)
     users_clear(patch);
 }
 
-/* ---- the seed -------------------------------------------------------------------------------- */
+/* ---- the preset --------------------------------------------------------------------------------
+ */
 
 static bool can_anybody_log_in(const struct users *users)
 {
@@ -112,23 +113,23 @@ static void reset_default(const struct acl *acl, struct user *user, const struct
             "--reset-default-user out of the options, or the next start does that again");
 }
 
-void acl_apply_seed(const struct acl *acl, struct users *users, const struct digest *hash)
+void acl_apply_preset(const struct acl *acl, struct users *users, const struct digest *hash)
 {
     struct user *user = users_default(users);
     bool is_locked_out = !can_anybody_log_in(&acl->users);
     bool is_valid = user_find_password(user, hash) != NULL;
-    bool is_known = users_have_seed(users, hash);
+    bool is_known = users_have_preset(users, hash);
     bool is_taken =
-        (user->flags & USER_NOPASS) != 0 || (acl->seeding == ACL_SEED_CHANGES && !is_known);
+        (user->flags & USER_NOPASS) != 0 || (acl->seeding == ACL_PRESET_CHANGES && !is_known);
     /* Of founders that differ, the one that is right must still be able to correct the others. */
-    if (is_taken || is_valid || acl->seeding != ACL_SEED_FOUNDS) {
-        (void)users_add_seed(users, hash);
+    if (is_taken || is_valid || acl->seeding != ACL_PRESET_FOUNDS) {
+        (void)users_add_preset(users, hash);
     }
-    if (acl->seeding == ACL_SEED_RESETS) {
+    if (acl->seeding == ACL_PRESET_RESETS) {
         reset_default(acl, user, hash);
     } else if (is_taken) {
         user_set_only_password(user, hash);
-        if (is_locked_out && !is_known && acl->seeding == ACL_SEED_CHANGES) {
+        if (is_locked_out && !is_known && acl->seeding == ACL_PRESET_CHANGES) {
             user->flags |= USER_ON;
             env_log(acl->env, ENV_LEVEL_WARNING, "nobody could log in, so default is on again");
         }
@@ -145,7 +146,7 @@ void acl_apply_seed(const struct acl *acl, struct users *users, const struct dig
 }
 
 /* An earlier value of the option changes nothing, and other nodes may well still have it. */
-const char *acl_objection_to_seed(const struct acl *acl, const struct digest *hash)
+const char *acl_objection_to_preset(const struct acl *acl, const struct digest *hash)
 {
     struct user *user = users_default(&acl->users);
     if (user_is_open(user)) {
@@ -153,7 +154,7 @@ const char *acl_objection_to_seed(const struct acl *acl, const struct digest *ha
                "give the cluster that password";
     }
     bool fits = (user->flags & USER_NOPASS) != 0 || user_find_password(user, hash) != NULL ||
-                users_have_seed(&acl->users, hash);
+                users_have_preset(&acl->users, hash);
     return fits ? NULL : "its password is not the cluster's; correct its --requirepass";
 }
 

@@ -21,10 +21,10 @@ enum acl_state {
 
 /* This says what a node's --requirepass may do to the stored users (ACL-5, ACL-6). */
 enum acl_seeding {
-    ACL_SEED_CHANGES, /* The node has run before, so a new value is the operator's change. */
-    ACL_SEED_FOUNDS,  /* It is a founder's first start, which replaces no password. */
-    ACL_SEED_JOINS,   /* Nor does that of a node that joins, and its later starts will not. */
-    ACL_SEED_RESETS,  /* The default user gets the password and all rights, whatever it had. */
+    ACL_PRESET_CHANGES, /* The node has run before, so a new value is the operator's change. */
+    ACL_PRESET_FOUNDS,  /* It is a founder's first start, which replaces no password. */
+    ACL_PRESET_JOINS,   /* Nor does that of a node that joins, and its later starts will not. */
+    ACL_PRESET_RESETS,  /* The default user gets the password and all rights, whatever it had. */
 };
 
 struct acl_options {
@@ -44,8 +44,8 @@ struct acl {
     uint64_t lease_until_us;
     uint64_t open_until_us; /* when the node left ACL_OPEN, or 0 */
     bool has_missed_them;   /* The first users were stored while this node was away. */
-    bool has_seed;          /* --requirepass has yet to be brought into the stored users. */
-    struct digest seed;
+    bool has_preset;        /* --requirepass has yet to be brought into the stored users. */
+    struct digest preset;
     enum acl_seeding seeding;
     uint8_t cost;
     struct hasher hasher;
@@ -66,7 +66,7 @@ void acl_deinit(struct acl *acl);
 static inline bool acl_is_current(const struct acl *acl, uint64_t now_us)
 {
     return acl->state == ACL_OPEN ||
-           (now_us < acl->lease_until_us && acl->version >= acl->version_heard && !acl->has_seed);
+           (now_us < acl->lease_until_us && acl->version >= acl->version_heard && !acl->has_preset);
 }
 
 /* Returns what CONFIG GET shows as requirepass. */
@@ -80,10 +80,10 @@ void acl_install(struct acl *acl, struct users *users, int64_t version);
 /* Does the same with a patch that holds all changes between this node's version and that one. */
 void acl_install_patch(struct acl *acl, struct users *patch, int64_t version);
 
-/* Edits a patch with the default user and the seeds. The seed's hash has that user's salt. */
-void acl_apply_seed(const struct acl *acl, struct users *users, const struct digest *hash);
+/* Edits a patch with the default user and the presets. The preset's hash has that user's salt. */
+void acl_apply_preset(const struct acl *acl, struct users *users, const struct digest *hash);
 /* Returns NULL if a node may join whose --requirepass has this hash, and otherwise why not. */
-const char *acl_objection_to_seed(const struct acl *acl, const struct digest *hash);
+const char *acl_objection_to_preset(const struct acl *acl, const struct digest *hash);
 
 /*
  * Returns true if the password is right as far as that is known without scrypt. `out_is_sure` says

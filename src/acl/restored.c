@@ -40,32 +40,33 @@ static bool needs_password(const struct user *user)
     return (user->flags & USER_NOPASS) == 0;
 }
 
-/* Hashes with different salts cannot be merged, so one side gives all passwords and seeds. */
+/* Hashes with different salts cannot be merged, so one side gives all passwords and presets. */
 static void choose_passwords(struct users *restored,
                              const struct users *current,
-                             const struct digest *seed)
+                             const struct digest *preset)
 {
     struct user *user = users_default(restored);
     const struct user *own = users_default(current);
-    bool knows_seed = seed != NULL && needs_password(user) &&
-                      (users_have_seed(restored, seed) || user_find_password(user, seed) != NULL);
-    if (knows_seed) {
-        (void)users_add_seed(restored, seed);
+    bool knows_preset =
+        preset != NULL && needs_password(user) &&
+        (users_have_preset(restored, preset) || user_find_password(user, preset) != NULL);
+    if (knows_preset) {
+        (void)users_add_preset(restored, preset);
     } else if (needs_password(own)) {
         user->flags &= (uint8_t)~USER_NOPASS;
         user->salt = own->salt;
         user->password_count = own->password_count;
         memcpy(user->passwords, own->passwords, sizeof user->passwords);
-        restored->seed_count = 0; /* A patch without seeds leaves the current ones. */
+        restored->preset_count = 0; /* A patch without presets leaves the current ones. */
     }
 }
 
 void restored_to_patch(struct users *restored,
                        const struct users *current,
                        int64_t version,
-                       const struct digest *seed)
+                       const struct digest *preset)
 {
-    choose_passwords(restored, current, seed);
+    choose_passwords(restored, current, preset);
     /* A version of the old cluster could come again here, and hide a namesake (ACL-4). */
     for (size_t i = 0; i < restored->count; i++) {
         const struct user *own = users_find(current, buf_bytes(&restored->all[i]->name));

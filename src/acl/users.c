@@ -110,33 +110,33 @@ bool users_remove(struct users *u, struct bytes name)
     return true;
 }
 
-bool users_have_seed(const struct users *u, const struct digest *hash)
+bool users_have_preset(const struct users *u, const struct digest *hash)
 {
-    for (size_t i = 0; i < u->seed_count; i++) {
-        if (digest_equal(&u->seeds[i], hash)) {
+    for (size_t i = 0; i < u->preset_count; i++) {
+        if (digest_equal(&u->presets[i], hash)) {
             return true;
         }
     }
     return false;
 }
 
-bool users_add_seed(struct users *u, const struct digest *hash)
+bool users_add_preset(struct users *u, const struct digest *hash)
 {
-    if (users_have_seed(u, hash)) {
+    if (users_have_preset(u, hash)) {
         return false;
     }
-    if (u->seed_count == USERS_SEEDS_MAX) {
-        memmove(u->seeds, u->seeds + 1, --u->seed_count * sizeof u->seeds[0]);
+    if (u->preset_count == USERS_PRESETS_MAX) {
+        memmove(u->presets, u->presets + 1, --u->preset_count * sizeof u->presets[0]);
     }
-    u->seeds[u->seed_count++] = *hash;
+    u->presets[u->preset_count++] = *hash;
     return true;
 }
 
-void users_copy_seeds(struct users *u, const struct users *from)
+void users_copy_presets(struct users *u, const struct users *from)
 {
-    if (from->seed_count > 0) {
-        u->seed_count = from->seed_count;
-        memcpy(u->seeds, from->seeds, sizeof u->seeds);
+    if (from->preset_count > 0) {
+        u->preset_count = from->preset_count;
+        memcpy(u->presets, from->presets, sizeof u->presets);
     }
 }
 
@@ -176,11 +176,11 @@ static void encode_user(const struct user *user, struct buf *out)
     }
 }
 
-static void encode_seeds(const struct users *u, struct buf *out)
+static void encode_presets(const struct users *u, struct buf *out)
 {
-    uint8_t head[SET_HEAD_BYTES] = {FORMAT, (uint8_t)u->seed_count};
+    uint8_t head[SET_HEAD_BYTES] = {FORMAT, (uint8_t)u->preset_count};
     buf_append(out, head, sizeof head);
-    buf_append(out, u->seeds, u->seed_count * DIGEST_BYTES);
+    buf_append(out, u->presets, u->preset_count * DIGEST_BYTES);
 }
 
 void users_encode(const struct users *u, struct buf *out)
@@ -191,7 +191,7 @@ void users_encode(const struct users *u, struct buf *out)
 void users_encode_patched(const struct users *u, const struct users *patch, struct buf *out)
 {
     size_t at = 0;
-    encode_seeds(patch->seed_count > 0 ? patch : u, out);
+    encode_presets(patch->preset_count > 0 ? patch : u, out);
     for (size_t i = 0; i < patch->count; i++) {
         struct bytes name = buf_bytes(&patch->all[i]->name);
         for (size_t end = place_of(u, name); at < end; at++) {
@@ -214,7 +214,7 @@ static size_t user_bytes(const struct user *user)
 
 size_t users_bytes(const struct users *u)
 {
-    size_t bytes = SET_HEAD_BYTES + u->seed_count * DIGEST_BYTES;
+    size_t bytes = SET_HEAD_BYTES + u->preset_count * DIGEST_BYTES;
     for (size_t i = 0; i < u->count; i++) {
         bytes += user_bytes(u->all[i]);
     }
@@ -255,9 +255,9 @@ static bool decode(struct users *u, struct bytes stored)
     ensure(u->count == 0);
     struct decoder d = decoder_of(stored);
     decoder_require(&d, decode_u8(&d) == FORMAT);
-    size_t seeds_bytes = (size_t)decode_u8(&d) * DIGEST_BYTES;
-    decoder_require(&d, seeds_bytes <= sizeof u->seeds);
-    u->seed_count = bytes_copy(u->seeds, decode_bytes(&d, seeds_bytes)).size / DIGEST_BYTES;
+    size_t presets_bytes = (size_t)decode_u8(&d) * DIGEST_BYTES;
+    decoder_require(&d, presets_bytes <= sizeof u->presets);
+    u->preset_count = bytes_copy(u->presets, decode_bytes(&d, presets_bytes)).size / DIGEST_BYTES;
     while (d.rest.size > 0) {
         decoder_require(&d, decode_user(u, &d));
     }
@@ -279,7 +279,7 @@ bool users_decode(struct users *u, struct bytes stored)
 static void exchange(struct users *u, struct users *patch, bool is_whole)
 {
     size_t displaced = 0;
-    users_copy_seeds(u, patch);
+    users_copy_presets(u, patch);
     for (size_t i = 0; i < patch->count; i++) {
         struct user *user = patch->all[i];
         struct user *old = put(u, user);
@@ -314,7 +314,7 @@ bool users_would_change(const struct users *u, const struct users *patch)
     struct buf after;
     buf_init(&before, SIZE_MAX / 2);
     buf_init(&after, SIZE_MAX / 2);
-    encode_seeds(patch->seed_count > 0 ? u : patch, &before);
+    encode_presets(patch->preset_count > 0 ? u : patch, &before);
     for (size_t i = 0; i < patch->count; i++) {
         const struct user *old = users_find(u, buf_bytes(&patch->all[i]->name));
         if (old != NULL) {
@@ -331,8 +331,8 @@ bool users_would_change(const struct users *u, const struct users *patch)
 struct users_size users_size_patched(const struct users *u, size_t bytes, const struct users *patch)
 {
     struct users_size size = {.count = u->count, .bytes = bytes};
-    if (patch->seed_count > 0) {
-        size.bytes = bytes - u->seed_count * DIGEST_BYTES + patch->seed_count * DIGEST_BYTES;
+    if (patch->preset_count > 0) {
+        size.bytes = bytes - u->preset_count * DIGEST_BYTES + patch->preset_count * DIGEST_BYTES;
     }
     for (size_t i = 0; i < patch->count; i++) {
         const struct user *old = users_find(u, buf_bytes(&patch->all[i]->name));

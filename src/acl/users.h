@@ -7,7 +7,7 @@
 
 #define USER_DEFAULT "default"
 /* So many values of --requirepass are known not to be new. */
-#define USERS_SEEDS_MAX 16u
+#define USERS_PRESETS_MAX 16u
 
 /* These numbers are stored, so only append to them. */
 enum user_flags {
@@ -39,8 +39,8 @@ struct users {
     struct user **all; /* sorted by name */
     size_t count;
     /* These are hashes, with the salt of the default user, of what --requirepass has set. */
-    size_t seed_count;
-    struct digest seeds[USERS_SEEDS_MAX];
+    size_t preset_count;
+    struct digest presets[USERS_PRESETS_MAX];
 };
 
 /* Frees the users and leaves none. A struct that is all zeros has none. */
@@ -54,9 +54,9 @@ static inline struct user *users_default(const struct users *u)
 struct user *users_add(struct users *u, struct bytes name, uint64_t born, struct salt salt);
 /* Returns false if there is no such user. */
 bool users_remove(struct users *u, struct bytes name);
-bool users_have_seed(const struct users *u, const struct digest *hash);
-/* Returns false if the hash is among the seeds already. */
-bool users_add_seed(struct users *u, const struct digest *hash);
+bool users_have_preset(const struct users *u, const struct digest *hash);
+/* Returns false if the hash is among the presets already. */
+bool users_add_preset(struct users *u, const struct digest *hash);
 
 void users_encode(const struct users *u, struct buf *out);
 /* Fills an empty struct. After false it must be cleared. */
@@ -64,11 +64,11 @@ MUST_CHECK bool users_decode(struct users *u, struct bytes stored);
 
 /*
  * A patch is a struct users with only those that a change adds, replaces or removes. If it has
- * seeds, they replace all earlier ones.
+ * presets, they replace all earlier ones.
  */
 /* Adds a copy of the user, whose name must be new. */
 struct user *users_add_copy(struct users *u, const struct user *user);
-void users_copy_seeds(struct users *u, const struct users *from);
+void users_copy_presets(struct users *u, const struct users *from);
 /* Works like users_decode, but adds to the patch, whose namesakes are replaced. */
 MUST_CHECK bool users_decode_patch(struct users *patch, struct bytes stored);
 /* Encodes the users as they would be with the patch. */

@@ -21,7 +21,7 @@ enum level {
      * versions. Nodes report when their disks are too full even for deletions.
      */
     LEVEL_DELETIONS = 1,
-    LEVEL_PIECES = 1, /* large entries are sent and logged in pieces */
+    LEVEL_FRAGMENTS = 1, /* large entries are sent and logged in fragments */
     /*
      * Followers ask the leader for a read index and answer reads themselves. Reads between the
      * writes of a pipeline share the entry of those writes. Nodes report slow disks. Transactions

@@ -204,8 +204,8 @@
 /* Each request compares the entries of an ACL with the identities of its connection. */
 #define LIMIT_ZNODE_ACL_ENTRIES 256u
 #define LIMIT_ZNODE_ACL_BYTES (16u * KIB)
-#define LIMIT_ZNODE_IDENTITIES 32u
-#define LIMIT_ZNODE_IDENTITIES_BYTES (4u * KIB)
+#define LIMIT_ZNODE_AUTH_IDS 32u
+#define LIMIT_ZNODE_AUTH_IDS_BYTES (4u * KIB)
 /* Limits the rows that one multi, or one step of a session's end, holds in memory. */
 #define LIMIT_ZNODE_WRITE_BYTES (64u * MIB)
 /* A session with more ephemerals loses them in several steps. */

@@ -112,7 +112,7 @@ struct presence {
     uint32_t epoch_ready; /* of the last planned split that it is ready for */
     struct buf progress;  /* its last word on the snapshots that it is taking */
     struct buf roles;     /* its last role report, until that goes into a draft */
-    uint64_t claimed_us;  /* when a guest began to ask for its address (stand_ins.c) */
+    uint64_t wanted_us;   /* when a guest began to ask for its address (stand_ins.c) */
     struct report reports[REPORT_KIND_COUNT];
     /* These are of outages.c. */
     uint64_t heard_us;     /* peers_heard_us at the last tick */

@@ -419,9 +419,9 @@ enum status engine_change(struct engine *e,
         return STATUS_INVALID;
     }
     if (!guard_g11_may_change(r)) {
-        /* libraft gives a new leader no barrier if all of its log is committed. */
+        /* libraft gives a new leader no no-op if all of its log is committed. */
         if (guard_term_of(r, e->last_index) != r->current_term) {
-            enum status s = submit(e, ENGINE_ENTRY_BARRIER, bytes_of(NULL, 0));
+            enum status s = submit(e, ENGINE_ENTRY_NOOP, bytes_of(NULL, 0));
             return s == STATUS_OK ? STATUS_BUSY : s;
         }
         return STATUS_BUSY;

@@ -31,7 +31,7 @@ struct engine;
 /* These numbers are on disk and on the wire, so the list is append-only. */
 enum engine_entry_kind {
     ENGINE_ENTRY_COMMAND = 1, /* for the state machine */
-    ENGINE_ENTRY_BARRIER = 2, /* a new leader's first entry; it has no payload */
+    ENGINE_ENTRY_NOOP = 2,    /* a new leader's first entry; it has no payload */
     ENGINE_ENTRY_CHANGE = 3,  /* a configuration, encoded by engine_config_encode */
 };
 
@@ -215,7 +215,7 @@ MUST_CHECK enum status engine_config_applied(struct engine *e,
  *
  * Returns BUSY, meaning try again, if this member is not the leader, if a change, promotion or
  * transfer is in progress, or if no entry of the current term is committed yet (G11; the engine
- * proposes a barrier if the term has no entry). Returns INVALID unless there is exactly one
+ * proposes a no-op if the term has no entry). Returns INVALID unless there is exactly one
  * difference, or if the change would go from two voters to one (G4).
  */
 MUST_CHECK enum status engine_change(struct engine *e,

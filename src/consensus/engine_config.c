@@ -148,7 +148,7 @@ void *engine_entries_to_raft(const struct engine_entry *entries,
     uint8_t *block = raft_malloc(1);
     for (size_t i = 0; i < count; i++) {
         out[i] = (struct raft_entry){.term = entries[i].term, .type = RAFT_COMMAND};
-        if (entries[i].kind == ENGINE_ENTRY_BARRIER) {
+        if (entries[i].kind == ENGINE_ENTRY_NOOP) {
             out[i].type = RAFT_BARRIER;
         }
         if (entries[i].kind == ENGINE_ENTRY_CHANGE) {

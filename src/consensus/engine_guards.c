@@ -32,7 +32,7 @@ int guard_role_of(const struct raft *r, uint64_t id)
  * and leading by a configuration that is not in its log. So a CHANGE must come first in its
  * RECEIVE.
  */
-uint32_t guard_g1_piece(const struct engine_entry *entries, uint32_t count)
+uint32_t guard_g1_fragment(const struct engine_entry *entries, uint32_t count)
 {
     uint32_t size = 1;
     while (size < count && entries[size].kind != ENGINE_ENTRY_CHANGE) {

@@ -22,7 +22,7 @@ uint64_t guard_term_of(const struct raft *r, uint64_t index);
 int guard_role_of(const struct raft *r, uint64_t id);
 
 /* Returns how many leading entries (count > 0) may be delivered in one RECEIVE event. */
-uint32_t guard_g1_piece(const struct engine_entry *entries, uint32_t count);
+uint32_t guard_g1_fragment(const struct engine_entry *entries, uint32_t count);
 /* Corrects an outgoing result that answers a request of request_term. */
 void guard_g2_result(uint64_t request_term, struct raft_append_entries_result *result);
 /* Strips locally compacted entries from `m`, an append of the current or a higher term. */

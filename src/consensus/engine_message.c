@@ -32,7 +32,7 @@ static bool entry_is_sane(const struct engine_entry *entry)
     switch (entry->kind) {
     case ENGINE_ENTRY_COMMAND:
         return true;
-    case ENGINE_ENTRY_BARRIER:
+    case ENGINE_ENTRY_NOOP:
         return entry->payload.size == 0;
     case ENGINE_ENTRY_CHANGE:
         return engine_config_decode(entry->payload, &config) == STATUS_OK;

@@ -110,7 +110,7 @@ static enum status commit_config(struct engine *e, uint64_t index)
 }
 
 /* Delivers an append in which only the first entry may be a CHANGE (G1). */
-static enum status receive_piece(struct engine *e, const struct engine_message *m)
+static enum status receive_fragment(struct engine *e, const struct engine_message *m)
 {
     uint64_t pending = guard_g5_committed(&e->raft, m);
     if (pending > 0) {
@@ -148,12 +148,12 @@ static enum status receive_append(struct engine *e, const struct engine_message 
         guard_g3_append(&e->raft, &rest);
     }
     for (;;) {
-        struct engine_message piece = rest;
+        struct engine_message fragment = rest;
         if (rest.append.count > 0) {
-            piece.append.count = guard_g1_piece(rest.append.entries, rest.append.count);
+            fragment.append.count = guard_g1_fragment(rest.append.entries, rest.append.count);
         }
-        enum status s = receive_piece(e, &piece);
-        uint32_t taken = piece.append.count;
+        enum status s = receive_fragment(e, &fragment);
+        uint32_t taken = fragment.append.count;
         if (s != STATUS_OK || taken == rest.append.count) {
             return s;
         }

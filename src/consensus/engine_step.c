@@ -53,13 +53,13 @@ static void tell_entries(struct engine *e)
     e->last_index = index + count - 1;
     if (e->update.entries.batch == &e->raft.barrier) {
         ensure(count == 1);
-        struct engine_entry barrier = {
+        struct engine_entry noop = {
             .term = e->raft.barrier.term,
-            .kind = ENGINE_ENTRY_BARRIER,
+            .kind = ENGINE_ENTRY_NOOP,
         };
         raft_free(e->raft.barrier.buf.base);
         e->raft.barrier.buf.base = NULL;
-        e->events.append(e->owner, index, &barrier, 1);
+        e->events.append(e->owner, index, &noop, 1);
         return;
     }
     ensure(index >= e->offered_index);

@@ -17,9 +17,9 @@
 /* An entry array that grew beyond this size is freed when a smaller message arrives. */
 #define ENTRIES_KEPT 4096u
 
-enum piece_type {
-    PIECE_REQUEST = 1,
-    PIECE_BYTES = 2,
+enum fragment_type {
+    FRAGMENT_REQUEST = 1,
+    FRAGMENT_BYTES = 2,
 };
 
 enum message_flags {
@@ -58,7 +58,7 @@ static unsigned flags_of(const struct engine_message *m)
 static void append_entry(const struct engine_entry *entry, struct buf *out)
 {
     ensure(entry->payload.size <= UINT32_MAX);
-    /* The receiver fetches an absent payload in pieces. */
+    /* The receiver fetches an absent payload in fragments. */
     bool is_absent = entry->payload.data == NULL && entry->payload.size > 0;
     struct encoder e = encoder_append(out, ENTRY_HEADER_BYTES);
     encode_u64(&e, entry->term);
@@ -236,41 +236,42 @@ enum status message_decode(struct bytes bytes,
     return STATUS_OK;
 }
 
-/* ---- pieces of large entries ----------------------------------------------------------------- */
+/* ---- fragments of large entries -----------------------------------------------------------------
+ */
 
-void message_piece_encode(const struct message_route *route,
-                          const struct message_piece *piece,
-                          struct buf *out)
+void message_fragment_encode(const struct message_route *route,
+                             const struct message_fragment *fragment,
+                             struct buf *out)
 {
-    ensure(piece->bytes.size > 0 && piece->bytes.size <= UINT32_MAX);
-    uint8_t type = piece->bytes.data == NULL ? PIECE_REQUEST : PIECE_BYTES;
-    struct encoder e = encoder_append(out, MESSAGE_PIECE_HEADER_BYTES);
-    message_header_encode(&e, MESSAGE_PIECE, (struct message_header){*route, type, 0});
-    encode_u64(&e, piece->term);
-    encode_u64(&e, piece->index);
-    encode_u32(&e, piece->offset);
-    encode_u32(&e, (uint32_t)piece->bytes.size);
-    if (piece->bytes.data != NULL) {
-        buf_append_bytes(out, piece->bytes);
+    ensure(fragment->bytes.size > 0 && fragment->bytes.size <= UINT32_MAX);
+    uint8_t type = fragment->bytes.data == NULL ? FRAGMENT_REQUEST : FRAGMENT_BYTES;
+    struct encoder e = encoder_append(out, MESSAGE_FRAGMENT_HEADER_BYTES);
+    message_header_encode(&e, MESSAGE_FRAGMENT, (struct message_header){*route, type, 0});
+    encode_u64(&e, fragment->term);
+    encode_u64(&e, fragment->index);
+    encode_u32(&e, fragment->offset);
+    encode_u32(&e, (uint32_t)fragment->bytes.size);
+    if (fragment->bytes.data != NULL) {
+        buf_append_bytes(out, fragment->bytes);
     }
 }
 
-enum status message_piece_decode(struct bytes bytes,
-                                 struct message_route *out_route,
-                                 struct message_piece *out_piece)
+enum status message_fragment_decode(struct bytes bytes,
+                                    struct message_route *out_route,
+                                    struct message_fragment *out_fragment)
 {
     struct decoder d = decoder_of(bytes);
-    struct message_header h = message_header_decode(&d, MESSAGE_PIECE);
-    struct message_piece piece = {.term = decode_u64(&d)};
-    piece.index = decode_u64(&d);
-    piece.offset = decode_u32(&d);
-    piece.bytes = h.type == PIECE_REQUEST ? bytes_of(NULL, decode_u32(&d)) : decode_sized(&d);
-    if (!decoder_is_done(&d) || h.flags != 0 || piece.bytes.size == 0 ||
-        (h.type != PIECE_REQUEST && h.type != PIECE_BYTES)) {
+    struct message_header h = message_header_decode(&d, MESSAGE_FRAGMENT);
+    struct message_fragment fragment = {.term = decode_u64(&d)};
+    fragment.index = decode_u64(&d);
+    fragment.offset = decode_u32(&d);
+    fragment.bytes = h.type == FRAGMENT_REQUEST ? bytes_of(NULL, decode_u32(&d)) : decode_sized(&d);
+    if (!decoder_is_done(&d) || h.flags != 0 || fragment.bytes.size == 0 ||
+        (h.type != FRAGMENT_REQUEST && h.type != FRAGMENT_BYTES)) {
         return STATUS_MALFORMED;
     }
     *out_route = h.route;
-    *out_piece = piece;
+    *out_fragment = fragment;
     return STATUS_OK;
 }
 

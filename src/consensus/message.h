@@ -29,7 +29,7 @@ struct message_header message_header_decode(struct decoder *d, enum message_kind
 
 /*
  * Appends a MESSAGE_RAFT to `out`. For an append, the caller must have set m->append.entries. If a
- * payload's data is NULL, only its size is sent, which needs a receiver that knows LEVEL_PIECES.
+ * payload's data is NULL, only its size is sent, which needs a receiver that knows LEVEL_FRAGMENTS.
  */
 void message_encode(const struct message_route *route,
                     const struct engine_message *m,
@@ -51,21 +51,22 @@ MUST_CHECK enum status message_decode(struct bytes bytes,
                                       struct engine_message *out,
                                       struct message_entries *entries);
 
-/* A piece is a byte range of an entry's payload. With NULL data it is a request for that range. */
-struct message_piece {
+/* A fragment is a byte range of an entry's payload. With NULL data it is a request for that range.
+ */
+struct message_fragment {
     uint64_t term;
     uint64_t index;
     uint32_t offset;
     struct bytes bytes; /* size > 0 */
 };
-#define MESSAGE_PIECE_HEADER_BYTES 48u
-void message_piece_encode(const struct message_route *route,
-                          const struct message_piece *piece,
-                          struct buf *out);
-/* Decodes a MESSAGE_PIECE, or returns MALFORMED. The piece points into `bytes`. */
-MUST_CHECK enum status message_piece_decode(struct bytes bytes,
-                                            struct message_route *out_route,
-                                            struct message_piece *out_piece);
+#define MESSAGE_FRAGMENT_HEADER_BYTES 48u
+void message_fragment_encode(const struct message_route *route,
+                             const struct message_fragment *fragment,
+                             struct buf *out);
+/* Decodes a MESSAGE_FRAGMENT, or returns MALFORMED. The fragment points into `bytes`. */
+MUST_CHECK enum status message_fragment_decode(struct bytes bytes,
+                                               struct message_route *out_route,
+                                               struct message_fragment *out_fragment);
 
 /*
  * In a read round, an item asks a voter whether the group is still in this term. In a READ_INDEX

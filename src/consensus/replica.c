@@ -22,10 +22,10 @@
  * timeout.
  */
 #define BATCH_BYTES (3u * MIB)
-#define PIECE_BYTES (128u * KIB)
+#define FRAGMENT_BYTES (128u * KIB)
 #define PULL_BYTES (256u * KIB)
-/* A piece of this size fits in one frame. */
-#define PULL_PIECE_BYTES (248u * KIB)
+/* A fragment of this size fits in one frame. */
+#define PULL_FRAGMENT_BYTES (248u * KIB)
 /* A follower that catches up lets this much wait in memory to be applied. */
 #define UNAPPLIED_BYTES_MAX (16u * MIB)
 /* This caps the campaign delay after a slow sync of term and vote, in election timeouts. */
@@ -69,9 +69,9 @@ struct replica *replica_create(struct env *env,
     r->append_bytes_max = UINT64_MAX;
     r->unapplied_bytes_max = UNAPPLIED_BYTES_MAX;
     r->batch_bytes = BATCH_BYTES;
-    r->piece_bytes = PIECE_BYTES;
+    r->fragment_bytes = FRAGMENT_BYTES;
     r->pull_bytes = PULL_BYTES;
-    r->pull_piece_bytes = PULL_PIECE_BYTES;
+    r->pull_fragment_bytes = PULL_FRAGMENT_BYTES;
     replica_pull_init(r);
     list_init(&r->deferred);
     buf_init(&r->scratch, PEER_MESSAGE_BYTES_MAX);
@@ -237,7 +237,7 @@ void replica_adopt(struct replica *r,
     enum status s = replica_install_end(r, &error);
     if (s == STATUS_OK) {
         /* An append to a member that adopts later needs this term, also after a compaction. */
-        struct kept_entry birth = {.term = base->term, .kind = ENGINE_ENTRY_BARRIER};
+        struct kept_entry birth = {.term = base->term, .kind = ENGINE_ENTRY_NOOP};
         replica_keep_front(r, base->index, &birth);
         r->index_adopted = base->index;
         engine_destroy(r->engine);
@@ -298,7 +298,7 @@ void replica_durable(struct replica *r, uint64_t batch)
         }
         return; /* Older entries are void, and there are no newer ones yet. */
     }
-    if (r->logged_bytes > 0 && r->batch_piece <= batch) {
+    if (r->logged_bytes > 0 && r->batch_fragment <= batch) {
         r->log_since_ms = replica_now_ms(r);
     }
     uint64_t before = r->index_durable;
@@ -325,7 +325,7 @@ static bool log_has_room(const struct replica *r, uint64_t bytes)
     if (log_behind_bytes(r->log) <= r->log_bytes_max) {
         return true;
     }
-    return r->unlogged_bytes == 0 && bytes <= r->piece_bytes &&
+    return r->unlogged_bytes == 0 && bytes <= r->fragment_bytes &&
            log_pending_bytes(r->log) <= r->log_bytes_max;
 }
 
@@ -477,7 +477,7 @@ bool replica_is_writing(const struct replica *r)
 
 uint64_t replica_read_index(const struct replica *r)
 {
-    return MAX(r->index_commit, r->barrier);
+    return MAX(r->index_commit, r->noop);
 }
 
 bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_round)
@@ -492,7 +492,7 @@ bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_ro
 
 bool replica_is_settled(const struct replica *r)
 {
-    return replica_is_leader(r) && r->index_applied >= r->barrier;
+    return replica_is_leader(r) && r->index_applied >= r->noop;
 }
 
 uint64_t replica_confirmed(const struct replica *r)

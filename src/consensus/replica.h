@@ -264,10 +264,10 @@ void replica_segment_ready(struct replica *r);
 void replica_receive(struct replica *r,
                      const struct message_route *route,
                      const struct engine_message *m);
-/* Handles a decoded MESSAGE_PIECE for this group. */
-void replica_receive_piece(struct replica *r,
-                           const struct message_route *route,
-                           const struct message_piece *piece);
+/* Handles a decoded MESSAGE_FRAGMENT for this group. */
+void replica_receive_fragment(struct replica *r,
+                              const struct message_route *route,
+                              const struct message_fragment *fragment);
 
 /*
  * Proposes one entry and returns its index. Returns 0 and does nothing if the replica does not
@@ -305,7 +305,7 @@ void replica_subscribe_to_commits(struct replica *r);
 uint64_t replica_told_index(const struct replica *r);
 
 bool replica_is_leader(const struct replica *r);
-/* Returns true if this replica leads and has applied the entries it inherited and any barrier. */
+/* Returns true if this replica leads and has applied the entries it inherited and any no-op. */
 bool replica_is_settled(const struct replica *r);
 uint64_t replica_term(const struct replica *r);
 uint64_t replica_leader(const struct replica *r); /* replica id; 0: unknown */

@@ -71,7 +71,7 @@ uint64_t replica_told_index(const struct replica *r)
 bool replica_read_point(const struct replica *r, uint64_t *out_index, uint64_t *out_term)
 {
     uint64_t index = replica_commit_index(r);
-    if (!replica_is_leader(r) || index < r->barrier) {
+    if (!replica_is_leader(r) || index < r->noop) {
         return false; /* An earlier leader may have acknowledged later entries (READ-2). */
     }
     struct replica_base base;

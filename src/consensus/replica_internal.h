@@ -44,16 +44,16 @@ struct aside_entry {
     struct kept_entry entry;
 };
 
-/* A pull is the fetch of one large payload in pieces (replica_pull.c). */
+/* A pull is the fetch of one large payload in fragments (replica_pull.c). */
 struct pull {
     uint64_t index; /* index of the entry, or 0 if nothing is being fetched */
     uint64_t term;
     uint64_t prev_term;   /* term of the preceding entry */
-    uint64_t leader;      /* id of the replica that is asked for the pieces */
+    uint64_t leader;      /* id of the replica that is asked for the fragments */
     uint64_t leader_term; /* term in which that replica sent the append */
     struct buf bytes;     /* the payload received so far */
     uint32_t size;
-    uint32_t asked; /* offset up to which pieces were requested */
+    uint32_t asked; /* offset up to which fragments were requested */
     uint64_t heard_ms;
     struct list waiting; /* struct waiting_append, for entries index … waiting_last */
     uint64_t waiting_last;
@@ -70,10 +70,10 @@ struct replay {
     struct aside_entry *aside; /* sorted by index */
     size_t aside_count;
     size_t aside_capacity;
-    /* These fields collect the pieces of one entry. piece_index is 0 between entries. */
-    uint64_t piece_index;
-    uint64_t piece_term;
-    struct buf pieces;
+    /* These fields collect the fragments of one entry. fragment_index is 0 between entries. */
+    uint64_t fragment_index;
+    uint64_t fragment_term;
+    struct buf fragments;
 };
 
 enum transfer_state {
@@ -110,9 +110,9 @@ struct replica {
     uint64_t kept_bytes;
     struct replay replay;
     struct pull pull;
-    uint32_t pull_bytes;       /* size above which followers fetch a payload */
-    uint32_t pull_piece_bytes; /* payload bytes per message of such a fetch */
-    struct shared *given;      /* memory that the entries of the current step may share */
+    uint32_t pull_bytes;          /* size above which followers fetch a payload */
+    uint32_t pull_fragment_bytes; /* payload bytes per message of such a fetch */
+    struct shared *given;         /* memory that the entries of the current step may share */
 
     uint64_t term; /* newest term appended to the log */
     uint64_t vote;
@@ -126,11 +126,11 @@ struct replica {
     uint64_t append_bytes_max;    /* see replica_limit_appends */
     uint64_t unapplied_bytes_max; /* Above this, no committed entries are taken. */
     uint64_t batch_bytes;         /* approximate size at which a batch is full */
-    uint64_t piece_bytes;         /* bytes that a group may add even to a full batch */
+    uint64_t fragment_bytes;      /* bytes that a group may add even to a full batch */
     uint64_t index_logged;        /* last entry completely appended to the node's log */
     uint64_t unlogged_bytes;      /* payload bytes of the entries after index_logged */
-    uint32_t logged_bytes;        /* bytes of the next entry already logged as pieces */
-    uint64_t batch_piece;         /* batch of the newest piece */
+    uint32_t logged_bytes;        /* bytes of the next entry already logged as fragments */
+    uint64_t batch_fragment;      /* batch of the newest fragment */
     uint64_t batch_crowded;       /* last full batch that this group added to */
     uint64_t index_commit;
     uint64_t index_commit_noted; /* newest commit index recorded in the log */
@@ -168,7 +168,7 @@ struct replica {
     enum engine_role role;
     bool role_changed;
     bool is_told_leader;
-    uint64_t barrier; /* a new leader's last entry when it was elected (READ-2) */
+    uint64_t noop; /* a new leader's last entry when it was elected (READ-2) */
     uint64_t leader_told;
     struct round_group round;
     struct read_index_group questions;

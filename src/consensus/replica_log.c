@@ -2,7 +2,8 @@
  * This file appends a group's records to the write-ahead log that all groups share. Entries go
  * there in order, but a batch takes only as much as can be synced quickly, so that a vote or
  * another group's small entry never waits long for a large one. The rest waits for later batches,
- * and a large entry is logged in pieces. An entry counts as durable only when all its pieces are.
+ * and a large entry is logged in fragments. An entry counts as durable only when all its fragments
+ * are.
  */
 #include "base/assert.h"
 #include "consensus/replica_internal.h"
@@ -48,7 +49,7 @@ static const struct {
     enum log_kind copy;
 } log_kinds[] = {
     [ENGINE_ENTRY_COMMAND] = {LOG_KIND_ENTRY, LOG_KIND_RELOCATED_ENTRY},
-    [ENGINE_ENTRY_BARRIER] = {LOG_KIND_BARRIER, LOG_KIND_RELOCATED_BARRIER},
+    [ENGINE_ENTRY_NOOP] = {LOG_KIND_NOOP, LOG_KIND_RELOCATED_NOOP},
     [ENGINE_ENTRY_CHANGE] = {LOG_KIND_CHANGE, LOG_KIND_RELOCATED_CHANGE},
 };
 
@@ -60,9 +61,9 @@ static uint64_t room_in_batch(const struct replica *r)
 {
     uint64_t gathered = log_gathering_bytes(r->log);
     if (gathered < r->batch_bytes) {
-        return MAX(r->batch_bytes - gathered, r->piece_bytes);
+        return MAX(r->batch_bytes - gathered, r->fragment_bytes);
     }
-    return r->batch_crowded != log_batch_gathering(r->log) ? r->piece_bytes : 0;
+    return r->batch_crowded != log_batch_gathering(r->log) ? r->fragment_bytes : 0;
 }
 
 /*
@@ -75,21 +76,21 @@ static bool goes_at_once(const struct replica *r)
     return r->engine != NULL && replica_has_one_voter(r);
 }
 
-static enum log_kind piece_kind(const struct replica *r, bool is_last)
+static enum log_kind fragment_kind(const struct replica *r, bool is_last)
 {
     if (r->logged_bytes == 0) {
-        return LOG_KIND_PIECE_FIRST;
+        return LOG_KIND_FRAGMENT_FIRST;
     }
-    return is_last ? LOG_KIND_PIECE_LAST : LOG_KIND_PIECE;
+    return is_last ? LOG_KIND_FRAGMENT_LAST : LOG_KIND_FRAGMENT;
 }
 
-/* Appends the entry or its next piece. If the entry can be split, at most `room` bytes go. */
+/* Appends the entry or its next fragment. If the entry can be split, at most `room` bytes go. */
 static void log_next(struct replica *r, struct kept_entry *e, uint64_t room)
 {
     uint64_t index = r->index_logged + 1;
     uint64_t left = e->size - r->logged_bytes;
     bool is_cut =
-        left > room && e->kind == ENGINE_ENTRY_COMMAND && log_level(r->log) >= LEVEL_PIECES;
+        left > room && e->kind == ENGINE_ENTRY_COMMAND && log_level(r->log) >= LEVEL_FRAGMENTS;
     if (r->logged_bytes == 0) {
         e->batch_first = log_batch_gathering(r->log);
     }
@@ -98,14 +99,15 @@ static void log_next(struct replica *r, struct kept_entry *e, uint64_t room)
         e->batch = replica_log_record(r, log_kinds[e->kind].original, e->term, index, payload);
     } else {
         uint64_t size = is_cut ? room : left;
-        struct bytes piece = bytes_of(e->payload + r->logged_bytes, size);
-        r->batch_piece = replica_log_record(r, piece_kind(r, !is_cut), e->term, index, piece);
+        struct bytes fragment = bytes_of(e->payload + r->logged_bytes, size);
+        r->batch_fragment =
+            replica_log_record(r, fragment_kind(r, !is_cut), e->term, index, fragment);
         r->logged_bytes += (uint32_t)size;
         if (is_cut) {
             reached("consensus: large entry logged in pieces");
             return;
         }
-        e->batch = r->batch_piece;
+        e->batch = r->batch_fragment;
     }
     r->logged_bytes = 0;
     r->index_logged = index;
@@ -123,7 +125,7 @@ void replica_log_entries(struct replica *r)
             reached("consensus: entry waits for the next batch of the log");
             return;
         }
-        if (!is_at_once && next->size > r->piece_bytes && log_is_short(r->log)) {
+        if (!is_at_once && next->size > r->fragment_bytes && log_is_short(r->log)) {
             reached("consensus: large entry waits for the next segment of the log");
             return;
         }
@@ -155,7 +157,7 @@ void replica_forget_unlogged(struct replica *r, uint64_t index)
         return;
     }
     if (index == r->index_logged + 1) {
-        r->logged_bytes = 0; /* Replay ignores pieces that lack their last piece. */
+        r->logged_bytes = 0; /* Replay ignores fragments that lack their last fragment. */
     }
     uint64_t size = replica_entry(r, index)->size;
     r->unlogged_bytes -= size;

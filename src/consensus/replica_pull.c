@@ -1,8 +1,8 @@
 /*
  * This file fetches large entries. An append only names such an entry, and the follower requests
- * the payload from the sender, a few pieces at a time. So heartbeats, votes and other groups'
- * entries never queue for long, and repeating an append is cheap. Received pieces stay valid under
- * a new leader, because index and term identify the content.
+ * the payload from the sender, a few fragments at a time. So heartbeats, votes and other groups'
+ * entries never queue for long, and repeating an append is cheap. Received fragments stay valid
+ * under a new leader, because index and term identify the content.
  *
  * Until the payload is complete, appends from that entry on wait here in order, and the follower
  * acknowledges only the entries before it.
@@ -11,9 +11,10 @@
 #include "base/mem.h"
 #include "consensus/replica_internal.h"
 
-/* At most this many requests for pieces are outstanding. */
-#define PIECES_ASKED_MAX 4u
-/* Requests and pieces can be lost, so requests are repeated after this long without a piece. */
+/* At most this many requests for fragments are outstanding. */
+#define FRAGMENTS_ASKED_MAX 4u
+/* Requests and fragments can be lost, so requests are repeated after this long without a fragment.
+ */
 #define SILENCE_MS 1000u
 /* This limits the appends that wait for a payload. The leader resends those that do not fit. */
 #define WAITING_BYTES_MAX (4u * MIB)
@@ -49,10 +50,10 @@ static uint32_t find_missing(const struct replica *r, const struct engine_messag
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
-static bool send_piece(struct replica *r,
-                       uint64_t receiver,
-                       enum peer_class class,
-                       const struct message_piece *piece)
+static bool send_fragment(struct replica *r,
+                          uint64_t receiver,
+                          enum peer_class class,
+                          const struct message_fragment *fragment)
 {
     struct message_route route = {
         .group = r->options.group,
@@ -60,7 +61,7 @@ static bool send_piece(struct replica *r,
         .receiver = receiver,
     };
     buf_clear(&r->scratch, REPLICA_SCRATCH_BYTES_KEPT);
-    message_piece_encode(&route, piece, &r->scratch);
+    message_fragment_encode(&route, fragment, &r->scratch);
     struct bytes part = buf_bytes(&r->scratch);
     return peers_send(r->peers, replica_node(receiver), class, &part, 1);
 }
@@ -69,15 +70,15 @@ static void ask(struct replica *r)
 {
     struct pull *p = &r->pull;
     while (p->asked < p->size &&
-           p->asked - p->bytes.size < PIECES_ASKED_MAX * r->pull_piece_bytes) {
+           p->asked - p->bytes.size < FRAGMENTS_ASKED_MAX * r->pull_fragment_bytes) {
         uint32_t left = p->size - p->asked;
-        struct message_piece wish = {
+        struct message_fragment wish = {
             .term = p->term,
             .index = p->index,
             .offset = p->asked,
-            .bytes = bytes_of(NULL, MIN(left, r->pull_piece_bytes)),
+            .bytes = bytes_of(NULL, MIN(left, r->pull_fragment_bytes)),
         };
-        if (!send_piece(r, p->leader, PEER_LOG, &wish)) {
+        if (!send_fragment(r, p->leader, PEER_LOG, &wish)) {
             return; /* The next append after SILENCE_MS triggers a retry. */
         }
         p->asked += (uint32_t)wish.bytes.size;
@@ -119,23 +120,23 @@ uint64_t replica_pull_first(struct replica *r)
 /* Returns false for a range that no correct follower requests. */
 static bool serve_from(struct replica *r,
                        uint64_t receiver,
-                       const struct message_piece *wish,
+                       const struct message_fragment *wish,
                        struct bytes payload)
 {
-    if (wish->bytes.size > r->pull_piece_bytes || wish->offset > payload.size ||
+    if (wish->bytes.size > r->pull_fragment_bytes || wish->offset > payload.size ||
         wish->bytes.size > payload.size - wish->offset) {
         return false;
     }
-    struct message_piece piece = *wish;
-    piece.bytes.data = payload.data + wish->offset;
-    if (!send_piece(r, receiver, PEER_BULK, &piece)) {
+    struct message_fragment fragment = *wish;
+    fragment.bytes.data = payload.data + wish->offset;
+    if (!send_fragment(r, receiver, PEER_BULK, &fragment)) {
         reached("consensus: piece of an entry dropped");
     }
     return true;
 }
 
 /* Any replica that has the entry may serve it. A leader that has dropped it offers a snapshot. */
-static void serve(struct replica *r, uint64_t receiver, const struct message_piece *wish)
+static void serve(struct replica *r, uint64_t receiver, const struct message_fragment *wish)
 {
     if (replica_has_entry(r, wish->index) && replica_entry(r, wish->index)->term != wish->term) {
         return;
@@ -339,24 +340,24 @@ void replica_pull_append(struct replica *r,
     finish(r); /* A complete payload may have been waiting for room. */
 }
 
-void replica_receive_piece(struct replica *r,
-                           const struct message_route *route,
-                           const struct message_piece *piece)
+void replica_receive_fragment(struct replica *r,
+                              const struct message_route *route,
+                              const struct message_fragment *fragment)
 {
     struct pull *p = &r->pull;
     if (r->is_stopped || r->engine == NULL || route->receiver != r->options.id) {
         return; /* A message for another replica epoch must not count for this one (MOVE-1). */
     }
-    if (piece->bytes.data == NULL) {
-        serve(r, route->sender, piece);
+    if (fragment->bytes.data == NULL) {
+        serve(r, route->sender, fragment);
         return;
     }
-    if (piece->index != p->index || piece->term != p->term || piece->offset != p->bytes.size ||
-        piece->bytes.size > p->size - p->bytes.size) {
+    if (fragment->index != p->index || fragment->term != p->term ||
+        fragment->offset != p->bytes.size || fragment->bytes.size > p->size - p->bytes.size) {
         reached("consensus: piece that nobody waits for");
         return;
     }
-    buf_append_bytes(&p->bytes, piece->bytes);
+    buf_append_bytes(&p->bytes, fragment->bytes);
     p->heard_ms = replica_now_ms(r);
     ask(r);
     finish(r);

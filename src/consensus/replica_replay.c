@@ -86,7 +86,7 @@ void replica_replay_deinit(struct replica *r)
 {
     aside_remove_from(r, 0);
     mem_free(r->replay.aside);
-    buf_deinit(&r->replay.pieces); /* Pieces without a last piece are not an entry. */
+    buf_deinit(&r->replay.fragments); /* Fragments without a last fragment are not an entry. */
     r->replay = (struct replay){0};
 }
 
@@ -203,35 +203,35 @@ static enum status replay_entry(struct replica *r,
 }
 
 /*
- * If a crash cut off the last pieces, the entry counts as never written. If the first pieces were
- * removed with their segment, the state includes the entry or a copy follows.
+ * If a crash cut off the last fragments, the entry counts as never written. If the first fragments
+ * were removed with their segment, the state includes the entry or a copy follows.
  */
-static enum status replay_piece(struct replica *r,
-                                const struct log_record *record,
-                                struct bytes payload,
-                                struct error *error)
+static enum status replay_fragment(struct replica *r,
+                                   const struct log_record *record,
+                                   struct bytes payload,
+                                   struct error *error)
 {
     struct replay *p = &r->replay;
-    if (record->kind == LOG_KIND_PIECE_FIRST) {
-        p->piece_index = record->index;
-        p->piece_term = record->term;
-        buf_deinit(&p->pieces);
-        buf_init(&p->pieces, PEER_MESSAGE_BYTES_MAX);
-    } else if (p->piece_index == 0 && !p->is_placed) {
+    if (record->kind == LOG_KIND_FRAGMENT_FIRST) {
+        p->fragment_index = record->index;
+        p->fragment_term = record->term;
+        buf_deinit(&p->fragments);
+        buf_init(&p->fragments, PEER_MESSAGE_BYTES_MAX);
+    } else if (p->fragment_index == 0 && !p->is_placed) {
         reached("consensus: first pieces of an entry are gone");
         return STATUS_OK;
     }
-    if (record->index != p->piece_index || record->term != p->piece_term ||
-        payload.size > buf_room(&p->pieces)) {
+    if (record->index != p->fragment_index || record->term != p->fragment_term ||
+        payload.size > buf_room(&p->fragments)) {
         return contradiction(r, record, error);
     }
-    buf_append_bytes(&p->pieces, payload);
-    if (record->kind != LOG_KIND_PIECE_LAST) {
+    buf_append_bytes(&p->fragments, payload);
+    if (record->kind != LOG_KIND_FRAGMENT_LAST) {
         return STATUS_OK;
     }
-    enum status s = replay_entry(r, record, ENGINE_ENTRY_COMMAND, buf_bytes(&p->pieces), error);
-    buf_clear(&p->pieces, 0);
-    p->piece_index = 0;
+    enum status s = replay_entry(r, record, ENGINE_ENTRY_COMMAND, buf_bytes(&p->fragments), error);
+    buf_clear(&p->fragments, 0);
+    p->fragment_index = 0;
     return s;
 }
 
@@ -414,20 +414,20 @@ enum status replica_replay(struct replica *r,
     switch ((enum log_kind)record->kind) {
     case LOG_KIND_ENTRY:
         return replay_entry(r, record, ENGINE_ENTRY_COMMAND, payload, error);
-    case LOG_KIND_BARRIER:
-        return replay_entry(r, record, ENGINE_ENTRY_BARRIER, payload, error);
+    case LOG_KIND_NOOP:
+        return replay_entry(r, record, ENGINE_ENTRY_NOOP, payload, error);
     case LOG_KIND_CHANGE:
         return replay_entry(r, record, ENGINE_ENTRY_CHANGE, payload, error);
     case LOG_KIND_RELOCATED_ENTRY:
         return replay_copy(r, record, ENGINE_ENTRY_COMMAND, payload, error);
-    case LOG_KIND_RELOCATED_BARRIER:
-        return replay_copy(r, record, ENGINE_ENTRY_BARRIER, payload, error);
+    case LOG_KIND_RELOCATED_NOOP:
+        return replay_copy(r, record, ENGINE_ENTRY_NOOP, payload, error);
     case LOG_KIND_RELOCATED_CHANGE:
         return replay_copy(r, record, ENGINE_ENTRY_CHANGE, payload, error);
-    case LOG_KIND_PIECE_FIRST:
-    case LOG_KIND_PIECE:
-    case LOG_KIND_PIECE_LAST:
-        return replay_piece(r, record, payload, error);
+    case LOG_KIND_FRAGMENT_FIRST:
+    case LOG_KIND_FRAGMENT:
+    case LOG_KIND_FRAGMENT_LAST:
+        return replay_fragment(r, record, payload, error);
     case LOG_KIND_STATE:
         return replay_state(r, record, error);
     case LOG_KIND_COMMIT:

@@ -309,10 +309,11 @@ bool replica_relocate(struct replica *r, uint64_t batch_last)
         reached("consensus: entry to be copied has left the memory");
         return false;
     }
-    /* Entries that are not durable are in newer segments, except perhaps for their first pieces. */
+    /* Entries that are not durable are in newer segments, except perhaps for their first fragments.
+     */
     uint64_t next = r->index_durable + 1;
-    bool has_pieces = next <= r->index_logged || (next <= r->entry_last && r->logged_bytes > 0);
-    if (has_pieces && replica_entry(r, next)->batch_first <= batch_last) {
+    bool has_fragments = next <= r->index_logged || (next <= r->entry_last && r->logged_bytes > 0);
+    if (has_fragments && replica_entry(r, next)->batch_first <= batch_last) {
         reached("consensus: entry is still being logged in pieces");
         return false;
     }

@@ -143,7 +143,7 @@ void replica_send_deferred(struct replica *r)
 static bool is_carried(const struct replica *r, uint64_t peer, unsigned kind, uint64_t size)
 {
     return size <= r->pull_bytes || kind != ENGINE_ENTRY_COMMAND ||
-           peers_level(r->peers, replica_node(peer)) < LEVEL_PIECES;
+           peers_level(r->peers, replica_node(peer)) < LEVEL_FRAGMENTS;
 }
 
 /* Returns the payload to put in an append. It has only a size if the follower is to fetch it. */
@@ -369,7 +369,7 @@ static void tell_leadership(struct replica *r)
         r->role_changed = false;
         bool is_leader = r->role == ENGINE_LEADER;
         if (is_leader) {
-            r->barrier = engine_last_index(r->engine);
+            r->noop = engine_last_index(r->engine);
         }
         if (is_leader || r->is_told_leader) {
             read_rounds_reset(&r->round);

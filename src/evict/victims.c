@@ -42,9 +42,9 @@ static int compare_victims(const void *left, const void *right)
 }
 
 /* One key in so many is kept. */
-static uint64_t stride_of(uint64_t window)
+static uint64_t stride_of(uint64_t pool)
 {
-    return (window + VICTIMS_KEPT - 1) / VICTIMS_KEPT;
+    return (pool + VICTIMS_KEPT - 1) / VICTIMS_KEPT;
 }
 
 bool victims_percentile(const struct victims *v,
@@ -53,11 +53,11 @@ bool victims_percentile(const struct victims *v,
                         int64_t *out_rank)
 {
     int64_t ranks[VICTIMS_KEPT];
-    uint64_t window = MIN(population, VICTIMS_WINDOW_KEYS);
-    if (window == 0 || v->seen < MIN(window, VICTIMS_WARMUP_KEYS)) {
+    uint64_t pool = MIN(population, VICTIMS_POOL_KEYS);
+    if (pool == 0 || v->seen < MIN(pool, VICTIMS_WARMUP_KEYS)) {
         return false;
     }
-    size_t count = MIN(v->kept, window / stride_of(window));
+    size_t count = MIN(v->kept, pool / stride_of(pool));
     ensure(count > 0 && count <= VICTIMS_KEPT && percent <= 100);
     for (size_t i = 0; i < count; i++) {
         ranks[i] = v->ranks[(v->kept - 1 - i) % VICTIMS_KEPT];
@@ -68,7 +68,7 @@ bool victims_percentile(const struct victims *v,
 }
 
 /*
- * Ranks are times and not ages. A window that has become old thus yields too few victims, and is
+ * Ranks are times and not ages. A pool that has become old thus yields too few victims, and is
  * renewed by the further samples that this takes. With ages it would yield keys that are in use.
  */
 size_t victims_choose(struct victims *v,
@@ -80,15 +80,15 @@ size_t victims_choose(struct victims *v,
     if (count == 0) {
         return 0;
     }
-    uint64_t window = MIN(MAX(population, count), VICTIMS_WINDOW_KEYS);
-    uint64_t stride = stride_of(window);
+    uint64_t pool = MIN(MAX(population, count), VICTIMS_POOL_KEYS);
+    uint64_t stride = stride_of(pool);
     for (size_t i = 0; i < count; i++) {
         if (v->seen++ % stride == 0) {
             v->ranks[v->kept++ % VICTIMS_KEPT] = sample[i].rank;
         }
     }
     int64_t threshold = 0;
-    if (!victims_percentile(v, window, percent, &threshold)) {
+    if (!victims_percentile(v, pool, percent, &threshold)) {
         return 0;
     }
     size_t chosen = 0;

@@ -1,6 +1,6 @@
 /*
  * Chooses victims from samples of a group's keys. A sample is a run of neighbouring rows, and may
- * be all hot keys of one hash tag. So a key is not compared with its sample, but with a window of
+ * be all hot keys of one hash tag. So a key is not compared with its sample, but with a pool of
  * the keys that were sampled last (EVICT-16).
  */
 #ifndef EVICT_VICTIMS_H
@@ -9,11 +9,11 @@
 #include "data/row.h"
 #include "evict/policy.h"
 
-#define VICTIMS_KEPT 256u /* So many evenly spaced keys stand for the window. */
-#define VICTIMS_WINDOW_KEYS 65536u
+#define VICTIMS_KEPT 256u /* So many evenly spaced keys stand for the pool. */
+#define VICTIMS_POOL_KEYS 65536u
 /* Nothing is chosen until this many keys, or all, have been sampled. */
 #define VICTIMS_WARMUP_KEYS 8192u
-/* Usually the keys in this share of the window are victims. More is cheaper, but less exact. */
+/* Usually the keys in this share of the pool are victims. More is cheaper, but less exact. */
 #define VICTIMS_PERCENT 25u
 
 struct recency;
@@ -41,7 +41,7 @@ int64_t victims_rank(const struct recency *recency,
                      const struct object *object);
 
 /*
- * Adds the sample to the window, and returns how many of its keys lie in the lowest `percent` of
+ * Adds the sample to the pool, and returns how many of its keys lie in the lowest `percent` of
  * that. They are moved to the front, lowest first. `population` is about the number of keys that
  * the policy allows. A sweep that goes on always gets a victim.
  */
@@ -50,7 +50,7 @@ size_t victims_choose(struct victims *v,
                       size_t count,
                       uint64_t population,
                       unsigned percent);
-/* Finds the highest rank in the lowest `percent` of the window. Returns false while it warms up. */
+/* Finds the highest rank in the lowest `percent` of the pool. Returns false while it warms up. */
 bool victims_percentile(const struct victims *v,
                         uint64_t population,
                         unsigned percent,

@@ -12,15 +12,15 @@
 void zk_order_append(struct buf *out, const struct zk_order *order)
 {
     struct encoder e =
-        encoder_append(out, ORDER_HEADER_BYTES + order->identities.size + order->body.size);
+        encoder_append(out, ORDER_HEADER_BYTES + order->auth_ids.size + order->body.size);
     encode_u8(&e, ORDER_VERSION);
     encode_u8(&e, (uint8_t)order->verb);
     encode_u32(&e, order->timeout_ms);
     encode_u64(&e, order->session);
     encode_u64(&e, order->version);
     encode_u64(&e, order->number);
-    encode_u32(&e, (uint32_t)order->identities.size);
-    encode_bytes(&e, order->identities);
+    encode_u32(&e, (uint32_t)order->auth_ids.size);
+    encode_bytes(&e, order->auth_ids);
     encode_bytes(&e, order->body);
 }
 
@@ -36,7 +36,7 @@ enum status zk_order_read(struct bytes bytes, struct zk_order *out)
     out->session = decode_u64(&d);
     out->version = decode_u64(&d);
     out->number = decode_u64(&d);
-    out->identities = decode_bytes(&d, decode_u32(&d));
+    out->auth_ids = decode_bytes(&d, decode_u32(&d));
     out->body = decode_rest(&d);
     if (out->verb == ZK_VERB_OPEN || out->verb == ZK_VERB_ATTACH) {
         decoder_require(&d, out->timeout_ms > 0 && out->timeout_ms <= LIMIT_LEASE_MS);

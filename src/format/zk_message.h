@@ -37,7 +37,7 @@ struct zk_order {
      * that the client has seen, and EXPIRE has the leader's term.
      */
     uint64_t number;
-    struct bytes identities; /* see znode/acl.h */
+    struct bytes auth_ids; /* see znode/acl.h */
     /* This is a request from its opcode on, or for OPEN and ATTACH a hash of the password. */
     struct bytes body;
 };

@@ -66,9 +66,9 @@ void connection_update_pause(struct connection *c)
     bool must_pause =
         held >= LIMIT_OUTPUT_PAUSE_BYTES || (f->is_over_budget && held > 0) || f->is_above_max;
     must_pause = must_pause && !c->session.is_gone;
-    if (must_pause != c->session.stream.is_paused) {
+    if (must_pause != c->session.pipeline.is_paused) {
         reached("server: reads wait until replies are taken");
-        router_stream_pause(f->server->router, &c->session.stream, must_pause);
+        router_pipeline_pause(f->server->router, &c->session.pipeline, must_pause);
     }
 }
 

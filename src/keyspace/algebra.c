@@ -17,7 +17,7 @@
 #define SLICE_MEMBERS_MIN 64u
 
 /* This is the work on one operand. */
-struct pass {
+struct traversal {
     const struct algebra *algebra;
     const struct algebra_operand *operand;
     struct worktable *table;
@@ -25,7 +25,10 @@ struct pass {
     uint32_t round;
 };
 
-static void pass_begin(struct pass *p, const struct algebra *a, size_t at, struct worktable *w)
+static void traversal_begin(struct traversal *p,
+                            const struct algebra *a,
+                            size_t at,
+                            struct worktable *w)
 {
     p->algebra = a;
     p->operand = &a->operands[at];
@@ -35,13 +38,13 @@ static void pass_begin(struct pass *p, const struct algebra *a, size_t at, struc
     (void)pages_spend(&w->tree->pages, WORK_SEEK);
 }
 
-static void pass_end(struct pass *p)
+static void traversal_end(struct traversal *p)
 {
     pages_fail(&p->table->tree->pages, tree_status(&p->tree));
     tree_close(&p->tree);
 }
 
-static bool next_member(struct pass *p, struct bytes *out_member, double *out_score)
+static bool next_member(struct traversal *p, struct bytes *out_member, double *out_score)
 {
     struct item item;
     if (!tree_is_good(p->table->tree) || !tree_next(&p->tree, &item)) {
@@ -81,10 +84,10 @@ static void unite(const struct algebra *a,
                   uint64_t count,
                   struct worktable *w)
 {
-    struct pass p;
+    struct traversal p;
     struct bytes member;
     double score = 0;
-    pass_begin(&p, a, at, w);
+    traversal_begin(&p, a, at, w);
     tree_range(&p.tree, rank, count, TREE_FORWARD);
     while (next_member(&p, &member, &score)) {
         uint32_t before = w->count;
@@ -94,12 +97,12 @@ static void unite(const struct algebra *a,
             e->score = w->count > before ? score : aggregate(a, e->score, score);
         }
     }
-    pass_end(&p);
+    traversal_end(&p);
 }
 
 /* ---- filtering ------------------------------------------------------------------------------- */
 
-static void meet(const struct pass *p, struct element *e, double score)
+static void meet(const struct traversal *p, struct element *e, double score)
 {
     e->round = p->round;
     if (p->algebra->kind == ALGEBRA_INTERSECTION) {
@@ -108,7 +111,7 @@ static void meet(const struct pass *p, struct element *e, double score)
     }
 }
 
-static void meet_by_scanning(struct pass *p)
+static void meet_by_scanning(struct traversal *p)
 {
     struct bytes member;
     double score = 0;
@@ -122,7 +125,7 @@ static void meet_by_scanning(struct pass *p)
 }
 
 /* Has the pages of the next elements fetched together. */
-static void expect_from(struct pass *p, uint32_t first)
+static void expect_from(struct traversal *p, uint32_t first)
 {
     struct bytes names[PAGES_AHEAD_MAX];
     uint32_t count = 0;
@@ -132,7 +135,7 @@ static void expect_from(struct pass *p, uint32_t first)
     hash_expect(&p->tree, names, count, 1);
 }
 
-static void meet_by_looking_up(struct pass *p)
+static void meet_by_looking_up(struct traversal *p)
 {
     struct worktable *w = p->table;
     for (uint32_t i = 0; i < w->count && tree_is_good(&p->tree); i++) {
@@ -160,17 +163,17 @@ static bool is_scanned(const struct algebra_operand *operand, uint64_t elements)
 static void filter(const struct algebra *a, struct worktable *w)
 {
     for (size_t at = 1; at < a->operand_count && w->count > 0 && tree_is_good(w->tree); at++) {
-        struct pass p;
+        struct traversal p;
         if (a->operands[at].count == 0) {
             continue; /* It takes nothing from a difference, and an intersection is empty by now. */
         }
-        pass_begin(&p, a, at, w);
+        traversal_begin(&p, a, at, w);
         if (is_scanned(p.operand, w->count)) {
             meet_by_scanning(&p);
         } else {
             meet_by_looking_up(&p);
         }
-        pass_end(&p);
+        traversal_end(&p);
         worktable_keep(w, a->kind == ALGEBRA_INTERSECTION ? p.round : 0);
     }
 }

@@ -48,7 +48,7 @@ enum lock_flags {
     LOCK_MAY_WAIT = 1u << 1,
     LOCK_IS_PART = 1u << 2, /* The client wants further names, so grants are provisional. */
     LOCK_HAS_DATA = 1u << 3,
-    LOCK_IS_HOME = 1u << 4,    /* The group is the home of the session in `owner`. */
+    LOCK_IS_ROOT = 1u << 4,    /* The group is the root of the session in `owner`. */
     LOCK_PICKS_UP = 1u << 5,   /* LOOK makes provisional grants final. */
     LOCK_IS_SUMMARY = 1u << 6, /* LIST answers with a map for each lock. */
     LOCK_FLAGS_ALL = (1u << 7) - 1,
@@ -98,7 +98,7 @@ struct lock_stub {
     uint64_t version;
     uint64_t token; /* 0 for a waiter */
     uint32_t left_ms;
-    uint16_t group; /* set for the leases that a session has outside its home */
+    uint16_t group; /* set for the leases that a session has outside its root */
     uint16_t flags;
 };
 
@@ -114,7 +114,7 @@ bool lock_stub_take(struct bytes *items, struct lock_stub *out_stub);
 #define LOCK_SESSION_ID_BYTES_MAX 48u
 
 /*
- * Writes "session:<ttl_ms>:<24 hex digits>". The slot of the id is the session's home, and with the
+ * Writes "session:<ttl_ms>:<24 hex digits>". The slot of the id is the session's root, and with the
  * TTL in it any other group can give the session a lease.
  */
 struct bytes lock_session_id(char out_id[LOCK_SESSION_ID_BYTES_MAX],

@@ -13,7 +13,7 @@
 enum row_flags {
     ROW_IS_SHARED = 1u << 0,
     ROW_HAS_DATA = 1u << 1,
-    ROW_IS_HOME = 1u << 2,
+    ROW_IS_ROOT = 1u << 2,
     ROW_IS_JOINED = 1u << 3,
     ROW_FLAGS_ALL = (1u << 4) - 1,
 };
@@ -46,7 +46,7 @@ static struct lease_row row_of_session(const struct lock_session *s)
         .claim = {.lease = s->lease, .owner = s->id},
         .name = buf_bytes(&s->parts),
         .data = s->name,
-        .flags = (s->is_home ? ROW_IS_HOME : 0) | (s->is_joined ? ROW_IS_JOINED : 0),
+        .flags = (s->is_root ? ROW_IS_ROOT : 0) | (s->is_joined ? ROW_IS_JOINED : 0),
     };
 }
 
@@ -118,7 +118,7 @@ static bool load_session(struct lock_table *t, const struct lease_row *r)
     const struct lease *lease = &r->claim.lease;
     struct lock_session session = {
         .lease = *lease,
-        .is_home = (r->flags & ROW_IS_HOME) != 0,
+        .is_root = (r->flags & ROW_IS_ROOT) != 0,
         .is_joined = (r->flags & ROW_IS_JOINED) != 0,
         .id = r->claim.owner,
         .name = r->data,

@@ -1,6 +1,6 @@
 /*
- * A session has a lease at its home, and one in each other group where it has asked for a lock.
- * Such a lease is made first, and may have claims only once the home lists its number. A keepalive
+ * A session has a lease at its root, and one in each other group where it has asked for a lock.
+ * Such a lease is made first, and may have claims only once the root lists its number. A keepalive
  * therefore reaches every lease with claims, and notices if one was lost and made anew (LOCK-1).
  */
 #include "base/assert.h"
@@ -17,7 +17,7 @@ struct lock_session *lock_session_of_request(struct lock_table *t, const struct 
 {
     struct lock_session *s = lock_session_find(t, r->owner);
     bool is_any = r->verb == LOCK_CLOSE && r->number == LOCK_ANY_PART;
-    return s != NULL && (s->is_home || is_any || s->lease.number == r->number) ? s : NULL;
+    return s != NULL && (s->is_root || is_any || s->lease.number == r->number) ? s : NULL;
 }
 
 static uint64_t session_bytes(const struct lock_session *s)
@@ -68,15 +68,15 @@ void lock_session_answer(struct lock_table *t, struct lock_session *s, struct bu
 /* Returns NULL after an error. */
 static struct lock_session *begin(struct lock_table *t,
                                   struct bytes id,
-                                  const struct bytes *home_name,
+                                  const struct bytes *root_name,
                                   struct buf *reply)
 {
     struct lock_session first = {
         .lease = {.kind = LEASE_SESSION, .ttl_ms = lock_session_ttl(id)},
-        .is_home = home_name != NULL,
-        .is_joined = home_name != NULL,
+        .is_root = root_name != NULL,
+        .is_joined = root_name != NULL,
         .id = id,
-        .name = home_name != NULL ? *home_name : (struct bytes){0},
+        .name = root_name != NULL ? *root_name : (struct bytes){0},
     };
     if (!table_has_room(t, 1, session_bytes(&first), reply)) {
         return NULL;
@@ -105,7 +105,7 @@ struct lock_session *lock_session_admit(struct lock_table *t,
                                         struct buf *reply)
 {
     struct lock_session *s = lock_session_find(t, r->owner);
-    if (s == NULL && (r->flags & LOCK_IS_HOME) != 0) {
+    if (s == NULL && (r->flags & LOCK_IS_ROOT) != 0) {
         resp_write_error(reply, LOCK_NO_SESSION);
         return NULL;
     }
@@ -123,7 +123,7 @@ struct lock_session *lock_session_admit(struct lock_table *t,
     return s;
 }
 
-/* Returns the number that the home has for a group, or 0. */
+/* Returns the number that the root has for a group, or 0. */
 static uint64_t part_in(const struct lock_session *s, uint16_t group)
 {
     struct bytes parts = buf_bytes(&s->parts);
@@ -142,7 +142,7 @@ void lock_session_join(struct lock_table *t,
     struct lock_session *s = lock_session_find(t, r->owner);
     struct lock_stub part = request_stub(r);
     uint64_t known = s != NULL ? part_in(s, part.group) : 0;
-    if (s == NULL || !s->is_home || (known != 0 && known != part.number) ||
+    if (s == NULL || !s->is_root || (known != 0 && known != part.number) ||
         (known == 0 && buf_room(&s->parts) == 0)) {
         resp_write_error(call->reply, LOCK_NO_SESSION);
         return;

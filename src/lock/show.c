@@ -175,7 +175,7 @@ static void list_one(const struct lock_table *t,
     const struct lock_session *s = r->verb == LOCK_SESSION_LIST ? omap_pointer_of(item) : NULL;
     to->passed++;
     to->steps += r->data.size * name.size;
-    if ((s != NULL && !s->is_home) ||
+    if ((s != NULL && !s->is_root) ||
         ((r->flags & LOCK_HAS_DATA) != 0 && !glob_matches(r->data, name))) {
         return;
     }

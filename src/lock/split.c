@@ -3,7 +3,7 @@
  * A session's lease is cloned where its claims or its id need one (SPLIT-14):
  *
  *     the lease               in the parent                   in the child
- *     a home whose id moves   a part, if claims stay there    the home, which lists that part
+ *     a root whose id moves   a part, if claims stay there    the root, which lists that part
  *     any other               stays, and lists the clone      a part, if claims move there
  */
 #include "base/assert.h"
@@ -34,14 +34,14 @@ static struct lock *first_from(struct lock_table *t, uint16_t border)
 
 static struct lock_session *clone_session(struct lock_table *child,
                                           const struct lock_session *s,
-                                          bool is_home)
+                                          bool is_root)
 {
     struct lock_session clone = {
         .lease = stored_part(&s->lease),
-        .is_home = is_home,
+        .is_root = is_root,
         .is_joined = true,
         .id = s->id,
-        .name = is_home ? s->name : (struct bytes){0},
+        .name = is_root ? s->name : (struct bytes){0},
     };
     return lock_session_create(child, &clone);
 }
@@ -63,12 +63,12 @@ static void divide_session(struct lock_table *t,
     list_each(link, &s->claims) {
         moving += slot_of_key(claim_of_session(link)->lock->name) >= split->border ? 1 : 0;
     }
-    bool is_home_moving = s->is_home && slot_of_key(s->id) >= split->border;
-    if (!is_home_moving && moving == 0) {
+    bool is_root_moving = s->is_root && slot_of_key(s->id) >= split->border;
+    if (!is_root_moving && moving == 0) {
         return;
     }
-    struct lock_session *clone = clone_session(split->child, s, is_home_moving);
-    if (is_home_moving) {
+    struct lock_session *clone = clone_session(split->child, s, is_root_moving);
+    if (is_root_moving) {
         buf_append_bytes(&clone->parts, buf_bytes(&s->parts));
         split->child->bytes += s->parts.size;
         if (moving < s->claim_count) {
@@ -81,15 +81,15 @@ static void divide_session(struct lock_table *t,
     lease_store(split->child, &clone->lease);
 }
 
-/* Call this for a home that has moved, once its claims in the child are gone from here. */
-static void leave_home(struct lock_table *t, struct lock_session *s)
+/* Call this for a root that has moved, once its claims in the child are gone from here. */
+static void leave_root(struct lock_table *t, struct lock_session *s)
 {
     if (s->claim_count == 0) {
         lock_session_end(t, s, false, 0);
         return;
     }
     t->bytes -= s->name.size + s->parts.size;
-    s->is_home = false;
+    s->is_root = false;
     s->name.size = 0;
     buf_clear(&s->parts, 0);
     lease_store(t, &s->lease);
@@ -139,8 +139,8 @@ void lock_table_split(struct lock_table *t, const struct lock_split *split)
     }
     for (const struct omap_node *at = NULL; omap_next(&split->child->sessions, &at, &item);) {
         const struct lock_session *clone = omap_pointer_of(&item);
-        if (clone->is_home) {
-            leave_home(t, lock_session_find(t, clone->id));
+        if (clone->is_root) {
+            leave_root(t, lock_session_find(t, clone->id));
         }
     }
     /* An END that is under way has the old range version, and so will never be applied. */

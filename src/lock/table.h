@@ -83,7 +83,7 @@ struct lock_split {
     uint16_t parent_group;
     uint16_t child_group;
 };
-/* Gives the locks and the homes of the slots from the border on to the child. Nobody is told. */
+/* Gives the locks and the roots of the slots from the border on to the child. Nobody is told. */
 void lock_table_split(struct lock_table *t, const struct lock_split *split);
 
 /* ---- at the leader --------------------------------------------------------------------------- */

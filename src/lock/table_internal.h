@@ -53,9 +53,9 @@ struct lock_session {
     struct lease lease;
     struct list claims;   /* all waiters and holders whose owner is the id */
     uint32_t claim_count; /* the length of that list */
-    bool is_home;
-    bool is_joined;    /* The home's lists lead to this lease, so it may have claims. */
-    struct buf parts;  /* stubs: the leases that have joined a home, and those split off */
+    bool is_root;
+    bool is_joined;    /* The root's lists lead to this lease, so it may have claims. */
+    struct buf parts;  /* stubs: the leases that have joined a root, and those split off */
     struct bytes id;   /* points behind the struct */
     struct bytes name; /* so does this */
 };
@@ -209,7 +209,7 @@ void acquire_apply(struct lock_table *t,
 /* ---- sessions.c ------------------------------------------------------------------------------ */
 
 struct lock_session *lock_session_find(struct lock_table *t, struct bytes id);
-/* Finds the session's lease that a request means: that at the home, or the one with its number. */
+/* Finds the session's lease that a request means: that at the root, or the one with its number. */
 struct lock_session *lock_session_of_request(struct lock_table *t, const struct lock_request *r);
 /* Adds a copy of the session, without parts. */
 struct lock_session *lock_session_create(struct lock_table *t, const struct lock_session *from);

@@ -29,18 +29,18 @@ static uint32_t record_magic(const struct log_place *place)
 
 static const struct log_kind_traits kinds[] = {
     [LOG_KIND_ENTRY] = {.name = "entry", ENTRY_OF, .may_have_payload = true},
-    [LOG_KIND_BARRIER] = {.name = "barrier", ENTRY_OF},
+    [LOG_KIND_NOOP] = {.name = "barrier", ENTRY_OF},
     [LOG_KIND_CHANGE] = {.name = "change", ENTRY_OF, .may_have_payload = true},
     [LOG_KIND_STATE] = {.name = "state"},
     [LOG_KIND_COMMIT] = {.name = "commit", .needs_index = true},
     [LOG_KIND_GROUP] = {.name = "group", .may_have_payload = true},
     [LOG_KIND_INSTALL] = {.name = "install", .may_have_payload = true, .needs_index = true},
     [LOG_KIND_RELOCATED_ENTRY] = {.name = "relocated_entry", ENTRY_OF, .may_have_payload = true},
-    [LOG_KIND_RELOCATED_BARRIER] = {.name = "relocated_barrier", ENTRY_OF},
+    [LOG_KIND_RELOCATED_NOOP] = {.name = "relocated_barrier", ENTRY_OF},
     [LOG_KIND_RELOCATED_CHANGE] = {.name = "relocated_change", ENTRY_OF, .may_have_payload = true},
-    [LOG_KIND_PIECE_FIRST] = {.name = "piece_first", ENTRY_OF, .may_have_payload = true},
-    [LOG_KIND_PIECE] = {.name = "piece", ENTRY_OF, .may_have_payload = true},
-    [LOG_KIND_PIECE_LAST] = {.name = "piece_last", ENTRY_OF, .may_have_payload = true},
+    [LOG_KIND_FRAGMENT_FIRST] = {.name = "piece_first", ENTRY_OF, .may_have_payload = true},
+    [LOG_KIND_FRAGMENT] = {.name = "piece", ENTRY_OF, .may_have_payload = true},
+    [LOG_KIND_FRAGMENT_LAST] = {.name = "piece_last", ENTRY_OF, .may_have_payload = true},
     [LOG_KIND_BEGIN] = {.name = "begin", .may_have_payload = true},
     [LOG_KIND_SIGHTINGS] = {.name = "sightings", .may_have_payload = true},
 };

@@ -23,7 +23,7 @@
 /* These numbers are on disk, so the list is append-only. log_format.c has each kind's traits. */
 enum log_kind {
     LOG_KIND_ENTRY = 1,   /* a Raft log entry of a group, with commands */
-    LOG_KIND_BARRIER = 2, /* a new leader's first entry */
+    LOG_KIND_NOOP = 2,    /* a new leader's first entry */
     LOG_KIND_CHANGE = 3,  /* an entry with a configuration */
     LOG_KIND_STATE = 4,   /* a group's term and vote; `index` is the id voted for, or 0 */
     LOG_KIND_COMMIT = 5,  /* index and term of an entry known to be committed */
@@ -31,15 +31,15 @@ enum log_kind {
     LOG_KIND_INSTALL = 7, /* a snapshot at (term, index) that replaces the group's log */
     /* These are copies of entries from a segment to be removed. They never truncate (LOG-12). */
     LOG_KIND_RELOCATED_ENTRY = 8,
-    LOG_KIND_RELOCATED_BARRIER = 9,
+    LOG_KIND_RELOCATED_NOOP = 9,
     LOG_KIND_RELOCATED_CHANGE = 10,
     /*
-     * These are the pieces of an ENTRY, in order, possibly with other records between them. The
-     * entry exists only if its last piece does.
+     * These are the fragments of an ENTRY, in order, possibly with other records between them. The
+     * entry exists only if its last fragment does.
      */
-    LOG_KIND_PIECE_FIRST = 11,
-    LOG_KIND_PIECE = 12,
-    LOG_KIND_PIECE_LAST = 13,
+    LOG_KIND_FRAGMENT_FIRST = 11,
+    LOG_KIND_FRAGMENT = 12,
+    LOG_KIND_FRAGMENT_LAST = 13,
     LOG_KIND_BEGIN = 14, /* a new replica; the group's earlier records are of another (LEVEL_MAP) */
     LOG_KIND_SIGHTINGS = 15, /* how far other nodes have come; of no group (LEVEL_LINEAGE) */
 };
@@ -89,7 +89,7 @@ struct log_kind_traits {
     const char *name;
     bool may_have_payload;
     bool needs_index; /* index > 0 */
-    bool is_entry;    /* The record holds a Raft entry or a piece of one. */
+    bool is_entry;    /* The record holds a Raft entry or a fragment of one. */
 };
 
 /* Returns NULL for an unknown kind, which a newer version may have written. */

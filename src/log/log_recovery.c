@@ -321,7 +321,7 @@ static bool rest_is_zero(const struct segment *seg)
 /*
  * Searches the rest of the segment for a valid header or record of a batch after `number` (LOG-4).
  */
-static bool has_later_piece(const struct segment *seg, uint64_t number)
+static bool has_later_fragment(const struct segment *seg, uint64_t number)
 {
     for (uint64_t at = seg->end; at < seg->size; at += 8) {
         struct log_batch_header h;
@@ -406,7 +406,7 @@ static enum status settle_last(struct recovery *r,
     }
     uint64_t cut = 0;
     if (!rest_is_zero(seg)) {
-        if (has_later_piece(seg, r->batch_expected)) {
+        if (has_later_fragment(seg, r->batch_expected)) {
             return damaged(r, seg->header.id, seg->end, "a batch that had been synced is bad");
         }
         reached("log: torn tail cut");
@@ -447,7 +447,7 @@ static enum status settle_inner(struct recovery *r,
         return next_is_last && rest_is_zero(next) ? rewrite_last_batch(r, seg) : STATUS_OK;
     }
     if (!next_is_last || !rest_is_zero(next) || next->header.batch_first != r->batch_expected + 1 ||
-        has_later_piece(seg, r->batch_expected)) {
+        has_later_fragment(seg, r->batch_expected)) {
         return damaged(r, seg->header.id, seg->end, "a batch that had been synced is bad");
     }
     reached("log: missing seal written again");

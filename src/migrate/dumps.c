@@ -23,7 +23,7 @@ struct slot_use {
     bool is_shared;
 };
 
-struct pass {
+struct traversal {
     struct target *target;
     struct survey *survey;
     struct master master; /* Its `all` is NULL for files. */
@@ -42,23 +42,23 @@ struct pass {
     uint64_t rounds;
 };
 
-typedef void (*visit_fn)(struct pass *p, const struct rdb_item *item);
+typedef void (*visit_fn)(struct traversal *p, const struct rdb_item *item);
 
-static void survey_item(struct pass *p, const struct rdb_item *item);
+static void survey_item(struct traversal *p, const struct rdb_item *item);
 
 static void on_progress(void *owner, uint64_t offset)
 {
-    struct pass *p = owner;
+    struct traversal *p = owner;
     p->target->options->progress(p->label, p->dump->bytes, offset);
     target_keep_alive(p->target);
 }
 
-static bool is_foreign(const struct pass *p, struct bytes key)
+static bool is_foreign(const struct traversal *p, struct bytes key)
 {
     return p->master.all != NULL && !master_owns(p->master, key);
 }
 
-static bool walk(struct pass *p, const struct import_dump *dumps, size_t count, visit_fn visit)
+static bool walk(struct traversal *p, const struct import_dump *dumps, size_t count, visit_fn visit)
 {
     struct rdb_item item;
     p->items = 0;
@@ -90,7 +90,7 @@ static bool walk(struct pass *p, const struct import_dump *dumps, size_t count, 
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
-static struct slot_use *use_of(const struct pass *p, const struct rdb_item *item)
+static struct slot_use *use_of(const struct traversal *p, const struct rdb_item *item)
 {
     ensure(item->database < LIMIT_DATABASES);
     return &p->uses[item->database * SLOT_COUNT + slot_of_key(item->key)];
@@ -102,7 +102,7 @@ static uint64_t counted_bytes(const struct rdb_item *item)
     return is_stored ? estimate_total(&item->estimate, item->type, item->key, item->expires_ms) : 0;
 }
 
-static void survey_item(struct pass *p, const struct rdb_item *item)
+static void survey_item(struct traversal *p, const struct rdb_item *item)
 {
     p->survey->bytes += counted_bytes(item);
     if (item->kind == RDB_ITEM_LIBRARY) {
@@ -119,7 +119,7 @@ static void survey_item(struct pass *p, const struct rdb_item *item)
     }
 }
 
-static void compare_item(struct pass *p, const struct rdb_item *item)
+static void compare_item(struct traversal *p, const struct rdb_item *item)
 {
     if (item->kind != RDB_ITEM_KEY || item->obstacle != NULL || !use_of(p, item)->is_shared ||
         omap_hash(item->key, 1) % p->rounds != p->round) {
@@ -141,13 +141,13 @@ static void compare_item(struct pass *p, const struct rdb_item *item)
                     "an earlier file has it too");
 }
 
-static bool is_duplicate(const struct pass *p)
+static bool is_duplicate(const struct traversal *p)
 {
     return p->items / 8 < p->duplicates.size &&
            (p->duplicates.data[p->items / 8] & 1u << p->items % 8) != 0;
 }
 
-static bool find_duplicates(struct pass *p, const struct import_dump *dumps, size_t count)
+static bool find_duplicates(struct traversal *p, const struct import_dump *dumps, size_t count)
 {
     uint64_t bytes = 0;
     for (size_t i = 0; p->uses != NULL && i < (size_t)LIMIT_DATABASES * SLOT_COUNT; i++) {
@@ -169,7 +169,7 @@ static bool find_duplicates(struct pass *p, const struct import_dump *dumps, siz
 
 void dumps_survey(struct survey *s, struct master master, struct bytes dump)
 {
-    struct pass p = {.target = s->target, .survey = s, .master = master, .label = "checking"};
+    struct traversal p = {.target = s->target, .survey = s, .master = master, .label = "checking"};
     (void)walk(&p, &(struct import_dump){master_address(master), dump}, 1, survey_item);
 }
 
@@ -177,7 +177,7 @@ void dumps_survey(struct survey *s, struct master master, struct bytes dump)
 
 static bool flush(void *owner)
 {
-    struct pass *p = owner;
+    struct traversal *p = owner;
     struct target *t = p->target;
     if (p->master.all == NULL && ++p->batches <= t->checkpoint.batches) {
         batch_clear(&t->batch);
@@ -187,7 +187,7 @@ static bool flush(void *owner)
     return target_commit(t);
 }
 
-static void store_item(struct pass *p, const struct rdb_item *item)
+static void store_item(struct traversal *p, const struct rdb_item *item)
 {
     struct target *t = p->target;
     struct recreation r = {.file = &p->file,
@@ -208,7 +208,7 @@ static void store_item(struct pass *p, const struct rdb_item *item)
     }
 }
 
-static bool store(struct pass *p, const struct import_dump *dumps, size_t count)
+static bool store(struct traversal *p, const struct import_dump *dumps, size_t count)
 {
     p->label = "importing";
     return walk(p, dumps, count, store_item) && flush(p);
@@ -216,7 +216,7 @@ static bool store(struct pass *p, const struct import_dump *dumps, size_t count)
 
 bool dumps_store(struct target *t, struct master master, struct bytes dump, uint64_t *out_database)
 {
-    struct pass p = {.target = t, .master = master};
+    struct traversal p = {.target = t, .master = master};
     if (!store(&p, &(struct import_dump){master_address(master), dump}, 1)) {
         return false;
     }
@@ -225,14 +225,14 @@ bool dumps_store(struct target *t, struct master master, struct bytes dump, uint
     return true;
 }
 
-static void count_lasting(struct pass *p, const struct rdb_item *item)
+static void count_lasting(struct traversal *p, const struct rdb_item *item)
 {
     p->keys += item->kind == RDB_ITEM_KEY && item->obstacle == NULL && item->expires_ms == 0 &&
                !is_duplicate(p);
 }
 
 /* That run may have been a rehearsal, followed by a FLUSHALL, which leaves the functions. */
-static void confirm_earlier_run(struct pass *p, const struct import_dump *dumps, size_t count)
+static void confirm_earlier_run(struct traversal *p, const struct import_dump *dumps, size_t count)
 {
     struct target *t = p->target;
     uint64_t keys = 0;
@@ -256,7 +256,7 @@ enum status import_dumps(const struct import_options *options,
 {
     struct target *t = target_create(options);
     struct survey survey;
-    struct pass p = {.target = t, .survey = &survey, .label = "checking"};
+    struct traversal p = {.target = t, .survey = &survey, .label = "checking"};
     char id[48];
     survey_init(&survey, t);
     buf_init(&p.duplicates, SIZE_MAX);

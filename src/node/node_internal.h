@@ -58,7 +58,7 @@
 #define NODE_DAMAGE_BYTES 300
 
 /* This job creates DIR/users. A worker owns it while is_under_way is set. */
-struct users_mark {
+struct users_marker {
     struct env_work work;
     struct env *env;
     const char *dir;
@@ -118,7 +118,7 @@ struct node {
     struct census_channel *census_channel;
 
     struct cluster cluster;
-    struct users_mark users_mark;
+    struct users_marker users_marker;
     struct peers *peers;
     struct channels channels;
     struct tls *tls;      /* NULL without options.tls */

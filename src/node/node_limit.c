@@ -47,7 +47,7 @@ void node_limit_flush(struct node *node)
         node->maxmemory_shown = node->maxmemory;
     }
     recency_set_policy(node->recency, node->maxmemory.policy);
-    catalog_start_limit_job(node->catalog);
+    catalog_start_limit_routine(node->catalog);
 }
 
 /* A child that the slot table lacks may have been born with older settings. */

@@ -68,16 +68,16 @@ static enum status receive_raft(struct node *node, uint32_t from, struct bytes m
     return STATUS_OK;
 }
 
-static enum status receive_piece(struct node *node, uint32_t from, struct bytes message)
+static enum status receive_fragment(struct node *node, uint32_t from, struct bytes message)
 {
     struct message_route route;
-    struct message_piece piece;
-    enum status s = message_piece_decode(message, &route, &piece);
+    struct message_fragment fragment;
+    enum status s = message_fragment_decode(message, &route, &fragment);
     if (s != STATUS_OK || !is_known(node, from, &route)) {
         return STATUS_MALFORMED;
     }
     if (node->groups[route.group].replica != NULL) {
-        replica_receive_piece(node->groups[route.group].replica, &route, &piece);
+        replica_receive_fragment(node->groups[route.group].replica, &route, &fragment);
     }
     return STATUS_OK;
 }
@@ -117,8 +117,8 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
     switch (kind) {
     case MESSAGE_RAFT:
         return receive_raft(node, from, message);
-    case MESSAGE_PIECE:
-        return receive_piece(node, from, message);
+    case MESSAGE_FRAGMENT:
+        return receive_fragment(node, from, message);
     case MESSAGE_READ_ROUND:
     case MESSAGE_READ_ROUND_RESULT:
         return read_rounds_received(node->rounds, from, message);

@@ -138,7 +138,8 @@ const struct identity *node_rescue_identity(const struct node *node)
 struct log_visit {
     struct node *node;
     struct txn_visitor *visitor;
-    struct buf pieces[LIMIT_GROUPS + 1]; /* Each has room only between a first and a last piece. */
+    struct buf
+        fragments[LIMIT_GROUPS + 1]; /* Each has room only between a first and a last fragment. */
 };
 
 static enum status visit_record(void *ctx,
@@ -152,23 +153,23 @@ static enum status visit_record(void *ctx,
         return STATUS_OK;
     }
     struct shard *shard = visit->node->groups[record->group].shard;
-    struct buf *pieces = &visit->pieces[record->group];
-    bool is_first = record->kind == LOG_KIND_PIECE_FIRST;
-    bool is_last = record->kind == LOG_KIND_PIECE_LAST;
+    struct buf *fragments = &visit->fragments[record->group];
+    bool is_first = record->kind == LOG_KIND_FRAGMENT_FIRST;
+    bool is_last = record->kind == LOG_KIND_FRAGMENT_LAST;
     if (record->kind == LOG_KIND_ENTRY || record->kind == LOG_KIND_RELOCATED_ENTRY) {
         shard_rescue_visit_entry(shard, payload, visit->visitor);
     } else if (is_first) {
-        buf_deinit(pieces);
-        buf_init(pieces, PEER_MESSAGE_BYTES_MAX);
+        buf_deinit(fragments);
+        buf_init(fragments, PEER_MESSAGE_BYTES_MAX);
     }
-    if ((is_first || is_last || record->kind == LOG_KIND_PIECE) &&
-        payload.size < buf_room(pieces)) {
-        buf_append_bytes(pieces, payload);
+    if ((is_first || is_last || record->kind == LOG_KIND_FRAGMENT) &&
+        payload.size < buf_room(fragments)) {
+        buf_append_bytes(fragments, payload);
     }
-    if (is_last && pieces->size > 0) {
-        shard_rescue_visit_entry(shard, buf_bytes(pieces), visit->visitor);
-        buf_deinit(pieces);
-        *pieces = (struct buf){0};
+    if (is_last && fragments->size > 0) {
+        shard_rescue_visit_entry(shard, buf_bytes(fragments), visit->visitor);
+        buf_deinit(fragments);
+        *fragments = (struct buf){0};
     }
     return STATUS_OK;
 }
@@ -189,7 +190,7 @@ enum status node_rescue_visit_log(struct node *node, struct txn_visitor *v, stru
                                 error);
     log_segments_deinit(&segments);
     for (uint32_t g = 0; g <= LIMIT_GROUPS; g++) {
-        buf_deinit(&visit.pieces[g]);
+        buf_deinit(&visit.fragments[g]);
     }
     return s;
 }

@@ -11,13 +11,13 @@
 static enum acl_seeding seeding_of(const struct node *node)
 {
     if (node->cluster.state == NODE_STATE_JOINING) {
-        return ACL_SEED_JOINS;
+        return ACL_PRESET_JOINS;
     }
     if (node->options.config.resets_default_user) {
-        return ACL_SEED_RESETS;
+        return ACL_PRESET_RESETS;
     }
     bool is_first = !node->cluster.identity.is_formed || node->cluster.identity.start_number == 1;
-    return is_first ? ACL_SEED_FOUNDS : ACL_SEED_CHANGES;
+    return is_first ? ACL_PRESET_FOUNDS : ACL_PRESET_CHANGES;
 }
 
 struct acl_options node_users_options(struct node *node)
@@ -32,7 +32,7 @@ struct acl_options node_users_options(struct node *node)
     disk_path(path, node->options.config.data_dir, USERS_FILE);
     enum status s = env_file_open(node->env, path, ENV_OPEN_READ, &file);
     env_file_close(node->env, s == STATUS_OK ? file : NULL);
-    node->users_mark.is_written = s == STATUS_OK;
+    node->users_marker.is_written = s == STATUS_OK;
     if (s != STATUS_NOT_FOUND) {
         o.state = ACL_GUARDED;
     } else if (node->cluster.identity.level >= LEVEL_USERS || node->cluster.identity.has_joined) {
@@ -43,7 +43,7 @@ struct acl_options node_users_options(struct node *node)
 
 static void write_run(struct env_work *work)
 {
-    struct users_mark *m = container_of(work, struct users_mark, work);
+    struct users_marker *m = container_of(work, struct users_marker, work);
     char path[DISK_PATH_BYTES];
     struct env_file *file = NULL;
     disk_path(path, m->dir, USERS_FILE);
@@ -59,7 +59,7 @@ static void write_run(struct env_work *work)
 
 static void write_done(struct env_work *work)
 {
-    struct users_mark *m = container_of(work, struct users_mark, work);
+    struct users_marker *m = container_of(work, struct users_marker, work);
     m->is_under_way = false;
     m->is_written = m->status == STATUS_OK;
     m->retry_us = env_now_us(m->env) + RETRY_US;
@@ -70,10 +70,10 @@ static void write_done(struct env_work *work)
 
 void node_users_flush(struct node *node)
 {
-    struct users_mark *m = &node->users_mark;
+    struct users_marker *m = &node->users_marker;
     if (node->server.acl.state == ACL_GUARDED && !m->is_written && !m->is_under_way &&
         node->cluster.state == NODE_STATE_RUNNING && env_now_us(node->env) >= m->retry_us) {
-        *m = (struct users_mark){
+        *m = (struct users_marker){
             .work = {.run = write_run, .done = write_done},
             .env = node->env,
             .dir = node->options.config.data_dir,

@@ -12,7 +12,7 @@ static bool lacks_users(const struct node *node)
     const struct acl *acl = &node->server.acl;
     uint64_t now_us = env_now_us(node->env);
     uint64_t known_us =
-        acl->lease_until_us > 0 && !acl->has_seed ? acl->lease_until_us : acl->open_until_us;
+        acl->lease_until_us > 0 && !acl->has_preset ? acl->lease_until_us : acl->open_until_us;
     uint64_t wait_us = (uint64_t)router_request_timeout_ms(node->router) * MS_US;
     return !acl_is_current(acl, now_us) && (known_us == 0 || now_us >= known_us + wait_us);
 }

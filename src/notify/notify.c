@@ -69,7 +69,7 @@ static void announce_gap(struct notify *n)
     }
     tracking_invalidate_all(n);
     if (is_announcing(n)) {
-        pubsub_drop_key_subscribers(n->options.pubsub);
+        pubsub_disconnect_key_subscribers(n->options.pubsub);
     }
 }
 

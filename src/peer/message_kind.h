@@ -11,7 +11,7 @@ enum message_kind {
     MESSAGE_BOOTSTRAP = 6, /* node: bootstrap among the initial members */
     MESSAGE_NODE = 7,      /* node: node status, such as replica epoch and a full disk */
     MESSAGE_SNAPSHOT = 8,  /* shard: transfer of a group's state */
-    MESSAGE_PIECE = 9,     /* consensus: a piece of a large entry, or a request for it */
+    MESSAGE_FRAGMENT = 9,  /* consensus: a fragment of a large entry, or a request for it */
     /* From LEVEL_READS on, followers ask their leader for a read index (read_index.h). */
     MESSAGE_READ_INDEX = 10,
     MESSAGE_READ_INDEX_RESULT = 11,

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "config/address.h"
-#include "tls/stream.h"
+#include "tls/engine.h"
 
 /* A reassembly buffer of up to this size is kept for the next message. */
 #define PARTIAL_KEEP_BYTES (64u * 1024u)

@@ -32,7 +32,7 @@ enum peer_class {
     PEER_LOG = 1,    /* entries and their acknowledgements */
     PEER_BULK = 2,   /* forwarded commands and replies */
     /* The number 3 is taken by PEER_FRAME_CONTROL. */
-    PEER_LARGE = 4, /* large commands and replies; peers below LEVEL_PIECES get PEER_BULK */
+    PEER_LARGE = 4, /* large commands and replies; peers below LEVEL_FRAGMENTS get PEER_BULK */
     PEER_CLASS_COUNT
 };
 

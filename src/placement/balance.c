@@ -161,11 +161,11 @@ void balance_offer(const struct balance *b, struct balance_choice *c, uint32_t n
 /* ---- passing seats on ------------------------------------------------------------------------ */
 
 /*
- * This is a minimum-cost flow by successive shortest paths. A pass takes seats from some nodes to
+ * This is a minimum-cost flow by successive shortest paths. A phase takes seats from some nodes to
  * others, always in the way that adds the least to the cost of the plan. That amount never falls
- * during a pass, so once it is known, all direct ways that are as cheap can be taken in one sweep.
+ * during a phase, so once it is known, all direct ways that are as cheap can be taken in one sweep.
  */
-struct pass {
+struct phase {
     bool (*gives)(const struct balance *b, uint32_t node);
     bool (*takes)(const struct balance *b, uint32_t node);
     int32_t cost_max;
@@ -226,17 +226,17 @@ static struct ranked *rank_groups(const struct balance *b)
     return ranked;
 }
 
-/* Returns the best node that may take this seat in the pass, or 0. */
+/* Returns the best node that may take this seat in the phase, or 0. */
 static uint32_t find_taker(const struct balance *b,
-                           const struct pass *pass,
+                           const struct phase *phase,
                            const struct node_list *takers,
                            uint32_t group,
                            uint32_t from)
 {
     struct balance_choice choice = {.group = group};
     for (const uint16_t *to = takers->at; to < takers->at + takers->count; to++) {
-        if (pass->takes(b, *to) && b->rules->may_take(b, group, &b->seats[group], from, *to) &&
-            cost_of(b, group, from, *to) <= pass->cost_known) {
+        if (phase->takes(b, *to) && b->rules->may_take(b, group, &b->seats[group], from, *to) &&
+            cost_of(b, group, from, *to) <= phase->cost_known) {
             balance_offer(b, &choice, *to, 0);
         }
     }
@@ -244,10 +244,10 @@ static uint32_t find_taker(const struct balance *b,
 }
 
 /* The seats of a group are tried from the fullest node down. */
-static void pass_group(struct balance *b,
-                       const struct pass *pass,
-                       const struct node_list *takers,
-                       uint32_t group)
+static void phase_group(struct balance *b,
+                        const struct phase *phase,
+                        const struct node_list *takers,
+                        uint32_t group)
 {
     struct seats untried = b->seats[group];
     while (untried.count > 0) {
@@ -256,7 +256,7 @@ static void pass_group(struct balance *b,
             fullest = excess(b, *n) > excess(b, *fullest) ? n : fullest;
         }
         uint32_t from = *fullest;
-        uint32_t to = pass->gives(b, from) ? find_taker(b, pass, takers, group, from) : 0;
+        uint32_t to = phase->gives(b, from) ? find_taker(b, phase, takers, group, from) : 0;
         if (to != 0) {
             balance_move(b, group, from, to);
         }
@@ -264,13 +264,13 @@ static void pass_group(struct balance *b,
     }
 }
 
-static void sweep(struct balance *b, const struct pass *pass)
+static void sweep(struct balance *b, const struct phase *phase)
 {
     struct node_list takers;
-    list_nodes(b, pass->takes, &takers);
+    list_nodes(b, phase->takes, &takers);
     struct ranked *ranked = rank_groups(b);
     for (uint32_t i = 0; i < b->map->group_count - 1; i++) {
-        pass_group(b, pass, &takers, ranked[i].group);
+        phase_group(b, phase, &takers, ranked[i].group);
     }
     mem_free(ranked);
 }
@@ -300,7 +300,7 @@ static bool is_in_chain(const struct search *s, uint32_t end, uint32_t node)
 }
 
 static void offer_link(const struct balance *b,
-                       const struct pass *pass,
+                       const struct phase *phase,
                        struct search *s,
                        const struct link *link,
                        uint32_t to)
@@ -308,14 +308,14 @@ static void offer_link(const struct balance *b,
     if (b->rules->may_take(b, link->group, &b->seats[link->group], link->from, to) &&
         !is_in_chain(s, link->from, to)) {
         s->links[to] = *link;
-        s->taker = pass->takes(b, to) && link->cost < s->links[s->taker].cost ? to : s->taker;
+        s->taker = phase->takes(b, to) && link->cost < s->links[s->taker].cost ? to : s->taker;
     }
 }
 
 /* Extends the chain that ends at `from` by one of its groups, first to the group's other replicas.
  */
 static void extend(const struct balance *b,
-                   const struct pass *pass,
+                   const struct phase *phase,
                    struct search *s,
                    uint32_t group,
                    uint32_t from)
@@ -325,15 +325,15 @@ static void extend(const struct balance *b,
     for (const struct map_replica *r = row->replicas; r < row->replicas + row->count; r++) {
         link.cost = s->links[from].cost + cost_of(b, group, from, r->node);
         if (link.cost < s->links[r->node].cost) {
-            offer_link(b, pass, s, &link, r->node);
+            offer_link(b, phase, s, &link, r->node);
         }
     }
     link.cost = s->links[from].cost + b->rules->worth(b, group, from);
     /* A search for free chains runs for every map, so it does not try what has to be paid back. */
-    uint32_t last = link.cost > 0 && pass->cost_max == 0 ? 0 : b->map->node_count;
+    uint32_t last = link.cost > 0 && phase->cost_max == 0 ? 0 : b->map->node_count;
     for (uint32_t to = 1; to <= last; to++) {
         if (link.cost < s->links[to].cost) {
-            offer_link(b, pass, s, &link, to);
+            offer_link(b, phase, s, &link, to);
         }
     }
 }
@@ -347,27 +347,27 @@ static uint32_t cheapest_new(const struct balance *b, const struct search *s)
     return best;
 }
 
-static void search(const struct balance *b, const struct pass *pass, struct search *s)
+static void search(const struct balance *b, const struct phase *phase, struct search *s)
 {
     s->taker = 0;
     for (uint32_t n = 0; n <= b->map->node_count; n++) {
-        bool gives = n > 0 && pass->gives(b, n);
+        bool gives = n > 0 && phase->gives(b, n);
         s->links[n] = (struct link){.cost = gives ? 0 : UNREACHED, .is_new = gives};
     }
     for (uint32_t from = cheapest_new(b, s); from != 0; from = cheapest_new(b, s)) {
         s->links[from].is_new = false;
         for (uint32_t g = 1; g < b->map->group_count; g++) {
             if (seats_have(&b->seats[g], from)) {
-                extend(b, pass, s, g, from);
+                extend(b, phase, s, g, from);
             }
         }
-        if (s->links[s->taker].cost <= pass->cost_known) {
+        if (s->links[s->taker].cost <= phase->cost_known) {
             return;
         }
     }
 }
 
-/* ---- passes ---------------------------------------------------------------------------------- */
+/* ---- phases ---------------------------------------------------------------------------------- */
 
 static bool is_any(const struct balance *b, bool (*is_it)(const struct balance *b, uint32_t node))
 {
@@ -376,19 +376,19 @@ static bool is_any(const struct balance *b, bool (*is_it)(const struct balance *
     return nodes.count > 0;
 }
 
-static void run_pass(struct balance *b, struct pass pass)
+static void run_phase(struct balance *b, struct phase phase)
 {
     struct search s;
-    pass.cost_known = -ANY_COST;
-    while (b->chains_left > 0 && is_any(b, pass.gives) && is_any(b, pass.takes)) {
-        search(b, &pass, &s);
+    phase.cost_known = -ANY_COST;
+    while (b->chains_left > 0 && is_any(b, phase.gives) && is_any(b, phase.takes)) {
+        search(b, &phase, &s);
         int32_t cost = s.links[s.taker].cost;
-        if (cost > pass.cost_max) {
+        if (cost > phase.cost_max) {
             return;
         }
-        if (cost > pass.cost_known) {
-            pass.cost_known = cost;
-            sweep(b, &pass);
+        if (cost > phase.cost_known) {
+            phase.cost_known = cost;
+            sweep(b, &phase);
             continue;
         }
         b->chains_left--;
@@ -398,24 +398,24 @@ static void run_pass(struct balance *b, struct pass pass)
     }
 }
 
-/* The first pass mends two nodes at once, so it saves moves. */
-static void run_passes(struct balance *b, int32_t cost_max)
+/* The first phase mends two nodes at once, so it saves moves. */
+static void run_phases(struct balance *b, int32_t cost_max)
 {
-    run_pass(b, (struct pass){.gives = is_over, .takes = is_under, .cost_max = cost_max});
-    run_pass(b, (struct pass){.gives = is_over, .takes = has_room, .cost_max = cost_max});
-    run_pass(b, (struct pass){.gives = can_spare, .takes = is_under, .cost_max = cost_max});
+    run_phase(b, (struct phase){.gives = is_over, .takes = is_under, .cost_max = cost_max});
+    run_phase(b, (struct phase){.gives = is_over, .takes = has_room, .cost_max = cost_max});
+    run_phase(b, (struct phase){.gives = can_spare, .takes = is_under, .cost_max = cost_max});
 }
 
 void balance_rearrange(struct balance *b)
 {
-    run_passes(b, 0);
+    run_phases(b, 0);
 }
 
 /* In the end a move may be saved by rounding two shares the other way. */
 void balance_even_out(struct balance *b)
 {
-    run_passes(b, ANY_COST);
-    run_pass(b, (struct pass){.gives = can_spare, .takes = has_room, .cost_max = -1});
+    run_phases(b, ANY_COST);
+    run_phase(b, (struct phase){.gives = can_spare, .takes = has_room, .cost_max = -1});
 }
 
 /* ---- load ------------------------------------------------------------------------------------ */

@@ -19,8 +19,12 @@ static const struct holders *holders_of(const struct balance *b)
     return (const struct holders *)(const void *)b;
 }
 
-/* Returns true if the node, which has no seat of the group, would stay within the mark with one. */
-static bool fits(const struct holders *h, uint32_t group, uint32_t node, enum space_mark mark)
+/* Returns true if the node, which has no seat of the group, would stay within the threshold with
+ * one. */
+static bool fits(const struct holders *h,
+                 uint32_t group,
+                 uint32_t node,
+                 enum space_threshold threshold)
 {
     const struct balance *b = &h->balance;
     if (b->map->groups[group].size_mib == 0) {
@@ -28,7 +32,7 @@ static bool fits(const struct holders *h, uint32_t group, uint32_t node, enum sp
     }
     uint64_t mib =
         h->stored_mib[node] + b->arriving_mib[node] + balance_lacking_mib(b, group, node);
-    return space_is_within(map_node(b->map, node), mib, mark);
+    return space_is_within(map_node(b->map, node), mib, threshold);
 }
 
 /* A replica that is leaving must be gone before its node gets another. */
@@ -116,11 +120,12 @@ static uint32_t best_node(const struct holders *h, uint32_t group)
     const struct seats *seats = &h->balance.seats[group];
     uint32_t copy = best_copy(h, group);
     uint32_t limit = copy != 0 ? domains_overlap(&h->domains, copy, seats, 0) : UINT32_MAX;
-    enum space_mark mark = copy == 0 && seats->count < PLANNER_COPIES ? SPACE_ALL : SPACE_LOW;
+    enum space_threshold threshold =
+        copy == 0 && seats->count < PLANNER_COPIES ? SPACE_ALL : SPACE_LOW;
     struct balance_choice choice = {.group = group};
     for (uint32_t n = 1; n <= h->balance.map->node_count && limit > 0; n++) {
         uint32_t overlap = domains_overlap(&h->domains, n, seats, 0);
-        if (overlap < limit && may_hold(h, group, seats, n) && fits(h, group, n, mark)) {
+        if (overlap < limit && may_hold(h, group, seats, n) && fits(h, group, n, threshold)) {
             balance_offer(&h->balance,
                           &choice,
                           n,

@@ -1,15 +1,16 @@
 /*
  * The map says about how much a copy of each group takes, and how much each node's copies may take
- * in all: its capacity. Neither depends on where the copies are. A node takes copies up to one mark
- * and gives them away only above a higher one, so no move is ever the reason to undo it (SPLIT-20).
+ * in all: its capacity. Neither depends on where the copies are. A node takes copies up to one
+ * threshold and gives them away only above a higher one, so no move is ever the reason to undo it
+ * (SPLIT-20).
  */
 #ifndef PLACEMENT_SPACE_H
 #define PLACEMENT_SPACE_H
 
 #include "placement/map.h"
 
-/* The marks are percents of the capacity. Compactions and growth need the rest. */
-enum space_mark {
+/* The thresholds are percents of the capacity. Compactions and growth need the rest. */
+enum space_threshold {
     SPACE_LOW = 70,     /* No copy takes a node beyond this, unless its group would have too few. */
     SPACE_PLANNED = 75, /* Beyond this, such a copy is given up if it is not complete yet. */
     SPACE_HIGH = 85,    /* Beyond this, a node gives copies away. */
@@ -18,7 +19,8 @@ enum space_mark {
 
 /* The map gets its figures when all groups together first have this size. */
 #define SPACE_MIB_MIN 16u
-/* A figure is renewed when it is off by this fraction, which is less than any two marks differ. */
+/* A figure is renewed when it is off by this fraction, which is less than any two thresholds
+ * differ. */
 #define SPACE_TOLERANCE_PART 16u
 
 struct space_figures {
@@ -33,9 +35,11 @@ bool space_is_outdated(const struct map *map, const struct space_figures *figure
 void space_record(struct map *draft, const struct space_figures *figures);
 
 /* The planner takes an unknown capacity for enough. Its node begins no copy yet (SPLIT-21). */
-static inline bool space_is_within(const struct map_node *node, uint64_t mib, enum space_mark mark)
+static inline bool space_is_within(const struct map_node *node,
+                                   uint64_t mib,
+                                   enum space_threshold threshold)
 {
-    return node->capacity_mib == 0 || mib * SPACE_ALL <= (uint64_t)node->capacity_mib * mark;
+    return node->capacity_mib == 0 || mib * SPACE_ALL <= (uint64_t)node->capacity_mib * threshold;
 }
 
 static inline bool space_is_awaited(const struct map *map, uint32_t number)

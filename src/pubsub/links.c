@@ -90,7 +90,7 @@ static void append_untold(struct pubsub *p, struct link *l, struct buf *out)
     }
 }
 
-/* A greeting has all tallies and tells all interest anew, so it stands for the outbox too. */
+/* An introduction has all tallies and tells all interest anew, so it stands for the outbox too. */
 static void greet(struct pubsub *p, uint32_t node)
 {
     struct link *l = links_of(p, node);
@@ -126,7 +126,7 @@ void links_send(struct pubsub *p)
         }
         if (!channel_has_room(&p->channel, node, l->acked < l->late_until)) {
             p->is_quiet = false; /* Any turn may find room. */
-            /* A second greeting will repeat what that node has missed, or tell it so. */
+            /* A second introduction will repeat what that node has missed, or tell it so. */
             channel_set_gap(&p->channel, node, link->has_gap || p->outbox.size > 0);
         } else if (link->has_gap) {
             greet(p, node);
@@ -180,9 +180,9 @@ void links_lose(struct pubsub *p, uint32_t node)
     l->linked = NULL;
     l->is_witness = false;
     l->poll = 0;
-    backlog_add(p, (struct job){.type = JOB_FORGET, .node = node});
+    work_queue_add(p, (struct job){.type = JOB_FORGET, .node = node});
     if (!pubsub_has_level(p)) {
-        subscribers_drop_all(p);
+        subscribers_disconnect_all(p);
     }
 }
 
@@ -202,11 +202,11 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
     switch (r->type) {
     case PUBSUB_MESSAGE:
         if (tallies_count_message(links_of(p, sender))) {
-            backlog_add_record(p, sender, r);
+            work_queue_add_record(p, sender, r);
         }
         return;
     case PUBSUB_INTEREST:
-        backlog_add_record(p, sender, r);
+        work_queue_add_record(p, sender, r);
         return;
     case PUBSUB_TALLY:
     case PUBSUB_NONCE_TALLY:
@@ -226,10 +226,10 @@ static void take_record(struct pubsub *p, uint32_t sender, const struct pubsub_r
     }
 }
 
-/* A greeting must have the tally of its sender, before any message. */
-static bool are_valid(struct bytes records, uint32_t sender, bool is_greeting)
+/* An introduction must have the tally of its sender, before any message. */
+static bool are_valid(struct bytes records, uint32_t sender, bool is_introduction)
 {
-    bool is_linked = !is_greeting;
+    bool is_linked = !is_introduction;
     struct pubsub_record r;
     while (records.size > 0) {
         if (!pubsub_record_take(&records, &r) || (r.type == PUBSUB_MESSAGE && !is_linked)) {
@@ -251,15 +251,15 @@ enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
     struct link *l = links_of(p, node);
     struct decoder d = decoder_of(message);
     (void)decode_u8(&d); /* the kind */
-    bool is_greeting = decode_u8(&d) != 0;
+    bool is_introduction = decode_u8(&d) != 0;
     uint64_t position = decode_u64(&d); /* of the sender, after these records */
     uint64_t acked = decode_u64(&d);    /* our position, as far as the sender has it */
     struct bytes records = decode_rest(&d);
-    if (d.has_failed || !(is_greeting || l->linked != NULL) || acked > p->position ||
-        !are_valid(records, node, is_greeting)) {
+    if (d.has_failed || !(is_introduction || l->linked != NULL) || acked > p->position ||
+        !are_valid(records, node, is_introduction)) {
         return STATUS_MALFORMED;
     }
-    if (is_greeting) {
+    if (is_introduction) {
         links_lose(p, node);
     }
     struct pubsub_record record;
@@ -273,7 +273,7 @@ enum status links_receive(struct pubsub *p, uint32_t node, struct bytes message)
         .position = position,
         .connection = p->channel.links[node].connection,
     };
-    backlog_add(p, acknowledgement);
+    work_queue_add(p, acknowledgement);
     l->acked = MAX(l->acked, acked);
     return STATUS_OK;
 }

@@ -2,7 +2,7 @@ pubsub_needs = [data_dep, store_dep]
 pubsub_lib = static_library(
     'room_pubsub',
     files(
-        'backlog.c',
+        'work_queue.c',
         'links.c',
         'pubsub.c',
         'recent.c',

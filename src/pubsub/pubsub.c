@@ -64,7 +64,7 @@ void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes te
     if (p->outbox.size >= OUTBOX_BYTES_MAX) {
         links_send(p);
     }
-    backlog_add_record(p, p->options.node, &message);
+    work_queue_add_record(p, p->options.node, &message);
 }
 
 /* The clock orders this after settings that this node has not heard of, such as before a restart.
@@ -119,10 +119,10 @@ void pubsub_await_others(struct pubsub *p, struct pubsub_waiter *w)
 bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w)
 {
     w->position = p->position;
-    if (backlog_is_empty(&p->backlog) && first_waiter(p) == NULL && is_settled(p, w)) {
+    if (work_queue_is_empty(&p->work_queue) && first_waiter(p) == NULL && is_settled(p, w)) {
         return false;
     }
-    backlog_add(p, (struct job){.type = JOB_WAIT, .waiter = w});
+    work_queue_add(p, (struct job){.type = JOB_WAIT, .waiter = w});
     return true;
 }
 
@@ -178,13 +178,13 @@ static void tick_due(struct env_timer *timer)
 
 void pubsub_flush(struct pubsub *p)
 {
-    bool has_backlog = !backlog_is_empty(&p->backlog) && !p->is_stopped;
-    if (has_backlog) {
-        backlog_work(p);
+    bool has_work_queue = !work_queue_is_empty(&p->work_queue) && !p->is_stopped;
+    if (has_work_queue) {
+        work_queue_work(p);
         finish_waiters(p);
     }
-    p->backlog.steps = 0;
-    if (p->is_quiet && !has_backlog && p->quiet_level == *p->options.level) {
+    p->work_queue.steps = 0;
+    if (p->is_quiet && !has_work_queue && p->quiet_level == *p->options.level) {
         return;
     }
     p->is_quiet = true;
@@ -194,7 +194,7 @@ void pubsub_flush(struct pubsub *p)
         witnesses_check(p);
     }
     links_send(p);
-    if (links_send_untold(p) || has_backlog) {
+    if (links_send_untold(p) || has_work_queue) {
         env_timer_start(p->options.env, &p->again, 0);
     }
     if (!p->is_stopped && (first_waiter(p) != NULL || links_have_work(p))) {
@@ -226,7 +226,7 @@ static enum status on_received(struct channel *c, uint32_t node, struct bytes me
     enum status status = links_receive(p, node, message);
     if (status != STATUS_OK) {
         links_lose(p, node);
-        subscribers_drop_all(p);
+        subscribers_disconnect_all(p);
     }
     finish_waiters(p);
     return status;
@@ -261,7 +261,7 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
     }
     list_init(&p->subscribers);
     list_init(&p->waiters);
-    list_init(&p->backlog.jobs);
+    list_init(&p->work_queue.jobs);
     buf_init(&p->key, 1 + LIMIT_CHANNEL_BYTES);
     buf_init(&p->frame, SIZE_MAX / 2);
     buf_init(&p->outbox, SIZE_MAX / 2);
@@ -282,7 +282,7 @@ void pubsub_stop(struct pubsub *p)
 void pubsub_destroy(struct pubsub *p)
 {
     if (p != NULL) {
-        backlog_deinit(p);
+        work_queue_deinit(p);
         ensure(p->subscriptions.count == 0);
         topics_deinit(p);
         recent_deinit(&p->recent);

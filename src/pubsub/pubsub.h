@@ -1,7 +1,7 @@
 /*
  * Pub/sub over all nodes. Each node has one struct pubsub, which sends every message straight to
  * all others. Nothing is logged, and only the latest messages are sent again. A node that may have
- * missed a message drops its subscribers, so that no gap is silent. The README has the proof.
+ * missed a message disconnects its subscribers, so that no gap is silent. The README has the proof.
  */
 #ifndef PUBSUB_PUBSUB_H
 #define PUBSUB_PUBSUB_H
@@ -39,7 +39,7 @@ struct pubsub_events {
      */
     bool (*deliver)(struct subscriber *s, struct buf *frame);
     /* The subscriber may have missed a message. It gets no more, and must be disconnected. */
-    void (*drop)(struct subscriber *s);
+    void (*disconnect)(struct subscriber *s);
 };
 
 struct pubsub_options {
@@ -75,8 +75,8 @@ void pubsub_reserve(struct pubsub *p, struct subscriber *s, size_t count, size_t
 void pubsub_subscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic);
 void pubsub_unsubscribe(struct pubsub *p, struct subscriber *s, struct topic_name topic);
 /*
- * Ends all subscriptions, without calling the env. They are counted until the backlog has come to
- * them, but `s` is free at once. `p` may be NULL if there are none.
+ * Ends all subscriptions, without calling the env. They are counted until the work queue has come
+ * to them, but `s` is free at once. `p` may be NULL if there are none.
  */
 void pubsub_leave(struct pubsub *p, struct subscriber *s);
 
@@ -105,8 +105,8 @@ static inline uint64_t pubsub_steps_for(struct pubsub_audience audience)
     return audience.steps + audience.receivers * PUBSUB_DELIVERY_STEPS;
 }
 /*
- * Sends a message to the other nodes, and delivers it here, now or from the backlog. Name and text
- * must fit their limits.
+ * Sends a message to the other nodes, and delivers it here, now or from the work queue. Name and
+ * text must fit their limits.
  */
 void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text);
 
@@ -121,13 +121,14 @@ struct pubsub_waiter {
     uint64_t started_us;
 };
 /*
- * Waits for the present backlog, and then until the other nodes have all that this one has sent,
+ * Waits for the present work queue, and then until the other nodes have all that this one has sent,
  * except those that are late. Waiters finish in order. Returns false, and never calls done(), if
  * there is nothing to wait for.
  */
 MUST_CHECK bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w);
 
-/* ---- the backlog ----------------------------------------------------------------------------- */
+/* ---- the work queue -----------------------------------------------------------------------------
+ */
 
 /* A ticket stands for all work that has been put off so far. Later tickets are not lower. */
 uint64_t pubsub_ticket(const struct pubsub *p);
@@ -140,7 +141,7 @@ bool pubsub_has_reached(const struct pubsub *p, uint64_t ticket);
 void pubsub_share_event_flags(struct pubsub *p);
 /* These two concern this node's subscribers of topics for which topic_is_of_keys holds. */
 bool pubsub_has_key_subscribers(const struct pubsub *p);
-void pubsub_drop_key_subscribers(struct pubsub *p);
+void pubsub_disconnect_key_subscribers(struct pubsub *p);
 /* Delivers a key event only to this node's subscribers, and returns the steps that it has taken. */
 uint64_t pubsub_deliver_here(struct pubsub *p,
                              struct bytes channel,
@@ -182,7 +183,8 @@ MUST_CHECK bool pubsub_each_topic(const struct pubsub *p,
 void pubsub_count_node(struct pubsub *p, uint32_t node, bool is_counted);
 /* Says whether a node votes in the metadata group. Each majority needs most of those (PUBSUB-2). */
 void pubsub_set_voter(struct pubsub *p, uint32_t node, bool is_voter);
-/* Works on the backlog, and sends what this turn has gathered. Call before the peers are flushed.
+/* Works on the work queue, and sends what this turn has gathered. Call before the peers are
+ * flushed.
  */
 void pubsub_flush(struct pubsub *p);
 

@@ -14,14 +14,14 @@
 #define PUBSUB_NODES_PER_TICK 16u
 /* Any other node waits this many more. */
 #define PUBSUB_LAZY_TICKS 8u
-/* After this many steps, which take 1 to 3 ms, a turn leaves its work to the backlog. */
+/* After this many steps, which take 1 to 3 ms, a turn leaves its work to the work queue. */
 #define PUBSUB_TURN_STEPS 500000u
 /* Looking at a topic or a message takes about this many steps. */
 #define PUBSUB_VISIT_STEPS 50u
 /* Changing the count of a topic takes about this many, and one for each byte of its name. */
 #define PUBSUB_INTEREST_STEPS 400u
-/* What the backlog has beyond this size is done at once, however long that takes. */
-#define PUBSUB_BACKLOG_BYTES (64u * MIB)
+/* What the work queue has beyond this size is done at once, however long that takes. */
+#define PUBSUB_WORK_QUEUE_BYTES (64u * MIB)
 
 /* A topic exists while it has a subscriber on any node. It is the value of a row in `topics`. */
 struct topic {
@@ -47,7 +47,8 @@ struct tally {
 /* This is what a node knows of another one. Of its own link it uses only is_voter. */
 struct link {
     struct tally tallies[PUBSUB_TALLIES];
-    /* This is the process whose greeting has come, so that its later messages arrive, or NULL. */
+    /* This is the process whose introduction has come, so that its later messages arrive, or NULL.
+     */
     struct tally *linked;
     struct topic *untold; /* It has yet to hear of our interest from this topic on; may be NULL. */
     uint64_t messages;    /* of that process, up to the last one that has arrived over this link */
@@ -92,7 +93,7 @@ struct job {
     uint64_t connection;
 };
 
-struct backlog {
+struct work_queue {
     struct list jobs; /* oldest first */
     uint64_t bytes;
     uint64_t added; /* These two count jobs. */
@@ -119,7 +120,7 @@ struct pubsub {
     struct tally own;
     struct recent recent;
     struct list waiters;
-    struct backlog backlog;
+    struct work_queue work_queue;
     struct topic *unforgotten; /* A JOB_FORGET that has begun goes on here. Otherwise it is NULL. */
     struct env_timer again;    /* forces another turn */
     struct env_timer tick;
@@ -131,7 +132,7 @@ struct pubsub {
     uint32_t voters;       /* links with is_voter */
     uint32_t link_count;   /* the highest node number so far */
     struct link links[LIMIT_NODES]; /* at [number - 1] */
-    struct channel channel;         /* A link with a gap gets nothing before its greeting. */
+    struct channel channel;         /* A link with a gap gets nothing before its introduction. */
 };
 
 /* Below this level, other nodes neither answer polls nor wait for the voters. */
@@ -150,15 +151,15 @@ static inline bool pubsub_votes(const struct pubsub *p)
 void pubsub_renew_waiters(struct pubsub *p);
 void pubsub_await_others(struct pubsub *p, struct pubsub_waiter *w);
 
-/* backlog.c */
+/* work_queue.c */
 /* These two do the work at once, as far as nothing waits and the turn has steps left. */
-void backlog_add(struct pubsub *p, struct job job);
-void backlog_add_record(struct pubsub *p, uint32_t node, const struct pubsub_record *r);
+void work_queue_add(struct pubsub *p, struct job job);
+void work_queue_add_record(struct pubsub *p, uint32_t node, const struct pubsub_record *r);
 /* Spends the remaining steps of this turn. */
-void backlog_work(struct pubsub *p);
-void backlog_deinit(struct pubsub *p);
+void work_queue_work(struct pubsub *p);
+void work_queue_deinit(struct pubsub *p);
 
-static inline bool backlog_is_empty(const struct backlog *b)
+static inline bool work_queue_is_empty(const struct work_queue *b)
 {
     return list_is_empty(&b->jobs);
 }
@@ -192,7 +193,7 @@ static inline uint32_t topic_count_at(const struct topic *t, uint32_t node)
 bool subscribers_end_next(struct pubsub *p, struct subscriptions *all);
 /* Returns the steps that it has taken. */
 uint64_t subscribers_deliver(struct pubsub *p, struct topic_name channel, struct bytes text);
-void subscribers_drop_all(struct pubsub *p);
+void subscribers_disconnect_all(struct pubsub *p);
 
 /* links.c */
 struct link *links_of(struct pubsub *p, uint32_t node);
@@ -200,9 +201,10 @@ struct link *links_of(struct pubsub *p, uint32_t node);
 void links_tell(struct pubsub *p, const struct pubsub_record *record);
 /* Adopts a setting and passes it on, unless a later one is known. */
 void links_take_setting(struct pubsub *p, const struct pubsub_record *setting);
-/* Sends the outbox, and the greetings and acknowledgements that are due. */
+/* Sends the outbox, and the introductions and acknowledgements that are due. */
 void links_send(struct pubsub *p);
-/* Sends one piece of the interest that greetings have left out, after links_send. False: none. */
+/* Sends one piece of the interest that introductions have left out, after links_send. False: none.
+ */
 bool links_send_untold(struct pubsub *p);
 void links_acknowledge(struct pubsub *p, const struct job *job);
 /* Returns whether there is something to send that no event would bring up again. */
@@ -220,7 +222,7 @@ uint64_t recent_append(const struct recent *r, uint64_t now_us, struct buf *out)
 /* tallies.c */
 struct pubsub_record tally_record(const struct tally *t, uint32_t node, bool has_nonce);
 const struct tally *tallies_newest(const struct link *l);
-/* Takes the tally by which a greeting says where the messages of its sender begin. */
+/* Takes the tally by which an introduction says where the messages of its sender begin. */
 void tallies_link(struct pubsub *p, const struct pubsub_record *r);
 /* Takes any other tally. */
 void tallies_hear(struct pubsub *p, const struct pubsub_record *r);

@@ -1,6 +1,6 @@
 /*
- * This file keeps the latest messages of this process, which its greetings repeat. They lie in two
- * batches, so that the older ones can be forgotten without moving the others.
+ * This file keeps the latest messages of this process, which its introductions repeat. They lie in
+ * two batches, so that the older ones can be forgotten without moving the others.
  */
 #include "pubsub/pubsub_internal.h"
 
@@ -31,7 +31,7 @@ static void begin_batch(struct recent *r, uint64_t now_us)
 void recent_add(struct recent *r, struct bytes record, uint64_t now_us)
 {
     if (record.size > PUBSUB_RECENT_BYTES) {
-        /* What a greeting repeats must reach up to the last message without a gap. */
+        /* What an introduction repeats must reach up to the last message without a gap. */
         recent_deinit(r);
         recent_init(r);
         return;

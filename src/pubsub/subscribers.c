@@ -133,7 +133,7 @@ void pubsub_leave(struct pubsub *p, struct subscriber *s)
         pubsub_reserve(p, s, 0, 0);
         list_remove(&s->all->link);
         s->all->subscriber = NULL;
-        backlog_add(p, (struct job){.type = JOB_LEAVE, .leaver = s->all});
+        work_queue_add(p, (struct job){.type = JOB_LEAVE, .leaver = s->all});
         s->all = NULL;
     }
 }
@@ -145,7 +145,7 @@ bool subscribers_end_next(struct pubsub *p, struct subscriptions *all)
         head++;
     }
     struct subscription *oldest = container_of(head->next, struct subscription, owner_link);
-    p->backlog.steps += PUBSUB_INTEREST_STEPS + oldest->pair.topic->id.name.size;
+    p->work_queue.steps += PUBSUB_INTEREST_STEPS + oldest->pair.topic->id.name.size;
     return end(p, oldest);
 }
 
@@ -177,18 +177,18 @@ struct topic_name subscriber_oldest(const struct subscriber *s, enum topic_kind 
 
 /* ---- delivering ------------------------------------------------------------------------------ */
 
-static void drop(const struct pubsub *p, struct subscriptions *all)
+static void disconnect(const struct pubsub *p, struct subscriptions *all)
 {
     if (!list_is_empty(&all->link)) {
         list_remove(&all->link);
-        p->options.events->drop(all->subscriber);
+        p->options.events->disconnect(all->subscriber);
     }
 }
 
-void subscribers_drop_all(struct pubsub *p)
+void subscribers_disconnect_all(struct pubsub *p)
 {
     while (!list_is_empty(&p->subscribers)) {
-        drop(p, container_of(p->subscribers.next, struct subscriptions, link));
+        disconnect(p, container_of(p->subscribers.next, struct subscriptions, link));
     }
 }
 
@@ -197,14 +197,14 @@ bool pubsub_has_key_subscribers(const struct pubsub *p)
     return p->key_count > 0;
 }
 
-void pubsub_drop_key_subscribers(struct pubsub *p)
+void pubsub_disconnect_key_subscribers(struct pubsub *p)
 {
     struct list *next = NULL;
     for (struct list *link = p->subscribers.next; link != &p->subscribers; link = next) {
         struct subscriptions *all = container_of(link, struct subscriptions, link);
         next = link->next;
         if (all->key_count > 0) {
-            drop(p, all);
+            disconnect(p, all);
         }
     }
 }
@@ -284,7 +284,7 @@ static uint64_t deliver_to_all(struct pubsub *p,
         } else if (steps > LIMIT_MATCH_STEPS) {
             /* The publisher's node did not know all patterns yet, or it would have refused. */
             list_each(member, &t->subscriptions) {
-                drop(p, owner_of(member));
+                disconnect(p, owner_of(member));
             }
         }
     }

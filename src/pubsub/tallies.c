@@ -77,7 +77,7 @@ static void replace(struct pubsub *p, struct tally *t, const struct pubsub_recor
 {
     tell(p, r->node, t);
     if (t->settled < t->published) {
-        subscribers_drop_all(p);
+        subscribers_disconnect_all(p);
     }
     *t = (struct tally){.start_number = r->start_number, .nonce = r->nonce};
     pubsub_renew_waiters(p);
@@ -116,7 +116,7 @@ void tallies_hear(struct pubsub *p, const struct pubsub_record *r)
     struct tally *t = is_own ? &p->own : find_or_add(p, r);
     if (is_of_namesake(t, r) || r->start_number > t->start_number) {
         if (r->count > 0) {
-            subscribers_drop_all(p);
+            subscribers_disconnect_all(p);
         }
     } else if (!is_own && r->count > t->published) {
         t->published = r->count;
@@ -132,13 +132,13 @@ void tallies_link(struct pubsub *p, const struct pubsub_record *r)
     struct link *l = links_of(p, r->node);
     struct tally *t = find_or_add(p, r);
     if (is_of_namesake(t, r)) {
-        subscribers_drop_all(p);
+        subscribers_disconnect_all(p);
         replace(p, t, r);
     }
     if (r->count > t->settled) {
-        subscribers_drop_all(p);
+        subscribers_disconnect_all(p);
     }
-    /* Only a greeting with a nonce repeats messages. */
+    /* Only an introduction with a nonce repeats messages. */
     if (r->count > t->settled || r->type == PUBSUB_TALLY) {
         t->settled = r->count;
     }
@@ -179,7 +179,7 @@ void tallies_settle(struct pubsub *p, bool is_tick)
             t->grace_ticks += is_tick ? 1 : 0;
             bool may_come = t == tallies_newest(l) && t->grace_ticks < GRACE_TICKS;
             if (!may_come || list_is_empty(&p->subscribers)) {
-                subscribers_drop_all(p);
+                subscribers_disconnect_all(p);
                 t->settled = t->published;
                 t->grace_ticks = 0;
             }

@@ -99,7 +99,7 @@ void topics_take_interest(struct pubsub *p, uint32_t node, const struct pubsub_r
 {
     struct topic *t =
         has_room_for_topics(p) ? topic_find_or_add(p, r->topic) : topic_find(p, r->topic);
-    p->backlog.steps += PUBSUB_INTEREST_STEPS + r->topic.name.size;
+    p->work_queue.steps += PUBSUB_INTEREST_STEPS + r->topic.name.size;
     if (t != NULL) {
         topic_set_count(p, t, node, (uint32_t)r->count);
     }
@@ -111,7 +111,7 @@ bool topics_forget_next(struct pubsub *p, uint32_t node)
     struct topic *t = p->unforgotten != NULL ? p->unforgotten : topic_after(p, NULL);
     p->unforgotten = topic_after(p, t);
     if (t != NULL && topic_count_at(t, node) > 0) {
-        p->backlog.steps += PUBSUB_INTEREST_STEPS + t->id.name.size;
+        p->work_queue.steps += PUBSUB_INTEREST_STEPS + t->id.name.size;
         topic_set_count(p, t, node, 0);
     }
     return p->unforgotten != NULL;

@@ -52,7 +52,7 @@ void witnesses_check(struct pubsub *p)
 {
     witnesses_admit(p);
     if (!meets_each_majority(p, 0)) {
-        subscribers_drop_all(p);
+        subscribers_disconnect_all(p);
     }
     for (uint32_t node = 1; node <= p->link_count; node++) {
         struct link *l = links_of(p, node);

@@ -32,7 +32,7 @@ shard_lib = static_library(
         'reads/readers.c',
         'reads/reads.c',
         'script/apply.c',
-        'script/draft.c',
+        'script/preview.c',
         'script/keys.c',
         'script/queue.c',
         'script/run.c',

@@ -31,7 +31,7 @@ struct cut_read {
     struct cuts *cuts;
     struct cut_asker asker;
     struct frozen_group group;
-    struct store_pass pass;
+    struct store_visit pass;
     struct buf reply;
     struct cut_request request; /* borrows from `encoded` */
     uint8_t encoded[];
@@ -207,7 +207,7 @@ uint32_t cuts_count_frozen(const struct cuts *c)
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-static enum status read_piece(struct store_pass *pass)
+static enum status read_piece(struct store_visit *pass)
 {
     struct cut_read *r = container_of(pass, struct cut_read, pass);
     uint32_t piece_bytes = r->request.bytes * CUT_PIECE_CHUNKS;
@@ -237,7 +237,7 @@ static void read_destroy(struct cut_read *r)
     mem_free(r);
 }
 
-static void on_read(struct store_pass *pass)
+static void on_read(struct store_visit *pass)
 {
     struct cut_read *r = container_of(pass, struct cut_read, pass);
     struct cuts *c = r->cuts;
@@ -269,7 +269,7 @@ static void start_reads(struct cuts *c)
             c->is_reading = true;
             r->group = cut->group;
             r->pass.snapshot = cut->group.snapshot;
-            store_pass_start(c->store, &r->pass);
+            store_visit_start(c->store, &r->pass);
         }
     }
 }
@@ -286,7 +286,7 @@ bool cuts_read(struct cuts *c, struct bytes request, const struct cut_asker *ask
     }
     r->cuts = c;
     r->asker = *asker;
-    r->pass = (struct store_pass){.run = read_piece, .done = on_read};
+    r->pass = (struct store_visit){.run = read_piece, .done = on_read};
     buf_init(&r->reply, SIZE_MAX / 2);
     list_append(&c->reads, &r->link);
     if (++c->read_count == 1) {

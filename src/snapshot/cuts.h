@@ -48,7 +48,7 @@ struct cut_asker {
     /* Borrows an encoded reply, which is empty if the state is not here. */
     void (*answer)(const struct cut_asker *asker, struct bytes reply);
     void *owner;
-    uint64_t ticket;
+    uint64_t correlation_id;
     uint32_t node;
 };
 

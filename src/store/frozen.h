@@ -19,7 +19,7 @@ void store_freeze(struct store *s,
 /* Returns how many rows store_freeze would add at most. */
 uint64_t store_unwritten_rows(const struct store *s);
 
-/* A cursor visits frozen rows in order. It blocks, so it belongs to a pass or to a tool. */
+/* A cursor visits frozen rows in order. It blocks, so it belongs to a visit or to a tool. */
 struct store_cursor {
     /* The user sets these to a part of a frozen range, and then calls store_cursor_seek. */
     struct buf from;
@@ -49,17 +49,17 @@ void store_cursor_seek(struct store_cursor *c);
  */
 MUST_CHECK enum status store_cursor_next(struct store_cursor *c, struct omap_item *out_row);
 
-/* A pass lets a worker use cursors on a snapshot, which may be closed meanwhile. */
-struct store_pass {
+/* A visit lets a worker use cursors on a snapshot, which may be closed meanwhile. */
+struct store_visit {
     struct store_snapshot *snapshot;
-    enum status (*run)(struct store_pass *p); /* IO halts the node instead of calling done(). */
-    void (*done)(struct store_pass *p);
+    enum status (*run)(struct store_visit *p); /* IO halts the node instead of calling done(). */
+    void (*done)(struct store_visit *p);
     enum status status; /* what run() has returned */
     /* private */
     struct store *store;
     struct env_work work;
 };
 
-void store_pass_start(struct store *s, struct store_pass *p);
+void store_visit_start(struct store *s, struct store_visit *p);
 
 #endif

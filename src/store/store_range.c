@@ -77,7 +77,7 @@ static bool end_reader(struct store *s, struct store_snapshot *snapshot, bool ha
 
 static void pass_run(struct env_work *w)
 {
-    struct store_pass *p = container_of(w, struct store_pass, work);
+    struct store_visit *p = container_of(w, struct store_visit, work);
     if (p->store->has_cache) {
         p->status = p->run(p);
     }
@@ -85,7 +85,7 @@ static void pass_run(struct env_work *w)
 
 static void pass_done(struct env_work *w)
 {
-    struct store_pass *p = container_of(w, struct store_pass, work);
+    struct store_visit *p = container_of(w, struct store_visit, work);
     if (!p->store->has_cache) {
         p->status = p->run(p); /* The mem engine has no locks, so only the loop may read it. */
     }
@@ -94,7 +94,7 @@ static void pass_done(struct env_work *w)
     }
 }
 
-void store_pass_start(struct store *s, struct store_pass *p)
+void store_visit_start(struct store *s, struct store_visit *p)
 {
     p->store = s;
     p->work = (struct env_work){.run = pass_run, .done = pass_done, .crew = ENV_CREW_READ};

@@ -22,7 +22,7 @@ static struct tls_conn *conn_of(struct env_conn *outer)
 
 static bool is_inner_plain(const struct tls_conn *c)
 {
-    return c->stream == NULL || c->is_cipher_set;
+    return c->engine == NULL || c->is_cipher_set;
 }
 
 /* ---- output ---------------------------------------------------------------------------------- */
@@ -65,7 +65,7 @@ static void seal(struct tls_conn *c, struct bytes plain, struct buf *output)
 {
     while (plain.size > 0) {
         size_t size = c->separates_packets ? advance(&c->packet, plain) : plain.size;
-        tls_stream_write(c->stream, bytes_of(plain.data, size), output);
+        tls_engine_write(c->engine, bytes_of(plain.data, size), output);
         plain = bytes_of(plain.data + size, plain.size - size);
     }
 }
@@ -94,7 +94,7 @@ static bool conn_write(struct env_conn *outer, struct bytes bytes)
         seal(c, bytes, &c->tls->sealed);
         send_sealed(c);
     }
-    if (!is_inner_plain(c) && tls_stream_has_failed(c->stream)) {
+    if (!is_inner_plain(c) && tls_engine_has_failed(c->engine)) {
         c->state = TLS_STATE_FAILED;
         c->timer.cb = on_failure_due;
         env_timer_start(c->tls->env, &c->timer, 0);
@@ -158,7 +158,7 @@ static void break_off(struct tls_conn *c, const char *reason)
 static void on_failure_due(struct env_timer *timer)
 {
     struct tls_conn *c = container_of(timer, struct tls_conn, timer);
-    break_off(c, tls_stream_reason(c->stream));
+    break_off(c, tls_engine_reason(c->engine));
 }
 
 /* All that one read of the env yields goes to the owner in one call, so no pause can split it. */
@@ -169,7 +169,7 @@ static void take_input(struct tls_conn *c, struct bytes bytes)
         c->outer.events->read(&c->outer, bytes);
         return;
     }
-    enum tls_step step = tls_stream_read(c->stream, bytes, &t->plain, &t->sealed);
+    enum tls_step step = tls_engine_read(c->engine, bytes, &t->plain, &t->sealed);
     c->alert_bytes += c->is_blocked ? t->sealed.size : 0;
     send_sealed(c);
     c->has_end = step == TLS_STEP_ENDED;
@@ -179,7 +179,7 @@ static void take_input(struct tls_conn *c, struct bytes bytes)
     }
     buf_clear(&t->plain, SCRATCH_BYTES_KEPT);
     if (step == TLS_STEP_FAILED) {
-        break_off(c, tls_stream_reason(c->stream));
+        break_off(c, tls_engine_reason(c->engine));
     } else if (c->alert_bytes > ALERT_BYTES_MAX) {
         break_off(c, "it provokes alerts and does not read them");
     } else {
@@ -235,7 +235,7 @@ static bool cipher_open(struct env_cipher *cipher,
 {
     struct tls_conn *c = container_of(cipher, struct tls_conn, cipher);
     size_t size_before = output->size;
-    c->step = tls_stream_read(c->stream, input, plain, output);
+    c->step = tls_engine_read(c->engine, input, plain, output);
     return c->step == TLS_STEP_WAITS && output->size == size_before;
 }
 
@@ -243,7 +243,7 @@ static bool cipher_seal(struct env_cipher *cipher, struct bytes plain, struct bu
 {
     struct tls_conn *c = container_of(cipher, struct tls_conn, cipher);
     seal(c, plain, output);
-    return !tls_stream_has_failed(c->stream);
+    return !tls_engine_has_failed(c->engine);
 }
 
 static void on_cipher_returned(struct env_cipher *cipher)
@@ -251,8 +251,8 @@ static void on_cipher_returned(struct env_cipher *cipher)
     struct tls_conn *c = container_of(cipher, struct tls_conn, cipher);
     c->is_cipher_set = false;
     c->has_end = c->has_end || c->step == TLS_STEP_ENDED;
-    if (tls_stream_has_failed(c->stream)) {
-        break_off(c, tls_stream_reason(c->stream));
+    if (tls_engine_has_failed(c->engine)) {
+        break_off(c, tls_engine_reason(c->engine));
     } else {
         tell_end_if_due(c);
     }
@@ -261,7 +261,7 @@ static void on_cipher_returned(struct env_cipher *cipher)
 /* `output` must stay empty while the env seals, so a blocked connection makes no offer. */
 static void offer_cipher(struct tls_conn *c)
 {
-    if (!c->was_cipher_offered && c->stream != NULL && !c->is_blocked && !c->has_end) {
+    if (!c->was_cipher_offered && c->engine != NULL && !c->is_blocked && !c->has_end) {
         c->was_cipher_offered = true;
         c->cipher = (struct env_cipher){cipher_open, cipher_seal, on_cipher_returned};
         c->is_cipher_set = env_conn_set_cipher(c->inner, &c->cipher);
@@ -340,11 +340,11 @@ void tls_conn_close(struct tls_conn *c)
     if (c->is_cipher_set) {
         c->is_cipher_set = env_conn_set_cipher(c->inner, NULL);
     }
-    if (c->state == TLS_STATE_OPEN && c->stream != NULL && (!c->is_blocked || c->output.size > 0)) {
-        tls_stream_end(c->stream, &c->tls->sealed);
+    if (c->state == TLS_STATE_OPEN && c->engine != NULL && (!c->is_blocked || c->output.size > 0)) {
+        tls_engine_end(c->engine, &c->tls->sealed);
         send_sealed(c);
     }
-    if (c->state == TLS_STATE_OPEN && c->stream != NULL && tls_conn_port(c) == TLS_PORT_PEERS) {
+    if (c->state == TLS_STATE_OPEN && c->engine != NULL && tls_conn_port(c) == TLS_PORT_PEERS) {
         c->tls->cut_offs = 0; /* Two nodes that dial each other at once cut one handshake off. */
     }
     tls_handshake_leave(c);
@@ -432,7 +432,7 @@ void tls_conn_destroy(struct tls_conn *c)
     list_remove(&c->link);
     list_remove(&c->queue_link);
     list_remove(&c->place_link);
-    tls_stream_destroy(c->stream);
+    tls_engine_destroy(c->engine);
     buf_deinit(&c->input);
     buf_deinit(&c->output);
     buf_deinit(&c->flight);
@@ -455,21 +455,21 @@ const struct env_conn *tls_conn_socket(const struct env_conn *conn)
 bool tls_conn_is_encrypted(const struct env_conn *conn)
 {
     const struct tls_conn *c = filter_of(conn);
-    return c != NULL && c->stream != NULL;
+    return c != NULL && c->engine != NULL;
 }
 
 bool tls_conn_lacks_certificate(const struct env_conn *conn)
 {
     const struct tls_conn *c = filter_of(conn);
-    return c != NULL && c->stream != NULL &&
+    return c != NULL && c->engine != NULL &&
            tls_settings_auth_clients(&c->tls->settings) == TLS_YES &&
-           !tls_stream_has_certificate(c->stream);
+           !tls_engine_has_certificate(c->engine);
 }
 
 bool tls_conn_is_own_host(const struct env_conn *conn, const char *address)
 {
     const struct tls_conn *c = filter_of(conn);
-    return c != NULL && c->stream != NULL && tls_stream_is_own_host(c->stream, address);
+    return c != NULL && c->engine != NULL && tls_engine_is_own_host(c->engine, address);
 }
 
 enum tls_answer tls_conn_answer(const struct env_conn *conn)
@@ -481,19 +481,19 @@ enum tls_answer tls_conn_answer(const struct env_conn *conn)
 bool tls_conn_fits(const struct env_conn *conn, const char *address)
 {
     const struct tls_conn *c = filter_of(conn);
-    return c == NULL || c->stream == NULL || tls_stream_fits(c->stream, address);
+    return c == NULL || c->engine == NULL || tls_engine_fits(c->engine, address);
 }
 
 /* A node that has moved calls from an address that the others do not know yet. */
 const char *tls_conn_objection(const struct env_conn *conn, const char *address)
 {
     const struct tls_conn *c = filter_of(conn);
-    if (c == NULL || c->stream == NULL) {
+    if (c == NULL || c->engine == NULL) {
         return NULL;
     }
-    const char *why = tls_stream_why_no_node(c->stream);
-    if (why == NULL && address != NULL && !tls_stream_fits(c->stream, address) &&
-        !tls_stream_fits(c->stream, c->address)) {
+    const char *why = tls_engine_why_no_node(c->engine);
+    if (why == NULL && address != NULL && !tls_engine_fits(c->engine, address) &&
+        !tls_engine_fits(c->engine, c->address)) {
         return "the certificate is for another host than that node's";
     }
     return why;

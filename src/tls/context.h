@@ -1,6 +1,6 @@
 /*
  * A context holds the certificates, keys and authorities that one set of settings names. It does
- * not change, and streams that were made from it outlive it. Any thread may create one.
+ * not change, and engines that were made from it outlive it. Any thread may create one.
  */
 #ifndef TLS_CONTEXT_H
 #define TLS_CONTEXT_H

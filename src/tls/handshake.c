@@ -98,7 +98,7 @@ static void hand_over(struct tls_conn *c)
     tls_handshake_leave(c);
     env_timer_stop(c->tls->env, &c->timer);
     c->state = TLS_STATE_OPEN;
-    if (tls_conn_port(c) == TLS_PORT_PEERS && c->stream != NULL) {
+    if (tls_conn_port(c) == TLS_PORT_PEERS && c->engine != NULL) {
         c->tls->cut_offs = 0;
     }
     if (c->listener == NULL) {
@@ -157,7 +157,7 @@ static void step_run(struct env_work *work)
 {
     struct tls_conn *c = container_of(work, struct tls_conn, work);
     struct bytes rest = buf_bytes(&c->input);
-    c->step = tls_stream_shake(c->stream, &rest, &c->flight);
+    c->step = tls_engine_shake(c->engine, &rest, &c->flight);
     if (rest.size == 0) {
         buf_clear(&c->input, 0);
     } else {
@@ -200,15 +200,15 @@ static void step_done(struct env_work *work)
         hand_over(c);
     } else {
         c->answer = c->step == TLS_STEP_FOREIGN ? TLS_ANSWER_FOREIGN : TLS_ANSWER_OTHER;
-        fail(c, tls_stream_reason(c->stream));
+        fail(c, tls_engine_reason(c->engine));
     }
 }
 
 static void want_step(struct tls_conn *c, enum tls_role role)
 {
     struct tls *t = c->tls;
-    if (c->stream == NULL) {
-        c->stream = tls_stream_create(t->context, role, c->address, env_wall_ms(t->env));
+    if (c->engine == NULL) {
+        c->engine = tls_engine_create(t->context, role, c->address, env_wall_ms(t->env));
     }
     env_conn_pause(c->inner);
     list_append(&gate_of(c)->ready, &c->queue_link);
@@ -237,7 +237,7 @@ void tls_handshake_read(struct tls_conn *c, struct bytes bytes)
     ensure(bytes.size > 0);
     c->has_heard = true;
     buf_append_bytes(&c->input, bytes);
-    if (c->stream == NULL && bytes.data[0] != TLS_FIRST_BYTE) {
+    if (c->engine == NULL && bytes.data[0] != TLS_FIRST_BYTE) {
         take_plain_text(c);
     } else {
         static const enum tls_role roles[TLS_PORT_COUNT] = {

@@ -8,7 +8,7 @@ tls_lib = static_library(
         'issue.c',
         'pem.c',
         'seeded.c',
-        'stream.c',
+        'engine.c',
         'tls.c',
     ),
     include_directories: root_inc,

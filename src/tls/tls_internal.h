@@ -3,7 +3,7 @@
 #define TLS_TLS_INTERNAL_H
 
 #include "config/address.h"
-#include "tls/stream.h"
+#include "tls/engine.h"
 #include "tls/tls.h"
 
 #define TLS_COMPLAINTS_MAX 32u
@@ -38,7 +38,7 @@ struct tls_conn {
     struct env_conn *inner; /* NULL after its closed() */
     struct tls *tls;
     struct tls_listener *listener; /* NULL if it was dialled */
-    struct tls_stream *stream;     /* NULL until the handshake begins, and for plain text */
+    struct tls_engine *engine;     /* NULL until the handshake begins, and for plain text */
     enum tls_state state;
     enum tls_answer answer;
     struct list link;       /* in tls.conns */
@@ -57,9 +57,9 @@ struct tls_conn {
     bool was_cipher_offered;
     bool separates_packets;
     struct tls_packet packet;
-    bool is_cipher_set; /* The env owns `stream`, `packet` and `step`; `inner` has plain text. */
+    bool is_cipher_set; /* The env owns `engine`, `packet` and `step`; `inner` has plain text. */
     struct env_cipher cipher;
-    bool is_working; /* A worker owns `stream`, `input` and the fields below. */
+    bool is_working; /* A worker owns `engine`, `input` and the fields below. */
     struct env_work work;
     struct buf flight; /* the output of one step of the handshake */
     enum tls_step step;

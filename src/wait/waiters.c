@@ -11,8 +11,8 @@
 /* A longer timeout counts as none, so that deadlines cannot overflow. It is 300 years. */
 #define TIMEOUT_MS_MAX UINT64_C(10000000000000)
 
-/* An interest is one waiter's wait for one name. */
-struct interest {
+/* A demand is one waiter's wait for one name. */
+struct demand {
     struct list link; /* in its route's `unsent` or `sent` */
     struct waiter *waiter;
     uint64_t id;
@@ -39,45 +39,45 @@ static void mark_route(struct waits *w, struct wait_route *route)
     }
 }
 
-static void register_soon(struct waits *w, struct interest *interest)
+static void register_soon(struct waits *w, struct demand *demand)
 {
-    struct wait_route *route = &w->routes[interest->group];
-    list_remove(&interest->link);
-    list_append(&route->unsent, &interest->link);
+    struct wait_route *route = &w->routes[demand->group];
+    list_remove(&demand->link);
+    list_append(&route->unsent, &demand->link);
     mark_route(w, route);
 }
 
-static void register_one(struct waits *w, struct wait_route *route, struct interest *interest)
+static void register_one(struct waits *w, struct wait_route *route, struct demand *demand)
 {
     struct wait_record record = {
         .type = WAIT_REGISTER,
-        .group = interest->group,
+        .group = demand->group,
         .term = route->term,
-        .id = interest->id,
-        .ticket = interest->ticket,
-        .wanted = interest->waiter->wanted,
-        .name = interest->name,
+        .id = demand->id,
+        .ticket = demand->ticket,
+        .wanted = demand->waiter->wanted,
+        .name = demand->name,
     };
-    interest->was_sent = true;
-    interest->is_noticed = false;
-    list_remove(&interest->link);
-    list_append(&route->sent, &interest->link);
+    demand->was_sent = true;
+    demand->is_noticed = false;
+    list_remove(&demand->link);
+    list_append(&route->sent, &demand->link);
     waits_tell(w, route->leader, &record);
 }
 
-static void unregister(struct waits *w, struct interest *interest)
+static void unregister(struct waits *w, struct demand *demand)
 {
-    const struct wait_route *route = &w->routes[interest->group];
+    const struct wait_route *route = &w->routes[demand->group];
     struct wait_record record = {
         .type = WAIT_LEAVE,
-        .group = interest->group,
+        .group = demand->group,
         .term = route->term,
-        .id = interest->id,
+        .id = demand->id,
     };
-    if (interest->was_sent) {
+    if (demand->was_sent) {
         waits_tell(w, route->leader, &record);
     }
-    interest->was_sent = false;
+    demand->was_sent = false;
 }
 
 static void register_route(struct waits *w, struct wait_route *route)
@@ -86,7 +86,7 @@ static void register_route(struct waits *w, struct wait_route *route)
         if (w->channel.links[route->leader].outbox.size > REGISTER_BYTES_MAX) {
             return;
         }
-        register_one(w, route, container_of(route->unsent.next, struct interest, link));
+        register_one(w, route, container_of(route->unsent.next, struct demand, link));
     }
     list_remove(&route->link);
     if (route->owes_registered) {
@@ -134,12 +134,12 @@ void waits_group_split(struct waits *w,
     struct list *lists[] = {&parent->sent, &parent->unsent};
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
         for (struct list *link = lists[i]->next; link != lists[i];) {
-            struct interest *interest = container_of(link, struct interest, link);
+            struct demand *demand = container_of(link, struct demand, link);
             link = link->next;
-            if (is_in(w->options.slots->ranges[child], interest->name)) {
-                unregister(w, interest);
-                interest->group = (uint16_t)child;
-                register_soon(w, interest);
+            if (is_in(w->options.slots->ranges[child], demand->name)) {
+                unregister(w, demand);
+                demand->group = (uint16_t)child;
+                register_soon(w, demand);
             }
         }
     }
@@ -159,38 +159,38 @@ void waiters_forget_node(struct waits *w, uint32_t node)
 /* The nearest leader answers first, but the waiter wants the first name that has something. */
 static void pass_notice_on(struct waits *w, struct waiter *waiter)
 {
-    const struct interest *interests = waiter->interests;
+    const struct demand *demands = waiter->demands;
     size_t first = waiter->first_noticed;
-    ensure(first < waiter->interest_count);
-    while (waiter->answered_count < first && interests[waiter->answered_count].ticket.term != 0) {
+    ensure(first < waiter->demand_count);
+    while (waiter->answered_count < first && demands[waiter->answered_count].ticket.term != 0) {
         waiter->answered_count++;
     }
     if (waiter->answered_count >= first ||
-        interests[waiter->answered_count].group == interests[first].group) {
+        demands[waiter->answered_count].group == demands[first].group) {
         deadlines_remove(&w->delays, &waiter->delay);
         waiter->noticed(waiter);
     } else if (!waiter->delay.is_set) {
         uint64_t due_us = env_now_us(w->options.env) + (uint64_t)WAIT_EARLIER_MS * MS_US;
-        deadlines_set(&w->delays, &waiter->delay, due_us, interests[0].id);
+        deadlines_set(&w->delays, &waiter->delay, due_us, demands[0].id);
         waits_wake_at(w, due_us);
     }
 }
 
 void waiters_hear_answer(struct waits *w, uint32_t node, const struct wait_record *record)
 {
-    struct interest *interest = omap_get_pointer(&w->interests, id_key(&record->id));
-    if (interest == NULL || w->routes[interest->group].leader != node ||
-        w->routes[interest->group].term != record->term) {
+    struct demand *demand = omap_get_pointer(&w->demands, id_key(&record->id));
+    if (demand == NULL || w->routes[demand->group].leader != node ||
+        w->routes[demand->group].term != record->term) {
         return;
     }
-    if (interest->ticket.term == 0) {
-        interest->ticket = record->ticket;
-        interest->waiter->asleep_count += record->type == WAIT_TICKET ? 1 : 0;
+    if (demand->ticket.term == 0) {
+        demand->ticket = record->ticket;
+        demand->waiter->asleep_count += record->type == WAIT_TICKET ? 1 : 0;
     }
-    struct waiter *waiter = interest->waiter;
-    size_t index = (size_t)(interest - waiter->interests);
+    struct waiter *waiter = demand->waiter;
+    size_t index = (size_t)(demand - waiter->demands);
     if (record->type == WAIT_NOTICE) {
-        interest->is_noticed = true;
+        demand->is_noticed = true;
         waiter->first_noticed = MIN(waiter->first_noticed, index);
     }
     if (record->type == WAIT_NOTICE || waiter->delay.is_set) {
@@ -216,31 +216,31 @@ bool waits_begin(struct waits *w,
     }
     w->load.count += name_count;
     w->load.bytes += bytes;
-    waiter->interests = mem_alloc(name_count * sizeof waiter->interests[0] + bytes);
-    waiter->interest_count = name_count;
+    waiter->demands = mem_alloc(name_count * sizeof waiter->demands[0] + bytes);
+    waiter->demand_count = name_count;
     waiter->asleep_count = 0;
     waiter->answered_count = 0;
     waiter->first_noticed = name_count;
     waiter->delay = (struct deadline){0};
-    uint8_t *text = (uint8_t *)(waiter->interests + name_count);
+    uint8_t *text = (uint8_t *)(waiter->demands + name_count);
     for (size_t i = 0; i < name_count; i++) {
-        struct interest *interest = &waiter->interests[i];
+        struct demand *demand = &waiter->demands[i];
         memcpy(text, names[i].name.data, names[i].name.size);
-        *interest = (struct interest){
+        *demand = (struct demand){
             .waiter = waiter,
             .id = ++w->id_last,
             .name = bytes_of(text, names[i].name.size),
             .group = (uint16_t)names[i].group,
         };
-        text += interest->name.size;
-        list_init(&interest->link);
-        omap_put_pointer(&w->interests, id_key(&interest->id), interest);
-        register_soon(w, interest);
+        text += demand->name.size;
+        list_init(&demand->link);
+        omap_put_pointer(&w->demands, id_key(&demand->id), demand);
+        register_soon(w, demand);
     }
     waiter->deadline = (struct deadline){0};
     if (timeout_ms > 0 && timeout_ms <= TIMEOUT_MS_MAX) {
         uint64_t due_us = env_now_us(w->options.env) + timeout_ms * MS_US;
-        deadlines_set(&w->deadlines, &waiter->deadline, due_us, waiter->interests[0].id);
+        deadlines_set(&w->deadlines, &waiter->deadline, due_us, waiter->demands[0].id);
         waits_wake_at(w, due_us);
     }
     return true;
@@ -249,10 +249,10 @@ bool waits_begin(struct waits *w,
 void waits_again(struct waits *w, struct waiter *waiter)
 {
     deadlines_remove(&w->delays, &waiter->delay);
-    waiter->first_noticed = waiter->interest_count;
-    for (size_t i = 0; i < waiter->interest_count; i++) {
-        if (waiter->interests[i].is_noticed) {
-            register_soon(w, &waiter->interests[i]);
+    waiter->first_noticed = waiter->demand_count;
+    for (size_t i = 0; i < waiter->demand_count; i++) {
+        if (waiter->demands[i].is_noticed) {
+            register_soon(w, &waiter->demands[i]);
         }
     }
 }
@@ -261,16 +261,16 @@ void waits_end(struct waits *w, struct waiter *waiter)
 {
     deadlines_remove(&w->deadlines, &waiter->deadline);
     deadlines_remove(&w->delays, &waiter->delay);
-    for (size_t i = 0; i < waiter->interest_count; i++) {
-        struct interest *interest = &waiter->interests[i];
-        unregister(w, interest);
-        list_remove(&interest->link);
-        omap_remove(&w->interests, id_key(&interest->id));
+    for (size_t i = 0; i < waiter->demand_count; i++) {
+        struct demand *demand = &waiter->demands[i];
+        unregister(w, demand);
+        list_remove(&demand->link);
+        omap_remove(&w->demands, id_key(&demand->id));
         w->load.count--;
-        w->load.bytes -= interest->name.size;
+        w->load.bytes -= demand->name.size;
     }
-    mem_free(waiter->interests);
-    waiter->interests = NULL;
+    mem_free(waiter->demands);
+    waiter->demands = NULL;
 }
 
 uint32_t waits_count_tickets(const struct waits *w, struct bytes name)
@@ -278,9 +278,9 @@ uint32_t waits_count_tickets(const struct waits *w, struct bytes name)
     const struct omap_node *at = NULL;
     struct omap_item item;
     uint32_t count = 0;
-    while (omap_next(&w->interests, &at, &item)) {
-        const struct interest *interest = omap_pointer_of(&item);
-        count += interest->ticket.term != 0 && bytes_equal(interest->name, name) ? 1 : 0;
+    while (omap_next(&w->demands, &at, &item)) {
+        const struct demand *demand = omap_pointer_of(&item);
+        count += demand->ticket.term != 0 && bytes_equal(demand->name, name) ? 1 : 0;
     }
     return count;
 }

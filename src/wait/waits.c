@@ -179,7 +179,7 @@ struct waits *waits_create(const struct waits_options *options)
     list_init(&w->changed);
     list_init(&w->unsettled);
     list_init(&w->promises);
-    omap_init(&w->interests);
+    omap_init(&w->demands);
     omap_init(&w->queues);
     omap_init(&w->filled);
     omap_init(&w->registrations);
@@ -198,11 +198,11 @@ void waits_destroy(struct waits *w)
     if (w == NULL) {
         return;
     }
-    ensure(w->interests.count == 0);
+    ensure(w->demands.count == 0);
     queues_deinit(w);
     channel_deinit(&w->channel);
     buf_deinit(&w->own);
-    omap_deinit(&w->interests);
+    omap_deinit(&w->demands);
     mem_free(w->services);
     mem_free(w->routes);
     mem_free(w);

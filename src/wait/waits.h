@@ -64,11 +64,11 @@ struct waiter {
     void (*noticed)(struct waiter *waiter);
     void (*timed_out)(struct waiter *waiter); /* It is called once, and the wait goes on. */
     /* private */
-    struct interest *interests;
-    size_t interest_count;
-    size_t asleep_count;   /* interests whose first answer was no notice */
-    size_t answered_count; /* So many of the first interests have a ticket. */
-    size_t first_noticed;  /* the first with a notice since waits_again, or interest_count */
+    struct demand *demands;
+    size_t demand_count;
+    size_t asleep_count;   /* demands whose first answer was no notice */
+    size_t answered_count; /* So many of the first demands have a ticket. */
+    size_t first_noticed;  /* the first with a notice since waits_again, or demand_count */
     struct deadline deadline;
     struct deadline delay; /* It is set while a notice waits for WAIT_EARLIER_MS. */
 };
@@ -90,7 +90,7 @@ void waits_end(struct waits *w, struct waiter *waiter);
 /* Returns true if all leaders have told the waiter that there was nothing for it at first. */
 static inline bool waiter_has_slept(const struct waiter *waiter)
 {
-    return waiter->asleep_count == waiter->interest_count;
+    return waiter->asleep_count == waiter->demand_count;
 }
 
 /* Returns the index of the first name with a notice since waits_again, or the number of names. */

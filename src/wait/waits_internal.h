@@ -18,7 +18,7 @@ struct wait_load {
 struct wait_route {
     uint64_t term;      /* the highest that a leader has announced */
     uint32_t leader;    /* the node that has announced it; 0 while there is no link to it */
-    struct list unsent; /* struct interest, to be registered there */
+    struct list unsent; /* struct demand, to be registered there */
     struct list sent;
     struct list link;     /* in waits.unsent_routes */
     bool owes_registered; /* The leader waits for WAIT_REGISTERED. */
@@ -44,7 +44,7 @@ struct waits {
 
     struct wait_route *routes; /* by group number */
     struct list unsent_routes;
-    struct omap interests;      /* id → struct interest */
+    struct omap demands;        /* id → struct demand */
     struct deadlines deadlines; /* of struct waiter */
     struct deadlines delays;    /* of their notices */
     struct wait_load load;

@@ -11,17 +11,17 @@
 
 static const char open_acl[] = "\0\0\0\1\0\0\0\37\0\0\0\5world\0\0\0\6anyone";
 
-struct identity {
+struct auth_id {
     struct bytes scheme;
     struct bytes id;
 };
 
 struct grant {
     int32_t permissions;
-    struct identity to;
+    struct auth_id to;
 };
 
-static bool next_identity(struct decoder *d, struct identity *out)
+static bool next_auth_id(struct decoder *d, struct auth_id *out)
 {
     out->scheme = jute_bytes(d);
     out->id = jute_bytes(d);
@@ -38,15 +38,15 @@ static struct decoder grants_of(struct bytes acl)
 static bool next_grant(struct decoder *d, struct grant *out)
 {
     out->permissions = jute_i32(d);
-    return next_identity(d, &out->to);
+    return next_auth_id(d, &out->to);
 }
 
-static bool is_of(struct identity identity, const char *scheme)
+static bool is_of(struct auth_id auth_id, const char *scheme)
 {
-    return bytes_equal_text(identity.scheme, scheme);
+    return bytes_equal_text(auth_id.scheme, scheme);
 }
 
-static bool is_same(struct identity a, struct identity b)
+static bool is_same(struct auth_id a, struct auth_id b)
 {
     return bytes_equal(a.id, b.id) && bytes_equal(a.scheme, b.scheme);
 }
@@ -65,28 +65,28 @@ static struct bytes behind(struct bytes text, char separator)
     return at < text.size ? bytes_of(text.data + at, text.size - at) : (struct bytes){0};
 }
 
-/* ---- identities ------------------------------------------------------------------------------ */
+/* ---- auth ids ------------------------------------------------------------------------------ */
 
-bool znode_identity_add(struct buf *identities, const char *scheme, struct bytes id)
+bool znode_auth_id_add(struct buf *auth_ids, const char *scheme, struct bytes id)
 {
-    struct identity added = {bytes_of_text(scheme), id};
-    struct decoder d = decoder_of(buf_bytes(identities));
+    struct auth_id added = {bytes_of_text(scheme), id};
+    struct decoder d = decoder_of(buf_bytes(auth_ids));
     unsigned count = 0;
-    for (struct identity known; next_identity(&d, &known); count++) {
+    for (struct auth_id known; next_auth_id(&d, &known); count++) {
         if (is_same(known, added)) {
             return true;
         }
     }
-    size_t size = identities->size + 2 * sizeof(int32_t) + added.scheme.size + id.size;
-    if (count >= LIMIT_ZNODE_IDENTITIES || size > LIMIT_ZNODE_IDENTITIES_BYTES) {
+    size_t size = auth_ids->size + 2 * sizeof(int32_t) + added.scheme.size + id.size;
+    if (count >= LIMIT_ZNODE_AUTH_IDS || size > LIMIT_ZNODE_AUTH_IDS_BYTES) {
         return false;
     }
-    jute_put_bytes(identities, added.scheme);
-    jute_put_bytes(identities, id);
+    jute_put_bytes(auth_ids, added.scheme);
+    jute_put_bytes(auth_ids, id);
     return true;
 }
 
-bool znode_identity_add_digest(struct buf *identities, struct bytes secret)
+bool znode_auth_id_add_digest(struct buf *auth_ids, struct bytes secret)
 {
     uint8_t hash[SHA1_DIGEST_LENGTH];
     SHA1_CTX sha;
@@ -99,15 +99,15 @@ bool znode_identity_add_digest(struct buf *identities, struct bytes secret)
     buf_append_text(&id, ":");
     (void)EVP_EncodeBlock(buf_reserve(&id, HASH_TEXT_BYTES + 1), hash, sizeof hash);
     buf_extend(&id, HASH_TEXT_BYTES);
-    bool is_added = znode_identity_add(identities, "digest", buf_bytes(&id));
+    bool is_added = znode_auth_id_add(auth_ids, "digest", buf_bytes(&id));
     buf_deinit(&id);
     return is_added;
 }
 
-static bool is_super(struct bytes identities)
+static bool is_super(struct bytes auth_ids)
 {
-    struct decoder d = decoder_of(identities);
-    for (struct identity own; next_identity(&d, &own);) {
+    struct decoder d = decoder_of(auth_ids);
+    for (struct auth_id own; next_auth_id(&d, &own);) {
         if (is_of(own, "super")) {
             return true;
         }
@@ -115,13 +115,13 @@ static bool is_super(struct bytes identities)
     return false;
 }
 
-void znode_who_am_i(struct bytes identities, struct buf *out)
+void znode_who_am_i(struct bytes auth_ids, struct buf *out)
 {
-    struct decoder d = decoder_of(identities);
+    struct decoder d = decoder_of(auth_ids);
     size_t at = out->size;
     uint32_t count = 0;
     jute_put_i32(out, 0);
-    for (struct identity own; next_identity(&d, &own); count++) {
+    for (struct auth_id own; next_auth_id(&d, &own); count++) {
         jute_put_bytes(out, own.scheme);
         jute_put_bytes(out, is_of(own, "digest") ? before(own.id, ':') : own.id);
     }
@@ -168,32 +168,32 @@ static bool is_in_network(struct bytes address, struct bytes id)
 
 /* ---- ACLs ------------------------------------------------------------------------------------ */
 
-static bool covers(struct identity to, struct bytes identities)
+static bool covers(struct auth_id to, struct bytes auth_ids)
 {
-    struct decoder d = decoder_of(identities);
+    struct decoder d = decoder_of(auth_ids);
     bool is_covered = is_of(to, "world");
-    for (struct identity own; !is_covered && next_identity(&d, &own);) {
+    for (struct auth_id own; !is_covered && next_auth_id(&d, &own);) {
         is_covered =
             is_of(to, "ip") ? is_of(own, "ip") && is_in_network(own.id, to.id) : is_same(own, to);
     }
     return is_covered;
 }
 
-bool znode_acl_allows(struct bytes acl, struct bytes identities, unsigned permissions)
+bool znode_acl_allows(struct bytes acl, struct bytes auth_ids, unsigned permissions)
 {
     if (acl.size == 0) {
         return true;
     }
     struct decoder d = grants_of(acl);
     for (struct grant grant; next_grant(&d, &grant);) {
-        if (((unsigned)grant.permissions & permissions) != 0 && covers(grant.to, identities)) {
+        if (((unsigned)grant.permissions & permissions) != 0 && covers(grant.to, auth_ids)) {
             return true;
         }
     }
-    return is_super(identities);
+    return is_super(auth_ids);
 }
 
-static bool is_valid(struct identity to)
+static bool is_valid(struct auth_id to)
 {
     struct network network;
     if (is_of(to, "digest")) {
@@ -230,14 +230,14 @@ static void add_grant(struct buf *acl, struct grant grant)
     jute_put_bytes(acl, grant.to.id);
 }
 
-static bool add_resolved(struct buf *acl, struct grant grant, struct bytes identities)
+static bool add_resolved(struct buf *acl, struct grant grant, struct bytes auth_ids)
 {
     if (!is_of(grant.to, "auth")) {
         add_grant(acl, grant);
         return is_valid(grant.to);
     }
     size_t size = acl->size;
-    for (struct decoder d = decoder_of(identities); next_identity(&d, &grant.to);) {
+    for (struct decoder d = decoder_of(auth_ids); next_auth_id(&d, &grant.to);) {
         if (is_of(grant.to, "digest")) {
             add_grant(acl, grant);
         }
@@ -250,7 +250,7 @@ static bool is_open(struct bytes acl)
     return bytes_equal(acl, bytes_of(open_acl, sizeof open_acl - 1));
 }
 
-bool znode_acl_resolve(struct bytes sent, struct bytes identities, struct buf *out)
+bool znode_acl_resolve(struct bytes sent, struct bytes auth_ids, struct buf *out)
 {
     buf_clear(out, SIZE_MAX);
     if (is_open(sent)) {
@@ -262,16 +262,16 @@ bool znode_acl_resolve(struct bytes sent, struct bytes identities, struct buf *o
     jute_put_i32(out, 0);
     for (struct grant grant; is_good && next_grant(&d, &grant);) {
         is_good = has_grant(earlier, grant) ||
-                  (add_resolved(out, grant, identities) && fits(buf_bytes(out)));
+                  (add_resolved(out, grant, auth_ids) && fits(buf_bytes(out)));
         earlier = bytes_of(sent.data, sent.size - d.rest.size);
     }
     ensure(!is_good || out->size <= LIMIT_ZNODE_ACL_BYTES); /* or the row could not be read again */
     return is_good;
 }
 
-void znode_acl_show(struct bytes acl, struct bytes identities, struct buf *out)
+void znode_acl_show(struct bytes acl, struct bytes auth_ids, struct buf *out)
 {
-    if (znode_acl_allows(acl, identities, ZK_MAY_ADMIN)) {
+    if (znode_acl_allows(acl, auth_ids, ZK_MAY_ADMIN)) {
         buf_append_bytes(out, acl.size > 0 ? acl : bytes_of(open_acl, sizeof open_acl - 1));
         return;
     }

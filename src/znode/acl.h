@@ -2,7 +2,7 @@
  * An ACL is kept as it is on the wire: a vector of permissions, scheme and id. The empty string
  * stands for the usual one, which allows anyone everything.
  *
- * The *identities* of a connection are pairs of Jute strings, scheme and id, without a count:
+ * The *auth ids* of a connection are pairs of Jute strings, scheme and id, without a count:
  * "ip" with an address, "digest" with user:hash, and "super", which passes all ACLs.
  */
 #ifndef ZNODE_ACL_H
@@ -11,21 +11,21 @@
 #include "base/status.h"
 #include "protocol/jute.h"
 
-/* Adds an identity unless it is there. Returns false beyond LIMIT_ZNODE_IDENTITIES(_BYTES). */
-bool znode_identity_add(struct buf *identities, const char *scheme, struct bytes id);
+/* Adds an auth id unless it is there. Returns false beyond LIMIT_ZNODE_AUTH_IDS(_BYTES). */
+bool znode_auth_id_add(struct buf *auth_ids, const char *scheme, struct bytes id);
 /* Does that for the digest of user:password. */
-bool znode_identity_add_digest(struct buf *identities, struct bytes secret);
+bool znode_auth_id_add_digest(struct buf *auth_ids, struct bytes secret);
 /* Appends the body of the reply to ZK_WHO_AM_I. */
-void znode_who_am_i(struct bytes identities, struct buf *out);
+void znode_who_am_i(struct bytes auth_ids, struct buf *out);
 
-/* Returns true if the ACL gives the identities at least one of these zk_permissions. */
-bool znode_acl_allows(struct bytes acl, struct bytes identities, unsigned permissions);
+/* Returns true if the ACL gives the auth ids at least one of these zk_permissions. */
+bool znode_acl_allows(struct bytes acl, struct bytes auth_ids, unsigned permissions);
 /*
  * Replaces `out` with the ACL to store for the one that a client has sent: without repetitions, and
  * with its digests in the place of "auth". Returns false if it is invalid or too large.
  */
-MUST_CHECK bool znode_acl_resolve(struct bytes sent, struct bytes identities, struct buf *out);
+MUST_CHECK bool znode_acl_resolve(struct bytes sent, struct bytes auth_ids, struct buf *out);
 /* Appends a stored ACL for a client. Only one with ZK_MAY_ADMIN sees the hashes. */
-void znode_acl_show(struct bytes acl, struct bytes identities, struct buf *out);
+void znode_acl_show(struct bytes acl, struct bytes auth_ids, struct buf *out);
 
 #endif

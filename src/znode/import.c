@@ -129,7 +129,7 @@ static bool is_stored(struct znode_rows *r, const struct znode_request *wanted)
     }
     struct buf acl;
     buf_init(&acl, SIZE_MAX / 2);
-    znode_acl_show(node.acl, r->call->identities, &acl);
+    znode_acl_show(node.acl, r->call->auth_ids, &acl);
     struct bytes data = znode_data(r, &node);
     bool is_same = bytes_equal(buf_bytes(&acl), wanted->acl) && bytes_equal(data, wanted->data) &&
                    (data.data == NULL) == (wanted->data.data == NULL);

@@ -77,7 +77,7 @@ static enum zk_error read_node(struct reader *r, const struct znode_request *q)
     if (q->opcode == ZK_GET_DATA) {
         jute_put_nullable(r->out, znode_data(&r->rows, &node));
     } else if (q->opcode == ZK_GET_ACL) {
-        znode_acl_show(node.acl, r->rows.call->identities, r->out);
+        znode_acl_show(node.acl, r->rows.call->auth_ids, r->out);
     } else if (q->opcode == ZK_GET_ALL_CHILDREN_NUMBER) {
         jute_put_i32(r->out, descendants_of(r, &node));
     } else {

@@ -195,7 +195,7 @@ enum zk_error znode_reach(struct znode_rows *r,
     if (!znode_find(r, path, out_node) || !znode_spend(r, WORK_ITEM * out_node->acl.size)) {
         return ZK_NO_NODE;
     }
-    return znode_acl_allows(out_node->acl, r->call->identities, permissions) ? ZK_OK : ZK_NO_AUTH;
+    return znode_acl_allows(out_node->acl, r->call->auth_ids, permissions) ? ZK_OK : ZK_NO_AUTH;
 }
 
 struct bytes znode_data(struct znode_rows *r, const struct znode *node)

@@ -52,8 +52,8 @@ struct znode_event {
 struct znode_call {
     struct view *view; /* with the database selected */
     uint8_t database;
-    uint64_t session;        /* The caller has checked that it is alive. */
-    struct bytes identities; /* see znode/acl.h */
+    uint64_t session;      /* The caller has checked that it is alive. */
+    struct bytes auth_ids; /* see znode/acl.h */
 
     /* The rest concerns only operations that write. */
     uint64_t now_ms;

@@ -15,7 +15,7 @@ from lib import ROOT, check, check_eq, die_with_parent, wait_until
 LOG = [(str(200 + i % 3), f"/{i % 7}") for i in range(120)]
 READINGS = [("boiler", i, 20 + i) for i in range(1, 41)]
 ORDERS = [(f"o{i}", "tea", 2) for i in range(24)]
-STOCK = 41
+TEA_COUNT = 41
 
 
 def start(stack, nodes, name, *words):
@@ -80,7 +80,7 @@ def test_they_outlast_their_node(cluster):
     victim = cluster.nodes[cluster.leaders()[group_of("log", GROUPS)] - 1]
     nodes = sorted(cluster.nodes, key=lambda node: node is not victim)
     r = redis.Redis(port=nodes[-1].port, decode_responses=True)
-    r.set("stock:tea", STOCK)
+    r.set("stock:tea", TEA_COUNT)
     with ExitStack() as stack:
         watcher, reporter = (start(stack, nodes, "devices.py", v) for v in ("watch", "report"))
         consumers = [start(stack, nodes, "logs.py", "count", name) for name in ("anna", "ben")]

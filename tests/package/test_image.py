@@ -16,7 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "process"))
 from certificates import must  # noqa: E402
 from containers import Container, Engine  # noqa: E402
 from lib import ROOT, check, check_eq, run, wait_until  # noqa: E402
-from members import Stock, check_says  # noqa: E402
+from members import Dataset, check_says  # noqa: E402
 from named_network import SECONDS, enter  # noqa: E402
 
 WATCHDOG_SECONDS = 600
@@ -142,7 +142,7 @@ def test_one_node() -> None:
 def test_compose() -> None:
     nodes = [service(*pair) for pair in documents("compose.yaml")[0]["services"].items()]
     start(*nodes, is_first=True)
-    stock = Stock(nodes[0], 100, 1000)
+    dataset = Dataset(nodes[0], 100, 1000)
     check_eq(nodes[1].sh("redis-cli -c -p 7479 SET a b"), "OK", "a client in Cluster mode")
     master = nodes[2].sh("redis-cli -p 7379 SENTINEL GET-MASTER-ADDR-BY-NAME any").split()
     check(master in [[node.name, "7379"] for node in nodes], f"the master is {master}")
@@ -154,31 +154,31 @@ def test_compose() -> None:
     nodes[0].new_volume()
     start(*nodes)
     wait_members(nodes[0], [2, 3, 4])
-    stock.verify(nodes[0])
+    dataset.verify(nodes[0])
     check_founded_once(*nodes)
 
 
 def test_stateful_set() -> None:
     pods = [Pod(ordinal) for ordinal in range(5)]
     start(*pods[:3], is_first=True)
-    stock = Stock(pods[0], 100, 1000)
+    dataset = Dataset(pods[0], 100, 1000)
     pods[0].kill()
     pods[0].new_volume()
     start(pods[0])
     for pod in reversed(pods[:3]):
         pod.stop()
-        Stock(next(other for other in pods if other.is_running()), 20, 10, "meanwhile")
+        Dataset(next(other for other in pods if other.is_running()), 20, 10, "meanwhile")
         start(pod)
     wait_members(pods[0], [2, 3, 4])
     start(*pods[3:])
     wait_members(pods[4], [2, 3, 4, 5, 6])
-    stock.verify(pods[4])
+    dataset.verify(pods[4])
     for pod in reversed(pods[3:]):
         pods[0].sh(f"dougong drain {pod.name}:7379")
         pod.stop()
         pods[0].sh(f"dougong remove {pod.name}:7379")
     wait_members(pods[0], [2, 3, 4])
-    stock.verify(pods[0])
+    dataset.verify(pods[0])
     check_founded_once(*pods[:3])
 
 

@@ -176,7 +176,7 @@ class Members(Cluster):
         return list(keys_of_all_groups(self.groups, name).values())
 
 
-class Stock:
+class Dataset:
     """Values that are written once, and must be found through any node from then on."""
 
     def __init__(self, node: Member, count: int, size: int, name: str = "stock") -> None:

@@ -28,7 +28,7 @@ def script(text, *words):
     return ("EVALSHA", hashlib.sha1(text.encode()).hexdigest(), *words)
 
 
-def stock(i):
+def dataset(i):
     """Returns the commands that store what the workloads find."""
     return [
         ("MSET", f"key:{i:012d}", VALUE, f"counter:{i:012d}", i),
@@ -82,7 +82,7 @@ def fill(cluster):
     commands += [("RPUSH", "list", *elements), ("SADD", "set", *elements)]
     commands += [("HSET", "hash", *(word for name in elements for word in (name, VALUE)))]
     commands += [("ZADD", "zset", *(word for pair in enumerate(elements) for word in pair))]
-    commands += [command for i in range(KEYS) for command in stock(i)]
+    commands += [command for i in range(KEYS) for command in dataset(i)]
     with cluster.nodes[0].client(PATIENCE_SECONDS) as client:
         check_replies(client.pipeline(commands))
 

@@ -7,8 +7,8 @@
 #include "sim/clients/values.h"
 
 /* No client of the old cluster uses this database. */
-#define STRANGER_DATABASE 9u
-#define STRANGER_SELECT "SELECT 9\n"
+#define OUTSIDER_DATABASE 9u
+#define OUTSIDER_SELECT "SELECT 9\n"
 #define THINK_US_MAX (60 * MS_US)
 #define GAP_US_MAX (300 * MS_US)
 #define PATIENCE_MS 4000u
@@ -24,12 +24,12 @@ static bool has_code(struct bytes replies, const char *code)
     return resp_value_has_code(&v, code);
 }
 
-/* ---- the stranger ---------------------------------------------------------------------------- */
+/* ---- the outsider ---------------------------------------------------------------------------- */
 
 /* Returns the replies, or nothing unless they were all good. */
 static struct bytes intrude(struct restorer *r, struct bytes commands, size_t count)
 {
-    struct tool *t = &r->stranger;
+    struct tool *t = &r->outsider;
     enum restorer_phase before = r->phase;
     unsigned loads = r->loads;
     struct bytes replies = tool_ask(t, commands, count);
@@ -53,14 +53,14 @@ static void try_write(struct restorer *r)
         const char *commands;
         size_t count;
     } writes[] = {
-        {STRANGER_SELECT "SET a 1\n", 2},
-        {STRANGER_SELECT "SET b 1\n", 2},
-        {STRANGER_SELECT "MSET a 1 b 1 c 1\n", 2},
-        {STRANGER_SELECT "SET a 1\nSET b 1\nSET d 1\nSET c 1\n", 5},
-        {STRANGER_SELECT "MULTI\nSET c 1\nCOPY c d\nEXEC\n", 5},
-        {STRANGER_SELECT "EVAL \"return redis.call('SET', KEYS[1], 1)\" 1 d\n", 2},
+        {OUTSIDER_SELECT "SET a 1\n", 2},
+        {OUTSIDER_SELECT "SET b 1\n", 2},
+        {OUTSIDER_SELECT "MSET a 1 b 1 c 1\n", 2},
+        {OUTSIDER_SELECT "SET a 1\nSET b 1\nSET d 1\nSET c 1\n", 5},
+        {OUTSIDER_SELECT "MULTI\nSET c 1\nCOPY c d\nEXEC\n", 5},
+        {OUTSIDER_SELECT "EVAL \"return redis.call('SET', KEYS[1], 1)\" 1 d\n", 2},
     };
-    size_t i = prng_below(&r->stranger.prng, COUNT_OF(writes));
+    size_t i = prng_below(&r->outsider.prng, COUNT_OF(writes));
     bool is_done = intrude(r, bytes_of_text(writes[i].commands), writes[i].count).size > 0;
     if (is_done && r->is_racing && r->phase <= RESTORER_CLOSED) {
         r->has_written = true;
@@ -75,7 +75,7 @@ static bool pick_name(struct restorer *r, struct bytes *out_name)
     uint64_t seen = 0;
     for (const struct omap_node *at = NULL; omap_next(&r->image.objects, &at, &item);) {
         if (item.key.data[0] == 0 && object_of_row(item.value, &object) == STATUS_OK &&
-            object_due_ms(&object) == 0 && prng_below(&r->stranger.prng, ++seen) == 0) {
+            object_due_ms(&object) == 0 && prng_below(&r->outsider.prng, ++seen) == 0) {
             *out_name = bytes_of(item.key.data + 1, item.key.size - 1);
         }
     }
@@ -86,7 +86,7 @@ static bool pick_name(struct restorer *r, struct bytes *out_name)
 static void try_read(struct restorer *r, struct buf *read)
 {
     static const char head[] = "SELECT 0\n";
-    bool is_pair = prng_chance(&r->stranger.prng, 500);
+    bool is_pair = prng_chance(&r->outsider.prng, 500);
     bool may_be_empty = r->phase == RESTORER_EMPTY;
     unsigned loads = r->loads;
     struct bytes name = bytes_of_text("none");
@@ -104,11 +104,11 @@ static void try_read(struct restorer *r, struct buf *read)
     bool is_whole = bytes_equal(told, image_run(&r->image, 0, buf_bytes(read)));
     if (told.size > 0 && !(is_empty && may_be_empty) &&
         !(is_whole && r->phase >= RESTORER_ENDING)) {
-        world_fail(r->stranger.world, "a client sees a part of a backup");
+        world_fail(r->outsider.world, "a client sees a part of a backup");
     }
 }
 
-static void run_stranger(void *ctx)
+static void run_outsider(void *ctx)
 {
     static const char *const looks[] = {"DBSIZE\n",
                                         "KEYS *\n",
@@ -116,7 +116,7 @@ static void run_stranger(void *ctx)
                                         "RANDOMKEY\n",
                                         "WATCH a\n"};
     struct restorer *r = ctx;
-    struct tool *t = &r->stranger;
+    struct tool *t = &r->outsider;
     struct buf read;
     buf_init(&read, KIB);
     while (r->phase != RESTORER_OPEN && !tool_must_end(t)) {
@@ -177,13 +177,13 @@ static void clear_the_way(struct restorer *r)
     struct tool *t = &r->tool;
     r->is_racing = false;
     if (r->has_written) {
-        struct bytes told = tool_insist(t, bytes_of_text(STRANGER_SELECT "DBSIZE\n"), 2);
+        struct bytes told = tool_insist(t, bytes_of_text(OUTSIDER_SELECT "DBSIZE\n"), 2);
         if (bytes_equal_text(told, "+OK\r\n:0\r\n")) {
             world_fail(t->world, "a refused restore has deleted a client's key");
         }
     }
     r->has_written = false;
-    (void)tool_ask(t, bytes_of_text(STRANGER_SELECT "FLUSHDB\n"), 2);
+    (void)tool_ask(t, bytes_of_text(OUTSIDER_SELECT "FLUSHDB\n"), 2);
 }
 
 static enum status restore_once(struct restorer *r, const struct restore_options *options)
@@ -213,13 +213,13 @@ static void run(void *ctx)
         .patience_ms = PATIENCE_MS,
     };
     if (backup_file_read(r->file, t, &r->image)) {
-        tool_start(&r->stranger, run_stranger, r);
+        tool_start(&r->outsider, run_outsider, r);
     }
     while (r->phase != RESTORER_OPEN && !tool_must_end(t)) {
         tool_sleep(t, prng_below(&t->prng, GAP_US_MAX));
         options.batch_bytes = KIB << prng_below(&t->prng, 6);
         enum status s = restore_once(r, &options);
-        /* The stranger's write may come between the end and a process that has not seen it. */
+        /* The outsider's write may come between the end and a process that has not seen it. */
         if (s == STATUS_OK || (s == STATUS_EXISTS && r->phase == RESTORER_ENDING &&
                                strstr(t->link.error.text, "completely") != NULL)) {
             r->phase = RESTORER_OPEN;
@@ -260,7 +260,7 @@ static void compare_new_backup(struct restorer *r)
     if (backup_file_take(&file, t) != STATUS_OK) {
         world_fail(t->world, "a backup of the new cluster fails: %s", t->link.error.text);
     } else if (backup_file_read(&file, t, &image) &&
-               !image_is_equal(&r->image, &image, STRANGER_DATABASE, &t->link.error)) {
+               !image_is_equal(&r->image, &image, OUTSIDER_DATABASE, &t->link.error)) {
         world_fail(t->world, "a restore has changed %s", t->link.error.text);
     }
     expect_higher(r, "version", image.version_min);
@@ -283,7 +283,7 @@ static void run_last(void *ctx)
             tool_sleep(&r->tool, SECOND_US);
         }
     }
-    backup_compare(&r->image, &r->tool, STRANGER_DATABASE);
+    backup_compare(&r->image, &r->tool, OUTSIDER_DATABASE);
     compare_new_backup(r);
     relay_try(&r->old->relay, &r->tool, r->file->steps);
     for (unsigned i = 0; i < BACKUP_TOKENS; i++) {
@@ -298,7 +298,7 @@ void restorer_init(struct restorer *r, struct faults *faults, const struct admin
     *r = (struct restorer){0};
     image_init(&r->image);
     tool_init(&r->tool, "restore", faults, admin);
-    tool_init(&r->stranger, "stranger", faults, admin);
+    tool_init(&r->outsider, "stranger", faults, admin);
     r->tool.sent = on_sent;
     r->tool.received = on_received;
 }
@@ -306,7 +306,7 @@ void restorer_init(struct restorer *r, struct faults *faults, const struct admin
 void restorer_deinit(struct restorer *r)
 {
     tool_deinit(&r->tool);
-    tool_deinit(&r->stranger);
+    tool_deinit(&r->outsider);
     image_deinit(&r->image);
 }
 
@@ -326,5 +326,5 @@ void restorer_finish(struct restorer *r)
 
 bool restorer_is_idle(const struct restorer *r)
 {
-    return tool_is_idle(&r->tool) && tool_is_idle(&r->stranger);
+    return tool_is_idle(&r->tool) && tool_is_idle(&r->outsider);
 }

@@ -1,6 +1,6 @@
 /*
  * The restorer brings a backup into a new cluster, again and again until it is done, and sometimes
- * gives a load up. Meanwhile a stranger, an ordinary client, must neither see nor change a part.
+ * gives a load up. Meanwhile an outsider, an ordinary client, must neither see nor change a part.
  */
 #ifndef SIM_CLIENTS_BACKUP_RESTORER_H
 #define SIM_CLIENTS_BACKUP_RESTORER_H
@@ -19,10 +19,10 @@ struct restorer {
     enum restorer_phase phase;
     bool has_resumed; /* A process has found a part of its work done. */
     bool has_aborted;
-    bool has_refused; /* The stranger got LOADING. */
+    bool has_refused; /* The outsider got LOADING. */
     /* private */
     bool is_clock_behind;
-    bool is_racing;   /* The stranger writes although the cluster is not closed yet. */
+    bool is_racing;   /* The outsider writes although the cluster is not closed yet. */
     bool has_written; /* Its key certainly exists. */
     bool awaits_begin;
     bool awaits_abort;
@@ -33,7 +33,7 @@ struct restorer {
     struct backup_file *file;
     struct image image;
     struct tool tool;
-    struct tool stranger;
+    struct tool outsider;
 };
 
 void restorer_init(struct restorer *r, struct faults *faults, const struct admin *admin);

@@ -10,19 +10,19 @@
 #define PUSH_SCRIPT "return redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))"
 #define COUNT_MAX 3u
 
-struct bytes call_key_name(uint32_t key, char out_name[CALL_NAME_BYTES])
+struct bytes queue_op_key_name(uint32_t key, char out_name[QUEUE_OP_NAME_BYTES])
 {
-    (void)snprintf(out_name, CALL_NAME_BYTES, "%" PRIu32 ":awaited", key);
+    (void)snprintf(out_name, QUEUE_OP_NAME_BYTES, "%" PRIu32 ":awaited", key);
     return bytes_of_text(out_name);
 }
 
 uint32_t key_group(uint32_t key, const struct slot_table *slots)
 {
-    char name[CALL_NAME_BYTES];
-    return slots->owners[slot_of_key(call_key_name(key, name))];
+    char name[QUEUE_OP_NAME_BYTES];
+    return slots->owners[slot_of_key(queue_op_key_name(key, name))];
 }
 
-bool call_has_key(const struct call *c, uint32_t key)
+bool queue_op_has_key(const struct queue_op *c, uint32_t key)
 {
     for (unsigned i = 0; i < c->key_count; i++) {
         if (c->keys[i] == key) {
@@ -32,9 +32,9 @@ bool call_has_key(const struct call *c, uint32_t key)
     return false;
 }
 
-struct call call_pick_blocking(struct prng *p, uint32_t key)
+struct queue_op queue_op_pick_blocking(struct prng *p, uint32_t key)
 {
-    struct call c = {.keys = {key}, .key_count = 1, .count = 1};
+    struct queue_op c = {.keys = {key}, .key_count = 1, .count = 1};
     c.is_left = prng_chance(p, 500);
     if (prng_chance(p, 250)) {
         c.verb = VERB_BLOCKING_MPOP;
@@ -60,39 +60,39 @@ static void put(struct words *w, const char *word)
 
 static void put_number(struct words *w, uint32_t number)
 {
-    char text[CALL_NAME_BYTES];
+    char text[QUEUE_OP_NAME_BYTES];
     (void)snprintf(text, sizeof text, "%" PRIu32, number);
     put(w, text);
 }
 
 static void put_timeout(struct words *w, uint32_t ms)
 {
-    char text[CALL_NAME_BYTES];
+    char text[QUEUE_OP_NAME_BYTES];
     (void)snprintf(text, sizeof text, "%" PRIu32 ".%03" PRIu32, ms / 1000, ms % 1000);
     put(w, text);
 }
 
 static void put_keys(struct words *w, const uint32_t *keys, unsigned count)
 {
-    char name[CALL_NAME_BYTES];
+    char name[QUEUE_OP_NAME_BYTES];
     for (unsigned i = 0; i < count; i++) {
-        (void)call_key_name(keys[i], name);
+        (void)queue_op_key_name(keys[i], name);
         put(w, name);
     }
 }
 
 /* The choices are for the right and the left end of a list, and then of a sorted set. */
-static const char *choose(const struct call *c, const char *const choices[4])
+static const char *choose(const struct queue_op *c, const char *const choices[4])
 {
     return choices[(key_is_sorted_set(c->keys[0]) ? 2 : 0) + (c->is_left ? 1 : 0)];
 }
 
-static const char *end_of(const struct call *c)
+static const char *end_of(const struct queue_op *c)
 {
     return choose(c, (const char *[]){"RIGHT", "LEFT", "MAX", "MIN"});
 }
 
-static void put_mpop(struct words *w, const struct call *c)
+static void put_mpop(struct words *w, const struct queue_op *c)
 {
     put(w, key_is_sorted_set(c->keys[0]) ? "BZMPOP" : "BLMPOP");
     put_timeout(w, c->timeout_ms);
@@ -103,7 +103,7 @@ static void put_mpop(struct words *w, const struct call *c)
     put_number(w, c->count);
 }
 
-static void put_move(struct words *w, const struct call *c)
+static void put_move(struct words *w, const struct queue_op *c)
 {
     put(w, c->verb == VERB_BLMOVE ? "BLMOVE" : "BRPOPLPUSH");
     put_keys(w, (const uint32_t[]){c->keys[0], KEY_MOVED}, 2);
@@ -114,7 +114,7 @@ static void put_move(struct words *w, const struct call *c)
     put_timeout(w, c->timeout_ms);
 }
 
-static void put_push(struct words *w, const struct call *c)
+static void put_push(struct words *w, const struct queue_op *c)
 {
     const char *name = choose(c, (const char *[]){"RPUSH", "LPUSH", "ZADD", "ZADD"});
     if (c->is_script) {
@@ -136,7 +136,7 @@ static void put_push(struct words *w, const struct call *c)
     }
 }
 
-static void put_call(struct words *w, const struct call *c)
+static void put_call(struct words *w, const struct queue_op *c)
 {
     switch (c->verb) {
     case VERB_BLOCKING_POP:
@@ -167,7 +167,7 @@ static void put_call(struct words *w, const struct call *c)
     }
 }
 
-void call_print(const struct call *c, struct buf *out)
+void queue_op_print(const struct queue_op *c, struct buf *out)
 {
     struct words w = {0};
     buf_init(&w.text, SIZE_MAX / 2);
@@ -184,13 +184,13 @@ static bool take(struct bytes *rest, enum resp_type type, struct resp_value *out
     return resp_value_read(rest, out_value) == STATUS_OK && out_value->type == type;
 }
 
-static bool take_key(const struct call *c, struct bytes *rest, struct haul *haul)
+static bool take_key(const struct queue_op *c, struct bytes *rest, struct haul *haul)
 {
-    char name[CALL_NAME_BYTES];
+    char name[QUEUE_OP_NAME_BYTES];
     struct resp_value v;
     bool is_text = take(rest, RESP_TYPE_BULK, &v);
     for (unsigned i = 0; is_text && i < c->key_count; i++) {
-        if (bytes_equal(v.text, call_key_name(c->keys[i], name))) {
+        if (bytes_equal(v.text, queue_op_key_name(c->keys[i], name))) {
             haul->key = c->keys[i];
             return true;
         }
@@ -224,11 +224,11 @@ static bool take_elements(struct bytes *rest, bool are_pairs, struct haul *haul)
     return is_good;
 }
 
-static bool take_popped(const struct call *c, struct bytes *rest, struct haul *haul)
+static bool take_popped(const struct queue_op *c, struct bytes *rest, struct haul *haul)
 {
     struct resp_value v;
     bool is_sorted = key_is_sorted_set(c->keys[0]);
-    if (call_is_move(c) || (c->verb == VERB_POP && !is_sorted)) {
+    if (queue_op_is_move(c) || (c->verb == VERB_POP && !is_sorted)) {
         return take_element(rest, false, haul);
     }
     if (!take(rest, RESP_TYPE_ARRAY, &v)) {
@@ -244,7 +244,7 @@ static bool take_popped(const struct call *c, struct bytes *rest, struct haul *h
            haul->elements.size > 0 && haul->elements.size <= c->count * sizeof(uint32_t);
 }
 
-bool call_read_reply(const struct call *c, struct bytes reply, struct haul *out_haul)
+bool queue_op_read_reply(const struct queue_op *c, struct bytes reply, struct haul *out_haul)
 {
     struct resp_value v;
     struct bytes rest = reply;

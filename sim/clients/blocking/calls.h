@@ -4,8 +4,8 @@
 
 #include "sim/clients/client.h"
 
-#define CALL_KEYS_MAX 3u
-#define CALL_NAME_BYTES 24u
+#define QUEUE_OP_KEYS_MAX 3u
+#define QUEUE_OP_NAME_BYTES 24u
 /* Keys are numbers. All moves lead to this list, and none leads out of it. */
 #define KEY_MOVED 0u
 /* Keys whose numbers differ by this have the same type. */
@@ -21,9 +21,9 @@ enum verb {
     VERB_READ,
 };
 
-struct call {
+struct queue_op {
     enum verb verb;
-    uint32_t keys[CALL_KEYS_MAX]; /* all of one type */
+    uint32_t keys[QUEUE_OP_KEYS_MAX]; /* all of one type */
     unsigned key_count;
     uint32_t count; /* the elements that it pushes, or pops at most */
     uint32_t timeout_ms;
@@ -46,28 +46,28 @@ static inline bool key_is_sorted_set(uint32_t key)
     return key % KEY_STRIDE == KEY_STRIDE - 1;
 }
 
-static inline bool call_is_blocking(const struct call *c)
+static inline bool queue_op_is_blocking(const struct queue_op *c)
 {
     return c->verb < VERB_POP;
 }
 
-static inline bool call_is_pop(const struct call *c)
+static inline bool queue_op_is_pop(const struct queue_op *c)
 {
     return c->verb <= VERB_POP;
 }
 
-static inline bool call_is_move(const struct call *c)
+static inline bool queue_op_is_move(const struct queue_op *c)
 {
     return c->verb == VERB_BLMOVE || c->verb == VERB_BRPOPLPUSH;
 }
 
 /* The text is borrowed from out_name. */
-struct bytes call_key_name(uint32_t key, char out_name[CALL_NAME_BYTES]);
+struct bytes queue_op_key_name(uint32_t key, char out_name[QUEUE_OP_NAME_BYTES]);
 uint32_t key_group(uint32_t key, const struct slot_table *slots);
-bool call_has_key(const struct call *c, uint32_t key);
+bool queue_op_has_key(const struct queue_op *c, uint32_t key);
 /* Picks any blocking pop that fits the key, without a timeout. */
-struct call call_pick_blocking(struct prng *p, uint32_t key);
-void call_print(const struct call *c, struct buf *out);
+struct queue_op queue_op_pick_blocking(struct prng *p, uint32_t key);
+void queue_op_print(const struct queue_op *c, struct buf *out);
 
 /* A haul is what a reply holds. The caller provides the buffer. */
 struct haul {
@@ -76,6 +76,6 @@ struct haul {
 };
 
 /* Returns false if the call cannot have this reply, which is complete and not an error. */
-bool call_read_reply(const struct call *c, struct bytes reply, struct haul *out_haul);
+bool queue_op_read_reply(const struct queue_op *c, struct bytes reply, struct haul *out_haul);
 
 #endif

@@ -12,7 +12,7 @@
 
 static void end_call(struct caller *c, enum fate fate, const struct haul *haul)
 {
-    struct call *call = &c->call;
+    struct queue_op *call = &c->call;
     c->is_busy = false;
     call->ended_us = c->workload->world->now_us;
     call->fate = call->conn != NULL ? fate : FATE_REFUSED;
@@ -25,7 +25,7 @@ static void end_call(struct caller *c, enum fate fate, const struct haul *haul)
 
 static void send_call(struct caller *c)
 {
-    struct call *call = &c->call;
+    struct queue_op *call = &c->call;
     struct buf out;
     c->had_level = sim_env_has_level(c->workload->network->machines[c->node], LEVEL_WAITS);
     call->is_script = call->is_script && scripts_are_usable(&c->workload->scripts);
@@ -44,7 +44,7 @@ static void send_call(struct caller *c)
                 call->timeout_ms,
                 call->first_element);
     buf_init(&out, SIZE_MAX / 2);
-    call_print(call, &out);
+    queue_op_print(call, &out);
     sim_conn_send(c->conn, buf_bytes(&out));
     buf_deinit(&out);
 }
@@ -83,7 +83,7 @@ static void take_reply(struct caller *c, const struct resp_value *first, struct 
     buf_init(&haul.elements, SIZE_MAX / 2);
     if (first->type == RESP_TYPE_ERROR) {
         fate = fate_of_error(c, first->text);
-    } else if (!call_read_reply(&c->call, reply, &haul)) {
+    } else if (!queue_op_read_reply(&c->call, reply, &haul)) {
         fate = FATE_BAD;
     }
     if (fate == FATE_BAD) {
@@ -143,7 +143,7 @@ static const struct sim_client_events events = {
     .ended = on_ended,
 };
 
-void caller_ask(struct caller *c, unsigned node, const struct call *call)
+void caller_ask(struct caller *c, unsigned node, const struct queue_op *call)
 {
     struct sim_network *n = c->workload->network;
     ensure(!c->is_busy);
@@ -174,7 +174,7 @@ void caller_vanish(struct caller *c, bool is_reset)
     }
     c->conn = NULL;
     if (c->is_busy) {
-        bool has_waited = call_is_blocking(&c->call) && c->call.conn != NULL && c->had_level;
+        bool has_waited = queue_op_is_blocking(&c->call) && c->call.conn != NULL && c->had_level;
         tally_add(&c->handouts->vanished, c->workload->world, has_waited ? 1 : 0);
         end_call(c, FATE_UNKNOWN, NULL);
     }

@@ -9,7 +9,7 @@ struct caller {
     struct handouts *handouts;
     void (*done)(struct caller *c); /* It is not called for a caller that vanishes. */
     void *owner;
-    struct call call; /* the current or last one; FATE_REFUSED if it could not be sent */
+    struct queue_op call; /* the current or last one; FATE_REFUSED if it could not be sent */
     unsigned node;
     bool is_busy;
     /* private */
@@ -25,7 +25,7 @@ void caller_init(struct caller *c,
                  void *owner);
 void caller_deinit(struct caller *c);
 /* Makes a call, on the same connection as the last one if that leads to the node. */
-void caller_ask(struct caller *c, unsigned node, const struct call *call);
+void caller_ask(struct caller *c, unsigned node, const struct queue_op *call);
 /* Closes or resets the connection, if there is one. An open call gets an unknown fate. */
 void caller_vanish(struct caller *c, bool is_reset);
 

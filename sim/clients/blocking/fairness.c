@@ -7,7 +7,7 @@
 #include "command/types/awaited.h"
 #include "wait/waits.h"
 
-#define PURPOSE_LINES 931u
+#define PURPOSE_LINEUPS 931u
 #define TICK_US (5 * MS_US)
 #define KILL_TICK_US 300u
 #define PLACE_PATIENCE_US (3 * SECOND_US) /* for a ticket, or for all to be in the queue */
@@ -23,12 +23,12 @@
 
 static void fire_tick(void *owner, void *item, uint64_t tag);
 
-static void tick_after(struct lines *l, uint64_t us)
+static void tick_after(struct lineups *l, uint64_t us)
 {
     world_schedule(l->world, us, fire_tick, l, NULL, ++l->life);
 }
 
-static void enter(struct lines *l, enum lines_phase phase, uint64_t after_us)
+static void enter(struct lineups *l, enum lineups_phase phase, uint64_t after_us)
 {
     l->phase = phase;
     l->phase_us = l->world->now_us + after_us;
@@ -36,14 +36,14 @@ static void enter(struct lines *l, enum lines_phase phase, uint64_t after_us)
 }
 
 /* Every third round has a sorted set. The key one stride higher stays empty. */
-uint32_t lines_next_key(uint32_t key)
+uint32_t lineups_next_key(uint32_t key)
 {
     return key + 2 * KEY_STRIDE + 1;
 }
 
 /* ---- what the nodes know --------------------------------------------------------------------- */
 
-static uint32_t group_of(const struct lines *l, uint32_t key)
+static uint32_t group_of(const struct lineups *l, uint32_t key)
 {
     return key_group(key, &l->fault_free->watch->slots);
 }
@@ -53,9 +53,9 @@ static bool is_running(const struct sim_env *e)
     return sim_env_is_running(e) && e->number > 0;
 }
 
-static struct line_leader find_leader(const struct lines *l)
+static struct lineup_leader find_leader(const struct lineups *l)
 {
-    struct line_leader found = {.node = WATCH_NOBODY};
+    struct lineup_leader found = {.node = WATCH_NOBODY};
     uint32_t number = group_of(l, l->key);
     uint64_t led_term_least = UINT64_MAX;
     for (unsigned i = 0; i < l->network->machine_count; i++) {
@@ -82,13 +82,13 @@ static struct line_leader find_leader(const struct lines *l)
 }
 
 /* Counts the gateway's waiters in a leader's queue, or for WATCH_NOBODY those with a ticket. */
-static uint32_t count_known(const struct lines *l, unsigned gateway, unsigned leader)
+static uint32_t count_known(const struct lineups *l, unsigned gateway, unsigned leader)
 {
     const struct sim_env *e = l->network->machines[leader != WATCH_NOBODY ? leader : gateway];
-    char text[CALL_NAME_BYTES];
+    char text[QUEUE_OP_NAME_BYTES];
     struct awaited_key awaited = {
         .type = key_is_sorted_set(l->key) ? OBJECT_TYPE_ZSET : OBJECT_TYPE_LIST,
-        .key = call_key_name(l->key, text),
+        .key = queue_op_key_name(l->key, text),
     };
     uint32_t number = l->network->machines[gateway]->number;
     if (!is_running(e) || number == 0) {
@@ -104,7 +104,7 @@ static uint32_t count_known(const struct lines *l, unsigned gateway, unsigned le
     return count;
 }
 
-static uint32_t count_waiting(const struct lines *l, unsigned gateway)
+static uint32_t count_waiting(const struct lineups *l, unsigned gateway)
 {
     uint32_t count = 0;
     for (unsigned i = 0; i < l->joined; i++) {
@@ -113,7 +113,7 @@ static uint32_t count_waiting(const struct lines *l, unsigned gateway)
     return count;
 }
 
-static bool are_all_known(const struct lines *l, unsigned leader)
+static bool are_all_known(const struct lineups *l, unsigned leader)
 {
     for (unsigned i = 0; i < l->network->machine_count; i++) {
         if (count_known(l, i, leader) != count_waiting(l, i)) {
@@ -124,10 +124,10 @@ static bool are_all_known(const struct lines *l, unsigned leader)
 }
 
 /* Returns whether the gateways have seen all waiters go that have gone without a reply. */
-static bool are_gone_noticed(const struct lines *l)
+static bool are_gone_noticed(const struct lineups *l)
 {
     for (unsigned i = 0; i < l->joined; i++) {
-        const struct call *c = &l->waiters[i].call;
+        const struct queue_op *c = &l->waiters[i].call;
         if (c->fate == FATE_UNKNOWN && !c->is_answered && sim_conn_over_us(c->conn) == UINT64_MAX) {
             return false;
         }
@@ -136,7 +136,7 @@ static bool are_gone_noticed(const struct lines *l)
 }
 
 /* Returns the first waiter from this place on that still waits, or NULL. */
-static struct caller *first_from(struct lines *l, struct caller *from)
+static struct caller *first_from(struct lineups *l, struct caller *from)
 {
     while (from < l->waiters + l->joined && !from->is_busy) {
         from++;
@@ -147,10 +147,10 @@ static struct caller *first_from(struct lines *l, struct caller *from)
 /* ---- judging --------------------------------------------------------------------------------- */
 
 /* Returns whether the leader has kept all waiters in its queue, and all promises, in this step. */
-static bool is_step_clean(const struct lines *l)
+static bool is_step_clean(const struct lineups *l)
 {
-    const struct line_step *s = &l->step;
-    struct line_leader leader = find_leader(l);
+    const struct lineup_step *s = &l->step;
+    struct lineup_leader leader = find_leader(l);
     if (s->awaits_heir || leader.node != s->leader.node || leader.term != s->leader.term ||
         leader.node == WATCH_NOBODY || l->world->now_us - s->led_us > UNLAPSED_US) {
         return false;
@@ -167,20 +167,20 @@ static bool is_step_clean(const struct lines *l)
             fault_free_without(l->fault_free, s->victim));
 }
 
-static void note_taken(struct lines *l)
+static void note_taken(struct lineups *l)
 {
     l->is_excused = l->is_excused || !is_step_clean(l);
     l->step.is_taken = true;
 }
 
 /* Its reply can precede its effect, so the leader may promise the same element to the next ones. */
-static bool is_transaction(const struct lines *l, const struct call *c)
+static bool is_transaction(const struct lineups *l, const struct queue_op *c)
 {
-    uint32_t other = call_is_move(c) ? KEY_MOVED : c->keys[c->key_count - 1];
+    uint32_t other = queue_op_is_move(c) ? KEY_MOVED : c->keys[c->key_count - 1];
     return group_of(l, other) != group_of(l, c->keys[0]);
 }
 
-static void judge_served(struct lines *l, struct caller *served)
+static void judge_served(struct lineups *l, struct caller *served)
 {
     struct caller *first = first_from(l, l->waiters);
     /* A stopping node ends its waits before their clients see the connections close (NODE-20). */
@@ -203,14 +203,14 @@ static void judge_served(struct lines *l, struct caller *served)
 }
 
 /* Before the first push, no pop can be under way for a waiter. */
-static void note_lost(struct lines *l)
+static void note_lost(struct lineups *l)
 {
     l->is_broken = l->is_broken || l->has_pushed;
     l->is_excused = l->is_excused || l->has_pushed;
 }
 
 /* A client whose node has lost power would learn of it only after seconds. */
-static void drop_if_orphaned(struct lines *l, struct caller *c)
+static void drop_if_orphaned(struct lineups *l, struct caller *c)
 {
     if (c->is_busy && c->call.conn != NULL && sim_conn_is_noticed(c->call.conn)) {
         caller_vanish(c, false);
@@ -218,7 +218,7 @@ static void drop_if_orphaned(struct lines *l, struct caller *c)
     }
 }
 
-static void drop_orphaned(struct lines *l)
+static void drop_orphaned(struct lineups *l)
 {
     for (unsigned i = 0; i < l->joined; i++) {
         drop_if_orphaned(l, &l->waiters[i]);
@@ -229,7 +229,7 @@ static void drop_orphaned(struct lines *l)
 
 static void on_waiter_done(struct caller *c)
 {
-    struct lines *l = c->owner;
+    struct lineups *l = c->owner;
     drop_orphaned(l);
     if (c->call.given > 0) {
         judge_served(l, c);
@@ -247,7 +247,7 @@ static void on_pusher_done(struct caller *c)
 
 static void on_thief_done(struct caller *c)
 {
-    struct lines *l = c->owner;
+    struct lineups *l = c->owner;
     l->step.awaits_thief = false;
     if (c->call.given > 0) {
         reached("sim: a plain pop is faster than the first waiter");
@@ -259,13 +259,13 @@ static void on_thief_done(struct caller *c)
 
 /* ---- rounds ---------------------------------------------------------------------------------- */
 
-static uint64_t dwell_us(struct lines *l, unsigned per_mille)
+static uint64_t dwell_us(struct lineups *l, unsigned per_mille)
 {
     return prng_chance(&l->prng, per_mille) ? prng_below(&l->prng, l->options.dwell_us_max) : 0;
 }
 
 /* Picks a running node if there is one, and avoids a leader that is to die. */
-static unsigned pick_node(struct lines *l)
+static unsigned pick_node(struct lineups *l)
 {
     unsigned count = l->network->machine_count;
     unsigned avoided = l->will_kill ? find_leader(l).node : WATCH_NOBODY;
@@ -277,35 +277,35 @@ static unsigned pick_node(struct lines *l)
     return node;
 }
 
-static void end_round(struct lines *l)
+static void end_round(struct lineups *l)
 {
     for (unsigned i = 0; i < l->joined; i++) {
         caller_vanish(&l->waiters[i], false);
     }
     caller_vanish(&l->pusher, false);
     caller_vanish(&l->thief, false);
-    enter(l, LINES_RESTING, dwell_us(l, 500));
+    enter(l, LINEUPS_RESTING, dwell_us(l, 500));
 }
 
-static void begin_round(struct lines *l)
+static void begin_round(struct lineups *l)
 {
     if (!sim_env_has_level(l->network->machines[pick_node(l)], LEVEL_WAITS)) {
         tick_after(l, l->options.dwell_us_max);
         return;
     }
-    l->key = l->key == 0 ? LINE_KEY_FIRST : lines_next_key(l->key);
+    l->key = l->key == 0 ? LINEUP_KEY_FIRST : lineups_next_key(l->key);
     l->joined = 0;
-    l->wanted = (unsigned)prng_between(&l->prng, WAITERS_MIN, LINE_WAITERS_MAX);
+    l->wanted = (unsigned)prng_between(&l->prng, WAITERS_MIN, LINEUP_WAITERS_MAX);
     l->will_kill = l->options.may_kill && prng_chance(&l->prng, KILL_ROUND_PER_MILLE) &&
                    fault_free_without(l->fault_free, WATCH_NOBODY);
     l->has_pushed = l->is_excused = l->is_broken = false;
-    enter(l, LINES_JOINING, 0);
+    enter(l, LINEUPS_JOINING, 0);
 }
 
-static void add_waiter(struct lines *l)
+static void add_waiter(struct lineups *l)
 {
-    struct call call = call_pick_blocking(&l->prng, l->key);
-    if (!call_is_move(&call) && prng_chance(&l->prng, 100)) {
+    struct queue_op call = queue_op_pick_blocking(&l->prng, l->key);
+    if (!queue_op_is_move(&call) && prng_chance(&l->prng, 100)) {
         call.keys[0] += KEY_STRIDE;
         call.keys[call.key_count++] = l->key;
     }
@@ -314,13 +314,13 @@ static void add_waiter(struct lines *l)
     caller_ask(&l->waiters[l->joined++], pick_node(l), &call);
 }
 
-static void kill_leader(struct lines *l, unsigned node)
+static void kill_leader(struct lineups *l, unsigned node)
 {
     world_fault(l->world, SIM_FAULT_KILL_LEADER);
     sim_env_crash(l->network->machines[node], SIM_CRASH_KILL);
 }
 
-static void join(struct lines *l)
+static void join(struct lineups *l)
 {
     bool is_placed = are_gone_noticed(l) && are_all_known(l, WATCH_NOBODY);
     if (!is_placed && l->world->now_us < l->phase_us + PLACE_PATIENCE_US) {
@@ -330,7 +330,7 @@ static void join(struct lines *l)
     l->is_excused = l->is_excused || !is_placed;
     if (l->joined < l->wanted && is_placed) {
         add_waiter(l);
-        enter(l, LINES_JOINING, TICK_US + dwell_us(l, 50));
+        enter(l, LINEUPS_JOINING, TICK_US + dwell_us(l, 50));
         return;
     }
     bool do_all_vanish = prng_chance(&l->prng, EXODUS_PER_MILLE);
@@ -344,17 +344,17 @@ static void join(struct lines *l)
         prng_chance(&l->prng, KILL_EARLY_PER_MILLE)) {
         kill_leader(l, leader);
     }
-    enter(l, LINES_STANDING, dwell_us(l, 500));
+    enter(l, LINEUPS_STANDING, dwell_us(l, 500));
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
 static void fire_thief(void *owner, void *item, uint64_t tag)
 {
-    struct lines *l = owner;
-    struct call call = {.verb = VERB_POP, .keys = {l->key}, .key_count = 1, .count = 1};
+    struct lineups *l = owner;
+    struct queue_op call = {.verb = VERB_POP, .keys = {l->key}, .key_count = 1, .count = 1};
     (void)item;
-    if (l->phase == LINES_SERVING && l->step.pushed_us == tag) {
+    if (l->phase == LINEUPS_SERVING && l->step.pushed_us == tag) {
         caller_ask(&l->thief, l->pusher.node, &call);
     }
 }
@@ -365,10 +365,10 @@ static void fire_thief(void *owner, void *item, uint64_t tag)
  */
 static void fire_kill(void *owner, void *item, uint64_t tag)
 {
-    struct lines *l = owner;
-    struct line_step *s = &l->step;
+    struct lineups *l = owner;
+    struct lineup_step *s = &l->step;
     (void)item;
-    if (l->phase != LINES_SERVING || s->pushed_us != tag || s->is_taken || !l->options.may_kill ||
+    if (l->phase != LINEUPS_SERVING || s->pushed_us != tag || s->is_taken || !l->options.may_kill ||
         !is_step_clean(l) || !fault_free_without(l->fault_free, WATCH_NOBODY)) {
         return;
     }
@@ -383,14 +383,14 @@ static void fire_kill(void *owner, void *item, uint64_t tag)
     s->faults = faults_count(l->world);
 }
 
-static void push(struct lines *l, struct line_leader leader)
+static void push(struct lineups *l, struct lineup_leader leader)
 {
     uint64_t now_us = l->world->now_us;
     uint64_t trip_us = 2 * l->network->options.latency_us_max;
-    struct call call = {.verb = VERB_PUSH, .keys = {l->key}, .key_count = 1, .count = 1};
+    struct queue_op call = {.verb = VERB_PUSH, .keys = {l->key}, .key_count = 1, .count = 1};
     call.is_script = prng_chance(&l->prng, 200);
     l->has_pushed = true;
-    l->step = (struct line_step){now_us, leader, now_us, .victim = WATCH_NOBODY};
+    l->step = (struct lineup_step){now_us, leader, now_us, .victim = WATCH_NOBODY};
     caller_ask(&l->pusher, pick_node(l), &call);
     if (l->will_kill) {
         world_schedule(l->world, KILL_TICK_US, fire_kill, l, NULL, now_us);
@@ -398,13 +398,13 @@ static void push(struct lines *l, struct line_leader leader)
         l->step.awaits_thief = true;
         world_schedule(l->world, prng_below(&l->prng, trip_us), fire_thief, l, NULL, now_us);
     }
-    enter(l, LINES_SERVING, TICK_US);
+    enter(l, LINEUPS_SERVING, TICK_US);
 }
 
 /* If all have vanished, one element is pushed nevertheless, which the last read has to find. */
-static void stand(struct lines *l)
+static void stand(struct lineups *l)
 {
-    struct line_leader leader = find_leader(l);
+    struct lineup_leader leader = find_leader(l);
     bool is_empty = first_from(l, l->waiters) == NULL;
     bool is_ready = leader.node != WATCH_NOBODY && are_all_known(l, leader.node);
     bool is_late = l->world->now_us > l->phase_us + PLACE_PATIENCE_US;
@@ -419,10 +419,10 @@ static void stand(struct lines *l)
     }
 }
 
-static void look_for_heir(struct lines *l)
+static void look_for_heir(struct lineups *l)
 {
-    struct line_step *s = &l->step;
-    struct line_leader leader = find_leader(l);
+    struct lineup_step *s = &l->step;
+    struct lineup_leader leader = find_leader(l);
     if (leader.node != WATCH_NOBODY) {
         s->awaits_heir = false;
         s->leader = leader;
@@ -431,13 +431,13 @@ static void look_for_heir(struct lines *l)
 }
 
 /* Nothing is pushed after an element that is overdue, as that would make up for a lost notice. */
-static void serve(struct lines *l)
+static void serve(struct lineups *l)
 {
     if (l->step.awaits_heir) {
         look_for_heir(l);
     }
     if (l->step.is_taken && !l->step.awaits_thief && !l->pusher.is_busy) {
-        enter(l, LINES_STANDING, dwell_us(l, 50));
+        enter(l, LINEUPS_STANDING, dwell_us(l, 50));
     } else if (fault_free_for(l->fault_free, l->step.pushed_us, PROMPT_US) != UINT64_MAX) {
         world_fail(l->world,
                    "element %" PRIu32 " is not given to any waiter that is still there",
@@ -451,19 +451,19 @@ static void serve(struct lines *l)
 
 static void fire_tick(void *owner, void *item, uint64_t tag)
 {
-    struct lines *l = owner;
+    struct lineups *l = owner;
     (void)item;
-    if (tag != l->life || (l->is_draining && l->phase == LINES_RESTING)) {
+    if (tag != l->life || (l->is_draining && l->phase == LINEUPS_RESTING)) {
         return;
     }
     drop_orphaned(l);
-    if (l->phase == LINES_RESTING) {
+    if (l->phase == LINEUPS_RESTING) {
         begin_round(l);
-    } else if (l->is_broken || (l->is_draining && l->phase != LINES_SERVING)) {
+    } else if (l->is_broken || (l->is_draining && l->phase != LINEUPS_SERVING)) {
         end_round(l);
-    } else if (l->phase == LINES_JOINING) {
+    } else if (l->phase == LINEUPS_JOINING) {
         join(l);
-    } else if (l->phase == LINES_STANDING) {
+    } else if (l->phase == LINEUPS_STANDING) {
         stand(l);
     } else {
         serve(l);
@@ -472,41 +472,41 @@ static void fire_tick(void *owner, void *item, uint64_t tag)
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-void lines_init(struct lines *l,
-                struct workload *workload,
-                struct handouts *handouts,
-                const struct fault_free *fault_free,
-                const struct lines_options *options)
+void lineups_init(struct lineups *l,
+                  struct workload *workload,
+                  struct handouts *handouts,
+                  const struct fault_free *fault_free,
+                  const struct lineups_options *options)
 {
-    *l = (struct lines){
+    *l = (struct lineups){
         .world = workload->world,
         .network = workload->network,
         .fault_free = fault_free,
         .options = *options,
     };
-    l->prng = world_prng(l->world, PURPOSE_LINES);
-    for (unsigned i = 0; i < LINE_WAITERS_MAX; i++) {
+    l->prng = world_prng(l->world, PURPOSE_LINEUPS);
+    for (unsigned i = 0; i < LINEUP_WAITERS_MAX; i++) {
         caller_init(&l->waiters[i], workload, handouts, on_waiter_done, l);
     }
     caller_init(&l->pusher, workload, handouts, on_pusher_done, l);
     caller_init(&l->thief, workload, handouts, on_thief_done, l);
 }
 
-void lines_deinit(struct lines *l)
+void lineups_deinit(struct lineups *l)
 {
-    for (unsigned i = 0; i < LINE_WAITERS_MAX; i++) {
+    for (unsigned i = 0; i < LINEUP_WAITERS_MAX; i++) {
         caller_deinit(&l->waiters[i]);
     }
     caller_deinit(&l->pusher);
     caller_deinit(&l->thief);
 }
 
-void lines_start(struct lines *l)
+void lineups_start(struct lineups *l)
 {
     tick_after(l, l->options.dwell_us_max);
 }
 
-void lines_drain(struct lines *l)
+void lineups_drain(struct lineups *l)
 {
     l->is_draining = true;
 }

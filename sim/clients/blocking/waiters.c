@@ -48,18 +48,18 @@ static uint32_t pick_timeout_ms(struct prng *p)
     return most > 0 ? (uint32_t)prng_between(p, 1, most) : 0;
 }
 
-static struct call pick_pop(struct waiters *w)
+static struct queue_op pick_pop(struct waiters *w)
 {
     struct prng *p = &w->prng;
-    uint32_t key = (uint32_t)prng_below(p, LINE_KEY_FIRST);
+    uint32_t key = (uint32_t)prng_below(p, LINEUP_KEY_FIRST);
     if (prng_chance(p, 100)) {
-        return (struct call){.verb = VERB_POP, .keys = {key}, .key_count = 1, .count = 1};
+        return (struct queue_op){.verb = VERB_POP, .keys = {key}, .key_count = 1, .count = 1};
     }
-    struct call call = call_pick_blocking(p, key);
+    struct queue_op call = queue_op_pick_blocking(p, key);
     call.timeout_ms = pick_timeout_ms(p);
     /* A key may be named twice. */
-    while (!call_is_move(&call) && call.key_count < CALL_KEYS_MAX && prng_chance(p, 400)) {
-        uint32_t other = (uint32_t)prng_below(p, LINE_KEY_FIRST);
+    while (!queue_op_is_move(&call) && call.key_count < QUEUE_OP_KEYS_MAX && prng_chance(p, 400)) {
+        uint32_t other = (uint32_t)prng_below(p, LINEUP_KEY_FIRST);
         if (key_is_sorted_set(other) == key_is_sorted_set(key)) {
             call.keys[call.key_count++] = other;
         }
@@ -67,9 +67,9 @@ static struct call pick_pop(struct waiters *w)
     return call;
 }
 
-static struct call pick_push(struct waiters *w, uint32_t key)
+static struct queue_op pick_push(struct waiters *w, uint32_t key)
 {
-    struct call call = {.verb = VERB_PUSH, .keys = {key}, .key_count = 1, .count = 1};
+    struct queue_op call = {.verb = VERB_PUSH, .keys = {key}, .key_count = 1, .count = 1};
     if (w->workload->world->now_us / MOOD_US % 2 == 1) {
         call.count = (uint32_t)prng_between(&w->prng, 1, PUSHED_MAX);
     }
@@ -88,7 +88,7 @@ static const struct caller *find_waiting(const struct waiters *w)
     return NULL;
 }
 
-static void ask(struct waiters *w, struct caller *c, struct call call)
+static void ask(struct waiters *w, struct caller *c, struct queue_op call)
 {
     unsigned node = c->node;
     if (c->call.fate != FATE_TOLD || c->call.conn == NULL || prng_chance(&w->prng, 50)) {
@@ -96,7 +96,7 @@ static void ask(struct waiters *w, struct caller *c, struct call call)
     }
     /* Half of the early deaths come while a pop may be under way. */
     uint64_t us_max = PATIENCE_US_MAX;
-    if (call_is_blocking(&call) && prng_chance(&w->prng, VANISH_PER_MILLE)) {
+    if (queue_op_is_blocking(&call) && prng_chance(&w->prng, VANISH_PER_MILLE)) {
         us_max = prng_chance(&w->prng, 500) ? 20 * MS_US : SECOND_US;
     }
     uint64_t us = prng_between(&w->prng, us_max / 10, us_max);
@@ -112,7 +112,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
     const struct caller *waiting = find_waiting(w);
     (void)tag;
     if (!w->is_draining) {
-        uint32_t key = (uint32_t)prng_below(&w->prng, LINE_KEY_FIRST);
+        uint32_t key = (uint32_t)prng_below(&w->prng, LINEUP_KEY_FIRST);
         ask(w, c, is_pusher ? pick_push(w, key) : pick_pop(w));
     } else if (is_pusher && waiting != NULL) {
         ask(w, c, pick_push(w, waiting->call.keys[0]));
@@ -123,7 +123,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
 
 static bool waits_at(const struct waiters *w, const struct caller *c, unsigned leader)
 {
-    return c->is_busy && c->node != leader && call_is_blocking(&c->call) &&
+    return c->is_busy && c->node != leader && queue_op_is_blocking(&c->call) &&
            watch_leader(w->watch, key_group(c->call.keys[0], &w->watch->slots)) == leader;
 }
 
@@ -132,8 +132,8 @@ void waiters_note_crash(struct waiters *w, const struct sim_env *e)
     for (unsigned i = 0; i < CROWD_POPPERS; i++) {
         w->has_lost_leader = w->has_lost_leader || waits_at(w, &w->crowd[i], e->index);
     }
-    for (unsigned i = 0; i < LINE_WAITERS_MAX; i++) {
-        w->has_lost_leader = w->has_lost_leader || waits_at(w, &w->lines.waiters[i], e->index);
+    for (unsigned i = 0; i < LINEUP_WAITERS_MAX; i++) {
+        w->has_lost_leader = w->has_lost_leader || waits_at(w, &w->lineups.waiters[i], e->index);
     }
 }
 
@@ -142,7 +142,7 @@ void waiters_note_crash(struct waiters *w, const struct sim_env *e)
 static void fire_read(void *owner, void *item, uint64_t key)
 {
     struct waiters *w = owner;
-    struct call call = {.verb = VERB_READ, .keys = {(uint32_t)key}, .key_count = 1};
+    struct queue_op call = {.verb = VERB_READ, .keys = {(uint32_t)key}, .key_count = 1};
     (void)item;
     caller_ask(&w->reader, w->reader.node, &call);
 }
@@ -152,10 +152,10 @@ static void on_read(struct caller *c)
 {
     struct waiters *w = c->owner;
     uint32_t key = c->call.keys[0];
-    uint32_t next = key < LINE_KEY_FIRST ? key + 1 : lines_next_key(key);
+    uint32_t next = key < LINEUP_KEY_FIRST ? key + 1 : lineups_next_key(key);
     if (c->call.fate != FATE_TOLD) {
         world_schedule(w->workload->world, RETRY_US, fire_read, w, NULL, key);
-    } else if (next < LINE_KEY_FIRST || next <= w->lines.key) {
+    } else if (next < LINEUP_KEY_FIRST || next <= w->lineups.key) {
         fire_read(w, NULL, next);
     } else {
         caller_vanish(c, false);
@@ -182,12 +182,12 @@ void waiters_init(struct waiters *w,
                   const struct watch *watch,
                   const struct waiters_options *options)
 {
-    struct lines_options of_lines = {options->dwell_us_max, options->may_kill};
+    struct lineups_options of_lineups = {options->dwell_us_max, options->may_kill};
     *w = (struct waiters){.workload = workload, .watch = watch, .options = *options};
     w->prng = world_prng(workload->world, PURPOSE_WAITERS);
     handouts_init(&w->handouts, workload->world);
     fault_free_init(&w->fault_free, watch);
-    lines_init(&w->lines, workload, &w->handouts, &w->fault_free, &of_lines);
+    lineups_init(&w->lineups, workload, &w->handouts, &w->fault_free, &of_lineups);
     for (unsigned i = 0; i < CROWD_SIZE; i++) {
         caller_init(&w->crowd[i], workload, &w->handouts, on_done, w);
     }
@@ -200,7 +200,7 @@ void waiters_deinit(struct waiters *w)
     for (unsigned i = 0; i < CROWD_SIZE; i++) {
         caller_deinit(&w->crowd[i]);
     }
-    lines_deinit(&w->lines);
+    lineups_deinit(&w->lineups);
     fault_free_deinit(&w->fault_free);
     handouts_deinit(&w->handouts);
 }
@@ -211,7 +211,7 @@ void waiters_start(struct waiters *w)
         return;
     }
     fault_free_start(&w->fault_free);
-    lines_start(&w->lines);
+    lineups_start(&w->lineups);
     for (unsigned i = 0; i < CROWD_SIZE; i++) {
         act_later(w, &w->crowd[i]);
     }
@@ -219,13 +219,13 @@ void waiters_start(struct waiters *w)
 
 void waiters_heal(struct waiters *w)
 {
-    w->lines.options.may_kill = false;
+    w->lineups.options.may_kill = false;
 }
 
 void waiters_drain(struct waiters *w)
 {
     w->is_draining = true;
-    lines_drain(&w->lines);
+    lineups_drain(&w->lineups);
 }
 
 bool waiters_is_idle(const struct waiters *w)
@@ -235,5 +235,5 @@ bool waiters_is_idle(const struct waiters *w)
             return false;
         }
     }
-    return !w->is_reading && lines_is_idle(&w->lines);
+    return !w->is_reading && lineups_is_idle(&w->lineups);
 }

@@ -1,6 +1,6 @@
 /*
  * The workload for blocking pops (TXN-23). A crowd of clients waits for a few shared keys, times
- * out and vanishes, while others push. Beside them, fairness.h forms lines at keys of its own.
+ * out and vanishes, while others push. Beside them, fairness.h forms lineups at keys of its own.
  * checkers/popped_elements.h checks what all of them get.
  */
 #ifndef SIM_CLIENTS_BLOCKING_WAITERS_H
@@ -23,7 +23,7 @@ struct waiters {
     const struct watch *watch;
     struct waiters_options options;
     struct handouts handouts;
-    struct lines lines;
+    struct lineups lineups;
     bool has_lost_leader; /* A leader has died while a client of another node waited there. */
     /* private */
     struct prng prng;

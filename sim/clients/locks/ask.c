@@ -24,17 +24,17 @@ static bool has_role(const struct sim_lock_client *c)
 }
 
 /* Some clients die just as their command is carried out, and others while they wait. */
-static void send(struct sim_lock_client *c, enum lock_client_task task, uint32_t wait_ms)
+static void send(struct sim_lock_client *c, enum lock_client_action action, uint32_t wait_ms)
 {
     uint64_t wait_us = wait_ms * MS_US;
     uint64_t patience_us = wait_us + prng_between(&c->prng, SECOND_US / 2, PATIENCE_US_MAX);
     if (has_role(c)) {
         patience_us = wait_us + ROLE_PATIENCE_US;
     } else if (prng_chance(&c->prng, wait_ms > 0 ? 120 : 30) ||
-               (task == TASK_WRITE && c->until_us == 0)) {
+               (action == ACTION_WRITE && c->until_us == 0)) {
         patience_us = prng_between(&c->prng, 1, wait_us / 2 + 20 * MS_US);
     }
-    c->task = task;
+    c->action = action;
     asker_send(&c->main, patience_us);
 }
 
@@ -98,7 +98,7 @@ static void acquire(struct sim_lock_client *c, uint32_t wait_ms)
               h->delay_ms,
               prng_chance(&c->prng, 200) ? " DATA some" : "");
     c->wait_ms = wait_ms;
-    send(c, TASK_ACQUIRE, wait_ms);
+    send(c, ACTION_ACQUIRE, wait_ms);
 }
 
 static void acquire_any(struct sim_lock_client *c)
@@ -134,7 +134,7 @@ static void write_fenced(struct sim_lock_client *c, const struct ledger_claim *c
 {
     c->write = fences_ask(&c->all->fences, &c->main, claim, &c->prng);
     lock_clients_aim_at_write(c);
-    send(c, TASK_WRITE, 0);
+    send(c, ACTION_WRITE, 0);
 }
 
 static void release(struct sim_lock_client *c)
@@ -146,7 +146,7 @@ static void release(struct sim_lock_client *c)
               claim->name,
               c->holding->id,
               claim->token);
-    send(c, TASK_RELEASE, 0);
+    send(c, ACTION_RELEASE, 0);
 }
 
 static void forge(struct sim_lock_client *c)
@@ -159,7 +159,7 @@ static void forge(struct sim_lock_client *c)
               claim->name,
               is_stranger ? "stranger" : c->holding->id,
               claim->token - (is_stranger ? 0 : 1));
-    send(c, TASK_FORGE, 0);
+    send(c, ACTION_FORGE, 0);
 }
 
 static void break_any(struct sim_lock_client *c)
@@ -167,14 +167,14 @@ static void break_any(struct sim_lock_client *c)
     c->names[0] = (unsigned)prng_between(&c->prng, NAME_ROUGH, LEDGER_NAMES - 1);
     ledger_begin_break(&c->all->ledger, c->names[0]);
     asker_add(&c->main, "LOCK.BREAK " LEDGER_NAME, c->names[0]);
-    send(c, TASK_BREAK, 0);
+    send(c, ACTION_BREAK, 0);
 }
 
 static void close_session(struct sim_lock_client *c)
 {
     c->holding->is_closing = true;
     asker_add(&c->main, "SESSION.CLOSE %s", c->holding->id);
-    send(c, TASK_CLOSE, 0);
+    send(c, ACTION_CLOSE, 0);
 }
 
 /* ---- choices --------------------------------------------------------------------------------- */
@@ -281,7 +281,7 @@ static void fire_act(void *owner, void *item, uint64_t tag)
         c->wished = pick_holding(c);
         if (c->wished.is_session) {
             asker_add(&c->main, "SESSION.OPEN TTL %" PRIu32, c->wished.ttl_ms);
-            send(c, TASK_OPEN, 0);
+            send(c, ACTION_OPEN, 0);
             return;
         }
         lock_client_begin(c, &c->wished);

@@ -23,14 +23,14 @@ struct role {
 };
 
 /* This is what a lock client's main connection is busy with. */
-enum lock_client_task {
-    TASK_OPEN,
-    TASK_ACQUIRE,
-    TASK_WRITE,
-    TASK_RELEASE,
-    TASK_FORGE, /* RELEASE or EXTEND with a wrong owner or token */
-    TASK_BREAK,
-    TASK_CLOSE,
+enum lock_client_action {
+    ACTION_OPEN,
+    ACTION_ACQUIRE,
+    ACTION_WRITE,
+    ACTION_RELEASE,
+    ACTION_FORGE, /* RELEASE or EXTEND with a wrong owner or token */
+    ACTION_BREAK,
+    ACTION_CLOSE,
 };
 
 struct holds {
@@ -50,7 +50,7 @@ struct sim_lock_client {
     uint64_t asleep_us; /* It renews nothing until then. */
     uint64_t waited_ms; /* of its last grant */
     /* These describe the batch of `main`. */
-    enum lock_client_task task;
+    enum lock_client_action action;
     struct holding wished; /* the session that it opens */
     unsigned names[LOCK_CLIENT_HOLDS_MAX];
     unsigned name_count;

@@ -157,15 +157,15 @@ static void take_close(struct sim_lock_client *c, const struct resp_value *v)
 
 static void take_value(struct sim_lock_client *c, const struct resp_value *v)
 {
-    if (c->task == TASK_OPEN) {
+    if (c->action == ACTION_OPEN) {
         take_open(c, v);
     } else if (v->type != RESP_TYPE_INTEGER) {
         asker_fail(&c->main, "a number is due");
-    } else if (c->task == TASK_RELEASE) {
+    } else if (c->action == ACTION_RELEASE) {
         take_release(c, v);
-    } else if (c->task == TASK_CLOSE) {
+    } else if (c->action == ACTION_CLOSE) {
         take_close(c, v);
-    } else if (c->task == TASK_FORGE) {
+    } else if (c->action == ACTION_FORGE) {
         expect(&c->main, v->integer == 0, "a wrong owner or token is accepted");
     }
 }
@@ -173,7 +173,8 @@ static void take_value(struct sim_lock_client *c, const struct resp_value *v)
 static void take_reply(struct sim_lock_client *c, enum fate fate, struct bytes replies)
 {
     struct resp_value first = asker_take(&(struct bytes){replies.data, replies.size});
-    if (fate == FATE_TOLD && c->task == TASK_ACQUIRE && resp_value_has_code(&first, "NOSESSION")) {
+    if (fate == FATE_TOLD && c->action == ACTION_ACQUIRE &&
+        resp_value_has_code(&first, "NOSESSION")) {
         lose_session(c, &c->main, c->holding);
         lock_client_die(c);
         return;
@@ -181,17 +182,17 @@ static void take_reply(struct sim_lock_client *c, enum fate fate, struct bytes r
     if (fate == FATE_TOLD && first.type == RESP_TYPE_ERROR) {
         fate = asker_fate_of_error(&c->main, &first);
     }
-    if (c->task == TASK_ACQUIRE && fate != FATE_BAD) {
+    if (c->action == ACTION_ACQUIRE && fate != FATE_BAD) {
         take_acquire(c, fate, replies);
     } else if (fate == FATE_TOLD) {
         take_value(c, &first);
     }
-    if (c->task == TASK_BREAK && fate != FATE_UNKNOWN) {
+    if (c->action == ACTION_BREAK && fate != FATE_UNKNOWN) {
         ledger_end_break(&c->all->ledger, c->names[0]);
     }
-    bool has_vanished = c->task == TASK_ACQUIRE && fate == FATE_UNKNOWN && c->role.ttl_ms == 0 &&
-                        prng_chance(&c->prng, 500);
-    if (c->task == TASK_CLOSE || has_vanished) {
+    bool has_vanished = c->action == ACTION_ACQUIRE && fate == FATE_UNKNOWN &&
+                        c->role.ttl_ms == 0 && prng_chance(&c->prng, 500);
+    if (c->action == ACTION_CLOSE || has_vanished) {
         lock_client_die(c);
     }
 }
@@ -200,7 +201,7 @@ void lock_client_on_reply(void *owner, enum fate fate, struct bytes replies)
 {
     struct sim_lock_client *c = owner;
     struct lock_clients *t = c->all;
-    if (c->task != TASK_WRITE) {
+    if (c->action != ACTION_WRITE) {
         take_reply(c, fate, replies);
     } else if (fences_take(&t->fences, &c->main, c->write, fate, replies)) {
         tally_add(&t->written, t->workload->world, 1);

@@ -255,7 +255,7 @@ static bool check_password(const struct cluster *c, const struct request *r, str
         append_salt(out_answer, salt);
         return false;
     }
-    const char *objection = acl_objection_to_seed(acl, &r->hash);
+    const char *objection = acl_objection_to_preset(acl, &r->hash);
     if (objection != NULL) {
         refuse(out_answer, MAP_MESSAGE_NEVER, objection);
     }

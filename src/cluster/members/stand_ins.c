@@ -16,7 +16,7 @@
 #include "cluster/internal.h"
 
 /* Within this time each connection shows life or ends. A stand-in that asks later starts anew. */
-#define CLAIM_US ((uint64_t)2 * PEER_SILENCE_MS * MS_US)
+#define ASKING_US ((uint64_t)2 * PEER_SILENCE_MS * MS_US)
 
 bool cluster_is_displaced(const struct map *map, uint32_t number)
 {
@@ -61,10 +61,10 @@ bool cluster_has_heard_all(const struct cluster *c, uint64_t since_us)
 static bool knows_who_lives(struct cluster *c, struct presence *member)
 {
     uint64_t now_us = env_now_us(c->env);
-    if (member->claimed_us <= member->heard_us || now_us > member->claimed_us + CLAIM_US) {
-        member->claimed_us = now_us;
+    if (member->wanted_us <= member->heard_us || now_us > member->wanted_us + ASKING_US) {
+        member->wanted_us = now_us;
     }
-    return cluster_has_heard_all(c, member->claimed_us);
+    return cluster_has_heard_all(c, member->wanted_us);
 }
 
 /*

@@ -42,16 +42,16 @@ static unsigned bit_shift(uint64_t offset)
 }
 
 /* Holds the bytes of a string that a field of up to 64 bits touches. */
-struct window {
+struct excerpt {
     size_t offset;
     size_t size;
     uint8_t data[sizeof(uint64_t) + 1];
 };
 
-static struct window window_read(struct string *string, uint64_t offset, unsigned width_bits)
+static struct excerpt excerpt_read(struct string *string, uint64_t offset, unsigned width_bits)
 {
     ensure(width_bits >= 1 && width_bits <= 64);
-    struct window w = {.offset = offset / BITS_PER_BYTE};
+    struct excerpt w = {.offset = offset / BITS_PER_BYTE};
     w.size = (offset + width_bits - 1) / BITS_PER_BYTE + 1 - w.offset;
     if (w.offset < string->size) {
         size_t left = string->size - w.offset;
@@ -62,7 +62,7 @@ static struct window window_read(struct string *string, uint64_t offset, unsigne
 
 uint64_t bits_read(struct string *string, uint64_t offset, unsigned width_bits)
 {
-    struct window w = window_read(string, offset, width_bits);
+    struct excerpt w = excerpt_read(string, offset, width_bits);
     uint64_t value = 0;
     for (unsigned i = 0; i < width_bits; i++) {
         uint64_t at = offset % BITS_PER_BYTE + i;
@@ -74,7 +74,7 @@ uint64_t bits_read(struct string *string, uint64_t offset, unsigned width_bits)
 
 void bits_write(struct string *string, uint64_t offset, unsigned width_bits, uint64_t value)
 {
-    struct window w = window_read(string, offset, width_bits);
+    struct excerpt w = excerpt_read(string, offset, width_bits);
     for (unsigned i = 0; i < width_bits; i++) {
         uint64_t at = offset % BITS_PER_BYTE + i;
         unsigned bit = (unsigned)(value >> (width_bits - 1 - i) & 1);

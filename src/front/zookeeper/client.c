@@ -86,7 +86,7 @@ static void on_event(struct watcher *w, struct bytes packet)
 static bool may_read(struct watcher *w, struct bytes acl)
 {
     const struct zk_client *z = container_of(w, struct zk_client, watcher);
-    return znode_acl_allows(acl, buf_bytes(&z->identities), ZK_MAY_READ);
+    return znode_acl_allows(acl, buf_bytes(&z->auth_ids), ZK_MAY_READ);
 }
 
 static void on_wake(struct watcher *w)
@@ -125,9 +125,9 @@ struct zk_client *zk_client_create(struct zk_port *port, struct connection *c)
     z->timer.cb = on_due;
     list_init(&z->requests);
     list_init(&z->renewal_link);
-    buf_init(&z->identities, SIZE_MAX / 2);
+    buf_init(&z->auth_ids, SIZE_MAX / 2);
     struct bytes host = address_host(bytes_of_text(c->session.client.peer));
-    (void)znode_identity_add(&z->identities, "ip", host);
+    (void)znode_auth_id_add(&z->auth_ids, "ip", host);
     set_timer(z);
     c->session.is_foreign = true;
     port->connections++;
@@ -160,11 +160,11 @@ void zk_client_destroy(struct zk_client *z)
 {
     zk_destroy_requests(z);
     watcher_deinit(&z->watcher);
-    buf_deinit(&z->identities);
+    buf_deinit(&z->auth_ids);
     mem_free(z);
 }
 
 uint64_t zk_client_memory(const struct zk_client *z)
 {
-    return z->watcher.memory + z->identities.capacity;
+    return z->watcher.memory + z->auth_ids.capacity;
 }

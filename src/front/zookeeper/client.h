@@ -40,7 +40,7 @@ struct zk_client {
     uint64_t version;           /* of its lease */
     uint32_t timeout_ms;
     uint8_t password[ZK_PASSWORD_BYTES];
-    struct buf identities; /* see znode/acl.h */
+    struct buf auth_ids; /* see znode/acl.h */
     struct zk_login_search search;
     struct watcher watcher;
     struct list requests; /* struct zk_request, in order of arrival */

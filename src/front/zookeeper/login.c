@@ -33,7 +33,7 @@ bool zk_log_in(struct zk_client *z, struct bytes secret)
         z->port->strangers -= z->is_stranger && z->port->strangers > 0 ? 1 : 0;
         z->is_stranger = false;
         if (session_has_right(session, TREE_RIGHT_SUPER)) {
-            (void)znode_identity_add(&z->identities, "super", bytes_of_text(""));
+            (void)znode_auth_id_add(&z->auth_ids, "super", bytes_of_text(""));
         }
     }
     return admission != ADMISSION_WAITS;

@@ -214,7 +214,7 @@ void zk_submit(struct zk_client *z, int32_t xid, const struct zk_order *order)
         .arg_count = COUNT_OF(r->args),
         .keeps_args = keeps,
         .resp = 2,
-        .stream = &session->stream,
+        .pipeline = &session->pipeline,
         .reply = &r->reply,
         .arrived_us = session->taken_us,
         .done = on_routed,

@@ -50,9 +50,9 @@ bool zk_await_cluster(struct zk_client *z)
     return admission == ADMISSION_GRANTED;
 }
 
-/* ---- identities ------------------------------------------------------------------------------ */
+/* ---- auth ids ------------------------------------------------------------------------------ */
 
-/* As in ZooKeeper, a wrong password is no error, but just another identity. */
+/* As in ZooKeeper, a wrong password is no error, but just another auth id. */
 static bool take_auth(struct zk_client *z, const struct packet *p)
 {
     struct bytes scheme;
@@ -69,15 +69,15 @@ static bool take_auth(struct zk_client *z, const struct packet *p)
     if (!zk_log_in(z, secret)) {
         return false;
     }
-    return znode_identity_add_digest(&z->identities, secret) ? answer(z, p, ZK_OK)
-                                                             : answer_last(z, p, ZK_AUTH_FAILED);
+    return znode_auth_id_add_digest(&z->auth_ids, secret) ? answer(z, p, ZK_OK)
+                                                          : answer_last(z, p, ZK_AUTH_FAILED);
 }
 
 static bool take_who_am_i(struct zk_client *z, const struct packet *p)
 {
     struct buf body;
     buf_init(&body, SIZE_MAX / 2);
-    znode_who_am_i(buf_bytes(&z->identities), &body);
+    znode_who_am_i(buf_bytes(&z->auth_ids), &body);
     zk_answer(z, p->xid, ZK_OK, buf_bytes(&body));
     buf_deinit(&body);
     return true;
@@ -102,7 +102,7 @@ static bool forward(struct zk_client *z, const struct packet *p, enum zk_verb ve
         z->phase = ZK_PHASE_LEAVING;
         z->connection->session.client.must_close = true;
     } else {
-        order.identities = buf_bytes(&z->identities);
+        order.auth_ids = buf_bytes(&z->auth_ids);
         order.body = p->request;
     }
     zk_submit(z, p->xid, &order);

@@ -7,7 +7,7 @@
 void call_init(struct call *c, void (*done)(struct call *c))
 {
     *c = (struct call){.done = done};
-    router_stream_init(&c->stream);
+    router_pipeline_init(&c->pipeline);
     buf_init(&c->reply, SIZE_MAX / 2); /* The router bounds replies. */
 }
 
@@ -41,14 +41,14 @@ void call_start(struct call *c, struct router *router, const struct call_request
     memcpy(args + 1, request->args, sizeof request->args);
     buf_clear(&c->reply, REPLY_BYTES_KEPT);
     c->is_busy = true;
-    c->stream.writer = request->writer;
-    c->stream.pass = request->pass;
+    c->pipeline.writer = request->writer;
+    c->pipeline.pass = request->pass;
     c->route = (struct router_request){
         .command = command,
         .args = args,
         .arg_count = command_arity_min(command),
         .resp = request->resp != 0 ? request->resp : 2,
-        .stream = request->stream != NULL ? request->stream : &c->stream,
+        .pipeline = request->pipeline != NULL ? request->pipeline : &c->pipeline,
         .reply = &c->reply,
         .memory = request->memory,
         .groups_seen = request->groups_seen,

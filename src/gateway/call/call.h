@@ -1,7 +1,7 @@
 /*
- * A call asks a group one command at a time, on behalf of the node. It owns the request, the stream
- * and the reply, and ends with a typed outcome. Until the request timeout, the router retries the
- * command so that it executes at most once.
+ * A call asks a group one command at a time, on behalf of the node. It owns the request, the
+ * pipeline and the reply, and ends with a typed outcome. Until the request timeout, the router
+ * retries the command so that it executes at most once.
  */
 #ifndef GATEWAY_CALL_CALL_H
 #define GATEWAY_CALL_CALL_H
@@ -16,12 +16,12 @@ struct call_request {
     enum command_id id;
     /* These follow the name. As many are sent as the command needs at least. */
     struct bytes args[CALL_ARGS_MAX];
-    uint8_t resp;                 /* 0 selects RESP2 */
-    uint16_t pass;                /* for the call's own stream, see router_stream.pass */
-    uint32_t writer;              /* for the call's own stream, see router_stream.writer */
-    struct router_stream *stream; /* a client's stream to take a place in, or NULL */
-    struct buf *memory;           /* see router_request.memory */
-    uint32_t groups_seen;         /* see router_request.groups_seen */
+    uint8_t resp;                     /* 0 selects RESP2 */
+    uint16_t pass;                    /* for the call's own pipeline, see router_pipeline.pass */
+    uint32_t writer;                  /* for the call's own pipeline, see router_pipeline.writer */
+    struct router_pipeline *pipeline; /* a client's pipeline to take a place in, or NULL */
+    struct buf *memory;               /* see router_request.memory */
+    uint32_t groups_seen;             /* see router_request.groups_seen */
 };
 
 /* A call must not move. While it is busy, it may be freed only if the router never runs again. */
@@ -36,12 +36,12 @@ struct call {
     struct bytes rest;       /* what follows that value, such as the elements of an array */
     /* private */
     struct router_request route;
-    struct router_stream stream;
+    struct router_pipeline pipeline;
 };
 
 void call_init(struct call *c, void (*done)(struct call *c));
 void call_deinit(struct call *c);
-/* Starts a call that is not busy. It borrows nothing but the stream, and done() comes later. */
+/* Starts a call that is not busy. It borrows nothing but the pipeline, and done() comes later. */
 void call_start(struct call *c, struct router *router, const struct call_request *request);
 
 /* Returns true if the command has no effect, now or later. */
@@ -56,10 +56,10 @@ static inline bool call_is_undelivered(const struct call *c)
     return c->route.outcome == ROUTER_REFUSED || c->route.outcome == ROUTER_MOVED;
 }
 
-/* Returns true if the call was started in a client's stream. */
+/* Returns true if the call was started in a client's pipeline. */
 static inline bool call_has_place(const struct call *c)
 {
-    return c->route.stream != &c->stream;
+    return c->route.pipeline != &c->pipeline;
 }
 
 static inline bool call_is_write(const struct call *c)

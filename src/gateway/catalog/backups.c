@@ -36,95 +36,105 @@ bool catalog_answer_backup(struct catalog *c, enum catalog_question question, st
 
 static void on_chunk(const struct cut_asker *asker, struct bytes reply)
 {
-    catalog_answer_late(asker->owner, asker->node, asker->ticket, reply);
+    catalog_answer_late(asker->owner, asker->node, asker->correlation_id, reply);
 }
 
-bool catalog_read_chunk(struct catalog *c, uint32_t node, uint64_t ticket, struct bytes request)
+bool catalog_read_chunk(struct catalog *c,
+                        uint32_t node,
+                        uint64_t correlation_id,
+                        struct bytes request)
 {
-    struct cut_asker asker = {.answer = on_chunk, .owner = c, .ticket = ticket, .node = node};
+    struct cut_asker asker = {.answer = on_chunk,
+                              .owner = c,
+                              .correlation_id = correlation_id,
+                              .node = node};
     return c->options.cuts != NULL && cuts_read(c->options.cuts, request, &asker);
 }
 
 /* ---- the gateway ----------------------------------------------------------------------------- */
 
-static bool ask_about(struct catalog_job *job, enum catalog_question question, struct cut_name name)
+static bool ask_about(struct catalog_routine *routine,
+                      enum catalog_question question,
+                      struct cut_name name)
 {
     struct buf about;
     buf_init(&about, SIZE_MAX / 2);
     cut_name_append(&about, &name);
-    bool goes_on = job_ask_nodes(job, question, buf_bytes(&about));
+    bool goes_on = routine_ask_nodes(routine, question, buf_bytes(&about));
     buf_deinit(&about);
     return goes_on;
 }
 
-static void begin(struct catalog_job *job, struct cut_name name)
+static void begin(struct catalog_routine *routine, struct cut_name name)
 {
-    const struct catalog_options *o = &job->catalog->options;
+    const struct catalog_options *o = &routine->catalog->options;
     uint64_t end_us = env_now_us(o->env) + READY_US;
     if (cuts_expect(o->cuts, name.backup) == STATUS_TOO_LARGE) {
-        resp_write_errorf(&job->out, "TRYAGAIN %u other backups are running", CUTS_BACKUPS_MAX);
+        resp_write_errorf(&routine->out, "TRYAGAIN %u other backups are running", CUTS_BACKUPS_MAX);
         return;
     }
-    bool goes_on = ask_about(job, CATALOG_BACKUP_BEGIN, name);
-    while (goes_on && job->has_yes && env_now_us(o->env) < end_us) {
-        goes_on = job_sleep(job, READY_PAUSE_MS) && ask_about(job, CATALOG_BACKUP_BEGIN, name);
+    bool goes_on = ask_about(routine, CATALOG_BACKUP_BEGIN, name);
+    while (goes_on && routine->has_yes && env_now_us(o->env) < end_us) {
+        goes_on = routine_sleep(routine, READY_PAUSE_MS) &&
+                  ask_about(routine, CATALOG_BACKUP_BEGIN, name);
     }
     if (goes_on) {
-        resp_write_bulk(&job->out, o->cluster_id);
+        resp_write_bulk(&routine->out, o->cluster_id);
     }
 }
 
 /* END comes after a failure too, and before the file is on its disk. */
-static void note_success(struct catalog_job *job, struct cut_name name)
+static void note_success(struct catalog_routine *routine, struct cut_name name)
 {
-    const struct catalog_options *o = &job->catalog->options;
+    const struct catalog_options *o = &routine->catalog->options;
     if (*o->level < LEVEL_MONITORING) {
-        (void)job_fail(job, "ERR all nodes must be up and upgraded first");
+        (void)routine_fail(routine, "ERR all nodes must be up and upgraded first");
         return;
     }
-    if (!ask_about(job, CATALOG_BACKUP_END, name)) {
+    if (!ask_about(routine, CATALOG_BACKUP_END, name)) {
         return; /* Full disks take the entry only if they have just heard of a backup. */
     }
-    buf_clear(&job->answer, 0);
-    buf_printf(&job->answer, "%" PRIu64, env_time_ms(o->env));
-    struct bytes args[2] = {buf_bytes(&job->answer)};
-    if (job_ask_metadata(job, COMMAND_ID_SET, LAST_BACKUP_KEY, args)) {
+    buf_clear(&routine->answer, 0);
+    buf_printf(&routine->answer, "%" PRIu64, env_time_ms(o->env));
+    struct bytes args[2] = {buf_bytes(&routine->answer)};
+    if (routine_ask_metadata(routine, COMMAND_ID_SET, LAST_BACKUP_KEY, args)) {
         env_log(o->env, ENV_LEVEL_INFO, "backup_done backup=%" PRIu64, name.backup);
-        resp_write_simple(&job->out, "OK");
+        resp_write_simple(&routine->out, "OK");
     }
 }
 
-void catalog_backup(struct catalog_job *job)
+void catalog_backup(struct catalog_routine *routine)
 {
     struct cut_name name = {0};
-    if (!cluster_backup_id_read(job->args[3], &name.backup, &job->out)) {
+    if (!cluster_backup_id_read(routine->args[3], &name.backup, &routine->out)) {
         return;
     }
-    if (bytes_equal_nocase(job->args[2], "begin")) {
-        begin(job, name);
-    } else if (bytes_equal_nocase(job->args[2], "done")) {
-        note_success(job, name);
-    } else if (!bytes_equal_nocase(job->args[2], "end")) {
-        (void)job_fail(job, ERROR_SYNTAX);
-    } else if (ask_about(job, CATALOG_BACKUP_END, name)) {
-        resp_write_simple(&job->out, "OK");
+    if (bytes_equal_nocase(routine->args[2], "begin")) {
+        begin(routine, name);
+    } else if (bytes_equal_nocase(routine->args[2], "done")) {
+        note_success(routine, name);
+    } else if (!bytes_equal_nocase(routine->args[2], "end")) {
+        (void)routine_fail(routine, ERROR_SYNTAX);
+    } else if (ask_about(routine, CATALOG_BACKUP_END, name)) {
+        resp_write_simple(&routine->out, "OK");
     }
 }
 
-void catalog_pull(struct catalog_job *job)
+void catalog_pull(struct catalog_routine *routine)
 {
     struct cut_request request;
-    if (!cut_request_read(job->args[2], &request)) {
-        (void)job_fail(job, "ERR this is no request of `dougong backup`");
+    if (!cut_request_read(routine->args[2], &request)) {
+        (void)routine_fail(routine, "ERR this is no request of `dougong backup`");
         return;
     }
-    if (!ask_about(job, CATALOG_BACKUP_KEEP, request.name) ||
-        (job->has_yes && !job_ask_chunk(job, job->yes_node, job->args[2], CHUNK_MS))) {
+    if (!ask_about(routine, CATALOG_BACKUP_KEEP, request.name) ||
+        (routine->has_yes &&
+         !routine_ask_chunk(routine, routine->yes_node, routine->args[2], CHUNK_MS))) {
         return;
     }
-    if (job->answer.size > 0) {
-        resp_write_bulk(&job->out, buf_bytes(&job->answer));
+    if (routine->answer.size > 0) {
+        resp_write_bulk(&routine->out, buf_bytes(&routine->answer));
     } else {
-        resp_write_null(&job->out, job->resp);
+        resp_write_null(&routine->out, routine->resp);
     }
 }

@@ -1,18 +1,19 @@
-/* This file runs the jobs that prepare commands, and lets them wait. */
+/* This file runs the routines that prepare commands, and lets them wait. */
 #include "base/mem.h"
 #include "base/units.h"
 #include "command/admin/cluster.h"
 #include "gateway/catalog/internal.h"
 
 #define STEP_PAUSE_MS 1u
-#define CLAIM_PAUSE_MS 5u
-/* A connection has one job at most, but those of clients that have gone run to their end. */
-#define JOBS_MAX LIMIT_CONNECTIONS
-/* A job that finds a program needs only the command's name, the program's, and the key count. */
+#define RESERVE_PAUSE_MS 5u
+/* A connection has one routine at most, but those of clients that have gone run to their end. */
+#define ROUTINES_MAX LIMIT_CONNECTIONS
+/* A routine that finds a program needs only the command's name, the program's, and the key count.
+ */
 #define SCRIPT_ARGS 3u
 
 static const struct {
-    void (*run)(struct catalog_job *job);
+    void (*run)(struct catalog_routine *routine);
     bool has_effect;
 } preparations[PREPARE_COUNT] = {
     [PREPARE_EVAL] = {catalog_eval, false},
@@ -52,9 +53,9 @@ bool catalog_has_effect(const struct command *command)
     return preparations[command->preparation].has_effect;
 }
 
-static struct catalog_job *job_of(struct list *link)
+static struct catalog_routine *routine_of(struct list *link)
 {
-    return container_of(link, struct catalog_job, link);
+    return container_of(link, struct catalog_routine, link);
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
@@ -64,7 +65,7 @@ struct catalog *catalog_create(const struct catalog_options *options)
     struct catalog *c = mem_alloc_zero(sizeof *c);
     c->options = *options;
     channel_init(&c->channel, options->channels, &catalog_protocol);
-    list_init(&c->jobs);
+    list_init(&c->routines);
     texts_init(&c->seen);
     texts_init(&c->loaded);
     omap_init(&c->fetching);
@@ -77,24 +78,25 @@ struct catalog *catalog_create(const struct catalog_options *options)
 void catalog_stop(struct catalog *c)
 {
     c->is_stopped = true;
-    list_each(link, &c->jobs) {
-        env_timer_stop(c->options.env, &job_of(link)->timer);
+    list_each(link, &c->routines) {
+        env_timer_stop(c->options.env, &routine_of(link)->timer);
     }
 }
 
-static void job_destroy(struct catalog_job *job)
+static void routine_destroy(struct catalog_routine *routine)
 {
-    ensure(!job->is_running);
-    fiber_destroy(job->fiber);
-    ensure(job->claims == 0 && job->ticket == 0 && job->catalog->job_count > 0);
-    list_remove(&job->link);
-    job->catalog->job_count--;
-    buf_deinit(&job->out);
-    buf_deinit(&job->answer);
-    call_deinit(&job->call);
-    buf_deinit(&job->arg_bytes);
-    mem_free(job->args);
-    mem_free(job);
+    ensure(!routine->is_running);
+    fiber_destroy(routine->fiber);
+    ensure(routine->reservations == 0 && routine->correlation_id == 0 &&
+           routine->catalog->routine_count > 0);
+    list_remove(&routine->link);
+    routine->catalog->routine_count--;
+    buf_deinit(&routine->out);
+    buf_deinit(&routine->answer);
+    call_deinit(&routine->call);
+    buf_deinit(&routine->arg_bytes);
+    mem_free(routine->args);
+    mem_free(routine);
 }
 
 void catalog_destroy(struct catalog *c)
@@ -103,10 +105,10 @@ void catalog_destroy(struct catalog *c)
         return;
     }
     c->is_stopped = true;
-    list_drain(link, &c->jobs) {
-        job_destroy(job_of(link));
+    list_drain(link, &c->routines) {
+        routine_destroy(routine_of(link));
     }
-    ensure(c->job_count == 0);
+    ensure(c->routine_count == 0);
     texts_clear(&c->seen);
     texts_clear(&c->loaded);
     omap_deinit(&c->fetching);
@@ -127,199 +129,205 @@ struct catalog_counts catalog_counts(const struct catalog *c)
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-/* Returns true if the job has ended, and is freed. */
-static bool resume(struct catalog_job *job)
+/* Returns true if the routine has ended, and is freed. */
+static bool resume(struct catalog_routine *routine)
 {
-    ensure(!job->is_running && !job->call.is_busy);
-    job->is_running = true;
-    bool has_ended = fiber_resume(job->fiber);
-    job->is_running = false;
+    ensure(!routine->is_running && !routine->call.is_busy);
+    routine->is_running = true;
+    bool has_ended = fiber_resume(routine->fiber);
+    routine->is_running = false;
     if (!has_ended) {
         return false;
     }
-    ensure(!job->call.is_busy && job != job->catalog->renewer);
-    if (job->request != NULL) {
-        ensure(job->request->job == job);
-        buf_take(&job->request->prepared, &job->out);
-        job->request->pass = job->pass;
-        job->request->job = NULL;
+    ensure(!routine->call.is_busy && routine != routine->catalog->renewer);
+    if (routine->request != NULL) {
+        ensure(routine->request->routine == routine);
+        buf_take(&routine->request->prepared, &routine->out);
+        routine->request->pass = routine->pass;
+        routine->request->routine = NULL;
     }
-    job_destroy(job);
+    routine_destroy(routine);
     return true;
 }
 
-void job_wake(struct catalog_job *job)
+void routine_wake(struct catalog_routine *routine)
 {
-    struct catalog_request *r = job->request;
-    env_timer_stop(job->catalog->options.env, &job->timer);
-    if (resume(job) && r != NULL) {
+    struct catalog_request *r = routine->request;
+    env_timer_stop(routine->catalog->options.env, &routine->timer);
+    if (resume(routine) && r != NULL) {
         r->done(r);
     }
 }
 
 static void on_timer(struct env_timer *timer)
 {
-    job_wake(container_of(timer, struct catalog_job, timer));
+    routine_wake(container_of(timer, struct catalog_routine, timer));
 }
 
 static void on_called(struct call *call)
 {
-    job_wake(container_of(call, struct catalog_job, call));
+    routine_wake(container_of(call, struct catalog_routine, call));
 }
 
-bool job_sleep(struct catalog_job *job, uint64_t delay_ms)
+bool routine_sleep(struct catalog_routine *routine, uint64_t delay_ms)
 {
-    if (!job->catalog->is_stopped) {
-        env_timer_start(job->catalog->options.env, &job->timer, delay_ms);
+    if (!routine->catalog->is_stopped) {
+        env_timer_start(routine->catalog->options.env, &routine->timer, delay_ms);
     }
-    return fiber_pause(job->fiber);
+    return fiber_pause(routine->fiber);
 }
 
 static bool on_pause(struct execution *e)
 {
     e->work = 0;
-    return job_sleep(e->owner, STEP_PAUSE_MS);
+    return routine_sleep(e->owner, STEP_PAUSE_MS);
 }
 
-static bool is_in_time(const struct catalog_job *job)
+static bool is_in_time(const struct catalog_routine *routine)
 {
-    return !job->catalog->is_stopped && env_now_us(job->catalog->options.env) <= job->deadline_us;
+    return !routine->catalog->is_stopped &&
+           env_now_us(routine->catalog->options.env) <= routine->deadline_us;
 }
 
 /* A wait that ends late is no error yet, because the text may have come at the last moment. */
-bool job_claim(struct catalog_job *job, struct bytes name)
+bool routine_reserve(struct catalog_routine *routine, struct bytes name)
 {
-    struct omap *fetching = &job->catalog->fetching;
+    struct omap *fetching = &routine->catalog->fetching;
     if (!omap_has(fetching, name)) {
         omap_put(fetching, name, NULL);
-        job->claims++;
+        routine->reservations++;
         return true;
     }
-    while (job_sleep(job, CLAIM_PAUSE_MS) && is_in_time(job) && omap_has(fetching, name)) {
+    while (routine_sleep(routine, RESERVE_PAUSE_MS) && is_in_time(routine) &&
+           omap_has(fetching, name)) {
     }
     return false;
 }
 
-void job_release(struct catalog_job *job, struct bytes name)
+void routine_release(struct catalog_routine *routine, struct bytes name)
 {
-    ensure(job->claims > 0 && omap_has(&job->catalog->fetching, name));
-    job->claims--;
-    omap_remove(&job->catalog->fetching, name);
+    ensure(routine->reservations > 0 && omap_has(&routine->catalog->fetching, name));
+    routine->reservations--;
+    omap_remove(&routine->catalog->fetching, name);
 }
 
-bool job_ask_metadata(struct catalog_job *job,
-                      enum command_id id,
-                      const char *key,
-                      const struct bytes args[2])
+bool routine_ask_metadata(struct catalog_routine *routine,
+                          enum command_id id,
+                          const char *key,
+                          const struct bytes args[2])
 {
     struct call_request request = {
         .group = CLUSTER_GROUP_METADATA,
         .id = id,
         .args = {bytes_of_text(key), args[0], args[1]},
-        .pass = job->pass,
+        .pass = routine->pass,
     };
-    return job_ask_group(job, &request);
+    return routine_ask_group(routine, &request);
 }
 
-bool job_ask_group(struct catalog_job *job, const struct call_request *request)
+bool routine_ask_group(struct catalog_routine *routine, const struct call_request *request)
 {
-    if (job->catalog->is_stopped) { /* A step may report success although its last wait was cut. */
-        return job_fail(job, "UNKNOWNRESULT the node stops");
+    if (routine->catalog
+            ->is_stopped) { /* A step may report success although its last wait was cut. */
+        return routine_fail(routine, "UNKNOWNRESULT the node stops");
     }
-    call_start(&job->call, job->catalog->options.router, request);
-    if (!fiber_pause(job->fiber)) {
+    call_start(&routine->call, routine->catalog->options.router, request);
+    if (!fiber_pause(routine->fiber)) {
         return false;
     }
-    if (job->call.outcome == REPLY_GARBLED) {
-        return job_fail(job, "ERR the answer of the metadata group makes no sense");
+    if (routine->call.outcome == REPLY_GARBLED) {
+        return routine_fail(routine, "ERR the answer of the metadata group makes no sense");
     }
-    if (job->call.outcome != REPLY_VALUE) {
-        buf_clear(&job->out, 0);
-        buf_append_bytes(&job->out, buf_bytes(&job->call.reply));
+    if (routine->call.outcome != REPLY_VALUE) {
+        buf_clear(&routine->out, 0);
+        buf_append_bytes(&routine->out, buf_bytes(&routine->call.reply));
     }
-    return job->call.outcome == REPLY_VALUE;
+    return routine->call.outcome == REPLY_VALUE;
 }
 
 /* ---- checks ---------------------------------------------------------------------------------- */
 
-bool job_fail(struct catalog_job *job, const char *text)
+bool routine_fail(struct catalog_routine *routine, const char *text)
 {
-    buf_clear(&job->out, 0);
-    resp_write_error(&job->out, text);
+    buf_clear(&routine->out, 0);
+    resp_write_error(&routine->out, text);
     return false;
 }
 
-bool job_has_time(struct catalog_job *job)
+bool routine_has_time(struct catalog_routine *routine)
 {
-    return is_in_time(job) ||
-           job_fail(job, "TRYAGAIN the command has taken too long; nothing was changed");
+    return is_in_time(routine) ||
+           routine_fail(routine, "TRYAGAIN the command has taken too long; nothing was changed");
 }
 
-bool job_text_fits(struct catalog_job *job, struct bytes text)
+bool routine_text_fits(struct catalog_routine *routine, struct bytes text)
 {
     if (text.size > LIMIT_SCRIPT_BYTES) {
-        resp_write_errorf(&job->out,
+        resp_write_errorf(&routine->out,
                           "ERR a script or a library may have at most %u bytes",
                           LIMIT_SCRIPT_BYTES);
     }
     return text.size <= LIMIT_SCRIPT_BYTES;
 }
 
-bool job_has_flush_mode(const struct catalog_job *job)
+bool routine_has_flush_mode(const struct catalog_routine *routine)
 {
-    return job->arg_count == 2 ||
-           (job->arg_count == 3 && (bytes_equal_nocase(job->args[2], "sync") ||
-                                    bytes_equal_nocase(job->args[2], "async")));
+    return routine->arg_count == 2 ||
+           (routine->arg_count == 3 && (bytes_equal_nocase(routine->args[2], "sync") ||
+                                        bytes_equal_nocase(routine->args[2], "async")));
 }
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-static void run_job(void *ctx)
+static void run_routine(void *ctx)
 {
-    struct catalog_job *job = ctx;
-    job->run(job);
+    struct catalog_routine *routine = ctx;
+    routine->run(routine);
 }
 
 /* An argument beyond every limit is cut behind it, because it is only going to be refused. */
-static void copy_args(struct catalog_job *job, const struct bytes *args, size_t count)
+static void copy_args(struct catalog_routine *routine, const struct bytes *args, size_t count)
 {
     size_t total = 0;
-    job->args = mem_alloc(count * sizeof job->args[0]);
+    routine->args = mem_alloc(count * sizeof routine->args[0]);
     for (size_t i = 0; i < count; i++) {
-        job->args[i].size =
+        routine->args[i].size =
             args[i].size <= LIBRARIES_STORED_MAX ? args[i].size : LIBRARIES_STORED_MAX + 1;
-        total += job->args[i].size;
+        total += routine->args[i].size;
     }
-    (void)buf_reserve(&job->arg_bytes, total + 1);
+    (void)buf_reserve(&routine->arg_bytes, total + 1);
     for (size_t i = 0; i < count; i++) {
-        job->args[i].data = job->arg_bytes.data + job->arg_bytes.size;
-        buf_append(&job->arg_bytes, args[i].data, job->args[i].size);
+        routine->args[i].data = routine->arg_bytes.data + routine->arg_bytes.size;
+        buf_append(&routine->arg_bytes, args[i].data, routine->args[i].size);
     }
 }
 
-void job_renew(struct catalog_job *job)
+void routine_renew(struct catalog_routine *routine)
 {
-    const struct catalog_options *o = &job->catalog->options;
-    job->deadline_us = env_now_us(o->env) + (uint64_t)router_request_timeout_ms(o->router) * MS_US;
+    const struct catalog_options *o = &routine->catalog->options;
+    routine->deadline_us =
+        env_now_us(o->env) + (uint64_t)router_request_timeout_ms(o->router) * MS_US;
 }
 
-struct catalog_job *job_create(struct catalog *c, void (*run)(struct catalog_job *job))
+struct catalog_routine *routine_create(struct catalog *c,
+                                       void (*run)(struct catalog_routine *routine))
 {
-    struct catalog_job *job = mem_alloc_zero(sizeof *job);
-    job->catalog = c;
-    job->run = run;
-    job_renew(job);
-    job->execution = (struct execution){.work_max = WORK_STEP, .pause = on_pause, .owner = job};
-    job->view.execution = &job->execution;
-    job->timer.cb = on_timer;
-    job->fiber = fiber_create_deep(run_job, job);
-    buf_init(&job->out, SIZE_MAX / 2);
-    buf_init(&job->answer, SIZE_MAX / 2);
-    buf_init(&job->arg_bytes, SIZE_MAX / 2);
-    call_init(&job->call, on_called);
-    list_append(&c->jobs, &job->link);
-    c->job_count++;
-    return job;
+    struct catalog_routine *routine = mem_alloc_zero(sizeof *routine);
+    routine->catalog = c;
+    routine->run = run;
+    routine_renew(routine);
+    routine->execution =
+        (struct execution){.work_max = WORK_STEP, .pause = on_pause, .owner = routine};
+    routine->view.execution = &routine->execution;
+    routine->timer.cb = on_timer;
+    routine->fiber = fiber_create_deep(run_routine, routine);
+    buf_init(&routine->out, SIZE_MAX / 2);
+    buf_init(&routine->answer, SIZE_MAX / 2);
+    buf_init(&routine->arg_bytes, SIZE_MAX / 2);
+    call_init(&routine->call, on_called);
+    list_append(&c->routines, &routine->link);
+    c->routine_count++;
+    return routine;
 }
 
 bool catalog_prepare(struct catalog *c,
@@ -339,27 +347,27 @@ bool catalog_prepare(struct catalog *c,
     if (is_script && catalog_prepare_known(c, command, args, arg_count, &r->prepared)) {
         return true;
     }
-    if (c->job_count >= JOBS_MAX) {
+    if (c->routine_count >= ROUTINES_MAX) {
         resp_write_error(&r->prepared,
                          "TRYAGAIN too many commands wait for scripts; nothing was changed");
         return true;
     }
-    r->job = job_create(c, preparations[command->preparation].run);
-    r->job->request = r;
-    r->job->resp = r->resp;
-    r->job->may_repeat = r->may_repeat;
-    r->job->pass = r->pass;
-    r->job->command = command;
-    r->job->arg_count = arg_count;
-    copy_args(r->job, args, is_script ? SCRIPT_ARGS : arg_count);
-    return resume(r->job);
+    r->routine = routine_create(c, preparations[command->preparation].run);
+    r->routine->request = r;
+    r->routine->resp = r->resp;
+    r->routine->may_repeat = r->may_repeat;
+    r->routine->pass = r->pass;
+    r->routine->command = command;
+    r->routine->arg_count = arg_count;
+    copy_args(r->routine, args, is_script ? SCRIPT_ARGS : arg_count);
+    return resume(r->routine);
 }
 
 void catalog_cancel(struct catalog_request *r)
 {
-    if (r->job != NULL) {
-        ensure(r->job->request == r);
-        r->job->request = NULL;
-        r->job = NULL;
+    if (r->routine != NULL) {
+        ensure(r->routine->request == r);
+        r->routine->request = NULL;
+        r->routine = NULL;
     }
 }

@@ -61,7 +61,7 @@ void catalog_set_limit_options(struct catalog *c,
                                const struct evict_change *options,
                                bool are_inherited);
 /* Brings those options to the cluster once it can take them. Repeated calls are cheap. */
-void catalog_start_limit_job(struct catalog *c);
+void catalog_start_limit_routine(struct catalog *c);
 /* Takes settings that a group has, and tells the other nodes if they are news here. */
 void catalog_learn_limit(struct catalog *c, const struct evict_settings *settings);
 /* Stops all timers, for a clean shutdown. */
@@ -78,7 +78,7 @@ struct catalog_request {
     struct buf prepared; /* receives a program, or a reply */
     void (*done)(struct catalog_request *r);
     /* private */
-    struct catalog_job *job;
+    struct catalog_routine *routine;
 };
 
 /*

@@ -16,7 +16,7 @@
 struct limit_options {
     struct evict_change given;
     bool are_inherited;
-    bool has_job;
+    bool has_routine;
     bool are_applied;
     bool are_noted;
 };
@@ -25,25 +25,25 @@ struct catalog {
     struct catalog_options options;
     struct channel channel; /* A link has a gap until its node is told that there are users. */
     struct buf report;      /* scratch for an answer */
-    struct list jobs;
-    uint32_t job_count;   /* the length of `jobs` */
-    struct texts seen;    /* came by EVAL, and may exist nowhere else */
-    struct texts loaded;  /* copies of what SCRIPT LOAD has stored */
-    uint64_t flushes;     /* how often those have been forgotten */
-    struct omap fetching; /* Each name is claimed by one living job, see job_claim. */
+    struct list routines;
+    uint32_t routine_count; /* the length of `routines` */
+    struct texts seen;      /* came by EVAL, and may exist nowhere else */
+    struct texts loaded;    /* copies of what SCRIPT LOAD has stored */
+    uint64_t flushes;       /* how often those have been forgotten */
+    struct omap fetching;   /* Each name is reserved by one living routine, see routine_reserve. */
     struct libraries libraries;
-    int64_t libraries_version;   /* It never falls. Version 0 has no libraries. */
-    struct buf user_patches;     /* this node's version of the users; empty if it is stored whole */
-    struct catalog_job *renewer; /* NULL while the users need no lease */
+    int64_t libraries_version; /* It never falls. Version 0 has no libraries. */
+    struct buf user_patches;   /* this node's version of the users; empty if it is stored whole */
+    struct catalog_routine *renewer; /* NULL while the users need no lease */
     bool is_renewer_asleep;
     uint64_t hashed_us; /* when a change of users last waited for scrypt; UINT64_MAX meanwhile */
     struct limit_options limit;
-    bool settles_load; /* A job of catalog_settle_load lives. */
-    bool has_closer;   /* A job of catalog_close_if_new lives. */
+    bool settles_load; /* A routine of catalog_settle_load lives. */
+    bool has_closer;   /* A routine of catalog_close_if_new lives. */
     bool has_closed_if_new;
     bool was_away[LIMIT_NODES + 1]; /* That node has connected after this one learned of users. */
     uint64_t connected_us[LIMIT_NODES + 1];
-    bool is_stopped; /* No job may use the env or the router any more. */
+    bool is_stopped; /* No routine may use the env or the router any more. */
 };
 
 /* These numbers are sent between nodes, so only append to them. */
@@ -65,15 +65,15 @@ enum catalog_question {
 };
 
 /*
- * A job prepares one command. It runs on a fiber, so it reads as one function although it waits for
- * other nodes. Each call that waits returns false if the job must end at once; the reply is then
- * complete. Nothing that was borrowed from the catalog is valid after such a call.
+ * A routine prepares one command. It runs on a fiber, so it reads as one function although it waits
+ * for other nodes. Each call that waits returns false if the routine must end at once; the reply is
+ * then complete. Nothing that was borrowed from the catalog is valid after such a call.
  *
- * A job waits for one thing at a time: its call, its hashing, or its timer, which the answers of
- * peers may cut short. It ends with no claim and no open question.
+ * A routine waits for one thing at a time: its call, its hashing, or its timer, which the answers
+ * of peers may cut short. It ends with no reservation and no open question.
  */
-struct catalog_job {
-    struct list link; /* in catalog.jobs */
+struct catalog_routine {
+    struct list link; /* in catalog.routines */
     struct catalog *catalog;
     struct catalog_request *request; /* It points back here, and is NULL once it is cancelled. */
     const struct command *command;
@@ -84,64 +84,66 @@ struct catalog_job {
     uint16_t pass;   /* that its writes carry, and that the request gets back */
     struct buf out;  /* what the request gets */
     uint64_t deadline_us;
-    struct view view;  /* only takes the job's work */
+    struct view view;  /* only takes the routine's work */
     struct call call;  /* to the metadata group */
     struct buf answer; /* the text in the first yes of a peer */
     struct hashing hashing;
-    struct bytes restored_users; /* borrowed during job_restore_users */
+    struct bytes restored_users; /* borrowed during routine_restore_users */
     /* private */
-    void (*run)(struct catalog_job *job);
+    void (*run)(struct catalog_routine *routine);
     struct buf arg_bytes;
     struct execution execution;
     struct fiber *fiber;
     struct env_timer timer;
-    uint64_t ticket;   /* of the open question to the peers, or 0 */
-    uint32_t awaited;  /* peers that have not answered it; above 0 while the job waits */
-    uint32_t yes_node; /* that has said the first yes; 0 for this one */
-    uint32_t claims;   /* its names in catalog.fetching */
-    bool is_running;   /* Nothing may wake a job from its own fiber. */
+    uint64_t correlation_id; /* of the open question to the peers, or 0 */
+    uint32_t awaited;        /* peers that have not answered it; above 0 while the routine waits */
+    uint32_t yes_node;       /* that has said the first yes; 0 for this one */
+    uint32_t reservations;   /* its names in catalog.fetching */
+    bool is_running;         /* Nothing may wake a routine from its own fiber. */
     bool has_yes;
     bool gathers; /* `out` gets the answer of each node, as a bulk string. */
 };
 
-static inline struct bytes job_last_arg(const struct catalog_job *job)
+static inline struct bytes routine_last_arg(const struct catalog_routine *routine)
 {
-    return job->args[job->arg_count - 1];
+    return routine->args[routine->arg_count - 1];
 }
 
 /* catalog.c */
-/* Creates a job without a request, which begins at its first job_wake. */
-struct catalog_job *job_create(struct catalog *c, void (*run)(struct catalog_job *job));
-/* Gives the job the whole request timeout from now on. */
-void job_renew(struct catalog_job *job);
+/* Creates a routine without a request, which begins at its first routine_wake. */
+struct catalog_routine *routine_create(struct catalog *c,
+                                       void (*run)(struct catalog_routine *routine));
+/* Gives the routine the whole request timeout from now on. */
+void routine_renew(struct catalog_routine *routine);
 /* Writes an error reply and returns false. */
-bool job_fail(struct catalog_job *job, const char *text);
+bool routine_fail(struct catalog_routine *routine, const char *text);
 /* Returns false, with an error reply, once the request timeout has passed. */
-MUST_CHECK bool job_has_time(struct catalog_job *job);
-/* Waits for this time, or until job_wake. */
-MUST_CHECK bool job_sleep(struct catalog_job *job, uint64_t delay_ms);
-/* Lets a sleeping job go on. It may be freed afterwards. */
-void job_wake(struct catalog_job *job);
+MUST_CHECK bool routine_has_time(struct catalog_routine *routine);
+/* Waits for this time, or until routine_wake. */
+MUST_CHECK bool routine_sleep(struct catalog_routine *routine, uint64_t delay_ms);
+/* Lets a sleeping routine go on. It may be freed afterwards. */
+void routine_wake(struct catalog_routine *routine);
 /*
  * Runs a command on a key of the metadata group; `args` follow its key. The result is in
- * job->call.value. An error of the group becomes the job's reply.
+ * routine->call.value. An error of the group becomes the routine's reply.
  */
-MUST_CHECK bool job_ask_metadata(struct catalog_job *job,
-                                 enum command_id id,
-                                 const char *key,
-                                 const struct bytes args[2]);
+MUST_CHECK bool routine_ask_metadata(struct catalog_routine *routine,
+                                     enum command_id id,
+                                     const char *key,
+                                     const struct bytes args[2]);
 /* Does the same for any call. */
-MUST_CHECK bool job_ask_group(struct catalog_job *job, const struct call_request *request);
+MUST_CHECK bool routine_ask_group(struct catalog_routine *routine,
+                                  const struct call_request *request);
 /*
- * Keeps many jobs from fetching the same text at once. If another has claimed the name, this waits
- * until it has released it, and returns false: the text is probably in memory then.
+ * Keeps many routines from fetching the same text at once. If another has reserved the name, this
+ * waits until it has released it, and returns false: the text is probably in memory then.
  */
-MUST_CHECK bool job_claim(struct catalog_job *job, struct bytes name);
-void job_release(struct catalog_job *job, struct bytes name);
+MUST_CHECK bool routine_reserve(struct catalog_routine *routine, struct bytes name);
+void routine_release(struct catalog_routine *routine, struct bytes name);
 /* Returns false, with an error reply, if a script or a library is longer than it may be. */
-MUST_CHECK bool job_text_fits(struct catalog_job *job, struct bytes text);
+MUST_CHECK bool routine_text_fits(struct catalog_routine *routine, struct bytes text);
 /* Returns true if the arguments from the third on are those that FLUSH takes. */
-bool job_has_flush_mode(const struct catalog_job *job);
+bool routine_has_flush_mode(const struct catalog_routine *routine);
 
 /* series.c */
 struct series {
@@ -149,32 +151,34 @@ struct series {
     /* Returns the version that this node has. */
     int64_t (*known)(const struct catalog *c);
     /* Installs a version, unless the node has a newer one by now. False is an error. */
-    bool (*take)(struct catalog_job *job, struct bytes stored, int64_t version);
+    bool (*take)(struct catalog_routine *routine, struct bytes stored, int64_t version);
 };
 /* Brings this node to the newest version that was stored before the call. */
-MUST_CHECK bool job_read_series(struct catalog_job *job, const struct series *series);
-/* Returns true if the value has become this version. If another has, the job has no reply. */
-MUST_CHECK bool job_extend_series(struct catalog_job *job,
-                                  const struct series *series,
-                                  int64_t version,
-                                  struct bytes value);
-/* Reads one version, which is empty if it has been trimmed. It borrows from job->call. */
-MUST_CHECK bool job_read_version(struct catalog_job *job,
-                                 const struct series *series,
-                                 int64_t version,
-                                 struct bytes *out_stored);
+MUST_CHECK bool routine_read_series(struct catalog_routine *routine, const struct series *series);
+/* Returns true if the value has become this version. If another has, the routine has no reply. */
+MUST_CHECK bool routine_extend_series(struct catalog_routine *routine,
+                                      const struct series *series,
+                                      int64_t version,
+                                      struct bytes value);
+/* Reads one version, which is empty if it has been trimmed. It borrows from routine->call. */
+MUST_CHECK bool routine_read_version(struct catalog_routine *routine,
+                                     const struct series *series,
+                                     int64_t version,
+                                     struct bytes *out_stored);
 /* Empties a version that the newest does not need. Version 0 is not stored, and is left alone. */
-void job_trim_series(struct catalog_job *job, const struct series *series, int64_t version);
+void routine_trim_series(struct catalog_routine *routine,
+                         const struct series *series,
+                         int64_t version);
 
 /* users.c */
 extern const struct series catalog_users;
-void catalog_set_user(struct catalog_job *job);
-void catalog_remove_users(struct catalog_job *job);
-void catalog_set_password(struct catalog_job *job);
+void catalog_set_user(struct catalog_routine *routine);
+void catalog_remove_users(struct catalog_routine *routine);
+void catalog_set_password(struct catalog_routine *routine);
 /* Replaces all users with those of a backup. */
-MUST_CHECK bool job_restore_users(struct catalog_job *job, struct bytes stored);
+MUST_CHECK bool routine_restore_users(struct catalog_routine *routine, struct bytes stored);
 /* Reads the users, and gives the default one the password of --requirepass if that is new. */
-MUST_CHECK bool job_store_seed(struct catalog_job *job);
+MUST_CHECK bool routine_store_preset(struct catalog_routine *routine);
 
 /* users_lease.c */
 /* A notice is a version in eight bytes, and one that is 1 if its receiver has been away. */
@@ -192,28 +196,31 @@ bool catalog_tell(struct catalog *c,
                   enum catalog_question question,
                   struct bytes about);
 /*
- * Asks this node and all connected ones. Afterwards job->has_yes says if one has said yes. FIND
- * and BACKUP_KEEP end with the first yes, whose text is then in job->answer.
+ * Asks this node and all connected ones. Afterwards routine->has_yes says if one has said yes. FIND
+ * and BACKUP_KEEP end with the first yes, whose text is then in routine->answer.
  */
-MUST_CHECK bool job_ask_nodes(struct catalog_job *job,
-                              enum catalog_question question,
-                              struct bytes about);
-/* In these two, node 0 is this one. job->answer gets the chunk, or stays empty. */
-MUST_CHECK bool job_ask_chunk(struct catalog_job *job,
-                              uint32_t node,
-                              struct bytes request,
-                              uint64_t wait_ms);
-void catalog_answer_late(struct catalog *c, uint32_t node, uint64_t ticket, struct bytes text);
-void catalog_kill(struct catalog_job *job);
+MUST_CHECK bool routine_ask_nodes(struct catalog_routine *routine,
+                                  enum catalog_question question,
+                                  struct bytes about);
+/* In these two, node 0 is this one. routine->answer gets the chunk, or stays empty. */
+MUST_CHECK bool routine_ask_chunk(struct catalog_routine *routine,
+                                  uint32_t node,
+                                  struct bytes request,
+                                  uint64_t wait_ms);
+void catalog_answer_late(struct catalog *c,
+                         uint32_t node,
+                         uint64_t correlation_id,
+                         struct bytes text);
+void catalog_kill(struct catalog_routine *routine);
 /* These prepare a command with a bulk string for the answer of each node. */
-void catalog_hot_keys(struct catalog_job *job);
-void catalog_health(struct catalog_job *job);
-void catalog_slowlog(struct catalog_job *job);
+void catalog_hot_keys(struct catalog_routine *routine);
+void catalog_health(struct catalog_routine *routine);
+void catalog_slowlog(struct catalog_routine *routine);
 
 /* scripts.c */
 /* Returns the error for the number of keys in args[2], or NULL. */
 const char *catalog_key_count_problem(const struct bytes *args, size_t arg_count);
-/* Prepares an EVAL or EVALSHA that needs no job. Returns false for any other. */
+/* Prepares an EVAL or EVALSHA that needs no routine. Returns false for any other. */
 bool catalog_prepare_known(struct catalog *c,
                            const struct command *command,
                            const struct bytes *args,
@@ -225,57 +232,60 @@ void catalog_write_program(const struct command *command,
                            const struct sandbox_program *program,
                            unsigned flags,
                            struct buf *out);
-void catalog_eval(struct catalog_job *job);
-void catalog_evalsha(struct catalog_job *job);
-void catalog_script_debug(struct catalog_job *job);
-void catalog_script_exists(struct catalog_job *job);
-void catalog_script_flush(struct catalog_job *job);
-void catalog_script_load(struct catalog_job *job);
+void catalog_eval(struct catalog_routine *routine);
+void catalog_evalsha(struct catalog_routine *routine);
+void catalog_script_debug(struct catalog_routine *routine);
+void catalog_script_exists(struct catalog_routine *routine);
+void catalog_script_flush(struct catalog_routine *routine);
+void catalog_script_load(struct catalog_routine *routine);
 
 /* library_changes.c */
 /* Brings catalog.libraries to the newest version that was stored before the call. */
-MUST_CHECK bool job_read_libraries(struct catalog_job *job);
-MUST_CHECK bool job_flush_libraries(struct catalog_job *job);
-void catalog_function_delete(struct catalog_job *job);
-void catalog_function_flush(struct catalog_job *job);
-void catalog_function_load(struct catalog_job *job);
-void catalog_function_restore(struct catalog_job *job);
-void catalog_restore_libraries(struct catalog_job *job);
+MUST_CHECK bool routine_read_libraries(struct catalog_routine *routine);
+MUST_CHECK bool routine_flush_libraries(struct catalog_routine *routine);
+void catalog_function_delete(struct catalog_routine *routine);
+void catalog_function_flush(struct catalog_routine *routine);
+void catalog_function_load(struct catalog_routine *routine);
+void catalog_function_restore(struct catalog_routine *routine);
+void catalog_restore_libraries(struct catalog_routine *routine);
 
 /* records.c */
-void catalog_records(struct catalog_job *job);
+void catalog_records(struct catalog_routine *routine);
 
 /* backups.c */
 bool catalog_answer_backup(struct catalog *c, enum catalog_question question, struct bytes about);
 /* Returns true if catalog_answer_late is going to follow. */
-bool catalog_read_chunk(struct catalog *c, uint32_t node, uint64_t ticket, struct bytes request);
-void catalog_backup(struct catalog_job *job);
-void catalog_pull(struct catalog_job *job);
+bool catalog_read_chunk(struct catalog *c,
+                        uint32_t node,
+                        uint64_t correlation_id,
+                        struct bytes request);
+void catalog_backup(struct catalog_routine *routine);
+void catalog_pull(struct catalog_routine *routine);
 
 /* loading.c */
-void catalog_load(struct catalog_job *job);
+void catalog_load(struct catalog_routine *routine);
 /* This needs LEVEL_RESTORED_SETTINGS. */
-MUST_CHECK bool job_read_facts(struct catalog_job *job,
-                               uint32_t group,
-                               struct loading_facts *out_facts);
-void catalog_stage_users(struct catalog_job *job);
+MUST_CHECK bool routine_read_facts(struct catalog_routine *routine,
+                                   uint32_t group,
+                                   struct loading_facts *out_facts);
+void catalog_stage_users(struct catalog_routine *routine);
 
 /* limit.c */
-void catalog_set_limit(struct catalog_job *job);
+void catalog_set_limit(struct catalog_routine *routine);
 bool catalog_take_limit(struct catalog *c, struct bytes encoded);
 void catalog_tell_limit(struct catalog *c, uint32_t node);
 
 /* nodes.c */
-void catalog_drain(struct catalog_job *job);
-void catalog_remove(struct catalog_job *job);
-void catalog_split(struct catalog_job *job);
+void catalog_drain(struct catalog_routine *routine);
+void catalog_remove(struct catalog_routine *routine);
+void catalog_split(struct catalog_routine *routine);
 
 /* functions.c */
 /* In a payload of FUNCTION DUMP, this byte precedes the text of each library. */
 #define CATALOG_RDB_LIBRARY 245u
-void catalog_fcall(struct catalog_job *job);
-void catalog_function_dump(struct catalog_job *job);
-void catalog_function_list(struct catalog_job *job);
-void catalog_function_stats(struct catalog_job *job);
+void catalog_fcall(struct catalog_routine *routine);
+void catalog_function_dump(struct catalog_routine *routine);
+void catalog_function_list(struct catalog_routine *routine);
+void catalog_function_stats(struct catalog_routine *routine);
 
 #endif

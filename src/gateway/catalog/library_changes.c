@@ -21,7 +21,7 @@ static void install(struct catalog *c, struct libraries *set, int64_t version)
     }
 }
 
-static bool decode(struct catalog_job *job, struct bytes stored, int64_t version)
+static bool decode(struct catalog_routine *routine, struct bytes stored, int64_t version)
 {
     struct bytes rest = bytes_of(stored.data + 1, stored.size - 1);
     struct libraries set;
@@ -29,20 +29,20 @@ static bool decode(struct catalog_job *job, struct bytes stored, int64_t version
     bool is_good = stored.data[0] == LIBRARIES_FORMAT;
     libraries_init(&set);
     while (is_good && rest.size > 0) {
-        is_good = library_take(&rest, &library) && libraries_add(&set, &library, &job->out);
+        is_good = library_take(&rest, &library) && libraries_add(&set, &library, &routine->out);
     }
     if (is_good) {
-        install(job->catalog, &set, version);
+        install(routine->catalog, &set, version);
     }
     libraries_deinit(&set);
-    return is_good || job_fail(job, "ERR the stored libraries make no sense");
+    return is_good || routine_fail(routine, "ERR the stored libraries make no sense");
 }
 
 static const struct series series = {.key = CATALOG_KEY_LIBRARIES, .known = known, .take = decode};
 
-bool job_read_libraries(struct catalog_job *job)
+bool routine_read_libraries(struct catalog_routine *routine)
 {
-    return job_read_series(job, &series);
+    return routine_read_series(routine, &series);
 }
 
 /* ---- changing -------------------------------------------------------------------------------- */
@@ -56,7 +56,7 @@ enum policy {
 };
 
 struct change {
-    struct catalog_job *job;
+    struct catalog_routine *routine;
     enum policy policy;
     struct libraries added;
     struct buf name; /* of the last added library */
@@ -65,7 +65,7 @@ struct change {
 static bool stays(const struct change *change, struct bytes name)
 {
     if (change->policy == POLICY_DELETE) {
-        return !bytes_equal(name, change->job->args[2]);
+        return !bytes_equal(name, change->routine->args[2]);
     }
     return change->policy != POLICY_FLUSH &&
            (change->policy != POLICY_REPLACE || !libraries_have(&change->added, name));
@@ -74,26 +74,27 @@ static bool stays(const struct change *change, struct bytes name)
 /* Returns true if the client may have added this very library through another node (SLOTS-6). */
 static bool is_repeated(const struct change *change, const struct library *old)
 {
-    return change->job->may_repeat && libraries_have_same(&change->added, old);
+    return change->routine->may_repeat && libraries_have_same(&change->added, old);
 }
 
 /* Fills the set with what the change makes of the newest libraries. */
 static bool build(const struct change *change, struct libraries *set)
 {
-    struct catalog_job *job = change->job;
-    const struct libraries *old = &job->catalog->libraries;
+    struct catalog_routine *routine = change->routine;
+    const struct libraries *old = &routine->catalog->libraries;
     struct bytes name = buf_bytes(&change->name);
     struct library library;
     bool is_good = true;
-    if (change->policy == POLICY_DELETE && !job->may_repeat && !libraries_have(old, job->args[2])) {
-        return job_fail(job, "ERR Library not found");
+    if (change->policy == POLICY_DELETE && !routine->may_repeat &&
+        !libraries_have(old, routine->args[2])) {
+        return routine_fail(routine, "ERR Library not found");
     }
     for (struct bytes rest = buf_bytes(&old->bytes); is_good && library_take(&rest, &library);) {
         is_good = !stays(change, library.name) || is_repeated(change, &library) ||
-                  libraries_add(set, &library, &job->out);
+                  libraries_add(set, &library, &routine->out);
     }
     if (is_good && change->policy == POLICY_LOAD && libraries_have(set, name)) {
-        resp_write_errorf(&job->out,
+        resp_write_errorf(&routine->out,
                           "ERR Library '%.*s' already exists",
                           (int)name.size,
                           (const char *)name.data);
@@ -101,43 +102,43 @@ static bool build(const struct change *change, struct libraries *set)
     }
     for (struct bytes rest = buf_bytes(&change->added.bytes);
          is_good && library_take(&rest, &library);) {
-        is_good = libraries_add(set, &library, &job->out);
+        is_good = libraries_add(set, &library, &routine->out);
     }
     return is_good;
 }
 
-/* Returns true if the set has become the next version. If another has, the job has no reply. */
-static bool store(struct catalog_job *job, struct libraries *set)
+/* Returns true if the set has become the next version. If another has, the routine has no reply. */
+static bool store(struct catalog_routine *routine, struct libraries *set)
 {
-    int64_t version = job->catalog->libraries_version + 1;
+    int64_t version = routine->catalog->libraries_version + 1;
     struct buf value;
     buf_init(&value, SIZE_MAX / 2);
     libraries_encode(set, &value);
-    bool is_stored = job_extend_series(job, &series, version, buf_bytes(&value));
+    bool is_stored = routine_extend_series(routine, &series, version, buf_bytes(&value));
     buf_deinit(&value);
     if (is_stored) {
-        install(job->catalog, set, version);
-        job_trim_series(job, &series, version - 1);
+        install(routine->catalog, set, version);
+        routine_trim_series(routine, &series, version - 1);
     }
     return is_stored;
 }
 
 static bool apply(const struct change *change)
 {
-    struct catalog_job *job = change->job;
+    struct catalog_routine *routine = change->routine;
     bool is_stored = false;
-    while (!is_stored && job->out.size == 0 && job_read_libraries(job)) {
+    while (!is_stored && routine->out.size == 0 && routine_read_libraries(routine)) {
         struct libraries set;
         libraries_init(&set);
-        is_stored = build(change, &set) && store(job, &set);
+        is_stored = build(change, &set) && store(routine, &set);
         libraries_deinit(&set);
     }
     return is_stored;
 }
 
-static void change_init(struct change *change, struct catalog_job *job, enum policy policy)
+static void change_init(struct change *change, struct catalog_routine *routine, enum policy policy)
 {
-    *change = (struct change){.job = job, .policy = policy};
+    *change = (struct change){.routine = routine, .policy = policy};
     libraries_init(&change->added);
     buf_init(&change->name, SIZE_MAX / 2);
 }
@@ -145,24 +146,24 @@ static void change_init(struct change *change, struct catalog_job *job, enum pol
 /* Applies a change that is complete, and frees it in any case. */
 static void conclude(struct change *change, bool is_complete)
 {
-    struct catalog_job *job = change->job;
+    struct catalog_routine *routine = change->routine;
     if (is_complete && apply(change)) {
-        if (job->command->preparation == PREPARE_FUNCTION_LOAD) {
-            resp_write_bulk(&job->out, buf_bytes(&change->name));
+        if (routine->command->preparation == PREPARE_FUNCTION_LOAD) {
+            resp_write_bulk(&routine->out, buf_bytes(&change->name));
         } else {
-            resp_write_simple(&job->out, "OK");
+            resp_write_simple(&routine->out, "OK");
         }
     }
     libraries_deinit(&change->added);
     buf_deinit(&change->name);
 }
 
-bool job_flush_libraries(struct catalog_job *job)
+bool routine_flush_libraries(struct catalog_routine *routine)
 {
     struct change change;
-    change_init(&change, job, POLICY_FLUSH);
-    bool is_done =
-        job_read_libraries(job) && (job->catalog->libraries.names.count == 0 || apply(&change));
+    change_init(&change, routine, POLICY_FLUSH);
+    bool is_done = routine_read_libraries(routine) &&
+                   (routine->catalog->libraries.names.count == 0 || apply(&change));
     conclude(&change, false);
     return is_done;
 }
@@ -190,68 +191,69 @@ static void on_function(void *ctx, const struct sandbox_function *f)
 /* Runs a library to learn its functions, and adds it to the change. */
 static bool load(struct change *change, struct bytes text)
 {
-    struct catalog_job *job = change->job;
-    struct scripts *scripts = job->catalog->options.scripts;
+    struct catalog_routine *routine = change->routine;
+    struct scripts *scripts = routine->catalog->options.scripts;
     char digest[SANDBOX_DIGEST_BYTES];
     struct sandbox_program program = {.digest = bytes_of(digest, sizeof digest), .text = text};
     struct loading loading = {.name = &change->name};
     struct script script;
     enum sandbox_result result = SANDBOX_STOPPED;
-    if (!job_text_fits(job, text) || !view_spend(&job->view, text.size) || !job_has_time(job)) {
+    if (!routine_text_fits(routine, text) || !view_spend(&routine->view, text.size) ||
+        !routine_has_time(routine)) {
         return false;
     }
     sandbox_digest(text, digest);
     buf_init(&loading.functions, SIZE_MAX / 2);
-    if (script_begin(&script, scripts, &job->view)) {
+    if (script_begin(&script, scripts, &routine->view)) {
         script.function = bytes_of_text("(loading)");
         result = sandbox_check_library(scripts->sandbox,
                                        &script.host,
                                        &program,
                                        on_function,
                                        &loading,
-                                       &job->out);
+                                       &routine->out);
     }
-    (void)script_end(&script, result, &job->out);
+    (void)script_end(&script, result, &routine->out);
     struct library library = {buf_bytes(&change->name),
                               program.digest,
                               text,
                               buf_bytes(&loading.functions)};
-    bool is_good = result == SANDBOX_DONE && libraries_add(&change->added, &library, &job->out);
+    bool is_good = result == SANDBOX_DONE && libraries_add(&change->added, &library, &routine->out);
     buf_deinit(&loading.functions);
     return is_good;
 }
 
 static bool load_next(struct change *change, struct decoder *rest)
 {
-    struct catalog_job *job = change->job;
+    struct catalog_routine *routine = change->routine;
     uint8_t type = decode_u8(rest);
     struct buf scratch;
     struct bytes text;
     if (type != CATALOG_RDB_LIBRARY) {
-        return job_fail(job,
-                        type == RDB_LIBRARY_OF_CANDIDATES
-                            ? "ERR Pre-GA function format not supported"
-                            : "ERR given type is not a function");
+        return routine_fail(routine,
+                            type == RDB_LIBRARY_OF_CANDIDATES
+                                ? "ERR Pre-GA function format not supported"
+                                : "ERR given type is not a function");
     }
     buf_init(&scratch, LIMIT_VALUE_BYTES);
-    bool is_good = rdb_take_string(&job->view, rest, &scratch, &text) == RDB_GOOD
+    bool is_good = rdb_take_string(&routine->view, rest, &scratch, &text) == RDB_GOOD
                        ? load(change, text)
-                       : job_fail(job, "ERR Failed loading library payload");
+                       : routine_fail(routine, "ERR Failed loading library payload");
     buf_deinit(&scratch);
     return is_good;
 }
 
 static bool load_payload(struct change *change, struct bytes payload)
 {
-    struct catalog_job *job = change->job;
+    struct catalog_routine *routine = change->routine;
     if (payload.size > LIMIT_LIBRARIES_BYTES) {
-        resp_write_errorf(&job->out,
+        resp_write_errorf(&routine->out,
                           "ERR a payload of libraries may have at most %u bytes",
                           LIMIT_LIBRARIES_BYTES);
         return false;
     }
-    if (rdb_check_footer(&job->view, payload, true) != RDB_GOOD) {
-        return job_fail(job, "ERR DUMP payload version or checksum are wrong");
+    if (rdb_check_footer(&routine->view, payload, true) != RDB_GOOD) {
+        return routine_fail(routine, "ERR DUMP payload version or checksum are wrong");
     }
     struct decoder d = decoder_of(bytes_of(payload.data, payload.size - RDB_FOOTER_BYTES));
     while (d.rest.size > 0) {
@@ -273,86 +275,87 @@ static bool load_stored(struct change *change, struct bytes stored)
         if (is_good && !load(change, library.text)) {
             return false;
         }
-        job_renew(change->job);
+        routine_renew(change->routine);
     }
-    return is_good || job_fail(change->job, "ERR the libraries of the backup make no sense");
+    return is_good ||
+           routine_fail(change->routine, "ERR the libraries of the backup make no sense");
 }
 
 /* ---- the commands ---------------------------------------------------------------------------- */
 
-static void refuse_arity(struct catalog_job *job)
+static void refuse_arity(struct catalog_routine *routine)
 {
     resp_write_errorf(
-        &job->out,
+        &routine->out,
         "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try FUNCTION HELP.",
-        (int)job->args[1].size,
-        (const char *)job->args[1].data);
+        (int)routine->args[1].size,
+        (const char *)routine->args[1].data);
 }
 
-void catalog_function_load(struct catalog_job *job)
+void catalog_function_load(struct catalog_routine *routine)
 {
     struct change change;
-    for (size_t i = 2; i + 1 < job->arg_count; i++) {
-        if (!bytes_equal_nocase(job->args[i], "replace")) {
-            resp_write_errorf(&job->out,
+    for (size_t i = 2; i + 1 < routine->arg_count; i++) {
+        if (!bytes_equal_nocase(routine->args[i], "replace")) {
+            resp_write_errorf(&routine->out,
                               "ERR Unknown option given: %.*s",
-                              (int)job->args[i].size,
-                              (const char *)job->args[i].data);
+                              (int)routine->args[i].size,
+                              (const char *)routine->args[i].data);
             return;
         }
     }
-    change_init(&change, job, job->arg_count > 3 ? POLICY_REPLACE : POLICY_LOAD);
-    conclude(&change, load(&change, job_last_arg(job)));
+    change_init(&change, routine, routine->arg_count > 3 ? POLICY_REPLACE : POLICY_LOAD);
+    conclude(&change, load(&change, routine_last_arg(routine)));
 }
 
-void catalog_function_restore(struct catalog_job *job)
+void catalog_function_restore(struct catalog_routine *routine)
 {
     static const char *const policies[] = {
         [POLICY_APPEND] = "append",
         [POLICY_REPLACE] = "replace",
         [POLICY_FLUSH] = "flush",
     };
-    struct bytes word = job->arg_count > 3 ? job->args[3] : bytes_of_text("append");
+    struct bytes word = routine->arg_count > 3 ? routine->args[3] : bytes_of_text("append");
     struct change change;
-    if (job->arg_count > 4) {
-        refuse_arity(job);
+    if (routine->arg_count > 4) {
+        refuse_arity(routine);
         return;
     }
     for (enum policy p = POLICY_APPEND; p <= POLICY_FLUSH; p++) {
         if (bytes_equal_nocase(word, policies[p])) {
-            change_init(&change, job, p);
-            conclude(&change, load_payload(&change, job->args[2]));
+            change_init(&change, routine, p);
+            conclude(&change, load_payload(&change, routine->args[2]));
             return;
         }
     }
     resp_write_error(
-        &job->out,
+        &routine->out,
         "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.");
 }
 
-void catalog_restore_libraries(struct catalog_job *job)
+void catalog_restore_libraries(struct catalog_routine *routine)
 {
     struct change change;
-    change_init(&change, job, POLICY_FLUSH);
-    conclude(&change, load_stored(&change, job_last_arg(job)));
+    change_init(&change, routine, POLICY_FLUSH);
+    conclude(&change, load_stored(&change, routine_last_arg(routine)));
 }
 
-void catalog_function_delete(struct catalog_job *job)
+void catalog_function_delete(struct catalog_routine *routine)
 {
     struct change change;
-    change_init(&change, job, POLICY_DELETE);
+    change_init(&change, routine, POLICY_DELETE);
     conclude(&change, true);
 }
 
-void catalog_function_flush(struct catalog_job *job)
+void catalog_function_flush(struct catalog_routine *routine)
 {
     struct change change;
-    if (job->arg_count > 3) {
-        refuse_arity(job);
-    } else if (!job_has_flush_mode(job)) {
-        resp_write_error(&job->out, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+    if (routine->arg_count > 3) {
+        refuse_arity(routine);
+    } else if (!routine_has_flush_mode(routine)) {
+        resp_write_error(&routine->out, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
     } else {
-        change_init(&change, job, POLICY_FLUSH);
+        change_init(&change, routine, POLICY_FLUSH);
         conclude(&change, true);
     }
 }

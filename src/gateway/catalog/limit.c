@@ -70,32 +70,34 @@ void catalog_learn_limit(struct catalog *c, const struct evict_settings *setting
 /* ---- one change ------------------------------------------------------------------------------ */
 
 /* Offers settings to a group, and replaces them with those that it has afterwards. */
-static bool offer(struct catalog_job *job, uint32_t group, struct evict_settings *inout_settings)
+static bool offer(struct catalog_routine *routine,
+                  uint32_t group,
+                  struct evict_settings *inout_settings)
 {
     struct call_request request = {
         .group = group,
         .id = COMMAND_ID_SETLIMIT,
-        .args = {encode(&job->answer, inout_settings)},
+        .args = {encode(&routine->answer, inout_settings)},
     };
-    while (!job_ask_group(job, &request)) {
-        if (job->catalog->is_stopped || job->call.outcome != REPLY_MOVED) {
+    while (!routine_ask_group(routine, &request)) {
+        if (routine->catalog->is_stopped || routine->call.outcome != REPLY_MOVED) {
             return false;
         }
     }
-    if (!evict_settings_read(job->call.value.text, inout_settings)) {
-        return job_fail(job, "UNKNOWNRESULT the answer of a group makes no sense");
+    if (!evict_settings_read(routine->call.value.text, inout_settings)) {
+        return routine_fail(routine, "UNKNOWNRESULT the answer of a group makes no sense");
     }
-    catalog_learn_limit(job->catalog, inout_settings);
+    catalog_learn_limit(routine->catalog, inout_settings);
     return true;
 }
 
 /* A version that another node was faster with will do too, if it has what is wanted. */
-static bool store(struct catalog_job *job, const struct evict_change *change)
+static bool store(struct catalog_routine *routine, const struct evict_change *change)
 {
     struct evict_settings settings;
     do {
-        settings = evict_settings_changed(job->catalog->options.maxmemory, change);
-        if (!job_has_time(job) || !offer(job, CLUSTER_GROUP_METADATA, &settings)) {
+        settings = evict_settings_changed(routine->catalog->options.maxmemory, change);
+        if (!routine_has_time(routine) || !offer(routine, CLUSTER_GROUP_METADATA, &settings)) {
             return false;
         }
     } while (!evict_settings_have(&settings, change));
@@ -106,16 +108,16 @@ static bool store(struct catalog_job *job, const struct evict_change *change)
  * The leaders propose it all at once when they hear of it, so few groups have to be asked. A split
  * that comes to light adds its child to the table, and a later child inherits.
  */
-static bool spread(struct catalog_job *job)
+static bool spread(struct catalog_routine *routine)
 {
-    struct catalog *c = job->catalog;
+    struct catalog *c = routine->catalog;
     struct evict_settings settings = *c->options.maxmemory;
-    if (!job_ask_nodes(job, CATALOG_LIMIT, encode(&c->report, &settings))) {
+    if (!routine_ask_nodes(routine, CATALOG_LIMIT, encode(&c->report, &settings))) {
         return false;
     }
     for (uint32_t group = 1; group <= router_slots(c->options.router)->group_count; group++) {
         if (!c->options.has_limit(c->options.owner, group, settings.version) &&
-            !offer(job, group, &settings)) {
+            !offer(routine, group, &settings)) {
             return false;
         }
     }
@@ -124,56 +126,56 @@ static bool spread(struct catalog_job *job)
 
 /* ---- the node's options ---------------------------------------------------------------------- */
 
-static bool ask_about_options(struct catalog_job *job, enum command_id id)
+static bool ask_about_options(struct catalog_routine *routine, enum command_id id)
 {
     char node[NUMBER_BYTES];
-    (void)snprintf(node, sizeof node, "%" PRIu32, job->catalog->options.node);
-    buf_clear(&job->answer, SIZE_MAX);
-    evict_change_append(&job->answer, &job->catalog->limit.given);
+    (void)snprintf(node, sizeof node, "%" PRIu32, routine->catalog->options.node);
+    buf_clear(&routine->answer, SIZE_MAX);
+    evict_change_append(&routine->answer, &routine->catalog->limit.given);
     struct call_request request = {
         .group = CLUSTER_GROUP_METADATA,
         .id = id,
-        .args = {bytes_of_text(OPTIONS_KEY), bytes_of_text(node), buf_bytes(&job->answer)},
+        .args = {bytes_of_text(OPTIONS_KEY), bytes_of_text(node), buf_bytes(&routine->answer)},
         .pass = LOAD_PASS_OF_NODE,
     };
-    return job_ask_group(job, &request);
+    return routine_ask_group(routine, &request);
 }
 
 /*
  * A node that has never noted its options may only give the cluster its first settings. Inherited
  * ones give it the defaults, so that from then on every node notes its options at each start.
  */
-static bool apply_options(struct catalog_job *job)
+static bool apply_options(struct catalog_routine *routine)
 {
-    struct limit_options *o = &job->catalog->limit;
+    struct limit_options *o = &routine->catalog->limit;
     struct evict_settings settings = {0};
     struct evict_change before;
-    if (!ask_about_options(job, COMMAND_ID_HGET)) {
+    if (!ask_about_options(routine, COMMAND_ID_HGET)) {
         return false;
     }
-    o->are_noted = bytes_equal(job->call.value.text, buf_bytes(&job->answer));
-    if (!evict_change_read(job->call.value.text, &before)) {
+    o->are_noted = bytes_equal(routine->call.value.text, buf_bytes(&routine->answer));
+    if (!evict_change_read(routine->call.value.text, &before)) {
         settings = evict_settings_changed(&settings,
                                           o->are_inherited ? &(struct evict_change){0} : &o->given);
-        return o->given.named == 0 || offer(job, CLUSTER_GROUP_METADATA, &settings);
+        return o->given.named == 0 || offer(routine, CLUSTER_GROUP_METADATA, &settings);
     }
-    if (!offer(job, CLUSTER_GROUP_METADATA, &settings)) { /* Version 0 only looks. */
+    if (!offer(routine, CLUSTER_GROUP_METADATA, &settings)) { /* Version 0 only looks. */
         return false;
     }
     struct evict_change change = evict_change_between(&before, &o->given, &settings);
-    return evict_settings_have(&settings, &change) || store(job, &change);
+    return evict_settings_have(&settings, &change) || store(routine, &change);
 }
 
-static bool bring_options(struct catalog_job *job)
+static bool bring_options(struct catalog_routine *routine)
 {
-    struct catalog *c = job->catalog;
+    struct catalog *c = routine->catalog;
     struct limit_options *o = &c->limit;
-    while (!job_claim(job, bytes_of_text(OPTIONS_KEY))) {
-        if (!job_has_time(job)) {
+    while (!routine_reserve(routine, bytes_of_text(OPTIONS_KEY))) {
+        if (!routine_has_time(routine)) {
             return false;
         }
     }
-    if (!o->are_applied && apply_options(job)) {
+    if (!o->are_applied && apply_options(routine)) {
         o->are_applied = true;
         if (!evict_settings_have(c->options.maxmemory, &o->given)) {
             env_log(c->options.env,
@@ -183,17 +185,18 @@ static bool bring_options(struct catalog_job *job)
         }
     }
     if (o->are_applied && !o->are_noted) {
-        o->are_noted = ask_about_options(job, COMMAND_ID_HSET);
+        o->are_noted = ask_about_options(routine, COMMAND_ID_HSET);
     }
-    job_release(job, bytes_of_text(OPTIONS_KEY));
+    routine_release(routine, bytes_of_text(OPTIONS_KEY));
     return o->are_applied && o->are_noted;
 }
 
-static void run_bringer(struct catalog_job *job)
+static void run_bringer(struct catalog_routine *routine)
 {
-    while (!bring_options(job) && !job->catalog->is_stopped && job_sleep(job, RETRY_PAUSE_MS)) {
-        buf_clear(&job->out, 0);
-        job_renew(job);
+    while (!bring_options(routine) && !routine->catalog->is_stopped &&
+           routine_sleep(routine, RETRY_PAUSE_MS)) {
+        buf_clear(&routine->out, 0);
+        routine_renew(routine);
     }
 }
 
@@ -204,34 +207,35 @@ void catalog_set_limit_options(struct catalog *c,
     c->limit = (struct limit_options){.given = *options, .are_inherited = are_inherited};
 }
 
-void catalog_start_limit_job(struct catalog *c)
+void catalog_start_limit_routine(struct catalog *c)
 {
-    if (!c->limit.has_job && (c->limit.given.named != 0 || c->options.maxmemory->version > 0) &&
+    if (!c->limit.has_routine && (c->limit.given.named != 0 || c->options.maxmemory->version > 0) &&
         *c->options.level >= LEVEL_EVICTION && !c->is_stopped) {
-        c->limit.has_job = true;
-        env_timer_start(c->options.env, &job_create(c, run_bringer)->timer, 0);
+        c->limit.has_routine = true;
+        env_timer_start(c->options.env, &routine_create(c, run_bringer)->timer, 0);
     }
 }
 
 /* ---- CONFIG SET ------------------------------------------------------------------------------ */
 
 /* The options come first, or they would undo this. Full disks need a new policy most of all. */
-void catalog_set_limit(struct catalog_job *job)
+void catalog_set_limit(struct catalog_routine *routine)
 {
-    struct evict_change change = config_limit_change(job->command, job->args, job->arg_count);
-    if (!bring_options(job) &&
-        !(job->catalog->limit.are_applied && job->call.outcome == REPLY_NO_SPACE)) {
+    struct evict_change change =
+        config_limit_change(routine->command, routine->args, routine->arg_count);
+    if (!bring_options(routine) &&
+        !(routine->catalog->limit.are_applied && routine->call.outcome == REPLY_NO_SPACE)) {
         return;
     }
-    buf_clear(&job->out, 0);
-    if (!store(job, &change)) {
+    buf_clear(&routine->out, 0);
+    if (!store(routine, &change)) {
         return;
     }
-    if (spread(job)) {
-        resp_write_simple(&job->out, "OK");
+    if (spread(routine)) {
+        resp_write_simple(&routine->out, "OK");
     } else {
-        (void)job_fail(job,
-                       "UNKNOWNRESULT the setting is stored, but a group has not confirmed it; "
-                       "that group follows when it can");
+        (void)routine_fail(routine,
+                           "UNKNOWNRESULT the setting is stored, but a group has not confirmed it; "
+                           "that group follows when it can");
     }
 }

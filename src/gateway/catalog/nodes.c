@@ -15,16 +15,18 @@ struct order {
     bool is_undone;
 };
 
-static bool read_order(struct catalog_job *job, struct order *o)
+static bool read_order(struct catalog_routine *routine, struct order *o)
 {
     int64_t node = 0;
-    if (!bytes_to_i64(job->args[2], &node) || node < 1 || node > LIMIT_NODES) {
-        return job_fail(job, "ERR a node is named by its number; DOUGONG NODES lists them");
+    if (!bytes_to_i64(routine->args[2], &node) || node < 1 || node > LIMIT_NODES) {
+        return routine_fail(routine, "ERR a node is named by its number; DOUGONG NODES lists them");
     }
     o->node = (uint32_t)node;
-    o->is_forced = job->arg_count > 3 && bytes_equal_nocase(job->args[3], "force");
-    o->is_undone = job->arg_count > 3 && !o->is_removal && bytes_equal_nocase(job->args[3], "undo");
-    return job->arg_count == 3 || o->is_forced || o->is_undone || job_fail(job, ERROR_SYNTAX);
+    o->is_forced = routine->arg_count > 3 && bytes_equal_nocase(routine->args[3], "force");
+    o->is_undone =
+        routine->arg_count > 3 && !o->is_removal && bytes_equal_nocase(routine->args[3], "undo");
+    return routine->arg_count == 3 || o->is_forced || o->is_undone ||
+           routine_fail(routine, ERROR_SYNTAX);
 }
 
 static enum status edit(const struct catalog *c,
@@ -43,7 +45,7 @@ static enum status edit(const struct catalog *c,
 }
 
 /* Writes the text of the map that follows the stored one, or else an error reply. */
-static bool draft(struct catalog_job *job,
+static bool draft(struct catalog_routine *routine,
                   const struct order *o,
                   struct bytes stored,
                   struct buf *out)
@@ -51,68 +53,72 @@ static bool draft(struct catalog_job *job,
     struct error error;
     struct map *map = map_parse(stored);
     if (map == NULL) {
-        return job_fail(job, "ERR the answer of the metadata group makes no sense");
+        return routine_fail(routine, "ERR the answer of the metadata group makes no sense");
     }
     map->epoch++;
-    enum status s = edit(job->catalog, map, o, &error);
+    enum status s = edit(routine->catalog, map, o, &error);
     if (s == STATUS_OK) {
         (void)planner_run(map);
         buf_clear(out, MAP_TEXT_BYTES_MAX);
         map_print(map, out);
     } else {
-        resp_write_errorf(&job->out, "%s %s", s == STATUS_BUSY ? "TRYAGAIN" : "ERR", error.text);
+        resp_write_errorf(&routine->out,
+                          "%s %s",
+                          s == STATUS_BUSY ? "TRYAGAIN" : "ERR",
+                          error.text);
     }
     map_destroy(map);
     return s == STATUS_OK;
 }
 
 /* A swap that comes too late answers with the map that is stored, so it is tried again on that. */
-static bool store(struct catalog_job *job, const struct order *o, struct buf *text)
+static bool store(struct catalog_routine *routine, const struct order *o, struct buf *text)
 {
     struct bytes args[2] = {{0}};
-    const struct resp_value *stored = &job->call.value;
+    const struct resp_value *stored = &routine->call.value;
     do {
-        if (!job_has_time(job) || !job_ask_metadata(job, COMMAND_ID_GET, MAP_KEY, args) ||
-            (stored->text.size == 0 && !job_sleep(job, FIRST_MAP_PAUSE_MS))) {
+        if (!routine_has_time(routine) ||
+            !routine_ask_metadata(routine, COMMAND_ID_GET, MAP_KEY, args) ||
+            (stored->text.size == 0 && !routine_sleep(routine, FIRST_MAP_PAUSE_MS))) {
             return false;
         }
     } while (stored->text.size == 0);
     do {
-        if (!job_has_time(job) || !draft(job, o, stored->text, text)) {
+        if (!routine_has_time(routine) || !draft(routine, o, stored->text, text)) {
             return false;
         }
         args[0] = buf_bytes(text);
-        if (!job_ask_metadata(job, COMMAND_ID_MAPSWAP, MAP_KEY, args)) {
+        if (!routine_ask_metadata(routine, COMMAND_ID_MAPSWAP, MAP_KEY, args)) {
             return false;
         }
     } while (stored->type != RESP_TYPE_SIMPLE);
     return true;
 }
 
-static void write_plan(struct catalog_job *job, struct bytes text)
+static void write_plan(struct catalog_routine *routine, struct bytes text)
 {
     struct map *map = map_parse(text);
     ensure(map != NULL);
     const struct map_group *plan = map_planned(map);
     ensure(plan != NULL);
-    resp_write_map(&job->out, job->resp, 4);
-    resp_field_count(&job->out, "group", plan->parent);
-    resp_field_count(&job->out, "new_group", map->group_count);
-    resp_field_count(&job->out, "slot", plan->border);
-    resp_field_count(&job->out, "map_epoch", map->epoch);
+    resp_write_map(&routine->out, routine->resp, 4);
+    resp_field_count(&routine->out, "group", plan->parent);
+    resp_field_count(&routine->out, "new_group", map->group_count);
+    resp_field_count(&routine->out, "slot", plan->border);
+    resp_field_count(&routine->out, "map_epoch", map->epoch);
     map_destroy(map);
 }
 
-static void carry_out(struct catalog_job *job, const struct order *o)
+static void carry_out(struct catalog_routine *routine, const struct order *o)
 {
-    const struct catalog_options *options = &job->catalog->options;
+    const struct catalog_options *options = &routine->catalog->options;
     struct buf text;
     buf_init(&text, MAP_TEXT_BYTES_MAX);
-    if (store(job, o, &text)) {
+    if (store(routine, o, &text)) {
         if (o->node == 0) {
-            write_plan(job, buf_bytes(&text));
+            write_plan(routine, buf_bytes(&text));
         } else {
-            resp_write_simple(&job->out, "OK");
+            resp_write_simple(&routine->out, "OK");
         }
         if (options->map_stored != NULL) {
             options->map_stored(options->owner, buf_bytes(&text));
@@ -121,29 +127,30 @@ static void carry_out(struct catalog_job *job, const struct order *o)
     buf_deinit(&text);
 }
 
-void catalog_drain(struct catalog_job *job)
+void catalog_drain(struct catalog_routine *routine)
 {
     struct order o = {0};
-    if (read_order(job, &o)) {
-        carry_out(job, &o);
+    if (read_order(routine, &o)) {
+        carry_out(routine, &o);
     }
 }
 
-void catalog_remove(struct catalog_job *job)
+void catalog_remove(struct catalog_routine *routine)
 {
     struct order o = {.is_removal = true};
-    if (read_order(job, &o)) {
-        carry_out(job, &o);
+    if (read_order(routine, &o)) {
+        carry_out(routine, &o);
     }
 }
 
-void catalog_split(struct catalog_job *job)
+void catalog_split(struct catalog_routine *routine)
 {
     int64_t group = 0;
-    if (job->arg_count > 2 &&
-        (!bytes_to_i64(job->args[2], &group) || group < 1 || group > LIMIT_GROUPS)) {
-        (void)job_fail(job, "ERR name a group with slots by its number; DOUGONG GROUPS lists them");
+    if (routine->arg_count > 2 &&
+        (!bytes_to_i64(routine->args[2], &group) || group < 1 || group > LIMIT_GROUPS)) {
+        (void)routine_fail(routine,
+                           "ERR name a group with slots by its number; DOUGONG GROUPS lists them");
         return;
     }
-    carry_out(job, &(struct order){.group = (uint32_t)group});
+    carry_out(routine, &(struct order){.group = (uint32_t)group});
 }

@@ -17,8 +17,8 @@
 struct message {
     uint8_t question; /* 0 in an answer */
     bool is_yes;
-    uint64_t ticket;   /* 0 if nobody waits for the answer */
-    struct bytes body; /* a digest or a notice, or in an answer a text */
+    uint64_t correlation_id; /* 0 if nobody waits for the answer */
+    struct bytes body;       /* a digest or a notice, or in an answer a text */
 };
 
 /* ---- answering ------------------------------------------------------------------------------- */
@@ -98,55 +98,62 @@ static bool send_to(struct catalog *c, uint32_t node, struct message m)
     encode_u8(&e, MESSAGE_SCRIPTS);
     encode_u8(&e, m.question);
     encode_u8(&e, m.is_yes);
-    encode_u64(&e, m.ticket);
+    encode_u64(&e, m.correlation_id);
     return channel_level(&c->channel, node) >= LEVEL_SCRIPTS &&
            channel_send(&c->channel, node, bytes_of(header, sizeof header), m.body);
 }
 
-/* A job that does not gather the texts of all nodes ends with the first, in job->answer. */
-static void take_text(struct catalog_job *job, struct bytes text)
+/* A routine that does not gather the texts of all nodes ends with the first, in routine->answer. */
+static void take_text(struct catalog_routine *routine, struct bytes text)
 {
-    if (job->gathers) {
-        resp_write_bulk(&job->out, text);
+    if (routine->gathers) {
+        resp_write_bulk(&routine->out, text);
     } else {
-        buf_append_bytes(&job->answer, text);
+        buf_append_bytes(&routine->answer, text);
     }
 }
 
-static bool is_answered(const struct catalog_job *job)
+static bool is_answered(const struct catalog_routine *routine)
 {
-    return job->awaited == 0 || job->answer.size > 0 || (job->has_yes && job->run == catalog_pull);
+    return routine->awaited == 0 || routine->answer.size > 0 ||
+           (routine->has_yes && routine->run == catalog_pull);
 }
 
 static void take_answer(struct catalog *c,
                         uint32_t node,
-                        uint64_t ticket,
+                        uint64_t correlation_id,
                         bool is_yes,
                         struct bytes text)
 {
-    list_each(link, &c->jobs) {
-        struct catalog_job *job = container_of(link, struct catalog_job, link);
-        if (job->ticket != ticket || ticket == 0) {
+    list_each(link, &c->routines) {
+        struct catalog_routine *routine = container_of(link, struct catalog_routine, link);
+        if (routine->correlation_id != correlation_id || correlation_id == 0) {
             continue;
         }
-        ensure(job->awaited > 0);
-        job->awaited--;
-        job->yes_node = job->has_yes ? job->yes_node : node;
-        job->has_yes = job->has_yes || is_yes;
-        take_text(job, text);
-        if (is_answered(job)) {
-            job_wake(job);
+        ensure(routine->awaited > 0);
+        routine->awaited--;
+        routine->yes_node = routine->has_yes ? routine->yes_node : node;
+        routine->has_yes = routine->has_yes || is_yes;
+        take_text(routine, text);
+        if (is_answered(routine)) {
+            routine_wake(routine);
         }
         return;
     }
 }
 
-void catalog_answer_late(struct catalog *c, uint32_t node, uint64_t ticket, struct bytes text)
+void catalog_answer_late(struct catalog *c,
+                         uint32_t node,
+                         uint64_t correlation_id,
+                         struct bytes text)
 {
     if (node == 0) {
-        take_answer(c, node, ticket, true, text);
+        take_answer(c, node, correlation_id, true, text);
     } else {
-        (void)send_to(c, node, (struct message){.is_yes = true, .ticket = ticket, .body = text});
+        (void)send_to(
+            c,
+            node,
+            (struct message){.is_yes = true, .correlation_id = correlation_id, .body = text});
     }
 }
 
@@ -157,13 +164,14 @@ static enum status on_received(struct channel *channel, uint32_t node, struct by
     (void)decode_u8(&d); /* The kind has led here. */
     uint8_t question = decode_u8(&d);
     bool is_yes = decode_u8(&d) != 0;
-    struct message reply = {.ticket = decode_u64(&d)};
+    struct message reply = {.correlation_id = decode_u64(&d)};
     if (d.has_failed || d.rest.size > (question == 0 ? ANSWER_BYTES_MAX : LIMIT_SCRIPT_BYTES)) {
         return STATUS_MALFORMED;
     }
     if (question == 0) {
-        take_answer(c, node, reply.ticket, is_yes, d.rest);
-    } else if (question != CATALOG_CHUNK || !catalog_read_chunk(c, node, reply.ticket, d.rest)) {
+        take_answer(c, node, reply.correlation_id, is_yes, d.rest);
+    } else if (question != CATALOG_CHUNK ||
+               !catalog_read_chunk(c, node, reply.correlation_id, d.rest)) {
         reply.is_yes = answer(c, (enum catalog_question)question, d.rest, &reply.body);
         (void)send_to(c, node, reply);
     }
@@ -188,80 +196,90 @@ bool catalog_tell(struct catalog *c,
     return send_to(c, node, (struct message){.question = (uint8_t)question, .body = about});
 }
 
-bool job_ask_nodes(struct catalog_job *job, enum catalog_question question, struct bytes about)
+bool routine_ask_nodes(struct catalog_routine *routine,
+                       enum catalog_question question,
+                       struct bytes about)
 {
-    struct catalog *c = job->catalog;
+    struct catalog *c = routine->catalog;
     struct bytes text = {0};
-    ensure(job->ticket == 0);
-    job->has_yes = answer(c, question, about, &text);
-    buf_clear(&job->answer, 0);
-    take_text(job, text);
-    job->ticket = env_random(c->options.env) | 1;
-    job->awaited = 0;
-    job->yes_node = 0;
-    struct message m = {.question = (uint8_t)question, .ticket = job->ticket, .body = about};
-    for (uint32_t node = 1; node <= c->channel.last && job->answer.size == 0; node++) {
-        job->awaited += send_to(c, node, m) ? 1 : 0;
+    ensure(routine->correlation_id == 0);
+    routine->has_yes = answer(c, question, about, &text);
+    buf_clear(&routine->answer, 0);
+    take_text(routine, text);
+    routine->correlation_id = env_random(c->options.env) | 1;
+    routine->awaited = 0;
+    routine->yes_node = 0;
+    struct message m = {.question = (uint8_t)question,
+                        .correlation_id = routine->correlation_id,
+                        .body = about};
+    for (uint32_t node = 1; node <= c->channel.last && routine->answer.size == 0; node++) {
+        routine->awaited += send_to(c, node, m) ? 1 : 0;
     }
-    bool goes_on = is_answered(job) || job_sleep(job, ANSWER_MS);
-    job->ticket = 0;
+    bool goes_on = is_answered(routine) || routine_sleep(routine, ANSWER_MS);
+    routine->correlation_id = 0;
     return goes_on;
 }
 
-bool job_ask_chunk(struct catalog_job *job, uint32_t node, struct bytes request, uint64_t wait_ms)
+bool routine_ask_chunk(struct catalog_routine *routine,
+                       uint32_t node,
+                       struct bytes request,
+                       uint64_t wait_ms)
 {
-    struct catalog *c = job->catalog;
+    struct catalog *c = routine->catalog;
     const struct channel_link *link = &c->channel.links[node];
     uint64_t connection = link->connection;
-    ensure(job->ticket == 0);
-    job->ticket = env_random(c->options.env) | 1;
-    struct message m = {.question = CATALOG_CHUNK, .ticket = job->ticket, .body = request};
-    job->awaited = node == 0 ? catalog_read_chunk(c, 0, m.ticket, request) : send_to(c, node, m);
+    ensure(routine->correlation_id == 0);
+    routine->correlation_id = env_random(c->options.env) | 1;
+    struct message m = {.question = CATALOG_CHUNK,
+                        .correlation_id = routine->correlation_id,
+                        .body = request};
+    routine->awaited =
+        node == 0 ? catalog_read_chunk(c, 0, m.correlation_id, request) : send_to(c, node, m);
     bool goes_on = true;
-    for (uint64_t ms = 0; goes_on && job->awaited > 0 && ms < wait_ms; ms += ANSWER_MS) {
-        goes_on = job_sleep(job, ANSWER_MS);
+    for (uint64_t ms = 0; goes_on && routine->awaited > 0 && ms < wait_ms; ms += ANSWER_MS) {
+        goes_on = routine_sleep(routine, ANSWER_MS);
         if (node != 0 && (!link->is_up || link->connection != connection)) {
             break;
         }
     }
-    job->ticket = 0;
+    routine->correlation_id = 0;
     return goes_on;
 }
 
-void catalog_kill(struct catalog_job *job)
+void catalog_kill(struct catalog_routine *routine)
 {
-    bool are_functions = job->command->preparation == PREPARE_FUNCTION_KILL;
-    if (!job_ask_nodes(job,
-                       are_functions ? CATALOG_KILL_FUNCTIONS : CATALOG_KILL_SCRIPTS,
-                       (struct bytes){0})) {
+    bool are_functions = routine->command->preparation == PREPARE_FUNCTION_KILL;
+    if (!routine_ask_nodes(routine,
+                           are_functions ? CATALOG_KILL_FUNCTIONS : CATALOG_KILL_SCRIPTS,
+                           (struct bytes){0})) {
         return;
     }
-    if (job->has_yes) {
-        resp_write_simple(&job->out, "OK");
+    if (routine->has_yes) {
+        resp_write_simple(&routine->out, "OK");
     } else {
-        resp_write_error(&job->out, "NOTBUSY No scripts in execution right now.");
+        resp_write_error(&routine->out, "NOTBUSY No scripts in execution right now.");
     }
 }
 
-static void job_gather(struct catalog_job *job, enum catalog_question question)
+static void routine_gather(struct catalog_routine *routine, enum catalog_question question)
 {
-    job->gathers = true;
-    if (!job_ask_nodes(job, question, (struct bytes){0})) {
-        buf_clear(&job->out, 0);
+    routine->gathers = true;
+    if (!routine_ask_nodes(routine, question, (struct bytes){0})) {
+        buf_clear(&routine->out, 0);
     }
 }
 
-void catalog_hot_keys(struct catalog_job *job)
+void catalog_hot_keys(struct catalog_routine *routine)
 {
-    job_gather(job, CATALOG_HOT_KEYS);
+    routine_gather(routine, CATALOG_HOT_KEYS);
 }
 
-void catalog_health(struct catalog_job *job)
+void catalog_health(struct catalog_routine *routine)
 {
-    job_gather(job, CATALOG_HEALTH);
+    routine_gather(routine, CATALOG_HEALTH);
 }
 
-void catalog_slowlog(struct catalog_job *job)
+void catalog_slowlog(struct catalog_routine *routine)
 {
-    job_gather(job, CATALOG_SLOWLOG);
+    routine_gather(routine, CATALOG_SLOWLOG);
 }

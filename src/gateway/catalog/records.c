@@ -58,12 +58,13 @@ bool catalog_record_users(struct bytes newest,
 }
 
 /* A lease is not enough here, because it lets the node's users be 2 s old (ACL-8). */
-static void read_state(struct catalog_job *job, bool has_records, struct buf *records)
+static void read_state(struct catalog_routine *routine, bool has_records, struct buf *records)
 {
-    const struct catalog *c = job->catalog;
+    const struct catalog *c = routine->catalog;
     const struct acl *acl = c->options.acl;
-    if (!(acl->has_seed ? job_store_seed(job) : job_read_series(job, &catalog_users)) ||
-        !job_read_libraries(job)) {
+    if (!(acl->has_preset ? routine_store_preset(routine)
+                          : routine_read_series(routine, &catalog_users)) ||
+        !routine_read_libraries(routine)) {
         return;
     }
     if (has_records && c->libraries.names.count > 0) {
@@ -72,37 +73,40 @@ static void read_state(struct catalog_job *job, bool has_records, struct buf *re
     if (has_records && acl->version > 0) {
         append_users(records, &acl->users);
     }
-    resp_write_array(&job->out, STATE_NUMBERS + 1);
-    resp_write_integer(&job->out, acl->version);
-    resp_write_integer(&job->out, c->libraries_version);
-    resp_write_integer(&job->out, (int64_t)acl->users.count - 1);
-    resp_write_integer(&job->out, (int64_t)c->libraries.names.count);
-    resp_write_bulk(&job->out, buf_bytes(records));
+    resp_write_array(&routine->out, STATE_NUMBERS + 1);
+    resp_write_integer(&routine->out, acl->version);
+    resp_write_integer(&routine->out, c->libraries_version);
+    resp_write_integer(&routine->out, (int64_t)acl->users.count - 1);
+    resp_write_integer(&routine->out, (int64_t)c->libraries.names.count);
+    resp_write_bulk(&routine->out, buf_bytes(records));
 }
 
 /* Below its level the answer is empty, so that the file stays one that the older build reads. */
-static void read_settings(struct catalog_job *job, struct buf *bytes)
+static void read_settings(struct catalog_routine *routine, struct buf *bytes)
 {
     struct loading_facts facts;
-    if (*job->catalog->options.level >= LEVEL_RESTORED_SETTINGS) {
-        if (!job_read_facts(job, 0, &facts)) {
+    if (*routine->catalog->options.level >= LEVEL_RESTORED_SETTINGS) {
+        if (!routine_read_facts(routine, 0, &facts)) {
             return;
         }
         loading_facts_append(bytes, &facts);
-        buf_append_u32(bytes, (uint32_t)*job->catalog->options.event_flags);
+        buf_append_u32(bytes, (uint32_t)*routine->catalog->options.event_flags);
     }
-    resp_write_bulk(&job->out, buf_bytes(bytes));
+    resp_write_bulk(&routine->out, buf_bytes(bytes));
 }
 
-static bool scan_scripts(struct catalog_job *job, int64_t *inout_cursor, struct buf *records)
+static bool scan_scripts(struct catalog_routine *routine,
+                         int64_t *inout_cursor,
+                         struct buf *records)
 {
     char cursor[NUMBER_BYTES];
     (void)snprintf(cursor, sizeof cursor, "%" PRId64, *inout_cursor);
     struct bytes args[2] = {bytes_of_text(cursor)};
-    if (!job_has_time(job) || !job_ask_metadata(job, COMMAND_ID_HSCAN, CATALOG_KEY_SCRIPTS, args)) {
+    if (!routine_has_time(routine) ||
+        !routine_ask_metadata(routine, COMMAND_ID_HSCAN, CATALOG_KEY_SCRIPTS, args)) {
         return false;
     }
-    struct bytes rest = job->call.rest;
+    struct bytes rest = routine->call.rest;
     struct resp_value v;
     bool is_good = resp_value_read(&rest, &v) == STATUS_OK && bytes_to_i64(v.text, inout_cursor) &&
                    resp_value_read(&rest, &v) == STATUS_OK;
@@ -112,64 +116,65 @@ static bool scan_scripts(struct catalog_job *job, int64_t *inout_cursor, struct 
             append(records, BACKUP_SCRIPT, v.text);
         }
     }
-    job_renew(job);
-    return is_good || job_fail(job, "ERR the stored scripts make no sense");
+    routine_renew(routine);
+    return is_good || routine_fail(routine, "ERR the stored scripts make no sense");
 }
 
-static void read_scripts(struct catalog_job *job, struct buf *records)
+static void read_scripts(struct catalog_routine *routine, struct buf *records)
 {
     int64_t cursor = 0;
     unsigned scans = 0;
-    if (!bytes_to_i64(job->args[3], &cursor) || cursor < 0) {
-        (void)job_fail(job, "ERR invalid cursor");
+    if (!bytes_to_i64(routine->args[3], &cursor) || cursor < 0) {
+        (void)routine_fail(routine, "ERR invalid cursor");
         return;
     }
     do {
-        if (!scan_scripts(job, &cursor, records)) {
+        if (!scan_scripts(routine, &cursor, records)) {
             return;
         }
     } while (cursor != 0 && records->size < PIECE_BYTES && ++scans < PIECE_SCANS);
-    resp_write_array(&job->out, 2);
-    resp_write_integer(&job->out, cursor);
-    resp_write_bulk(&job->out, buf_bytes(records));
+    resp_write_array(&routine->out, 2);
+    resp_write_integer(&routine->out, cursor);
+    resp_write_bulk(&routine->out, buf_bytes(records));
 }
 
-static void store(struct catalog_job *job)
+static void store(struct catalog_routine *routine)
 {
-    struct bytes kind = job->args[3];
+    struct bytes kind = routine->args[3];
     /* Otherwise whoever may use DOUGONG could make itself any user of a cluster that serves. */
-    if (job->pass == 0) {
-        (void)job_fail(job, "ERR only a connection that loads the cluster may store its catalog");
+    if (routine->pass == 0) {
+        (void)routine_fail(routine,
+                           "ERR only a connection that loads the cluster may store its catalog");
     } else if (bytes_equal_nocase(kind, "script")) {
-        catalog_script_load(job);
+        catalog_script_load(routine);
     } else if (bytes_equal_nocase(kind, "libraries")) {
-        catalog_restore_libraries(job);
+        catalog_restore_libraries(routine);
     } else if (bytes_equal_nocase(kind, "users")) {
-        catalog_stage_users(job);
+        catalog_stage_users(routine);
     } else {
-        (void)job_fail(job, ERROR_SYNTAX);
+        (void)routine_fail(routine, ERROR_SYNTAX);
     }
 }
 
-static bool is_form(const struct catalog_job *job, const char *word, size_t arg_count)
+static bool is_form(const struct catalog_routine *routine, const char *word, size_t arg_count)
 {
-    return job->arg_count == arg_count && bytes_equal_nocase(job->args[2], word);
+    return routine->arg_count == arg_count && bytes_equal_nocase(routine->args[2], word);
 }
 
-void catalog_records(struct catalog_job *job)
+void catalog_records(struct catalog_routine *routine)
 {
     struct buf records;
     buf_init(&records, SIZE_MAX / 2);
-    if (is_form(job, "state", 3) || is_form(job, "read", 3)) {
-        read_state(job, is_form(job, "read", 3), &records);
-    } else if (is_form(job, "settings", 3)) {
-        read_settings(job, &records);
-    } else if (is_form(job, "scripts", 4)) {
-        read_scripts(job, &records);
-    } else if (is_form(job, "store", 5)) {
-        store(job);
+    if (is_form(routine, "state", 3) || is_form(routine, "read", 3)) {
+        read_state(routine, is_form(routine, "read", 3), &records);
+    } else if (is_form(routine, "settings", 3)) {
+        read_settings(routine, &records);
+    } else if (is_form(routine, "scripts", 4)) {
+        read_scripts(routine, &records);
+    } else if (is_form(routine, "store", 5)) {
+        store(routine);
     } else {
-        (void)job_fail(job, ERROR_SYNTAX);
+        (void)routine_fail(routine, ERROR_SYNTAX);
     }
     buf_deinit(&records);
 }

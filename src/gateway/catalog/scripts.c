@@ -37,71 +37,79 @@ static bool is_in_memory(struct catalog *c, struct found *f)
            texts_get(&c->seen, &f->script, &f->flags);
 }
 
-static bool compile(struct catalog_job *job, struct found *f)
+static bool compile(struct catalog_routine *routine, struct found *f)
 {
-    struct scripts *scripts = job->catalog->options.scripts;
+    struct scripts *scripts = routine->catalog->options.scripts;
     struct script script;
     enum sandbox_result result = SANDBOX_STOPPED;
-    if (script_begin(&script, scripts, &job->view)) {
-        result =
-            sandbox_check_script(scripts->sandbox, &script.host, &f->script, &f->flags, &job->out);
+    if (script_begin(&script, scripts, &routine->view)) {
+        result = sandbox_check_script(scripts->sandbox,
+                                      &script.host,
+                                      &f->script,
+                                      &f->flags,
+                                      &routine->out);
     }
-    (void)script_end(&script, result, &job->out);
+    (void)script_end(&script, result, &routine->out);
     return result == SANDBOX_DONE;
 }
 
 /* ---- looking up ------------------------------------------------------------------------------ */
 
 /* Checks a text that has come from another node, and keeps it unless a flush has come since. */
-static bool adopt(struct catalog_job *job, struct found *f, struct texts *texts, uint64_t flushes)
+static bool adopt(struct catalog_routine *routine,
+                  struct found *f,
+                  struct texts *texts,
+                  uint64_t flushes)
 {
     char digest[SANDBOX_DIGEST_BYTES];
     sandbox_digest(f->script.text, digest);
     if (memcmp(digest, f->digest, sizeof digest) != 0) {
-        return job_fail(job, "ERR another node has answered with the wrong script");
+        return routine_fail(routine, "ERR another node has answered with the wrong script");
     }
-    if (!compile(job, f)) {
+    if (!compile(routine, f)) {
         return false;
     }
-    if (job->catalog->flushes == flushes) {
+    if (routine->catalog->flushes == flushes) {
         texts_put(texts, &f->script, f->flags);
     }
     return true;
 }
 
 /*
- * Completes a script from its digest. If that fails, the job has an error reply, or none if the
+ * Completes a script from its digest. If that fails, the routine has an error reply, or none if the
  * script does not exist. The metadata group's error counts only if no other node can help.
  */
-static bool fetch(struct catalog_job *job, struct found *f)
+static bool fetch(struct catalog_routine *routine, struct found *f)
 {
-    struct catalog *c = job->catalog;
+    struct catalog *c = routine->catalog;
     uint64_t flushes = c->flushes;
-    bool has_answer = job_ask_metadata(job,
-                                       COMMAND_ID_HGET,
-                                       CATALOG_KEY_SCRIPTS,
-                                       (struct bytes[2]){f->script.digest});
-    if (has_answer && !resp_value_is_null(&job->call.value)) {
-        f->script.text = job->call.value.text;
-        return adopt(job, f, &c->loaded, flushes);
+    bool has_answer = routine_ask_metadata(routine,
+                                           COMMAND_ID_HGET,
+                                           CATALOG_KEY_SCRIPTS,
+                                           (struct bytes[2]){f->script.digest});
+    if (has_answer && !resp_value_is_null(&routine->call.value)) {
+        f->script.text = routine->call.value.text;
+        return adopt(routine, f, &c->loaded, flushes);
     }
-    if ((!has_answer && job->out.size == 0) ||
-        !job_ask_nodes(job, CATALOG_FIND, f->script.digest) || !job->has_yes) {
+    if ((!has_answer && routine->out.size == 0) ||
+        !routine_ask_nodes(routine, CATALOG_FIND, f->script.digest) || !routine->has_yes) {
         return false;
     }
     reached("catalog: a script comes from another node");
-    buf_clear(&job->out, 0);
-    f->script.text = buf_bytes(&job->answer);
-    return adopt(job, f, &c->seen, flushes);
+    buf_clear(&routine->out, 0);
+    f->script.text = buf_bytes(&routine->answer);
+    return adopt(routine, f, &c->seen, flushes);
 }
 
-/* Works like fetch. If another job has not found the script, this one still has to ask. */
-static bool look_up(struct catalog_job *job, struct found *f)
+/* Works like fetch. If another routine has not found the script, this one still has to ask. */
+static bool look_up(struct catalog_routine *routine, struct found *f)
 {
-    bool has_claim = !is_in_memory(job->catalog, f) && job_claim(job, f->script.digest);
-    bool is_found = is_in_memory(job->catalog, f) || (job_has_time(job) && fetch(job, f));
-    if (has_claim) {
-        job_release(job, f->script.digest);
+    bool has_reservation =
+        !is_in_memory(routine->catalog, f) && routine_reserve(routine, f->script.digest);
+    bool is_found =
+        is_in_memory(routine->catalog, f) || (routine_has_time(routine) && fetch(routine, f));
+    if (has_reservation) {
+        routine_release(routine, f->script.digest);
     }
     return is_found;
 }
@@ -165,65 +173,67 @@ bool catalog_prepare_known(struct catalog *c,
     return is_known;
 }
 
-static bool compile_text(struct catalog_job *job, struct bytes text, struct found *out_found)
+static bool compile_text(struct catalog_routine *routine,
+                         struct bytes text,
+                         struct found *out_found)
 {
-    if (!job_text_fits(job, text) || !view_spend(&job->view, text.size)) {
+    if (!routine_text_fits(routine, text) || !view_spend(&routine->view, text.size)) {
         return false;
     }
     start_from_text(out_found, text);
-    return compile(job, out_found);
+    return compile(routine, out_found);
 }
 
-void catalog_eval(struct catalog_job *job)
+void catalog_eval(struct catalog_routine *routine)
 {
     struct found f;
-    if (compile_text(job, job->args[1], &f)) {
-        texts_put(&job->catalog->seen, &f.script, f.flags);
-        catalog_write_program(job->command, &f.script, f.flags, &job->out);
+    if (compile_text(routine, routine->args[1], &f)) {
+        texts_put(&routine->catalog->seen, &f.script, f.flags);
+        catalog_write_program(routine->command, &f.script, f.flags, &routine->out);
     }
 }
 
-void catalog_evalsha(struct catalog_job *job)
+void catalog_evalsha(struct catalog_routine *routine)
 {
     struct found f;
-    if (start_from_digest(&f, job->args[1]) && look_up(job, &f)) {
-        catalog_write_program(job->command, &f.script, f.flags, &job->out);
-    } else if (job->out.size == 0) {
-        resp_write_error(&job->out, NO_SCRIPT);
+    if (start_from_digest(&f, routine->args[1]) && look_up(routine, &f)) {
+        catalog_write_program(routine->command, &f.script, f.flags, &routine->out);
+    } else if (routine->out.size == 0) {
+        resp_write_error(&routine->out, NO_SCRIPT);
     }
 }
 
 /* ---- SCRIPT ---------------------------------------------------------------------------------- */
 
-void catalog_script_load(struct catalog_job *job)
+void catalog_script_load(struct catalog_routine *routine)
 {
-    struct catalog *c = job->catalog;
+    struct catalog *c = routine->catalog;
     uint64_t flushes = c->flushes;
     struct found f;
-    if (!compile_text(job, job_last_arg(job), &f) ||
-        !job_ask_metadata(job,
-                          COMMAND_ID_HSETNX,
-                          CATALOG_KEY_SCRIPTS,
-                          (struct bytes[2]){f.script.digest, f.script.text})) {
+    if (!compile_text(routine, routine_last_arg(routine), &f) ||
+        !routine_ask_metadata(routine,
+                              COMMAND_ID_HSETNX,
+                              CATALOG_KEY_SCRIPTS,
+                              (struct bytes[2]){f.script.digest, f.script.text})) {
         return;
     }
     if (c->flushes == flushes) {
         texts_put(&c->loaded, &f.script, f.flags);
     }
-    resp_write_bulk(&job->out, f.script.digest);
+    resp_write_bulk(&routine->out, f.script.digest);
 }
 
 /* Each digest may take a round trip, so the reply is built apart from a possible error. */
-static bool look_up_all(struct catalog_job *job, struct buf *reply)
+static bool look_up_all(struct catalog_routine *routine, struct buf *reply)
 {
-    resp_write_array(reply, job->arg_count - 2);
-    for (size_t i = 2; i < job->arg_count; i++) {
+    resp_write_array(reply, routine->arg_count - 2);
+    for (size_t i = 2; i < routine->arg_count; i++) {
         struct found f;
-        if (!view_spend(&job->view, WORK_SEEK) || !job_has_time(job)) {
+        if (!view_spend(&routine->view, WORK_SEEK) || !routine_has_time(routine)) {
             return false;
         }
-        bool exists = start_from_digest(&f, job->args[i]) && look_up(job, &f);
-        if (job->out.size > 0) {
+        bool exists = start_from_digest(&f, routine->args[i]) && look_up(routine, &f);
+        if (routine->out.size > 0) {
             return false;
         }
         resp_write_integer(reply, exists ? 1 : 0);
@@ -231,36 +241,39 @@ static bool look_up_all(struct catalog_job *job, struct buf *reply)
     return true;
 }
 
-void catalog_script_exists(struct catalog_job *job)
+void catalog_script_exists(struct catalog_routine *routine)
 {
     struct buf reply;
     buf_init(&reply, SIZE_MAX / 2);
-    if (look_up_all(job, &reply)) {
-        buf_take(&job->out, &reply);
+    if (look_up_all(routine, &reply)) {
+        buf_take(&routine->out, &reply);
     }
     buf_deinit(&reply);
 }
 
-void catalog_script_flush(struct catalog_job *job)
+void catalog_script_flush(struct catalog_routine *routine)
 {
-    if (!job_has_flush_mode(job)) {
-        resp_write_error(&job->out, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
-    } else if (job_ask_metadata(job, COMMAND_ID_DEL, CATALOG_KEY_SCRIPTS, (struct bytes[2]){{0}}) &&
-               job_ask_nodes(job, CATALOG_FORGET, (struct bytes){0})) {
-        resp_write_simple(&job->out, "OK");
+    if (!routine_has_flush_mode(routine)) {
+        resp_write_error(&routine->out, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+    } else if (routine_ask_metadata(routine,
+                                    COMMAND_ID_DEL,
+                                    CATALOG_KEY_SCRIPTS,
+                                    (struct bytes[2]){{0}}) &&
+               routine_ask_nodes(routine, CATALOG_FORGET, (struct bytes){0})) {
+        resp_write_simple(&routine->out, "OK");
     }
 }
 
-void catalog_script_debug(struct catalog_job *job)
+void catalog_script_debug(struct catalog_routine *routine)
 {
-    if (bytes_equal_nocase(job->args[2], "no")) {
-        resp_write_simple(&job->out, "OK");
-    } else if (bytes_equal_nocase(job->args[2], "yes") ||
-               bytes_equal_nocase(job->args[2], "sync")) {
+    if (bytes_equal_nocase(routine->args[2], "no")) {
+        resp_write_simple(&routine->out, "OK");
+    } else if (bytes_equal_nocase(routine->args[2], "yes") ||
+               bytes_equal_nocase(routine->args[2], "sync")) {
         resp_write_error(
-            &job->out,
+            &routine->out,
             "ERR there is no debugger, because a script may run on any node; use redis.log");
     } else {
-        resp_write_error(&job->out, "ERR Use SCRIPT DEBUG YES/SYNC/NO");
+        resp_write_error(&routine->out, "ERR Use SCRIPT DEBUG YES/SYNC/NO");
     }
 }

@@ -10,7 +10,7 @@
 
 #define NUMBER_BYTES 24u
 
-static bool ask(struct catalog_job *job,
+static bool ask(struct catalog_routine *routine,
                 const struct series *series,
                 enum command_id id,
                 int64_t version,
@@ -19,62 +19,66 @@ static bool ask(struct catalog_job *job,
     char field[NUMBER_BYTES];
     (void)snprintf(field, sizeof field, "%" PRId64, version);
     struct bytes args[2] = {bytes_of_text(field), value};
-    return job_ask_metadata(job, id, series->key, args);
+    return routine_ask_metadata(routine, id, series->key, args);
 }
 
-bool job_read_version(struct catalog_job *job,
-                      const struct series *series,
-                      int64_t version,
-                      struct bytes *out_stored)
+bool routine_read_version(struct catalog_routine *routine,
+                          const struct series *series,
+                          int64_t version,
+                          struct bytes *out_stored)
 {
-    bool is_good = ask(job, series, COMMAND_ID_HGET, version, (struct bytes){0});
-    *out_stored = is_good ? job->call.value.text : (struct bytes){0};
+    bool is_good = ask(routine, series, COMMAND_ID_HGET, version, (struct bytes){0});
+    *out_stored = is_good ? routine->call.value.text : (struct bytes){0};
     return is_good;
 }
 
 /* Returns false only after an error. A version that has been emptied meanwhile is skipped. */
-static bool fetch(struct catalog_job *job, const struct series *series, int64_t version)
+static bool fetch(struct catalog_routine *routine, const struct series *series, int64_t version)
 {
     struct bytes stored;
-    if (!job_claim(job, bytes_of_text(series->key))) {
+    if (!routine_reserve(routine, bytes_of_text(series->key))) {
         return true;
     }
-    bool is_good = job_read_version(job, series, version, &stored) &&
-                   (stored.size == 0 || series->take(job, stored, version));
-    job_release(job, bytes_of_text(series->key));
+    bool is_good = routine_read_version(routine, series, version, &stored) &&
+                   (stored.size == 0 || series->take(routine, stored, version));
+    routine_release(routine, bytes_of_text(series->key));
     return is_good;
 }
 
-bool job_read_series(struct catalog_job *job, const struct series *series)
+bool routine_read_series(struct catalog_routine *routine, const struct series *series)
 {
     int64_t newest = 0;
     do {
-        if (!job_has_time(job) || !ask(job, series, COMMAND_ID_HLEN, 0, (struct bytes){0})) {
+        if (!routine_has_time(routine) ||
+            !ask(routine, series, COMMAND_ID_HLEN, 0, (struct bytes){0})) {
             return false;
         }
-        newest = job->call.value.integer;
-        if (newest > series->known(job->catalog) && !fetch(job, series, newest)) {
+        newest = routine->call.value.integer;
+        if (newest > series->known(routine->catalog) && !fetch(routine, series, newest)) {
             return false;
         }
-    } while (newest > series->known(job->catalog));
+    } while (newest > series->known(routine->catalog));
     return true;
 }
 
-bool job_extend_series(struct catalog_job *job,
-                       const struct series *series,
-                       int64_t version,
-                       struct bytes value)
+bool routine_extend_series(struct catalog_routine *routine,
+                           const struct series *series,
+                           int64_t version,
+                           struct bytes value)
 {
     /* A gap would make HLEN wrong, and an empty value would pass for a trimmed one. */
-    ensure(version > 0 && version - 1 <= series->known(job->catalog) && value.size > 0);
-    return ask(job, series, COMMAND_ID_HSETNX, version, value) && job->call.value.integer == 1;
+    ensure(version > 0 && version - 1 <= series->known(routine->catalog) && value.size > 0);
+    return ask(routine, series, COMMAND_ID_HSETNX, version, value) &&
+           routine->call.value.integer == 1;
 }
 
-void job_trim_series(struct catalog_job *job, const struct series *series, int64_t version)
+void routine_trim_series(struct catalog_routine *routine,
+                         const struct series *series,
+                         int64_t version)
 {
-    ensure_slow(version < series->known(job->catalog)); /* The newest version stays. */
-    if (version > 0 && !job->catalog->is_stopped &&
-        !ask(job, series, COMMAND_ID_HSET, version, bytes_of_text(""))) {
-        buf_clear(&job->out, 0); /* The old version only wastes its space. */
+    ensure_slow(version < series->known(routine->catalog)); /* The newest version stays. */
+    if (version > 0 && !routine->catalog->is_stopped &&
+        !ask(routine, series, COMMAND_ID_HSET, version, bytes_of_text(""))) {
+        buf_clear(&routine->out, 0); /* The old version only wastes its space. */
     }
 }

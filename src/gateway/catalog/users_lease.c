@@ -1,15 +1,15 @@
 /*
- * This file keeps the node's copy of the users current. A job of its own, the renewer, reads their
- * version again and again, and each read is a lease (ACL-2). A cluster without users is spared
- * that, because nodes that know of users tell each node that they are connected to (ACL-3).
+ * This file keeps the node's copy of the users current. A routine of its own, the renewer, reads
+ * their version again and again, and each read is a lease (ACL-2). A cluster without users is
+ * spared that, because nodes that know of users tell each node that they are connected to (ACL-3).
  */
 #include "base/codec.h"
 #include "base/level.h"
 #include "base/units.h"
 #include "gateway/catalog/internal.h"
 
-/* The seed is stored this soon after the cluster has reached its level. */
-#define SEED_PAUSE_MS 50u
+/* The preset is stored this soon after the cluster has reached its level. */
+#define PRESET_PAUSE_MS 50u
 /* A connected node would have told by then that the level is confirmed, or that there are users. */
 #define NEWS_AWAITED_MS 1000u
 
@@ -54,25 +54,26 @@ static bool has_silent_peer(const struct catalog *c)
 /* ---- the renewer ----------------------------------------------------------------------------- */
 
 /* No group may see a command above the confirmed level, and the users are in a hash. */
-static bool await_hashes(struct catalog_job *job)
+static bool await_hashes(struct catalog_routine *routine)
 {
-    for (uint32_t ms = 0; *job->catalog->options.level < LEVEL_PAGES; ms += SEED_PAUSE_MS) {
-        if (ms >= NEWS_AWAITED_MS || !job_sleep(job, SEED_PAUSE_MS)) {
+    for (uint32_t ms = 0; *routine->catalog->options.level < LEVEL_PAGES; ms += PRESET_PAUSE_MS) {
+        if (ms >= NEWS_AWAITED_MS || !routine_sleep(routine, PRESET_PAUSE_MS)) {
             return false;
         }
     }
     return true;
 }
 
-static bool renew(struct catalog_job *job, uint64_t started_us)
+static bool renew(struct catalog_routine *routine, uint64_t started_us)
 {
-    struct catalog *c = job->catalog;
+    struct catalog *c = routine->catalog;
     struct acl *acl = c->options.acl;
-    if (!await_hashes(job)) {
+    if (!await_hashes(routine)) {
         return false;
     }
-    bool may_seed = *c->options.level >= LEVEL_USERS;
-    if (!(acl->has_seed && may_seed ? job_store_seed(job) : job_read_series(job, &catalog_users))) {
+    bool may_preset = *c->options.level >= LEVEL_USERS;
+    if (!(acl->has_preset && may_preset ? routine_store_preset(routine)
+                                        : routine_read_series(routine, &catalog_users))) {
         return false;
     }
     acl->lease_until_us =
@@ -83,24 +84,24 @@ static bool renew(struct catalog_job *job, uint64_t started_us)
 static uint64_t pause_ms_after(const struct acl *acl, uint64_t started_us, bool is_renewed)
 {
     uint64_t took_ms = (env_now_us(acl->env) - started_us) / MS_US;
-    uint64_t period_ms = acl->has_seed || !is_renewed ? SEED_PAUSE_MS : ACL_RENEW_MS;
+    uint64_t period_ms = acl->has_preset || !is_renewed ? PRESET_PAUSE_MS : ACL_RENEW_MS;
     bool is_behind = is_renewed && acl->version < acl->version_heard;
     return took_ms < period_ms && !is_behind ? period_ms - took_ms : 1;
 }
 
-static void run_renewer(struct catalog_job *job)
+static void run_renewer(struct catalog_routine *routine)
 {
-    struct catalog *c = job->catalog;
+    struct catalog *c = routine->catalog;
     struct acl *acl = c->options.acl;
     /* The other nodes may be silent only because they have lost their DIR/users, too. */
     bool owes_read = acl->state == ACL_UNSURE;
-    while (!c->is_stopped && (acl->state != ACL_OPEN || acl->has_seed || owes_read)) {
+    while (!c->is_stopped && (acl->state != ACL_OPEN || acl->has_preset || owes_read)) {
         uint64_t started_us = env_now_us(acl->env);
-        buf_clear(&job->out, 0);
-        job_renew(job);
+        buf_clear(&routine->out, 0);
+        routine_renew(routine);
         send_users_version(c);
         bool awaits_level = acl->state == ACL_OPEN && !owes_read && *c->options.level < LEVEL_USERS;
-        bool is_renewed = awaits_level || renew(job, started_us);
+        bool is_renewed = awaits_level || renew(routine, started_us);
         owes_read = owes_read && !is_renewed;
         if (c->is_stopped) {
             break;
@@ -110,7 +111,7 @@ static void run_renewer(struct catalog_job *job)
             acl->state = ACL_OPEN;
         }
         c->is_renewer_asleep = true;
-        if (!job_sleep(job, pause_ms_after(acl, started_us, is_renewed))) {
+        if (!routine_sleep(routine, pause_ms_after(acl, started_us, is_renewed))) {
             break;
         }
         c->is_renewer_asleep = false;
@@ -124,7 +125,7 @@ void catalog_start(struct catalog *c)
         return;
     }
     if (c->renewer == NULL) {
-        c->renewer = job_create(c, run_renewer);
+        c->renewer = routine_create(c, run_renewer);
         c->is_renewer_asleep = true;
     }
     if (c->is_renewer_asleep) {

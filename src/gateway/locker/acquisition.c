@@ -334,7 +334,7 @@ static void on_joined(struct operation *e)
     }
 }
 
-/* The next ACQUIRE has the lease's number, which tells the group that the home lists it. */
+/* The next ACQUIRE has the lease's number, which tells the group that the root lists it. */
 static void join(struct acquisition *a, uint64_t number)
 {
     struct operation *e = &a->operation;
@@ -381,7 +381,7 @@ static void ask(struct acquisition *a)
     request.flags |=
         (is_over(a) ? 0 : LOCK_MAY_WAIT) | (a->asked_count < a->count ? LOCK_IS_PART : 0);
     if (lock_session_ttl(request.owner) > 0 && locker_group_of(e->locker, request.owner) == group) {
-        request.flags |= LOCK_IS_HOME;
+        request.flags |= LOCK_IS_ROOT;
     }
     unregister(a);
     begin_step(a, 1, on_asked);

@@ -1,6 +1,6 @@
 /*
- * These operations gather the answers of several groups. One about a session asks its home, and
- * then all the groups that the home names at once, and then those that they name (SPLIT-14). A list
+ * These operations gather the answers of several groups. One about a session asks its root, and
+ * then all the groups that the root names at once, and then those that they name (SPLIT-14). A list
  * goes through the groups in the order of their slots.
  */
 #include "command/keys/scan.h"
@@ -288,18 +288,18 @@ static void on_parts(struct operation *e)
     }
 }
 
-static void on_home(struct operation *e);
+static void on_root(struct operation *e);
 
-static void ask_home(struct operation *e)
+static void ask_root(struct operation *e)
 {
-    operation_step(e, 1, on_home);
+    operation_step(e, 1, on_root);
     operation_call(e, locker_group_of(e->locker, e->asked.owner), e->asked);
 }
 
-static void on_home(struct operation *e)
+static void on_root(struct operation *e)
 {
     if (operation_was_moved(e)) {
-        ask_home(e);
+        ask_root(e);
     } else if (e->calls[0].outcome == REPLY_NO_SESSION) {
         finish_session(gathering_of(e), false);
     } else if (e->calls[0].outcome != REPLY_VALUE) {
@@ -315,7 +315,7 @@ void gathering_start_session(struct locker *l,
                              struct locker_request *r,
                              const struct lock_order *order)
 {
-    ask_home(&create(l, r, order)->operation);
+    ask_root(&create(l, r, order)->operation);
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
@@ -355,7 +355,7 @@ static bool wants_more(const struct gathering *g)
     const struct operation *e = &g->operation;
     bool is_full = g->listed.count >= e->asked.count ||
                    (g->is_paging && g->listed.bytes.size >= SCAN_REPLY_BYTES);
-    return e->asked.number != 0 && !is_full && !e->request->stream->is_dropped;
+    return e->asked.number != 0 && !is_full && !e->request->pipeline->is_dropped;
 }
 
 /* Returns true if an answer that was asked for ahead goes on at the cursor, and fits the count. */

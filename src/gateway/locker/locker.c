@@ -227,14 +227,16 @@ static void on_called(struct call *c)
     }
     if (c->outcome == REPLY_MOVED && e->is_in_order && call_has_place(c)) {
         e->place = mem_alloc(sizeof *e->place);
-        *e->place = (struct operation_place){{.stream = e->request->stream, .done = on_placed}, e};
+        *e->place =
+            (struct operation_place){{.pipeline = e->request->pipeline, .done = on_placed}, e};
         router_submit_barrier(e->locker->options.router, &e->place->barrier);
         return;
     }
     e->next(e);
 }
 
-/* Only the first call is in the client's stream, so that the others outlast a client that goes. */
+/* Only the first call is in the client's pipeline, so that the others outlast a client that goes.
+ */
 void operation_call(struct operation *e, uint32_t group, struct lock_request request)
 {
     struct locker *l = e->locker;
@@ -247,7 +249,7 @@ void operation_call(struct operation *e, uint32_t group, struct lock_request req
         .id = lock_carrier(request.verb)->id,
         .args = {buf_bytes(&l->argument)},
         .resp = e->resp,
-        .stream = e->has_begun || e->request == NULL ? NULL : e->request->stream,
+        .pipeline = e->has_begun || e->request == NULL ? NULL : e->request->pipeline,
     };
     e->has_begun = true;
     e->busy_count++;

@@ -34,10 +34,10 @@ uint64_t locker_memory(const struct locker *l);
 struct locker_request {
     /* Set by the caller: */
     uint8_t resp;
-    uint32_t user_mark;           /* goes into the id of a new session */
-    uint64_t client;              /* the id of the connection, if it can take pushes */
-    struct router_stream *stream; /* The first step takes its place there. */
-    struct buf *reply;            /* It stays empty if the stream was dropped before that. */
+    uint32_t user_mark;               /* goes into the id of a new session */
+    uint64_t client;                  /* the id of the connection, if it can take pushes */
+    struct router_pipeline *pipeline; /* The first step takes its place there. */
+    struct buf *reply;                /* It stays empty if the pipeline was dropped before that. */
     void (*done)(struct locker_request *r);
     /* private */
     struct operation *operation;
@@ -45,7 +45,7 @@ struct locker_request {
 
 enum locker_start {
     LOCKER_REFUSED,  /* The reply has an error, and done() is not called. */
-    LOCKER_IN_ORDER, /* It takes one step, so the stream keeps it in order with later commands. */
+    LOCKER_IN_ORDER, /* It takes one step, so the pipeline keeps it in order with later commands. */
     LOCKER_IN_STEPS, /* Later commands could overtake it, so they must wait for done(). */
 };
 

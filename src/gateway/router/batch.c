@@ -1,10 +1,11 @@
 /*
  * This file brings a request batch to its group's leader, until each command is answered or given
- * up. An attempt sends all unanswered commands, in order, to the node that is believed to lead.
+ * up. A transmission sends all unanswered commands, in order, to the node that is believed to lead.
  *
  *     WAITING ─┬─► LOCAL ─────────────┬─ all answered ─► released
  *        ▲     └─► STAGED ─► REMOTE ──┤
- *        └────────────────────────────┴─ refused, lost, silent or disconnected: the attempt is void
+ *        └────────────────────────────┴─ refused, lost, silent or disconnected: the transmission is
+ * void
  *
  * Each command gets a verdict of its own. A write that is done is answered at once, because the log
  * has ordered it. A read waits for the reads before it, and runs again if one of them must
@@ -22,9 +23,9 @@
 /* A replaced leader that is still heard has this long to answer the writes that it has. */
 #define OLD_LEADER_MS 40u
 
-static struct router_task *task_of(struct list *link)
+static struct router_subrequest *subrequest_of(struct list *link)
 {
-    return container_of(link, struct router_task, link);
+    return container_of(link, struct router_subrequest, link);
 }
 
 static struct router_batch *batch_of(struct list *link)
@@ -39,10 +40,12 @@ struct router_batch *router_batch_create(struct router *r, struct route *route)
     struct list *link = list_take_first(&r->free_batches);
     struct router_batch *b =
         link != NULL ? container_of(link, struct router_batch, all_link) : mem_alloc(sizeof *b);
-    *b = (struct router_batch){.route = route, .cursor = &b->tasks, .state = BATCH_STATE_WAITING};
+    *b = (struct router_batch){.route = route,
+                               .cursor = &b->subrequests,
+                               .state = BATCH_STATE_WAITING};
     list_init(&b->link);
     list_init(&b->bucket_link);
-    list_init(&b->tasks);
+    list_init(&b->subrequests);
     list_append(&r->batches, &b->all_link);
     return b;
 }
@@ -50,7 +53,7 @@ struct router_batch *router_batch_create(struct router *r, struct route *route)
 static void batch_release(struct router *r, struct router_batch *b)
 {
     struct route *route = b->route;
-    ensure(list_is_empty(&b->tasks) && b->in_shard == 0 && !b->is_submitting);
+    ensure(list_is_empty(&b->subrequests) && b->in_shard == 0 && !b->is_submitting);
     list_remove(&b->link);
     list_remove(&b->bucket_link);
     if (list_is_empty(&route->waiting)) {
@@ -61,19 +64,20 @@ static void batch_release(struct router *r, struct router_batch *b)
 }
 
 /*
- * Ends the attempt. Commands without a verdict may have been proposed. Undelivered read replies are
- * discarded, because refused reads before them will run later (ORD-7). Late replies are ignored.
+ * Ends the transmission. Commands without a verdict may have been proposed. Undelivered read
+ * replies are discarded, because refused reads before them will run later (ORD-7). Late replies are
+ * ignored.
  */
-static void void_attempt(struct router_batch *b)
+static void void_transmission(struct router_batch *b)
 {
     ensure(b->in_shard == 0);
-    list_each(link, &b->tasks) {
-        struct router_task *t = task_of(link);
+    list_each(link, &b->subrequests) {
+        struct router_subrequest *t = subrequest_of(link);
         t->may_have_executed |= t->is_sent;
         t->is_sent = false;
         t->is_answered = false;
         t->reply.size = 0;
-        router_task_charge(t);
+        router_subrequest_charge(t);
     }
     list_remove(&b->bucket_link);
     b->is_following = false;
@@ -83,11 +87,12 @@ static void void_attempt(struct router_batch *b)
     b->is_spent = false;
 }
 
-/* Reads beyond the turn's reply budget return to their stream, where a slow client pauses them. */
+/* Reads beyond the turn's reply budget return to their pipeline, where a slow client pauses them.
+ */
 static bool goes_back(const struct router_batch *b)
 {
-    const struct router_task *t = task_of(b->tasks.next);
-    return b->is_full && !t->is_write && t->request->task->next_part == NULL;
+    const struct router_subrequest *t = subrequest_of(b->subrequests.next);
+    return b->is_full && !t->is_write && t->request->subrequest->next_part == NULL;
 }
 
 void router_batch_wait(struct router *r, struct router_batch *b)
@@ -101,10 +106,10 @@ void router_batch_wait(struct router *r, struct router_batch *b)
 
 static void wait_for_leader(struct router *r, struct router_batch *b)
 {
-    void_attempt(b);
+    void_transmission(b);
     if (goes_back(b)) {
         reached("router: reads put back");
-        router_stream_return(r, b);
+        router_pipeline_return(r, b);
         batch_release(r, b);
         return;
     }
@@ -131,8 +136,8 @@ void router_take_back(struct router *r)
 
 static void deliver(struct router_batch *b)
 {
-    while (!list_is_empty(&b->tasks) && task_of(b->tasks.next)->is_answered) {
-        router_task_answered(task_of(b->tasks.next));
+    while (!list_is_empty(&b->subrequests) && subrequest_of(b->subrequests.next)->is_answered) {
+        router_subrequest_answered(subrequest_of(b->subrequests.next));
     }
 }
 
@@ -142,7 +147,7 @@ void router_batch_settle(struct router *r, struct router_batch *b)
     if (b->is_submitting) {
         return;
     }
-    if (list_is_empty(&b->tasks)) {
+    if (list_is_empty(&b->subrequests)) {
         batch_release(r, b);
     } else if (b->state == BATCH_STATE_LOCAL && b->in_shard == 0) {
         ensure(b->has_failed);
@@ -150,7 +155,7 @@ void router_batch_settle(struct router *r, struct router_batch *b)
     }
 }
 
-/* Flags the attempt as failed. It ends once its pending verdicts have been handled. */
+/* Flags the transmission as failed. It ends once its pending verdicts have been handled. */
 static void fail(struct router *r, struct router_batch *b)
 {
     if (b->has_failed) {
@@ -165,11 +170,11 @@ static void fail(struct router *r, struct router_batch *b)
 }
 
 /*
- * Handles NO_SPACE and returns true if that answers the task: no other copy may be in a log
- * (DUP-6). Otherwise it is retried until it times out. The leader did not consider later tasks, so
- * a deletion among them is retried, unless the refused write was a deletion too.
+ * Handles NO_SPACE and returns true if that answers the subrequest: no other copy may be in a log
+ * (DUP-6). Otherwise it is retried until it times out. The leader did not consider later
+ * subrequests, so a deletion among them is retried, unless the refused write was a deletion too.
  */
-static bool answer_no_space(struct router_task *t)
+static bool answer_no_space(struct router_subrequest *t)
 {
     struct router_batch *b = t->batch;
     if (!b->is_out_of_space) {
@@ -195,7 +200,7 @@ static bool answer_no_space(struct router_task *t)
                       status_prefix(STATUS_NO_SPACE));
     t->request->outcome = ROUTER_REFUSED;
     router_note_answer(b, t->router->options.node);
-    router_task_answered(t);
+    router_subrequest_answered(t);
     return true;
 }
 
@@ -213,9 +218,9 @@ static bool is_replaced(const struct router *r, const struct router_batch *b)
     return leader != 0 && leader != b->target;
 }
 
-/* Handles the verdict on one task of the current attempt. Any reply is in t->reply. */
+/* Handles the verdict on one subrequest of the current transmission. Any reply is in t->reply. */
 static void judge(struct router *r,
-                  struct router_task *t,
+                  struct router_subrequest *t,
                   enum shard_verdict verdict,
                   uint32_t hint)
 {
@@ -225,10 +230,10 @@ static void judge(struct router *r,
     case SHARD_DONE:
         router_note_answer(b, r->options.node);
         if (t->is_write) {
-            router_task_answered(t);
+            router_subrequest_answered(t);
         } else {
             t->is_answered = true; /* delivered after all earlier reads */
-            router_task_charge(t);
+            router_subrequest_charge(t);
         }
         return;
     case SHARD_LOST:
@@ -262,25 +267,26 @@ static void judge(struct router *r,
     fail(r, b);
 }
 
-/* ---- local attempts -------------------------------------------------------------------------- */
+/* ---- local transmissions
+ * -------------------------------------------------------------------------- */
 
 static void on_shard_done(struct shard_request *shard, enum shard_verdict verdict)
 {
-    struct router_task *t = container_of(shard, struct router_task, shard);
+    struct router_subrequest *t = container_of(shard, struct router_subrequest, shard);
     struct router *r = t->router;
     ensure(t->is_in_shard);
     router_enter(r);
     t->is_in_shard = false;
     if (t->request == NULL) {
         reached("router: answer after giving up");
-        router_task_release(t);
+        router_subrequest_release(t);
     } else {
         struct router_batch *b = t->batch;
         ensure(b->state == BATCH_STATE_LOCAL && b->in_shard > 0);
         b->in_shard--;
         const struct router_request *request = t->request;
         uint32_t riders = 0;
-        if (verdict == SHARD_DONE && !t->is_write && t->request->task->next_part == NULL) {
+        if (verdict == SHARD_DONE && !t->is_write && t->request->subrequest->next_part == NULL) {
             t->request->read_index = shard->read.index;
             t->changed_at = shard->changed_at;
             riders = router_run_riders(t);
@@ -295,8 +301,8 @@ static void on_shard_done(struct shard_request *shard, enum shard_verdict verdic
 }
 
 /*
- * Submits tasks in order up to the first refusal, because no later task may run (ORD-7). After
- * NO_SPACE, the remaining tasks get that verdict without being submitted.
+ * Submits subrequests in order up to the first refusal, because no later subrequest may run
+ * (ORD-7). After NO_SPACE, the remaining subrequests get that verdict without being submitted.
  */
 static void submit_here(struct router *r, struct router_batch *b)
 {
@@ -304,10 +310,10 @@ static void submit_here(struct router *r, struct router_batch *b)
     uint64_t order_token = ++r->order_token_last;
     b->state = BATCH_STATE_LOCAL;
     b->is_submitting = true;
-    struct list *link = b->tasks.next;
-    while (link != &b->tasks && (!b->has_failed || b->is_out_of_space || b->is_moved)) {
-        struct router_task *t = task_of(link);
-        link = link->next; /* safe: only submitted tasks can leave the list */
+    struct list *link = b->subrequests.next;
+    while (link != &b->subrequests && (!b->has_failed || b->is_out_of_space || b->is_moved)) {
+        struct router_subrequest *t = subrequest_of(link);
+        link = link->next; /* safe: only submitted subrequests can leave the list */
         if (b->is_out_of_space) {
             judge(r, t, SHARD_NO_SPACE, 0);
             continue;
@@ -330,7 +336,8 @@ static void submit_here(struct router *r, struct router_batch *b)
     router_batch_settle(r, b);
 }
 
-/* ---- remote attempts ------------------------------------------------------------------------- */
+/* ---- remote transmissions
+ * ------------------------------------------------------------------------- */
 
 static void send_requests(struct router *r, struct router_peer *peer);
 
@@ -341,23 +348,25 @@ static void cannot_send(struct router *r, struct router_batch *b)
     wait_for_leader(r, b);
 }
 
-static struct list *bucket_of(struct router *r, uint64_t attempt)
+static struct list *bucket_of(struct router *r, uint64_t transmission)
 {
-    return &r->buckets[attempt % ROUTER_BUCKETS];
+    return &r->buckets[transmission % ROUTER_BUCKETS];
 }
 
 static void fly(struct router *r, struct router_batch *b, uint64_t now_us);
 
 static enum peer_class large_class(const struct router *r, uint32_t node)
 {
-    return peers_level(r->peers, node) >= LEVEL_PIECES ? PEER_LARGE : PEER_BULK;
+    return peers_level(r->peers, node) >= LEVEL_FRAGMENTS ? PEER_LARGE : PEER_BULK;
 }
 
 /* Sends a batch of one large command in its own message, without copying it. */
 static void send_large(struct router *r, struct router_batch *b)
 {
-    struct router_task *t = task_of(b->tasks.next);
-    struct forward_batch header = {.group = b->route->group, .count = 1, .ticket = b->attempt};
+    struct router_subrequest *t = subrequest_of(b->subrequests.next);
+    struct forward_batch header = {.group = b->route->group,
+                                   .count = 1,
+                                   .correlation_id = b->transmission};
     struct buf head;
     buf_init(&head, KIB);
     forward_requests_start(&head, r->options.start_number);
@@ -382,10 +391,11 @@ static void send_large(struct router *r, struct router_batch *b)
 static void stage(struct router *r, struct router_batch *b)
 {
     struct router_peer *peer = &r->peer_table[b->target];
-    b->attempt = ++r->attempt_last;
-    b->cursor = &b->tasks;
-    if (task_of(b->tasks.next)->memory != NULL && b->tasks.next == b->tasks.prev) {
-        task_of(b->tasks.next)->item = 0;
+    b->transmission = ++r->transmission_last;
+    b->cursor = &b->subrequests;
+    if (subrequest_of(b->subrequests.next)->memory != NULL &&
+        b->subrequests.next == b->subrequests.prev) {
+        subrequest_of(b->subrequests.next)->item = 0;
         send_large(r, b);
         return;
     }
@@ -397,20 +407,20 @@ static void stage(struct router *r, struct router_batch *b)
     b->state = BATCH_STATE_STAGED;
     list_append(&peer->staged, &b->link);
     uint32_t count = 0;
-    list_each(link, &b->tasks) {
-        task_of(link)->item = count++;
+    list_each(link, &b->subrequests) {
+        subrequest_of(link)->item = count++;
     }
     bool wants_versions = b->is_spanning && peers_level(r->peers, b->target) >= LEVEL_MANY_GROUPS;
     struct forward_batch header = {
         .group = b->route->group,
         .count = count,
-        .ticket = b->attempt,
+        .correlation_id = b->transmission,
         .wants_versions = wants_versions,
         .is_speculative = wants_versions && b->is_speculative,
     };
     forward_batch_append(&peer->requests, &header);
-    list_each(link, &b->tasks) {
-        forward_command_append(&peer->requests, task_of(link)->command);
+    list_each(link, &b->subrequests) {
+        forward_command_append(&peer->requests, subrequest_of(link)->command);
     }
     if (peer->requests.size >= ROUTER_MESSAGE_BYTES) {
         send_requests(r, peer);
@@ -430,14 +440,14 @@ static void resend_at(struct router *r, struct router_batch *b, uint64_t due_us)
 
 static void fly(struct router *r, struct router_batch *b, uint64_t now_us)
 {
-    unsigned resends = task_of(b->tasks.next)->resends;
+    unsigned resends = subrequest_of(b->subrequests.next)->resends;
     unsigned doublings = MIN(resends, ROUTER_RESEND_DOUBLINGS_MAX);
-    uint64_t travel_ms = task_of(b->tasks.next)->command.size / ROUTER_BYTES_PER_MS;
+    uint64_t travel_ms = subrequest_of(b->subrequests.next)->command.size / ROUTER_BYTES_PER_MS;
     b->state = BATCH_STATE_REMOTE;
     resend_at(r, b, now_us + (((uint64_t)ROUTER_RESEND_MS << doublings) + travel_ms) * 1000);
-    list_append(bucket_of(r, b->attempt), &b->bucket_link);
-    list_each(link, &b->tasks) {
-        task_of(link)->is_sent = true;
+    list_append(bucket_of(r, b->transmission), &b->bucket_link);
+    list_each(link, &b->subrequests) {
+        subrequest_of(link)->is_sent = true;
         r->stats->requests_forwarded++;
     }
 }
@@ -471,8 +481,8 @@ void router_send_staged(struct router *r)
 static void stamp(struct router_batch *b)
 {
     uint64_t watermark = router_acked_watermark(b->route);
-    list_each(link, &b->tasks) {
-        struct router_task *t = task_of(link);
+    list_each(link, &b->subrequests) {
+        struct router_subrequest *t = subrequest_of(link);
         if (t->is_write && t->memory == NULL) {
             ensure(watermark < t->sequence && t->sequence - watermark < CLIENT_SESSION_WINDOW);
             entry_stamp(t->bytes.data, t->sequence, watermark);
@@ -492,13 +502,13 @@ static void stamp(struct router_batch *b)
 /* If only logged reads remain and none can be in a log yet, they become ordinary reads again. */
 static void leave_places(struct router_batch *b)
 {
-    list_each(link, &b->tasks) {
-        if (!task_of(link)->has_place || task_of(link)->may_have_executed) {
+    list_each(link, &b->subrequests) {
+        if (!subrequest_of(link)->has_place || subrequest_of(link)->may_have_executed) {
             return;
         }
     }
-    list_each(link, &b->tasks) {
-        router_leave_place(task_of(link));
+    list_each(link, &b->subrequests) {
+        router_leave_place(subrequest_of(link));
     }
 }
 
@@ -507,11 +517,11 @@ static bool can_follow(const struct router_batch *b)
 {
     const struct shard *shard = b->route->where->shard;
     if (b->is_for_leader || !router_hears_of_leaders(b->route) ||
-        !router_reads_keys(task_of(b->tasks.next)) || !shard_can_follow(shard)) {
+        !router_reads_keys(subrequest_of(b->subrequests.next)) || !shard_can_follow(shard)) {
         return false;
     }
-    list_each(link, &b->tasks) {
-        if (!router_reads_keys(task_of(link))) {
+    list_each(link, &b->subrequests) {
+        if (!router_reads_keys(subrequest_of(link))) {
             return false;
         }
     }
@@ -522,11 +532,11 @@ void router_batch_dispatch(struct router *r, struct router_batch *b)
 {
     struct route *route = b->route;
     ensure(b->state == BATCH_STATE_WAITING && !b->has_failed && b->in_shard == 0);
-    ensure(!list_is_empty(&b->tasks));
+    ensure(!list_is_empty(&b->subrequests));
     if (router_drop_untouched(r, b)) {
         return;
     }
-    if (router_is_outdated(task_of(b->tasks.next)) && router_reroute_batch(r, b)) {
+    if (router_is_outdated(subrequest_of(b->subrequests.next)) && router_reroute_batch(r, b)) {
         batch_release(r, b);
         return;
     }
@@ -574,32 +584,35 @@ void router_dispatch_waiting(struct router *r)
 
 /* ---- remote answers -------------------------------------------------------------------------- */
 
-static struct router_batch *find_attempt(struct router *r, uint32_t node, uint64_t attempt)
+static struct router_batch *find_transmission(struct router *r,
+                                              uint32_t node,
+                                              uint64_t transmission)
 {
-    list_each(link, bucket_of(r, attempt)) {
+    list_each(link, bucket_of(r, transmission)) {
         struct router_batch *b = container_of(link, struct router_batch, bucket_link);
-        if (b->attempt == attempt) {
+        if (b->transmission == transmission) {
             return b->target == node ? b : NULL;
         }
     }
     return NULL;
 }
 
-/* Answers arrive in order and refused tasks stay listed, so the search resumes at the last hit. */
-static struct router_task *find_item(struct router_batch *b, uint32_t item)
+/* Answers arrive in order and refused subrequests stay listed, so the search resumes at the last
+ * hit. */
+static struct router_subrequest *find_item(struct router_batch *b, uint32_t item)
 {
     struct list *at = b->cursor;
-    if (at == &b->tasks || task_of(at)->item > item) {
-        at = b->tasks.next;
+    if (at == &b->subrequests || subrequest_of(at)->item > item) {
+        at = b->subrequests.next;
     }
-    while (at != &b->tasks && task_of(at)->item < item) {
+    while (at != &b->subrequests && subrequest_of(at)->item < item) {
         at = at->next;
     }
-    if (at == &b->tasks || task_of(at)->item != item) {
+    if (at == &b->subrequests || subrequest_of(at)->item != item) {
         return NULL;
     }
     b->cursor = at;
-    return task_of(at)->is_sent ? task_of(at) : NULL;
+    return subrequest_of(at)->is_sent ? subrequest_of(at) : NULL;
 }
 
 static enum shard_verdict verdict_of(enum forward_verdict verdict)
@@ -634,10 +647,11 @@ void router_receive_replies(struct router *r, uint32_t node, struct forward_read
     while (forward_next_reply(reader, &reply)) {
         /* A reply that comes after a cut still keeps the next span from being cut too. */
         if (reply.has_versions && reply.group <= r->options.slots->group_count) {
-            r->routes[reply.group].mark = MAX(r->routes[reply.group].mark, reply.operations);
+            r->routes[reply.group].baseline =
+                MAX(r->routes[reply.group].baseline, reply.operations);
         }
-        struct router_batch *b = find_attempt(r, node, reply.ticket);
-        struct router_task *t = b != NULL ? find_item(b, reply.item) : NULL;
+        struct router_batch *b = find_transmission(r, node, reply.correlation_id);
+        struct router_subrequest *t = b != NULL ? find_item(b, reply.item) : NULL;
         if (t == NULL) {
             reached("router: reply that nobody waits for");
             continue;
@@ -647,7 +661,8 @@ void router_receive_replies(struct router *r, uint32_t node, struct forward_read
         judge(r, t, verdict_of(reply.verdict), reply.leader);
         router_batch_settle(r, b);
     }
-    /* Failed attempts end only now, so that all replies in the message still count for them. */
+    /* Failed transmissions end only now, so that all replies in the message still count for them.
+     */
     while (!list_is_empty(&r->failed)) {
         wait_for_leader(r, batch_of(r->failed.next));
     }
@@ -663,8 +678,8 @@ void router_resend_overdue(struct router *r, uint64_t now_us)
             return;
         }
         reached("router: no answer, sent again");
-        list_each(link, &b->tasks) {
-            task_of(link)->resends++;
+        list_each(link, &b->subrequests) {
+            subrequest_of(link)->resends++;
         }
         r->stats->requests_overdue++;
         wait_for_leader(r, b);
@@ -706,7 +721,7 @@ void router_disconnected(struct router *r, uint32_t node)
 static void leave_old_leader(struct router *r, struct router_batch *b)
 {
     uint64_t due_us = env_now_us(r->env) + (uint64_t)OLD_LEADER_MS * 1000;
-    if (!task_of(b->tasks.next)->is_write || !router_hears(r, b->target)) {
+    if (!subrequest_of(b->subrequests.next)->is_write || !router_hears(r, b->target)) {
         wait_for_leader(r, b);
     } else if (b->due_us > due_us) {
         list_remove(&b->link);

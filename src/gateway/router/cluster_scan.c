@@ -1,7 +1,7 @@
 /*
  * KEYS and RANDOMKEY run as a series of SCANs, one group after another. Each step is an ordinary
- * read at the head of its stream, so later commands wait for the last step (ROUTER-1). The keys of
- * one slot are counted or listed in the same way.
+ * read at the head of its pipeline, so later commands wait for the last step (ROUTER-1). The keys
+ * of one slot are counted or listed in the same way.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -37,7 +37,7 @@ static uint64_t next_place(const struct cluster_scan *cluster_scan, uint64_t cur
     return cluster_scan->only != NULL ? scan_cursor_within(cursor, cluster_scan->only) : cursor;
 }
 
-/* Makes the next SCAN the request's task. */
+/* Makes the next SCAN the request's subrequest. */
 static void create_step(struct router *r,
                         struct router_request *request,
                         struct cluster_scan *cluster_scan)
@@ -57,9 +57,10 @@ static void create_step(struct router *r,
         buf_bytes(&cluster_scan->pattern),
     };
     size_t arg_count = is_all ? SCAN_ARGS_MAX : SCAN_ARGS_MAX - 2;
-    request->task = router_task_create(r, request, scan_command(), group, args, arg_count);
-    request->task->cluster_scan = cluster_scan;
-    router_task_charge(request->task);
+    request->subrequest =
+        router_subrequest_create(r, request, scan_command(), group, args, arg_count);
+    request->subrequest->cluster_scan = cluster_scan;
+    router_subrequest_charge(request->subrequest);
 }
 
 /* Reads the arguments of COUNTKEYSINSLOT or GETKEYSINSLOT. Returns an error or NULL. */
@@ -195,7 +196,7 @@ static bool take_one(struct router *r,
 
 bool router_cluster_scan_goes_on(struct router_request *request)
 {
-    struct router_task *t = request->task;
+    struct router_subrequest *t = request->subrequest;
     struct router *r = t->router;
     struct bytes reply = buf_bytes(&t->reply);
     struct scan_step step = {0};
@@ -223,7 +224,7 @@ bool router_cluster_scan_goes_on(struct router_request *request)
         struct cluster_scan *cluster_scan = t->cluster_scan;
         t->cluster_scan = NULL;
         create_step(r, request, cluster_scan);
-        router_task_release(t);
+        router_subrequest_release(t);
     }
     return goes_on;
 }

@@ -1,4 +1,5 @@
-/* A command for all groups becomes one task, a part, for each, and their replies are merged. */
+/* A command for all groups becomes one subrequest, a part, for each, and their replies are merged.
+ */
 #include "base/assert.h"
 #include "gateway/router/internal.h"
 #include "protocol/resp_writer.h"
@@ -9,28 +10,28 @@ void router_fan_out(struct router *r, struct router_request *request)
     request->memory = NULL; /* No part may take it over. */
     for (uint32_t g = slots->group_count; g > 0; g--) {
         if (request->only == NULL || slot_set_has(request->only, slots->ranges[g].first)) {
-            struct router_task *part = router_task_of(r, request, g);
-            part->next_part = request->task;
-            request->task = part;
+            struct router_subrequest *part = router_subrequest_of(r, request, g);
+            part->next_part = request->subrequest;
+            request->subrequest = part;
         }
-        if (request->task == NULL) {
+        if (request->subrequest == NULL) {
             ensure(request->command->merge == COMMAND_MERGE_SUM);
             resp_write_integer(request->reply, 0);
         }
     }
 }
 
-bool router_part_is_possible(const struct router_task *t)
+bool router_part_is_possible(const struct router_subrequest *t)
 {
     struct bytes reply = buf_bytes(&t->reply);
     return !reply_is_error(reply) || reply_kind_of(reply) == REPLY_UNKNOWN;
 }
 
 /* An ordinary error promises "not executed" (DUP-6), which must hold for every part of a write. */
-static void merge_error(struct router_request *request, const struct router_task *error)
+static void merge_error(struct router_request *request, const struct router_subrequest *error)
 {
     bool may_have_executed = false;
-    for (const struct router_task *t = request->task; t != NULL; t = t->next_part) {
+    for (const struct router_subrequest *t = request->subrequest; t != NULL; t = t->next_part) {
         may_have_executed |= t->is_write && router_part_is_possible(t);
     }
     if (!may_have_executed) {
@@ -50,7 +51,7 @@ void router_merge(struct router *r, struct router_request *request)
 {
     struct bytes *replies = router_args(r, r->options.slots->group_count);
     uint32_t count = 0;
-    for (const struct router_task *t = request->task; t != NULL; t = t->next_part) {
+    for (const struct router_subrequest *t = request->subrequest; t != NULL; t = t->next_part) {
         if (reply_is_error(buf_bytes(&t->reply))) {
             merge_error(request, t);
             return;

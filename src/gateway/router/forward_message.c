@@ -32,7 +32,7 @@ void forward_batch_append(struct buf *out, const struct forward_batch *batch)
         (batch->wants_versions ? WANTS_VERSIONS : 0) | (batch->is_speculative ? IS_SPECULATIVE : 0);
     encode_u32(&e, batch->group | flags);
     encode_u32(&e, batch->count);
-    encode_u64(&e, batch->ticket);
+    encode_u64(&e, batch->correlation_id);
 }
 
 void forward_command_head_append(struct buf *out, size_t size)
@@ -56,7 +56,7 @@ void forward_reply_head_append(struct buf *out, const struct forward_reply *repl
     ensure(reply->reply.size <= UINT32_MAX);
     ensure((reply->verdict == FORWARD_DONE) == (reply->reply.size > 0));
     struct encoder e = encoder_append(out, FORWARD_REPLY_BYTES);
-    encode_u64(&e, reply->ticket);
+    encode_u64(&e, reply->correlation_id);
     encode_u32(&e, reply->item);
     encode_u32(&e, reply->leader);
     encode_u32(&e, (uint32_t)reply->reply.size);
@@ -133,7 +133,7 @@ bool forward_next_batch(struct forward_reader *reader, struct forward_batch *out
     out_batch->wants_versions = (word & WANTS_VERSIONS) != 0;
     out_batch->is_speculative = (word & IS_SPECULATIVE) != 0;
     out_batch->count = decode_u32(&reader->body);
-    out_batch->ticket = decode_u64(&reader->body);
+    out_batch->correlation_id = decode_u64(&reader->body);
     return true;
 }
 
@@ -150,7 +150,7 @@ bool forward_next_reply(struct forward_reader *reader, struct forward_reply *out
     if (d.rest.size == 0) {
         return false;
     }
-    out_reply->ticket = decode_u64(&d);
+    out_reply->correlation_id = decode_u64(&d);
     out_reply->item = decode_u32(&d);
     out_reply->leader = decode_u32(&d);
     uint32_t size = decode_u32(&d);

@@ -27,15 +27,15 @@ enum forward_verdict {
 
 struct forward_batch {
     uint32_t group;
-    uint32_t count;  /* commands that follow, at least one */
-    uint64_t ticket; /* identifies the attempt; echoed in the replies */
+    uint32_t count;          /* commands that follow, at least one */
+    uint64_t correlation_id; /* identifies the transmission; echoed in the replies */
     /* These two are for the reads of a span, and only for nodes of LEVEL_MANY_GROUPS. */
     bool wants_versions;
     bool is_speculative; /* as in struct shard_request */
 };
 
 struct forward_reply {
-    uint64_t ticket;
+    uint64_t correlation_id;
     uint32_t item;   /* index of the command in its batch */
     uint32_t leader; /* node that leads the group, as far as the sender knows; 0: unknown */
     enum forward_verdict verdict;

@@ -6,7 +6,7 @@
 #include "gateway/router/internal.h"
 #include "protocol/resp_writer.h"
 
-void router_leave_batch(struct router *r, struct router_task *t)
+void router_leave_batch(struct router *r, struct router_subrequest *t)
 {
     struct router_batch *b = t->batch;
     if (t->is_in_shard) {
@@ -16,18 +16,18 @@ void router_leave_batch(struct router *r, struct router_task *t)
     if (t->span_state != SPAN_NONE) {
         router_span_leave(t);
     }
-    router_task_end(t);
+    router_subrequest_end(t);
     router_batch_settle(r, b);
 }
 
-/* Takes a request out of its queue or its batches, and releases its tasks. */
+/* Takes a request out of its queue or its batches, and releases its subrequests. */
 static void withdraw(struct router *r, struct router_request *request)
 {
     if (request->is_queued) {
         router_dequeue(request);
-        router_stream_changed(r, request->stream);
+        router_pipeline_changed(r, request->pipeline);
     }
-    for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
+    for (struct router_subrequest *t = request->subrequest; t != NULL; t = t->next_part) {
         if (t->batch != NULL) {
             router_leave_batch(r, t);
         }
@@ -52,8 +52,8 @@ static void give_up(struct router *r, struct router_request *request)
 {
     bool may_have_executed = false;
     bool is_named = false;
-    uint32_t group = request->task->route->group;
-    for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
+    uint32_t group = request->subrequest->route->group;
+    for (struct router_subrequest *t = request->subrequest; t != NULL; t = t->next_part) {
         if (t->batch != NULL) {
             if (!is_named) {
                 group = t->route->group;
@@ -88,12 +88,12 @@ static void give_up(struct router *r, struct router_request *request)
 /* Riders share the timeout of their read, as if they were in its run. */
 void router_give_up(struct router *r, struct router_request *request)
 {
-    struct router_stream *stream = request->stream;
-    uint32_t riders = stream->riders;
-    router_create_deferred(r, stream);
+    struct router_pipeline *pipeline = request->pipeline;
+    uint32_t riders = pipeline->riders;
+    router_create_deferred(r, pipeline);
     give_up(r, request);
     for (; riders > 0; riders--) {
-        give_up(r, router_request_of(stream->queue.next));
+        give_up(r, router_request_of(pipeline->queue.next));
     }
 }
 
@@ -106,14 +106,14 @@ void router_drop(struct router *r, struct router_request *request)
     router_finish_request(r, request);
 }
 
-void router_stream_drop(struct router *r, struct router_stream *stream)
+void router_pipeline_drop(struct router *r, struct router_pipeline *pipeline)
 {
     router_enter(r);
-    stream->is_dropped = true;
-    router_create_deferred(r, stream);
-    while (!list_is_empty(&stream->queue)) {
+    pipeline->is_dropped = true;
+    router_create_deferred(r, pipeline);
+    while (!list_is_empty(&pipeline->queue)) {
         reached("router: dropped before its run");
-        router_drop(r, container_of(stream->queue.next, struct router_request, link));
+        router_drop(r, container_of(pipeline->queue.next, struct router_request, link));
     }
     router_leave(r);
 }
@@ -121,7 +121,7 @@ void router_stream_drop(struct router *r, struct router_stream *stream)
 /* Returns true if no part is in flight, is answered, or may have a copy in a log. */
 static bool is_untouched(const struct router_request *request)
 {
-    for (const struct router_task *t = request->task; t != NULL; t = t->next_part) {
+    for (const struct router_subrequest *t = request->subrequest; t != NULL; t = t->next_part) {
         if (t->batch == NULL || t->batch->state != BATCH_STATE_WAITING ||
             (t->is_write && t->may_have_executed)) {
             return false;
@@ -132,18 +132,19 @@ static bool is_untouched(const struct router_request *request)
 
 bool router_drop_untouched(struct router *r, struct router_batch *b)
 {
-    struct list *link = b->tasks.next;
-    const struct router_task *first = container_of(link, struct router_task, link);
-    if (!first->request->stream->is_dropped) {
+    struct list *link = b->subrequests.next;
+    const struct router_subrequest *first = container_of(link, struct router_subrequest, link);
+    if (!first->request->pipeline->is_dropped) {
         return false;
     }
-    while (link != &b->tasks) {
-        struct router_request *request = container_of(link, struct router_task, link)->request;
+    while (link != &b->subrequests) {
+        struct router_request *request =
+            container_of(link, struct router_subrequest, link)->request;
         link = link->next;
         if (is_untouched(request)) {
             reached("router: dropped before its next attempt");
             router_drop(r, request); /* dropping the last request releases the batch */
         }
     }
-    return list_is_empty(&b->tasks);
+    return list_is_empty(&b->subrequests);
 }

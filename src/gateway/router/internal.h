@@ -23,7 +23,7 @@
 #define ROUTER_RUN_READS_MIN 16u
 #define ROUTER_RUN_READS_FIRST 512u
 #define ROUTER_RUN_READS_MAX LIMIT_PIPELINE_COMMANDS
-/* A stream's first span may have this many speculative reads, and later ones up to MAX. */
+/* A pipeline's first span may have this many speculative reads, and later ones up to MAX. */
 #define ROUTER_SPAN_CREDIT_FIRST 128u
 #define ROUTER_SPAN_CREDIT_MAX 1024u
 /* A span keeps as many bytes of replies to speculative reads as one group produces in a turn. */
@@ -52,7 +52,8 @@
 #define ROUTER_HEARD_MS 1200u
 
 #define ROUTER_BUCKETS 4096u
-/* These bound the tasks and served requests kept for reuse, and the buffers that they keep. */
+/* These bound the subrequests and served requests kept for reuse, and the buffers that they keep.
+ */
 #define ROUTER_FREE_MAX 4096u
 #define ROUTER_COMMAND_BYTES_KEPT 1024u
 #define ROUTER_REPLY_BYTES_KEPT 256u
@@ -72,8 +73,8 @@ static const enum forward_verdict router_verdicts[] = {
 };
 
 /*
- * A cluster scan answers KEYS or RANDOMKEY by scanning one group after another. The task of the
- * current step owns this state.
+ * A cluster scan answers KEYS or RANDOMKEY by scanning one group after another. The subrequest of
+ * the current step owns this state.
  */
 struct cluster_scan {
     uint64_t cursor; /* cursor of the current step */
@@ -87,43 +88,45 @@ struct cluster_scan {
 };
 
 enum span_state {
-    SPAN_NONE,      /* The task is in no span. */
+    SPAN_NONE,      /* The subrequest is in no span. */
     SPAN_RUNNING,   /* It is in a request batch, which is not so in the states below. */
     SPAN_UNCHANGED, /* Its reply was already true when the span started. */
     SPAN_CHANGED,   /* Its reply may have become true later. */
     SPAN_RETURNED,  /* It has no reply, and must run again. */
 };
 
-/* A task is one encoded command for one group: a client's whole command, or one part of it. */
-struct router_task {
-    struct list link;      /* in batch->tasks, or in router.free_tasks */
-    struct list all_link;  /* in router.all_tasks */
+/* A subrequest is one encoded command for one group: a client's whole command, or one part of it.
+ */
+struct router_subrequest {
+    struct list link;      /* in batch->subrequests, or in router.free_subrequests */
+    struct list all_link;  /* in router.all_subrequests */
     struct list open_link; /* in route.open while a write has a sequence but no answer */
     struct list cold_link; /* in router.cold */
     struct router *router;
-    struct router_request *request; /* NULL if given up while the local shard still has the task */
-    struct router_batch *batch;     /* NULL before dispatch and after the answer */
-    struct router_task *next_part;
+    struct router_request
+        *request; /* NULL if given up while the local shard still has the subrequest */
+    struct router_batch *batch; /* NULL before dispatch and after the answer */
+    struct router_subrequest *next_part;
     struct cluster_scan *cluster_scan; /* set only on a step of KEYS or RANDOMKEY */
     struct route *route;
     uint64_t sequence; /* assigned to a write when its run starts */
     /*
-     * This counts the attempts that nobody answered in time. It outlasts the batch, or a long read
-     * that is put back would never get the time that it needs.
+     * This counts the transmissions that nobody answered in time. It outlasts the batch, or a long
+     * read that is put back would never get the time that it needs.
      */
     unsigned resends;
-    uint32_t item;          /* index within the current attempt */
+    uint32_t item;          /* index within the current transmission */
     uint32_t warm_riders;   /* The rows of so many of its riders have been looked up. */
-    uint16_t slot_end;      /* of the group when the task was created */
+    uint16_t slot_end;      /* of the group when the subrequest was created */
     uint8_t range_version;  /* as in the command */
     bool is_write;          /* the command goes into the log */
     bool has_place;         /* a read logged among writes; is_write is set too */
     bool is_freeing;        /* a write that is accepted even when the disks are full */
     bool is_stamped;        /* a large command already has its sequence and watermark */
-    bool is_sent;           /* sent in the current attempt, with no verdict yet */
-    bool may_have_executed; /* an earlier attempt may have proposed it */
+    bool is_sent;           /* sent in the current transmission, with no verdict yet */
+    bool may_have_executed; /* an earlier transmission may have proposed it */
     bool is_answered;       /* a read whose reply waits for those of earlier reads */
-    bool is_in_shard;       /* the local shard has the task */
+    bool is_in_shard;       /* the local shard has the subrequest */
     bool is_speculative;    /* In its span, a read of another group comes before it. */
     enum span_state span_state;
     uint64_t changed_at;   /* of an answered read, as in struct shard_request */
@@ -136,7 +139,7 @@ struct router_task {
 };
 
 enum batch_state {
-    /* The batch awaits its next attempt in route.waiting, or the next tick in
+    /* The batch awaits its next transmission in route.waiting, or the next tick in
      * router.turned_away. */
     BATCH_STATE_WAITING,
     BATCH_STATE_LOCAL,  /* in the local shard */
@@ -145,31 +148,33 @@ enum batch_state {
     BATCH_STATE_FAILED, /* in router.failed until the rest of the reply message is read */
 };
 
-/* A request batch is the commands of a run that travel to one group, with their current attempt. */
+/* A request batch is the commands of a run that travel to one group, with their current
+ * transmission. */
 struct router_batch {
     struct list link;        /* in the list for its state */
     struct list all_link;    /* in router.batches, or in router.free_batches */
     struct list bucket_link; /* Invariant: in router.buckets exactly while it is remote. */
     struct route *route;
-    struct list tasks;   /* not answered, in order. Invariant: not empty. */
-    struct list *cursor; /* the task last answered in this attempt, or the list head */
+    struct list subrequests; /* not answered, in order. Invariant: not empty. */
+    struct list *cursor; /* the subrequest last answered in this transmission, or the list head */
     enum batch_state state;
-    bool has_failed;      /* a task of this attempt was refused or lost */
-    bool is_full;         /* the first failure was SHARD_FULL: the turn's reply budget */
-    bool is_out_of_space; /* a write got NO_SPACE, so no later task is submitted */
-    bool is_spent;        /* that write was refused even though it frees space */
-    bool is_turned_away;  /* the leader refused this batch but may accept others */
-    bool is_moved;        /* A task got MOVED, so no later one can execute. */
-    bool is_submitting;   /* inside the loop over shard_submit */
-    bool is_following;    /* the reads run on the local follower (READ-7) */
-    bool is_for_leader;   /* the local follower refused a read, so the leader must answer */
-    bool is_spanning;     /* Its reads belong to a span. */
-    bool is_speculative;  /* All of them are speculative. */
-    uint64_t mark;        /* the route's mark when that span started */
-    uint64_t attempt;     /* ticket of the remote attempt; other tickets are ignored */
-    uint32_t target;      /* the node to which the attempt goes */
-    uint32_t in_shard;    /* tasks in the local shard. Invariant: 0 unless it is LOCAL. */
-    uint64_t due_us;      /* when a remote batch is resent */
+    bool has_failed;       /* a subrequest of this transmission was refused or lost */
+    bool is_full;          /* the first failure was SHARD_FULL: the turn's reply budget */
+    bool is_out_of_space;  /* a write got NO_SPACE, so no later subrequest is submitted */
+    bool is_spent;         /* that write was refused even though it frees space */
+    bool is_turned_away;   /* the leader refused this batch but may accept others */
+    bool is_moved;         /* A subrequest got MOVED, so no later one can execute. */
+    bool is_submitting;    /* inside the loop over shard_submit */
+    bool is_following;     /* the reads run on the local follower (READ-7) */
+    bool is_for_leader;    /* the local follower refused a read, so the leader must answer */
+    bool is_spanning;      /* Its reads belong to a span. */
+    bool is_speculative;   /* All of them are speculative. */
+    uint64_t baseline;     /* the route's baseline when that span started */
+    uint64_t transmission; /* correlation id of the remote transmission; other correlation ids are
+                              ignored */
+    uint32_t target;       /* the node to which the transmission goes */
+    uint32_t in_shard;     /* subrequests in the local shard. Invariant: 0 unless it is LOCAL. */
+    uint64_t due_us;       /* when a remote batch is resent */
 };
 
 /* A route is this node's state for sending to one group. */
@@ -177,11 +182,11 @@ struct route {
     uint32_t group;
     const struct router_group *where;
     uint64_t sequence_last; /* Invariant: within the window above the acked watermark. */
-    uint64_t mark; /* Committed entries have raised the operation counter at least this far. */
+    uint64_t baseline; /* Committed entries have raised the operation counter at least this far. */
     struct router_batch *starting; /* Invariant: NULL, except for its batch while a round starts. */
     uint32_t chosen;  /* Invariant: 0, except for its requests in a run that is being chosen. */
-    struct list open; /* struct router_task by sequence: not answered, not given up */
-    struct list window_blocked; /* struct router_stream.dirty_link: the window is full */
+    struct list open; /* struct router_subrequest by sequence: not answered, not given up */
+    struct list window_blocked; /* struct router_pipeline.dirty_link: the window is full */
     struct list waiting;        /* struct router_batch */
     struct list waiting_link;   /* Invariant: in router.waiting_routes while batches wait. */
     uint32_t hint;              /* the leader according to other nodes, or 0 */
@@ -201,7 +206,8 @@ struct router_peer {
     uint32_t start_number;    /* from the peer's newest request message */
     uint32_t heard;           /* start_number if seen on the current connection, otherwise 0 */
     uint64_t served_bytes[2]; /* bytes running here: [0] small commands, [1] large ones */
-    /* These tickets have a large reply queued, which their later replies must not overtake. */
+    /* These correlation ids have a large reply queued, which their later replies must not overtake.
+     */
     uint64_t late[ROUTER_LATE_MAX];
     uint32_t late_count;
 };
@@ -216,25 +222,26 @@ struct router {
     const struct round_combiner *combiner; /* may be NULL */
     void *combiner_owner;
 
-    struct list dirty;          /* struct router_stream: may start their next run */
-    struct list resting;        /* streams whose reads were put back; dirty from the next turn on */
-    struct list cold;           /* struct router_task: reads that got riders in this turn */
+    struct list dirty;   /* struct router_pipeline: may start their next run */
+    struct list resting; /* pipelines whose reads were put back; dirty from the next turn on */
+    struct list cold;    /* struct router_subrequest: reads that got riders in this turn */
     struct list waiting_routes; /* struct route with batches that wait */
     struct list staged_peers;
     struct list replying_peers;
     struct list in_flight; /* struct router_batch, remote, soonest resend first */
     struct list failed;
     struct list turned_away;             /* struct router_batch */
-    struct list buckets[ROUTER_BUCKETS]; /* remote batches by attempt */
+    struct list buckets[ROUTER_BUCKETS]; /* remote batches by transmission */
     struct list deadlines;               /* struct router_request, started, soonest first */
     struct list unsettled;               /* struct router_span: a read has left its batch */
     struct list finished;                /* struct router_request: done() is due */
-    /* During the done() of a moved request, requests for its stream go before this link. */
-    const struct router_stream *resumed;
+    /* During the done() of a moved request, requests for its pipeline go before this link. */
+    const struct router_pipeline *resumed;
     struct list *resumed_at;
     uint64_t starting_us; /* when router_flush last began to start runs */
-    uint64_t attempt_last;
-    uint64_t order_token_last; /* the last shard_request.order_token; one per attempt run here */
+    uint64_t transmission_last;
+    uint64_t
+        order_token_last; /* the last shard_request.order_token; one per transmission run here */
     uint64_t memory;
     unsigned depth; /* nesting of public calls; done() runs when the outermost ends */
     /* A barrier was reached in this pass, so its owner may have submitted more. */
@@ -248,13 +255,13 @@ struct router {
     bool is_ticking;
     bool is_stopped;
 
-    struct list all_tasks;
+    struct list all_subrequests;
     struct list batches; /* those in use */
     struct list served;  /* forwarded commands that a shard has */
-    struct list free_tasks;
+    struct list free_subrequests;
     struct list free_batches;
     struct list free_served;
-    size_t free_task_count;
+    size_t free_subrequest_count;
     size_t free_served_count;
 
     struct bytes *args; /* scratch */
@@ -278,101 +285,107 @@ uint32_t router_group_of(const struct router *r,
 void router_start_deadline(struct router *r, struct router_request *request, bool has_leader);
 /* Schedules done() for a request whose reply is complete. */
 void router_finish_request(struct router *r, struct router_request *request);
-/* Encodes args[0 … arg_count), which follow the name of `command`, as a task of the request. */
-struct router_task *router_task_create(struct router *r,
-                                       struct router_request *request,
-                                       const struct command *command,
-                                       uint32_t group,
-                                       const struct bytes *args,
-                                       size_t arg_count);
+/* Encodes args[0 … arg_count), which follow the name of `command`, as a subrequest of the request.
+ */
+struct router_subrequest *router_subrequest_create(struct router *r,
+                                                   struct router_request *request,
+                                                   const struct command *command,
+                                                   uint32_t group,
+                                                   const struct bytes *args,
+                                                   size_t arg_count);
 /* Does so with the request's own command and arguments. */
-struct router_task *router_task_of(struct router *r, struct router_request *q, uint32_t group);
-/* Releases a task. If the local shard still has it, that happens when the shard returns it. */
-void router_task_release(struct router_task *t);
+struct router_subrequest *router_subrequest_of(struct router *r,
+                                               struct router_request *q,
+                                               uint32_t group);
+/* Releases a subrequest. If the local shard still has it, that happens when the shard returns it.
+ */
+void router_subrequest_release(struct router_subrequest *t);
 /* Leaves a small read to the local shard that has it, and gives its request a copy (ROUTER-8). */
-void router_task_replace(struct router_task *t);
-void router_task_charge(struct router_task *t);
+void router_subrequest_replace(struct router_subrequest *t);
+void router_subrequest_charge(struct router_subrequest *t);
 void router_parts_release(struct router_request *request);
 void router_send_replies(struct router *r, struct router_peer *peer);
 void router_drop_replies(struct router *r, struct router_peer *peer);
 
 /* fan_out.c */
-/* Gives the request a task for each data group that it covers, or else its reply. */
+/* Gives the request a subrequest for each data group that it covers, or else its reply. */
 void router_fan_out(struct router *r, struct router_request *request);
 /* Writes request->reply from those of the parts. */
 void router_merge(struct router *r, struct router_request *request);
 /* Returns whether an answered part of a write may have been executed. */
-bool router_part_is_possible(const struct router_task *t);
+bool router_part_is_possible(const struct router_subrequest *t);
 
 /* cluster_scan.c */
 /* Gives the request its first step, or else an error as its reply. */
 void router_cluster_scan_begin(struct router *r, struct router_request *request);
 /*
- * Consumes the reply to a step whose task has left its batch. Returns true if request->task is now
- * the next step, or false if request->reply is complete.
+ * Consumes the reply to a step whose subrequest has left its batch. Returns true if
+ * request->subrequest is now the next step, or false if request->reply is complete.
  */
 bool router_cluster_scan_goes_on(struct router_request *request);
 void router_cluster_scan_destroy(struct cluster_scan *cluster_scan);
 
 /* round.c */
-/* Chooses the next round of an idle stream with queued requests. The caller must start it. */
-enum round_kind round_choose(struct router *r, struct router_stream *stream, struct round *out);
+/* Chooses the next round of an idle pipeline with queued requests. The caller must start it. */
+enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline, struct round *out);
 
-/* stream.c */
-void router_stream_changed(struct router *r, struct router_stream *stream);
-void router_stream_start(struct router *r, struct router_stream *stream);
+/* pipeline.c */
+void router_pipeline_changed(struct router *r, struct router_pipeline *pipeline);
+void router_pipeline_start(struct router *r, struct router_pipeline *pipeline);
 /* Returns how many more writes the window of sequences allows. */
 uint64_t router_window_room(const struct route *route);
-void router_start_task(struct router_batch *b, struct router_task *t);
+void router_start_subrequest(struct router_batch *b, struct router_subrequest *t);
 /* Returns a request to the front of its queue, to restart or take its next step next turn. */
 void router_put_back(struct router *r, struct router_request *request);
 /* Turns a read that was to be logged, but is in no log, back into an ordinary read. */
-void router_leave_place(struct router_task *t);
-/* Puts the batch's unexecuted commands back at the front of their stream, in order. */
-void router_stream_return(struct router *r, struct router_batch *b);
-/* Ends a task that has its reply, and delivers that, unless a span has to decide about it. */
-void router_task_answered(struct router_task *t);
-/* Passes on the reply of an ended task, and finishes the request if no part or step remains. */
-void router_task_deliver(struct router_task *t);
-/* Removes a task from its batch and from the open writes, so that its stream can continue. */
-void router_task_end(struct router_task *t);
+void router_leave_place(struct router_subrequest *t);
+/* Puts the batch's unexecuted commands back at the front of their pipeline, in order. */
+void router_pipeline_return(struct router *r, struct router_batch *b);
+/* Ends a subrequest that has its reply, and delivers that, unless a span has to decide about it. */
+void router_subrequest_answered(struct router_subrequest *t);
+/* Passes on the reply of an ended subrequest, and finishes the request if no part or step remains.
+ */
+void router_subrequest_deliver(struct router_subrequest *t);
+/* Removes a subrequest from its batch and from the open writes, so that its pipeline can continue.
+ */
+void router_subrequest_end(struct router_subrequest *t);
 /* Returns the sequence up to which all writes to the group are answered or given up. */
 uint64_t router_acked_watermark(const struct route *route);
 
 /* riders.c */
-/* Notes that a read which is about to be queued gets its task later, or never. */
-void router_defer_task(struct router *r, uint32_t group, struct router_request *request);
-/* Gives all queued reads their tasks, after which none is a rider. */
-void router_create_deferred(struct router *r, struct router_stream *stream);
-/* Gives the first queued read its task, and makes all others its riders. */
-void router_start_riders(struct router *r, struct router_stream *stream);
+/* Notes that a read which is about to be queued gets its subrequest later, or never. */
+void router_defer_subrequest(struct router *r, uint32_t group, struct router_request *request);
+/* Gives all queued reads their subrequests, after which none is a rider. */
+void router_create_deferred(struct router *r, struct router_pipeline *pipeline);
+/* Gives the first queued read its subrequest, and makes all others its riders. */
+void router_start_riders(struct router *r, struct router_pipeline *pipeline);
 /* Runs the riders of a read inside the shard's done(). Returns how many have their replies. */
-uint32_t router_run_riders(const struct router_task *t);
+uint32_t router_run_riders(const struct router_subrequest *t);
 /* Finishes those, after the read that they came with. */
 void router_finish_riders(struct router *r, const struct router_request *first, uint32_t count);
 
 /* span.c */
-/* Adds a read that has just entered its batch to the stream's span, which the first one opens. */
-void router_span_add(struct router_task *t, bool is_speculative);
+/* Adds a read that has just entered its batch to the pipeline's span, which the first one opens. */
+void router_span_add(struct router_subrequest *t, bool is_speculative);
 /* These two take a read out of its batch: with its reply, or to run again. */
-void router_span_answered(struct router_task *t);
-void router_span_return(struct router_task *t);
+void router_span_answered(struct router_subrequest *t);
+void router_span_return(struct router_subrequest *t);
 /* Forgets a read that ends without a result, and so needs no place in the order. */
-void router_span_leave(struct router_task *t);
+void router_span_leave(struct router_subrequest *t);
 /* Delivers the replies whose turn has come, and ends the span if no more can follow. */
 void router_span_settle(struct router *r, struct router_span *span);
 
 /* moved.c */
 /* Routes queued commands anew. Returns true if the first must go back to its owner instead. */
-bool router_reroute_stream(struct router *r, struct router_stream *stream);
+bool router_reroute_pipeline(struct router *r, struct router_pipeline *pipeline);
 /* Routes an outdated batch anew if none of it can be in a log. Returns true if it is empty then. */
 bool router_reroute_batch(struct router *r, struct router_batch *b);
 /* Calls done() with ROUTER_MOVED. */
 void router_hand_back(struct router *r, struct router_request *request);
 
 /* give_up.c */
-/* Takes a task out of its batch and its span, whatever has become of its attempt. */
-void router_leave_batch(struct router *r, struct router_task *t);
+/* Takes a subrequest out of its batch and its span, whatever has become of its transmission. */
+void router_leave_batch(struct router *r, struct router_subrequest *t);
 /* Ends a request that has timed out, with CLUSTERDOWN or UNKNOWNRESULT. */
 void router_give_up(struct router *r, struct router_request *request);
 /* Ends a request without a reply. Its client must be gone, and no group may have any part of it. */
@@ -395,13 +408,14 @@ void router_note_answer(const struct router_batch *b, uint32_t self);
 struct router_batch *router_batch_create(struct router *r, struct route *route);
 void router_batch_dispatch(struct router *r, struct router_batch *b);
 /*
- * Delivers replies that no longer wait, and ends or retries the batch. Call after tasks leave it.
+ * Delivers replies that no longer wait, and ends or retries the batch. Call after subrequests leave
+ * it.
  */
 void router_batch_settle(struct router *r, struct router_batch *b);
 /* Leaves a batch that is in no list to the next router_flush. */
 void router_batch_wait(struct router *r, struct router_batch *b);
 void router_dispatch_waiting(struct router *r);
-/* Makes the batches that a leader turned away ready for another attempt. */
+/* Makes the batches that a leader turned away ready for another transmission. */
 void router_take_back(struct router *r);
 void router_send_staged(struct router *r);
 /* Sends the requests of a group that are under way elsewhere to its leader, if that is known. */
@@ -421,20 +435,20 @@ void router_serve(struct router *r, uint32_t node, struct forward_reader *reader
 void router_serve_destroy(struct router *r);
 void router_served_check(const struct router *r);
 
-/* Returns true if the task's group has split since it was routed, and would answer MOVED. */
-static inline bool router_is_outdated(const struct router_task *t)
+/* Returns true if the subrequest's group has split since it was routed, and would answer MOVED. */
+static inline bool router_is_outdated(const struct router_subrequest *t)
 {
     return t->range_version != t->router->options.slots->versions[t->route->group] &&
            !command_has_trait(t->request->command, TRAIT_ANY_RANGE);
 }
 
-/* Returns true if the task is a whole command that may share a run with others. */
-static inline bool router_is_plain(const struct router_task *t)
+/* Returns true if the subrequest is a whole command that may share a run with others. */
+static inline bool router_is_plain(const struct router_subrequest *t)
 {
     return t->next_part == NULL && t->cluster_scan == NULL && !router_is_outdated(t);
 }
 
-static inline bool router_reads_keys(const struct router_task *t)
+static inline bool router_reads_keys(const struct router_subrequest *t)
 {
     const struct command *command = t->request->command;
     return !t->is_write && t->cluster_scan == NULL &&

@@ -1,6 +1,6 @@
 /*
- * The simulator checks these invariants after each turn. The router has no list of its streams, so
- * it finds those with a round under way through their batches.
+ * The simulator checks these invariants after each turn. The router has no list of its pipelines,
+ * so it finds those with a round under way through their batches.
  */
 #include "base/assert.h"
 #include "gateway/router/internal.h"
@@ -15,26 +15,28 @@ static void route_check(const struct route *route)
 
 static void batch_check(const struct router_batch *b)
 {
-    ensure(!list_is_empty(&b->tasks) && !b->is_submitting);
+    ensure(!list_is_empty(&b->subrequests) && !b->is_submitting);
     ensure(b->state != BATCH_STATE_STAGED && b->state != BATCH_STATE_FAILED);
     ensure((b->state == BATCH_STATE_LOCAL) == (b->in_shard > 0));
     ensure((b->state == BATCH_STATE_LOCAL) == list_is_empty(&b->link));
     ensure((b->state == BATCH_STATE_REMOTE) != list_is_empty(&b->bucket_link));
 }
 
-static void stream_check(const struct router_stream *stream, const struct router_task *running)
+static void pipeline_check(const struct router_pipeline *pipeline,
+                           const struct router_subrequest *running)
 {
-    ensure(stream->outstanding > 0 && list_is_empty(&stream->dirty_link)); /* ROUTER-1 */
+    ensure(pipeline->outstanding > 0 && list_is_empty(&pipeline->dirty_link)); /* ROUTER-1 */
     ensure(!running->request->is_queued && !list_is_empty(&running->request->deadline_link));
     ensure(running->is_write != list_is_empty(&running->open_link));
-    ensure(!stream->is_dropped || list_is_empty(&stream->queue));
+    ensure(!pipeline->is_dropped || list_is_empty(&pipeline->queue));
 }
 
-static void riders_check(const struct router_stream *stream, const struct router_task *running)
+static void riders_check(const struct router_pipeline *pipeline,
+                         const struct router_subrequest *running)
 {
-    if (stream->riders > 0) {
-        ensure(stream->riders <= stream->deferred && stream->outstanding == 1);
-        ensure(router_request_of(stream->queue.next)->deferred_group == running->route->group);
+    if (pipeline->riders > 0) {
+        ensure(pipeline->riders <= pipeline->deferred && pipeline->outstanding == 1);
+        ensure(router_request_of(pipeline->queue.next)->deferred_group == running->route->group);
     }
 }
 
@@ -42,8 +44,8 @@ static void span_check(const struct router_span *span, const struct router_batch
 {
     ensure(b->is_spanning != list_is_empty(&span->reads));
     if (b->is_spanning) {
-        ensure(router_request_of(span->reads.next)->task->span_state == SPAN_RUNNING);
-        ensure(b->mark <= b->route->mark && span->credit > 0);
+        ensure(router_request_of(span->reads.next)->subrequest->span_state == SPAN_RUNNING);
+        ensure(b->baseline <= b->route->baseline && span->credit > 0);
     }
 }
 
@@ -57,10 +59,11 @@ void router_check(const struct router *r)
     list_each(link, &r->batches) {
         const struct router_batch *b = container_of(link, struct router_batch, all_link);
         batch_check(b);
-        const struct router_task *t = container_of(b->tasks.next, struct router_task, link);
-        stream_check(t->request->stream, t);
-        riders_check(t->request->stream, t);
-        span_check(&t->request->stream->span, b);
+        const struct router_subrequest *t =
+            container_of(b->subrequests.next, struct router_subrequest, link);
+        pipeline_check(t->request->pipeline, t);
+        riders_check(t->request->pipeline, t);
+        span_check(&t->request->pipeline->span, b);
     }
     router_served_check(r);
 }

@@ -1,4 +1,4 @@
-/* This file lends the first requests of a stream to the combiner, and takes them back. */
+/* This file lends the first requests of a pipeline to the combiner, and takes them back. */
 #include "base/assert.h"
 #include "gateway/router/internal.h"
 
@@ -10,40 +10,40 @@ void router_set_combiner(struct router *r, const struct round_combiner *combiner
 
 struct bytes router_command_of(const struct router_request *request)
 {
-    return request->task->command;
+    return request->subrequest->command;
 }
 
-void router_lend(struct router_stream *stream, uint32_t count, struct list *lent)
+void router_lend(struct router_pipeline *pipeline, uint32_t count, struct list *lent)
 {
-    for (; stream->outstanding < count; stream->outstanding++) {
-        struct router_request *request = router_next_queued(stream, NULL);
-        ensure(request != NULL && list_is_empty(&stream->dirty_link));
+    for (; pipeline->outstanding < count; pipeline->outstanding++) {
+        struct router_request *request = router_next_queued(pipeline, NULL);
+        ensure(request != NULL && list_is_empty(&pipeline->dirty_link));
         router_dequeue(request);
         list_append(lent, &request->link);
     }
 }
 
-void router_return_lent(struct router *r, struct router_stream *stream, struct list *lent)
+void router_return_lent(struct router *r, struct router_pipeline *pipeline, struct list *lent)
 {
     list_each(link, lent) {
         router_request_of(link)->is_queued = true;
-        stream->outstanding--;
+        pipeline->outstanding--;
     }
-    ensure(stream->outstanding == 0);
-    list_move_all(lent, &stream->queue);
-    list_move_all(&stream->queue, lent);
-    if (stream->is_dropped) {
-        router_stream_drop(r, stream);
+    ensure(pipeline->outstanding == 0);
+    list_move_all(lent, &pipeline->queue);
+    list_move_all(&pipeline->queue, lent);
+    if (pipeline->is_dropped) {
+        router_pipeline_drop(r, pipeline);
     } else {
-        router_stream_changed(r, stream);
+        router_pipeline_changed(r, pipeline);
     }
 }
 
 void router_end_lent(struct router *r, struct router_request *request)
 {
-    ensure(!request->is_queued && request->stream->outstanding > 0);
+    ensure(!request->is_queued && request->pipeline->outstanding > 0);
     list_remove(&request->link);
     router_parts_release(request);
-    request->stream->outstanding--;
-    router_stream_changed(r, request->stream);
+    request->pipeline->outstanding--;
+    router_pipeline_changed(r, request->pipeline);
 }

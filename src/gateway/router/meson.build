@@ -18,7 +18,7 @@ router_lib = static_library(
         'router.c',
         'serve_forwarded.c',
         'span.c',
-        'stream.c',
+        'pipeline.c',
     ),
     include_directories: root_inc,
     dependencies: [shard_dep],

@@ -6,14 +6,14 @@
 #include "base/mem.h"
 #include "gateway/router/internal.h"
 
-/* The arguments are borrowed from a task. The caller frees their list. */
+/* The arguments are borrowed from a subrequest. The caller frees their list. */
 struct decoded {
     const struct command *command;
     struct bytes *args;
     size_t count;
 };
 
-static struct decoded decode(const struct router_task *t)
+static struct decoded decode(const struct router_subrequest *t)
 {
     struct entry_reader reader;
     struct entry_command c;
@@ -30,14 +30,14 @@ static struct decoded decode(const struct router_task *t)
     return d;
 }
 
-static struct router_task *copy_for(const struct router_task *t,
-                                    const struct decoded *d,
-                                    uint32_t group)
+static struct router_subrequest *copy_for(const struct router_subrequest *t,
+                                          const struct decoded *d,
+                                          uint32_t group)
 {
     struct router *r = t->router;
     t->request->memory = NULL;
     t->request->groups_seen = 0;
-    return router_task_create(r, t->request, d->command, group, d->args + 1, d->count - 1);
+    return router_subrequest_create(r, t->request, d->command, group, d->args + 1, d->count - 1);
 }
 
 void router_group_split(struct router *r, uint32_t parent)
@@ -50,38 +50,38 @@ void router_group_split(struct router *r, uint32_t parent)
 
 static bool is_outdated(const struct router_request *request)
 {
-    return !request->is_barrier && request->task->next_part == NULL &&
-           router_is_outdated(request->task);
+    return !request->is_barrier && request->subrequest->next_part == NULL &&
+           router_is_outdated(request->subrequest);
 }
 
 static void reroute(struct router *r, struct router_request *request)
 {
-    struct router_task *old = request->task;
+    struct router_subrequest *old = request->subrequest;
     struct decoded d = decode(old);
     uint32_t group = router_group_of(r, d.command, d.args, d.count);
     if (group != 0) {
         reached("router: a command follows its keys after a split");
         request->submitted_us = env_now_us(r->env); /* The child may have no leader yet. */
-        request->task = copy_for(old, &d, group);
-        request->task->cluster_scan = old->cluster_scan;
+        request->subrequest = copy_for(old, &d, group);
+        request->subrequest->cluster_scan = old->cluster_scan;
         old->cluster_scan = NULL;
-        router_task_charge(request->task);
-        router_task_release(old);
+        router_subrequest_charge(request->subrequest);
+        router_subrequest_release(old);
     }
     mem_free(d.args);
 }
 
 /* The whole queue is routed at once, so that its commands still form runs and combinations. */
-bool router_reroute_stream(struct router *r, struct router_stream *stream)
+bool router_reroute_pipeline(struct router *r, struct router_pipeline *pipeline)
 {
-    struct router_request *first = router_request_of(stream->queue.next);
+    struct router_request *first = router_request_of(pipeline->queue.next);
     if (!is_outdated(first)) {
         return false;
     }
     reroute(r, first);
-    if (stream->groups_seen != r->options.slots->group_count) {
-        stream->groups_seen = r->options.slots->group_count;
-        list_each(link, &stream->queue) {
+    if (pipeline->groups_seen != r->options.slots->group_count) {
+        pipeline->groups_seen = r->options.slots->group_count;
+        list_each(link, &pipeline->queue) {
             if (is_outdated(router_request_of(link))) {
                 reroute(r, router_request_of(link));
             }
@@ -92,22 +92,22 @@ bool router_reroute_stream(struct router *r, struct router_stream *stream)
 
 void router_hand_back(struct router *r, struct router_request *request)
 {
-    struct router_stream *stream = request->stream;
-    struct router_task *t = request->task;
+    struct router_pipeline *pipeline = request->pipeline;
+    struct router_subrequest *t = request->subrequest;
     struct decoded d = decode(t);
     reached("router: a command goes back to its owner after a split");
-    request->task = NULL;
+    request->subrequest = NULL;
     request->args = d.args;
     request->arg_count = d.count;
-    request->outcome = stream->is_dropped ? ROUTER_REFUSED : ROUTER_MOVED;
-    stream->outstanding = 0;
-    router_stream_changed(r, stream);
-    r->resumed = stream;
-    r->resumed_at = stream->queue.next;
+    request->outcome = pipeline->is_dropped ? ROUTER_REFUSED : ROUTER_MOVED;
+    pipeline->outstanding = 0;
+    router_pipeline_changed(r, pipeline);
+    r->resumed = pipeline;
+    r->resumed_at = pipeline->queue.next;
     request->done(request);
     r->resumed = NULL;
     mem_free(d.args);
-    router_task_release(t);
+    router_subrequest_release(t);
 }
 
 /* ---- commands under way ---------------------------------------------------------------------- */
@@ -116,7 +116,7 @@ void router_hand_back(struct router *r, struct router_request *request)
  * Other parts may have run, so only this one's slots are repeated. The parent's part keeps its
  * sequence, of which the parent has no record.
  */
-static void divide_part(struct router *r, struct router_task *t)
+static void divide_part(struct router *r, struct router_subrequest *t)
 {
     const struct slot_table *slots = r->options.slots;
     uint16_t border = slots->ranges[t->route->group].end;
@@ -130,10 +130,10 @@ static void divide_part(struct router *r, struct router_task *t)
     struct decoded d = decode(t);
     reached("router: a fan-out gets more parts after a split");
     for (uint32_t slot = border; slot < t->slot_end; slot = t->next_part->slot_end) {
-        struct router_task *part = copy_for(t, &d, slots->owners[slot]);
+        struct router_subrequest *part = copy_for(t, &d, slots->owners[slot]);
         part->next_part = t->next_part;
         t->next_part = part;
-        router_start_task(router_batch_create(r, part->route), part);
+        router_start_subrequest(router_batch_create(r, part->route), part);
         router_batch_wait(r, part->batch);
     }
     mem_free(d.args);
@@ -144,25 +144,26 @@ static void divide_part(struct router *r, struct router_task *t)
 
 bool router_reroute_batch(struct router *r, struct router_batch *b)
 {
-    struct router_task *first = container_of(b->tasks.next, struct router_task, link);
-    list_each(link, &b->tasks) {
-        const struct router_task *t = container_of(link, struct router_task, link);
+    struct router_subrequest *first =
+        container_of(b->subrequests.next, struct router_subrequest, link);
+    list_each(link, &b->subrequests) {
+        const struct router_subrequest *t = container_of(link, struct router_subrequest, link);
         if (t->is_write && t->may_have_executed) {
             reached("router: a write is retried across a split");
             return false;
         }
     }
-    if (first->request->task->next_part == NULL) {
-        list_each(link, &b->tasks) {
-            struct router_task *t = container_of(link, struct router_task, link);
+    if (first->request->subrequest->next_part == NULL) {
+        list_each(link, &b->subrequests) {
+            struct router_subrequest *t = container_of(link, struct router_subrequest, link);
             if (t->has_place) {
                 router_leave_place(t);
             }
         }
-        first->request->stream->groups_seen = 0;
-        router_stream_return(r, b);
+        first->request->pipeline->groups_seen = 0;
+        router_pipeline_return(r, b);
     } else {
         divide_part(r, first);
     }
-    return list_is_empty(&b->tasks);
+    return list_is_empty(&b->subrequests);
 }

@@ -1,21 +1,23 @@
 /*
  * This file lets pipelined reads share one trip through the local shard (ROUTER-22).
  *
- * A read whose owner keeps its arguments is queued without a task. If a stream has only such reads,
- * all for one group, the first starts alone. The others are its riders: they stay in the queue, and
- * run in the instant in which it is answered. Those that cannot get their tasks after all.
+ * A read whose owner keeps its arguments is queued without a subrequest. If a pipeline has only
+ * such reads, all for one group, the first starts alone. The others are its riders: they stay in
+ * the queue, and run in the instant in which it is answered. Those that cannot get their
+ * subrequests after all.
  */
 #include "base/assert.h"
 #include "gateway/router/internal.h"
 
-/* A read is charged for its task beforehand, because no budget is checked when it gets that. */
-#define RIDER_BYTES sizeof(struct router_task)
+/* A read is charged for its subrequest beforehand, because no budget is checked when it gets that.
+ */
+#define RIDER_BYTES sizeof(struct router_subrequest)
 
-void router_defer_task(struct router *r, uint32_t group, struct router_request *request)
+void router_defer_subrequest(struct router *r, uint32_t group, struct router_request *request)
 {
     request->deferred_group = group;
     request->groups_seen = r->options.slots->group_count;
-    request->stream->deferred++;
+    request->pipeline->deferred++;
     r->memory += RIDER_BYTES;
 }
 
@@ -23,34 +25,34 @@ static void end_deferral(struct router *r, struct router_request *request)
 {
     ensure(request->deferred_group != 0);
     request->deferred_group = 0;
-    request->stream->deferred--;
+    request->pipeline->deferred--;
     r->memory -= RIDER_BYTES;
 }
 
-static void create_task(struct router *r, struct router_request *request)
+static void create_subrequest(struct router *r, struct router_request *request)
 {
-    request->task = router_task_of(r, request, request->deferred_group);
+    request->subrequest = router_subrequest_of(r, request, request->deferred_group);
     end_deferral(r, request);
 }
 
 /* The search goes backwards, so that it only visits what was submitted since the last one. */
-void router_create_deferred(struct router *r, struct router_stream *stream)
+void router_create_deferred(struct router *r, struct router_pipeline *pipeline)
 {
-    stream->riders = 0;
-    for (struct list *link = stream->queue.prev; stream->deferred > 0; link = link->prev) {
-        ensure(link != &stream->queue);
+    pipeline->riders = 0;
+    for (struct list *link = pipeline->queue.prev; pipeline->deferred > 0; link = link->prev) {
+        ensure(link != &pipeline->queue);
         if (router_request_of(link)->deferred_group != 0) {
-            create_task(r, router_request_of(link));
+            create_subrequest(r, router_request_of(link));
         }
     }
 }
 
-void router_start_riders(struct router *r, struct router_stream *stream)
+void router_start_riders(struct router *r, struct router_pipeline *pipeline)
 {
-    struct router_request *first = router_request_of(stream->queue.next);
-    create_task(r, first);
-    list_append(&r->cold, &first->task->cold_link);
-    stream->riders = stream->deferred;
+    struct router_request *first = router_request_of(pipeline->queue.next);
+    create_subrequest(r, first);
+    list_append(&r->cold, &first->subrequest->cold_link);
+    pipeline->riders = pipeline->deferred;
 }
 
 /* A walk visits the riders of a read in portions of the size that a shard takes. */
@@ -60,14 +62,14 @@ struct walk {
 };
 
 /* Returns the size of the portion. */
-static uint32_t next_portion(const struct router_task *t,
+static uint32_t next_portion(const struct router_subrequest *t,
                              struct walk *walk,
                              struct shard_rider out_riders[SHARD_RIDERS_MAX])
 {
-    const struct router_stream *stream = t->request->stream;
+    const struct router_pipeline *pipeline = t->request->pipeline;
     uint32_t count = 0;
-    for (; count < SHARD_RIDERS_MAX && walk->visited < stream->riders; walk->visited++) {
-        const struct router_request *request = router_next_queued(stream, walk->last);
+    for (; count < SHARD_RIDERS_MAX && walk->visited < pipeline->riders; walk->visited++) {
+        const struct router_request *request = router_next_queued(pipeline, walk->last);
         ensure(request != NULL && request->deferred_group == t->route->group);
         walk->last = request;
         out_riders[count++] = (struct shard_rider){
@@ -76,7 +78,7 @@ static uint32_t next_portion(const struct router_task *t,
             .arg_count = request->arg_count,
             .resp = request->resp,
             .database = request->database,
-            .pass = stream->pass,
+            .pass = pipeline->pass,
             .reply = request->reply,
         };
     }
@@ -88,10 +90,10 @@ void router_warm_riders(struct router *r)
 {
     uint32_t room = ROUTER_WARM_RIDERS_MAX;
     list_drain(link, &r->cold) {
-        struct router_task *t = container_of(link, struct router_task, cold_link);
+        struct router_subrequest *t = container_of(link, struct router_subrequest, cold_link);
         struct walk walk = {0};
         while (t->is_in_shard && room >= SHARD_RIDERS_MAX &&
-               walk.visited < t->request->stream->riders) {
+               walk.visited < t->request->pipeline->riders) {
             struct shard_rider riders[SHARD_RIDERS_MAX];
             uint32_t count = next_portion(t, &walk, riders);
             reached("router: riders are looked up in advance");
@@ -102,12 +104,12 @@ void router_warm_riders(struct router *r)
     }
 }
 
-uint32_t router_run_riders(const struct router_task *t)
+uint32_t router_run_riders(const struct router_subrequest *t)
 {
     struct shard *shard = t->route->where->shard;
     struct walk walk = {0};
     uint32_t answered = 0;
-    while (answered == walk.visited && walk.visited < t->request->stream->riders) {
+    while (answered == walk.visited && walk.visited < t->request->pipeline->riders) {
         struct shard_rider riders[SHARD_RIDERS_MAX];
         uint32_t count = next_portion(t, &walk, riders);
         if (walk.visited > t->warm_riders) {
@@ -120,16 +122,16 @@ uint32_t router_run_riders(const struct router_task *t)
 
 void router_finish_riders(struct router *r, const struct router_request *first, uint32_t count)
 {
-    struct router_stream *stream = first->stream;
+    struct router_pipeline *pipeline = first->pipeline;
     uint64_t now_us = env_now_us(r->env);
     for (uint32_t i = 0; i < count; i++) {
-        struct router_request *request = router_request_of(stream->queue.next);
+        struct router_request *request = router_request_of(pipeline->queue.next);
         end_deferral(r, request);
         request->read_index = first->read_index;
         request->answered_us = now_us;
         router_dequeue(request);
         router_finish_request(r, request);
     }
-    stream->riders -= count;
-    router_stream_changed(r, stream);
+    pipeline->riders -= count;
+    router_pipeline_changed(r, pipeline);
 }

@@ -1,18 +1,18 @@
 /*
  * This file chooses what starts next on a connection. Its commands must take effect in their order
- * (ORD-7), so a stream has one round under way at a time. Each round costs at least a round trip.
+ * (ORD-7), so a pipeline has one round under way at a time. Each round costs at least a round trip.
  * It therefore takes as many requests from the front of the queue as can keep their order together.
  *
  *     queue     SET a   GET a   SET a   DBSIZE   GET a   GET b   GET a   EVAL b   EVAL b
  *     group       1       1       1      all       1       2       1       2        2
  *     round     └───── WRITES ──────┘  FAN_OUT   └────── SPAN ───────┘   └── SCRIPTS ──┘
  *
- * The first kind that applies is chosen, and router_stream_start starts it:
+ * The first kind that applies is chosen, and router_pipeline_start starts it:
  *
  *     kind      the queue begins with                  what it gains
- *     RIDERS    only small reads, for a replica here   All but the first need no task.
+ *     RIDERS    only small reads, for a replica here   All but the first need no subrequest.
  *     MOVED     a command that a split has divided     Its owner plans it anew, in its place.
- *     COMBINED  three rounds of work, or a vote        One vote serves them and other streams.
+ *     COMBINED  three rounds of work, or a vote        One vote serves them and other pipelines.
  *     SCRIPTS   several scripts for one leader         They share one request to that leader.
  *     BARRIER   another transaction over groups        Its owner takes as many steps as it needs.
  *     BLOCKED   a write that can get no sequence       Its group remembers all retries (ROUTER-5).
@@ -37,7 +37,7 @@
 /* Returns the request behind a queued one, or NULL. */
 static const struct router_request *behind(const struct router_request *q)
 {
-    return q->link.next != &q->stream->queue ? router_request_of(q->link.next) : NULL;
+    return q->link.next != &q->pipeline->queue ? router_request_of(q->link.next) : NULL;
 }
 
 /*
@@ -56,7 +56,7 @@ static bool share_a_run(const struct route *a, const struct route *b, bool are_w
 static bool has_riders(const struct router *r, const struct router_request *first)
 {
     const struct route *route = &r->routes[first->deferred_group];
-    if (first->stream->deferred < 2 || first->stream->riders > 0 || route->group == 0 ||
+    if (first->pipeline->deferred < 2 || first->pipeline->riders > 0 || route->group == 0 ||
         !router_hears_of_leaders(route)) {
         return false;
     }
@@ -74,10 +74,10 @@ static bool examine(const struct router *r,
                     const struct router_request *q,
                     struct round_candidate *out)
 {
-    bool is_plain = !q->is_barrier && router_is_plain(q->task);
-    *out = (struct round_candidate){.group = is_plain ? q->task->route->group : 0};
+    bool is_plain = !q->is_barrier && router_is_plain(q->subrequest);
+    *out = (struct round_candidate){.group = is_plain ? q->subrequest->route->group : 0};
     return r->combiner->examine(r->combiner_owner, q, out) &&
-           (out->size.writes || !q->stream->is_paused);
+           (out->size.writes || !q->pipeline->is_paused);
 }
 
 /* Returns true if the two are likely to be in one run or span, unless they are combined. */
@@ -102,7 +102,7 @@ static bool choose_combined(const struct router *r,
         return false;
     }
     bool votes_anyway = last.spans_groups && last.size.writes;
-    bool goes_on = behind(q) != NULL && env_now_us(r->env) >= q->stream->combines_from_us;
+    bool goes_on = behind(q) != NULL && env_now_us(r->env) >= q->pipeline->combines_from_us;
     uint32_t in_round = 1;
     uint32_t reads = 0;
     uint32_t fetched_in_vain = 0;
@@ -147,7 +147,7 @@ static bool choose_scripts(const struct router *r,
 
 /* A run grows by `next` for as long as that fits. */
 struct run {
-    const struct router_task *first;
+    const struct router_subrequest *first;
     const struct router_request *next; /* NULL at the end of the queue */
     uint32_t count;
     size_t bytes;
@@ -155,8 +155,8 @@ struct run {
 
 static void take(struct run *run)
 {
-    run->next->task->route->chosen++;
-    run->bytes += run->next->task->command.size;
+    run->next->subrequest->route->chosen++;
+    run->bytes += run->next->subrequest->command.size;
     run->count++;
     run->next = behind(run->next);
 }
@@ -180,7 +180,7 @@ static bool joins(const struct run *run, bool is_writing)
         return false;
     }
     const struct route *route = run->first->route;
-    const struct router_task *t = run->next->task;
+    const struct router_subrequest *t = run->next->subrequest;
     return share_a_run(route, t->route, is_writing && t->is_write) &&
            (t->route == route || (logs_at_once(route) && logs_at_once(t->route))) &&
            router_is_plain(t) && run->first->cluster_scan == NULL &&
@@ -192,10 +192,11 @@ static uint32_t count_between_writes(const struct run *run)
 {
     uint32_t count = 0;
     for (const struct router_request *q = run->next; q != NULL; q = behind(q)) {
-        if (q->is_barrier || q->task->route != run->first->route || !router_is_plain(q->task)) {
+        if (q->is_barrier || q->subrequest->route != run->first->route ||
+            !router_is_plain(q->subrequest)) {
             break;
         }
-        if (q->task->is_write) {
+        if (q->subrequest->is_write) {
             return count;
         }
         if (++count > ROUTER_PLACED_MAX) {
@@ -210,12 +211,13 @@ static uint32_t count_places(const struct run *run)
 {
     const struct router_request *q = run->next;
     struct shard *shard = run->first->route->where->shard;
-    if (shard == NULL || q->stream->is_paused || room_of(run->first->route) <= ROUTER_PLACED_MAX) {
+    if (shard == NULL || q->pipeline->is_paused ||
+        room_of(run->first->route) <= ROUTER_PLACED_MAX) {
         return 0;
     }
     uint32_t count = count_between_writes(run);
     for (uint32_t i = 0; i < count; i++, q = router_request_of(q->link.next)) {
-        if (q->task->memory != NULL || !shard_gives_place(shard, q->task->command)) {
+        if (q->subrequest->memory != NULL || !shard_gives_place(shard, q->subrequest->command)) {
             return 0;
         }
     }
@@ -228,7 +230,7 @@ static void take_writes(struct run *run)
     uint32_t places = 0; /* So many reads have been given places, and so many have taken theirs. */
     uint32_t placed = 0;
     do {
-        const struct router_task *t = run->next->task;
+        const struct router_subrequest *t = run->next->subrequest;
         if (!t->is_write && placed == places && placed < ROUTER_PLACED_RUN_MAX) {
             places += count_places(run);
         }
@@ -240,19 +242,20 @@ static void take_writes(struct run *run)
     } while (joins(run, true));
 }
 
-static void take_reads(struct run *run, struct router_stream *stream)
+static void take_reads(struct run *run, struct router_pipeline *pipeline)
 {
     do {
         take(run);
-    } while (run->count < stream->reads_max && joins(run, false) && !run->next->task->is_write);
-    if (stream->reads_max <= ROUTER_RUN_READS_MAX / 2) {
-        stream->reads_max *= 2;
+    } while (run->count < pipeline->reads_max && joins(run, false) &&
+             !run->next->subrequest->is_write);
+    if (pipeline->reads_max <= ROUTER_RUN_READS_MAX / 2) {
+        pipeline->reads_max *= 2;
     }
 }
 
 static bool can_span(const struct router_request *request)
 {
-    const struct router_task *t = request->task;
+    const struct router_subrequest *t = request->subrequest;
     return !request->is_barrier && router_is_plain(t) && t->memory == NULL && router_reads_keys(t);
 }
 
@@ -267,8 +270,9 @@ static bool is_ready(const struct router *r, const struct route *route)
 /* Returns false if the run of reads does not go on in other groups. */
 static bool take_span(const struct router *r, struct run *run, uint32_t credit)
 {
-    if (run->next == NULL || !can_span(run->next) || run->next->task->route == run->first->route ||
-        !is_ready(r, run->first->route) || !is_ready(r, run->next->task->route)) {
+    if (run->next == NULL || !can_span(run->next) ||
+        run->next->subrequest->route == run->first->route || !is_ready(r, run->first->route) ||
+        !is_ready(r, run->next->subrequest->route)) {
         return false;
     }
     for (struct list *at = &run->first->request->link; at != &run->next->link; at = at->next) {
@@ -277,7 +281,7 @@ static bool take_span(const struct router *r, struct run *run, uint32_t credit)
         }
     }
     for (; credit > 0 && run->next != NULL && can_span(run->next); credit--) {
-        const struct router_task *t = run->next->task;
+        const struct router_subrequest *t = run->next->subrequest;
         if (run->bytes + t->command.size > ROUTER_BATCH_BYTES_MAX ||
             (t->route->chosen == 0 && !is_ready(r, t->route))) {
             break;
@@ -293,30 +297,30 @@ static enum round_kind choose_run(const struct router *r,
                                   const struct router_request *first,
                                   struct round *out)
 {
-    struct run run = {.first = first->task, .next = first};
+    struct run run = {.first = first->subrequest, .next = first};
     take_writes(&run);
     if (run.count > 0) {
         out->count = run.count;
         return ROUND_WRITES;
     }
-    take_reads(&run, first->stream);
+    take_reads(&run, first->pipeline);
     uint32_t plain = run.count;
-    bool spans = take_span(r, &run, first->stream->span.credit);
+    bool spans = take_span(r, &run, first->pipeline->span.credit);
     out->count = run.count;
     out->speculative = run.count - plain;
     return spans ? ROUND_SPAN : ROUND_READS;
 }
 
-enum round_kind round_choose(struct router *r, struct router_stream *stream, struct round *out)
+enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline, struct round *out)
 {
-    const struct router_request *first = router_request_of(stream->queue.next);
+    const struct router_request *first = router_request_of(pipeline->queue.next);
     *out = (struct round){.count = 1};
     if (has_riders(r, first)) {
         return ROUND_RIDERS;
     }
-    /* All other kinds look at tasks, which must exist and go by the current slot table. */
-    router_create_deferred(r, stream);
-    if (router_reroute_stream(r, stream)) {
+    /* All other kinds look at subrequests, which must exist and go by the current slot table. */
+    router_create_deferred(r, pipeline);
+    if (router_reroute_pipeline(r, pipeline)) {
         return ROUND_MOVED;
     }
     if (choose_combined(r, first, out)) {
@@ -325,12 +329,12 @@ enum round_kind round_choose(struct router *r, struct router_stream *stream, str
     if (first->is_barrier) {
         return choose_scripts(r, first, out) ? ROUND_SCRIPTS : ROUND_BARRIER;
     }
-    ensure(first->task != NULL);
-    for (const struct router_task *t = first->task; t != NULL; t = t->next_part) {
+    ensure(first->subrequest != NULL);
+    for (const struct router_subrequest *t = first->subrequest; t != NULL; t = t->next_part) {
         if (t->is_write && router_window_room(t->route) == 0) {
             out->full = t->route;
             return ROUND_BLOCKED;
         }
     }
-    return first->task->next_part != NULL ? ROUND_FAN_OUT : choose_run(r, first, out);
+    return first->subrequest->next_part != NULL ? ROUND_FAN_OUT : choose_run(r, first, out);
 }

@@ -1,4 +1,4 @@
-/* A round is what one stream starts at a time. round.c chooses it, and describes each kind. */
+/* A round is what one pipeline starts at a time. round.c chooses it, and describes each kind. */
 #ifndef GATEWAY_ROUTER_ROUND_H
 #define GATEWAY_ROUTER_ROUND_H
 
@@ -56,17 +56,17 @@ struct round_combiner {
     /* If the barrier is a lone script for one leader, adds its size and returns its group; or 0. */
     uint32_t (*script_group)(const struct router_request *barrier, size_t *inout_bytes);
     /* Starts COMBINED, by router_lend. It may submit requests, but must not end any. */
-    void (*combine)(void *owner, struct router_stream *stream, const struct round *round);
+    void (*combine)(void *owner, struct router_pipeline *pipeline, const struct round *round);
     /* Tells the first barrier of SCRIPTS how many others may go with it. */
     void (*join)(struct router_request *barrier, uint32_t count);
 };
 
 /* Without a combiner, no round is COMBINED or SCRIPTS. It must outlive the router's last flush. */
 void router_set_combiner(struct router *r, const struct round_combiner *combiner, void *owner);
-/* Moves the first requests of a stream to a list. It waits until all are returned or ended. */
-void router_lend(struct router_stream *stream, uint32_t count, struct list *lent);
-/* Puts all lent requests back, unexecuted. If the stream was dropped, they end as that says. */
-void router_return_lent(struct router *r, struct router_stream *stream, struct list *lent);
+/* Moves the first requests of a pipeline to a list. It waits until all are returned or ended. */
+void router_lend(struct router_pipeline *pipeline, uint32_t count, struct list *lent);
+/* Puts all lent requests back, unexecuted. If the pipeline was dropped, they end as that says. */
+void router_return_lent(struct router *r, struct router_pipeline *pipeline, struct list *lent);
 /* Forgets a lent request. The borrower gives it its reply and outcome, and calls done(). */
 void router_end_lent(struct router *r, struct router_request *request);
 /* Returns the encoded command of a queued or lent request that is no barrier. */

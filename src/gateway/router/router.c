@@ -74,10 +74,10 @@ struct router *router_create(struct env *env,
         &r->deadlines,
         &r->unsettled,
         &r->finished,
-        &r->all_tasks,
+        &r->all_subrequests,
         &r->batches,
         &r->served,
-        &r->free_tasks,
+        &r->free_subrequests,
         &r->free_batches,
         &r->free_served,
     };
@@ -99,7 +99,7 @@ void router_stop(struct router *r)
     env_timer_stop(r->env, &r->wake);
 }
 
-static void task_destroy(struct router_task *t)
+static void subrequest_destroy(struct router_subrequest *t)
 {
     list_remove(&t->all_link);
     router_cluster_scan_destroy(t->cluster_scan);
@@ -114,8 +114,9 @@ void router_destroy(struct router *r)
     if (r == NULL) {
         return;
     }
-    while (!list_is_empty(&r->all_tasks)) {
-        task_destroy(container_of(r->all_tasks.next, struct router_task, all_link));
+    while (!list_is_empty(&r->all_subrequests)) {
+        subrequest_destroy(
+            container_of(r->all_subrequests.next, struct router_subrequest, all_link));
     }
     list_move_all(&r->batches, &r->free_batches);
     list_drain(link, &r->batches) {
@@ -132,9 +133,10 @@ void router_destroy(struct router *r)
     mem_free(r);
 }
 
-/* ---- tasks ----------------------------------------------------------------------------------- */
+/* ---- subrequests
+ * ----------------------------------------------------------------------------------- */
 
-void router_task_charge(struct router_task *t)
+void router_subrequest_charge(struct router_subrequest *t)
 {
     uint64_t now = sizeof *t + t->command.size + t->reply.size;
     now += t->cluster_scan != NULL ? sizeof *t->cluster_scan + t->cluster_scan->keys.size +
@@ -145,28 +147,28 @@ void router_task_charge(struct router_task *t)
     t->charged = now;
 }
 
-static struct router_task *task_take(struct router *r)
+static struct router_subrequest *subrequest_take(struct router *r)
 {
-    struct list *link = list_take_first(&r->free_tasks);
+    struct list *link = list_take_first(&r->free_subrequests);
     if (link != NULL) {
-        r->free_task_count--;
-        return container_of(link, struct router_task, link);
+        r->free_subrequest_count--;
+        return container_of(link, struct router_subrequest, link);
     }
-    struct router_task *t = mem_alloc_zero(sizeof *t);
+    struct router_subrequest *t = mem_alloc_zero(sizeof *t);
     t->router = r;
     list_init(&t->link);
     list_init(&t->open_link);
     list_init(&t->cold_link);
-    list_append(&r->all_tasks, &t->all_link);
+    list_append(&r->all_subrequests, &t->all_link);
     buf_init(&t->bytes, ROUTER_COMMAND_BYTES_MAX);
     buf_init(&t->reply, SIZE_MAX / 2);
     return t;
 }
 
-static void task_init(struct router_task *t,
-                      struct router_request *request,
-                      const struct command *command,
-                      struct route *route)
+static void subrequest_init(struct router_subrequest *t,
+                            struct router_request *request,
+                            const struct command *command,
+                            struct route *route)
 {
     ensure(t->span_state == SPAN_NONE && !t->is_speculative);
     t->request = request;
@@ -187,8 +189,8 @@ static void task_init(struct router_task *t,
     t->is_answered = false;
 }
 
-/* Encodes the command into the task. A large command is encoded in place if possible. */
-static void take_command(struct router_task *t,
+/* Encodes the command into the subrequest. A large command is encoded in place if possible. */
+static void take_command(struct router_subrequest *t,
                          const struct entry_command *c,
                          const struct bytes *args)
 {
@@ -203,22 +205,22 @@ static void take_command(struct router_task *t,
     t->command = buf_bytes(&t->bytes);
 }
 
-struct router_task *router_task_create(struct router *r,
-                                       struct router_request *request,
-                                       const struct command *command,
-                                       uint32_t group,
-                                       const struct bytes *args,
-                                       size_t arg_count)
+struct router_subrequest *router_subrequest_create(struct router *r,
+                                                   struct router_request *request,
+                                                   const struct command *command,
+                                                   uint32_t group,
+                                                   const struct bytes *args,
+                                                   size_t arg_count)
 {
     ensure(command->id != COMMAND_ID_NONE);
-    struct router_task *t = task_take(r);
-    task_init(t, request, command, &r->routes[group]);
+    struct router_subrequest *t = subrequest_take(r);
+    subrequest_init(t, request, command, &r->routes[group]);
     if (request->groups_seen != 0) {
         t->range_version = slot_table_version_at(r->options.slots, group, request->groups_seen);
     }
     struct entry_command c = {
         .range_version = t->range_version,
-        .pass = request->stream->pass,
+        .pass = request->pipeline->pass,
         .id = (uint16_t)command->id,
         .semantics = command->semantics,
         .resp = request->resp,
@@ -227,30 +229,32 @@ struct router_task *router_task_create(struct router *r,
         .arg_count = (uint32_t)arg_count,
     };
     take_command(t, &c, args);
-    router_task_charge(t);
+    router_subrequest_charge(t);
     return t;
 }
 
-struct router_task *router_task_of(struct router *r, struct router_request *q, uint32_t group)
+struct router_subrequest *router_subrequest_of(struct router *r,
+                                               struct router_request *q,
+                                               uint32_t group)
 {
-    return router_task_create(r, q, q->command, group, q->args + 1, q->arg_count - 1);
+    return router_subrequest_create(r, q, q->command, group, q->args + 1, q->arg_count - 1);
 }
 
-void router_task_release(struct router_task *t)
+void router_subrequest_release(struct router_subrequest *t)
 {
     struct router *r = t->router;
     ensure(t->batch == NULL && list_is_empty(&t->open_link));
     t->request = NULL;
     list_remove(&t->cold_link);
     if (t->is_in_shard) {
-        return; /* on_shard_done releases the task later */
+        return; /* on_shard_done releases the subrequest later */
     }
     router_cluster_scan_destroy(t->cluster_scan);
     t->cluster_scan = NULL;
     r->memory -= t->charged;
     t->charged = 0;
-    if (r->free_task_count >= ROUTER_FREE_MAX) {
-        task_destroy(t);
+    if (r->free_subrequest_count >= ROUTER_FREE_MAX) {
+        subrequest_destroy(t);
         return;
     }
     shared_unref(t->memory);
@@ -258,30 +262,30 @@ void router_task_release(struct router_task *t)
     t->command = bytes_of(NULL, 0);
     buf_clear(&t->bytes, ROUTER_COMMAND_BYTES_KEPT);
     buf_clear(&t->reply, ROUTER_REPLY_BYTES_KEPT);
-    list_insert_before(r->free_tasks.next, &t->link); /* It is still in the CPU's cache. */
-    r->free_task_count++;
+    list_insert_before(r->free_subrequests.next, &t->link); /* It is still in the CPU's cache. */
+    r->free_subrequest_count++;
 }
 
-void router_task_replace(struct router_task *t)
+void router_subrequest_replace(struct router_subrequest *t)
 {
-    ensure(t->is_in_shard && !t->is_write && t->memory == NULL && t->request->task == t);
-    struct router_task *copy = task_take(t->router);
-    task_init(copy, t->request, t->request->command, t->route);
+    ensure(t->is_in_shard && !t->is_write && t->memory == NULL && t->request->subrequest == t);
+    struct router_subrequest *copy = subrequest_take(t->router);
+    subrequest_init(copy, t->request, t->request->command, t->route);
     copy->range_version = t->range_version;
     buf_append_bytes(&copy->bytes, t->command);
     copy->command = buf_bytes(&copy->bytes);
-    router_task_charge(copy);
-    t->request->task = copy;
-    router_task_release(t);
+    router_subrequest_charge(copy);
+    t->request->subrequest = copy;
+    router_subrequest_release(t);
 }
 
 void router_parts_release(struct router_request *request)
 {
-    struct router_task *t = request->task;
-    request->task = NULL;
+    struct router_subrequest *t = request->subrequest;
+    request->subrequest = NULL;
     while (t != NULL) {
-        struct router_task *next = t->next_part;
-        router_task_release(t);
+        struct router_subrequest *next = t->next_part;
+        router_subrequest_release(t);
         t = next;
     }
 }
@@ -312,7 +316,7 @@ static void start_request(struct router *r, struct router_request *request)
 {
     list_init(&request->link);
     list_init(&request->deadline_link);
-    request->task = NULL;
+    request->subrequest = NULL;
     request->is_queued = false;
     request->is_barrier = false;
     request->outcome = ROUTER_DONE;
@@ -323,11 +327,11 @@ static void start_request(struct router *r, struct router_request *request)
 
 static void enqueue(struct router *r, struct router_request *request)
 {
-    ensure(!request->stream->is_dropped);
+    ensure(!request->pipeline->is_dropped);
     request->is_queued = true;
-    bool has_place = request->stream == r->resumed;
-    list_insert_before(has_place ? r->resumed_at : &request->stream->queue, &request->link);
-    router_stream_changed(r, request->stream);
+    bool has_place = request->pipeline == r->resumed;
+    list_insert_before(has_place ? r->resumed_at : &request->pipeline->queue, &request->link);
+    router_pipeline_changed(r, request->pipeline);
 }
 
 /*
@@ -339,7 +343,7 @@ void router_start_deadline(struct router *r, struct router_request *request, boo
 {
     uint64_t since_us = has_leader ? r->starting_us : request->submitted_us;
     uint64_t timeout_ms =
-        r->options.request_timeout_ms + request->task->command.size / ROUTER_BYTES_PER_MS;
+        r->options.request_timeout_ms + request->subrequest->command.size / ROUTER_BYTES_PER_MS;
     request->deadline_us = since_us + timeout_ms * 1000;
     struct list *at = &r->deadlines;
     while (at->prev != &r->deadlines &&
@@ -358,7 +362,7 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
 {
     ensure(group <= r->options.slots->group_count && request->arg_count > 0);
     start_request(r, request);
-    request->task = router_task_of(r, request, group);
+    request->subrequest = router_subrequest_of(r, request, group);
     enqueue(r, request);
 }
 
@@ -371,11 +375,11 @@ void router_submit_barrier(struct router *r, struct router_request *request)
 
 void router_end_barrier(struct router *r, struct router_request *request)
 {
-    struct router_stream *stream = request->stream;
-    ensure(request->is_barrier && !request->is_queued && stream->outstanding == 1);
+    struct router_pipeline *pipeline = request->pipeline;
+    ensure(request->is_barrier && !request->is_queued && pipeline->outstanding == 1);
     request->is_barrier = false;
-    stream->outstanding = 0;
-    router_stream_changed(r, stream);
+    pipeline->outstanding = 0;
+    router_pipeline_changed(r, pipeline);
     if (!list_is_empty(&r->dirty)) {
         router_wake(r);
     }
@@ -409,9 +413,9 @@ static void route_to_one(struct router *r, struct router_request *request)
         resp_write_error(request->reply, scan_invalid_cursor);
     } else if (request->keeps_args && (request->command->flags & COMMAND_READ) != 0 &&
                !has_cursor) {
-        router_defer_task(r, group, request);
+        router_defer_subrequest(r, group, request);
     } else {
-        request->task = router_task_of(r, request, group);
+        request->subrequest = router_subrequest_of(r, request, group);
     }
 }
 
@@ -427,7 +431,7 @@ void router_submit(struct router *r, struct router_request *request)
     } else {
         route_to_one(r, request);
     }
-    if (request->task != NULL || request->deferred_group != 0) {
+    if (request->subrequest != NULL || request->deferred_group != 0) {
         enqueue(r, request);
     } else {
         router_finish_request(r, request); /* It has its reply already. */
@@ -438,14 +442,14 @@ void router_submit(struct router *r, struct router_request *request)
 
 void router_finish_request(struct router *r, struct router_request *request)
 {
-    ensure(!request->is_queued && request->task == NULL);
+    ensure(!request->is_queued && request->subrequest == NULL);
     list_remove(&request->deadline_link);
     list_append(&r->finished, &request->link);
 }
 
 /*
  * Public calls can nest, as when a shard answers inside shard_submit. done() may submit requests
- * and free streams, so it runs only when the outermost call ends and no list is being iterated.
+ * and free pipelines, so it runs only when the outermost call ends and no list is being iterated.
  */
 void router_enter(struct router *r)
 {
@@ -466,7 +470,7 @@ void router_leave(struct router *r)
         settle_spans(r);
         list_drain(link, &r->finished) {
             struct router_request *request = container_of(link, struct router_request, link);
-            if (request->task != NULL) {
+            if (request->subrequest != NULL) {
                 router_hand_back(r, request);
             } else {
                 request->done(request);
@@ -484,13 +488,13 @@ bool router_is_ready(const struct router *r)
     return !list_is_empty(&r->dirty);
 }
 
-static void start_streams(struct router *r)
+static void start_pipelines(struct router *r)
 {
     if (router_is_ready(r)) {
         r->starting_us = env_now_us(r->env);
     }
     list_drain(link, &r->dirty) {
-        router_stream_start(r, container_of(link, struct router_stream, dirty_link));
+        router_pipeline_start(r, container_of(link, struct router_pipeline, dirty_link));
     }
     router_send_staged(r);
 }
@@ -504,7 +508,7 @@ void router_flush(struct router *r)
             router_dispatch_waiting(r);
         }
         r->has_barrier_up = false;
-        start_streams(r);
+        start_pipelines(r);
         router_leave(r);
     }
 }

@@ -3,7 +3,7 @@
  * group's leader, local or remote, and brings back the reply within request_timeout_ms, even across
  * leader changes.
  *
- * The commands of one stream take effect in the order submitted (ORD-7). Only the commands of one
+ * The commands of one pipeline take effect in the order submitted (ORD-7). Only the commands of one
  * round are in flight together, and the next starts when all are answered (round.c).
  *
  * Each write gets the next sequence number for its group and keeps it across retries (DUP-1 to
@@ -44,14 +44,14 @@ struct router_options {
     const struct router_group *groups; /* [0 … slots->group_max]; must outlive the router */
     const struct slot_table *slots;    /* must outlive the router */
     uint32_t request_timeout_ms;       /* 0 selects the default */
-    /* This reports the sequence of each write whose stream has a `writer`. */
+    /* This reports the sequence of each write whose pipeline has a `writer`. */
     void (*wrote)(void *owner, uint32_t writer, uint32_t group, uint64_t sequence);
     /* Returns the start number up to which a node is gone for good (TXN-12). It may be NULL. */
     uint32_t (*start_closed)(void *owner, uint32_t node);
     void *owner;
 };
 
-/* A span is a stream's run of reads over several groups (span.c). All fields are private. */
+/* A span is a pipeline's run of reads over several groups (span.c). All fields are private. */
 struct router_span {
     struct list reads;           /* undelivered requests, in order. Invariant: the first runs. */
     struct list link;            /* in router.unsettled, but never while a done() runs */
@@ -61,25 +61,25 @@ struct router_span {
     uint32_t credit; /* The next span may have this many speculative reads; at least one. */
 };
 
-/* A stream keeps one connection's commands in order. The caller owns it. */
-struct router_stream {
+/* A pipeline keeps one connection's commands in order. The caller owns it. */
+struct router_pipeline {
     /* private */
     struct list queue;      /* struct router_request: not sent yet, in order */
     struct list dirty_link; /* Invariant: linked only with a queue and nothing outstanding. */
     struct router_span span;
-    uint32_t outstanding;      /* the tasks, span, barrier or lent requests of the current round */
-    uint32_t deferred;         /* queued reads without a task. Invariant: at least `riders`. */
-    uint32_t riders;           /* So many at the front may run with the last read that started. */
-    uint32_t reads_max;        /* most reads in the next run */
-    uint32_t groups_seen;      /* The queue was last routed when there were so many groups. */
-    bool is_paused;            /* no run of reads starts */
-    bool is_dropped;           /* nothing starts any more; other rooms may read this field */
-    uint16_t pass;             /* The owner may set this; see entry_command.pass. */
-    uint32_t writer;           /* The owner may set this; see router_options.wrote. */
+    uint32_t outstanding; /* the subrequests, span, barrier or lent requests of the current round */
+    uint32_t deferred;    /* queued reads without a subrequest. Invariant: at least `riders`. */
+    uint32_t riders;      /* So many at the front may run with the last read that started. */
+    uint32_t reads_max;   /* most reads in the next run */
+    uint32_t groups_seen; /* The queue was last routed when there were so many groups. */
+    bool is_paused;       /* no run of reads starts */
+    bool is_dropped;      /* nothing starts any more; other rooms may read this field */
+    uint16_t pass;        /* The owner may set this; see entry_command.pass. */
+    uint32_t writer;      /* The owner may set this; see router_options.wrote. */
     uint64_t combines_from_us; /* The combiner leaves its pipelines alone until then. */
     uint32_t carriers_apart;   /* So many of its next pipelines share no carrier with others. */
 };
-void router_stream_init(struct router_stream *stream);
+void router_pipeline_init(struct router_pipeline *pipeline);
 
 /* The outcome tells the caller what happened to a command without parsing its reply. */
 enum router_outcome {
@@ -88,7 +88,7 @@ enum router_outcome {
     ROUTER_UNKNOWN, /* may have been executed or may still be, or the reply was lost */
     /*
      * Not executed, because its group has split, and the slot table has that split. During done(),
-     * `args` are valid again, and what is submitted to the stream takes the request's place.
+     * `args` are valid again, and what is submitted to the pipeline takes the request's place.
      */
     ROUTER_MOVED,
 };
@@ -101,8 +101,8 @@ struct router_request {
     size_t arg_count;
     uint8_t resp;
     uint8_t database;
-    struct router_stream *stream; /* lives until done() */
-    struct buf *reply;            /* the reply is appended to it before done() */
+    struct router_pipeline *pipeline; /* lives until done() */
+    struct buf *reply;                /* the reply is appended to it before done() */
     /* If not NULL, this buffer contains the arguments in order. The router may take it over for a
      * large command, leaving it empty. */
     struct buf *memory;
@@ -112,7 +112,7 @@ struct router_request {
     uint32_t groups_seen;
     bool keeps_args;     /* `args` stay valid until done(), which allows a read to be a rider. */
     uint64_t arrived_us; /* the present time, or 0 to have the router read the clock */
-    bool is_reading;     /* for a barrier: wait while the stream is paused, as reads do */
+    bool is_reading;     /* for a barrier: wait while the pipeline is paused, as reads do */
     void (*done)(struct router_request *r);
     /* Set before done(): */
     enum router_outcome outcome;
@@ -120,12 +120,12 @@ struct router_request {
     uint64_t read_index;
     uint64_t answered_us; /* the present time, or 0 if the router has not read the clock */
     /* private */
-    struct list link;          /* in stream->queue, its span or router.finished, or unlinked */
+    struct list link;          /* in pipeline->queue, its span or router.finished, or unlinked */
     struct list deadline_link; /* in router.deadlines, once its run has started */
     uint64_t submitted_us;
     uint64_t deadline_us;
-    struct router_task *task; /* the first part; NULL once answered */
-    uint32_t deferred_group;  /* of a queued read that has no task yet; otherwise 0 */
+    struct router_subrequest *subrequest; /* the first part; NULL once answered */
+    uint32_t deferred_group; /* of a queued read that has no subrequest yet; otherwise 0 */
     bool is_queued;
     bool is_barrier;
 };
@@ -178,16 +178,16 @@ uint32_t router_leader_of(const struct router *r, uint32_t group);
 /*
  * Submits a command that has passed command_resolve, is not LOCAL, and has no keys in several
  * groups (txn_needs). Unless the router is destroyed first, done() is always called, but never from
- * inside this call. done() may submit more requests, even to the same stream.
+ * inside this call. done() may submit more requests, even to the same pipeline.
  */
 void router_submit(struct router *r, struct router_request *request);
 /* Submits a metadata (group 0) or internal command to the given group, regardless of its keys. */
 void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request);
 
 /*
- * Reserves a position in the stream without a command. Set only stream, done and is_reading. done()
- * is called when all earlier requests are answered, and no later request starts before
- * router_end_barrier, which done() itself may call. The caller keeps the request and the stream
+ * Reserves a position in the pipeline without a command. Set only pipeline, done and is_reading.
+ * done() is called when all earlier requests are answered, and no later request starts before
+ * router_end_barrier, which done() itself may call. The caller keeps the request and the pipeline
  * alive until then.
  */
 void router_submit_barrier(struct router *r, struct router_request *request);
@@ -200,11 +200,11 @@ static inline struct router_request *router_request_of(struct list *link)
 
 /* Returns the queued request that follows `after`, or the first for NULL. Returns NULL at the end.
  */
-static inline struct router_request *router_next_queued(const struct router_stream *stream,
+static inline struct router_request *router_next_queued(const struct router_pipeline *pipeline,
                                                         const struct router_request *after)
 {
-    struct list *next = after != NULL && after->is_queued ? after->link.next : stream->queue.next;
-    return next != &stream->queue ? router_request_of(next) : NULL;
+    struct list *next = after != NULL && after->is_queued ? after->link.next : pipeline->queue.next;
+    return next != &pipeline->queue ? router_request_of(next) : NULL;
 }
 
 /* Other rooms may do this to a barrier behind an active one. Its done() is then not called. */
@@ -220,18 +220,18 @@ bool router_is_steady(const struct router *r, uint32_t group);
 bool router_is_heard(const struct router *r, uint32_t group);
 
 /*
- * Pauses or resumes a stream whose client is not reading replies. While it is paused, no run of
+ * Pauses or resumes a pipeline whose client is not reading replies. While it is paused, no run of
  * reads and no reading barrier starts. Writes, and reads already sent, continue.
  */
-void router_stream_pause(struct router *r, struct router_stream *stream, bool is_paused);
+void router_pipeline_pause(struct router *r, struct router_pipeline *pipeline, bool is_paused);
 
 /*
- * Drops a stream whose client is gone: nothing in it starts any more, and nothing may be submitted
- * to it. Queued requests end as ROUTER_REFUSED without a reply. Their done() runs inside this call
- * or, if this is called from a done(), after that returns. A command that was sent continues with
- * all its parts until its outcome is known, and an active barrier stays active.
+ * Drops a pipeline whose client is gone: nothing in it starts any more, and nothing may be
+ * submitted to it. Queued requests end as ROUTER_REFUSED without a reply. Their done() runs inside
+ * this call or, if this is called from a done(), after that returns. A command that was sent
+ * continues with all its parts until its outcome is known, and an active barrier stays active.
  */
-void router_stream_drop(struct router *r, struct router_stream *stream);
+void router_pipeline_drop(struct router *r, struct router_pipeline *pipeline);
 
 /* A step is the decoded reply to one SCAN. */
 struct scan_step {
@@ -252,7 +252,7 @@ MUST_CHECK bool router_merge_replies(enum command_merge merge,
 void router_write_unexpected(struct buf *out);
 void router_write_too_large(struct buf *out);
 
-/* Returns whether a stream is ready, so that router_flush would start sending. */
+/* Returns whether a pipeline is ready, so that router_flush would start sending. */
 bool router_is_ready(const struct router *r);
 /* Sends everything that is ready. Call at the end of each turn, before the shards are flushed. */
 void router_flush(struct router *r);

@@ -13,7 +13,7 @@ struct served {
     struct router *router;
     struct router_peer *peer;
     struct route *route;
-    uint64_t ticket;
+    uint64_t correlation_id;
     uint32_t item;
     uint32_t start_number; /* start number of the requesting node */
     bool wants_versions;
@@ -73,7 +73,7 @@ void router_serve_destroy(struct router *r)
 /*
  * Returns whether the reply goes into the queue for large messages, which others overtake. Large
  * replies do, and so does the rest of their batch: a refusal that overtook a reply would void the
- * attempt that it answers.
+ * transmission that it answers.
  */
 static bool is_late(struct router *r, struct router_peer *peer, const struct forward_reply *reply)
 {
@@ -81,15 +81,15 @@ static bool is_late(struct router *r, struct router_peer *peer, const struct for
         peer->late_count = 0;
     }
     for (uint32_t i = 0; i < peer->late_count; i++) {
-        if (peer->late[i] == reply->ticket) {
+        if (peer->late[i] == reply->correlation_id) {
             return true;
         }
     }
     if (reply->reply.size < ROUTER_LARGE_BYTES || peer->late_count == ROUTER_LATE_MAX ||
-        peers_level(r->peers, peer->node) < LEVEL_PIECES) {
+        peers_level(r->peers, peer->node) < LEVEL_FRAGMENTS) {
         return false;
     }
-    peer->late[peer->late_count++] = reply->ticket;
+    peer->late[peer->late_count++] = reply->correlation_id;
     return true;
 }
 
@@ -154,7 +154,7 @@ static void refuse(struct router *r,
 {
     bool is_known = batch->group <= r->options.slots->group_count;
     struct forward_reply reply = {
-        .ticket = batch->ticket,
+        .correlation_id = batch->correlation_id,
         .item = item,
         .leader = is_known ? router_leader_of(r, batch->group) : 0,
         .verdict = verdict,
@@ -184,7 +184,7 @@ static void on_served(struct shard_request *shard, enum shard_verdict verdict)
                           ROUTER_REPLY_BYTES_MAX);
     }
     struct forward_reply reply = {
-        .ticket = s->ticket,
+        .correlation_id = s->correlation_id,
         .item = s->item,
         .leader = router_leader_of(r, s->route->group),
         .verdict = router_verdicts[verdict],
@@ -247,7 +247,7 @@ static bool serve_command(struct router *r,
     s->router = r;
     s->peer = peer;
     s->route = &r->routes[batch->group];
-    s->ticket = batch->ticket;
+    s->correlation_id = batch->correlation_id;
     s->item = item;
     s->wants_versions = batch->wants_versions;
     s->start_number = peer->start_number;

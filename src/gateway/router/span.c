@@ -1,10 +1,10 @@
 /*
  * A span is a run of reads that goes to several groups at once (ROUTER-20). The groups run the
- * reads in any order, so this file decides which replies fit the order of the stream.
+ * reads in any order, so this file decides which replies fit the order of the pipeline.
  *
- * When the span starts, each group has a mark: a value that its operation counter is known to have
- * reached. Each reply says when its keys last changed (READ-8). If that is not after the mark, the
- * reply was already true at the start, and the read takes effect then.
+ * When the span starts, each group has a baseline: a value that its operation counter is known to
+ * have reached. Each reply says when its keys last changed (READ-8). If that is not after the
+ * baseline, the reply was already true at the start, and the read takes effect then.
  *
  *     group      1    2    3    2    2    1    3
  *     changed    no   no   no   yes  any  any  any
@@ -12,31 +12,31 @@
  *
  * The first changed read takes effect later, and so do those directly behind it in its group, whose
  * order the request batch keeps. The next one may have run too early, so the span is cut there: the
- * rest returns to the stream.
+ * rest returns to the pipeline.
  */
 #include "base/assert.h"
 #include "gateway/router/internal.h"
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-void router_span_add(struct router_task *t, bool is_speculative)
+void router_span_add(struct router_subrequest *t, bool is_speculative)
 {
-    struct router_span *span = &t->request->stream->span;
+    struct router_span *span = &t->request->pipeline->span;
     struct router_batch *b = t->batch;
     if (list_is_empty(&span->reads)) {
         reached("router: reads span groups");
-        t->request->stream->outstanding++; /* Its replies wait outside their batches. */
+        t->request->pipeline->outstanding++; /* Its replies wait outside their batches. */
         span->changed = NULL;
         span->bytes = 0;
         span->delivered = 0;
     }
     if (!b->is_spanning) {
         if (b->route->where->shard != NULL) {
-            b->route->mark = MAX(b->route->mark, shard_operations(b->route->where->shard));
+            b->route->baseline = MAX(b->route->baseline, shard_operations(b->route->where->shard));
         }
         b->is_spanning = true;
         b->is_speculative = is_speculative;
-        b->mark = b->route->mark;
+        b->baseline = b->route->baseline;
     }
     t->span_state = SPAN_RUNNING;
     t->is_speculative = is_speculative;
@@ -54,69 +54,69 @@ static void settle_soon(struct router *r, struct router_span *span)
 }
 
 /* From now on the read only waits for earlier ones, and must not time out because of them. */
-static void hold(struct router_task *t, enum span_state state)
+static void hold(struct router_subrequest *t, enum span_state state)
 {
     ensure(t->span_state == SPAN_RUNNING && !t->is_in_shard);
     t->span_state = state;
     list_remove(&t->request->deadline_link);
-    router_task_end(t);
-    settle_soon(t->router, &t->request->stream->span);
+    router_subrequest_end(t);
+    settle_soon(t->router, &t->request->pipeline->span);
 }
 
-static void discard_reply(struct router_task *t)
+static void discard_reply(struct router_subrequest *t)
 {
     t->is_sent = false;
     t->is_answered = false;
     buf_clear(&t->reply, ROUTER_REPLY_BYTES_KEPT);
-    router_task_charge(t);
+    router_subrequest_charge(t);
 }
 
-void router_span_return(struct router_task *t)
+void router_span_return(struct router_subrequest *t)
 {
     discard_reply(t);
     hold(t, SPAN_RETURNED);
 }
 
-void router_span_answered(struct router_task *t)
+void router_span_answered(struct router_subrequest *t)
 {
-    struct router_span *span = &t->request->stream->span;
+    struct router_span *span = &t->request->pipeline->span;
     span->bytes += t->is_speculative ? t->reply.size : 0;
     if (t->is_speculative && span->bytes > ROUTER_SPAN_REPLY_BYTES_MAX) {
         router_span_return(t);
     } else {
-        hold(t, t->changed_at <= t->batch->mark ? SPAN_UNCHANGED : SPAN_CHANGED);
+        hold(t, t->changed_at <= t->batch->baseline ? SPAN_UNCHANGED : SPAN_CHANGED);
     }
 }
 
-static void remove_read(struct router_task *t)
+static void remove_read(struct router_subrequest *t)
 {
     list_remove(&t->request->link);
     t->span_state = SPAN_NONE;
     t->is_speculative = false;
 }
 
-void router_span_leave(struct router_task *t)
+void router_span_leave(struct router_subrequest *t)
 {
     remove_read(t);
-    settle_soon(t->router, &t->request->stream->span);
+    settle_soon(t->router, &t->request->pipeline->span);
 }
 
 /* ---- delivering ------------------------------------------------------------------------------ */
 
-/* Returns all reads to the stream, without waiting for those that still run, and counts them. */
+/* Returns all reads to the pipeline, without waiting for those that still run, and counts them. */
 static uint32_t cut(struct router *r, struct router_span *span)
 {
     uint32_t count = 0;
     for (; !list_is_empty(&span->reads); count++) {
         reached("router: a span is cut");
         struct router_request *request = router_request_of(span->reads.prev);
-        struct router_task *t = request->task;
+        struct router_subrequest *t = request->subrequest;
         remove_read(t);
         if (t->batch != NULL) {
             router_leave_batch(r, t);
         }
         if (t->is_in_shard) {
-            router_task_replace(t);
+            router_subrequest_replace(t);
         } else {
             discard_reply(t);
         }
@@ -136,10 +136,10 @@ static void update_credit(struct router_span *span, uint32_t wasted)
 
 void router_span_settle(struct router *r, struct router_span *span)
 {
-    struct router_stream *stream = container_of(span, struct router_stream, span);
+    struct router_pipeline *pipeline = container_of(span, struct router_pipeline, span);
     list_remove(&span->link);
     while (!list_is_empty(&span->reads)) {
-        struct router_task *t = router_request_of(span->reads.next)->task;
+        struct router_subrequest *t = router_request_of(span->reads.next)->subrequest;
         bool may_be_early = span->changed != NULL && span->changed != t->route;
         if (may_be_early || t->span_state == SPAN_RETURNED) {
             break;
@@ -152,11 +152,11 @@ void router_span_settle(struct router *r, struct router_span *span)
         }
         span->delivered++;
         remove_read(t);
-        router_task_deliver(t);
+        router_subrequest_deliver(t);
     }
     update_credit(span, cut(r, span));
     list_remove(&span->link); /* A batch that ends in the cut may have linked the span again. */
-    ensure(stream->outstanding == 1);
-    stream->outstanding = 0;
-    router_stream_changed(r, stream);
+    ensure(pipeline->outstanding == 1);
+    pipeline->outstanding = 0;
+    router_pipeline_changed(r, pipeline);
 }

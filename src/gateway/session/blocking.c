@@ -85,7 +85,7 @@ static struct waits *waits_of(const struct session *session)
     return session->server->options.waits;
 }
 
-static bool is_of_streams(const struct session_block *b)
+static bool is_of_pipelines(const struct session_block *b)
 {
     return b->pop.type == OBJECT_TYPE_STREAM;
 }
@@ -163,7 +163,7 @@ static void submit(struct session_block *b, const struct txn_command *c)
             .commands = c,
             .command_count = 1,
             .resp = session->client.resp,
-            .stream = &session->stream,
+            .pipeline = &session->pipeline,
             .replies = &r->reply,
             .done = on_transacted,
         };
@@ -231,7 +231,7 @@ static bool pop_narrowly(struct session_block *b, const struct txn_command *c)
 {
     struct server *s = b->request->session->server;
     struct narrow_pop n;
-    if (b->is_over || b->pop.key_count == 1 || is_of_streams(b) ||
+    if (b->is_over || b->pop.key_count == 1 || is_of_pipelines(b) ||
         waiter_first_noticed(&b->waiter) >= ABSENCE_KEYS_MAX ||
         !txn_needs(s->router, c->command, c->args, c->arg_count) ||
         is_starving(b, c->args[b->pop.first_key])) {
@@ -255,14 +255,14 @@ static void pop(struct session_block *b)
 {
     struct session *session = b->request->session;
     struct txn_command c = session_blocked_command(session);
-    if (waiter_has_slept(&b->waiter) || is_of_streams(b)) {
+    if (waiter_has_slept(&b->waiter) || is_of_pipelines(b)) {
         session->wait.args[b->pop.timeout_at] = bytes_of_text(BLOCKING_HAS_SLEPT);
     }
     b->state = BLOCK_POPPING;
     b->is_decisive = false;
     session_tracking_read_again(b->request, &c);
     if (!pop_narrowly(b, &c)) {
-        b->is_decisive = b->is_over || !is_of_streams(b);
+        b->is_decisive = b->is_over || !is_of_pipelines(b);
         b->reach = 0;
         b->narrow_pops = 0;
         submit(b, &c);
@@ -295,7 +295,7 @@ static void pop_at_timeout(struct session_block *b)
 /* Whatever precedes the keys stands in for the name of EXISTS, which is not sent. */
 static void look(struct session_block *b)
 {
-    if (is_of_streams(b)) {
+    if (is_of_pipelines(b)) {
         pop_at_timeout(b);
         return;
     }
@@ -554,7 +554,7 @@ static bool begin_waiting(struct session *session, struct session_block *b)
     for (size_t i = 0; i < b->pop.key_count; i++) {
         size_t before = text.size;
         struct awaited_key awaited = {b->pop.type, session->client.database, .key = keys[i]};
-        if (is_of_streams(b)) {
+        if (is_of_pipelines(b)) {
             stream_read_await(session->wait.args, &b->pop, i, &awaited);
         }
         awaited_key_append(&text, &awaited);
@@ -585,8 +585,8 @@ static void fall_asleep(struct session_block *b)
                           "together; %s",
                           LIMIT_WAIT_KEYS,
                           LIMIT_WAIT_KEYS_BYTES,
-                          is_of_streams(b) ? "the command has found no entry"
-                                           : "the command was not executed");
+                          is_of_pipelines(b) ? "the command has found no entry"
+                                             : "the command was not executed");
         finish(b);
         return;
     }

@@ -170,7 +170,7 @@ void session_fill_route(struct session_request *r,
         .arrived_us = is_from_note ? r->started_us : 0,
         .resp = session->client.resp,
         .database = c->database,
-        .stream = &session->stream,
+        .pipeline = &session->pipeline,
         .reply = &r->reply,
         .memory = memory,
         .done = done,
@@ -479,7 +479,7 @@ static enum admission admit(struct session_request *r,
         return ADMISSION_WAITS;
     }
     if (session_awaits_password(session, c) ||
-        (is_of_pubsub(session, c->command) && session_pubsub_awaits_backlog(session))) {
+        (is_of_pubsub(session, c->command) && session_pubsub_awaits_work_queue(session))) {
         return ADMISSION_WAITS;
     }
     session_audit(session, c);

@@ -105,7 +105,7 @@ void session_watch_start(struct session_request *r,
     w->request = (struct txn_watch_request){
         .keys = w->keys,
         .key_count = count,
-        .stream = &session->stream,
+        .pipeline = &session->pipeline,
         .versions = w->versions,
         .error = &r->reply,
         .done = on_watched,
@@ -359,7 +359,7 @@ static void look(struct session_exec *e)
     e->look = (struct txn_watch_request){
         .keys = keys,
         .key_count = count,
-        .stream = &e->owner->session->stream,
+        .pipeline = &e->owner->session->pipeline,
         .versions = e->versions,
         .error = &e->replies,
         .done = on_looked,
@@ -443,7 +443,7 @@ enum session_multi_next session_exec_start(struct session_request *r)
     struct session_exec *e = create(r);
     e->request.resp = session->client.resp;
     e->request.is_strict = session->client.is_strict;
-    e->request.stream = &session->stream;
+    e->request.pipeline = &session->pipeline;
     e->request.replies = &e->replies;
     e->request.done = on_done;
     take_over(e, &session->multi);
@@ -491,7 +491,7 @@ void session_multi_submit(struct session_request *r,
         .command_count = 1,
         .memory = memory,
         .resp = session->client.resp,
-        .stream = &session->stream,
+        .pipeline = &session->pipeline,
         .replies = &e->replies,
         .done = on_done,
     };

@@ -1,6 +1,6 @@
 /*
  * A foreign session is that of a ZooKeeper client. It runs no commands: its front puts requests
- * into its stream. It still has a user, counts against all limits, and ends like any other.
+ * into its pipeline. It still has a user, counts against all limits, and ends like any other.
  */
 #ifndef GATEWAY_SESSION_FOREIGN_H
 #define GATEWAY_SESSION_FOREIGN_H

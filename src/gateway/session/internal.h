@@ -37,7 +37,7 @@ static inline void session_destroy_if_unused(struct session *session)
 void session_measure(struct session *session, uint64_t now_us);
 
 /* dispatch.c */
-/* Gives the router a command in the stream of the session. See router_request for `memory`. */
+/* Gives the router a command in the pipeline of the session. See router_request for `memory`. */
 void session_route(struct session_request *r,
                    const struct txn_command *c,
                    struct buf *memory,
@@ -165,7 +165,7 @@ bool session_prepare_has_effect(const struct session *session);
 /* Returns true if the newest request has to wait for earlier ones, and must be run again. */
 bool session_pubsub_awaits_place(struct session *session);
 /* Returns true if the next command has to wait for the backlog, and must be run again. */
-bool session_pubsub_awaits_backlog(struct session *session);
+bool session_pubsub_awaits_work_queue(struct session *session);
 /* Lets the connections go on whose part of the backlog is done. */
 void server_resume_publishers(struct server *s);
 /* Passes on the refusals and messages that have come with a script's reply, and returns the reply

@@ -53,7 +53,7 @@ void session_lock(struct session_request *r,
         .resp = session->client.resp,
         .client = session->client.resp == 3 ? session->client.id : 0,
         .user_mark = order->request.verb == LOCK_OPEN ? session_user_mark(session) : 0,
-        .stream = &session->stream,
+        .pipeline = &session->pipeline,
         .reply = &r->reply,
         .done = on_done,
     };

@@ -62,7 +62,7 @@ bool session_prepare(struct session *session, struct txn_command *c)
         struct catalog *catalog = session->server->options.catalog;
         p->request.resp = session->client.resp;
         p->request.may_repeat = session->client.topology != NULL;
-        p->request.pass = session->stream.pass;
+        p->request.pass = session->pipeline.pass;
         p->has_effect = (c->command->flags & COMMAND_SCRIPT) == 0 && catalog_has_effect(c->command);
         bool is_done = catalog_prepare(catalog, &p->request, c->command, c->args, c->arg_count);
         p->has_begun = true;
@@ -91,7 +91,7 @@ void session_prepare_end(struct session *session)
 {
     struct preparation *p = session->preparation;
     p->has_begun = false;
-    session->stream.pass = p->request.pass;
+    session->pipeline.pass = p->request.pass;
     session->client.must_close = session->client.must_close || session->is_dismissed;
     buf_clear(&p->request.prepared, PREPARED_BYTES_KEPT);
     if (p->capacity > ARGS_KEPT) {

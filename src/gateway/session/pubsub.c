@@ -40,8 +40,8 @@ bool session_pubsub_awaits_place(struct session *session)
     return true;
 }
 
-/* The ticket is drawn once, because under steady load the backlog may never be empty. */
-bool session_pubsub_awaits_backlog(struct session *session)
+/* The ticket is drawn once, because under steady load the work queue may never be empty. */
+bool session_pubsub_awaits_work_queue(struct session *session)
 {
     struct server *s = session->server;
     if (session->pubsub.ticket == 0) {
@@ -51,7 +51,7 @@ bool session_pubsub_awaits_backlog(struct session *session)
         session->pubsub.ticket = 0;
         return false;
     }
-    session_wait_begin(session, AWAIT_BACKLOG, NULL);
+    session_wait_begin(session, AWAIT_WORK_QUEUE, NULL);
     return true;
 }
 
@@ -60,7 +60,7 @@ void server_resume_publishers(struct server *s)
     while (!list_is_empty(&s->ticketed) &&
            pubsub_has_reached(s->facts.pubsub, session_of_queue(s->ticketed.next)->pubsub.ticket)) {
         struct session *session = session_of_queue(s->ticketed.next);
-        session_wait_end(session, AWAIT_BACKLOG);
+        session_wait_end(session, AWAIT_WORK_QUEUE);
         session_wait_begin(session, AWAIT_TURN, NULL);
     }
 }
@@ -194,6 +194,6 @@ static void on_drop(struct subscriber *subscriber)
 
 const struct pubsub_events *server_pubsub_events(void)
 {
-    static const struct pubsub_events events = {.deliver = on_deliver, .drop = on_drop};
+    static const struct pubsub_events events = {.deliver = on_deliver, .disconnect = on_drop};
     return &events;
 }

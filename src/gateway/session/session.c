@@ -12,7 +12,7 @@ void session_init(struct session *session, struct server *s, const char *peer, c
     client_log_out(&session->client, &s->acl);
     session->client.created_us = env_now_us(s->env);
     session->client.active_us = session->client.created_us;
-    router_stream_init(&session->stream);
+    router_pipeline_init(&session->pipeline);
     session_multi_init(&session->multi);
     list_init(&session->requests);
     list_init(&session->dirty_link);
@@ -86,7 +86,7 @@ void session_evict(struct session *session)
     ensure(session->is_cut);
     drop_work(session);
     session->front->answered(session);
-    router_stream_drop(s->router, &session->stream);
+    router_pipeline_drop(s->router, &session->pipeline);
 }
 
 void session_close(struct session *session)
@@ -99,7 +99,7 @@ void session_close(struct session *session)
         session_forget_password(session);
         drop_work(session);
         session->front->close(session);
-        router_stream_drop(session->server->router, &session->stream);
+        router_pipeline_drop(session->server->router, &session->pipeline);
     }
 }
 

@@ -73,7 +73,7 @@ struct session {
     size_t command_bytes; /* size of the current command in the front's input; 0 once given */
     /* The last command that was offered. Its arguments stay valid while client.names_done > 0. */
     struct txn_command current;
-    struct router_stream stream;
+    struct router_pipeline pipeline;
     struct session_multi multi;
     struct session_pubsub pubsub;
     struct session_redirect redirect;

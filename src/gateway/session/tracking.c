@@ -90,5 +90,5 @@ void session_tracking_update(struct session_request *r)
         (r->command == NULL || command_container_role(r->command) != ROLE_OF_CLIENTS)) {
         c->tracker->mode &= ~(unsigned)TRACKING_CACHING;
     }
-    r->session->stream.writer = tracker_writer(c->tracker);
+    r->session->pipeline.writer = tracker_writer(c->tracker);
 }

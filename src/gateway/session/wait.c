@@ -61,7 +61,7 @@ void session_wait_check(const struct session *session)
     const struct session_wait *w = &session->wait;
     ensure(w->request == NULL ||
            (&w->request->link == session->requests.prev && !w->request->is_done));
-    ensure(session_is_queued(session) == (w->cause == AWAIT_TURN || w->cause == AWAIT_BACKLOG));
+    ensure(session_is_queued(session) == (w->cause == AWAIT_TURN || w->cause == AWAIT_WORK_QUEUE));
     ensure((session->block != NULL) == (w->cause == AWAIT_KEY || w->cause == AWAIT_READ));
     ensure(w->cause != AWAIT_NOTHING || (w->memory == 0 && w->args == NULL));
     ensure(w->cause != AWAIT_WATCH || session->multi.watches_pending > 0);
@@ -80,7 +80,7 @@ void session_wait_begin(struct session *session, enum await cause, struct sessio
     w->request = r;
     if (cause == AWAIT_TURN) {
         list_append(&session->server->deferred, &w->link);
-    } else if (cause == AWAIT_BACKLOG) {
+    } else if (cause == AWAIT_WORK_QUEUE) {
         list_append(&session->server->ticketed, &w->link);
     }
 }
@@ -154,14 +154,14 @@ void session_wake(struct session *session)
     session_interrupt(session, NULL);
 }
 
-void session_end_blocked(struct session *session, bool drops_stream)
+void session_end_blocked(struct session *session, bool drops_pipeline)
 {
     if (session_is_blocked(session) && !session->is_gone) {
         session->is_gone = true;
         session->client.must_close = true;
         session_interrupt(session, NULL);
-        if (drops_stream) {
-            router_stream_drop(session->server->router, &session->stream);
+        if (drops_pipeline) {
+            router_pipeline_drop(session->server->router, &session->pipeline);
         }
     }
 }

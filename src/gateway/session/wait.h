@@ -14,15 +14,15 @@ struct session_request;
 enum await {
     AWAIT_NOTHING,
     /* The next command has not started, and is offered again after the wait. */
-    AWAIT_TURN,     /* a turn with steps left (SERVER-24) */
-    AWAIT_BACKLOG,  /* the delivery of earlier messages (PUBSUB-9) */
-    AWAIT_PLACE,    /* the replies to earlier commands; session_is_ready checks for them */
-    AWAIT_WATCH,    /* the versions that EXEC compares (SERVER-14) */
-    AWAIT_PAUSE,    /* the end of CLIENT PAUSE */
-    AWAIT_CLUSTER,  /* a level, a majority, the changes of all groups, or current users */
-    AWAIT_CATALOG,  /* the prepared argument */
-    AWAIT_PASSWORD, /* scrypt */
-    AWAIT_FRONT,    /* what only the front of a foreign session knows */
+    AWAIT_TURN,       /* a turn with steps left (SERVER-24) */
+    AWAIT_WORK_QUEUE, /* the delivery of earlier messages (PUBSUB-9) */
+    AWAIT_PLACE,      /* the replies to earlier commands; session_is_ready checks for them */
+    AWAIT_WATCH,      /* the versions that EXEC compares (SERVER-14) */
+    AWAIT_PAUSE,      /* the end of CLIENT PAUSE */
+    AWAIT_CLUSTER,    /* a level, a majority, the changes of all groups, or current users */
+    AWAIT_CATALOG,    /* the prepared argument */
+    AWAIT_PASSWORD,   /* scrypt */
+    AWAIT_FRONT,      /* what only the front of a foreign session knows */
     /* The last command has started, and the next must not overtake it. */
     AWAIT_EXEC,   /* a transaction whose LOCAL commands may change the session (SERVER-14) */
     AWAIT_SLEEP,  /* DEBUG SLEEP, or a CONFIG SET that loads certificates */
@@ -71,6 +71,6 @@ void session_wake(struct session *session);
  * Ends a blocked session, and does nothing to another. There is no reply, unless a pop that is
  * under way has or may have an effect (WAIT-6, NODE-20).
  */
-void session_end_blocked(struct session *session, bool drops_stream);
+void session_end_blocked(struct session *session, bool drops_pipeline);
 
 #endif

@@ -83,7 +83,7 @@ enum txn_way {
     TXN_WAY_GATEWAY, /* a command cannot run in one group, so all run here */
     TXN_WAY_SCRIPT,  /* the leader of the one group runs it; it may turn out to be GATEWAY */
     TXN_WAY_WATCH,   /* not a transaction: only reads the versions of keys */
-    TXN_WAY_ERROR,   /* refused; the error is delivered in stream order */
+    TXN_WAY_ERROR,   /* refused; the error is delivered in pipeline order */
 };
 
 /* This is one group's share of a transaction. Only GATEWAY changes it between attempts. */
@@ -192,7 +192,7 @@ struct txn_attempt {
     struct txn_manager *m;
     struct txn *txn;           /* the transaction that awaits the outcome, or NULL */
     struct txn_part *withheld; /* for an absence lock: the part that gets no PREPARE */
-    struct claim *claim;       /* its part of the window (window.h), or NULL */
+    struct credit *credit;     /* its part of the window (window.h), or NULL */
     struct txn_id id;
     enum txn_decision decision; /* Invariant: COMMITS only if all parts have said yes. */
     bool is_pessimistic;
@@ -224,7 +224,7 @@ struct txn_reading {
 
 /* Only txn_enter changes the phase. Its table has the transitions. */
 enum txn_phase {
-    TXN_PHASE_QUEUED,     /* waiting for earlier commands of its stream */
+    TXN_PHASE_QUEUED,     /* waiting for earlier commands of its pipeline */
     TXN_PHASE_RESERVING,  /* reserving the keys of GATEWAY, one group after the other */
     TXN_PHASE_READING,    /* reading with EXECREAD, ROWS or, for WATCH, VERSIONS */
     TXN_PHASE_VALIDATING, /* validating with VERSIONS */
@@ -266,7 +266,7 @@ struct txn {
     bool must_grow;  /* Its next plan is large. */
     bool is_resized; /* It has gone from a direct plan to a large one, or back, for its size. */
     uint8_t resp;
-    uint32_t writer; /* of the client's stream */
+    uint32_t writer; /* of the client's pipeline */
     uint16_t pass;   /* likewise */
     struct router_request barrier;
     uint32_t joinable;     /* for SCRIPT: the scripts behind it in its round */
@@ -281,7 +281,7 @@ struct txn {
     unsigned conflicts;           /* attempts that failed on a lock conflict */
     unsigned failed_validations;  /* failed validations */
     uint64_t charged;
-    struct claim *claim;        /* for its next vote, or NULL */
+    struct credit *credit;      /* for its next vote, or NULL */
     struct txn_fetched fetched; /* for GATEWAY */
     struct txn_run *run;        /* for GATEWAY with a script, or large: see fetched/waits.h */
     struct txn_large *large;    /* Invariant: NULL unless the plan is large. */
@@ -498,7 +498,7 @@ void txn_extend_deadline(struct txn *t);
 uint32_t txn_script_time_ms(const struct txn_manager *m);
 /* Makes a carrier leave the lock queues, and ends it unless it may still commit. May free t. */
 void txn_stop_waiting(struct txn *t);
-/* Returns the txn for which a request stands in a client's stream, or NULL. */
+/* Returns the txn for which a request stands in a client's pipeline, or NULL. */
 struct txn *txn_of_request(const struct router_request *request);
 /* Restarts the transaction after a back-off. */
 void txn_again(struct txn *t);
@@ -655,10 +655,10 @@ void txn_read_rows(struct txn *t);
 /* Starts validation: reads the versions again, to compare them with each group's `expected`. */
 void txn_validate(struct txn *t);
 /*
- * Sends EXEC, EXECREAD or VERSIONS to the plan's only group, in the client's stream. SCRIPTRUN
+ * Sends EXEC, EXECREAD or VERSIONS to the plan's only group, in the client's pipeline. SCRIPTRUN
  * needs a barrier instead, because it may run again or come back, and so be overtaken.
  */
-void txn_read_one(struct txn *t, struct router_stream *stream);
+void txn_read_one(struct txn *t, struct router_pipeline *pipeline);
 /* Gives the transaction its readings, unless it has them. */
 void txn_create_reads(struct txn *t);
 /* Frees the readings, none of which may be busy. */

@@ -459,7 +459,7 @@ static void on_one(struct call *c)
     }
 }
 
-void txn_read_one(struct txn *t, struct router_stream *stream)
+void txn_read_one(struct txn *t, struct router_pipeline *pipeline)
 {
     const struct plan_group *group = &t->plan.groups[0];
     struct buf *argument = txn_scratch(t->m);
@@ -480,7 +480,7 @@ void txn_read_one(struct txn *t, struct router_stream *stream)
         .resp = t->resp,
         .writer = t->writer,
         .pass = t->pass,
-        .stream = stream,
+        .pipeline = pipeline,
     };
     t->readings[0].call.done = t->plan.way == TXN_WAY_WATCH ? on_read : on_one;
     t->reads_busy = 1;

@@ -1,10 +1,10 @@
 /*
  * This file takes a client's transaction from submission to its answer. Its plan chooses a way.
- * With one group it is a single command. Otherwise it puts a barrier into the client's stream, and
- * goes in steps once that is reached. Each step sends calls, and the last answer starts the next
- * step.
+ * With one group it is a single command. Otherwise it puts a barrier into the client's pipeline,
+ * and goes in steps once that is reached. Each step sends calls, and the last answer starts the
+ * next step.
  *
- *   plan ─┬─ ONE      EXEC or EXECREAD, in the client's stream ─────────► answer
+ *   plan ─┬─ ONE      EXEC or EXECREAD, in the client's pipeline ─────────► answer
  *         └─ barrier ─┬─ READ     EXECREAD ─► VERSIONS ─┬─ equal ───────► answer
  *                     │              ▲                  ├─ differ, third time ─► VOTE
  *                     │              └───── differ ─────┘
@@ -97,7 +97,7 @@ void txn_stop(struct txn_manager *m)
 static void txn_free(struct txn *t)
 {
     txn_gateway_forget(t);
-    window_release(&t->claim);
+    window_release(&t->credit);
     txn_due_clear(&t->pause);
     list_remove(&t->link);
     txn_due_clear(&t->timeout);
@@ -313,7 +313,7 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     txn_enter(t, TXN_PHASE_ANSWERED);
     t->request = NULL;
     t->watch = NULL;
-    window_release(&t->claim);
+    window_release(&t->credit);
     txn_due_clear(&t->pause);
     txn_due_clear(&t->timeout);
     m->counts.open -= t->is_carrier ? 0 : 1;
@@ -330,7 +330,7 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     if (t->reads_busy == 0) {
         txn_free(t);
     }
-    /* done() comes last because it may submit more requests or free the stream. */
+    /* done() comes last because it may submit more requests or free the pipeline. */
     if (watch != NULL) {
         watch->done(watch, outcome == TXN_COMMITTED);
     } else {
@@ -461,7 +461,7 @@ static void on_barrier(struct router_request *request)
 {
     struct txn *t = container_of(request, struct txn, barrier);
     if (request->outcome == ROUTER_REFUSED) {
-        /* The client went away before the stream reached the barrier. */
+        /* The client went away before the pipeline reached the barrier. */
         txn_finish(t, TXN_NOT_EXECUTED);
         return;
     }
@@ -502,13 +502,13 @@ void txn_again(struct txn *t)
     t->fetched.steps = 0;
     t->attempts += needs_plan ? 0 : 1;
     t->fetched.reserved = 0;
-    window_release(&t->claim);
+    window_release(&t->credit);
     txn_pause(t, txn_begin, needs_plan || goes_in_line(t) ? 0 : pause_ms);
 }
 
 bool txn_is_dropped(struct txn *t)
 {
-    if (t->is_carrier ? !t->observer->must_end(t->observer, t) : !t->barrier.stream->is_dropped) {
+    if (t->is_carrier ? !t->observer->must_end(t->observer, t) : !t->barrier.pipeline->is_dropped) {
         return false;
     }
     reached("txn: dropped between two steps");
@@ -580,13 +580,13 @@ void txn_begin(struct txn *t)
     case TXN_WAY_VOTE:
         if (txn_is_cut(t)) {
             txn_cut_begin(t);
-        } else if (window_claim_plan(t)) {
+        } else if (window_acquire_plan(t)) {
             txn_vote(t);
         }
         return;
     case TXN_WAY_GATEWAY:
         /* A further attempt locks its keys before it runs, and could not wait after that. */
-        if (window_claim(t, t->fetched.added_bytes, txn_begin)) {
+        if (window_acquire(t, t->fetched.added_bytes, txn_begin)) {
             if (t->plan.is_large) {
                 txn_large_begin(t);
             } else {
@@ -620,19 +620,19 @@ static struct txn *txn_new(struct txn_manager *m)
     return t;
 }
 
-/* Enters the client's stream: as a plain request if one group runs it, otherwise as a barrier. */
-static void start(struct txn *t, struct router_stream *stream)
+/* Enters the client's pipeline: as a plain request if one group runs it, otherwise as a barrier. */
+static void start(struct txn *t, struct router_pipeline *pipeline)
 {
     count_memory(t);
-    t->writer = stream->writer;
-    t->pass = stream->pass;
+    t->writer = pipeline->writer;
+    t->pass = pipeline->pass;
     bool is_watch_of_one = t->plan.way == TXN_WAY_WATCH && t->plan.group_count == 1;
     if (t->plan.way == TXN_WAY_ONE || is_watch_of_one) {
-        txn_read_one(t, stream);
+        txn_read_one(t, pipeline);
         return;
     }
     t->barrier = (struct router_request){
-        .stream = stream,
+        .pipeline = pipeline,
         .is_reading = t->plan.is_reading,
         .done = on_barrier,
     };
@@ -646,7 +646,7 @@ void txn_moved(struct txn *t)
         txn_finish(t, TXN_CHANGED); /* The new group would not see the lock end (SPLIT-12). */
     } else if (!t->is_barrier_up) {
         txn_replan(t);
-        start(t, t->request != NULL ? t->request->stream : t->watch->stream);
+        start(t, t->request != NULL ? t->request->pipeline : t->watch->pipeline);
     } else if (t->joined_count > 0) {
         txn_split(t);
     } else if (t->fetched.reserved > 0) {
@@ -672,7 +672,7 @@ void txn_submit(struct txn_manager *m, struct txn_request *r)
     m->counts.open -= r->is_carrier ? 1 : 0; /* It is no client's. */
     bool is_direct = r->is_carrier || r->absence_id.node != 0;
     plan_make(&t->plan, m, r, is_direct ? PLAN_DIRECT : PLAN_FITTING);
-    start(t, r->stream);
+    start(t, r->pipeline);
 }
 
 void txn_watch(struct txn_manager *m, struct txn_watch_request *r)
@@ -683,7 +683,7 @@ void txn_watch(struct txn_manager *m, struct txn_watch_request *r)
     t->resp = 2;
     r->txn = t;
     plan_make_watch(&t->plan, m, r);
-    start(t, r->stream);
+    start(t, r->pipeline);
 }
 
 /* ---- reporting ------------------------------------------------------------------------------- */

@@ -88,8 +88,8 @@ struct txn_request {
     size_t watch_count;
     bool is_strict;
     uint8_t resp;
-    struct router_stream *stream; /* orders it among the connection's other commands */
-    struct buf *replies;          /* appended to before done() */
+    struct router_pipeline *pipeline; /* orders it among the connection's other commands */
+    struct buf *replies;              /* appended to before done() */
     void (*done)(struct txn_request *r, enum txn_outcome outcome);
     /*
      * If this is not NULL, `commands` is only a portion (txn_portion). Each call replaces it with
@@ -125,7 +125,7 @@ bool txn_needs(const struct router *router,
                size_t arg_count);
 
 /*
- * This request reads the current versions of keys for WATCH (TXN-21), in stream order. done() is
+ * This request reads the current versions of keys for WATCH (TXN-21), in pipeline order. done() is
  * called as for txn_submit. On success `versions` has one version per key; otherwise `error` has
  * the error reply.
  */
@@ -133,7 +133,7 @@ struct txn_watch_request {
     /* Set by the caller: */
     const struct txn_key *keys; /* borrowed until txn_watch returns */
     size_t key_count;
-    struct router_stream *stream;
+    struct router_pipeline *pipeline;
     uint64_t *versions; /* [key_count], owned by the caller */
     struct buf *error;
     void (*done)(struct txn_watch_request *r, bool is_good);

@@ -19,14 +19,14 @@ enum watch_kind {
 
 struct watched_path {
     uint64_t id;
-    struct list marks;           /* struct watch_mark */
-    struct list recursive_marks; /* Only these concern the nodes below. */
+    struct list bindings;           /* struct watch_binding */
+    struct list recursive_bindings; /* Only these concern the nodes below. */
     size_t size;
     uint8_t path[];
 };
 
-/* A mark brings the changes of a path to a watcher. It lasts while it has a watch or a pin. */
-struct watch_mark {
+/* A binding brings the changes of a path to a watcher. It lasts while it has a watch or a pin. */
+struct watch_binding {
     struct watcher *watcher;
     struct watched_path *path;
     struct list path_link;
@@ -40,8 +40,8 @@ struct watches {
     struct watches_options options;
     struct notify_reader reader;
     struct watches_counts counts;
-    struct omap paths; /* struct watched_path */
-    struct omap marks; /* struct watch_mark, by the ids of watcher and path */
+    struct omap paths;    /* struct watched_path */
+    struct omap bindings; /* struct watch_binding, by the ids of watcher and path */
     struct list watchers;
     struct list waiting; /* watchers */
     struct buf packet;   /* scratch */
@@ -50,16 +50,16 @@ struct watches {
     uint64_t zxid;    /* The feed has brought all changes up to this one. */
 };
 
-/* marks.c */
+/* bindings.c */
 struct watched_path *watched_path_find(const struct watches *all, struct bytes path);
-/* Finds or makes a mark. One that is recursive gets the changes below its path, too. */
-struct watch_mark *watch_mark_pin(struct watcher *w, struct bytes path, bool is_recursive);
-/* May free the mark, and its path. */
-void watch_mark_unpin(struct watch_mark *m);
-/* The mark must be pinned. */
-void watch_mark_set(struct watch_mark *m, unsigned kinds);
+/* Finds or makes a binding. One that is recursive gets the changes below its path, too. */
+struct watch_binding *watch_binding_pin(struct watcher *w, struct bytes path, bool is_recursive);
+/* May free the binding, and its path. */
+void watch_binding_unpin(struct watch_binding *m);
+/* The binding must be pinned. */
+void watch_binding_set(struct watch_binding *m, unsigned kinds);
 /* None may be pinned. */
-void watch_marks_clear(struct watcher *w);
+void watch_bindings_clear(struct watcher *w);
 
 /* requests.c */
 /* Sets or removes the watches of the request that has just been answered. */

@@ -1,5 +1,5 @@
 /*
- * A request marks its paths before it is sent, so that no later change passes unseen. Its watches
+ * A request binds its paths before it is sent, so that no later change passes unseen. Its watches
  * are set or removed only with its reply, which gives them their place among the changes (ZK-14).
  */
 #include "base/limits.h"
@@ -7,7 +7,7 @@
 #include "gateway/watches/internal.h"
 
 struct item {
-    struct watch_mark *mark; /* pinned */
+    struct watch_binding *binding; /* pinned */
     uint8_t kinds;
 };
 
@@ -22,7 +22,7 @@ struct watch_request {
 
 /* ---- decoding -------------------------------------------------------------------------------- */
 
-/* A request is decoded twice: to count its paths, and then to mark them. */
+/* A request is decoded twice: to count its paths, and then to bind them. */
 struct scan {
     struct decoder d;
     struct watcher *watcher;
@@ -33,7 +33,7 @@ struct scan {
 static void note(struct scan *s, struct bytes path, unsigned kinds)
 {
     if (kinds != 0 && s->items != NULL) {
-        struct watch_mark *m = watch_mark_pin(s->watcher, path, kinds == WATCH_RECURSIVE);
+        struct watch_binding *m = watch_binding_pin(s->watcher, path, kinds == WATCH_RECURSIVE);
         s->items[s->count] = (struct item){m, (uint8_t)kinds};
     }
     s->count += kinds != 0 ? 1 : 0;
@@ -135,19 +135,20 @@ static struct watch_request *add_request(struct watcher *w, int32_t opcode, size
 static void free_request(struct watcher *w, struct watch_request *r)
 {
     for (size_t i = 0; i < r->count; i++) {
-        watch_mark_unpin(r->items[i].mark);
+        watch_binding_unpin(r->items[i].binding);
     }
     list_remove(&r->link);
     w->memory -= request_bytes(r->count);
     mem_free(r);
 }
 
-static void mark_paths(struct watcher *w, int32_t opcode, struct bytes body, size_t count)
+static void bind_paths(struct watcher *w, int32_t opcode, struct bytes body, size_t count)
 {
-    uint64_t before = w->mark_count;
+    uint64_t before = w->binding_count;
     struct watch_request *r = add_request(w, opcode, count);
     scan_request(&(struct scan){.d = decoder_of(body), .watcher = w, .items = r->items}, opcode);
-    if (w->mark_count > LIMIT_WATCHED_PATHS && w->mark_count > before && !is_removing(opcode)) {
+    if (w->binding_count > LIMIT_WATCHED_PATHS && w->binding_count > before &&
+        !is_removing(opcode)) {
         free_request(w, r);
         add_request(w, opcode, 0)->error = ZK_BAD_ARGUMENTS;
     }
@@ -166,7 +167,7 @@ bool watcher_request(struct watcher *w, int32_t opcode, struct bytes body)
     if (s.d.has_failed) {
         add_request(w, opcode, 0)->error = ZK_MARSHALLING_ERROR;
     } else if (s.count > 0) {
-        mark_paths(w, opcode, body, s.count);
+        bind_paths(w, opcode, body, s.count);
     }
     return true;
 }
@@ -182,14 +183,14 @@ void watch_requests_clear(struct watcher *w)
 
 static void arm(const struct item *item)
 {
-    watch_mark_set(item->mark, item->mark->kinds | item->kinds);
+    watch_binding_set(item->binding, item->binding->kinds | item->kinds);
 }
 
 /* `missed` has an event or ZK_EVENT_NONE for each one-shot watch. */
 static void restore(struct watcher *w, const struct watch_request *r, struct bytes missed)
 {
     for (size_t i = 0; i < r->count; i++) {
-        const struct watched_path *p = r->items[i].mark->path;
+        const struct watched_path *p = r->items[i].binding->path;
         if (i < missed.size && missed.data[i] != ZK_EVENT_NONE) {
             watcher_send(w, (enum zk_event)missed.data[i], bytes_of(p->path, p->size));
         } else {
@@ -201,14 +202,14 @@ static void restore(struct watcher *w, const struct watch_request *r, struct byt
 static int32_t check_or_remove(const struct watch_request *r)
 {
     const struct item *item = r->items;
-    unsigned found = item->mark->kinds & item->kinds;
+    unsigned found = item->binding->kinds & item->kinds;
     bool is_any = (item->kinds & WATCH_ONE_SHOT) == WATCH_ONE_SHOT;
     /* A client that removes a one-shot watch still relies on the persistent one beside it. */
     if (!is_any && (found & WATCH_ONE_SHOT) != 0) {
         found &= WATCH_ONE_SHOT;
     }
     if (r->opcode == ZK_REMOVE_WATCHES) {
-        watch_mark_set(item->mark, item->mark->kinds & ~found);
+        watch_binding_set(item->binding, item->binding->kinds & ~found);
     }
     return found != 0 ? ZK_OK : ZK_NO_WATCHER;
 }

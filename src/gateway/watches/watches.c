@@ -7,7 +7,7 @@
 
 /* Each event tells the client that its session is in this state. */
 #define STATE_CONNECTED 3
-/* Offering an event to a mark costs this many steps of the feed's turn. */
+/* Offering an event to a binding costs this many steps of the feed's turn. */
 #define OFFER_STEPS 100u
 /* Each byte of its ACL adds so many, because each watcher is checked against that. */
 #define ACL_BYTE_STEPS 10u
@@ -24,7 +24,7 @@ struct watch_event {
 struct held {
     struct list link;
     struct watch_event *event;
-    struct watch_mark *mark; /* pinned */
+    struct watch_binding *binding; /* pinned */
 };
 
 /* ---- events ---------------------------------------------------------------------------------- */
@@ -61,8 +61,8 @@ void watcher_send(struct watcher *w, enum zk_event type, struct bytes path)
     buf_clear(out, PACKET_BYTES_KEPT);
 }
 
-/* Returns the mark's watches that the change fires. */
-static unsigned kinds_fired(const struct watch_mark *m, const struct znode_change *c)
+/* Returns the binding's watches that the change fires. */
+static unsigned kinds_fired(const struct watch_binding *m, const struct znode_change *c)
 {
     static const uint8_t by_type[] = {
         [ZNODE_CHANGE_CREATED] = WATCH_DATA | WATCH_PERSISTENT_DATA | WATCH_RECURSIVE,
@@ -75,12 +75,12 @@ static unsigned kinds_fired(const struct watch_mark *m, const struct znode_chang
 }
 
 /* A connection gets an event once, however many of its watches that fires. */
-static void fire(struct watch_mark *m, const struct watch_event *e)
+static void fire(struct watch_binding *m, const struct watch_event *e)
 {
     struct watcher *w = m->watcher;
     const struct znode_change *c = &e->change;
     unsigned fired = kinds_fired(m, c);
-    watch_mark_set(m, m->kinds & ~(fired & WATCH_ONE_SHOT));
+    watch_binding_set(m, m->kinds & ~(fired & WATCH_ONE_SHOT));
     if (fired != 0 && w->told != e->id && (c->acl.size == 0 || w->events->may_read(w, c->acl))) {
         w->told = e->id;
         watcher_send(w, (enum zk_event)c->type, c->path);
@@ -94,7 +94,7 @@ static uint64_t held_bytes(const struct watch_event *e)
     return sizeof(struct held) + sizeof *e + e->change.path.size + e->change.acl.size;
 }
 
-static void hold(struct watch_mark *m, struct watch_event *e)
+static void hold(struct watch_binding *m, struct watch_event *e)
 {
     struct watcher *w = m->watcher;
     if (w->held_bytes + held_bytes(e) > LIMIT_HELD_EVENTS_BYTES) {
@@ -102,7 +102,7 @@ static void hold(struct watch_mark *m, struct watch_event *e)
         return;
     }
     struct held *h = mem_alloc(sizeof *h);
-    *h = (struct held){.event = e, .mark = m};
+    *h = (struct held){.event = e, .binding = m};
     list_append(&w->held, &h->link);
     m->pins++;
     e->refs++;
@@ -121,18 +121,18 @@ static void release(struct watcher *w, uint64_t zxid)
             return;
         }
         if (!w->is_lost) {
-            fire(h->mark, h->event);
+            fire(h->binding, h->event);
         }
         w->held_bytes -= held_bytes(h->event);
         w->memory -= held_bytes(h->event);
-        watch_mark_unpin(h->mark);
+        watch_binding_unpin(h->binding);
         event_unref(h->event);
         mem_free(h);
     }
 }
 
-/* This may free the mark, and its path. */
-static void offer(struct watch_mark *m, struct watch_event *e)
+/* This may free the binding, and its path. */
+static void offer(struct watch_binding *m, struct watch_event *e)
 {
     struct watcher *w = m->watcher;
     bool may_fire = m->pins > 0 || kinds_fired(m, &e->change) != 0;
@@ -145,7 +145,7 @@ static void offer(struct watch_mark *m, struct watch_event *e)
     }
     m->pins++;
     fire(m, e);
-    watch_mark_unpin(m);
+    watch_binding_unpin(m);
 }
 
 void watcher_wait(struct watcher *w)
@@ -203,11 +203,11 @@ static uint64_t offer_at(struct watches *all,
     if (p == NULL) {
         return steps;
     }
-    struct list *marks = is_recursive ? &p->recursive_marks : &p->marks;
-    /* The list's head may be freed with its last mark. */
-    for (struct list *link = list_is_empty(marks) ? NULL : marks->next; link != NULL;) {
-        struct watch_mark *m = container_of(link, struct watch_mark, path_link);
-        link = link->next != marks ? link->next : NULL;
+    struct list *bindings = is_recursive ? &p->recursive_bindings : &p->bindings;
+    /* The list's head may be freed with its last binding. */
+    for (struct list *link = list_is_empty(bindings) ? NULL : bindings->next; link != NULL;) {
+        struct watch_binding *m = container_of(link, struct watch_binding, path_link);
+        link = link->next != bindings ? link->next : NULL;
         offer(m, e);
         steps += OFFER_STEPS + ACL_BYTE_STEPS * e->change.acl.size;
     }
@@ -233,7 +233,7 @@ static void on_gap(struct notify_reader *reader)
     struct watches *all = container_of(reader, struct watches, reader);
     list_each(link, &all->watchers) {
         struct watcher *w = container_of(link, struct watcher, link);
-        if (w->mark_count > 0) {
+        if (w->binding_count > 0) {
             watcher_lose(w);
         }
     }
@@ -283,7 +283,7 @@ void watcher_init(struct watcher *w, struct watches *all, const struct watcher_e
 {
     *w = (struct watcher){.watches = all, .events = events, .id = ++all->id_last};
     list_init(&w->wait_link);
-    list_init(&w->marks);
+    list_init(&w->bindings);
     list_init(&w->requests);
     list_init(&w->held);
     list_append(&all->watchers, &w->link);
@@ -298,7 +298,7 @@ void watcher_deinit(struct watcher *w)
     w->is_lost = true;
     release(w, UINT64_MAX);
     watch_requests_clear(w);
-    watch_marks_clear(w);
+    watch_bindings_clear(w);
     ensure(w->memory == 0);
     list_remove(&w->wait_link);
     list_remove(&w->link);
@@ -315,8 +315,8 @@ struct watches *watches_create(const struct watches_options *options)
     all->reader =
         (struct notify_reader){.changed = on_changed, .gap = on_gap, .flushed = on_flushed};
     omap_init(&all->paths);
-    omap_init(&all->marks);
-    all->paths.seed = all->marks.seed = options->hash_seed;
+    omap_init(&all->bindings);
+    all->paths.seed = all->bindings.seed = options->hash_seed;
     list_init(&all->watchers);
     list_init(&all->waiting);
     buf_init(&all->packet, SIZE_MAX / 2);
@@ -330,7 +330,7 @@ void watches_destroy(struct watches *all)
     }
     ensure(list_is_empty(&all->watchers) && all->paths.count == 0);
     omap_deinit(&all->paths);
-    omap_deinit(&all->marks);
+    omap_deinit(&all->bindings);
     buf_deinit(&all->packet);
     mem_free(all);
 }

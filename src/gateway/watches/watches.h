@@ -31,11 +31,11 @@ struct watcher {
     uint64_t id;
     struct list link;      /* among all watchers */
     struct list wait_link; /* among those that wait for the feed */
-    struct list marks;     /* struct watch_mark */
+    struct list bindings;  /* struct watch_binding */
     struct list requests;  /* struct watch_request: those under way that concern watches */
     struct list held;      /* the events that wait for replies */
     uint64_t held_bytes;
-    uint64_t mark_count;
+    uint64_t binding_count;
     uint64_t begun;    /* counts requests */
     uint64_t answered; /* counts replies */
     uint64_t armed;    /* counts watches */

@@ -189,14 +189,15 @@ static bool repeat_writes(const struct applying *a)
     return is_done;
 }
 
-/* Fills the write set, from the leader's draft if that holds. False means NOT_CACHED. */
+/* Fills the write set, from the leader's preview if that holds. False means NOT_CACHED. */
 static bool write_all(const struct applying *a)
 {
     struct shard *s = a->shard;
     const struct script_outcome *first = &a->items[0].outcome;
-    struct script_draft *draft = script_queue_take_draft(s, &first->request);
-    if (draft == NULL || a->has_failures || !script_draft_holds(s, draft, first->work.time_ms)) {
-        script_draft_destroy(s, draft);
+    struct script_preview *preview = script_queue_take_preview(s, &first->request);
+    if (preview == NULL || a->has_failures ||
+        !script_preview_holds(s, preview, first->work.time_ms)) {
+        script_preview_destroy(s, preview);
         return repeat_writes(a);
     }
     reached("shard: the leader commits the draft of a batch");
@@ -204,11 +205,11 @@ static bool write_all(const struct applying *a)
 #ifdef DOUGONG_SLOW_CHECKS
     if (first->seed % 2 == 0) { /* The other half must do without the pages that this fetches. */
         is_done = repeat_writes(a);
-        ensure(!is_done || write_set_equal(&s->apply.write_set, &draft->write_set));
+        ensure(!is_done || write_set_equal(&s->apply.write_set, &preview->write_set));
     }
 #endif
-    write_set_move(&s->apply.write_set, &draft->write_set);
-    script_draft_destroy(s, draft);
+    write_set_move(&s->apply.write_set, &preview->write_set);
+    script_preview_destroy(s, preview);
     return is_done;
 }
 

@@ -11,8 +11,8 @@
  * in steps.
  */
 #define SCRIPT_LOGGED_BYTES (16u * MIB)
-/* A group keeps no further drafts beyond this size, as its log may stand still. */
-#define SCRIPT_DRAFTS_BYTES ((uint64_t)4u * MIB)
+/* A group keeps no further previews beyond this size, as its log may stand still. */
+#define SCRIPT_PREVIEWS_BYTES ((uint64_t)4u * MIB)
 
 struct script_queue {
     /* These are lists of struct script_job. */
@@ -26,7 +26,7 @@ struct script_queue {
     struct omap by_id;     /* request id → the newest job for it, unless that is answered */
     uint32_t alone_count;  /* Invariant: the length of `alone`, whose jobs all have a task. */
     uint64_t reply_bytes;  /* Invariant: those of the logged and answered jobs. */
-    uint64_t draft_bytes;
+    uint64_t preview_bytes;
     /* Maps a key to the ticket of the oldest job that waits for it; 0 if that runs alone. */
     struct omap held;
     struct flight *flights;     /* keys of unapplied writes; NULL while no scripts come */
@@ -58,8 +58,8 @@ struct script_job {
     uint64_t awaited_bytes; /* If not 0, a run has stopped because it lacked so much room. */
     struct buf reply;       /* of the last run */
     struct command_lookups lookups;
-    struct script_solo *solo;   /* NULL unless it is running alone */
-    struct script_draft *draft; /* may be set while it is the first logged job of its batch */
+    struct script_solo *solo;       /* NULL unless it is running alone */
+    struct script_preview *preview; /* may be set while it is the first logged job of its batch */
     uint16_t pass;
     bool is_repeated;
     bool is_joined;
@@ -114,9 +114,10 @@ enum script_verdict script_run(struct script_batch *b,
 void script_batch_note_writes(const struct script_batch *b, uint64_t proposal);
 void script_job_add_key(struct script_job *job, uint8_t database, struct bytes key);
 
-/* ---- draft.c --------------------------------------------------------------------------------- */
+/* ---- preview.c ---------------------------------------------------------------------------------
+ */
 
-struct script_draft {
+struct script_preview {
     struct write_set write_set;
     uint64_t bytes;
     /* Besides the versions of their keys, the commands have depended on these. */
@@ -126,11 +127,11 @@ struct script_draft {
 };
 
 /* Takes the changes of a batch that has not paused. Returns NULL if they cannot be used again. */
-struct script_draft *script_draft_create(struct script_batch *b);
+struct script_preview *script_preview_create(struct script_batch *b);
 /* Accepts NULL. */
-void script_draft_destroy(struct shard *s, struct script_draft *d);
+void script_preview_destroy(struct shard *s, struct script_preview *d);
 /* Returns true if it may be committed now, given that all its outcomes, of this time, are good. */
-bool script_draft_holds(const struct shard *s, const struct script_draft *d, uint64_t time_ms);
+bool script_preview_holds(const struct shard *s, const struct script_preview *d, uint64_t time_ms);
 
 /* ---- keys.c ---------------------------------------------------------------------------------- */
 
@@ -160,8 +161,9 @@ shard_fn script_queue_deinit;
 void script_queue_check(const struct shard *s);
 /* Takes back a job that has run alone, in a batch of its own. */
 void script_queue_ran(struct script_batch *b, struct script_job *job, enum script_verdict verdict);
-/* Hands over the draft, or NULL, of the SCRIPTED being applied, which begins with this request. */
-struct script_draft *script_queue_take_draft(struct shard *s, const struct request_id *id);
+/* Hands over the preview, or NULL, of the SCRIPTED being applied, which begins with this request.
+ */
+struct script_preview *script_queue_take_preview(struct shard *s, const struct request_id *id);
 /*
  * These report an applied outcome to its job, if that waits here. `reply` is NULL if the outcome
  * has taken effect; otherwise it is what the client session table says about the request.

@@ -89,7 +89,7 @@ static void job_destroy(struct script_job *job)
     script_solo_cancel(job);
     forget_id(job);
     list_remove(&job->link);
-    script_draft_destroy(job->shard, job->draft);
+    script_preview_destroy(job->shard, job->preview);
     buf_deinit(&job->keys);
     buf_deinit(&job->reply);
     mem_free(job);
@@ -348,21 +348,21 @@ static struct script_job *take_logged(struct shard *s, const struct request_id *
 {
     struct script_job *job = find_logged(s, id);
     if (job != NULL) {
-        ensure(job->draft == NULL);
+        ensure(job->preview == NULL);
         list_remove(&job->link);
     }
     return job;
 }
 
-struct script_draft *script_queue_take_draft(struct shard *s, const struct request_id *id)
+struct script_preview *script_queue_take_preview(struct shard *s, const struct request_id *id)
 {
     struct script_job *job = find_logged(s, id);
     if (job == NULL) {
         return NULL;
     }
-    struct script_draft *draft = job->draft;
-    job->draft = NULL;
-    return draft;
+    struct script_preview *preview = job->preview;
+    job->preview = NULL;
+    return preview;
 }
 
 void script_queue_answer(struct shard *s, const struct request_id *id, const struct bytes *reply)
@@ -472,7 +472,7 @@ static bool run_batch(struct script_batch *b, struct list *jobs)
     }
     struct script_job *first = gather(b);
     if (first != NULL) {
-        first->draft = script_draft_create(b);
+        first->preview = script_preview_create(b);
     }
     script_batch_clear(b);
     return has_solo;

@@ -1,21 +1,21 @@
 #include "shard/txn/reservations.h"
 
-struct claim {
+struct reservation {
     uint64_t node;
     uint64_t end_us;
 };
 
-static void put_claim(struct omap *map, struct bytes name, uint64_t node, uint64_t end_us)
+static void put_reservation(struct omap *map, struct bytes name, uint64_t node, uint64_t end_us)
 {
-    struct claim claim = {.node = node, .end_us = end_us};
-    omap_put(map, name, blob_copy(bytes_of(&claim, sizeof claim)));
+    struct reservation reservation = {.node = node, .end_us = end_us};
+    omap_put(map, name, blob_copy(bytes_of(&reservation, sizeof reservation)));
 }
 
-static struct claim claim_of(const struct omap_item *item)
+static struct reservation reservation_of(const struct omap_item *item)
 {
-    struct claim claim;
-    memcpy(&claim, item->value->data, sizeof claim);
-    return claim;
+    struct reservation reservation;
+    memcpy(&reservation, item->value->data, sizeof reservation);
+    return reservation;
 }
 
 void reservations_clear(struct reservations *r)
@@ -28,15 +28,15 @@ void reservations_add(struct reservations *r, struct bytes name, uint32_t node, 
 {
     struct omap_item ban;
     if (!omap_get(&r->bans, bytes_of(&node, sizeof node), &ban) ||
-        claim_of(&ban).end_us <= now_us) {
-        put_claim(&r->names, name, node, now_us + (uint64_t)RESERVATION_MS * 1000);
+        reservation_of(&ban).end_us <= now_us) {
+        put_reservation(&r->names, name, node, now_us + (uint64_t)RESERVATION_MS * 1000);
     }
 }
 
 bool reservations_release(struct reservations *r, struct bytes name, uint32_t node)
 {
     struct omap_item item;
-    bool is_own = omap_get(&r->names, name, &item) && claim_of(&item).node == node;
+    bool is_own = omap_get(&r->names, name, &item) && reservation_of(&item).node == node;
     if (is_own) {
         omap_remove(&r->names, name);
     }
@@ -49,13 +49,13 @@ bool reservations_lapse(struct reservations *r, uint64_t now_us)
     struct omap_item item;
     struct omap lapsed = {0};
     while (omap_next(&r->names, &at, &item)) {
-        uint32_t node = (uint32_t)claim_of(&item).node;
-        if (claim_of(&item).end_us <= now_us) {
+        uint32_t node = (uint32_t)reservation_of(&item).node;
+        if (reservation_of(&item).end_us <= now_us) {
             omap_put(&lapsed, item.key, NULL);
-            put_claim(&r->bans,
-                      bytes_of(&node, sizeof node),
-                      node,
-                      now_us + (uint64_t)RESERVATION_BAN_MS * 1000);
+            put_reservation(&r->bans,
+                            bytes_of(&node, sizeof node),
+                            node,
+                            now_us + (uint64_t)RESERVATION_BAN_MS * 1000);
         }
     }
     bool is_any = lapsed.count > 0;

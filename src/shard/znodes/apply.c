@@ -392,7 +392,7 @@ enum status shard_znodes_run(struct shard *s, const struct command_call *call)
         .view = call->view,
         .database = DATABASE_ZNODES,
         .session = r.order.session,
-        .identities = r.order.identities,
+        .auth_ids = r.order.auth_ids,
         .now_ms = call->now_ms,
         .seed = call->seed,
         .zxid_min = s->state.operations + 1,

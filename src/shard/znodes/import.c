@@ -13,20 +13,20 @@ enum status shard_znodes_import(struct shard *s, const struct command_call *call
         resp_write_error(call->reply, "ERR the step of the import is malformed");
         return STATUS_OK;
     }
-    struct buf identities;
-    buf_init(&identities, KIB);
-    (void)znode_identity_add(&identities, "super", bytes_of_text(""));
+    struct buf auth_ids;
+    buf_init(&auth_ids, KIB);
+    (void)znode_auth_id_add(&auth_ids, "super", bytes_of_text(""));
     struct znode_call c = {
         .view = call->view,
         .database = DATABASE_ZNODES,
-        .identities = buf_bytes(&identities),
+        .auth_ids = buf_bytes(&auth_ids),
         .now_ms = call->now_ms,
         .seed = call->seed,
         .zxid_min = s->state.operations + 1,
     };
     view_select(c.view, DATABASE_ZNODES);
     bool is_done = znode_import(&c, &step, shard_lock_counts(s).zk_sessions > 0, call->reply);
-    buf_deinit(&identities);
+    buf_deinit(&auth_ids);
     if (!is_done) {
         return shard_apply_stopped(s);
     }

@@ -13,7 +13,7 @@
 #include "config/address.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
-#include "tls/stream.h"
+#include "tls/engine.h"
 #include "verbs/files/tls_files.h"
 
 /* So much is read, or encrypted, at a time. */
@@ -23,7 +23,7 @@
 struct remote {
     struct remote_options options;
     uint64_t start_ms;
-    struct tls_stream *tls; /* NULL for plain text */
+    struct tls_engine *tls; /* NULL for plain text */
     struct buf output;      /* commands that are queued */
     struct buf sealed;      /* what TLS wants to send */
     struct buf input;       /* what has arrived, as plain text */
@@ -136,20 +136,20 @@ static enum status check_step(struct remote *c, enum tls_step step)
                      STATUS_INVALID,
                      "%s: %s; %s",
                      c->options.address,
-                     tls_stream_reason(c->tls),
+                     tls_engine_reason(c->tls),
                      hint);
 }
 
 static enum status decrypt(struct remote *c, struct bytes bytes)
 {
     if (c->is_shaking) {
-        enum tls_step step = tls_stream_shake(c->tls, &bytes, &c->sealed);
+        enum tls_step step = tls_engine_shake(c->tls, &bytes, &c->sealed);
         if (step != TLS_STEP_SHAKEN) {
             return check_step(c, step);
         }
         c->is_shaking = false;
     }
-    return check_step(c, tls_stream_read(c->tls, bytes, &c->input, &c->sealed));
+    return check_step(c, tls_engine_read(c->tls, bytes, &c->input, &c->sealed));
 }
 
 enum status remote_read(struct remote *c)
@@ -205,7 +205,7 @@ enum status remote_flush(struct remote *c)
     enum status s = send_all(c, &c->sealed);
     for (size_t at = 0; at < c->output.size && s == STATUS_OK; at += STEP_BYTES) {
         size_t size = MIN(c->output.size - at, STEP_BYTES);
-        tls_stream_write(c->tls, bytes_of(c->output.data + at, size), &c->sealed);
+        tls_engine_write(c->tls, bytes_of(c->output.data + at, size), &c->sealed);
         s = send_all(c, &c->sealed);
     }
     buf_clear(&c->output, KEPT_BYTES);
@@ -355,7 +355,7 @@ static enum status log_in(struct remote *c, const struct asker *a)
 
 static enum status shake_hands(struct remote *c, const struct tls_context *context)
 {
-    c->tls = tls_stream_create(context, TLS_ROLE_DIAL, c->options.address, tls_files_wall_ms());
+    c->tls = tls_engine_create(context, TLS_ROLE_DIAL, c->options.address, tls_files_wall_ms());
     c->is_shaking = true;
     enum status s = decrypt(c, (struct bytes){0});
     s = s == STATUS_OK ? remote_flush(c) : s;
@@ -399,7 +399,7 @@ void remote_close(struct remote *c)
     if (c->fd >= 0) {
         (void)close(c->fd);
     }
-    tls_stream_destroy(c->tls);
+    tls_engine_destroy(c->tls);
     buf_deinit(&c->output);
     buf_deinit(&c->sealed);
     buf_deinit(&c->input);

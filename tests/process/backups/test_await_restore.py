@@ -7,7 +7,7 @@ from pathlib import Path
 import helpers  # noqa: F401
 import zk
 from lib import check, check_eq, free_port, run, temp_dir, wait_until
-from members import SETTLE_SECONDS, Member, Members, Stock, check_says
+from members import SETTLE_SECONDS, Member, Members, Dataset, check_says
 from released_state import done
 
 WATCHDOG_SECONDS = 200
@@ -48,7 +48,7 @@ def restart(cluster: Members) -> None:
 
 def test_it_is_closed_from_the_first_moment_until_the_restore() -> None:
     old, file = Members(1).start().nodes[0], Path(temp_dir(), "backup")
-    stock = Stock(old, 20, 10)
+    dataset = Dataset(old, 20, 10)
     old.verb("backup", file)
     cluster = Members(2, 4, OPTIONS)
     first, second = cluster.nodes
@@ -75,7 +75,7 @@ def test_it_is_closed_from_the_first_moment_until_the_restore() -> None:
     for words in SHUT_OUT:
         check_shut_out(second, words)
     second.verb("restore", file)
-    stock.verify(first)
+    dataset.verify(first)
 
 
 def test_it_is_opened_empty_for_good() -> None:

@@ -12,7 +12,7 @@ from pathlib import Path
 import helpers  # noqa: F401
 from lib import check, check_eq, die_with_parent, long, run, sample_or_all, temp_dir, wait_until
 from load import info, value_of
-from members import SETTLE_SECONDS, VERB_SECONDS, Members, Stock, check_says
+from members import SETTLE_SECONDS, VERB_SECONDS, Members, Dataset, check_says
 from released_state import (
     MARK,
     check_refused,
@@ -212,7 +212,7 @@ def test_a_pipe_outlives_a_flush_and_its_node() -> None:
 @long("src/verbs/backup.c", "src/backup/take.c")
 def test_a_kill_leaves_nothing_and_a_rolling_restart_starts_it_over() -> None:
     cluster, file = Members(3, more=["--snapshot-rate", "64kb"]).start(), Path(temp_dir(), "backup")
-    stock = Stock(cluster.nodes[0], 200, 100_000)
+    dataset = Dataset(cluster.nodes[0], 200, 100_000)
     with backing_up(cluster, file):
         pass
     check_eq(list(file.parent.iterdir()), [], "files after a kill")
@@ -225,7 +225,7 @@ def test_a_kill_leaves_nothing_and_a_rolling_restart_starts_it_over() -> None:
             cluster.wait_healthy()
         check_eq(tool.wait(VERB_SECONDS), 0, "exit status")
         check_says(tool.stderr.read().decode(), "starting over")
-    stock.verify(restored(1, [file]).nodes[0])
+    dataset.verify(restored(1, [file]).nodes[0])
 
 
 def test_no_backup_builds_on_what_the_cluster_has_lost() -> None:

@@ -18,7 +18,7 @@ import helpers  # noqa: F401
 from cluster import Cluster, keys_of_all_groups
 from lib import BINARY, Server, check, check_eq, long, run, temp_dir, wait_until
 from load import info
-from members import VERB_SECONDS, Member, Members, Stock, check_says
+from members import VERB_SECONDS, Member, Members, Dataset, check_says
 from released import (
     BATCH_HEADER_BYTES,
     SEGMENT_HEADER_BYTES,
@@ -184,7 +184,7 @@ def test_a_survivor_of_two() -> None:
 
 def test_what_a_start_would_repair_stays() -> None:
     node = Member(1, SMALL).start()
-    stock = Stock(node, 3, 300_000)
+    dataset = Dataset(node, 3, 300_000)
     check_says(output_of(words_of(Path(temp_dir(), "f"), node.data), 1), "stop it first")
     node.stop()
     node.start()
@@ -204,7 +204,7 @@ def test_what_a_start_would_repair_stays() -> None:
         restored = Rescue(node.data).restore()
     finally:
         subprocess.run(["chmod", "-R", "u+w", node.data], check=True)
-    stock.verify(restored)
+    dataset.verify(restored)
     check_eq(restored.call("GET", "last"), b"write", "the entry without a commit record")
 
 
@@ -282,12 +282,12 @@ def test_each_crash_in_a_large_transaction() -> None:
 def test_each_crash_in_a_split() -> None:
     cluster = Members(3, None, SMALL).start()
     node = cluster.leader()
-    stock = Stock(node, 40, 10)
-    wait_logged(node, stock.keys[-1])
+    dataset = Dataset(node, 40, 10)
+    wait_logged(node, dataset.keys[-1])
     unsplit, copy = copy_of(node), copy_of(node)
     keys = node.call("DBSIZE")
     node.verb("split")
-    later = Stock(node, 40, 10, "later")
+    later = Dataset(node, 40, 10, "later")
     wait_until(lambda: kinds_in_log(node.data)[INSTALL] > 0, WAIT_SECONDS, "the child is born")
     cluster.kill_all()
     said = ""
@@ -301,7 +301,7 @@ def test_each_crash_in_a_split() -> None:
             said += rescue.said
     check_says(said, "Slots 0-16383 (group 1)", "Slots 0-8191 (group 1)")
     restored = Rescue(unsplit, *(other.data for other in cluster.nodes), unsplit).restore()
-    stock.verify(restored)
+    dataset.verify(restored)
     later.verify(restored)
 
 
@@ -358,7 +358,7 @@ def test_half_a_snapshot_is_ignored() -> None:
     cluster = Members(3, 1, [*SMALL, "--log-size", "2mb", "--snapshot-rate", "100kb"]).start()
     late = cluster.nodes[2]
     cluster.nodes[1].stop()
-    Stock(late, 10, 10)
+    Dataset(late, 10, 10)
     keys = late.call("DBSIZE")
     cluster.nodes[1].start()
     cluster.wait_healthy()

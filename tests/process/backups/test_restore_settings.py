@@ -8,7 +8,7 @@ from typing import Any
 
 import helpers  # noqa: F401
 from lib import BINARY, check, check_eq, long, run, temp_dir, wait_until
-from members import SETTLE_SECONDS, VERB_SECONDS, Member, Members, Stock, check_says, facts_of
+from members import SETTLE_SECONDS, VERB_SECONDS, Member, Members, Dataset, check_says, facts_of
 from released import binary_of
 from released_state import done
 
@@ -47,12 +47,12 @@ def rescue(node: Member, binary: str = BINARY) -> Path:
 def test_the_settings_come_with_the_keys() -> None:
     old, new = lone(*SMALL_CACHE), lone(*SMALL_CACHE)
     done(old, "CONFIG", "SET", *(word for pair in SETTINGS.items() for word in pair))
-    stock = Stock(old, 100, 2000)
+    dataset = Dataset(old, 100, 2000)
     check_says(new.verb("restore", backup(old)), "in force", "volatile-ttl")
     check_eq(facts_of(done(new, "CONFIG", "GET", *SETTINGS)), SETTINGS, "the settings")
     new.kill()
     new.start()
-    stock.verify(new)
+    dataset.verify(new)
     check_eq(done(new, "CONFIG", "GET", "maxmemory")[1], b"1000000", "after a restart")
 
 

@@ -113,16 +113,16 @@ class Generator:
     def filling(self, kind: str, database: int, key: str, count: int) -> list[Words]:
         """Only the last of these commands touches a key that is waited for."""
         add = self.addition(kind, key, count)
-        stock = [["DEL", "stock"], [add[0], "stock", *add[2:]]]
+        dataset = [["DEL", "stock"], [add[0], "stock", *add[2:]]]
         # Redis 7.0 wakes nobody when a result is stored over a key of another type.
-        cleared = [*stock, ["DEL", key]]
+        cleared = [*dataset, ["DEL", key]]
         ways = [
             [add],
             [add],
-            [*stock, ["RENAME", "stock", key]],
-            [*stock, ["RENAMENX", "stock", key]],
-            [*stock, ["COPY", "stock", key, "REPLACE"]],
-            [["SELECT", 2], *stock, ["COPY", "stock", key, "DB", database]],
+            [*dataset, ["RENAME", "stock", key]],
+            [*dataset, ["RENAMENX", "stock", key]],
+            [*dataset, ["COPY", "stock", key, "REPLACE"]],
+            [["SELECT", 2], *dataset, ["COPY", "stock", key, "DB", database]],
             [["SELECT", 2], ["DEL", key], add, ["MOVE", key, database]],
             [["RESTORE", key, 0, self.dump(add), "REPLACE"]],
             [["EVAL", CALL, *self.pick([[0], [1, key]]), *add]],
@@ -130,7 +130,7 @@ class Generator:
         ]
         if kind == "list":
             ways += [
-                [*stock, ["LMOVE", "stock", key, "LEFT", "RIGHT"]],
+                [*dataset, ["LMOVE", "stock", key, "LEFT", "RIGHT"]],
                 [*cleared, ["SORT", "stock", "ALPHA", "STORE", key]],
             ]
         else:

@@ -13,7 +13,7 @@ from typing import Optional
 import helpers  # noqa: F401
 from certificates import log_of
 from lib import BINARY, check, check_eq, free_port, long, run, temp_dir, wait_until
-from members import HALTED, SETTLE_SECONDS, Member, Members, Stock, check_says
+from members import HALTED, SETTLE_SECONDS, Member, Members, Dataset, check_says
 
 WATCHDOG_SECONDS = 300
 QUIET_SECONDS = 8  # for which new founders wait
@@ -127,21 +127,21 @@ def test_nodes_found_replace_and_join() -> None:
     cluster = Pods(more=["--requirepass", "sesame"]).start()
     first, second, _ = cluster.nodes
     check("refused" not in log_of(first), log_of(first))
-    stock = Stock(first, 20, 100)
+    dataset = Dataset(first, 20, 100)
     late = first.data
     lose_directories(first)
     wait_probe(first, "ok")
     second.kill()  # The probe has promised that another node may go.
-    stock.verify(first)
+    dataset.verify(first)
     second.start()
-    stock.verify(cluster.add())
+    dataset.verify(cluster.add())
     wait_states(first, "gone member member member member")
     check_eq(first.stop(), 0, "exit status")
     check_eq(first.start().status()["node"], 4, "the number after a restart")
     bring_back(first, late)
     wait_probe(first, "ok")
     wait_states(first, "gone member member gone member member")
-    stock.verify(first)
+    dataset.verify(first)
     check(Path(late, "replaced.1/store").is_dir(), "the old data is not kept")
 
 
@@ -153,7 +153,7 @@ def test_founders_await_init() -> None:
     first.wait_said("run `dougong init`")
     check_says(init(second), "is founded")
     wait_probe(first, "ok")
-    stock = Stock(first, 20, 100)
+    dataset = Dataset(first, 20, 100)
     check_says(init(second), "exists already")
     late = [node.data for node in cluster.nodes]
     cluster.wait_healthy()
@@ -164,13 +164,13 @@ def test_founders_await_init() -> None:
     check_says(init(third, status=1), "only joins")
     bring_back(first, late[0])
     wait_probe(third, "ok")
-    stock.verify(third)
+    dataset.verify(third)
 
 
 def test_a_second_cluster_gives_way() -> None:
     cluster = three_zones()
     founders, others = cluster.nodes[:3], cluster.nodes[3:]
-    stock = Stock(others[0], 20, 100)
+    dataset = Dataset(others[0], 20, 100)
     send_signal(others, signal.SIGSTOP)
     lose_directories(*founders)
     for node in founders:
@@ -188,7 +188,7 @@ def test_a_second_cluster_gives_way() -> None:
     lose_directories(*founders)
     wait_states(others[0], "gone " * 3 + "member " * 6)
     wait_probe(founders[0], "ok")
-    stock.verify(founders[0])
+    dataset.verify(founders[0])
 
 
 @long("src/cluster/identity/rivals.c", "src/peer/peers_connect.c")
@@ -216,7 +216,7 @@ def test_a_leftover_node_does_not_stop_a_cluster_that_was_founded_on_purpose() -
     for node in founders:
         node.wait_said(f"second_cluster peer={leftover.peer()}")
     check_says(founders[0].call("DOUGONG", "DOCTOR"), "second-cluster")
-    Stock(founders[0], 20, 100).verify(founders[1])
+    Dataset(founders[0], 20, 100).verify(founders[1])
 
 
 @long("src/cluster/members/stand_ins.c")
@@ -225,7 +225,7 @@ def test_stand_ins_wait_while_a_group_needs_the_old_volumes() -> None:
     cluster.add()
     cluster.add()
     cluster.wait_healthy()
-    stock = Stock(cluster.nodes[0], 100, 100)
+    dataset = Dataset(cluster.nodes[0], 100, 100)
     voters = [cluster.nodes[n - 1] for n in cluster.nodes[0].table("GROUPS")[1]["voting"]]
     late = [node.data for node in voters[:2]]
     send_signal(voters[:2], signal.SIGSTOP)  # As after a loss of power, connections stay open.
@@ -239,7 +239,7 @@ def test_stand_ins_wait_while_a_group_needs_the_old_volumes() -> None:
         node.start()
     cluster.wait_healthy()
     wait_states(voters[2], "member " * 5)
-    stock.verify(voters[0])
+    dataset.verify(voters[0])
 
 
 def test_it_needs_three_founders_or_a_seed() -> None:
@@ -259,7 +259,7 @@ def test_the_list_is_checked_as_for_a_founder() -> None:
 def test_new_directories_wait_for_a_founder_that_is_down() -> None:
     cluster = Pods(16).start()
     first, second, third = cluster.nodes
-    stock = Stock(first, 100, 100)
+    dataset = Dataset(first, 100, 100)
     kept = second.data
     third.kill()
     lose_directories(first, second)
@@ -273,7 +273,7 @@ def test_new_directories_wait_for_a_founder_that_is_down() -> None:
     lose_directories(third)
     wait_probe(third, "ok")
     wait_states(first, "gone member gone member member")
-    stock.verify(third)
+    dataset.verify(third)
 
 
 @long("src/cluster/members/auto_join.c", "src/peer/peers_connect.c")
@@ -311,7 +311,7 @@ def test_a_node_has_not_started_while_it_is_behind() -> None:
         check_eq(probe(third), CATCHING_UP, "the probe")
 
     third.stop()
-    stock = Stock(first, 400, 50_000)
+    dataset = Dataset(first, 400, 50_000)
     restart_others("--snapshot-rate", "64kb")
     third.spawn()
     check_behind()
@@ -320,7 +320,7 @@ def test_a_node_has_not_started_while_it_is_behind() -> None:
     restart_others("--snapshot-rate", "64mb")
     wait_probe(third, "ok")
     first.kill()
-    stock.verify(third)
+    dataset.verify(third)
 
 
 if __name__ == "__main__":

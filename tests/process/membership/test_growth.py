@@ -13,7 +13,7 @@ from cluster import SLOTS
 from history import History
 from lib import check, check_eq, long, run, temp_dir, wait_until
 from load import value_of
-from members import SETTLE_SECONDS, Facts, Member, Members, Stock, check_says, facts_of
+from members import SETTLE_SECONDS, Facts, Member, Members, Dataset, check_says, facts_of
 from released import read_rows, rename_founders, unpack, wanted_rows, wanted_states
 from released_state import check_state, done, write_state
 from workers import Workers
@@ -61,7 +61,7 @@ def check_picture(node: Member, ranges: dict[int, range]) -> None:
 def test_an_operator_splits_and_all_reports_follow() -> None:
     cluster = Members(3).start()
     first, _, last = cluster.nodes
-    stock = Stock(first, 100, 100)
+    dataset = Dataset(first, 100, 100)
     wait_splits(cluster, "none: up to three nodes")
     check_eq(first.verb("split"), "group 1 has given its slots from 8192 on to group 2\n", "split")
     check_says(last.verb("split", 1, "--no-wait"), "is giving its slots from 4096 on to group 3")
@@ -69,11 +69,11 @@ def test_an_operator_splits_and_all_reports_follow() -> None:
     cluster.wait_healthy()
     ranges = {1: range(4096), 3: range(4096, 8192), 2: range(8192, SLOTS)}
     check_eq({row["group"]: slots_of(row) for row in last.table("GROUPS")[1:]}, ranges, "ranges")
-    for key in stock.keys[:20]:
+    for key in dataset.keys[:20]:
         place = facts_of(last.call("DOUGONG", "LOCATE", key))
         check(place["slot"] in ranges[place["group"]], f"LOCATE: {place}")
     check_picture(last, ranges)
-    stock.verify(last)
+    dataset.verify(last)
     check_says(first.verb("split", 4, status=1), "there is no group 4")
     check_says(first.verb("split", 1, 2, status=2), "one group at a time")
     for word in (0, 1025, "x"):
@@ -177,7 +177,7 @@ def test_nine_nodes_share_what_three_held() -> None:
 
 def grow_and_shrink(cluster: Members, nodes: int, groups: int) -> None:
     """Nodes are killed amid splits and moves. Nodes 4 and 5 are spared, for their workers."""
-    stock = Stock(cluster.nodes[0], 500, 2000)
+    dataset = Dataset(cluster.nodes[0], 500, 2000)
     with cluster.nodes[0].client() as client:
         state = write_state(client, "grown")
     founded = cluster.nodes[0].status()["groups"] - 1
@@ -206,7 +206,7 @@ def grow_and_shrink(cluster: Members, nodes: int, groups: int) -> None:
     cluster.wait_healthy()
     history.finish()
     workers.verify(spared[0])
-    stock.verify(cluster.living()[-1])
+    dataset.verify(cluster.living()[-1])
     check_state(cluster.living()[-1], state)
     wait_splits(cluster, f"none: {groups} groups are enough for 5 nodes")
 
@@ -239,7 +239,7 @@ def test_sixteen_founded_groups_split_across_a_rolling_restart() -> None:
     cluster = Members(6, None, QUICK).start()
     wait_splits(cluster, "none: 16 groups are enough for 6 nodes")
     cluster.groups = 8
-    stock, history = Stock(cluster.nodes[0], 500, 2000), History(cluster)
+    dataset, history = Dataset(cluster.nodes[0], 500, 2000), History(cluster)
     grow(cluster, 11)
     wait_groups(cluster, 17)
     for node in cluster.nodes:
@@ -249,7 +249,7 @@ def test_sixteen_founded_groups_split_across_a_rolling_restart() -> None:
     wait_groups(cluster, 32)
     cluster.wait_healthy()
     history.finish()
-    stock.verify(cluster.nodes[-1])
+    dataset.verify(cluster.nodes[-1])
 
 
 run(

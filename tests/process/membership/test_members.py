@@ -9,7 +9,7 @@ import helpers  # noqa: F401
 from history import History
 from lib import BINARY, check, check_eq, long, run, wait_until
 from load import info, is_whole
-from members import HALTED, REMOVED, SETTLE_SECONDS, Member, Members, Stock, check_says
+from members import HALTED, REMOVED, SETTLE_SECONDS, Member, Members, Dataset, check_says
 
 WATCHDOG_SECONDS = 280
 TAKEOVER_SECONDS = 30
@@ -18,13 +18,13 @@ TICK_SECONDS = 0.2  # NODE_MEMBERS_MS
 MIB = 1 << 20
 
 
-def stock_up(cluster: Members) -> Stock:
-    return Stock(cluster.nodes[0], 200, 1000)
+def fill_up(cluster: Members) -> Dataset:
+    return Dataset(cluster.nodes[0], 200, 1000)
 
 
-def verify(cluster: Members, stock: Stock) -> None:
+def verify(cluster: Members, dataset: Dataset) -> None:
     for node in cluster.living():
-        stock.verify(node)
+        dataset.verify(node)
 
 
 # ---- growing and shrinking -----------------------------------------------------------------------
@@ -32,7 +32,7 @@ def verify(cluster: Members, stock: Stock) -> None:
 
 def grow_and_shrink(cluster: Members) -> None:
     """The founder is among those that go, and so is the node that leads then."""
-    stock, history = stock_up(cluster), History(cluster)
+    dataset, history = fill_up(cluster), History(cluster)
     for count in (3, 5):
         while len(cluster.nodes) < count:
             history.add(cluster.join(cluster.nodes[-1].peer()))
@@ -51,7 +51,7 @@ def grow_and_shrink(cluster: Members) -> None:
     history.go_on()
     history.excuse(cluster.leader()).kill()
     history.finish()
-    verify(cluster, stock)
+    verify(cluster, dataset)
     check_eq(cluster.stop_all(), [0, 0], "exit status")
 
 
@@ -68,7 +68,7 @@ def test_one_three_five_three_nodes_with_several_groups() -> None:
 
 
 def replace_lost(cluster: Members, is_address_same: bool) -> None:
-    stock, history = stock_up(cluster), History(cluster)
+    dataset, history = fill_up(cluster), History(cluster)
     lost = history.excuse(cluster.leader())
     lost.kill()
     shutil.rmtree(lost.data)
@@ -86,7 +86,7 @@ def replace_lost(cluster: Members, is_address_same: bool) -> None:
         history.add(other.start())
         cluster.wait_healthy()
     history.finish()
-    verify(cluster, stock)
+    verify(cluster, dataset)
 
 
 def test_two_commands_replace_a_lost_machine() -> None:
@@ -101,7 +101,7 @@ def test_the_new_machine_has_the_address_of_the_lost_one() -> None:
 def test_a_fourth_node_takes_the_place_of_a_dead_one() -> None:
     """Nobody gives a command, and nothing is copied."""
     cluster = Members(3).start()
-    stock, fourth = stock_up(cluster), cluster.join()
+    dataset, fourth = fill_up(cluster), cluster.join()
     cluster.wait_healthy()
     cluster.wait_voters(cluster.nodes[:3])
     history, copies = History(cluster), info(fourth)["snapshots_taken"]
@@ -119,12 +119,12 @@ def test_a_fourth_node_takes_the_place_of_a_dead_one() -> None:
         history.add(node.start())
     cluster.wait_healthy()
     history.finish()
-    verify(cluster, stock)
+    verify(cluster, dataset)
 
 
 def test_copies_are_made_anew_after_down_out() -> None:
     cluster = Members(4, groups=4, more=["--down-out", f"{DOWN_OUT_SECONDS}s"]).start()
-    stock, history = stock_up(cluster), History(cluster)
+    dataset, history = fill_up(cluster), History(cluster)
     dead, first = cluster.nodes[3], cluster.nodes[0]
     died = time.monotonic()
     history.excuse(dead).kill()
@@ -139,7 +139,7 @@ def test_copies_are_made_anew_after_down_out() -> None:
         history.add(node.start())
     cluster.wait_healthy()
     history.finish()
-    verify(cluster, stock)
+    verify(cluster, dataset)
 
 
 # ---- nodes that come back ------------------------------------------------------------------------
@@ -148,11 +148,11 @@ def test_copies_are_made_anew_after_down_out() -> None:
 def snapshots_after_missing(cluster: Members, node: Member, mib: int) -> int:
     """Kills the node, and counts the snapshots that it needs for what is written meanwhile."""
     node.kill()
-    stock = Stock(cluster.living()[0], 16 * mib, MIB // 16, f"missed {mib}")
+    dataset = Dataset(cluster.living()[0], 16 * mib, MIB // 16, f"missed {mib}")
     written = cluster.leader().table("GROUPS")[1]["applied"]
     node.start()
     wait_until(lambda: node.table("GROUPS")[1]["applied"] >= written, SETTLE_SECONDS, "caught up")
-    stock.verify(node)
+    dataset.verify(node)
     taken: int = info(node)["snapshots_taken"]
     return taken
 
@@ -179,7 +179,7 @@ def wait_addresses(cluster: Members) -> None:
 
 def test_nodes_come_back_under_other_addresses() -> None:
     cluster = Members(3).start()
-    stock, joined = stock_up(cluster), cluster.join()
+    dataset, joined = fill_up(cluster), cluster.join()
     cluster.wait_healthy()
     joined.origin = []
     for node in (cluster.nodes[0], cluster.nodes[2], joined):
@@ -196,12 +196,12 @@ def test_nodes_come_back_under_other_addresses() -> None:
     wait_addresses(cluster)
     cluster.nodes[1].kill()
     cluster.wait_ready(cluster.living())
-    verify(cluster, stock)
+    verify(cluster, dataset)
 
 
 def test_a_joined_node_is_rebuilt() -> None:
     cluster = Members(1, groups=2).start()
-    stock, _, third = stock_up(cluster), cluster.join(), cluster.join()
+    dataset, _, third = fill_up(cluster), cluster.join(), cluster.join()
     cluster.wait_healthy()
     history = History(cluster)
     history.excuse(third).kill()
@@ -216,14 +216,14 @@ def test_a_joined_node_is_rebuilt() -> None:
     history.add(founder.start())  # with the same words as when it was alone
     cluster.wait_healthy()
     history.finish()
-    verify(cluster, stock)
+    verify(cluster, dataset)
 
 
 def test_removed_nodes_stay_out() -> None:
     """One is removed while it runs, and one while it is down. An emptied directory joins anew."""
     cluster = Members(5).start()
     first, *_, running, down = cluster.nodes
-    stock = stock_up(cluster)
+    dataset = fill_up(cluster)
     down.kill()
     cluster.remove(down)
     cluster.remove(running)
@@ -238,7 +238,7 @@ def test_removed_nodes_stay_out() -> None:
     again.data, again.port = down.data, down.port
     check_eq(again.start().status()["node"], 6, "its new number")
     cluster.wait_healthy()
-    verify(cluster, stock)
+    verify(cluster, dataset)
 
 
 run(

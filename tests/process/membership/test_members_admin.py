@@ -11,7 +11,7 @@ import helpers  # noqa: F401
 from history import History
 from lib import Client, check, check_eq, die_with_parent, free_port, run, wait_until
 from load import info
-from members import HALTED, SETTLE_SECONDS, Facts, Member, Members, Stock, check_says
+from members import HALTED, SETTLE_SECONDS, Facts, Member, Members, Dataset, check_says
 
 WATCHDOG_SECONDS = 280
 KIB = 1 << 10
@@ -125,7 +125,7 @@ def test_moves_show_the_progress_of_a_copy() -> None:
     cluster = Members(1, more=["--snapshot-rate", str(rate), "--cache-memory", "8mb"]).start()
     first = cluster.nodes[0]
     check_eq(first.verb_json("moves"), [], "moves of a node that is alone")
-    stock, second = Stock(first, 2500, 4 * KIB), cluster.join()
+    dataset, second = Dataset(first, 2500, 4 * KIB), cluster.join()
     seen: list[Facts] = []
 
     def is_copied() -> bool:
@@ -151,7 +151,7 @@ def test_moves_show_the_progress_of_a_copy() -> None:
     check(percents == sorted(percents) and percents[0] < percents[-1] <= 100, f"{set(percents)}")
     check(0 < seen[-1]["bytes_per_second"] < 2 * rate, f"the rate: {seen[-1]}")
     check(seen[0]["seconds_left"] > seen[-1]["seconds_left"], f"{seen[0]} and then {seen[-1]}")
-    stock.verify(second)
+    dataset.verify(second)
 
 
 # ---- clients of a node that has joined -----------------------------------------------------------

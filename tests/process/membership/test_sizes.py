@@ -7,7 +7,7 @@ from typing import Any
 
 import helpers  # noqa: F401
 from lib import Server, check, check_eq, long, run, wait_until
-from members import SETTLE_SECONDS, Member, Members, Stock, facts_of
+from members import SETTLE_SECONDS, Member, Members, Dataset, facts_of
 from released import check_rows, open_cluster, read_rows, unpack, wait_leaders, wanted_rows
 from small_disk import Disk
 
@@ -26,8 +26,8 @@ def sizes(node: Server) -> list[Any]:
 def test_the_verbs_show_bytes() -> None:
     node = Members(1, 3).start().nodes[0]
     node.call("FLUSHALL")
-    stock = Stock(node, 1000, 100)
-    wanted = sum(KEY_BYTES + len(key) + stock.size for key in stock.keys)
+    dataset = Dataset(node, 1000, 100)
+    wanted = sum(KEY_BYTES + len(key) + dataset.size for key in dataset.keys)
     wait_until(lambda: node.about(node)["bytes"] == wanted, SETTLE_SECONDS, "the node's bytes")
     check_eq(sum(row["bytes"] for row in node.verb_json("groups")[1:]), wanted, "groups")
     check_eq(node.verb_json("ring")[0]["bytes"], wanted, "ring")
@@ -59,12 +59,12 @@ def test_old_keys_are_counted() -> None:
 def test_a_split_divides_the_bytes() -> None:
     node = Members(3, None, ["--log-size", "2mb"]).start().nodes[0]
     node.call("FLUSHALL")
-    stock = Stock(node, 600, 50_000)
-    wanted = sum(KEY_BYTES + len(key) + stock.size for key in stock.keys)
+    dataset = Dataset(node, 600, 50_000)
+    wanted = sum(KEY_BYTES + len(key) + dataset.size for key in dataset.keys)
     wait_until(lambda: sizes(node) == [wanted], SETTLE_SECONDS, "all bytes")
     node.verb("split")
     check_eq((len(sizes(node)), sum(sizes(node))), (2, wanted), "groups and their bytes")
-    check_eq(node.call("DEL", *stock.keys), len(stock.keys), "DEL")
+    check_eq(node.call("DEL", *dataset.keys), len(dataset.keys), "DEL")
     wait_until(lambda: sizes(node) == [0, 0], SETTLE_SECONDS, "both halves are empty")
 
 
@@ -83,8 +83,8 @@ def wait_copies(node: Member, least: int, most: int) -> int:
 def test_a_small_disk_gets_less() -> None:
     cluster = Members(3, GROUPS, ["--log-size", "2mb", "--disk-reserve", "8mb"]).start()
     first = cluster.nodes[0]
-    stock = Stock(first, 1760, 50_000)
-    least = len(stock.keys) * stock.size
+    dataset = Dataset(first, 1760, 50_000)
+    least = len(dataset.keys) * dataset.size
     cluster.wait_all(lambda n: sum(filter(None, sizes(n))) > least, "all bytes", SETTLE_SECONDS)
     wait_until(lambda: b"sizes" in first.call("DOUGONG", "MAP"), SETTLE_SECONDS, "figures")
     # Two copies fit, with room for a compaction that rewrites both.
@@ -104,7 +104,7 @@ def test_a_small_disk_gets_less() -> None:
         disk.fill()
         wait_copies(small, 2, copies - 1)
         cluster.wait_healthy()
-        stock.verify(small)
+        dataset.verify(small)
 
 
 run(

@@ -15,7 +15,7 @@ import helpers  # noqa: F401
 from history import History
 from lib import check, check_eq, free_port, long, run, temp_dir, wait_until
 from load import info
-from members import SETTLE_SECONDS, Facts, Member, Members, Stock, check_says
+from members import SETTLE_SECONDS, Facts, Member, Members, Dataset, check_says
 
 WATCHDOG_SECONDS = 280
 COPIES = 3
@@ -136,7 +136,7 @@ def test_a_join_with_a_crash_and_then_another_weight() -> None:
     for node, zone in zip(cluster.nodes, zones):
         node.options += ["--zone", zone]
     cluster.start().wait_planned()
-    stock, new = Stock(cluster.nodes[0], 200, 100), cluster.guest(cluster.nodes[0].peer())
+    dataset, new = Dataset(cluster.nodes[0], 200, 100), cluster.guest(cluster.nodes[0].peer())
     new.options += ["--zone", zones[-1]]
     new.start()
     wait_until(lambda: replica_events(new), SETTLE_SECONDS, "a copy has begun")
@@ -148,7 +148,7 @@ def test_a_join_with_a_crash_and_then_another_weight() -> None:
     wait_shares(cluster, [2, 8, 8, 6])
     wait_zones(cluster, zones)
     check_eq(copies_made(cluster, undone), 6, "the copies for three quarters of a zone")
-    stock.verify(new)
+    dataset.verify(new)
 
 
 def join_with_a_crash(history: History, choose: Callable[[Facts], int]) -> list[Copy]:
@@ -175,7 +175,7 @@ def join_with_a_crash(history: History, choose: Callable[[Facts], int]) -> list[
 def test_three_six_four_nodes_under_load() -> None:
     slow = ["--snapshot-rate", "4mb", "--cache-memory", "8mb", "--log-size", "2mb"]
     cluster = Members(3, 32, [*slow, "--down-out", "5s"]).start()
-    stock, history = Stock(cluster.nodes[0], 2000, 8000), History(cluster)
+    dataset, history = Dataset(cluster.nodes[0], 2000, 8000), History(cluster)
     total = COPIES * cluster.groups
 
     def judge(what: str, optimum: int, before: int) -> int:
@@ -205,7 +205,7 @@ def test_three_six_four_nodes_under_load() -> None:
     judge("a death", lost, made)
     history.finish()
     check(any(info(node)["snapshots_taken"] for node in cluster.living()), "no snapshot was needed")
-    stock.verify(cluster.living()[-1])
+    dataset.verify(cluster.living()[-1])
 
 
 @long("lib/", "src/cluster/", "src/node/", "src/placement/")
@@ -228,7 +228,7 @@ def test_an_outage_copies_nothing_and_the_leaders_come_back() -> None:
 @long("lib/", "src/cluster/", "src/node/", "src/placement/")
 def test_restarts_with_another_weight_and_in_zones() -> None:
     cluster = Members(5, 12, QUICK).start()
-    stock, first = Stock(cluster.nodes[0], 200, 100), cluster.nodes[0]
+    dataset, first = Dataset(cluster.nodes[0], 200, 100), cluster.nodes[0]
 
     restart(first, "--weight", "2")
     wait_shares(cluster, [12, 6, 6, 6, 6])
@@ -240,7 +240,7 @@ def test_restarts_with_another_weight_and_in_zones() -> None:
     wait_shares(cluster, [6, 6, 6, 6, 12])
     for node in cluster.nodes[:2]:
         node.kill()
-    stock.verify(cluster.nodes[-1])
+    dataset.verify(cluster.nodes[-1])
 
 
 # ---- load ----------------------------------------------------------------------------------------

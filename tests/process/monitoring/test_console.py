@@ -7,7 +7,7 @@ import time
 import helpers  # noqa: F401
 from browser import PATIENCE_SECONDS, Page
 from lib import check, check_eq, free_port, long, run, wait_until
-from members import Member, Members, Stock, check_says
+from members import Member, Members, Dataset, check_says
 
 WATCHDOG_SECONDS = 280
 KIB = 1 << 10
@@ -149,7 +149,7 @@ def test_a_join_shows_its_progress() -> None:
     seen: set[int] = set()
     with Page() as page:
         page.do("goto", start_with_console(cluster))
-        Stock(cluster.nodes[0], 5000, 4 * KIB)
+        Dataset(cluster.nodes[0], 5000, 4 * KIB)
         second = cluster.join()
 
         def has_advanced() -> bool:

@@ -11,7 +11,7 @@ import helpers  # noqa: F401
 from cluster import Cluster
 from lib import check, check_eq, die_with_parent, long, run, wait_until
 from load import Load, info
-from members import Members, Stock
+from members import Members, Dataset
 
 MIB = 1 << 20
 WRITES = 100_000
@@ -101,7 +101,7 @@ def test_one_snapshot_is_enough_under_heavy_writes():
     cluster = Members(1, more=small).start()
     first = cluster.nodes[0]
     for _ in range(6):
-        stock = Stock(first, 1500, 10_000)
+        dataset = Dataset(first, 1500, 10_000)
     second = cluster.join()
     wait_until(lambda: info(first)["snapshots_sending"] > 0, 30, "a snapshot begins")
     loads = [
@@ -129,7 +129,7 @@ def test_one_snapshot_is_enough_under_heavy_writes():
     check(max(memory) < BACKLOG_BYTES, "the backlog is in memory")
     for load in loads:
         load.finish().verify(second, "after the join")
-    stock.verify(second)
+    dataset.verify(second)
     wait_until(lambda: not list(Path(first.data).glob("spool.*")), 30, "the spool is removed")
     check_eq(cluster.stop_all(), [0, 0], "exit status")
 

@@ -163,7 +163,7 @@ def test_includes_and_limits():
     Checked("?\n" * 52, status=2).says(*["write a name"] * 50, "too many errors")
 
 
-def test_each_directive_of_a_stock_file_holds_or_is_named():
+def test_each_directive_of_a_shipped_file_holds_or_is_named():
     servers = filter(None, map(later_server, sample_or_all((), ("redis74", "redis8"))))
     paths = [Path(server).parent.parent / "etc/redis.conf" for server in servers]
     paths += [Path("/etc/redis/redis.conf"), Path("/etc/valkey/valkey.conf")]

@@ -10,7 +10,7 @@ from cluster import Cluster, as_dict
 from history import History
 from lib import BINARY, Server, check, check_eq, long, run, sample_or_all, wait_until
 from load import info, is_whole
-from members import Member, Members, Stock, check_says
+from members import Member, Members, Dataset, check_says
 from released import (
     FIRST,
     FIRST_WITH_TREE,
@@ -357,7 +357,7 @@ def test_an_upgraded_cluster_is_joined() -> None:
     for node in founders:
         node.binary = binary_of(FIRST)
     cluster.start()
-    stock, visitors = Stock(founders[0], 200, 1000), Visitors(founders)
+    dataset, visitors = Dataset(founders[0], 200, 1000), Visitors(founders)
     guest = Member(4)
     guest.origin = ["--join", founders[0].peer()]
     guest.spawn()
@@ -378,7 +378,7 @@ def test_an_upgraded_cluster_is_joined() -> None:
     cluster.wait_voters(cluster.living())
     history.excuse(founders[1]).kill()
     history.finish()
-    stock.verify(guest)
+    dataset.verify(guest)
 
 
 def test_the_directory_of_one_node_is_joined(chosen: Sequence[int] = RELEASES[-1:]) -> None:

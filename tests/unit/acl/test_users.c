@@ -64,9 +64,9 @@ static void check_golden(struct users *users)
 TEST(golden_bytes)
 {
     struct users users = {0};
-    struct digest seed;
-    memset(&seed, 'S', sizeof seed);
-    CHECK(users_add_seed(&users, &seed));
+    struct digest preset;
+    memset(&preset, 'S', sizeof preset);
+    CHECK(users_add_preset(&users, &preset));
     (void)add_user(&users, "default", "on nopass ~* &* +@all");
     struct user *ann = add_user(&users, "ann", "on sanitize-payload >x %R~k* &c +get");
     ann->born = 0x102;
@@ -140,14 +140,14 @@ TEST(stored_users_and_rights_are_limited)
     users_clear(&users);
 }
 
-TEST(only_the_oldest_seed_is_forgotten)
+TEST(only_the_oldest_preset_is_forgotten)
 {
     struct users users = {0};
-    for (uint8_t i = 0; i <= USERS_SEEDS_MAX; i++) {
-        CHECK(users_add_seed(&users, &(struct digest){{i}}));
+    for (uint8_t i = 0; i <= USERS_PRESETS_MAX; i++) {
+        CHECK(users_add_preset(&users, &(struct digest){{i}}));
     }
-    for (uint8_t i = 1; i <= USERS_SEEDS_MAX; i++) {
-        CHECK(!users_add_seed(&users, &(struct digest){{i}}));
+    for (uint8_t i = 1; i <= USERS_PRESETS_MAX; i++) {
+        CHECK(!users_add_preset(&users, &(struct digest){{i}}));
     }
-    CHECK(users_add_seed(&users, &(struct digest){{0}}));
+    CHECK(users_add_preset(&users, &(struct digest){{0}}));
 }

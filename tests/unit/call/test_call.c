@@ -5,9 +5,9 @@
 static struct router_request *routed;
 static unsigned done_count;
 
-void router_stream_init(struct router_stream *stream)
+void router_pipeline_init(struct router_pipeline *pipeline)
 {
-    *stream = (struct router_stream){0};
+    *pipeline = (struct router_pipeline){0};
 }
 
 void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request)
@@ -82,15 +82,15 @@ TEST(each_reply_has_its_outcome)
 
 TEST(a_request_leaves_nothing_to_the_next)
 {
-    struct router_stream client = {0};
+    struct router_pipeline client = {0};
     struct call c;
     call_init(&c, on_done);
-    ask(&c, (struct call_request){.resp = 3, .writer = 9, .stream = &client});
-    CHECK(routed->stream == &client && routed->resp == 3);
+    ask(&c, (struct call_request){.resp = 3, .writer = 9, .pipeline = &client});
+    CHECK(routed->pipeline == &client && routed->resp == 3);
     answer(ROUTER_DONE, "*1\r\n:5\r\n");
     CHECK(c.value.type == RESP_TYPE_ARRAY && c.value.count == 1);
     CHECK_BYTES(c.rest, bytes_of_text(":5\r\n"));
     ask(&c, (struct call_request){0});
-    CHECK(routed->stream != &client && routed->stream->writer == 0 && routed->resp == 2);
+    CHECK(routed->pipeline != &client && routed->pipeline->writer == 0 && routed->resp == 2);
     call_deinit(&c);
 }

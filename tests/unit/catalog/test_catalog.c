@@ -1,4 +1,4 @@
-/* These tests let jobs wait: for another that fetches their script, or while the node stops. */
+/* These tests let routines wait: for another that fetches their script, or while the node stops. */
 #include "fake_env.h"
 #include "gateway/catalog/internal.h"
 #include "gateway/router/internal.h"
@@ -12,7 +12,7 @@ static void on_done(struct catalog_request *r)
     (void)r;
 }
 
-/* The other job holds its claim beyond the deadline. The router only tells the timeout. */
+/* The other routine holds its claim beyond the deadline. The router only tells the timeout. */
 static void prepare_late(const struct sandbox_program *fetched, struct buf *out)
 {
     static struct router router = {.options.request_timeout_ms = TIMEOUT_MS};
@@ -29,13 +29,13 @@ static void prepare_late(const struct sandbox_program *fetched, struct buf *out)
         texts_put(&c->loaded, fetched, 0);
     }
     fake_env_advance(&env, 2 * TIMEOUT_MS);
-    CHECK(r.job == NULL);
+    CHECK(r.routine == NULL);
     *out = r.prepared;
     catalog_destroy(c);
     fake_env_deinit(&env);
 }
 
-TEST(a_late_job_gives_either_its_script_or_an_error)
+TEST(a_late_routine_gives_either_its_script_or_an_error)
 {
     struct sandbox_program script = {.digest = bytes_of_text(DIGEST),
                                      .text = bytes_of_text("return 1")};
@@ -53,21 +53,21 @@ TEST(a_late_job_gives_either_its_script_or_an_error)
     buf_deinit(&got);
 }
 
-static void ask_after_a_wait(struct catalog_job *job)
+static void ask_after_a_wait(struct catalog_routine *routine)
 {
-    CHECK(!job_sleep(job, TIMEOUT_MS));
-    CHECK(!job_ask_metadata(job, COMMAND_ID_DEL, "key", (struct bytes[2]){{0}}));
-    CHECK(!job->call.is_busy);
+    CHECK(!routine_sleep(routine, TIMEOUT_MS));
+    CHECK(!routine_ask_metadata(routine, COMMAND_ID_DEL, "key", (struct bytes[2]){{0}}));
+    CHECK(!routine->call.is_busy);
 }
 
-TEST(a_job_asks_no_group_once_its_node_has_stopped)
+TEST(a_routine_asks_no_group_once_its_node_has_stopped)
 {
     static struct router router = {.options.request_timeout_ms = TIMEOUT_MS};
     struct fake_env env;
     fake_env_init(&env);
     struct catalog *c =
         catalog_create(&(struct catalog_options){.env = &env.base, .router = &router});
-    job_wake(job_create(c, ask_after_a_wait));
+    routine_wake(routine_create(c, ask_after_a_wait));
     catalog_stop(c);
     catalog_destroy(c);
     fake_env_deinit(&env);

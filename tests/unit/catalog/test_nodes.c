@@ -28,7 +28,7 @@ const struct slot_table *router_slots(const struct router *r)
     return NULL;
 }
 
-void router_stream_init(struct router_stream *stream)
+void router_pipeline_init(struct router_pipeline *stream)
 {
     (void)stream;
 }
@@ -95,7 +95,7 @@ static void answer_map(struct world *w, const struct map *map)
 
 static void finish(struct world *w, const char *reply, uint32_t epoch_told)
 {
-    CHECK(w->request.job == NULL && w->asked == NULL);
+    CHECK(w->request.routine == NULL && w->asked == NULL);
     CHECK_BYTES(buf_bytes(&w->request.prepared), bytes_of_text(reply));
     CHECK_EQ(w->epoch_told, epoch_told);
     buf_deinit(&w->request.prepared);

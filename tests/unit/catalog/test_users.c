@@ -149,7 +149,7 @@ TEST(a_node_may_die_at_each_step_of_a_change)
         for (unsigned i = 0; i < steps; i++) {
             CHECK(step());
         }
-        CHECK(r.job != NULL);
+        CHECK(r.routine != NULL);
         catalog_cancel(&r);
         buf_deinit(&r.prepared);
         stop();
@@ -270,11 +270,11 @@ TEST(a_first_start_replaces_no_password)
 {
     start(ACL_OPEN, "a");
     pass(200);
-    start_anew(ACL_SEED_JOINS, "typo");
+    start_anew(ACL_PRESET_JOINS, "typo");
     CHECK(has_password("a") && w.env.warnings == 1);
     restart("typo");
     CHECK(has_password("a"));
-    start_anew(ACL_SEED_FOUNDS, "b");
+    start_anew(ACL_PRESET_FOUNDS, "b");
     CHECK(has_password("a") && w.env.warnings == 1);
     restart("b");
     CHECK(has_password("b"));
@@ -296,7 +296,7 @@ TEST(a_new_value_turns_default_on_only_if_nobody_can_log_in)
     CHECK(!is_default_on());
     CHECK_TEXT(ask("ACL SETUSER app resetpass"), "+OK\r\n");
     restart("a");
-    start_anew(ACL_SEED_JOINS, "c");
+    start_anew(ACL_PRESET_JOINS, "c");
     CHECK(!is_default_on());
     restart("d");
     CHECK(is_default_on() && has_password("d"));
@@ -447,7 +447,7 @@ static struct bytes ask_catalog(const char *word, const struct buf *users, bool 
     size_t count = users != NULL ? 5 : 3;
     buf_init(&r.prepared, MIB);
     if (!catalog_prepare(w.catalog, &r, command_find(args, count), args, count)) {
-        while (r.job != NULL) {
+        while (r.routine != NULL) {
             pass(1);
         }
     }
@@ -481,19 +481,19 @@ static struct buf move_out(const char *requirepass)
     return users;
 }
 
-static void run_restore(struct catalog_job *job)
+static void run_restore(struct catalog_routine *routine)
 {
-    CHECK(job_restore_users(job, job->restored_users));
+    CHECK(routine_restore_users(routine, routine->restored_users));
     w.is_restoring = false;
 }
 
 /* Does what the end of a load does. */
 static void restore(const struct buf *users)
 {
-    struct catalog_job *job = job_create(w.catalog, run_restore);
-    job->restored_users = buf_bytes(users);
+    struct catalog_routine *routine = routine_create(w.catalog, run_restore);
+    routine->restored_users = buf_bytes(users);
     w.is_restoring = true;
-    job_wake(job);
+    routine_wake(routine);
     while (w.is_restoring) {
         pass(1);
     }

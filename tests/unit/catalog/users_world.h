@@ -44,7 +44,7 @@ const struct slot_table *router_slots(const struct router *r)
     return NULL;
 }
 
-void router_stream_init(struct router_stream *stream)
+void router_pipeline_init(struct router_pipeline *stream)
 {
     (void)stream;
 }
@@ -117,7 +117,7 @@ static void pass(uint64_t ms)
 static void boot(enum acl_state state, const char *requirepass)
 {
     fake_env_init(&w.env);
-    acl_init(&w.acl, &w.env.base, &(struct acl_options){state, requirepass, 1, ACL_SEED_CHANGES});
+    acl_init(&w.acl, &w.env.base, &(struct acl_options){state, requirepass, 1, ACL_PRESET_CHANGES});
     w.catalog = catalog_create(&(struct catalog_options){
         .env = &w.env.base,
         .acl = &w.acl,
@@ -190,12 +190,12 @@ static void begin(struct catalog_request *r, const char *line)
                                    is_config ? &command_set_password : command_find(args, count),
                                    args,
                                    count);
-    CHECK_EQ(is_done, r->job == NULL);
+    CHECK_EQ(is_done, r->routine == NULL);
 }
 
 static const char *finish(struct catalog_request *r)
 {
-    for (unsigned ms = 0; r->job != NULL; ms++) {
+    for (unsigned ms = 0; r->routine != NULL; ms++) {
         CHECK(ms < 2 * TIMEOUT_MS);
         while (step()) {
         }

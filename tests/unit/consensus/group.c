@@ -307,7 +307,7 @@ static void on_role(void *owner, enum engine_role role)
     }
     g->leaders[term] = m->id;
     g->elected_count++;
-    m->leader_barrier = engine_last_index(m->engine);
+    m->leader_noop = engine_last_index(m->engine);
     for (uint64_t i = 1; i <= g->committed_count; i++) {
         check_complete(m, i);
     }

@@ -75,7 +75,7 @@ struct group_member {
     bool is_installing;
     uint64_t install_due_ms; /* when its state is fetched; GROUP_NEVER: the record is written */
     struct group_snapshot install;
-    uint64_t leader_barrier;
+    uint64_t leader_noop;
     uint64_t restored_term; /* A leader of this term may believe what the member has lost. */
 };
 

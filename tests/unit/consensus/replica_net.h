@@ -84,8 +84,9 @@ struct world {
     struct node nodes[NODES_MAX + 1]; /* by number */
     uint32_t count;
     uint64_t segment_bytes;
-    uint32_t level;     /* of all nodes, and their directories */
-    uint32_t cut_bytes; /* longer entries travel, and are logged, in pieces of this; 0: as usual */
+    uint32_t level; /* of all nodes, and their directories */
+    uint32_t
+        cut_bytes; /* longer entries travel, and are logged, in fragments of this; 0: as usual */
     bool is_cut[NODES_MAX + 1]; /* what this node sends, and what is sent to it, is lost */
     struct packet packets[PACKETS_MAX];
     size_t packet_count;
@@ -158,11 +159,11 @@ static inline void packets_drop_all(struct world *w)
 /* As the node does it. */
 static inline void node_receive(struct node *n, uint32_t from, struct bytes bytes)
 {
-    if (bytes.data[0] == MESSAGE_PIECE) {
+    if (bytes.data[0] == MESSAGE_FRAGMENT) {
         struct message_route route;
-        struct message_piece piece;
-        CHECK_EQ(message_piece_decode(bytes, &route, &piece), STATUS_OK);
-        replica_receive_piece(n->replica, &route, &piece);
+        struct message_fragment fragment;
+        CHECK_EQ(message_fragment_decode(bytes, &route, &fragment), STATUS_OK);
+        replica_receive_fragment(n->replica, &route, &fragment);
         return;
     }
     if (bytes.data[0] == MESSAGE_READ_INDEX || bytes.data[0] == MESSAGE_READ_INDEX_RESULT) {

@@ -248,9 +248,9 @@ static inline void node_cut(struct node *n, uint32_t bytes)
 {
     struct replica *r = n->replica;
     r->pull_bytes = bytes;
-    r->pull_piece_bytes = bytes;
+    r->pull_fragment_bytes = bytes;
     r->batch_bytes = 4 * (uint64_t)bytes;
-    r->piece_bytes = bytes;
+    r->fragment_bytes = bytes;
 }
 
 static inline void node_create_replica(struct node *n)

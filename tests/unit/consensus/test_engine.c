@@ -74,7 +74,7 @@ TEST(three_members_elect_and_commit)
     finish(&g);
 }
 
-TEST(a_new_leader_commits_a_barrier)
+TEST(a_new_leader_commits_a_noop)
 {
     struct group g;
     group_init(&g, &options, 3, 3, 3);
@@ -89,9 +89,9 @@ TEST(a_new_leader_commits_a_barrier)
     elect(&g, 2);
     const struct group_member *m = group_at(&g, 2);
     CHECK_EQ(m->applied, 3u);
-    CHECK_EQ(m->memory.entries[2].kind, ENGINE_ENTRY_BARRIER);
+    CHECK_EQ(m->memory.entries[2].kind, ENGINE_ENTRY_NOOP);
     CHECK_EQ(m->memory.entries[2].size, 0u);
-    CHECK_EQ(m->leader_barrier, 3u);
+    CHECK_EQ(m->leader_noop, 3u);
     finish(&g);
 }
 
@@ -383,7 +383,7 @@ static void garbage_entries(struct prng *p,
         out[i].term = prng_chance(p, 800) ? m->term : any_number(p);
         out[i].kind = (enum engine_entry_kind)prng_below(p, 5);
         out[i].payload = bytes_of(config, prng_chance(p, 900) ? sizeof(config) : 3);
-        if (out[i].kind == ENGINE_ENTRY_BARRIER && prng_chance(p, 900)) {
+        if (out[i].kind == ENGINE_ENTRY_NOOP && prng_chance(p, 900)) {
             out[i].payload.size = 0;
         }
     }

@@ -490,7 +490,7 @@ TEST(g11_no_change_before_an_entry_of_the_own_term)
     group_init(&g, &options, 5, 4, 4);
     elect(&g, 1);
     uint64_t last = engine_last_index(engine_of(&g, 1));
-    /* All of its log is committed, none of it in its term: it proposes a barrier instead. */
+    /* All of its log is committed, none of it in its term: it proposes a no-op instead. */
     CHECK_EQ(group_change(&g, 1, 5, GROUP_VOTER), STATUS_BUSY);
     CHECK_EQ(engine_last_index(engine_of(&g, 1)), last + 1);
     CHECK_EQ(group_change(&g, 1, 5, GROUP_VOTER), STATUS_BUSY);

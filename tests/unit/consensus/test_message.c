@@ -59,12 +59,12 @@ static const uint8_t config_bytes[] = {1, 2,    1,    0,    0,    0,    0,    0,
     }
 
 static const struct engine_entry sample_entries[] = {
-    {.term = 6, .kind = ENGINE_ENTRY_BARRIER},
+    {.term = 6, .kind = ENGINE_ENTRY_NOOP},
     {.term = TERM, .kind = ENGINE_ENTRY_COMMAND, .payload = {(const uint8_t *)"hello", 5}},
     {.term = TERM, .kind = ENGINE_ENTRY_CHANGE, .payload = {config_bytes, sizeof config_bytes}},
 };
 
-/* The first one's payload is fetched in pieces. */
+/* The first one's payload is fetched in fragments. */
 static const struct engine_entry absent_entries[] = {
     {.term = 6, .kind = ENGINE_ENTRY_COMMAND, .payload = {NULL, 0x300000}},
     {.term = TERM, .kind = ENGINE_ENTRY_COMMAND, .payload = {(const uint8_t *)"hello", 5}},
@@ -212,7 +212,7 @@ TEST(numbers_golden)
     CHECK_EQ(MESSAGE_BOOTSTRAP, 6);
     CHECK_EQ(MESSAGE_NODE, 7);
     CHECK_EQ(MESSAGE_SNAPSHOT, 8);
-    CHECK_EQ(MESSAGE_PIECE, 9);
+    CHECK_EQ(MESSAGE_FRAGMENT, 9);
 }
 
 TEST(encoding_appends)

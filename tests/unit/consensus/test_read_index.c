@@ -347,7 +347,7 @@ TEST(earlier_life_proves_nothing)
 }
 
 /* READ-2: until all that was inherited is committed nobody knows how far reads must see. */
-TEST(new_leader_answers_behind_its_barrier)
+TEST(new_leader_answers_behind_its_noop)
 {
     struct index_world w;
     world_start(&w, SELF);

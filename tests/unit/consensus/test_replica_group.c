@@ -376,7 +376,7 @@ TEST(deposed_leader_confirms_nothing)
 }
 
 /* READ-2: a new leader's reads wait for all in its log, also for what the old one had answered. */
-TEST(new_leader_reads_behind_its_barrier)
+TEST(new_leader_reads_behind_its_noop)
 {
     struct node *old = NULL;
     struct world *w = world_with_leader(&old);

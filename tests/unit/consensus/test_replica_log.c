@@ -1,7 +1,7 @@
-/* These tests check how entries reach the log: large ones in pieces, a little with each sync. */
+/* These tests check how entries reach the log: large ones in fragments, a little with each sync. */
 #include "replica_world.h"
 
-#define PIECE 4u
+#define FRAGMENT 4u
 #define LARGE "0123456789abcdefghijklmnopqrstuvwxyz"
 
 /* ---- what stands in a log -------------------------------------------------------------------- */
@@ -89,8 +89,8 @@ static unsigned count_records(const struct node *n, enum log_kind kind, uint64_t
 
 static void cut_finely(struct node *n)
 {
-    node_cut(n, PIECE);
-    n->replica->batch_bytes = PIECE;
+    node_cut(n, FRAGMENT);
+    n->replica->batch_bytes = FRAGMENT;
     n->replica->pull_bytes = KIB;
 }
 
@@ -117,9 +117,10 @@ static void check_equal(struct world *w)
     }
 }
 
-/* ---- pieces ---------------------------------------------------------------------------------- */
+/* ---- fragments ----------------------------------------------------------------------------------
+ */
 
-TEST(a_large_entry_is_logged_in_pieces)
+TEST(a_large_entry_is_logged_in_fragments)
 {
     struct node *leader = NULL;
     struct world *w = cut_world(&leader);
@@ -127,9 +128,9 @@ TEST(a_large_entry_is_logged_in_pieces)
     world_settle(w);
     world_calm(w);
     check_applied_on(w, index, LARGE);
-    CHECK_EQ(count_records(leader, LOG_KIND_PIECE_FIRST, index), 1u);
-    CHECK_EQ(count_records(leader, LOG_KIND_PIECE, index), strlen(LARGE) / PIECE - 2);
-    CHECK_EQ(count_records(leader, LOG_KIND_PIECE_LAST, index), 1u);
+    CHECK_EQ(count_records(leader, LOG_KIND_FRAGMENT_FIRST, index), 1u);
+    CHECK_EQ(count_records(leader, LOG_KIND_FRAGMENT, index), strlen(LARGE) / FRAGMENT - 2);
+    CHECK_EQ(count_records(leader, LOG_KIND_FRAGMENT_LAST, index), 1u);
     CHECK_EQ(count_records(leader, LOG_KIND_ENTRY, index), 0u);
     CHECK_EQ(leader->log.expected_bytes, 0u);
     node_restart(leader);
@@ -149,26 +150,26 @@ TEST(little_goes_with_one_sync)
     CHECK_EQ(leader->log.expected_bytes, 2 * strlen(LARGE));
     unsigned syncs = 0;
     do {
-        CHECK(log_gathering_bytes(&leader->log) <= 3 * (LOG_RECORD_HEADER_BYTES + 2 * PIECE));
+        CHECK(log_gathering_bytes(&leader->log) <= 3 * (LOG_RECORD_HEADER_BYTES + 2 * FRAGMENT));
         syncs++;
     } while (sync_once(leader));
-    CHECK(syncs >= 2 * strlen(LARGE) / (2 * PIECE));
+    CHECK(syncs >= 2 * strlen(LARGE) / (2 * FRAGMENT));
     CHECK_EQ(leader->log.expected_bytes, 0u);
     world_destroy(w);
 }
 
-/* Its directory may go back to a build that knows no pieces. */
+/* Its directory may go back to a build that knows no fragments. */
 TEST(a_directory_below_the_level_gets_whole_records)
 {
     struct node *leader = NULL;
     struct world *w = cut_world(&leader);
-    log_set_level(&leader->log, LEVEL_PIECES - 1);
+    log_set_level(&leader->log, LEVEL_FRAGMENTS - 1);
     uint64_t index = propose(leader, LARGE);
     world_calm(w);
     check_applied_on(w, index, LARGE);
     CHECK_EQ(count_records(leader, LOG_KIND_ENTRY, index), 1u);
-    CHECK_EQ(count_records(leader, LOG_KIND_PIECE_FIRST, index), 0u);
-    CHECK_EQ(count_records(other_of(w, leader, leader), LOG_KIND_PIECE_FIRST, index), 1u);
+    CHECK_EQ(count_records(leader, LOG_KIND_FRAGMENT_FIRST, index), 0u);
+    CHECK_EQ(count_records(other_of(w, leader, leader), LOG_KIND_FRAGMENT_FIRST, index), 1u);
     world_destroy(w);
 }
 
@@ -205,8 +206,8 @@ static bool crash_after(unsigned syncs)
         CHECK(sync_once(follower));
     }
     bool is_durable = follower->replica->index_durable == index;
-    CHECK_EQ(count_records(follower, LOG_KIND_PIECE_LAST, index), is_durable ? 1u : 0u);
-    CHECK_EQ(count_records(follower, LOG_KIND_PIECE_FIRST, index), syncs > 0 ? 1u : 0u);
+    CHECK_EQ(count_records(follower, LOG_KIND_FRAGMENT_LAST, index), is_durable ? 1u : 0u);
+    CHECK_EQ(count_records(follower, LOG_KIND_FRAGMENT_FIRST, index), syncs > 0 ? 1u : 0u);
     node_kill(follower);
     node_revive(follower);
     node_open(follower); /* which checks that there is no damage */
@@ -215,7 +216,7 @@ static bool crash_after(unsigned syncs)
     world_elect(w);
     world_calm(w);
     check_applied_on(w, index, LARGE);
-    node_restart(follower); /* its log has the first pieces twice */
+    node_restart(follower); /* its log has the first fragments twice */
     world_elect(w);
     world_calm(w);
     check_equal(w);
@@ -223,7 +224,7 @@ static bool crash_after(unsigned syncs)
     return !is_durable;
 }
 
-TEST(pieces_without_the_last_one_are_no_entry)
+TEST(fragments_without_the_last_one_are_no_entry)
 {
     unsigned syncs = 0;
     while (crash_after(syncs)) {
@@ -273,8 +274,8 @@ TEST(an_entry_overwritten_while_it_is_logged)
         world_calm(w);
         check_applied_on(w, next, "new");
         CHECK_EQ(old->log.expected_bytes, 0u);
-        CHECK_EQ(count_records(old, LOG_KIND_PIECE_FIRST, index), 1u);
-        CHECK_EQ(count_records(old, LOG_KIND_PIECE_LAST, index), 0u);
+        CHECK_EQ(count_records(old, LOG_KIND_FRAGMENT_FIRST, index), 1u);
+        CHECK_EQ(count_records(old, LOG_KIND_FRAGMENT_LAST, index), 0u);
         node_restart(old);
         world_elect(w);
         world_calm(w);
@@ -285,7 +286,7 @@ TEST(an_entry_overwritten_while_it_is_logged)
 
 /* ---- segments -------------------------------------------------------------------------------- */
 
-/* Its first pieces would go with their segment, and no copy can be made before it is whole. */
+/* Its first fragments would go with their segment, and no copy can be made before it is whole. */
 TEST(a_segment_waits_for_an_entry_that_is_being_logged)
 {
     struct node *leader = NULL;
@@ -305,7 +306,8 @@ TEST(a_segment_waits_for_an_entry_that_is_being_logged)
     CHECK(!replica_relocate(r, first));
     node_sync(leader);
     CHECK_EQ(count_records(leader, LOG_KIND_RELOCATED_ENTRY, index), 0u);
-    CHECK(replica_relocate(r, first)); /* the last piece stands behind that batch, the first not */
+    CHECK(
+        replica_relocate(r, first)); /* the last fragment stands behind that batch, the first not */
     node_sync(leader);
     CHECK_EQ(count_records(leader, LOG_KIND_RELOCATED_ENTRY, index), 1u);
     world_destroy(w);
@@ -346,8 +348,8 @@ TEST(a_large_entry_waits_for_the_next_segment)
     world_destroy(w);
 }
 
-/* An entry over several segments: those with its first pieces go, a copy takes their place. */
-TEST(segments_with_first_pieces_are_released)
+/* An entry over several segments: those with its first fragments go, a copy takes their place. */
+TEST(segments_with_first_fragments_are_released)
 {
     const size_t size = 3 * SEGMENT_BYTES;
     char *text = mem_alloc_zero(size + 1);
@@ -363,13 +365,13 @@ TEST(segments_with_first_pieces_are_released)
     world_calm(w);
     CHECK_EQ(replica_applied(leader->replica), index);
     CHECK(log_segment_newest(&leader->log) >= 3);
-    CHECK_EQ(count_records(leader, LOG_KIND_PIECE_FIRST, index), 1u);
+    CHECK_EQ(count_records(leader, LOG_KIND_FRAGMENT_FIRST, index), 1u);
     uint64_t released = log_segment_newest(&leader->log) - 1;
     CHECK(node_free_log(leader, released));
     world_calm(w);
     CHECK(log_segment_oldest(&leader->log) > released);
-    CHECK_EQ(count_records(leader, LOG_KIND_PIECE_FIRST, index), 0u);
-    CHECK(count_records(leader, LOG_KIND_PIECE_LAST, index) == 1);
+    CHECK_EQ(count_records(leader, LOG_KIND_FRAGMENT_FIRST, index), 0u);
+    CHECK(count_records(leader, LOG_KIND_FRAGMENT_LAST, index) == 1);
     node_restart(leader);
     CHECK_EQ(replica_last_index(leader->replica), index);
     world_elect(w);

@@ -85,17 +85,17 @@ static const struct {
     uint64_t term;
     uint64_t index;
 } history[] = {
-    {LOG_KIND_STATE, 0, 1, 0},  {LOG_KIND_ENTRY, 0, 1, 1},
-    {LOG_KIND_STATE, 0, 8, 3},  {LOG_KIND_GROUP, 0, 8, 3},
-    {LOG_KIND_ENTRY, 0, 8, 2},  {LOG_KIND_RELOCATED_ENTRY, 0, 1, 1},
-    {LOG_KIND_ENTRY, 0, 8, 3},  {LOG_KIND_COMMIT, 0, 8, 3},
-    {LOG_KIND_BEGIN, 1, 0, 0},  {LOG_KIND_STATE, 1, 9, 2},
-    {LOG_KIND_ENTRY, 1, 9, 1},  {LOG_KIND_GROUP, 1, 9, 2},
-    {LOG_KIND_STATE, 1, 10, 3}, {LOG_KIND_ENTRY, 1, 9, 2},
-    {LOG_KIND_COMMIT, 1, 9, 2}, {LOG_KIND_PIECE_FIRST, 1, 9, 3},
-    {LOG_KIND_PIECE, 1, 9, 3},  {LOG_KIND_BEGIN, 2, 0, 0},
-    {LOG_KIND_STATE, 2, 4, 0},  {LOG_KIND_CHANGE, 2, 4, 1},
-    {LOG_KIND_ENTRY, 2, 4, 2},  {LOG_KIND_COMMIT, 2, 4, 2},
+    {LOG_KIND_STATE, 0, 1, 0},    {LOG_KIND_ENTRY, 0, 1, 1},
+    {LOG_KIND_STATE, 0, 8, 3},    {LOG_KIND_GROUP, 0, 8, 3},
+    {LOG_KIND_ENTRY, 0, 8, 2},    {LOG_KIND_RELOCATED_ENTRY, 0, 1, 1},
+    {LOG_KIND_ENTRY, 0, 8, 3},    {LOG_KIND_COMMIT, 0, 8, 3},
+    {LOG_KIND_BEGIN, 1, 0, 0},    {LOG_KIND_STATE, 1, 9, 2},
+    {LOG_KIND_ENTRY, 1, 9, 1},    {LOG_KIND_GROUP, 1, 9, 2},
+    {LOG_KIND_STATE, 1, 10, 3},   {LOG_KIND_ENTRY, 1, 9, 2},
+    {LOG_KIND_COMMIT, 1, 9, 2},   {LOG_KIND_FRAGMENT_FIRST, 1, 9, 3},
+    {LOG_KIND_FRAGMENT, 1, 9, 3}, {LOG_KIND_BEGIN, 2, 0, 0},
+    {LOG_KIND_STATE, 2, 4, 0},    {LOG_KIND_CHANGE, 2, 4, 1},
+    {LOG_KIND_ENTRY, 2, 4, 2},    {LOG_KIND_COMMIT, 2, 4, 2},
     {LOG_KIND_ENTRY, 2, 4, 3},
 };
 #define HISTORY_COUNT (sizeof history / sizeof history[0])

@@ -1,14 +1,14 @@
-/* Large entries: an append names them, and followers fetch what is in them, in pieces. */
+/* Large entries: an append names them, and followers fetch what is in them, in fragments. */
 #include "replica_world.h"
 
-#define PIECE 4u
+#define FRAGMENT 4u
 #define LARGE "0123456789"
-#define LARGE_PIECES 3u
+#define LARGE_FRAGMENTS 3u
 
-/* What was sent of pieces; a test that needs it sets on_sent. */
+/* What was sent of fragments; a test that needs it sets on_sent. */
 static struct {
     unsigned wishes;
-    unsigned pieces;
+    unsigned fragments;
     uint32_t asked;         /* the last node that was asked */
     uint32_t wished_offset; /* of the first wish */
     size_t append_largest;
@@ -18,19 +18,19 @@ static void note_sent(struct node *from, uint32_t to, struct bytes message)
 {
     (void)from;
     struct message_route route;
-    struct message_piece piece;
+    struct message_fragment fragment;
     if (message.data[0] == MESSAGE_RAFT && message.size > sent.append_largest) {
         sent.append_largest = message.size;
     }
-    if (message_piece_decode(message, &route, &piece) != STATUS_OK) {
+    if (message_fragment_decode(message, &route, &fragment) != STATUS_OK) {
         return;
     }
-    if (piece.bytes.data != NULL) {
-        CHECK(piece.bytes.size <= PIECE);
-        sent.pieces++;
+    if (fragment.bytes.data != NULL) {
+        CHECK(fragment.bytes.size <= FRAGMENT);
+        sent.fragments++;
         return;
     }
-    sent.wished_offset = sent.wishes == 0 ? piece.offset : sent.wished_offset;
+    sent.wished_offset = sent.wishes == 0 ? fragment.offset : sent.wished_offset;
     sent.wishes++;
     sent.asked = to;
 }
@@ -40,9 +40,9 @@ static struct world *cut_world_of(uint64_t segment_bytes, struct node **out_lead
     struct world *w = world_create(3, segment_bytes);
     *out_leader = world_elect(w);
     world_calm(w);
-    w->cut_bytes = PIECE;
+    w->cut_bytes = FRAGMENT;
     for (uint32_t i = 1; i <= w->count; i++) {
-        node_cut(&w->nodes[i], PIECE);
+        node_cut(&w->nodes[i], FRAGMENT);
     }
     memset(&sent, 0, sizeof sent);
     w->on_sent = note_sent;
@@ -56,11 +56,11 @@ static struct world *cut_world(struct node **out_leader)
 
 static bool has_bytes(const struct packet *p)
 {
-    return p->bytes.data[0] == MESSAGE_PIECE && p->bytes.size > MESSAGE_PIECE_HEADER_BYTES;
+    return p->bytes.data[0] == MESSAGE_FRAGMENT && p->bytes.size > MESSAGE_FRAGMENT_HEADER_BYTES;
 }
 
-/* Loses the pieces on their way to that node; 0: to all. */
-static unsigned lose_pieces(struct world *w, uint32_t to)
+/* Loses the fragments on their way to that node; 0: to all. */
+static unsigned lose_fragments(struct world *w, uint32_t to)
 {
     unsigned lost = 0;
     for (size_t i = 0; i < w->packet_count;) {
@@ -75,14 +75,14 @@ static unsigned lose_pieces(struct world *w, uint32_t to)
     return lost;
 }
 
-/* Everything moves but pieces to that node. */
-static void settle_without_pieces(struct world *w, uint32_t to)
+/* Everything moves but fragments to that node. */
+static void settle_without_fragments(struct world *w, uint32_t to)
 {
     do {
-        (void)lose_pieces(w, to);
+        (void)lose_fragments(w, to);
         while (w->packet_count > 0) {
             deliver(w, 0);
-            (void)lose_pieces(w, to);
+            (void)lose_fragments(w, to);
         }
         for (uint32_t i = 1; i <= w->count; i++) {
             if (w->nodes[i].is_up) {
@@ -92,7 +92,7 @@ static void settle_without_pieces(struct world *w, uint32_t to)
     } while (w->packet_count > 0);
 }
 
-TEST(a_large_entry_is_fetched_in_pieces)
+TEST(a_large_entry_is_fetched_in_fragments)
 {
     struct node *leader = NULL;
     struct world *w = cut_world(&leader);
@@ -100,8 +100,8 @@ TEST(a_large_entry_is_fetched_in_pieces)
     world_settle(w);
     world_calm(w);
     check_applied_on(w, index, LARGE);
-    CHECK_EQ(sent.wishes, 2 * LARGE_PIECES);
-    CHECK_EQ(sent.pieces, 2 * LARGE_PIECES);
+    CHECK_EQ(sent.wishes, 2 * LARGE_FRAGMENTS);
+    CHECK_EQ(sent.fragments, 2 * LARGE_FRAGMENTS);
     CHECK_EQ(sent.append_largest, 64u + 16u);
     const struct node *follower = other_of(w, leader, leader);
     CHECK(replica_entry_memory(follower->replica, index) != NULL); /* as it came, not copied */
@@ -143,14 +143,14 @@ TEST(several_in_a_row_arrive_in_order)
 }
 
 /* However long the payload takes: its leader is heard, and nobody wants an election. */
-TEST(a_leader_stays_while_pieces_are_on_their_way)
+TEST(a_leader_stays_while_fragments_are_on_their_way)
 {
     struct node *leader = NULL;
     struct world *w = cut_world(&leader);
     uint64_t term = replica_term(leader->replica);
     uint64_t index = propose(leader, LARGE);
     for (unsigned ms = 0; ms < 20 * ELECTION_MS; ms += HEARTBEAT_MS) {
-        settle_without_pieces(w, 0);
+        settle_without_fragments(w, 0);
         world_advance(w, HEARTBEAT_MS);
     }
     CHECK(replica_is_leader(leader->replica));
@@ -165,7 +165,7 @@ TEST(a_leader_stays_while_pieces_are_on_their_way)
 }
 
 /* What came before it stays good; the rest is asked for again after some silence. */
-TEST(a_lost_piece_is_asked_for_again)
+TEST(a_lost_fragment_is_asked_for_again)
 {
     struct node *leader = NULL;
     struct world *w = cut_world(&leader);
@@ -174,15 +174,15 @@ TEST(a_lost_piece_is_asked_for_again)
     uint64_t index = propose(leader, LARGE);
     deliver_to(w, follower->number); /* the append */
     deliver_to(w, leader->number);   /* the wishes */
-    CHECK_EQ(sent.pieces, LARGE_PIECES);
+    CHECK_EQ(sent.fragments, LARGE_FRAGMENTS);
     for (size_t i = 0; i < w->packet_count; i++) {
         if (has_bytes(&w->packets[i])) {
             deliver(w, i);
             break;
         }
     }
-    CHECK_EQ(lose_pieces(w, 0), LARGE_PIECES - 1);
-    CHECK_EQ(follower->replica->pull.bytes.size, PIECE);
+    CHECK_EQ(lose_fragments(w, 0), LARGE_FRAGMENTS - 1);
+    CHECK_EQ(follower->replica->pull.bytes.size, FRAGMENT);
     memset(&sent, 0, sizeof sent);
     for (unsigned ms = 0; ms < 900; ms += HEARTBEAT_MS) {
         world_settle(w);
@@ -193,8 +193,8 @@ TEST(a_lost_piece_is_asked_for_again)
         world_settle(w);
         world_advance(w, HEARTBEAT_MS);
     }
-    CHECK_EQ(sent.wishes, LARGE_PIECES - 1);
-    CHECK_EQ(sent.wished_offset, PIECE);
+    CHECK_EQ(sent.wishes, LARGE_FRAGMENTS - 1);
+    CHECK_EQ(sent.wished_offset, FRAGMENT);
     world_calm(w);
     CHECK_EQ(replica_applied(follower->replica), index);
     world_destroy(w);
@@ -216,8 +216,8 @@ TEST(another_leader_goes_on_with_an_entry)
             break;
         }
     }
-    CHECK_EQ(slow->replica->pull.bytes.size, PIECE);
-    settle_without_pieces(w, slow->number);
+    CHECK_EQ(slow->replica->pull.bytes.size, FRAGMENT);
+    settle_without_fragments(w, slow->number);
     CHECK_EQ(replica_last_index(fast->replica), index);
     CHECK_EQ(replica_last_index(slow->replica), index - 1);
 
@@ -226,8 +226,8 @@ TEST(another_leader_goes_on_with_an_entry)
     CHECK(world_elect(w) == fast);
     world_calm(w);
     CHECK_EQ(sent.asked, fast->number);
-    CHECK_EQ(sent.wished_offset, PIECE);
-    CHECK_EQ(sent.wishes, LARGE_PIECES - 1);
+    CHECK_EQ(sent.wished_offset, FRAGMENT);
+    CHECK_EQ(sent.wishes, LARGE_FRAGMENTS - 1);
     char text[64];
     (void)snprintf(text, sizeof text, "%u:%s;", (unsigned)index, LARGE);
     check_applied(fast, text);
@@ -235,14 +235,16 @@ TEST(another_leader_goes_on_with_an_entry)
     world_destroy(w);
 }
 
-static void receive_piece(struct node *n, const struct node *from, const struct message_piece *p)
+static void receive_fragment(struct node *n,
+                             const struct node *from,
+                             const struct message_fragment *p)
 {
     struct message_route route = {
         .group = GROUP,
         .sender = from->replica->options.id,
         .receiver = n->replica->options.id,
     };
-    replica_receive_piece(n->replica, &route, p);
+    replica_receive_fragment(n->replica, &route, p);
 }
 
 /* Until what is before the entry is durable its leader may repeat all: nothing is fetched twice. */
@@ -270,12 +272,12 @@ TEST(a_repeated_append_asks_for_nothing)
     };
     for (unsigned i = 0; i < 3; i++) {
         replica_receive(follower->replica, &route, &append);
-        CHECK_EQ(sent.wishes, LARGE_PIECES);
+        CHECK_EQ(sent.wishes, LARGE_FRAGMENTS);
     }
     world_destroy(w);
 }
 
-/* As large, and of a later term: no piece of the first one is kept. */
+/* As large, and of a later term: no fragment of the first one is kept. */
 TEST(another_entry_at_the_same_index)
 {
     struct node *old = NULL;
@@ -287,8 +289,8 @@ TEST(another_entry_at_the_same_index)
     uint64_t before = replica_entry(old->replica, index - 1)->term;
     deliver_to(w, follower->number);
     const uint8_t *text = (const uint8_t *)"abcdefghij";
-    receive_piece(follower, old, &(struct message_piece){term, index, 0, {text, PIECE}});
-    CHECK_EQ(follower->replica->pull.bytes.size, PIECE);
+    receive_fragment(follower, old, &(struct message_fragment){term, index, 0, {text, FRAGMENT}});
+    CHECK_EQ(follower->replica->pull.bytes.size, FRAGMENT);
 
     const struct engine_entry entry = {
         .term = term + 1,
@@ -309,8 +311,8 @@ TEST(another_entry_at_the_same_index)
     replica_receive(follower->replica, &route, &append);
     CHECK_EQ(follower->replica->pull.bytes.size, 0);
     for (uint32_t at = 0; at < strlen(LARGE); at += 2) {
-        const struct message_piece piece = {term + 1, index, at, {text + at, 2}};
-        receive_piece(follower, next, &piece);
+        const struct message_fragment fragment = {term + 1, index, at, {text + at, 2}};
+        receive_fragment(follower, next, &fragment);
     }
     const struct kept_entry *e = replica_entry(follower->replica, index);
     CHECK_EQ(e->term, term + 1);
@@ -318,7 +320,8 @@ TEST(another_entry_at_the_same_index)
     world_destroy(w);
 }
 
-/* The entry at this index is another one under the next leader: no piece of the old one is kept. */
+/* The entry at this index is another one under the next leader: no fragment of the old one is kept.
+ */
 TEST(another_leader_replaces_an_entry)
 {
     struct node *old = NULL;
@@ -333,7 +336,7 @@ TEST(another_leader_replaces_an_entry)
             break;
         }
     }
-    CHECK_EQ(follower->replica->pull.bytes.size, PIECE);
+    CHECK_EQ(follower->replica->pull.bytes.size, FRAGMENT);
     packets_drop_all(w);
     w->is_cut[old->number] = true;
     struct node *leader = world_elect(w);
@@ -365,7 +368,7 @@ TEST(a_stale_entry_is_not_committed_in_the_meantime)
 
     w->is_cut[old->number] = false;
     for (unsigned ms = 0; ms < 20 * ELECTION_MS; ms += HEARTBEAT_MS) {
-        settle_without_pieces(w, old->number);
+        settle_without_fragments(w, old->number);
         world_advance(w, HEARTBEAT_MS);
     }
     CHECK_EQ(old->replica->pull.index, index);
@@ -393,7 +396,7 @@ TEST(a_stale_entry_acknowledges_nothing)
     CHECK_EQ(propose(leader, LARGE), index);
     CHECK(propose(leader, "b") > index);
     for (unsigned ms = 0; ms < 10 * ELECTION_MS; ms += HEARTBEAT_MS) {
-        settle_without_pieces(w, old->number);
+        settle_without_fragments(w, old->number);
         world_advance(w, HEARTBEAT_MS);
     }
     CHECK_EQ(old->replica->pull.index, index);
@@ -410,7 +413,7 @@ TEST(a_payload_that_has_left_the_memory)
     struct world *w = cut_world(&leader);
     struct node *follower = other_of(w, leader, leader);
     uint64_t index = propose(leader, LARGE);
-    settle_without_pieces(w, follower->number);
+    settle_without_fragments(w, follower->number);
     CHECK_EQ(replica_applied(leader->replica), index);
     CHECK_EQ(leader->wanted_calls, 0u);
     replica_drop_payloads(leader->replica, index + 1);
@@ -420,7 +423,7 @@ TEST(a_payload_that_has_left_the_memory)
         world_advance(w, HEARTBEAT_MS);
     }
     CHECK(sent.wishes > 0);
-    CHECK_EQ(sent.pieces, 0u);
+    CHECK_EQ(sent.fragments, 0u);
     CHECK_EQ(leader->wanted, follower->replica->options.id);
     world_destroy(w);
 }
@@ -438,11 +441,11 @@ TEST(a_payload_that_comes_to_a_full_disk)
     world_calm(w);
     CHECK_EQ(replica_applied(leader->replica), index + 1);
     CHECK_EQ(replica_last_index(follower->replica), index - 1);
-    CHECK_EQ(sent.pieces, 2 * LARGE_PIECES + 2);
+    CHECK_EQ(sent.fragments, 2 * LARGE_FRAGMENTS + 2);
     replica_set_full(follower->replica, false);
     world_calm(w);
     CHECK_BYTES(buf_bytes(&follower->applied), buf_bytes(&leader->applied));
-    CHECK_EQ(sent.pieces, 2 * (LARGE_PIECES + 2));
+    CHECK_EQ(sent.fragments, 2 * (LARGE_FRAGMENTS + 2));
     world_destroy(w);
 }
 
@@ -451,7 +454,7 @@ TEST(an_older_build_gets_whole_entries)
 {
     struct node *leader = NULL;
     struct world *w = cut_world(&leader);
-    w->level = LEVEL_PIECES - 1;
+    w->level = LEVEL_FRAGMENTS - 1;
     uint64_t index = propose(leader, LARGE);
     world_calm(w);
     check_applied_on(w, index, LARGE);
@@ -468,21 +471,21 @@ TEST(wishes_that_nobody_has_are_not_answered)
     uint64_t index = propose(leader, LARGE);
     uint64_t term = replica_term(leader->replica);
     world_calm(w);
-    const struct message_piece wishes[] = {
+    const struct message_fragment wishes[] = {
         {term, index + 1, 0, {NULL, 1}},
         {term + 1, index, 0, {NULL, 1}},
-        {term, index, 0, {NULL, PIECE + 1}},
+        {term, index, 0, {NULL, FRAGMENT + 1}},
         {term, index, 10, {NULL, 1}},
         {term, index, 8, {NULL, 3}},
         {term, index, UINT32_MAX, {NULL, 2}},
     };
     memset(&sent, 0, sizeof sent);
     for (size_t i = 0; i < sizeof wishes / sizeof wishes[0]; i++) {
-        receive_piece(leader, other, &wishes[i]);
-        CHECK_EQ(sent.pieces, 0u);
+        receive_fragment(leader, other, &wishes[i]);
+        CHECK_EQ(sent.fragments, 0u);
     }
-    receive_piece(leader, other, &(struct message_piece){term, index, 8, {NULL, 2}});
-    CHECK_EQ(sent.pieces, 1u);
+    receive_fragment(leader, other, &(struct message_fragment){term, index, 8, {NULL, 2}});
+    CHECK_EQ(sent.fragments, 1u);
     world_destroy(w);
 }
 
@@ -499,7 +502,7 @@ TEST(an_entry_that_has_left_the_memory)
     uint64_t index = propose(leader, LARGE);
     for (unsigned i = 0; i < 100; i++) {
         CHECK(propose(leader, "x") > index);
-        settle_without_pieces(w, follower->number);
+        settle_without_fragments(w, follower->number);
     }
     CHECK_EQ(replica_applied(leader->replica), index + 100);
     leader->replica->index_fetched = 0; /* the follower was silent for long */
@@ -551,7 +554,7 @@ TEST(a_spooled_entry_is_fetched_from_the_owner)
     struct engine_entry entry = {replica_term(r), ENGINE_ENTRY_COMMAND, bytes_of_text(LARGE)};
     spooled = entry;
     spooled.term++; /* An entry of another term has other bytes, so it is not served. */
-    sent.pieces = 0;
+    sent.fragments = 0;
     replica_send_committed(r, replica_id(follower->replica), prev, entry.term, &entry, 1);
     world_settle(w);
     CHECK_EQ(replica_applied(follower->replica), prev);
@@ -560,7 +563,7 @@ TEST(a_spooled_entry_is_fetched_from_the_owner)
         world_advance(w, HEARTBEAT_MS);
         world_settle(w);
     }
-    CHECK_EQ(sent.pieces, LARGE_PIECES);
+    CHECK_EQ(sent.fragments, LARGE_FRAGMENTS);
     CHECK_EQ(replica_applied(follower->replica), prev + 1);
     CHECK_BYTES(buf_bytes(&follower->applied),
                 bytes_of(leader->applied.data, follower->applied.size));
@@ -578,7 +581,7 @@ TEST(an_entry_stays_while_it_is_fetched)
     uint64_t index = propose(leader, LARGE);
     for (unsigned i = 0; i < 100; i++) {
         CHECK(propose(leader, "x") > index);
-        settle_without_pieces(w, follower->number);
+        settle_without_fragments(w, follower->number);
     }
     write_back_all(leader);
     CHECK_EQ(leader->written_back.base.index, index + 100);
@@ -598,7 +601,7 @@ TEST(an_entry_stays_while_it_is_fetched)
 }
 
 /* Twice, out of order, of another entry, or too long: as if it had not come. */
-TEST(pieces_that_nobody_waits_for_change_nothing)
+TEST(fragments_that_nobody_waits_for_change_nothing)
 {
     struct node *leader = NULL;
     struct world *w = cut_world(&leader);
@@ -607,18 +610,18 @@ TEST(pieces_that_nobody_waits_for_change_nothing)
     uint64_t index = propose(leader, LARGE);
     uint64_t term = replica_term(leader->replica);
     deliver_to(w, follower->number);
-    const struct message_piece pieces[] = {
-        {term, index, PIECE, {x, PIECE}},
-        {term, index + 1, 0, {x, PIECE}},
-        {term + 1, index, 0, {x, PIECE}},
+    const struct message_fragment fragments[] = {
+        {term, index, FRAGMENT, {x, FRAGMENT}},
+        {term, index + 1, 0, {x, FRAGMENT}},
+        {term + 1, index, 0, {x, FRAGMENT}},
         {term, index, 0, {x, 11}},
     };
-    for (size_t i = 0; i < sizeof pieces / sizeof pieces[0]; i++) {
-        receive_piece(follower, leader, &pieces[i]);
+    for (size_t i = 0; i < sizeof fragments / sizeof fragments[0]; i++) {
+        receive_fragment(follower, leader, &fragments[i]);
         CHECK_EQ(follower->replica->pull.bytes.size, 0u);
     }
     world_calm(w);
-    receive_piece(follower, leader, &pieces[0]);
+    receive_fragment(follower, leader, &fragments[0]);
     check_applied_on(w, index, LARGE);
     world_destroy(w);
 }
@@ -642,7 +645,7 @@ TEST(little_waits_behind_a_missing_payload)
     for (unsigned i = 0; i < 8; i++) {
         last = propose(leader, text);
         CHECK(last > 0);
-        settle_without_pieces(w, follower->number);
+        settle_without_fragments(w, follower->number);
     }
     CHECK(follower->replica->pull.waiting_bytes > 4 * MIB);
     CHECK(follower->replica->pull.waiting_bytes < 6 * MIB);

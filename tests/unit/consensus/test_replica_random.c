@@ -120,7 +120,7 @@ static void check_probes(const struct replica *disk, struct bytes message)
 static void check_sent(struct node *from, uint32_t to, struct bytes message)
 {
     struct node copy = {.world = from->world, .number = from->number, .life = from->life};
-    if (message.data[0] == MESSAGE_PIECE ||             /* says nothing of its sender's disk */
+    if (message.data[0] == MESSAGE_FRAGMENT ||          /* says nothing of its sender's disk */
         message.data[0] == MESSAGE_READ_INDEX_RESULT || /* the same */
         !prng_chance(&chaos->prng, chaos->has_states ? 30 : 300)) {
         return;

@@ -47,7 +47,7 @@ static void replay_some(struct replay_world *r)
     CHECK_EQ(replay(r, LOG_KIND_STATE, 1, 0, ""), STATUS_OK);
     CHECK_EQ(replica_replay(r->node->replica, &record, buf_bytes(&change), &r->error), STATUS_OK);
     CHECK_EQ(replay(r, LOG_KIND_STATE, 2, 1, ""), STATUS_OK);
-    CHECK_EQ(replay(r, LOG_KIND_BARRIER, 2, 2, ""), STATUS_OK);
+    CHECK_EQ(replay(r, LOG_KIND_NOOP, 2, 2, ""), STATUS_OK);
     CHECK_EQ(replay(r, LOG_KIND_ENTRY, 2, 3, "a"), STATUS_OK);
     CHECK_EQ(replay(r, LOG_KIND_COMMIT, 2, 2, ""), STATUS_OK);
     CHECK_EQ(replay(r, LOG_KIND_STATE, 3, 0, ""), STATUS_OK);
@@ -61,14 +61,14 @@ TEST(replay_refuses_contradictions)
         uint64_t term;
         uint64_t index;
     } cases[] = {
-        {LOG_KIND_ENTRY, 3, 5},   /* a gap */
-        {LOG_KIND_ENTRY, 4, 4},   /* of a term that is not there yet */
-        {LOG_KIND_ENTRY, 1, 4},   /* older than the one before it */
-        {LOG_KIND_ENTRY, 0, 4},   /* of no term */
-        {LOG_KIND_ENTRY, 3, 2},   /* in place of a committed one */
-        {LOG_KIND_BARRIER, 3, 1}, /* the same */
-        {LOG_KIND_COMMIT, 3, 4},  /* of what is not there */
-        {LOG_KIND_COMMIT, 3, 3},  /* of another entry at this index */
+        {LOG_KIND_ENTRY, 3, 5},  /* a gap */
+        {LOG_KIND_ENTRY, 4, 4},  /* of a term that is not there yet */
+        {LOG_KIND_ENTRY, 1, 4},  /* older than the one before it */
+        {LOG_KIND_ENTRY, 0, 4},  /* of no term */
+        {LOG_KIND_ENTRY, 3, 2},  /* in place of a committed one */
+        {LOG_KIND_NOOP, 3, 1},   /* the same */
+        {LOG_KIND_COMMIT, 3, 4}, /* of what is not there */
+        {LOG_KIND_COMMIT, 3, 3}, /* of another entry at this index */
         {LOG_KIND_COMMIT, 1, 3},
         {LOG_KIND_STATE, 2, 1}, /* terms only grow */
         {(enum log_kind)99, 3, 4},
@@ -146,18 +146,19 @@ TEST(replay_passes_on_what_apply_says)
     world_destroy(r.world);
 }
 
-/* ---- pieces of an entry ---------------------------------------------------------------------- */
+/* ---- fragments of an entry ----------------------------------------------------------------------
+ */
 
-TEST(replay_joins_pieces)
+TEST(replay_joins_fragments)
 {
     struct replay_world r;
     replay_some(&r);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE_FIRST, 3, 4, "on"), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_FIRST, 3, 4, "on"), STATUS_OK);
     CHECK_EQ(replica_last_index(r.node->replica), 3u);
     CHECK_EQ(replay(&r, LOG_KIND_COMMIT, 2, 3, ""), STATUS_OK); /* other records between them */
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE, 3, 4, ""), STATUS_OK);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE, 3, 4, "e en"), STATUS_OK);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE_LAST, 3, 4, "try"), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT, 3, 4, ""), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT, 3, 4, "e en"), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_LAST, 3, 4, "try"), STATUS_OK);
     CHECK_EQ(replay(&r, LOG_KIND_COMMIT, 3, 4, ""), STATUS_OK);
     check_applied(r.node, "3:a;4:one entry;");
     node_start(r.node);
@@ -165,33 +166,33 @@ TEST(replay_joins_pieces)
 }
 
 /* A crash has cut the others off, and what came later took the place. */
-TEST(replay_forgets_pieces_without_the_last)
+TEST(replay_forgets_fragments_without_the_last)
 {
     struct replay_world r;
     replay_some(&r);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE_FIRST, 3, 4, "never "), STATUS_OK);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE_FIRST, 3, 4, "first "), STATUS_OK);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE_LAST, 3, 4, "last"), STATUS_OK);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE_FIRST, 3, 5, "never "), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_FIRST, 3, 4, "never "), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_FIRST, 3, 4, "first "), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_LAST, 3, 4, "last"), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_FIRST, 3, 5, "never "), STATUS_OK);
     CHECK_EQ(replay(&r, LOG_KIND_ENTRY, 3, 5, "whole"), STATUS_OK);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE_FIRST, 3, 6, "never "), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_FIRST, 3, 6, "never "), STATUS_OK);
     CHECK_EQ(replay(&r, LOG_KIND_COMMIT, 3, 5, ""), STATUS_OK);
     node_start(r.node);
     check_applied(r.node, "3:a;4:first last;5:whole;");
     world_destroy(r.world);
 }
 
-TEST(replay_refuses_pieces_that_contradict)
+TEST(replay_refuses_fragments_that_contradict)
 {
     static const struct {
         enum log_kind kind;
         uint64_t term;
         uint64_t index;
     } cases[] = {
-        {LOG_KIND_PIECE, 3, 5},
-        {LOG_KIND_PIECE_LAST, 3, 5}, /* of another entry */
-        {LOG_KIND_PIECE, 2, 4},
-        {LOG_KIND_PIECE_LAST, 2, 4}, /* of another term */
+        {LOG_KIND_FRAGMENT, 3, 5},
+        {LOG_KIND_FRAGMENT_LAST, 3, 5}, /* of another entry */
+        {LOG_KIND_FRAGMENT, 2, 4},
+        {LOG_KIND_FRAGMENT_LAST, 2, 4}, /* of another term */
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct replay_world r;
@@ -199,14 +200,15 @@ TEST(replay_refuses_pieces_that_contradict)
         CHECK_EQ(replay(&r, cases[i].kind, cases[i].term, cases[i].index, "x"), STATUS_CORRUPT);
         world_destroy(r.world);
         replay_some(&r);
-        CHECK_EQ(replay(&r, LOG_KIND_PIECE_FIRST, 3, 4, "x"), STATUS_OK);
+        CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_FIRST, 3, 4, "x"), STATUS_OK);
         CHECK_EQ(replay(&r, cases[i].kind, cases[i].term, cases[i].index, "x"), STATUS_CORRUPT);
         world_destroy(r.world);
     }
     struct replay_world r;
     replay_some(&r);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE_FIRST, 3, 5, "a gap"), STATUS_OK); /* nothing is said yet */
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE_LAST, 3, 5, ""), STATUS_CORRUPT);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_FIRST, 3, 5, "a gap"),
+             STATUS_OK); /* nothing is said yet */
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_LAST, 3, 5, ""), STATUS_CORRUPT);
     world_destroy(r.world);
 }
 
@@ -365,9 +367,9 @@ TEST(replay_of_copies_alone)
     struct replay_world r;
     replay_from_group(&r);
     CHECK_EQ(replay(&r, LOG_KIND_RELOCATED_ENTRY, 3, 11, "k"), STATUS_OK);
-    CHECK_EQ(replay(&r, LOG_KIND_RELOCATED_BARRIER, 3, 12, ""), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_RELOCATED_NOOP, 3, 12, ""), STATUS_OK);
     CHECK_EQ(start_alone(&r), STATUS_OK);
-    CHECK_EQ(replica_entry(r.node->replica, 12)->kind, ENGINE_ENTRY_BARRIER);
+    CHECK_EQ(replica_entry(r.node->replica, 12)->kind, ENGINE_ENTRY_NOOP);
     CHECK(replica_last_index(r.node->replica) >= 12);
     world_destroy(r.world);
 
@@ -397,13 +399,14 @@ TEST(replay_refuses_a_copy_that_contradicts)
     world_destroy(r.world);
 }
 
-/* The segment with the first pieces is gone: a copy of the entry follows, or the state has it. */
+/* The segment with the first fragments is gone: a copy of the entry follows, or the state has it.
+ */
 TEST(replay_begins_in_the_middle_of_an_entry)
 {
     struct replay_world r;
     replay_from_group(&r);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE, 3, 11, "x"), STATUS_OK);
-    CHECK_EQ(replay(&r, LOG_KIND_PIECE_LAST, 3, 11, "x"), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT, 3, 11, "x"), STATUS_OK);
+    CHECK_EQ(replay(&r, LOG_KIND_FRAGMENT_LAST, 3, 11, "x"), STATUS_OK);
     CHECK_EQ(replica_last_index(r.node->replica), 0u);
     CHECK_EQ(replay(&r, LOG_KIND_ENTRY, 3, 12, "l"), STATUS_OK);
     CHECK_EQ(replay(&r, LOG_KIND_RELOCATED_ENTRY, 3, 11, "k"), STATUS_OK);

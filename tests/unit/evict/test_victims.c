@@ -32,14 +32,14 @@ TEST(a_hot_sample_has_no_victims)
     CHECK_EQ(choose(&v, -5000, SAMPLE, KEYS), SAMPLE);
 }
 
-TEST(an_old_window_is_renewed)
+TEST(an_old_pool_is_renewed)
 {
     struct victims v = {0};
     for (unsigned i = 0; i < 70; i++) {
         (void)choose(&v, 0, SAMPLE, KEYS);
     }
     for (unsigned i = 0; choose(&v, 5000, SAMPLE, KEYS) == 0; i++) {
-        CHECK(i < VICTIMS_WINDOW_KEYS / SAMPLE);
+        CHECK(i < VICTIMS_POOL_KEYS / SAMPLE);
     }
 }
 

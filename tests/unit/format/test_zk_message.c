@@ -26,7 +26,7 @@ TEST(an_order)
     buf_init(&out, 100);
     CHECK_EQ(zk_order_read(bytes, &o), STATUS_OK);
     CHECK(o.verb == ZK_VERB_ATTACH && o.timeout_ms == 3 && o.session == 4 && o.version == 5);
-    CHECK(o.number == 6 && bytes_equal_text(o.identities, "me"));
+    CHECK(o.number == 6 && bytes_equal_text(o.auth_ids, "me"));
     zk_order_append(&out, &o);
     CHECK_BYTES(buf_bytes(&out), bytes);
     buf_deinit(&out);

@@ -62,30 +62,30 @@ static void check_lists(struct lock_world *w, uint64_t number, struct lock_world
     CHECK_EQ(lock_table_rows(other->table), 0u);
 }
 
-static void split_home(const char *names, bool does_home_move)
+static void split_root(const char *names, bool does_root_move)
 {
-    unsigned home = slot_of_key(TEXT(SESSION));
-    CHECK(slot_of_key(TEXT("s")) < home && home < slot_of_key(TEXT("a")));
+    unsigned root = slot_of_key(TEXT(SESSION));
+    CHECK(slot_of_key(TEXT("s")) < root && root < slot_of_key(TEXT("a")));
     world_start(&parent);
     (void)run(&parent, (struct lock_request){LOCK_OPEN, .owner = TEXT(SESSION), .data = TEXT("n")});
-    (void)take(&parent, names, SESSION, LOCK_IS_HOME);
-    split(does_home_move ? home : home + 1);
+    (void)take(&parent, names, SESSION, LOCK_IS_ROOT);
+    split(does_root_move ? root : root + 1);
     world_reload(&parent);
     world_lead(&parent);
 }
 
-TEST(a_home_follows_its_id_and_lists_the_other_half)
+TEST(a_root_follows_its_id_and_lists_the_other_half)
 {
-    split_home("as", false);
+    split_root("as", false);
     check_lists(&parent, 0, &child);
     stop();
-    split_home("as", true);
+    split_root("as", true);
     check_lists(&child, 0, &parent);
     stop();
-    split_home("a", true);
+    split_root("a", true);
     CHECK_EQ(lock_table_rows(parent.table), 0u);
     stop();
-    split_home("s", false);
+    split_root("s", false);
     CHECK_EQ(lock_table_rows(child.table), 0u);
     stop();
 }

@@ -259,7 +259,7 @@ TEST(what_takes_from_a_holder_names_its_lock)
 TEST(a_closed_session_releases_and_leaves_its_queues)
 {
     struct lock_world w;
-    struct lock_request r = wish(SESSION, LOCK_IS_HOME | LOCK_MAY_WAIT);
+    struct lock_request r = wish(SESSION, LOCK_IS_ROOT | LOCK_MAY_WAIT);
     r.delay_ms = 500;
     world_start(&w);
     CHECK(has_text(run_named(&w, "a", r), "-NOSESSION"));
@@ -278,7 +278,7 @@ TEST(a_closed_session_releases_and_leaves_its_queues)
     world_stop(&w);
 }
 
-TEST(a_part_has_claims_only_once_its_home_lists_it)
+TEST(a_part_has_claims_only_once_its_root_lists_it)
 {
     struct lock_world w;
     struct lock_request r = wish(SESSION, 0);
@@ -305,7 +305,7 @@ static struct bytes join(struct lock_world *w, unsigned group, uint64_t number)
     return run_stub(w, part, (struct lock_request){LOCK_JOIN, .owner = TEXT(SESSION)});
 }
 
-TEST(a_home_lists_one_part_for_each_group)
+TEST(a_root_lists_one_part_for_each_group)
 {
     struct lock_world w;
     world_start(&w);

@@ -112,7 +112,7 @@ static void acquire(struct trial *t, size_t name, size_t owner)
 {
     struct model_claim *c = &t->claims[name][owner];
     unsigned flags = (unsigned)prng_below(&t->prng, 16) & (permits[name] > 1 ? ~1u : ~0u);
-    struct lock_request r = wish(owners[owner], flags | LOCK_IS_HOME);
+    struct lock_request r = wish(owners[owner], flags | LOCK_IS_ROOT);
     bool is_shared = (flags & LOCK_IS_SHARED) != 0;
     bool is_open =
         c->place > 0 ? c->holds : first_waiter(t, name) == NULL && fits(t, name, is_shared);

@@ -48,7 +48,7 @@ static struct locker_world {
     uint64_t awaited; /* the number of the claim that it is registered for */
     uint64_t timeout_ms;
     bool are_waits_full;
-    struct router_stream stream;
+    struct router_pipeline pipeline;
     struct locker_request request;
     struct buf reply;
     bool is_done;
@@ -56,9 +56,9 @@ static struct locker_world {
 
 /* ---- the router and the waits below ---------------------------------------------------------- */
 
-void router_stream_init(struct router_stream *stream)
+void router_pipeline_init(struct router_pipeline *pipeline)
 {
-    *stream = (struct router_stream){0};
+    *pipeline = (struct router_pipeline){0};
 }
 
 uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
@@ -71,7 +71,7 @@ uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
 void router_submit_barrier(struct router *r, struct router_request *request)
 {
     (void)r;
-    CHECK(w.barrier == NULL && request->stream == &w.stream);
+    CHECK(w.barrier == NULL && request->pipeline == &w.pipeline);
     w.barrier = request;
 }
 
@@ -163,8 +163,10 @@ static inline void world_start(void)
     w.locker = locker_create(&(struct locker_options){&w.env.base, .slots = &w.slots});
     buf_init(&w.asked, SIZE_MAX / 2);
     buf_init(&w.reply, SIZE_MAX / 2);
-    w.request =
-        (struct locker_request){.resp = 2, .stream = &w.stream, .reply = &w.reply, .done = on_done};
+    w.request = (struct locker_request){.resp = 2,
+                                        .pipeline = &w.pipeline,
+                                        .reply = &w.reply,
+                                        .done = on_done};
 }
 
 static inline enum locker_start start(struct lock_order order)

@@ -57,9 +57,9 @@ static void time_out(void)
 static void start_two(uint32_t wait_ms)
 {
     CHECK_EQ(start_acquire("ab", "me", wait_ms), LOCKER_IN_STEPS);
-    CHECK(w.calls[0].route->stream == &w.stream);
+    CHECK(w.calls[0].route->pipeline == &w.pipeline);
     ANSWER(GRANTED(1));
-    CHECK(w.calls[0].route->stream != &w.stream);
+    CHECK(w.calls[0].route->pipeline != &w.pipeline);
     CHECK_ASKED(wait_ms > 0 ? "acquire@1 b wait part;acquire@2 a wait part;"
                             : "acquire@1 b part;acquire@2 a part;");
 }
@@ -73,7 +73,7 @@ TEST(a_try_takes_one_step)
         {DOWN, DOWN},
         {UNKNOWN, UNKNOWN},
         {"-ERR no\r\n", "-ERR no\r\n"},
-        {"", ""}, /* The stream was dropped. */
+        {"", ""}, /* The pipeline was dropped. */
         {":5\r\n", STRANGE},
         {"$3\r\nabc\r\n", STRANGE},
     };

@@ -121,7 +121,7 @@ TEST(a_list_ends_with_an_error_or_its_client)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         start_list(5, 2, true);
         CHECK_ASKED("list@1 #5;");
-        w.stream.is_dropped = true;
+        w.pipeline.is_dropped = true;
         answer(cases[i][0]);
         FINISH(cases[i][1]);
     }

@@ -137,7 +137,7 @@ TEST(one_batch_in_flight)
 static const struct log_record all_kinds[] = {
     {.group = 7, .kind = LOG_KIND_STATE, .term = 3, .index = 0},
     {.group = 7, .kind = LOG_KIND_STATE, .term = 4, .index = 2},
-    {.group = 7, .kind = LOG_KIND_BARRIER, .term = 4, .index = 1},
+    {.group = 7, .kind = LOG_KIND_NOOP, .term = 4, .index = 1},
     {.group = 7, .kind = LOG_KIND_CHANGE, .term = 4, .index = 2},
     {.group = UINT16_MAX, .kind = LOG_KIND_ENTRY, .term = 4, .index = 3},
     {.group = 7, .kind = LOG_KIND_COMMIT, .term = 4, .index = 2},
@@ -145,11 +145,11 @@ static const struct log_record all_kinds[] = {
     {.group = 7, .kind = LOG_KIND_GROUP, .term = 4, .index = 0},
     {.group = 7, .kind = LOG_KIND_INSTALL, .term = 4, .index = 9},
     {.group = 8, .kind = LOG_KIND_RELOCATED_ENTRY, .term = 4, .index = 3},
-    {.group = 8, .kind = LOG_KIND_RELOCATED_BARRIER, .term = 4, .index = 4},
+    {.group = 8, .kind = LOG_KIND_RELOCATED_NOOP, .term = 4, .index = 4},
     {.group = 8, .kind = LOG_KIND_RELOCATED_CHANGE, .term = 4, .index = 5},
-    {.group = 8, .kind = LOG_KIND_PIECE_FIRST, .term = 4, .index = 6},
-    {.group = 8, .kind = LOG_KIND_PIECE, .term = 4, .index = 6},
-    {.group = 8, .kind = LOG_KIND_PIECE_LAST, .term = 4, .index = 6},
+    {.group = 8, .kind = LOG_KIND_FRAGMENT_FIRST, .term = 4, .index = 6},
+    {.group = 8, .kind = LOG_KIND_FRAGMENT, .term = 4, .index = 6},
+    {.group = 8, .kind = LOG_KIND_FRAGMENT_LAST, .term = 4, .index = 6},
 };
 #define KIND_RECORDS (sizeof all_kinds / sizeof all_kinds[0])
 

@@ -43,14 +43,14 @@ static const char golden_snapshot_kinds[] = "44426174a93e90932311000000000000e80
                                             "0300000004000a0002000000000000000900000000000000"
                                             "23110000000000006366670000000000";
 
-static const char golden_pieces[] = "444261742064579f23110000000000009000000003000000"
-                                    "000000000000000003000000000000000020000000000000"
-                                    "557056272fa6c4aa0200000004000b000200000000000000"
-                                    "070000000000000023110000000000006865000000000000"
-                                    "5570562783d144d90200000004000c000200000000000000"
-                                    "070000000000000023110000000000006c6c000000000000"
-                                    "557056278f874f9b0100000004000d000200000000000000"
-                                    "070000000000000023110000000000006f00000000000000";
+static const char golden_fragments[] = "444261742064579f23110000000000009000000003000000"
+                                       "000000000000000003000000000000000020000000000000"
+                                       "557056272fa6c4aa0200000004000b000200000000000000"
+                                       "070000000000000023110000000000006865000000000000"
+                                       "5570562783d144d90200000004000c000200000000000000"
+                                       "070000000000000023110000000000006c6c000000000000"
+                                       "557056278f874f9b0100000004000d000200000000000000"
+                                       "070000000000000023110000000000006f00000000000000";
 
 static uint8_t segment[SEGMENT_BYTES];
 
@@ -208,7 +208,7 @@ struct sample {
 };
 
 static const struct sample others[] = {
-    {{.group = 1, .kind = LOG_KIND_BARRIER, .term = 2, .index = 8}, ""},
+    {{.group = 1, .kind = LOG_KIND_NOOP, .term = 2, .index = 8}, ""},
     {{.group = 1, .kind = LOG_KIND_CHANGE, .term = 2, .index = 9}, "cfg"},
     {{.group = 4, .kind = LOG_KIND_STATE, .term = 0x1112131415161718, .index = 5}, ""},
     {{.group = 4, .kind = LOG_KIND_COMMIT, .term = 2, .index = 0x2122232425262728}, ""},
@@ -218,14 +218,14 @@ static const struct sample snapshot_kinds[] = {
     {{.group = 1, .kind = LOG_KIND_GROUP, .term = 2, .index = 0x10002}, "group"},
     {{.group = 1, .kind = LOG_KIND_INSTALL, .term = 3, .index = 0x3132333435363738}, "inst"},
     {{.group = 4, .kind = LOG_KIND_RELOCATED_ENTRY, .term = 2, .index = 7}, "hello"},
-    {{.group = 4, .kind = LOG_KIND_RELOCATED_BARRIER, .term = 2, .index = 8}, ""},
+    {{.group = 4, .kind = LOG_KIND_RELOCATED_NOOP, .term = 2, .index = 8}, ""},
     {{.group = 4, .kind = LOG_KIND_RELOCATED_CHANGE, .term = 2, .index = 9}, "cfg"},
 };
 
-static const struct sample pieces[] = {
-    {{.group = 4, .kind = LOG_KIND_PIECE_FIRST, .term = 2, .index = 7}, "he"},
-    {{.group = 4, .kind = LOG_KIND_PIECE, .term = 2, .index = 7}, "ll"},
-    {{.group = 4, .kind = LOG_KIND_PIECE_LAST, .term = 2, .index = 7}, "o"},
+static const struct sample fragments[] = {
+    {{.group = 4, .kind = LOG_KIND_FRAGMENT_FIRST, .term = 2, .index = 7}, "he"},
+    {{.group = 4, .kind = LOG_KIND_FRAGMENT, .term = 2, .index = 7}, "ll"},
+    {{.group = 4, .kind = LOG_KIND_FRAGMENT_LAST, .term = 2, .index = 7}, "o"},
 };
 
 static void check_golden(const struct sample *samples, uint32_t count, const char *golden)
@@ -270,9 +270,9 @@ TEST(other_kinds_golden_and_back)
     check_golden(others, sizeof others / sizeof others[0], golden_kinds);
 }
 
-TEST(pieces_golden_and_back)
+TEST(fragments_golden_and_back)
 {
-    check_golden(pieces, sizeof pieces / sizeof pieces[0], golden_pieces);
+    check_golden(fragments, sizeof fragments / sizeof fragments[0], golden_fragments);
 }
 
 TEST(snapshot_kinds_golden_and_back)

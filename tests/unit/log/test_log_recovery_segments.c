@@ -407,17 +407,17 @@ TEST(record_that_contradicts_its_kind)
                                     LOG_KIND_INSTALL,
                                     LOG_KIND_RELOCATED_ENTRY,
                                     LOG_KIND_RELOCATED_CHANGE,
-                                    LOG_KIND_PIECE_FIRST,
-                                    LOG_KIND_PIECE,
-                                    LOG_KIND_PIECE_LAST};
+                                    LOG_KIND_FRAGMENT_FIRST,
+                                    LOG_KIND_FRAGMENT,
+                                    LOG_KIND_FRAGMENT_LAST};
     for (size_t i = 0; i < sizeof with_payload; i++) {
         open_record_of(with_payload[i], 1, STATUS_OK, "");
         open_record_of(with_payload[i], 0, STATUS_CORRUPT, "damaged");
     }
-    open_record_of(LOG_KIND_BARRIER, 1, STATUS_CORRUPT, "damaged"); /* with a payload */
+    open_record_of(LOG_KIND_NOOP, 1, STATUS_CORRUPT, "damaged"); /* with a payload */
     open_record_of(LOG_KIND_STATE, 1, STATUS_CORRUPT, "damaged");
     open_record_of(LOG_KIND_COMMIT, 1, STATUS_CORRUPT, "damaged");
-    open_record_of(LOG_KIND_RELOCATED_BARRIER, 1, STATUS_CORRUPT, "damaged");
+    open_record_of(LOG_KIND_RELOCATED_NOOP, 1, STATUS_CORRUPT, "damaged");
     open_record_of(LOG_KIND_GROUP, 0, STATUS_OK, "");
 }
 

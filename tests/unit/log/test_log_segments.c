@@ -69,11 +69,11 @@ TEST(which_kinds_raise_the_top)
     CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_INSTALL), 0u);
     CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_CHANGE), 103u);
     CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_RELOCATED_ENTRY), 108u);
-    CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_RELOCATED_BARRIER), 109u);
+    CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_RELOCATED_NOOP), 109u);
     CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_RELOCATED_CHANGE), 110u);
-    CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_PIECE_FIRST), 111u);
-    CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_PIECE), 112u);
-    CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_PIECE_LAST), 113u);
+    CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_FRAGMENT_FIRST), 111u);
+    CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_FRAGMENT), 112u);
+    CHECK_EQ(log_segment_top(&w.log, 1, LOG_KIND_FRAGMENT_LAST), 113u);
     world_deinit(&w);
 }
 
@@ -85,7 +85,7 @@ TEST(tops_of_each_segment)
     world_open(&w);
     write_record(&w, 2, LOG_KIND_ENTRY, 40);
     write_record(&w, 2, LOG_KIND_ENTRY, 39);
-    write_record(&w, 0, LOG_KIND_BARRIER, 3);
+    write_record(&w, 0, LOG_KIND_NOOP, 3);
     fill_up_to(&w, 2);
     uint64_t first_in_2 = w.index;
     write_record(&w, 2, LOG_KIND_ENTRY, 41);

@@ -57,7 +57,9 @@ static void stop(struct world *w)
 
 static void hold_renewals(struct world *w, bool are_held)
 {
-    router_stream_pause(w->node->router, &w->node->front.zookeeper->renewals.call.stream, are_held);
+    router_pipeline_pause(w->node->router,
+                          &w->node->front.zookeeper->renewals.call.pipeline,
+                          are_held);
     settle(w);
 }
 

@@ -115,7 +115,7 @@ static inline void on_send(void *owner, uint32_t node, struct bytes head, struct
 
 static inline void member_start(struct member *m)
 {
-    static const struct pubsub_events events = {.deliver = on_deliver, .drop = on_drop};
+    static const struct pubsub_events events = {.deliver = on_deliver, .disconnect = on_drop};
     fake_env_init(&m->env);
     m->channels = (struct channels){.has_room = on_has_room, .send = on_send, .owner = m};
     buf_init(&m->sent, SIZE_MAX / 2);

@@ -94,7 +94,7 @@ static inline void on_send(void *owner, uint32_t node, struct bytes head, struct
 
 static inline void start_node(struct world *w, uint32_t node)
 {
-    static const struct pubsub_events events = {.deliver = on_deliver, .drop = on_drop};
+    static const struct pubsub_events events = {.deliver = on_deliver, .disconnect = on_drop};
     struct member *m = &w->members[node];
     fake_env_init(&m->env);
     m->channels = (struct channels){.has_room = on_has_room, .send = on_send, .owner = m};
@@ -168,7 +168,7 @@ static inline void dial(struct world *w, uint32_t node, uint32_t other)
 static inline void end_turn(struct member *m)
 {
     pubsub_flush(m->pubsub);
-    m->pubsub->backlog.steps += m->is_busy ? PUBSUB_TURN_STEPS : 0;
+    m->pubsub->work_queue.steps += m->is_busy ? PUBSUB_TURN_STEPS : 0;
 }
 
 /* Lets the oldest message from one node reach another, or get lost. False: there is none. */

@@ -112,7 +112,7 @@ TEST(a_node_that_is_cut_off_drops_although_all_were_idle)
     finish(w, &l);
 }
 
-TEST(a_greeting_repeats_only_what_has_not_arrived)
+TEST(an_introduction_repeats_only_what_has_not_arrived)
 {
     struct world *w = world_start(3);
     struct listener l;
@@ -129,7 +129,7 @@ TEST(a_greeting_repeats_only_what_has_not_arrived)
     finish(w, &l);
 }
 
-TEST(a_greeting_that_cannot_repeat_a_message_drops)
+TEST(an_introduction_that_cannot_repeat_a_message_drops)
 {
     static const uint8_t large[PUBSUB_RECENT_BYTES] = {0};
     for (unsigned way = 0; way < 3; way++) {
@@ -307,11 +307,11 @@ TEST(a_start_number_that_is_used_again_hides_no_message)
     }
 }
 
-TEST(a_greeting_without_the_tally_of_its_sender_is_malformed)
+TEST(an_introduction_without_the_tally_of_its_sender_is_malformed)
 {
-    static const uint8_t greeting[18] = {13, 1};
+    static const uint8_t introduction[18] = {13, 1};
     struct world *w = world_start(3);
-    struct bytes message = bytes_of(greeting, sizeof greeting);
+    struct bytes message = bytes_of(introduction, sizeof introduction);
     CHECK_EQ(channels_received(&w->members[2].channels, MESSAGE_PUBSUB, 1, message),
              STATUS_MALFORMED);
     world_stop(w);

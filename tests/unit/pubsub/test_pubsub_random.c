@@ -6,7 +6,7 @@
 #include "pubsub/pubsub_world.h"
 
 #define SEEDS sample_or_all(450u, 6000u)
-/* In these further runs, work often stays in the backlogs. */
+/* In these further runs, work often stays in the work queues. */
 #define BUSY_SEEDS sample_or_all(150u, 2000u)
 #define STEPS 250u
 #define LISTENERS 10u

@@ -23,7 +23,7 @@
 
 #define GROUPS 4u
 #define NODES 3u
-#define STREAMS 8u
+#define PIPELINES 8u
 #define HELD_MAX 64u
 #define WORDS_MAX 8u
 #define START_NUMBER 7u
@@ -75,7 +75,7 @@ struct world {
     struct router_group groups[GROUPS + BAND_COUNT];
     struct slot_table slots;
     struct router *router;
-    struct router_stream streams[STREAMS];
+    struct router_pipeline pipelines[PIPELINES];
     unsigned answered;
     bool keeps_args; /* of all requests */
 };
@@ -269,7 +269,12 @@ static inline void note_requests(const char *how, uint32_t node, struct bytes me
     while (forward_next_batch(&reader, &batch)) {
         struct buf line;
         buf_init(&line, SIZE_MAX / 2);
-        buf_printf(&line, "%sto %u: t%" PRIu64 " g%u", how, node, batch.ticket, batch.group);
+        buf_printf(&line,
+                   "%sto %u: t%" PRIu64 " g%u",
+                   how,
+                   node,
+                   batch.correlation_id,
+                   batch.group);
         for (uint32_t i = 0; i < batch.count; i++) {
             buf_append_text(&line, i > 0 ? ", " : " ");
             describe(&line, forward_next_command(&reader));
@@ -294,7 +299,7 @@ static inline void note_replies(const char *how, uint32_t node, struct bytes mes
                    how,
                    node,
                    reader.start_number,
-                   reply.ticket,
+                   reply.correlation_id,
                    reply.item,
                    verdicts[reply.verdict],
                    reply.leader);
@@ -358,7 +363,7 @@ bool peers_send(struct peers *p,
                 const struct bytes *parts,
                 size_t part_count)
 {
-    ensure(number <= NODES && (class == PEER_BULK || p->level >= LEVEL_PIECES));
+    ensure(number <= NODES && (class == PEER_BULK || p->level >= LEVEL_FRAGMENTS));
     if (!p->is_connected[number] || p->is_full[number]) {
         fake_env_note(&the_world->env, "cannot send to %u", number);
         return false;
@@ -422,8 +427,8 @@ static inline void world_start(struct world *w)
     for (uint32_t n = 0; n <= NODES; n++) {
         w->peers.is_connected[n] = true;
     }
-    for (size_t i = 0; i < STREAMS; i++) {
-        router_stream_init(&w->streams[i]);
+    for (size_t i = 0; i < PIPELINES; i++) {
+        router_pipeline_init(&w->pipelines[i]);
     }
     slot_table_init(&w->slots, GROUPS);
     struct router_options options = {
@@ -440,9 +445,9 @@ static inline void world_start(struct world *w)
 static inline void world_stop(struct world *w)
 {
     CHECK_EQ(router_memory(w->router), 0u);
-    for (size_t i = 0; i < STREAMS; i++) {
-        CHECK_EQ(w->streams[i].outstanding, 0u);
-        CHECK(list_is_empty(&w->streams[i].dirty_link));
+    for (size_t i = 0; i < PIPELINES; i++) {
+        CHECK_EQ(w->pipelines[i].outstanding, 0u);
+        CHECK(list_is_empty(&w->pipelines[i].dirty_link));
     }
     router_stop(w->router);
     CHECK_EQ(timers_next_due_us(&w->env.timers), UINT64_MAX);
@@ -500,8 +505,8 @@ static inline size_t words_of(char *text, struct bytes words[WORDS_MAX])
     return count;
 }
 
-/* Submits a command, words between blanks, on a stream. */
-static inline void submit(struct world *w, struct ask *a, unsigned stream, const char *name)
+/* Submits a command, words between blanks, on a pipeline. */
+static inline void submit(struct world *w, struct ask *a, unsigned pipeline, const char *name)
 {
     void (*then)(struct ask *) = a->then;
     *a = (struct ask){.world = w, .name = name, .then = then};
@@ -517,7 +522,7 @@ static inline void submit(struct world *w, struct ask *a, unsigned stream, const
         .keeps_args = w->keeps_args,
         .arg_count = count,
         .resp = 2,
-        .stream = &w->streams[stream],
+        .pipeline = &w->pipelines[pipeline],
         .reply = &a->reply,
         .done = on_done,
     };
@@ -539,7 +544,7 @@ static inline void ask_end(struct ask *asks, size_t count)
 /* ---- other nodes ----------------------------------------------------------------------------- */
 
 struct answer {
-    uint64_t ticket;
+    uint64_t correlation_id;
     uint32_t item;
     enum forward_verdict verdict;
     uint32_t leader;
@@ -557,7 +562,7 @@ static inline void receive(struct world *w,
     forward_replies_start(&message, START_NUMBER);
     for (size_t i = 0; i < count; i++) {
         struct forward_reply reply = {
-            .ticket = answers[i].ticket,
+            .correlation_id = answers[i].correlation_id,
             .item = answers[i].item,
             .leader = answers[i].leader,
             .verdict = answers[i].verdict,
@@ -571,21 +576,24 @@ static inline void receive(struct world *w,
 
 static inline void done(struct world *w,
                         uint32_t node,
-                        uint64_t ticket,
+                        uint64_t correlation_id,
                         uint32_t item,
                         const char *reply)
 {
-    struct answer a = {.ticket = ticket, .item = item, .verdict = FORWARD_DONE, .reply = reply};
+    struct answer a = {.correlation_id = correlation_id,
+                       .item = item,
+                       .verdict = FORWARD_DONE,
+                       .reply = reply};
     receive(w, node, &a, 1);
 }
 
 static inline void refused(struct world *w,
                            uint32_t node,
-                           uint64_t ticket,
+                           uint64_t correlation_id,
                            uint32_t item,
                            uint32_t leader)
 {
-    struct answer a = {.ticket = ticket,
+    struct answer a = {.correlation_id = correlation_id,
                        .item = item,
                        .verdict = FORWARD_REFUSED,
                        .leader = leader};

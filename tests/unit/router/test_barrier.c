@@ -4,7 +4,7 @@
 struct barrier {
     struct router_request request;
     struct world *world;
-    struct ask *inside; /* submitted to another stream when it comes up; or NULL */
+    struct ask *inside; /* submitted to another pipeline when it comes up; or NULL */
     bool is_up;
 };
 
@@ -19,12 +19,15 @@ static void on_barrier(struct router_request *request)
     }
 }
 
-static void submit_barrier_of(struct world *w, struct barrier *b, unsigned stream, bool is_reading)
+static void submit_barrier_of(struct world *w,
+                              struct barrier *b,
+                              unsigned pipeline,
+                              bool is_reading)
 {
     b->world = w;
     b->is_up = false;
     b->request = (struct router_request){
-        .stream = &w->streams[stream],
+        .pipeline = &w->pipelines[pipeline],
         .is_reading = is_reading,
         .done = on_barrier,
     };
@@ -32,9 +35,9 @@ static void submit_barrier_of(struct world *w, struct barrier *b, unsigned strea
     CHECK(!b->is_up);
 }
 
-static void submit_barrier(struct world *w, struct barrier *b, unsigned stream)
+static void submit_barrier(struct world *w, struct barrier *b, unsigned pipeline)
 {
-    submit_barrier_of(w, b, stream, false);
+    submit_barrier_of(w, b, pipeline, false);
 }
 
 /* A barrier waits for all earlier requests and blocks all later ones until it ends. */
@@ -48,7 +51,7 @@ TEST(barrier_keeps_its_place)
     submit(&w, &a[1], 0, "set f 1");
     submit_barrier(&w, &b, 0);
     submit(&w, &a[2], 0, "get b");
-    submit(&w, &a[3], 2, "get f"); /* another stream goes on */
+    submit(&w, &a[3], 2, "get f"); /* another pipeline goes on */
     turn(&w);
     CHECK_EVENTS(&w, "here g1 set b 1 #1/0\nhere g1 set f 1 #2/0\nhere g1 get f\n");
     answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
@@ -77,7 +80,7 @@ TEST(barrier_goes_on_in_its_flush)
     struct barrier b = {.inside = &inside};
     struct barrier second = {0};
     world_start(&w);
-    router_stream_pause(w.router, &w.streams[0], true); /* it reads nothing */
+    router_pipeline_pause(w.router, &w.pipelines[0], true); /* it reads nothing */
     submit_barrier(&w, &b, 0);
     submit_barrier(&w, &second, 0);
     router_flush(w.router);
@@ -89,7 +92,7 @@ TEST(barrier_goes_on_in_its_flush)
     CHECK_EVENTS(&w, "barrier\n");
     router_end_barrier(w.router, &second.request);
     ask_end(&inside, 1);
-    router_stream_pause(w.router, &w.streams[0], false);
+    router_pipeline_pause(w.router, &w.pipelines[0], false);
     world_stop(&w);
 }
 
@@ -101,12 +104,12 @@ TEST(barrier_of_reads_is_paused)
     struct ask behind = {0};
     struct barrier b = {0};
     world_start(&w);
-    router_stream_pause(w.router, &w.streams[0], true);
+    router_pipeline_pause(w.router, &w.pipelines[0], true);
     submit_barrier_of(&w, &b, 0, true);
     submit(&w, &behind, 0, "set b 1");
     turn(&w);
     CHECK_EVENTS(&w, "");
-    router_stream_pause(w.router, &w.streams[0], false);
+    router_pipeline_pause(w.router, &w.pipelines[0], false);
     turn(&w);
     CHECK_EVENTS(&w, "barrier\n");
     router_end_barrier(w.router, &b.request);
@@ -151,8 +154,8 @@ TEST(outcomes)
 
 /* ---- order tokens ---------------------------------------------------------------------------- */
 
-/* The requests of an attempt share an order token, which no other attempt uses. */
-TEST(attempts_are_chains)
+/* The requests of a transmission share an order token, which no other transmission uses. */
+TEST(transmissions_are_chains)
 {
     struct world w;
     struct ask a[3] = {0};

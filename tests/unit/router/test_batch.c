@@ -1,4 +1,5 @@
-/* These tests cover attempts: leader changes, refusals, timeouts and the client's final answer. */
+/* These tests cover transmissions: leader changes, refusals, timeouts and the client's final
+ * answer. */
 #include "gateway/router/internal.h"
 #include "router_world.h"
 
@@ -21,9 +22,9 @@ TEST(one_message_for_many_batches)
     turn(&w);
     CHECK_EVENTS(&w, "to 2: t1 g2 set c 1 #1/0, incr g #2/0\nto 2: t2 g2 get c\n");
     struct answer answers[] = {
-        {.ticket = 1, .item = 0, .verdict = FORWARD_DONE, .reply = "+OK\r\n"},
-        {.ticket = 1, .item = 1, .verdict = FORWARD_DONE, .reply = ":1\r\n"},
-        {.ticket = 2, .item = 0, .verdict = FORWARD_DONE, .reply = "$-1\r\n"},
+        {.correlation_id = 1, .item = 0, .verdict = FORWARD_DONE, .reply = "+OK\r\n"},
+        {.correlation_id = 1, .item = 1, .verdict = FORWARD_DONE, .reply = ":1\r\n"},
+        {.correlation_id = 2, .item = 0, .verdict = FORWARD_DONE, .reply = "$-1\r\n"},
     };
     receive(&w, 2, answers, 3);
     CHECK_EVENTS(&w, "done set c 1: +OK\ndone incr g: :1\ndone get c: $-1\n");
@@ -240,7 +241,7 @@ TEST(hint_ends_with_the_next_election)
 /* ---- refused in the middle of a run ---------------------------------------------------------- */
 
 /* ORD-7: behind a refusal nothing of the run may start. */
-TEST(refused_here_ends_the_attempt)
+TEST(refused_here_ends_the_transmission)
 {
     struct world w;
     struct ask a[3] = {0};
@@ -283,7 +284,7 @@ TEST(read_behind_a_refused_one_runs_again)
     refused(&w, 2, 1, 1, 3);
     turn(&w);
     CHECK_EVENTS(&w, "to 3: t2 g2 get g, get k\n");
-    done(&w, 2, 1, 1, "$3\r\nold\r\n"); /* of the attempt that is void */
+    done(&w, 2, 1, 1, "$3\r\nold\r\n"); /* of the transmission that is void */
     CHECK_EVENTS(&w, "");
     done(&w, 3, 2, 1, "$3\r\nnew\r\n");
     CHECK_EVENTS(&w, "");
@@ -328,8 +329,8 @@ TEST(full_reads_run_again)
     answer_here(&w, 1, SHARD_DONE, "$-1\r\n");
     answer_here(&w, 1, SHARD_FULL, NULL);
     struct answer answers[] = {
-        {.ticket = 1, .item = 0, .verdict = FORWARD_FULL},
-        {.ticket = 1, .item = 1, .verdict = FORWARD_DONE, .reply = "$3\r\nold\r\n"},
+        {.correlation_id = 1, .item = 0, .verdict = FORWARD_FULL},
+        {.correlation_id = 1, .item = 1, .verdict = FORWARD_DONE, .reply = "$3\r\nold\r\n"},
     };
     receive(&w, 2, answers, 2);
     turn(&w); /* in this turn it would be too much again */
@@ -353,7 +354,7 @@ TEST(a_long_read_keeps_its_time_when_it_is_put_back)
     turn(&w);
     advance(&w, 1020);
     CHECK_EVENTS(&w, "to 2: t1 g2 get c\nto 2: t2 g2 get c\n");
-    receive(&w, 2, &(struct answer){.ticket = 2, .verdict = FORWARD_FULL}, 1);
+    receive(&w, 2, &(struct answer){.correlation_id = 2, .verdict = FORWARD_FULL}, 1);
     turn(&w);
     advance(&w, 0);
     advance(&w, 1500);
@@ -374,9 +375,9 @@ TEST(writes_left_over_go_again_in_order)
     submit(&w, &a[2], 0, "set c 3");
     turn(&w);
     struct answer answers[] = {
-        {.ticket = 1, .item = 0, .verdict = FORWARD_DONE, .reply = "+OK\r\n"},
-        {.ticket = 1, .item = 1, .verdict = FORWARD_LOST, .leader = 3},
-        {.ticket = 1, .item = 2, .verdict = FORWARD_REFUSED, .leader = 3},
+        {.correlation_id = 1, .item = 0, .verdict = FORWARD_DONE, .reply = "+OK\r\n"},
+        {.correlation_id = 1, .item = 1, .verdict = FORWARD_LOST, .leader = 3},
+        {.correlation_id = 1, .item = 2, .verdict = FORWARD_REFUSED, .leader = 3},
     };
     receive(&w, 2, answers, 3);
     turn(&w);
@@ -406,7 +407,7 @@ TEST(no_answer_is_sent_again)
     CHECK_EVENTS(&w, "to 2: t1 g2 set c 1 #1/0, set g 2 #2/0\n");
     advance(&w, 20);
     CHECK_EVENTS(&w, "to 2: t2 g2 set c 1 #1/0, set g 2 #2/0\n");
-    done(&w, 2, 1, 0, "+OK\r\n"); /* of the first attempt: ignored */
+    done(&w, 2, 1, 0, "+OK\r\n"); /* of the first transmission: ignored */
     CHECK_EVENTS(&w, "");
     advance(&w, 1980);
     CHECK_EVENTS(&w, ""); /* twice as long */
@@ -548,7 +549,7 @@ TEST(never_sent_is_down)
     world_start(&w);
     w.peers.is_connected[2] = false;
     submit(&w, &a[0], 0, "set c 1");
-    submit(&w, &a[1], 0, "get c"); /* waits in the stream */
+    submit(&w, &a[1], 0, "get c"); /* waits in the pipeline */
     submit(&w, &a[2], 0, "get b");
     turn(&w);
     CHECK_EVENTS(&w, "cannot send to 2\n");
@@ -573,7 +574,7 @@ TEST(never_sent_is_down)
     world_stop(&w);
 }
 
-/* The stream and the acked watermark move on, though the local shard may still answer later. */
+/* The pipeline and the acked watermark move on, though the local shard may still answer later. */
 TEST(given_up_here_and_answered_late)
 {
     struct world w;
@@ -652,14 +653,14 @@ TEST(answers_of_strangers)
     turn(&w);
     fake_env_forget(&w.env);
     done(&w, 3, 1, 0, "+NO\r\n");        /* it was not asked */
-    done(&w, 2, 1 + 4096, 0, "+NO\r\n"); /* another ticket */
+    done(&w, 2, 1 + 4096, 0, "+NO\r\n"); /* another correlation id */
     done(&w, 2, 1, 1, "+NO\r\n");        /* another item */
     refused(&w, 2, 77, 0, 200);          /* a node that is none */
     struct buf old;
     buf_init(&old, 100);
     forward_replies_start(&old, START_NUMBER - 1); /* for the process before us */
     struct forward_reply reply = {
-        .ticket = 1,
+        .correlation_id = 1,
         .verdict = FORWARD_DONE,
         .reply = bytes_of_text("+NO\r\n"),
     };
@@ -694,7 +695,7 @@ TEST(large_runs_are_cut)
             .args = args,
             .arg_count = 3,
             .resp = 2,
-            .stream = &w.streams[0],
+            .pipeline = &w.pipelines[0],
             .reply = &a[i].reply,
             .done = on_done,
         };
@@ -704,7 +705,7 @@ TEST(large_runs_are_cut)
     CHECK(router_memory(w.router) > 3 * 600 * KIB);
     for (uint64_t i = 0; i < 3; i++) {
         turn(&w);
-        CHECK_EQ(w.streams[0].outstanding, 1u);
+        CHECK_EQ(w.pipelines[0].outstanding, 1u);
         done(&w, 2, i + 1, 0, "+OK\r\n");
     }
     CHECK_EVENTS(&w,

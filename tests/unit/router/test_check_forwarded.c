@@ -42,7 +42,7 @@ static bool is_taken_by(uint16_t group,
     entry_append(&command, &c, args);
     forward_requests_start(&message, PEER_START_NUMBER);
     forward_batch_append(&message,
-                         &(struct forward_batch){.group = group, .count = 1, .ticket = 1});
+                         &(struct forward_batch){.group = group, .count = 1, .correlation_id = 1});
     forward_command_append(&message, buf_bytes(&command));
     CHECK_EQ(router_received(w.router, PEER, buf_bytes(&message)), STATUS_OK);
     bool is_taken = w.shards[group].held_count == 1;

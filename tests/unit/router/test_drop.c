@@ -1,4 +1,4 @@
-/* Once a client is gone, nothing in its stream starts, but commands already sent are finished. */
+/* Once a client is gone, nothing in its pipeline starts, but commands already sent are finished. */
 #include "router_world.h"
 
 TEST(drop_ends_what_has_not_begun)
@@ -13,7 +13,7 @@ TEST(drop_ends_what_has_not_begun)
     submit(&w, &a[3], 0, "flushdb");
     turn(&w);
     CHECK_EVENTS(&w, "here g1 set b 1 #1/0\n");
-    router_stream_drop(w.router, &w.streams[0]);
+    router_pipeline_drop(w.router, &w.pipelines[0]);
     CHECK_EVENTS(&w, "done set c 1: \ndone dbsize: \ndone flushdb: \n");
     CHECK_EQ(a[1].request.outcome, ROUTER_REFUSED);
     turn(&w);
@@ -42,11 +42,11 @@ TEST(drop_takes_back_what_was_refused)
     turn(&w);
     CHECK_EVENTS(&w, "to 2: t1 g2 set c 1 #1/0, set g 1 #2/0\n");
     struct answer none[] = {
-        {.ticket = 1, .item = 0, .verdict = FORWARD_REFUSED},
-        {.ticket = 1, .item = 1, .verdict = FORWARD_REFUSED},
+        {.correlation_id = 1, .item = 0, .verdict = FORWARD_REFUSED},
+        {.correlation_id = 1, .item = 1, .verdict = FORWARD_REFUSED},
     };
     receive(&w, 2, none, 2);
-    router_stream_drop(w.router, &w.streams[0]);
+    router_pipeline_drop(w.router, &w.pipelines[0]);
     CHECK_EVENTS(&w, "");
     advance(&w, 20);
     CHECK_EVENTS(&w, "done set c 1: \ndone set g 1: \n");
@@ -70,7 +70,7 @@ TEST(drop_leaves_what_may_be_in_a_log)
     submit(&w, &a[1], 0, "set f 1");
     turn(&w);
     CHECK_EVENTS(&w, "here g1 set b 1 #1/0\nhere g1 set f 1 #2/0\n");
-    router_stream_drop(w.router, &w.streams[0]);
+    router_pipeline_drop(w.router, &w.pipelines[0]);
     answer_here(&w, 1, SHARD_LOST, NULL);
     answer_here(&w, 1, SHARD_REFUSED, NULL);
     CHECK_EVENTS(&w, "");
@@ -94,7 +94,7 @@ TEST(drop_finishes_a_command_with_all_its_parts)
     submit(&w, &a[0], 0, "flushdb");
     submit(&w, &a[1], 0, "set b 1");
     turn(&w);
-    router_stream_drop(w.router, &w.streams[0]);
+    router_pipeline_drop(w.router, &w.pipelines[0]);
     CHECK_EVENTS(&w,
                  "here g1 flushdb #1/0 refused\n"
                  "to 2: t1 g2 flushdb #1/0\n"
@@ -125,7 +125,7 @@ TEST(drop_takes_back_all_parts)
     submit(&w, &a, 0, "flushdb");
     turn(&w);
     fake_env_forget(&w.env);
-    router_stream_drop(w.router, &w.streams[0]);
+    router_pipeline_drop(w.router, &w.pipelines[0]);
     CHECK(!a.is_done);
     advance(&w, 20);
     CHECK_EVENTS(&w, "done flushdb: \n");
@@ -142,7 +142,7 @@ TEST(drop_ends_a_cluster_scan)
     submit(&w, &a, 0, "keys *");
     turn(&w);
     fake_env_forget(&w.env);
-    router_stream_drop(w.router, &w.streams[0]);
+    router_pipeline_drop(w.router, &w.pipelines[0]);
     CHECK(!a.is_done);
     answer_here(&w, 1, SHARD_DONE, "*2\r\n$10\r\n4294967296\r\n*0\r\n");
     turn(&w);
@@ -152,16 +152,16 @@ TEST(drop_ends_a_cluster_scan)
     world_stop(&w);
 }
 
-static void drop_own_stream(struct ask *a)
+static void drop_own_pipeline(struct ask *a)
 {
-    router_stream_drop(a->world->router, a->request.stream);
+    router_pipeline_drop(a->world->router, a->request.pipeline);
 }
 
-/* A done() callback may drop its own stream or another one. */
+/* A done() callback may drop its own pipeline or another one. */
 TEST(drop_inside_done)
 {
     struct world w;
-    struct ask a[3] = {{.then = drop_own_stream}};
+    struct ask a[3] = {{.then = drop_own_pipeline}};
     world_start(&w);
     submit(&w, &a[0], 0, "set b 1");
     submit(&w, &a[1], 0, "set c 1");

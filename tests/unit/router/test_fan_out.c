@@ -15,7 +15,7 @@ TEST(mget_in_one_group_is_whole)
     world_stop(&w);
 }
 
-/* Leaves the parts for group 1, which is here, and for group 3, which has ticket 2. */
+/* Leaves the parts for group 1, which is here, and for group 3, which has correlation id 2. */
 static void start_dbsize(struct world *w, struct ask *a)
 {
     submit(w, a, 0, "dbsize");
@@ -38,8 +38,8 @@ TEST(parts_wait_for_what_is_before_them)
     w.shards[1].mode = FAKE_ANSWER;
     turn(&w);
     fake_env_forget(&w.env);
-    for (uint64_t ticket = 1; ticket < GROUPS; ticket++) {
-        done(&w, 2, ticket, 0, ":1\r\n");
+    for (uint64_t correlation_id = 1; correlation_id < GROUPS; correlation_id++) {
+        done(&w, 2, correlation_id, 0, ":1\r\n");
     }
     /* "+OK" is no number: what cannot be added up is an error. */
     CHECK_EVENTS(&w, "done dbsize: -ERR the groups of these keys answered in different ways\n");

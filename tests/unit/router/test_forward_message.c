@@ -19,7 +19,7 @@ static const char golden_replies[] =
     "00010000000000000005000000";
 
 #define START_NUMBER 0x01020304u
-#define TICKET 0x1122334455667788u
+#define CORRELATION_ID 0x1122334455667788u
 #define MUTATIONS 20000
 
 static void append_command(struct buf *out, const struct entry_command *c, const struct bytes *args)
@@ -36,7 +36,9 @@ static struct buf sample_requests(void)
     struct buf out;
     buf_init(&out, 4096);
     forward_requests_start(&out, START_NUMBER);
-    forward_batch_append(&out, &(struct forward_batch){.group = 5, .count = 2, .ticket = TICKET});
+    forward_batch_append(
+        &out,
+        &(struct forward_batch){.group = 5, .count = 2, .correlation_id = CORRELATION_ID});
     const struct bytes set[] = {bytes_of_text("key"), bytes_of_text("value")};
     struct entry_command c = {
         .id = 1,
@@ -54,7 +56,8 @@ static struct buf sample_requests(void)
     c.request.sequence = 8;
     c.arg_count = 1;
     append_command(&out, &c, &del);
-    forward_batch_append(&out, &(struct forward_batch){.group = 0x400, .count = 1, .ticket = 3});
+    forward_batch_append(&out,
+                         &(struct forward_batch){.group = 0x400, .count = 1, .correlation_id = 3});
     forward_command_append(&out, bytes_of("", 0));
     return out;
 }
@@ -62,10 +65,16 @@ static struct buf sample_requests(void)
 static struct buf sample_replies(void)
 {
     const struct forward_reply replies[] = {
-        {.ticket = TICKET, .leader = 3, .verdict = FORWARD_DONE, .reply = bytes_of_text("+OK\r\n")},
-        {.ticket = TICKET, .item = 1, .leader = 0x0a0b0c0d, .verdict = FORWARD_REFUSED},
-        {.ticket = 3, .item = 0x01020304, .verdict = FORWARD_LOST},
-        {.ticket = 4, .item = 2, .leader = 1, .verdict = FORWARD_NO_SPACE},
+        {.correlation_id = CORRELATION_ID,
+         .leader = 3,
+         .verdict = FORWARD_DONE,
+         .reply = bytes_of_text("+OK\r\n")},
+        {.correlation_id = CORRELATION_ID,
+         .item = 1,
+         .leader = 0x0a0b0c0d,
+         .verdict = FORWARD_REFUSED},
+        {.correlation_id = 3, .item = 0x01020304, .verdict = FORWARD_LOST},
+        {.correlation_id = 4, .item = 2, .leader = 1, .verdict = FORWARD_NO_SPACE},
     };
     struct buf out;
     buf_init(&out, 4096);
@@ -106,12 +115,12 @@ TEST(versions_golden)
     struct forward_batch batch = {
         .group = 5,
         .count = 1,
-        .ticket = 3,
+        .correlation_id = 3,
         .wants_versions = true,
         .is_speculative = true,
     };
     struct forward_reply reply = {
-        .ticket = 3,
+        .correlation_id = 3,
         .verdict = FORWARD_DONE,
         .reply = bytes_of_text(":1\r\n"),
         .has_versions = true,
@@ -139,7 +148,7 @@ TEST(requests_and_back)
     CHECK(forward_next_batch(&reader, &batch));
     CHECK_EQ(batch.group, 5u);
     CHECK_EQ(batch.count, 2u);
-    CHECK_EQ(batch.ticket, TICKET);
+    CHECK_EQ(batch.correlation_id, CORRELATION_ID);
     CHECK_EQ(forward_next_command(&reader).size, 56u);
     CHECK_EQ(forward_next_command(&reader).size, 45u);
     CHECK(forward_next_batch(&reader, &batch));
@@ -156,7 +165,7 @@ TEST(replies_and_back)
     struct forward_reply reply;
     CHECK_EQ(forward_replies_read(buf_bytes(&message), &reader), STATUS_OK);
     CHECK(forward_next_reply(&reader, &reply));
-    CHECK_EQ(reply.ticket, TICKET);
+    CHECK_EQ(reply.correlation_id, CORRELATION_ID);
     CHECK_BYTES(reply.reply, bytes_of_text("+OK\r\n"));
     CHECK(forward_next_reply(&reader, &reply));
     CHECK_EQ(reply.item, 1u);

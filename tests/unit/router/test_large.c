@@ -9,7 +9,7 @@
 static void start(struct world *w)
 {
     world_start(w);
-    w->peers.level = LEVEL_PIECES;
+    w->peers.level = LEVEL_FRAGMENTS;
 }
 
 /* ---- commands of clients --------------------------------------------------------------------- */
@@ -41,7 +41,7 @@ static void submit_set(struct world *w, struct ask *a, const char *key, size_t s
         .args = args,
         .arg_count = 3,
         .resp = 2,
-        .stream = &w->streams[0],
+        .pipeline = &w->pipelines[0],
         .reply = &a->reply,
         .memory = &input,
         .done = on_done,
@@ -172,7 +172,7 @@ TEST(large_command_goes_from_here_to_the_next_leader)
 
 /* ---- replies of others ----------------------------------------------------------------------- */
 
-static void reply_large(struct buf *message, uint64_t ticket, size_t size)
+static void reply_large(struct buf *message, uint64_t correlation_id, size_t size)
 {
     struct buf reply;
     buf_init(&reply, 4 * MIB);
@@ -181,7 +181,7 @@ static void reply_large(struct buf *message, uint64_t ticket, size_t size)
     buf_extend(&reply, size);
     buf_append_text(&reply, "\r\n");
     struct forward_reply r = {
-        .ticket = ticket,
+        .correlation_id = correlation_id,
         .verdict = FORWARD_DONE,
         .reply = buf_bytes(&reply),
     };
@@ -249,9 +249,9 @@ static void append_command(struct buf *message, const char *text, size_t value_s
     mem_free(value);
 }
 
-static void append_gets(struct buf *message, uint64_t ticket, uint32_t count)
+static void append_gets(struct buf *message, uint64_t correlation_id, uint32_t count)
 {
-    struct forward_batch batch = {.group = 1, .count = count, .ticket = ticket};
+    struct forward_batch batch = {.group = 1, .count = count, .correlation_id = correlation_id};
     forward_batch_append(message, &batch);
     for (uint32_t i = 0; i < count; i++) {
         append_command(message, "get b", 0);
@@ -278,7 +278,7 @@ TEST(large_request_keeps_the_memory_of_its_message)
     struct buf message;
     start(&w);
     start_requests(&message);
-    struct forward_batch batch = {.group = 1, .count = 1, .ticket = 9};
+    struct forward_batch batch = {.group = 1, .count = 1, .correlation_id = 9};
     forward_batch_append(&message, &batch);
     append_command(&message, "set b", MIB);
     const uint8_t *from = message.data;
@@ -320,7 +320,7 @@ static void answer_large(struct world *w, size_t size)
 
 /*
  * What follows a large reply in its batch goes the same way: a refusal that overtook it would void
- * the attempt, and the reply with it.
+ * the transmission, and the reply with it.
  */
 TEST(replies_stay_in_order_behind_a_large_one)
 {

@@ -13,9 +13,13 @@ static void split(void)
     turn(&w);
 }
 
-static void moved(uint64_t ticket, uint32_t item)
+static void moved(uint64_t correlation_id, uint32_t item)
 {
-    receive(&w, 2, &(struct answer){.ticket = ticket, .item = item, .verdict = FORWARD_MOVED}, 1);
+    receive(
+        &w,
+        2,
+        &(struct answer){.correlation_id = correlation_id, .item = item, .verdict = FORWARD_MOVED},
+        1);
     turn(&w);
     turn(&w);
 }

@@ -1,7 +1,7 @@
 /*
  * A router runs against two groups that lose leaders, truncate their logs and refuse in mid-batch,
  * over a network that drops connections and delivers very late copies. Each write must execute at
- * most once and in stream order, reads must fit that order, and CLUSTERDOWN must be truthful
+ * most once and in pipeline order, reads must fit that order, and CLUSTERDOWN must be truthful
  * (ORD-7, DUP-2, DUP-3, DUP-6).
  */
 #include <inttypes.h>
@@ -19,8 +19,8 @@
 
 #define GROUPS 2u
 #define NODES 3u
-#define STREAMS 6u
-#define PIPELINE 6u
+#define PIPELINES 6u
+#define DEPTH 6u
 #define ASKS 1500u
 #define COPIES_MAX 100000u
 #define MESSAGES_MAX 20000u
@@ -32,7 +32,7 @@
 struct caller {
     struct shard_request *here;
     uint32_t node; /* 0: here, or nobody */
-    uint64_t ticket;
+    uint64_t correlation_id;
     uint32_t item;
     uint32_t group;
     bool wants_versions;
@@ -108,7 +108,7 @@ enum taken {
 struct ask {
     struct router_request request;
     struct buf reply;
-    unsigned stream;
+    unsigned pipeline;
     uint32_t group;
     bool is_write;
     enum outcome outcome;
@@ -127,8 +127,8 @@ struct random_world {
     struct replica replicas[GROUPS + 1];
     struct router_group groups[GROUPS + 1];
     struct router *router;
-    struct router_stream streams[STREAMS];
-    unsigned waiting[STREAMS];
+    struct router_pipeline pipelines[PIPELINES];
+    unsigned waiting[PIPELINES];
     struct ask *asks;
     unsigned ask_count;
     uint64_t executions;  /* in all groups; serves as a clock */
@@ -179,7 +179,7 @@ static void answer(const struct caller *c, enum shard_verdict verdict, const cha
     buf_init(&message, 1000);
     forward_replies_start(&message, START_NUMBER);
     struct forward_reply reply = {
-        .ticket = c->ticket,
+        .correlation_id = c->correlation_id,
         .item = c->item,
         .leader = (uint32_t)prng_below(&world->prng, NODES + 1),
         .verdict = router_verdicts[verdict],
@@ -447,7 +447,7 @@ static void serve(const struct message *m, bool has_caller)
         CHECK(!batch.wants_versions || peers_level(&world->peers, m->node) >= LEVEL_MANY_GROUPS);
         for (uint32_t i = 0; i < batch.count; i++) {
             struct caller caller = {.node = has_caller ? m->node : 0,
-                                    .ticket = batch.ticket,
+                                    .correlation_id = batch.correlation_id,
                                     .item = i,
                                     .group = batch.group,
                                     .wants_versions = batch.wants_versions};
@@ -533,7 +533,7 @@ static void on_done(struct router_request *request)
     struct ask *a = container_of(request, struct ask, request);
     buf_append(&a->reply, "", 1);
     const char *text = (const char *)a->reply.data;
-    world->waiting[a->stream]--;
+    world->waiting[a->pipeline]--;
     CHECK_EQ(a->outcome, OUTCOME_NONE);
     if (text[0] == ':') {
         a->outcome = OUTCOME_DONE;
@@ -551,18 +551,18 @@ static void on_done(struct router_request *request)
     world->outcomes[a->outcome]++;
 }
 
-static void submit(unsigned stream)
+static void submit(unsigned pipeline)
 {
     unsigned number = world->ask_count;
-    if (number == ASKS || world->waiting[stream] >= PIPELINE) {
+    if (number == ASKS || world->waiting[pipeline] >= DEPTH) {
         return;
     }
     char text[16];
     struct ask *a = &world->asks[number];
     world->ask_count++;
-    world->waiting[stream]++;
+    world->waiting[pipeline]++;
     (void)snprintf(text, sizeof text, "%u", number);
-    a->stream = stream;
+    a->pipeline = pipeline;
     a->is_write = chance(500);
     a->group = chance(700) ? 1 : 2;
     buf_init(&a->reply, 1000);
@@ -577,7 +577,7 @@ static void submit(unsigned stream)
         .args = args,
         .arg_count = a->is_write ? 3 : 2,
         .resp = 2,
-        .stream = &world->streams[stream],
+        .pipeline = &world->pipelines[pipeline],
         .reply = &a->reply,
         .done = on_done,
     };
@@ -586,14 +586,14 @@ static void submit(unsigned stream)
 
 /* ---- what must hold -------------------------------------------------------------------------- */
 
-static void check_stream(unsigned stream)
+static void check_pipeline(unsigned pipeline)
 {
-    /* By group: how far the stream has got, in the group's positions. */
+    /* By group: how far the pipeline has got, in the group's positions. */
     uint64_t at_least[GROUPS + 1] = {0};
     uint64_t now = 0;
     for (unsigned i = 0; i < ASKS; i++) {
         const struct ask *a = &world->asks[i];
-        if (a->stream != stream || a->outcome != OUTCOME_DONE) {
+        if (a->pipeline != pipeline || a->outcome != OUTCOME_DONE) {
             continue; /* what is unknown has no place in the order */
         }
         if (a->is_write) {
@@ -604,7 +604,7 @@ static void check_stream(unsigned stream)
             CHECK(a->position >= at_least[a->group]);
         }
         at_least[a->group] = a->position;
-        /* No command sees a state that had ended before one that the stream has seen began. */
+        /* No command sees a state that had ended before one that its client has seen began. */
         const uint64_t *reached_at = &world->models[a->group].reached_at[a->position];
         CHECK(reached_at[1] == 0 || reached_at[1] > now);
         now = reached_at[0] > now ? reached_at[0] : now;
@@ -621,8 +621,8 @@ static void check_all(void)
             CHECK_EQ(a->executions, 0u);
         }
     }
-    for (unsigned s = 0; s < STREAMS; s++) {
-        check_stream(s);
+    for (unsigned s = 0; s < PIPELINES; s++) {
+        check_pipeline(s);
     }
     CHECK_EQ(router_memory(world->router), 0u);
 }
@@ -676,8 +676,8 @@ static void start(struct random_world *w, uint64_t seed)
         queue_init(&w->peers.replies[n]);
     }
     queue_init(&w->peers.late);
-    for (unsigned s = 0; s < STREAMS; s++) {
-        router_stream_init(&w->streams[s]);
+    for (unsigned s = 0; s < PIPELINES; s++) {
+        router_pipeline_init(&w->pipelines[s]);
     }
     static struct slot_table slots;
     slot_table_init(&slots, GROUPS);
@@ -728,7 +728,7 @@ static void step(unsigned trouble)
     switch (prng_below(&world->prng, 12)) {
     case 0:
     case 1:
-        submit((unsigned)prng_below(&world->prng, STREAMS));
+        submit((unsigned)prng_below(&world->prng, PIPELINES));
         break;
     case 2:
     case 3:
@@ -750,8 +750,8 @@ static void step(unsigned trouble)
         break;
     case 10:
         if (chance(200)) {
-            unsigned stream = (unsigned)prng_below(&world->prng, STREAMS);
-            router_stream_pause(world->router, &world->streams[stream], trouble > 0 && chance(500));
+            unsigned i = (unsigned)prng_below(&world->prng, PIPELINES);
+            router_pipeline_pause(world->router, &world->pipelines[i], trouble > 0 && chance(500));
         }
         chance(300) ? deliver_late() : reconnect(node);
         break;

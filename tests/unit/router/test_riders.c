@@ -90,8 +90,8 @@ TEST(nothing_is_looked_up_for_a_read_that_has_left)
     stop(3);
 }
 
-/* A sole voter answers at once, so the next pipeline of the turn gets the same task. */
-TEST(a_task_gets_riders_twice_in_a_turn)
+/* A sole voter answers at once, so the next pipeline of the turn gets the same subrequest. */
+TEST(a_subrequest_gets_riders_twice_in_a_turn)
 {
     start(9);
     router_flush(w.router);
@@ -167,7 +167,7 @@ TEST(riders_leave_with_their_client)
 {
     start(9);
     turn(&w);
-    router_stream_drop(w.router, &w.streams[0]);
+    router_pipeline_drop(w.router, &w.pipelines[0]);
     CHECK_EQ(w.answered, 2u);
     answer_here(&w, 1, SHARD_DONE, NIL);
     CHECK_EQ(w.shards[1].riders_left, 9u);

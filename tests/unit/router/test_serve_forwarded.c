@@ -35,11 +35,11 @@ static const struct entry_command plain = {
 
 static void append_batch(struct buf *out,
                          uint32_t group,
-                         uint64_t ticket,
+                         uint64_t correlation_id,
                          const struct sent *commands,
                          uint32_t count)
 {
-    struct forward_batch batch = {.group = group, .count = count, .ticket = ticket};
+    struct forward_batch batch = {.group = group, .count = count, .correlation_id = correlation_id};
     forward_batch_append(out, &batch);
     for (uint32_t i = 0; i < count; i++) {
         struct buf command;
@@ -66,13 +66,13 @@ static void receive_message(struct world *w, struct buf *message)
 
 static void ask_batch(struct world *w,
                       uint32_t group,
-                      uint64_t ticket,
+                      uint64_t correlation_id,
                       const struct sent *commands,
                       uint32_t n)
 {
     struct buf message;
     start_message(&message);
-    append_batch(&message, group, ticket, commands, n);
+    append_batch(&message, group, correlation_id, commands, n);
     receive_message(w, &message);
 }
 
@@ -84,7 +84,7 @@ TEST(read_of_a_span_gets_versions)
     struct forward_batch batch = {
         .group = 1,
         .count = 1,
-        .ticket = 7,
+        .correlation_id = 7,
         .wants_versions = true,
         .is_speculative = true,
     };
@@ -213,7 +213,8 @@ static void check_refused(const struct sent *bad, struct entry_command c)
     struct buf message;
     struct buf command;
     start_message(&message);
-    forward_batch_append(&message, &(struct forward_batch){.group = 1, .count = 3, .ticket = 1});
+    forward_batch_append(&message,
+                         &(struct forward_batch){.group = 1, .count = 3, .correlation_id = 1});
     buf_init(&command, 1000);
     encode(&command, &(struct sent){"set b 1", 1, 0}, plain);
     forward_command_append(&message, buf_bytes(&command));
@@ -351,7 +352,8 @@ TEST(key_beyond_the_limit)
     c.arg_count = 1;
     entry_append(&command, &c, &arg);
     start_message(&message);
-    forward_batch_append(&message, &(struct forward_batch){.group = 2, .count = 1, .ticket = 1});
+    forward_batch_append(&message,
+                         &(struct forward_batch){.group = 2, .count = 1, .correlation_id = 1});
     forward_command_append(&message, buf_bytes(&command));
     receive_message(&w, &message);
     turn(&w);
@@ -369,7 +371,7 @@ static void ask_large(struct world *w, uint32_t count, size_t size)
     struct buf message;
     start_message(&message);
     forward_batch_append(&message,
-                         &(struct forward_batch){.group = 1, .count = count, .ticket = 1});
+                         &(struct forward_batch){.group = 1, .count = count, .correlation_id = 1});
     for (uint64_t i = 1; i <= count; i++) {
         struct buf command;
         buf_init(&command, SIZE_MAX / 2);
@@ -424,7 +426,7 @@ TEST(too_much_of_one_peer)
     world_stop(&w);
 }
 
-/* DUP-1: replies are for the process that asked; another one counts its tickets anew. */
+/* DUP-1: replies are for the process that asked; another one counts its correlation ids anew. */
 TEST(peer_restarts)
 {
     struct world w;
@@ -440,7 +442,8 @@ TEST(peer_restarts)
     struct entry_command newer = plain;
     newer.request.start_number = PEER_START_NUMBER + 1;
     forward_requests_start(&message, PEER_START_NUMBER + 1);
-    forward_batch_append(&message, &(struct forward_batch){.group = 1, .count = 1, .ticket = 1});
+    forward_batch_append(&message,
+                         &(struct forward_batch){.group = 1, .count = 1, .correlation_id = 1});
     encode(&command, &c, newer);
     forward_command_append(&message, buf_bytes(&command));
     receive_message(&w, &message);

@@ -20,9 +20,9 @@ TEST(no_space_elsewhere)
     turn(&w);
     CHECK_EVENTS(&w, "to 2: t1 g2 set c 1 #1/0, set g 2 #2/0\nto 2: t2 g2 get c\n");
     struct answer answers[] = {
-        {.ticket = 1, .item = 0, .verdict = FORWARD_NO_SPACE, .leader = 2},
-        {.ticket = 1, .item = 1, .verdict = FORWARD_NO_SPACE, .leader = 2},
-        {.ticket = 2, .item = 0, .verdict = FORWARD_DONE, .reply = "$-1\r\n"},
+        {.correlation_id = 1, .item = 0, .verdict = FORWARD_NO_SPACE, .leader = 2},
+        {.correlation_id = 1, .item = 1, .verdict = FORWARD_NO_SPACE, .leader = 2},
+        {.correlation_id = 2, .item = 0, .verdict = FORWARD_DONE, .reply = "$-1\r\n"},
     };
     receive(&w, 2, answers, 3);
     CHECK_EVENTS(&w,
@@ -102,8 +102,8 @@ TEST(deletions_without_space)
     world_stop(&w);
 }
 
-/* An earlier attempt may have proposed the first: it is asked on, until its time is up. */
-TEST(no_space_after_a_lost_attempt)
+/* An earlier transmission may have proposed the first: it is asked on, until its time is up. */
+TEST(no_space_after_a_lost_transmission)
 {
     struct world w;
     struct ask a[2] = {0};
@@ -112,8 +112,8 @@ TEST(no_space_after_a_lost_attempt)
     submit(&w, &a[1], 0, "set c 2");
     turn(&w);
     struct answer first[] = {
-        {.ticket = 1, .item = 0, .verdict = FORWARD_LOST, .leader = 2},
-        {.ticket = 1, .item = 1, .verdict = FORWARD_REFUSED, .leader = 2},
+        {.correlation_id = 1, .item = 0, .verdict = FORWARD_LOST, .leader = 2},
+        {.correlation_id = 1, .item = 1, .verdict = FORWARD_REFUSED, .leader = 2},
     };
     receive(&w, 2, first, 2);
     advance(&w, 20);
@@ -121,8 +121,8 @@ TEST(no_space_after_a_lost_attempt)
                  "to 2: t1 g2 set c 1 #1/0, set c 2 #2/0\n"
                  "to 2: t2 g2 set c 1 #1/0, set c 2 #2/0\n");
     struct answer second[] = {
-        {.ticket = 2, .item = 0, .verdict = FORWARD_NO_SPACE, .leader = 2},
-        {.ticket = 2, .item = 1, .verdict = FORWARD_NO_SPACE, .leader = 2},
+        {.correlation_id = 2, .item = 0, .verdict = FORWARD_NO_SPACE, .leader = 2},
+        {.correlation_id = 2, .item = 1, .verdict = FORWARD_NO_SPACE, .leader = 2},
     };
     receive(&w, 2, second, 2);
     CHECK_EVENTS(&w, "done set c 2: " NO_SPACE "\n"); /* of this one each copy was refused */
@@ -137,7 +137,7 @@ TEST(no_space_after_a_lost_attempt)
 }
 
 /* The same here: what is possible goes on being asked, what stands behind it is answered. */
-TEST(no_space_here_after_a_lost_attempt)
+TEST(no_space_here_after_a_lost_transmission)
 {
     struct world w;
     struct ask a[2] = {0};

@@ -2,13 +2,13 @@
 #include "gateway/router/internal.h"
 #include "router_world.h"
 
-#define MARK 100u
+#define BASELINE 100u
 
 static void world_span(struct world *w)
 {
     world_start(w);
     w->peers.level = LEVEL_MANY_GROUPS;
-    w->shards[1].operations = w->shards[2].operations = MARK;
+    w->shards[1].operations = w->shards[2].operations = BASELINE;
     w->shards[2].can_follow = true;
     router_note_leader(w->router, 3, 2, true);
     router_note_leader(w->router, 4, 2, true);
@@ -31,10 +31,13 @@ static void read_here(struct world *w, uint32_t group, uint64_t changed_at, cons
     answer_here(w, group, SHARD_DONE, reply);
 }
 
-static void read_there(struct world *w, uint64_t ticket, uint32_t group, uint64_t changed_at)
+static void read_there(struct world *w,
+                       uint64_t correlation_id,
+                       uint32_t group,
+                       uint64_t changed_at)
 {
     struct forward_reply reply = {
-        .ticket = ticket,
+        .correlation_id = correlation_id,
         .verdict = FORWARD_DONE,
         .reply = bytes_of_text(":1\r\n"),
         .has_versions = true,
@@ -83,14 +86,14 @@ TEST(unchanged_reads_take_one_round)
     submit(&w, &a[3], 0, "set b 1");
     CHECK_EVENTS(&w, "here g1 get b\nhere g1 get f\nhere g2 get c\n");
     CHECK(!w.shards[1].held[0]->is_speculative && w.shards[2].held[0]->is_speculative);
-    read_here(&w, 1, MARK, ":1\r\n");
-    read_here(&w, 1, MARK, ":3\r\n");
+    read_here(&w, 1, BASELINE, ":1\r\n");
+    read_here(&w, 1, BASELINE, ":3\r\n");
     turn(&w);
     CHECK_EVENTS(&w, "done get b: :1\n");
-    read_here(&w, 2, MARK, ":2\r\n");
+    read_here(&w, 2, BASELINE, ":2\r\n");
     turn(&w);
     CHECK_EVENTS(&w, "done get c: :2\ndone get f: :3\nhere g1 set b 1 #1/0\n");
-    finish(&w, a, 4, MARK);
+    finish(&w, a, 4, BASELINE);
     world_stop(&w);
 }
 
@@ -101,33 +104,33 @@ TEST(changed_read_cuts_the_span_at_the_next_group)
     world_span(&w);
     get_each(&w, a, "bfcg");
     fake_env_forget(&w.env);
-    read_here(&w, 2, MARK, "+old\r\n");
-    read_here(&w, 1, MARK + 1, ":1\r\n");
-    read_here(&w, 1, MARK, ":2\r\n");
+    read_here(&w, 2, BASELINE, "+old\r\n");
+    read_here(&w, 1, BASELINE + 1, ":1\r\n");
+    read_here(&w, 1, BASELINE, ":2\r\n");
     restart(&w);
     CHECK_EVENTS(&w, "done get b: :1\ndone get f: :2\nhere g2 get c\nhere g2 get g\n");
-    read_here(&w, 2, MARK, "+old\r\n"); /* The shard still had the first copy of this read. */
-    read_here(&w, 2, MARK, ":3\r\n");
-    read_here(&w, 2, MARK, ":4\r\n");
+    read_here(&w, 2, BASELINE, "+old\r\n"); /* The shard still had the first copy of this read. */
+    read_here(&w, 2, BASELINE, ":3\r\n");
+    read_here(&w, 2, BASELINE, ":4\r\n");
     CHECK_EVENTS(&w, "done get c: :3\ndone get g: :4\n");
     ask_end(a, 4);
     world_stop(&w);
 }
 
-TEST(marks_of_other_nodes_count_from_the_next_span_on)
+TEST(baselines_of_other_nodes_count_from_the_next_span_on)
 {
     struct world w;
     struct ask a[3] = {0};
     world_span(&w);
     get_each(&w, a, "dab");
     CHECK_EVENTS(&w, "here g1 get b\nto 2: t1 g3 get d\nto 2: t2 g4 get a\n");
-    read_here(&w, 1, MARK, "+old\r\n");
+    read_here(&w, 1, BASELINE, "+old\r\n");
     read_there(&w, 1, 3, 5);
     read_there(&w, 2, 4, 7);
     read_there(&w, 2, GROUPS + 1, 7);
     restart(&w);
     CHECK_EVENTS(&w, "done get d: :1\nhere g1 get b\nto 2: t3 g4 get a\n");
-    read_here(&w, 1, MARK, ":2\r\n");
+    read_here(&w, 1, BASELINE, ":2\r\n");
     read_there(&w, 3, 4, 7);
     CHECK_EVENTS(&w, "done get a: :1\ndone get b: :2\n");
     ask_end(a, 3);
@@ -142,14 +145,14 @@ TEST(older_build_gets_no_span_and_its_replies_count_as_changed)
     get_each(&w, a, "cbg");
     answer_here(&w, 2, SHARD_REFUSED, NULL);
     answer_here(&w, 2, SHARD_REFUSED, NULL);
-    read_here(&w, 1, MARK, "+old\r\n");
+    read_here(&w, 1, BASELINE, "+old\r\n");
     fake_env_forget(&w.env);
     w.peers.level = LEVEL_MANY_GROUPS - 1;
     turn(&w);
     done(&w, 2, 1, 0, ":1\r\n");
     restart(&w);
     CHECK_EVENTS(&w, "to 2: t1 g2 get c, get g\ndone get c: :1\nhere g1 get b\n");
-    finish(&w, a, 3, MARK);
+    finish(&w, a, 3, BASELINE);
     world_stop(&w);
 }
 
@@ -159,8 +162,8 @@ TEST(silent_group_fails_only_its_own_reads)
     struct ask a[3] = {0};
     world_span(&w);
     get_each(&w, a, "bdc");
-    read_here(&w, 1, MARK, ":1\r\n");
-    read_here(&w, 2, MARK, ":2\r\n");
+    read_here(&w, 1, BASELINE, ":1\r\n");
+    read_here(&w, 2, BASELINE, ":2\r\n");
     CHECK(a[0].is_done && !a[2].is_done);
     advance(&w, TIMEOUT_MS + ROUTER_TICK_MS);
     CHECK_EQ(a[1].request.outcome, ROUTER_REFUSED);
@@ -169,39 +172,39 @@ TEST(silent_group_fails_only_its_own_reads)
     world_stop(&w);
 }
 
-TEST(reads_behind_a_full_group_wait_while_the_stream_is_paused)
+TEST(reads_behind_a_full_group_wait_while_the_pipeline_is_paused)
 {
     struct world w;
     struct ask a[3] = {0};
     world_span(&w);
     get_each(&w, a, "bcf");
     fake_env_forget(&w.env);
-    router_stream_pause(w.router, &w.streams[0], true);
+    router_pipeline_pause(w.router, &w.pipelines[0], true);
     answer_here(&w, 2, SHARD_FULL, NULL);
-    read_here(&w, 1, MARK, ":1\r\n");
-    read_here(&w, 1, MARK, "+old\r\n");
+    read_here(&w, 1, BASELINE, ":1\r\n");
+    read_here(&w, 1, BASELINE, "+old\r\n");
     advance(&w, 2 * TIMEOUT_MS);
     restart(&w);
     CHECK_EVENTS(&w, "done get b: :1\n");
-    router_stream_pause(w.router, &w.streams[0], false);
+    router_pipeline_pause(w.router, &w.pipelines[0], false);
     turn(&w);
     CHECK_EVENTS(&w, "here g2 get c\nhere g1 get f\n");
     CHECK(!w.shards[2].held[0]->is_speculative);
-    finish(&w, a, 3, MARK);
+    finish(&w, a, 3, BASELINE);
     world_stop(&w);
 }
 
-TEST(dropped_stream_repeats_nothing)
+TEST(dropped_pipeline_repeats_nothing)
 {
     struct world w;
     struct ask a[4] = {0};
     world_span(&w);
     get_each(&w, a, "bdcg");
-    router_stream_drop(w.router, &w.streams[0]);
+    router_pipeline_drop(w.router, &w.pipelines[0]);
     refused(&w, 2, 1, 0, 3);
     turn(&w);
     CHECK(a[1].is_done);
-    CHECK_EQ(finish(&w, a, 4, MARK + 1), 3u);
+    CHECK_EQ(finish(&w, a, 4, BASELINE + 1), 3u);
     world_stop(&w);
 }
 
@@ -215,10 +218,10 @@ TEST(replies_that_wait_are_bounded)
         memset(reply, '+', size);
         world_span(&w);
         get_each(&w, a, "bc");
-        read_here(&w, 2, MARK, reply);
+        read_here(&w, 2, BASELINE, reply);
         mem_free(reply);
         CHECK_EQ(router_memory(w.router) < size, beyond == 1);
-        CHECK_EQ(finish(&w, a, 2, MARK), 1 + beyond);
+        CHECK_EQ(finish(&w, a, 2, BASELINE), 1 + beyond);
         world_stop(&w);
     }
 }
@@ -231,12 +234,12 @@ TEST(hot_keys_at_most_double_the_work)
     size_t count = strlen(keys);
     world_span(&w);
     get_each(&w, a, keys);
-    CHECK(finish(&w, a, count, MARK + 1) <= 2 * count + ROUTER_SPAN_CREDIT_FIRST);
+    CHECK(finish(&w, a, count, BASELINE + 1) <= 2 * count + ROUTER_SPAN_CREDIT_FIRST);
     for (size_t i = 0; i <= ROUTER_SPAN_CREDIT_MAX / count + 1; i++) {
         get_each(&w, a, keys);
         CHECK(i == 0 || w.shards[1].held_count + w.shards[2].held_count == count);
-        CHECK_EQ(finish(&w, a, count, MARK), count);
+        CHECK_EQ(finish(&w, a, count, BASELINE), count);
     }
-    CHECK_EQ(w.streams[0].span.credit, ROUTER_SPAN_CREDIT_MAX);
+    CHECK_EQ(w.pipelines[0].span.credit, ROUTER_SPAN_CREDIT_MAX);
     world_stop(&w);
 }

@@ -37,8 +37,8 @@ TEST(dbsize_is_the_sum_over_all_groups)
 
 static void done_elsewhere(struct world *w, const char *reply)
 {
-    for (uint64_t ticket = 1; ticket <= GROUPS - 1; ticket++) {
-        done(w, 2, ticket, 0, reply);
+    for (uint64_t correlation_id = 1; correlation_id <= GROUPS - 1; correlation_id++) {
+        done(w, 2, correlation_id, 0, reply);
     }
 }
 
@@ -57,15 +57,15 @@ TEST(flushes_have_a_sequence_in_each_group)
         "to 2: t1 g3 set d 1 #1/0\ndone set d 1: +OK\nhere g1 flushall #1/0\n"
         "to 2: t2 g2 flushall #1/0\nto 2: t3 g3 flushall #2/1\nto 2: t4 g4 flushall #1/0\n");
     answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
-    for (uint64_t ticket = 2; ticket <= 4; ticket++) {
-        done(&w, 2, ticket, 0, "+OK\r\n");
+    for (uint64_t correlation_id = 2; correlation_id <= 4; correlation_id++) {
+        done(&w, 2, correlation_id, 0, "+OK\r\n");
     }
     CHECK_EVENTS(&w, "done flushall: +OK\n");
     submit(&w, &a[2], 0, "flushdb sync");
     turn(&w);
     answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
-    for (uint64_t ticket = 5; ticket <= 7; ticket++) {
-        done(&w, 2, ticket, 0, "+OK\r\n");
+    for (uint64_t correlation_id = 5; correlation_id <= 7; correlation_id++) {
+        done(&w, 2, correlation_id, 0, "+OK\r\n");
     }
     CHECK_EVENTS(&w,
                  "here g1 flushdb sync #2/1\nto 2: t5 g2 flushdb sync #2/1\n"
@@ -267,7 +267,7 @@ static const char *page(uint64_t cursor, const char *keys)
     return text;
 }
 
-/* One step at a time, and nothing of the stream beside it. */
+/* One step at a time, and nothing of the pipeline beside it. */
 TEST(keys_are_scans_one_after_the_other)
 {
     struct world w;
@@ -337,13 +337,13 @@ TEST(keys_wait_while_nobody_takes_replies)
     world_start(&w);
     submit(&w, &a[0], 0, "keys *");
     turn(&w);
-    router_stream_pause(w.router, &w.streams[0], true);
+    router_pipeline_pause(w.router, &w.pipelines[0], true);
     answer_here(&w, 1, SHARD_DONE, page(CURSOR(1), "k"));
     fake_env_forget(&w.env);
     turn(&w);
     turn(&w);
     CHECK_EVENTS(&w, "");
-    router_stream_pause(w.router, &w.streams[0], false);
+    router_pipeline_pause(w.router, &w.pipelines[0], false);
     turn(&w);
     CHECK_EVENTS(&w, "here g1 scan 4294967296 COUNT 4096 MATCH *\n");
     w.shards[1].mode = FAKE_FULL; /* what the shard has no time for starts over, too */
@@ -483,12 +483,12 @@ static uint64_t asked(struct world *w)
 }
 
 /* Answers the step under way, wherever it is. */
-static void answer_step(struct world *w, uint64_t *inout_ticket, const char *reply)
+static void answer_step(struct world *w, uint64_t *inout_correlation_id, const char *reply)
 {
     if (w->shards[1].held_count > 0) {
         answer_here(w, 1, SHARD_DONE, reply);
     } else {
-        done(w, 2, ++*inout_ticket, 0, reply);
+        done(w, 2, ++*inout_correlation_id, 0, reply);
     }
     turn(w);
     turn(w);
@@ -498,7 +498,7 @@ TEST(randomkey_goes_around_once)
 {
     struct world w;
     struct ask a[1] = {0};
-    uint64_t ticket = 0;
+    uint64_t correlation_id = 0;
     world_start(&w);
     submit(&w, &a[0], 0, "randomkey");
     turn(&w);
@@ -506,16 +506,18 @@ TEST(randomkey_goes_around_once)
     CHECK(scan_cursor_slot(begin) < 4 * GROUP_SLOTS);
     uint64_t group = scan_cursor_slot(begin) / GROUP_SLOTS;
     for (uint64_t g = group + 1; g < GROUPS; g++) {
-        answer_step(&w, &ticket, page(CURSOR(g * GROUP_SLOTS), ""));
+        answer_step(&w, &correlation_id, page(CURSOR(g * GROUP_SLOTS), ""));
         CHECK_EQ(asked(&w), CURSOR(g * GROUP_SLOTS));
     }
-    answer_step(&w, &ticket, page(0, ""));
+    answer_step(&w, &correlation_id, page(0, ""));
     CHECK_EQ(asked(&w), 0u);
     for (uint64_t g = 1; g <= group; g++) {
-        answer_step(&w, &ticket, page(CURSOR(g * GROUP_SLOTS), ""));
+        answer_step(&w, &correlation_id, page(CURSOR(g * GROUP_SLOTS), ""));
         CHECK_EQ(asked(&w), CURSOR(g * GROUP_SLOTS));
     }
-    answer_step(&w, &ticket, page(group + 1 < GROUPS ? CURSOR((group + 1) * GROUP_SLOTS) : 0, ""));
+    answer_step(&w,
+                &correlation_id,
+                page(group + 1 < GROUPS ? CURSOR((group + 1) * GROUP_SLOTS) : 0, ""));
     CHECK_EVENTS(&w, "done randomkey: $-1\n");
     ask_end(a, 1);
     world_stop(&w);
@@ -526,14 +528,14 @@ TEST(randomkey_takes_one_of_those_found)
     struct world w;
     unsigned found[3] = {0};
     uint64_t groups = 0;
-    uint64_t ticket = 0;
+    uint64_t correlation_id = 0;
     world_start(&w);
     for (unsigned i = 0; i < 200; i++) {
         struct ask a[1] = {0};
         submit(&w, &a[0], 0, "randomkey");
         turn(&w);
         groups |= (uint64_t)1 << scan_cursor_slot(asked(&w)) / GROUP_SLOTS;
-        answer_step(&w, &ticket, page(0, "k0 k1 k2"));
+        answer_step(&w, &correlation_id, page(0, "k0 k1 k2"));
         CHECK_EQ(a[0].reply.size, strlen("$2\r\nk0\r\n"));
         unsigned number = (unsigned)(a[0].reply.data[strlen("$2\r\nk")] - '0');
         CHECK(number < 3);

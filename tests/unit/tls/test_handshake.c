@@ -1,4 +1,4 @@
-#include "tls/stream.h"
+#include "tls/engine.h"
 #include "tls_world.h"
 
 static struct world w;

@@ -21,7 +21,7 @@
 #define SHOWN_BYTES 40u
 
 struct caller {
-    struct router_stream stream;
+    struct router_pipeline pipeline;
     struct buf told; /* each reply in brief, followed by a space */
     unsigned open;
     uint8_t resp;
@@ -43,7 +43,7 @@ struct gateway_world {
     struct txn_manager *m;
     struct combiner *combiner;
     uint32_t level;
-    unsigned writes_of[CLIENTS]; /* by the `writer` of their streams */
+    unsigned writes_of[CLIENTS]; /* by the `writer` of their pipelines */
     bool is_frozen[GROUPS_MAX + 1];
 };
 
@@ -110,7 +110,7 @@ struct call_of_client {
 
 static inline void drop(unsigned client)
 {
-    router_stream_drop(gw->router, &gw->clients[client].stream);
+    router_pipeline_drop(gw->router, &gw->clients[client].pipeline);
 }
 
 /* Keeps a reply without its line ends and up to its first space. Frees the call at once. */
@@ -127,8 +127,8 @@ static inline void take_reply(struct call_of_client *call)
     c->open--;
     buf_deinit(&call->reply);
     mem_free(call);
-    if (c->victim != NULL && !c->victim->stream.is_dropped) {
-        router_stream_drop(gw->router, &c->victim->stream);
+    if (c->victim != NULL && !c->victim->pipeline.is_dropped) {
+        router_pipeline_drop(gw->router, &c->victim->pipeline);
     }
 }
 
@@ -191,7 +191,7 @@ static inline void submit_call(struct caller *c, const struct txn_command *comma
             .watch_count = c->watch != NULL ? 1 : 0,
             .is_strict = c->is_strict,
             .resp = c->resp,
-            .stream = &c->stream,
+            .pipeline = &c->pipeline,
             .replies = &call->reply,
             .done = on_txn_done,
         };
@@ -204,7 +204,7 @@ static inline void submit_call(struct caller *c, const struct txn_command *comma
         .arg_count = commands->arg_count,
         .resp = c->resp,
         .database = c->database,
-        .stream = &c->stream,
+        .pipeline = &c->pipeline,
         .reply = &call->reply,
         .done = on_routed,
     };
@@ -285,7 +285,7 @@ static inline void start(void)
     }
     for (struct caller *c = gw->clients; c < gw->clients + CLIENTS; c++) {
         c->resp = 2;
-        router_stream_init(&c->stream);
+        router_pipeline_init(&c->pipeline);
         buf_init(&c->told, SIZE_MAX / 2);
     }
     struct router_options routing = {
@@ -317,7 +317,7 @@ static inline void stop(void)
     memset(gw->is_frozen, 0, sizeof gw->is_frozen);
     for (unsigned i = 0; i < CLIENTS; i++) {
         (void)await(i);
-        CHECK_EQ(gw->clients[i].stream.outstanding, 0u);
+        CHECK_EQ(gw->clients[i].pipeline.outstanding, 0u);
         buf_deinit(&gw->clients[i].told);
     }
     for (unsigned ms = 0; txn_memory(gw->m) + router_memory(gw->router) > 0; ms++) {

@@ -70,7 +70,7 @@ static struct message *send_pop(void)
         .commands = &(struct txn_command){command_find(args, 2), args, .arg_count = 2},
         .command_count = 1,
         .resp = 2,
-        .stream = &popper.stream,
+        .pipeline = &popper.pipeline,
         .replies = &popper.reply,
         .done = on_popped,
     };

@@ -217,21 +217,21 @@ TEST(a_pipeline_with_large_replies_dissolves_a_shared_carrier_only_once)
     stop();
 }
 
-TEST(a_paused_stream_lends_no_reads)
+TEST(a_paused_pipeline_lends_no_reads)
 {
     start();
-    router_stream_pause(gw->router, &gw->clients[0].stream, true);
+    router_pipeline_pause(gw->router, &gw->clients[0].pipeline, true);
     say(0, THREE_ROUNDS "; GET b");
     pass(SOON_MS);
     CHECK_EQ(gw->clients[0].open, 1u);
-    router_stream_pause(gw->router, &gw->clients[0].stream, false);
+    router_pipeline_pause(gw->router, &gw->clients[0].pipeline, false);
     stop();
 }
 
 TEST(a_noloop_client_shares_no_carrier)
 {
     start();
-    gw->clients[1].stream.writer = 1;
+    gw->clients[1].pipeline.writer = 1;
     say(0, "MSET b 1 c 1");
     say(1, "MSET b 2 c 2");
     CHECK_TEXT(told(1), "+OK");
@@ -243,7 +243,7 @@ TEST(a_noloop_client_shares_no_carrier)
 TEST(a_noloop_pipeline_holds_up_no_other)
 {
     start();
-    gw->clients[1].stream.writer = 1;
+    gw->clients[1].pipeline.writer = 1;
     say(0, THREE_ROUNDS);
     say(1, "INCR f; INCR g; INCR h");
     say(2, THREE_ROUNDS);

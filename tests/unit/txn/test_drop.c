@@ -7,7 +7,7 @@ TEST(drop_before_it_begins)
     struct deal d;
     world_start(&w);
     submit(&w, &d, "set b 1;set c 2", "", false);
-    drop_stream(&w);
+    drop_pipeline(&w);
     CHECK_EVENTS(&w, "not executed: \n");
     deal_end(&d);
     world_end(&w);
@@ -23,7 +23,7 @@ TEST(drop_while_it_votes)
     raise_barrier(&w);
     answer_replies(&w, 1, TXN_STATE_YES, 1, "+OK\r\n");
     fake_env_forget(&w.env);
-    drop_stream(&w);
+    drop_pipeline(&w);
     CHECK_EVENTS(&w, "");
     answer_replies(&w, 2, TXN_STATE_YES, 1, "+OK\r\n");
     fake_env_advance(&w.env, 1);
@@ -49,7 +49,7 @@ TEST(drop_between_two_tries)
     answer_replies(&w, 1, TXN_STATE_YES, 1, "+OK\r\n");
     fake_env_forget(&w.env);
     answer(&w, 2, TXN_STATE_NO_CONFLICT);
-    drop_stream(&w);
+    drop_pipeline(&w);
     CHECK_EVENTS(&w, "g1 txnabort 1.1.1/0\ng2 txnabort 1.1.1/0\n");
     fake_env_advance(&w.env, 1000);
     CHECK_EVENTS(&w, "barrier ends\nnot executed: \n");
@@ -69,7 +69,7 @@ TEST(drop_before_a_run_at_the_gateway)
     raise_barrier(&w);
     answer_row(&w, 1, "x", 5);
     fake_env_forget(&w.env);
-    drop_stream(&w);
+    drop_pipeline(&w);
     answer_row(&w, 2, NULL, 0);
     CHECK_EVENTS(&w, "barrier ends\nnot executed: \n");
     deal_end(&d);

@@ -378,7 +378,7 @@ TEST(a_split_outcome_halts)
     world_stop(&w);
 }
 
-/* In its place in the stream, and nobody is asked; also when they all lie in one group. */
+/* In its place in the pipeline, and nobody is asked; also when they all lie in one group. */
 static void submit_too_many(const char *form)
 {
     struct world w;
@@ -399,7 +399,7 @@ static void submit_too_many(const char *form)
     };
     buf_init(&d.replies, SIZE_MAX / 2);
     r.commands = &command;
-    r.stream = &w.stream;
+    r.pipeline = &w.pipeline;
     r.replies = &d.replies;
     r.done = on_deal_done;
     d.request = r;

@@ -157,7 +157,7 @@ static void submit(struct world *w, struct actor *c, const char *text, bool is_s
         .watch_count = is_watching ? 1 : 0,
         .is_strict = is_strict,
         .resp = 2,
-        .stream = &c->stream,
+        .pipeline = &c->pipeline,
         .replies = &c->replies,
         .done = on_done,
     };
@@ -215,7 +215,7 @@ static void begin_watch(struct world *w, struct actor *c)
     c->watch = (struct txn_watch_request){
         .keys = keys,
         .key_count = chance(w, 500) ? 1 : 2, /* one group, or two */
-        .stream = &c->stream,
+        .pipeline = &c->pipeline,
         .versions = versions[c - w->clients],
         .error = &c->replies,
         .done = on_watched,
@@ -349,7 +349,7 @@ static void start(struct world *w, uint64_t seed)
     for (size_t i = 0; i < CLIENTS; i++) {
         w->clients[i].world = w;
         buf_init(&w->clients[i].replies, SIZE_MAX / 2);
-        router_stream_init(&w->clients[i].stream);
+        router_pipeline_init(&w->clients[i].pipeline);
     }
 }
 

@@ -185,7 +185,7 @@ TEST(versions_of_watched_keys)
     struct txn_watch_request r = {
         .keys = keys,
         .key_count = 3,
-        .stream = &w.stream,
+        .pipeline = &w.pipeline,
         .versions = versions,
         .error = &error,
         .done = on_watch,
@@ -406,7 +406,7 @@ TEST(too_many_keys_for_a_look)
         .commands = commands,
         .command_count = COMMANDS,
         .resp = 2,
-        .stream = &w.stream,
+        .pipeline = &w.pipeline,
         .replies = &d.replies,
         .done = on_deal_done,
     };

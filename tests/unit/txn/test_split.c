@@ -177,7 +177,7 @@ TEST(a_split_changes_no_watched_key)
         bool is_changed = i % 2 == 1;
         start_with_keys();
         struct caller *c = gw->clients;
-        struct txn_watch_request r = {keys, last + 1, &c->stream, versions, .done = on_watched};
+        struct txn_watch_request r = {keys, last + 1, &c->pipeline, versions, .done = on_watched};
         split_shard(1);
         c->open++;
         txn_watch(gw->m, &r);
@@ -311,7 +311,7 @@ TEST(an_absence_lock_does_not_follow_its_target)
     struct caller *c = gw->clients;
     struct txn_command pop = parse("DEL j", args, &c->told);
     struct txn_request r =
-        {&pop, 1, .resp = 2, .stream = &c->stream, .replies = &c->told, .done = on_missed};
+        {&pop, 1, .resp = 2, .pipeline = &c->pipeline, .replies = &c->told, .done = on_missed};
     ask_for_absence(&use);
     (void)await(0);
     split_shard(1);

@@ -76,7 +76,7 @@ enum watch_step {
 struct actor {
     struct txn_request request;
     struct txn_watch_request watch;
-    struct router_stream stream;
+    struct router_pipeline pipeline;
     struct buf replies;
     struct world *world;
     uint32_t node;
@@ -215,9 +215,9 @@ static bool is_blocked(struct world *w, const struct message *m)
 
 /* ---- the router's fake ----------------------------------------------------------------------- */
 
-void router_stream_init(struct router_stream *stream)
+void router_pipeline_init(struct router_pipeline *pipeline)
 {
-    list_init(&stream->queue);
+    list_init(&pipeline->queue);
 }
 
 bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_number)

@@ -61,7 +61,7 @@ struct world {
     struct shard shards[GROUPS + 1];
     struct router_group groups[GROUPS + 1];
     struct txn_manager *m;
-    struct router_stream stream;
+    struct router_pipeline pipeline;
     struct held held[HELD_MAX];
     size_t held_count;
     struct router_request *barrier; /* waits for its turn */
@@ -85,12 +85,12 @@ static inline void note_buf(struct buf *line)
 
 /* ---- the router's fake ----------------------------------------------------------------------- */
 
-void router_stream_init(struct router_stream *stream)
+void router_pipeline_init(struct router_pipeline *pipeline)
 {
-    list_init(&stream->queue);
-    list_init(&stream->dirty_link);
-    stream->outstanding = 0;
-    stream->is_dropped = false;
+    list_init(&pipeline->queue);
+    list_init(&pipeline->dirty_link);
+    pipeline->outstanding = 0;
+    pipeline->is_dropped = false;
 }
 
 bool router_is_ready(const struct router *r)
@@ -120,7 +120,7 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
     ensure(request->arg_count == 2 && w->held_count < HELD_MAX);
     w->submitted++;
     buf_init(&line, SIZE_MAX / 2);
-    buf_printf(&line, "g%u%s ", group, request->stream == &w->stream ? " in stream" : "");
+    buf_printf(&line, "g%u%s ", group, request->pipeline == &w->pipeline ? " in stream" : "");
     describe(&line, request->command, request->args[1]);
     note_buf(&line);
     struct held *h = &w->held[w->held_count++];
@@ -132,14 +132,14 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
 void router_submit_barrier(struct router *r, struct router_request *request)
 {
     struct world *w = container_of(r, struct world, router);
-    ensure(w->barrier == NULL && request->stream == &w->stream);
+    ensure(w->barrier == NULL && request->pipeline == &w->pipeline);
     w->barrier = request;
 }
 
 void router_end_barrier(struct router *r, struct router_request *request)
 {
     struct world *w = container_of(r, struct world, router);
-    ensure(w->is_barrier_up && request->stream == &w->stream);
+    ensure(w->is_barrier_up && request->pipeline == &w->pipeline);
     w->is_barrier_up = false;
     fake_env_note(&w->env, "barrier ends");
 }
@@ -187,10 +187,10 @@ static inline void raise_barrier(struct world *w)
 }
 
 /* The client is gone, and the barrier with it, if it has not come up. */
-static inline void drop_stream(struct world *w)
+static inline void drop_pipeline(struct world *w)
 {
     struct router_request *barrier = w->barrier;
-    w->stream.is_dropped = true;
+    w->pipeline.is_dropped = true;
     if (barrier != NULL) {
         w->barrier = NULL;
         barrier->outcome = ROUTER_REFUSED;
@@ -340,7 +340,7 @@ static inline void world_start_as(struct world *w, uint32_t start_number)
     the_world = w;
     fake_env_init(&w->env);
     w->router.options.slots = found_slots(GROUPS);
-    router_stream_init(&w->stream);
+    router_pipeline_init(&w->pipeline);
     for (uint32_t g = 0; g <= GROUPS; g++) {
         w->shards[g].group = g;
         w->groups[g].shard = &w->shards[g];
@@ -486,7 +486,7 @@ static inline void submit(struct world *w,
         .watch_count = watch_count,
         .is_strict = is_strict,
         .resp = 2,
-        .stream = &w->stream,
+        .pipeline = &w->pipeline,
         .replies = &d->replies,
         .done = on_deal_done,
     };

@@ -18,7 +18,7 @@ struct session {
     struct world *world;
     const char *name;
     uint32_t gateway;
-    struct router_stream stream;
+    struct router_pipeline pipeline;
     char step[STEP_BYTES]; /* commands that are not sent yet begin at `rest` */
     char *rest;
     bool is_busy; /* a command is under way */
@@ -41,7 +41,7 @@ static inline void session_init(struct session *s, struct world *w, const char *
 {
     *s = (struct session){.world = w, .name = name, .gateway = gw};
     s->rest = s->step;
-    router_stream_init(&s->stream);
+    router_pipeline_init(&s->pipeline);
     buf_init(&s->answers, SIZE_MAX / 2);
     buf_init(&s->reply, SIZE_MAX / 2);
 }
@@ -152,7 +152,7 @@ static inline void session_transact(struct session *s, struct txn_command *comma
         .watch_count = watch_count,
         .is_strict = s->is_strict && s->has_multi,
         .resp = 2,
-        .stream = &s->stream,
+        .pipeline = &s->pipeline,
         .replies = &s->reply,
         .done = on_txn_done,
     };
@@ -193,7 +193,7 @@ static inline void session_watch(struct session *s, const struct bytes *words, s
     s->watch = (struct txn_watch_request){
         .keys = keys,
         .key_count = count - 1,
-        .stream = &s->stream,
+        .pipeline = &s->pipeline,
         .versions = s->versions + s->watch_count,
         .error = &s->reply,
         .done = on_watch_done,
@@ -218,7 +218,7 @@ static inline void session_single(struct session *s, const struct bytes *words, 
         .args = words,
         .arg_count = count,
         .resp = 2,
-        .stream = &s->stream,
+        .pipeline = &s->pipeline,
         .reply = &s->reply,
         .done = on_route_done,
     };

@@ -278,9 +278,9 @@ void snapshots_offer(struct snapshots *s, uint16_t group, uint64_t replica_id)
 
 /* ---- the router's fake ----------------------------------------------------------------------- */
 
-void router_stream_init(struct router_stream *stream)
+void router_pipeline_init(struct router_pipeline *pipeline)
 {
-    list_init(&stream->queue);
+    list_init(&pipeline->queue);
 }
 
 bool router_is_ready(const struct router *r)

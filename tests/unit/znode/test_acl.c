@@ -17,8 +17,8 @@ static enum verdict judge(unsigned entries, const char *scheme, const char *id, 
     buf_init(&own, MIB);
     buf_init(&sent, MIB);
     buf_init(&acl, MIB);
-    CHECK(znode_identity_add(&own, "ip", bytes_of_text(address)));
-    CHECK(znode_identity_add_digest(&own, bytes_of_text("ann:one")));
+    CHECK(znode_auth_id_add(&own, "ip", bytes_of_text(address)));
+    CHECK(znode_auth_id_add_digest(&own, bytes_of_text("ann:one")));
     jute_put_i32(&sent, (int32_t)entries);
     for (unsigned i = 1; i <= entries; i++) {
         jute_put_i32(&sent, (int32_t)i);
@@ -70,17 +70,17 @@ TEST(an_acl_is_bounded)
     CHECK_EQ(judge(1, "digest", id, ""), INVALID);
 }
 
-TEST(identities_are_bounded_and_not_repeated)
+TEST(auth_ids_are_bounded_and_not_repeated)
 {
-    static const char id[LIMIT_ZNODE_IDENTITIES_BYTES - 2 * sizeof(int32_t) - 1];
+    static const char id[LIMIT_ZNODE_AUTH_IDS_BYTES - 2 * sizeof(int32_t) - 1];
     struct buf own;
-    buf_init(&own, LIMIT_ZNODE_IDENTITIES_BYTES);
-    CHECK(!znode_identity_add(&own, "ip", bytes_of(id, sizeof id)));
-    CHECK(znode_identity_add(&own, "ip", bytes_of(id, sizeof id - 1)));
+    buf_init(&own, LIMIT_ZNODE_AUTH_IDS_BYTES);
+    CHECK(!znode_auth_id_add(&own, "ip", bytes_of(id, sizeof id)));
+    CHECK(znode_auth_id_add(&own, "ip", bytes_of(id, sizeof id - 1)));
     own.size = 0;
-    for (unsigned i = 0; i <= LIMIT_ZNODE_IDENTITIES; i++) {
-        CHECK_EQ(znode_identity_add_digest(&own, bytes_of(id, i)), i < LIMIT_ZNODE_IDENTITIES);
-        CHECK(znode_identity_add_digest(&own, (struct bytes){0}));
+    for (unsigned i = 0; i <= LIMIT_ZNODE_AUTH_IDS; i++) {
+        CHECK_EQ(znode_auth_id_add_digest(&own, bytes_of(id, i)), i < LIMIT_ZNODE_AUTH_IDS);
+        CHECK(znode_auth_id_add_digest(&own, (struct bytes){0}));
     }
     buf_deinit(&own);
 }

@@ -121,7 +121,7 @@ TEST(loading_keeps_each_stat_and_may_be_repeated)
     buf_init(&wanted, KIB);
     jute_put_stat(&wanted, &stat);
     fixture_open();
-    f.call.identities = TEXT("\0\0\0\5super\0\0\0\0");
+    f.call.auth_ids = TEXT("\0\0\0\5super\0\0\0\0");
     CHECK_EQ(load("/a", stat), ZK_NO_AUTH);
     f.call.is_import = true;
     CHECK_EQ(load("/a/b", stat), ZK_NO_NODE);

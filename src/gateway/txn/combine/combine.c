@@ -48,7 +48,7 @@ struct bucket {
 struct combination {
     struct list link; /* in combiner.gathering or combiner.running */
     struct combiner *combiner;
-    struct list members; /* Invariant: their streams have nothing else under way (COMBINE-1). */
+    struct list members; /* Invariant: their pipelines have nothing else under way (COMBINE-1). */
     struct work_size size;
     uint32_t request_count;
     uint32_t vote_count;
@@ -70,7 +70,7 @@ struct combination {
     struct txn_observer observer;
     struct txn *lone; /* the only request, if that runs without a carrier */
     struct txn_request request;
-    struct router_stream stream;
+    struct router_pipeline pipeline;
     struct buf replies;
 };
 
@@ -83,9 +83,9 @@ struct combiner {
     uint64_t gated_until_us;       /* Pipelines have met a conflict, and so lock the gate. */
     uint32_t pass;
     bool is_pass_due;
-    /* The router reaches this barrier after it has started all streams that are ready. */
+    /* The router reaches this barrier after it has started all pipelines that are ready. */
     struct router_request barrier;
-    struct router_stream stream;
+    struct router_pipeline pipeline;
     struct buf flat;   /* scratch: encoded commands */
     struct buf wanted; /* scratch: struct bucket * */
 };
@@ -167,7 +167,7 @@ static void end(struct combination *c)
     combination_free(c);
 }
 
-/* Returns the requests to their streams, for another round. None may have been executed. */
+/* Returns the requests to their pipelines, for another round. None may have been executed. */
 static void return_members(struct combination *c)
 {
     list_drain(link, &c->members) {
@@ -189,7 +189,7 @@ static void set_apart(const struct combination *c)
 {
     bool is_single = c->members.next == c->members.prev;
     list_each(link, &c->members) {
-        member_of(link)->stream->carriers_apart = is_single ? CARRIERS_APART : 1;
+        member_of(link)->pipeline->carriers_apart = is_single ? CARRIERS_APART : 1;
     }
 }
 
@@ -204,7 +204,8 @@ static void dissolve(struct combination *c)
     }
     list_each(link, &c->members) {
         struct txn *first = member_txn_at(member_of(link), 0);
-        member_of(link)->stream->combines_from_us = back_off_until_us(m, REST_MS_MIN, c->since_us);
+        member_of(link)->pipeline->combines_from_us =
+            back_off_until_us(m, REST_MS_MIN, c->since_us);
         if (first != NULL) {
             first->plan.may_combine = false;
         }
@@ -277,7 +278,7 @@ static bool may_lock_gate(const struct combination *c)
 static bool has_departed(const struct combination *c)
 {
     list_each(link, &c->members) {
-        if (member_of(link)->stream->is_dropped) {
+        if (member_of(link)->pipeline->is_dropped) {
             reached("combine: the client of a member is gone");
             return true;
         }
@@ -393,15 +394,15 @@ static void carry(struct combination *c, bool is_contended)
         append_gate(&k->flat);
     }
     struct txn_command *commands = plan_decode(buf_bytes(&k->flat), count);
-    router_stream_init(&c->stream);
-    c->stream.writer = c->writer;
-    c->stream.pass = c->pass;
+    router_pipeline_init(&c->pipeline);
+    c->pipeline.writer = c->writer;
+    c->pipeline.pass = c->pass;
     c->observer = (struct txn_observer){.must_end = must_end, .ends = on_carrier_ends};
     c->request = (struct txn_request){
         .commands = commands,
         .command_count = count,
         .resp = 2,
-        .stream = &c->stream,
+        .pipeline = &c->pipeline,
         .replies = &c->replies,
         .done = on_carried,
         .is_carrier = true,
@@ -553,10 +554,10 @@ static void find_buckets(struct combiner *k, const struct member *member)
 /* Returns true if there is such a combination, and its size now includes the member. */
 static bool admits(struct combination *c, const struct member *member)
 {
-    if (c != NULL && c->pass != member->stream->pass) {
+    if (c != NULL && c->pass != member->pipeline->pass) {
         return false;
     }
-    return c != NULL && c->writer == member->stream->writer && !member->is_apart &&
+    return c != NULL && c->writer == member->pipeline->writer && !member->is_apart &&
            !member_of(c->members.next)->is_apart &&
            work_size_add(c->combiner->m, &c->size, &member->round.size);
 }
@@ -566,8 +567,8 @@ static struct combination *combination_create(struct combiner *k, const struct m
     struct combination *c = mem_alloc_zero(sizeof *c);
     c->combiner = k;
     c->size = member->round.size;
-    c->writer = member->stream->writer;
-    c->pass = member->stream->pass;
+    c->writer = member->pipeline->writer;
+    c->pass = member->pipeline->pass;
     c->since_us = env_now_us(k->m->env);
     list_init(&c->members);
     list_append(&k->gathering, &c->link);
@@ -585,7 +586,7 @@ static struct combination *combination_for(struct combiner *k, const struct memb
         member->round.replaced > 1 && member->round.size.writes && !member->round.size.runs_here;
     /* A NOLOOP client shares no carrier, so all pipelines would wait for one of each such client.
      */
-    if (is_pipeline && member->stream->writer == 0 && !member->is_apart) {
+    if (is_pipeline && member->pipeline->writer == 0 && !member->is_apart) {
         if (!admits(k->pipelines, member)) {
             k->pipelines = combination_create(k, member);
             k->pipelines->is_of_pipelines = true;
@@ -615,10 +616,10 @@ static bool on_add(void *owner, struct work_size *sum, const struct work_size *m
     return work_size_add(((struct combiner *)owner)->m, sum, more);
 }
 
-static void on_combine(void *owner, struct router_stream *stream, const struct round *round)
+static void on_combine(void *owner, struct router_pipeline *pipeline, const struct round *round)
 {
     struct combiner *k = owner;
-    struct member *member = member_take(stream, round);
+    struct member *member = member_take(pipeline, round);
     find_buckets(k, member);
     struct combination *c = combination_for(k, member);
     list_append(&c->members, &member->link);
@@ -650,8 +651,8 @@ struct combiner *combiner_create(struct txn_manager *m)
     k->m = m;
     list_init(&k->gathering);
     list_init(&k->running);
-    router_stream_init(&k->stream);
-    k->barrier = (struct router_request){.stream = &k->stream, .done = on_pass};
+    router_pipeline_init(&k->pipeline);
+    k->barrier = (struct router_request){.pipeline = &k->pipeline, .done = on_pass};
     buf_init(&k->flat, SIZE_MAX / 2); /* The size of a combination bounds both. */
     buf_init(&k->wanted, SIZE_MAX / 2);
     router_set_combiner(m->router, &for_router, k);
@@ -682,7 +683,7 @@ void combiner_check(const struct combiner *k)
         const struct combination *c = combination_of(link);
         ensure(c != k->pipelines && (!c->is_holding || c->hold_end.deadline.is_set));
         list_each(at, &c->members) {
-            ensure(member_of(at)->stream->outstanding == member_of(at)->round.count);
+            ensure(member_of(at)->pipeline->outstanding == member_of(at)->round.count);
         }
     }
 }

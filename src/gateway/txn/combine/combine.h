@@ -1,7 +1,7 @@
 /*
  * The combiner runs work over several groups as one transaction: the commands of pipelines, which
  * would otherwise take a round for each change of group, and transactions that want the same keys
- * (COMBINE-1). It takes them from the router's streams, so their owners do not know of it.
+ * (COMBINE-1). It takes them from the router's pipelines, so their owners do not know of it.
  */
 #ifndef GATEWAY_TXN_COMBINE_COMBINE_H
 #define GATEWAY_TXN_COMBINE_COMBINE_H

@@ -1,7 +1,7 @@
 /*
  * Each script is a barrier, so a pipeline of them would take a round each. Instead, the scripts
  * that wait right behind one *join* it, and the leader runs them as one transaction. Their barriers
- * stay in the stream, so if it cannot, they simply take their own turns.
+ * stay in the pipeline, so if it cannot, they simply take their own turns.
  */
 #include "gateway/router/round.h"
 #include "gateway/txn/internal.h"
@@ -28,7 +28,7 @@ static uint32_t list_joined(const struct txn *t, struct txn *out_joined[ROUND_SC
 {
     uint32_t count = 0;
     struct router_request *q = NULL;
-    while (count < t->joined_count && (q = router_next_queued(t->barrier.stream, q)) != NULL) {
+    while (count < t->joined_count && (q = router_next_queued(t->barrier.pipeline, q)) != NULL) {
         ensure(q->done == t->barrier.done);
         out_joined[count++] = container_of(q, struct txn, barrier);
     }
@@ -75,7 +75,7 @@ static void give_reply(struct txn *t, enum txn_outcome outcome, struct bytes *re
     buf_append_bytes(t->request->replies, reply);
 }
 
-/* All barriers are withdrawn first, because a finished request may drop the stream. */
+/* All barriers are withdrawn first, because a finished request may drop the pipeline. */
 void txn_finish_joined(struct txn *t, enum txn_outcome outcome, struct bytes replies)
 {
     struct txn *joined[ROUND_SCRIPTS_MAX];

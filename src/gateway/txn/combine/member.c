@@ -106,7 +106,7 @@ bool member_examine(const struct txn_manager *m,
         return false;
     }
     c->size.bytes = (uint32_t)commands_of(request).size;
-    if (c->size.writes && window_applies(m, request->stream->pass)) {
+    if (c->size.writes && window_applies(m, request->pipeline->pass)) {
         c->size.growth = window_growth(commands_of(request));
     }
     return true;
@@ -114,15 +114,15 @@ bool member_examine(const struct txn_manager *m,
 
 /* ---- members --------------------------------------------------------------------------------- */
 
-struct member *member_take(struct router_stream *stream, const struct round *round)
+struct member *member_take(struct router_pipeline *pipeline, const struct round *round)
 {
     struct member *member = mem_alloc(sizeof *member);
-    *member = (struct member){.stream = stream, .round = *round};
-    member->is_apart = round->replaced > 1 && stream->carriers_apart > 0;
-    stream->carriers_apart -= member->is_apart ? 1 : 0;
+    *member = (struct member){.pipeline = pipeline, .round = *round};
+    member->is_apart = round->replaced > 1 && pipeline->carriers_apart > 0;
+    pipeline->carriers_apart -= member->is_apart ? 1 : 0;
     list_init(&member->link);
     list_init(&member->requests);
-    router_lend(stream, round->count, &member->requests);
+    router_lend(pipeline, round->count, &member->requests);
     return member;
 }
 
@@ -155,7 +155,7 @@ struct txn *member_txn_at(const struct member *member, uint32_t command)
 
 void member_return(struct txn_manager *m, struct member *member)
 {
-    router_return_lent(m->router, member->stream, &member->requests);
+    router_return_lent(m->router, member->pipeline, &member->requests);
     mem_free(member);
 }
 

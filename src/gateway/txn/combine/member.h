@@ -1,5 +1,5 @@
 /*
- * A member is what one stream adds to a combination: its first requests, which are plain commands
+ * A member is what one pipeline adds to a combination: its first requests, which are plain commands
  * or transactions. Only the files of src/gateway/txn include this header.
  */
 #ifndef GATEWAY_TXN_COMBINE_MEMBER_H
@@ -10,7 +10,7 @@
 
 struct member {
     struct list link; /* in combination.members */
-    struct router_stream *stream;
+    struct router_pipeline *pipeline;
     struct list requests; /* struct router_request, lent by the router */
     struct round round;
     bool is_apart; /* It shares no carrier, as it may exceed a limit. */
@@ -30,13 +30,13 @@ bool member_examine(const struct txn_manager *m,
                     const struct router_request *request,
                     struct round_candidate *c);
 /* Borrows the requests of a COMBINED round. */
-struct member *member_take(struct router_stream *stream, const struct round *round);
+struct member *member_take(struct router_pipeline *pipeline, const struct round *round);
 /* Appends the member's commands, as entry_append encodes them. */
 void member_append_commands(const struct member *member, struct buf *out);
 /* Returns the transaction that has the command with this index, or NULL for a plain command. */
 struct txn *member_txn_at(const struct member *member, uint32_t command);
 
-/* These three free the member. They may call done() of its requests, and so free the stream. */
+/* These three free the member. They may call done() of its requests, and so free the pipeline. */
 void member_return(struct txn_manager *m, struct member *member);
 /* Takes one reply for each command off the front of *replies. */
 void member_answer(struct txn_manager *m, struct member *member, struct bytes *replies);

@@ -478,7 +478,7 @@ static void conclude(struct txn *t)
                view_recorded_has_expired(&f->view)) {
         /* A vote also ends reservations, and makes the groups log an expiry before the client sees
          * it (ORD-5). */
-        if (window_claim(t, f->added_bytes, resume_vote)) {
+        if (window_acquire(t, f->added_bytes, resume_vote)) {
             txn_vote(t);
         }
     } else if (t->plan.group_count == 0) {

@@ -31,7 +31,7 @@ struct absence_lock {
     struct txn_due idle_end;
     struct txn_observer observer;
     struct txn_request request;
-    struct router_stream stream;
+    struct router_pipeline pipeline;
     struct buf error;
 };
 
@@ -156,7 +156,7 @@ static void start_vote(struct absence_lock *lock, const struct absent_keys *keys
         .commands = &exists,
         .command_count = 1,
         .resp = 2,
-        .stream = &lock->stream,
+        .pipeline = &lock->pipeline,
         .replies = &lock->error,
         .done = on_voted,
         .is_carrier = true,
@@ -179,7 +179,7 @@ static struct absence_lock *lock_create(struct txn_manager *m, struct bytes name
     struct absence_lock *lock = mem_alloc_zero(sizeof *lock);
     lock->m = m;
     list_init(&lock->waiting);
-    router_stream_init(&lock->stream);
+    router_pipeline_init(&lock->pipeline);
     buf_init(&lock->error, SIZE_MAX / 2);
     buf_init(&lock->name, SIZE_MAX / 2);
     buf_append_bytes(&lock->name, name);

@@ -71,7 +71,7 @@ void txn_attempt_destroy(struct txn_attempt *attempt)
 {
     list_remove(&attempt->link);
     list_remove(&attempt->commit_link);
-    window_release(&attempt->claim);
+    window_release(&attempt->credit);
     attempt->m->attempt_count -= attempt->is_recovery ? 0 : 1;
     attempt->m->memory -= sizeof *attempt + attempt->part_count * sizeof attempt->parts[0];
     for (uint32_t i = 0; i < attempt->part_count; i++) {
@@ -297,7 +297,7 @@ static void tell_parts(struct txn_attempt *attempt)
     enum part_phase phase = attempt->decision == TXN_COMMITS ? PART_COMMIT : PART_ABORT;
     uint32_t busy = count_busy(attempt);
     if (phase == PART_ABORT) {
-        window_release(&attempt->claim);
+        window_release(&attempt->credit);
     }
     if (attempt->hold_ms > 0) {
         phase = PART_RELEASE;
@@ -650,9 +650,9 @@ void txn_vote(struct txn *t)
     }
     struct txn_attempt *attempt = t->attempt;
     bool is_gateway = t->plan.way == TXN_WAY_GATEWAY;
-    ensure(attempt->claim == NULL && !window_is_awaited(t));
-    attempt->claim = t->claim;
-    t->claim = NULL;
+    ensure(attempt->credit == NULL && !window_is_awaited(t));
+    attempt->credit = t->credit;
+    t->credit = NULL;
     attempt->is_pessimistic =
         t->conflicts >= TXN_CONFLICTS_MAX && t->fetched.reserved == 0 && !t->plan.is_large;
     attempt->waits_once = txn_waits_once(t);

@@ -8,26 +8,26 @@
 #include "keyspace/bands.h"
 
 /* Each kind has a queue and a window of its own, so that the slow ones delay no others. */
-enum claim_kind {
-    CLAIM_USUAL,
-    CLAIM_OVERSIZED, /* It exceeds the window, so these go one at a time. */
-    CLAIM_DOUBTFUL,  /* One of its groups may be down (COORD-9). */
-    CLAIM_KINDS,
+enum credit_kind {
+    CREDIT_USUAL,
+    CREDIT_OVERSIZED, /* It exceeds the window, so these go one at a time. */
+    CREDIT_DOUBTFUL,  /* One of its groups may be down (COORD-9). */
+    CREDIT_KINDS,
 };
 
-struct claim_queue {
-    struct list waiting; /* struct claim, oldest first */
-    uint64_t granted;    /* bytes. Invariant: not 0 while claims wait, or none would wake them. */
+struct credit_queue {
+    struct list waiting; /* struct credit, oldest first */
+    uint64_t granted;    /* bytes. Invariant: not 0 while credits wait, or none would wake them. */
 };
 
 struct window {
-    struct claim_queue queues[CLAIM_KINDS];
+    struct credit_queue queues[CREDIT_KINDS];
 };
 
-struct claim {
+struct credit {
     struct list link;
     struct txn_manager *m;
-    struct claim_queue *queue;
+    struct credit_queue *queue;
     uint64_t bytes;
     struct txn *waiter; /* NULL once it is granted */
     void (*resume)(struct txn *t);
@@ -37,7 +37,7 @@ struct claim {
 struct window *window_create(void)
 {
     struct window *w = mem_alloc_zero(sizeof *w);
-    for (unsigned i = 0; i < CLAIM_KINDS; i++) {
+    for (unsigned i = 0; i < CREDIT_KINDS; i++) {
         list_init(&w->queues[i].waiting);
     }
     return w;
@@ -45,7 +45,7 @@ struct window *window_create(void)
 
 void window_destroy(struct window *w)
 {
-    for (unsigned i = 0; i < CLAIM_KINDS; i++) {
+    for (unsigned i = 0; i < CREDIT_KINDS; i++) {
         ensure(w->queues[i].granted == 0 && list_is_empty(&w->queues[i].waiting));
     }
     mem_free(w);
@@ -53,7 +53,7 @@ void window_destroy(struct window *w)
 
 void window_check(const struct txn_manager *m)
 {
-    for (unsigned i = 0; i < CLAIM_KINDS && !m->is_stopped; i++) {
+    for (unsigned i = 0; i < CREDIT_KINDS && !m->is_stopped; i++) {
         ensure(m->window->queues[i].granted > 0 || list_is_empty(&m->window->queues[i].waiting));
     }
 }
@@ -100,16 +100,17 @@ uint64_t window_growth(struct bytes commands)
     return sum;
 }
 
-/* ---- claims ---------------------------------------------------------------------------------- */
+/* ---- credits ----------------------------------------------------------------------------------
+ */
 
-static bool fits(const struct claim *c)
+static bool fits(const struct credit *c)
 {
     return c->queue->granted == 0 || c->queue->granted + c->bytes <= window_bytes(c->m);
 }
 
 static void on_lapse(struct txn_due *due);
 
-static void grant(struct claim *c)
+static void grant(struct credit *c)
 {
     list_remove(&c->link);
     c->waiter = NULL;
@@ -117,10 +118,10 @@ static void grant(struct claim *c)
     txn_due_set(c->m, &c->lapse, on_lapse, c->m->options.request_timeout_ms / WINDOW_LAPSE_DIVISOR);
 }
 
-static void serve(struct claim_queue *q)
+static void serve(struct credit_queue *q)
 {
     while (!list_is_empty(&q->waiting)) {
-        struct claim *c = container_of(q->waiting.next, struct claim, link);
+        struct credit *c = container_of(q->waiting.next, struct credit, link);
         if (!fits(c)) {
             return;
         }
@@ -133,48 +134,48 @@ static void serve(struct claim_queue *q)
 
 static void on_lapse(struct txn_due *due)
 {
-    struct claim *c = container_of(due, struct claim, lapse);
+    struct credit *c = container_of(due, struct credit, lapse);
     c->queue->granted -= c->bytes;
     c->bytes = 0;
     serve(c->queue);
 }
 
-static enum claim_kind kind_of(const struct txn *t, uint64_t bytes)
+static enum credit_kind kind_of(const struct txn *t, uint64_t bytes)
 {
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         if (!router_is_steady(t->m->router, t->plan.groups[i].group)) {
-            return CLAIM_DOUBTFUL;
+            return CREDIT_DOUBTFUL;
         }
     }
-    return bytes > window_bytes(t->m) ? CLAIM_OVERSIZED : CLAIM_USUAL;
+    return bytes > window_bytes(t->m) ? CREDIT_OVERSIZED : CREDIT_USUAL;
 }
 
 bool window_is_awaited(const struct txn *t)
 {
-    return t->claim != NULL && t->claim->waiter != NULL;
+    return t->credit != NULL && t->credit->waiter != NULL;
 }
 
-bool window_claim(struct txn *t, uint64_t bytes, void (*resume)(struct txn *t))
+bool window_acquire(struct txn *t, uint64_t bytes, void (*resume)(struct txn *t))
 {
     if (bytes == 0 || !window_applies(t->m, t->pass)) {
-        window_release(&t->claim);
+        window_release(&t->credit);
         return true;
     }
-    if (t->claim != NULL && t->claim->bytes >= bytes) {
+    if (t->credit != NULL && t->credit->bytes >= bytes) {
         return !window_is_awaited(t);
     }
-    /* Nobody waits while holding keys or a claim, for which the others may be waiting. */
+    /* Nobody waits while holding keys or a credit, for which the others may be waiting. */
     bool holds_keys = t->fetched.reserved > 0 || t->attempt != NULL;
-    struct claim *earlier = t->claim;
-    struct claim *c = mem_alloc(sizeof *c);
-    *c = (struct claim){
+    struct credit *earlier = t->credit;
+    struct credit *c = mem_alloc(sizeof *c);
+    *c = (struct credit){
         .m = t->m,
         .queue = &t->m->window->queues[kind_of(t, bytes)],
         .bytes = bytes,
         .waiter = t,
         .resume = resume,
     };
-    t->claim = c;
+    t->credit = c;
     list_append(&c->queue->waiting, &c->link);
     if (holds_keys || earlier != NULL || (c->queue->waiting.next == &c->link && fits(c))) {
         grant(c);
@@ -213,28 +214,28 @@ bool window_measure_run(struct txn *t, const struct write_set *write_set)
     if (goes_on && window_is_outgrown(t)) {
         return txn_run_stop(t, RUN_CONFLICT); /* That ends its reservations too. */
     }
-    while (goes_on && t->plan.is_large && !window_claim(t, f->added_bytes, NULL)) {
+    while (goes_on && t->plan.is_large && !window_acquire(t, f->added_bytes, NULL)) {
         goes_on = txn_run_pause(t);
     }
     return goes_on;
 }
 
-bool window_claim_plan(struct txn *t)
+bool window_acquire_plan(struct txn *t)
 {
     uint64_t bytes = 0;
     for (uint32_t i = 0; window_applies(t->m, t->pass) && i < t->plan.group_count; i++) {
         bytes += window_growth(buf_bytes(&t->plan.groups[i].body));
     }
-    return window_claim(t, bytes, txn_begin);
+    return window_acquire(t, bytes, txn_begin);
 }
 
-void window_release(struct claim **claim)
+void window_release(struct credit **credit)
 {
-    struct claim *c = *claim;
+    struct credit *c = *credit;
     if (c == NULL) {
         return;
     }
-    *claim = NULL;
+    *credit = NULL;
     list_remove(&c->link);
     txn_due_clear(&c->lapse);
     c->queue->granted -= c->waiter == NULL ? c->bytes : 0;

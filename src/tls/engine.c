@@ -1,4 +1,4 @@
-#include "tls/stream.h"
+#include "tls/engine.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -13,14 +13,14 @@
 
 #define ALERT_BYTE 0x15u
 
-struct tls_stream {
+struct tls_engine {
     SSL *ssl;
     struct bytes input; /* These two are set for the length of a call. */
     struct buf *output;
     size_t shaken_bytes; /* input that the handshake has used */
     bool is_starved;     /* OpenSSL has asked for more input than there is. */
     bool has_failed;
-    bool must_be_server; /* see tls_stream_why_no_node */
+    bool must_be_server; /* see tls_engine_why_no_node */
     char reason[TLS_REASON_BYTES];
 };
 
@@ -28,7 +28,7 @@ struct tls_stream {
 
 static int bio_read(BIO *bio, char *out, size_t room, size_t *out_size)
 {
-    struct tls_stream *s = BIO_get_data(bio);
+    struct tls_engine *s = BIO_get_data(bio);
     size_t size = MIN(room, s->input.size);
     *out_size = size;
     BIO_clear_retry_flags(bio);
@@ -44,7 +44,7 @@ static int bio_read(BIO *bio, char *out, size_t room, size_t *out_size)
 
 static int bio_write(BIO *bio, const char *data, size_t size, size_t *out_size)
 {
-    struct tls_stream *s = BIO_get_data(bio);
+    struct tls_engine *s = BIO_get_data(bio);
     buf_append(s->output, data, size);
     *out_size = size;
     return 1;
@@ -69,7 +69,7 @@ static void make_bio_method(void)
     ensure(is_made);
 }
 
-static BIO *bio_create(struct tls_stream *s)
+static BIO *bio_create(struct tls_engine *s)
 {
     static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
     int has_run = CRYPTO_THREAD_run_once(&once, make_bio_method);
@@ -133,7 +133,7 @@ static const char *explain_protocol(unsigned long error)
     }
 }
 
-static enum tls_step fail(struct tls_stream *s, const char *reason, const char *detail)
+static enum tls_step fail(struct tls_engine *s, const char *reason, const char *detail)
 {
     s->has_failed = true;
     (void)snprintf(s->reason, sizeof s->reason, "%s%s", reason, detail);
@@ -141,7 +141,7 @@ static enum tls_step fail(struct tls_stream *s, const char *reason, const char *
     return TLS_STEP_FAILED;
 }
 
-static enum tls_step fail_in_openssl(struct tls_stream *s)
+static enum tls_step fail_in_openssl(struct tls_engine *s)
 {
     long code = SSL_get_verify_result(s->ssl);
     const char *reason =
@@ -154,14 +154,14 @@ static enum tls_step fail_in_openssl(struct tls_stream *s)
                : fail(s, "TLS has failed: ", pem_take_reason());
 }
 
-const char *tls_stream_reason(const struct tls_stream *s)
+const char *tls_engine_reason(const struct tls_engine *s)
 {
     return s->reason;
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
-static void expect_host(struct tls_stream *s, const char *address)
+static void expect_host(struct tls_engine *s, const char *address)
 {
     struct bytes host = address_bare_host(bytes_of_text(address));
     char text[ADDRESS_BYTES] = "";
@@ -187,12 +187,12 @@ static int verify_mode(enum tls_demand demand)
     return demand == TLS_NO ? SSL_VERIFY_NONE : SSL_VERIFY_PEER | required;
 }
 
-struct tls_stream *tls_stream_create(const struct tls_context *context,
+struct tls_engine *tls_engine_create(const struct tls_context *context,
                                      enum tls_role role,
                                      const char *address,
                                      uint64_t wall_ms)
 {
-    struct tls_stream *s = mem_alloc_zero(sizeof *s);
+    struct tls_engine *s = mem_alloc_zero(sizeof *s);
     s->must_be_server = !context->has_client_certificate;
     s->ssl = SSL_new(role == TLS_ROLE_DIAL ? context->dialling : context->accepting);
     ensure(s->ssl != NULL);
@@ -213,7 +213,7 @@ struct tls_stream *tls_stream_create(const struct tls_context *context,
     return s;
 }
 
-void tls_stream_destroy(struct tls_stream *s)
+void tls_engine_destroy(struct tls_engine *s)
 {
     if (s != NULL) {
         SSL_free(s->ssl);
@@ -223,7 +223,7 @@ void tls_stream_destroy(struct tls_stream *s)
 
 /* ---- bytes ----------------------------------------------------------------------------------- */
 
-enum tls_step tls_stream_shake(struct tls_stream *s, struct bytes *input, struct buf *output)
+enum tls_step tls_engine_shake(struct tls_engine *s, struct bytes *input, struct buf *output)
 {
     if (s->has_failed) {
         return TLS_STEP_FAILED;
@@ -251,7 +251,7 @@ enum tls_step tls_stream_shake(struct tls_stream *s, struct bytes *input, struct
 }
 
 /* With room for the largest record, OpenSSL never keeps plain text back for a later call. */
-enum tls_step tls_stream_read(struct tls_stream *s,
+enum tls_step tls_engine_read(struct tls_engine *s,
                               struct bytes input,
                               struct buf *plain,
                               struct buf *output)
@@ -276,7 +276,7 @@ enum tls_step tls_stream_read(struct tls_stream *s,
     return SSL_get_error(s->ssl, 0) == SSL_ERROR_ZERO_RETURN ? TLS_STEP_ENDED : fail_in_openssl(s);
 }
 
-void tls_stream_write(struct tls_stream *s, struct bytes plain, struct buf *output)
+void tls_engine_write(struct tls_engine *s, struct bytes plain, struct buf *output)
 {
     size_t size = 0;
     s->output = output;
@@ -286,12 +286,12 @@ void tls_stream_write(struct tls_stream *s, struct bytes plain, struct buf *outp
     }
 }
 
-bool tls_stream_has_failed(const struct tls_stream *s)
+bool tls_engine_has_failed(const struct tls_engine *s)
 {
     return s->has_failed;
 }
 
-void tls_stream_end(struct tls_stream *s, struct buf *output)
+void tls_engine_end(struct tls_engine *s, struct buf *output)
 {
     s->output = output;
     if (!s->has_failed && SSL_shutdown(s->ssl) < 0) {
@@ -301,19 +301,19 @@ void tls_stream_end(struct tls_stream *s, struct buf *output)
 
 /* ---- the other side's certificate ------------------------------------------------------------ */
 
-bool tls_stream_fits(const struct tls_stream *s, const char *address)
+bool tls_engine_fits(const struct tls_engine *s, const char *address)
 {
     X509 *certificate = SSL_get0_peer_certificate(s->ssl);
     return certificate != NULL && tls_certificate_fits(certificate, address);
 }
 
-bool tls_stream_is_own_host(const struct tls_stream *s, const char *address)
+bool tls_engine_is_own_host(const struct tls_engine *s, const char *address)
 {
     X509 *certificate = SSL_get_certificate(s->ssl);
     return certificate != NULL && tls_certificate_fits(certificate, address);
 }
 
-bool tls_stream_has_certificate(const struct tls_stream *s)
+bool tls_engine_has_certificate(const struct tls_engine *s)
 {
     return SSL_get0_peer_certificate(s->ssl) != NULL;
 }
@@ -331,7 +331,7 @@ static bool names_a_host(const X509 *certificate)
 }
 
 /* Where nodes dial with separate certificates, those need not be valid for servers. */
-const char *tls_stream_why_no_node(const struct tls_stream *s)
+const char *tls_engine_why_no_node(const struct tls_engine *s)
 {
     X509 *certificate = SSL_get0_peer_certificate(s->ssl);
     if (certificate == NULL || !names_a_host(certificate)) {

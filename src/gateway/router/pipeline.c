@@ -5,19 +5,19 @@
 /* Replies above this size are moved instead of copied. */
 #define REPLY_COPY_BYTES_MAX 4096u
 
-void router_stream_init(struct router_stream *stream)
+void router_pipeline_init(struct router_pipeline *pipeline)
 {
-    *stream = (struct router_stream){.reads_max = ROUTER_RUN_READS_FIRST};
-    stream->span.credit = ROUTER_SPAN_CREDIT_FIRST;
-    list_init(&stream->queue);
-    list_init(&stream->dirty_link);
-    list_init(&stream->span.reads);
-    list_init(&stream->span.link);
+    *pipeline = (struct router_pipeline){.reads_max = ROUTER_RUN_READS_FIRST};
+    pipeline->span.credit = ROUTER_SPAN_CREDIT_FIRST;
+    list_init(&pipeline->queue);
+    list_init(&pipeline->dirty_link);
+    list_init(&pipeline->span.reads);
+    list_init(&pipeline->span.link);
 }
 
-static struct router_request *first_of(const struct router_stream *stream)
+static struct router_request *first_of(const struct router_pipeline *pipeline)
 {
-    return container_of(stream->queue.next, struct router_request, link);
+    return container_of(pipeline->queue.next, struct router_request, link);
 }
 
 static bool is_read(const struct router_request *request)
@@ -25,27 +25,27 @@ static bool is_read(const struct router_request *request)
     if (request->deferred_group != 0) {
         return true;
     }
-    return request->is_barrier ? request->is_reading : !request->task->is_write;
+    return request->is_barrier ? request->is_reading : !request->subrequest->is_write;
 }
 
 /*
- * A stream is linked only while it has queued requests; otherwise it could be freed while linked.
+ * A pipeline is linked only while it has queued requests; otherwise it could be freed while linked.
  */
-void router_stream_changed(struct router *r, struct router_stream *stream)
+void router_pipeline_changed(struct router *r, struct router_pipeline *pipeline)
 {
     bool may_start =
-        !list_is_empty(&stream->queue) && (!stream->is_paused || !is_read(first_of(stream)));
+        !list_is_empty(&pipeline->queue) && (!pipeline->is_paused || !is_read(first_of(pipeline)));
     if (!may_start) {
-        list_remove(&stream->dirty_link);
-    } else if (stream->outstanding == 0 && list_is_empty(&stream->dirty_link)) {
-        list_append(&r->dirty, &stream->dirty_link);
+        list_remove(&pipeline->dirty_link);
+    } else if (pipeline->outstanding == 0 && list_is_empty(&pipeline->dirty_link)) {
+        list_append(&r->dirty, &pipeline->dirty_link);
     }
 }
 
-void router_stream_pause(struct router *r, struct router_stream *stream, bool is_paused)
+void router_pipeline_pause(struct router *r, struct router_pipeline *pipeline, bool is_paused)
 {
-    stream->is_paused = is_paused;
-    router_stream_changed(r, stream);
+    pipeline->is_paused = is_paused;
+    router_pipeline_changed(r, pipeline);
     if (!list_is_empty(&r->dirty)) {
         router_wake(r); /* this turn's router_flush may already be over */
     }
@@ -58,7 +58,7 @@ uint64_t router_acked_watermark(const struct route *route)
     if (list_is_empty(&route->open)) {
         return route->sequence_last;
     }
-    return container_of(route->open.next, struct router_task, open_link)->sequence - 1;
+    return container_of(route->open.next, struct router_subrequest, open_link)->sequence - 1;
 }
 
 /* A sequence at the acked watermark plus CLIENT_SESSION_WINDOW would never execute. */
@@ -67,18 +67,18 @@ uint64_t router_window_room(const struct route *route)
     return CLIENT_SESSION_WINDOW - 1 - (route->sequence_last - router_acked_watermark(route));
 }
 
-static void open_write(struct router_task *t)
+static void open_write(struct router_subrequest *t)
 {
     t->sequence = ++t->route->sequence_last;
     list_append(&t->route->open, &t->open_link);
-    if (t->request->stream->writer != 0) {
+    if (t->request->pipeline->writer != 0) {
         const struct router_options *o = &t->router->options;
-        o->wrote(o->owner, t->request->stream->writer, t->route->group, t->sequence);
+        o->wrote(o->owner, t->request->pipeline->writer, t->route->group, t->sequence);
     }
 }
 
 /* The write is answered or given up, so the acked watermark may pass it (DUP-3). */
-static void close_write(struct router_task *t)
+static void close_write(struct router_subrequest *t)
 {
     struct route *route = t->route;
     bool is_first = route->open.next == &t->open_link;
@@ -90,7 +90,7 @@ static void close_write(struct router_task *t)
 
 /* ---- rounds ---------------------------------------------------------------------------------- */
 
-static void take_place(struct router_task *t)
+static void take_place(struct router_subrequest *t)
 {
     reached("router: a read goes into the log");
     t->is_write = true;
@@ -99,7 +99,7 @@ static void take_place(struct router_task *t)
     t->may_have_executed = false; /* earlier copies were plain reads, so no log has one */
 }
 
-void router_leave_place(struct router_task *t)
+void router_leave_place(struct router_subrequest *t)
 {
     ensure(t->has_place && !t->may_have_executed && !t->is_sent);
     close_write(t);
@@ -108,43 +108,43 @@ void router_leave_place(struct router_task *t)
     t->has_place = false;
 }
 
-void router_start_task(struct router_batch *b, struct router_task *t)
+void router_start_subrequest(struct router_batch *b, struct router_subrequest *t)
 {
     ensure(t->batch == NULL && t->route == b->route);
     t->batch = b;
-    list_append(&b->tasks, &t->link);
-    t->request->stream->outstanding++;
+    list_append(&b->subrequests, &t->link);
+    t->request->pipeline->outstanding++;
     if (t->is_write) {
         open_write(t);
     }
 }
 
-/* All tasks enter their batches before any is sent, because a shard may answer at once. */
+/* All subrequests enter their batches before any is sent, because a shard may answer at once. */
 static void send_round(struct router *r,
-                       struct router_stream *stream,
+                       struct router_pipeline *pipeline,
                        enum round_kind kind,
                        const struct round *round)
 {
     bool has_leader = kind == ROUND_RIDERS || kind == ROUND_FAN_OUT ||
-                      router_target_of(r, first_of(stream)->task->route) != 0;
+                      router_target_of(r, first_of(pipeline)->subrequest->route) != 0;
     struct list batches;
     list_init(&batches);
     for (uint32_t left = round->count; left > 0; left--) {
-        struct router_request *request = first_of(stream);
+        struct router_request *request = first_of(pipeline);
         router_dequeue(request);
         router_start_deadline(r, request, has_leader);
-        if (kind == ROUND_WRITES && !request->task->is_write) {
-            take_place(request->task);
+        if (kind == ROUND_WRITES && !request->subrequest->is_write) {
+            take_place(request->subrequest);
         }
-        for (struct router_task *t = request->task; t != NULL; t = t->next_part) {
+        for (struct router_subrequest *t = request->subrequest; t != NULL; t = t->next_part) {
             if (t->route->starting == NULL) {
                 t->route->starting = router_batch_create(r, t->route);
                 list_append(&batches, &t->route->starting->link);
             }
-            router_start_task(t->route->starting, t);
+            router_start_subrequest(t->route->starting, t);
         }
         if (kind == ROUND_SPAN) {
-            router_span_add(request->task, left <= round->speculative);
+            router_span_add(request->subrequest, left <= round->speculative);
         }
     }
     list_drain(link, &batches) {
@@ -158,74 +158,75 @@ static void send_round(struct router *r,
 static void pass_to_owner(struct router *r, struct router_request *request)
 {
     router_dequeue(request);
-    request->stream->outstanding = 1; /* until router_end_barrier or router_hand_back */
+    request->pipeline->outstanding = 1; /* until router_end_barrier or router_hand_back */
     r->has_barrier_up = true;
     list_append(&r->finished, &request->link);
 }
 
-void router_stream_start(struct router *r, struct router_stream *stream)
+void router_pipeline_start(struct router *r, struct router_pipeline *pipeline)
 {
-    ensure(stream->outstanding == 0 && !list_is_empty(&stream->queue));
+    ensure(pipeline->outstanding == 0 && !list_is_empty(&pipeline->queue));
     struct round round;
-    enum round_kind kind = round_choose(r, stream, &round);
+    enum round_kind kind = round_choose(r, pipeline, &round);
     switch (kind) {
     case ROUND_RIDERS:
-        router_start_riders(r, stream);
-        send_round(r, stream, kind, &round);
+        router_start_riders(r, pipeline);
+        send_round(r, pipeline, kind, &round);
         break;
     case ROUND_COMBINED:
-        r->combiner->combine(r->combiner_owner, stream, &round);
+        r->combiner->combine(r->combiner_owner, pipeline, &round);
         break;
     case ROUND_SCRIPTS:
-        r->combiner->join(first_of(stream), round.count - 1);
-        pass_to_owner(r, first_of(stream));
+        r->combiner->join(first_of(pipeline), round.count - 1);
+        pass_to_owner(r, first_of(pipeline));
         break;
     case ROUND_MOVED:
     case ROUND_BARRIER:
-        pass_to_owner(r, first_of(stream));
+        pass_to_owner(r, first_of(pipeline));
         break;
     case ROUND_BLOCKED:
         reached("router: window of sequences full");
-        list_append(&round.full->window_blocked, &stream->dirty_link);
+        list_append(&round.full->window_blocked, &pipeline->dirty_link);
         break;
     case ROUND_FAN_OUT:
     case ROUND_WRITES:
     case ROUND_READS:
     case ROUND_SPAN:
-        send_round(r, stream, kind, &round);
+        send_round(r, pipeline, kind, &round);
         break;
     }
 }
 
 void router_put_back(struct router *r, struct router_request *request)
 {
-    struct router_stream *stream = request->stream;
+    struct router_pipeline *pipeline = request->pipeline;
     list_remove(&request->deadline_link);
     request->is_queued = true;
-    list_insert_before(stream->queue.next, &request->link);
-    if (stream->is_dropped) {
+    list_insert_before(pipeline->queue.next, &request->link);
+    if (pipeline->is_dropped) {
         router_drop(r, request);
         return;
     }
-    /* In the dirty list the stream would restart endlessly within this turn. */
-    list_remove(&stream->dirty_link);
-    list_append(&r->resting, &stream->dirty_link);
-    router_stream_changed(r, stream); /* unlinks the stream if it is paused */
+    /* In the dirty list the pipeline would restart endlessly within this turn. */
+    list_remove(&pipeline->dirty_link);
+    list_append(&r->resting, &pipeline->dirty_link);
+    router_pipeline_changed(r, pipeline); /* unlinks the pipeline if it is paused */
 }
 
-void router_stream_return(struct router *r, struct router_batch *b)
+void router_pipeline_return(struct router *r, struct router_batch *b)
 {
-    while (!list_is_empty(&b->tasks)) {
-        struct router_task *t = container_of(b->tasks.prev, struct router_task, link);
+    while (!list_is_empty(&b->subrequests)) {
+        struct router_subrequest *t =
+            container_of(b->subrequests.prev, struct router_subrequest, link);
         struct router_request *request = t->request;
         ensure(!(t->is_write && t->may_have_executed) && !t->is_in_shard && !t->is_sent &&
                t->next_part == NULL);
         /* Shorten the next run, or all remaining reads would be resent again and again. */
-        request->stream->reads_max = ROUTER_RUN_READS_MIN;
+        request->pipeline->reads_max = ROUTER_RUN_READS_MIN;
         if (b->is_spanning) {
             router_span_return(t);
         } else {
-            router_task_end(t);
+            router_subrequest_end(t);
             router_put_back(r, request);
         }
     }
@@ -242,9 +243,9 @@ static void move_reply(struct buf *to, struct buf *from)
     buf_append_bytes(to, buf_bytes(from));
 }
 
-void router_task_end(struct router_task *t)
+void router_subrequest_end(struct router_subrequest *t)
 {
-    struct router_stream *stream = t->request->stream;
+    struct router_pipeline *pipeline = t->request->pipeline;
     if (t->is_write) {
         close_write(t);
     }
@@ -254,23 +255,23 @@ void router_task_end(struct router_task *t)
     }
     list_remove(&t->link);
     t->batch = NULL;
-    ensure(stream->outstanding > 0);
-    stream->outstanding--;
-    router_stream_changed(t->router, stream);
+    ensure(pipeline->outstanding > 0);
+    pipeline->outstanding--;
+    router_pipeline_changed(t->router, pipeline);
 }
 
-void router_task_answered(struct router_task *t)
+void router_subrequest_answered(struct router_subrequest *t)
 {
     t->is_sent = false;
     if (t->batch->is_spanning) {
         router_span_answered(t);
     } else {
-        router_task_end(t);
-        router_task_deliver(t);
+        router_subrequest_end(t);
+        router_subrequest_deliver(t);
     }
 }
 
-void router_task_deliver(struct router_task *t)
+void router_subrequest_deliver(struct router_subrequest *t)
 {
     struct router *r = t->router;
     struct router_request *request = t->request;
@@ -280,9 +281,9 @@ void router_task_deliver(struct router_task *t)
             router_put_back(r, request);
             return;
         }
-    } else if (request->task->next_part != NULL) {
-        router_task_charge(t);
-        if (request->stream->outstanding > 0) {
+    } else if (request->subrequest->next_part != NULL) {
+        router_subrequest_charge(t);
+        if (request->pipeline->outstanding > 0) {
             return; /* Only other parts can be outstanding (ROUTER-1). */
         }
         router_merge(r, request);

@@ -1,4 +1,4 @@
-/* Tests when the leader commits a draft. stop() compares it with a replica that has none. */
+/* Tests when the leader commits a preview. stop() compares it with a replica that has none. */
 #include <stdio.h>
 
 #include "script_world.h"
@@ -13,7 +13,7 @@ static void on_point(void *ctx, const struct coverage_point *point)
     }
 }
 
-static uint64_t drafts_committed(void)
+static uint64_t previews_committed(void)
 {
     uint64_t count = 0;
     reached_each(on_point, &count);
@@ -28,13 +28,13 @@ static struct shard_world *start_newest(struct script_world *sw, unsigned misses
     return w;
 }
 
-TEST(batches_in_flight_commit_their_own_drafts)
+TEST(batches_in_flight_commit_their_own_previews)
 {
     static struct script_world sw;
     struct shard_world *w = start_newest(&sw, 0);
     struct ask first, second, apart;
     expect_script(w, FILL, "1 list", NIL);
-    uint64_t before = drafts_committed();
+    uint64_t before = previews_committed();
     eval(w, &first, PUSH, "1 list");
     eval(w, &second, PUSH, "1 list");
     world_turn(w);
@@ -42,8 +42,8 @@ TEST(batches_in_flight_commit_their_own_drafts)
     expect_answer(w, &first, ":41\r\n");
     expect_answer(w, &second, ":42\r\n");
     expect_answer(w, &apart, ":1\r\n");
-    CHECK_EQ(drafts_committed(), before + 2);
-    CHECK_EQ(w->shard->script_queue->draft_bytes, 0);
+    CHECK_EQ(previews_committed(), before + 2);
+    CHECK_EQ(w->shard->script_queue->preview_bytes, 0);
     stop(&sw);
 }
 
@@ -56,7 +56,7 @@ TEST(a_key_that_is_deleted_and_put_again_is_new_on_all_replicas)
     stop(&sw);
 }
 
-TEST(a_run_that_was_given_up_is_in_no_draft)
+TEST(a_run_that_was_given_up_is_in_no_preview)
 {
     static struct script_world sw;
     struct shard_world *w = start_newest(&sw, 0);
@@ -84,7 +84,7 @@ TEST(a_guess_deletes_no_key)
     stop(&sw);
 }
 
-TEST(pages_that_move_outdate_a_draft)
+TEST(pages_that_move_outdate_a_preview)
 {
     static struct script_world sw;
     struct shard_world *w = start_newest(&sw, 0);
@@ -122,10 +122,10 @@ TEST(a_listener_hears_of_a_script_that_ran_before_it_came)
     changes_deinit(&changes);
 }
 
-TEST(drafts_are_bounded_and_end_with_the_leadership)
+TEST(previews_are_bounded_and_end_with_the_leadership)
 {
     static struct script_world sw;
-    static struct ask a[SCRIPT_DRAFTS_BYTES / (128 * KIB) + 1];
+    static struct ask a[SCRIPT_PREVIEWS_BYTES / (128 * KIB) + 1];
     struct shard_world *w = start_newest(&sw, 0);
     for (unsigned i = 0; i < sizeof a / sizeof a[0]; i++) {
         char keys[16];
@@ -134,10 +134,10 @@ TEST(drafts_are_bounded_and_end_with_the_leadership)
         world_turn(w);
         scripts_end_turn(&sw.scripts);
     }
-    CHECK(w->shard->script_queue->draft_bytes > SCRIPT_DRAFTS_BYTES / 2);
-    CHECK(w->shard->script_queue->draft_bytes <= SCRIPT_DRAFTS_BYTES);
+    CHECK(w->shard->script_queue->preview_bytes > SCRIPT_PREVIEWS_BYTES / 2);
+    CHECK(w->shard->script_queue->preview_bytes <= SCRIPT_PREVIEWS_BYTES);
     world_lose(w);
-    CHECK_EQ(w->shard->script_queue->draft_bytes, 0);
+    CHECK_EQ(w->shard->script_queue->preview_bytes, 0);
     for (unsigned i = 0; i < sizeof a / sizeof a[0]; i++) {
         check_verdict(&a[i], SHARD_LOST);
     }

@@ -1,9 +1,9 @@
 /*
  * One end of a TLS connection, without any I/O: the caller passes in what has arrived and sends
- * what is appended to `output`. Any one thread at a time may use a stream.
+ * what is appended to `output`. Any one thread at a time may use an engine.
  */
-#ifndef TLS_STREAM_H
-#define TLS_STREAM_H
+#ifndef TLS_ENGINE_H
+#define TLS_ENGINE_H
 
 #include "tls/context.h"
 
@@ -22,45 +22,45 @@ enum tls_step {
     TLS_STEP_WAITS,   /* All input is used up. */
     TLS_STEP_SHAKEN,  /* The handshake is complete. What is left of the input is for reading. */
     TLS_STEP_ENDED,   /* The other side will send nothing more, but may still read. */
-    TLS_STEP_FAILED,  /* The stream is of no further use. The output may have an alert. */
+    TLS_STEP_FAILED,  /* The engine is of no further use. The output may have an alert. */
     TLS_STEP_FOREIGN, /* Like FAILED, but the other side speaks some other protocol. */
 };
 
-struct tls_stream;
+struct tls_engine;
 
 /*
  * Certificates will be checked as of wall_ms. For TLS_ROLE_DIAL, that of the other side must fit
  * the host of `address`. The other roles ignore it.
  */
-struct tls_stream *tls_stream_create(const struct tls_context *context,
+struct tls_engine *tls_engine_create(const struct tls_context *context,
                                      enum tls_role role,
                                      const char *address,
                                      uint64_t wall_ms);
 /* Accepts NULL. */
-void tls_stream_destroy(struct tls_stream *s);
+void tls_engine_destroy(struct tls_engine *s);
 
 /* Advances the handshake and *input. A dialler begins without input. This takes milliseconds. */
-enum tls_step tls_stream_shake(struct tls_stream *s, struct bytes *input, struct buf *output);
+enum tls_step tls_engine_shake(struct tls_engine *s, struct bytes *input, struct buf *output);
 /* Appends what the complete records say to `plain`, and keeps an incomplete one. */
-enum tls_step tls_stream_read(struct tls_stream *s,
+enum tls_step tls_engine_read(struct tls_engine *s,
                               struct bytes input,
                               struct buf *plain,
                               struct buf *output);
-/* A stream that has failed discards the bytes. */
-void tls_stream_write(struct tls_stream *s, struct bytes plain, struct buf *output);
+/* An engine that has failed discards the bytes. */
+void tls_engine_write(struct tls_engine *s, struct bytes plain, struct buf *output);
 /* Says that nothing more will be written. */
-void tls_stream_end(struct tls_stream *s, struct buf *output);
+void tls_engine_end(struct tls_engine *s, struct buf *output);
 
-bool tls_stream_has_failed(const struct tls_stream *s);
-/* Says why the stream has failed, calling the other side "it". */
-const char *tls_stream_reason(const struct tls_stream *s);
+bool tls_engine_has_failed(const struct tls_engine *s);
+/* Says why the engine has failed, calling the other side "it". */
+const char *tls_engine_reason(const struct tls_engine *s);
 /* After the handshake, returns whether the other side's certificate names the host of `address`. */
-bool tls_stream_fits(const struct tls_stream *s, const char *address);
+bool tls_engine_fits(const struct tls_engine *s, const char *address);
 /* Does the same for this side's certificate. */
-bool tls_stream_is_own_host(const struct tls_stream *s, const char *address);
+bool tls_engine_is_own_host(const struct tls_engine *s, const char *address);
 /* After the handshake, returns whether the other side has sent a valid certificate. */
-bool tls_stream_has_certificate(const struct tls_stream *s);
+bool tls_engine_has_certificate(const struct tls_engine *s);
 /* After the handshake, returns why its certificate is not one of a node (TLS-2), or NULL. */
-const char *tls_stream_why_no_node(const struct tls_stream *s);
+const char *tls_engine_why_no_node(const struct tls_engine *s);
 
 #endif

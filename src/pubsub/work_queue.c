@@ -14,7 +14,7 @@ static struct job *job_of(struct list *link)
     return container_of(link, struct job, link);
 }
 
-static void job_destroy(struct backlog *b, struct job *job)
+static void job_destroy(struct work_queue *b, struct job *job)
 {
     b->bytes -= sizeof *job + job->records.size;
     list_remove(&job->link);
@@ -25,15 +25,15 @@ static void job_destroy(struct backlog *b, struct job *job)
 /* ---- working --------------------------------------------------------------------------------- */
 
 /* Longer turns slow the other nodes down, which is better than running out of memory. */
-static bool may_work(const struct backlog *b)
+static bool may_work(const struct work_queue *b)
 {
-    return b->steps < PUBSUB_TURN_STEPS || b->bytes > PUBSUB_BACKLOG_BYTES;
+    return b->steps < PUBSUB_TURN_STEPS || b->bytes > PUBSUB_WORK_QUEUE_BYTES;
 }
 
 static void apply(struct pubsub *p, uint32_t node, const struct pubsub_record *r)
 {
     if (r->type == PUBSUB_MESSAGE) {
-        p->backlog.steps += subscribers_deliver(p, r->topic, r->text);
+        p->work_queue.steps += subscribers_deliver(p, r->topic, r->text);
     } else {
         topics_take_interest(p, node, r);
     }
@@ -53,7 +53,7 @@ static bool apply_next(struct pubsub *p, struct job *job)
 /* Returns whether the job has more to do. */
 static bool step(struct pubsub *p, struct job *job)
 {
-    p->backlog.steps += PUBSUB_VISIT_STEPS;
+    p->work_queue.steps += PUBSUB_VISIT_STEPS;
     switch (job->type) {
     case JOB_RECORDS:
         return apply_next(p, job);
@@ -74,7 +74,7 @@ static bool step(struct pubsub *p, struct job *job)
 /* Returns whether the job is done. */
 static bool run(struct pubsub *p, struct job *job)
 {
-    while (may_work(&p->backlog)) {
+    while (may_work(&p->work_queue)) {
         if (!step(p, job)) {
             return true;
         }
@@ -82,10 +82,10 @@ static bool run(struct pubsub *p, struct job *job)
     return false;
 }
 
-void backlog_work(struct pubsub *p)
+void work_queue_work(struct pubsub *p)
 {
-    struct backlog *b = &p->backlog;
-    while (!backlog_is_empty(b) && run(p, job_of(b->jobs.next))) {
+    struct work_queue *b = &p->work_queue;
+    while (!work_queue_is_empty(b) && run(p, job_of(b->jobs.next))) {
         job_destroy(b, job_of(b->jobs.next));
         b->done++;
     }
@@ -93,7 +93,7 @@ void backlog_work(struct pubsub *p)
 
 /* ---- adding ---------------------------------------------------------------------------------- */
 
-static void enqueue(struct backlog *b, struct job job)
+static void enqueue(struct work_queue *b, struct job job)
 {
     struct job *copy = mem_alloc(sizeof *copy);
     *copy = job;
@@ -103,10 +103,10 @@ static void enqueue(struct backlog *b, struct job job)
     b->added++;
 }
 
-void backlog_add(struct pubsub *p, struct job job)
+void work_queue_add(struct pubsub *p, struct job job)
 {
-    if (!backlog_is_empty(&p->backlog) || !run(p, &job)) {
-        enqueue(&p->backlog, job);
+    if (!work_queue_is_empty(&p->work_queue) || !run(p, &job)) {
+        enqueue(&p->work_queue, job);
     }
 }
 
@@ -117,18 +117,18 @@ static bool has_room(const struct job *job, uint32_t node)
            job->records.size < JOB_BYTES;
 }
 
-void backlog_add_record(struct pubsub *p, uint32_t node, const struct pubsub_record *r)
+void work_queue_add_record(struct pubsub *p, uint32_t node, const struct pubsub_record *r)
 {
-    struct backlog *b = &p->backlog;
+    struct work_queue *b = &p->work_queue;
     if (r->type == PUBSUB_MESSAGE && list_is_empty(&p->subscribers)) {
         return;
     }
-    if (backlog_is_empty(b) && may_work(b)) {
+    if (work_queue_is_empty(b) && may_work(b)) {
         b->steps += PUBSUB_VISIT_STEPS;
         apply(p, node, r);
         return;
     }
-    if (backlog_is_empty(b) || !has_room(job_of(b->jobs.prev), node)) {
+    if (work_queue_is_empty(b) || !has_room(job_of(b->jobs.prev), node)) {
         enqueue(b, (struct job){.type = JOB_RECORDS, .node = node});
     }
     struct buf *records = &job_of(b->jobs.prev)->records;
@@ -139,20 +139,20 @@ void backlog_add_record(struct pubsub *p, uint32_t node, const struct pubsub_rec
 
 uint64_t pubsub_ticket(const struct pubsub *p)
 {
-    return p->backlog.added;
+    return p->work_queue.added;
 }
 
 bool pubsub_has_reached(const struct pubsub *p, uint64_t ticket)
 {
-    return p->backlog.done >= ticket;
+    return p->work_queue.done >= ticket;
 }
 
-void backlog_deinit(struct pubsub *p)
+void work_queue_deinit(struct pubsub *p)
 {
-    list_drain(link, &p->backlog.jobs) {
+    list_drain(link, &p->work_queue.jobs) {
         struct job *job = job_of(link);
         while (job->type == JOB_LEAVE && step(p, job)) {
         }
-        job_destroy(&p->backlog, job);
+        job_destroy(&p->work_queue, job);
     }
 }

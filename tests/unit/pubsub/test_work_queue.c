@@ -83,7 +83,7 @@ TEST(topics_may_go_while_a_node_is_forgotten_and_greeted)
 {
     struct listener l;
     struct world *w = start_with_topics(&l);
-    w->members[1].pubsub->backlog.steps = PUBSUB_TURN_STEPS / 2;
+    w->members[1].pubsub->work_queue.steps = PUBSUB_TURN_STEPS / 2;
     cut(w, 1, 2);
     dial(w, 1, 2);
     CHECK(w->members[1].pubsub->unforgotten != NULL);
@@ -152,18 +152,19 @@ TEST(a_new_process_gets_no_acknowledgement_of_the_old_one)
     world_stop(w);
 }
 
-TEST(the_backlog_is_bounded)
+TEST(the_work_queue_is_bounded)
 {
     static const uint8_t text[MIB] = {0};
     struct world *w = world_start(1);
     struct pubsub *p = w->members[1].pubsub;
     struct listener l;
     subscribe(w, &l, 1);
-    for (size_t i = 0; i < PUBSUB_BACKLOG_BYTES / sizeof text + 8; i++) {
+    for (size_t i = 0; i < PUBSUB_WORK_QUEUE_BYTES / sizeof text + 8; i++) {
         pubsub_publish(p, CHANNEL, bytes_of(text, sizeof text));
     }
     pubsub_flush(p);
-    CHECK(p->backlog.bytes > 0 && p->backlog.bytes <= PUBSUB_BACKLOG_BYTES && !l.is_dropped);
+    CHECK(p->work_queue.bytes > 0 && p->work_queue.bytes <= PUBSUB_WORK_QUEUE_BYTES &&
+          !l.is_dropped);
     leave(w, &l);
     world_stop(w);
 }

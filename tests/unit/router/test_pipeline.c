@@ -49,7 +49,7 @@ TEST(group_by_name)
         .args = args,
         .arg_count = 3,
         .resp = 2,
-        .stream = &w.streams[0],
+        .pipeline = &w.pipelines[0],
         .reply = &a[1].reply,
         .done = on_done,
     };
@@ -302,7 +302,7 @@ TEST(pause_keeps_reads)
     submit(&w, &a[2], 0, "set b 1");
     submit(&w, &a[3], 0, "get c");
     turn(&w);
-    router_stream_pause(w.router, &w.streams[0], true);
+    router_pipeline_pause(w.router, &w.pipelines[0], true);
     answer_here(&w, 1, SHARD_DONE, "$-1\r\n");
     answer_here(&w, 1, SHARD_FULL, NULL);
     fake_env_forget(&w.env);
@@ -310,11 +310,11 @@ TEST(pause_keeps_reads)
     advance(&w, TIMEOUT_MS); /* their time does not run */
     advance(&w, TIMEOUT_MS);
     CHECK_EVENTS(&w, "");
-    router_stream_pause(w.router, &w.streams[0], false);
+    router_pipeline_pause(w.router, &w.pipelines[0], false);
     turn(&w);
     CHECK_EVENTS(&w, "here g1 get f\n");
     answer_here(&w, 1, SHARD_DONE, "$-1\r\n");
-    router_stream_pause(w.router, &w.streams[0], true);
+    router_pipeline_pause(w.router, &w.pipelines[0], true);
     turn(&w);
     CHECK_EVENTS(&w, "done get f: $-1\nhere g1 set b 1 #1/0\n");
     answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
@@ -322,7 +322,7 @@ TEST(pause_keeps_reads)
     turn(&w);
     CHECK_EVENTS(&w, "done set b 1: +OK\nhere g1 get b\n");
     answer_here(&w, 1, SHARD_DONE, "$1\r\n1\r\n");
-    router_stream_pause(w.router, &w.streams[0], false);
+    router_pipeline_pause(w.router, &w.pipelines[0], false);
     turn(&w);
     CHECK_EVENTS(&w, "done get b: $1 1\nto 2: t1 g2 get c\n");
     done(&w, 2, 1, 0, "$-1\r\n");
@@ -343,7 +343,7 @@ TEST(window_holds_back)
     for (size_t i = 0; i < FILLERS; i++) {
         submit(&w, &fillers[i], 1 + (unsigned)(i % 6), "incr c");
     }
-    turn(&w); /* ticket 1 is the first, 2 to 7 are those of the six streams */
+    turn(&w); /* correlation id 1 is the first, 2 to 7 are those of the six pipelines */
     submit(&w, &a[1], 7, "set c held");
     fake_env_forget(&w.env);
     turn(&w);
