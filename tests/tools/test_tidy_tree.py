@@ -8,9 +8,16 @@ import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent.parent
-TOOLS = ["tools/tidy-tree", "tools/citations.py", "tools/decisions.py", "tools/files.py"]
+TOOLS = [
+    "tools/tidy-tree",
+    "tools/citations.py",
+    "tools/decisions.py",
+    "tools/files.py",
+    "tools/terms.py",
+]
 TREE = {
     "Makefile": "run:\n",
+    "docs/terms.md": "| term | meaning |\n|---|---|\n| rule | a |\n",
     "docs/rules.md": "## LOG\n\n- **LOG-1** A rule.\n",
     "docs/configuration.md": "## server\n| `--data DIR` | |\n## status, nodes\n| `--json` | |\n",
     "docs/commands.md": "| `GET` | yes |\n| `XADD` | not yet |\n| `CLIENT ID` | yes |\n",
@@ -54,6 +61,19 @@ CASES = [
     ("md", "`src/gone.c`", "no file src/gone.c"),
     ("md", f"{LONG[1:]}\n| {LONG} |\n\n    {LONG}\n```\n{LONG}\n```", None),
     ("md", f"{LONG[10:]} [a](../docs/rules.md)", None),
+    (
+        "md",
+        "| Term | Meaning |\n|---|---|\n| slot, read round | a |\n\n| file | b |\n| slot | c |",
+        None,
+    ),
+    ("md", "| term | meaning |\n|---|---|\n| band | a |\n| band | b |", '"band" is defined'),
+    ("md", "| term | meaning |\n|---|---|\n| turn, *Rules* | a |", "defined in docs/terms.md:3"),
+    ("md", "| term | meaning |\n|---|---|\n| [rule](../docs/rules.md) | a |", '"rule" is defined'),
+    ("c", 'int remind, maintenance; /* a stock client */ f("Bearer");', None),
+    ("c", "/*\n */\nvoid node_mind_disk(void);", ':3: retired word "mind"'),
+    ("h", "#define TENANTS_MAX 6", 'retired word "tenant"'),
+    ("py", '"""A stock client."""\nf("Bearer")  # Never mind.', None),
+    ("py", "class Errand: pass", 'retired word "errand"'),
     ("md", LONG, "121 columns"),
     ("md", f"- a\n  - b\n    {LONG}", "125 columns"),
 ]
