@@ -1,5 +1,6 @@
 /* Tests scripts that wait at their gateway. The keys b, c, d and e lie in the groups 1 to 4. */
 #include "gateway/txn/internal.h"
+#include "shard/txn/reservations.h"
 #include "whole_session.h"
 
 static struct world world;
