@@ -3,6 +3,9 @@
 Whoever rewords an error cannot know that a distant file looks for its old words. So code decides by
 a status or by the code of a reply. If a reply has no code of its own, its writer and its reader
 share one named text.
+
+Likewise, whoever adds a command cannot know of a distant list of names. So what sets a command apart
+is a column of its row, and only the table compares names.
 """
 
 import re
@@ -20,6 +23,8 @@ ERROR_TEXT = re.compile(r"\berror(?:\.|->)text\b")
 READERS = {
     "src/store/engine_rocks.c": "RocksDB's C interface gives a failure only as a text",
 }
+TABLE = "src/command/table.c"
+ROW_VARIABLE = re.compile(r"\bstruct command \*(?:const )?(\w+)")
 
 
 class Comparison(NamedTuple):
@@ -47,9 +52,19 @@ def reads_english(comparison: Comparison) -> bool:
     return any(ENGLISH.search(literal) for literal in literals)
 
 
+def reads_command_name(comparison: Comparison, rows: set[str]) -> bool:
+    """`rows` are the variables that point to rows of the command table."""
+    owners = re.findall(r"(\w+)->(?:name|container)\b", comparison.arguments)
+    is_first_word = re.search(r'(?:\.|->)args\[0\],\s*"|\bcommand_name\(', comparison.arguments)
+    return bool(is_first_word or rows.intersection(owners))
+
+
 def check(name: str, text: str) -> Iterator[str]:
     """The complaints about one C file of the product."""
+    rows = {"command", *ROW_VARIABLE.findall(text)}
     for comparison in comparisons(text):
+        if name != TABLE and reads_command_name(comparison, rows):
+            yield f"{name}:{comparison.line}: compares a command's name; use a column of its row"
         if name not in READERS and reads_english(comparison):
             yield (
                 f"{name}:{comparison.line}: decides by the English of an error; "

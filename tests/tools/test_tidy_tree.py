@@ -34,6 +34,10 @@ CASES = [
     ("c", "strstr(error->text, hint);", "English of an error"),
     ("c", 'strcmp(error.text, last) || strncmp(s, "-OOM ", 5) || f("no room");', None),
     ("c", 'bytes_equal_text(text, ERROR_SYNTAX); /* strstr(text, "no room") */', None),
+    ("c", 'strcmp(job->command->name, "load");', "a command's name"),
+    ("c", "const struct command *row; strcmp(row->container, names[i]);", "a command's name"),
+    ("c", 'bytes_equal_nocase(c->args[0], "exec");', "a command's name"),
+    ("c", 'strcmp(user->name, "default"); bytes_equal_nocase(c->args[1], "nx");', None),
     ("py", "# G7", "no rule G7"),
     ("md", "TXN-8 says so.", "no rule TXN-8"),
     ("c", 'f("run dougong server --data DIR; use GET, CLIENT ID"); --count;', None),
@@ -81,7 +85,7 @@ CASES = [
 
 def tidy(texts: dict[str, str]) -> subprocess.CompletedProcess[str]:
     with tempfile.TemporaryDirectory() as root:
-        for folder in ("docs", "src", "tools"):
+        for folder in ("docs", "src", "src/shard", "tools"):
             Path(root, folder).mkdir()
         for name in TOOLS:
             shutil.copy(ROOT / name, Path(root, name))
@@ -105,9 +109,12 @@ def main() -> int:
         or "src: 10001 lines" not in tidy(full | {"src/a.h": "\n"}).stdout
     ):
         failures.append("a folder may have 10,000 lines, and no more")
+    divided = {f"src/shard/part{i}.c": "\n" * 500 for i in range(10)} | {"src/shard/a.h": "\n"}
+    if "src/shard: 5001 lines" not in tidy(TREE | divided).stdout:
+        failures.append("a divided room may have no more than 5,000 lines")
     for failure in failures:
         print(f"FAIL {failure}")
-    print(f"{len(CASES) + 2 - len(failures)} passed, {len(failures)} failed")
+    print(f"{len(CASES) + 3 - len(failures)} passed, {len(failures)} failed")
     return 1 if failures else 0
 
 
