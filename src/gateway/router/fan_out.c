@@ -1,5 +1,4 @@
-/* A command for all groups becomes one subrequest, a part, for each, and their replies are merged.
- */
+/* A command for all groups gets a subrequest, a part, for each. Their replies are merged. */
 #include "base/assert.h"
 #include "gateway/router/internal.h"
 #include "protocol/resp_writer.h"
@@ -14,10 +13,10 @@ void router_fan_out(struct router *r, struct router_request *request)
             part->next_part = request->subrequest;
             request->subrequest = part;
         }
-        if (request->subrequest == NULL) {
-            ensure(request->command->merge == COMMAND_MERGE_SUM);
-            resp_write_integer(request->reply, 0);
-        }
+    }
+    if (request->subrequest == NULL) {
+        ensure(request->command->merge == COMMAND_MERGE_SUM);
+        resp_write_integer(request->reply, 0);
     }
 }
 
