@@ -124,7 +124,6 @@ static void turn(void *owner)
     waits_end_turn(node->waits);
     scripts_end_turn(&node->scripts);
     shard_turn_end(&node->shard_turn);
-    node->turns++;
     node_note_rates(node);
     node_admin_flush(node);
     node_users_flush(node);
@@ -152,11 +151,8 @@ void node_check(const struct node *node)
     router_check(node->router);
     txn_check(node->txn);
     combiner_check(node->combiner);
-    /* Most shards do nothing in a turn, and what is broken stays so. Each turn checks a quarter. */
     group_set_each(g, &node->held) {
-        if ((node->turns + g) % 4 == 0) {
-            shard_check(node->groups[g].shard);
-        }
+        shard_check(node->groups[g].shard);
     }
 }
 

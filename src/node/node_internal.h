@@ -135,7 +135,6 @@ struct node {
     struct combiner *combiner;
     struct scripts scripts;
     struct shard_turn shard_turn;
-    uint64_t turns;
     struct catalog *catalog;
     struct pubsub *pubsub;
     struct sentinel *sentinel;
