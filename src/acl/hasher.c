@@ -33,9 +33,8 @@ static void done(struct env_work *work)
     struct hasher *h = container_of(work, struct hasher, work);
     struct list answered;
     list_init(&answered);
-    for (struct list *next = h->waiting.next; next != &h->waiting;) {
-        struct hashing *other = hashing_of(next);
-        next = next->next;
+    list_each_safe(link, &h->waiting) {
+        struct hashing *other = hashing_of(link);
         if (salt_equal(&other->salt, &h->running.salt) &&
             digest_equal(&other->digest, &h->running.digest)) {
             other->hash = h->running.hash;

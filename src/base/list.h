@@ -19,6 +19,11 @@ struct list {
 #define list_each(item, head)                                                                      \
     for (struct list *item = (head)->next; item != (head); item = item->next)
 
+/* The body may unlink or free its own link, but not the next one. */
+#define list_each_safe(item, head)                                                                 \
+    for (struct list *item = (head)->next, *item##_next = item->next; item != (head);              \
+         item = item##_next, item##_next = item->next)
+
 /* Unlinks each link before the body runs for it, so the body may free it or change the list. */
 #define list_drain(item, head) for (struct list * item; (item = list_take_first(head)) != NULL;)
 

@@ -87,6 +87,12 @@ bool omap_seek_at(const struct omap *m,
 bool omap_last(const struct omap *m, struct omap_item *out_item);
 /* Walks in order: *at is NULL before the first item; nothing may be removed meanwhile. */
 bool omap_next(const struct omap *m, const struct omap_node **at, struct omap_item *out_item);
+/* Declares `item` and walks with omap_next. The outer loop runs once, so `break` works. */
+#define omap_each(item, m)                                                                         \
+    for (const struct omap_node *item##_at = NULL, **item##_walk = &item##_at;                     \
+         item##_walk != NULL;                                                                      \
+         item##_walk = NULL)                                                                       \
+        for (struct omap_item item; omap_next(m, item##_walk, &item);)
 /* Removes an arbitrary item, appends its key to out_key and hands its reference to the caller. */
 bool omap_take(struct omap *m, struct buf *out_key, struct blob **out_value);
 /* Removes all items with from <= key < to. */

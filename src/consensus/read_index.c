@@ -140,10 +140,8 @@ void read_index_subscribe(struct read_index *x, const struct read_index_group *g
 static void ask_node(struct read_index *x, uint32_t number)
 {
     uint32_t count = 0;
-    struct list *link = x->wanted.next;
-    while (link != &x->wanted) {
+    list_each_safe(link, &x->wanted) {
         struct read_index_group *g = container_of(link, struct read_index_group, wanted);
-        link = link->next;
         if (replica_node(replica_leader(g->replica)) == number) {
             list_remove(&g->wanted);
             if (number != 0 && replica_durable_term(g->replica) != 0) {
@@ -292,10 +290,8 @@ static enum status take_questions(struct read_index *x, uint32_t number, struct 
 
 void read_index_advanced(struct read_index *x, struct read_index_group *g)
 {
-    struct list *link = g->waiting.next;
-    while (link != &g->waiting) {
+    list_each_safe(link, &g->waiting) {
         struct question *q = container_of(link, struct question, link);
-        link = link->next;
         struct message_read_index_item *a = &x->answers[0];
         if (q->round <= replica_confirmed(g->replica) &&
             replica_read_point(g->replica, &a->index, &a->term) && a->index >= q->index_next) {

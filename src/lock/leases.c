@@ -129,9 +129,7 @@ uint64_t lock_table_term(const struct lock_table *t)
 
 void lock_table_times(const struct lock_table *t, uint64_t clock_us, struct buf *out_stubs)
 {
-    const struct omap_node *at = NULL;
-    struct omap_item item;
-    while (omap_next(&t->leases, &at, &item)) {
+    omap_each(item, &t->leases) {
         const struct lease *l = omap_pointer_of(&item);
         uint64_t left_us = l->deadline_us > clock_us ? l->deadline_us - clock_us : 0;
         struct lock_stub stub = {

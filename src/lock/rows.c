@@ -98,12 +98,10 @@ void lease_store(struct lock_table *t, const struct lease *l)
 
 uint64_t lock_table_hash(const struct lock_table *t)
 {
-    const struct omap_node *at = NULL;
-    struct omap_item item;
     struct buf row;
     uint32_t crc = 0;
     buf_init(&row, SIZE_MAX / 2);
-    while (omap_next(&t->leases, &at, &item)) {
+    omap_each(item, &t->leases) {
         struct bytes value = encode(omap_pointer_of(&item), &row);
         crc = crc32c(crc32c(crc, item.key.data, item.key.size), value.data, value.size);
     }

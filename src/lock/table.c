@@ -25,11 +25,10 @@ struct lock_table *lock_table_create(const struct lock_table_options *options)
 
 void lock_table_destroy(struct lock_table *t)
 {
-    struct omap_item item;
     if (t == NULL) {
         return;
     }
-    for (const struct omap_node *at = NULL; omap_next(&t->leases, &at, &item);) {
+    omap_each(item, &t->leases) {
         struct lease *l = omap_pointer_of(&item);
         if (l->kind == LEASE_SESSION) {
             lock_session_free(session_of_lease(l));
@@ -39,7 +38,7 @@ void lock_table_destroy(struct lock_table *t)
             claim_free(claim_of_lease(l));
         }
     }
-    for (const struct omap_node *at = NULL; omap_next(&t->locks, &at, &item);) {
+    omap_each(item, &t->locks) {
         lock_free(omap_pointer_of(&item));
     }
     struct omap *maps[] = {&t->leases, &t->locks, &t->sessions, &t->owners};

@@ -199,10 +199,8 @@ bool pubsub_has_key_subscribers(const struct pubsub *p)
 
 void pubsub_disconnect_key_subscribers(struct pubsub *p)
 {
-    struct list *next = NULL;
-    for (struct list *link = p->subscribers.next; link != &p->subscribers; link = next) {
+    list_each_safe(link, &p->subscribers) {
         struct subscriptions *all = container_of(link, struct subscriptions, link);
-        next = link->next;
         if (all->key_count > 0) {
             disconnect(p, all);
         }

@@ -261,10 +261,8 @@ static void encode_chunk(const struct sending *x, struct buf *out)
     struct snapshot_message m = message_of(x, SNAPSHOT_CHUNK);
     m.number = x->number;
     m.is_last = is_last(x);
-    const struct omap_node *at = NULL;
-    struct omap_item item;
     snapshot_chunk_start(out);
-    while (omap_next(&x->range.rows, &at, &item)) {
+    omap_each(item, &x->range.rows) {
         snapshot_chunk_add(out, key_of(item), blob_bytes(item.value));
     }
     snapshot_chunk_finish(out, &m);

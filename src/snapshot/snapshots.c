@@ -18,13 +18,10 @@ static void on_tick(struct env_timer *timer)
 {
     struct snapshots *s = container_of(timer, struct snapshots, tick);
     omap_deinit(&s->taken);
-    struct list *next;
-    for (struct list *item = s->sendings.next; item != &s->sendings; item = next) {
-        next = item->next;
+    list_each_safe(item, &s->sendings) {
         sending_tick(container_of(item, struct sending, link));
     }
-    for (struct list *item = s->takings.next; item != &s->takings; item = next) {
-        next = item->next;
+    list_each_safe(item, &s->takings) {
         receiving_tick(container_of(item, struct receiving, link));
     }
     snapshots_pump(s);
@@ -94,9 +91,7 @@ void snapshots_destroy(struct snapshots *s)
 /* Ends the incoming transfers that are not staged yet. */
 static void end_takings(struct snapshots *s)
 {
-    struct list *next;
-    for (struct list *item = s->takings.next; item != &s->takings; item = next) {
-        next = item->next;
+    list_each_safe(item, &s->takings) {
         struct receiving *t = container_of(item, struct receiving, link);
         if (t->state < RECEIVING_STAGED) {
             receiving_end(t, true);
@@ -110,9 +105,7 @@ void snapshots_stop(struct snapshots *s)
     env_timer_stop(s->env, &s->tick);
     env_timer_stop(s->env, &s->rate);
     env_timer_stop(s->env, &s->wake);
-    struct list *next;
-    for (struct list *item = s->sendings.next; item != &s->sendings; item = next) {
-        next = item->next;
+    list_each_safe(item, &s->sendings) {
         sending_end(container_of(item, struct sending, link), true, 0);
     }
     end_takings(s);
@@ -149,9 +142,7 @@ uint32_t snapshots_remove(struct snapshots *s, uint16_t group)
 {
     struct snapshots_group *g = snapshots_group(s, group);
     ensure(g != NULL);
-    struct list *next;
-    for (struct list *item = s->sendings.next; item != &s->sendings; item = next) {
-        next = item->next;
+    list_each_safe(item, &s->sendings) {
         struct sending *x = container_of(item, struct sending, link);
         if (x->group == group) {
             sending_end(x, true, 0);
@@ -200,9 +191,7 @@ bool snapshots_flush(struct snapshots *s, const struct stats *stats, uint64_t sp
 {
     s->spool.spare = s->is_full ? 0 : spare_bytes;
     bool is_sending = false;
-    struct list *next;
-    for (struct list *item = s->sendings.next; item != &s->sendings; item = next) {
-        next = item->next;
+    list_each_safe(item, &s->sendings) {
         struct sending *x = container_of(item, struct sending, link);
         is_sending =
             is_sending || x->state == SENDING_CHUNKS || snapshot_backlog_has_blocks(&x->backlog);
@@ -302,17 +291,14 @@ enum status snapshots_received(struct snapshots *s, uint32_t node, struct bytes 
 
 void snapshots_disconnected(struct snapshots *s, uint32_t node)
 {
-    struct list *next;
-    for (struct list *item = s->sendings.next; item != &s->sendings; item = next) {
-        next = item->next;
+    list_each_safe(item, &s->sendings) {
         struct sending *x = container_of(item, struct sending, link);
         if (replica_node(x->receiver) == node && x->state < SENDING_STAGED) {
             reached("snapshots: receiver lost");
             sending_end(x, false, 0);
         }
     }
-    for (struct list *item = s->takings.next; item != &s->takings; item = next) {
-        next = item->next;
+    list_each_safe(item, &s->takings) {
         struct receiving *t = container_of(item, struct receiving, link);
         if (replica_node(t->sender) == node && t->state < RECEIVING_STAGED) {
             reached("snapshots: sender lost");

@@ -52,10 +52,8 @@ void store_medium_wipe(struct store_medium *m)
 
 void store_medium_copy(struct store_medium *to, const struct store_medium *from)
 {
-    const struct omap_node *at = NULL;
-    struct omap_item item;
     ensure(to->rows.count == 0 && to->pending_count == 0);
-    while (omap_next(&from->rows, &at, &item)) {
+    omap_each(item, &from->rows) {
         omap_put(&to->rows, item.key, blob_ref(item.value));
     }
 }
@@ -111,9 +109,7 @@ static void apply(struct omap *rows, struct omap *rotten, struct omap *batch, st
         omap_remove_range(rows, from, to);
         omap_remove_range(rotten, from, to);
     }
-    const struct omap_node *at = NULL;
-    struct omap_item item;
-    while (omap_next(batch, &at, &item)) {
+    omap_each(item, batch) {
         omap_remove(rotten, item.key);
         if (item.value == NULL) {
             omap_remove(rows, item.key);
@@ -151,9 +147,7 @@ static enum status medium_append(struct store_medium *m, const struct store_batc
     buf_init(&b->drops, SIZE_MAX / 2);
     buf_append_bytes(&b->drops, batch->drops);
     omap_order(batch->rows, bytes_of(NULL, 0));
-    const struct omap_node *at = NULL;
-    struct omap_item item;
-    while (omap_next(batch->rows, &at, &item)) {
+    omap_each(item, batch->rows) {
         omap_put(&b->rows, item.key, item.value != NULL ? blob_ref(item.value) : NULL);
     }
     list_append(&m->pending, &b->link);
@@ -328,19 +322,16 @@ static void keep_older(struct engine_mem *e, struct bytes key, struct blob *valu
 
 static void keep_all_older(struct engine_mem *e, const struct store_batch *batch)
 {
-    struct omap_item item;
     struct bytes from;
     struct bytes to;
     for (size_t at = 0; store_drops_next(batch->drops, &at, &from, &to);) {
-        const struct omap_node *node = NULL;
-        while (omap_next(&e->rows, &node, &item)) {
+        omap_each(item, &e->rows) {
             if (bytes_compare(from, item.key) <= 0 && bytes_compare(item.key, to) < 0) {
                 keep_older(e, item.key, item.value);
             }
         }
     }
-    const struct omap_node *node = NULL;
-    while (omap_next(batch->rows, &node, &item)) {
+    omap_each(item, batch->rows) {
         struct omap_item older = {0};
         keep_older(e, item.key, omap_get(&e->rows, item.key, &older) ? older.value : NULL);
     }
@@ -349,9 +340,7 @@ static void keep_all_older(struct engine_mem *e, const struct store_batch *batch
 /* Replaces joined values with contiguous copies, as a disk would return them. */
 static void flatten(struct omap *rows)
 {
-    const struct omap_node *at = NULL;
-    struct omap_item item;
-    while (omap_next(rows, &at, &item)) {
+    omap_each(item, rows) {
         if (item.value != NULL && item.value->is_joined) {
             omap_put(rows, item.key, blob_flat(item.value));
         }

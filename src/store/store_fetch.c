@@ -131,10 +131,8 @@ static void take_newer(struct store_fetch *f)
 static void keep_rows(struct store_fetch *f)
 {
     struct store *s = f->store;
-    const struct omap_node *at = NULL;
-    struct omap_item item;
     take_newer(f);
-    while (omap_next(&f->rows, &at, &item)) {
+    omap_each(item, &f->rows) {
         struct blob *there = NULL;
         s->stats.fetches++;
         if (!row_cache_get(&s->cache, item.key, &there)) {

@@ -293,8 +293,7 @@ void tls_destroy(struct tls *t)
     while (!list_is_empty(&t->conns)) {
         tls_conn_destroy(container_of(t->conns.next, struct tls_conn, link));
     }
-    struct list *link = NULL;
-    while ((link = list_take_first(&t->listeners)) != NULL) {
+    list_drain(link, &t->listeners) {
         struct tls_listener *l = container_of(link, struct tls_listener, link);
         buf_deinit(&l->plain_answer);
         mem_free(l);
