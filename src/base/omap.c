@@ -362,7 +362,11 @@ bool omap_order_some(struct omap *m, struct bytes prefix, size_t rows_max)
     }
     if (count > 0) {
         qsort(places, count, sizeof places[0], compare_places);
-        (ordered_count(m) / count < REBUILD_PART ? rebuild : insert)(m, places, count);
+        if (ordered_count(m) / count < REBUILD_PART) {
+            rebuild(m, places, count);
+        } else {
+            insert(m, places, count);
+        }
         mem_free(places);
     }
     return n == NULL;

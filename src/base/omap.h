@@ -49,6 +49,7 @@ uint64_t omap_memory(const struct omap *m);
 /* Computes the hash for omap_get_hashed. seed must be the map's seed. */
 uint64_t omap_hash(struct bytes key, uint64_t seed);
 
+/* A map of zeros is empty too, and needs no such call. */
 void omap_init(struct omap *m);
 /* Frees all memory. The map is then empty and may be used again. */
 void omap_deinit(struct omap *m);

@@ -14,7 +14,6 @@ struct lock_table *lock_table_create(const struct lock_table_options *options)
     t->options = *options;
     struct omap *maps[] = {&t->leases, &t->locks, &t->sessions, &t->owners};
     for (size_t i = 0; i < COUNT_OF(maps); i++) {
-        omap_init(maps[i]);
         maps[i]->seed = options->hash_seed;
     }
     buf_init(&t->key, SIZE_MAX / 2);

@@ -23,8 +23,6 @@ struct held {
 
 void tracking_init(struct tracking *k, uint64_t hash_seed)
 {
-    omap_init(&k->trackers);
-    omap_init(&k->marks);
     k->marks.seed = hash_seed;
     list_init(&k->active);
     list_init(&k->marks_by_age);

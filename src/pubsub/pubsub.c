@@ -253,8 +253,6 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
     }
     p->own = (struct tally){.start_number = options->start_number, .nonce = options->nonce};
     recent_init(&p->recent);
-    omap_init(&p->topics);
-    omap_init(&p->subscriptions);
     p->topics.seed = options->hash_seed;
     for (size_t kind = 0; kind < TOPIC_KIND_COUNT; kind++) {
         list_init(&p->by_kind[kind]);

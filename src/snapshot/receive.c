@@ -76,7 +76,6 @@ static void receiving_start(struct snapshots *s, const struct snapshot_message *
     t->write.done = on_write;
     store_range_init(&t->range);
     t->range.done = on_range;
-    omap_init(&t->head);
     list_append(&s->takings, &t->link);
     g->receiving = t;
     s->stats.receiving++;

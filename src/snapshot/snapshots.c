@@ -63,7 +63,6 @@ struct snapshots *snapshots_create(struct env *env,
     list_init(&s->sendings);
     list_init(&s->takings);
     buf_init(&s->message, SCRATCH_BYTES_MAX);
-    omap_init(&s->taken);
     s->tick.cb = on_tick;
     s->rate.cb = on_rate;
     s->wake.cb = env_timer_do_nothing;

@@ -28,8 +28,6 @@ struct store_medium {
 struct store_medium *store_medium_create(void)
 {
     struct store_medium *m = mem_alloc_zero(sizeof *m);
-    omap_init(&m->rows);
-    omap_init(&m->rotten);
     list_init(&m->pending);
     return m;
 }
@@ -100,15 +98,20 @@ bool store_medium_rot(struct store_medium *m, uint64_t nth)
     return true;
 }
 
-/* Applies the drops and then the rows, so rows win. The batch keeps its own references. */
-static void apply(struct omap *rows, struct omap *rotten, struct omap *batch, struct bytes drops)
+static void remove_dropped(struct omap *rows, struct bytes drops)
 {
     struct bytes from;
     struct bytes to;
     for (size_t at = 0; store_drops_next(drops, &at, &from, &to);) {
         omap_remove_range(rows, from, to);
-        omap_remove_range(rotten, from, to);
     }
+}
+
+/* Applies the drops and then the rows, so rows win. The batch keeps its own references. */
+static void apply(struct omap *rows, struct omap *rotten, struct omap *batch, struct bytes drops)
+{
+    remove_dropped(rows, drops);
+    remove_dropped(rotten, drops);
     omap_each(item, batch) {
         omap_remove(rotten, item.key);
         if (item.value == NULL) {
@@ -143,7 +146,6 @@ static enum status medium_append(struct store_medium *m, const struct store_batc
         return STATUS_IO;
     }
     struct medium_batch *b = mem_alloc_zero(sizeof *b);
-    omap_init(&b->rows);
     buf_init(&b->drops, SIZE_MAX / 2);
     buf_append_bytes(&b->drops, batch->drops);
     omap_order(batch->rows, bytes_of(NULL, 0));
@@ -355,16 +357,10 @@ static void mem_written(struct store_engine *base, const struct store_batch *bat
         keep_all_older(e, batch);
     }
     if (base->ops->may_miss) {
-        struct omap none;
-        omap_init(&none);
-        apply(&e->rows, &none, batch->rows, batch->drops);
+        apply(&e->rows, &(struct omap){0}, batch->rows, batch->drops);
         return;
     }
-    struct bytes from;
-    struct bytes to;
-    for (size_t at = 0; store_drops_next(batch->drops, &at, &from, &to);) {
-        omap_remove_range(&e->rows, from, to);
-    }
+    remove_dropped(&e->rows, batch->drops);
     flatten(batch->rows);
     omap_merge(&e->rows, batch->rows);
 }
@@ -381,7 +377,6 @@ static enum status mem_sync(struct store_engine *base)
 static struct store_engine_snapshot *mem_snapshot_open(struct store_engine *base)
 {
     struct store_engine_snapshot *snapshot = mem_alloc_zero(sizeof *snapshot);
-    omap_init(&snapshot->older);
     list_append(&mem_of(base)->snapshots, &snapshot->link);
     return snapshot;
 }
@@ -436,11 +431,9 @@ static const struct store_engine_ops mem_miss_ops = {.may_miss = true, MEM_OPS};
 struct store_engine *store_engine_mem_create(struct store_medium *medium)
 {
     struct engine_mem *e = mem_alloc_zero(sizeof *e);
-    struct omap none;
+    struct omap none = {0};
     e->base.ops = &mem_ops;
     e->medium = medium;
-    omap_init(&none);
-    omap_init(&e->rows);
     list_init(&e->snapshots);
     if (medium != NULL) {
         apply(&e->rows, &none, &medium->rows, bytes_of("", 0));

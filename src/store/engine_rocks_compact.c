@@ -229,8 +229,7 @@ static void remove_tables(struct engine_rocks *e, struct bytes drops)
         rocksdb_delete_file_in_range(e->db, chars(from), from.size, chars(to), to.size, &failure);
         (void)rocks_settle(e, failure);
     }
-    struct omap none;
-    omap_init(&none);
+    struct omap none = {0};
     struct store_batch again = {.rows = &none, .drops = drops};
     (void)e->base.ops->write(&e->base, &again);
     (void)e->base.ops->sync(&e->base);

@@ -49,7 +49,6 @@ void store_cursor_init(struct store_cursor *c,
     *c = (struct store_cursor){.engine = s->engine, .snapshot = snapshot};
     buf_init(&c->from, SIZE_MAX / 2);
     buf_init(&c->to, SIZE_MAX / 2);
-    omap_init(&c->rows);
 }
 
 void store_cursor_deinit(struct store_cursor *c)

@@ -21,9 +21,6 @@ void store_init(struct store *s,
         .has_cache = engine->ops->may_miss,
         .is_starting = true,
     };
-    omap_init(&s->active);
-    omap_init(&s->writing_back);
-    omap_init(&s->pinned);
     s->active.seed = s->seed;
     s->writing_back.seed = s->seed;
     s->active.has_lanes = true;
@@ -32,6 +29,7 @@ void store_init(struct store *s,
     s->cache.seed = s->seed;
     buf_init(&s->drops, BUF_MAX);
     buf_init(&s->writing_back_drops, BUF_MAX);
+    buf_init(&s->compact_drops, BUF_MAX);
     buf_init(&s->key, BUF_MAX);
     buf_init(&s->needed, BUF_MAX);
     list_init(&s->seen);
@@ -42,7 +40,6 @@ void store_init(struct store *s,
     list_init(&s->writes_waiting);
     list_init(&s->snapshots);
     store_write_back_init(s);
-    store_compact_init(s);
 }
 
 void store_ready(struct store *s)

@@ -15,12 +15,6 @@ static void compact_done(struct env_work *work)
     buf_clear(&s->compact_drops, 0);
 }
 
-void store_compact_init(struct store *s)
-{
-    s->compact_work = (struct env_work){.run = compact_run, .done = compact_done};
-    buf_init(&s->compact_drops, SIZE_MAX / 2);
-}
-
 bool store_compact(struct store *s, struct buf *drops)
 {
     if (s->engine->ops->compact == NULL) {
@@ -42,6 +36,7 @@ bool store_compact(struct store *s, struct buf *drops)
     }
     s->is_compacting = true;
     s->compact_syncs = s->stats.syncs;
+    s->compact_work = (struct env_work){.run = compact_run, .done = compact_done};
     env_work_submit(s->env, &s->compact_work);
     return false;
 }

@@ -50,8 +50,8 @@ static enum status read_one(struct store_fetch *f, struct bytes key)
     struct store_engine *engine = f->store->engine;
     struct blob *value = NULL;
     bool is_once = f->is_once && engine->ops->read_once != NULL;
-    enum status status =
-        (is_once ? engine->ops->read_once : engine->ops->read)(engine, key, &value);
+    enum status status = is_once ? engine->ops->read_once(engine, key, &value)
+                                 : engine->ops->read(engine, key, &value);
     if (status == STATUS_OK || status == STATUS_NOT_FOUND) {
         omap_put(&f->rows, key, value);
         return STATUS_OK;
@@ -64,7 +64,6 @@ static enum status read_ahead(struct store_fetch *f, struct bytes from)
     struct store_engine *engine = f->store->engine;
     struct store_seen *seen = mem_alloc_zero(sizeof *seen);
     struct buf to;
-    omap_init(&seen->rows);
     buf_init(&seen->from, SIZE_MAX / 2);
     buf_append_bytes(&seen->from, from);
     seen->same_bytes = f->same_bytes;

@@ -57,9 +57,8 @@ void store_snapshots_drop(struct store *s);
 void store_wait_for_space(struct store *s);
 /* Resubmits the direct writes that failed on a full disk. */
 void store_writes_retry(struct store *s);
-/* These set up the jobs for write-back and sync, and for compaction. */
+/* Sets up the jobs for write-back and sync. */
 void store_write_back_init(struct store *s);
-void store_compact_init(struct store *s);
 
 /*
  * Counts rows for write_back_rows, which values and deletions may each reach. Under one limit, a

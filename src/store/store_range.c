@@ -108,7 +108,6 @@ void store_range_init(struct store_range *r)
     *r = (struct store_range){0};
     buf_init(&r->from, SIZE_MAX / 2);
     buf_init(&r->to, SIZE_MAX / 2);
-    omap_init(&r->rows);
 }
 
 enum status store_scan_on(struct store_engine *engine,
@@ -187,7 +186,6 @@ void store_write_init(struct store_write *w)
 {
     *w = (struct store_write){0};
     list_init(&w->link);
-    omap_init(&w->rows);
 }
 
 static void write_run(struct env_work *work)

@@ -86,11 +86,10 @@ static enum status seek_blocking(struct store *s,
                                  struct bytes name,
                                  struct omap_item *out_item)
 {
-    struct omap rows;
+    struct omap rows = {0};
     struct omap_item item;
     struct buf to;
     bool is_end = false;
-    omap_init(&rows);
     buf_init(&to, SIZE_MAX / 2);
     store_append_end(&to, name);
     struct store_scan scan = {.from = from, .to = buf_bytes(&to), .bytes_max = 1};
