@@ -38,18 +38,9 @@ static unsigned read_flags(lua_State *L)
             return flags;
         }
         unsigned flag = shebang_flag(values_bytes(L, -1), true);
-        if (flag == 0) {
-            redis_api_raise(L, "unknown flag given");
-        }
+        redis_require(L, flag != 0, "unknown flag given");
         flags |= flag;
         lua_pop(L, 1);
-    }
-}
-
-static void require(lua_State *L, bool holds, const char *error)
-{
-    if (!holds) {
-        redis_api_raise(L, error);
     }
 }
 
@@ -65,33 +56,34 @@ static void move_top_to(lua_State *L, int place)
 /* Moves the value on top to the place that the key below it names. */
 static void take_named_argument(lua_State *L)
 {
-    require(L,
-            lua_isstring(L, -2),
-            "named argument key given to redis.register_function is not a string");
+    redis_require(L,
+                  lua_isstring(L, -2),
+                  "named argument key given to redis.register_function is not a string");
     struct bytes key = values_bytes(L, -2);
     if (bytes_equal_nocase(key, "function_name")) {
-        require(L,
-                lua_isstring(L, -1),
-                "function_name argument given to redis.register_function must be a string");
+        redis_require(L,
+                      lua_isstring(L, -1),
+                      "function_name argument given to redis.register_function must be a string");
         lua_replace(L, NAME);
     } else if (bytes_equal_nocase(key, "description")) {
-        require(L,
-                lua_isstring(L, -1),
-                "description argument given to redis.register_function must be a string");
+        redis_require(L,
+                      lua_isstring(L, -1),
+                      "description argument given to redis.register_function must be a string");
         lua_replace(L, DESCRIPTION);
     } else if (bytes_equal_nocase(key, "callback")) {
-        require(L,
-                lua_isfunction(L, -1),
-                "callback argument given to redis.register_function must be a function");
+        redis_require(L,
+                      lua_isfunction(L, -1),
+                      "callback argument given to redis.register_function must be a function");
         lua_replace(L, CALLBACK);
     } else {
-        require(L,
-                bytes_equal_nocase(key, "flags"),
-                "unknown argument given to redis.register_function");
-        require(L,
-                lua_istable(L, -1),
-                "flags argument to redis.register_function must be a table representing function "
-                "flags");
+        redis_require(L,
+                      bytes_equal_nocase(key, "flags"),
+                      "unknown argument given to redis.register_function");
+        redis_require(
+            L,
+            lua_istable(L, -1),
+            "flags argument to redis.register_function must be a table representing function "
+            "flags");
         lua_pushinteger(L, read_flags(L));
         lua_replace(L, FLAGS);
         lua_pop(L, 1);
@@ -100,24 +92,31 @@ static void take_named_argument(lua_State *L)
 
 static void take_named_arguments(lua_State *L)
 {
-    require(L,
-            lua_istable(L, 1),
-            "calling redis.register_function with a single argument is only applicable to Lua "
-            "table (representing named arguments).");
+    redis_require(
+        L,
+        lua_istable(L, 1),
+        "calling redis.register_function with a single argument is only applicable to Lua "
+        "table (representing named arguments).");
     move_top_to(L, NAMED_ARGUMENTS);
     for (lua_pushnil(L); lua_next(L, NAMED_ARGUMENTS);) {
         take_named_argument(L);
     }
-    require(L, !lua_isnil(L, NAME), "redis.register_function must get a function name argument");
-    require(L, !lua_isnil(L, CALLBACK), "redis.register_function must get a callback argument");
+    redis_require(L,
+                  !lua_isnil(L, NAME),
+                  "redis.register_function must get a function name argument");
+    redis_require(L,
+                  !lua_isnil(L, CALLBACK),
+                  "redis.register_function must get a callback argument");
 }
 
 static void take_positional_arguments(lua_State *L)
 {
-    require(L, lua_isstring(L, 1), "first argument to redis.register_function must be a string");
-    require(L,
-            lua_isfunction(L, 2),
-            "second argument to redis.register_function must be a function");
+    redis_require(L,
+                  lua_isstring(L, 1),
+                  "first argument to redis.register_function must be a string");
+    redis_require(L,
+                  lua_isfunction(L, 2),
+                  "second argument to redis.register_function must be a function");
     move_top_to(L, CALLBACK);
 }
 
@@ -137,7 +136,7 @@ static void add_record(lua_State *L, struct bytes name)
     push_in_lower_case(L, name);
     lua_pushvalue(L, -1);
     lua_rawget(L, -3);
-    require(L, lua_isnil(L, -1), "Function already exists in the library");
+    redis_require(L, lua_isnil(L, -1), "Function already exists in the library");
     lua_pop(L, 1);
     lua_pushboolean(L, true);
     lua_rawset(L, -3);
@@ -155,12 +154,18 @@ static void add_record(lua_State *L, struct bytes name)
 int functions_register(lua_State *L)
 {
     struct run *r = running;
-    require(L,
-            r->stage != RUN_STAGE_RUNNING,
-            "redis.register_function can only be called on FUNCTION LOAD command");
+    redis_require(L,
+                  r->stage != RUN_STAGE_RUNNING,
+                  "redis.register_function can only be called on FUNCTION LOAD command");
     int count = lua_gettop(L);
-    require(L, count == 1 || count == 2, "wrong number of arguments to redis.register_function");
-    (count == 1 ? take_named_arguments : take_positional_arguments)(L);
+    redis_require(L,
+                  count == 1 || count == 2,
+                  "wrong number of arguments to redis.register_function");
+    if (count == 1) {
+        take_named_arguments(L);
+    } else {
+        take_positional_arguments(L);
+    }
 
     /* A library can compute names, but not more of them than its text could have held. */
     struct bytes name = values_bytes(L, NAME);
@@ -170,7 +175,7 @@ int functions_register(lua_State *L)
                    LIMIT_SCRIPT_BYTES);
     }
     run_spend(name.size * 2);
-    require(L, shebang_is_name(name), SHEBANG_BAD_NAME);
+    redis_require(L, shebang_is_name(name), SHEBANG_BAD_NAME);
 
     struct bytes wanted = r->input->program.function;
     if (r->stage == RUN_STAGE_CHECKING_LIBRARY) {

@@ -218,7 +218,9 @@ static bool compile(lua_State *L, bool is_library, struct bytes text)
 {
     struct run *r = running;
     struct shebang shebang = {.library_name = &r->interpreter->library_name};
-    if (!(is_library ? shebang_of_library : shebang_of_script)(text, &shebang, r->reply)) {
+    bool is_valid = is_library ? shebang_of_library(text, &shebang, r->reply)
+                               : shebang_of_script(text, &shebang, r->reply);
+    if (!is_valid) {
         return false;
     }
     if (text.size > LIMIT_SCRIPT_BYTES) {

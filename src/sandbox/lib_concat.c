@@ -8,7 +8,7 @@ static size_t measure_joined(lua_State *L, int first, int last, size_t separator
 {
     size_t size = 0;
     for (int64_t i = first; i <= last; i++) {
-        sandbox_spend(L, LIB_WORK_VALUE);
+        run_spend(LIB_WORK_VALUE);
         lua_rawgeti(L, ARG_TABLE, (int)i);
         if (!lua_isstring(L, -1)) {
             lib_fail(L,
@@ -33,7 +33,7 @@ static int table_concat(lua_State *L)
     lib_builder_init(&b, L);
     lib_builder_grow(&b, measure_joined(L, first, last, separator.size));
     for (int64_t i = first; i <= last; i++) {
-        sandbox_spend(L, LIB_WORK_VALUE);
+        run_spend(LIB_WORK_VALUE);
         lua_rawgeti(L, ARG_TABLE, (int)i);
         lib_builder_add(&b, lib_check_bytes(L, -1));
         lua_pop(L, 1);

@@ -68,7 +68,7 @@ static void add_item(struct lib_builder *b, struct conversion *c, const char *mo
 #pragma GCC diagnostic pop
     va_end(args);
     ensure(size >= 0 && (size_t)size < sizeof item);
-    sandbox_spend(b->L, LIB_WORK_NUMBER + WORK_ITEM_BYTE * (uint64_t)size);
+    run_spend(LIB_WORK_NUMBER + WORK_ITEM_BYTE * (uint64_t)size);
     lib_builder_add(b, bytes_of_text(item));
 }
 
@@ -88,7 +88,7 @@ static void add_quoted(struct lib_builder *b, struct bytes text)
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
         if (i % LIB_PIECE_BYTES == 0) {
-            sandbox_spend(b->L, WORK_QUOTED_BYTE * lib_piece(text.size - i));
+            run_spend(WORK_QUOTED_BYTE * lib_piece(text.size - i));
         }
         if (c == '\0' || c == '\r') {
             lib_builder_add(b, bytes_of_text(c == '\0' ? "\\000" : "\\r"));
@@ -152,9 +152,9 @@ static int string_format(lua_State *L)
     lib_builder_init(&b, L);
     for (size_t at = 0; at < format.size;) {
         const uint8_t *rest = format.data + at;
-        sandbox_spend(L, LIB_WORK_VALUE);
+        run_spend(LIB_WORK_VALUE);
         if (rest[0] != '%') {
-            size_t size = lib_find_byte(L, bytes_of(rest, format.size - at), '%');
+            size_t size = lib_find_byte(bytes_of(rest, format.size - at), '%');
             lib_builder_add(&b, bytes_of(rest, size));
             at += size;
         } else if (rest[1] == '%') {

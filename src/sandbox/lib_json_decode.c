@@ -77,10 +77,10 @@ static inline size_t span(const struct json_decoder *d, bool (*is_of_kind)(char 
     size_t size = 0;
     while (is_of_kind(d->at[size])) {
         if (++size % LIB_PIECE_BYTES == 0) {
-            sandbox_spend(d->L, WORK_SCANNED_BYTE * LIB_PIECE_BYTES);
+            run_spend(WORK_SCANNED_BYTE * LIB_PIECE_BYTES);
         }
     }
-    sandbox_spend(d->L, LIB_WORK_VALUE / 2 + WORK_SCANNED_BYTE * (size % LIB_PIECE_BYTES));
+    run_spend(LIB_WORK_VALUE / 2 + WORK_SCANNED_BYTE * (size % LIB_PIECE_BYTES));
     return size;
 }
 
@@ -204,9 +204,9 @@ static enum token take_number(struct json_decoder *d)
     char *end;
     size_t size = span(d, may_be_in_number);
     if (size > LIMIT_SCRIPT_NUMERAL_BYTES) {
-        sandbox_exceed(d->L, "ERR script decodes a number that is longer than the limit");
+        run_exceed("ERR script decodes a number that is longer than the limit");
     }
-    sandbox_spend(d->L, LIB_WORK_NUMBER + LIB_WORK_VALUE * size);
+    run_spend(LIB_WORK_NUMBER + LIB_WORK_VALUE * size);
     lua_Number n = strtod(d->at, &end);
     if (end == d->at) {
         return invalid(d, "invalid number");

@@ -77,7 +77,7 @@ __attribute__((noinline)) static void add_string(struct json_encoder *e, int ind
     lib_builder_add_byte(&e->out, '"');
     for (size_t at = 0; at < text.size; at += LIB_PIECE_BYTES) {
         size_t size = lib_piece(text.size - at);
-        sandbox_spend(e->L, WORK_STRING_BYTE * size);
+        run_spend(WORK_STRING_BYTE * size);
         add_escaped(e, bytes_of(text.data + at, size));
     }
     lib_builder_add_byte(&e->out, '"');
@@ -95,7 +95,7 @@ __attribute__((noinline)) static void add_number(struct json_encoder *e, int ind
         add_text(e, "nan");
     } else {
         char text[NUMBER_BYTES];
-        sandbox_spend(e->L, LIB_WORK_NUMBER);
+        run_spend(LIB_WORK_NUMBER);
         int size = snprintf(text, sizeof text, "%.*g", e->settings.encode_number_precision, n);
         ensure(size > 0 && (size_t)size < sizeof text);
         add_text(e, text);
@@ -112,7 +112,7 @@ static int array_length(struct json_encoder *e)
     int length = 0;
     for (lua_pushnil(L); lua_next(L, -2) != 0; lua_pop(L, 1), count++) {
         lua_Number key = lua_type(L, -2) == LUA_TNUMBER ? lua_tonumber(L, -2) : 0;
-        sandbox_spend(L, LIB_WORK_VALUE);
+        run_spend(LIB_WORK_VALUE);
         /* A key beyond an int, such as a time in milliseconds, makes an object too. */
         if (key < 1 || key > INT32_MAX || key != (int)key) {
             lua_pop(L, 2);
@@ -168,7 +168,7 @@ static void add_scalar(struct json_encoder *e)
 static void add_value(struct json_encoder *e)
 {
     lua_State *L = e->L;
-    sandbox_spend(L, LIB_WORK_VALUE);
+    run_spend(LIB_WORK_VALUE);
     if (!lua_istable(L, -1)) {
         add_scalar(e);
         lua_pop(L, 1);

@@ -34,11 +34,11 @@ static void pay(struct matcher *m)
 {
     uint64_t steps = m->steps_unpaid;
     if (steps > m->steps_left) {
-        sandbox_exceed(m->L, "ERR script needs too many steps to match a pattern");
+        run_exceed("ERR script needs too many steps to match a pattern");
     }
     m->steps_left -= steps;
     m->steps_unpaid = 0;
-    sandbox_spend(m->L, WORK_STEP * steps);
+    run_spend(WORK_STEP * steps);
 }
 
 static inline void take_steps(struct matcher *m, uint64_t count)
@@ -175,7 +175,7 @@ static inline bool item_matches(struct matcher *m,
 static void remember(struct matcher *m, struct choices *choices, struct choice choice)
 {
     if (choices->count == LIMIT_SCRIPT_PATTERN_CHOICES) {
-        sandbox_exceed(m->L, "ERR script matches a pattern with too many repeated items");
+        run_exceed("ERR script matches a pattern with too many repeated items");
     }
     choice.state = m->state;
     choices->stack[choices->count++] = choice;
@@ -363,9 +363,7 @@ bool matcher_search_plain(struct matcher *m, size_t from, struct bytes text)
     bool is_found = false;
     for (size_t at = from; at + text.size <= m->subject.size && !is_found; at++) {
         if (text.size > 0) {
-            at += lib_find_byte(m->L,
-                                bytes_of(m->subject.data + at, m->subject.size - at),
-                                *text.data);
+            at += lib_find_byte(bytes_of(m->subject.data + at, m->subject.size - at), *text.data);
         }
         take_steps(m, 1);
         m->match = bytes_of(m->subject.data + at, text.size);

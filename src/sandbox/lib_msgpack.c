@@ -102,7 +102,7 @@ static int count_keys(lua_State *L, bool *out_is_array)
     bool has_only_indexes = true;
     for (lua_pushnil(L); lua_next(L, -2) != 0; lua_pop(L, 1), count++) {
         lua_Number key = lua_type(L, -2) == LUA_TNUMBER ? lua_tonumber(L, -2) : 0;
-        sandbox_spend(L, LIB_WORK_VALUE);
+        run_spend(LIB_WORK_VALUE);
         has_only_indexes = has_only_indexes && key >= 1 && key == (lua_Number)lib_to_i64(key);
         largest = key > largest ? key : largest;
     }
@@ -117,7 +117,7 @@ static void pack_value(struct lib_builder *b, int depth)
 {
     lua_State *L = b->L;
     int type = lua_type(L, -1);
-    sandbox_spend(L, LIB_WORK_VALUE);
+    run_spend(LIB_WORK_VALUE);
     if (type == LUA_TSTRING) {
         pack_string(b, lib_check_bytes(L, -1));
     } else if (type == LUA_TNUMBER) {
@@ -235,7 +235,7 @@ static void unpack_value(struct reader *r)
 {
     lua_State *L = r->L;
     unsigned tag = (unsigned)take_unsigned(r, 1);
-    sandbox_spend(L, LIB_WORK_VALUE);
+    run_spend(LIB_WORK_VALUE);
     luaL_checkstack(L,
                     1,
                     "too many return values at once; use unpack_one or unpack_limit instead.");

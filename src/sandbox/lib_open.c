@@ -26,8 +26,3 @@ void sandbox_open_libraries(lua_State *L)
     add_library(L, "struct", lib_struct_open);
     lib_bit_open(L);
 }
-
-void sandbox_reset_libraries(lua_State *L)
-{
-    lib_json_reset(L);
-}

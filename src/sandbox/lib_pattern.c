@@ -78,11 +78,11 @@ static size_t check_start(lua_State *L, int arg, struct bytes subject)
 }
 
 /* As in Lua 5.1, special bytes behind a zero byte do not count. */
-static bool is_plain(lua_State *L, struct bytes pattern)
+static bool is_plain(struct bytes pattern)
 {
     for (size_t i = 0; pattern.data[i] != '\0'; i++) {
         if (i % LIB_PIECE_BYTES == 0) {
-            sandbox_spend(L, WORK_PATTERN_BYTE * lib_piece(pattern.size - i));
+            run_spend(WORK_PATTERN_BYTE * lib_piece(pattern.size - i));
         }
         if (strchr(SPECIAL_BYTES, pattern.data[i]) != NULL) {
             return false;
@@ -96,7 +96,7 @@ static bool search_arguments(lua_State *L, struct matcher *m, bool may_be_plain)
     struct bytes subject = lib_check_bytes(L, ARG_SUBJECT);
     struct bytes pattern = lib_check_bytes(L, ARG_PATTERN);
     size_t from = check_start(L, 3, subject);
-    if (may_be_plain && (lua_toboolean(L, 4) || is_plain(L, pattern))) {
+    if (may_be_plain && (lua_toboolean(L, 4) || is_plain(pattern))) {
         matcher_init(m, L, subject, pattern);
         return matcher_search_plain(m, from, pattern);
     }
@@ -183,8 +183,8 @@ static void add_escape(struct lib_builder *b, const struct matcher *m, uint8_t n
 static void add_expanded(struct lib_builder *b, const struct matcher *m, struct bytes text)
 {
     for (size_t at = 0; at < text.size; at += 2) {
-        size_t size = lib_find_byte(b->L, bytes_of(text.data + at, text.size - at), '%');
-        sandbox_spend(b->L, LIB_WORK_VALUE);
+        size_t size = lib_find_byte(bytes_of(text.data + at, text.size - at), '%');
+        run_spend(LIB_WORK_VALUE);
         lib_builder_add(b, bytes_of(text.data + at, size));
         at += size;
         if (at < text.size) {
@@ -196,7 +196,7 @@ static void add_expanded(struct lib_builder *b, const struct matcher *m, struct 
 static void add_replacement(struct lib_builder *b, const struct matcher *m)
 {
     lua_State *L = b->L;
-    sandbox_spend(L, LIB_WORK_VALUE);
+    run_spend(LIB_WORK_VALUE);
     if (lua_isstring(L, ARG_REPLACEMENT)) {
         add_expanded(b, m, lib_check_bytes(L, ARG_REPLACEMENT));
         return;

@@ -15,7 +15,7 @@ static int push_mapped(lua_State *L, map_fn *map)
     uint8_t *to = lib_builder_extend(&b, from.size);
     for (size_t at = 0; at < from.size; at += LIB_PIECE_BYTES) {
         size_t size = lib_piece(from.size - at);
-        sandbox_spend(L, WORK_MAPPED_BYTE * size);
+        run_spend(WORK_MAPPED_BYTE * size);
         map(to + at, from, at, size);
     }
     lib_builder_push(&b);

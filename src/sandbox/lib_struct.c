@@ -45,7 +45,7 @@ static size_t take_size(struct format *f, size_t absent)
 {
     size_t size = isdigit((uint8_t)*f->at) ? 0 : absent;
     for (; isdigit((uint8_t)*f->at); f->at++) {
-        sandbox_spend(f->L, WORK_DIGIT);
+        run_spend(WORK_DIGIT);
         size = size * 10 + (size_t)(*f->at - '0');
         if (size > INT32_MAX) {
             lib_fail(f->L, "integral size overflow");
@@ -73,7 +73,7 @@ static struct field take_field(struct format *f)
         {'s', FIELD_TERMINATED, 0},
     };
     struct field field = {*f->at++, FIELD_NONE, 0};
-    sandbox_spend(f->L, LIB_WORK_VALUE);
+    run_spend(LIB_WORK_VALUE);
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
         field = fields[i].letter == field.letter ? fields[i] : field;
     }
@@ -270,7 +270,7 @@ static int struct_unpack(lua_State *L)
             check_room(L, data, offset, field.size);
             lib_push_bytes(L, bytes_of(rest.data, field.size));
         } else if (field.kind == FIELD_TERMINATED) {
-            field.size = lib_find_byte(L, rest, 0) + 1;
+            field.size = lib_find_byte(rest, 0) + 1;
             if (field.size > rest.size) {
                 lib_fail(L, "unfinished string in data");
             }

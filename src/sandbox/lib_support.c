@@ -28,7 +28,7 @@ struct bytes lib_check_bytes(lua_State *L, int arg)
 {
     size_t size;
     if (lua_type(L, arg) == LUA_TNUMBER) {
-        sandbox_spend(L, LIB_WORK_NUMBER);
+        run_spend(LIB_WORK_NUMBER);
     }
     const char *text = luaL_checklstring(L, arg, &size);
     return bytes_of(text, size);
@@ -55,13 +55,13 @@ void lib_push_bytes(lua_State *L, struct bytes bytes)
     lua_pushlstring(L, (const char *)bytes.data, bytes.size);
 }
 
-size_t lib_find_byte(lua_State *L, struct bytes bytes, uint8_t byte)
+size_t lib_find_byte(struct bytes bytes, uint8_t byte)
 {
     for (size_t at = 0; at < bytes.size; at += LIB_PIECE_BYTES) {
         size_t size = lib_piece(bytes.size - at);
         const uint8_t *found = memchr(bytes.data + at, byte, size);
         size_t passed = found != NULL ? (size_t)(found - (bytes.data + at)) : size;
-        sandbox_spend(L, passed / SEARCHED_BYTES_PER_WORK);
+        run_spend(passed / SEARCHED_BYTES_PER_WORK);
         if (found != NULL) {
             return at + passed;
         }
@@ -71,11 +71,11 @@ size_t lib_find_byte(lua_State *L, struct bytes bytes, uint8_t byte)
 
 /* ---- the builder ----------------------------------------------------------------------------- */
 
-static void copy(lua_State *L, uint8_t *to, struct bytes from)
+static void copy(uint8_t *to, struct bytes from)
 {
     for (size_t at = 0; at < from.size; at += LIB_PIECE_BYTES) {
         size_t size = lib_piece(from.size - at);
-        sandbox_spend(L, size);
+        run_spend(size);
         memcpy(to + at, from.data + at, size);
     }
 }
@@ -101,7 +101,7 @@ void lib_builder_grow(struct lib_builder *b, size_t size)
     size_t capacity = needed > grown ? needed : grown;
     vm_make_room(b->L, capacity);
     uint8_t *data = lua_newuserdata(b->L, capacity);
-    copy(b->L, data, bytes_of(b->data, b->size));
+    copy(data, bytes_of(b->data, b->size));
     lua_replace(b->L, b->slot);
     b->data = data;
     b->capacity = capacity;
@@ -109,7 +109,7 @@ void lib_builder_grow(struct lib_builder *b, size_t size)
 
 void lib_builder_add(struct lib_builder *b, struct bytes bytes)
 {
-    copy(b->L, lib_builder_extend(b, bytes.size), bytes);
+    copy(lib_builder_extend(b, bytes.size), bytes);
 }
 
 void lib_builder_push(struct lib_builder *b)

@@ -10,7 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
-#include "sandbox/budget.h"
+#include "sandbox/run.h"
 
 /* A loop over a string accounts for its work at least once per this many bytes. */
 #define LIB_PIECE_BYTES (64u * KIB)
@@ -29,6 +29,7 @@ void lib_msgpack_open(lua_State *L);
 void lib_struct_open(lua_State *L);
 /* Sets the global. */
 void lib_bit_open(lua_State *L);
+/* Restores the settings of cjson, which are all that the libraries keep. It never raises. */
 void lib_json_reset(lua_State *L);
 
 /* This is luaL_error, declared so that the compiler knows that it never returns. */
@@ -49,7 +50,7 @@ static inline size_t lib_piece(size_t size)
 
 void lib_push_bytes(lua_State *L, struct bytes bytes);
 /* Returns the number of bytes before the first one that equals `byte`, or the size if none does. */
-size_t lib_find_byte(lua_State *L, struct bytes bytes, uint8_t byte);
+size_t lib_find_byte(struct bytes bytes, uint8_t byte);
 
 /*
  * A builder collects a string. Unlike luaL_Buffer it copies in pieces, and needs the memory of its

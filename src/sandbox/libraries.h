@@ -6,10 +6,8 @@
 
 /*
  * Sets the globals cjson, cmsgpack, struct and bit, and replaces the functions that could run long
- * without calling sandbox_spend. The base, string and table libraries must be open and unsealed.
+ * without calling run_spend. The base, string and table libraries must be open and unsealed.
  */
 void sandbox_open_libraries(lua_State *L);
-/* Restores the settings of cjson, which are all that the libraries keep. It never raises. */
-void sandbox_reset_libraries(lua_State *L);
 
 #endif

@@ -30,10 +30,12 @@ static int return_error(lua_State *L, const char *text)
     return 1;
 }
 
-int redis_api_raise(lua_State *L, const char *text)
+void redis_require(lua_State *L, bool holds, const char *text)
 {
-    return_error(L, text);
-    return lua_error(L);
+    if (!holds) {
+        return_error(L, text);
+        lua_error(L);
+    }
 }
 
 /* Lua's own conversion would keep only 14 digits. */
@@ -115,13 +117,11 @@ static int protected_call(lua_State *L)
 static int check_acl(lua_State *L)
 {
     const char *error = prepare_command(L);
-    if (error != NULL) {
-        return redis_api_raise(L, error);
-    }
+    redis_require(L, error == NULL, error);
     enum sandbox_permission permission = run_may(list_args(L), (size_t)lua_gettop(L));
-    if (permission == SANDBOX_NO_SUCH_COMMAND) {
-        return redis_api_raise(L, "Invalid command passed to redis.acl_check_cmd()");
-    }
+    redis_require(L,
+                  permission != SANDBOX_NO_SUCH_COMMAND,
+                  "Invalid command passed to redis.acl_check_cmd()");
     lua_pushboolean(L, permission == SANDBOX_ALLOWED);
     return 1;
 }
@@ -154,9 +154,7 @@ static int status_reply(lua_State *L)
 
 static int sha1_hex(lua_State *L)
 {
-    if (lua_gettop(L) != 1) {
-        return redis_api_raise(L, "wrong number of arguments");
-    }
+    redis_require(L, lua_gettop(L) == 1, "wrong number of arguments");
     struct bytes text = values_bytes(L, 1);
     SHA1_CTX sha;
     SHA1Init(&sha);
@@ -180,15 +178,9 @@ static bool is_between(lua_State *L, double low, double high)
 
 static int log_line(lua_State *L)
 {
-    if (lua_gettop(L) < 2) {
-        return redis_api_raise(L, "redis.log() requires two arguments or more.");
-    }
-    if (!lua_isnumber(L, 1)) {
-        return redis_api_raise(L, "First argument must be a number (log level).");
-    }
-    if (!is_between(L, 0, LOG_LEVEL_MAX)) {
-        return redis_api_raise(L, "Invalid debug level.");
-    }
+    redis_require(L, lua_gettop(L) >= 2, "redis.log() requires two arguments or more.");
+    redis_require(L, lua_isnumber(L, 1), "First argument must be a number (log level).");
+    redis_require(L, is_between(L, 0, LOG_LEVEL_MAX), "Invalid debug level.");
     uint8_t line[LOG_LINE_BYTES_MAX];
     size_t size = 0;
     for (int i = 2; i <= lua_gettop(L) && size < sizeof line; i++) {
@@ -212,12 +204,8 @@ static int log_line(lua_State *L)
 
 static int set_resp(lua_State *L)
 {
-    if (lua_gettop(L) != 1) {
-        return redis_api_raise(L, "redis.setresp() requires one argument.");
-    }
-    if (!is_between(L, 2, 3)) {
-        return redis_api_raise(L, "RESP version must be 2 or 3.");
-    }
+    redis_require(L, lua_gettop(L) == 1, "redis.setresp() requires one argument.");
+    redis_require(L, is_between(L, 2, 3), "RESP version must be 2 or 3.");
     running->call_resp = (uint8_t)lua_tointeger(L, 1);
     return 0;
 }
@@ -225,14 +213,10 @@ static int set_resp(lua_State *L)
 /* Every write is replicated, whatever a script asks for. */
 static int set_replication(lua_State *L)
 {
-    if (lua_gettop(L) != 1) {
-        return redis_api_raise(L, "redis.set_repl() requires two arguments.");
-    }
-    if (!is_between(L, 0, REPL_ALL)) {
-        return redis_api_raise(
-            L,
-            "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
-    }
+    redis_require(L, lua_gettop(L) == 1, "redis.set_repl() requires two arguments.");
+    redis_require(L,
+                  is_between(L, 0, REPL_ALL),
+                  "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
     return 0;
 }
 

@@ -3,6 +3,7 @@
 #define SANDBOX_REDIS_API_H
 
 #include <lua.h>
+#include <stdbool.h>
 
 /* The table has different fields for each of these. */
 enum redis_api_user {
@@ -12,8 +13,8 @@ enum redis_api_user {
 };
 
 void redis_api_push(lua_State *L, enum redis_api_user user);
-/* Raises {err = "ERR " .. text}. */
-int redis_api_raise(lua_State *L, const char *text);
+/* Raises {err = "ERR <text>"} unless the condition holds. */
+void redis_require(lua_State *L, bool holds, const char *text);
 /* This error handler returns a table with `err`, and with `source` and `line` if they are known. */
 int redis_api_describe_error(lua_State *L);
 

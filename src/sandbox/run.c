@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "protocol/resp_writer.h"
-#include "sandbox/budget.h"
 
 #define CALL_WORK 100u
 #define LOG_WORK 20000u
@@ -89,16 +88,4 @@ void run_exceed(const char *format, ...)
     r->reply->size = r->reply_start;
     resp_write_error(r->reply, text);
     longjmp(*r->exit, 1);
-}
-
-void sandbox_spend(lua_State *L, uint64_t work)
-{
-    (void)L;
-    run_spend(work);
-}
-
-void sandbox_exceed(lua_State *L, const char *text)
-{
-    (void)L;
-    run_exceed("%s", text);
 }

@@ -45,6 +45,10 @@ bool run_report(struct run *r);
 /* Works like run_report, but leaves the run if it was stopped. */
 void run_yield(void);
 
+/*
+ * Accounts for work, in units of about a nanosecond. The host may then pause the run, which leaves
+ * Lua's memory as it is, or end it past every pcall. So a caller must hold no memory but Lua's.
+ */
 static inline void run_spend(uint64_t work)
 {
     running->work += work;

@@ -8,6 +8,7 @@
 #include "protocol/resp_writer.h"
 #include "sandbox/functions.h"
 #include "sandbox/interpreter.h"
+#include "sandbox/lib_support.h"
 #include "sandbox/libraries.h"
 #include "sandbox/redis_api.h"
 #include "sandbox/run.h"
@@ -213,7 +214,7 @@ static void push_list(lua_State *L, const struct bytes *items, size_t count)
 {
     lua_createtable(L, (int)count, 0);
     for (size_t i = 0; i < count; i++) {
-        values_push_bytes(L, items[i]);
+        lib_push_bytes(L, items[i]);
         lua_rawseti(L, -2, (int)i + 1);
     }
 }
@@ -227,7 +228,7 @@ static void use_globals(lua_State *L, enum kept globals)
 
 static void call_and_reply(lua_State *L, int arg_count)
 {
-    sandbox_reset_libraries(L);
+    lib_json_reset(L);
     running->stage = RUN_STAGE_RUNNING;
     lua_call(L, arg_count, 1);
     values_write_reply(L);

@@ -24,7 +24,8 @@ unsigned shebang_flag(struct bytes name, bool ignores_case)
         {"allow-cross-slot-keys", SANDBOX_ALLOW_CROSS_SLOT_KEYS},
     };
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
-        if ((ignores_case ? bytes_equal_nocase : bytes_equal_text)(name, flags[i].name)) {
+        if (bytes_equal_text(name, flags[i].name) ||
+            (ignores_case && bytes_equal_nocase(name, flags[i].name))) {
             return flags[i].flag;
         }
     }

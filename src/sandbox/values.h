@@ -24,7 +24,6 @@ static inline int values_push_field(lua_State *L, int index, const char *name)
 
 /* values_from_resp.c */
 
-void values_push_bytes(lua_State *L, struct bytes bytes);
 /* Pushes {err = text}. A text of one word gets the code ERR. */
 void values_push_error(lua_State *L, struct bytes text);
 /* Pushes the value for a command's reply. */

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "protocol/resp_reply.h"
+#include "sandbox/lib_support.h"
 #include "sandbox/run.h"
 #include "sandbox/values.h"
 #include "sandbox/vm.h"
@@ -15,12 +16,6 @@ struct level {
     int64_t count;
     int64_t done;
 };
-
-void values_push_bytes(lua_State *L, struct bytes bytes)
-{
-    vm_make_room(L, bytes.size);
-    lua_pushlstring(L, (const char *)bytes.data, bytes.size);
-}
 
 /* Replaces the value on top by a table that has it as its only field. */
 static void wrap(lua_State *L, const char *name)
@@ -47,19 +42,19 @@ void values_push_error(lua_State *L, struct bytes text)
     for (; first < end && is_line_end(end[-1]); end--) {
         run_spend(1);
     }
-    values_push_bytes(L,
-                      space != NULL ? bytes_of(text.data, (size_t)(space + 1 - text.data))
-                                    : bytes_of_text("ERR "));
-    values_push_bytes(L, bytes_of(first, (size_t)(end - first)));
+    lib_push_bytes(L,
+                   space != NULL ? bytes_of(text.data, (size_t)(space + 1 - text.data))
+                                 : bytes_of_text("ERR "));
+    lib_push_bytes(L, bytes_of(first, (size_t)(end - first)));
     lua_concat(L, 2);
     wrap(L, "err");
 }
 
 static void push_verbatim(lua_State *L, struct bytes text)
 {
-    values_push_bytes(L, text);
+    lib_push_bytes(L, text);
     wrap(L, "string");
-    values_push_bytes(L, bytes_of(text.data - VERBATIM_FORMAT_BYTES - 1, VERBATIM_FORMAT_BYTES));
+    lib_push_bytes(L, bytes_of(text.data - VERBATIM_FORMAT_BYTES - 1, VERBATIM_FORMAT_BYTES));
     lua_setfield(L, -2, "format");
     wrap(L, "verbatim_string");
 }
@@ -86,11 +81,11 @@ static bool push_value(lua_State *L, const struct resp_value *v)
         wrap(L, "double");
         break;
     case RESP_TYPE_BULK:
-        values_push_bytes(L, v->text);
+        lib_push_bytes(L, v->text);
         break;
     case RESP_TYPE_SIMPLE:
     case RESP_TYPE_BIG_NUMBER:
-        values_push_bytes(L, v->text);
+        lib_push_bytes(L, v->text);
         wrap(L, v->type == RESP_TYPE_SIMPLE ? "ok" : "big_number");
         break;
     case RESP_TYPE_VERBATIM:

@@ -3,6 +3,7 @@
 
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
+#include "sandbox/lib_support.h"
 #include "sandbox/run.h"
 #include "sandbox/values.h"
 #include "sandbox/vm.h"
@@ -196,12 +197,6 @@ static void push_next_of(lua_State *L, struct level *level)
     }
 }
 
-/* A number that does not fit becomes what it does in Redis on x86. */
-static int64_t integer_of(double number)
-{
-    return number >= -0x1p63 && number < 0x1p63 ? (int64_t)number : INT64_MIN;
-}
-
 /* Writes the value on top, unless it is an aggregate. */
 static bool write_scalar(lua_State *L)
 {
@@ -213,7 +208,7 @@ static bool write_scalar(lua_State *L)
     if (type == LUA_TSTRING) {
         write_bulk(values_bytes(L, -1), 0);
     } else if (type == LUA_TNUMBER) {
-        resp_write_integer(r->reply, integer_of(lua_tonumber(L, -1)));
+        resp_write_integer(r->reply, lib_to_i64(lua_tonumber(L, -1)));
     } else if (type == LUA_TBOOLEAN && r->call_resp == 3) {
         resp_write_bool(r->reply, r->input->resp, lua_toboolean(L, -1));
     } else if (type == LUA_TBOOLEAN && lua_toboolean(L, -1)) {
