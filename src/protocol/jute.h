@@ -106,7 +106,6 @@ enum zk_permission {
 
 #define ZK_ANY_VERSION (-1)
 #define ZK_PASSWORD_BYTES 16u
-#define ZK_STAT_BYTES 68u
 
 struct zk_stat {
     int64_t czxid;

@@ -25,12 +25,6 @@ _Static_assert(ARGS_KEPT_MAX * 100000u <= LIMIT_VALUE_BYTES &&
                    LIMIT_VALUE_BYTES <= LIMIT_COMMAND_BYTES,
                "a short request needs no check of its size");
 
-enum line {
-    LINE_FOUND,
-    LINE_MORE,
-    LINE_TOO_LONG,
-};
-
 void resp_parser_init(struct resp_parser *p)
 {
     *p = (struct resp_parser){.state = RESP_PARSER_STATE_START};
@@ -108,8 +102,11 @@ static void args_point_into(struct resp_parser *p, struct bytes input)
     }
 }
 
-/* Looks for the end of the line that begins at p->offset, from where the last search stopped. */
-static enum line line_find(struct resp_parser *p, struct bytes input, uint8_t end, size_t *out_end)
+/* Moves p->scanned on to the end of the line that begins at p->offset. COMMAND means found. */
+static enum resp_parse line_find(struct resp_parser *p,
+                                 struct bytes input,
+                                 uint8_t end,
+                                 const char *too_long)
 {
     ensure(p->scanned >= p->offset);
     size_t limit = p->offset + LINE_END_OFFSET_MAX + 1;
@@ -117,13 +114,12 @@ static enum line line_find(struct resp_parser *p, struct bytes input, uint8_t en
     if (p->scanned < stop) {
         const uint8_t *found = memchr(input.data + p->scanned, end, stop - p->scanned);
         if (found != NULL) {
-            *out_end = (size_t)(found - input.data);
-            p->scanned = *out_end;
-            return LINE_FOUND;
+            p->scanned = (size_t)(found - input.data);
+            return RESP_PARSE_COMMAND;
         }
         p->scanned = stop;
     }
-    return stop == limit ? LINE_TOO_LONG : LINE_MORE;
+    return stop == limit ? fail(p, too_long) : RESP_PARSE_MORE;
 }
 
 static enum resp_parse next_inline(struct resp_parser *p, struct bytes input, size_t *out_used)
@@ -133,15 +129,11 @@ static enum resp_parse next_inline(struct resp_parser *p, struct bytes input, si
     if (input.size >= sizeof greeting && memcmp(input.data, greeting, sizeof greeting) == 0) {
         return fail(p, "this port is for clients, not for nodes");
     }
-    size_t line_end = 0;
-    switch (line_find(p, input, '\n', &line_end)) {
-    case LINE_MORE:
-        return RESP_PARSE_MORE;
-    case LINE_TOO_LONG:
-        return fail(p, "too big inline request");
-    case LINE_FOUND:
-        break;
+    enum resp_parse parse = line_find(p, input, '\n', "too big inline request");
+    if (parse != RESP_PARSE_COMMAND) {
+        return parse;
     }
+    size_t line_end = p->scanned;
 
     /* Unquoting never lengthens a word, so after this reservation scratch does not move. */
     buf_reserve(&p->scratch, line_end + 1);
@@ -158,22 +150,23 @@ static enum resp_parse next_inline(struct resp_parser *p, struct bytes input, si
 }
 
 /*
- * Reads the header line at p->offset, and on LINE_FOUND advances past it. As in Redis, any byte
+ * Reads the header line at p->offset, and on COMMAND advances past it. As in Redis, any byte
  * after the CR is accepted as the LF. An invalid number reads as INT64_MAX, which exceeds every
  * limit.
  */
-static enum line header_read(struct resp_parser *p,
-                             struct bytes input,
-                             uint8_t *out_type_byte,
-                             int64_t *out_number)
+static enum resp_parse header_read(struct resp_parser *p,
+                                   struct bytes input,
+                                   const char *too_long,
+                                   uint8_t *out_type_byte,
+                                   int64_t *out_number)
 {
-    size_t line_end = 0;
-    enum line line = line_find(p, input, '\r', &line_end);
-    if (line != LINE_FOUND) {
-        return line;
+    enum resp_parse parse = line_find(p, input, '\r', too_long);
+    if (parse != RESP_PARSE_COMMAND) {
+        return parse;
     }
+    size_t line_end = p->scanned;
     if (input.size - line_end < 2) {
-        return LINE_MORE;
+        return RESP_PARSE_MORE;
     }
     *out_type_byte = input.data[p->offset];
     size_t first = p->offset + 1;
@@ -183,20 +176,16 @@ static enum line header_read(struct resp_parser *p,
     }
     p->offset = line_end + 2;
     p->scanned = p->offset;
-    return LINE_FOUND;
+    return RESP_PARSE_COMMAND;
 }
 
 static enum resp_parse next_count(struct resp_parser *p, struct bytes input)
 {
     uint8_t type_byte = 0;
     int64_t count = 0;
-    switch (header_read(p, input, &type_byte, &count)) {
-    case LINE_MORE:
-        return RESP_PARSE_MORE;
-    case LINE_TOO_LONG:
-        return fail(p, "too big mbulk count string");
-    case LINE_FOUND:
-        break;
+    enum resp_parse parse = header_read(p, input, "too big mbulk count string", &type_byte, &count);
+    if (parse != RESP_PARSE_COMMAND) {
+        return parse;
     }
     ensure(type_byte == '*');
     if (count > (int64_t)LIMIT_ARGUMENTS) {
@@ -212,13 +201,9 @@ static enum resp_parse next_bulk_header(struct resp_parser *p, struct bytes inpu
 {
     uint8_t type_byte = 0;
     int64_t size = 0;
-    switch (header_read(p, input, &type_byte, &size)) {
-    case LINE_MORE:
-        return RESP_PARSE_MORE;
-    case LINE_TOO_LONG:
-        return fail(p, "too big bulk count string");
-    case LINE_FOUND:
-        break;
+    enum resp_parse parse = header_read(p, input, "too big bulk count string", &type_byte, &size);
+    if (parse != RESP_PARSE_COMMAND) {
+        return parse;
     }
     if (type_byte != '$') {
         char text[] = "expected '$', got '?'";

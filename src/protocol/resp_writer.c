@@ -88,14 +88,10 @@ static void write_framed(struct buf *out, char type_byte, struct bytes prefix, s
 
     uint8_t *to = buf_reserve(out, size);
     *to++ = (uint8_t)type_byte;
-    memcpy(to, digits.data, digits.size);
-    to += digits.size;
+    to += bytes_copy(to, digits).size;
     *to++ = '\r';
     *to++ = '\n';
-    if (prefix.size > 0) {
-        memcpy(to, prefix.data, prefix.size);
-        to += prefix.size;
-    }
+    to += bytes_copy(to, prefix).size;
     if (bytes.data != NULL && bytes.size > 0) {
         memcpy(to, bytes.data, bytes.size);
     }
