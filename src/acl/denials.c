@@ -83,12 +83,6 @@ void denials_add(struct denials *d, const struct denial *denial, uint64_t now_us
     d->totals[denial->reason]++;
 }
 
-static void write_field(struct buf *reply, const char *name, struct bytes value)
-{
-    resp_write_bulk_text(reply, name);
-    resp_write_bulk(reply, value);
-}
-
 void denials_write_reply(const struct denials *d,
                          uint64_t most,
                          uint64_t now_us,
@@ -108,12 +102,12 @@ void denials_write_reply(const struct denials *d,
         uint64_t age_ms = (now_us - e->at_us) / MS_US;
         resp_write_map(reply, resp, 7);
         resp_field_integer(reply, "count", (int64_t)e->count);
-        write_field(reply, "reason", bytes_of_text(reasons[e->denial.reason]));
-        write_field(reply, "context", bytes_of_text(e->denial.context));
-        write_field(reply, "object", e->denial.object);
-        write_field(reply, "username", e->denial.user);
+        resp_field_text(reply, "reason", reasons[e->denial.reason]);
+        resp_field_text(reply, "context", e->denial.context);
+        resp_field_bulk(reply, "object", e->denial.object);
+        resp_field_bulk(reply, "username", e->denial.user);
         resp_write_bulk_text(reply, "age-seconds");
         resp_write_double(reply, resp, (double)age_ms / SECOND_MS);
-        write_field(reply, "client-info", e->denial.client);
+        resp_field_bulk(reply, "client-info", e->denial.client);
     }
 }

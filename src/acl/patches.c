@@ -17,9 +17,8 @@ int64_t patches_base(struct bytes stored)
 void patches_append(struct buf *stored, int64_t version, const struct users *patch)
 {
     if (stored->size == 0) {
-        struct encoder e = encoder_append(stored, HEAD_BYTES);
-        encode_u8(&e, FORMAT);
-        encode_u64(&e, (uint64_t)version - 1);
+        buf_append_u8(stored, FORMAT);
+        buf_append_u64(stored, (uint64_t)version - 1);
     }
     buf_append_u32(stored, (uint32_t)users_bytes(patch));
     users_encode(patch, stored);

@@ -172,6 +172,16 @@ static inline void encode_zeros(struct encoder *e, size_t size)
     memset(encoder_advance(e, size), 0, size);
 }
 
+static inline void buf_append_u8(struct buf *b, uint8_t value)
+{
+    buf_append(b, &value, sizeof value);
+}
+
+static inline void buf_append_u16(struct buf *b, uint16_t value)
+{
+    put_u16_le(encoder_append(b, sizeof value).at, value);
+}
+
 static inline void buf_append_u32(struct buf *b, uint32_t value)
 {
     put_u32_le(encoder_append(b, sizeof value).at, value);

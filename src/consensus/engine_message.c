@@ -1,6 +1,7 @@
 /* This file validates Raft messages and converts them to and from libraft's form. */
 
 #include "base/assert.h"
+#include "base/decimal.h"
 #include "consensus/engine_internal.h"
 
 /* libraft's handlers decide by these message versions which fields are present. */
@@ -10,15 +11,10 @@
 /* This avoids printf because it runs for every received message. */
 void engine_address(uint64_t id, char out[ENGINE_ADDRESS_BYTES])
 {
-    char digits[ENGINE_ADDRESS_BYTES];
-    size_t at = sizeof digits;
-    digits[--at] = '\0';
-    do {
-        ensure(at > 0);
-        digits[--at] = (char)('0' + id % 10);
-        id /= 10;
-    } while (id > 0);
-    memcpy(out, digits + at, sizeof digits - at);
+    uint8_t room[DECIMAL_BYTES];
+    struct bytes digits = decimal_of_u64(id, room);
+    ensure(digits.size < ENGINE_ADDRESS_BYTES);
+    out[bytes_copy(out, digits).size] = '\0';
 }
 
 static bool is_number(uint64_t n)

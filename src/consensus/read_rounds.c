@@ -308,9 +308,7 @@ static void note_answer(struct round_group *g, uint64_t id, uint64_t round)
         g->answers[i].id = id;
         g->answers[i].round = 0;
     }
-    if (round > g->answers[i].round) {
-        g->answers[i].round = round;
-    }
+    g->answers[i].round = MAX(g->answers[i].round, round);
 }
 
 /* Returns the newest round that a majority of the voters in force, counting this one, answered. */

@@ -152,9 +152,7 @@ static enum status start_engine(struct replica *r, struct error *error)
     r->index_commit = base.index;
     r->index_config = base.index;
     r->index_compacted = base.index;
-    if (r->index_commit_noted < base.index) {
-        r->index_commit_noted = base.index;
-    }
+    r->index_commit_noted = MAX(r->index_commit_noted, base.index);
     uint64_t count = r->entry_last + 1 - r->entry_first;
     replica_load(r, r->entry_first, (uint32_t)count);
     struct engine_start start = {

@@ -245,9 +245,7 @@ static void on_send(void *owner, const struct engine_message *m)
 static void on_commit(void *owner, uint64_t index)
 {
     struct replica *r = owner;
-    if (index > r->index_commit) {
-        r->index_commit = index;
-    }
+    r->index_commit = MAX(r->index_commit, index);
 }
 
 static void on_role(void *owner, enum engine_role role)

@@ -60,12 +60,11 @@ struct page_name extent_page(const struct extent *e, uint32_t number)
 
 void page_name_append(struct buf *out, const struct page_name *name)
 {
-    uint8_t *p = buf_reserve(out, PAGE_NAME_BYTES);
+    uint8_t *p = encoder_append(out, PAGE_NAME_BYTES).at;
     put_u16_be(p + NAME_SLOT, name->slot);
     put_u64_be(p + NAME_ORIGIN, name->extent.origin);
     put_u64_be(p + NAME_SERIAL, name->extent.serial);
     put_u32_be(p + NAME_NUMBER, name->number);
-    buf_extend(out, PAGE_NAME_BYTES);
 }
 
 struct page_name page_name_decode(const uint8_t bytes[PAGE_NAME_BYTES])

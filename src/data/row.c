@@ -205,8 +205,7 @@ void row_key_append_page(struct buf *out,
 void row_key_append_chore(struct buf *out, const struct keyspace *space, uint64_t number)
 {
     row_key_append_space(out, space, ROW_KIND_CHORE);
-    put_u64_be(buf_reserve(out, sizeof number), number);
-    buf_extend(out, sizeof number);
+    put_u64_be(encoder_append(out, sizeof number).at, number);
 }
 
 /* ---- the expiry index ------------------------------------------------------------------------ */
@@ -229,11 +228,9 @@ void row_key_append_expiry_from(struct buf *out,
 {
     row_key_append_space(out, space, ROW_KIND_EXPIRY);
     if (band != BAND_NONE) {
-        uint8_t byte = (uint8_t)(BAND_FLAG + band);
-        buf_append(out, &byte, 1);
+        buf_append_u8(out, (uint8_t)(BAND_FLAG + band));
     }
-    put_u64_be(buf_reserve(out, EXPIRY_BYTES), point.ms);
-    buf_extend(out, EXPIRY_BYTES);
+    put_u64_be(encoder_append(out, EXPIRY_BYTES).at, point.ms);
     put_place(encoder_append(out, PLACE_BYTES).at, place_slot(point.place), (uint32_t)point.place);
 }
 
@@ -273,8 +270,7 @@ enum status row_key_decode_expiry(struct bytes row_key,
 
 void row_key_append_generation(struct buf *out, uint16_t group, uint32_t generation)
 {
-    put_generation(buf_reserve(out, ROW_GENERATION_BYTES), group, generation);
-    buf_extend(out, ROW_GENERATION_BYTES);
+    put_generation(encoder_append(out, ROW_GENERATION_BYTES).at, group, generation);
 }
 
 static void append_kind(struct buf *out, uint16_t group, uint32_t generation, uint8_t kind)
@@ -302,10 +298,9 @@ void row_key_append_client_sessions(struct buf *out,
                                     uint64_t sequence)
 {
     append_kind(out, group, generation, ROW_KIND_CLIENT_SESSION);
-    uint8_t *p = buf_reserve(out, 12);
+    uint8_t *p = encoder_append(out, 12).at;
     put_u32_be(p, node);
     put_u64_be(p + 4, sequence);
-    buf_extend(out, 12);
 }
 
 enum status row_key_decode_client_sessions(struct bytes row_key,
@@ -332,11 +327,10 @@ void row_key_append_txn(struct buf *out,
     static_assert(ROW_KIND_CLIENT_SESSION < ROW_KIND_TXN && ROW_KIND_TXN < ROW_KIND_GROUP,
                   "a head row");
     append_kind(out, group, generation, ROW_KIND_TXN);
-    uint8_t *p = buf_reserve(out, 16);
+    uint8_t *p = encoder_append(out, 16).at;
     put_u32_be(p, node);
     put_u32_be(p + 4, start_number);
     put_u64_be(p + 8, sequence);
-    buf_extend(out, 16);
 }
 
 enum status row_key_decode_txn(struct bytes row_key,
@@ -359,8 +353,7 @@ void row_key_append_deletions(struct buf *out, uint16_t group, uint32_t generati
     static_assert(ROW_KIND_TXN < ROW_KIND_DELETIONS && ROW_KIND_DELETIONS < ROW_KIND_GROUP,
                   "a head row");
     append_kind(out, group, generation, ROW_KIND_DELETIONS);
-    put_u32_be(buf_reserve(out, 4), block);
-    buf_extend(out, 4);
+    put_u32_be(encoder_append(out, 4).at, block);
 }
 
 enum status row_key_decode_deletions(struct bytes row_key, uint32_t *out_block)
@@ -377,8 +370,7 @@ void row_key_append_lease(struct buf *out, uint16_t group, uint32_t generation, 
 {
     static_assert(ROW_KIND_LEASE < ROW_KIND_GROUP, "a head row");
     append_kind(out, group, generation, ROW_KIND_LEASE);
-    put_u64_be(buf_reserve(out, sizeof number), number);
-    buf_extend(out, sizeof number);
+    put_u64_be(encoder_append(out, sizeof number).at, number);
 }
 
 enum status row_key_decode_lease(struct bytes row_key, uint64_t *out_number)
@@ -448,9 +440,7 @@ void object_encode(const struct object *o, uint8_t *out_bytes)
     if (o->fields.count > 0) {
         encode_fields(&o->fields, out_bytes + object_size(o) - o->value.size - OBJECT_FIELDS_BYTES);
     }
-    if (o->value.size > 0) {
-        memcpy(out_bytes + object_size(o) - o->value.size, o->value.data, o->value.size);
-    }
+    bytes_copy(out_bytes + object_size(o) - o->value.size, o->value);
 }
 
 enum status object_decode(struct bytes bytes, struct object *out_object)

@@ -3,8 +3,6 @@
 #include "base/assert.h"
 #include "base/codec.h"
 
-#define RECORD_BYTES 6u
-
 void traffic_add(struct traffic *t, uint32_t lowest, uint32_t highest, uint32_t count)
 {
     ensure(lowest <= highest && highest < BAND_COUNT);
@@ -41,10 +39,9 @@ void traffic_encode(const struct traffic *t, struct buf *out)
     for (uint32_t low = 0; low < BAND_COUNT; low++) {
         for (uint32_t high = low; high < BAND_COUNT; high++) {
             if (t->counts[low][high] > 0) {
-                struct encoder e = encoder_append(out, RECORD_BYTES);
-                encode_u8(&e, (uint8_t)low);
-                encode_u8(&e, (uint8_t)high);
-                encode_u32(&e, t->counts[low][high]);
+                buf_append_u8(out, (uint8_t)low);
+                buf_append_u8(out, (uint8_t)high);
+                buf_append_u32(out, t->counts[low][high]);
             }
         }
     }

@@ -17,8 +17,7 @@ int backup_key_compare(struct backup_key a, struct backup_key b)
 
 void backup_record_append(struct buf *out, const struct backup_record *record)
 {
-    const uint8_t kind = (uint8_t)record->kind;
-    buf_append(out, &kind, sizeof kind);
+    buf_append_u8(out, (uint8_t)record->kind);
     if (!backup_has_key(record->kind)) {
         buf_append_sized(out, record->bytes);
         return;

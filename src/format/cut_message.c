@@ -1,19 +1,9 @@
 #include "format/cut_message.h"
 
-static void append_u8(struct buf *out, uint8_t value)
-{
-    buf_append(out, &value, sizeof value);
-}
-
-static void append_u16(struct buf *out, uint16_t value)
-{
-    put_u16_le(encoder_append(out, sizeof value).at, value);
-}
-
 void cut_name_append(struct buf *out, const struct cut_name *name)
 {
     buf_append_u64(out, name->backup);
-    append_u16(out, name->group);
+    buf_append_u16(out, name->group);
     buf_append_u64(out, name->index);
     buf_append_u32(out, name->command);
 }
@@ -30,9 +20,9 @@ struct cut_name cut_name_decode(struct decoder *d)
 void cut_summary_append(struct buf *out, const struct cut_summary *summary)
 {
     cut_name_append(out, &summary->name);
-    append_u8(out, summary->level);
-    append_u16(out, summary->slots.first);
-    append_u16(out, summary->slots.end);
+    buf_append_u8(out, summary->level);
+    buf_append_u16(out, summary->slots.first);
+    buf_append_u16(out, summary->slots.end);
     buf_append_u64(out, summary->operations);
     buf_append_u64(out, summary->time_ms);
     buf_append_u64(out, summary->bytes);
@@ -67,7 +57,7 @@ struct cut_summary cut_summary_decode(struct decoder *d)
 
 static void position_append(struct buf *out, const struct cut_position *at)
 {
-    append_u8(out, at->has_key);
+    buf_append_u8(out, at->has_key);
     buf_append_sized(out, at->key);
     buf_append_u32(out, at->record);
     buf_append_u32(out, at->offset);
@@ -86,7 +76,7 @@ static struct cut_position position_decode(struct decoder *d)
 void cut_request_append(struct buf *out, const struct cut_request *request)
 {
     cut_name_append(out, &request->name);
-    append_u8(out, request->database);
+    buf_append_u8(out, request->database);
     buf_append_u64(out, request->unchanged);
     buf_append_u32(out, request->bytes);
     position_append(out, &request->at);

@@ -26,11 +26,6 @@ uint64_t loading_report_count(const struct loading_report *r)
     return count;
 }
 
-static void append_u8(struct buf *out, uint8_t value)
-{
-    buf_append(out, &value, sizeof value);
-}
-
 /* ---- orders ---------------------------------------------------------------------------------- */
 
 void loading_order_append(struct buf *out, const struct loading_order *o)
@@ -39,7 +34,7 @@ void loading_order_append(struct buf *out, const struct loading_order *o)
     if (o->number == 0) {
         return;
     }
-    append_u8(out, (uint8_t)(o->phase | (o->is_awaited ? PHASE_IS_AWAITED : 0)));
+    buf_append_u8(out, (uint8_t)(o->phase | (o->is_awaited ? PHASE_IS_AWAITED : 0)));
     buf_append_u64(out, o->floor);
     buf_append_u64(out, o->time_ms);
     buf_append_u32(out, o->lock_delay_ms);
@@ -72,7 +67,7 @@ void loading_order_decode(struct decoder *d, struct loading_order *out)
 
 static void append_extent(struct buf *out, const struct extent *e)
 {
-    append_u8(out, e->count > 0);
+    buf_append_u8(out, e->count > 0);
     if (e->count > 0) {
         extent_encode(e, encoder_append(out, EXTENT_BYTES).at);
     }
@@ -91,7 +86,7 @@ void loading_state_append(struct buf *out, const struct loading_state *s)
     loading_order_append(out, &s->order);
     if (s->order.number > 0) {
         buf_append_u64(out, s->locks_from_ms);
-        append_u8(out, s->has_writes);
+        buf_append_u8(out, s->has_writes);
     }
     if (loading_is_closed(s)) {
         buf_append_u64(out, p->position);
@@ -135,11 +130,10 @@ void loading_report_append(struct buf *out, const struct loading_report *r)
     for (unsigned i = 0; i <= DATABASE_MARKS; i++) {
         buf_append_u64(out, r->keys[i]);
     }
-    struct encoder e = encoder_append(out, 2 * sizeof(uint16_t));
-    encode_u16(&e, r->range.first);
-    encode_u16(&e, r->range.end);
+    buf_append_u16(out, r->range.first);
+    buf_append_u16(out, r->range.end);
     bool has_znodes = r->keys[DATABASE_ZNODES] > 0;
-    append_u8(out, (uint8_t)(r->level | (has_znodes ? REPORT_HAS_ZNODES : 0)));
+    buf_append_u8(out, (uint8_t)(r->level | (has_znodes ? REPORT_HAS_ZNODES : 0)));
     if (has_znodes) {
         buf_append_u64(out, r->keys[DATABASE_ZNODES]);
     }
@@ -170,7 +164,7 @@ void loading_facts_append(struct buf *out, const struct loading_facts *f)
     buf_append_u64(out, f->index);
     buf_append_u64(out, f->bytes);
     evict_settings_append(out, &f->settings);
-    append_u8(out, f->is_used);
+    buf_append_u8(out, f->is_used);
 }
 
 void loading_facts_decode(struct decoder *d, struct loading_facts *out)
@@ -186,7 +180,7 @@ void loading_fill_append(struct buf *out, const struct loading_fill *f)
 {
     buf_append_u64(out, f->after);
     buf_append_u64(out, f->first);
-    append_u8(out, f->is_piece);
+    buf_append_u8(out, f->is_piece);
     buf_append_bytes(out, f->open);
 }
 

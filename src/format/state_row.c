@@ -5,8 +5,7 @@
 
 #define STATE_ROW_FIRST 2u   /* format version at LEVEL_FIRST */
 #define STATE_ROW_VERSION 3u /* format version above it; the level determines the fields */
-#define RANGE_BYTES 9u
-#define STATE_ROW_BYTES 48u /* followed by per-level fields, databases, configuration */
+#define STATE_ROW_BYTES 48u  /* followed by per-level fields, databases, configuration */
 
 /* ---- bands ----------------------------------------------------------------------------------- */
 
@@ -164,15 +163,6 @@ static bool decode_databases(struct decoder *in, uint8_t count, struct state_row
 
 /* ---- the row --------------------------------------------------------------------------------- */
 
-static void append_range(struct buf *out, const struct state_row *row)
-{
-    struct encoder e = encoder_append(out, RANGE_BYTES);
-    encode_u16(&e, row->range.first);
-    encode_u16(&e, row->range.end);
-    encode_u32(&e, row->split_epoch);
-    encode_u8(&e, row->range_version);
-}
-
 void state_row_encode(struct buf *out, const struct state_row *row)
 {
     const struct replica_base *base = &row->base;
@@ -202,7 +192,10 @@ void state_row_encode(struct buf *out, const struct state_row *row)
         buf_append_u64(out, row->heads.leases);
     }
     if (row->level >= LEVEL_SPLITS) {
-        append_range(out, row);
+        buf_append_u16(out, row->range.first);
+        buf_append_u16(out, row->range.end);
+        buf_append_u32(out, row->split_epoch);
+        buf_append_u8(out, row->range_version);
     }
     if (row->level >= LEVEL_BACKUP) {
         loading_state_append(out, &row->load);
@@ -211,7 +204,7 @@ void state_row_encode(struct buf *out, const struct state_row *row)
         evict_settings_append(out, &row->maxmemory);
     }
     if (row->level >= LEVEL_RESTORED_SETTINGS) {
-        buf_append(out, &(uint8_t){row->is_new}, 1);
+        buf_append_u8(out, row->is_new);
     }
     uint8_t count = append_databases(out, row->databases, row->level);
     out->data[count_at] = count;

@@ -61,9 +61,8 @@ bool lock_verb_has_names(enum lock_verb verb)
 void lock_name_append(struct buf *items, struct bytes name)
 {
     _Static_assert(LIMIT_LOCK_NAME_BYTES <= UINT16_MAX, "the size of a name has two bytes");
-    struct encoder e = encoder_append(items, sizeof(uint16_t) + name.size);
-    encode_u16(&e, (uint16_t)name.size);
-    encode_bytes(&e, name);
+    buf_append_u16(items, (uint16_t)name.size);
+    buf_append_bytes(items, name);
 }
 
 bool lock_name_take(struct bytes *items, struct bytes *out_name)

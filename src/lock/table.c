@@ -1,5 +1,6 @@
 /* This file has the table's lifecycle, and runs the verbs that need no file of their own. */
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/endian.h"
 #include "base/mem.h"
 #include "data/row.h"
@@ -58,8 +59,7 @@ uint64_t lock_table_rows(const struct lock_table *t)
 struct bytes table_key(struct lock_table *t, struct bytes name)
 {
     buf_clear(&t->key, SIZE_MAX);
-    put_u64_be(buf_reserve(&t->key, sizeof(uint64_t)), place_of_key(name));
-    buf_extend(&t->key, sizeof(uint64_t));
+    put_u64_be(encoder_append(&t->key, sizeof(uint64_t)).at, place_of_key(name));
     buf_append_bytes(&t->key, name);
     return buf_bytes(&t->key);
 }

@@ -162,9 +162,7 @@ static void note_batch(struct log *log)
     struct log_segment *segment = log_segments_newest(&log->segments);
     segment->batch_last = log->batch_next;
     for (uint32_t i = 0; i < log->options.group_count; i++) {
-        if (log->gathering_tops[i] > segment->tops[i]) {
-            segment->tops[i] = log->gathering_tops[i];
-        }
+        segment->tops[i] = MAX(segment->tops[i], log->gathering_tops[i]);
     }
 }
 

@@ -249,9 +249,7 @@ static void start_release(struct log *log)
 void log_release(struct log *log, uint64_t segment)
 {
     ensure(segment < log_segment_newest(log));
-    if (segment > log->release_to) {
-        log->release_to = segment;
-    }
+    log->release_to = MAX(log->release_to, segment);
     start_release(log);
 }
 

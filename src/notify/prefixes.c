@@ -24,10 +24,7 @@ void tracker_add_prefix(struct tracker *t, struct bytes name)
         return;
     }
     struct prefix *p = mem_alloc_zero(sizeof *p + name.size);
-    if (name.size > 0) {
-        memcpy(p + 1, name.data, name.size);
-    }
-    p->name = bytes_of(p + 1, name.size);
+    p->name = bytes_copy(p + 1, name);
     p->tracker = t;
     buf_init(&p->keys, SIZE_MAX / 2);
     list_init(&p->due_link);

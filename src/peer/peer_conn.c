@@ -125,9 +125,7 @@ bool peer_conn_write(struct peer_conn *c, struct peer_queue *q, struct buf *scra
     size_t room = write_max;
     while (room > PEER_FRAME_HEADER_BYTES) {
         size_t payload_max = room - PEER_FRAME_HEADER_BYTES;
-        if (payload_max > PEER_PAYLOAD_BYTES_MAX) {
-            payload_max = PEER_PAYLOAD_BYTES_MAX;
-        }
+        payload_max = MIN(payload_max, PEER_PAYLOAD_BYTES_MAX);
         if (!peer_queue_peek(q, payload_max, &chunk)) {
             break;
         }

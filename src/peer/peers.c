@@ -149,9 +149,7 @@ enum peer_founding peers_founding_of_seeds(const struct peers *p)
         if (p->seeds[i]->said == PEER_FOUNDING_NONE) {
             return PEER_FOUNDING_NONE;
         }
-        if (p->seeds[i]->said > highest) {
-            highest = p->seeds[i]->said;
-        }
+        highest = MAX(highest, p->seeds[i]->said);
     }
     return highest;
 }

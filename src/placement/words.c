@@ -1,5 +1,7 @@
 #include "placement/words.h"
 
+#include "base/decimal.h"
+
 static const char hex_digits[] = "0123456789abcdef";
 
 void words_print_id(const uint8_t id[MAP_ID_BYTES], struct buf *out)
@@ -18,14 +20,9 @@ void words_print(const char *word, struct buf *out)
 
 void words_print_number(uint32_t number, struct buf *out)
 {
-    char text[sizeof " 4294967295"];
-    size_t at = sizeof text;
-    do {
-        text[--at] = (char)('0' + number % 10);
-        number /= 10;
-    } while (number > 0);
-    text[--at] = ' ';
-    buf_append(out, text + at, sizeof text - at);
+    uint8_t room[DECIMAL_BYTES];
+    buf_append(out, " ", 1);
+    buf_append_bytes(out, decimal_of_u64(number, room));
 }
 
 struct bytes words_take(struct bytes *rest)
