@@ -24,7 +24,6 @@ enum level {
     LEVEL_LOW,
     LEVEL_BETWEEN,
     LEVEL_HIGH,
-    LEVEL_COUNT
 };
 
 /*
@@ -47,41 +46,15 @@ enum disk_state disk_judge(enum disk_state state,
                            const struct disk_look *look,
                            enum disk_action *out_action)
 {
-    static const struct {
-        enum disk_state next;
-        enum disk_action action;
-    } table[DISK_STATE_SPENT + 1][LEVEL_COUNT] = {
-        [DISK_STATE_OK] =
-            {
-                [LEVEL_SPENT] = {DISK_STATE_SPENT, DISK_ACTION_RELEASE},
-                [LEVEL_SCARCE] = {DISK_STATE_FULL, DISK_ACTION_RELEASE},
-                [LEVEL_LOW] = {DISK_STATE_FULL, DISK_ACTION_RELEASE},
-                [LEVEL_BETWEEN] = {DISK_STATE_OK, DISK_ACTION_NONE},
-                [LEVEL_HIGH] = {DISK_STATE_OK, DISK_ACTION_RESERVE},
-            },
-        [DISK_STATE_FULL] =
-            {
-                [LEVEL_SPENT] = {DISK_STATE_SPENT, DISK_ACTION_RELEASE},
-                [LEVEL_SCARCE] = {DISK_STATE_FULL, DISK_ACTION_RELEASE},
-                [LEVEL_LOW] = {DISK_STATE_FULL, DISK_ACTION_RELEASE},
-                [LEVEL_BETWEEN] = {DISK_STATE_FULL, DISK_ACTION_RELEASE},
-                [LEVEL_HIGH] = {DISK_STATE_OK, DISK_ACTION_RESERVE},
-            },
-        [DISK_STATE_SPENT] =
-            {
-                [LEVEL_SPENT] = {DISK_STATE_SPENT, DISK_ACTION_RELEASE},
-                [LEVEL_SCARCE] = {DISK_STATE_SPENT, DISK_ACTION_RELEASE},
-                [LEVEL_LOW] = {DISK_STATE_FULL, DISK_ACTION_RELEASE},
-                [LEVEL_BETWEEN] = {DISK_STATE_FULL, DISK_ACTION_RELEASE},
-                [LEVEL_HIGH] = {DISK_STATE_OK, DISK_ACTION_RESERVE},
-            },
-    };
     enum level level = level_of(look);
-    enum disk_action action = table[state][level].action;
-    bool is_needless = (action == DISK_ACTION_RESERVE && look->file.exists) ||
-                       (action == DISK_ACTION_RELEASE && !look->file.exists);
-    *out_action = is_needless ? DISK_ACTION_NONE : action;
-    return table[state][level].next;
+    if (level == LEVEL_HIGH || (level == LEVEL_BETWEEN && state == DISK_STATE_OK)) {
+        bool is_file_due = level == LEVEL_HIGH && !look->file.exists;
+        *out_action = is_file_due ? DISK_ACTION_RESERVE : DISK_ACTION_NONE;
+        return DISK_STATE_OK;
+    }
+    *out_action = look->file.exists ? DISK_ACTION_RELEASE : DISK_ACTION_NONE;
+    bool is_spent = level == LEVEL_SPENT || (level == LEVEL_SCARCE && state == DISK_STATE_SPENT);
+    return is_spent ? DISK_STATE_SPENT : DISK_STATE_FULL;
 }
 
 uint64_t disk_reserve(uint64_t asked, uint64_t total)
