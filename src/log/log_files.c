@@ -24,8 +24,7 @@ static enum status fill(struct log *log, struct env_file *file, uint64_t from, u
     enum status s = STATUS_OK;
     uint8_t *zeros = mem_alloc_zero(ZERO_CHUNK_BYTES);
     for (uint64_t at = from; at < to && s == STATUS_OK;) {
-        uint64_t left = to - at;
-        size_t chunk = left < ZERO_CHUNK_BYTES ? (size_t)left : ZERO_CHUNK_BYTES;
+        size_t chunk = MIN(to - at, ZERO_CHUNK_BYTES);
         s = env_file_write(log->env, file, at, bytes_of(zeros, chunk));
         if (s == STATUS_OK) {
             s = env_file_sync(log->env, file);

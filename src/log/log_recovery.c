@@ -203,12 +203,6 @@ static bool batch_is_whole(const struct segment *seg,
     return at == end;
 }
 
-typedef enum status (*visit_fn)(struct recovery *r,
-                                const struct segment *seg,
-                                uint64_t offset,
-                                const struct log_record *record,
-                                struct bytes payload);
-
 /* Validates one record and adds it to the segment's summary, without replaying it yet. */
 static enum status note_record(struct recovery *r,
                                const struct segment *seg,
@@ -236,22 +230,16 @@ static enum status note_record(struct recovery *r,
     return STATUS_OK;
 }
 
-static enum status deliver_record(struct recovery *r,
-                                  const struct segment *seg,
-                                  uint64_t offset,
-                                  const struct log_record *record,
-                                  struct bytes payload)
-{
-    (void)seg;
-    (void)offset;
-    return r->replay(r->replay_ctx, record, payload, r->error);
-}
+enum visit {
+    VISIT_NOTE,
+    VISIT_REPLAY
+};
 
 /* Visits each record of the validated batch at *at, and advances *at past the batch. */
 static enum status each_record(struct recovery *r,
                                const struct segment *seg,
                                uint64_t *at,
-                               visit_fn visit)
+                               enum visit visit)
 {
     struct log_batch_header h;
     bool is_batch = log_batch_decode(seg->bytes, seg->size, *at, &seg->place, &h);
@@ -264,7 +252,8 @@ static enum status each_record(struct recovery *r,
         bool is_valid =
             log_record_decode(seg->bytes, seg->size, *at, &seg->place, &number, &record, &payload);
         ensure(is_valid); /* batch_is_whole has checked it. */
-        enum status s = visit(r, seg, *at, &record, payload);
+        enum status s = visit == VISIT_NOTE ? note_record(r, seg, *at, &record, payload)
+                                            : r->replay(r->replay_ctx, &record, payload, r->error);
         if (s != STATUS_OK) {
             return s;
         }
@@ -283,7 +272,7 @@ static enum status scan_segment(struct recovery *r, struct segment *seg)
     struct log_batch_header h;
     while (!seg->is_sealed && batch_is_whole(seg, seg->end, r->batch_expected, &h)) {
         seg->last = seg->end;
-        enum status s = each_record(r, seg, &seg->end, note_record);
+        enum status s = each_record(r, seg, &seg->end, VISIT_NOTE);
         if (s != STATUS_OK) {
             return s;
         }
@@ -301,7 +290,7 @@ static enum status deliver_segment(struct recovery *r, const struct segment *seg
 {
     enum status s = STATUS_OK;
     for (uint64_t at = LOG_SEGMENT_HEADER_BYTES; at < seg->end && s == STATUS_OK;) {
-        s = each_record(r, seg, &at, deliver_record);
+        s = each_record(r, seg, &at, VISIT_REPLAY);
     }
     return s;
 }
