@@ -9,14 +9,10 @@
 /* The holders are warned when this fraction of their lease is left. */
 #define DANGER_PART 3u
 
-struct lease_key {
-    uint8_t bytes[sizeof(uint64_t)];
-};
-
-static struct bytes number_key(uint64_t number, struct lease_key *out_key)
+static struct bytes number_key(uint64_t number, uint8_t out_key[sizeof(uint64_t)])
 {
-    put_u64_be(out_key->bytes, number);
-    return bytes_of(out_key->bytes, sizeof number);
+    put_u64_be(out_key, number);
+    return bytes_of(out_key, sizeof number);
 }
 
 static void file_at(struct lock_table *t, struct lease *l, uint64_t due_us)
@@ -35,8 +31,8 @@ static void file(struct lock_table *t, struct lease *l)
 
 struct lease *lease_find(const struct lock_table *t, uint64_t number)
 {
-    struct lease_key key;
-    return omap_get_pointer(&t->leases, number_key(number, &key));
+    uint8_t key[sizeof(uint64_t)];
+    return omap_get_pointer(&t->leases, number_key(number, key));
 }
 
 struct lease *lease_of_stub(const struct lock_table *t, const struct lock_stub *stub)
@@ -47,15 +43,15 @@ struct lease *lease_of_stub(const struct lock_table *t, const struct lock_stub *
 
 void lease_add(struct lock_table *t, struct lease *l)
 {
-    struct lease_key key;
-    omap_put_pointer(&t->leases, number_key(l->number, &key), l);
+    uint8_t key[sizeof(uint64_t)];
+    omap_put_pointer(&t->leases, number_key(l->number, key), l);
 }
 
 void lease_remove(struct lock_table *t, struct lease *l)
 {
-    struct lease_key key;
+    uint8_t key[sizeof(uint64_t)];
     deadlines_remove(&t->due, &l->filed);
-    omap_remove(&t->leases, number_key(l->number, &key));
+    omap_remove(&t->leases, number_key(l->number, key));
     t->options.put_row(t->options.owner, l->number, NULL);
 }
 

@@ -162,8 +162,3 @@ bool peer_queue_is_empty(const struct peer_queue *q)
 {
     return q->memory == 0;
 }
-
-uint64_t peer_queue_memory(const struct peer_queue *q)
-{
-    return q->memory;
-}

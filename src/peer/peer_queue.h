@@ -49,6 +49,5 @@ bool peer_queue_peek(const struct peer_queue *q, size_t size_max, struct peer_ch
 void peer_queue_drop(struct peer_queue *q, const struct peer_chunk *chunk);
 
 bool peer_queue_is_empty(const struct peer_queue *q);
-uint64_t peer_queue_memory(const struct peer_queue *q);
 
 #endif

@@ -317,7 +317,7 @@ static uint64_t queue_memory(const struct peers *p)
 {
     uint64_t memory = 0;
     list_each(link, &p->sending) {
-        memory += peer_queue_memory(&container_of(link, struct peer, link)->queue);
+        memory += container_of(link, struct peer, link)->queue.memory;
     }
     return memory;
 }

@@ -256,8 +256,3 @@ void holders_plan(struct holders *h, const struct map *map, const uint64_t *load
         (void)balance_cool(b, loads);
     }
 }
-
-void holders_deinit(struct holders *h)
-{
-    balance_deinit(&h->balance);
-}

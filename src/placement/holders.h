@@ -14,8 +14,7 @@ struct holders {
     bool is_calm;
 };
 
-/* loads are at [group], or NULL. holders_deinit frees the result. */
+/* loads are at [group], or NULL. balance_deinit frees the result. */
 void holders_plan(struct holders *h, const struct map *map, const uint64_t *loads);
-void holders_deinit(struct holders *h);
 
 #endif

@@ -139,7 +139,7 @@ static void give_up_standbys(struct map_group *group)
     }
 }
 
-static bool plan(struct map *map, const uint64_t *loads)
+bool planner_cool(struct map *map, const uint64_t *loads)
 {
     struct planner p = {.map = map};
     bool has_changed = false;
@@ -159,17 +159,12 @@ static bool plan(struct map *map, const uint64_t *loads)
         }
         has_changed = has_changed || !map_is_same_group(&before, &map->groups[g]);
     }
-    holders_deinit(&p.holders);
+    balance_deinit(&p.holders.balance);
     ensure_slow(map_is_valid(map));
     return has_changed;
 }
 
 bool planner_run(struct map *map)
 {
-    return plan(map, NULL);
-}
-
-bool planner_cool(struct map *map, const uint64_t *loads)
-{
-    return plan(map, loads);
+    return planner_cool(map, NULL);
 }

@@ -20,17 +20,12 @@ struct gate_limits {
 static struct gate_limits limits_of(enum tls_port port)
 {
     unsigned workers = env_crew_size(ENV_CREW_TLS);
-    if (port == TLS_PORT_PEERS) {
-        return (struct gate_limits){.shaking = TLS_PEER_HANDSHAKES_MAX, .working = workers};
-    }
-    if (port == TLS_PORT_HTTP) {
-        return (struct gate_limits){.shaking = LIMIT_TLS_HANDSHAKES, .working = 1};
-    }
-    return (struct gate_limits){
-        .shaking = LIMIT_TLS_HANDSHAKES,
-        .waiting = LIMIT_CONNECTIONS,
-        .working = workers - 1,
+    const struct gate_limits limits[TLS_PORT_COUNT] = {
+        [TLS_PORT_CLIENTS] = {LIMIT_TLS_HANDSHAKES, LIMIT_CONNECTIONS, .working = workers - 1},
+        [TLS_PORT_PEERS] = {TLS_PEER_HANDSHAKES_MAX, .working = workers},
+        [TLS_PORT_HTTP] = {LIMIT_TLS_HANDSHAKES, .working = 1},
     };
+    return limits[port];
 }
 
 static struct tls_gate *gate_of(const struct tls_conn *c)
