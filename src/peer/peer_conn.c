@@ -367,22 +367,14 @@ static void step_proof(struct peer_conn *c)
 
 static void step(struct peer_conn *c)
 {
-    switch (c->state) {
-    case PEER_CONN_GREETING:
+    if (c->state == PEER_CONN_GREETING) {
         step_greeting(c);
-        return;
-    case PEER_CONN_PROVING:
+    } else if (c->state == PEER_CONN_PROVING) {
         step_proof(c);
-        return;
-    case PEER_CONN_OPEN:
+    } else {
+        ensure(c->state == PEER_CONN_OPEN);
         step_frame(c);
-        return;
-    case PEER_CONN_DIALLING:
-    case PEER_CONN_CLOSING:
-    case PEER_CONN_STATE_COUNT:
-        break;
     }
-    unreachable("input in this state");
 }
 
 /* Other programs are detected at the first wrong byte, because some send little and then wait. */

@@ -263,25 +263,10 @@ bool resp_value_has_code(const struct resp_value *v, const char *code)
 
 bool resp_value_is_text(const struct resp_value *v)
 {
-    switch (v->type) {
-    case RESP_TYPE_SIMPLE:
-    case RESP_TYPE_ERROR:
-    case RESP_TYPE_BULK:
-    case RESP_TYPE_BIG_NUMBER: /* a JSON parser would lose digits */
-    case RESP_TYPE_BULK_ERROR:
-    case RESP_TYPE_VERBATIM:
-        return !resp_value_is_null(v);
-    case RESP_TYPE_INTEGER:
-    case RESP_TYPE_ARRAY:
-    case RESP_TYPE_NULL:
-    case RESP_TYPE_BOOL:
-    case RESP_TYPE_DOUBLE:
-    case RESP_TYPE_MAP:
-    case RESP_TYPE_SET:
-    case RESP_TYPE_PUSH:
-        return false;
-    }
-    unreachable("every type of reply is handled");
+    /* A big number counts as text, because a JSON parser would lose digits. */
+    bool is_literal = v->type == RESP_TYPE_NULL || v->type == RESP_TYPE_INTEGER ||
+                      v->type == RESP_TYPE_BOOL || v->type == RESP_TYPE_DOUBLE;
+    return !is_literal && !is_aggregate(v->type) && !resp_value_is_null(v);
 }
 
 bool resp_value_is_list(const struct resp_value *v)

@@ -393,26 +393,15 @@ enum status receiving_receive(struct receiving *t,
                               struct bytes bytes)
 {
     t->heard_us = env_now_us(t->snapshots->env);
-    switch (m->type) {
-    case SNAPSHOT_OFFER:
-        if (t->state == RECEIVING_STAGED) {
-            say(t, SNAPSHOT_STAGED);
-        }
-        return STATUS_OK;
-    case SNAPSHOT_CHUNK:
+    if (m->type == SNAPSHOT_CHUNK) {
         return take_chunk(t, m, bytes);
-    case SNAPSHOT_ENDED:
-        if (!replica_is_installing(t->replica)) {
-            receiving_end(t, false);
-        }
-        return STATUS_OK;
-    case SNAPSHOT_PULL:
-    case SNAPSHOT_STAGED:
-    case SNAPSHOT_REFUSED:
-    case SNAPSHOT_ALIVE:
-        return STATUS_OK;
     }
-    unreachable("a message of no type");
+    if (m->type == SNAPSHOT_OFFER && t->state == RECEIVING_STAGED) {
+        say(t, SNAPSHOT_STAGED);
+    } else if (m->type == SNAPSHOT_ENDED && !replica_is_installing(t->replica)) {
+        receiving_end(t, false);
+    }
+    return STATUS_OK;
 }
 
 /* Returns true if no INSTALL will come: the replica caught up by log, or the sender is gone. */

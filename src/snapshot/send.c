@@ -399,24 +399,14 @@ void sending_receive(struct sending *x, const struct snapshot_message *m)
         return;
     }
     x->heard_us = env_now_us(x->snapshots->env);
-    switch (m->type) {
-    case SNAPSHOT_PULL:
+    if (m->type == SNAPSHOT_PULL) {
         receive_pull(x, m->number);
-        return;
-    case SNAPSHOT_STAGED:
+    } else if (m->type == SNAPSHOT_STAGED) {
         receive_staged(x);
-        return;
-    case SNAPSHOT_REFUSED:
-    case SNAPSHOT_ENDED:
+    } else if (m->type == SNAPSHOT_REFUSED || m->type == SNAPSHOT_ENDED) {
         reached("snapshots: refused, or ended by the receiver");
         sending_end(x, false, SNAPSHOT_PAUSE_MS);
-        return;
-    case SNAPSHOT_OFFER:
-    case SNAPSHOT_CHUNK:
-    case SNAPSHOT_ALIVE:
-        return;
     }
-    unreachable("a message of no type");
 }
 
 void sending_ask(struct sending *x)
