@@ -36,16 +36,14 @@ static bool is_here(const struct replica *r, uint64_t index, uint64_t term)
 /* Returns the position of the first payload that is neither in `m` nor local, or the count. */
 static uint32_t find_missing(const struct replica *r, const struct engine_message *m)
 {
-    uint32_t i = 0;
-    while (i < m->append.count) {
+    for (uint32_t i = 0; i < m->append.count; i++) {
         const struct engine_entry *e = &m->append.entries[i];
         bool is_absent = e->payload.data == NULL && e->payload.size > 0;
         if (is_absent && !is_here(r, m->append.prev_index + 1 + i, e->term)) {
             return i;
         }
-        i++;
     }
-    return i;
+    return m->append.count;
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */

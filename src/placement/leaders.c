@@ -64,22 +64,22 @@ static void seat_group(struct election *e, uint32_t group)
     }
 }
 
-static void begin(struct election *e,
+/* Without loads, the leaders are evened out by number. */
+static bool elect(struct election *e,
                   const struct map *map,
-                  const bool *is_fit,
-                  const uint32_t *leaders)
+                  const uint64_t *loads,
+                  uint32_t *leaders)
 {
     static const struct balance_rules rules = {may_take, worth};
     balance_init(&e->balance, map, &rules);
-    e->is_fit = is_fit;
-    e->leaders = leaders;
     for (uint32_t g = 1; g < map->group_count; g++) {
         seat_group(e, g);
     }
-}
-
-static bool end(struct election *e, uint32_t *leaders)
-{
+    if (loads == NULL) {
+        balance_even_out(&e->balance);
+    } else {
+        (void)balance_cool(&e->balance, loads);
+    }
     bool has_changed = false;
     for (uint32_t g = 1; g < e->balance.map->group_count; g++) {
         const struct seats *seats = &e->balance.seats[g];
@@ -95,10 +95,8 @@ static bool end(struct election *e, uint32_t *leaders)
 
 bool leaders_even_out(const struct map *map, const bool *is_fit, uint32_t *leaders)
 {
-    struct election e;
-    begin(&e, map, is_fit, leaders);
-    balance_even_out(&e.balance);
-    return end(&e, leaders);
+    struct election e = {.is_fit = is_fit, .leaders = leaders};
+    return elect(&e, map, NULL, leaders);
 }
 
 bool leaders_cool(const struct map *map,
@@ -106,8 +104,6 @@ bool leaders_cool(const struct map *map,
                   const uint64_t *loads,
                   uint32_t *leaders)
 {
-    struct election e;
-    begin(&e, map, is_fit, leaders);
-    (void)balance_cool(&e.balance, loads);
-    return end(&e, leaders);
+    struct election e = {.is_fit = is_fit, .leaders = leaders};
+    return elect(&e, map, loads, leaders);
 }

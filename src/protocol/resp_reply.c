@@ -5,21 +5,15 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
 
 #define DOUBLE_TEXT_BYTES_MAX 64u
 
-/* Holds the input and the offset of its next unread byte. */
-struct reading {
-    struct bytes input;
-    size_t offset;
-};
-
-static enum status read_line(struct reading *r, struct bytes *out_line)
+static enum status read_line(struct decoder *d, struct bytes *out_line)
 {
-    ensure(r->offset <= r->input.size);
-    size_t left = r->input.size - r->offset;
+    size_t left = d->rest.size;
     size_t searched = MIN(left, RESP_REPLY_LINE_BYTES_MAX);
-    const uint8_t *line = r->input.data + r->offset;
+    const uint8_t *line = d->rest.data;
     size_t size = 0;
     while (size < searched && line[size] != '\r' && line[size] != '\n') {
         size++; /* Nearly all lines are too short for memchr to pay. */
@@ -37,12 +31,12 @@ static enum status read_line(struct reading *r, struct bytes *out_line)
         return STATUS_MALFORMED;
     }
     *out_line = bytes_of(line, size);
-    r->offset += size + 2;
+    decode_bytes(d, size + 2);
     return STATUS_OK;
 }
 
 /* Reads the body announced by a length line, and its CRLF. A length of -1 means null. */
-static enum status read_framed(struct reading *r,
+static enum status read_framed(struct decoder *d,
                                struct bytes line,
                                bool may_be_null,
                                struct resp_value *out)
@@ -56,8 +50,8 @@ static enum status read_framed(struct reading *r,
         return may_be_null ? STATUS_OK : STATUS_MALFORMED;
     }
     size_t needed = (size_t)size + 2;
-    size_t left = r->input.size - r->offset;
-    const uint8_t *body = r->input.data + r->offset;
+    size_t left = d->rest.size;
+    const uint8_t *body = d->rest.data;
     if (left > (size_t)size && body[size] != '\r') {
         return STATUS_MALFORMED;
     }
@@ -68,7 +62,7 @@ static enum status read_framed(struct reading *r,
         return STATUS_MALFORMED;
     }
     out->text = bytes_of(body, (size_t)size);
-    r->offset += needed;
+    decode_bytes(d, needed);
     return STATUS_OK;
 }
 
@@ -121,9 +115,9 @@ static bool is_big_number(struct bytes line)
     return line.size > first;
 }
 
-static enum status read_verbatim(struct reading *r, struct bytes line, struct resp_value *out)
+static enum status read_verbatim(struct decoder *d, struct bytes line, struct resp_value *out)
 {
-    enum status status = read_framed(r, line, false, out);
+    enum status status = read_framed(d, line, false, out);
     if (status != STATUS_OK) {
         return status;
     }
@@ -159,7 +153,7 @@ static bool type_of(uint8_t type_byte, enum resp_type *out_type)
 /*
  * Reads a value, given its first line without the type byte. *out must be zero except for its type.
  */
-static enum status read_value(struct reading *r, struct bytes line, struct resp_value *out)
+static enum status read_value(struct decoder *d, struct bytes line, struct resp_value *out)
 {
     out->text = line;
     switch (out->type) {
@@ -169,11 +163,11 @@ static enum status read_value(struct reading *r, struct bytes line, struct resp_
     case RESP_TYPE_INTEGER:
         return bytes_to_i64(line, &out->integer) ? STATUS_OK : STATUS_MALFORMED;
     case RESP_TYPE_BULK:
-        return read_framed(r, line, true, out);
+        return read_framed(d, line, true, out);
     case RESP_TYPE_BULK_ERROR:
-        return read_framed(r, line, false, out);
+        return read_framed(d, line, false, out);
     case RESP_TYPE_VERBATIM:
-        return read_verbatim(r, line, out);
+        return read_verbatim(d, line, out);
     case RESP_TYPE_ARRAY:
         return read_count(line, 1, true, out);
     case RESP_TYPE_SET:
@@ -202,19 +196,18 @@ static bool is_aggregate(enum resp_type type)
 
 enum status resp_value_read(struct bytes *inout_rest, struct resp_value *out)
 {
-    struct bytes rest = *inout_rest;
+    struct decoder d = decoder_of(*inout_rest);
     struct resp_value value = {0};
-    if (rest.size == 0) {
+    if (d.rest.size == 0) {
         return STATUS_INCOMPLETE;
     }
-    if (!type_of(rest.data[0], &value.type)) {
+    if (!type_of(decode_u8(&d), &value.type)) {
         return STATUS_MALFORMED;
     }
-    struct reading r = {.input = rest, .offset = 1};
     struct bytes line = {0};
-    enum status status = read_line(&r, &line);
+    enum status status = read_line(&d, &line);
     if (status == STATUS_OK) {
-        status = read_value(&r, line, &value);
+        status = read_value(&d, line, &value);
     }
     if (status != STATUS_OK) {
         return status;
@@ -222,8 +215,8 @@ enum status resp_value_read(struct bytes *inout_rest, struct resp_value *out)
     if (is_aggregate(value.type) || resp_value_is_null(&value)) {
         value.text = (struct bytes){0};
     }
-    ensure(r.offset <= rest.size);
-    *inout_rest = bytes_of(rest.data + r.offset, rest.size - r.offset);
+    ensure(!d.has_failed);
+    *inout_rest = d.rest;
     *out = value;
     return STATUS_OK;
 }

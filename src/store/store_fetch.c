@@ -114,23 +114,14 @@ void store_fetches_written_back(struct store *s)
     }
 }
 
-static void take_newer(struct store_fetch *f)
-{
-    struct buf key;
-    struct blob *value = NULL;
-    buf_init(&key, SIZE_MAX / 2);
-    while (omap_take(&f->newer, &key, &value)) {
-        omap_put(&f->rows, buf_bytes(&key), value);
-        buf_clear(&key, SIZE_MAX);
-    }
-    buf_deinit(&key);
-}
-
 /* Caches the fetched rows. A row that is already cached stays: it is as new and may be borrowed. */
 static void keep_rows(struct store_fetch *f)
 {
     struct store *s = f->store;
-    take_newer(f);
+    omap_each(item, &f->newer) {
+        omap_put(&f->rows, item.key, item.value != NULL ? blob_ref(item.value) : NULL);
+    }
+    omap_deinit(&f->newer);
     omap_each(item, &f->rows) {
         struct blob *there = NULL;
         s->stats.fetches++;

@@ -69,14 +69,19 @@ static BIO *open_tidied(struct bytes text)
     return bio;
 }
 
-static bool contains(struct bytes text, const char *part)
+static size_t count_of(struct bytes text, const char *part)
 {
-    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
+    size_t count = 0;
+    size_t size = strlen(part);
+    for (size_t at = 0; at + size <= text.size; at++) {
+        count += memcmp(text.data + at, part, size) == 0 ? 1 : 0;
+    }
+    return count;
 }
 
 bool pem_has_key(struct bytes text)
 {
-    return contains(text, "PRIVATE KEY-----");
+    return count_of(text, "PRIVATE KEY-----") > 0;
 }
 
 static void say_missing(struct bytes text, const char *what, struct error *error)
@@ -99,16 +104,6 @@ static int give_password(char *out, int room, int is_writing, void *password)
     }
     (void)bytes_copy(out, bytes_of(password, size));
     return (int)size;
-}
-
-static size_t count_of(struct bytes text, const char *part)
-{
-    size_t count = 0;
-    size_t size = strlen(part);
-    for (size_t at = 0; at + size <= text.size; at++) {
-        count += memcmp(text.data + at, part, size) == 0 ? 1 : 0;
-    }
-    return count;
 }
 
 STACK_OF(X509) * pem_certificates(struct bytes text, struct error *error)
@@ -149,7 +144,7 @@ EVP_PKEY *pem_key(struct bytes text, const char *password, struct error *error)
     }
     if (!pem_has_key(text)) {
         say_missing(text, "private key", error);
-    } else if (contains(text, "ENCRYPTED")) {
+    } else if (count_of(text, "ENCRYPTED") > 0) {
         (void)error_set(error,
                         STATUS_INVALID,
                         "the key is encrypted, and %s",
