@@ -479,15 +479,10 @@ uint64_t engine_vote(const struct engine *e)
 
 uint64_t engine_leader(const struct engine *e)
 {
-    switch (e->role) {
-    case ENGINE_LEADER:
-        return e->id;
-    case ENGINE_FOLLOWER:
-        return e->raft.state == RAFT_FOLLOWER ? e->raft.follower_state.current_leader.id : 0;
-    case ENGINE_CANDIDATE:
-        return 0;
+    if (e->role == ENGINE_FOLLOWER && e->raft.state == RAFT_FOLLOWER) {
+        return e->raft.follower_state.current_leader.id;
     }
-    unreachable("role");
+    return e->role == ENGINE_LEADER ? e->id : 0;
 }
 
 uint64_t engine_commit_index(const struct engine *e)

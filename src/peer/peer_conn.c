@@ -124,8 +124,7 @@ bool peer_conn_write(struct peer_conn *c, struct peer_queue *q, struct buf *scra
     size_t write_max = PEER_WRITE_BYTES_MAX - (has_large ? PEER_FRAME_BYTES_MAX : 0);
     size_t room = write_max;
     while (room > PEER_FRAME_HEADER_BYTES) {
-        size_t payload_max = room - PEER_FRAME_HEADER_BYTES;
-        payload_max = MIN(payload_max, PEER_PAYLOAD_BYTES_MAX);
+        size_t payload_max = MIN(room - PEER_FRAME_HEADER_BYTES, PEER_PAYLOAD_BYTES_MAX);
         if (!peer_queue_peek(q, payload_max, &chunk)) {
             break;
         }

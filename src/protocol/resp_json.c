@@ -42,13 +42,10 @@ static bool append_json_key(struct buf *out, const struct resp_value *v)
     if (resp_value_is_list(v) || resp_value_is_map(v)) {
         return false;
     }
-    if (resp_value_is_text(v)) {
-        append_json_scalar(out, v);
-        return true;
-    }
-    buf_append_text(out, "\"");
+    const char *quote = resp_value_is_text(v) ? "" : "\"";
+    buf_append_text(out, quote);
     append_json_scalar(out, v);
-    buf_append_text(out, "\"");
+    buf_append_text(out, quote);
     return true;
 }
 
