@@ -125,7 +125,7 @@ static void draft_init(struct draft *d, const struct selector *s)
 {
     struct bytes lists[LIST_COUNT] = {s->keys, s->channels, s->commands};
     for (size_t i = 0; i < LIST_COUNT; i++) {
-        buf_init(&d->lists[i], SIZE_MAX / 2);
+        buf_init(&d->lists[i], BUF_UNBOUNDED);
         buf_append_bytes(&d->lists[i], lists[i]);
     }
 }
@@ -225,11 +225,9 @@ static bool has_opposite(struct bytes earlier, struct bytes rule)
 /* Rules that the new one overrides are dropped. */
 static void add_command_rule(struct buf *commands, struct bytes rule)
 {
-    struct buf kept;
-    struct buf subject;
+    struct buf kept = buf_empty(BUF_UNBOUNDED);
+    struct buf subject = buf_empty(BUF_UNBOUNDED);
     struct bytes word;
-    buf_init(&kept, SIZE_MAX / 2);
-    buf_init(&subject, SIZE_MAX / 2);
     for (size_t i = 1; i < rule.size; i++) {
         buf_append(&subject, &(uint8_t){rights_lower(rule.data[i])}, 1);
     }
@@ -254,9 +252,8 @@ static bool may_spend(struct rules_host *host, size_t bytes)
  */
 static bool drop_idle_rules(struct buf *commands, struct rules_host *host)
 {
-    struct buf kept;
+    struct buf kept = buf_empty(BUF_UNBOUNDED);
     struct bytes word;
-    buf_init(&kept, SIZE_MAX / 2);
     for (struct bytes rest = buf_bytes(commands); rights_split(&rest, ' ', &word);) {
         if (!may_spend(host, kept.size)) {
             buf_deinit(&kept);
@@ -426,8 +423,7 @@ static size_t span_of(const struct bytes *rules, size_t count)
 
 static bool apply_joined(struct edit *e, const struct bytes *rules, size_t span, struct buf *reply)
 {
-    struct buf rule;
-    buf_init(&rule, SIZE_MAX / 2);
+    struct buf rule = buf_empty(BUF_UNBOUNDED);
     for (size_t i = 0; i < span; i++) {
         buf_append_text(&rule, i > 0 ? " " : "");
         buf_append_bytes(&rule, rules[i]);
@@ -473,7 +469,7 @@ bool rules_apply(struct user *user,
     bool is_good = are_well_formed(rules, count, reply);
     (void)rights_next_selector(&others, &root);
     draft_init(&e.root, &root);
-    buf_init(&e.others, SIZE_MAX / 2);
+    buf_init(&e.others, BUF_UNBOUNDED);
     buf_append_bytes(&e.others, others);
     for (size_t i = 0, span = 0; is_good && i < count; i += span) {
         span = span_of(rules + i, count - i);

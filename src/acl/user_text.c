@@ -72,8 +72,7 @@ void user_describe(const struct user *user, struct buf *out)
 /* Writes three pairs of a map. */
 static void write_selector(const struct selector *s, struct buf *reply)
 {
-    struct buf keys;
-    buf_init(&keys, SIZE_MAX / 2);
+    struct buf keys = buf_empty(BUF_UNBOUNDED);
     append_keys(s->keys, &keys);
     resp_field_bulk(reply, "commands", s->commands);
     resp_field_bulk(reply, "keys", buf_bytes(&keys));

@@ -74,7 +74,7 @@ struct user *users_add(struct users *u, struct bytes name, uint64_t born, struct
     user->born = born;
     user->salt = salt;
     buf_init(&user->name, LIMIT_USER_NAME_BYTES);
-    buf_init(&user->rights, SIZE_MAX / 2);
+    buf_init(&user->rights, BUF_UNBOUNDED);
     buf_append_bytes(&user->name, name);
     buf_append_text(&user->rights, RIGHTS_NONE);
     const struct user *namesake = put(u, user);
@@ -310,10 +310,8 @@ void users_patch(struct users *u, struct users *patch)
 
 bool users_would_change(const struct users *u, const struct users *patch)
 {
-    struct buf before;
-    struct buf after;
-    buf_init(&before, SIZE_MAX / 2);
-    buf_init(&after, SIZE_MAX / 2);
+    struct buf before = buf_empty(BUF_UNBOUNDED);
+    struct buf after = buf_empty(BUF_UNBOUNDED);
     encode_presets(patch->preset_count > 0 ? u : patch, &before);
     for (size_t i = 0; i < patch->count; i++) {
         const struct user *old = users_find(u, buf_bytes(&patch->all[i]->name));

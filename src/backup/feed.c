@@ -36,8 +36,8 @@ void feed_init(struct feed *f)
     if (f->batch_bytes == 0 || f->batch_bytes > BATCH_BYTES) {
         f->batch_bytes = BATCH_BYTES;
     }
-    buf_init(&f->window, SIZE_MAX / 2);
-    buf_init(&f->head, SIZE_MAX / 2);
+    buf_init(&f->window, BUF_UNBOUNDED);
+    buf_init(&f->head, BUF_UNBOUNDED);
 }
 
 /* Goes back to the first record that is not acknowledged. */

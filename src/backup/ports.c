@@ -31,7 +31,7 @@ void backup_memory_init(struct backup_memory *m, const char *name)
 {
     *m = (struct backup_memory){.sink = {write_memory},
                                 .source = {.read = read_memory, .name = name}};
-    buf_init(&m->bytes, SIZE_MAX / 2);
+    buf_init(&m->bytes, BUF_UNBOUNDED);
 }
 
 void backup_memory_deinit(struct backup_memory *m)

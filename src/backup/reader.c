@@ -99,8 +99,7 @@ const struct backup_counts *backup_reader_counts(const struct backup_reader *r)
 
 static enum status check_trailer(struct backup_reader *r, struct error *error)
 {
-    struct buf expected;
-    buf_init(&expected, TRAILER_BYTES_MAX);
+    struct buf expected = buf_empty(TRAILER_BYTES_MAX);
     backup_counts_append(&expected, &r->tally.counts);
     backup_frames_append_digest(r->frames, &expected);
     enum status s = STATUS_OK;

@@ -332,8 +332,7 @@ static enum status check_files(struct restore *r)
         return s;
     }
     if (summary->missing_slots > 0) {
-        struct buf slots;
-        buf_init(&slots, SIZE_MAX / 2);
+        struct buf slots = buf_empty(BUF_UNBOUNDED);
         backup_chain_append_missing(chain, &slots);
         s = error_set(error,
                       STATUS_INVALID,

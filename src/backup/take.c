@@ -357,7 +357,7 @@ enum status backup_take(struct client_link *link,
     t->retry = retry_of(link, options->patience_ms);
     t->id = id_of(options);
     buf_init(&t->records, BACKUP_RECORD_BYTES_MAX + CUT_CHUNK_BYTES_MAX);
-    buf_init(&t->encoded, SIZE_MAX / 2);
+    buf_init(&t->encoded, BUF_UNBOUNDED);
     backup_versions_init(&t->versions, options->versions);
     enum status s = run(t);
     end(t);

@@ -15,9 +15,8 @@ enum status backup_versions_list(struct backup_reader *base,
                                  struct error *error)
 {
     struct backup_record record;
-    struct buf piece;
+    struct buf piece = buf_empty(PIECE_BYTES);
     enum status s = STATUS_OK;
-    buf_init(&piece, PIECE_BYTES);
     while (s == STATUS_OK && (s = backup_reader_next(base, &record, error)) == STATUS_OK) {
         if (backup_has_key(record.kind)) {
             buf_append_u64(&piece, hash_of(&record));

@@ -55,6 +55,12 @@ struct buf {
 };
 
 void buf_init(struct buf *b, size_t size_max);
+/* This is the size_max of a buffer whose contents are bounded elsewhere. */
+#define BUF_UNBOUNDED (SIZE_MAX / 2)
+static inline struct buf buf_empty(size_t size_max)
+{
+    return (struct buf){.size_max = size_max};
+}
 void buf_deinit(struct buf *b);
 /*
  * Empties the buffer. Its memory is kept for reuse, unless it exceeds keep_max bytes or

@@ -356,8 +356,7 @@ static enum command_result publish_run(struct command_call *call)
 
 void command_wrap_reply(struct buf *reply, size_t reply_at, struct bytes records)
 {
-    struct buf head;
-    buf_init(&head, SIZE_MAX / 2);
+    struct buf head = buf_empty(BUF_UNBOUNDED);
     resp_write_push(&head, 3, 2);
     resp_write_bulk(&head, records);
     (void)buf_reserve(reply, head.size);
@@ -406,7 +405,7 @@ static enum command_result channels_run(struct command_call *call)
         return COMMAND_ERROR;
     }
     struct listing l = {0};
-    buf_init(&l.names, SIZE_MAX / 2);
+    buf_init(&l.names, BUF_UNBOUNDED);
     bool is_whole =
         pubsub_each_topic(call->server->pubsub, kind, pattern, LISTING_STEPS_MAX, list_name, &l) &&
         l.names.size <= LIMIT_REPLY_VALUES_BYTES;

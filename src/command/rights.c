@@ -225,8 +225,7 @@ static void append_text(const struct verdict *v, enum verdict_place place, struc
 
 void verdict_write(const struct verdict *v, enum verdict_place place, struct buf *reply)
 {
-    struct buf text;
-    buf_init(&text, SIZE_MAX / 2);
+    struct buf text = buf_empty(BUF_UNBOUNDED);
     append_text(v, place, &text);
     if (place == VERDICT_IN_DRY_RUN) {
         resp_write_bulk(reply, buf_bytes(&text));
@@ -245,11 +244,10 @@ void verdict_log(const struct verdict *v,
     static const struct settings defaults = SETTINGS_DEFAULT;
     const struct settings *settings = server->admin != NULL ? server->admin->settings : &defaults;
     struct command_name name;
-    struct buf line;
+    struct buf line = buf_empty(BUF_UNBOUNDED);
     if (v->reason > DENIAL_AUTH) {
         return;
     }
-    buf_init(&line, SIZE_MAX / 2);
     client_describe(client, &line);
     struct denial denial = {
         .reason = v->reason,

@@ -208,8 +208,7 @@ const struct command *command_by_id(uint16_t id)
 
 static void unknown_command(const struct bytes *args, size_t arg_count, struct buf *reply)
 {
-    struct buf shown;
-    buf_init(&shown, 4 * KIB);
+    struct buf shown = buf_empty(4 * KIB);
     for (size_t i = 1; i < arg_count && shown.size < ARGUMENT_SHOWN_BYTES; i++) {
         int room = (int)(ARGUMENT_SHOWN_BYTES - shown.size);
         buf_printf(&shown, "'%.*s' ", room, argument_shown(args[i]).text);

@@ -394,8 +394,7 @@ static void append_roff(const char *text, struct buf *out)
 
 static void append_man_option(const struct option *o, struct buf *out)
 {
-    struct buf text;
-    buf_init(&text, TEXT_BYTES_MAX);
+    struct buf text = buf_empty(TEXT_BYTES_MAX);
     append_meaning(o, "\n", &text);
     buf_append(&text, "", 1);
     buf_append_text(out, ".TP\n\\fB");

@@ -98,8 +98,7 @@ enum status options_parse_rescue(struct command_line *line, struct options_rescu
 enum status options_blame_source(const char *option, enum status s, struct error *error)
 {
     const char *why = error->text;
-    struct buf text;
-    buf_init(&text, SIZE_MAX / 2);
+    struct buf text = buf_empty(BUF_UNBOUNDED);
     for (const char *at = why; *at != '\0';) {
         bool is_option = (at == why || at[-1] == ' ') && strncmp(at, "--", 2) == 0;
         if (is_option && strncmp(at, "--connect", strlen("--connect")) == 0) {

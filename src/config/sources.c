@@ -105,8 +105,7 @@ static const char *address_of(struct sources *s, const struct option *listen, co
 
 static const char *list_of(struct sources *s, const struct option *o, const struct directive *d)
 {
-    struct buf list;
-    buf_init(&list, SIZE_MAX / 2);
+    struct buf list = buf_empty(BUF_UNBOUNDED);
     char *rest = keep(s, "%s", d->value);
     for (const char *word = NULL; (word = strsep(&rest, LIST_SEPARATORS)) != NULL;) {
         word = word[0] == '\0' ? NULL : is(d->name, "bind") ? address_of(s, o, word) : word;
@@ -287,8 +286,7 @@ static void open_file(struct sources *s, struct open_files *files, const char *n
         refuse(s, "more than %u files; does one include itself?", LIMIT_CONFIG_FILES);
         return;
     }
-    struct buf text;
-    buf_init(&text, LIMIT_CONFIG_FILE_BYTES + 1);
+    struct buf text = buf_empty(LIMIT_CONFIG_FILE_BYTES + 1);
     struct error error;
     enum status status = s->host.read(path, &text, &error);
     if (status != STATUS_OK) {
@@ -396,8 +394,7 @@ static void read_variables(struct sources *s)
 
 bool sources_is_variable(const char *entry)
 {
-    struct buf scratch;
-    buf_init(&scratch, SIZE_MAX / 2);
+    struct buf scratch = buf_empty(BUF_UNBOUNDED);
     struct directive d;
     bool is_variable = directive_from_variable(entry, &scratch, &d);
     buf_deinit(&scratch);
@@ -483,10 +480,10 @@ struct sources *sources_read(const struct sources_host *host,
     s->host = *host;
     s->options = out_options;
     s->parser = (struct parser){.table = options_server_table, .to = out_options};
-    buf_init(&s->notes, SIZE_MAX / 2);
-    buf_init(&s->presets, SIZE_MAX / 2);
-    buf_init(&s->texts, SIZE_MAX / 2);
-    buf_init(&s->scratch, SIZE_MAX / 2);
+    buf_init(&s->notes, BUF_UNBOUNDED);
+    buf_init(&s->presets, BUF_UNBOUNDED);
+    buf_init(&s->texts, BUF_UNBOUNDED);
+    buf_init(&s->scratch, BUF_UNBOUNDED);
 
     parser_set_defaults(&s->parser);
     const char *name = find_file(s, arg_count, args);

@@ -158,8 +158,7 @@ static void append_row(struct buf *out, const char *name, struct buf *value, str
 
 void sources_describe(const struct sources *s, struct buf *out)
 {
-    struct buf value;
-    buf_init(&value, SIZE_MAX / 2);
+    struct buf value = buf_empty(BUF_UNBOUNDED);
     buf_printf(out, "%-*s  %-*s  SOURCE\n", COLUMN_WIDTH, "OPTION", COLUMN_WIDTH, "VALUE");
     for (size_t row = 0; options_server_table[row].name != NULL; row++) {
         const struct option *o = &options_server_table[row];

@@ -426,8 +426,7 @@ enum status engine_change(struct engine *e,
         }
         return STATUS_BUSY;
     }
-    struct buf payload;
-    buf_init(&payload, SIZE_MAX);
+    struct buf payload = buf_empty(SIZE_MAX);
     engine_config_encode(config, &payload);
     enum status s = submit(e, ENGINE_ENTRY_CHANGE, buf_bytes(&payload));
     buf_deinit(&payload);

@@ -122,8 +122,7 @@ void replica_retire(struct replica *r)
 /* On the first start, every initial member writes the same configuration as entry 1. */
 static void bootstrap(struct replica *r, const struct engine_config *initial_members)
 {
-    struct buf payload;
-    buf_init(&payload, MIB);
+    struct buf payload = buf_empty(MIB);
     struct engine_config first = *initial_members;
     first.index = 1;
     engine_config_encode(&first, &payload);

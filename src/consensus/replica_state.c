@@ -286,8 +286,7 @@ uint64_t replica_log_summary(struct replica *r, enum log_kind kind, uint64_t ter
         .replica_id = r->options.id,
         .base = r->is_installing ? r->install : r->synced,
     };
-    struct buf payload;
-    buf_init(&payload, KIB);
+    struct buf payload = buf_empty(KIB);
     group_record_encode(&g, &payload);
     uint64_t batch = replica_log_record(r, kind, term, index, buf_bytes(&payload));
     buf_deinit(&payload);

@@ -300,7 +300,7 @@ enum status disk_init(struct disk *d,
         store_engine_rocks_remove_orphans(env, o->rocks_dir) == STATUS_OK) {
         disk_watch_look(&d->watch);
     }
-    buf_init(&d->reclaim.drops, SIZE_MAX / 2);
+    buf_init(&d->reclaim.drops, BUF_UNBOUNDED);
     d->reclaim.is_unknown = true;
     limit_segment_bytes(d);
     log_garbage_init(&d->garbage, segments_max(d), o->log_segment_bytes, &garbage_port, d);

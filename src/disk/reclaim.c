@@ -73,8 +73,7 @@ static void append_retired_rows(const struct disk *d, uint32_t group, struct buf
  */
 static void free_retired_early(struct disk *d)
 {
-    struct buf drops;
-    buf_init(&drops, SIZE_MAX / 2);
+    struct buf drops = buf_empty(BUF_UNBOUNDED);
     for (uint32_t g = 0; g < d->group_count; g++) {
         if (d->groups[g].replica == NULL) {
             loans_append_unlent(d->loans,

@@ -43,12 +43,11 @@ void checkup_merge(struct checkup *c, const struct checkup *other)
 
 void checkup_write(const struct checkup *c, struct buf *out)
 {
-    struct buf part;
+    struct buf part = buf_empty(MAP_TEXT_BYTES_MAX);
     struct map map = *c->map;
     if (map.epoch == 0) {
         map.epoch = 1; /* The map that the founders imply has no text of its own. */
     }
-    buf_init(&part, MAP_TEXT_BYTES_MAX);
     map_print(&map, &part);
     buf_append_u32(out, c->asker);
     buf_append_u32(out, c->span_ms);

@@ -342,8 +342,8 @@ void finding_name_nodes(struct finding *f)
 static struct finding finding_of(const struct check *check)
 {
     struct finding f = {.id = check->id, .severity = check->severity, .why = check->why};
-    buf_init(&f.what, SIZE_MAX / 2);
-    buf_init(&f.mend, SIZE_MAX / 2);
+    buf_init(&f.what, BUF_UNBOUNDED);
+    buf_init(&f.mend, BUF_UNBOUNDED);
     return f;
 }
 

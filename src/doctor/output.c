@@ -129,8 +129,7 @@ static void write_node(const struct checkup *c, uint32_t node, int resp, struct 
 void diagnosis_write(const struct diagnosis *d, int resp, struct buf *reply)
 {
     const struct checkup *c = d->checkup;
-    struct buf summary;
-    buf_init(&summary, KIB);
+    struct buf summary = buf_empty(KIB);
     summarize(d, &summary);
     resp_write_map(reply, resp, 4);
     resp_field_text(reply, "verdict", severities[d->verdict].verdict);

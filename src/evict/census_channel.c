@@ -246,7 +246,7 @@ struct census_channel *census_channel_create(struct env *env,
     c->env = env;
     c->census = census;
     c->timer.cb = env_timer_do_nothing;
-    buf_init(&c->message, SIZE_MAX / 2);
+    buf_init(&c->message, BUF_UNBOUNDED);
     return c;
 }
 

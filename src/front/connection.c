@@ -211,8 +211,7 @@ static void cut(struct connection *c, enum status status, const char *why)
         zk_client_drop(c->zk, why); /* Its protocol has no such error. */
         return;
     }
-    struct buf last;
-    buf_init(&last, RESP_ERROR_TEXT_BYTES_MAX + RESP_FRAME_BYTES_MAX);
+    struct buf last = buf_empty(RESP_ERROR_TEXT_BYTES_MAX + RESP_FRAME_BYTES_MAX);
     resp_write_errorf(&last,
                       "%s %s; this command and those behind it %s",
                       status_prefix(status),

@@ -45,8 +45,7 @@ void input_clear(struct input *in)
 /* Returns a new buffer with headroom followed by a copy of rest. */
 static struct buf fresh_front(struct bytes rest)
 {
-    struct buf fresh;
-    buf_init(&fresh, FRONT_BYTES_MAX);
+    struct buf fresh = buf_empty(FRONT_BYTES_MAX);
     memset(buf_reserve(&fresh, INPUT_ROOM_BYTES + rest.size), 0, INPUT_ROOM_BYTES);
     buf_extend(&fresh, INPUT_ROOM_BYTES);
     buf_append_bytes(&fresh, rest);

@@ -51,7 +51,7 @@ void output_clear(struct output *out)
 static struct output_block *add_block(struct output *out)
 {
     struct output_block *block = mem_alloc_zero(sizeof *block);
-    buf_init(&block->bytes, SIZE_MAX / 2); /* the connection enforces LIMIT_OUTPUT_BYTES */
+    buf_init(&block->bytes, BUF_UNBOUNDED); /* the connection enforces LIMIT_OUTPUT_BYTES */
     list_append(&out->blocks, &block->link);
     out->memory += sizeof *block;
     return block;

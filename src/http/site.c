@@ -38,8 +38,7 @@ static void pass_error(struct http_request *r, const struct resp_value *error)
 
 static void pass_as_json(struct http_request *r, struct bytes reply)
 {
-    struct buf json;
-    buf_init(&json, SIZE_MAX / 2);
+    struct buf json = buf_empty(BUF_UNBOUNDED);
     if (resp_to_json(reply, &json) == STATUS_OK) {
         r->respond(r, HTTP_TYPE_JSON, buf_bytes(&json));
     } else {

@@ -234,8 +234,7 @@ static enum status collect(struct view_local *v, uint32_t count, uint64_t left, 
     enum status status = STATUS_OK;
     struct object head = {0};
     uint64_t bytes = 0;
-    struct buf key;
-    buf_init(&key, ROW_KEY_BYTES_MAX);
+    struct buf key = buf_empty(ROW_KEY_BYTES_MAX);
     row_key_append_prefix(local_new_row_key(v), &v->space, place_slot(end), (uint32_t)end);
     v->base.range_keys = count;
     for (uint64_t i = 0; i < left && (status = await_row(v, &key, &head)) == STATUS_OK; i++) {
@@ -343,12 +342,11 @@ enum status bands_run(struct view_local *v, uint32_t count)
     const struct database *d = local_database(v);
     bool is_counting = v->execution.has_sizes && database_unsorted(d) == 0;
     uint64_t left = is_counting ? d->uncounted : database_unsorted(d);
-    struct buf keys;
+    struct buf keys = buf_empty(BUF_UNBOUNDED);
     ensure(count > 0);
     if (left == 0) {
         return STATUS_OK;
     }
-    buf_init(&keys, SIZE_MAX / 2);
     enum status status = collect(v, count, left, &keys);
     const struct round all = {(void *)keys.data, keys.size / sizeof all.keys[0]};
     struct round part = all;

@@ -18,8 +18,7 @@ static void save(const struct loans *l)
         encode_u32(&e, loan->home_generation);
         encode_u8(&e, loan->has_ended);
     }
-    struct buf key;
-    buf_init(&key, ROW_KEY_SPACE_BYTES);
+    struct buf key = buf_empty(ROW_KEY_SPACE_BYTES);
     row_key_append_group(&key, LOANS_GROUP, 0);
     store_put(l->store, buf_bytes(&key), row);
     buf_deinit(&key);
@@ -58,7 +57,7 @@ enum status loans_load(struct loans *l, struct store *store, uint32_t founded_gr
     struct store_range range = {0};
     struct omap_item row;
     *l = (struct loans){.store = store, .founded_groups = founded_groups};
-    buf_init(&l->dropped, SIZE_MAX / 2);
+    buf_init(&l->dropped, BUF_UNBOUNDED);
     store_range_init(&range);
     range.bytes_max = KIB;
     row_key_append_group(&range.from, LOANS_GROUP, 0);
@@ -188,10 +187,9 @@ void loans_append_unlent(const struct loans *l, uint64_t first, uint64_t end, st
 
 void loans_drop_unlent(const struct loans *l, struct store *store, uint64_t first, uint64_t end)
 {
-    struct buf drops;
+    struct buf drops = buf_empty(MIB);
     struct bytes from;
     struct bytes to;
-    buf_init(&drops, MIB);
     loans_append_unlent(l, first, end, &drops);
     for (size_t at = 0; store_drops_next(buf_bytes(&drops), &at, &from, &to);) {
         store_drop(store, from, to);
@@ -202,11 +200,9 @@ void loans_drop_unlent(const struct loans *l, struct store *store, uint64_t firs
 /* Rows of earlier flush epochs were dropped by their flushes. */
 void loans_drop_slots(struct loans *l, struct keyspace home, const struct database *databases)
 {
-    struct buf from;
-    struct buf to;
+    struct buf from = buf_empty(ROW_KEY_PREFIX_BYTES);
+    struct buf to = buf_empty(ROW_KEY_PREFIX_BYTES);
     ensure(home.bounds.first < home.bounds.end);
-    buf_init(&from, ROW_KEY_PREFIX_BYTES);
-    buf_init(&to, ROW_KEY_PREFIX_BYTES);
     for (home.database = 0; home.database < DATABASES_STORED; home.database++) {
         home.epoch = databases[home.database].epoch;
         for (unsigned i = 0; i < DATABASE_KINDS; i++) {
@@ -223,10 +219,8 @@ void loans_drop_slots(struct loans *l, struct keyspace home, const struct databa
 
 static void drop_head(struct store *store, uint16_t group, uint32_t generation)
 {
-    struct buf from;
-    struct buf to;
-    buf_init(&from, ROW_KEY_SPACE_BYTES);
-    buf_init(&to, ROW_KEY_SPACE_BYTES);
+    struct buf from = buf_empty(ROW_KEY_SPACE_BYTES);
+    struct buf to = buf_empty(ROW_KEY_SPACE_BYTES);
     row_key_append_generation(&from, group, generation);
     row_key_append_head_end(&to, group, generation);
     store_drop(store, buf_bytes(&from), buf_bytes(&to));

@@ -28,8 +28,7 @@ bool view_pause(struct view *v)
 
 void view_empty_map(struct view *v, struct omap *map)
 {
-    struct buf key;
-    buf_init(&key, SIZE_MAX / 2);
+    struct buf key = buf_empty(BUF_UNBOUNDED);
     for (struct blob *value = NULL; view_spend(v, WORK_SEEK) && omap_take(map, &key, &value);) {
         blob_unref(value);
         key.size = 0;

@@ -107,8 +107,7 @@ static bool is_known(const struct view_local *v, struct bytes key)
 
 __attribute__((unused)) static bool is_at_row_of(const struct view_local *v, struct bytes key)
 {
-    struct buf row_key;
-    buf_init(&row_key, ROW_KEY_BYTES_MAX);
+    struct buf row_key = buf_empty(ROW_KEY_BYTES_MAX);
     row_key_append(&row_key, &v->space, key);
     bool is_same = bytes_equal(buf_bytes(&row_key), buf_bytes(&v->row_key));
     buf_deinit(&row_key);
@@ -466,13 +465,12 @@ static enum status walk_range(struct view_local *v, view_range_fn fn, void *ctx)
     struct bytes from = buf_bytes(&v->range_key);
     const struct omap_node *at = NULL;
     struct omap_item item;
-    struct buf key;
+    struct buf key = buf_empty(ROW_KEY_BYTES_MAX);
     enum status s = STATUS_OK;
     if (!is_walked(v)) {
         reached("shard: a walk over too much");
         return STATUS_TOO_LARGE;
     }
-    buf_init(&key, ROW_KEY_BYTES_MAX);
     bool is_there = omap_seek_at(&v->walked_rows, from, &at, &item);
     while (is_there && memcmp(item.key.data, from.data, ROW_KEY_SPACE_BYTES) == 0) {
         struct keyspace space;
@@ -495,7 +493,7 @@ static enum status local_range(struct view *view,
                                void *ctx)
 {
     struct view_local *v = local_of(view);
-    struct buf key;
+    struct buf key = buf_empty(ROW_KEY_BYTES_MAX);
     v->base.is_range_long = false;
     if (v->databases[v->space.database].keys == 0) {
         reached("shard: a walk through a database without keys");
@@ -511,7 +509,6 @@ static enum status local_range(struct view *view,
     if (v->is_walking) {
         return walk_range(v, fn, ctx);
     }
-    buf_init(&key, ROW_KEY_BYTES_MAX);
     enum status s = STATUS_OK;
     /*
      * Apply has no limit: replicas must see the same keys, but differ in how many deletions they

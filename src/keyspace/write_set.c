@@ -506,10 +506,8 @@ bool write_set_effects(const struct write_set *v, struct buf *out_effects)
 
 bool write_set_equal(const struct write_set *a, const struct write_set *b)
 {
-    struct buf of_a;
-    struct buf of_b;
-    buf_init(&of_a, SIZE_MAX / 2);
-    buf_init(&of_b, SIZE_MAX / 2);
+    struct buf of_a = buf_empty(BUF_UNBOUNDED);
+    struct buf of_b = buf_empty(BUF_UNBOUNDED);
     bool is_equal = write_set_each_effect(a, append_effect, &(struct appending){NULL, &of_a}) &&
                     write_set_each_effect(b, append_effect, &(struct appending){NULL, &of_b}) &&
                     bytes_equal(buf_bytes(&of_a), buf_bytes(&of_b));

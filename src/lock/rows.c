@@ -98,9 +98,8 @@ void lease_store(struct lock_table *t, const struct lease *l)
 
 uint64_t lock_table_hash(const struct lock_table *t)
 {
-    struct buf row;
+    struct buf row = buf_empty(BUF_UNBOUNDED);
     uint32_t crc = 0;
-    buf_init(&row, SIZE_MAX / 2);
     omap_each(item, &t->leases) {
         struct bytes value = encode(omap_pointer_of(&item), &row);
         crc = crc32c(crc32c(crc, item.key.data, item.key.size), value.data, value.size);

@@ -205,7 +205,7 @@ void lock_show_list(struct lock_table *t,
     uint8_t from[sizeof(uint64_t)];
     uint64_t place = r->number;
     uint64_t behind = (uint64_t)call->slot_end << CURSOR_SLOT_SHIFT;
-    buf_init(&listing.items, SIZE_MAX / 2);
+    buf_init(&listing.items, BUF_UNBOUNDED);
     put_u64_be(from, place);
     bool is_there = omap_seek_at(map, bytes_of(from, sizeof from), &at, &item);
     while (is_there && (get_u64_be(item.key.data) == place || !is_enough(&listing, r))) {

@@ -17,9 +17,9 @@ struct lock_table *lock_table_create(const struct lock_table_options *options)
     for (size_t i = 0; i < COUNT_OF(maps); i++) {
         maps[i]->seed = options->hash_seed;
     }
-    buf_init(&t->key, SIZE_MAX / 2);
-    buf_init(&t->row, SIZE_MAX / 2);
-    buf_init(&t->stubs, SIZE_MAX / 2);
+    buf_init(&t->key, BUF_UNBOUNDED);
+    buf_init(&t->row, BUF_UNBOUNDED);
+    buf_init(&t->stubs, BUF_UNBOUNDED);
     return t;
 }
 

@@ -246,8 +246,7 @@ enum status configuration_check(const struct configuration *c,
     if (s != STATUS_OK) {
         return s;
     }
-    struct buf text;
-    buf_init(&text, SIZE_MAX / 2);
+    struct buf text = buf_empty(BUF_UNBOUNDED);
     sources_describe(c->sources, &text);
     if (!descriptor_write(STDOUT_FILENO, DESCRIPTOR_NEXT, buf_bytes(&text))) {
         s = error_set(error, STATUS_IO, "the standard output: %s", strerror(errno));

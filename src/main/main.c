@@ -38,8 +38,7 @@ static int print_help(const char *verb)
     if (verb != NULL && manual_check_verb(verb, &error) != STATUS_OK) {
         return usage_refuse(&error);
     }
-    struct buf text;
-    buf_init(&text, 64u * 1024u);
+    struct buf text = buf_empty(64u * 1024u);
     if (verb != NULL) {
         manual_help_verb(verb, &text);
     } else {

@@ -14,8 +14,7 @@
 int main(int argc, char **argv)
 {
     const char *what = argc == 2 ? argv[1] : "";
-    struct buf text;
-    buf_init(&text, TEXT_BYTES_MAX);
+    struct buf text = buf_empty(TEXT_BYTES_MAX);
     if (strcmp(what, "man") == 0) {
         manual_man(DOUGONG_VERSION, &text);
     } else if (strcmp(what, "bash") == 0) {

@@ -161,7 +161,7 @@ void rescue_report(const struct rescue *r, const struct backup_counts *counts)
 {
     const struct backup_manifest *m = &r->manifest;
     struct buf text;
-    buf_init(&text, SIZE_MAX / 2); /* LEDGER_BYTES_MAX bounds it. */
+    buf_init(&text, BUF_UNBOUNDED); /* LEDGER_BYTES_MAX bounds it. */
     bool is_whole = append_copies(r, &text);
     if (m->range_count > 1 || r->choice.has_gaps) {
         append_transactions(&r->ledger, &text);

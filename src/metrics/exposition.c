@@ -26,7 +26,7 @@ static void write_number(struct buf *out, uint64_t value, enum metric_unit unit)
 void exposition_init(struct exposition *e, struct buf *out)
 {
     *e = (struct exposition){.out = out};
-    buf_init(&e->labels, SIZE_MAX / 2);
+    buf_init(&e->labels, BUF_UNBOUNDED);
 }
 
 void exposition_deinit(struct exposition *e)

@@ -259,7 +259,7 @@ enum status export_write(const struct export_config *config,
     e.report.dialect = e.summary->expiring_hashes > 0 ? config->dialect : EXPORT_REDIS_7_0;
     export_pages_init(&e.pages, config, error);
     buf_init(&e.record, BACKUP_RECORD_BYTES_MAX);
-    buf_init(&e.pending, SIZE_MAX / 2); /* It is flushed after each large element. */
+    buf_init(&e.pending, BUF_UNBOUNDED); /* It is flushed after each large element. */
 
     buf_append_text(&e.pending, dialects[e.report.dialect].magic);
     write_records(&e);

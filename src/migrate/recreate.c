@@ -128,9 +128,8 @@ static bool find_pending(const struct buf *places,
 static void add_pending(struct making *m, struct rdb_stream_reader *r, struct bytes group)
 {
     struct stream_pending p;
-    struct buf places;
+    struct buf places = buf_empty(SIZE_MAX);
     uint64_t count = 0;
-    buf_init(&places, SIZE_MAX);
     for (struct decoder place = r->in.left; rdb_stream_next_pending(r, &p); place = r->in.left) {
         if (count++ % PENDING_STRIDE == 0) {
             buf_append(&places, &place, sizeof place);

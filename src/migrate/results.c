@@ -161,10 +161,9 @@ static enum status ask(struct results *r,
 {
     struct import_source *source = m.all->source;
     struct batch questions;
-    struct buf replies;
+    struct buf replies = buf_empty(REPLIES_BYTES_MAX);
     uint64_t began_ms = target_now_ms(t);
     batch_init(&questions);
-    buf_init(&replies, REPLIES_BYTES_MAX);
     /* PEXPIRETIME came with the functions, in Redis 7. */
     bool has_more =
         write_questions(r, t, m, info->has_functions ? "PEXPIRETIME" : "PTTL", &questions);

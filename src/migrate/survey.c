@@ -56,10 +56,8 @@ static const char *add_named(struct survey *s, struct bytes name, struct bytes t
 
 void survey_add_library(struct survey *s, const char *origin, struct bytes text)
 {
-    struct buf name;
-    struct buf unused;
-    buf_init(&name, SIZE_MAX);
-    buf_init(&unused, SIZE_MAX);
+    struct buf name = buf_empty(SIZE_MAX);
+    struct buf unused = buf_empty(SIZE_MAX);
     bool is_lua = shebang_of_library(text, &(struct shebang){.library_name = &name}, &unused);
     const char *why = is_lua ? add_named(s, buf_bytes(&name), text) : "it is not written in Lua";
     if (why != NULL) {
@@ -78,8 +76,7 @@ void survey_add_libraries(struct survey *s, const char *origin, struct bytes pay
 {
     struct view view = {0};
     struct decoder d = decoder_of(payload);
-    struct buf scratch;
-    buf_init(&scratch, LIMIT_VALUE_BYTES);
+    struct buf scratch = buf_empty(LIMIT_VALUE_BYTES);
     for (struct bytes text; d.rest.size != RDB_FOOTER_BYTES; survey_add_library(s, origin, text)) {
         if (decode_u8(&d) != RDB_OPCODE_LIBRARY ||
             rdb_take_string(&view, &d, &scratch, &text) != RDB_GOOD) {
@@ -107,10 +104,9 @@ bool survey_store_libraries(struct survey *s)
     static const uint8_t opcode = RDB_OPCODE_LIBRARY;
     const struct omap_node *at = NULL;
     struct view view = {0};
-    struct buf payload;
+    struct buf payload = buf_empty(SIZE_MAX);
     struct bytes reply;
     bool is_good = true;
-    buf_init(&payload, SIZE_MAX);
     for (struct omap_item library; is_good && omap_next(&s->libraries, &at, &library);) {
         buf_append(&payload, &opcode, sizeof opcode);
         is_good = rdb_append_string(&view, &payload, blob_bytes(library.value));

@@ -47,9 +47,8 @@ static enum status read_head(struct node *node,
                              struct omap *out)
 {
     struct omap_item row;
-    struct buf from;
+    struct buf from = buf_empty(ROW_KEY_BYTES_MAX);
     enum status status;
-    buf_init(&from, ROW_KEY_BYTES_MAX);
     row_key_append_generation(&from, group, generation);
     while ((status = store_seek(&node->store, buf_bytes(&from), ROW_GENERATION_BYTES, &row)) ==
                STATUS_OK &&
@@ -213,10 +212,9 @@ bool node_audit_rows(struct node *node)
         missing += shard_stored_rows(node->groups[g].shard);
     }
     struct omap_item row;
-    struct buf from;
+    struct buf from = buf_empty(BUF_UNBOUNDED);
     bool is_sound = true;
     bool was_starting = node->store.is_starting;
-    buf_init(&from, SIZE_MAX / 2);
     row_key_append_generation(&from, 0, 0);
     node->store.is_starting = true; /* In this mode the store may block. */
     while (is_sound && store_seek(&node->store, buf_bytes(&from), 0, &row) == STATUS_OK &&

@@ -17,12 +17,11 @@ void node_locks_create(struct node *node)
 /* Every node is sent every message, so a notice is published only if somebody listens. */
 static void publish(struct node *node, const struct lock_notice *notice)
 {
-    struct buf text;
+    struct buf text = buf_empty(BUF_UNBOUNDED);
     if (pubsub_topic_count(node->pubsub, TOPIC_CHANNEL) == 0 &&
         pubsub_topic_count(node->pubsub, TOPIC_PATTERN) == 0) {
         return;
     }
-    buf_init(&text, SIZE_MAX / 2);
     buf_append_text(&text, LOCK_CHANNEL);
     buf_append_bytes(&text, notice->name);
     size_t channel_bytes = text.size;
@@ -50,7 +49,7 @@ static void push(struct node *node, const struct lock_notice *notice)
     if (gateway == node->cluster.identity.number) {
         push_here(node, notice);
     } else if (map_has_node(node->cluster.map, gateway)) {
-        buf_init(&message, SIZE_MAX / 2);
+        buf_init(&message, BUF_UNBOUNDED);
         lock_notice_append(&message, notice);
         if (!peers_send(node->peers,
                         gateway,

@@ -230,7 +230,7 @@ struct notify *notify_create(const struct notify_options *options)
                  options->is_for_znodes ? &feeds_znodes_protocol : &feeds_protocol);
     tracking_init(&n->tracking, options->hash_seed);
     changes_init(&n->queue);
-    buf_init(&n->topic, SIZE_MAX / 2);
+    buf_init(&n->topic, BUF_UNBOUNDED);
     for (uint32_t group = 1; group <= options->slots->group_max; group++) {
         n->feeds[group - 1].is_here =
             group <= options->slots->group_count && options->look(options->owner, group).is_here;

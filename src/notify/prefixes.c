@@ -26,7 +26,7 @@ void tracker_add_prefix(struct tracker *t, struct bytes name)
     struct prefix *p = mem_alloc_zero(sizeof *p + name.size);
     p->name = bytes_copy(p + 1, name);
     p->tracker = t;
-    buf_init(&p->keys, SIZE_MAX / 2);
+    buf_init(&p->keys, BUF_UNBOUNDED);
     list_init(&p->due_link);
     list_insert_before(at, &p->link);
     list_append(&t->notify->tracking.prefixes, &p->all_link);

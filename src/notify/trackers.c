@@ -30,9 +30,9 @@ void tracking_init(struct tracking *k, uint64_t hash_seed)
     list_init(&k->prefixes);
     list_init(&k->due);
     buf_init(&k->owed, LIMIT_TRACKED_KEYS_BYTES);
-    buf_init(&k->name, SIZE_MAX / 2);
-    buf_init(&k->keys, SIZE_MAX / 2);
-    buf_init(&k->frame, SIZE_MAX / 2);
+    buf_init(&k->name, BUF_UNBOUNDED);
+    buf_init(&k->keys, BUF_UNBOUNDED);
+    buf_init(&k->frame, BUF_UNBOUNDED);
 }
 
 void tracking_deinit(struct tracking *k)

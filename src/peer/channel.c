@@ -28,7 +28,7 @@ static struct channel_link *open_link(struct channel *c, uint32_t node)
     ensure(node >= 1 && node <= LIMIT_NODES && !c->links[node].is_up);
     struct channel_link *link = &c->links[node];
     c->last = MAX(c->last, node);
-    buf_init(&link->outbox, SIZE_MAX / 2);
+    buf_init(&link->outbox, BUF_UNBOUNDED);
     link->connection++;
     link->is_up = true;
     return link;

@@ -391,8 +391,7 @@ static enum status listen_at(struct peers *p, const char *address, struct error 
     if (p->options.tls == NULL) {
         return env_listen(p->env, address, &p->listener, error);
     }
-    struct buf refusal;
-    buf_init(&refusal, PEER_GREETING_BYTES_MAX);
+    struct buf refusal = buf_empty(PEER_GREETING_BYTES_MAX);
     peer_refused_encode(PEER_NEEDS_TLS, &refusal);
     enum status s = tls_listen(p->options.tls,
                                TLS_PORT_PEERS,

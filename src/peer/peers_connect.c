@@ -533,8 +533,7 @@ static void on_opened(struct peer_conn *c)
 /* A guest that does not read gets no more than one answer. */
 static void serve_guest(struct peers *p, struct peer *guest, struct bytes message)
 {
-    struct buf answer;
-    buf_init(&answer, PEER_MESSAGE_BYTES_MAX);
+    struct buf answer = buf_empty(PEER_MESSAGE_BYTES_MAX);
     if (peer_queue_is_empty(&guest->queue)) {
         p->guest = guest->conn;
         p->events->guest(p->owner, &guest->conn->theirs.about, message, &answer);

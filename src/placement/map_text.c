@@ -285,8 +285,7 @@ struct map *map_parse(struct bytes text)
     }
     take_space(&rest, map);
     take_splits(&rest, map);
-    struct buf printed;
-    buf_init(&printed, MAP_TEXT_BYTES_MAX);
+    struct buf printed = buf_empty(MAP_TEXT_BYTES_MAX);
     map_print(map, &printed);
     if (!is_exact(&printed, text) || !map_is_valid(map)) {
         map_destroy(map);
@@ -298,8 +297,7 @@ struct map *map_parse(struct bytes text)
 bool map_profile_parse(struct bytes text, struct map_profile *out_profile)
 {
     struct bytes rest = text;
-    struct buf printed;
-    buf_init(&printed, MAP_TEXT_BYTES_MAX);
+    struct buf printed = buf_empty(MAP_TEXT_BYTES_MAX);
     take_profile(&rest, out_profile);
     map_profile_print(out_profile, &printed);
     return is_exact(&printed, text);

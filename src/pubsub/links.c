@@ -61,9 +61,8 @@ static void send_to(struct pubsub *p, uint32_t node, struct bytes records)
 /* The own tally leaves out the messages that follow it. */
 static void append_own(struct pubsub *p, bool has_level, struct buf *out)
 {
-    struct buf messages;
+    struct buf messages = buf_empty(BUF_UNBOUNDED);
     struct pubsub_record own = tally_record(&p->own, p->options.node, has_level);
-    buf_init(&messages, SIZE_MAX / 2);
     if (has_level) {
         own.count -= recent_append(&p->recent, env_now_us(p->options.env), &messages);
     }
@@ -95,8 +94,7 @@ static void greet(struct pubsub *p, uint32_t node)
 {
     struct link *l = links_of(p, node);
     bool has_level = channel_level(&p->channel, node) >= LEVEL_FAREWELL;
-    struct buf records;
-    buf_init(&records, SIZE_MAX / 2);
+    struct buf records = buf_empty(BUF_UNBOUNDED);
     for (uint32_t other = 1; other <= p->link_count; other++) {
         const struct tally *newest = tallies_newest(links_of(p, other));
         struct pubsub_record record = tally_record(newest, other, has_level);

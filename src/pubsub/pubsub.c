@@ -261,8 +261,8 @@ struct pubsub *pubsub_create(const struct pubsub_options *options)
     list_init(&p->waiters);
     list_init(&p->work_queue.jobs);
     buf_init(&p->key, 1 + LIMIT_CHANNEL_BYTES);
-    buf_init(&p->frame, SIZE_MAX / 2);
-    buf_init(&p->outbox, SIZE_MAX / 2);
+    buf_init(&p->frame, BUF_UNBOUNDED);
+    buf_init(&p->outbox, BUF_UNBOUNDED);
     p->tick.cb = tick_due;
     p->again.cb = env_timer_do_nothing;
     return p;

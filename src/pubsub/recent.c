@@ -9,8 +9,8 @@
 void recent_init(struct recent *r)
 {
     *r = (struct recent){0};
-    buf_init(&r->older.records, SIZE_MAX / 2);
-    buf_init(&r->newer.records, SIZE_MAX / 2);
+    buf_init(&r->older.records, BUF_UNBOUNDED);
+    buf_init(&r->newer.records, BUF_UNBOUNDED);
 }
 
 void recent_deinit(struct recent *r)

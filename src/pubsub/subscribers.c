@@ -315,8 +315,7 @@ static bool reaches(const struct pubsub_announcement *a, const struct topic *pat
 
 static void announce_to(struct pubsub *p, struct topic *t, const struct pubsub_announcement *a)
 {
-    struct buf text;
-    buf_init(&text, LIMIT_MESSAGE_BYTES);
+    struct buf text = buf_empty(LIMIT_MESSAGE_BYTES);
     list_each(link, &t->subscriptions) {
         struct subscriptions *all = owner_of(link);
         size_t index = 0;

@@ -97,7 +97,7 @@ static void enqueue(struct work_queue *b, struct job job)
 {
     struct job *copy = mem_alloc(sizeof *copy);
     *copy = job;
-    buf_init(&copy->records, SIZE_MAX / 2);
+    buf_init(&copy->records, BUF_UNBOUNDED);
     list_append(&b->jobs, &copy->link);
     b->bytes += sizeof *copy;
     b->added++;

@@ -98,8 +98,8 @@ enum status rescue_catalog_write(struct shard *metadata,
                                  struct error *error)
 {
     struct reading r = {.writer = writer, .error = error};
-    buf_init(&r.newest, SIZE_MAX / 2);
-    buf_init(&r.record, SIZE_MAX / 2);
+    buf_init(&r.newest, BUF_UNBOUNDED);
+    buf_init(&r.record, BUF_UNBOUNDED);
     enum status s = add_hash(&r, metadata, CATALOG_KEY_LIBRARIES, add_libraries);
     s = s == STATUS_OK ? add_hash(&r, metadata, CATALOG_KEY_USERS, add_users) : s;
     s = s == STATUS_OK ? add_hash(&r, metadata, CATALOG_KEY_SCRIPTS, add_scripts) : s;

@@ -140,7 +140,7 @@ void ledger_init(struct ledger *l, const struct choice *choice, uint64_t bytes_m
         .bytes_max = bytes_max,
     };
     omap_init(&l->rows);
-    buf_init(&l->name, SIZE_MAX / 2);
+    buf_init(&l->name, BUF_UNBOUNDED);
     for (struct slot_range slots = {0}; choice_next(choice, &slots);) {
         if (choice->of_slot[slots.first] != NULL) {
             shard_rescue_visit_prepared(choice->of_slot[slots.first]->shard, &l->visitor);

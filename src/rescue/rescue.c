@@ -16,7 +16,7 @@ struct rescue *rescue_create(struct env *env)
     struct rescue *r = mem_alloc_zero(sizeof *r);
     r->env = env;
     list_init(&r->survivors);
-    buf_init(&r->copies, SIZE_MAX / 2);
+    buf_init(&r->copies, BUF_UNBOUNDED);
     return r;
 }
 

@@ -27,7 +27,7 @@ struct interpreter *interpreter_create(uint64_t *memory_of_all)
     struct interpreter *in = mem_alloc_zero(sizeof *in);
     heap_init(&in->heap, memory_of_all);
     buf_init(&in->call_args, LIMIT_ARGUMENTS * sizeof(struct bytes));
-    buf_init(&in->call_reply, SIZE_MAX / 2); /* The host's limits apply. */
+    buf_init(&in->call_reply, BUF_UNBOUNDED); /* The host's limits apply. */
     buf_init(&in->library_name, LIMIT_INLINE_BYTES);
     return in;
 }

@@ -88,7 +88,7 @@ struct shard *shard_create(struct env *env,
     s->options = *options;
     list_init(&s->tasks);
     buf_init(&s->row_key, ROW_KEY_BYTES_MAX);
-    buf_init(&s->scratch_reply, SIZE_MAX / 2);
+    buf_init(&s->scratch_reply, BUF_UNBOUNDED);
     group_state_init(&s->state, s);
     each_part(p, size) {
         void *fields = mem_alloc_zero(p->size);

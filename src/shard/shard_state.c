@@ -157,8 +157,7 @@ static void put_head_rows(struct saving to,
         .is_new = state->is_new,
     };
     memcpy(row.databases, state->databases, sizeof row.databases);
-    struct buf value;
-    buf_init(&value, SIZE_MAX / 2);
+    struct buf value = buf_empty(BUF_UNBOUNDED);
     state_row_encode(&value, &row);
     row_key_append_group(start_key(&to), to.group, to.generation);
     put_row(&to, blob_copy(buf_bytes(&value)));

@@ -93,8 +93,8 @@ struct task *task_create(struct shard *s, const struct task_options *options)
     t->timer.cb = on_timer;
     t->fetch.done = on_fetched;
     t->fetch.priority = options->priority;
-    buf_init(&t->reply, SIZE_MAX / 2);
-    buf_init(&t->copy, SIZE_MAX / 2);
+    buf_init(&t->reply, BUF_UNBOUNDED);
+    buf_init(&t->copy, BUF_UNBOUNDED);
     if (shared_holds(options->memory, options->command)) {
         t->options.memory = shared_ref(options->memory);
     } else {

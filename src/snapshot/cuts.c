@@ -287,7 +287,7 @@ bool cuts_read(struct cuts *c, struct bytes request, const struct cut_asker *ask
     r->cuts = c;
     r->asker = *asker;
     r->pass = (struct store_visit){.run = read_piece, .done = on_read};
-    buf_init(&r->reply, SIZE_MAX / 2);
+    buf_init(&r->reply, BUF_UNBOUNDED);
     list_append(&c->reads, &r->link);
     if (++c->read_count == 1) {
         start_reads(c);

@@ -107,10 +107,8 @@ void receiving_forget(struct receiving *t)
 static void drop(struct receiving *t)
 {
     if (t->has_written) {
-        struct buf from;
-        struct buf to;
-        buf_init(&from, ROW_GENERATION_BYTES);
-        buf_init(&to, ROW_GENERATION_BYTES);
+        struct buf from = buf_empty(ROW_GENERATION_BYTES);
+        struct buf to = buf_empty(ROW_GENERATION_BYTES);
         row_key_append_generation(&from, t->group, t->generation);
         row_key_append_generation(&to, t->group, t->generation + 1);
         store_drop(t->snapshots->store, buf_bytes(&from), buf_bytes(&to));
@@ -241,8 +239,7 @@ static bool take_row(struct receiving *t,
 
 static bool take_rows(struct receiving *t, struct bytes rows)
 {
-    struct buf full_key;
-    buf_init(&full_key, KEY_BYTES_MAX);
+    struct buf full_key = buf_empty(KEY_BYTES_MAX);
     struct bytes key;
     struct bytes value;
     bool is_good = true;
@@ -349,8 +346,7 @@ void receiving_synced(struct receiving *t)
 /* Returns true if the group row, as read back from the store, matches the offer. */
 static bool head_fits_offer(const struct receiving *t)
 {
-    struct buf key;
-    buf_init(&key, KEY_BYTES_MAX);
+    struct buf key = buf_empty(KEY_BYTES_MAX);
     row_key_append_group(&key, t->group, t->generation);
     struct omap_item item;
     struct state_row row;

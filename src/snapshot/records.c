@@ -14,10 +14,8 @@ struct frozen_group frozen_group_open(struct store *store,
 {
     static const enum row_kind kinds[] = {ROW_KIND_OBJECT, ROW_KIND_PAGE};
     struct frozen_group group = {store, store_snapshot_open(store), .home = home};
-    struct buf from;
-    struct buf to;
-    buf_init(&from, SIZE_MAX / 2);
-    buf_init(&to, SIZE_MAX / 2);
+    struct buf from = buf_empty(BUF_UNBOUNDED);
+    struct buf to = buf_empty(BUF_UNBOUNDED);
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         group.epochs[i] = databases[i].epoch;
         struct keyspace space = keyspace_of(&group, i);
@@ -34,8 +32,8 @@ struct frozen_group frozen_group_open(struct store *store,
 void record_chunk_init(struct record_chunk *chunk)
 {
     *chunk = (struct record_chunk){0};
-    buf_init(&chunk->records, SIZE_MAX / 2);
-    buf_init(&chunk->key, SIZE_MAX / 2);
+    buf_init(&chunk->records, BUF_UNBOUNDED);
+    buf_init(&chunk->key, BUF_UNBOUNDED);
 }
 
 void record_chunk_deinit(struct record_chunk *chunk)

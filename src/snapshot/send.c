@@ -272,8 +272,7 @@ static void encode_chunk(const struct sending *x, struct buf *out)
 static bool send_chunk(struct sending *x)
 {
     struct snapshots *s = x->snapshots;
-    struct buf chunk;
-    buf_init(&chunk, PEER_MESSAGE_BYTES_MAX);
+    struct buf chunk = buf_empty(PEER_MESSAGE_BYTES_MAX);
     encode_chunk(x, &chunk);
     struct bytes part = buf_bytes(&chunk);
     bool is_sent = peers_send(s->peers, replica_node(x->receiver), PEER_BULK, &part, 1);

@@ -146,7 +146,7 @@ static enum status medium_append(struct store_medium *m, const struct store_batc
         return STATUS_IO;
     }
     struct medium_batch *b = mem_alloc_zero(sizeof *b);
-    buf_init(&b->drops, SIZE_MAX / 2);
+    buf_init(&b->drops, BUF_UNBOUNDED);
     buf_append_bytes(&b->drops, batch->drops);
     omap_order(batch->rows, bytes_of(NULL, 0));
     omap_each(item, batch->rows) {
@@ -275,12 +275,11 @@ static enum status mem_read_range(struct store_engine *base,
                                   bool *out_is_end)
 {
     struct engine_mem *e = mem_of(base);
-    struct buf next;
+    struct buf next = buf_empty(BUF_UNBOUNDED);
     struct omap_item item;
     struct store_keys_cursor cursor = {.keys = scan->hidden};
     uint64_t hidden_bytes = 0;
     enum status status = STATUS_OK;
-    buf_init(&next, SIZE_MAX / 2);
     buf_append_bytes(&next, scan->from);
     *out_is_end = true;
     while (frozen_next(e, scan->snapshot, &next, &item) &&

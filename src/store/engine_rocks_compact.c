@@ -84,7 +84,7 @@ static rocksdb_compactionfilter_t *filter_create(void *engine,
         return NULL;
     }
     struct drop_filter *f = mem_alloc_zero(sizeof *f);
-    buf_init(&f->drops, SIZE_MAX / 2);
+    buf_init(&f->drops, BUF_UNBOUNDED);
     buf_append_bytes(&f->drops, blob_bytes(drops));
     struct blob *none = NULL;
     if (!atomic_compare_exchange_strong(&e->drops, &none, drops)) {

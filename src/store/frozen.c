@@ -47,8 +47,8 @@ void store_cursor_init(struct store_cursor *c,
                        const struct store_snapshot *snapshot)
 {
     *c = (struct store_cursor){.engine = s->engine, .snapshot = snapshot};
-    buf_init(&c->from, SIZE_MAX / 2);
-    buf_init(&c->to, SIZE_MAX / 2);
+    buf_init(&c->from, BUF_UNBOUNDED);
+    buf_init(&c->to, BUF_UNBOUNDED);
 }
 
 void store_cursor_deinit(struct store_cursor *c)

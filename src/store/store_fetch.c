@@ -19,7 +19,7 @@ void store_fetch_add(struct store_fetch *f, struct bytes key)
 {
     ensure(!f->is_running);
     if (f->keys.size_max == 0) {
-        buf_init(&f->keys, SIZE_MAX / 2);
+        buf_init(&f->keys, BUF_UNBOUNDED);
     }
     store_keys_append(&f->keys, key);
     f->count++;
@@ -63,12 +63,11 @@ static enum status read_ahead(struct store_fetch *f, struct bytes from)
 {
     struct store_engine *engine = f->store->engine;
     struct store_seen *seen = mem_alloc_zero(sizeof *seen);
-    struct buf to;
-    buf_init(&seen->from, SIZE_MAX / 2);
+    struct buf to = buf_empty(BUF_UNBOUNDED);
+    buf_init(&seen->from, BUF_UNBOUNDED);
     buf_append_bytes(&seen->from, from);
     seen->same_bytes = f->same_bytes;
     list_append(&f->found, &seen->link);
-    buf_init(&to, SIZE_MAX / 2);
     store_append_end(&to, bytes_of(from.data, f->same_bytes));
     struct store_scan scan = {
         .from = from,
@@ -289,7 +288,7 @@ void store_fetch_start(struct store *s, struct store_fetch *f)
     if (f->shares_rows) {
         f->rows_ahead = (f->rows_ahead + f->count - 1) / f->count;
     }
-    buf_init(&f->hidden, SIZE_MAX / 2);
+    buf_init(&f->hidden, BUF_UNBOUNDED);
     f->is_stale = false;
     omap_init(&f->rows);
     omap_init(&f->newer);

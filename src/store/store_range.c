@@ -106,8 +106,8 @@ void store_visit_start(struct store *s, struct store_visit *p)
 void store_range_init(struct store_range *r)
 {
     *r = (struct store_range){0};
-    buf_init(&r->from, SIZE_MAX / 2);
-    buf_init(&r->to, SIZE_MAX / 2);
+    buf_init(&r->from, BUF_UNBOUNDED);
+    buf_init(&r->to, BUF_UNBOUNDED);
 }
 
 enum status store_scan_on(struct store_engine *engine,

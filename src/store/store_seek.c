@@ -88,9 +88,8 @@ static enum status seek_blocking(struct store *s,
 {
     struct omap rows = {0};
     struct omap_item item;
-    struct buf to;
+    struct buf to = buf_empty(BUF_UNBOUNDED);
     bool is_end = false;
-    buf_init(&to, SIZE_MAX / 2);
     store_append_end(&to, name);
     struct store_scan scan = {.from = from, .to = buf_bytes(&to), .bytes_max = 1};
     enum status status = s->engine->ops->read_range(s->engine, &scan, &rows, &is_end);
@@ -112,9 +111,8 @@ static void seek_engine(struct store *s, struct bytes from, struct bytes name, s
     if (seek_seen(s, from, name, b)) {
         return;
     }
-    struct buf key;
+    struct buf key = buf_empty(BUF_UNBOUNDED);
     struct blob *value = NULL;
-    buf_init(&key, SIZE_MAX / 2);
     b->status =
         s->is_judging ? STATUS_NOT_CACHED : s->engine->ops->seek(s->engine, from, &key, &value);
     if (b->status == STATUS_OK) {

@@ -102,8 +102,7 @@ void progress_show(const char *label, uint64_t done, uint64_t total)
     if (width == 0) {
         return;
     }
-    struct buf line;
-    buf_init(&line, KIB);
+    struct buf line = buf_empty(KIB);
     describe(&line, done, total, now - bar.began_ms);
     /* A line that wraps could not be overwritten. */
     int shown = (int)line.size < width ? (int)line.size : width - 1;

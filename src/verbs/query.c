@@ -136,8 +136,7 @@ enum status query_print(struct bytes text, bool clears_screen, struct error *err
 enum status query_show(struct asker *a, bool is_json, bool is_watching)
 {
     struct bytes reply = buf_bytes(&a->reply);
-    struct buf out;
-    buf_init(&out, SIZE_MAX / 2);
+    struct buf out = buf_empty(BUF_UNBOUNDED);
     enum status s = is_json ? resp_to_json(reply, &out) : show_table(reply, &out);
     if (s != STATUS_OK) {
         s = error_set(&a->error,

@@ -230,8 +230,7 @@ static enum status forecast(struct ring *r)
 
 static enum status draw(struct ring *r)
 {
-    struct buf svg;
-    buf_init(&svg, SIZE_MAX / 2);
+    struct buf svg = buf_empty(BUF_UNBOUNDED);
     ring_draw(&r->view, &svg);
     FILE *file = fopen(r->options.svg, "we");
     bool is_written = file != NULL && fwrite(svg.data, 1, svg.size, file) == svg.size;

@@ -24,8 +24,8 @@ struct table {
 static void table_init(struct table *t)
 {
     *t = (struct table){0};
-    buf_init(&t->text, SIZE_MAX / 2);
-    buf_init(&t->sizes, SIZE_MAX / 2);
+    buf_init(&t->text, BUF_UNBOUNDED);
+    buf_init(&t->sizes, BUF_UNBOUNDED);
 }
 
 static void table_deinit(struct table *t)

@@ -174,7 +174,7 @@ struct waits *waits_create(const struct waits_options *options)
     }
     channel_init(&w->channel, options->channels, &protocol);
     channel_loop_back(&w->channel, options->node);
-    buf_init(&w->own, SIZE_MAX / 2);
+    buf_init(&w->own, BUF_UNBOUNDED);
     list_init(&w->unsent_routes);
     list_init(&w->changed);
     list_init(&w->unsettled);

@@ -93,8 +93,7 @@ bool znode_auth_id_add_digest(struct buf *auth_ids, struct bytes secret)
     SHA1Init(&sha);
     SHA1Update(&sha, secret.size > 0 ? secret.data : (const uint8_t *)"", secret.size);
     SHA1Final(hash, &sha);
-    struct buf id;
-    buf_init(&id, SIZE_MAX / 2);
+    struct buf id = buf_empty(BUF_UNBOUNDED);
     buf_append_bytes(&id, before(secret, ':'));
     buf_append_text(&id, ":");
     (void)EVP_EncodeBlock(buf_reserve(&id, HASH_TEXT_BYTES + 1), hash, sizeof hash);

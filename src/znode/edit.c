@@ -215,8 +215,8 @@ void znode_edit_begin(struct znode_edit *e, struct znode_call *call)
 {
     write_set_init(&e->changes, call->view);
     view_select(&e->changes.base, call->database);
-    buf_init(&e->events, SIZE_MAX / 2);
-    buf_init(&e->value, SIZE_MAX / 2);
+    buf_init(&e->events, BUF_UNBOUNDED);
+    buf_init(&e->value, BUF_UNBOUNDED);
     znode_rows_open(&e->rows, call, &e->changes.base, true);
     e->summary = call->summary;
     uint64_t least = call->zxid_min + e->summary.offset;

@@ -64,8 +64,7 @@ static bool answer(struct buf *reply, const char *error)
 /* The flush is a write, so nothing that follows it may pause. The next edit plants the root. */
 static void clear(struct znode_call *call, uint64_t run)
 {
-    struct buf value;
-    buf_init(&value, KIB);
+    struct buf value = buf_empty(KIB);
     call->summary = (struct znode_summary){.import = run, .offset = call->summary.offset};
     znode_summary_encode(&call->summary, &value);
     struct object row = {.type = OBJECT_TYPE_STRING, .value = buf_bytes(&value)};
@@ -103,8 +102,7 @@ static bool give_up(struct znode_call *call, struct buf *reply)
 
 static bool load(struct znode_call *call, struct bytes multi, struct buf *reply)
 {
-    struct buf results;
-    buf_init(&results, SIZE_MAX / 2);
+    struct buf results = buf_empty(BUF_UNBOUNDED);
     call->is_import = true;
     bool is_done = znode_write(call, multi, &results);
     buf_deinit(&results);
@@ -127,8 +125,7 @@ static bool is_stored(struct znode_rows *r, const struct znode_request *wanted)
     if (!znode_find(r, wanted->path, &node) || !is_same_stat(&node.stat, &wanted->stat)) {
         return false;
     }
-    struct buf acl;
-    buf_init(&acl, SIZE_MAX / 2);
+    struct buf acl = buf_empty(BUF_UNBOUNDED);
     znode_acl_show(node.acl, r->call->auth_ids, &acl);
     struct bytes data = znode_data(r, &node);
     bool is_same = bytes_equal(buf_bytes(&acl), wanted->acl) && bytes_equal(data, wanted->data) &&

@@ -60,8 +60,7 @@ static void remove_batch(struct znode_edit *e, struct bytes paths)
 /* Removes up to `most` of the nodes in a set. Returns true if more are left. */
 static bool remove_listed(struct znode_edit *e, enum znode_row row, struct bytes name, size_t most)
 {
-    struct buf paths;
-    buf_init(&paths, SIZE_MAX / 2);
+    struct buf paths = buf_empty(BUF_UNBOUNDED);
     bool has_more = list_batch(&e->rows, row, name, &paths);
     for (size_t done = 0; has_more && done < most && !znode_edit_is_full(e); done += BATCH) {
         remove_batch(e, buf_bytes(&paths));

@@ -301,8 +301,8 @@ bool znode_write(struct znode_call *call, struct bytes request, struct buf *out_
     struct znode_request q;
     size_t at = znode_reply_begin(out_reply);
     w.out = out_reply;
-    buf_init(&w.acl, SIZE_MAX / 2);
-    buf_init(&w.path, SIZE_MAX / 2);
+    buf_init(&w.acl, BUF_UNBOUNDED);
+    buf_init(&w.path, BUF_UNBOUNDED);
     znode_edit_begin(&w.edit, call);
     enum zk_error error = ZK_OK;
     bool is_good = false;

@@ -156,8 +156,7 @@ static void send_start(struct cluster *c,
                        uint32_t number,
                        const struct sighting *start)
 {
-    struct buf list;
-    buf_init(&list, SIGHTING_BYTES);
+    struct buf list = buf_empty(SIGHTING_BYTES);
     sighting_append(&list, number, start);
     cluster_lineage_send(c, to, type, buf_bytes(&list));
     buf_deinit(&list);

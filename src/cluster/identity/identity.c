@@ -118,8 +118,7 @@ static enum status damaged(const char *path, struct error *error)
 /* Printing the identity must reproduce the text exactly. This verifies checksum and numbers. */
 static bool is_exact(const struct identity *identity, unsigned format, const char *text)
 {
-    struct buf exact;
-    buf_init(&exact, FILE_BYTES_MAX);
+    struct buf exact = buf_empty(FILE_BYTES_MAX);
     print(identity, format, &exact);
     bool is_same = bytes_equal_text(buf_bytes(&exact), text);
     buf_deinit(&exact);
@@ -285,9 +284,8 @@ enum status identity_load(struct env *env,
     if (s != STATUS_OK) {
         return error_set(error, s, "%s: cannot open", path);
     }
-    struct buf text;
+    struct buf text = buf_empty(FILE_BYTES_MAX + READ_BYTES + 1);
     size_t size = READ_BYTES;
-    buf_init(&text, FILE_BYTES_MAX + READ_BYTES + 1);
     while (s == STATUS_OK && size == READ_BYTES && text.size <= FILE_BYTES_MAX) {
         s = env_file_read(env, file, text.size, buf_reserve(&text, READ_BYTES), READ_BYTES, &size);
         buf_extend(&text, s == STATUS_OK ? size : 0);
@@ -339,8 +337,7 @@ enum status identity_store(struct env *env,
                            const struct identity *identity,
                            struct error *error)
 {
-    struct buf text;
-    buf_init(&text, FILE_BYTES_MAX);
+    struct buf text = buf_empty(FILE_BYTES_MAX);
     ensure(is_consistent(identity));
     print(identity, IDENTITY_FORMAT + identity->level, &text);
     enum status s = replace(env, dir, buf_bytes(&text));

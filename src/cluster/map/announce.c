@@ -106,8 +106,7 @@ void cluster_client_address(struct cluster *c, uint32_t number, struct buf *out)
     }
     struct shard *metadata = c->groups[NODE_GROUP_METADATA].shard;
     char key[KEY_BYTES];
-    struct buf row;
-    buf_init(&row, LIMIT_VALUE_BYTES);
+    struct buf row = buf_empty(LIMIT_VALUE_BYTES);
     size_t skip = strlen(CLIENT_FIELD);
     if (metadata != NULL && shard_peek(metadata, 0, key_of(number, key), &row) == STATUS_OK &&
         row.size > skip && memcmp(row.data, CLIENT_FIELD, skip) == 0) {

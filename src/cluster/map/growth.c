@@ -103,8 +103,7 @@ static void send_traffic(struct cluster *c)
     if (!is_busy && c->server->traffic.total == 0) {
         return;
     }
-    struct buf body;
-    buf_init(&body, MIB);
+    struct buf body = buf_empty(MIB);
     buf_append(&body, &is_busy, 1);
     traffic_encode(&c->server->traffic, &body);
     memset(&c->server->traffic, 0, sizeof c->server->traffic);

@@ -101,8 +101,7 @@ static void add_applicant(struct keeper *k, const struct map_profile *profile)
 
 void cluster_keeper_apply(struct cluster *c, const struct map_profile *profile)
 {
-    struct buf text;
-    buf_init(&text, MAP_TEXT_BYTES_MAX);
+    struct buf text = buf_empty(MAP_TEXT_BYTES_MAX);
     map_profile_print(profile, &text);
     if (cluster_is_small(c) || !send_to_leader(c, MAP_MESSAGE_APPLICANT, buf_bytes(&text))) {
         add_applicant(&c->keeper, profile);
@@ -370,8 +369,7 @@ void cluster_keeper_init(struct cluster *c)
 static void submit(struct cluster *c)
 {
     struct keeper *k = &c->keeper;
-    struct buf text;
-    buf_init(&text, MAP_TEXT_BYTES_MAX);
+    struct buf text = buf_empty(MAP_TEXT_BYTES_MAX);
     if (k->draft != NULL) {
         (void)planner_run(k->draft);
         map_print(k->draft, &text);

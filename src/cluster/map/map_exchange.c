@@ -238,8 +238,7 @@ static void append_progress(const struct cluster *c, struct buf *out)
 
 static void send_to(struct cluster *c, uint32_t number, enum map_message type)
 {
-    struct buf message;
-    buf_init(&message, MAP_TEXT_BYTES_MAX);
+    struct buf message = buf_empty(MAP_TEXT_BYTES_MAX);
     if (type == MAP_MESSAGE_EPOCH) {
         append_epoch(c, &message);
         append_progress(c, &message);

@@ -53,10 +53,9 @@ static bool has_password(const struct cluster *c)
 
 void cluster_join_ask(struct cluster *c, uint32_t number)
 {
-    struct buf message;
+    struct buf message = buf_empty(MAP_TEXT_BYTES_MAX);
     enum map_message type = MAP_MESSAGE_JOIN;
     uint8_t is_volatile = c->disk->options.is_store_volatile ? 1 : 0;
-    buf_init(&message, MAP_TEXT_BYTES_MAX);
     if (has_password(c) && peers_level(c->peers, number) >= LEVEL_JOIN_PASSWORD) {
         append_salt(&message, &c->joining.salt);
         buf_append(&message, c->joining.hash.bytes, DIGEST_BYTES);

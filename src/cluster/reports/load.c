@@ -95,10 +95,9 @@ void cluster_load_write_hot_keys(const struct cluster *c,
                                  uint8_t resp,
                                  struct buf *reply)
 {
-    struct buf all;
+    struct buf all = buf_empty(BUF_UNBOUNDED);
     struct resp_value answer;
     struct load_report report;
-    buf_init(&all, SIZE_MAX / 2);
     (void)buf_reserve(&all, sizeof(struct hot_key));
     while (resp_value_read(&answers, &answer) == STATUS_OK) {
         if (load_report_read(answer.text, groups_possible(c), &report) == STATUS_OK) {

@@ -91,8 +91,7 @@ void cluster_reports_tick(struct cluster *c)
 {
     c->report_ticks++;
     for (enum report_kind k = 0; k < REPORT_KIND_COUNT; k++) {
-        struct buf whole;
-        buf_init(&whole, MIB);
+        struct buf whole = buf_empty(MIB);
         size_t size = kinds[k].measure(c, &whole);
         struct bytes own = bytes_of(whole.data, size);
         bool is_new = !bytes_equal(own, cluster_report(c, k, c->identity.number));

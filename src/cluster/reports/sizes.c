@@ -118,8 +118,7 @@ size_t cluster_sizes_measure(struct cluster *c, struct buf *report)
         .capacity = rounded(c->disk->watch.total > 0 ? disk_capacity(c->disk) : UINT64_MAX),
         .stored = rounded(store_disk_bytes(c->disk->store)),
     };
-    struct buf sections;
-    buf_init(&sections, MIB);
+    struct buf sections = buf_empty(MIB);
     group_set_each(g, c->held) {
         use.counted += measure_group(c, g, &sections);
     }

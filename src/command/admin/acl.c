@@ -201,8 +201,7 @@ static enum command_result users_run(struct command_call *call)
 static enum command_result list_run(struct command_call *call)
 {
     const struct users *users = &call->server->acl->users;
-    struct buf line;
-    buf_init(&line, SIZE_MAX / 2);
+    struct buf line = buf_empty(BUF_UNBOUNDED);
     resp_write_array(call->reply, users->count);
     for (size_t i = 0; i < users->count; i++) {
         buf_clear(&line, SIZE_MAX);
@@ -290,7 +289,7 @@ static enum command_result cat_run(struct command_call *call)
         return command_failf(call, "ERR Unknown category '%s'", argument_shown(call->args[2]).text);
     }
     struct members m = {.category = bytes_of_text(category)};
-    buf_init(&m.replies, SIZE_MAX / 2);
+    buf_init(&m.replies, BUF_UNBOUNDED);
     if (call->arg_count > 2) {
         command_each(add_members, &m);
     }

@@ -391,8 +391,7 @@ static const struct command_clients *clients_of(const struct command_call *call)
 
 static enum command_result client_info_run(struct command_call *call)
 {
-    struct buf text;
-    buf_init(&text, CLIENT_LINE_BYTES_MAX);
+    struct buf text = buf_empty(CLIENT_LINE_BYTES_MAX);
     client_describe(call->client, &text);
     resp_write_verbatim(call->reply, call->resp, "txt", buf_bytes(&text));
     buf_deinit(&text);

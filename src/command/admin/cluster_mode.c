@@ -171,8 +171,7 @@ static void append_node(const struct client *client,
 
 static void write_nodes(struct command_call *call, const struct layout *l)
 {
-    struct buf text;
-    buf_init(&text, TEXT_BYTES_MAX);
+    struct buf text = buf_empty(TEXT_BYTES_MAX);
     for (uint32_t n = 1; n <= l->topology->node_count; n++) {
         if (l->topology->nodes[n].is_listed) {
             append_node(call->client, l, n, &text);
@@ -218,8 +217,7 @@ static enum command_result info_run(struct command_call *call)
         {"cluster_stats_messages_received", 0},
         {"total_cluster_links_buffer_limit_exceeded", 0},
     };
-    struct buf text;
-    buf_init(&text, TEXT_BYTES_MAX);
+    struct buf text = buf_empty(TEXT_BYTES_MAX);
     buf_printf(&text, "cluster_state:%s\r\n", is_up ? "ok" : "fail");
     for (size_t i = 0; i < COUNT_OF(fields); i++) {
         buf_printf(&text, "%s:%" PRIu32 "\r\n", fields[i].name, fields[i].value);

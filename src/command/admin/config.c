@@ -156,8 +156,7 @@ static enum command_result get_run(struct command_call *call)
         count += is_wanted(call, s, &name) ? 1 : 0;
     }
     resp_write_map(call->reply, call->resp, count);
-    struct buf value;
-    buf_init(&value, VALUE_BYTES_MAX);
+    struct buf value = buf_empty(VALUE_BYTES_MAX);
     for (const struct setting *s = setting_table; s->name != NULL; s++) {
         if (is_wanted(call, s, &name)) {
             buf_clear(&value, SIZE_MAX);
@@ -315,7 +314,7 @@ bool config_accepts(const struct command_server *server, const struct bytes *arg
     struct pair pairs[PAIRS_MAX];
     size_t count = (arg_count - 2) / 2;
     ensure(has_pairs(arg_count));
-    buf_init(&unused, SIZE_MAX / 2);
+    buf_init(&unused, BUF_UNBOUNDED);
     bool is_good = find_settings(&call, pairs, count) && !has_tls(pairs, count) &&
                    read_values(&call, pairs, count);
     buf_deinit(&unused);

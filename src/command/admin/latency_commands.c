@@ -327,8 +327,7 @@ static enum command_result latency_graph_run(struct command_call *call)
                              argument_shown(call->args[2]).text);
     }
     struct range_ms range = event_range(e);
-    struct buf text;
-    buf_init(&text, GRAPH_TEXT_BYTES);
+    struct buf text = buf_empty(GRAPH_TEXT_BYTES);
     buf_append_bytes(&text, call->args[2]);
     buf_printf(&text, " - high %" PRIu32 " ms, low %" PRIu32 " ms", range.high, range.low);
     buf_printf(&text, " (all time high %" PRIu32 " ms)\n", e->max_ms);
@@ -363,8 +362,7 @@ static void doctor_event(const struct latency_event *e, const char *name, struct
 
 static enum command_result latency_doctor_run(struct command_call *call)
 {
-    struct buf text;
-    buf_init(&text, GRAPH_TEXT_BYTES);
+    struct buf text = buf_empty(GRAPH_TEXT_BYTES);
     const struct command_admin *admin = call->server->admin;
     if (event_count(call) == 0 && (admin == NULL || admin->settings->latency_threshold_ms == 0)) {
         buf_append_text(&text,
@@ -455,7 +453,7 @@ static enum command_result latency_histogram_run(struct command_call *call)
     if (call->arg_count - 2 > HISTOGRAM_NAMES_MAX) {
         return command_fail(call, "ERR too many names");
     }
-    buf_init(&h.text, SIZE_MAX / 2);
+    buf_init(&h.text, BUF_UNBOUNDED);
     if (call->arg_count == 2) {
         command_stats_each(call->server->clients->stats, add_histogram, &h);
     }

@@ -134,8 +134,7 @@ static const struct command_admin *admin_of(const struct command_call *call)
 
 static enum command_result info_run(struct command_call *call)
 {
-    struct buf text;
-    buf_init(&text, INFO_BYTES_MAX);
+    struct buf text = buf_empty(INFO_BYTES_MAX);
     const struct command_server *server = call->server;
     size_t count = call->arg_count - 1;
     count = MIN(count, INFO_NAMES_MAX);
@@ -162,8 +161,7 @@ static enum command_result lolwut_run(struct command_call *call)
     if (has_version && !bytes_to_i64(call->args[2], &version)) {
         return command_fail(call, ERROR_NOT_AN_INTEGER);
     }
-    struct buf text;
-    buf_init(&text, 4 * KIB);
+    struct buf text = buf_empty(4 * KIB);
     if (version == 5 || version == 6) { /* the versions that show art in Redis */
         buf_append_text(&text, dougong_art);
     }

@@ -555,8 +555,7 @@ static bool is_its_value(const struct setting *s,
 {
     char problem[SETTING_PROBLEM_BYTES];
     int64_t own = 0;
-    struct buf shown;
-    buf_init(&shown, VALUE_BYTES);
+    struct buf shown = buf_empty(VALUE_BYTES);
     setting_show(s, admin, &shown);
     bool is_same = s->type == SETTING_TEXT
                        ? bytes_equal(buf_bytes(&shown), text)

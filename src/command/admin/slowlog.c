@@ -75,8 +75,7 @@ static void write_arg(struct bytes arg, struct buf *out)
         resp_write_bulk(out, arg);
         return;
     }
-    struct buf text;
-    buf_init(&text, ARG_BYTES_SHOWN + MORE_BYTES);
+    struct buf text = buf_empty(ARG_BYTES_SHOWN + MORE_BYTES);
     buf_append(&text, arg.data, ARG_BYTES_SHOWN);
     buf_printf(&text, "... (%zu more bytes)", arg.size - ARG_BYTES_SHOWN);
     resp_write_bulk(out, buf_bytes(&text));

@@ -253,8 +253,7 @@ static enum command_result expire_due_run(struct command_call *call)
     enum status status = STATUS_OK;
     int64_t absent = 0;
     uint64_t cost = 0;
-    struct buf trees;
-    buf_init(&trees, SIZE_MAX / 2);
+    struct buf trees = buf_empty(BUF_UNBOUNDED);
     for (size_t i = 1; i < call->arg_count && status == STATUS_OK && cost < PURGE_COST_MAX; i++) {
         struct object object;
         status = view_get(call->view, call->args[i], &object);

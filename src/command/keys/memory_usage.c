@@ -131,8 +131,7 @@ static bool sample_pages(struct command_call *call,
 static int64_t rows_bytes(struct bytes key, const struct object *object)
 {
     const struct keyspace space = {0};
-    struct buf row_key;
-    buf_init(&row_key, ROW_KEY_BYTES_MAX);
+    struct buf row_key = buf_empty(ROW_KEY_BYTES_MAX);
     row_key_append(&row_key, &space, key);
     size_t size = row_key.size + object_size(object) + ROW_BOOKKEEPING_BYTES;
     if (object_due_ms(object) != 0) {
@@ -247,8 +246,7 @@ static size_t write_stats(struct bytes info, struct buf *out)
 static enum command_result stats_run(struct command_call *call)
 {
     struct bytes section = bytes_of_text("memory");
-    struct buf info;
-    buf_init(&info, INFO_BYTES_MAX);
+    struct buf info = buf_empty(INFO_BYTES_MAX);
     call->server->info(call->server->owner, call->client, &section, 1, &info);
     resp_write_map(call->reply, call->resp, write_stats(buf_bytes(&info), NULL));
     (void)write_stats(buf_bytes(&info), call->reply);

@@ -331,7 +331,7 @@ static enum command_result scan_run(struct command_call *call)
     }
     struct scan s = {.options = &options, .view = call->view};
     uint64_t cursor = 0;
-    buf_init(&s.keys, SIZE_MAX / 2); /* at most SCAN_REPLY_BYTES plus the keys of one place */
+    buf_init(&s.keys, BUF_UNBOUNDED); /* at most SCAN_REPLY_BYTES plus the keys of one place */
     bool is_done = collect(call, &s, &cursor);
     if (is_done) {
         scan_write_header(call->reply, cursor, s.count);
@@ -407,7 +407,7 @@ static enum command_result walk_run(struct command_call *call)
     if (w.walked->keys > LIMIT_MULTI_WALK_KEYS) {
         return scan_walk_too_many(call->reply);
     }
-    buf_init(&w.keys, SIZE_MAX / 2); /* at most LIMIT_MULTI_WALK_BYTES plus framing */
+    buf_init(&w.keys, BUF_UNBOUNDED); /* at most LIMIT_MULTI_WALK_BYTES plus framing */
     enum status status = view_range(call->view, (uint16_t)call->view->slot_first, 0, on_walked, &w);
     enum command_result result = status == STATUS_OK ? COMMAND_DONE : COMMAND_NOT_CACHED;
     if (status == STATUS_TOO_LARGE || w.walked->bytes > LIMIT_MULTI_WALK_BYTES) {

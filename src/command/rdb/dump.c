@@ -76,11 +76,10 @@ static enum command_result dump_string(struct command_call *call, const struct o
 static enum command_result dump_collection(struct command_call *call, const struct object *object)
 {
     struct collection c;
-    struct buf payload;
+    struct buf payload = buf_empty(LIMIT_REPLY_ELEMENTS_BYTES);
     if (!collection_open_object(&c, call, call->args[1], object)) {
         return c.stop;
     }
-    buf_init(&payload, LIMIT_REPLY_ELEMENTS_BYTES);
     bool fits = object->type == OBJECT_TYPE_STREAM ? rdb_stream_dump(&c.tree, &payload)
                                                    : rdb_collection_dump(&c.tree, &payload);
     if (fits) {
@@ -255,8 +254,7 @@ static enum command_result restore_string(struct command_call *call, uint64_t ex
 {
     enum command_result result;
     struct object object = {.type = OBJECT_TYPE_STRING, .expires_ms = expires_ms};
-    struct buf scratch;
-    buf_init(&scratch, LIMIT_VALUE_BYTES);
+    struct buf scratch = buf_empty(LIMIT_VALUE_BYTES);
     enum rdb_verdict verdict =
         rdb_string_restore(call->view, call->args[3], &scratch, &object.value);
     if (verdict == RDB_GOOD) {

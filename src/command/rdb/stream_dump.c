@@ -139,7 +139,7 @@ static void append_entries(struct writer *w)
     } else {
         append_number(w, count_nodes(&w->stream));
     }
-    buf_init(&node, SIZE_MAX / 2); /* LIMIT_STREAM_ENTRY_BYTES bounds it. */
+    buf_init(&node, BUF_UNBOUNDED); /* LIMIT_STREAM_ENTRY_BYTES bounds it. */
     for (uint64_t index = 0; index < w->stream.summary.length && has_room(w, 0); nodes++) {
         uint64_t count = measure_node(&w->stream, index);
         append_node(w, &node, index, count);

@@ -6,7 +6,7 @@ static void take_entries(struct rdb_stream_reader *r, struct stream *s)
     struct stream_id id;
     uint64_t pairs = 0;
     struct buf body;
-    buf_init(&body, SIZE_MAX / 2); /* The size of a node bounds it. */
+    buf_init(&body, BUF_UNBOUNDED); /* The size of a node bounds it. */
     tree_loader_begin(&loader, s->tree);
     while (rdb_stream_next_entry(r, &id, &pairs)) {
         stream_body_begin(&body, 2 * pairs);

@@ -164,8 +164,7 @@ static bool compress(struct view *view, struct buf *out, struct bytes value, siz
 
 static bool append_text(struct view *view, struct buf *out, struct bytes value, size_t piece_bytes)
 {
-    struct buf compressed;
-    buf_init(&compressed, LIMIT_VALUE_BYTES);
+    struct buf compressed = buf_empty(LIMIT_VALUE_BYTES);
     bool is_done = compress(view, &compressed, value, piece_bytes);
     struct bytes body = compressed.size > 0 ? buf_bytes(&compressed) : value;
     if (compressed.size > 0) {

@@ -362,9 +362,9 @@ static enum command_result run(struct command_call *call,
     struct sandbox_host *host = &e.script.host;
     enum sandbox_result result = SANDBOX_STOPPED;
     size_t reply_at = call->reply->size;
-    buf_init(&e.messages, SIZE_MAX / 2);
-    buf_init(&e.fenced, SIZE_MAX / 2);
-    buf_init(&e.denials, SIZE_MAX / 2);
+    buf_init(&e.messages, BUF_UNBOUNDED);
+    buf_init(&e.fenced, BUF_UNBOUNDED);
+    buf_init(&e.denials, BUF_UNBOUNDED);
     script_trace_init(&e.trace, flags, &runner->traces);
     if (script_begin(&e.script, runner->scripts, call->view)) {
         bool is_first = runner->started_us == 0;

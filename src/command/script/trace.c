@@ -20,8 +20,8 @@ enum record_field {
 void script_trace_init(struct script_trace *t, unsigned program_flags, struct trace_budget *budget)
 {
     *t = (struct script_trace){.parts = program_flags, .budget = budget};
-    buf_init(&t->records, SIZE_MAX / 2);
-    buf_init(&t->counts, SIZE_MAX / 2);
+    buf_init(&t->records, BUF_UNBOUNDED);
+    buf_init(&t->counts, BUF_UNBOUNDED);
     omap_init(&t->reads);
 }
 

@@ -244,7 +244,7 @@ static const char *append(struct stream *s,
                           size_t count)
 {
     struct buf body;
-    buf_init(&body, SIZE_MAX / 2); /* LIMIT_COMMAND_BYTES bounds it. */
+    buf_init(&body, BUF_UNBOUNDED); /* LIMIT_COMMAND_BYTES bounds it. */
     stream_body_begin(&body, count);
     for (size_t i = 0; i < count && tree_is_good(s->tree); i++) {
         stream_body_add(s, &body, strings[i]);

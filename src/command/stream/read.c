@@ -190,7 +190,7 @@ bool stream_read_blocks(const struct command *command,
     struct buf error;
     struct command_call call = {command, args, arg_count, .reply = &error};
     struct stream_read r;
-    buf_init(&error, SIZE_MAX / 2);
+    buf_init(&error, BUF_UNBOUNDED);
     bool blocks = parse(&call, &r) && r.timeout_at != 0;
     buf_deinit(&error);
     if (blocks) {
@@ -432,12 +432,11 @@ static void read_as_consumer(struct reading *g, struct source *s, struct bytes i
 
 static void answer_nothing(const struct reading *g)
 {
-    struct buf ids;
+    struct buf ids = buf_empty(BUF_UNBOUNDED);
     if (!g->r.resolves) {
         resp_write_null_array(g->call->reply, g->call->resp);
         return;
     }
-    buf_init(&ids, SIZE_MAX / 2);
     for (size_t i = 0; i < g->r.count; i++) {
         stream_write_id(&ids, g->sources[i].a.stream.summary.last);
     }

@@ -360,8 +360,7 @@ static enum command_result bitfield_run(struct command_call *call)
 static uint64_t bitfield_growth(const struct bytes *args, size_t arg_count)
 {
     struct field_plan p;
-    struct buf error;
-    buf_init(&error, SIZE_MAX / 2);
+    struct buf error = buf_empty(BUF_UNBOUNDED);
     struct command_call call = {.args = args, .arg_count = arg_count, .resp = 2, .reply = &error};
     bool is_good = plan(&call, &p);
     buf_deinit(&error);

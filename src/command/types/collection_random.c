@@ -82,7 +82,7 @@ static void write_from_list(struct collection *c, uint64_t count, bool may_repea
 {
     struct tree *t = &c->tree;
     struct buf ranks;
-    buf_init(&ranks, SIZE_MAX / 2); /* at most ITEMS_PER_SEEK for each element of the reply */
+    buf_init(&ranks, BUF_UNBOUNDED); /* at most ITEMS_PER_SEEK for each element of the reply */
     hash_range_from(t, 0);
     for (struct item item; tree_next(t, &item);) {
         if (!hash_hides(t, &item)) {

@@ -101,7 +101,7 @@ static enum command_result scan_run(struct command_call *call)
     unsigned parts = options.omits_values ? COLLECTION_FIELDS : call->command->form;
     struct buf ranks;
     uint64_t rank = 0;
-    buf_init(&ranks, SIZE_MAX / 2); /* at most SCAN_KEYS_MAX plus the fields of one place */
+    buf_init(&ranks, BUF_UNBOUNDED); /* at most SCAN_KEYS_MAX plus the fields of one place */
     uint32_t cursor = scan_ranks(&c.tree, &options, &ranks);
     scan_write_header(call->reply,
                       cursor,

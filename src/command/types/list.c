@@ -301,9 +301,8 @@ static const char *read_lpos_option(struct bytes name, struct bytes value, struc
 static void write_indexes(struct collection *c, struct bytes value, uint64_t most)
 {
     struct buf *reply = c->call->reply;
-    struct buf indexes;
+    struct buf indexes = buf_empty(LIMIT_REPLY_ELEMENTS_BYTES + RESP_FRAME_BYTES_MAX);
     size_t count = 0;
-    buf_init(&indexes, LIMIT_REPLY_ELEMENTS_BYTES + RESP_FRAME_BYTES_MAX);
     while (collection_reply_fits(c, indexes.size) && count < most &&
            list_find_next(&c->tree, value)) {
         resp_write_integer(&indexes, (int64_t)c->tree.rank);

@@ -30,8 +30,7 @@ static bool offer(struct connection *c, const struct bytes *args, size_t arg_cou
         return false;
     }
     if (arg_count > 0 && is_address_question(args[0]) && f->options.peer_address != NULL) {
-        struct buf reply;
-        buf_init(&reply, SIZE_MAX / 2);
+        struct buf reply = buf_empty(BUF_UNBOUNDED);
         buf_printf(&reply, ADDRESS_ANSWER "%s\r\n", f->options.peer_address);
         session_answer_last(session, buf_bytes(&reply), false);
         buf_deinit(&reply);
@@ -47,8 +46,7 @@ static bool offer(struct connection *c, const struct bytes *args, size_t arg_cou
 static void refuse_input(struct session *session, const char *why)
 {
     bool is_silent = session->client.is_silent || session->client.is_skipping;
-    struct buf reply;
-    buf_init(&reply, SIZE_MAX / 2);
+    struct buf reply = buf_empty(BUF_UNBOUNDED);
     resp_write_errorf(&reply, "ERR %s", why);
     session->server->stats->protocol_errors++;
     session_answer_last(session, buf_bytes(&reply), is_silent);

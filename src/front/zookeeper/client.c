@@ -125,7 +125,7 @@ struct zk_client *zk_client_create(struct zk_port *port, struct connection *c)
     z->timer.cb = on_due;
     list_init(&z->requests);
     list_init(&z->renewal_link);
-    buf_init(&z->auth_ids, SIZE_MAX / 2);
+    buf_init(&z->auth_ids, BUF_UNBOUNDED);
     struct bytes host = address_host(bytes_of_text(c->session.client.peer));
     (void)znode_auth_id_add(&z->auth_ids, "ip", host);
     set_timer(z);

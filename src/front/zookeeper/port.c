@@ -87,7 +87,7 @@ struct zk_port *zk_port_create(struct server *server, const struct zk_port_optio
     });
     omap_init(&port->attached);
     zk_renewals_init(&port->renewals);
-    buf_init(&port->scratch, SIZE_MAX / 2);
+    buf_init(&port->scratch, BUF_UNBOUNDED);
     return port;
 }
 

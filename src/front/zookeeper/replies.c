@@ -20,7 +20,7 @@ static struct zk_request *create(struct zk_client *z, int32_t xid, size_t kept_b
 {
     struct zk_request *r = mem_alloc(sizeof *r + kept_bytes);
     *r = (struct zk_request){.client = z, .xid = xid};
-    buf_init(&r->reply, SIZE_MAX / 2); /* The router bounds replies. */
+    buf_init(&r->reply, BUF_UNBOUNDED); /* The router bounds replies. */
     list_append(&z->requests, &r->link);
     z->received++;
     session_hold(&z->connection->session);

@@ -75,8 +75,7 @@ static bool take_auth(struct zk_client *z, const struct packet *p)
 
 static bool take_who_am_i(struct zk_client *z, const struct packet *p)
 {
-    struct buf body;
-    buf_init(&body, SIZE_MAX / 2);
+    struct buf body = buf_empty(BUF_UNBOUNDED);
     znode_who_am_i(buf_bytes(&z->auth_ids), &body);
     zk_answer(z, p->xid, ZK_OK, buf_bytes(&body));
     buf_deinit(&body);

@@ -8,7 +8,7 @@ void call_init(struct call *c, void (*done)(struct call *c))
 {
     *c = (struct call){.done = done};
     router_pipeline_init(&c->pipeline);
-    buf_init(&c->reply, SIZE_MAX / 2); /* The router bounds replies. */
+    buf_init(&c->reply, BUF_UNBOUNDED); /* The router bounds replies. */
 }
 
 void call_deinit(struct call *c)

@@ -57,8 +57,7 @@ static bool ask_about(struct catalog_routine *routine,
                       enum catalog_question question,
                       struct cut_name name)
 {
-    struct buf about;
-    buf_init(&about, SIZE_MAX / 2);
+    struct buf about = buf_empty(BUF_UNBOUNDED);
     cut_name_append(&about, &name);
     bool goes_on = routine_ask_nodes(routine, question, buf_bytes(&about));
     buf_deinit(&about);

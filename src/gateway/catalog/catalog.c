@@ -71,7 +71,7 @@ struct catalog *catalog_create(const struct catalog_options *options)
     omap_init(&c->fetching);
     libraries_init(&c->libraries);
     buf_init(&c->report, LIMIT_SCRIPT_BYTES);
-    buf_init(&c->user_patches, SIZE_MAX / 2);
+    buf_init(&c->user_patches, BUF_UNBOUNDED);
     return c;
 }
 
@@ -321,9 +321,9 @@ struct catalog_routine *routine_create(struct catalog *c,
     routine->view.execution = &routine->execution;
     routine->timer.cb = on_timer;
     routine->fiber = fiber_create_deep(run_routine, routine);
-    buf_init(&routine->out, SIZE_MAX / 2);
-    buf_init(&routine->answer, SIZE_MAX / 2);
-    buf_init(&routine->arg_bytes, SIZE_MAX / 2);
+    buf_init(&routine->out, BUF_UNBOUNDED);
+    buf_init(&routine->answer, BUF_UNBOUNDED);
+    buf_init(&routine->arg_bytes, BUF_UNBOUNDED);
     call_init(&routine->call, on_called);
     list_append(&c->routines, &routine->link);
     c->routine_count++;

@@ -167,9 +167,8 @@ void catalog_function_dump(struct catalog_routine *routine)
 {
     static const uint8_t type = CATALOG_RDB_LIBRARY;
     struct library library;
-    struct buf payload;
+    struct buf payload = buf_empty(BUF_UNBOUNDED);
     bool is_good = copy_libraries(routine);
-    buf_init(&payload, SIZE_MAX / 2);
     for (struct bytes rest = buf_bytes(&routine->answer);
          is_good && library_take(&rest, &library);) {
         buf_append(&payload, &type, 1);

@@ -59,7 +59,7 @@ bool library_take(struct bytes *libraries, struct library *out_library)
 
 void libraries_init(struct libraries *set)
 {
-    buf_init(&set->bytes, SIZE_MAX / 2);
+    buf_init(&set->bytes, BUF_UNBOUNDED);
     omap_init(&set->names);
     omap_init(&set->functions);
 }

@@ -111,8 +111,7 @@ static bool build(const struct change *change, struct libraries *set)
 static bool store(struct catalog_routine *routine, struct libraries *set)
 {
     int64_t version = routine->catalog->libraries_version + 1;
-    struct buf value;
-    buf_init(&value, SIZE_MAX / 2);
+    struct buf value = buf_empty(BUF_UNBOUNDED);
     libraries_encode(set, &value);
     bool is_stored = routine_extend_series(routine, &series, version, buf_bytes(&value));
     buf_deinit(&value);
@@ -140,7 +139,7 @@ static void change_init(struct change *change, struct catalog_routine *routine, 
 {
     *change = (struct change){.routine = routine, .policy = policy};
     libraries_init(&change->added);
-    buf_init(&change->name, SIZE_MAX / 2);
+    buf_init(&change->name, BUF_UNBOUNDED);
 }
 
 /* Applies a change that is complete, and frees it in any case. */
@@ -203,7 +202,7 @@ static bool load(struct change *change, struct bytes text)
         return false;
     }
     sandbox_digest(text, digest);
-    buf_init(&loading.functions, SIZE_MAX / 2);
+    buf_init(&loading.functions, BUF_UNBOUNDED);
     if (script_begin(&script, scripts, &routine->view)) {
         script.function = bytes_of_text("(loading)");
         result = sandbox_check_library(scripts->sandbox,
@@ -227,7 +226,7 @@ static bool load_next(struct change *change, struct decoder *rest)
 {
     struct catalog_routine *routine = change->routine;
     uint8_t type = decode_u8(rest);
-    struct buf scratch;
+    struct buf scratch = buf_empty(LIMIT_VALUE_BYTES);
     struct bytes text;
     if (type != CATALOG_RDB_LIBRARY) {
         return routine_fail(routine,
@@ -235,7 +234,6 @@ static bool load_next(struct change *change, struct decoder *rest)
                                 ? "ERR Pre-GA function format not supported"
                                 : "ERR given type is not a function");
     }
-    buf_init(&scratch, LIMIT_VALUE_BYTES);
     bool is_good = rdb_take_string(&routine->view, rest, &scratch, &text) == RDB_GOOD
                        ? load(change, text)
                        : routine_fail(routine, "ERR Failed loading library payload");

@@ -151,12 +151,11 @@ static bool close_groups(struct catalog_routine *routine, struct loading_state *
 /* No group opens while a node may still trust its copy of the earlier users (LOAD-8). */
 static bool install_users(struct catalog_routine *routine)
 {
-    struct buf stored;
+    struct buf stored = buf_empty(BUF_UNBOUNDED);
     struct bytes field[2] = {bytes_of_text(STAGED_FIELD)};
     if (!routine_ask_metadata(routine, COMMAND_ID_HGET, STAGED_KEY, field)) {
         return false;
     }
-    buf_init(&stored, SIZE_MAX / 2);
     buf_append_bytes(&stored, routine->call.value.text);
     bool is_done = stored.size == 0 || (routine_restore_users(routine, buf_bytes(&stored)) &&
                                         routine_sleep(routine, ACL_LEASE_MS));
@@ -498,10 +497,9 @@ static void shorten_delay(struct catalog_routine *routine)
 static void report_all(struct catalog_routine *routine)
 {
     struct loading_report report;
-    struct buf reports;
+    struct buf reports = buf_empty(BUF_UNBOUNDED);
     uint32_t slots = 0;
     uint32_t group = 0;
-    buf_init(&reports, SIZE_MAX / 2);
     for (; group <= group_count(routine) && ask(routine, group, COMMAND_ID_LOADLOOK, NULL, &report);
          group++) {
         loading_report_append(&reports, &report);

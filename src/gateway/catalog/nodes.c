@@ -112,8 +112,7 @@ static void write_plan(struct catalog_routine *routine, struct bytes text)
 static void carry_out(struct catalog_routine *routine, const struct order *o)
 {
     const struct catalog_options *options = &routine->catalog->options;
-    struct buf text;
-    buf_init(&text, MAP_TEXT_BYTES_MAX);
+    struct buf text = buf_empty(MAP_TEXT_BYTES_MAX);
     if (store(routine, o, &text)) {
         if (o->node == 0) {
             write_plan(routine, buf_bytes(&text));

@@ -22,8 +22,7 @@ static void append(struct buf *records, enum backup_kind kind, struct bytes byte
 
 static void append_users(struct buf *records, const struct users *users)
 {
-    struct buf value;
-    buf_init(&value, SIZE_MAX / 2);
+    struct buf value = buf_empty(BUF_UNBOUNDED);
     users_encode(users, &value);
     append(records, BACKUP_USERS, buf_bytes(&value));
     buf_deinit(&value);
@@ -31,8 +30,7 @@ static void append_users(struct buf *records, const struct users *users)
 
 static void append_libraries(struct buf *records, const struct libraries *set)
 {
-    struct buf value;
-    buf_init(&value, SIZE_MAX / 2);
+    struct buf value = buf_empty(BUF_UNBOUNDED);
     libraries_encode(set, &value);
     append(records, BACKUP_LIBRARIES, buf_bytes(&value));
     buf_deinit(&value);
@@ -163,8 +161,7 @@ static bool is_form(const struct catalog_routine *routine, const char *word, siz
 
 void catalog_records(struct catalog_routine *routine)
 {
-    struct buf records;
-    buf_init(&records, SIZE_MAX / 2);
+    struct buf records = buf_empty(BUF_UNBOUNDED);
     if (is_form(routine, "state", 3) || is_form(routine, "read", 3)) {
         read_state(routine, is_form(routine, "read", 3), &records);
     } else if (is_form(routine, "settings", 3)) {

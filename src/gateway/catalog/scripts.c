@@ -243,8 +243,7 @@ static bool look_up_all(struct catalog_routine *routine, struct buf *reply)
 
 void catalog_script_exists(struct catalog_routine *routine)
 {
-    struct buf reply;
-    buf_init(&reply, SIZE_MAX / 2);
+    struct buf reply = buf_empty(BUF_UNBOUNDED);
     if (look_up_all(routine, &reply)) {
         buf_take(&routine->out, &reply);
     }

@@ -63,8 +63,7 @@ static bool install(struct catalog_routine *routine,
 static bool take_with_base(struct catalog_routine *routine, struct bytes stored, int64_t version)
 {
     struct bytes whole;
-    struct buf patches;
-    buf_init(&patches, SIZE_MAX / 2);
+    struct buf patches = buf_empty(BUF_UNBOUNDED);
     buf_append_bytes(&patches, stored);
     bool is_good = routine_read_version(routine, &catalog_users, patches_base(stored), &whole) &&
                    (whole.size == 0 || install(routine, whole, buf_bytes(&patches), version));
@@ -240,8 +239,7 @@ typedef bool (*edit_fn)(struct change *change);
 static bool attempt(struct change *change, edit_fn edit)
 {
     const struct acl *acl = change->routine->catalog->options.acl;
-    struct buf value;
-    buf_init(&value, SIZE_MAX / 2);
+    struct buf value = buf_empty(BUF_UNBOUNDED);
     change->version = acl->version + 1;
     /* An edit may wait, and its patch does not fit a version that has come meanwhile. */
     bool is_done = edit(change) && change->version == acl->version + 1 &&
@@ -271,7 +269,7 @@ static int64_t change_users(struct catalog_routine *routine, edit_fn edit)
         }
     }
     change.salt = salt_random(acl->env, acl->cost);
-    buf_init(&change.hashed, SIZE_MAX / 2);
+    buf_init(&change.hashed, BUF_UNBOUNDED);
     while (!is_done && routine->out.size == 0 && routine_read_series(routine, &catalog_users)) {
         is_done = attempt(&change, edit);
     }

@@ -585,7 +585,7 @@ static struct acquisition *create(struct locker *l,
     a->groups_seen = l->options.slots->group_count;
     a->is_all = order->is_all;
     list_init(&a->tick_link);
-    buf_init(&a->failure, SIZE_MAX / 2);
+    buf_init(&a->failure, BUF_UNBOUNDED);
     for (uint32_t i = 0; i < a->count; text += order->names[i++].size) {
         struct bytes name = bytes_copy(text, order->names[i]);
         a->wants[i] = (struct want){.name = name, .group = locker_group_of(l, name), .position = i};

@@ -62,11 +62,11 @@ static struct gathering *create(struct locker *l,
     g->operation.deinit = deinit;
     g->left_ms = UINT32_MAX;
     g->is_paging = order->is_paging;
-    buf_init(&g->listed.bytes, SIZE_MAX / 2);
-    buf_init(&g->awaited.bytes, SIZE_MAX / 2);
-    buf_init(&g->name, SIZE_MAX / 2);
-    buf_init(&g->parts, SIZE_MAX / 2);
-    buf_init(&g->error, SIZE_MAX / 2);
+    buf_init(&g->listed.bytes, BUF_UNBOUNDED);
+    buf_init(&g->awaited.bytes, BUF_UNBOUNDED);
+    buf_init(&g->name, BUF_UNBOUNDED);
+    buf_init(&g->parts, BUF_UNBOUNDED);
+    buf_init(&g->error, BUF_UNBOUNDED);
     list_init(&g->parked_link);
     return g;
 }

@@ -51,8 +51,8 @@ struct locker *locker_create(const struct locker_options *options)
     list_init(&l->operations);
     list_init(&l->ticking);
     list_init(&l->parked);
-    buf_init(&l->items, SIZE_MAX / 2);
-    buf_init(&l->argument, SIZE_MAX / 2);
+    buf_init(&l->items, BUF_UNBOUNDED);
+    buf_init(&l->argument, BUF_UNBOUNDED);
     return l;
 }
 

@@ -367,8 +367,7 @@ static void send_large(struct router *r, struct router_batch *b)
     struct forward_batch header = {.group = b->route->group,
                                    .count = 1,
                                    .correlation_id = b->transmission};
-    struct buf head;
-    buf_init(&head, KIB);
+    struct buf head = buf_empty(KIB);
     forward_requests_start(&head, r->options.start_number);
     forward_batch_append(&head, &header);
     forward_command_head_append(&head, t->command.size);

@@ -86,7 +86,7 @@ static const char *choose_slot(const struct router_request *request,
 void router_cluster_scan_begin(struct router *r, struct router_request *request)
 {
     struct cluster_scan *cluster_scan = mem_alloc_zero(sizeof *cluster_scan);
-    buf_init(&cluster_scan->keys, SIZE_MAX / 2); /* take_keys bounds it */
+    buf_init(&cluster_scan->keys, BUF_UNBOUNDED); /* take_keys bounds it */
     buf_init(&cluster_scan->pattern, LIMIT_VALUE_BYTES);
     if (request->command->form != SCAN_FORM_DATABASE) {
         const char *error = choose_slot(request, cluster_scan);

@@ -40,8 +40,8 @@ static void create_peers(struct router *r)
         list_init(&peer->staged);
         list_init(&peer->staged_link);
         list_init(&peer->replies_link);
-        buf_init(&peer->requests, SIZE_MAX / 2); /* bounded by ROUTER_MESSAGE_BYTES */
-        buf_init(&peer->replies, SIZE_MAX / 2);
+        buf_init(&peer->requests, BUF_UNBOUNDED); /* bounded by ROUTER_MESSAGE_BYTES */
+        buf_init(&peer->replies, BUF_UNBOUNDED);
     }
 }
 
@@ -161,7 +161,7 @@ static struct router_subrequest *subrequest_take(struct router *r)
     list_init(&t->cold_link);
     list_append(&r->all_subrequests, &t->all_link);
     buf_init(&t->bytes, ROUTER_COMMAND_BYTES_MAX);
-    buf_init(&t->reply, SIZE_MAX / 2);
+    buf_init(&t->reply, BUF_UNBOUNDED);
     return t;
 }
 

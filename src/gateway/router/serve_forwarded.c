@@ -41,7 +41,7 @@ static struct served *served_create(struct router *r)
     }
     struct served *s = mem_alloc_zero(sizeof *s);
     buf_init(&s->bytes, ROUTER_COMMAND_BYTES_MAX);
-    buf_init(&s->reply, SIZE_MAX / 2);
+    buf_init(&s->reply, BUF_UNBOUNDED);
     return s;
 }
 
@@ -99,8 +99,7 @@ static void send_late(struct router *r,
                       const struct forward_reply *reply,
                       struct buf *memory)
 {
-    struct buf message;
-    buf_init(&message, SIZE_MAX / 2);
+    struct buf message = buf_empty(BUF_UNBOUNDED);
     forward_replies_start(&message, peer->start_number);
     forward_reply_head_append(&message, reply);
     struct bytes head = buf_bytes(&message);

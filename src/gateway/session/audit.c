@@ -44,12 +44,11 @@ static bool is_shown(const struct txn_command *c, size_t arg)
 
 void session_audit(const struct session *session, const struct txn_command *c)
 {
-    struct buf line;
+    struct buf line = buf_empty(BUF_UNBOUNDED);
     size_t i = 0;
     if (!is_administrative(c) || session->is_inquiry) {
         return;
     }
-    buf_init(&line, SIZE_MAX / 2);
     buf_printf(&line, "client=%s user", session->client.peer);
     monitor_append_quoted("=", client_user_name(&session->client), ARGUMENT_BYTES, &line);
     buf_append_text(&line, session->client.is_multi ? " queued" : " command");

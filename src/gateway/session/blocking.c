@@ -549,8 +549,7 @@ static bool begin_waiting(struct session *session, struct session_block *b)
 {
     const struct bytes *keys = session->wait.args + b->pop.first_key;
     struct wait_name *names = mem_alloc(b->pop.key_count * sizeof names[0]);
-    struct buf text;
-    buf_init(&text, SIZE_MAX / 2);
+    struct buf text = buf_empty(BUF_UNBOUNDED);
     for (size_t i = 0; i < b->pop.key_count; i++) {
         size_t before = text.size;
         struct awaited_key awaited = {b->pop.type, session->client.database, .key = keys[i]};

@@ -142,7 +142,7 @@ static void on_scanned(struct router_request *route)
         scan_cursor_read(value.text, &place) && place != 0) {
         struct buf old = r->reply;
         place = next_place(r, place);
-        buf_init(&r->reply, SIZE_MAX / 2);
+        buf_init(&r->reply, BUF_UNBOUNDED);
         resp_write_array(&r->reply, 2);
         resp_write_bulk_text(
             &r->reply,

@@ -221,8 +221,7 @@ static void submit(struct session_request *r, const struct txn_command *c)
     struct txn_command variant = *c;
     variant.command = command_variant(c->command, c->args, c->arg_count);
     if (may_give(session, variant.command)) {
-        struct buf memory;
-        buf_init(&memory, SIZE_MAX / 2);
+        struct buf memory = buf_empty(BUF_UNBOUNDED);
         session->front->give(session, &memory);
         session->command_bytes = 0;
         send_on(r, &variant, session->client.resp, &memory);

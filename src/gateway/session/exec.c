@@ -119,7 +119,7 @@ static struct session_exec *create(struct session_request *r)
 {
     struct session_exec *e = mem_alloc_zero(sizeof *e);
     e->owner = r;
-    buf_init(&e->replies, SIZE_MAX / 2);
+    buf_init(&e->replies, BUF_UNBOUNDED);
     multi_queue_init(&e->queue);
     watch_list_init(&e->watches);
     r->exec = e;

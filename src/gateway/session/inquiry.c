@@ -153,7 +153,7 @@ struct inquiry *inquiry_start(struct server *s, const struct inquiry_options *op
     (void)buf_reserve(&q->text, size);
     keep_all(q, q->login, q->login_count);
     keep_all(q, q->options.args, options->arg_count);
-    buf_init(&q->reply, SIZE_MAX / 2);
+    buf_init(&q->reply, BUF_UNBOUNDED);
     q->timer.cb = advance;
     q->session.is_inquiry = true;
     session_init(&q->session, s, options->peer, options->local);

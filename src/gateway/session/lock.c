@@ -90,7 +90,7 @@ void server_push_notice(struct server *s, const struct lock_notice *notice)
     struct session *session = omap_get_pointer(&s->claimants, id_key(&notice->client.id));
     struct buf frame;
     if (session != NULL && session->client.resp == 3 && !session->is_gone) {
-        buf_init(&frame, SIZE_MAX / 2);
+        buf_init(&frame, BUF_UNBOUNDED);
         lock_notice_push(notice, &frame);
         (void)server_pubsub_events()->deliver(&session->client.subscriber, &frame);
         buf_deinit(&frame);

@@ -29,7 +29,7 @@ static struct preparation *preparation_of(struct session *session)
         session->preparation = mem_alloc_zero(sizeof *session->preparation);
         session->preparation->session = session;
         session->preparation->request.done = on_prepared;
-        buf_init(&session->preparation->request.prepared, SIZE_MAX / 2);
+        buf_init(&session->preparation->request.prepared, BUF_UNBOUNDED);
     }
     return session->preparation;
 }

@@ -19,7 +19,7 @@ struct session_request *session_request_create(struct session *session)
         r = session_request_of(link);
     } else {
         r = mem_alloc_zero(sizeof *r);
-        buf_init(&r->reply, SIZE_MAX / 2);
+        buf_init(&r->reply, BUF_UNBOUNDED);
         buf_init(&r->note, SLOWLOG_NOTE_BYTES_MAX);
         list_init(&r->link);
     }

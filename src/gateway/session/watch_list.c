@@ -32,8 +32,7 @@ size_t watch_list_bytes(const struct watch_list *w)
 
 void watch_list_add(struct watch_list *w, const struct txn_key *key, uint64_t version)
 {
-    struct buf name;
-    buf_init(&name, 1 + LIMIT_KEY_BYTES);
+    struct buf name = buf_empty(1 + LIMIT_KEY_BYTES);
     if (omap_has(&w->versions, key_name(&name, key->database, key->key))) {
         reached("server: watched a second time");
     } else {

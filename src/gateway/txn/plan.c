@@ -125,11 +125,11 @@ static void include_key(struct txn_plan *plan, struct txn_manager *m, struct byt
 void plan_group_init(struct plan_group *group, uint32_t number)
 {
     *group = (struct plan_group){.group = number};
-    buf_init(&group->body, SIZE_MAX / 2);
-    buf_init(&group->keys, SIZE_MAX / 2);
-    buf_init(&group->compares, SIZE_MAX / 2);
-    buf_init(&group->watched, SIZE_MAX / 2);
-    buf_init(&group->watch_versions, SIZE_MAX / 2);
+    buf_init(&group->body, BUF_UNBOUNDED);
+    buf_init(&group->keys, BUF_UNBOUNDED);
+    buf_init(&group->compares, BUF_UNBOUNDED);
+    buf_init(&group->watched, BUF_UNBOUNDED);
+    buf_init(&group->watch_versions, BUF_UNBOUNDED);
 }
 
 void plan_group_deinit(struct plan_group *group)
@@ -477,8 +477,8 @@ void plan_add_portion(struct txn_plan *plan, struct txn_manager *m, const struct
 static void plan_init(struct txn_plan *plan, const struct txn_manager *m, bool is_reading)
 {
     *plan = (struct txn_plan){.is_reading = is_reading, .groups_seen = txn_group_count(m)};
-    buf_init(&plan->flat, SIZE_MAX / 2);
-    buf_init(&plan->error, SIZE_MAX / 2);
+    buf_init(&plan->flat, BUF_UNBOUNDED);
+    buf_init(&plan->error, BUF_UNBOUNDED);
 }
 
 static void divide(struct txn_plan *plan, struct txn_manager *m, const struct txn_request *r)

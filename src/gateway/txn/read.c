@@ -21,8 +21,8 @@ void txn_create_reads(struct txn *t)
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         call_init(&t->readings[i].call, NULL);
         t->readings[i].call.owner = t;
-        buf_init(&t->readings[i].seen, SIZE_MAX / 2);
-        buf_init(&t->readings[i].expected, SIZE_MAX / 2);
+        buf_init(&t->readings[i].seen, BUF_UNBOUNDED);
+        buf_init(&t->readings[i].expected, BUF_UNBOUNDED);
     }
 }
 
@@ -108,8 +108,7 @@ void txn_read(struct txn *t)
 static void append_wanted(struct txn *t, struct bytes keys, struct buf *out)
 {
     struct txn_key key;
-    struct buf numbers;
-    buf_init(&numbers, SIZE_MAX / 2);
+    struct buf numbers = buf_empty(BUF_UNBOUNDED);
     while (txn_key_take(&keys, &key) == STATUS_OK) {
         buf_clear(&numbers, SIZE_MAX);
         key.wants_all = view_recorded_wants(&t->fetched.view, key.database, key.key, &numbers);

@@ -38,8 +38,8 @@ static void plan_commands(struct txn *t, struct txn_plan *old, struct txn_reques
 /* The commands of a large plan are too many for one turn, and do not depend on the groups. */
 static void plan_large(struct txn *t, struct txn_plan *old, struct txn_request *r)
 {
-    buf_init(&old->flat, SIZE_MAX / 2); /* The new plan keeps these two. */
-    buf_init(&old->error, SIZE_MAX / 2);
+    buf_init(&old->flat, BUF_UNBOUNDED); /* The new plan keeps these two. */
+    buf_init(&old->error, BUF_UNBOUNDED);
     t->plan.groups = NULL;
     t->plan.group_count = 0;
     t->plan.groups_seen = txn_group_count(t->m);

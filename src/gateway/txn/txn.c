@@ -80,7 +80,7 @@ struct txn_manager *txn_create(struct env *env,
     list_init(&m->commits);
     list_init(&m->absence_locks);
     omap_init(&m->absence_names);
-    buf_init(&m->scratch, SIZE_MAX / 2); /* TXN_BYTES_MAX bounds it */
+    buf_init(&m->scratch, BUF_UNBOUNDED); /* TXN_BYTES_MAX bounds it */
     m->place_of_group =
         mem_alloc_zero(((size_t)options->slots->group_max + 1) * sizeof m->place_of_group[0]);
     txn_watermark_init(m);
@@ -360,8 +360,7 @@ void txn_finish_error(struct txn *t, enum txn_outcome outcome, struct bytes erro
 
 void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text)
 {
-    struct buf error;
-    buf_init(&error, SIZE_MAX / 2);
+    struct buf error = buf_empty(BUF_UNBOUNDED);
     resp_write_error(&error, text);
     txn_finish_error(t, outcome, buf_bytes(&error));
     buf_deinit(&error);
@@ -615,7 +614,7 @@ static struct txn *txn_new(struct txn_manager *m)
     t->timeout.set = &m->timeouts;
     list_append(&m->txns, &t->link);
     view_recorded_init(&t->fetched.view);
-    buf_init(&t->fetched.replies, SIZE_MAX / 2);
+    buf_init(&t->fetched.replies, BUF_UNBOUNDED);
     m->counts.open++;
     return t;
 }

@@ -319,7 +319,7 @@ struct watches *watches_create(const struct watches_options *options)
     all->paths.seed = all->bindings.seed = options->hash_seed;
     list_init(&all->watchers);
     list_init(&all->waiting);
-    buf_init(&all->packet, SIZE_MAX / 2);
+    buf_init(&all->packet, BUF_UNBOUNDED);
     return all;
 }
 

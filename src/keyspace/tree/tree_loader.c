@@ -15,8 +15,8 @@ void tree_loader_begin(struct tree_loader *l, struct tree *t)
     l->height = 0;
     l->block_bytes = BLOCK_HEADER_BYTES;
     l->used = 0;
-    buf_init(&l->links, SIZE_MAX / 2); /* LIMIT_CHANGED_PAGES_BYTES bounds it. */
-    buf_init(&l->items, SIZE_MAX / 2);
+    buf_init(&l->links, BUF_UNBOUNDED); /* LIMIT_CHANGED_PAGES_BYTES bounds it. */
+    buf_init(&l->items, BUF_UNBOUNDED);
 }
 
 static struct blob *build(struct tree_loader *l, const struct item *items, size_t count)

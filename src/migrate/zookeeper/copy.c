@@ -74,8 +74,7 @@ static enum status send_step(void *context)
 
 static enum status ask(struct client_link *l, const struct znode_step *step, struct client_reply *r)
 {
-    struct buf encoded;
-    buf_init(&encoded, SIZE_MAX / 2);
+    struct buf encoded = buf_empty(BUF_UNBOUNDED);
     znode_step_append(&encoded, step);
     struct client_retry retry = client_retry_of(l, STATUS_BUSY, WALK_PATIENCE_MS);
     retry.end_ms = l->now_ms(l) + WALK_PATIENCE_MS;
@@ -259,7 +258,7 @@ enum status import_znodes(const struct import_options *o, struct walk_source *so
     struct copy c = {.options = o, .link = o->link, .step.run = o->run | 1};
     walker_init(&c.walker, source, c.link);
     buf_init(&c.batch, ZNODE_STEP_BYTES_MAX);
-    buf_init(&c.scratch, SIZE_MAX / 2);
+    buf_init(&c.scratch, BUF_UNBOUNDED);
     enum status s = c.link->connect(c.link);
     s = s == STATUS_OK ? walker_connect(&c.walker) : s;
     s = s == STATUS_OK ? survey(&c) : s;

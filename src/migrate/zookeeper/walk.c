@@ -245,11 +245,11 @@ void walker_init(struct walker *w, struct walk_source *source, struct client_lin
     w->retry = client_retry_of(link, STATUS_IO, WALK_PATIENCE_MS);
     w->retry.connect = open_session;
     w->retry.owner = w;
-    buf_init(&w->stack, SIZE_MAX / 2);
-    buf_init(&w->window, SIZE_MAX / 2);
-    buf_init(&w->out, SIZE_MAX / 2);
+    buf_init(&w->stack, BUF_UNBOUNDED);
+    buf_init(&w->window, BUF_UNBOUNDED);
+    buf_init(&w->out, BUF_UNBOUNDED);
     for (enum question q = 0; q < QUESTIONS; q++) {
-        buf_init(&w->replies[q], SIZE_MAX / 2);
+        buf_init(&w->replies[q], BUF_UNBOUNDED);
     }
 }
 

@@ -106,12 +106,10 @@ static void write_status(struct node *node, int resp, struct buf *reply)
     uint32_t holders[LIMIT_NODES];
     status.upgrades_awaited.count = cluster_level_holders(&node->cluster, holders);
     status.upgrades_awaited.nodes = holders;
-    struct buf healing;
-    buf_init(&healing, MIB);
+    struct buf healing = buf_empty(MIB);
     describe(node, &healing);
     status.healing = (const char *)healing.data;
-    struct buf splits;
-    buf_init(&splits, KIB);
+    struct buf splits = buf_empty(KIB);
     cluster_growth_describe(&node->cluster, &splits);
     buf_append(&splits, "", 1);
     status.splits = (const char *)splits.data;
@@ -135,8 +133,7 @@ static void write_nodes(struct node *node, int resp, struct buf *reply)
     resp_write_array(reply, node->cluster.map->node_count);
     for (uint32_t n = 1; n <= node->cluster.map->node_count; n++) {
         const struct map_node *mapped = map_node(node->cluster.map, n);
-        struct buf client;
-        buf_init(&client, LIMIT_VALUE_BYTES);
+        struct buf client = buf_empty(LIMIT_VALUE_BYTES);
         cluster_client_address(&node->cluster, n, &client);
         buf_append(&client, "", 1);
         struct disk_use use = cluster_disk_use(&node->cluster, n);
@@ -295,8 +292,7 @@ static void write_map(const struct node *node, struct buf *reply)
         resp_write_error(reply, "ERR there is no map yet; " REFUSAL_UPGRADE_FIRST);
         return;
     }
-    struct buf text;
-    buf_init(&text, MAP_TEXT_BYTES_MAX);
+    struct buf text = buf_empty(MAP_TEXT_BYTES_MAX);
     map_print(node->cluster.map, &text);
     resp_write_bulk(reply, buf_bytes(&text));
     buf_deinit(&text);

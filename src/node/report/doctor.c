@@ -170,8 +170,8 @@ void node_report_health(void *owner, struct buf *out)
     struct cluster *c = owner;
     struct node *node = container_of(c, struct node, cluster);
     struct health h = {.version = bytes_of_text(DOUGONG_VERSION)};
-    struct buf peers;
-    struct buf replicas;
+    struct buf peers = buf_empty(MIB);
+    struct buf replicas = buf_empty(MIB);
     h.figures[HEALTH_NODE] = c->identity.number;
     h.figures[HEALTH_LEVEL] = c->options.level_newest;
     h.figures[HEALTH_IS_FORMED] = bootstrap_is_formed(&c->bootstrap);
@@ -189,8 +189,6 @@ void node_report_health(void *owner, struct buf *out)
     note_zookeeper(node, h.figures);
     note_blocking(node, h.figures);
     note_hot_key(node, &h);
-    buf_init(&peers, MIB);
-    buf_init(&replicas, MIB);
     list_peers(c, &peers);
     list_replicas(node, &replicas);
     h.peers = buf_bytes(&peers);
@@ -237,8 +235,7 @@ static void take_checkup(const struct node *node,
 void node_write_checkup(void *owner, struct command_call *call)
 {
     struct checkup checkup;
-    struct buf bytes;
-    buf_init(&bytes, SIZE_MAX / 2);
+    struct buf bytes = buf_empty(BUF_UNBOUNDED);
     take_checkup(owner, call, &checkup);
     checkup_write(&checkup, &bytes);
     resp_write_bulk(call->reply, buf_bytes(&bytes));

@@ -14,8 +14,7 @@ static void look(struct node *node)
         *b = (struct last_backup){0};
         return;
     }
-    struct buf text;
-    buf_init(&text, LIMIT_VALUE_BYTES);
+    struct buf text = buf_empty(LIMIT_VALUE_BYTES);
     enum status s = shard_peek(metadata, 0, bytes_of_text(LAST_BACKUP_KEY), &text);
     b->is_fetching = s == STATUS_NOT_CACHED;
     if (!b->is_fetching) {

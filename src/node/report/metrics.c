@@ -6,8 +6,7 @@ void node_write_metrics(struct node *node, int resp, struct buf *reply)
 {
     struct readings r = {.node = node};
     struct exposition e;
-    struct buf text;
-    buf_init(&text, LIMIT_VALUE_BYTES);
+    struct buf text = buf_empty(LIMIT_VALUE_BYTES);
     exposition_init(&e, &text);
     for (const struct figure *f = figures; f < figures + figure_count; f++) {
         if (f->read != NULL) {

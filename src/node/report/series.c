@@ -12,8 +12,7 @@
 void series_identity(const struct readings *r, struct exposition *e)
 {
     const struct node *node = r->node;
-    struct buf id;
-    buf_init(&id, KIB);
+    struct buf id = buf_empty(KIB);
     words_print_id(node->cluster.identity.cluster, &id);
     buf_append(&id, "", 1);
     exposition_label(e, "cluster_id", (const char *)id.data);

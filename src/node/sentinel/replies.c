@@ -94,9 +94,8 @@ static void write_address(struct command_call *call, const struct instance *mast
 
 static void write_sentinels(const struct cluster *c, struct command_call *call)
 {
-    struct buf rows;
+    struct buf rows = buf_empty(BUF_UNBOUNDED);
     size_t count = 0;
-    buf_init(&rows, SIZE_MAX / 2);
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
         struct instance node;
         if (n == c->identity.number || !map_has_node(c->map, n) ||

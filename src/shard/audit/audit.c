@@ -46,10 +46,8 @@ static bool each_row(struct audit *a, check_fn *check)
     const struct shard *s = a->shard;
     bool was_starting = s->store->is_starting;
     bool is_sound = true;
-    struct buf from;
-    struct buf to;
-    buf_init(&from, SIZE_MAX / 2);
-    buf_init(&to, ROW_KEY_PREFIX_BYTES);
+    struct buf from = buf_empty(BUF_UNBOUNDED);
+    struct buf to = buf_empty(ROW_KEY_PREFIX_BYTES);
     s->store->is_starting = true; /* In this mode the store may block, and returns damage. */
     if (s->saved.home.bounds.end == 0) {
         row_key_append_head_end(&from, s->options.group, s->saved.generation);
@@ -91,8 +89,7 @@ static bool is_owned(struct audit *a, struct bytes row_key)
 static bool claim_extent(struct audit *a, struct keyspace space, const struct extent *extent)
 {
     uint64_t before = a->owned.count;
-    struct buf key;
-    buf_init(&key, ROW_KEY_BYTES_MAX);
+    struct buf key = buf_empty(ROW_KEY_BYTES_MAX);
     for (uint32_t i = 0; i < extent->count; i++) {
         struct page_name name = extent_page(extent, i);
         buf_clear(&key, SIZE_MAX);
@@ -108,8 +105,7 @@ static bool claim_pages(struct audit *a, const struct omap_item *row)
 {
     struct keyspace space;
     struct object object;
-    struct buf key;
-    buf_init(&key, ROW_KEY_BYTES_MAX);
+    struct buf key = buf_empty(ROW_KEY_BYTES_MAX);
     bool is_sound = row_key_decode(row->key, &space, &key) == STATUS_OK &&
                     object_of_row(row->value, &object) == STATUS_OK &&
                     extent_is_settled(&object.extent, buf_bytes(&key));
@@ -164,14 +160,13 @@ static bool claim_band(struct audit *a, const struct keyspace *space, struct byt
     struct expiry_point at = {.ms = ms, .place = place_of_key(key)};
     unsigned band = database_band(&a->shard->state.databases[space->database], at.place);
     struct front front = fronts != NULL ? fronts->bands[band] : (struct front){0};
-    struct buf row_key;
+    struct buf row_key = buf_empty(ROW_KEY_BYTES_MAX);
     a->bands[space->database][band].keys++;
     if (ms == 0) {
         return true;
     }
     a->bands[space->database][band].expiring++;
     a->before_next[space->database][band] += expiry_is_before(at, front.next) ? 1 : 0;
-    buf_init(&row_key, ROW_KEY_BYTES_MAX);
     row_key_append_expiry(&row_key, space, band, ms, key);
     omap_put(&a->owned, buf_bytes(&row_key), NULL);
     buf_deinit(&row_key);
@@ -235,8 +230,7 @@ struct stored_pages {
 static enum status get_stored(struct view *view, const struct page_name *name, struct blob **out)
 {
     struct stored_pages *p = container_of(view, struct stored_pages, view);
-    struct buf key;
-    buf_init(&key, ROW_KEY_BYTES_MAX);
+    struct buf key = buf_empty(ROW_KEY_BYTES_MAX);
     row_key_append_page(&key, &p->space, name);
     enum status status = store_get(p->store, buf_bytes(&key), out);
     buf_deinit(&key);
@@ -274,11 +268,10 @@ static bool check_bytes(struct audit *a, const struct omap_item *row)
     struct blob *value = blob_ref(row->value);
     struct keyspace space = {0};
     struct object o;
-    struct buf key;
+    struct buf key = buf_empty(ROW_KEY_BYTES_MAX);
     uint64_t bytes = 0;
     uint64_t due_ms = 0;
     bool is_sound = true;
-    buf_init(&key, ROW_KEY_BYTES_MAX);
     if (row_key_decode_expiry(row->key, &space, &due_ms, &key) == STATUS_OK) {
         bytes = ROW_KEY_EXPIRY_PREFIX_BYTES + key.size;
     } else if (row_key_decode(row->key, &space, &key) == STATUS_OK &&
@@ -351,8 +344,7 @@ uint64_t shard_hash(const struct shard *s)
     hash = mix(hash, participant_hash(s->state.participant));
     hash = mix(hash, lock_table_hash(s->state.locks));
     if (shard_has_loaded(s)) {
-        struct buf load;
-        buf_init(&load, KIB);
+        struct buf load = buf_empty(KIB);
         loading_state_append(&load, &s->state.load);
         hash = mix_bytes(hash, buf_bytes(&load));
         buf_deinit(&load);

@@ -83,12 +83,11 @@ static uint64_t evict(struct shard *s, const struct txn_compare *victim, struct 
 /* Nobody has used the next victims for long, so the waits for their memory should overlap. */
 static void warm(struct shard *s, struct bytes victims)
 {
-    struct buf row_keys;
+    struct buf row_keys = buf_empty(BUF_UNBOUNDED);
     struct bytes keys[STORE_PREFETCH_MAX];
     size_t at[STORE_PREFETCH_MAX + 1] = {0};
     struct txn_compare victim;
     unsigned count = 0;
-    buf_init(&row_keys, SIZE_MAX / 2);
     while (count < STORE_PREFETCH_MAX && txn_compare_take(&victims, &victim) == STATUS_OK) {
         struct keyspace space = shard_keyspace(s, victim.database);
         row_key_append(&row_keys, &space, victim.key);

@@ -302,10 +302,9 @@ static void propose(struct sweep *w, size_t victims, uint64_t quota)
     struct shard *s = w->shard;
     const struct sample *sample = w->sample;
     struct cursor *cursor = &w->cursors[sample->database];
-    struct buf argument;
+    struct buf argument = buf_empty(BUF_UNBOUNDED);
     uint64_t bytes = 0;
     size_t count = 0;
-    buf_init(&argument, SIZE_MAX / 2);
     shard_evict_begin(s, quota, &argument);
     for (; count < victims && bytes < quota; count++) {
         const struct candidate *c = &sample->candidates[sample->victims[count].item];
@@ -495,10 +494,10 @@ static void begin_sample(struct sweep *w, uint8_t database, uint64_t quota)
         .candidates = mem_alloc(rows * sizeof sample->candidates[0]),
         .victims = mem_alloc(rows * sizeof sample->victims[0]),
     };
-    buf_init(&sample->from, SIZE_MAX / 2);
-    buf_init(&sample->to, SIZE_MAX / 2);
-    buf_init(&sample->keys, SIZE_MAX / 2);
-    buf_init(&sample->indexed, SIZE_MAX / 2);
+    buf_init(&sample->from, BUF_UNBOUNDED);
+    buf_init(&sample->to, BUF_UNBOUNDED);
+    buf_init(&sample->keys, BUF_UNBOUNDED);
+    buf_init(&sample->indexed, BUF_UNBOUNDED);
     (void)buf_reserve(&sample->keys, 1); /* Even the empty key needs an address. */
     enum row_kind kind = cursor->is_in_index ? ROW_KIND_EXPIRY : ROW_KIND_OBJECT;
     row_key_range(&space, kind, &sample->from, &sample->to);
@@ -527,7 +526,7 @@ static struct sweep *sweep_of(struct shard *s)
         s->eviction->sweep = mem_alloc_zero(sizeof(struct sweep));
         s->eviction->sweep->shard = s;
         for (unsigned i = 0; i < LIMIT_DATABASES; i++) {
-            buf_init(&s->eviction->sweep->cursors[i].next, SIZE_MAX / 2);
+            buf_init(&s->eviction->sweep->cursors[i].next, BUF_UNBOUNDED);
         }
         sweep_forget(s);
     }

@@ -28,8 +28,7 @@ enum status shard_cut_apply(struct shard *s, const struct command_call *call)
     if (s->options.cuts != NULL) {
         cuts_freeze(s->options.cuts, &summary.name, s->saved.home, s->state.databases);
     }
-    struct buf encoded;
-    buf_init(&encoded, SIZE_MAX / 2);
+    struct buf encoded = buf_empty(BUF_UNBOUNDED);
     cut_summary_append(&encoded, &summary);
     resp_write_bulk(call->reply, buf_bytes(&encoded));
     buf_deinit(&encoded);

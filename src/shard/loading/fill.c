@@ -328,9 +328,9 @@ enum status shard_fill(struct shard *s, const struct command_call *call)
     struct fill f = {.shard = s, .view = call->view, .next = s->state.load.progress};
     struct bytes bytes = call->args[ARG_BYTES];
     enum status status = STATUS_OK;
-    buf_init(&f.joined, SIZE_MAX / 2);
-    buf_init(&f.pages, SIZE_MAX / 2);
-    buf_init(&f.sizes, SIZE_MAX / 2);
+    buf_init(&f.joined, BUF_UNBOUNDED);
+    buf_init(&f.pages, BUF_UNBOUNDED);
+    buf_init(&f.sizes, BUF_UNBOUNDED);
     if (check_head(&f, call) && take(&f, call->args[ARG_KEY], bytes)) {
         f.next.position = f.head.first + bytes.size;
         f.next.bytes += bytes.size;

@@ -164,8 +164,7 @@ static struct loading_order order_of(const struct command_call *call)
 static void answer(const struct shard *s, const struct command_call *call, bool tree_obstructs)
 {
     struct loading_report report = report_of(s, call->now_ms, tree_obstructs);
-    struct buf bytes;
-    buf_init(&bytes, KIB);
+    struct buf bytes = buf_empty(KIB);
     loading_report_append(&bytes, &report);
     resp_write_bulk(call->reply, buf_bytes(&bytes));
     buf_deinit(&bytes);

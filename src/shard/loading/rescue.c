@@ -35,8 +35,7 @@ static void encode_outcome(const struct txn_id *head, bool is_commit, struct buf
                               .semantics = command->semantics,
                               .resp = 2,
                               .arg_count = 1};
-    struct buf order;
-    buf_init(&order, KIB);
+    struct buf order = buf_empty(KIB);
     txn_order_append(&order, &(struct txn_order){.id = *head});
     struct bytes argument = buf_bytes(&order);
     entry_start(entry);
@@ -54,8 +53,7 @@ enum status shard_rescue_settle(struct shard *s,
     enum txn_state state = participant_state(votes, head);
     enum status status = STATUS_OK;
     struct txn_id piece;
-    struct buf entry;
-    buf_init(&entry, KIB);
+    struct buf entry = buf_empty(KIB);
     /* Without a yes on the head, some of the pieces may be missing too (PIECE-1). */
     encode_outcome(head,
                    state == TXN_STATE_COMMITTED || (is_commit && state == TXN_STATE_YES),

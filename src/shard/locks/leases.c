@@ -48,7 +48,7 @@ void shard_lease_argument(struct buf *out,
                           struct lock_request request,
                           const struct lock_stub *stub)
 {
-    buf_init(out, SIZE_MAX / 2);
+    buf_init(out, BUF_UNBOUNDED);
     lock_request_append(out, &request);
     lock_stub_append(out, stub); /* The items are the end of a request. */
 }
@@ -107,7 +107,7 @@ static void end_lease(struct shard *s, const struct lock_stub *stub)
         .arg_count = 1,
     };
     struct ending *e = mem_alloc_zero(sizeof *e);
-    buf_init(&e->command, SIZE_MAX / 2);
+    buf_init(&e->command, BUF_UNBOUNDED);
     entry_append(&e->command, &c, &(struct bytes){argument.data, argument.size});
     buf_deinit(&argument);
     e->shard = s;
@@ -196,8 +196,7 @@ void shard_watch_leases(struct shard *s)
 /* This replica confirms no keepalive any more, so the times that remain are final (LOCK-8). */
 static void pass_times_on(struct shard *s)
 {
-    struct buf stubs;
-    buf_init(&stubs, SIZE_MAX / 2);
+    struct buf stubs = buf_empty(BUF_UNBOUNDED);
     lock_table_times(s->state.locks, shard_lease_clock_us(s), &stubs);
     s->options.leases_passed(s->options.owner,
                              s->options.group,

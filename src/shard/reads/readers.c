@@ -220,7 +220,7 @@ static bool rehearse_on(struct shard *s,
 {
     struct object object;
     struct write_set discarded;
-    struct buf reply;
+    struct buf reply = buf_empty(BUF_UNBOUNDED);
     view_select(&v->base, c->head.database);
     size_t key_at = command_key_at(c->command, args, (size_t)c->head.arg_count + 1, 0);
     enum status status = view_get(&v->base, args[key_at], &object);
@@ -230,7 +230,6 @@ static bool rehearse_on(struct shard *s,
     v->execution.has_pages = true;
     write_set_init(&discarded, &v->base);
     view_select(&discarded.base, c->head.database);
-    buf_init(&reply, SIZE_MAX / 2);
     struct command_call call = shard_call(s, c, &discarded.base, &reply);
     call.args = args;
     call.lookups = NULL;

@@ -192,8 +192,8 @@ static struct script_job *job_create(struct shard *s, const struct request_id *i
     job->index = replica_read_index(s->replica);
     job->ticket = ++s->script_ticket;
     job->deadline_us = env_now_us(s->env) + timeout_ms * 1000;
-    buf_init(&job->keys, SIZE_MAX / 2);
-    buf_init(&job->reply, SIZE_MAX / 2);
+    buf_init(&job->keys, BUF_UNBOUNDED);
+    buf_init(&job->reply, BUF_UNBOUNDED);
     list_append(&q->arrived, &job->link);
     script_keys_follow_writes(s);
     return job;

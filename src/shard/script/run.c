@@ -69,14 +69,14 @@ void script_batch_init(struct script_batch *b, struct shard *s)
     b->view.execution.extent_next.origin = EXTENT_ORIGIN_GATEWAY;
     write_set_init(&b->write_set, &b->view.base);
     b->write_set.says_due = true;
-    buf_init(&b->outcomes, SIZE_MAX / 2);
+    buf_init(&b->outcomes, BUF_UNBOUNDED);
     buf_init(&b->name, 1 + LIMIT_KEY_BYTES);
-    buf_init(&b->compares, SIZE_MAX / 2);
-    buf_init(&b->commands, SIZE_MAX / 2);
-    buf_init(&b->replies, SIZE_MAX / 2);
-    buf_init(&b->written, SIZE_MAX / 2);
-    buf_init(&b->untraced, SIZE_MAX / 2);
-    buf_init(&b->remembered, SIZE_MAX / 2);
+    buf_init(&b->compares, BUF_UNBOUNDED);
+    buf_init(&b->commands, BUF_UNBOUNDED);
+    buf_init(&b->replies, BUF_UNBOUNDED);
+    buf_init(&b->written, BUF_UNBOUNDED);
+    buf_init(&b->untraced, BUF_UNBOUNDED);
+    buf_init(&b->remembered, BUF_UNBOUNDED);
 }
 
 void script_batch_deinit(struct script_batch *b)

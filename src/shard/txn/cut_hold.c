@@ -33,9 +33,8 @@ void cut_hold_end(struct shard *s)
 
 static void release(struct shard *s)
 {
-    struct buf order;
+    struct buf order = buf_empty(BUF_UNBOUNDED);
     ensure(s->cut->phase == CUT_LOCKS && s->cut->id.sequence > 0);
-    buf_init(&order, SIZE_MAX / 2);
     txn_order_append(&order, &(struct txn_order){.id = s->cut->id});
     struct bytes argument = buf_bytes(&order);
     (void)shard_gather_own(s, COMMAND_ID_TXNRELEASE, 0, &argument, 1);

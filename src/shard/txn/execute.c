@@ -20,7 +20,7 @@
 void exec_init(struct exec *e, struct view *view, uint64_t now_ms, uint64_t seed)
 {
     *e = (struct exec){.view = view, .now_ms = now_ms, .seed = seed};
-    buf_init(&e->replies, SIZE_MAX / 2);
+    buf_init(&e->replies, BUF_UNBOUNDED);
 }
 
 void exec_deinit(struct exec *e)
@@ -272,7 +272,7 @@ static struct view_local *view_of(const struct command_call *call)
 static struct versions versions_of(struct shard *s, const struct command_call *call)
 {
     struct versions versions = {.shard = s, .view = view_of(call)};
-    buf_init(&versions.out, SIZE_MAX / 2);
+    buf_init(&versions.out, BUF_UNBOUNDED);
     return versions;
 }
 
@@ -407,10 +407,9 @@ static enum status read_rows(struct shard *s, const struct command_call *call, s
     struct versions versions = versions_of(s, call);
     struct view *view = call->view;
     struct bytes keys = asked;
-    struct buf rows;
+    struct buf rows = buf_empty(BUF_UNBOUNDED);
     struct txn_key key;
     bool is_done = shard_each_listed_key(s, asked, add_version, &versions);
-    buf_init(&rows, SIZE_MAX / 2);
     while (is_done && rows.size <= SHARD_TXN_ROWS_BYTES && txn_key_take(&keys, &key) == STATUS_OK) {
         is_done = add_row(view, &key, &rows);
     }
@@ -448,10 +447,9 @@ static enum status read_scan(struct shard *s,
                              struct buf *reply)
 {
     struct shard_command c;
-    struct buf keys;
+    struct buf keys = buf_empty(BUF_UNBOUNDED);
     enum status status = shard_read_scan(s, look, &c);
     ensure(status == STATUS_OK); /* shard_validate has validated it. */
-    buf_init(&keys, SIZE_MAX / 2);
     struct command_call call = shard_call(s, &c, view, &keys);
     call.args = s->body_args.list;
     view_select(view, c.head.database);

@@ -263,7 +263,7 @@ bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_c
         return false;
     }
     if (p->prepare_count++ == 0) {
-        buf_init(&p->lock_names, SIZE_MAX / 2);
+        buf_init(&p->lock_names, BUF_UNBOUNDED);
     }
     if (h->deferred != p) {
         (void)index_tail(h);

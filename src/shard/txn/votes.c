@@ -426,8 +426,8 @@ static enum status vote(struct shard *s,
         answer_recorded(s, &work->id, reply);
         return STATUS_OK;
     }
-    buf_init(&v.locks, SIZE_MAX / 2);
-    buf_init(&v.effects, SIZE_MAX / 2);
+    buf_init(&v.locks, BUF_UNBOUNDED);
+    buf_init(&v.effects, BUF_UNBOUNDED);
     enum status status = compute_vote(s, &v, seed);
     if (status == STATUS_OK && v.is_too_large) {
         reached("shard: a transaction is too large for a vote");
@@ -500,7 +500,7 @@ static enum status do_with_pages(struct shard *s, const struct txn_id *head, str
     }
     struct bytes pages;
     struct buf all;
-    buf_init(&all, SIZE_MAX / 2); /* SHARD_TXN_PIECES_BYTES bounds it. */
+    buf_init(&all, BUF_UNBOUNDED); /* SHARD_TXN_PIECES_BYTES bounds it. */
     (void)buf_reserve(&all, effects.size + page_bytes);
     bool goes_on = view_append(&s->apply.view.base, &all, effects);
     for (struct txn_id id = *head; goes_on && next_pages(s, head, &id, &pages);) {

@@ -196,7 +196,7 @@ static void expire_database(struct shard *s, uint8_t database, bool may_fetch)
     scan->now_ms = shard_now_ms(s);
     scan->since_us = env_now_us(s->env);
     buf_init(&scan->from, ROW_KEY_BYTES_MAX + 1);
-    buf_init(&scan->missed, SIZE_MAX / 2);
+    buf_init(&scan->missed, BUF_UNBOUNDED);
     buf_init(&scan->keys, SHARD_EXPIRY_BYTES + 2u * LIMIT_KEY_BYTES);
     (void)buf_reserve(&scan->keys, 1); /* Even the empty key needs an address. */
     enum status status = scan_bands(s, scan);

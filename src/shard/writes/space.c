@@ -125,10 +125,8 @@ enum shard_verdict shard_no_space_verdict(const struct shard *s)
 
 static void append_flushed(struct keyspace space, enum row_kind kind, struct buf *out_drops)
 {
-    struct buf from;
-    struct buf to;
-    buf_init(&from, ROW_KEY_PREFIX_BYTES);
-    buf_init(&to, ROW_KEY_PREFIX_BYTES);
+    struct buf from = buf_empty(ROW_KEY_PREFIX_BYTES);
+    struct buf to = buf_empty(ROW_KEY_PREFIX_BYTES);
     for (unsigned i = 0; i < HOME_EPOCHS_LISTED && space.epoch > 0; i++) {
         space.epoch--;
         row_key_range(&space, kind, &from, &to);

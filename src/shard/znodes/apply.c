@@ -399,7 +399,7 @@ enum status shard_znodes_run(struct shard *s, const struct command_call *call)
         .changed = on_changed,
         .ctx = s,
     };
-    buf_init(&r.body, SIZE_MAX / 2);
+    buf_init(&r.body, BUF_UNBOUNDED);
     if (run_verb(&r)) {
         conclude(&r, call->reply);
     } else {

@@ -13,8 +13,7 @@ enum status shard_znodes_import(struct shard *s, const struct command_call *call
         resp_write_error(call->reply, "ERR the step of the import is malformed");
         return STATUS_OK;
     }
-    struct buf auth_ids;
-    buf_init(&auth_ids, KIB);
+    struct buf auth_ids = buf_empty(KIB);
     (void)znode_auth_id_add(&auth_ids, "super", bytes_of_text(""));
     struct znode_call c = {
         .view = call->view,

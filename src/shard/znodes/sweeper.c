@@ -22,8 +22,7 @@ static bool may_propose(struct shard *s)
 
 static void propose(struct shard *s)
 {
-    struct buf order;
-    buf_init(&order, KIB);
+    struct buf order = buf_empty(KIB);
     zk_order_append(&order, &(struct zk_order){.verb = ZK_VERB_SWEEP});
     struct bytes argument = buf_bytes(&order);
     for (uint64_t i = 0; i <= s->sweeper->orphans && i < ENTRY_SWEEPS_MAX; i++) {

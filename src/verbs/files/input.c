@@ -127,8 +127,7 @@ uint64_t input_size(const struct input *in)
 enum status input_map(struct input *in, struct bytes *out_mapping, struct error *error)
 {
     enum status s = STATUS_OK;
-    struct buf piece;
-    buf_init(&piece, MIB);
+    struct buf piece = buf_empty(MIB);
     for (; s == STATUS_OK && !in->has_ended; buf_clear(&piece, MIB)) {
         progress_show("reading", in->size, 0);
         s = read_pipe(in, in->size, MIB, &piece, error);

@@ -50,8 +50,7 @@ enum status ensemble_import(const struct import_options *import, struct asker *s
     if (servers->user == NULL && servers->password[0] != '\0') {
         return error_set(e.error, STATUS_INVALID, "a password for ZooKeeper needs --source-user");
     }
-    struct buf login;
-    buf_init(&login, SIZE_MAX / 2);
+    struct buf login = buf_empty(BUF_UNBOUNDED);
     if (servers->user != NULL) {
         buf_printf(&login, "%s:%s", servers->user, servers->password);
     }

@@ -90,9 +90,8 @@ static enum status ask_all(struct import_source *port,
                                      .timeout_ms = SILENCE_MS / 4};
     struct remote *remote = NULL;
     struct decoder d = batch_read(commands);
-    struct buf args;
+    struct buf args = buf_empty(SIZE_MAX);
     size_t awaited = 0;
-    buf_init(&args, SIZE_MAX);
     enum status s = open_remote(options, &remote);
     for (size_t count; s == STATUS_OK && (count = batch_next(&d, &args)) > 0; awaited++) {
         remote_queue(remote, (const void *)args.data, count);

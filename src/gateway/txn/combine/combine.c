@@ -572,8 +572,8 @@ static struct combination *combination_create(struct combiner *k, const struct m
     c->since_us = env_now_us(k->m->env);
     list_init(&c->members);
     list_append(&k->gathering, &c->link);
-    buf_init(&c->buckets, SIZE_MAX / 2);
-    buf_init(&c->replies, SIZE_MAX / 2);
+    buf_init(&c->buckets, BUF_UNBOUNDED);
+    buf_init(&c->replies, BUF_UNBOUNDED);
     set_overdue(c);
     ask_for_pass(k);
     return c;
@@ -653,8 +653,8 @@ struct combiner *combiner_create(struct txn_manager *m)
     list_init(&k->running);
     router_pipeline_init(&k->pipeline);
     k->barrier = (struct router_request){.pipeline = &k->pipeline, .done = on_pass};
-    buf_init(&k->flat, SIZE_MAX / 2); /* The size of a combination bounds both. */
-    buf_init(&k->wanted, SIZE_MAX / 2);
+    buf_init(&k->flat, BUF_UNBOUNDED); /* The size of a combination bounds both. */
+    buf_init(&k->wanted, BUF_UNBOUNDED);
     router_set_combiner(m->router, &for_router, k);
     return k;
 }

@@ -329,8 +329,7 @@ static bool fetch_missed(struct txn *t)
     judge_guess(t);
     bool goes_on = txn_fetch_count(t, missed->count);
     struct omap_item first;
-    struct buf name;
-    buf_init(&name, 1 + LIMIT_KEY_BYTES);
+    struct buf name = buf_empty(1 + LIMIT_KEY_BYTES);
     while (goes_on && omap_seek(missed, (struct bytes){0}, &first)) {
         uint8_t database = first.key.data[0];
         size_t bytes = 0;
@@ -370,14 +369,13 @@ static void fetch_page(struct view_recorded *v, const struct page_name *name)
     struct txn *t = container_of(v, struct txn, fetched.view);
     struct txn_key key = {0};
     struct object object;
-    struct buf numbers;
+    struct buf numbers = buf_empty(BUF_UNBOUNDED);
     if (!view_recorded_owner(v, &name->extent, &key.database, &key.key) ||
         view_recorded_find(v, key.database, key.key, &object) != STATUS_OK) {
         v->is_damaged = true;
         return;
     }
     reached("txn: a run waits for pages");
-    buf_init(&numbers, SIZE_MAX / 2);
     struct page_name next = *name;
     uint32_t count = next_page_run(t, &name->extent);
     for (; next.number < object.extent.count && next.number - name->number < count; next.number++) {

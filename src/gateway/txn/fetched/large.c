@@ -140,7 +140,7 @@ void txn_large_create(struct txn *t)
     plan_make_large(&t->plan, t->m);
     struct txn_large *l = mem_alloc_zero(sizeof *l + t->plan.group_count * sizeof l->groups[0]);
     l->t = t;
-    buf_init(&l->filter, SIZE_MAX / 2);
+    buf_init(&l->filter, BUF_UNBOUNDED);
     omap_init(&l->chunks);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         /* The vote on the head shows whether a group has given up. */

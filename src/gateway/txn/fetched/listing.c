@@ -154,13 +154,11 @@ static bool fetch_chunk(struct txn *t,
 {
     uint32_t place = txn_run_place(t, place_slot(from));
     struct txn_answer answer;
-    struct buf cursor;
-    struct buf scan;
+    struct buf cursor = buf_empty(KIB);
+    struct buf scan = buf_empty(BUF_UNBOUNDED);
     if (t->run->stop != RUN_GOES_ON) {
         return false;
     }
-    buf_init(&cursor, KIB);
-    buf_init(&scan, SIZE_MAX / 2);
     buf_printf(&cursor, "%llu", (unsigned long long)from);
     append_scan(&scan, call->database, o, buf_bytes(&cursor));
     txn_fetch_look(t, place, true, buf_bytes(&scan));
@@ -377,7 +375,7 @@ enum command_result txn_listing_run(struct txn *t, struct command_call *call)
         .call = call,
         .write_set = container_of(call->view, struct write_set, base),
     };
-    buf_init(&l.keys, SIZE_MAX / 2); /* It has no more than the chunks and the write set. */
+    buf_init(&l.keys, BUF_UNBOUNDED); /* It has no more than the chunks and the write set. */
     enum command_result result = list(&l);
     buf_deinit(&l.keys);
     return result;

@@ -50,7 +50,7 @@ void predictor_init(struct predictor *p)
         buf_init(&p->replies[i].words, PREDICT_WORDS * sizeof(struct bytes));
     }
     for (size_t i = 0; i < PREDICT_SERIES; i++) {
-        buf_init(&p->series[i].key, SIZE_MAX / 2);
+        buf_init(&p->series[i].key, BUF_UNBOUNDED);
     }
 }
 

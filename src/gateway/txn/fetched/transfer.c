@@ -36,8 +36,7 @@ void txn_transfer_begin(struct txn *t)
 static void ask_for_batch(struct progress *p, uint32_t place)
 {
     struct txn_key key = p->key;
-    struct buf numbers;
-    buf_init(&numbers, SIZE_MAX / 2);
+    struct buf numbers = buf_empty(BUF_UNBOUNDED);
     for (uint32_t i = p->sent; i < p->from.count && i - p->sent < p->batch; i++) {
         buf_append_u32(&numbers, i);
     }
@@ -123,7 +122,7 @@ static bool transfer_for(void *ctx, const struct effect *e)
     }
     bool is_owned = view_recorded_owner(&t->fetched.view, &p.from.id, &p.key.database, &p.key.key);
     ensure(is_owned && p.key.database == e->database && p.from.count <= p.to.count);
-    buf_init(&p.asked, SIZE_MAX / 2);
+    buf_init(&p.asked, BUF_UNBOUNDED);
     bool goes_on = t->run->stop == RUN_GOES_ON;
     for (struct bytes pages = {0}; goes_on && p.sent < p.from.count;) {
         goes_on = fetch_batch(&p, &pages) && stage_batch(&p, pages);

@@ -15,7 +15,7 @@ void txn_run_begin(struct txn *t)
         r->patience_min = t->plan.has_script ? TXN_PATIENCE_MIN : 0;
         /* A bulk write would take long to run on a guess. */
         r->patience = t->plan.is_bulk ? TXN_PATIENCE_MIN : r->patience_min;
-        buf_init(&r->error, SIZE_MAX / 2);
+        buf_init(&r->error, BUF_UNBOUNDED);
         omap_init(&r->page_runs);
         omap_init(&r->versions);
         predictor_init(&r->predictor);
@@ -120,7 +120,7 @@ struct run_group *txn_run_group(struct txn *t, uint32_t place)
         struct run_group *g = mem_alloc_zero(sizeof *g);
         call_init(&g->call, on_answer);
         g->call.owner = t;
-        buf_init(&g->keys, SIZE_MAX / 2);
+        buf_init(&g->keys, BUF_UNBOUNDED);
         t->run->groups[place] = g;
     }
     return t->run->groups[place];

@@ -180,8 +180,8 @@ static struct absence_lock *lock_create(struct txn_manager *m, struct bytes name
     lock->m = m;
     list_init(&lock->waiting);
     router_pipeline_init(&lock->pipeline);
-    buf_init(&lock->error, SIZE_MAX / 2);
-    buf_init(&lock->name, SIZE_MAX / 2);
+    buf_init(&lock->error, BUF_UNBOUNDED);
+    buf_init(&lock->name, BUF_UNBOUNDED);
     buf_append_bytes(&lock->name, name);
     list_append(&m->absence_locks, &lock->link);
     omap_put_pointer(&m->absence_names, name, lock);

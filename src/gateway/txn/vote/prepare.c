@@ -57,7 +57,7 @@ struct txn_attempt *txn_attempt_create(struct txn_manager *m, uint32_t part_coun
     attempt->part_count = part_count;
     list_init(&attempt->link);
     list_init(&attempt->commit_link);
-    buf_init(&attempt->participants, SIZE_MAX / 2);
+    buf_init(&attempt->participants, BUF_UNBOUNDED);
     for (uint32_t i = 0; i < part_count; i++) {
         attempt->parts[i].attempt = attempt;
         list_init(&attempt->parts[i].open_link);
