@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import files
 
-SEARCHES = r"str(?:case)?str|memmem|glob_matches|contains|(?:starts|begins|ends)_with|has_prefix"
+SEARCHES = r"str(?:case)?str|memmem|glob_matches|contains|(?:starts|begins|ends)_with|\w*has_prefix"
 CALL = re.compile(rf"\b({SEARCHES}|strn?(?:case)?cmp|memcmp|bytes_equal\w*)\s*\(")
 # Two words, of which one is not in capitals. A keyword or an error's code is no English.
 ENGLISH = re.compile(r"[a-z]{2}[,:;]? [A-Za-z]|[A-Za-z,:;] [a-z]{2}")

@@ -11,7 +11,7 @@ static const char *const categories_known[] = {
 
 static struct bytes behind_first(struct bytes word)
 {
-    return word.size > 0 ? bytes_of(word.data + 1, word.size - 1) : word;
+    return word.size > 0 ? bytes_from(word, 1) : word;
 }
 
 bool rights_split(struct bytes *rest, char separator, struct bytes *out_part)

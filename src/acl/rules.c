@@ -85,11 +85,6 @@ static bool begins_with_any(struct bytes text, const char *firsts)
     return text.size > 0 && text.data[0] != '\0' && strchr(firsts, text.data[0]) != NULL;
 }
 
-static struct bytes behind(struct bytes text, size_t size)
-{
-    return bytes_of(text.data + size, text.size - size);
-}
-
 bool rules_allow_word(struct bytes word)
 {
     for (size_t i = 0; i < word.size; i++) {
@@ -104,7 +99,7 @@ bool rules_allow_word(struct bytes word)
 static bool has_password(struct bytes rule)
 {
     struct bytes word;
-    struct bytes rest = behind(rule, begins_with_any(rule, "(") ? 1 : 0);
+    struct bytes rest = bytes_from(rule, begins_with_any(rule, "(") ? 1 : 0);
     while (rights_split(&rest, ' ', &word)) {
         if (begins_with_any(word, "><#!")) {
             return true;
@@ -155,7 +150,7 @@ static const char *add_pattern(struct buf *list, uint8_t first, struct bytes pat
         return SYNTAX;
     }
     for (struct bytes rest = buf_bytes(list); rights_split(&rest, ' ', &word) && word.size > 0;) {
-        if (bytes_equal(behind(word, 1), pattern)) {
+        if (bytes_equal(bytes_from(word, 1), pattern)) {
             list->data[word.data - list->data] |= first;
             return NULL;
         }
@@ -171,19 +166,20 @@ static const char *add_keys(struct buf *keys, struct bytes rule)
         return BEHIND_ALL_KEYS;
     }
     if (uses == 0) {
-        for (rule = behind(rule, 1); begins_with_any(rule, "RrWw"); rule = behind(rule, 1)) {
+        for (rule = bytes_from(rule, 1); begins_with_any(rule, "RrWw");
+             rule = bytes_from(rule, 1)) {
             uses |= rights_lower(rule.data[0]) == 'r' ? KEY_READ : KEY_WRITE;
         }
     }
     return uses != 0 && begins_with_any(rule, "~")
-               ? add_pattern(keys, (uint8_t)('0' + uses), behind(rule, 1))
+               ? add_pattern(keys, (uint8_t)('0' + uses), bytes_from(rule, 1))
                : SYNTAX;
 }
 
 static const char *subject_problem(const struct rules_host *host, struct bytes subject, bool allows)
 {
     if (begins_with_any(subject, "@")) {
-        return rights_find_category(behind(subject, 1)) != NULL ? NULL : UNKNOWN_NAME;
+        return rights_find_category(bytes_from(subject, 1)) != NULL ? NULL : UNKNOWN_NAME;
     }
     const uint8_t *bar = memrchr(subject.data, '|', subject.size);
     if (bar == NULL || !allows) {
@@ -215,7 +211,7 @@ static bool may_overlap(struct bytes older, struct bytes newer)
 static bool has_opposite(struct bytes earlier, struct bytes rule)
 {
     for (struct bytes word; rights_split(&earlier, ' ', &word);) {
-        if (word.data[0] != rule.data[0] && may_overlap(behind(word, 1), behind(rule, 1))) {
+        if (word.data[0] != rule.data[0] && may_overlap(bytes_from(word, 1), bytes_from(rule, 1))) {
             return true;
         }
     }
@@ -232,8 +228,8 @@ static void add_command_rule(struct buf *commands, struct bytes rule)
         buf_append(&subject, &(uint8_t){rights_lower(rule.data[i])}, 1);
     }
     for (struct bytes rest = buf_bytes(commands); rights_split(&rest, ' ', &word);) {
-        if (word.size > 0 && !covers(buf_bytes(&subject), behind(word, 1))) {
-            append_word(&kept, word.data[0], behind(word, 1));
+        if (word.size > 0 && !covers(buf_bytes(&subject), bytes_from(word, 1))) {
+            append_word(&kept, word.data[0], bytes_from(word, 1));
         }
     }
     append_word(&kept, rule.data[0], buf_bytes(&subject));
@@ -260,7 +256,7 @@ static bool drop_idle_rules(struct buf *commands, struct rules_host *host)
             return false;
         }
         if (word.size > 0 && (kept.size == 0 || has_opposite(buf_bytes(&kept), word))) {
-            append_word(&kept, word.data[0], behind(word, 1));
+            append_word(&kept, word.data[0], bytes_from(word, 1));
         }
     }
     buf_move(commands, &kept);
@@ -285,12 +281,12 @@ static const char *apply_to_draft(struct draft *d, struct bytes rule, struct rul
     if (begins_with_any(rule, "&")) {
         return bytes_equal_text(buf_bytes(&d->lists[CHANNELS]), RIGHTS_ANY)
                    ? BEHIND_ALL_CHANNELS
-                   : add_pattern(&d->lists[CHANNELS], '&', behind(rule, 1));
+                   : add_pattern(&d->lists[CHANNELS], '&', bytes_from(rule, 1));
     }
     if (!begins_with_any(rule, "+-")) {
         return SYNTAX;
     }
-    const char *problem = subject_problem(host, behind(rule, 1), rule.data[0] == '+');
+    const char *problem = subject_problem(host, bytes_from(rule, 1), rule.data[0] == '+');
     if (problem == NULL) {
         add_command_rule(&d->lists[COMMANDS], rule);
     }
@@ -340,8 +336,8 @@ static const char *change_password(struct edit *e, struct bytes rule)
     struct digest digest;
     struct digest hash;
     if (begins_with_any(rule, "><")) {
-        digest = password_digest(behind(rule, 1));
-    } else if (!read_digest(behind(rule, 1), &digest)) {
+        digest = password_digest(bytes_from(rule, 1));
+    } else if (!read_digest(bytes_from(rule, 1), &digest)) {
         return BAD_HASH;
     }
     if (!e->host->hash(e->host, &user->salt, &digest, &hash)) {

@@ -63,7 +63,7 @@ static enum status write_large(struct backup_writer *w, struct bytes rest, struc
         if (s != STATUS_OK) {
             return s;
         }
-        rest = bytes_of(rest.data + part.size, rest.size - part.size);
+        rest = bytes_from(rest, part.size);
     }
     return backup_frames_write(w->frames, BACKUP_FRAME_RECORDS, rest, error);
 }

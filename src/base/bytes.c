@@ -13,6 +13,11 @@ bool bytes_equal(struct bytes a, struct bytes b)
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
+bool bytes_has_prefix(struct bytes a, struct bytes prefix)
+{
+    return a.size >= prefix.size && bytes_equal(bytes_of(a.data, prefix.size), prefix);
+}
+
 bool bytes_equal_text(struct bytes a, const char *text)
 {
     return bytes_equal(a, bytes_of_text(text));

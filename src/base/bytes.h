@@ -22,6 +22,12 @@ static inline struct bytes bytes_of(const void *data, size_t size)
     return (struct bytes){.data = data, .size = size};
 }
 
+/* Returns what follows the first `skipped` bytes, which must exist. */
+static inline struct bytes bytes_from(struct bytes a, size_t skipped)
+{
+    return bytes_of(a.data + skipped, a.size - skipped);
+}
+
 static inline struct bytes bytes_of_text(const char *text)
 {
     return bytes_of(text, strlen(text));
@@ -37,6 +43,7 @@ static inline struct bytes bytes_copy(void *to, struct bytes from)
 }
 
 bool bytes_equal(struct bytes a, struct bytes b);
+bool bytes_has_prefix(struct bytes a, struct bytes prefix);
 bool bytes_equal_text(struct bytes a, const char *text);
 /* Compares while ignoring ASCII case. text must be lower case. */
 bool bytes_equal_nocase(struct bytes a, const char *text);

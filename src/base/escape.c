@@ -38,7 +38,7 @@ static void append_escaped(struct buf *out,
                            const char *also_escaped)
 {
     for (size_t at = 0; at < text.size;) {
-        struct bytes rest = bytes_of(text.data + at, text.size - at);
+        struct bytes rest = bytes_from(text, at);
         size_t size = utf8_size(rest);
         if (size == 0 || is_control(bytes_of(rest.data, size))) {
             for (size_t i = 0; i < (size > 0 ? size : 1); i++) {

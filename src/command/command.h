@@ -510,7 +510,8 @@ MUST_CHECK enum status command_look_up(struct command_call *call,
 
 /* This handler passes on the reply that the catalog has prepared. */
 enum command_result command_reply_prepared(struct command_call *call);
-/* Replies OK and returns COMMAND_DONE. */
+/* These reply an integer or OK, and return COMMAND_DONE. */
+enum command_result command_integer(struct command_call *call, int64_t value);
 enum command_result command_ok(struct command_call *call);
 /* Fails with the hint of a command that is marked COMMAND_REFUSED. */
 enum command_result command_refuse(struct command_call *call);

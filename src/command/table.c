@@ -331,6 +331,12 @@ enum command_result command_refuse(struct command_call *call)
     return command_fail(call, call->command->hint);
 }
 
+enum command_result command_integer(struct command_call *call, int64_t value)
+{
+    resp_write_integer(call->reply, value);
+    return COMMAND_DONE;
+}
+
 enum command_result command_ok(struct command_call *call)
 {
     resp_write_simple(call->reply, "OK");

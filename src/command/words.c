@@ -4,14 +4,14 @@ bool words_next(struct bytes *inout_rest, struct bytes *out_word)
 {
     struct bytes rest = *inout_rest;
     while (rest.size > 0 && rest.data[0] == ' ') {
-        rest = bytes_of(rest.data + 1, rest.size - 1);
+        rest = bytes_from(rest, 1);
     }
     size_t size = 0;
     while (size < rest.size && rest.data[size] != ' ') {
         size++;
     }
     *out_word = bytes_of(rest.data, size);
-    *inout_rest = bytes_of(rest.data + size, rest.size - size);
+    *inout_rest = bytes_from(rest, size);
     return size > 0;
 }
 

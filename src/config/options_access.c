@@ -52,7 +52,7 @@ static size_t find_any(struct bytes text, const char *wanted)
 static struct bytes behind(struct bytes text, size_t size)
 {
     size = MIN(size, text.size);
-    return bytes_of(text.data + size, text.size - size);
+    return bytes_from(text, size);
 }
 
 static enum status refuse(const char *why, struct error *error)

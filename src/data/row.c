@@ -463,7 +463,7 @@ enum status object_decode(struct bytes bytes, struct object *out_object)
     o->expires_ms = get_u64_le(bytes.data + OBJECT_EXPIRY);
     o->extent = (struct extent){0};
     o->item_bytes = item_bytes;
-    o->value = bytes_of(bytes.data + OBJECT_HEADER_BYTES, bytes.size - OBJECT_HEADER_BYTES);
+    o->value = bytes_from(bytes, OBJECT_HEADER_BYTES);
     o->fields = (struct field_expiries){0};
     if (encoding == OBJECT_ENCODING_PAGED) {
         if (extent_decode(o->value, &o->extent) != STATUS_OK) {

@@ -171,7 +171,7 @@ static size_t line_size(struct bytes text)
 static void print_paragraph(const char *label, struct bytes text, struct buf *out)
 {
     for (size_t at = 0; at < text.size;) {
-        size_t size = line_size(bytes_of(text.data + at, text.size - at));
+        size_t size = line_size(bytes_from(text, at));
         buf_printf(out, "%-*s", LABEL_COLUMNS, at == 0 ? label : "");
         escape_for_terminal(out, bytes_of(text.data + at, size));
         buf_append_text(out, "\n");

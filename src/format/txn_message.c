@@ -345,7 +345,7 @@ static bool are_replies(struct bytes replies, uint32_t count)
         if (resp_reply_size(replies, &size) != STATUS_OK) {
             return false;
         }
-        replies = bytes_of(replies.data + size, replies.size - size);
+        replies = bytes_from(replies, size);
     }
     return replies.size == 0;
 }

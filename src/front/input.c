@@ -135,7 +135,7 @@ void input_give(struct input *in, size_t size, struct buf *out_memory)
     ensure(in->taken >= INPUT_ROOM_BYTES && size <= in->front.size - in->taken);
     in->memory -= in->front.capacity;
     struct bytes rest = input_front(in);
-    struct buf fresh = fresh_front(bytes_of(rest.data + size, rest.size - size));
+    struct buf fresh = fresh_front(bytes_from(rest, size));
     in->front.size = in->taken + size;
     buf_move(out_memory, &in->front);
     in->front = fresh;

@@ -178,7 +178,7 @@ static enum status run_chore(struct view_local *v, struct bytes row, bool may_mo
 {
     struct extent extent;
     if (row.size > 0) {
-        struct bytes subject = bytes_of(row.data + 1, row.size - 1);
+        struct bytes subject = bytes_from(row, 1);
         if (row.data[0] == CHORE_MOVE && subject.size <= LIMIT_KEY_BYTES) {
             return run_move(v, subject, may_move);
         }

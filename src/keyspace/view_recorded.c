@@ -271,7 +271,7 @@ bool view_recorded_spare(struct view_recorded *v, uint8_t database, struct bytes
 static void split_name(struct bytes name, uint8_t *out_database, struct bytes *out_key)
 {
     *out_database = name.data[0];
-    *out_key = bytes_of(name.data + 1, name.size - 1);
+    *out_key = bytes_from(name, 1);
 }
 
 bool view_recorded_owner(struct view_recorded *v,

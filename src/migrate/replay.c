@@ -297,7 +297,7 @@ static size_t gather_commands(struct replay *r, struct bytes stream, size_t most
             r->before_block = count;
         }
         add_command(r, b);
-        stream = bytes_of(stream.data + r->size, stream.size - r->size);
+        stream = bytes_from(stream, r->size);
     }
     return count;
 }

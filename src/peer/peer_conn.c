@@ -423,7 +423,7 @@ static void on_read(struct env_conn *port, struct bytes bytes)
         size_t missing = c->wanted - c->in.size;
         size_t taken = MIN(missing, bytes.size);
         buf_append(&c->in, bytes.data, taken);
-        bytes = bytes_of(bytes.data + taken, bytes.size - taken);
+        bytes = bytes_from(bytes, taken);
         if (taken == missing) {
             step(c);
             continue;

@@ -408,7 +408,7 @@ size_t resp_outline(struct bytes input, struct buf *outline)
 {
     size_t done = 0;
     while (done < input.size) {
-        struct bytes rest = bytes_of(input.data + done, input.size - done);
+        struct bytes rest = bytes_from(input, done);
         struct bytes args[ARGS_KEPT_MAX];
         size_t count = 0;
         size_t size = parse_short(rest, args, ARGS_KEPT_MAX, &count);

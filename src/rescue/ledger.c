@@ -21,7 +21,7 @@ struct txn_lock ledger_key_of(struct bytes name)
     return (struct txn_lock){
         .database = name.data[0],
         .is_database = name.data[1] != 0,
-        .key = bytes_of(name.data + KEY_HEAD_BYTES, name.size - KEY_HEAD_BYTES),
+        .key = bytes_from(name, KEY_HEAD_BYTES),
     };
 }
 

@@ -66,7 +66,7 @@ static void add_escaped(struct json_encoder *e, struct bytes text)
             copied = i + 1;
         }
     }
-    lib_builder_add(&e->out, bytes_of(text.data + copied, text.size - copied));
+    lib_builder_add(&e->out, bytes_from(text, copied));
 }
 
 /* Like add_number, this is kept out of the recursion, whose frames must stay small. */

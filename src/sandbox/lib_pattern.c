@@ -183,7 +183,7 @@ static void add_escape(struct lib_builder *b, const struct matcher *m, uint8_t n
 static void add_expanded(struct lib_builder *b, const struct matcher *m, struct bytes text)
 {
     for (size_t at = 0; at < text.size; at += 2) {
-        size_t size = lib_find_byte(bytes_of(text.data + at, text.size - at), '%');
+        size_t size = lib_find_byte(bytes_from(text, at), '%');
         run_spend(LIB_WORK_VALUE);
         lib_builder_add(b, bytes_of(text.data + at, size));
         at += size;
@@ -250,7 +250,7 @@ static int string_gsub(lua_State *L)
     if (count == 0) {
         lua_pushvalue(L, ARG_SUBJECT);
     } else {
-        lib_builder_add(&b, bytes_of(subject.data + copied, subject.size - copied));
+        lib_builder_add(&b, bytes_from(subject, copied));
         lib_builder_push(&b);
     }
     lua_pushinteger(L, count);

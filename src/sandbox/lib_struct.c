@@ -262,7 +262,7 @@ static int struct_unpack(lua_State *L)
         offset += padding(&f, field, offset);
         check_room(L, data, offset, field.size);
         luaL_checkstack(L, 2, "too many results");
-        struct bytes rest = bytes_of(data.data + offset, data.size - offset);
+        struct bytes rest = bytes_from(data, offset);
         if (field.kind == FIELD_NONE) {
             apply_setting(&f, field.letter);
         } else if (field.kind == FIELD_BYTES) {

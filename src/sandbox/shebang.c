@@ -49,11 +49,6 @@ static struct bytes head(struct bytes text, size_t size)
     return bytes_of(text.data, MIN(size, text.size));
 }
 
-static struct bytes tail(struct bytes text, size_t skipped)
-{
-    return bytes_of(text.data + skipped, text.size - skipped);
-}
-
 static bool refuse(struct buf *reply, const char *text, struct bytes word)
 {
     resp_write_errorf(reply, "ERR %s%.*s", text, PRINTED(word));
@@ -71,7 +66,7 @@ static bool read_flags(struct bytes list, unsigned *inout_flags, struct buf *rep
             return refuse(reply, "Unexpected flag in script shebang: ", name);
         }
         *inout_flags |= flag;
-        list = tail(list, name.size + has_more);
+        list = bytes_from(list, name.size + has_more);
     }
     return true;
 }
@@ -88,7 +83,7 @@ static bool read_script_words(const struct bytes *words,
         if (!bytes_equal_text(head(words[i], strlen("flags=")), "flags=")) {
             return refuse(reply, "Unknown lua shebang option: ", words[i]);
         }
-        if (!read_flags(tail(words[i], strlen("flags=")), &out->flags, reply)) {
+        if (!read_flags(bytes_from(words[i], strlen("flags=")), &out->flags, reply)) {
             return false;
         }
     }
@@ -111,12 +106,12 @@ static bool read_library_words(const struct bytes *words,
                           "Invalid metadata value, name argument was given multiple times",
                           none);
         }
-        name = tail(words[i], strlen("name="));
+        name = bytes_from(words[i], strlen("name="));
     }
     if (!shebang_is_name(name)) {
         return refuse(reply, count > 1 ? SHEBANG_BAD_NAME : "Library name was not given", none);
     }
-    struct bytes engine = tail(words[0], strlen("#!"));
+    struct bytes engine = bytes_from(words[0], strlen("#!"));
     if (!bytes_equal_nocase(engine, "lua")) {
         resp_write_errorf(reply, "ERR Engine '%.*s' not found", PRINTED(engine));
         return false;
@@ -140,7 +135,7 @@ static bool read_line(struct bytes text,
     size_t used = 0;
     bool is_valid = false;
     if (resp_parser_next(&parser, text, &used, &words, &count) == RESP_PARSE_COMMAND) {
-        out->code = tail(text, used - 1);
+        out->code = bytes_from(text, used - 1);
         is_valid = read_words(words, count, out, reply);
     } else {
         resp_write_error(reply, malformed);

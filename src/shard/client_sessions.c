@@ -445,7 +445,7 @@ enum status client_sessions_load(struct client_sessions *d,
     if (!is_good) {
         return STATUS_CORRUPT;
     }
-    record_add(g, sequence, bytes_of(value.data + 1, value.size - 1))->is_saved = true;
+    record_add(g, sequence, bytes_from(value, 1))->is_saved = true;
     return STATUS_OK;
 }
 

@@ -130,7 +130,7 @@ enum status snapshot_chunk_check(struct bytes bytes, uint64_t rows_max)
     ensure(bytes.size >= AT_ROWS);
     struct decoder d = decoder_of(bytes);
     bool is_last = message_header_decode(&d, MESSAGE_SNAPSHOT).flags == FLAG_LAST;
-    struct bytes rows = bytes_of(bytes.data + AT_ROWS, bytes.size - AT_ROWS);
+    struct bytes rows = bytes_from(bytes, AT_ROWS);
     uint32_t count = get_u32_le(bytes.data + AT_COUNT);
     if (chunk_crc(bytes) != get_u32_le(bytes.data + AT_CRC) || (count == 0 && !is_last)) {
         return STATUS_MALFORMED;

@@ -32,11 +32,6 @@ void store_append_end(struct buf *out, struct bytes name)
     }
 }
 
-static bool begins_with(struct bytes key, struct bytes name)
-{
-    return key.size >= name.size && bytes_equal(bytes_of(key.data, name.size), name);
-}
-
 /* This is a cursor over the engine's rows. */
 struct behind {
     enum status status; /* OK, NOT_FOUND, NOT_CACHED; before store_ready also IO or CORRUPT */
@@ -50,7 +45,7 @@ static bool seek_seen(struct store *s, struct bytes from, struct bytes name, str
 {
     list_each(link, &s->seen) {
         struct store_seen *one = container_of(link, struct store_seen, link);
-        bool is_wide = begins_with(name, bytes_of(one->from.data, one->same_bytes));
+        bool is_wide = bytes_has_prefix(name, bytes_of(one->from.data, one->same_bytes));
         if (!is_wide || bytes_compare(buf_bytes(&one->from), from) > 0) {
             continue;
         }
@@ -136,7 +131,7 @@ static void pass_dropped(struct store *s, struct bytes name, struct behind *b)
     while (b->status == STATUS_OK &&
            (store_is_dropped(&s->drops, b->item.key, &from) ||
             store_is_dropped(&s->writing_back_drops, b->item.key, &from))) {
-        if (begins_with(from, name)) {
+        if (bytes_has_prefix(from, name)) {
             seek_engine(s, from, name, b);
         } else {
             b->status = STATUS_NOT_FOUND;
@@ -172,7 +167,8 @@ static void seek_before(struct before *b, struct bytes from)
 {
     b->is_end = !omap_seek_at(b->rows, from, &b->at, &b->item);
     while (!b->is_end && store_is_dropped(b->drops, b->item.key, &from)) {
-        b->is_end = !begins_with(from, b->name) || !omap_seek_at(b->rows, from, &b->at, &b->item);
+        b->is_end =
+            !bytes_has_prefix(from, b->name) || !omap_seek_at(b->rows, from, &b->at, &b->item);
     }
 }
 
@@ -183,7 +179,7 @@ static bool pass_before(struct before *b, struct bytes key)
     if (b->is_end || !bytes_equal(b->item.key, key)) {
         return false;
     }
-    b->is_end = !omap_next(b->rows, &b->at, &b->item) || !begins_with(b->item.key, b->name);
+    b->is_end = !omap_next(b->rows, &b->at, &b->item) || !bytes_has_prefix(b->item.key, b->name);
     if (!b->is_end && store_is_dropped(b->drops, b->item.key, &from)) {
         seek_before(b, b->item.key);
     }
@@ -253,7 +249,7 @@ enum status store_walk(struct store *s,
     for (uint64_t passed = 0; behind.status == STATUS_OK || behind.status == STATUS_NOT_FOUND;) {
         struct omap_item first = first_of(&write_buffer);
         take_first(&behind.item, behind.status == STATUS_OK, &first);
-        if (first.key.data == NULL || !begins_with(first.key, name)) {
+        if (first.key.data == NULL || !bytes_has_prefix(first.key, name)) {
             return STATUS_NOT_FOUND;
         }
         if (!fn(ctx, &first)) {
@@ -316,7 +312,7 @@ void store_append_hidden(struct store *s,
     seek_write_buffer(s, from, name, &write_buffer);
     for (; left > 0 && keys->size < HIDDEN_BYTES_MAX; left--) {
         struct omap_item first = first_of(&write_buffer);
-        if (first.key.data == NULL || first.value != NULL || !begins_with(first.key, name)) {
+        if (first.key.data == NULL || first.value != NULL || !bytes_has_prefix(first.key, name)) {
             return;
         }
         store_keys_append(keys, first.key);

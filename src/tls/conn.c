@@ -66,7 +66,7 @@ static void seal(struct tls_conn *c, struct bytes plain, struct buf *output)
     while (plain.size > 0) {
         size_t size = c->separates_packets ? advance(&c->packet, plain) : plain.size;
         tls_engine_write(c->engine, bytes_of(plain.data, size), output);
-        plain = bytes_of(plain.data + size, plain.size - size);
+        plain = bytes_from(plain, size);
     }
 }
 

@@ -120,16 +120,11 @@ void waits_filled(struct waits *w, struct bytes name)
     }
 }
 
-static bool has_prefix(struct bytes name, struct bytes prefix)
-{
-    return name.size >= prefix.size && bytes_equal(bytes_of(name.data, prefix.size), prefix);
-}
-
 /* The queues are found only once in a turn, because a key may have many, and many writes. */
 void waits_filled_all(struct waits *w, struct bytes prefix)
 {
     struct omap_item item;
-    if (omap_seek(&w->queues, prefix, &item) && has_prefix(item.key, prefix)) {
+    if (omap_seek(&w->queues, prefix, &item) && bytes_has_prefix(item.key, prefix)) {
         omap_put(&w->filled, prefix, NULL);
     }
 }
@@ -141,7 +136,7 @@ static void mark_filled(struct waits *w)
         const struct omap_node *at = NULL;
         struct omap_item item;
         bool has_more = omap_seek_at(&w->queues, prefix.key, &at, &item);
-        while (has_more && has_prefix(item.key, prefix.key)) {
+        while (has_more && bytes_has_prefix(item.key, prefix.key)) {
             waits_filled(w, item.key);
             has_more = omap_next(&w->queues, &at, &item);
         }

@@ -62,7 +62,7 @@ static struct bytes before(struct bytes text, char separator)
 static struct bytes behind(struct bytes text, char separator)
 {
     size_t at = before(text, separator).size + 1;
-    return at < text.size ? bytes_of(text.data + at, text.size - at) : (struct bytes){0};
+    return at < text.size ? bytes_from(text, at) : (struct bytes){0};
 }
 
 /* ---- auth ids ------------------------------------------------------------------------------ */

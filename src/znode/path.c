@@ -66,5 +66,5 @@ struct bytes znode_path_name(struct bytes path)
     while (at > 0 && path.data[at - 1] != '/') {
         at--;
     }
-    return at > 0 ? bytes_of(path.data + at, path.size - at) : path;
+    return at > 0 ? bytes_from(path, at) : path;
 }

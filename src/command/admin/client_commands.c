@@ -293,8 +293,7 @@ const struct command command_table_client[] = {
 
 static enum command_result client_id_run(struct command_call *call)
 {
-    resp_write_integer(call->reply, (int64_t)call->client->id);
-    return COMMAND_DONE;
+    return command_integer(call, (int64_t)call->client->id);
 }
 
 static enum command_result client_getname_run(struct command_call *call)
@@ -507,8 +506,7 @@ static enum command_result client_kill_run(struct command_call *call)
     clients->each(clients->owner, kill_one, &k);
     bool is_old_form = call->arg_count == 3;
     if (!is_old_form) {
-        resp_write_integer(call->reply, k.count);
-        return COMMAND_DONE;
+        return command_integer(call, k.count);
     }
     return k.count > 0 ? command_ok(call) : command_fail(call, "ERR No such client");
 }
@@ -555,6 +553,5 @@ static enum command_result client_unblock_run(struct command_call *call)
     struct client *client = client_find(clients, (uint64_t)id);
     const char *error = is_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : NULL;
     bool was_blocked = client != NULL && clients->unblock(clients->owner, client, error);
-    resp_write_integer(call->reply, was_blocked ? 1 : 0);
-    return COMMAND_DONE;
+    return command_integer(call, was_blocked ? 1 : 0);
 }

@@ -223,8 +223,7 @@ enum command_result client_caching_run(struct command_call *call)
 
 enum command_result client_getredir_run(struct command_call *call)
 {
-    resp_write_integer(call->reply, client_redirect(call->client));
-    return COMMAND_DONE;
+    return command_integer(call, client_redirect(call->client));
 }
 
 static void write_flags(struct command_call *call, const struct tracker *t)

@@ -241,8 +241,7 @@ static enum command_result keyslot_run(struct command_call *call)
     if (call->args[2].size > LIMIT_KEY_BYTES) {
         return command_failf(call, "ERR key is longer than %u bytes", LIMIT_KEY_BYTES);
     }
-    resp_write_integer(call->reply, slot_of_key(call->args[2]));
-    return COMMAND_DONE;
+    return command_integer(call, slot_of_key(call->args[2]));
 }
 
 static enum command_result none_run(struct command_call *call)
@@ -274,8 +273,7 @@ static enum command_result failure_reports_run(struct command_call *call)
     if (!names_a_node(call)) {
         return COMMAND_ERROR;
     }
-    resp_write_integer(call->reply, 0);
-    return COMMAND_DONE;
+    return command_integer(call, 0);
 }
 
 /* ---- the table ------------------------------------------------------------------------------- */

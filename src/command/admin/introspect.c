@@ -381,8 +381,7 @@ static enum command_result command_run(struct command_call *call)
 
 static enum command_result count_run(struct command_call *call)
 {
-    resp_write_integer(call->reply, (int64_t)command_count());
-    return COMMAND_DONE;
+    return command_integer(call, (int64_t)command_count());
 }
 
 /* The number of names is limited, because each short name adds about a kilobyte to the reply. */

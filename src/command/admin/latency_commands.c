@@ -215,8 +215,7 @@ static enum command_result slowlog_get_run(struct command_call *call)
 
 static enum command_result slowlog_len_run(struct command_call *call)
 {
-    resp_write_integer(call->reply, (int64_t)slowlog_of(call)->count);
-    return COMMAND_DONE;
+    return command_integer(call, (int64_t)slowlog_of(call)->count);
 }
 
 static enum command_result slowlog_reset_run(struct command_call *call)
@@ -298,8 +297,7 @@ static enum command_result latency_reset_run(struct command_call *call)
             count++;
         }
     }
-    resp_write_integer(call->reply, count);
-    return COMMAND_DONE;
+    return command_integer(call, count);
 }
 
 struct range_ms {

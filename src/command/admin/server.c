@@ -192,8 +192,7 @@ static enum command_result time_run(struct command_call *call)
 /* Nothing is acknowledged before it is on disk, so the last save is always just now. */
 static enum command_result lastsave_run(struct command_call *call)
 {
-    resp_write_integer(call->reply, (int64_t)(wall_us(call) / SECOND_US));
-    return COMMAND_DONE;
+    return command_integer(call, (int64_t)(wall_us(call) / SECOND_US));
 }
 
 /* ---- ROLE, WAIT, WAITAOF --------------------------------------------------------------------- */
@@ -222,8 +221,7 @@ static enum command_result wait_run(struct command_call *call)
         return COMMAND_ERROR;
     }
     const struct command_admin *admin = admin_of(call);
-    resp_write_integer(call->reply, admin->acknowledged_replicas(admin->owner));
-    return COMMAND_DONE;
+    return command_integer(call, admin->acknowledged_replicas(admin->owner));
 }
 
 /* The same holds here, because a replica counts for a majority only with what it has synced. */
@@ -246,8 +244,7 @@ static enum command_result waitaof_run(struct command_call *call)
     const struct command_admin *admin = admin_of(call);
     resp_write_array(call->reply, 2);
     resp_write_integer(call->reply, 1);
-    resp_write_integer(call->reply, admin->acknowledged_replicas(admin->owner));
-    return COMMAND_DONE;
+    return command_integer(call, admin->acknowledged_replicas(admin->owner));
 }
 
 /* ---- SHUTDOWN -------------------------------------------------------------------------------- */

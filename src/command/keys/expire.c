@@ -148,8 +148,7 @@ static enum command_result expire_run(struct command_call *call)
     }
     if (s == STATUS_NOT_FOUND ||
         !expiry_condition_holds(&condition, expires_ms, object.expires_ms)) {
-        resp_write_integer(call->reply, 0);
-        return COMMAND_DONE;
+        return command_integer(call, 0);
     }
     if (expires_ms <= (int64_t)command_expired_ms(call)) {
         s = view_delete(call->view, call->args[1]);
@@ -160,8 +159,7 @@ static enum command_result expire_run(struct command_call *call)
             return COMMAND_NOT_CACHED;
         }
     }
-    resp_write_integer(call->reply, 1);
-    return COMMAND_DONE;
+    return command_integer(call, 1);
 }
 
 static enum command_result persist_run(struct command_call *call)
@@ -178,8 +176,7 @@ static enum command_result persist_run(struct command_call *call)
             return COMMAND_NOT_CACHED;
         }
     }
-    resp_write_integer(call->reply, is_expiring ? 1 : 0);
-    return COMMAND_DONE;
+    return command_integer(call, is_expiring ? 1 : 0);
 }
 
 /* ---- TTL and its relatives ------------------------------------------------------------------- */
@@ -203,13 +200,11 @@ static enum command_result ttl_run(struct command_call *call)
         return COMMAND_NOT_CACHED;
     }
     if (s == STATUS_NOT_FOUND || object.expires_ms == 0) {
-        resp_write_integer(call->reply, s == STATUS_OK ? TTL_NO_EXPIRY : TTL_NO_KEY);
-        return COMMAND_DONE;
+        return command_integer(call, s == STATUS_OK ? TTL_NO_EXPIRY : TTL_NO_KEY);
     }
     uint64_t time_ms = object.expires_ms;
     if (is_relative) {
         time_ms -= MIN(time_ms, call->now_ms);
     }
-    resp_write_integer(call->reply, (int64_t)(in_seconds ? to_seconds(time_ms) : time_ms));
-    return COMMAND_DONE;
+    return command_integer(call, (int64_t)(in_seconds ? to_seconds(time_ms) : time_ms));
 }

@@ -207,8 +207,7 @@ static enum command_result del_run(struct command_call *call)
         ensure(s != STATUS_NOT_CACHED);
         deleted += s == STATUS_OK ? 1 : 0;
     }
-    resp_write_integer(call->reply, deleted);
-    return COMMAND_DONE;
+    return command_integer(call, deleted);
 }
 
 /* This also handles TOUCH, because access times are not tracked. */
@@ -223,8 +222,7 @@ static enum command_result exists_run(struct command_call *call)
         }
         present += s == STATUS_OK ? 1 : 0;
     }
-    resp_write_integer(call->reply, present);
-    return COMMAND_DONE;
+    return command_integer(call, present);
 }
 
 /* Appends the purged tree of a hash to `trees`, and adds what that has cost. */
@@ -275,8 +273,7 @@ static enum command_result expire_due_run(struct command_call *call)
     if (status != STATUS_OK) {
         return command_stop(call, status, call->reply->size);
     }
-    resp_write_integer(call->reply, absent);
-    return COMMAND_DONE;
+    return command_integer(call, absent);
 }
 
 /* ---- TYPE ------------------------------------------------------------------------------------ */
@@ -345,8 +342,7 @@ static enum command_result passage_end(struct command_call *call,
     if (s != STATUS_OK) {
         return command_stop(call, s, call->reply->size);
     }
-    resp_write_integer(call->reply, is_wanted ? 1 : 0);
-    return COMMAND_DONE;
+    return command_integer(call, is_wanted ? 1 : 0);
 }
 
 static enum command_result rename_run(struct command_call *call)

@@ -158,8 +158,7 @@ static enum command_result usage_run(struct command_call *call)
     enum status s = view_get(call->view, call->args[2], &object);
     /* Replicas may store the reply, so below this level it must be that of older builds. */
     if (s == STATUS_OK && call->level >= LEVEL_EVICTION && !tree_lacks_size(&object)) {
-        resp_write_integer(call->reply, (int64_t)bands_bytes_of(call->args[2], &object));
-        return COMMAND_DONE;
+        return command_integer(call, (int64_t)bands_bytes_of(call->args[2], &object));
     }
     if (s == STATUS_NOT_CACHED ||
         (s == STATUS_OK && !sample_pages(call, &object.extent, samples, &pages_bytes))) {

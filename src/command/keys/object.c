@@ -178,8 +178,7 @@ static enum command_result refcount_run(struct command_call *call)
     }
     int64_t number = 0;
     bool is_shared = is_integer(&object, &number) && number >= 0 && number < SHARED_INTEGERS;
-    resp_write_integer(call->reply, is_shared ? SHARED_REFERENCES : 1);
-    return COMMAND_DONE;
+    return command_integer(call, is_shared ? SHARED_REFERENCES : 1);
 }
 
 #define POLICY_NOTE                                                                                \
@@ -214,8 +213,7 @@ static enum command_result freq_run(struct command_call *call)
                             "ERR An LFU maxmemory policy is not selected, access frequency not "
                             "tracked. " POLICY_NOTE);
     }
-    resp_write_integer(call->reply, estimate(call, &object).points);
-    return COMMAND_DONE;
+    return command_integer(call, estimate(call, &object).points);
 }
 
 static enum command_result idletime_run(struct command_call *call)
@@ -234,8 +232,7 @@ static enum command_result idletime_run(struct command_call *call)
             call,
             "ERR An LFU maxmemory policy is selected, idle time not tracked. " POLICY_NOTE);
     }
-    resp_write_integer(call->reply, (int64_t)(estimate(call, &object).idle_ms / SECOND_MS));
-    return COMMAND_DONE;
+    return command_integer(call, (int64_t)(estimate(call, &object).idle_ms / SECOND_MS));
 }
 
 static enum command_result version_run(struct command_call *call)

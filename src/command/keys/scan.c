@@ -430,8 +430,7 @@ static enum command_result cluster_scan_run(struct command_call *call)
 
 static enum command_result dbsize_run(struct command_call *call)
 {
-    resp_write_integer(call->reply, (int64_t)view_count(call->view).keys);
-    return COMMAND_DONE;
+    return command_integer(call, (int64_t)view_count(call->view).keys);
 }
 
 /* A flush takes constant time here, so ASYNC and SYNC are equivalent. */

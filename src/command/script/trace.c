@@ -166,7 +166,7 @@ struct bytes script_trace_unwrap(struct bytes *reply)
         return (struct bytes){0};
     }
     *reply = inner;
-    return bytes_of(records.data + 1, records.size - 1);
+    return bytes_from(records, 1);
 }
 
 static bool read_count(struct trace_record *r)

@@ -137,7 +137,7 @@ const char *stream_parse_border(struct bytes text, bool is_end, struct stream_id
     if (text.size < 2 || text.data[0] != '(') {
         return stream_parse_bound(text, is_end, out_id) ? NULL : STREAM_BAD_ID;
     }
-    if (!parse_id(bytes_of(text.data + 1, text.size - 1), is_end ? UINT64_MAX : 0, out_id)) {
+    if (!parse_id(bytes_from(text, 1), is_end ? UINT64_MAX : 0, out_id)) {
         return STREAM_BAD_ID;
     }
     if (is_end) {

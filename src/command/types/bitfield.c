@@ -92,7 +92,7 @@ static bool parse_type(struct bytes text, struct field_type *out_type)
 {
     int64_t width = 0;
     bool has_sign = text.size > 0 && (text.data[0] == 'i' || text.data[0] == 'u');
-    if (!has_sign || !bytes_to_i64(bytes_of(text.data + 1, text.size - 1), &width)) {
+    if (!has_sign || !bytes_to_i64(bytes_from(text, 1), &width)) {
         return false;
     }
     bool is_signed = text.data[0] == 'i';

@@ -306,8 +306,7 @@ static enum command_result bitpos_run(struct command_call *call)
         return stop;
     }
     if (!string.is_there) { /* the other arguments are not checked */
-        resp_write_integer(call->reply, bit == 1 ? -1 : 0);
-        return COMMAND_DONE;
+        return command_integer(call, bit == 1 ? -1 : 0);
     }
     struct string_range range = {.first = 0, .last = -1};
     bool is_bits = false;

@@ -27,7 +27,7 @@ bool bits_parse_field_offset(struct command_call *call,
         return bits_parse_offset(call, text, out_offset);
     }
     int64_t field = 0;
-    struct bytes number = bytes_of(text.data + 1, text.size - 1);
+    struct bytes number = bytes_from(text, 1);
     /* Checking `field` first keeps the product from overflowing. */
     if (!bytes_to_i64(number, &field) || !is_a_place(field) || !is_a_place(field * width_bits)) {
         return argument_refuse(call, BITS_OFFSET_ERROR);

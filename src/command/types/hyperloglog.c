@@ -197,8 +197,7 @@ static enum command_result pfcount_run(struct command_call *call)
             return COMMAND_NOT_CACHED;
         }
     }
-    resp_write_integer(call->reply, count);
-    return COMMAND_DONE;
+    return command_integer(call, count);
 }
 
 static enum command_result pfmerge_run(struct command_call *call)

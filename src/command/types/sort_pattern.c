@@ -18,11 +18,6 @@ static size_t offset_of(struct bytes text, const char *word)
     return found != NULL ? (size_t)(found - text.data) : SIZE_MAX;
 }
 
-static struct bytes from(struct bytes text, size_t offset)
-{
-    return bytes_of(text.data + offset, text.size - offset);
-}
-
 bool sort_pattern_names_keys(struct bytes pattern)
 {
     return offset_of(pattern, "*") != SIZE_MAX;
@@ -60,11 +55,11 @@ static bool expand(struct sort_patterns *p,
     if (star == SIZE_MAX) {
         return false;
     }
-    struct bytes suffix = from(pattern, star + 1);
+    struct bytes suffix = bytes_from(pattern, star + 1);
     size_t arrow = offset_of(suffix, "->");
     *out_field = (struct bytes){0};
     if (arrow != SIZE_MAX && arrow + 2 < suffix.size && suffix.data[arrow + 2] != 0) {
-        *out_field = from(suffix, arrow + 2);
+        *out_field = bytes_from(suffix, arrow + 2);
         suffix.size = arrow;
     }
     if (star + element.size + suffix.size > LIMIT_KEY_BYTES) {

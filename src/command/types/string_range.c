@@ -107,8 +107,7 @@ static enum command_result strlen_run(struct command_call *call)
     if (!string_look_up(call, call->args[1], &string, &stop)) {
         return stop;
     }
-    resp_write_integer(call->reply, (int64_t)string.size);
-    return COMMAND_DONE;
+    return command_integer(call, (int64_t)string.size);
 }
 
 /* ---- GETRANGE, SUBSTR ------------------------------------------------------------------------ */
@@ -149,8 +148,7 @@ static enum command_result setrange_run(struct command_call *call)
     }
     struct bytes part = call->args[3];
     if (part.size == 0) { /* nothing changes, however large the offset */
-        resp_write_integer(call->reply, (int64_t)string.size);
-        return COMMAND_DONE;
+        return command_integer(call, (int64_t)string.size);
     }
     if (part.size > LIMIT_VALUE_BYTES || offset > (int64_t)(LIMIT_VALUE_BYTES - part.size)) {
         return command_fail(call, STRING_TOO_LONG);

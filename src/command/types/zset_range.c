@@ -192,7 +192,7 @@ static struct range range_of(const struct command *command)
 static const char *read_bound(enum range_kind kind, struct bytes text, struct bound *out)
 {
     uint8_t first = text.size > 0 ? text.data[0] : 0;
-    struct bytes rest = text.size > 0 ? bytes_of(text.data + 1, text.size - 1) : text;
+    struct bytes rest = text.size > 0 ? bytes_from(text, 1) : text;
     out->is_excluded = first == '(';
     switch (kind) {
     case BY_RANK:

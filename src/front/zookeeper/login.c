@@ -88,8 +88,7 @@ static bool try_packet(struct zk_client *z, struct decoder packet)
 static bool search(struct zk_client *z, struct bytes input)
 {
     while (session_is_stranger(&z->connection->session)) {
-        struct decoder d =
-            decoder_of(bytes_of(input.data + z->search.at, input.size - z->search.at));
+        struct decoder d = decoder_of(bytes_from(input, z->search.at));
         size_t size = (uint32_t)jute_i32(&d);
         size_t end = z->search.at + sizeof(int32_t) + size;
         if (end > search_bytes_max(z->connection)) {

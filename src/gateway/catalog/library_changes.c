@@ -23,7 +23,7 @@ static void install(struct catalog *c, struct libraries *set, int64_t version)
 
 static bool decode(struct catalog_routine *routine, struct bytes stored, int64_t version)
 {
-    struct bytes rest = bytes_of(stored.data + 1, stored.size - 1);
+    struct bytes rest = bytes_from(stored, 1);
     struct libraries set;
     struct library library;
     bool is_good = stored.data[0] == LIBRARIES_FORMAT;

@@ -546,8 +546,7 @@ void plan_make(struct txn_plan *plan,
 
 static struct txn_key key_of_name(struct bytes name)
 {
-    return (struct txn_key){.database = name.data[0],
-                            .key = bytes_of(name.data + 1, name.size - 1)};
+    return (struct txn_key){.database = name.data[0], .key = bytes_from(name, 1)};
 }
 
 void plan_drop_keys(struct txn_plan *plan)

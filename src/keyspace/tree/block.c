@@ -148,7 +148,7 @@ uint32_t block_find_rank(struct bytes block, uint64_t total, uint64_t *inout_ran
 static inline struct bytes key_at(struct bytes block, uint32_t at)
 {
     size_t start = start_of(block, at);
-    struct bytes rest = bytes_of(block.data + start, block.size - start);
+    struct bytes rest = bytes_from(block, start);
     if (rest.size < SIZES_BYTES) {
         return (struct bytes){0};
     }

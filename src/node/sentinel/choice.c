@@ -58,7 +58,7 @@ static uint64_t hash_of_host(const struct client *client)
     struct bytes host = address_host(bytes_of_text(client->peer));
     size_t size = strlen(mapped);
     if (host.size > size && memcmp(host.data, mapped, size) == 0) {
-        host = bytes_of(host.data + size, host.size - size);
+        host = bytes_from(host, size);
     }
     return dougong_ring_hash(host.data, host.size);
 }

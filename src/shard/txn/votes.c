@@ -18,7 +18,7 @@ static uint32_t count_replies(struct bytes replies)
         size_t size = 0;
         enum status status = resp_reply_size(replies, &size);
         ensure(status == STATUS_OK); /* Our own handlers wrote the replies. */
-        replies = bytes_of(replies.data + size, replies.size - size);
+        replies = bytes_from(replies, size);
         count++;
     }
     return count;

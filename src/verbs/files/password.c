@@ -16,7 +16,7 @@
 static struct bytes without_mark(struct bytes line)
 {
     bool has_mark = line.size >= MARK_BYTES && memcmp(line.data, BYTE_ORDER_MARK, MARK_BYTES) == 0;
-    return has_mark ? bytes_of(line.data + MARK_BYTES, line.size - MARK_BYTES) : line;
+    return has_mark ? bytes_from(line, MARK_BYTES) : line;
 }
 
 /* Returns NULL, or what is wrong with the line. */
