@@ -382,67 +382,9 @@ static inline bool command_is_of_databases(const struct command *command)
 }
 
 /* Each family of commands has its own table, which ends with a NULL name. */
-extern const struct command command_table_string[];
-extern const struct command command_table_string_set[];
-extern const struct command command_table_string_multi[];
-extern const struct command command_table_string_compare[];
-extern const struct command command_table_number[];
-extern const struct command command_table_string_range[];
-extern const struct command command_table_lcs[];
-extern const struct command command_table_bitmap[];
-extern const struct command command_table_bitfield[];
-extern const struct command command_table_list_ends[];
-extern const struct command command_table_list[];
-extern const struct command command_table_hash[];
-extern const struct command command_table_hash_all[];
-extern const struct command command_table_hash_expiry[];
-extern const struct command command_table_collection_scan[];
-extern const struct command command_table_collection_random[];
-extern const struct command command_table_set[];
-extern const struct command command_table_zset[];
-extern const struct command command_table_zset_pop[];
-extern const struct command command_table_zset_range[];
-extern const struct command command_table_blocking[];
-extern const struct command command_table_combine[];
-extern const struct command command_table_sort[];
-extern const struct command command_table_hyperloglog[];
-extern const struct command command_table_geo[];
-extern const struct command command_table_geo_search[];
-extern const struct command command_table_stream_add[];
-extern const struct command command_table_stream_claim[];
-extern const struct command command_table_stream_delete[];
-extern const struct command command_table_stream_group[];
-extern const struct command command_table_stream_info[];
-extern const struct command command_table_stream_range[];
-extern const struct command command_table_stream_read[];
-extern const struct command command_table_eval[];
-extern const struct command command_table_script_admin[];
-extern const struct command command_table_pubsub[];
-extern const struct command command_table_locks[];
-extern const struct command command_table_fence[];
-extern const struct command command_table_keys[];
-extern const struct command command_table_expire[];
-extern const struct command command_table_object[];
-extern const struct command command_table_memory[];
-extern const struct command command_table_dump[];
-extern const struct command command_table_scan[];
-extern const struct command command_table_connection[];
-extern const struct command command_table_client[];
-extern const struct command command_table_acl[];
-extern const struct command command_table_server[];
-extern const struct command command_table_introspect[];
-extern const struct command command_table_config[];
-extern const struct command command_table_debug[];
-extern const struct command command_table_diagnose[];
-extern const struct command command_table_hot_keys[];
-extern const struct command command_table_sentinel[];
-extern const struct command command_table_refused[];
-extern const struct command command_table_tree_rights[];
-extern const struct command command_table_cluster[];
-extern const struct command command_table_transactions[];
-extern const struct command command_table_internal[];
-extern const struct command command_table_transact[];
-extern const struct command command_table_walk[];
+#define FAMILY(name) extern const struct command command_table_##name[];
+#include "command/families.def"
+#undef FAMILY
 
 /*
  * Finds a client's command by name, ignoring case, or returns NULL. If args[1] names one of its
