@@ -11,7 +11,7 @@ import subprocess
 from typing import NamedTuple
 
 import lib
-from goals import GET_16, GET_50, MIXED, SET_16, SHARED_GET, SHARED_INCR
+from goals import GET_16, MIXED, SET_16, SHARED_GET, SHARED_INCR
 from goals import AnyCell, Client, Goal, Load, Loaded, compare
 from groups import ManyGroups
 from lib import NODES, ROOT, Dougong, Follower, Report, joined, run_bench, running
@@ -36,7 +36,7 @@ class LoneNode(Dougong):
 
 
 WAYS = [
-    Way("follower read", "batch.c", "can_follow", "false", Follower, GET_50),
+    Way("follower read", "batch.c", "can_follow", "false", Follower, GET_16),
     Way("rider", "round.c", "has_riders", "false", Dougong, GET_16),
     Way("warmed rider", "riders.c", "router_warm_riders", "", Dougong, SHARED_GET),
     Way("span", "round.c", "take_span", "false", ManyGroups, GET_16),
