@@ -6,6 +6,8 @@
 #include "gateway/locker/internal.h"
 
 #define SCRATCH_BYTES_KEPT (16u * KIB)
+/* A renewal that names a shorter TTL never waits for others. */
+#define LINGER_TTL_MS_MIN (100u * ROUTER_LINGER_MS)
 
 /* This keeps later commands of the client behind an operation (SPLIT-16). */
 struct operation_place {
@@ -311,6 +313,12 @@ static enum locker_start start(struct locker *l,
         return acquisition_start(l, r, order);
     case LOCK_OPEN:
         open_session(l, r, order->request);
+        return LOCKER_IN_ORDER;
+    case LOCK_EXTEND:
+        start_single(l, r, order->names[0], &order->request);
+        if (order->request.ttl_ms == 0 || order->request.ttl_ms >= LINGER_TTL_MS_MIN) {
+            router_pipeline_renews(l->options.router, r->pipeline);
+        }
         return LOCKER_IN_ORDER;
     case LOCK_KEEPALIVE:
     case LOCK_CLOSE:

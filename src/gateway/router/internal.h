@@ -222,9 +222,10 @@ struct router {
     const struct round_combiner *combiner; /* may be NULL */
     void *combiner_owner;
 
-    struct list dirty;   /* struct router_pipeline: may start their next run */
-    struct list resting; /* pipelines whose reads were put back; dirty from the next turn on */
-    struct list cold;    /* struct router_subrequest: reads that got riders in this turn */
+    struct list dirty;     /* struct router_pipeline: may start their next run */
+    struct list lingering; /* pipelines whose renewal waits for others (renewals.c) */
+    struct list resting;   /* pipelines whose reads were put back; dirty from the next turn on */
+    struct list cold;      /* struct router_subrequest: reads that got riders in this turn */
     struct list waiting_routes; /* struct route with batches that wait */
     struct list staged_peers;
     struct list replying_peers;
@@ -250,6 +251,9 @@ struct router {
     bool has_served_no_space; /* a served request was refused because the disks are full */
     struct env_timer tick;    /* Invariant: it runs while there are deadlines. */
     struct env_timer wake;    /* asks for another turn */
+    struct env_timer linger;  /* runs while pipelines linger */
+
+    uint64_t company_until_us; /* A renewal before this time closely follows another. */
 
     bool is_checking_old; /* The forwarded command was routed before a split of its group. */
     bool is_ticking;
@@ -272,6 +276,7 @@ struct router {
 void router_enter(struct router *r);
 /* Asks for another turn. */
 void router_wake(struct router *r);
+void router_end_lingering(struct router *r);
 /* Returns whether the node has sent anything within ROUTER_HEARD_MS. */
 bool router_hears(const struct router *r, uint32_t node);
 void router_leave(struct router *r);

@@ -12,6 +12,7 @@ router_lib = static_library(
         'lend.c',
         'merge.c',
         'moved.c',
+        'renewals.c',
         'reply_kind.c',
         'riders.c',
         'round.c',

@@ -33,6 +33,10 @@ static bool is_read(const struct router_request *request)
  */
 void router_pipeline_changed(struct router *r, struct router_pipeline *pipeline)
 {
+    if (pipeline->is_lingering) {
+        pipeline->is_lingering = false;
+        list_remove(&pipeline->dirty_link);
+    }
     bool may_start =
         !list_is_empty(&pipeline->queue) && (!pipeline->is_paused || !is_read(first_of(pipeline)));
     if (!may_start) {

@@ -62,23 +62,12 @@ struct router *router_create(struct env *env,
     r->tick.cb = on_tick;
     r->wake.cb = env_timer_do_nothing;
     struct list *lists[] = {
-        &r->dirty,
-        &r->resting,
-        &r->cold,
-        &r->waiting_routes,
-        &r->staged_peers,
-        &r->replying_peers,
-        &r->in_flight,
-        &r->failed,
-        &r->turned_away,
-        &r->deadlines,
-        &r->unsettled,
-        &r->finished,
-        &r->all_subrequests,
-        &r->batches,
-        &r->served,
-        &r->free_subrequests,
-        &r->free_batches,
+        &r->dirty,          &r->lingering,        &r->resting,
+        &r->cold,           &r->waiting_routes,   &r->staged_peers,
+        &r->replying_peers, &r->in_flight,        &r->failed,
+        &r->turned_away,    &r->deadlines,        &r->unsettled,
+        &r->finished,       &r->all_subrequests,  &r->batches,
+        &r->served,         &r->free_subrequests, &r->free_batches,
         &r->free_served,
     };
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
@@ -97,6 +86,8 @@ void router_stop(struct router *r)
     r->is_stopped = true;
     env_timer_stop(r->env, &r->tick);
     env_timer_stop(r->env, &r->wake);
+    env_timer_stop(r->env, &r->linger);
+    router_end_lingering(r);
 }
 
 static void subrequest_destroy(struct router_subrequest *t)

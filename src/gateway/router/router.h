@@ -78,6 +78,8 @@ struct router_pipeline {
     uint32_t writer;      /* The owner may set this; see router_options.wrote. */
     uint64_t combines_from_us; /* The combiner leaves its pipelines alone until then. */
     uint32_t carriers_apart;   /* So many of its next pipelines share no carrier with others. */
+    bool is_lingering;         /* dirty_link is in router.lingering */
+    uint64_t leisure_from_us;  /* From then on its next renewal may linger; 0 before the first. */
 };
 void router_pipeline_init(struct router_pipeline *pipeline);
 
@@ -224,6 +226,10 @@ bool router_is_heard(const struct router *r, uint32_t group);
  * reads and no reading barrier starts. Writes, and reads already sent, continue.
  */
 void router_pipeline_pause(struct router *r, struct router_pipeline *pipeline, bool is_paused);
+
+#define ROUTER_LINGER_MS 10u
+/* Says that the request just submitted renews a lease, and may wait so long for others. */
+void router_pipeline_renews(struct router *r, struct router_pipeline *pipeline);
 
 /*
  * Drops a pipeline whose client is gone: nothing in it starts any more, and nothing may be

@@ -61,6 +61,12 @@ void router_pipeline_init(struct router_pipeline *pipeline)
     *pipeline = (struct router_pipeline){0};
 }
 
+void router_pipeline_renews(struct router *r, struct router_pipeline *pipeline)
+{
+    (void)r;
+    (void)pipeline;
+}
+
 uint32_t router_group_of_slot(const struct router *r, uint16_t slot)
 {
     (void)r;

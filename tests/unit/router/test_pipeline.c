@@ -392,3 +392,57 @@ LONG_TEST(window_empties_in_time)
     mem_free(fillers);
     world_stop(&w);
 }
+
+/* ---- renewals (LOCK-19) ---------------------------------------------------------------------- */
+
+static void renew(struct world *w, struct ask *a, unsigned pipeline)
+{
+    submit(w, a, pipeline, "get b");
+    router_pipeline_renews(w->router, &w->pipelines[pipeline]);
+    turn(w);
+}
+
+static void confirm_renewal(struct world *w)
+{
+    answer_here(w, 1, SHARD_DONE, ":1\r\n");
+    CHECK_EVENTS(w, "here g1 get b\ndone get b: :1\n");
+}
+
+/* A first renewal, one in a loop and one without company leave at once. The fifth lingers. */
+static void start_lingering(struct world *w, struct ask a[5])
+{
+    world_start(w);
+    for (unsigned i = 0; i < 4; i++) {
+        advance(w, i == 3 ? 100 : 0);
+        renew(w, &a[i], i == 0 ? 0 : 1);
+        confirm_renewal(w);
+    }
+    renew(w, &a[4], 0);
+    CHECK_EVENTS(w, "");
+}
+
+TEST(renewal_lingers_for_a_while)
+{
+    struct world w;
+    struct ask a[5] = {0};
+    start_lingering(&w, a);
+    advance(&w, ROUTER_LINGER_MS);
+    confirm_renewal(&w);
+    ask_end(a, 5);
+    world_stop(&w);
+}
+
+TEST(renewal_delays_no_later_command)
+{
+    struct world w;
+    struct ask a[6] = {0};
+    start_lingering(&w, a);
+    submit(&w, &a[5], 0, "get f");
+    turn(&w);
+    CHECK_EVENTS(&w, "here g1 get b\nhere g1 get f\n");
+    answer_here(&w, 1, SHARD_DONE, ":1\r\n");
+    answer_here(&w, 1, SHARD_DONE, ":2\r\n");
+    CHECK_EVENTS(&w, "done get b: :1\ndone get f: :2\n");
+    ask_end(a, 6);
+    world_stop(&w);
+}
