@@ -199,7 +199,7 @@ static const char *subject_problem(const struct rules_host *host, struct bytes s
 
 static bool covers(struct bytes subject, struct bytes other)
 {
-    return other.size >= subject.size && memcmp(other.data, subject.data, subject.size) == 0 &&
+    return bytes_has_prefix(other, subject) &&
            (other.size == subject.size || other.data[subject.size] == '|');
 }
 

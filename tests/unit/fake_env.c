@@ -256,8 +256,8 @@ static bool rename_dir(struct fake_env *f, const char *from, const char *to)
         if (is_inside(file, from)) {
             char name[FAKE_PATH_BYTES];
             (void)snprintf(name, sizeof name, "%s", file->path + strlen(from));
-            ensure(strlen(to) + strlen(name) < FAKE_PATH_BYTES);
-            (void)snprintf(file->path, sizeof file->path, "%s%s", to, name);
+            int size = snprintf(file->path, sizeof file->path, "%s%s", to, name);
+            ensure((size_t)size < sizeof file->path);
             is_there = true;
         }
     }

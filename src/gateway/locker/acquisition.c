@@ -534,11 +534,9 @@ static void go_on(struct acquisition *a)
         wind_up(a);
     } else if (is_waiting(a) && is_over(a)) {
         cancel(a);
-    } else if (is_waiting(a)) {
-        look(a);
-    } else if (a->claimed < a->count) {
+    } else if (!is_waiting(a) && a->claimed < a->count) {
         ask(a);
-    } else if (is_final(a)) {
+    } else if (!is_waiting(a) && is_final(a)) {
         answer_grants(a);
     } else {
         look(a);

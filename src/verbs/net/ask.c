@@ -31,7 +31,7 @@ uint64_t ask_now_ms(void)
 const char *ask_access_advice(enum client_error kind)
 {
     static const char *const advice[CLIENT_ERROR_COUNT] = {
-        [CLIENT_NO_AUTH] = "give the password in " PASSWORD_VARIABLE " or with --pass",
+        [CLIENT_NO_AUTH] = ("give the password in " PASSWORD_VARIABLE " or with --pass"),
         [CLIENT_WRONG_PASSWORD] = "check --user, and --pass or " PASSWORD_VARIABLE,
         [CLIENT_NO_PERMISSION] = "give a --user who may run this command",
         [CLIENT_NEEDLESS_AUTH] = "leave out --pass and " PASSWORD_VARIABLE,
