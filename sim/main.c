@@ -113,49 +113,49 @@ static int command_run(const struct arguments *a)
     if (r.is_failed) {
         (void)printf("FAIL seed=%" PRIu64 " %s\n", a->seed, r.failure);
     }
-    (void)printf(
-        "%s seed=%" PRIu64 " plan=%s nodes=%u groups=%" PRIu32 " virtual_s=%" PRIu64 ".%03" PRIu64
-        " events=%" PRIu64 " ops=%" PRIu64 " refused=%" PRIu64 " unknown=%" PRIu64
-        " undecided=%" PRIu64 " boots=%" PRIu64 " leader_changes=%" PRIu64 " snapshots=%" PRIu64
-        " released=%" PRIu64 " segments_max=%" PRIu64 " no_space=%" PRIu64
-        " reads_when_full=%" PRIu64 " failover_ms=%" PRIu64 " deals=%" PRIu64 " changed=%" PRIu64
-        " failed=%" PRIu64 " orphans=%" PRIu64 " orphans_ms=%" PRIu64 " ghosts=%" PRIu64
-        " slow_reads=%" PRIu64 " write_ms=%" PRIu64 " large=%" PRIu64 " heavy=%" PRIu64
-        " light_ms=%" PRIu64 " followed=%" PRIu64 " locks=%" PRIu64 " fenced_writes=%" PRIu64,
-        r.is_failed ? "failed" : "ok",
-        a->seed,
-        plan_name(r.kind),
-        r.nodes,
-        r.groups,
-        r.virtual_us / SECOND_US,
-        r.virtual_us % SECOND_US / MS_US,
-        r.events,
-        r.operations,
-        r.refused,
-        r.unknown,
-        r.undecided,
-        r.boots,
-        r.leader_changes,
-        r.snapshots,
-        r.segments_released,
-        r.segments_max,
-        r.no_space,
-        r.reads_when_full,
-        r.failover_us / MS_US,
-        r.deals,
-        r.deals_changed,
-        r.deals_failed,
-        r.orphans,
-        r.orphans_us / MS_US,
-        r.dying_clients,
-        r.slow_reads,
-        r.slow_reads_write_us / MS_US,
-        r.large,
-        r.heavy,
-        r.heavy_write_us / MS_US,
-        r.followed,
-        r.locks,
-        r.fenced_writes);
+    (void)printf("%s seed=%" PRIu64 " plan=%s nodes=%u groups=%" PRIu32 " virtual_s=%" PRIu64
+                 ".%03" PRIu64 " events=%" PRIu64 " ops=%" PRIu64 " refused=%" PRIu64
+                 " unknown=%" PRIu64 " undecided=%" PRIu64 " boots=%" PRIu64
+                 " leader_changes=%" PRIu64 " snapshots=%" PRIu64 " released=%" PRIu64
+                 " segments_max=%" PRIu64 " no_space=%" PRIu64 " reads_when_full=%" PRIu64
+                 " failover_ms=%" PRIu64 " deals=%" PRIu64 " changed=%" PRIu64 " failed=%" PRIu64
+                 " orphans=%" PRIu64 " orphans_ms=%" PRIu64 " dying=%" PRIu64 " slow_reads=%" PRIu64
+                 " write_ms=%" PRIu64 " large=%" PRIu64 " heavy=%" PRIu64 " light_ms=%" PRIu64
+                 " followed=%" PRIu64 " locks=%" PRIu64 " fenced_writes=%" PRIu64,
+                 r.is_failed ? "failed" : "ok",
+                 a->seed,
+                 plan_name(r.kind),
+                 r.nodes,
+                 r.groups,
+                 r.virtual_us / SECOND_US,
+                 r.virtual_us % SECOND_US / MS_US,
+                 r.events,
+                 r.operations,
+                 r.refused,
+                 r.unknown,
+                 r.undecided,
+                 r.boots,
+                 r.leader_changes,
+                 r.snapshots,
+                 r.segments_released,
+                 r.segments_max,
+                 r.no_space,
+                 r.reads_when_full,
+                 r.failover_us / MS_US,
+                 r.deals,
+                 r.deals_changed,
+                 r.deals_failed,
+                 r.orphans,
+                 r.orphans_us / MS_US,
+                 r.dying_clients,
+                 r.slow_reads,
+                 r.slow_reads_write_us / MS_US,
+                 r.large,
+                 r.heavy,
+                 r.heavy_write_us / MS_US,
+                 r.followed,
+                 r.locks,
+                 r.fenced_writes);
     for (unsigned i = 0; i < SIM_FAULT_COUNT; i++) {
         (void)printf(" %s=%" PRIu64, sim_fault_name((enum sim_fault)i), r.fault_count[i]);
     }

@@ -87,7 +87,10 @@ static void fire_look(void *owner, void *item, uint64_t tag)
 static void die(struct dying_clients *g)
 {
     bool is_reset = prng_chance(&g->prng, 500);
-    world_trace(g->world, "ghost %u dies %s", g->round, is_reset ? "by a reset" : "silently");
+    world_trace(g->world,
+                "dying client %u dies %s",
+                g->round,
+                is_reset ? "by a reset" : "silently");
     if (is_reset) {
         sim_conn_reset(g->conn);
     } else {
@@ -106,7 +109,7 @@ static void judge(struct dying_clients *g, int64_t last)
         return;
     }
     world_trace(g->world,
-                "ghost %u had written %" PRId64 ", then %" PRId64 " of %" PRId64,
+                "dying client %u had written %" PRId64 ", then %" PRId64 " of %" PRId64,
                 g->round,
                 g->seen,
                 last,
@@ -194,7 +197,7 @@ static void on_connected(void *owner)
         }
         g->sent_us = g->world->now_us;
         world_trace(g->world,
-                    "ghost %u asks for %" PRId64 " writes at c%" PRIu64,
+                    "dying client %u asks for %" PRId64 " writes at c%" PRIu64,
                     g->round,
                     g->write_count,
                     sim_conn_id(g->conn));
@@ -248,7 +251,7 @@ static void look_told(struct dying_clients *g)
         return;
     }
     if (!resp_value_is_null(&v) && !bytes_to_i64(v.text, &last)) {
-        world_fail(g->world, "a strange reply to a GET of a ghost's key");
+        world_fail(g->world, "a strange reply to a GET of a dying client's key");
         return;
     }
     g->conn = NULL;

@@ -74,7 +74,7 @@ static bool take_list(struct txn_client *c,
         return false;
     }
     if (!append_read(h, step, tags, count)) {
-        world_fail(c->deals->world, "dealer %u: %s", c->index, h->failure);
+        world_fail(c->deals->world, "txn client %u: %s", c->index, h->failure);
         return false;
     }
     note_length(c, count);
@@ -152,7 +152,10 @@ static bool take_accounts(struct txn_client *c, const struct item *item, struct 
     }
     c->deals->sums++;
     if (sum != 0) {
-        world_fail(c->deals->world, "dealer %u: the bank has %" PRId64 " too much", c->index, sum);
+        world_fail(c->deals->world,
+                   "txn client %u: the bank has %" PRId64 " too much",
+                   c->index,
+                   sum);
     }
     return sum == 0;
 }
@@ -174,7 +177,7 @@ static bool take_places(struct txn_client *c, const struct item *item, struct by
     }
     unsigned least = d->token_since_us < c->began_us ? 1 : 0;
     if (found > 1 || found < least) {
-        world_fail(d->world, "dealer %u: the token is in %u places", c->index, found);
+        world_fail(d->world, "txn client %u: the token is in %u places", c->index, found);
         return false;
     }
     if (found == 1 && d->token_since_us == UINT64_MAX) {
@@ -196,7 +199,7 @@ static bool take_trio(struct txn_client *c, const struct item *item, struct byte
             first = text;
         }
         if (!bytes_equal(text, first)) {
-            world_fail(c->deals->world, "dealer %u: the trio differs", c->index);
+            world_fail(c->deals->world, "txn client %u: the trio differs", c->index);
             return false;
         }
     }
@@ -209,7 +212,7 @@ static bool take_shelf_count(struct txn_client *c, const struct resp_value *v)
     c->shelf_count = v->integer;
     if (v->type == RESP_TYPE_INTEGER && v->integer != 0 && v->integer != DEALS_SHELF) {
         world_fail(c->deals->world,
-                   "dealer %u: the shelf has %" PRId64 " keys",
+                   "txn client %u: the shelf has %" PRId64 " keys",
                    c->index,
                    v->integer);
     }
@@ -434,7 +437,7 @@ static void fail_reply(struct txn_client *c, const struct item *item, const stru
 {
     size_t size = MIN(v->text.size, 200);
     world_fail(c->deals->world,
-               "dealer %u: unexpected reply in a deal of kind %d round %u, to item %d: type %d "
+               "txn client %u: unexpected reply in a deal of kind %d round %u, to item %d: type %d "
                "integer %" PRId64 " count %" PRId64 " text '%.*s'",
                c->index,
                (int)c->kind,
@@ -460,7 +463,7 @@ static void take_reply(struct txn_client *c, const struct resp_value *v, struct 
     }
     struct item item = c->direct.items[c->direct.first++];
     enum fate fate = take(c, &item, v, rest);
-    world_trace(w->world, "dealer %u is told: item %d %s", c->index, item.kind, fates[fate]);
+    world_trace(w->world, "txn client %u is told: item %d %s", c->index, item.kind, fates[fate]);
     if (fate == FATE_BAD) {
         fail_reply(c, &item, v);
         return;
@@ -488,7 +491,7 @@ void deal_take_replies(struct txn_client *c)
         }
         struct bytes parts = bytes_of(rest.data, size);
         if (s != STATUS_OK || resp_value_read(&parts, &value) != STATUS_OK) {
-            world_fail(c->deals->world, "dealer %u: a malformed reply", c->index);
+            world_fail(c->deals->world, "txn client %u: a malformed reply", c->index);
             return;
         }
         take_reply(c, &value, parts);

@@ -200,7 +200,7 @@ static void ask_passing(struct txn_client *c, struct buf *out)
         resp_put_text(out, i == 0 ? "EVALSHA" : "EVAL");
         resp_put_text(out, i == 0 ? digest : text);
         resp_put_text(out, "0");
-        world_trace(d->world, "dealer %u %s '%s'", c->index, i == 0 ? "names" : "sends", text);
+        world_trace(d->world, "txn client %u %s '%s'", c->index, i == 0 ? "names" : "sends", text);
         struct item *item = expect(&c->direct, ITEM_PASSING);
         item->step = (size_t)numbers[i];
         item->is_write = true;
@@ -287,7 +287,7 @@ bool deal_take_links(struct txn_client *c,
             return false;
         }
         /* The trace hash then shows whether a replay gives the interpreter the same state. */
-        world_trace(d->world, "dealer %u has stored %.*s", c->index, (int)left.size, left.data);
+        world_trace(d->world, "txn client %u has stored %.*s", c->index, (int)left.size, left.data);
         if (item->step != TXN_CLIENT_NO_LINK) {
             chains_told(&d->chains, item->step + i, found, left);
         }

@@ -151,7 +151,7 @@ static void txn_client_close(struct txn_client *c)
     }
     c->life++;
     c->is_active = false;
-    world_trace(c->deals->world, "dealer %u is finished", c->index);
+    world_trace(c->deals->world, "txn client %u is finished", c->index);
 }
 
 /* On a lost connection, unanswered commands keep an unknown outcome and all watches end. */
@@ -173,7 +173,7 @@ static void fire_timeout(void *owner, void *item, uint64_t tag)
     (void)item;
     bool is_patient = c->is_final || c->deals->workload->options.timeout_us == 0;
     if (tag == c->batch && c->conn != NULL && awaited(c) > 0 && !is_patient) {
-        world_trace(c->deals->world, "dealer %u hangs up after a timeout", c->index);
+        world_trace(c->deals->world, "txn client %u hangs up after a timeout", c->index);
         sim_conn_hangup(c->conn);
         txn_client_lost(c);
     }
@@ -220,7 +220,7 @@ static void on_ended(void *owner)
 {
     struct txn_client *c = owner;
     world_trace(c->deals->world,
-                "dealer %u lost its connection with %zu unanswered",
+                "txn client %u lost its connection with %zu unanswered",
                 c->index,
                 awaited(c));
     txn_client_lost(c);

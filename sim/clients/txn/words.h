@@ -79,7 +79,7 @@ static inline void put(struct txn_client *c, struct buf *out, const struct words
         buf_append_text(&line, w->text[i]);
     }
     world_trace(c->deals->world,
-                "dealer %u asks%.*s",
+                "txn client %u asks%.*s",
                 c->index,
                 (int)line.size,
                 (const char *)line.data);
