@@ -32,9 +32,9 @@ const char *ask_access_advice(enum client_error kind)
 {
     static const char *const advice[CLIENT_ERROR_COUNT] = {
         [CLIENT_NO_AUTH] = ("give the password in " PASSWORD_VARIABLE " or with --pass"),
-        [CLIENT_WRONG_PASSWORD] = "check --user, and --pass or " PASSWORD_VARIABLE,
+        [CLIENT_WRONG_PASSWORD] = ("check --user, and --pass or " PASSWORD_VARIABLE),
         [CLIENT_NO_PERMISSION] = "give a --user who may run this command",
-        [CLIENT_NEEDLESS_AUTH] = "leave out --pass and " PASSWORD_VARIABLE,
+        [CLIENT_NEEDLESS_AUTH] = ("leave out --pass and " PASSWORD_VARIABLE),
         [CLIENT_NEEDS_TLS] = "give --tls and --cacert FILE",
     };
     return advice[kind];
