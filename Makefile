@@ -64,7 +64,7 @@ help:
 	@echo 'make sim SEED=n           replay one simulated run, event by event'
 	@echo 'make soak SEEDS=from-to   many simulated runs'
 	@echo 'make fuzz                 five minutes of fuzzing for each parser'
-	@echo 'make bench                measure for half an hour, and write docs/performance.md'
+	@echo 'make bench                measure for half an hour, and write docs/operate/performance.md'
 	@echo 'make setup | build | clean'
 
 setup:

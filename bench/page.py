@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the parts that performance.md.in names, and writes docs/performance.md from their results.
+"""Runs the parts that performance.md.in names, and writes docs/operate/performance.md from their results.
 
     bench/run page              all parts
     bench/run page PART...      only these; the others keep their saved results
@@ -187,9 +187,9 @@ def filled(template: str, parts: dict[str, Part], results: Results) -> str:
             lines += map(wrapped, part_lines(parts[line.split()[1]], results))
         elif line.startswith("@"):
             lines += map(wrapped, blocks[line](results))
-        elif plot := re.fullmatch(r"!\[.*\]\((plots/(\w+)\.svg)\)", line):
+        elif plot := re.fullmatch(r"!\[.*\]\((\.\./plots/(\w+)\.svg)\)", line):
             if figures := records(results, plot[2]):
-                save(ROOT / "docs" / plot[1], draw(PLOTS[plot[2]], figures))
+                save(ROOT / "docs/operate" / plot[1], draw(PLOTS[plot[2]], figures))
                 lines.append(line)
         else:
             lines.append(line)
@@ -203,10 +203,10 @@ def insert(page: Path, text: str) -> None:
 
 def render(parts: dict[str, Part], results: Results) -> None:
     own, *others = TEMPLATE.read_text().split("\n@into ")
-    save(ROOT / "docs/performance.md", filled(own, parts, results) + "\n")
+    save(ROOT / "docs/operate/performance.md", filled(own, parts, results) + "\n")
     for other in others:
         page, template = other.split("\n", 1)
-        insert(ROOT / "docs" / page, filled(template, parts, results))
+        insert(ROOT / "docs/build" / page, filled(template, parts, results))
     if parts["goals"] in results:
         insert(ROOT / "README.md", "\n".join(map(wrapped, headline(results))))
 

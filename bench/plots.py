@@ -1,4 +1,4 @@
-"""The plots of docs/performance.md. Each is drawn from the records of one kind."""
+"""The plots of docs/operate/performance.md. Each is drawn from the records of one kind."""
 
 import io
 import statistics

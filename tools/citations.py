@@ -1,6 +1,6 @@
 """Finds what a text names although it does not exist: rules, options, commands, pages and files.
 
-Options and commands are looked up in docs/configuration.md and docs/commands.md. Both pages are
+Options and commands are looked up in docs/reference/configuration.md and docs/reference/commands.md. Both pages are
 checked against the program's tables, so nothing has to be built for this.
 """
 
@@ -74,18 +74,20 @@ class Tree:
     def __init__(self, texts: dict[str, str]) -> None:
         self.texts = texts
         self.paths = "".join(f"/{name}\n" for name in texts)
-        self.rules = set(re.findall(r"(?m)^- \*\*(\S+)\*\*", texts["docs/rules.md"]))
+        self.rules = set(re.findall(r"(?m)^- \*\*(\S+)\*\*", texts["docs/internals/rules.md"]))
         self.targets = set(re.findall(r"(?m)^([a-z-]+):", texts["Makefile"]))
         self.verbs = {
             verb: COMMON_OPTIONS | set(OPTION.findall("".join(FIRST_CELL.findall(section))))
             for section in re.findall(
-                r"(?ms)^## ([a-z].*?)(?=^## |\Z)", texts["docs/configuration.md"]
+                r"(?ms)^## ([a-z].*?)(?=^## |\Z)", texts["docs/reference/configuration.md"]
             )
             for verb in section.partition("\n")[0].split(", ")
         }
         self.options = COMMON_OPTIONS.union(*self.verbs.values())
         self.mentions = {n: OPTION.findall(t) for n, t in texts.items() if not n.endswith(".md")}
-        rows = re.findall(r"(?m)^\| `([A-Z ._-]+)` \| ([^|]*) \|", texts["docs/commands.md"])
+        rows = re.findall(
+            r"(?m)^\| `([A-Z ._-]+)` \| ([^|]*) \|", texts["docs/reference/commands.md"]
+        )
         self.commands = {name for name, _ in rows}
         self.containers = {name.split()[0] for name in self.commands if " " in name}
         self.working = {name.split()[0] for name, how in rows if how not in ("not yet", "refused")}
@@ -187,7 +189,9 @@ class Tree:
         for start in sorted({text.rfind("\n", 0, m.start()) + 1 for m in NUMBERED.finditer(text)}):
             for rule in RULE.findall(text[start:].partition("\n")[0]):
                 if rule not in self.rules:
-                    yield text.count("\n", 0, start) + 1, f"no rule {rule} in docs/rules.md"
+                    yield text.count(
+                        "\n", 0, start
+                    ) + 1, f"no rule {rule} in docs/internals/rules.md"
         if name.endswith(".md"):
             yield from self.check_page(name)
         elif name.startswith("install/dougong."):

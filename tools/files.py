@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
+UNTRACKED = (ROOT / "build", ROOT / ".git")
 # In C: a comment, a string of one or more adjacent literals, or a character.
 LITERAL = r'"(?:\\.|[^"\\\n])*"'
 COMMENT_OR_TEXT = re.compile(
@@ -22,7 +23,7 @@ def tracked() -> list[str]:
         return sorted(n for n in listed.stdout.decode().split("\0") if n and (ROOT / n).is_file())
     found = []
     for folder, folders, files in os.walk(ROOT):
-        folders[:] = [f for f in folders if f not in ("build", ".git")]
+        folders[:] = [f for f in folders if Path(folder, f) not in UNTRACKED]
         found += [str(Path(folder, f).relative_to(ROOT)) for f in files]
     return sorted(found)
 

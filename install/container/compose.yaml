@@ -1,4 +1,4 @@
-# Three nodes on one machine; see docs/containers.md.
+# Three nodes on one machine; see docs/operate/containers.md.
 # After the very first start, run `docker compose exec dougong1 dougong init`.
 name: dougong
 

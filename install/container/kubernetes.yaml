@@ -1,4 +1,4 @@
-# It needs the secret `dougong` with the key `password`; see docs/containers.md.
+# It needs the secret `dougong` with the key `password`; see docs/operate/containers.md.
 # After the very first start, run `kubectl exec dougong-0 -- dougong init`.
 apiVersion: v1
 kind: Service

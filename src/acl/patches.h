@@ -1,6 +1,6 @@
 /*
  * A version of the users is stored whole, or as all patches since a whole one, its base
- * (docs/disk-format.md). So no node needs more than two values, however far behind it is.
+ * (docs/internals/disk-format.md). So no node needs more than two values, however far behind it is.
  */
 #ifndef ACL_PATCHES_H
 #define ACL_PATCHES_H

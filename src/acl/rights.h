@@ -1,7 +1,7 @@
 /*
  * A user's rights are a text that is stored, sent along with scripts and evaluated as it stands
- * (docs/disk-format.md). Each line is a selector: its keys, channels and commands, between tabs.
- * Each of these is a list of words, between spaces.
+ * (docs/internals/disk-format.md). Each line is a selector: its keys, channels and commands,
+ * between tabs. Each of these is a list of words, between spaces.
  */
 #ifndef ACL_RIGHTS_H
 #define ACL_RIGHTS_H

@@ -1,4 +1,4 @@
-/* The users of a cluster, and their stored form (docs/disk-format.md). */
+/* The users of a cluster, and their stored form (docs/internals/disk-format.md). */
 #ifndef ACL_USERS_H
 #define ACL_USERS_H
 

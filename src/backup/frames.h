@@ -1,6 +1,7 @@
 /*
  * The envelope of a backup file: a header, and then frames that are each compressed, perhaps
- * encrypted, and checked (docs/disk-format.md). Only the writer and the reader know what they mean.
+ * encrypted, and checked (docs/internals/disk-format.md). Only the writer and the reader know what
+ * they mean.
  */
 #ifndef BACKUP_FRAMES_H
 #define BACKUP_FRAMES_H

@@ -1,6 +1,7 @@
 /*
- * Writes a backup file (docs/disk-format.md): backup_writer_begin, any number of _add, and _finish.
- * It refuses, with CORRUPT, whatever a reader would refuse. After a failure only _destroy is left.
+ * Writes a backup file (docs/internals/disk-format.md): backup_writer_begin, any number of _add,
+ * and _finish. It refuses, with CORRUPT, whatever a reader would refuse. After a failure only
+ * _destroy is left.
  */
 #ifndef BACKUP_WRITER_H
 #define BACKUP_WRITER_H

@@ -1,4 +1,5 @@
-/* The question for a node's clock and its answer have the same form (docs/protocol.md). */
+/* The question for a node's clock and its answer have the same form (docs/internals/protocol.md).
+ */
 #ifndef CLOCK_MESSAGE_H
 #define CLOCK_MESSAGE_H
 

@@ -67,8 +67,8 @@ enum command_id {
     COMMAND_ID_FLUSHDB = 58,
     COMMAND_ID_FLUSHALL = 59,
     /*
-     * These internal commands implement transactions (docs/transactions.md). The shard runs them
-     * without a handler.
+     * These internal commands implement transactions (docs/internals/transactions.md). The shard
+     * runs them without a handler.
      */
     COMMAND_ID_EXEC = 60,
     COMMAND_ID_EXECREAD = 61,

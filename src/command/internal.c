@@ -1,8 +1,8 @@
 /*
  * Internal commands that the shard runs itself, without a handler. Most are sent by a transaction's
- * coordinator to its groups (docs/transactions.md). Each of those has one argument, encoded by
- * format/txn_message.h. It contains the keys, so there is no key spec. A leader proposes LEVEL,
- * CHORE, BAND, SPLIT, EVICT and SCRIPTED by itself. The last six carry the requests of
+ * coordinator to its groups (docs/internals/transactions.md). Each of those has one argument,
+ * encoded by format/txn_message.h. It contains the keys, so there is no key spec. A leader proposes
+ * LEVEL, CHORE, BAND, SPLIT, EVICT and SCRIPTED by itself. The last six carry the requests of
  * lock/request.h and the orders of format/zk_message.h.
  */
 #include "base/level.h"

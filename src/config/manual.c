@@ -497,14 +497,15 @@ void manual_bash(struct buf *out)
                     "complete -F _dougong dougong\n");
 }
 
-/* ---- docs/configuration.md ------------------------------------------------------------------- */
+/* ---- docs/reference/configuration.md
+ * ------------------------------------------------------------------- */
 
 void manual_markdown(struct buf *out)
 {
     buf_printf(out,
                "# Configuration\n\n"
                "`dougong server` also takes its options from [a file and from "
-               "variables](config-file.md).\n"
+               "variables](../operate/config-file.md).\n"
                "If an option is repeated, the last value counts, except that each `--listen` or\n"
                "`--join` adds an address.\n\n%s\n"
                "This page is made by `tools/configuration-doc` from the table that the "

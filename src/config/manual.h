@@ -1,6 +1,6 @@
 /*
  * Generates the documentation of the command line: --help, the man page, bash completion and
- * docs/configuration.md. All of it comes from one table of verbs and their option tables.
+ * docs/reference/configuration.md. All of it comes from one table of verbs and their option tables.
  */
 #ifndef CONFIG_MANUAL_H
 #define CONFIG_MANUAL_H

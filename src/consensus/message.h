@@ -1,6 +1,6 @@
 /*
  * This module encodes and decodes the consensus messages between nodes. The format is described in
- * docs/protocol.md, and tests/unit/consensus/test_message.c has golden bytes.
+ * docs/internals/protocol.md, and tests/unit/consensus/test_message.c has golden bytes.
  */
 #ifndef CONSENSUS_MESSAGE_H
 #define CONSENSUS_MESSAGE_H

@@ -1,4 +1,5 @@
-/* This file encodes and decodes the payloads of GROUP and INSTALL records (docs/disk-format.md). */
+/* This file encodes and decodes the payloads of GROUP and INSTALL records
+ * (docs/internals/disk-format.md). */
 #include "base/assert.h"
 #include "base/codec.h"
 #include "consensus/replica_internal.h"

@@ -1,7 +1,7 @@
 /*
  * An extent is the set of pages that belong to one large object. Its pages are numbered from 0
  * without gaps, so they can be counted, moved and removed without being understood (PAGE-1). The
- * format is in docs/disk-format.md.
+ * format is in docs/internals/disk-format.md.
  */
 #ifndef DATA_EXTENT_H
 #define DATA_EXTENT_H

@@ -1,6 +1,6 @@
 /*
- * The encoding of row keys and values in the store. The format is in docs/disk-format.md, with
- * golden bytes in tests/unit/data/test_row.c.
+ * The encoding of row keys and values in the store. The format is in docs/internals/disk-format.md,
+ * with golden bytes in tests/unit/data/test_row.c.
  *
  * Object rows sort by group, generation, kind, database, flush epoch, slot, hash and finally the
  * client's key. A slot is therefore one contiguous range, and slot + hash can serve as a SCAN

@@ -26,7 +26,7 @@ struct health *checkup_add(struct checkup *c, struct bytes report);
 /* Takes the reports that only the other checkup has, and its map if that is newer. */
 void checkup_merge(struct checkup *c, const struct checkup *other);
 
-/* This is the reply to DOUGONG HEALTH (docs/protocol.md). */
+/* This is the reply to DOUGONG HEALTH (docs/internals/protocol.md). */
 void checkup_write(const struct checkup *c, struct buf *out);
 /* Returns the checkup's map, which the caller destroys, or NULL if the bytes are malformed. */
 struct map *checkup_read(struct bytes bytes, struct checkup *out);

@@ -1,4 +1,5 @@
-/* A health report is what one node says about itself, for the doctor (docs/protocol.md). */
+/* A health report is what one node says about itself, for the doctor (docs/internals/protocol.md).
+ */
 #ifndef DOCTOR_HEALTH_H
 #define DOCTOR_HEALTH_H
 

@@ -1,7 +1,7 @@
 /*
  * A backup is a sequence of records, in its file and on its way from and to the groups
- * (docs/disk-format.md). They name no group, generation, flush epoch or extent, so they fit any
- * cluster. Those of the catalog come first; keys follow in the order of backup_key_compare.
+ * (docs/internals/disk-format.md). They name no group, generation, flush epoch or extent, so they
+ * fit any cluster. Those of the catalog come first; keys follow in the order of backup_key_compare.
  */
 #ifndef FORMAT_BACKUP_RECORD_H
 #define FORMAT_BACKUP_RECORD_H

@@ -1,4 +1,5 @@
-/* These messages pass between `dougong backup` and the frozen groups (docs/protocol.md). */
+/* These messages pass between `dougong backup` and the frozen groups (docs/internals/protocol.md).
+ */
 #ifndef FORMAT_CUT_MESSAGE_H
 #define FORMAT_CUT_MESSAGE_H
 

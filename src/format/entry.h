@@ -1,8 +1,8 @@
 /*
- * This module encodes and decodes a group's log entries (docs/disk-format.md; golden bytes in
- * tests/unit/format/test_entry.c). An entry of kind COMMANDS holds the time and random seed that
- * the leader stamped on it, followed by the writes that the leader gathered. Every replica runs
- * these commands when it applies the entry.
+ * This module encodes and decodes a group's log entries (docs/internals/disk-format.md; golden
+ * bytes in tests/unit/format/test_entry.c). An entry of kind COMMANDS holds the time and random
+ * seed that the leader stamped on it, followed by the writes that the leader gathered. Every
+ * replica runs these commands when it applies the entry.
  */
 #ifndef FORMAT_ENTRY_H
 #define FORMAT_ENTRY_H

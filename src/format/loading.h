@@ -10,7 +10,7 @@
  * to load until one has ENDED. A load of the id LOAD_ID_AWAITED begins or ends the wait: it only
  * proves the cluster empty, and always goes through REFUSING (LOAD-12).
  *
- * The bytes are in docs/disk-format.md.
+ * The bytes are in docs/internals/disk-format.md.
  */
 #ifndef FORMAT_LOADING_H
 #define FORMAT_LOADING_H

@@ -1,7 +1,8 @@
 /*
- * This module encodes and decodes the arguments of SCRIPTRUN (docs/protocol.md) and SCRIPTED
- * (docs/disk-format.md; golden bytes in tests/unit/format/test_script_message.c). All structs
- * borrow from the bytes they were decoded from.
+ * This module encodes and decodes the arguments of SCRIPTRUN (docs/internals/protocol.md) and
+ * SCRIPTED (docs/internals/disk-format.md; golden bytes in
+ * tests/unit/format/test_script_message.c). All structs borrow from the bytes they were decoded
+ * from.
  */
 #ifndef FORMAT_SCRIPT_MESSAGE_H
 #define FORMAT_SCRIPT_MESSAGE_H

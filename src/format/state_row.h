@@ -1,5 +1,5 @@
 /*
- * This module encodes and decodes the group row (docs/disk-format.md; golden bytes in
+ * This module encodes and decodes the group row (docs/internals/disk-format.md; golden bytes in
  * tests/unit/format/test_state_row.c). That row names the log index that the group's rows reflect,
  * and holds the state that has no rows of its own. It is written atomically with the rows it
  * describes and is part of every snapshot (MOVE-3).

@@ -1,7 +1,7 @@
 /*
  * This module encodes and decodes the messages between coordinators and participants: the single
  * argument of each internal transaction command, and the content of its reply, which is one RESP
- * bulk (docs/protocol.md, docs/disk-format.md; golden bytes in
+ * bulk (docs/internals/protocol.md, docs/internals/disk-format.md; golden bytes in
  * tests/unit/format/test_txn_message.c).
  *
  * All structs borrow from the bytes they were decoded from.

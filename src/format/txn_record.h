@@ -1,6 +1,6 @@
 /*
  * This module encodes and decodes a group's record of one transaction, which is the value of a row
- * of kind TXN (docs/disk-format.md; golden bytes in tests/unit/format/test_txn_record.c).
+ * of kind TXN (docs/internals/disk-format.md; golden bytes in tests/unit/format/test_txn_record.c).
  */
 #ifndef FORMAT_TXN_RECORD_H
 #define FORMAT_TXN_RECORD_H

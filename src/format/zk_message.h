@@ -1,7 +1,7 @@
 /*
  * An order is the single argument of the internal commands ZKWRITE, ZKFREE and ZKREAD, which serve
- * ZooKeeper's clients. The first two are logged, so this is a format on disk (docs/disk-format.md;
- * golden bytes in tests/unit/format/test_zk_message.c).
+ * ZooKeeper's clients. The first two are logged, so this is a format on disk
+ * (docs/internals/disk-format.md; golden bytes in tests/unit/format/test_zk_message.c).
  */
 #ifndef FORMAT_ZK_MESSAGE_H
 #define FORMAT_ZK_MESSAGE_H

@@ -65,7 +65,8 @@ uint64_t deletions_last_moment(const struct deletions *d, uint32_t hash);
 /* Assumes that any key may have been deleted as late as `moment`. */
 void deletions_forget_moments(struct deletions *d, uint64_t moment);
 
-/* ---- the table as rows, for write-backs and snapshots (docs/disk-format.md) ------------------ */
+/* ---- the table as rows, for write-backs and snapshots (docs/internals/disk-format.md)
+ * ------------------ */
 
 /* Lists the first blocks, up to `most`, that deletions_save would pass on. Returns how many. */
 size_t deletions_changed(const struct deletions *d, uint32_t *out_blocks, size_t most);

@@ -1,7 +1,7 @@
 /*
  * Effects are the serialized changes that a transaction makes to its keys in one group. They are
- * computed at prepare and applied at commit. The format is in docs/disk-format.md, with golden
- * bytes in tests/unit/keyspace/test_effects.c.
+ * computed at prepare and applied at commit. The format is in docs/internals/disk-format.md, with
+ * golden bytes in tests/unit/keyspace/test_effects.c.
  */
 #ifndef KEYSPACE_EFFECTS_H
 #define KEYSPACE_EFFECTS_H

@@ -1,4 +1,5 @@
-/* The sizes are those of docs/disk-format.md. A test compares the results with MEMORY USAGE. */
+/* The sizes are those of docs/internals/disk-format.md. A test compares the results with MEMORY
+ * USAGE. */
 #include "keyspace/estimate.h"
 
 #include "keyspace/bands.h"

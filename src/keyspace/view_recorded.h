@@ -1,6 +1,7 @@
 /*
  * Commands that run at the gateway see this view of rows fetched from their groups
- * (docs/transactions.md). The view is read-only; changes go into a write set on top of it.
+ * (docs/internals/transactions.md). The view is read-only; changes go into a write set on top of
+ * it.
  */
 #ifndef KEYSPACE_VIEW_RECORDED_H
 #define KEYSPACE_VIEW_RECORDED_H

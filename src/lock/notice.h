@@ -41,7 +41,8 @@ void lock_notice_text(const struct lock_notice *n, struct buf *out);
 /* Appends the RESP3 push for the client. */
 void lock_notice_push(const struct lock_notice *n, struct buf *out);
 
-/* These encode and decode a MESSAGE_LOCKS, which has what the push needs (docs/protocol.md). */
+/* These encode and decode a MESSAGE_LOCKS, which has what the push needs
+ * (docs/internals/protocol.md). */
 void lock_notice_append(struct buf *out, const struct lock_notice *n);
 bool lock_notice_read(struct bytes message, struct lock_notice *out);
 

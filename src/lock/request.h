@@ -1,6 +1,6 @@
 /*
  * A request is the single argument of the internal commands LOCKTAKE, LOCKFREE and LOCKREAD. The
- * first two are logged, so this is a format on disk (docs/disk-format.md; golden bytes in
+ * first two are logged, so this is a format on disk (docs/internals/disk-format.md; golden bytes in
  * tests/unit/lock/test_request.c).
  */
 #ifndef LOCK_REQUEST_H

@@ -1,7 +1,7 @@
 /*
- * Each lease has one row (docs/disk-format.md; golden bytes in tests/unit/lock/test_rows.c). In the
- * order of their numbers, sessions come before their claims, and claims in the order of their
- * queue.
+ * Each lease has one row (docs/internals/disk-format.md; golden bytes in
+ * tests/unit/lock/test_rows.c). In the order of their numbers, sessions come before their claims,
+ * and claims in the order of their queue.
  */
 #include "base/codec.h"
 #include "base/crc.h"

@@ -1,6 +1,6 @@
 /*
- * This is the byte format of the write-ahead log (docs/disk-format.md), with golden bytes in
- * tests/unit/log/test_log_format.c. Numbers are little-endian, and everything is 8-byte aligned.
+ * This is the byte format of the write-ahead log (docs/internals/disk-format.md), with golden bytes
+ * in tests/unit/log/test_log_format.c. Numbers are little-endian, and everything is 8-byte aligned.
  *
  * The CRCs of batches and records are seeded with segment id, salt and offset, and cover the batch
  * number. So stale bytes, or bytes sent by a client, never pass as a valid record (LOG-9).

@@ -1,4 +1,5 @@
-/* A helper for the build that prints the man page, the bash completion or docs/configuration.md. */
+/* A helper for the build that prints the man page, the bash completion or
+ * docs/reference/configuration.md. */
 #include "config/manual.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Changes of keys travel as records in a bounded buffer (docs/protocol.md). */
+/* Changes of keys travel as records in a bounded buffer (docs/internals/protocol.md). */
 #ifndef NOTIFY_CHANGES_H
 #define NOTIFY_CHANGES_H
 

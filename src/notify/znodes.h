@@ -1,4 +1,5 @@
-/* These are the records of the feed of ZooKeeper's tree (docs/protocol.md). Their origin is a zxid.
+/* These are the records of the feed of ZooKeeper's tree (docs/internals/protocol.md). Their origin
+ * is a zxid.
  */
 #ifndef NOTIFY_ZNODES_H
 #define NOTIFY_ZNODES_H

@@ -1,6 +1,6 @@
 /*
- * This module encodes and decodes the peer protocol (docs/protocol.md), without any I/O. Greetings
- * open a connection and identify the nodes, and frames carry everything afterwards.
+ * This module encodes and decodes the peer protocol (docs/internals/protocol.md), without any I/O.
+ * Greetings open a connection and identify the nodes, and frames carry everything afterwards.
  */
 #ifndef PEER_PEER_FRAME_H
 #define PEER_PEER_FRAME_H

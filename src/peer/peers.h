@@ -4,8 +4,8 @@
  * the connection ends, and are not resent: a caller that needs an answer must ask again.
  *
  * Messages are sent in frames of at most PEER_FRAME_BYTES_MAX, so that urgent ones can pass between
- * the chunks of a long one (docs/protocol.md). Every CRC is seeded with both nonces of the
- * connection and the frame number, so replayed, repeated and missing frames are detected. A
+ * the chunks of a long one (docs/internals/protocol.md). Every CRC is seeded with both nonces of
+ * the connection and the frame number, so replayed, repeated and missing frames are detected. A
  * connection is established only by a first valid frame, so a replayed hello cannot displace one.
  *
  * The node with the smaller number dials. Once there is a map the other does too, but later, in

@@ -213,7 +213,8 @@ static inline uint32_t map_start_ceiling(const struct map_node *node)
 /* Returns the start number up to which all processes with this node number are gone for good. */
 uint32_t map_start_closed(const struct map *map, uint32_t number);
 
-/* ---- text (docs/disk-format.md) -------------------------------------------------------------- */
+/* ---- text (docs/internals/disk-format.md)
+ * -------------------------------------------------------------- */
 
 const char *map_state_name(enum map_state state);
 const char *map_health_name(enum map_health health);

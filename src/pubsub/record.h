@@ -1,6 +1,6 @@
 /*
- * Nodes tell each other about pub/sub in records (docs/protocol.md). The messages that a script
- * publishes travel to its gateway as records too.
+ * Nodes tell each other about pub/sub in records (docs/internals/protocol.md). The messages that a
+ * script publishes travel to its gateway as records too.
  */
 #ifndef PUBSUB_RECORD_H
 #define PUBSUB_RECORD_H

@@ -13,7 +13,7 @@
 /* An empty ring stays allocated if its capacity is at most this. */
 #define RING_KEPT 1024u
 
-/* The group row's format version also covers these row values (docs/disk-format.md). */
+/* The group row's format version also covers these row values (docs/internals/disk-format.md). */
 #define GATEWAY_ROW_BYTES 24u
 
 /* This is the first byte of a record's row. The numbers are on disk: only append to the list. */

@@ -57,7 +57,8 @@ void client_sessions_remember(struct client_sessions *d,
                               const struct request_id *id,
                               struct bytes reply);
 
-/* ---- the table as rows, for write-backs and snapshots (docs/disk-format.md) ------------------ */
+/* ---- the table as rows, for write-backs and snapshots (docs/internals/disk-format.md)
+ * ------------------ */
 
 /*
  * Calls row() for each row that changed since the last save or load. A NULL value deletes the row;

@@ -1,6 +1,6 @@
 /*
  * This module encodes and decodes the messages that carry a group's state between nodes
- * (docs/protocol.md; golden bytes in tests/unit/snapshot/test_message.c).
+ * (docs/internals/protocol.md; golden bytes in tests/unit/snapshot/test_message.c).
  */
 #ifndef SNAPSHOT_MESSAGE_H
 #define SNAPSHOT_MESSAGE_H

@@ -1,4 +1,4 @@
-/* Gateways and leaders tell each other about waiters in records (docs/protocol.md). */
+/* Gateways and leaders tell each other about waiters in records (docs/internals/protocol.md). */
 #ifndef WAIT_RECORD_H
 #define WAIT_RECORD_H
 

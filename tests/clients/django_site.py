@@ -107,7 +107,7 @@ def postgres(prepared_max: int, model: Postgres | None) -> Iterator[Postgres]:
 
 
 def examples() -> list[str]:
-    return examples_in("django.md")
+    return examples_in("build/django.md")
 
 
 # The project's models, and its servers by their aliases.

@@ -78,9 +78,9 @@ class Balancer(Server):
 
     def __init__(self, site: Site) -> None:
         super().__init__(shutil.which("haproxy") or "/usr/sbin/haproxy")
-        text = re.search(r"```haproxy\n(.*?)```", (ROOT / "docs/connecting.md").read_text(), re.S)[
-            1
-        ]
+        text = re.search(
+            r"```haproxy\n(.*?)```", (ROOT / "docs/build/connecting.md").read_text(), re.S
+        )[1]
         text = text.replace(":6379", f":{self.port}")
         for node in site.nodes:
             place = f"{HOST}:{node.client_port} port {node.http_port}"

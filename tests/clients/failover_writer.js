@@ -1,4 +1,4 @@
-// The clients in JavaScript for failover.py, set up as docs/connecting.md says.
+// The clients in JavaScript for failover.py, set up as docs/build/connecting.md says.
 "use strict";
 
 const { readFileSync } = require("fs");

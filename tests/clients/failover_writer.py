@@ -1,4 +1,4 @@
-"""The clients in Python for failover.py, set up as docs/connecting.md says."""
+"""The clients in Python for failover.py, set up as docs/build/connecting.md says."""
 
 import itertools
 import json

@@ -1,4 +1,4 @@
-# Sidekiq for failover.py, set up as docs/connecting.md says.
+# Sidekiq for failover.py, set up as docs/build/connecting.md says.
 require "json"
 require "sidekiq"
 

@@ -28,8 +28,10 @@ def examples_in(page: str) -> list[str]:
 
 
 def sample_user() -> list[str]:
-    """The command of docs/users.md that adds the user shop, whose password is s3cret."""
-    return re.findall(r"ACL SETUSER shop .*", (lib.ROOT / "docs/users.md").read_text())[0].split()
+    """The command of docs/operate/users.md that adds the user shop, whose password is s3cret."""
+    return re.findall(r"ACL SETUSER shop .*", (lib.ROOT / "docs/operate/users.md").read_text())[
+        0
+    ].split()
 
 
 def install(client: str) -> tuple[Path, list[str]]:

@@ -40,7 +40,7 @@ def test_oldest_own():
     check_passes(OLDEST, "test_django_own.py")
 
 
-@long("clients/django/", "docs/django.md")
+@long("clients/django/", "docs/build/django.md")
 def test_oldest_package():
     check_passes(OLDEST, "test_django_package.py", "test_django_project.py")
 
@@ -50,7 +50,7 @@ def test_oldest_crashes():
     check_passes(OLDEST, "test_django_crashes.py")
 
 
-@long("clients/django/", "docs/django.md")
+@long("clients/django/", "docs/build/django.md")
 def test_newest_package():
     check_passes(NEWEST, "test_django_package.py", "test_django_project.py", "test_python.py")
 

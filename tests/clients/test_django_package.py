@@ -576,7 +576,7 @@ def logged_in(cluster: Any, login: str) -> Any:
 
 
 def test_each_listed_right_is_needed_and_all_suffice(cluster: Any) -> None:
-    manual = (ROOT / "docs/django.md").read_text().replace("\\|", "|")
+    manual = (ROOT / "docs/build/django.md").read_text().replace("\\|", "|")
     rows = " ".join(re.findall(r"(?m)^\| `(?:dougong_lock|distributed_transaction)`.*", manual))
     rights = [*re.findall(r"[+~][^ `]+", rows), "+set", "~new"]
     call("ACL", "SETUSER", "least", "on", ">secret")

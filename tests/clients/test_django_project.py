@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Fresh Django projects with the settings of docs/django.md, on SQLite and on MariaDB."""
+"""Fresh Django projects with the settings of docs/build/django.md, on SQLite and on MariaDB."""
 
 import os
 import re
@@ -99,7 +99,7 @@ def test_the_settings_work_on_sqlite():
     for more in [secure, own_backend] if django.VERSION >= (4, 0) else [secure]:
         project.add_settings(more)
         check_eq(project.run(USE), "2 2 ann\n", f"as the sample user, after {more}")
-    manual = (lib.ROOT / "docs/django.md").read_text()
+    manual = (lib.ROOT / "docs/build/django.md").read_text()
     rows = " ".join(re.findall(r"(?m)^\| (?:cache and|a database other|`dougong_lock`).*", manual))
     rights = re.findall(r"[-+~][^ `]+", rows)
     check_eq(admin.call(*"ACL SETUSER shop -@all resetkeys".split(), *rights), "OK", "the rights")

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The examples of docs/locks.md are run as they stand, but for the port."""
+"""The examples of docs/build/locks.md are run as they stand, but for the port."""
 
 import re
 import sqlite3
@@ -11,7 +11,9 @@ from lib import ROOT, check, check_eq
 
 
 def examples(cluster: Any) -> dict[str, Any]:
-    blocks = re.findall(r"```python\n(.*?)```", (ROOT / "docs/locks.md").read_text(), re.DOTALL)
+    blocks = re.findall(
+        r"```python\n(.*?)```", (ROOT / "docs/build/locks.md").read_text(), re.DOTALL
+    )
     names: dict[str, Any] = {}
     exec("\n".join(blocks).replace("7379", str(cluster.nodes[0].port)), names)
     return names

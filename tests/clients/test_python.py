@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The package dougong without Django, and the examples of docs/python.md."""
+"""The package dougong without Django, and the examples of docs/build/python.md."""
 
 import asyncio
 import functools
@@ -259,7 +259,7 @@ with dougong.Client({urls_of(cluster)}).lock("alone"):
 def test_the_examples_of_the_manual(cluster):
     manual = {}
     with mock.patch.object(dougong, "Client", lambda _urls: Client(urls_of(cluster))):
-        exec("".join(examples_in("python.md")), manual)
+        exec("".join(examples_in("build/python.md")), manual)
     r = redis.Redis(port=cluster.nodes[0].port)
     manual["write_report"](r, lambda: "first")
     with raises(redis.ResponseError, "FENCED"):

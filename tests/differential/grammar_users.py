@@ -18,7 +18,7 @@ USERS: dict = {}
 STEPS = 200
 NAMES = [b"ann", b"bob", b"Ann"]
 ROOT = Path(__file__).resolve().parent.parent.parent
-PAGE = (ROOT / "docs/commands.md").read_text()
+PAGE = (ROOT / "docs/reference/commands.md").read_text()
 IN_REDIS = re.findall(rb"(?m)^[^\t]+", (ROOT / "tests/commands/redis-7.0.15.tsv").read_bytes())
 IN_DOUGONG = [
     name.lower().replace(" ", "|").encode()

@@ -183,8 +183,8 @@ def test_stateful_set() -> None:
 
 
 def test_tls() -> None:
-    """The options are those of docs/containers.md."""
-    page = (ROOT / "docs/containers.md").read_text()
+    """The options are those of docs/operate/containers.md."""
+    page = (ROOT / "docs/operate/containers.md").read_text()
     pods = [Pod(ordinal) for ordinal in range(3)]
     names = re.findall(r"--node '(.*)'", page)[0]
     must("chroot", engine.root, "dougong", "cert", "--dir", "/tls", "--node", names)

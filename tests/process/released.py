@@ -1,6 +1,6 @@
 """What released builds left: directories of theirs, what is in them, and the builds themselves.
 
-docs/disk-format.md says what there is, and how the next one is added.
+docs/internals/disk-format.md says what there is, and how the next one is added.
 """
 
 import collections
@@ -40,7 +40,7 @@ LEADER_SECONDS = 20
 SPLIT_SECONDS = 60
 COUNT_SECONDS = 5
 
-# Log segments, as docs/disk-format.md has them.
+# Log segments, as docs/internals/disk-format.md has them.
 SEGMENT_HEADER_BYTES = 4096
 BATCH_HEADER_BYTES = 48
 RECORD_HEADER_BYTES = 40

@@ -18,9 +18,9 @@ TOOLS = [
 TREE = {
     "Makefile": "run:\n",
     "docs/terms.md": "| term | meaning |\n|---|---|\n| rule | a |\n",
-    "docs/rules.md": "## LOG\n\n- **LOG-1** A rule.\n",
-    "docs/configuration.md": "## server\n| `--data DIR` | |\n## status, nodes\n| `--json` | |\n",
-    "docs/commands.md": "| `GET` | yes |\n| `XADD` | not yet |\n| `CLIENT ID` | yes |\n",
+    "docs/internals/rules.md": "## LOG\n\n- **LOG-1** A rule.\n",
+    "docs/reference/configuration.md": "## server\n| `--data DIR` | |\n## status, nodes\n| `--json` | |\n",
+    "docs/reference/commands.md": "| `GET` | yes |\n| `XADD` | not yet |\n| `CLIENT ID` | yes |\n",
 }
 LONG = "word " * 24 + "x"
 # The kind of file, its text, and the complaint that it must get, if any.
@@ -59,12 +59,12 @@ CASES = [
     ("c", 'f("run dougong server --json");', "no option --json"),
     ("md", "`make tea`", "no command make tea"),
     ("md", "`GETALL key`", "no command GETALL"),
-    ("md", "[a](../docs/rules.md#log), `tools/files.py`, `src/<room>`", None),
+    ("md", "[a](../docs/internals/rules.md#log), `tools/files.py`, `src/<room>`", None),
     ("md", "[a](rules.md)", "no page rules.md"),
-    ("md", "[a](../docs/rules.md#txn)", "no heading"),
+    ("md", "[a](../docs/internals/rules.md#txn)", "no heading"),
     ("md", "`src/gone.c`", "no file src/gone.c"),
     ("md", f"{LONG[1:]}\n| {LONG} |\n\n    {LONG}\n```\n{LONG}\n```", None),
-    ("md", f"{LONG[10:]} [a](../docs/rules.md)", None),
+    ("md", f"{LONG[10:]} [a](../docs/internals/rules.md)", None),
     (
         "md",
         "| Term | Meaning |\n|---|---|\n| slot, read round | a |\n\n| file | b |\n| slot | c |",
@@ -72,7 +72,11 @@ CASES = [
     ),
     ("md", "| term | meaning |\n|---|---|\n| band | a |\n| band | b |", '"band" is defined'),
     ("md", "| term | meaning |\n|---|---|\n| turn, *Rules* | a |", "defined in docs/terms.md:3"),
-    ("md", "| term | meaning |\n|---|---|\n| [rule](../docs/rules.md) | a |", '"rule" is defined'),
+    (
+        "md",
+        "| term | meaning |\n|---|---|\n| [rule](../docs/internals/rules.md) | a |",
+        '"rule" is defined',
+    ),
     ("c", 'int remind, maintenance; /* a stock client */ f("Bearer");', None),
     ("c", "/*\n */\nvoid node_mind_disk(void);", ':3: retired word "mind"'),
     ("h", "#define TENANTS_MAX 6", 'retired word "tenant"'),
@@ -85,8 +89,8 @@ CASES = [
 
 def tidy(texts: dict[str, str]) -> subprocess.CompletedProcess[str]:
     with tempfile.TemporaryDirectory() as root:
-        for folder in ("docs", "src", "src/shard", "tools"):
-            Path(root, folder).mkdir()
+        for folder in ("docs/internals", "docs/reference", "src/shard", "tools"):
+            Path(root, folder).mkdir(parents=True)
         for name in TOOLS:
             shutil.copy(ROOT / name, Path(root, name))
         for name, text in texts.items():

@@ -11,7 +11,7 @@
 #include "base/codec.h"
 #include "peer/message_kind.h"
 
-/* The members follow this much of a bootstrap message; see docs/protocol.md. */
+/* The members follow this much of a bootstrap message; see docs/internals/protocol.md. */
 #define HEAD_BYTES (8u + 2u * IDENTITY_ID_BYTES)
 #define MEMBERS_BYTES(count) ((size_t)(count)*IDENTITY_ID_BYTES)
 

@@ -77,7 +77,8 @@ bool lineage_contains(const struct lineage *l, uint32_t replica_epoch, const str
 /* Returns true if `a` supersedes `b`. Of two starts with one number, neither does. */
 bool sighting_is_later(const struct sighting *a, const struct sighting *b);
 
-/* ---- bytes (docs/protocol.md) ---------------------------------------------------------------- */
+/* ---- bytes (docs/internals/protocol.md)
+ * ---------------------------------------------------------------- */
 
 #define SIGHTING_BYTES 28u
 void sighting_append(struct buf *out, uint32_t number, const struct sighting *s);

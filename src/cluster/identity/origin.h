@@ -13,7 +13,7 @@
 /* For so long after an unattended founding, any member of an older cluster can stop the new one. */
 #define ORIGIN_PROBATION_MS 600000u
 
-/* A member adds this to its hellos, behind the lineage note (docs/protocol.md). */
+/* A member adds this to its hellos, behind the lineage note (docs/internals/protocol.md). */
 struct origin_note {
     uint64_t founded_ms; /* Its cluster was founded at this time or before. */
     uint32_t callee;     /* origin_digest of the receiver's address; for a seed, of --cluster */

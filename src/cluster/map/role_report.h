@@ -1,6 +1,6 @@
 /*
  * In a role report, a node tells the leader of the metadata group where the groups that it leads
- * differ from its map. It is the body of a MAP_MESSAGE_ROLES (docs/protocol.md).
+ * differ from its map. It is the body of a MAP_MESSAGE_ROLES (docs/internals/protocol.md).
  */
 #ifndef CLUSTER_MAP_ROLE_REPORT_H
 #define CLUSTER_MAP_ROLE_REPORT_H

@@ -1,6 +1,7 @@
 /*
  * A load report has the rates of a node's busy replicas, or the hottest keys of its clients, or
- * both. It is the body of a MAP_MESSAGE_LOAD, and a node's answer to HOTKEYS (docs/protocol.md).
+ * both. It is the body of a MAP_MESSAGE_LOAD, and a node's answer to HOTKEYS
+ * (docs/internals/protocol.md).
  */
 #ifndef CLUSTER_REPORTS_LOAD_REPORT_H
 #define CLUSTER_REPORTS_LOAD_REPORT_H

@@ -1,6 +1,6 @@
 /*
  * A size report tells how full a node's disk is, and how large the groups are that it leads. It is
- * the body of a MAP_MESSAGE_SIZES (docs/protocol.md).
+ * the body of a MAP_MESSAGE_SIZES (docs/internals/protocol.md).
  */
 #ifndef CLUSTER_REPORTS_SIZE_REPORT_H
 #define CLUSTER_REPORTS_SIZE_REPORT_H

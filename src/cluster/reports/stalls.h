@@ -15,7 +15,7 @@
 #define STALL_BYTES_PER_TICK (8u * MIB)
 /* A report counts for so many ticks, so one that is lost changes nothing. */
 #define STALL_REPORT_TICKS 3u
-/* A report has a record of group and node for each stalled voter (docs/protocol.md). */
+/* A report has a record of group and node for each stalled voter (docs/internals/protocol.md). */
 #define STALL_RECORD_BYTES 4u
 
 struct stall_watch {

@@ -1,6 +1,7 @@
 /*
  * A node sends its status to the others on connect, on change and every second (MESSAGE_NODE,
- * docs/protocol.md). This module encodes that message and tracks what each node has reported.
+ * docs/internals/protocol.md). This module encodes that message and tracks what each node has
+ * reported.
  */
 #ifndef CLUSTER_REPORTS_STATUS_MESSAGE_H
 #define CLUSTER_REPORTS_STATUS_MESSAGE_H

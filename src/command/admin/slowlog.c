@@ -176,7 +176,7 @@ void slowlog_write(const struct slowlog *s, uint64_t count, struct buf *reply)
 
 /* ---- all nodes ------------------------------------------------------------------------------- */
 
-/* A report is a series of these (docs/protocol.md). */
+/* A report is a series of these (docs/internals/protocol.md). */
 struct reported {
     uint32_t node;
     uint64_t wall_ms;

@@ -1,6 +1,7 @@
 /*
- * Turns the tree of a list, hash, set or sorted set into a payload, and back (docs/protocol.md).
- * All work is done in steps. Failures stick in the tree, and results mean nothing after one.
+ * Turns the tree of a list, hash, set or sorted set into a payload, and back
+ * (docs/internals/protocol.md). All work is done in steps. Failures stick in the tree, and results
+ * mean nothing after one.
  */
 #ifndef COMMAND_RDB_COLLECTION_H
 #define COMMAND_RDB_COLLECTION_H

@@ -1,6 +1,6 @@
 /*
  * Redis keeps a small collection, or a part of a list, in one string, and dumps that string as it
- * is. This module reads the entries of such a string (docs/protocol.md).
+ * is. This module reads the entries of such a string (docs/internals/protocol.md).
  */
 #ifndef COMMAND_RDB_PACKED_H
 #define COMMAND_RDB_PACKED_H

@@ -1,6 +1,6 @@
 /*
  * A reader returns the elements of a list, hash, set or sorted set in a payload, whichever way they
- * are encoded (docs/protocol.md). It takes any bytes, and spends its work on a view.
+ * are encoded (docs/internals/protocol.md). It takes any bytes, and spends its work on a view.
  */
 #ifndef COMMAND_RDB_READER_H
 #define COMMAND_RDB_READER_H

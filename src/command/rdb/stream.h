@@ -1,4 +1,4 @@
-/* Streams in the payloads of DUMP and RESTORE (docs/protocol.md). */
+/* Streams in the payloads of DUMP and RESTORE (docs/internals/protocol.md). */
 #ifndef COMMAND_RDB_STREAM_H
 #define COMMAND_RDB_STREAM_H
 

@@ -1,8 +1,8 @@
 /*
- * Strings in Redis' RDB format, version 10, for DUMP and RESTORE (docs/protocol.md). A payload
- * holds the type (0 for a string), the value and a footer. The footer is the format version as u16
- * and the CRC-64 of all preceding bytes, both little-endian. Later versions add types but encode
- * strings the same way. Collections are made of the same lengths and strings (collection.h).
+ * Strings in Redis' RDB format, version 10, for DUMP and RESTORE (docs/internals/protocol.md). A
+ * payload holds the type (0 for a string), the value and a footer. The footer is the format version
+ * as u16 and the CRC-64 of all preceding bytes, both little-endian. Later versions add types but
+ * encode strings the same way. Collections are made of the same lengths and strings (collection.h).
  */
 #ifndef COMMAND_RDB_STRING_H
 #define COMMAND_RDB_STRING_H

@@ -1,6 +1,7 @@
 /*
  * A script may run on another node than its client's, and more than once. So what the last run has
- * called travels to the gateway as a *trace*, in an envelope around the reply (docs/protocol.md).
+ * called travels to the gateway as a *trace*, in an envelope around the reply
+ * (docs/internals/protocol.md).
  */
 #ifndef COMMAND_SCRIPT_TRACE_H
 #define COMMAND_SCRIPT_TRACE_H

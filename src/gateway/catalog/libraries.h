@@ -1,6 +1,6 @@
 /*
  * This module holds a set of libraries with an index of their functions. The set's bytes are what
- * the metadata group stores (docs/disk-format.md; golden bytes in
+ * the metadata group stores (docs/internals/disk-format.md; golden bytes in
  * tests/unit/catalog/test_libraries.c). It also has what each library has registered, so that no
  * node needs to run Lua in order to read it.
  */

@@ -1,7 +1,7 @@
 /*
  * Texts that came by EVAL, running scripts, hot keys and frozen groups exist only in the memory of
  * single nodes. This file puts a question about them to all nodes, and answers those of others
- * (docs/protocol.md).
+ * (docs/internals/protocol.md).
  */
 #include "base/codec.h"
 #include "base/level.h"

@@ -1,6 +1,6 @@
 /*
- * The gateway's side of transactions over any keys (docs/transactions.md). Each node has one
- * manager. It coordinates the transactions of this node's clients, recovers those that other
+ * The gateway's side of transactions over any keys (docs/internals/transactions.md). Each node has
+ * one manager. It coordinates the transactions of this node's clients, recovers those that other
  * coordinators left prepared in groups led here, and tells groups which records they may forget.
  */
 #ifndef GATEWAY_TXN_TXN_H

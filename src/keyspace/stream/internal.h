@@ -1,4 +1,4 @@
-/* stream.c and group.c share one tree, whose keys are in docs/disk-format.md. */
+/* stream.c and group.c share one tree, whose keys are in docs/internals/disk-format.md. */
 #ifndef KEYSPACE_STREAM_INTERNAL_H
 #define KEYSPACE_STREAM_INTERNAL_H
 

@@ -1,7 +1,7 @@
 /*
- * This module encodes blocks, the vertices of a tree (docs/disk-format.md). A block is an array of
- * items behind a table of their offsets. In a leaf, which has height 0, the items are an object's
- * elements. Above, each item is a link to a child.
+ * This module encodes blocks, the vertices of a tree (docs/internals/disk-format.md). A block is an
+ * array of items behind a table of their offsets. In a leaf, which has height 0, the items are an
+ * object's elements. Above, each item is a link to a child.
  *
  * Only block_is_valid takes any bytes. It checks just the header, so that a lookup need not pass
  * over the whole block; the other functions stay inside a valid block whatever else it holds.

@@ -131,7 +131,8 @@ struct prepared {
 /* Steps through them in id order, from all zeros on. The table must not change meanwhile. */
 bool participant_next_prepared(const struct participant *p, struct prepared *inout);
 
-/* ---- the table as rows, for write-backs and snapshots (docs/disk-format.md) ------------------ */
+/* ---- the table as rows, for write-backs and snapshots (docs/internals/disk-format.md)
+ * ------------------ */
 
 /*
  * Calls row() for each row of kind TXN that changed since the last save or load. A NULL value

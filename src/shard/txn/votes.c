@@ -1,6 +1,7 @@
 /*
  * This file applies the internal commands of transactions: votes, outcomes and finished watermarks
- * (TXN-1 to TXN-12, docs/transactions.md). The table of votes and locks is in participant.c.
+ * (TXN-1 to TXN-12, docs/internals/transactions.md). The table of votes and locks is in
+ * participant.c.
  */
 #include "base/assert.h"
 #include "base/level.h"

@@ -2,7 +2,7 @@
 """Blocking pops that sleep must wake when they do in redis-server 7.0, and with the same replies.
 
 The cluster has one node, where a waiter has its place as soon as CLIENT LIST shows it. Steps avoid
-the differences that docs/blocking.md lists: each fills at most one key, reads nothing after it, and
+the differences that docs/build/blocking.md lists: each fills at most one key, reads nothing after it, and
 begins only when the leaders have looked at the keys of all waiters.
 SEED=n runs that sequence alone, and SEQUENCES=n runs more of them.
 """

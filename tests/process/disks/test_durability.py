@@ -37,7 +37,7 @@ PIPELINE_MAX = 200
 REFUSE_SECONDS = 20
 WATCHDOG_SECONDS = 280
 
-# docs/disk-format.md: where batches begin, and what is needed to walk over them.
+# docs/internals/disk-format.md: where batches begin, and what is needed to walk over them.
 SEGMENT_HEADER = 4096
 SALT_AT = 32
 BATCH_HEADER = 48

@@ -16,7 +16,7 @@ from lib import BINARY, ROOT, Server, check, check_eq, free_port, long, run, tem
 
 RULES = ROOT / "install/monitoring/alerts.yml"
 DASHBOARD = ROOT / "install/monitoring/dashboard.json"
-PAGE = ROOT / "docs/monitoring.md"
+PAGE = ROOT / "docs/operate/monitoring.md"
 BACKUP = "backup_last_success_timestamp_seconds"
 EXPIRY = "certificate_expiry_timestamp_seconds"
 SECONDS = 90

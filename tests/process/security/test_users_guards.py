@@ -250,7 +250,7 @@ def test_limit_of_strangers() -> None:
 
 def test_the_example_of_the_docs() -> None:
     (example,) = re.findall(
-        r"```console\n(.*?)```", (ROOT / "docs/users.md").read_text(), re.DOTALL
+        r"```console\n(.*?)```", (ROOT / "docs/operate/users.md").read_text(), re.DOTALL
     )
     client = Server().start().client()
     steps = re.findall(r"> (.*)\n(?:\(error\) )?(.*)\n", example)

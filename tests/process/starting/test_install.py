@@ -169,7 +169,7 @@ def test_the_ring_example_builds_through_pkg_config():
     prefix = install(folder)
     (described,) = prefix.rglob("dougong-ring.pc")
     staged = {"PKG_CONFIG_LIBDIR": str(described.parent), "PKG_CONFIG_SYSROOT_DIR": str(folder)}
-    shown = re.search(r"(?s)```text\n(.*?)```", (ROOT / "docs/ring.md").read_text())[1]
+    shown = re.search(r"(?s)```text\n(.*?)```", (ROOT / "docs/build/ring.md").read_text())[1]
     ways = [(["cc", "-std=c99"], []), (["c++", "-xc++"], []), (["cc", "-static"], ["--static"])]
     for compiler, asked in ways:
         flags = output(["pkg-config", "--cflags", "--libs", *asked, "dougong-ring"], "/", **staged)

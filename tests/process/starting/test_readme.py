@@ -21,7 +21,7 @@ import helpers  # noqa: F401
 from lib import BINARY, BUILD, ROOT, Skipped, check, check_eq, run
 
 README = "README.md"
-TUTORIAL = "docs/tutorial.md"
+TUTORIAL = "docs/start/tutorial.md"
 COMMAND_SECONDS = 100
 SETTLE_SECONDS = 30
 WATCHDOG_SECONDS = 200

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The start on three machines of docs/operations.md is typed word for word.
+"""The start on three machines of docs/operate/deploying.md is typed word for word.
 
 Each machine has a network of its own, on a bridge that leads nowhere else, and a disposable copy
 of /etc. Only sudo and systemctl are stand-ins; the second runs the unit's own command.
@@ -70,7 +70,7 @@ def machines_folder() -> Path:
 
 def test_the_commands_work() -> None:
     folder = machines_folder()
-    page = (ROOT / "docs/operations.md").read_text()
+    page = (ROOT / "docs/operate/deploying.md").read_text()
     section = re.findall(r"(?ms)^## Three machines\n(.*?)^## ", page)[0]
     make, install, use = re.findall(r"(?ms)^```sh\n(.*?)^```", section)
     check("--insecure" not in install, "it needs --insecure")

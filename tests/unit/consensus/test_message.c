@@ -1,4 +1,5 @@
-/* The golden bytes were computed by another program from the description in docs/protocol.md. */
+/* The golden bytes were computed by another program from the description in
+ * docs/internals/protocol.md. */
 #include "base/endian.h"
 #include "base/mem.h"
 #include "base/prng.h"

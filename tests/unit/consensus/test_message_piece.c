@@ -1,6 +1,6 @@
 /*
  * Fragments of large entries. The golden bytes were computed by another program from the
- * description in docs/protocol.md.
+ * description in docs/internals/protocol.md.
  */
 #include "base/endian.h"
 #include "base/mem.h"

@@ -1,4 +1,5 @@
-/* The golden bytes were computed by another program from the description in docs/disk-format.md. */
+/* The golden bytes were computed by another program from the description in
+ * docs/internals/disk-format.md. */
 #include "base/endian.h"
 #include "base/mem.h"
 #include "base/prng.h"

@@ -1,4 +1,4 @@
-/* The golden bytes were computed by another program from docs/protocol.md. */
+/* The golden bytes were computed by another program from docs/internals/protocol.md. */
 #include "base/endian.h"
 #include "base/mem.h"
 #include "base/prng.h"
