@@ -11,7 +11,7 @@ from pathlib import Path
 
 import helpers  # noqa: F401
 from lib import BINARY, ROOT, Skipped, check, check_eq, run, temp_dir
-from starting.test_readme import UNSHARE
+from starting.test_manual import UNSHARE
 
 WATCHDOG_SECONDS = 100
 NETWORK = """

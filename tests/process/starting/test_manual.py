@@ -1,8 +1,16 @@
 #!/usr/bin/env python3
-"""The commands of README and tutorial are typed word for word, and must print what is shown.
+"""The examples of the README and the manual are typed word for word, and must print what is shown.
 
-They run in namespaces of their own, with a private loopback, an empty /usr/local and a disposable
-layer over the checkout. So they neither meet a cluster of this machine nor change a file on it.
+A page is played from top to bottom, and each block of code is one of these:
+
+    ```console      `$ command` and what it prints, or a session that begins at redis-cli's prompt
+    ```sh           commands that must succeed; one that ends in "# runs until Ctrl-C" stays
+    ```any          a file, if its first line is a comment with its name; a later block must use it
+    <!-- run by tests/... -->    in the line above a block: that test reads the block and runs it
+
+A page that starts no cluster finds that of `dougong local`. Each page runs in namespaces of its
+own, with a private loopback, an empty /usr/local and a disposable layer over the checkout. So it
+neither meets a cluster of this machine nor changes a file on it.
 """
 
 import os
@@ -15,16 +23,19 @@ import sys
 import tempfile
 import termios
 import time
+from collections.abc import Callable
 from pathlib import Path
+from typing import NamedTuple
 
 import helpers  # noqa: F401
 from lib import BINARY, BUILD, ROOT, Skipped, check, check_eq, run
 
-README = "README.md"
-TUTORIAL = "docs/start/tutorial.md"
+PAGES = ("README.md", "docs/start/*.md", "docs/build/*.md")
+# The readers of these are in the checkout. All others have installed the program.
+IN_THE_CHECKOUT = ("README.md", "docs/start/install.md")
 COMMAND_SECONDS = 100
 SETTLE_SECONDS = 30
-WATCHDOG_SECONDS = 200
+WATCHDOG_SECONDS = 400
 UNSHARE = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child"]
 if os.geteuid() != 0:
     UNSHARE.append("--map-root-user")
@@ -44,6 +55,7 @@ ISOLATE = """
 PROMPT = r"127\.0\.0\.1:\d+(?:\(TX\))?> "
 # These only look. They are repeated until the cluster has settled, as a reader types more slowly.
 QUERIES = ("dougong status", "dougong locate")
+STAYS = "until Ctrl-C"
 # The test is root in its namespaces already.
 SUDO = 'sudo() { "$@"; }\n'
 
@@ -54,10 +66,11 @@ class Terminal:
     def __init__(self, command: str, **more: str) -> None:
         self.command = command
         environment = {
-            "PATH": f"/usr/local/bin:{os.environ['PATH']}",
+            "PATH": f"/usr/local/bin:/usr/bin:{os.environ['PATH']}",
             "HOME": os.environ["HOME"],
             "TERM": "dumb",
             "MAKEFLAGS": f"BUILD={BUILD}",
+            "NODE_PATH": str(ROOT / "tests/clients/node_modules"),
         }
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
@@ -106,7 +119,10 @@ def play_command(command: str, wanted: str) -> str:
 
 
 def play_console(block: str) -> None:
-    for command, wanted in re.findall(r"(?ms)^\$ (.*?)\n(.*?)(?=^\$ |\Z)", block):
+    if session := re.match(r"127\.0\.0\.1:(\d+)> ", block):
+        block = f"$ redis-cli -p {session[1]}\n{block}{session[0]}exit\n"
+    check(block.startswith("$ "), f"no command begins this block: {block}")
+    for command, wanted in re.findall(r"(?ms)^\$ (.*?)(?<!\\)\n(.*?)(?=^\$ |\Z)", block):
         end = time.monotonic() + SETTLE_SECONDS
         while not fits(shown := play_command(command, wanted), wanted):
             may_settle = command.startswith(QUERIES) and time.monotonic() < end
@@ -115,8 +131,8 @@ def play_console(block: str) -> None:
 
 
 def play_shell(block: str, serving: list[Terminal]) -> None:
-    for command in block.splitlines():
-        if "until Ctrl-C" in command:
+    for command in block.replace("\\\n", "").splitlines():
+        if STAYS in command:
             serving.append(Terminal(command))
             serving[-1].read(until="ready: |info ready ")
         elif command.startswith("make test "):
@@ -127,25 +143,50 @@ def play_shell(block: str, serving: list[Terminal]) -> None:
             Terminal(command).finish()
 
 
-def code_blocks(page: str) -> list[tuple[str, str]]:
-    return re.findall(r"(?ms)^```(\w*)\n(.*?)^```", (ROOT / page).read_text())
+class Block(NamedTuple):
+    run_by: str
+    kind: str
+    text: str
+
+    @property
+    def file(self) -> str:
+        named = re.match(r"(?:#|//|--|/\*) ([\w/-]+\.\w+)(?: \*/)?\n", self.text)
+        return named[1] if named else ""
+
+
+def blocks_of(page: str) -> list[Block]:
+    pattern = r"(?ms)(?:^<!-- run by (\S+) -->\n)?^```(\w*)\n(.*?)^```"
+    return [Block(*found) for found in re.findall(pattern, (ROOT / page).read_text())]
+
+
+def played_blocks_of(page: str) -> list[Block]:
+    return [block for block in blocks_of(page) if not block.run_by]
+
+
+def pages() -> list[str]:
+    return [str(path.relative_to(ROOT)) for glob in PAGES for path in sorted(ROOT.glob(glob))]
 
 
 def play(page: str) -> None:
     subprocess.run(["mount", "-t", "tmpfs", "prefix", "/usr/local"], check=True)
-    if page == TUTORIAL:
-        # Its reader has installed the program, and is in an empty directory.
+    blocks = played_blocks_of(page)
+    serving: list[Terminal] = []
+    if page in IN_THE_CHECKOUT:
+        os.chdir(ROOT)
+    else:
         Path("/usr/local/bin").mkdir()
         Path("/usr/local/bin/dougong").symlink_to(BINARY)
         os.chdir(tempfile.mkdtemp(dir=Path.home()))
-    else:
-        os.chdir(ROOT)
-    serving: list[Terminal] = []
-    for kind, block in code_blocks(page):
-        if kind == "console":
-            play_console(block)
+        if not any(re.search(f"(?m)^dougong local .*{STAYS}", block.text) for block in blocks):
+            play_shell(f"dougong local --data ~/cluster  # {STAYS}", serving)
+    for block in blocks:
+        if block.file:
+            Path(block.file).parent.mkdir(parents=True, exist_ok=True)
+            Path(block.file).write_text(block.text)
+        elif block.kind == "console":
+            play_console(block.text)
         else:
-            play_shell(block, serving)
+            play_shell(block.text, serving)
     for terminal in serving:
         terminal.interrupt()
 
@@ -167,20 +208,32 @@ def check_page(page: str) -> None:
     check(done.returncode == 0, done.stderr)
 
 
-def test_all_code_is_of_a_kind_that_is_run() -> None:
-    for page in (README, TUTORIAL):
-        check_eq({kind for kind, _ in code_blocks(page)}, {"sh", "console"}, f"code in {page}")
+def test_all_code_is_run() -> None:
+    for page in pages():
+        indented = re.search(r"(?m)^ +```", (ROOT / page).read_text())
+        check(not indented, f"{page} has a block that is indented, and so not played")
+        blocks = blocks_of(page)
+        for at, block in enumerate(blocks, 1):
+            what = f"block {at} of {page}"
+            if block.run_by:
+                test = (ROOT / block.run_by).read_text()
+                check(Path(page).name in test, f"{block.run_by} does not read {what}")
+            elif block.file:
+                is_used = any(Path(block.file).stem in later.text for later in blocks[at:])
+                check(is_used, f"nothing uses {block.file}, {what}")
+            else:
+                check(block.kind in ("sh", "console"), f"nothing runs {what}")
 
 
-def test_the_readme_works() -> None:
-    check_page(README)
+def page_test(page: str) -> Callable[[], None]:
+    def test() -> None:
+        check_page(page)
+
+    test.__name__ = "test_" + re.sub(r"\W", "_", page.removeprefix("docs/").removesuffix(".md"))
+    return test
 
 
-def test_the_tutorial_works() -> None:
-    check_page(TUTORIAL)
-
-
-TESTS = [test_all_code_is_of_a_kind_that_is_run, test_the_readme_works, test_the_tutorial_works]
+TESTS = [test_all_code_is_run, *(page_test(page) for page in pages() if played_blocks_of(page))]
 
 if __name__ == "__main__":
     if sys.argv[1:2] == ["--isolated"]:
