@@ -71,6 +71,7 @@ class Terminal:
             "TERM": "dumb",
             "MAKEFLAGS": f"BUILD={BUILD}",
             "NODE_PATH": str(ROOT / "tests/clients/node_modules"),
+            "PYTHONPATH": str(ROOT / "clients/django"),
         }
         self.pid, self.fd = pty.fork()
         if self.pid == 0:
