@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Locks, guarded blocks and distributed transactions of clients/django, and the manual's examples."""
+"""Locks, guarded blocks and transactions of clients/django, and the examples of django.md."""
 
 import asyncio
 import os
@@ -576,8 +576,10 @@ def logged_in(cluster: Any, login: str) -> Any:
 
 
 def test_each_listed_right_is_needed_and_all_suffice(cluster: Any) -> None:
-    manual = (ROOT / "docs/build/django.md").read_text().replace("\\|", "|")
-    rows = " ".join(re.findall(r"(?m)^\| `(?:dougong_lock|distributed_transaction)`.*", manual))
+    manual = (ROOT / "docs/reference/python.md").read_text()
+    rows = " ".join(
+        re.findall(r"(?m)^(?:\| )?`(?:dougong_lock|distributed_transaction)`.*", manual)
+    )
     rights = [*re.findall(r"[+~][^ `]+", rows), "+set", "~new"]
     call("ACL", "SETUSER", "least", "on", ">secret")
 

@@ -90,7 +90,7 @@ class Project:
 def test_the_settings_work_on_sqlite():
     node = TlsNode().start()
     project = Project(node)
-    cache, own_backend, package, secure = examples()[:4]
+    cache, own_backend, package, *_, secure = examples()
     project.add_settings(cache + package)
     project.python("manage.py", "migrate")
     check_eq(project.run(USE), "2 2 ann\n", "without a password")
@@ -99,7 +99,7 @@ def test_the_settings_work_on_sqlite():
     for more in [secure, own_backend] if django.VERSION >= (4, 0) else [secure]:
         project.add_settings(more)
         check_eq(project.run(USE), "2 2 ann\n", f"as the sample user, after {more}")
-    manual = (lib.ROOT / "docs/build/django.md").read_text()
+    manual = (lib.ROOT / "docs/reference/python.md").read_text()
     rows = " ".join(re.findall(r"(?m)^\| (?:cache and|a database other|`dougong_lock`).*", manual))
     rights = re.findall(r"[-+~][^ `]+", rows)
     check_eq(admin.call(*"ACL SETUSER shop -@all resetkeys".split(), *rights), "OK", "the rights")
