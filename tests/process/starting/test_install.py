@@ -44,6 +44,15 @@ INSTALLED = [
     "share/man/man1/dougong.1",
     "share/man/man3/dougong-ring.3",
 ]
+EXAMPLE_SAYS = """\
+apple: west, then north
+cherry: west, then north
+plum: west, then south
+without west:
+apple: north, then south
+cherry: north, then south
+plum: south, then north
+"""
 
 
 def call(words, folder, **env):
@@ -169,16 +178,27 @@ def test_the_ring_example_builds_through_pkg_config():
     prefix = install(folder)
     (described,) = prefix.rglob("dougong-ring.pc")
     staged = {"PKG_CONFIG_LIBDIR": str(described.parent), "PKG_CONFIG_SYSROOT_DIR": str(folder)}
-    shown = re.search(r"(?s)```text\n(.*?)```", (ROOT / "docs/build/ring.md").read_text())[1]
     ways = [(["cc", "-std=c99"], []), (["c++", "-xc++"], []), (["cc", "-static"], ["--static"])]
     for compiler, asked in ways:
         flags = output(["pkg-config", "--cflags", "--libs", *asked, "dougong-ring"], "/", **staged)
         source = prefix / "share/doc/dougong/examples/example.c"
         output([*compiler, "-Wall", "-Wextra", "-Wpedantic", source, *flags.split()], folder)
         said = output(["./a.out"], folder, LD_LIBRARY_PATH=str(described.parent.parent))
-        check_eq(said, shown, f"output of the example, built by {compiler}")
+        check_eq(said, EXAMPLE_SAYS, f"output of the example, built by {compiler}")
         is_shared = "[libdougong-ring.so.0]" in output(["readelf", "-d", "a.out"], folder)
         check_eq(is_shared, not asked, "whether it needs the shared library by its soname")
+
+
+def test_the_ring_example_of_the_manual():
+    folder = temp_dir()
+    Path(folder, ".local").symlink_to(install(folder))
+    blocks = re.findall(r"(?ms)^```\w+\n(.*?)^```", (ROOT / "docs/build/ring.md").read_text())
+    source, exports, session = blocks
+    Path(folder, source.split()[1]).write_text(source)
+    command, shown = session.removeprefix("$ ").split("\n", 1)
+    # The description names the prefix of the build, which lies below the folder.
+    staged = {"HOME": str(folder), "PKG_CONFIG_SYSROOT_DIR": str(folder)}
+    check_eq(output(["sh", "-ec", exports + command], folder, **staged), shown, command)
 
 
 def test_the_ring_library_exports_and_documents_its_header():
@@ -207,6 +227,7 @@ if __name__ == "__main__":
             test_bash_completes,
             test_systemd_takes_the_unit,
             test_the_ring_example_builds_through_pkg_config,
+            test_the_ring_example_of_the_manual,
             test_the_ring_library_exports_and_documents_its_header,
         ],
         WATCHDOG_SECONDS,
