@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The examples of docs/build/locks.md are run as they stand, but for the port."""
+"""The recipes of docs/build/locks.md are run as they stand, but for the port."""
 
 import re
 import sqlite3
@@ -11,9 +11,8 @@ from lib import ROOT, check, check_eq
 
 
 def examples(cluster: Any) -> dict[str, Any]:
-    blocks = re.findall(
-        r"```python\n(.*?)```", (ROOT / "docs/build/locks.md").read_text(), re.DOTALL
-    )
+    page = (ROOT / "docs/build/locks.md").read_text()
+    blocks = re.findall(r"(?s)test_lock_examples\.py -->\n```python\n(.*?)```", page)
     names: dict[str, Any] = {}
     exec("\n".join(blocks).replace("7379", str(cluster.nodes[0].port)), names)
     return names
