@@ -15,6 +15,7 @@ from cluster import Cluster
 from lib import BINARY, ROOT, Server, check, check_eq, free_port, long, run, temp_dir, wait_until
 
 RULES = ROOT / "install/monitoring/alerts.yml"
+ALERTS_PAGE = ROOT / "docs/reference/alerts.md"
 DASHBOARD = ROOT / "install/monitoring/dashboard.json"
 PAGE = ROOT / "docs/operate/monitoring.md"
 BACKUP = "backup_last_success_timestamp_seconds"
@@ -154,7 +155,7 @@ def test_each_rule_fires_for_its_cause_alone():
     must("promtool", "test", "rules", cases)
     for alert in re.findall(r"alert: (\w+)", RULES.read_text()):
         check(alert in cases.read_text(), f"{alert} has no test")
-        check(alert in PAGE.read_text(), f"{alert} is not in {PAGE.name}")
+        check(alert in ALERTS_PAGE.read_text(), f"{alert} is not in {ALERTS_PAGE.name}")
 
 
 class Prometheus(Server):
