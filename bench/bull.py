@@ -56,7 +56,7 @@ def measure(options: argparse.Namespace) -> Report:
                 for i in range(options.repeats)
             ]
             one, many = map(median, zip(*runs))
-            ratio, errors = many.cpu_ms / one.cpu_ms, one.errors + many.errors
+            ratio, errors = round(many.cpu_ms / one.cpu_ms, 1), one.errors + many.errors
             lines.append(
                 f"| {concurrency} | {one.rate:,.0f} | {many.rate:,.0f} | {one.cpu_ms:.2f} "
                 f"| {many.cpu_ms:.2f} | {ratio:.1f} | {errors} |"

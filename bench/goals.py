@@ -4,7 +4,8 @@
     bench/run goals [--seconds 4] [--repeats 3] [--only TEXT] [--systems redis,etcd,dougong] [--tmpfs]
 
 GOALS says what is wanted. All take turns, so each ratio is the median of what neighbouring runs say.
-CPU is that of all server processes together, per command. The last lines name what is missed.
+CPU is that of all server processes together, per command. It is left out for runs of less than 2 s,
+which are charged the write-backs of earlier workloads. The last lines name what is missed.
 --tmpfs measures once more with all data in memory (BENCH_FOLDER=/dev/shm), where only CPU counts.
 DOUGONG names another binary than build/dougong.
 """
@@ -35,6 +36,7 @@ PREPARED_REQUESTS = 100000
 PIPED = 1000000
 PIPED_SHORT = 50000  # when runs last less than a second
 TRIES_MAX = 3
+CPU_SECONDS_MIN = 2
 SYNC_WRITERS = 3
 IN_MEMORY = "/dev/shm"
 VALUE = "x" * VALUE_BYTES
@@ -84,6 +86,7 @@ UNIT_OF: dict[str, Callable[[], tuple[bytes, int]]] = {
     "set-4k": lambda: (request("SET", key(), random.randbytes(2048).hex()), 1),
     "incr": lambda: (request("INCR", f"counter:{random.randrange(KEYS):012d}"), 1),
     "get": lambda: (request("GET", key()), 1),
+    "get-16": lambda: (b"".join(request("GET", key()) for _ in range(16)), 16),
     "mixed": mixed,
     "mset-2": lambda: (request("MSET", *pairs(2)), 1),
     "mset-10": lambda: (request("MSET", *pairs(10)), 1),
@@ -240,6 +243,16 @@ class Client:
             raise RuntimeError(f"{load.name}, {system.name}: {done.stderr.strip()}")
         rate, p50, p99 = map(float, done.stdout.split())
         return Figures(rate * load.each, p50, p99)
+
+    def timed(self, system: System, load: Load, seconds: float) -> tuple[Figures, int]:
+        """Returns the figures of a run of this length, and the number of its commands."""
+        servers = system.servers if load.is_spread else system.servers[:1]
+        words = [str(load.clients // len(servers)), str(load.pipeline), f"{seconds}s"]
+        argvs = [[str(self.program), str(s.port), *words, write_units(load.test)] for s in servers]
+        rates, p50s, p99s, units = zip(*(map(float, text.split()) for text in run_together(argvs)))
+        longest = max(count / rate for count, rate in zip(units, rates))
+        commands = int(sum(units)) * load.each
+        return Figures(commands / longest, max(p50s), max(p99s)), commands
 
     def load_dataset(self, system: System) -> None:
         """Writes all keys, so that each GET finds one in every system, however short the runs."""
@@ -430,6 +443,12 @@ def ratios_of(goal: Goal, runs: Runs, name: str = Dougong.name) -> list[float]:
     return [getattr(a, goal.by) / getattr(b, goal.by) for a, b in zip(ours, theirs)]
 
 
+def spread(rounds: list[float]) -> list[float]:
+    """Returns the lowest of the middle rounds, the median, and the highest of the middle rounds."""
+    outer, ordered = (len(rounds) + 1) // 6, sorted(rounds)
+    return [round(x, 4) for x in (ordered[outer], statistics.median(rounds), ordered[-1 - outer])]
+
+
 def is_met(goal: Goal, ratio: float, wanted: float) -> bool:
     return ratio >= wanted if goal.by == "rate" else ratio <= wanted
 
@@ -461,14 +480,8 @@ def judge(goal: Goal, runs: Runs, name: str, missed: list[str]) -> str:
     """Returns the text of this system's ratio, and adds to `missed` if it falls short."""
     if not (ratios := ratios_of(goal, runs, name)):
         return "–"
-    record(
-        "ratios",
-        cell=goal.cell.name,
-        by=goal.by,
-        system=name,
-        beside=beside_name(goal),
-        ratios=ratios,
-    )
+    if is_side_by_side(goal):
+        record("ratios", cell=goal.cell.name, system=name, spread=spread(ratios))
     ratio, what, required = round(statistics.median(ratios), 2), name_of(goal), goal.required
     if required and name == Follower.name:
         what, required = f"{what}, on a follower", round(FOLLOWER_SHARE * required, 2)
@@ -528,17 +541,20 @@ def cpu_lines(goals: list[Goal], runs: Runs) -> list[str]:
     return lines if goals else []
 
 
-def report(goals: list[Goal], runs: Runs) -> Report:
+def report(goals: list[Goal], runs: Runs, has_cpu: bool = True) -> Report:
+    goals = [goal for goal in goals if has_cpu or goal.by != "cpu_us"]
     has_more = any(name in (Valkey.name, Follower.name) for _, name in runs)
     wide = [goal for goal in goals if has_more and is_side_by_side(goal)]
     rest = [goal for goal in goals if goal not in wide]
-    costs = cpu_lines([goal for goal in goals if is_side_by_side(goal)], runs)
+    costs = cpu_lines([goal for goal in goals if has_cpu and is_side_by_side(goal)], runs)
     return joined([side_by_side(wide, runs), pairwise(rest, runs), (costs, [])])
 
 
-def compare(systems: list[Loaded], goals: list[Goal], options: argparse.Namespace) -> Report:
+def compare(
+    systems: list[Loaded], goals: list[Goal], options: argparse.Namespace, has_cpu: bool = True
+) -> Report:
     goals = [goal for goal in goals if options.only.lower() in goal.cell.name.lower()]
-    return report(goals, run_all(systems, goals, options))
+    return report(goals, run_all(systems, goals, options), has_cpu)
 
 
 # ---- main ----------------------------------------------------------------------------------------
@@ -556,7 +572,8 @@ def measure(options: argparse.Namespace) -> Report:
         for system in systems:
             if isinstance(system, RespSystem):
                 client.load_dataset(system)
-        return compare([Loaded(system, client) for system in systems], goals, options)
+        loaded = [Loaded(system, client) for system in systems]
+        return compare(loaded, goals, options, has_cpu=options.seconds >= CPU_SECONDS_MIN)
 
 
 def main() -> None:

@@ -40,6 +40,8 @@ CALIBRATION_ROUNDS = 16
 CALIBRATION_SECONDS = 0.5
 REST_WINDOW_SECONDS = 0.025
 REST_CORES = 0.04  # for each server
+# Dougong syncs its store 2 s after a burst of writes, which must not fall into another's run.
+LULL_SECONDS = 2.3
 PR_SET_PDEATHSIG = 1
 VALUE_BYTES = 128
 KEYS = 100000
@@ -530,17 +532,18 @@ def now_text():
 
 def commit():
     """Changed documentation does not count, since the benchmark writes some."""
-    changes = subprocess.run(
-        ["git", "diff", "--quiet", "HEAD", "--", ":!docs", ":!*.md"], cwd=ROOT, capture_output=True
-    )
+    words = ["git", "diff", "--quiet", "HEAD", "--", ":!docs", ":!*.md", ":!bench/saved"]
+    changes = subprocess.run(words, cwd=ROOT, capture_output=True)
     return output_of("git", "rev-parse", "--short", "HEAD") + "-dirty" * (changes.returncode == 1)
 
 
 def circumstances():
+    path = os.path.relpath(BINARY, ROOT)
     return {
         "date": now_text(),
         "commit": commit(),
-        "program": f"{output_of(BINARY, '--version')}, `{os.path.relpath(BINARY, ROOT)}`",
+        "program": output_of(BINARY, "--version")
+        + ("" if path.startswith("..") else f", `{path}`"),
         "machine": f"{cpu_model()}, {os.cpu_count()} cores, {memory_gib():.0f} GiB, "
         f"Linux {platform.release().partition('-')[0]}",
         "disk": f"{disk()}; a write of 4 KiB and its `fdatasync` take {sync_microseconds():.0f} µs",

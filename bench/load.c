@@ -11,6 +11,9 @@
  * ends it with code 1. With a RATE, so many units a second are due whatever the replies do, each is
  * timed from when it was due, and SIGTERM ends the run early. The file TIMES then gets the
  * milliseconds of each unit, as floats of this machine.
+ *
+ * REQUESTS may be a time, such as 2.5s. No unit starts after it, and the number of units is printed
+ * as a fourth figure.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -30,6 +33,7 @@
 #define EVENTS 256
 #define READ_BYTES 65536u
 #define SILENCE_NS UINT64_C(20000000000)
+#define UNITS_A_SECOND_MAX 1e7
 
 struct unit {
     const char *bytes;
@@ -62,7 +66,8 @@ static int epoll;
 static struct unit *units;
 static size_t unit_count;
 static bool is_in_order;
-static double rate; /* units a second, or 0 */
+static double rate;        /* units a second, or 0 */
+static uint64_t length_ns; /* or 0, if the units are counted */
 static volatile sig_atomic_t is_stopped;
 static size_t task_count;
 static uint64_t to_start; /* units */
@@ -325,14 +330,22 @@ static void run(struct connection *connections, size_t count, uint64_t requests)
         for (int i = 0; i < ready; i++) {
             on_event(events[i].data.ptr, events[i].events);
         }
+        if (length_ns > 0 && now_ns() - started_ns >= length_ns) {
+            requests -= to_start;
+            to_start = 0;
+        }
     }
     requests = done;
     double seconds = (double)(now_ns() - started_ns) / 1e9;
     qsort(times_ms, requests, sizeof *times_ms, compare_times);
-    printf("%.1f %.4f %.4f\n",
+    printf("%.1f %.4f %.4f",
            (double)requests / seconds,
            (double)times_ms[requests / 2],
            (double)times_ms[requests * 99 / 100]);
+    if (length_ns > 0) {
+        printf(" %zu", (size_t)requests);
+    }
+    putchar('\n');
 }
 
 static void save_times(const char *path)
@@ -356,7 +369,10 @@ int main(int argc, char **argv)
     }
     size_t count = strtoul(argv[2], NULL, 10);
     task_count = strtoul(argv[3], NULL, 10);
-    uint64_t requests = strtoull(argv[4], NULL, 10);
+    char *unit = NULL;
+    double amount = strtod(argv[4], &unit);
+    length_ns = *unit == 's' ? (uint64_t)(amount * 1e9) : 0;
+    uint64_t requests = (uint64_t)(*unit == 's' ? amount * UNITS_A_SECOND_MAX : amount);
     if (count == 0 || task_count == 0 || requests == 0) {
         fail("nothing to do");
     }

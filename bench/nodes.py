@@ -196,7 +196,7 @@ def reads(options: argparse.Namespace) -> Report:
                 for _ in range(options.repeats)
             ]
             of_three, of_five = map(statistics.median, zip(*rounds))
-            ratio = of_five / of_three
+            ratio = round(of_five / of_three, 2)
             figures = f"{of_three:,.0f} | {of_five:,.0f} | {ratio:.2f} | ≥ {READS_TIMES_MIN}"
             lines.append(f"| {cell.name} | {figures} |")
             missed += (

@@ -1,12 +1,14 @@
 #!/usr/bin/python3
-"""Runs the parts that performance.md.in names, and writes docs/operate/performance.md from their results.
+"""Runs the parts that the templates name, and writes their pages, plots and the README's figures.
 
-    bench/run page              all parts
-    bench/run page PART...      only these; the others keep their saved results
-    bench/run page --render     none
+    bench/run page                       both pages: about 40 minutes
+    bench/run page performance           docs/operate/performance.md: within 10 minutes
+    bench/run page results               bench/results.md
+    bench/run page PART...               only these parts, and the pages that show them
+    bench/run page --render [NAME...]    measure nothing
 
-It also writes the plots, and the figures of the README. What follows a line `@into PAGE` goes
-between the markers of that page of docs. It needs Debian's Python for Matplotlib.
+The pages are written from the figures in bench/saved. A part that is not run, or that fails, keeps
+those that it has there. It needs Debian's Python for Matplotlib.
 """
 
 import argparse
@@ -15,6 +17,7 @@ import os
 import re
 import shlex
 import statistics
+import string
 import subprocess
 import sys
 import textwrap
@@ -22,54 +25,72 @@ import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from goals import GET_16, GET_50, SET_16, SET_50, SINGLE, TITLES, AnyCell
-from lib import RESULTS, ROOT, RUN_SECONDS_MAX, Dougong, Follower, die_with_parent, save
+from lib import RESULTS, ROOT, RUN_SECONDS_MAX, die_with_parent, save
 from plots import PLOTS, Records, beside_redis, draw
+from summary import summary
 
-TEMPLATE = ROOT / "bench/performance.md.in"
-SAVED = RESULTS / "page"
+PAGES = {"performance": ROOT / "docs/operate/performance.md", "results": ROOT / "bench/results.md"}
+LOGS = RESULTS / "page"
 COLUMNS = 120
 SLOWER_ROWS = 10
 # A part is taken to hang after so many times its usual length.
 PATIENCE = 4
 
-# ---- measuring -----------------------------------------------------------------------------------
+Result = dict[str, Any]
+Results = dict[str, Result]  # by the part's name
 
 
 class Part(NamedTuple):
-    """A line `@part NAME SECONDS ARGUMENTS` of the template."""
+    """A line `@part NAME SECONDS ARGUMENTS` of a template. With `@run` its report is not shown."""
 
     name: str
     seconds: int
     arguments: str
-    section: str  # a link to it
-
-    @property
-    def path(self) -> Path:
-        return SAVED / f"{self.name}.json"
+    page: str
+    section: str
 
 
-Results = dict[Part, dict[str, Any]]
+def template_of(page: str) -> str:
+    return (ROOT / f"bench/{page}.md.in").read_text()
 
 
 def read_parts() -> dict[str, Part]:
-    parts, page, section = {}, "", ""
-    for line in TEMPLATE.read_text().splitlines():
-        if line.startswith("## "):
-            section = f"[{line[3:]}]({page}#{anchor(line[3:])})"
-        elif line.startswith("@into "):
-            page = line.split()[1]
-        elif line.startswith("@part "):
-            _, name, seconds, arguments = line.split(maxsplit=3)
-            parts[name] = Part(name, int(seconds), arguments, section)
+    parts, section = {}, ""
+    for page in PAGES:
+        for line in template_of(page).splitlines():
+            if line.startswith("## "):
+                section = line[3:]
+            elif line.startswith(("@part ", "@run ")):
+                _, name, seconds, arguments = line.split(maxsplit=3)
+                parts[name] = Part(name, int(seconds), arguments, page, section)
     return parts
 
 
-def run(part: Part) -> None:
-    """Each part is a process, whose servers end with it."""
-    argv = [str(ROOT / "bench/run"), *shlex.split(part.arguments), "--json", str(part.path)]
+# ---- measuring -----------------------------------------------------------------------------------
+
+
+def saved_path(page: str) -> Path:
+    return ROOT / f"bench/saved/{page}.json"
+
+
+def saved(page: str) -> Results:
+    return json.loads(saved_path(page).read_text()) if saved_path(page).exists() else {}
+
+
+def keep(page: str, results: Results) -> None:
+    text = json.dumps(results, indent=1, ensure_ascii=False)
+    # A list of numbers takes one line.
+    text = re.sub(r"\[\n[-\d.,e\s]+\]", lambda found: json.dumps(json.loads(found[0])), text)
+    save(saved_path(page), text + "\n")
+
+
+def run(part: Part) -> bool:
+    """Each part is a process, whose servers end with it. Returns whether it has new figures."""
+    log, report = LOGS / f"{part.name}.log", LOGS / f"{part.name}.json"
+    argv = [str(ROOT / "bench/run"), *shlex.split(part.arguments), "--json", str(report)]
     env = {"DOUGONG": str(ROOT / "build/trained/dougong"), **os.environ}
-    started, log = time.monotonic(), part.path.with_suffix(".log")
+    started = time.monotonic()
+    LOGS.mkdir(parents=True, exist_ok=True)
     with log.open("w") as out:
         process = subprocess.Popen(
             argv, stdout=out, stderr=out, env=env, preexec_fn=die_with_parent
@@ -82,8 +103,13 @@ def run(part: Part) -> None:
             process.wait(seconds)
         except subprocess.TimeoutExpired:
             end()
-    verdict = "ok" if process.wait() == 0 else f"FAILED, see {log}"
+    if is_done := process.wait() == 0:
+        result = {"arguments": part.arguments, **json.loads(report.read_text())}
+        result.pop("runs", None)  # The single runs stay beside the log.
+        keep(part.page, saved(part.page) | {part.name: result})
+    verdict = "ok" if is_done else f"FAILED, see {log}"
     print(f"{part.name}: {time.monotonic() - started:.0f} s, {verdict}", flush=True)
+    return is_done
 
 
 # ---- writing -------------------------------------------------------------------------------------
@@ -102,37 +128,11 @@ def wrapped(line: str) -> str:
     )
 
 
-def headline(results: Results) -> list[str]:
-    of_goals = records({p: result for p, result in results.items() if p.name == "goals"}, "ratios")
-    found = {(r["cell"], r["system"], r["beside"]): r for r in of_goals if r["by"] == "rate"}
-
-    def ratio(cell: AnyCell, system: str = Dougong.name, beside: str = "redis") -> str:
-        own = found.get((cell.name, system, TITLES[beside]))
-        return f"{statistics.median(own['ratios']):.2f}" if own else "–"
-
-    def row(system: str) -> str:
-        return " | ".join(ratio(cell, system) for cell in (GET_50, SET_50, GET_16, SET_16))
-
-    return [
-        "These are the rates of three nodes with 50 clients, relative to a Redis that syncs every "
-        "write and does not wait for its two replicas. All share one machine.",
-        "",
-        "| Clients connect to | GET | SET | GET, pipeline 16 | SET, pipeline 16 |",
-        "|---|---:|---:|---:|---:|",
-        f"| the leader | {row(Dougong.name)} |",
-        f"| a follower | {row(Follower.name)} |",
-        "",
-        f"On the leader, SET has {ratio(SINGLE, beside='redis-wait')} times the rate of a Redis "
-        f"whose clients WAIT for a replica. GET has {ratio(GET_50, beside='etcd')} times the rate "
-        f"of etcd, and SET {ratio(SET_50, beside='etcd')} times.",
-    ]
-
-
 def slower(results: Results) -> list[str]:
     cells, rows = beside_redis(records(results, "ratios")), []
     for cell, systems in cells.items():
-        ours = [systems.get(name) for name in (Dougong.name, Follower.name)]
-        medians = [round(statistics.median(own), 2) if own else None for own in ours]
+        ours = [systems.get(name) for name in ("dougong", "follower")]
+        medians = [round(own[1], 2) if own else None for own in ours]
         if (least := min(filter(None, medians), default=1)) < 1:
             texts = (f"{median:.2f}" if median else "–" for median in medians)
             rows.append((least, f"| {cell} | {' | '.join(texts)} |"))
@@ -142,9 +142,10 @@ def slower(results: Results) -> list[str]:
     if rows:
         lines += ["", "| Lowest rates relative to Redis | Leader | Follower |", "|---|---:|---:|"]
         lines += [row for _, row in sorted(rows)[:SLOWER_ROWS]]
-    if sections := dict.fromkeys(p.section for p, result in results.items() if result["missed"]):
+    parts = read_parts()
+    if titles := dict.fromkeys(parts[name].section for name in results if results[name]["missed"]):
         lines += ["", "These sections name requirements that are missed:", ""]
-    return lines + [f"- {link}" for link in sections]
+    return lines + [f"- [{title}](#{anchor(title)})" for title in titles]
 
 
 def anchor(title: str) -> str:
@@ -152,63 +153,77 @@ def anchor(title: str) -> str:
 
 
 def common_facts(results: Results) -> dict[str, str]:
-    """Returns what most parts say."""
+    """Returns what most parts say, and the first date among those of that commit."""
     facts = [result["facts"] for result in results.values()]
-    return {name: statistics.mode(own[name] for own in facts) for name in facts[0]}
+    common = {name: statistics.mode(own[name] for own in facts) for name in facts[0]}
+    dates = (own["date"] for own in facts if own["commit"] == common["commit"])
+    return common | {"date": min(dates)}
+
+
+def exceptions(subject: str, result: Result, results: Results) -> list[str]:
+    common, own = common_facts(results), result["facts"]
+    others = [name for name in ("commit", "program", "machine") if own[name] != common[name]]
+    said = [f"{subject} was measured with another {name}: {own[name]}." for name in others]
+    return ["", " ".join(said)] if said else []
 
 
 def fact_lines(results: Results) -> list[str]:
     versions = sorted({f"{r['name']} {r['version']}" for r in records(results, "versions")})
-    first = min(result["facts"]["date"] for result in results.values())
-    facts = common_facts(results) | {"date": first, "beside": ", ".join(versions)}
-    return [
-        "| `make bench` | |",
-        "|---|---|",
-        *(f"| {a.title()} | {b} |" for a, b in facts.items()),
-    ]
+    facts = common_facts(results) | {"beside": ", ".join(versions)}
+    return ["| Measured | |", "|---|---|", *(f"| {a.title()} | {b} |" for a, b in facts.items())]
 
 
-def part_lines(part: Part, results: Results) -> list[str]:
-    if part not in results:
-        return [f"**Not measured:** `bench/run {part.arguments}` gave no result."]
-    result, common = results[part], common_facts(results)
-    lines = [f"`bench/run {part.arguments}`", *result["lines"]]
-    for name in "commit", "program", "machine":
-        if result["facts"][name] != common[name]:
-            lines += ["", f"This part was measured with another {name}: {result['facts'][name]}."]
+def part_lines(result: Result, results: Results) -> list[str]:
+    lines = [f"`bench/run {result['arguments']}`", *result["lines"]]
+    lines += exceptions("This part", result, results)
     return lines + (["", "**Missed:**", "", *result["missed"]] if result["missed"] else [])
 
 
-def filled(template: str, parts: dict[str, Part], results: Results) -> str:
-    blocks = {"@headline": headline, "@slower": slower, "@facts": fact_lines}
+def with_values(template: str, values: dict[str, str]) -> str:
+    """Replaces each $name, and wraps its paragraph or its item of a list anew."""
+
+    def replaced(found: re.Match[str]) -> str:
+        text = string.Template(" ".join(found[0].split())).substitute(values)
+        return wrapped(text) if "$" in found[0] else found[0]
+
+    return re.sub(r"(?m)^[^\n@].*(\n(?!- |@).+)*", replaced, template)
+
+
+def filled(template: str, folder: Path, results: Results) -> str:
+    blocks = {"@slower": slower, "@facts": fact_lines}
     lines: list[str] = []
     for line in template.splitlines():
         if line.startswith("@part "):
-            lines += map(wrapped, part_lines(parts[line.split()[1]], results))
+            lines += map(wrapped, part_lines(results[line.split()[1]], results))
+        elif line.startswith("@run "):
+            lines += map(wrapped, exceptions("This section", results[line.split()[1]], results))
         elif line.startswith("@"):
             lines += map(wrapped, blocks[line](results))
-        elif plot := re.fullmatch(r"!\[.*\]\((\.\./plots/(\w+)\.svg)\)", line):
-            if figures := records(results, plot[2]):
-                save(ROOT / "docs/operate" / plot[1], draw(PLOTS[plot[2]], figures))
-                lines.append(line)
         else:
             lines.append(line)
-    return re.sub(r"\n{3,}", "\n\n", "\n".join(lines))
+        if plot := re.fullmatch(r"!\[.*\]\((.*/(\w+)\.svg)\)", line):
+            save(folder / plot[1], draw(PLOTS[plot[2]], records(results, plot[2])))
+    return re.sub(r"\n{3,}", "\n\n", "\n".join(lines)).strip()
 
 
 def insert(page: Path, text: str) -> None:
-    between = r"(?s)(?<=<!-- make bench -->\n).*(?=\n<!-- end -->)"
-    save(page, re.sub(between, lambda _: text, page.read_text()))
+    between = r"(?s)(<!-- make bench -->\n).*?(<!-- end -->)"
+    whole, count = re.subn(between, lambda found: f"{found[1]}{text}\n{found[2]}", page.read_text())
+    if count != 1:
+        sys.exit(f"bench: {page} needs the lines <!-- make bench --> and <!-- end --> once")
+    save(page, whole)
 
 
-def render(parts: dict[str, Part], results: Results) -> None:
-    own, *others = TEMPLATE.read_text().split("\n@into ")
-    save(ROOT / "docs/operate/performance.md", filled(own, parts, results) + "\n")
+def render(page: str, results: Results) -> None:
+    """What follows a line `@into FILE` goes between the markers of that file."""
+    template = template_of(page)
+    if page == "performance":
+        template = with_values(template, summary(results))
+    own, *others = template.split("\n@into ")
+    save(PAGES[page], filled(own, PAGES[page].parent, results) + "\n")
     for other in others:
-        page, template = other.split("\n", 1)
-        insert(ROOT / "docs/build" / page, filled(template, parts, results))
-    if parts["goals"] in results:
-        insert(ROOT / "README.md", "\n".join(map(wrapped, headline(results))))
+        name, text = other.split("\n", 1)
+        insert(ROOT / name, filled(text, ROOT, results))
 
 
 def main() -> None:
@@ -216,23 +231,26 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("parts", nargs="*", metavar="PART", help=", ".join(parts))
+    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join([*PAGES, *parts]))
     parser.add_argument("--render", action="store_true", help="measure nothing")
     options = parser.parse_args()
-    if set(options.parts) - set(parts):
-        parser.error(f"the parts are {', '.join(parts)}")
-    due = [] if options.render else [parts[name] for name in options.parts or parts]
-    SAVED.mkdir(parents=True, exist_ok=True)
-    # An interrupted run must not leave older results among its own.
-    for part in due:
-        part.path.unlink(missing_ok=True)
-    for part in due:
-        run(part)
-    results = {p: json.loads(p.path.read_text()) for p in parts.values() if p.path.exists()}
-    if results:
-        render(parts, results)
-    if absent := [n for n, p in parts.items() if p not in results or "failures" in results[p]]:
-        sys.exit(f"bench: results are missing; run: bench/run page {' '.join(absent)}")
+    names = set(options.names or PAGES)
+    if names - {*PAGES, *parts}:
+        parser.error(f"the names are {', '.join([*PAGES, *parts])}")
+    absent: list[str] = []
+    for page in PAGES:
+        own = [part for part in parts.values() if part.page == page]
+        if not (due := [part for part in own if names & {page, part.name}]):
+            continue
+        absent += [part.name for part in due if not options.render and not run(part)]
+        results = saved(page)
+        if never := [part.name for part in own if part.name not in results]:
+            absent += never
+            print(f"bench: {PAGES[page].name} stays as it is", file=sys.stderr)
+        else:
+            render(page, {part.name: results[part.name] for part in own})
+    if absent:
+        sys.exit(f"bench: figures are due; run: bench/run page {' '.join(dict.fromkeys(absent))}")
 
 
 if __name__ == "__main__":

@@ -1,11 +1,13 @@
-"""The plots of docs/operate/performance.md. Each is drawn from the records of one kind."""
+"""The plots of performance.md and results.md. Each is drawn from the records of one kind."""
 
 import io
-import statistics
 from typing import Any, Callable
 
 import matplotlib
 from matplotlib.figure import Figure
+from matplotlib.ticker import LogLocator
+
+from tail import PLOTTED
 
 Records = list[dict[str, Any]]
 
@@ -16,7 +18,10 @@ SERIES = {
     "follower": ("on a follower", ORANGE, "s"),
     "valkey": ("Valkey", GREY, "^"),
 }
+NAMES = {"dougong": "Dougong", "redis": "Syncing Redis", "redis-default": "Default Redis"}
+COLOURS = dict(zip(NAMES, (BLUE, GREY, ORANGE)))
 STYLE = {
+    "axes.axisbelow": True,
     "savefig.facecolor": "white",  # With its own background a plot is legible on a dark page.
     "svg.fonttype": "none",
     "svg.hashsalt": "dougong",  # The same figures then give the same file.
@@ -29,11 +34,10 @@ STYLE = {
 
 
 def beside_redis(records: Records) -> dict[str, dict[str, list[float]]]:
-    """Returns the rounds' ratios of rates, by workload and system, from the first part with each."""
+    """Returns the spreads of the ratios, by workload and system, from the first part with each."""
     cells: dict[str, dict[str, list[float]]] = {}
     for each in records:
-        if (each["beside"], each["by"]) == ("Redis", "rate"):
-            cells.setdefault(each["cell"], {}).setdefault(each["system"], each["ratios"])
+        cells.setdefault(each["cell"], {}).setdefault(each["system"], each["spread"])
     return cells
 
 
@@ -46,10 +50,9 @@ def ratios(figure: Figure, records: Records) -> None:
             for at, own in enumerate(cells.values())
             if system in own
         }
-        for y, rounds in rows.items():
-            outer = (len(rounds) + 1) // 6
-            axes.hlines(y, sorted(rounds)[outer], sorted(rounds)[-1 - outer], colour, alpha=0.5)
-        medians = [statistics.median(rounds) for rounds in rows.values()]
+        for y, (low, _, high) in rows.items():
+            axes.hlines(y, low, high, colour, alpha=0.5)
+        medians = [median for _, median, _ in rows.values()]
         axes.plot(medians, list(rows), marker, color=colour, label=label, markersize=4.5)
     axes.axvline(1, color="black", linewidth=1)
     axes.set_yticks(range(len(cells)), list(cells))
@@ -58,14 +61,35 @@ def ratios(figure: Figure, records: Records) -> None:
     axes.legend(loc="lower right", bbox_to_anchor=(1, 1), ncol=len(SERIES))
 
 
+def rates(figure: Figure, records: Records) -> None:
+    """The bars of a workload are shares of its highest rate, as the rates differ a hundredfold."""
+    found = {(each["load"], each["system"]): each["spread"] for each in records}
+    loads, axes = list(dict.fromkeys(load for load, _ in found)), figure.subplots()
+    figure.set_figheight(1 + 0.45 * len(loads))
+    tops = [max(found[load, system][1] for system in NAMES) for load in loads]
+    for place, (system, label) in enumerate(NAMES.items()):
+        ys = [at + (place - 1) / 4 for at in range(len(loads))]
+        shares = ([x / top for x in found[load, system]] for load, top in zip(loads, tops))
+        lows, medians, highs = zip(*shares)
+        axes.barh(ys, medians, 0.23, color=COLOURS[system], label=label)
+        axes.hlines(ys, lows, highs, "black", linewidth=0.8)
+    axes.set_yticks(range(len(loads)), loads)
+    axes.set(ylim=(len(loads) - 0.4, -0.6))
+    axes.set_xlabel("Rate relative to the fastest system: the median, and the range of the runs")
+    axes.grid(False, axis="y")
+    axes.legend(loc="lower right", bbox_to_anchor=(1, 1), ncol=len(NAMES))
+
+
 def tails(figure: Figure, records: Records) -> None:
     sizes = sorted({each["size"] for each in records})
+    rarities = [100 / (100 - percent) for percent in PLOTTED]
     for size, axes in zip(sizes, figure.subplots(1, len(sizes), sharey=True, squeeze=False)[0]):
         own = [each for each in records if each["size"] == size]
-        for each, colour, line in zip(own, (GREY, BLUE), ("--", "-")):
-            rarities = [100 / (100 - percent) for percent in each["percents"]]
-            axes.loglog(rarities, each["ms"], line, color=colour, label=each["system"])
+        for each, line in zip(own, ("--", "-")):
+            name = each["system"]
+            axes.loglog(rarities, each["ms"], line, color=COLOURS[name], label=NAMES[name])
         axes.set_xticks([2, 10, 100, 1000, 10000], ["p50", "p90", "p99", "p99.9", "p99.99"])
+        axes.yaxis.set_major_locator(LogLocator(subs=(1, 2, 5)))
         axes.yaxis.set_major_formatter("{x:g} ms")
         axes.minorticks_off()
         axes.set_title(f"SET of {size:,} bytes")
@@ -73,16 +97,21 @@ def tails(figure: Figure, records: Records) -> None:
 
 
 def gains(figure: Figure, records: Records) -> None:
-    axes = figure.subplots()
-    for command, colour, line in ("GET", BLUE, "o-"), ("SET", ORANGE, "s--"):
-        points = {each["nodes"]: each["gain"] for each in records if each["command"] == command}
-        axes.plot(list(points), list(points.values()), line, color=colour, label=command)
-    axes.set(xticks=list(points), xlabel="Nodes", ylim=(0, None))
-    axes.set_title("Requests per CPU second of the busiest node, relative to 3 nodes")
-    axes.legend()
+    """The first point is no measurement: three nodes are the unit."""
+    axes, counts = figure.subplots(), [3, *sorted({each["nodes"] for each in records})]
+    axes.plot(counts, [nodes / 3 for nodes in counts], ":", color=GREY, label="linear growth")
+    for load in dict.fromkeys(each["load"] for each in records):
+        spreads = (each["spread"] for each in records if each["load"] == load)
+        lows, medians, highs = zip([1, 1, 1], *spreads)
+        colour, marker = (BLUE, "o") if load.startswith("GET") else (ORANGE, "s")
+        line = "--" if "pipeline" in load else "-"
+        axes.plot(counts, medians, marker + line, color=colour, label=load)
+        axes.vlines(counts, lows, highs, colour, alpha=0.5)
+    axes.set(xticks=counts, xlabel="Nodes", ylabel="Rate relative to 3 nodes", ylim=(0, None))
+    axes.legend(loc="center left", bbox_to_anchor=(1, 0.5), handlelength=3.5)
 
 
-PLOTS = {plot.__name__: plot for plot in (ratios, tails, gains)}
+PLOTS = {plot.__name__: plot for plot in (ratios, rates, tails, gains)}
 
 
 def draw(plot: Callable[[Figure, Records], None], records: Records) -> str:

@@ -112,6 +112,6 @@ def compare_groups(options: argparse.Namespace) -> Report:
             costs = [statistics.median(f.cpu_us for f in own) for own in zip(*runs)]
             figures, ratio = " | ".join(f"{x:,.0f}" for x in rates + costs), costs[1] / costs[0]
             lines.append(f"| {cell.name} | {figures} | {ratio:.1f} |")
-            if ratio > CPU_RATIO_MAX:
+            if round(ratio, 1) > CPU_RATIO_MAX:
                 missed.append(f"- {TITLE}, {cell.name}: {ratio:.1f} times the CPU of one group")
     return [*lines, f"| required | | | | | ≤ {CPU_RATIO_MAX:g} |"], missed

@@ -23,6 +23,7 @@ def record_version(name, program):
 class Redis(RespSystem):
     name = "redis"
     programs = ("redis-server",)
+    settings: tuple[str, ...] = ("--appendonly", "yes", "--appendfsync", "always", "--save", "")
 
     def start(self):
         (program,) = self.programs
@@ -33,10 +34,9 @@ class Redis(RespSystem):
             data.mkdir()
             argv = [
                 program,
-                *f"--port {port} --bind 127.0.0.1 --appendonly yes --appendfsync always".split(),
+                *("--port", str(port), "--bind", "127.0.0.1"),
                 *("--repl-diskless-sync-delay", "0"),
-                "--save",
-                "",
+                *self.settings,
                 "--dir",
                 str(data),
             ]
@@ -56,6 +56,7 @@ class Redis(RespSystem):
         """A rewrite runs in a child, and begins up to 100 ms after the AOF has doubled."""
         return super().has_work() or any(
             info["aof_rewrite_in_progress"]
+            or info["rdb_bgsave_in_progress"]
             or info.get("aof_current_size", 0)
             > max(AOF_REWRITE_BYTES_MIN, 2 * info.get("aof_base_size", 0))
             for info in (server.info("persistence") for server in self.servers)
@@ -63,6 +64,16 @@ class Redis(RespSystem):
 
     def can(self, cell):
         return not cell.is_spread  # replicas take no writes
+
+
+class DefaultRedis(Redis):
+    """One server as it comes: no AOF, no replicas, and a snapshot now and then."""
+
+    name = "redis-default"
+    settings = ()
+
+    def __init__(self, count: int) -> None:
+        super().__init__(1)
 
 
 class Valkey(Redis):

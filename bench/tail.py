@@ -17,15 +17,13 @@ from collections import Counter
 from pathlib import Path
 
 from goals import TITLES, Client, Load, request, save_units
-from lib import FOLDER, NODES, VALUE_BYTES, Dougong, Report, System, joined, record, run_bench
-from lib import running
+from lib import FOLDER, LULL_SECONDS, NODES, VALUE_BYTES, Dougong, Report, System, joined, record
+from lib import run_bench, running
 from nodes import CLIENTS, PACED_TASKS
 from rivals import Redis
 
 # Both sets of keys exceed the write buffer. The larger values cause compactions within a minute.
 KEYS_BY_SIZE = {VALUE_BYTES: 300_000, 1024: 100_000}
-# Dougong syncs its store after a lull of 2 s, which must not fall into a run of Redis.
-LULL_SECONDS = 3
 REQUIRED, GOAL = 2, 1
 PEAK_RUNS = 3
 PEAK_REQUESTS = 20000
@@ -101,10 +99,11 @@ def compare(size: int, options: argparse.Namespace) -> Report:
                 system.settle()
             tail.run(client, units, rate, options.seconds)
     for tail in tails:
-        name, times = TITLES[tail.system.name], tail.percentiles(PLOTTED)
-        record("tails", size=size, system=name, percents=PLOTTED, ms=times)
+        times = [round(ms, 3) for ms in tail.percentiles(SHOWN + PLOTTED)]
+        shown, ms = times[: len(SHOWN)], times[len(SHOWN) :]
+        record("tails", size=size, system=tail.system.name, rate=round(rate), shown=shown, ms=ms)
     (theirs,), (ours,) = (tail.percentiles((99.9,)) for tail in tails)
-    ratio = ours / theirs
+    ratio = round(ours / theirs, 2)
     lines = [
         "",
         f"| {rate:,.0f} SETs of {size} B a second, for {options.seconds * options.repeats:g} s "

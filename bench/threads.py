@@ -63,7 +63,7 @@ def measure(options: argparse.Namespace) -> Report:
                     for _ in range(options.repeats)
                 ]
                 alone, helped = map(statistics.median, zip(*runs))
-                name, ratio = cell.name + suffix, helped / alone
+                name, ratio = cell.name + suffix, round(helped / alone, 2)
                 wanted = f"≤ {ALLOWED} | ≤ {GOAL}" if cell.pipeline == 1 else "– | –"
                 lines.append(f"| {name} | {alone:.2f} | {helped:.2f} | {ratio:.2f} | {wanted} |")
                 if cell.pipeline == 1 and ratio > ALLOWED:

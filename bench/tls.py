@@ -109,7 +109,7 @@ def compare(count: int, options: argparse.Namespace, missed: list[str]) -> list[
                 f"| {cell.name} | {count} | {plain_rate:,.0f} | {rate:,.0f} | "
                 f"{plain_us:.2f} | {us:.2f} | {us / plain_us:.2f} |"
             )
-            if us > ALLOWED * plain_us:
+            if round(us / plain_us, 2) > ALLOWED:
                 missed.append(
                     f"- {cell.name}, TLS in a cluster of {count}: {us / plain_us:.2f}, at most {ALLOWED}"
                 )

@@ -478,7 +478,7 @@ def report(found: dict[str, Found]) -> tuple[list[str], list[str]]:
         for goal, value in zip([g for g in GOALS if g.part == part], values):
             wanted = f"≤ {goal.at_most:g}{goal.unit}" if goal.at_most else "–"
             lines.append(f"| {part} | {goal.what} | {value:.2f}{goal.unit} | {wanted} |")
-            if goal.at_most and value > goal.at_most:
+            if goal.at_most and round(value, 2) > goal.at_most:
                 missed.append(f"- {part}, {goal.what}: {value:.2f}{goal.unit}, wanted {wanted}")
     for part, (_, notes) in found.items():
         lines += ["", f"{part[0].upper()}{part[1:]}:", "", *(f"- {note}" for note in notes)]

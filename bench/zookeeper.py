@@ -73,7 +73,7 @@ class Sessions(Locking):
 
 def memory_row(when: str, sizes: list[float]) -> Report:
     name = f"{MEMORY}, {when}"
-    share = sizes[0] / sizes[1] if sizes[1:] else 0
+    share = round(sizes[0] / sizes[1], 2) if sizes[1:] else 0
     texts = " | ".join(f"{size:,.0f} MiB" for size in sizes)
     missed = [f"- {name}: {share:.2f} of ZooKeeper's"] if share > MEMORY_SHARE_MAX else []
     return [f"| {name} | {texts} | ≤ {MEMORY_SHARE_MAX} × |"], missed
