@@ -38,6 +38,8 @@ def mention_of(file: PurePath) -> str:
         return re.escape(f'{file.parent.name}/{file.stem}.h"')
     if file.parent.name == "transcripts":
         return '/transcripts"'
+    if file.parts[0] == "docs":
+        return rf'["/]{re.escape(file.name)}"|"{re.escape(str(file.parent))}/\*'
     return rf'["/]{re.escape(file.name)}"'
 
 
