@@ -13,6 +13,7 @@ TOOLS = [
     "tools/citations.py",
     "tools/decisions.py",
     "tools/files.py",
+    "tools/manual.py",
     "tools/terms.py",
 ]
 TREE = {
@@ -85,12 +86,33 @@ CASES = [
     ("md", LONG, "121 columns"),
     ("md", f"- a\n  - b\n    {LONG}", "125 columns"),
 ]
+# A page of the manual, its text, and the complaint that it must get, if any.
+PAGES = [
+    ("build/full.md", "\n" * 250, None),
+    ("build/long.md", "\n" * 251, "251 lines"),
+    ("operate/performance.md", "\n" * 151, "151 lines"),
+    ("internals/long.md", "level 9\n" * 251, None),
+    ("build/level.md", "\nBelow [level](full.md) 9 it fails.", ":2: names a level"),
+    ("build/unlisted.md", "", "does not list it"),
+]
+
+
+def manual_failures():
+    pages = {f"docs/{name}": text for name, text, _ in PAGES}
+    index = {"docs/build/README.md": "[a](full.md), [b](long.md), [c](../build/level.md)"}
+    said = tidy(TREE | pages | index).stdout.splitlines()
+    for name, _, wanted in PAGES:
+        got = [line for line in said if line.startswith(f"FAIL docs/{name}")]
+        if len(got) != (wanted is not None) or (wanted and wanted not in got[0]):
+            yield f"{name}: got {got}, wanted {wanted}"
+    if "at most 36000" not in tidy(TREE | {"docs/README.md": "a\n" * 36_001}).stdout:
+        yield "the manual may have no more than 36,000 words"
 
 
 def tidy(texts: dict[str, str]) -> subprocess.CompletedProcess[str]:
     with tempfile.TemporaryDirectory() as root:
-        for folder in ("docs/internals", "docs/reference", "src/shard", "tools"):
-            Path(root, folder).mkdir(parents=True)
+        for name in [*TOOLS, *texts]:
+            Path(root, name).parent.mkdir(parents=True, exist_ok=True)
         for name in TOOLS:
             shutil.copy(ROOT / name, Path(root, name))
         for name, text in texts.items():
@@ -116,9 +138,10 @@ def main() -> int:
     divided = {f"src/shard/part{i}.c": "\n" * 500 for i in range(10)} | {"src/shard/a.h": "\n"}
     if "src/shard: 5001 lines" not in tidy(TREE | divided).stdout:
         failures.append("a divided room may have no more than 5,000 lines")
+    failures += manual_failures()
     for failure in failures:
         print(f"FAIL {failure}")
-    print(f"{len(CASES) + 3 - len(failures)} passed, {len(failures)} failed")
+    print(f"{len(CASES) + len(PAGES) + 4 - len(failures)} passed, {len(failures)} failed")
     return 1 if failures else 0
 
 

@@ -1,0 +1,58 @@
+"""The parts of the manual, and the bounds that keep its pages short enough to be read."""
+
+import posixpath
+import re
+from collections.abc import Iterator
+
+import citations
+
+PARTS = ("start", "build", "operate", "reference", "internals")
+# People look things up in these, and do not read them through.
+UNBOUNDED = ("docs/reference/", "docs/internals/")
+LINES_MAX = 250
+LINES_MAX_OF = {"docs/operate/performance.md": 150}
+# A feature that needs more first moves details to the reference.
+WORDS_MAX = 36_000
+# Users know versions. Only these pages say what the levels of the format are.
+WITH_LEVELS = ("docs/internals/", "docs/operate/upgrades.md")
+LEVEL = re.compile(r"(?i)\blevels?(?:\]\([^)]*\))?\s\d")
+
+
+def index_of(part: str) -> str:
+    return f"docs/{part}/README.md"
+
+
+def linked_from(page: str, text: str) -> list[str]:
+    """Returns the files to which a page links, each once and in the order of the text."""
+    lines = [line for _, line, is_code in citations.markdown_lines(text) if not is_code]
+    paths = [path for line in lines for path, _ in citations.LINK.findall(line) if path]
+    return list(dict.fromkeys(posixpath.normpath(posixpath.join(page, "..", p)) for p in paths))
+
+
+def pages_of(texts: dict[str, str]) -> dict[str, str]:
+    return {n: text for n, text in texts.items() if n.startswith("docs/") and n.endswith(".md")}
+
+
+def words(texts: dict[str, str]) -> int:
+    """Counts the words of all pages outside reference and internals."""
+    return sum(len(t.split()) for n, t in pages_of(texts).items() if not n.startswith(UNBOUNDED))
+
+
+def check_page(page: str, texts: dict[str, str]) -> Iterator[str]:
+    text, most = texts[page], LINES_MAX_OF.get(page, LINES_MAX)
+    if not page.startswith(UNBOUNDED) and (lines := text.count("\n")) > most:
+        yield f"{page}: {lines} lines, at most {most}"
+    if not page.startswith(WITH_LEVELS) and (level := LEVEL.search(text)):
+        number = text.count("\n", 0, level.start()) + 1
+        yield f"{page}:{number}: names a level; users know versions"
+    part = page.split("/")[1]
+    index = index_of(part)
+    if index in texts and page != index and page not in linked_from(index, texts[index]):
+        yield f"{page}: {index} does not list it"
+
+
+def check(texts: dict[str, str]) -> Iterator[str]:
+    for page in pages_of(texts):
+        yield from check_page(page, texts)
+    if (count := words(texts)) > WORDS_MAX:
+        yield f"docs: {count} words outside reference and internals, at most {WORDS_MAX}"
