@@ -43,11 +43,12 @@ endef
 .PHONY: help setup build build-check build-sim build-all install run quick test test-long test-changed \
 	sim soak mutants fuzz bench fmt lint clean deb package-test build-for-prefix build-fuzz build-scale \
 	build-released test-threads build-trained image image-files image-test build-tests test-for \
-	lint-changed
+	lint-changed docs
 
 help:
 	@echo 'make run                  build, then run three nodes on 127.0.0.1:$(PORT) and up'
 	@echo 'make install              below PREFIX=$(PREFIX)'
+	@echo 'make docs                 the manual as a site with search, in build/site'
 	@echo 'make deb                  a package for this Debian release, in build/'
 	@echo 'make image                a container image, in build/; image-test also runs it'
 	@echo 'make package-test         run the image, and the package in a bare Debian (DEBIAN=trixie)'
@@ -115,6 +116,9 @@ install: setup
 	@trap 'rm -f $(BUILD)/meson-logs/install-log.txt' EXIT; \
 		meson install -C $(BUILD) --no-rebuild --quiet
 	@[ -n '$(DESTDIR)' ] || [ ! -w /etc/ld.so.cache ] || /sbin/ldconfig
+
+docs: setup-docs
+	@tools/build-site
 
 deb: setup-deb
 	@tools/build-deb

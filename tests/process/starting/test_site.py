@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""The site of `make docs` builds in strict mode, and works in a browser with no other host."""
+
+import contextlib
+import functools
+import http.server
+import re
+import subprocess
+import tempfile
+import threading
+from pathlib import Path
+from urllib.parse import unquote
+
+import helpers  # noqa: F401
+from browser import Page
+from lib import ROOT, check, check_eq, long, run
+
+WATCHDOG_SECONDS = 300
+RELEASED_PAGES = """addresses backup blocking choosing commands config-file configuration connecting
+    containers disk-format django eviction guarantees install locks monitoring moving nodes
+    notifications operations performance placement protocol pubsub python ring rules scripts streams
+    tls transactions tutorial upgrades users zookeeper""".split()
+SCRATCH = tempfile.TemporaryDirectory()
+
+
+@functools.cache
+def site():
+    done = subprocess.run([ROOT / "tools/build-site", SCRATCH.name], capture_output=True, text=True)
+    check_eq(done.returncode, 0, f"the status of the build ({done.stderr})")
+    return Path(SCRATCH.name)
+
+
+class Quiet(http.server.SimpleHTTPRequestHandler):
+    def log_message(self, *_):
+        pass
+
+
+@contextlib.contextmanager
+def served():
+    handler = functools.partial(Quiet, directory=site())
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}/"
+        server.shutdown()
+
+
+@long("docs/", "mkdocs.yml", "tools/build-site", "tools/manual.py")
+def test_each_link_leads_to_a_file_and_a_heading():
+    """MkDocs checks neither headings nor the files of its theme."""
+    pages = {path: path.read_text() for path in site().rglob("*.html") if path.name != "404.html"}
+    broken = set()
+    for page, text in pages.items():
+        for path, heading in re.findall(r' (?:href|src)="(?!\w+:)([^"#]*)#?([^"]*)"', text):
+            target = (page.parent / unquote(path)).resolve() if path else page
+            if not target.exists() or (heading and f'id="{heading}"' not in pages[target]):
+                broken.add(f"{page.relative_to(site())}: {path}#{heading}")
+    check(len(pages) > len(RELEASED_PAGES) and not broken, f"broken links: {sorted(broken)}")
+
+
+@long("docs/", "mkdocs.yml", "tools/build-site", "tools/manual.py")
+def test_a_search_finds_a_command_without_another_host():
+    with served() as url, Page(viewport={"width": 1400, "height": 900}) as page:
+        page.do("goto", url)
+        tabs = [text.strip() for text in page.do("texts", ".md-tabs__link")]
+        check_eq(tabs, ["Home", "Start", "Build", "Operate", "Reference", "Internals"], "the parts")
+        page.wait_for(".md-search-result__meta", "Type to start searching")
+        page.do("type", ".md-search__input", "LOCK.ACQUIRE")
+        found = '.md-search-result__link[href*="lock-commands.html"][href$="#lockacquire"]'
+        page.wait_for(found, "LOCK.ACQUIRE")
+        page.do("click", found)
+        page.wait_for("h1", "Lock")
+        check_eq([r for r in page.do("requests") if not r.startswith(url)], [], "other hosts")
+
+
+@long("docs/", "mkdocs.yml", "tools/build-site", "tools/manual.py")
+def test_the_pages_of_the_last_release_lead_somewhere():
+    check_eq([n for n in RELEASED_PAGES if not (site() / f"{n}.html").exists()], [], "lost pages")
+    with served() as url, Page() as page:
+        page.do("goto", f"{url}placement.html")
+        page.do("waitForURL", f"{url}operate/growing.html")
+        page.wait_for("h1", "Growing")
+
+
+run(
+    [value for name, value in list(globals().items()) if name.startswith("test_")], WATCHDOG_SECONDS
+)
