@@ -348,6 +348,7 @@ struct command {
      */
     const struct command *extension;
     bool (*is_extended)(const struct bytes *args, size_t arg_count);
+    const char *syntax; /* the arguments behind the name (syntax.h), or NULL if there are none */
 };
 
 /* Returns the command's extension if the arguments need it, and otherwise the command. */

@@ -21,6 +21,7 @@ const struct command command_table_fence[] = {
         ONE_SHARD_COMMAND(SECTION_LOCKS),
         .level = LEVEL_LOCKS,
         .arity = 3,
+        .syntax = "name:key token:int",
         .flags = COMMAND_READ | COMMAND_GUARDS,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO", .database = DATABASE_HOLDERS},
         .since = "7.0.0",
@@ -35,6 +36,7 @@ const struct command command_table_fence[] = {
         ONE_SHARD_COMMAND(SECTION_LOCKS),
         .level = LEVEL_LOCKS,
         .arity = 3,
+        .syntax = "key <token:int | FORGET>",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_GUARDS,
         .keys =
             {.first = 1, .last = 1, .step = 1, .access = "RW update", .database = DATABASE_MARKS},

@@ -11,6 +11,18 @@ bool getkeys_access(const char *access, struct bytes *out_first, struct bytes *o
     return bar != NULL;
 }
 
+size_t getkeys_spec_count(const struct command_keys *keys)
+{
+    if (keys->first == 0) {
+        return 0;
+    }
+    size_t count = strchr(keys->access, '|') != NULL ? 2 : 1;
+    for (size_t i = 0; keys->options != NULL && keys->options[i].access != NULL; i++) {
+        count++;
+    }
+    return count;
+}
+
 void getkeys_write_words(struct command_call *call, struct bytes words)
 {
     resp_write_set(call->reply, call->resp, words_count(words));

@@ -18,6 +18,9 @@ void getkeys_access_of(const struct command *c,
                        struct bytes *out_first,
                        struct bytes *out_rest);
 
+/* Returns the number of key specs that COMMAND INFO shows. */
+size_t getkeys_spec_count(const struct command_keys *keys);
+
 /* Writes space-separated words as a set of simple strings. */
 void getkeys_write_words(struct command_call *call, struct bytes words);
 

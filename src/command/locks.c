@@ -22,11 +22,14 @@ static enum command_result session_list_run(struct command_call *call);
     .flags = (flags_) | COMMAND_NO_MULTI | COMMAND_NO_SCRIPT, .policy = COMMAND_LOCKER,            \
     .section = SECTION_LOCKS, .since = "7.0.0"
 #define ONE_NAME(access_) .keys = {.first = 1, .last = 1, .step = 1, .access = (access_)}
+#define ACQUIRE_OPTIONS                                                                            \
+    "[TTL ms:int] [WAIT ms:int] [SHARED] [PERMITS n:int] [DELAY ms:int] [DATA value]"
 
 const struct command command_table_locks[] = {
     {
         LOCKER_ROW("lock.acquire", acquire_run, -3, COMMAND_WRITE),
         ONE_NAME("RW update"),
+        .syntax = "name:key owner " ACQUIRE_OPTIONS,
         .complexity = "O(log N) where N is the number of locks",
         .summary = "Take a named lock, or wait for it, and get a fencing token",
         .also_in = CATEGORY_BLOCKING,
@@ -34,6 +37,7 @@ const struct command command_table_locks[] = {
     {
         LOCKER_ROW("lock.acquireall", acquire_all_run, -4, COMMAND_WRITE),
         .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RW update"},
+        .syntax = "count:int name:key ... owner " ACQUIRE_OPTIONS,
         .complexity = "O(M log N) where M is the number of names and N that of all locks",
         .summary = "Take all of several named locks, or none",
         .also_in = CATEGORY_BLOCKING,
@@ -42,6 +46,7 @@ const struct command command_table_locks[] = {
         LOCKER_ROW("lock.extend", on_holder_run, -4, COMMAND_READ | COMMAND_FAST),
         .form = LOCK_EXTEND,
         .arity_max = 6,
+        .syntax = "name:key owner token:int [TTL ms:int]",
         ONE_NAME("RW update"),
         .complexity = "O(1)",
         .summary = "Renew the lease of a lock that is still held",
@@ -52,6 +57,7 @@ const struct command command_table_locks[] = {
         LOCKER_ROW("lock.release", on_holder_run, 4, COMMAND_WRITE),
         .form = LOCK_RELEASE,
         ONE_NAME("RW update"),
+        .syntax = "name:key owner token:int",
         .complexity = "O(M log N) where M is the number of waiters that are granted the lock",
         .summary = "Release a lock, and pass it on to those who wait",
     },
@@ -59,11 +65,13 @@ const struct command command_table_locks[] = {
         LOCKER_ROW("lock.info", on_lock_run, 2, COMMAND_READ),
         .form = LOCK_INFO,
         ONE_NAME("RO access"),
+        .syntax = "name:key",
         .complexity = "O(M) where M is the number of holders and waiters",
         .summary = "Show who holds a lock, with what data, and who waits for it",
     },
     {
         LOCKER_ROW("lock.list", list_run, -1, COMMAND_READ),
+        .syntax = "[cursor:int] [MATCH pattern] [COUNT count:int]",
         .complexity = "O(N) for a complete iteration, where N is the number of locks",
         .summary = "Incrementally iterate the names of the locks that are in use",
     },
@@ -72,6 +80,7 @@ const struct command command_table_locks[] = {
         .audit = AUDIT_ALWAYS,
         .form = LOCK_BREAK,
         ONE_NAME("RW update"),
+        .syntax = "name:key",
         .complexity = "O(M log N) where M is the number of holders",
         .summary = "Take a lock away from its holders",
         .also_in = CATEGORY_DANGEROUS,
@@ -79,12 +88,14 @@ const struct command command_table_locks[] = {
     {
         LOCKER_ROW("session.open", open_run, -1, COMMAND_WRITE),
         .arity_max = 5,
+        .syntax = "[TTL ms:int] [NAME text]",
         .complexity = "O(log N) where N is the number of sessions",
         .summary = "Open a session, whose one lease keeps all its locks",
     },
     {
         LOCKER_ROW("session.keepalive", on_session_run, 2, COMMAND_READ | COMMAND_FAST),
         .form = LOCK_KEEPALIVE,
+        .syntax = "id",
         .complexity = "O(G) where G is the number of groups in which the session has had locks",
         .summary = "Renew the lease of a session",
         .also_in = CATEGORY_WRITE,
@@ -93,12 +104,14 @@ const struct command command_table_locks[] = {
     {
         LOCKER_ROW("session.close", on_session_run, 2, COMMAND_WRITE),
         .form = LOCK_CLOSE,
+        .syntax = "id",
         .complexity = "O(M log N) where M is the number of the session's locks",
         .summary = "End a session and release its locks",
     },
     {
         LOCKER_ROW("session.info", on_session_run, 2, COMMAND_READ),
         .form = LOCK_SESSION_INFO,
+        .syntax = "id",
         .complexity = "O(M) where M is the number of the session's locks",
         .summary = "Show the lease of a session, and the locks that it holds and awaits",
     },

@@ -28,6 +28,7 @@ command_lib = static_library(
         'pubsub.c',
         'rights.c',
         'secret.c',
+        'syntax.c',
         'table.c',
         'transactions.c',
         'uses.c',

@@ -52,6 +52,7 @@ static const char *const help_lines[] = {
 static const struct command pubsub_subcommands[] = {
     {
         QUESTION("channels", channels_run, -2, "2.8.0"),
+        .syntax = "[pattern]",
         .complexity = "O(N) where N is the number of active channels, and assuming constant "
                       "time pattern matching (relatively short channels and patterns)",
         .summary = "List active channels",
@@ -63,12 +64,14 @@ static const struct command pubsub_subcommands[] = {
     },
     {
         QUESTION("numsub", numsub_run, -2, "2.8.0"),
+        .syntax = "[channel ...]",
         .complexity = "O(N) for the NUMSUB subcommand, where N is the number of requested "
                       "channels",
         .summary = "Get the count of subscribers for channels",
     },
     {
         QUESTION("shardchannels", channels_run, -2, "7.0.0"),
+        .syntax = "[pattern]",
         .form = TOPIC_SHARD_CHANNEL,
         .complexity = "O(N) where N is the number of active shard channels, and assuming "
                       "constant time pattern matching (relatively short shard channels).",
@@ -76,6 +79,7 @@ static const struct command pubsub_subcommands[] = {
     },
     {
         QUESTION("shardnumsub", numsub_run, -2, "7.0.0"),
+        .syntax = "[shardchannel ...]",
         .form = TOPIC_SHARD_CHANNEL,
         .complexity = "O(N) for the SHARDNUMSUB subcommand, where N is the number of "
                       "requested shard channels",
@@ -95,11 +99,13 @@ static const struct command pubsub_subcommands[] = {
 const struct command command_table_pubsub[] = {
     {
         SUBSCRIBE("subscribe", "2.0.0"),
+        .syntax = "channel ...",
         .complexity = "O(N) where N is the number of channels to subscribe to.",
         .summary = "Listen for messages published to the given channels",
     },
     {
         SUBSCRIBE("psubscribe", "2.0.0"),
+        .syntax = "pattern ...",
         .form = TOPIC_PATTERN,
         .complexity = "O(N) where N is the number of patterns the client is already "
                       "subscribed to.",
@@ -107,17 +113,20 @@ const struct command command_table_pubsub[] = {
     },
     {
         SUBSCRIBE("ssubscribe", "7.0.0"),
+        .syntax = "shardchannel ...",
         SHARD_CHANNELS(-1),
         .complexity = "O(N) where N is the number of shard channels to subscribe to.",
         .summary = "Listen for messages published to the given shard channels",
     },
     {
         UNSUBSCRIBE("unsubscribe", "2.0.0"),
+        .syntax = "[channel ...]",
         .complexity = "O(N) where N is the number of clients already subscribed to a channel.",
         .summary = "Stop listening for messages posted to the given channels",
     },
     {
         UNSUBSCRIBE("punsubscribe", "2.0.0"),
+        .syntax = "[pattern ...]",
         .form = TOPIC_PATTERN,
         .complexity = "O(N+M) where N is the number of patterns the client is already "
                       "subscribed and M is the number of total patterns subscribed in the "
@@ -127,6 +136,7 @@ const struct command command_table_pubsub[] = {
     },
     {
         UNSUBSCRIBE("sunsubscribe", "7.0.0"),
+        .syntax = "[shardchannel ...]",
         SHARD_CHANNELS(-1),
         .complexity = "O(N) where N is the number of clients already subscribed to a shard "
                       "channel.",
@@ -134,6 +144,7 @@ const struct command command_table_pubsub[] = {
     },
     {
         PUBLISH("publish", "2.0.0"),
+        .syntax = "channel message",
         .complexity = "O(N+M) where N is the number of clients subscribed to the receiving "
                       "channel and M is the total number of subscribed patterns (by any "
                       "client).",
@@ -141,6 +152,7 @@ const struct command command_table_pubsub[] = {
     },
     {
         PUBLISH("spublish", "7.0.0"),
+        .syntax = "shardchannel message",
         SHARD_CHANNELS(1),
         .complexity = "O(N) where N is the number of clients subscribed to the receiving "
                       "shard channel.",

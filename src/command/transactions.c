@@ -20,6 +20,7 @@ const struct command command_table_transactions[] = {
         .handler = multi_run,
         .arity = -1,
         .arity_max = 2, /* MULTI STRICT */
+        .syntax = "[STRICT]",
         .flags = TRANSACTION_FAST_FLAGS | COMMAND_NOT_QUEUED,
         .section = SECTION_TRANSACTIONS,
         .since = "1.2.0",
@@ -53,6 +54,7 @@ const struct command command_table_transactions[] = {
         .role = ROLE_WATCHES,
         .handler = watch_run,
         .arity = -2,
+        .syntax = "key ...",
         .flags = TRANSACTION_FAST_FLAGS | COMMAND_NOT_QUEUED,
         .keys = {.first = 1, .last = -1, .step = 1, .access = "RO"},
         .section = SECTION_TRANSACTIONS,

@@ -90,7 +90,7 @@ def test_pipe_into_a_database(cluster):
 def test_help_knows_the_commands(cluster):
     """Without a terminal redis-cli asks for no COMMAND DOCS; this is what it would ask."""
     docs = cli(any_node(cluster, 0), "-3", "COMMAND", "DOCS", "set", "getex", "lcs")
-    for word in ("summary", "since", "group", "complexity"):
+    for word in ("summary", "since", "group", "complexity", "arguments"):
         check(word in docs, f"COMMAND DOCS has no {word}: {docs[:500]}")
     check(int(cli(any_node(cluster, 0), "COMMAND", "COUNT")) >= 70, "COMMAND COUNT")
 

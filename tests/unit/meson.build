@@ -134,6 +134,7 @@ unit_tests = {
         'string_pages',
         'string_range',
         'string_set',
+        'syntax',
         'table',
         'write_set',
     ],

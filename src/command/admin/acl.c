@@ -55,6 +55,7 @@ static const struct command acl_subcommands[] = {
     {
         ROW("cat", cat_run, -2, "6.0.0"),
         FOR_ALL,
+        .syntax = "[category]",
         .complexity = "O(1) since the categories and commands are a fixed set.",
         .summary = "List the ACL categories or the commands inside a category",
     },
@@ -63,6 +64,7 @@ static const struct command acl_subcommands[] = {
         .preparation = PREPARE_REMOVE_USERS,
         FOR_ADMINS(COMMAND_PREPARED),
         .level = LEVEL_USERS,
+        .syntax = "username ...",
         .complexity = "O(1) amortized time considering the typical user.",
         .summary = "Remove the specified ACL users and the associated rules",
     },
@@ -70,6 +72,7 @@ static const struct command acl_subcommands[] = {
         ROW("dryrun", dryrun_run, -4, "7.0.0"),
         .audit = AUDIT_NEVER,
         FOR_ADMINS(0),
+        .syntax = "username command [arg ...]",
         .complexity = "O(1).",
         .summary =
             "Returns whether the user can execute the given command without executing the command.",
@@ -77,6 +80,7 @@ static const struct command acl_subcommands[] = {
     {
         ROW("genpass", genpass_run, -2, "6.0.0"),
         FOR_ALL,
+        .syntax = "[bits:int]",
         .complexity = "O(1)",
         .summary = "Generate a pseudorandom secure password to use for ACL users",
     },
@@ -84,6 +88,7 @@ static const struct command acl_subcommands[] = {
         ROW("getuser", getuser_run, 3, "6.0.0"),
         .audit = AUDIT_NEVER,
         FOR_ADMINS(0),
+        .syntax = "username",
         .complexity = "O(N). Where N is the number of password, command and pattern rules that the "
                       "user has.",
         .summary = "Get the rules for a specific ACL user",
@@ -112,6 +117,7 @@ static const struct command acl_subcommands[] = {
         ROW("log", log_run, -2, "6.0.0"),
         .audit = AUDIT_RESET,
         FOR_ADMINS(0),
+        .syntax = "[count:int | RESET]",
         .complexity = "O(N) with N being the number of entries shown.",
         .summary = "List latest events denied because of ACLs in place",
     },
@@ -127,6 +133,7 @@ static const struct command acl_subcommands[] = {
         .secrets = SECRETS_RULES,
         FOR_ADMINS(COMMAND_PREPARED),
         .level = LEVEL_USERS,
+        .syntax = "username [rule ...]",
         .complexity = "O(N). Where N is the number of rules provided.",
         .summary = "Modify or create the rules for a specific ACL user",
     },

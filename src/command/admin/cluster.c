@@ -29,9 +29,9 @@ static enum command_result map_swap_run(struct command_call *call);
 
 #define SUBCOMMAND .container = "dougong", .section = SECTION_CLUSTER, .since = "7.0.0"
 
-#define DOUGONG_ROW(name_, what, arity_, complexity_, summary_)                                    \
+#define DOUGONG_ROW(name_, what, complexity_, summary_)                                            \
     {                                                                                              \
-        .name = (name_), SUBCOMMAND, .handler = report_run, .form = (what), .arity = (arity_),     \
+        .name = (name_), SUBCOMMAND, .handler = report_run, .form = (what), .arity = 2,            \
         .flags = COMMAND_STALE_OK, .complexity = (complexity_), .summary = (summary_),             \
     }
 
@@ -45,18 +45,18 @@ static enum command_result map_swap_run(struct command_call *call);
     }
 
 /* The catalog carries these out, because they wait for the metadata group. */
-#define DOUGONG_ORDER(name_, job, level_, words, summary_)                                         \
+#define DOUGONG_ORDER(name_, job, level_, words, syntax_, summary_)                                \
     {                                                                                              \
         .name = (name_), SUBCOMMAND, .handler = command_reply_prepared, .preparation = (job),      \
-        .level = (level_), .arity = -(words), .arity_max = (words) + 1,                            \
+        .level = (level_), .arity = -(words), .arity_max = (words) + 1, .syntax = (syntax_),       \
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,          \
         .complexity = "O(N) where N is the number of groups", .summary = (summary_),               \
     }
 
-#define DOUGONG_BACKUP(name_, job, audit_, arity_, summary_)                                       \
+#define DOUGONG_BACKUP(name_, job, audit_, arity_, syntax_, summary_)                              \
     {                                                                                              \
         .name = (name_), SUBCOMMAND, .handler = command_reply_prepared, .preparation = (job),      \
-        .audit = (audit_), .level = LEVEL_BACKUP, .arity = (arity_),                               \
+        .audit = (audit_), .level = LEVEL_BACKUP, .arity = (arity_), .syntax = (syntax_),          \
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |         \
                  COMMAND_SKIP_SLOWLOG,                                                             \
         .complexity = "O(N) where N is the number of nodes", .summary = (summary_),                \
@@ -129,7 +129,6 @@ static bool aborts_import(struct command_call *call)
 static const struct command dougong_subcommands[] = {
     DOUGONG_ROW("status",
                 COMMAND_CLUSTER_STATUS,
-                2,
                 "O(N) where N is the number of groups",
                 "Tells who this node is, and whether the cluster is healthy"),
     DOUGONG_CHECKUP("doctor",
@@ -138,22 +137,25 @@ static const struct command dougong_subcommands[] = {
     DOUGONG_CHECKUP("health", health_run, "Returns the map and the health reports of all nodes"),
     DOUGONG_ROW("nodes",
                 COMMAND_CLUSTER_NODES,
-                2,
                 "O(N) where N is the number of groups",
                 "Lists the nodes, their addresses, and how many groups each leads"),
     DOUGONG_ROW("groups",
                 COMMAND_CLUSTER_GROUPS,
-                2,
                 "O(N) where N is the number of groups",
                 "Lists the groups, their slots, leaders and replicas"),
-    DOUGONG_ROW("locate",
-                COMMAND_CLUSTER_LOCATE,
-                3,
-                "O(1)",
-                "Tells which group and which nodes hold a key"),
+    {
+        .name = "locate",
+        SUBCOMMAND,
+        .handler = report_run,
+        .form = COMMAND_CLUSTER_LOCATE,
+        .arity = 3,
+        .syntax = "key:string",
+        .flags = COMMAND_STALE_OK,
+        .complexity = "O(1)",
+        .summary = "Tells which group and which nodes hold a key",
+    },
     DOUGONG_ROW("transactions",
                 COMMAND_CLUSTER_TRANSACTIONS,
-                2,
                 "O(N) where N is the number of open transactions",
                 "Lists the transactions that this node coordinates or whose outcome it waits for"),
     {
@@ -169,12 +171,10 @@ static const struct command dougong_subcommands[] = {
     },
     DOUGONG_ROW("moves",
                 COMMAND_CLUSTER_MOVES,
-                2,
                 "O(N) where N is the number of groups",
                 "Lists the replicas that are being copied, changed or dropped"),
     DOUGONG_ROW("map",
                 COMMAND_CLUSTER_MAP,
-                2,
                 "O(N) where N is the number of groups",
                 "Returns the table of nodes and replicas as text"),
     {
@@ -207,6 +207,7 @@ static const struct command dougong_subcommands[] = {
         .handler = locks_summary_run,
         .level = LEVEL_LOCKS,
         .arity = -2,
+        .syntax = "[COUNT count:int]",
         .flags = COMMAND_READ | COMMAND_NO_MULTI | COMMAND_NO_SCRIPT,
         .policy = COMMAND_LOCKER,
         .complexity = "O(N) where N is the number of locks",
@@ -223,6 +224,7 @@ static const struct command dougong_subcommands[] = {
         .level = LEVEL_BACKUP,
         .arity = -3,
         .arity_max = 5,
+        .syntax = "<STATE | READ | SETTINGS | SCRIPTS cursor:int | STORE kind bytes>",
         .flags = COMMAND_PREPARED | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI |
                  COMMAND_STALE_OK | COMMAND_SKIP_MONITOR | COMMAND_SKIP_SLOWLOG,
         .complexity = "O(N) where N is the size of the users, libraries or scripts",
@@ -232,21 +234,25 @@ static const struct command dougong_subcommands[] = {
                   PREPARE_DRAIN,
                   LEVEL_MAP,
                   3,
+                  "node:int [FORCE | UNDO]",
                   "Moves a node's replicas and leaderships to other nodes"),
     DOUGONG_ORDER("remove",
                   PREPARE_REMOVE,
                   LEVEL_MAP,
                   3,
+                  "node:int [FORCE]",
                   "Drains a node, and then takes it out of the cluster for good"),
     DOUGONG_ORDER("split",
                   PREPARE_SPLIT,
                   LEVEL_SPLITS,
                   2,
+                  "[group:int]",
                   "Plans to give half of a group to a new one"),
     DOUGONG_BACKUP("backup",
                    PREPARE_BACKUP,
                    AUDIT_ALWAYS,
                    4,
+                   "<BEGIN | END | DONE> id:int",
                    "Announces a backup to all nodes, ends it, or notes its success"),
     {
         /* It is logged like a write, but changes no key, and must work on full disks. */
@@ -257,6 +263,7 @@ static const struct command dougong_subcommands[] = {
         .semantics = 1,
         .level = LEVEL_BACKUP,
         .arity = 3,
+        .syntax = "id:int",
         .flags =
             COMMAND_WRITE | COMMAND_FREES | COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_NO_MULTI,
         .policy = COMMAND_ALL_GROUPS,
@@ -265,11 +272,18 @@ static const struct command dougong_subcommands[] = {
         .summary = "Freezes all groups at one moment, for a backup",
         .not_in = CATEGORY_WRITE,
     },
-    DOUGONG_BACKUP("pull", PREPARE_PULL, AUDIT_NEVER, 3, "Returns records of a frozen group"),
+    DOUGONG_BACKUP("pull",
+                   PREPARE_PULL,
+                   AUDIT_NEVER,
+                   3,
+                   "request",
+                   "Returns records of a frozen group"),
     DOUGONG_BACKUP("load",
                    PREPARE_LOAD,
                    AUDIT_ALWAYS,
                    -3,
+                   "<BEGIN id [floor:int [time:time]] | END id [lock-delay:int] | ABORT [id] "
+                   "| OPEN | DELAY ms:int | STATE>",
                    "Closes an empty cluster to other clients, or opens it again"),
     {
         .name = "fill",
@@ -278,6 +292,7 @@ static const struct command dougong_subcommands[] = {
         .id = COMMAND_ID_FILL,
         .level = LEVEL_BACKUP,
         .arity = 5,
+        .syntax = "key head records",
         .keys = {.first = 2, .last = 2, .step = 1, .access = "OW insert"},
         .complexity = "O(N) where N is the size of the records",
         .summary = "Gives a loading group records of a backup",
@@ -289,6 +304,7 @@ static const struct command dougong_subcommands[] = {
         .id = COMMAND_ID_ZNODES,
         .level = LEVEL_ZOOKEEPER,
         .arity = 4,
+        .syntax = "key step",
         .keys =
             {.first = 2, .last = 2, .step = 1, .access = "OW insert", .database = DATABASE_ZNODES},
         .frees_with = aborts_import,

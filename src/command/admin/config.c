@@ -45,6 +45,7 @@ static const struct command config_subcommands[] = {
     {
         ROW("get", get_run, -3, "2.0.0"),
         .audit = AUDIT_NEVER,
+        .syntax = "parameter ...",
         .complexity = PER_PARAMETER,
         .summary = "Get the values of configuration parameters",
     },
@@ -69,6 +70,7 @@ static const struct command config_subcommands[] = {
         ROW("set", set_run, -4, "2.0.0"),
         .role = ROLE_CONFIGURES,
         .secrets = SECRETS_SETTINGS,
+        .syntax = "<parameter value> ...",
         .complexity = PER_PARAMETER,
         .summary = "Set configuration parameters to the given values",
         .tips = "request_policy:all_nodes response_policy:all_succeeded",

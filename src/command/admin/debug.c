@@ -29,6 +29,7 @@ const struct command command_table_debug[] = {
         .name = "debug",
         .handler = debug_run,
         .arity = -2,
+        .syntax = "<SLEEP seconds:double | SET-ACTIVE-EXPIRE <0 | 1> | JMAP | HELP>",
         .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK,
         .section = SECTION_SERVER,
         .since = "1.0.0",

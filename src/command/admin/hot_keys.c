@@ -27,6 +27,7 @@ const struct command command_table_hot_keys[] = {
         .only_asks_nodes = true,
         .handler = hotkeys_run,
         .arity = -1,
+        .syntax = "[COUNT count:int]",
         .flags = COMMAND_ADMIN | COMMAND_NO_SCRIPT | COMMAND_STALE_OK | COMMAND_PREPARED,
         .section = SECTION_SERVER,
         .since = "7.0.0",

@@ -5,6 +5,7 @@
 #include "command/command.h"
 #include "command/getkeys.h"
 #include "command/help.h"
+#include "command/syntax.h"
 #include "command/words.h"
 #include "protocol/resp_writer.h"
 
@@ -61,14 +62,16 @@ static const struct command command_subcommands[] = {
         "7.0.0",
         PER_NAME,
         "Get array of specific Redis command documentation",
-        TIP_ORDER),
+        TIP_ORDER,
+        .syntax = "[command-name ...]"),
     ROW("getkeys",
         getkeys_run,
         -4,
         "2.8.13",
         PER_ARGUMENT,
         "Extract keys given a full Redis command",
-        NULL),
+        NULL,
+        .syntax = "command [arg ...]"),
     ROW("getkeysandflags",
         getkeys_run,
         -4,
@@ -76,6 +79,7 @@ static const struct command command_subcommands[] = {
         PER_ARGUMENT,
         "Extract keys and access flags given a full Redis command",
         NULL,
+        .syntax = "command [arg ...]",
         .form = GETKEYS_WITH_FLAGS),
     {
         HELP_COMMAND(help_lines),
@@ -92,6 +96,7 @@ static const struct command command_subcommands[] = {
         PER_NAME,
         "Get array of specific Redis command details, or all when no argument is given.",
         TIP_ORDER,
+        .syntax = "[command-name ...]",
         .runs_on_any_node = true),
     ROW("list",
         list_run,
@@ -99,7 +104,8 @@ static const struct command command_subcommands[] = {
         "7.0.0",
         PER_COMMAND,
         "Get an array of Redis command names",
-        TIP_ORDER),
+        TIP_ORDER,
+        .syntax = "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern>]"),
     {.name = NULL},
 };
 
@@ -310,26 +316,20 @@ static struct command_keys first_key(const struct command_keys *keys)
 
 static void write_key_specs(struct command_call *call, const struct command_keys *keys)
 {
+    resp_write_set(call->reply, call->resp, getkeys_spec_count(keys));
     if (keys->first == 0) {
-        resp_write_set(call->reply, call->resp, 0);
         return;
     }
     struct bytes first_access;
     struct bytes rest_access;
     struct command_keys first = first_key(keys);
     struct command_keys rest = *keys;
-    bool are_two = getkeys_access(keys->access, &first_access, &rest_access);
-    size_t options = 0;
-    while (keys->options != NULL && keys->options[options].access != NULL) {
-        options++;
-    }
-    resp_write_set(call->reply, call->resp, (are_two ? 2 : 1) + options);
-    if (are_two) {
+    if (getkeys_access(keys->access, &first_access, &rest_access)) {
         write_key_spec(call, &first, first_access);
         rest.first += keys->has_destination ? 0 : keys->step;
     }
     write_key_spec(call, &rest, rest_access);
-    for (size_t i = 0; i < options; i++) {
+    for (size_t i = 0; keys->options != NULL && keys->options[i].access != NULL; i++) {
         write_option_spec(call, &keys->options[i]);
     }
 }
@@ -384,7 +384,7 @@ static enum command_result count_run(struct command_call *call)
     return command_integer(call, (int64_t)command_count());
 }
 
-/* The number of names is limited, because each short name adds about a kilobyte to the reply. */
+/* The number of names is limited, because each short name adds kilobytes to the reply. */
 static bool too_many_names(struct command_call *call)
 {
     if (call->arg_count - 2 <= NAMES_MAX) {
@@ -424,17 +424,21 @@ static void write_doc_field(struct buf *out, const char *name, const char *text)
     }
 }
 
-/* Redis' "arguments", "history" and "doc_flags" are omitted, because the table lacks them. */
+/* Redis' "history" and "doc_flags" are omitted, because the table lacks them. */
 static void write_doc_fields(struct command_call *call, const struct command *c)
 {
     struct buf *out = call->reply;
-    size_t fields = c->complexity != NULL ? 4 : 3;
+    size_t fields = (c->complexity != NULL ? 4u : 3u) + (c->syntax != NULL ? 1 : 0);
     resp_write_bulk_text(out, command_name(c).text);
     resp_write_map(out, call->resp, fields + (subcommand_count(c) > 0 ? 1 : 0));
     write_doc_field(out, "summary", c->summary);
     write_doc_field(out, "since", c->since);
     write_doc_field(out, "group", command_section_name(c));
     write_doc_field(out, "complexity", c->complexity);
+    if (c->syntax != NULL) {
+        resp_write_bulk_text(out, "arguments");
+        syntax_write(c, call->resp, out);
+    }
 }
 
 static void write_doc(void *ctx, const struct command *c)

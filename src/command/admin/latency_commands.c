@@ -48,6 +48,7 @@ static const struct command slowlog_subcommands[] = {
         SLOWLOG_COMMAND,
         .handler = slowlog_get_run,
         .arity = -2,
+        .syntax = "[count:int]",
         .since = "2.2.12",
         .complexity = "O(N) where N is the number of entries returned",
         .summary = "Get the slow log's entries",
@@ -120,6 +121,7 @@ static const struct command latency_subcommands[] = {
         LATENCY_REPORT_COMMAND,
         .handler = latency_graph_run,
         .arity = 3,
+        .syntax = "event",
         .summary = "Return a latency graph for the event.",
     },
     {
@@ -135,6 +137,7 @@ static const struct command latency_subcommands[] = {
         LATENCY_COMMAND,
         .handler = latency_histogram_run,
         .arity = -2,
+        .syntax = "[command ...]",
         .since = "7.0.0",
         .complexity =
             "O(N) where N is the number of commands with latency information being retrieved.",
@@ -147,6 +150,7 @@ static const struct command latency_subcommands[] = {
         LATENCY_REPORT_COMMAND,
         .handler = latency_history_run,
         .arity = 3,
+        .syntax = "event",
         .summary = "Return timestamp-latency samples for the event.",
     },
     {
@@ -161,6 +165,7 @@ static const struct command latency_subcommands[] = {
         LATENCY_COMMAND,
         .handler = latency_reset_run,
         .arity = -2,
+        .syntax = "[event ...]",
         .since = "2.8.13",
         .complexity = "O(1)",
         .summary = "Reset latency data for one or more events.",

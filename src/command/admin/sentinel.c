@@ -14,8 +14,9 @@ static enum command_result question_run(struct command_call *call)
 #define QUESTION(name_, form_, arity_, since_, summary_)                                           \
     {                                                                                              \
         .name = (name_), .container = "sentinel", .handler = question_run, .form = (form_),        \
-        .arity = (arity_), .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK,                          \
-        .section = SECTION_CONNECTION, .since = (since_), .summary = (summary_),                   \
+        .arity = (arity_), .syntax = (arity_) > 2 ? "master-name" : NULL,                          \
+        .flags = COMMAND_NO_SCRIPT | COMMAND_STALE_OK, .section = SECTION_CONNECTION,              \
+        .since = (since_), .summary = (summary_),                                                  \
         .complexity = "O(N) where N is the number of nodes",                                       \
     }
 #define ORDER(name_)                                                                               \

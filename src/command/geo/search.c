@@ -26,6 +26,15 @@ static const struct command_option_key by_member_options[] = {
         "O(N+log(M)) where N is the number of elements inside the bounding box of the circular "   \
         "area delimited by center and radius and M is the number of items inside the index."
 
+#define UNIT_SYNTAX "<M | KM | FT | MI>"
+#define WITH_SYNTAX "[WITHCOORD] [WITHDIST] [WITHHASH]"
+#define SEARCH_SYNTAX                                                                              \
+    "<FROMMEMBER member | FROMLONLAT longitude:double latitude:double> "                           \
+    "<<BYRADIUS radius:double> " UNIT_SYNTAX " | <BYBOX width:double> height:double " UNIT_SYNTAX  \
+    "> [ASC | DESC] [<COUNT count:int> [ANY]]"
+#define RADIUS_SYNTAX                                                                              \
+    "radius:double " UNIT_SYNTAX " " WITH_SYNTAX " [<COUNT count:int> [ANY]] [ASC | DESC]"
+
 const struct command command_table_geo_search[] = {
     {
         .name = "geosearch",
@@ -33,6 +42,7 @@ const struct command command_table_geo_search[] = {
         .id = COMMAND_ID_GEOSEARCH,
         GEO_COMMAND,
         .arity = -7,
+        .syntax = "key " SEARCH_SYNTAX " " WITH_SYNTAX,
         .flags = COMMAND_READ | COMMAND_INEXACT,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "6.2.0",
@@ -48,6 +58,7 @@ const struct command command_table_geo_search[] = {
         .id = COMMAND_ID_GEOSEARCHSTORE,
         GEO_COMMAND,
         .arity = -8,
+        .syntax = "destination:key source:key " SEARCH_SYNTAX " [STOREDIST]",
         .flags =
             COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_INEXACT,
         .keys = {.first = 1, .last = 2, .step = 1, .access = "OW update|RO access"},
@@ -63,6 +74,8 @@ const struct command command_table_geo_search[] = {
         RADIUS_COMMAND,
         .id = COMMAND_ID_GEORADIUS,
         .arity = -6,
+        .syntax =
+            "key longitude:double latitude:double " RADIUS_SYNTAX " [STORE key | STOREDIST key]",
         .flags =
             COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_INEXACT,
         .keys =
@@ -84,6 +97,7 @@ const struct command command_table_geo_search[] = {
         RADIUS_COMMAND,
         .id = COMMAND_ID_GEORADIUS_RO,
         .arity = -6,
+        .syntax = "key longitude:double latitude:double " RADIUS_SYNTAX,
         .flags = COMMAND_READ | COMMAND_INEXACT,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "3.2.10",
@@ -94,6 +108,7 @@ const struct command command_table_geo_search[] = {
         RADIUS_COMMAND,
         .id = COMMAND_ID_GEORADIUSBYMEMBER,
         .arity = -5,
+        .syntax = "key member " RADIUS_SYNTAX " [STORE key | STOREDIST key]",
         .flags =
             COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_INEXACT,
         .keys =
@@ -115,6 +130,7 @@ const struct command command_table_geo_search[] = {
         RADIUS_COMMAND,
         .id = COMMAND_ID_GEORADIUSBYMEMBER_RO,
         .arity = -5,
+        .syntax = "key member " RADIUS_SYNTAX,
         .flags = COMMAND_READ | COMMAND_INEXACT,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "3.2.10",

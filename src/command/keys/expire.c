@@ -17,21 +17,21 @@ static enum command_result persist_run(struct command_call *call);
         .first = 1, .last = 1, .step = 1, .access = (access_)                                      \
     }
 
-#define EXPIRE_ROW(name_, form_, id_, since_, summary_)                                            \
+#define EXPIRE_ROW(name_, form_, id_, time_, since_, summary_)                                     \
     {                                                                                              \
         .name = (name_), .handler = expire_run, .form = (form_), .id = (id_), .semantics = 1,      \
-        .arity = -3, .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST,                     \
-        .frees_with = is_past, .policy = COMMAND_ONE_SHARD, .keys = ONE_KEY("RW update"),          \
-        .section = SECTION_GENERIC, .since = (since_), .complexity = "O(1)",                       \
-        .summary = (summary_),                                                                     \
+        .arity = -3, .syntax = "key " time_ " [NX | XX | GT | LT]",                                \
+        .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST, .frees_with = is_past,           \
+        .policy = COMMAND_ONE_SHARD, .keys = ONE_KEY("RW update"), .section = SECTION_GENERIC,     \
+        .since = (since_), .complexity = "O(1)", .summary = (summary_),                            \
     }
 
 #define TTL_ROW(name_, form_, id_, since_, summary_, tips_)                                        \
     {                                                                                              \
         .name = (name_), .handler = ttl_run, .form = (form_), .id = (id_), .semantics = 1,         \
-        .arity = 2, .flags = COMMAND_READ | COMMAND_FAST, .policy = COMMAND_ONE_SHARD,             \
-        .keys = ONE_KEY("RO access"), .section = SECTION_GENERIC, .since = (since_),               \
-        .complexity = "O(1)", .summary = (summary_), .tips = (tips_),                              \
+        .arity = 2, .syntax = "key", .flags = COMMAND_READ | COMMAND_FAST,                         \
+        .policy = COMMAND_ONE_SHARD, .keys = ONE_KEY("RO access"), .section = SECTION_GENERIC,     \
+        .since = (since_), .complexity = "O(1)", .summary = (summary_), .tips = (tips_),           \
     }
 
 #define CHANGES_WITH_TIME "nondeterministic_output"
@@ -40,21 +40,25 @@ const struct command command_table_expire[] = {
     EXPIRE_ROW("expire",
                EXPIRY_EX,
                COMMAND_ID_EXPIRE,
+               "seconds:int",
                "1.0.0",
                "Set a key's time to live in seconds"),
     EXPIRE_ROW("pexpire",
                EXPIRY_PX,
                COMMAND_ID_PEXPIRE,
+               "milliseconds:int",
                "2.6.0",
                "Set a key's time to live in milliseconds"),
     EXPIRE_ROW("expireat",
                EXPIRY_EXAT,
                COMMAND_ID_EXPIREAT,
+               "unix-time-seconds:time",
                "1.2.0",
                "Set the expiration for a key as a UNIX timestamp"),
     EXPIRE_ROW("pexpireat",
                EXPIRY_PXAT,
                COMMAND_ID_PEXPIREAT,
+               "unix-time-milliseconds:time",
                "2.6.0",
                "Set the expiration for a key as a UNIX timestamp specified in milliseconds"),
     TTL_ROW("ttl",
@@ -87,6 +91,7 @@ const struct command command_table_expire[] = {
         .id = COMMAND_ID_PERSIST,
         ONE_SHARD_COMMAND(SECTION_GENERIC),
         .arity = 2,
+        .syntax = "key",
         .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST,
         .keys = ONE_KEY("RW update"),
         .since = "2.2.0",

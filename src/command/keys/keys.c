@@ -36,7 +36,7 @@ static uint8_t move_database_of(const struct bytes *args,
 
 #define EXISTS_COMMAND                                                                             \
     .handler = exists_run, FAN_OUT_COMMAND(SECTION_GENERIC, COMMAND_MERGE_SUM), .arity = -2,       \
-    .flags = COMMAND_READ | COMMAND_FAST,                                                          \
+    .syntax = "key ...", .flags = COMMAND_READ | COMMAND_FAST,                                     \
     .keys = {.first = 1, .last = -1, .step = 1, .access = "RO"}, .tips = MULTI_SHARD_SUM
 
 const struct command command_table_keys[] = {
@@ -46,6 +46,7 @@ const struct command command_table_keys[] = {
         .id = COMMAND_ID_DEL,
         FAN_OUT_COMMAND(SECTION_GENERIC, COMMAND_MERGE_SUM),
         .arity = -2,
+        .syntax = "key ...",
         .flags = COMMAND_WRITE | COMMAND_FREES,
         .keys = {.first = 1, .last = -1, .step = 1, .access = "RM delete"},
         .since = "1.0.0",
@@ -62,6 +63,7 @@ const struct command command_table_keys[] = {
         .id = COMMAND_ID_UNLINK,
         FAN_OUT_COMMAND(SECTION_GENERIC, COMMAND_MERGE_SUM),
         .arity = -2,
+        .syntax = "key ...",
         .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
         .keys = {.first = 1, .last = -1, .step = 1, .access = "RM delete"},
         .since = "4.0.0",
@@ -95,6 +97,7 @@ const struct command command_table_keys[] = {
         .id = COMMAND_ID_TYPE,
         ONE_SHARD_COMMAND(SECTION_GENERIC),
         .arity = 2,
+        .syntax = "key",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO"},
         .since = "1.0.0",
@@ -107,6 +110,7 @@ const struct command command_table_keys[] = {
         .id = COMMAND_ID_RENAME,
         ONE_SHARD_COMMAND(SECTION_GENERIC),
         .arity = 3,
+        .syntax = "key newkey:key",
         .flags = COMMAND_WRITE | COMMAND_REWRITES,
         .keys = {.first = 1, .last = 2, .step = 1, .access = "RW access delete | OW update"},
         .since = "1.0.0",
@@ -119,6 +123,7 @@ const struct command command_table_keys[] = {
         .id = COMMAND_ID_RENAMENX,
         ONE_SHARD_COMMAND(SECTION_GENERIC),
         .arity = 3,
+        .syntax = "key newkey:key",
         .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_FAST,
         .keys = {.first = 1, .last = 2, .step = 1, .access = "RW access delete | OW insert"},
         .since = "1.0.0",
@@ -131,6 +136,7 @@ const struct command command_table_keys[] = {
         .id = COMMAND_ID_COPY,
         ONE_SHARD_COMMAND(SECTION_GENERIC),
         .arity = -3,
+        .syntax = "source:key destination:key [DB destination-db:int] [REPLACE]",
         .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_GROWS,
         .keys = {.first = 1, .last = 2, .step = 1, .access = "RO access | OW update"},
         .database_of = copy_database_of,
@@ -144,6 +150,7 @@ const struct command command_table_keys[] = {
         .id = COMMAND_ID_MOVE,
         ONE_SHARD_COMMAND(SECTION_GENERIC),
         .arity = 3,
+        .syntax = "key db:int",
         .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
         .database_of = move_database_of,

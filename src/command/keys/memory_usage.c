@@ -65,6 +65,7 @@ static const struct command memory_subcommands[] = {
         .id = COMMAND_ID_MEMORY_USAGE,
         ONE_SHARD_COMMAND(SECTION_SERVER),
         .arity = -3,
+        .syntax = "key [SAMPLES count:int]",
         .flags = COMMAND_READ,
         .keys = {.first = 2, .last = 2, .step = 1, .access = "RO"},
         .since = "4.0.0",

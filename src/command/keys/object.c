@@ -19,7 +19,7 @@ static enum command_result version_run(struct command_call *call);
 #define OBJECT_ROW(name_, run, id_, since_, summary_)                                              \
     {                                                                                              \
         .name = (name_), .container = "object", .handler = (run), .id = (id_), .semantics = 1,     \
-        .arity = 3, .flags = COMMAND_READ, .policy = COMMAND_ONE_SHARD,                            \
+        .arity = 3, .syntax = "key", .flags = COMMAND_READ, .policy = COMMAND_ONE_SHARD,           \
         .keys = {.first = 2, .last = 2, .step = 1, .access = "RO"}, .section = SECTION_GENERIC,    \
         .since = (since_), .complexity = "O(1)", .summary = (summary_),                            \
         .tips = "nondeterministic_output",                                                         \
@@ -72,6 +72,7 @@ static const struct command object_subcommands[] = {
         ONE_SHARD_COMMAND(SECTION_GENERIC),
         .level = LEVEL_LOCKS,
         .arity = 3,
+        .syntax = "key",
         .flags = COMMAND_READ,
         .keys = {.first = 2, .last = 2, .step = 1, .access = "RO"},
         .since = "7.0.0",

@@ -25,9 +25,10 @@ static enum command_result flushdb_run(struct command_call *call);
 static enum command_result flushall_run(struct command_call *call);
 
 #define FLUSH_COMMAND                                                                              \
-    .semantics = 1, .arity = -1, .flags = COMMAND_WRITE | COMMAND_FREES,                           \
-    .policy = COMMAND_ALL_GROUPS, .merge = COMMAND_MERGE_OK, .section = SECTION_SERVER,            \
-    .since = "1.0.0", .also_in = CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,                           \
+    .semantics = 1, .arity = -1, .syntax = "[ASYNC | SYNC]",                                       \
+    .flags = COMMAND_WRITE | COMMAND_FREES, .policy = COMMAND_ALL_GROUPS,                          \
+    .merge = COMMAND_MERGE_OK, .section = SECTION_SERVER, .since = "1.0.0",                        \
+    .also_in = CATEGORY_KEYSPACE | CATEGORY_DANGEROUS,                                             \
     .tips = "request_policy:all_shards response_policy:all_succeeded"
 
 const struct command command_table_scan[] = {
@@ -37,6 +38,7 @@ const struct command command_table_scan[] = {
         .id = COMMAND_ID_SCAN,
         .semantics = 1,
         .arity = -2,
+        .syntax = "cursor:int [MATCH pattern] [COUNT count:int] [TYPE type]",
         .flags = COMMAND_READ,
         .policy = COMMAND_BY_CURSOR,
         .section = SECTION_GENERIC,
@@ -51,6 +53,7 @@ const struct command command_table_scan[] = {
         .name = "keys",
         .handler = cluster_scan_run,
         .arity = 2,
+        .syntax = "pattern",
         .flags = COMMAND_READ,
         .policy = COMMAND_CLUSTER_SCAN,
         .merge = COMMAND_MERGE_ARRAY,

@@ -20,6 +20,7 @@ const struct command command_table_dump[] = {
         .id = COMMAND_ID_DUMP,
         ONE_SHARD_COMMAND(SECTION_GENERIC),
         .arity = 2,
+        .syntax = "key",
         .flags = COMMAND_READ,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.6.0",
@@ -38,6 +39,8 @@ const struct command command_table_dump[] = {
         .growth_of = restore_growth,
         ONE_SHARD_COMMAND(SECTION_GENERIC),
         .arity = -4,
+        .syntax = "key ttl:int serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:int] "
+                  "[FREQ frequency:int]",
         .flags = COMMAND_WRITE | COMMAND_GROWS,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "OW update"},
         .since = "2.6.0",

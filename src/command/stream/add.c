@@ -17,6 +17,8 @@ const struct command command_table_stream_add[] = {
         .id = COMMAND_ID_XADD,
         STREAM_COMMAND,
         .arity = -5,
+        .syntax = "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [<MAXLEN | MINID> [= "
+                  "| ~] threshold [LIMIT count:int]] <* | id> <field value> ...",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1,
                  .last = 1,
@@ -35,6 +37,8 @@ const struct command command_table_stream_add[] = {
         .id = COMMAND_ID_XTRIM,
         STREAM_COMMAND,
         .arity = -4,
+        .syntax = "key <<MAXLEN | MINID> [= | ~] threshold [LIMIT count:int] [KEEPREF | DELREF "
+                  "| ACKED]>",
         .flags = COMMAND_WRITE | COMMAND_FREES,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW delete"},
         .since = "5.0.0",
@@ -50,6 +54,7 @@ const struct command command_table_stream_add[] = {
         .id = COMMAND_ID_XSETID,
         STREAM_COMMAND,
         .arity = -3,
+        .syntax = "key last-id [ENTRIESADDED entries-added:int] [MAXDELETEDID max-deleted-id]",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"},
         .since = "5.0.0",

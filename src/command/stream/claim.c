@@ -18,6 +18,9 @@ const struct command command_table_stream_claim[] = {
         .id = COMMAND_ID_XCLAIM,
         STREAM_COMMAND,
         .arity = -6,
+        .syntax = "key group consumer min-idle-time id ... [IDLE ms:int] "
+                  "[TIME unix-time-milliseconds:time] [RETRYCOUNT count:int] [FORCE] [JUSTID] "
+                  "[LASTID lastid]",
         .flags = COMMAND_WRITE | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"},
         .since = "5.0.0",
@@ -33,6 +36,7 @@ const struct command command_table_stream_claim[] = {
         .id = COMMAND_ID_XAUTOCLAIM,
         STREAM_COMMAND,
         .arity = -6,
+        .syntax = "key group consumer min-idle-time start [COUNT count:int] [JUSTID]",
         .flags = COMMAND_WRITE | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW delete"},
         .since = "6.2.0",

@@ -17,6 +17,7 @@ const struct command command_table_stream_range[] = {
         .id = COMMAND_ID_XLEN,
         STREAM_COMMAND,
         .arity = 2,
+        .syntax = "key",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO"},
         .since = "5.0.0",
@@ -27,6 +28,7 @@ const struct command command_table_stream_range[] = {
         .name = "xrange",
         RANGE_COMMAND,
         .id = COMMAND_ID_XRANGE,
+        .syntax = "key start end [COUNT count:int]",
         .complexity =
             "O(N) with N being the number of elements being returned. If N is constant (e.g. "
             "always asking for the first 10 elements with COUNT), you can consider it O(1).",
@@ -37,6 +39,7 @@ const struct command command_table_stream_range[] = {
         .name = "xrevrange",
         RANGE_COMMAND,
         .id = COMMAND_ID_XREVRANGE,
+        .syntax = "key end start [COUNT count:int]",
         .complexity =
             "O(N) with N being the number of elements returned. If N is constant (e.g. always "
             "asking for the first 10 elements with COUNT), you can consider it O(1).",
@@ -49,6 +52,7 @@ const struct command command_table_stream_range[] = {
         .id = COMMAND_ID_XPENDING,
         STREAM_COMMAND,
         .arity = -3,
+        .syntax = "key group [[IDLE min-idle-time:int] start end count:int [consumer]]",
         .flags = COMMAND_READ,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "5.0.0",

@@ -18,6 +18,7 @@ const struct command command_table_stream_read[] = {
         .id = COMMAND_ID_XREAD,
         STREAM_COMMAND,
         .arity = -4,
+        .syntax = "[COUNT count:int] [BLOCK milliseconds:int] <STREAMS key ... id ...>",
         .flags = COMMAND_READ | COMMAND_BLOCKING,
         .keys = {.first = 2, .last = -1, .step = 1, .access = "RO access", .streams_at = first_key},
         .since = "5.0.0",
@@ -34,6 +35,8 @@ const struct command command_table_stream_read[] = {
         .id = COMMAND_ID_XREADGROUP,
         STREAM_COMMAND,
         .arity = -7,
+        .syntax = "<GROUP group consumer> [COUNT count:int] [BLOCK milliseconds:int] [NOACK] "
+                  "<STREAMS key ... id ...>",
         .flags = COMMAND_WRITE | COMMAND_BLOCKING,
         .keys = {.first = 5, .last = -1, .step = 1, .access = "RO access", .streams_at = first_key},
         .since = "5.0.0",

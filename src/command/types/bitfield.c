@@ -16,6 +16,9 @@ const struct command command_table_bitfield[] = {
         .growth_of = bitfield_growth,
         ONE_SHARD_COMMAND(SECTION_BITMAP),
         .arity = -2,
+        .syntax = "key [<GET encoding offset:int | [OVERFLOW <WRAP | SAT | FAIL>] "
+                  "<SET encoding offset:int value:int "
+                  "| INCRBY encoding offset:int increment:int>> ...]",
         .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_GROWS,
         .keys = {.first = 1,
                  .last = 1,
@@ -32,6 +35,7 @@ const struct command command_table_bitfield[] = {
         .id = COMMAND_ID_BITFIELD_RO,
         ONE_SHARD_COMMAND(SECTION_BITMAP),
         .arity = -2,
+        .syntax = "key [<GET encoding offset:int> ...]",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "6.0.0",

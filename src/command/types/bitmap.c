@@ -18,6 +18,7 @@ static bool has_later_operator(const struct bytes *args, size_t arg_count);
 
 #define BITOP_ROW                                                                                  \
     .name = "bitop", .handler = bitop_run, ONE_SHARD_COMMAND(SECTION_BITMAP), .arity = -4,         \
+    .syntax = "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey:key key ...",           \
     .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_COPIES | COMMAND_GROWS,                    \
     .keys = {.first = 2, .last = -1, .step = 1, .access = "OW update | RO access"},                \
     .since = "2.6.0", .complexity = "O(N)",                                                        \
@@ -35,6 +36,7 @@ const struct command command_table_bitmap[] = {
         .growth_of = setbit_growth,
         ONE_SHARD_COMMAND(SECTION_BITMAP),
         .arity = 4,
+        .syntax = "key offset:int value:int",
         .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_GROWS,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
         .since = "2.2.0",
@@ -47,6 +49,7 @@ const struct command command_table_bitmap[] = {
         .id = COMMAND_ID_GETBIT,
         ONE_SHARD_COMMAND(SECTION_BITMAP),
         .arity = 3,
+        .syntax = "key offset:int",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.2.0",
@@ -59,6 +62,7 @@ const struct command command_table_bitmap[] = {
         .id = COMMAND_ID_BITCOUNT,
         ONE_SHARD_COMMAND(SECTION_BITMAP),
         .arity = -2,
+        .syntax = "key [start:int end:int [BYTE | BIT]]",
         .flags = COMMAND_READ,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.6.0",
@@ -71,6 +75,7 @@ const struct command command_table_bitmap[] = {
         .id = COMMAND_ID_BITPOS,
         ONE_SHARD_COMMAND(SECTION_BITMAP),
         .arity = -3,
+        .syntax = "key bit:int [start:int [end:int [BYTE | BIT]]]",
         .flags = COMMAND_READ,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.8.7",

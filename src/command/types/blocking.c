@@ -26,13 +26,14 @@ static enum command_result blocking_run(struct command_call *call);
 
 #define LIST_POP_COMMAND                                                                           \
     BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),                                              \
-        .arity = -3, .flags = POPS, .keys = {KEYS_BEFORE_TIMEOUT}, .since = "2.0.0",               \
+        .arity = -3, .syntax = "key ... timeout:double", .flags = POPS,                            \
+        .keys = {KEYS_BEFORE_TIMEOUT}, .since = "2.0.0",                                           \
         .complexity = "O(N) where N is the number of provided keys."
 
 #define ZSET_POP_COMMAND                                                                           \
     BLOCKING_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET),                                        \
-        .arity = -3, .flags = POPS | COMMAND_FAST, .keys = {KEYS_BEFORE_TIMEOUT},                  \
-        .since = "5.0.0",                                                                          \
+        .arity = -3, .syntax = "key ... timeout:double", .flags = POPS | COMMAND_FAST,             \
+        .keys = {KEYS_BEFORE_TIMEOUT}, .since = "5.0.0",                                           \
         .complexity = "O(log(N)) with N being the number of elements in the sorted set."
 
 const struct command command_table_blocking[] = {
@@ -53,6 +54,7 @@ const struct command command_table_blocking[] = {
         .id = COMMAND_ID_BLMOVE,
         BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
         .arity = 6,
+        .syntax = "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT> timeout:double",
         .flags = MOVES,
         .keys = {KEYS_OF_MOVE},
         .since = "6.2.0",
@@ -65,6 +67,7 @@ const struct command command_table_blocking[] = {
         .id = COMMAND_ID_BRPOPLPUSH,
         BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
         .arity = 4,
+        .syntax = "source:key destination:key timeout:double",
         .flags = MOVES,
         .keys = {KEYS_OF_MOVE},
         .since = "2.2.0",
@@ -77,6 +80,7 @@ const struct command command_table_blocking[] = {
         .id = COMMAND_ID_BLMPOP,
         BLOCKING_COMMAND(SECTION_LIST, OBJECT_TYPE_LIST),
         .arity = -5,
+        .syntax = "timeout:double numkeys:int key ... <LEFT | RIGHT> [COUNT count:int]",
         .flags = POPS,
         .keys = {KEYS_COUNTED},
         .since = "7.0.0",
@@ -103,6 +107,7 @@ const struct command command_table_blocking[] = {
         .id = COMMAND_ID_BZMPOP,
         BLOCKING_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET),
         .arity = -5,
+        .syntax = "timeout:double numkeys:int key ... <MIN | MAX> [COUNT count:int]",
         .flags = POPS,
         .keys = {KEYS_COUNTED},
         .since = "7.0.0",

@@ -18,6 +18,7 @@ const struct command command_table_collection_random[] = {
         RANDOM_COMMAND,
         .id = COMMAND_ID_HRANDFIELD,
         HASH_COMMAND,
+        .syntax = "key [count:int [WITHVALUES]]",
         .since = "6.2.0",
         .complexity = "O(N) where N is the number of fields returned",
         .summary = "Get one or multiple random fields from a hash",
@@ -27,6 +28,7 @@ const struct command command_table_collection_random[] = {
         RANDOM_COMMAND,
         .id = COMMAND_ID_SRANDMEMBER,
         SET_COMMAND,
+        .syntax = "key [count:int]",
         .since = "1.0.0",
         .complexity = "Without the count argument O(1), otherwise O(N) where N is the absolute "
                       "value of the passed count.",
@@ -37,6 +39,7 @@ const struct command command_table_collection_random[] = {
         RANDOM_COMMAND,
         .id = COMMAND_ID_ZRANDMEMBER,
         ZSET_COMMAND,
+        .syntax = "key [count:int [WITHSCORES]]",
         .since = "6.2.0",
         .complexity = "O(N) where N is the number of elements returned",
         .summary = "Get one or multiple random elements from a sorted set",

@@ -15,6 +15,7 @@ static enum command_result scan_run(struct command_call *call);
 
 #define HSCAN_ROW(id_, level_)                                                                     \
     .name = "hscan", SCAN_COMMAND, .form = COLLECTION_PAIRS, .id = (id_),                          \
+    .syntax = "key cursor:int [MATCH pattern] [COUNT count:int] [NOVALUES]",                       \
     COLLECTION_COMMAND(SECTION_HASH, OBJECT_TYPE_HASH, level_),                                    \
     .summary = "Incrementally iterate hash fields and associated values"
 
@@ -43,6 +44,7 @@ const struct command command_table_collection_scan[] = {
         .form = COLLECTION_FIELDS,
         .id = COMMAND_ID_SSCAN,
         SET_COMMAND,
+        .syntax = "key cursor:int [MATCH pattern] [COUNT count:int]",
         .summary = "Incrementally iterate Set elements",
     },
     {
@@ -51,6 +53,7 @@ const struct command command_table_collection_scan[] = {
         .form = COLLECTION_PAIRS | COLLECTION_SCORE_TEXTS,
         .id = COMMAND_ID_ZSCAN,
         ZSET_COMMAND,
+        .syntax = "key cursor:int [MATCH pattern] [COUNT count:int]",
         .summary = "Incrementally iterate sorted sets elements and associated scores",
     },
     {.name = NULL},

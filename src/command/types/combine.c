@@ -11,12 +11,12 @@
 static enum command_result combine_run(struct command_call *call);
 
 #define SET_READ_COMMAND                                                                           \
-    .handler = combine_run, SET_COMMAND, .arity = -2, .flags = COMMAND_READ,                       \
+    .handler = combine_run, SET_COMMAND, .arity = -2, .syntax = "key ...", .flags = COMMAND_READ,  \
     .keys = {.first = 1, .last = -1, .step = 1, .access = "RO access"}, .since = "1.0.0",          \
     .tips = "nondeterministic_output_order"
 
 #define SET_STORE_COMMAND                                                                          \
-    .handler = combine_run, SET_COMMAND, .arity = -3,                                              \
+    .handler = combine_run, SET_COMMAND, .arity = -3, .syntax = "destination:key key ...",         \
     .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_COPIES, .since = "1.0.0"
 
 #define ZSET_READ_COMMAND                                                                          \
@@ -87,6 +87,7 @@ const struct command command_table_combine[] = {
         .id = COMMAND_ID_SINTERCARD,
         SET_COMMAND,
         .arity = -3,
+        .syntax = "numkeys:int key ... [LIMIT limit:int]",
         .flags = COMMAND_READ,
         .keys = {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RO access"},
         .since = "7.0.0",
@@ -98,6 +99,8 @@ const struct command command_table_combine[] = {
         .name = "zunion",
         ZSET_READ_COMMAND,
         .id = COMMAND_ID_ZUNION,
+        .syntax = "numkeys:int key ... [WEIGHTS weight:double ...] [AGGREGATE <SUM | MIN | MAX>] "
+                  "[WITHSCORES]",
         .since = "6.2.0",
         .complexity = "O(N)+O(M*log(M)) with N being the sum of the sizes of the input sorted "
                       "sets, and M being the number of elements in the resulting sorted set.",
@@ -107,6 +110,8 @@ const struct command command_table_combine[] = {
         .name = "zunionstore",
         ZSET_STORE_COMMAND,
         .id = COMMAND_ID_ZUNIONSTORE,
+        .syntax = "destination:key numkeys:int key ... [WEIGHTS weight:double ...] [AGGREGATE <SUM "
+                  "| MIN | MAX>]",
         .since = "2.0.0",
         .complexity = "O(N)+O(M log(M)) with N being the sum of the sizes of the input sorted "
                       "sets, and M being the number of elements in the resulting sorted set.",
@@ -116,6 +121,8 @@ const struct command command_table_combine[] = {
         .name = "zinter",
         ZSET_READ_COMMAND,
         .id = COMMAND_ID_ZINTER,
+        .syntax = "numkeys:int key ... [WEIGHTS weight:double ...] [AGGREGATE <SUM | MIN | MAX>] "
+                  "[WITHSCORES]",
         .since = "6.2.0",
         .complexity = "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
                       "being the number of input sorted sets and M being the number of elements in "
@@ -126,6 +133,8 @@ const struct command command_table_combine[] = {
         .name = "zinterstore",
         ZSET_STORE_COMMAND,
         .id = COMMAND_ID_ZINTERSTORE,
+        .syntax = "destination:key numkeys:int key ... [WEIGHTS weight:double ...] [AGGREGATE <SUM "
+                  "| MIN | MAX>]",
         .since = "2.0.0",
         .complexity = "O(N*K)+O(M*log(M)) worst case with N being the smallest input sorted set, K "
                       "being the number of input sorted sets and M being the number of elements in "
@@ -136,6 +145,7 @@ const struct command command_table_combine[] = {
         .name = "zdiff",
         ZSET_READ_COMMAND,
         .id = COMMAND_ID_ZDIFF,
+        .syntax = "numkeys:int key ... [WITHSCORES]",
         .since = "6.2.0",
         .complexity =
             "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the "
@@ -146,6 +156,7 @@ const struct command command_table_combine[] = {
         .name = "zdiffstore",
         ZSET_STORE_COMMAND,
         .id = COMMAND_ID_ZDIFFSTORE,
+        .syntax = "destination:key numkeys:int key ...",
         .since = "6.2.0",
         .complexity =
             "O(L + (N-K)log(N)) worst case where L is the total number of elements in all the "
@@ -156,6 +167,7 @@ const struct command command_table_combine[] = {
         .name = "zintercard",
         ZSET_READ_COMMAND,
         .id = COMMAND_ID_ZINTERCARD,
+        .syntax = "numkeys:int key ... [LIMIT limit:int]",
         .since = "7.0.0",
         .complexity = "O(N*K) worst case with N being the smallest input sorted set, K being the "
                       "number of input sorted sets.",

@@ -17,7 +17,7 @@ static enum command_result hincrby_run(struct command_call *call);
 static enum command_result hincrbyfloat_run(struct command_call *call);
 
 #define HSET_COMMAND                                                                               \
-    .handler = hset_run, HASH_COMMAND, .arity = -4,                                                \
+    .handler = hset_run, HASH_COMMAND, .arity = -4, .syntax = "key <field value> ...",             \
     .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,                                         \
     .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"}, .since = "2.0.0"
 
@@ -28,6 +28,7 @@ const struct command command_table_hash[] = {
         .id = COMMAND_ID_HGET,
         HASH_COMMAND,
         .arity = 3,
+        .syntax = "key field",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.0.0",
@@ -40,6 +41,7 @@ const struct command command_table_hash[] = {
         .id = COMMAND_ID_HMGET,
         HASH_COMMAND,
         .arity = -3,
+        .syntax = "key field ...",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "2.0.0",
@@ -52,6 +54,7 @@ const struct command command_table_hash[] = {
         .id = COMMAND_ID_HEXISTS,
         HASH_COMMAND,
         .arity = 3,
+        .syntax = "key field",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO"},
         .since = "2.0.0",
@@ -64,6 +67,7 @@ const struct command command_table_hash[] = {
         .id = COMMAND_ID_HSTRLEN,
         HASH_COMMAND,
         .arity = 3,
+        .syntax = "key field",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO"},
         .since = "3.2.0",
@@ -91,6 +95,7 @@ const struct command command_table_hash[] = {
         .id = COMMAND_ID_HSETNX,
         HASH_COMMAND,
         .arity = 4,
+        .syntax = "key field value",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW insert"},
         .since = "2.0.0",
@@ -103,6 +108,7 @@ const struct command command_table_hash[] = {
         .id = COMMAND_ID_HDEL,
         HASH_COMMAND,
         .arity = -3,
+        .syntax = "key field ...",
         .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW delete"},
         .since = "2.0.0",
@@ -115,6 +121,7 @@ const struct command command_table_hash[] = {
         .id = COMMAND_ID_HINCRBY,
         HASH_COMMAND,
         .arity = 4,
+        .syntax = "key field increment:int",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
         .since = "2.0.0",
@@ -127,6 +134,7 @@ const struct command command_table_hash[] = {
         .id = COMMAND_ID_HINCRBYFLOAT,
         HASH_COMMAND,
         .arity = 4,
+        .syntax = "key field increment:double",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
         .since = "2.6.0",

@@ -5,7 +5,7 @@
 static enum command_result all_run(struct command_call *call);
 
 #define WHOLE_HASH_COMMAND                                                                         \
-    .handler = all_run, HASH_COMMAND, .arity = 2, .flags = COMMAND_READ,                           \
+    .handler = all_run, HASH_COMMAND, .arity = 2, .syntax = "key", .flags = COMMAND_READ,          \
     .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"}, .since = "2.0.0",           \
     .complexity = "O(N) where N is the size of the hash.", .tips = "nondeterministic_output_order"
 
@@ -16,6 +16,7 @@ const struct command command_table_hash_all[] = {
         .id = COMMAND_ID_HLEN,
         HASH_COMMAND,
         .arity = 2,
+        .syntax = "key",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO"},
         .since = "2.0.0",

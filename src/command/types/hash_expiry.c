@@ -24,7 +24,8 @@ static bool only_deletes(struct command_call *call);
     .since = "7.4.0", .complexity = FIELDS_COMPLEXITY
 
 #define TTL_COMMAND                                                                                \
-    .handler = httl_run, FIELDS_COMMAND, .arity = -5, .flags = COMMAND_READ | COMMAND_FAST,        \
+    .handler = httl_run, FIELDS_COMMAND, .arity = -5,                                              \
+    .syntax = "key <FIELDS numfields:int field ...>", .flags = COMMAND_READ | COMMAND_FAST,        \
     .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"}, .since = "7.4.0",           \
     .complexity = FIELDS_COMPLEXITY
 
@@ -34,6 +35,7 @@ const struct command command_table_hash_expiry[] = {
         EXPIRE_COMMAND,
         .form = EXPIRY_EX,
         .id = COMMAND_ID_HEXPIRE,
+        .syntax = "key seconds:int [NX | XX | GT | LT] <FIELDS numfields:int field ...>",
         .summary = "Set expiry for hash field using relative time to expire (seconds)",
     },
     {
@@ -41,6 +43,7 @@ const struct command command_table_hash_expiry[] = {
         EXPIRE_COMMAND,
         .form = EXPIRY_PX,
         .id = COMMAND_ID_HPEXPIRE,
+        .syntax = "key milliseconds:int [NX | XX | GT | LT] <FIELDS numfields:int field ...>",
         .summary = "Set expiry for hash field using relative time to expire (milliseconds)",
     },
     {
@@ -48,6 +51,8 @@ const struct command command_table_hash_expiry[] = {
         EXPIRE_COMMAND,
         .form = EXPIRY_EXAT,
         .id = COMMAND_ID_HEXPIREAT,
+        .syntax = "key unix-time-seconds:time [NX | XX | GT | LT] "
+                  "<FIELDS numfields:int field ...>",
         .summary = "Set expiry for hash field using an absolute Unix timestamp (seconds)",
     },
     {
@@ -55,6 +60,8 @@ const struct command command_table_hash_expiry[] = {
         EXPIRE_COMMAND,
         .form = EXPIRY_PXAT,
         .id = COMMAND_ID_HPEXPIREAT,
+        .syntax = "key unix-time-milliseconds:time [NX | XX | GT | LT] "
+                  "<FIELDS numfields:int field ...>",
         .summary = "Set expiry for hash field using an absolute Unix timestamp (milliseconds)",
     },
     {
@@ -91,6 +98,7 @@ const struct command command_table_hash_expiry[] = {
         .id = COMMAND_ID_HPERSIST,
         FIELDS_COMMAND,
         .arity = -5,
+        .syntax = "key <FIELDS numfields:int field ...>",
         .flags = COMMAND_WRITE | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"},
         .since = "7.4.0",
@@ -103,6 +111,7 @@ const struct command command_table_hash_expiry[] = {
         .id = COMMAND_ID_HGETDEL,
         FIELDS_COMMAND,
         .arity = -5,
+        .syntax = "key <FIELDS numfields:int field ...>",
         .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"},
         .since = "8.0.0",
@@ -115,6 +124,9 @@ const struct command command_table_hash_expiry[] = {
         .id = COMMAND_ID_HGETEX,
         FIELDS_COMMAND,
         .arity = -5,
+        .syntax = "key [EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time "
+                  "| PXAT unix-time-milliseconds:time | PERSIST] "
+                  "<FIELDS numfields:int field ...>",
         .flags = COMMAND_WRITE | COMMAND_FAST,
         .keys = {.first = 1,
                  .last = 1,
@@ -132,6 +144,9 @@ const struct command command_table_hash_expiry[] = {
         .id = COMMAND_ID_HSETEX,
         FIELDS_COMMAND,
         .arity = -6,
+        .syntax = "key [NX | XX] [FNX | FXX] [EX seconds:int | PX milliseconds:int "
+                  "| EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL] "
+                  "<FIELDS numfields:int <field value> ...>",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"},
         .since = "8.0.0",

@@ -21,6 +21,7 @@ const struct command command_table_hyperloglog[] = {
         ONE_SHARD_COMMAND(SECTION_HYPERLOGLOG),
         .level = LEVEL_SETS,
         .arity = -2,
+        .syntax = "key [element ...]",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW insert"},
         .growth_of = dense_growth,
@@ -35,6 +36,7 @@ const struct command command_table_hyperloglog[] = {
         ONE_SHARD_COMMAND(SECTION_HYPERLOGLOG),
         .level = LEVEL_SETS,
         .arity = -2,
+        .syntax = "key ...",
         .flags = COMMAND_READ,
         .keys =
             {
@@ -59,6 +61,7 @@ const struct command command_table_hyperloglog[] = {
         ONE_SHARD_COMMAND(SECTION_HYPERLOGLOG),
         .level = LEVEL_SETS,
         .arity = -2,
+        .syntax = "destkey:key [sourcekey:key ...]",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_REWRITES,
         .keys = {.first = 1, .last = -1, .step = 1, .access = "RW access insert|RO access"},
         .growth_of = dense_growth,

@@ -14,6 +14,7 @@ const struct command command_table_lcs[] = {
         .id = COMMAND_ID_LCS,
         ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = -3,
+        .syntax = "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:int] [WITHMATCHLEN]",
         .flags = COMMAND_READ,
         .keys = {.first = 1, .last = 2, .step = 1, .access = "RO access"},
         .since = "7.0.0",

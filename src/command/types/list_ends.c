@@ -11,14 +11,14 @@ static enum command_result lmove_run(struct command_call *call);
 static enum command_result rpoplpush_run(struct command_call *call);
 
 #define PUSH_COMMAND                                                                               \
-    .handler = push_run, LIST_COMMAND, .arity = -3,                                                \
+    .handler = push_run, LIST_COMMAND, .arity = -3, .syntax = "key element ...",                   \
     .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,                                         \
     .keys = {.first = 1, .last = 1, .step = 1, .access = "RW insert"},                             \
     .complexity = "O(1) for each element added, so O(N) to add N elements when the command is "    \
                   "called with multiple arguments."
 
 #define POP_COMMAND                                                                                \
-    .handler = pop_run, LIST_COMMAND, .arity = -2,                                                 \
+    .handler = pop_run, LIST_COMMAND, .arity = -2, .syntax = "key [count:int]",                    \
     .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,                                         \
     .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"}, .since = "1.0.0",    \
     .complexity = "O(N) where N is the number of elements returned"
@@ -76,6 +76,7 @@ const struct command command_table_list_ends[] = {
         .id = COMMAND_ID_LMPOP,
         LIST_COMMAND,
         .arity = -4,
+        .syntax = "numkeys:int key ... <LEFT | RIGHT> [COUNT count:int]",
         .flags = COMMAND_WRITE | COMMAND_FREES,
         .keys =
             {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RW access delete"},
@@ -90,6 +91,7 @@ const struct command command_table_list_ends[] = {
         .id = COMMAND_ID_LMOVE,
         LIST_COMMAND,
         .arity = 5,
+        .syntax = "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT>",
         .flags = COMMAND_WRITE | COMMAND_GROWS,
         .keys = {.first = 1, .last = 2, .step = 1, .access = "RW access delete|RW insert"},
         .since = "6.2.0",
@@ -102,6 +104,7 @@ const struct command command_table_list_ends[] = {
         .id = COMMAND_ID_RPOPLPUSH,
         LIST_COMMAND,
         .arity = 3,
+        .syntax = "source:key destination:key",
         .flags = COMMAND_WRITE | COMMAND_GROWS,
         .keys = {.first = 1, .last = 2, .step = 1, .access = "RW access delete|RW insert"},
         .since = "1.2.0",

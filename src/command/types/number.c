@@ -30,6 +30,7 @@ const struct command command_table_number[] = {
         .handler = incr_run,
         .id = COMMAND_ID_INCR,
         .arity = 2,
+        .syntax = "key",
         .summary = "Increment the integer value of a key by one",
     },
     {
@@ -38,6 +39,7 @@ const struct command command_table_number[] = {
         .handler = decr_run,
         .id = COMMAND_ID_DECR,
         .arity = 2,
+        .syntax = "key",
         .summary = "Decrement the integer value of a key by one",
     },
     {
@@ -46,6 +48,7 @@ const struct command command_table_number[] = {
         .handler = incr_run,
         .id = COMMAND_ID_INCRBY,
         .arity = 3,
+        .syntax = "key increment:int",
         .summary = "Increment the integer value of a key by the given amount",
     },
     {
@@ -54,6 +57,7 @@ const struct command command_table_number[] = {
         .handler = decr_run,
         .id = COMMAND_ID_DECRBY,
         .arity = 3,
+        .syntax = "key decrement:int",
         .summary = "Decrement the integer value of a key by the given number",
     },
     {
@@ -62,6 +66,7 @@ const struct command command_table_number[] = {
         .id = COMMAND_ID_INCRBYFLOAT,
         ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 3,
+        .syntax = "key increment:double",
         .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
         .since = "2.6.0",

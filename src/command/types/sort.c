@@ -58,6 +58,8 @@ const struct command command_table_sort[] = {
                 .options = sort_options,
                 .finds_more = has_patterns,
             },
+        .syntax = "key [BY pattern] [LIMIT offset:int count:int] [<GET pattern> ...] [ASC "
+                  "| DESC] [ALPHA] [STORE destination:key]",
         .since = "1.0.0",
         .summary = "Sort the elements in a list, set or sorted set",
     },
@@ -75,6 +77,8 @@ const struct command command_table_sort[] = {
                 .options = sort_ro_options,
                 .finds_more = has_patterns,
             },
+        .syntax = "key [BY pattern] [LIMIT offset:int count:int] [<GET pattern> ...] [ASC "
+                  "| DESC] [ALPHA]",
         .since = "7.0.0",
         .summary = "Sort the elements in a list, set or sorted set. Read-only variant of SORT.",
     },

@@ -11,7 +11,8 @@ static enum command_result setrange_run(struct command_call *call);
 static uint64_t setrange_growth(const struct bytes *args, size_t arg_count);
 
 #define GETRANGE_COMMAND                                                                           \
-    .handler = getrange_run, ONE_SHARD_COMMAND(SECTION_STRING), .arity = 4, .flags = COMMAND_READ, \
+    .handler = getrange_run, ONE_SHARD_COMMAND(SECTION_STRING), .arity = 4,                        \
+    .syntax = "key start:int end:int", .flags = COMMAND_READ,                                      \
     .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},                             \
     .complexity =                                                                                  \
         "O(N) where N is the length of the returned string. The complexity is ultimately "         \
@@ -26,6 +27,7 @@ const struct command command_table_string_range[] = {
         .id = COMMAND_ID_APPEND,
         ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 3,
+        .syntax = "key value",
         .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW insert"},
         .since = "2.0.0",
@@ -38,6 +40,7 @@ const struct command command_table_string_range[] = {
         .id = COMMAND_ID_STRLEN,
         ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 2,
+        .syntax = "key",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO"},
         .since = "2.2.0",
@@ -63,6 +66,7 @@ const struct command command_table_string_range[] = {
         .growth_of = setrange_growth,
         ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 4,
+        .syntax = "key offset:int value",
         .flags = COMMAND_WRITE | COMMAND_REWRITES | COMMAND_GROWS,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"},
         .since = "2.2.0",

@@ -12,6 +12,9 @@ static bool has_comparison(const struct bytes *args, size_t arg_count);
 
 #define SET_COMMAND_ROW                                                                            \
     .name = "set", .handler = set_run, ONE_SHARD_COMMAND(SECTION_STRING), .arity = -3,             \
+    .syntax = "key value [NX | XX | IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest "       \
+              "| IFDNE ifdne-digest] [GET] [EX seconds:int | PX milliseconds:int "                 \
+              "| EXAT unix-time-seconds:time | PXAT unix-time-milliseconds:time | KEEPTTL]",       \
     .flags = COMMAND_WRITE | COMMAND_GROWS,                                                        \
     .keys = {.first = 1,                                                                           \
              .last = 1,                                                                            \
@@ -36,6 +39,7 @@ const struct command command_table_string_set[] = {
         SETEX_COMMAND,
         .form = EXPIRY_EX,
         .id = COMMAND_ID_SETEX,
+        .syntax = "key seconds:int value",
         .since = "2.0.0",
         .summary = "Set the value and expiration of a key",
     },
@@ -44,6 +48,7 @@ const struct command command_table_string_set[] = {
         SETEX_COMMAND,
         .form = EXPIRY_PX,
         .id = COMMAND_ID_PSETEX,
+        .syntax = "key milliseconds:int value",
         .since = "2.6.0",
         .summary = "Set the value and expiration in milliseconds of a key",
     },
@@ -53,6 +58,7 @@ const struct command command_table_string_set[] = {
         .id = COMMAND_ID_SETNX,
         ONE_SHARD_COMMAND(SECTION_STRING),
         .arity = 3,
+        .syntax = "key value",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "OW insert"},
         .since = "1.0.0",

@@ -11,7 +11,7 @@ static enum command_result zadd_run(struct command_call *call);
 #define RANK_ROW(id_, level_)                                                                      \
     .handler = zrank_run, .id = (id_),                                                             \
     COLLECTION_COMMAND(SECTION_SORTED_SET, OBJECT_TYPE_ZSET, level_), .arity = -3, .arity_max = 4, \
-    .flags = COMMAND_READ | COMMAND_FAST,                                                          \
+    .syntax = "key member [WITHSCORE]", .flags = COMMAND_READ | COMMAND_FAST,                      \
     .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"}, .since = "2.0.0",           \
     .complexity = "O(log(N))"
 #define ZRANK_ROW(id, level)                                                                       \
@@ -39,6 +39,7 @@ const struct command command_table_zset[] = {
         .id = COMMAND_ID_ZCARD,
         ZSET_COMMAND,
         .arity = 2,
+        .syntax = "key",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO"},
         .since = "1.2.0",
@@ -51,6 +52,7 @@ const struct command command_table_zset[] = {
         .id = COMMAND_ID_ZSCORE,
         ZSET_COMMAND,
         .arity = 3,
+        .syntax = "key member",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "1.2.0",
@@ -63,6 +65,7 @@ const struct command command_table_zset[] = {
         .id = COMMAND_ID_ZMSCORE,
         ZSET_COMMAND,
         .arity = -3,
+        .syntax = "key member ...",
         .flags = COMMAND_READ | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RO access"},
         .since = "6.2.0",
@@ -81,6 +84,7 @@ const struct command command_table_zset[] = {
         .id = COMMAND_ID_ZADD,
         ZSET_COMMAND,
         .arity = -4,
+        .syntax = "key [NX | XX] [GT | LT] [CH] [INCR] <score:double member> ...",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW update"},
         .since = "1.2.0",
@@ -95,6 +99,7 @@ const struct command command_table_zset[] = {
         .id = COMMAND_ID_ZINCRBY,
         ZSET_COMMAND,
         .arity = 4,
+        .syntax = "key increment:double member",
         .flags = COMMAND_WRITE | COMMAND_GROWS | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access update"},
         .since = "1.2.0",
@@ -107,6 +112,7 @@ const struct command command_table_zset[] = {
         .id = COMMAND_ID_ZREM,
         ZSET_COMMAND,
         .arity = -3,
+        .syntax = "key member ...",
         .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,
         .keys = {.first = 1, .last = 1, .step = 1, .access = "RW delete"},
         .since = "1.2.0",

@@ -6,7 +6,7 @@ static enum command_result zpop_run(struct command_call *call);
 static enum command_result zmpop_run(struct command_call *call);
 
 #define POP_COMMAND                                                                                \
-    .handler = zpop_run, ZSET_COMMAND, .arity = -2,                                                \
+    .handler = zpop_run, ZSET_COMMAND, .arity = -2, .syntax = "key [count:int]",                   \
     .flags = COMMAND_WRITE | COMMAND_FREES | COMMAND_FAST,                                         \
     .keys = {.first = 1, .last = 1, .step = 1, .access = "RW access delete"}, .since = "5.0.0",    \
     .complexity = "O(log(N)*M) with N being the number of elements in the sorted set, and M "      \
@@ -31,6 +31,7 @@ const struct command command_table_zset_pop[] = {
         .id = COMMAND_ID_ZMPOP,
         ZSET_COMMAND,
         .arity = -4,
+        .syntax = "numkeys:int key ... <MIN | MAX> [COUNT count:int]",
         .flags = COMMAND_WRITE | COMMAND_FREES,
         .keys =
             {.first = 2, .last = -1, .step = 1, .is_counted = true, .access = "RW access delete"},

@@ -108,7 +108,7 @@ TEST(docs)
     CHECK(strstr(docs, "$6\r\nconfig\r\n%5\r\n$7\r\nsummary") != NULL);
     CHECK(strstr(docs, "$11\r\nsubcommands\r\n%5\r\n") != NULL);
     /* Without a complexity, as in Redis. */
-    CHECK(strstr(ask(f, "COMMAND DOCS lolwut"), "$6\r\nlolwut\r\n%3\r\n") != NULL);
+    CHECK(strstr(ask(f, "COMMAND DOCS lolwut"), "$6\r\nlolwut\r\n%4\r\n") != NULL);
     fake_server_deinit(f);
 }
 
