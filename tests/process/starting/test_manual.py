@@ -30,7 +30,7 @@ from typing import NamedTuple
 import helpers  # noqa: F401
 from lib import BINARY, BUILD, ROOT, Skipped, check, check_eq, run
 
-PAGES = ("README.md", "docs/start/*.md", "docs/build/*.md")
+PAGES = ("README.md", "docs/start/*.md", "docs/build/*.md", "docs/reference/*-commands.md")
 # The readers of these are in the checkout. All others have installed the program.
 IN_THE_CHECKOUT = ("README.md", "docs/start/install.md")
 COMMAND_SECONDS = 100
@@ -157,7 +157,9 @@ class Block(NamedTuple):
 
 def blocks_of(page: str) -> list[Block]:
     pattern = r"(?ms)(?:^<!-- run by (\S+) -->\n)?^```(\w*)\n(.*?)^```"
-    return [Block(*found) for found in re.findall(pattern, (ROOT / page).read_text())]
+    blocks = [Block(*found) for found in re.findall(pattern, (ROOT / page).read_text())]
+    # The reference shows the syntax of a command as plain text.
+    return [b for b in blocks if b.kind != "text" or not page.startswith("docs/reference/")]
 
 
 def played_blocks_of(page: str) -> list[Block]:
