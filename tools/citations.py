@@ -1,6 +1,6 @@
 """Finds what a text names although it does not exist: rules, options, commands, pages and files.
 
-Options and commands are looked up in docs/reference/configuration.md and docs/reference/commands.md. Both pages are
+Options and commands are looked up in the generated pages of docs/reference. Those are
 checked against the program's tables, so nothing has to be built for this.
 """
 
@@ -14,6 +14,7 @@ import files
 RULE = re.compile(r"\b(?!(?:UTF|CRC|SHA|L?GPL|LICENSE)-)(?:[A-Z]{2,}-|G)[1-9]\d*\b")
 # A pattern that begins with a literal is found many times faster than one that looks behind first.
 NUMBERED = re.compile(r"-(?<=[A-Z]-)[1-9]|G[1-9]")
+VERB_SECTION = re.compile(r"(?ms)^## ([a-z]+)$(.*?)(?=^## |\Z)")
 OPTION = re.compile(r"--(?<![\w-]--)[a-z]\w*(?:-\w+)*(?![\w-])")
 CAPITALS = r"[A-Z][A-Z_-]*[A-Z](?![\w-])"
 ADVICE = re.compile(rf"(?i:[;:.,] (?:see|use|try|run|send)) ({CAPITALS})")
@@ -60,6 +61,10 @@ def anchors(text: str) -> set[str]:
     return {re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings}
 
 
+def options_listed(tables: str) -> set[str]:
+    return COMMON_OPTIONS | set(OPTION.findall("".join(FIRST_CELL.findall(tables))))
+
+
 def strings(text: str) -> Iterator[tuple[int, str]]:
     """Yields the strings of C code with their line numbers, adjacent literals joined."""
     for match in files.COMMENT_OR_TEXT.finditer(text):
@@ -77,12 +82,10 @@ class Tree:
         self.rules = set(re.findall(r"(?m)^- \*\*(\S+)\*\*", texts["docs/internals/rules.md"]))
         self.targets = set(re.findall(r"(?m)^([a-z-]+):", texts["Makefile"]))
         self.verbs = {
-            verb: COMMON_OPTIONS | set(OPTION.findall("".join(FIRST_CELL.findall(section))))
-            for section in re.findall(
-                r"(?ms)^## ([a-z].*?)(?=^## |\Z)", texts["docs/reference/configuration.md"]
-            )
-            for verb in section.partition("\n")[0].split(", ")
+            verb: options_listed(section)
+            for verb, section in VERB_SECTION.findall(texts["docs/reference/tools.md"])
         }
+        self.verbs["server"] = options_listed(texts["docs/reference/options.md"])
         self.options = COMMON_OPTIONS.union(*self.verbs.values())
         self.mentions = {n: OPTION.findall(t) for n, t in texts.items() if not n.endswith(".md")}
         rows = re.findall(

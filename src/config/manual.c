@@ -1,12 +1,19 @@
 #include "config/manual.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/assert.h"
 #include "config/parser.h"
 #include "config/spelling.h"
 
 #define TEXT_BYTES_MAX (64u * KIB)
+
+/* A list of these ends with one whose status is NULL. */
+struct outcome {
+    const char *status;
+    const char *meaning;
+};
 
 /* The texts contain the line breaks that --help shows. */
 struct verb {
@@ -15,7 +22,8 @@ struct verb {
     const char *summary; /* its line in the list of verbs */
     const char *about;   /* NULL if the summary says all */
     const struct option *options;
-    const char *behind; /* text shown after the options, or NULL */
+    const char *behind;             /* text shown after the options, or NULL */
+    const struct outcome *outcomes; /* NULL if the usual ones say all */
     bool takes_word;
 };
 
@@ -24,16 +32,95 @@ static const struct option no_options[] = {{.name = NULL}};
 static const char about_all[] =
     "A durable store that speaks the Redis protocol. Every acknowledged write is on disk.\n";
 
-static const char exit_status[] =
-    "0: done, or stopped on request. 1: a node could not start, a query or an order\n"
-    "failed, or a node of local ended by itself. 2: wrong arguments. 70: halted to protect\n"
-    "the data. The verb lock returns the status of its command, and doctor its verdict.\n";
+static const char *const topics[OPTION_TOPIC_COUNT] = {
+    [OPTION_TOPIC_NONE] = "",
+    [OPTION_TOPIC_START] = "Starting a node",
+    [OPTION_TOPIC_ADDRESSES] = "Addresses",
+    [OPTION_TOPIC_CLUSTER] = "Founding and joining a cluster",
+    [OPTION_TOPIC_PLACEMENT] = "Groups and their copies",
+    [OPTION_TOPIC_TIMEOUTS] = "Timeouts",
+    [OPTION_TOPIC_RESOURCES] = "Threads, memory and disk",
+    [OPTION_TOPIC_EVICTION] = "Eviction",
+    [OPTION_TOPIC_ACCESS] = "Passwords and access",
+    [OPTION_TOPIC_TLS] = "TLS",
+    [OPTION_TOPIC_MONITORING] = "Logs and the HTTP port",
+    [OPTION_TOPIC_CLIENTS] = "Clients in Cluster or Sentinel mode",
+    [OPTION_TOPIC_ZOOKEEPER] = "ZooKeeper clients",
+};
+
+static const struct outcome usual_outcomes[] = {
+    {"0", "The verb has done its work, or was stopped on request."},
+    {"1", "The verb has failed: a node could not start, or a query or an order got an error."},
+    {"2", "The arguments are wrong, and nothing was done."},
+    {"70", "A node has halted to protect the data."},
+    {NULL, NULL},
+};
+
+static const struct outcome server_outcomes[] = {
+    {"0",
+     "The node was stopped on request, or removed from the cluster. With --check, the options\n"
+     "are good. An expired certificate or another machine's address gets only a warning there."},
+    {"1",
+     "The node could not start, for example because its log is damaged. With --check, a\n"
+     "certificate, a key or an address cannot be used, or the directory is not writable, or\n"
+     "was founded with other options."},
+    {"2",
+     "The options are wrong. Up to 50 wrong lines are named at once, and if there are none,\n"
+     "the first conflict between options."},
+    {"70",
+     "The node has halted to protect the data, or has found that it is no member. Its last\n"
+     "line says what to do."},
+    {NULL, NULL},
+};
+
+static const struct outcome local_outcomes[] = {
+    {"1", "A node ended by itself, or had to be killed."},
+    {NULL, NULL},
+};
+
+static const struct outcome status_outcomes[] = {
+    {"0", "The node has answered, even if the cluster is not healthy. The doctor judges that."},
+    {"1", "No node has answered, or the answer was an error."},
+    {NULL, NULL},
+};
+
+static const struct outcome doctor_outcomes[] = {
+    {"0", "The verdict is `healthy`: there are no findings, or only notes."},
+    {"1",
+     "The verdict is `warning`: the cluster serves, but is at risk or slower than it could be."},
+    {"2",
+     "The verdict is `broken`: some commands or connections fail. The status is also 2 after\n"
+     "wrong arguments or credentials, or if no node's version has a doctor. Then the standard\n"
+     "output is empty, and the standard error says `no verdict`."},
+    {NULL, NULL},
+};
+
+static const struct outcome drain_outcomes[] = {
+    {"1", "The order was refused."},
+    {NULL, NULL},
+};
+
+static const struct outcome remove_outcomes[] = {
+    {"1", "The order was refused, or the node's copies have nowhere to go."},
+    {NULL, NULL},
+};
+
+static const struct outcome lock_outcomes[] = {
+    {"any", "The command has ended by itself with that status. After signal n it is 128 + n."},
+    {"1", "The lock was not granted within --wait."},
+    {"2", "The arguments are wrong."},
+    {"69", "No node answered, or the request was refused. The command was not run."},
+    {"75", "The command was ended, because the lock was lost or about to be."},
+    {"126", "The command cannot be executed."},
+    {"127", "The command was not found."},
+    {NULL, NULL},
+};
 
 static const char about_values[] =
     "An option's value follows a blank or an equals sign. A size may have a unit, as in 512M,\n"
     "64mb or 1.5 GiB; all are powers of 1024. A time may have one, as in 300ms, 5s, 5 min, 1h30m\n"
-    "or 2d; without it, TIME counts seconds and MS milliseconds. One that can hold clients up\n"
-    "needs its unit if it is above an hour.\n";
+    "or 2d; without it, TIME counts seconds and MS milliseconds. A time that can hold clients\n"
+    "up needs its unit if it is above an hour.\n";
 
 #define QUERY(name_, summary_)                                                                     \
     {                                                                                              \
@@ -41,13 +128,14 @@ static const char about_values[] =
         .options = options_query_table,                                                            \
     }
 
-/* Neighbours with the same options share a section of the man page and of the reference. */
+/* Neighbours with the same options share a section of the man page. */
 static const struct verb verbs[] = {
     {
         .name = "server",
         .usage = " --data DIR [options]",
         .summary = "runs one node",
         .options = options_server_table,
+        .outcomes = server_outcomes,
         .behind =
             "Each option is also a variable, such as DOUGONG_CACHE_MEMORY. Flags win over\n"
             "variables, and variables over the file of --config.\n"
@@ -63,8 +151,15 @@ static const struct verb verbs[] = {
             "(or SIGTERM) stops all of them. A node that dies is not restarted; the others go on "
             "while\nthey are a majority. One that you start again yourself counts again.\n",
         .options = options_local_table,
+        .outcomes = local_outcomes,
     },
-    QUERY("status", "shows who a node is and whether the cluster is healthy"),
+    {
+        .name = "status",
+        .usage = " [options]",
+        .summary = "shows who a node is and whether the cluster is healthy",
+        .options = options_query_table,
+        .outcomes = status_outcomes,
+    },
     QUERY("nodes", "lists the nodes"),
     QUERY("groups", "shows who leads which group"),
     QUERY("transactions", "lists the open transactions over several groups"),
@@ -97,8 +192,8 @@ static const struct verb verbs[] = {
         .name = "doctor",
         .usage = " [options]",
         .summary = "says what is wrong with the cluster, and what mends it",
-        .about = "asks all nodes, and says what is wrong, why, and what mends it. It exits with 0\n"
-                 "(healthy), 1 (warning) or 2 (broken, or `no verdict` on standard error).\n",
+        .about = "asks all nodes, and says what is wrong, why, and what mends it.\n",
+        .outcomes = doctor_outcomes,
         .options = options_query_table,
     },
     {
@@ -116,6 +211,7 @@ static const struct verb verbs[] = {
         .about = "moves the copies and leaderships of a node, named by its number or an address,\n"
                  "to other nodes, and waits for that. The node goes on serving clients.\n",
         .options = options_drain_table,
+        .outcomes = drain_outcomes,
     },
     {
         .name = "remove",
@@ -124,6 +220,7 @@ static const struct verb verbs[] = {
         .about = "drains a node, dead or alive, takes it out of the cluster for good, and waits\n"
                  "for that. The node stops by itself.\n",
         .options = options_remove_table,
+        .outcomes = remove_outcomes,
     },
     {
         .name = "split",
@@ -142,10 +239,7 @@ static const struct verb verbs[] = {
             "the name in DOUGONG_LOCK, and releases the lock. If the lease cannot be renewed,\n"
             "the command and all that it has started are ended before the lease can lapse.\n",
         .options = options_lock_table,
-        .behind =
-            "The exit status is that of the command, or else 1: not granted within --wait. 69: no\n"
-            "node answered, or it refused. 75: the command was ended. 126, 127: it cannot be "
-            "run.\n",
+        .outcomes = lock_outcomes,
     },
     {
         .name = "cert",
@@ -169,10 +263,11 @@ static const struct verb verbs[] = {
         .name = "rebuild",
         .usage = " --data DIR [--keep-data]",
         .summary = "lets a damaged node take its data from the others",
-        .about = "for a node whose log or data is damaged, or has gone back in time: moves both\n"
-                 "aside, to DIR/damaged.N. Start the node again then: it takes its data from the "
-                 "others,\nof which a majority must run. For clusters of three nodes or more.\n"
-                 "Run by root, it acts as the user who owns the node's files.\n",
+        .about =
+            "moves the log and data of a node aside, to DIR/damaged.N, if they are damaged\n"
+            "or have gone back in time. When you start the node again, it takes its data from\n"
+            "the others. The cluster needs three nodes or more, of which a majority must run.\n"
+            "Run by root, it acts as the user who owns the node's files.\n",
         .options = options_rebuild_table,
     },
     {
@@ -195,9 +290,9 @@ static const struct verb verbs[] = {
         .name = "rescue",
         .usage = " --data DIR FILE --accept-loss [options]",
         .summary = "makes a backup from the survivors of a lost majority",
-        .about = "for a cluster whose majority is lost for good: makes a backup from the\n"
-                 "directories of stopped nodes, and says what it may lack. It changes nothing\n"
-                 "in them. Restore the backup into a new cluster.\n",
+        .about = "makes a backup from the directories of stopped nodes, when a majority of the\n"
+                 "cluster is lost for good. It says what the backup may lack, and changes nothing\n"
+                 "in the directories. Restore the backup into a new cluster.\n",
         .options = options_rescue_table,
     },
     {
@@ -319,6 +414,30 @@ static void append_meaning(const struct option *o, const char *line_end, struct 
     }
 }
 
+typedef void append_option_fn(const struct option *o, struct buf *out);
+
+/* Appends the options of a verb by topic. The name of each topic stands between two texts. */
+static void append_options(const struct verb *v,
+                           const char *before,
+                           const char *behind,
+                           append_option_fn *append,
+                           struct buf *out)
+{
+    for (enum option_topic topic = 0; topic < OPTION_TOPIC_COUNT; topic++) {
+        bool needs_heading = topic != OPTION_TOPIC_NONE;
+        for (const struct option *o = v->options; o->name != NULL; o++) {
+            if (o->topic != topic) {
+                continue;
+            }
+            if (needs_heading) {
+                buf_printf(out, "%s%s%s", before, topics[topic], behind);
+                needs_heading = false;
+            }
+            append(o, out);
+        }
+    }
+}
+
 /* ---- --help ---------------------------------------------------------------------------------- */
 
 static bool has_amounts(const struct verb *v)
@@ -331,6 +450,26 @@ static bool has_amounts(const struct verb *v)
     return false;
 }
 
+static void append_help_option(const struct option *o, struct buf *out)
+{
+    buf_printf(out, "  %s", o->name);
+    if (o->value != NULL) {
+        buf_printf(out, " %s", o->value);
+    }
+    buf_append_text(out, "\n      ");
+    append_meaning(o, "\n      ", out);
+    buf_append_text(out, "\n");
+}
+
+static void append_help_outcomes(const struct outcome *outcomes, struct buf *out)
+{
+    for (const struct outcome *o = outcomes; o->status != NULL; o++) {
+        buf_printf(out, "%s: ", o->status);
+        append_lines(o->meaning, "\n   ", out);
+        buf_append_text(out, "\n");
+    }
+}
+
 void manual_help_verb(const char *verb, struct buf *out)
 {
     const struct verb *v = find_verb(verb);
@@ -340,17 +479,13 @@ void manual_help_verb(const char *verb, struct buf *out)
                "%s%s",
                v->about != NULL ? v->about : v->summary,
                v->about != NULL ? "" : ".\n");
-    for (const struct option *o = v->options; o->name != NULL; o++) {
-        buf_printf(out, "  %s", o->name);
-        if (o->value != NULL) {
-            buf_printf(out, " %s", o->value);
-        }
-        buf_append_text(out, "\n      ");
-        append_meaning(o, "\n      ", out);
-        buf_append_text(out, "\n");
-    }
+    append_options(v, "\n", ":\n", append_help_option, out);
     if (v->behind != NULL) {
         buf_printf(out, "\n%s", v->behind);
+    }
+    if (v->outcomes != NULL) {
+        buf_append_text(out, "\nExit status:\n");
+        append_help_outcomes(v->outcomes, out);
     }
     if (has_amounts(v)) {
         buf_printf(out, "\n%s", about_values);
@@ -363,10 +498,10 @@ void manual_help(struct buf *out)
     for (const struct verb *v = verbs; v < VERBS_END; v++) {
         buf_printf(out, "  %-14s%s\n", v->name, v->summary);
     }
-    buf_printf(out,
-               "\n`dougong VERB --help` shows the options of a verb, and `man dougong` all.\n"
-               "\nExit status: %s",
-               exit_status);
+    buf_append_text(out,
+                    "\n`dougong VERB --help` shows the options of a verb, and `man dougong` all.\n"
+                    "\nExit status, unless the help of a verb says more:\n");
+    append_help_outcomes(usual_outcomes, out);
 }
 
 /* ---- man ------------------------------------------------------------------------------------- */
@@ -419,12 +554,19 @@ static void append_man_verb(const struct verb *v, struct buf *out)
         append_roff(each->about != NULL ? each->about : each->summary, out);
         buf_append_text(out, each->about != NULL ? "" : ".\n");
     }
-    for (const struct option *o = v->options; o->name != NULL; o++) {
-        append_man_option(o, out);
-    }
+    append_options(v, ".PP\n\\fI", "\\fR\n", append_man_option, out);
     if (v->behind != NULL) {
         buf_append_text(out, ".PP\n");
         append_roff(v->behind, out);
+    }
+}
+
+static void append_man_outcomes(const struct outcome *outcomes, struct buf *out)
+{
+    for (const struct outcome *o = outcomes; o->status != NULL; o++) {
+        buf_printf(out, ".TP\n\\fB%s\\fR\n", o->status);
+        append_roff(o->meaning, out);
+        buf_append_text(out, "\n");
     }
 }
 
@@ -449,7 +591,13 @@ void manual_man(const char *version, struct buf *out)
         append_man_verb(v, out);
     }
     buf_append_text(out, ".SH EXIT STATUS\n");
-    append_roff(exit_status, out);
+    append_man_outcomes(usual_outcomes, out);
+    for (const struct verb *v = verbs; v < VERBS_END; v++) {
+        if (v->outcomes != NULL) {
+            buf_printf(out, ".SS %s\n", v->name);
+            append_man_outcomes(v->outcomes, out);
+        }
+    }
     buf_append_text(out, ".SH SEE ALSO\n\\fBredis\\-cli\\fR(1)\n");
 }
 
@@ -497,39 +645,52 @@ void manual_bash(struct buf *out)
                     "complete -F _dougong dougong\n");
 }
 
-/* ---- docs/reference/configuration.md
- * ------------------------------------------------------------------- */
+/* ---- the tables, for tools/reference-doc ----------------------------------------------------- */
 
-void manual_markdown(struct buf *out)
+/* Appends one record: its fields, of which any may be NULL, between tabs. */
+static void append_record(const char *const *fields, size_t count, struct buf *out)
 {
-    buf_printf(out,
-               "# Configuration\n\n"
-               "`dougong server` also takes its options from [a file and from "
-               "variables](../operate/config-file.md).\n"
-               "If an option is repeated, the last value counts, except that each `--listen` or\n"
-               "`--join` adds an address.\n\n%s\n"
-               "This page is made by `tools/configuration-doc` from the table that the "
-               "program itself reads.\n",
-               about_values);
-    for (const struct verb *v = verbs; v < VERBS_END; v = section_end(v)) {
-        buf_append_text(out, "\n## ");
-        append_names(v, section_end(v), ", ", out);
-        buf_append_text(out, "\n\n");
-        for (const struct verb *each = v; each < section_end(v); each++) {
-            buf_printf(out, "    dougong %s%s\n", each->name, each->usage);
+    for (size_t i = 0; i < count; i++) {
+        for (const char *p = fields[i]; p != NULL && *p != '\0'; p++) {
+            buf_append(out, *p == '\n' ? " " : p, 1);
         }
-        buf_append_text(out, v->options != no_options ? "\n| option | meaning |\n|---|---|\n" : "");
-        for (const struct option *o = v->options; o->name != NULL; o++) {
-            bool has_value = o->value != NULL;
-            buf_printf(out,
-                       "| `%s%s%s` | ",
-                       o->name,
-                       has_value ? " " : "",
-                       has_value ? o->value : "");
-            append_meaning(o, " ", out);
-            buf_append_text(out, " |\n");
-        }
+        buf_append_text(out, i + 1 < count ? "\t" : "\n");
     }
-    buf_append_text(out, "\n## Exit status\n\n");
-    buf_append_text(out, exit_status);
+}
+
+static void append_option_record(const struct option *o, struct buf *out)
+{
+    char bounds[64] = "";
+    bool is_time = o->type == OPTION_DURATION || o->type == OPTION_MILLISECONDS;
+    if (is_time || o->type == OPTION_NUMBER) {
+        (void)snprintf(bounds,
+                       sizeof bounds,
+                       "%" PRIu32 " %" PRIu32 "%s",
+                       o->min,
+                       o->max,
+                       is_time ? " ms" : "");
+    }
+    const char *fields[] = {"option", o->name, o->value, o->help, o->fallback, bounds};
+    append_record(fields, COUNT_OF(fields), out);
+}
+
+static void append_outcome_records(const struct outcome *outcomes, struct buf *out)
+{
+    for (const struct outcome *o = outcomes; o != NULL && o->status != NULL; o++) {
+        const char *fields[] = {"outcome", o->status, o->meaning};
+        append_record(fields, COUNT_OF(fields), out);
+    }
+}
+
+void manual_tables(struct buf *out)
+{
+    const char *program[] = {"verb", "", "", "", about_all, about_values};
+    append_record(program, COUNT_OF(program), out);
+    append_outcome_records(usual_outcomes, out);
+    for (const struct verb *v = verbs; v < VERBS_END; v++) {
+        const char *fields[] = {"verb", v->name, v->usage, v->summary, v->about, v->behind};
+        append_record(fields, COUNT_OF(fields), out);
+        append_options(v, "topic\t", "\n", append_option_record, out);
+        append_outcome_records(v->outcomes, out);
+    }
 }

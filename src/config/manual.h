@@ -1,6 +1,6 @@
 /*
- * Generates the documentation of the command line: --help, the man page, bash completion and
- * docs/reference/configuration.md. All of it comes from one table of verbs and their option tables.
+ * Generates the documentation of the command line: --help, the man page, bash completion and the
+ * input of tools/reference-doc. All of it comes from one table of verbs and their option tables.
  */
 #ifndef CONFIG_MANUAL_H
 #define CONFIG_MANUAL_H
@@ -20,6 +20,10 @@ void manual_help_verb(const char *verb, struct buf *out);
 /* Appends the roff source of dougong(1). */
 void manual_man(const char *version, struct buf *out);
 void manual_bash(struct buf *out);
-void manual_markdown(struct buf *out);
+/*
+ * Appends a line for each verb, followed by lines for its topics, options and exit statuses. Fields
+ * are separated by tabs. The first verb has no name, and stands for the whole program.
+ */
+void manual_tables(struct buf *out);
 
 #endif

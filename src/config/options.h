@@ -9,12 +9,13 @@
 #include <stdint.h>
 
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "base/status.h"
 #include "config/address.h"
 #include "config/node_config.h"
 #include "config/tls_settings.h"
 
-#define OPTIONS_INITIAL_MEMBERS_MAX 16u
+#define OPTIONS_INITIAL_MEMBERS_MAX LIMIT_FOUNDERS
 
 /* This limits --zone and --host. */
 #define OPTIONS_NAME_BYTES_MAX 255u

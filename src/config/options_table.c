@@ -11,252 +11,334 @@ static const char *const log_levels[] = {"debug", "verbose", "notice", "warning"
 /* clang-format off */
 const struct option options_server_table[] = {
     {"--data", "DIR", OPTION_TEXT, offsetof(struct options, node.data_dir),
-     .help = "where this node keeps everything; created if missing. Required."},
+     .topic = OPTION_TOPIC_START,
+     .help = "the directory in which this node keeps everything. It is created if it is\n"
+             "missing. Required."},
     {"--config", "FILE", OPTION_TEXT, offsetof(struct options, config),
+     .topic = OPTION_TOPIC_START,
      .help = "reads options from this file, one on a line and without the dashes, as in\n"
              "redis.conf. With a dash before its name, the file may be missing."},
     {"--check", NULL, OPTION_FLAG, offsetof(struct options, only_checks),
+     .topic = OPTION_TOPIC_START,
      .help = "checks the options and certificates, prints each value with its source, and\n"
              "exits. It changes nothing, so the node may be running."},
     {"--listen", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, listen),
      .fallback = "127.0.0.1:7379",
-     .help = "address for clients. Give up to 16, separated by commas or in repeated\n"
-             "options. Other nodes report the first one"},
+     .topic = OPTION_TOPIC_ADDRESSES,
+     .help = "address for clients. Give up to 16, separated by commas or in repeated options.\n"
+             "Clients are told the first one that is not loopback"},
     {"--cluster", "P1,P2,P3", OPTION_TEXT, offsetof(struct options, node.cluster),
+     .topic = OPTION_TOPIC_CLUSTER,
      .help = "peer addresses of the initial members (the founders), including this node: up\n"
              "to 16, and the same list on each. Default: a cluster of one."},
     {"--auto-join", NULL, OPTION_FLAG, offsetof(struct options, node.is_auto_join),
+     .topic = OPTION_TOPIC_CLUSTER,
      .help = "lets all nodes have the same --cluster, as in containers. An empty DIR founds\n"
              "the cluster only if all founders are new. Otherwise it joins, and replaces the\n"
              "member that had its address. With --join it never founds."},
     {"--await-init", NULL, OPTION_FLAG, offsetof(struct options, node.awaits_init),
-     .help = "with --auto-join, new founders wait for `dougong init`. Then lost volumes never\n"
-             "lead to a second cluster."},
+     .topic = OPTION_TOPIC_CLUSTER,
+     .help = "with --auto-join, makes new founders wait for `dougong init`. Then lost volumes\n"
+             "never lead to a second cluster."},
     {"--join", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, join),
-     .help = "makes an empty DIR a member of the cluster of this node, named by its address for\n"
-             "peers or for clients. Give up to 16. Later starts do not need it"},
+     .topic = OPTION_TOPIC_CLUSTER,
+     .help = "makes an empty DIR a member of the cluster of the node at this address, which\n"
+             "may be its address for peers or for clients. Give up to 16. Later starts do not\n"
+             "need the option."},
     {"--peer", "HOST:PORT", OPTION_TEXT, offsetof(struct options, peer),
+     .topic = OPTION_TOPIC_ADDRESSES,
      .help = "this node's address for the other nodes; a founder's is in --cluster. Default:\n"
              "the first --listen address, with its port + 10000."},
     {"--listen-peers", "HOST:PORT", OPTION_ADDRESSES, offsetof(struct options, listen_peers),
-     .help = "what this node binds for the other nodes instead of --peer, such as\n"
-             "0.0.0.0:17379 in a container. Give up to 16"},
+     .topic = OPTION_TOPIC_ADDRESSES,
+     .help = "the address that this node binds for the other nodes instead of --peer, such as\n"
+             "0.0.0.0:17379 in a container. Give up to 16."},
     {"--listen-cluster-clients", "HOST:PORT", OPTION_ADDRESSES,
      offsetof(struct options, listen_cluster),
+     .topic = OPTION_TOPIC_CLIENTS,
      .help = "address for clients in Cluster mode. Give up to 16. With --port 0 it speaks TLS,\n"
-             "or is closed if the next option is given"},
+             "or is closed if --listen-cluster-clients-tls is given."},
     {"--listen-cluster-clients-tls", "HOST:PORT", OPTION_ADDRESSES,
      offsetof(struct options, listen_cluster_tls),
-     .help = "the same with TLS. It needs --tls-port"},
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "address for clients in Cluster mode that use TLS. It needs --tls-port."},
     {"--listen-zookeeper", "HOST:PORT", OPTION_ADDRESSES,
      offsetof(struct options, listen_zookeeper),
+     .topic = OPTION_TOPIC_ZOOKEEPER,
      .help = "address for ZooKeeper's clients. Give up to 16. With --port 0 it speaks TLS, or\n"
-             "is closed if the next option is given"},
+             "is closed if --listen-zookeeper-tls is given."},
     {"--listen-zookeeper-tls", "HOST:PORT", OPTION_ADDRESSES,
      offsetof(struct options, listen_zookeeper_tls),
-     .help = "the same with TLS. It needs --tls-port"},
+     .topic = OPTION_TOPIC_ZOOKEEPER,
+     .help = "address for ZooKeeper's clients that use TLS. It needs --tls-port."},
     {"--zookeeper-user", "NAME", OPTION_TEXT, offsetof(struct options, node.zookeeper_user),
-     .help = "the user whose rights those clients have without a login. Default: the default\n"
-             "user, while that has no password."},
+     .topic = OPTION_TOPIC_ZOOKEEPER,
+     .help = "the user whose rights ZooKeeper's clients have without a login. Default: the\n"
+             "default user, while that has no password."},
     {"--zookeeper-min-session-timeout", "MS", OPTION_MILLISECONDS,
      offsetof(struct options, node.zookeeper_timeout_min_ms),
      .min = 100, .max = 86400000, .fallback = "4000", .blocks = true,
-     .help = "the shortest timeout that their sessions get. Give all nodes the same"},
+     .topic = OPTION_TOPIC_ZOOKEEPER,
+     .help = "the shortest timeout that a ZooKeeper session gets. Give all nodes the same"},
     {"--zookeeper-max-session-timeout", "MS", OPTION_MILLISECONDS,
      offsetof(struct options, node.zookeeper_timeout_max_ms),
      .min = 100, .max = 86400000, .fallback = "40000", .blocks = true,
-     .help = "the longest one"},
+     .topic = OPTION_TOPIC_ZOOKEEPER,
+     .help = "the longest timeout that a ZooKeeper session gets"},
     {"--announce-host", "HOST", OPTION_TEXT, offsetof(struct options, node.announce_host),
-     .help = "the host that clients are told for this node. Default: the first that is bound\n"
-             "for them, loopback last, or that of --peer in place of 0.0.0.0 or [::]."},
+     .topic = OPTION_TOPIC_ADDRESSES,
+     .help = "the host that clients are told for this node. Default: the first host that is\n"
+             "bound for clients, loopback last, or that of --peer in place of 0.0.0.0 or [::]."},
     {"--announce-port", "PORT", OPTION_NUMBER,
      offsetof(struct options, node.announce_ports[ENDPOINT_PLAIN]), .min = 1, .max = UINT16_MAX,
+     .topic = OPTION_TOPIC_ADDRESSES,
      .help = "the port that clients are told instead of that of --listen"},
     {"--announce-tls-port", "PORT", OPTION_NUMBER,
      offsetof(struct options, node.announce_ports[ENDPOINT_TLS]), .min = 1, .max = UINT16_MAX,
-     .help = "the same for --tls-port"},
+     .topic = OPTION_TOPIC_ADDRESSES,
+     .help = "the port that clients are told instead of --tls-port"},
     {"--announce-cluster-port", "PORT", OPTION_NUMBER,
      offsetof(struct options, node.announce_ports[ENDPOINT_CLUSTER]), .min = 1, .max = UINT16_MAX,
-     .help = "the same for --listen-cluster-clients"},
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "the port that clients are told instead of that of --listen-cluster-clients"},
     {"--announce-cluster-tls-port", "PORT", OPTION_NUMBER,
-    
      offsetof(struct options, node.announce_ports[ENDPOINT_CLUSTER_TLS]),
      .min = 1, .max = UINT16_MAX,
-     .help = "the same for --listen-cluster-clients-tls"},
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "the port that clients are told instead of that of --listen-cluster-clients-tls"},
     {"--zone", "NAME", OPTION_TEXT, offsetof(struct options, node.zone),
+     .topic = OPTION_TOPIC_PLACEMENT,
      .help = "the rack or data centre of this node. Copies of a key avoid sharing one."},
     {"--host", "NAME", OPTION_TEXT, offsetof(struct options, host),
+     .topic = OPTION_TOPIC_PLACEMENT,
      .help = "the machine of this node. Copies of a key avoid sharing one. Default: the host\n"
              "of its peer address."},
     {"--weight", "W", OPTION_NUMBER, offsetof(struct options, node.weight),
      .min = 1, .max = LIMIT_WEIGHT, .fallback = "1",
+     .topic = OPTION_TOPIC_PLACEMENT,
      .help = "this node's share of the replicas, relative to the other nodes' weights"},
     {"--sentinel-masters", "NAME,...", OPTION_TEXT, offsetof(struct options, node.sentinel_masters),
+     .topic = OPTION_TOPIC_CLIENTS,
      .help = "the names that SENTINEL MASTERS lists, in which redis-py looks for its own. Other\n"
              "clients may use any name. With this option, patterns like * also get the events\n"
              "of Sentinel. Default: mymaster."},
     {"--await-restore", NULL, OPTION_FLAG, offsetof(struct options, node.awaits_restore),
+     .topic = OPTION_TOPIC_CLUSTER,
      .help = "keeps a new cluster closed to clients until a restore or an import has ended.\n"
              "Give it to all founders. It has no effect once the cluster has been written to."},
     {"--down-out", "TIME", OPTION_DURATION, offsetof(struct options, node.down_out_ms),
      .min = 2000, .max = 720u * 3600000u, .fallback = "5m",
-     .help = "how long a node may be absent before its copies are made anew on others, with s,\n"
-             "m or h. Give all nodes the same"},
+     .topic = OPTION_TOPIC_PLACEMENT,
+     .help = "how long a node may be absent before its copies are made anew on other nodes.\n"
+             "Give all nodes the same"},
     {"--spread-after", "TIME", OPTION_DURATION, offsetof(struct options, node.spread_after_ms),
      .min = 2000, .max = 720u * 3600000u, .fallback = "5s",
-     .help = "how long no node may come or go before the leaders of several groups are spread.\n"
-             "Load moves leaders after 3 times as long, and copies after 120 times. Give all\n"
-             "nodes the same"},
+     .topic = OPTION_TOPIC_PLACEMENT,
+     .help = "how long no node may join or leave before the leaders of the groups are spread\n"
+             "over the nodes. Uneven load moves leaders after 3 times as long, and copies\n"
+             "after 120 times as long. Give all nodes the same"},
     {"--groups", "G", OPTION_NUMBER, offsetof(struct options, node.groups),
      .min = 1, .max = LIMIT_GROUPS,
-     .help = "groups that share the keys when the cluster is founded, the same on each founder.\n"
-             "They do not split unasked. Default: 1, or 16 with more than five founders"},
+     .topic = OPTION_TOPIC_PLACEMENT,
+     .help = "how many groups share the keys when the cluster is founded. Give each founder\n"
+             "the same. With this option, groups split by themselves only under --split on.\n"
+             "Default: 1, or 16 with more than five founders"},
     {"--split", "WHEN", OPTION_TEXT, offsetof(struct options, split),
-     .help = "off on any node: no group of the cluster splits by itself. on: they do so even\n"
-             "if it was founded with --groups. Default: they do unless it was."},
+     .topic = OPTION_TOPIC_PLACEMENT,
+     .help = "whether groups split by themselves. With off on any node, no group of the\n"
+             "cluster does. With on, they do even if the cluster was founded with --groups.\n"
+             "Default: they split unless it was founded with --groups."},
     {"--split-after", "TIME", OPTION_DURATION, offsetof(struct options, node.split_after_ms),
      .min = 100, .max = 720u * 3600000u, .fallback = "20s",
-     .help = "how long after the last join groups split, from six nodes on. Space and load\n"
-             "split them after 30 times as long. Give all nodes the same"},
+     .topic = OPTION_TOPIC_PLACEMENT,
+     .help = "how long after the last join a cluster of six or more nodes splits its groups.\n"
+             "Splits for space or load wait 30 times as long. Give all nodes the same"},
     {"--request-timeout", "MS", OPTION_MILLISECONDS,
      offsetof(struct options, node.request_timeout_ms),
      .min = 100, .max = 3600000, .fallback = "5000",
+     .topic = OPTION_TOPIC_TIMEOUTS,
      .help = "how long a command may wait for a leader before an error answers it"},
     {"--busy-reply-threshold", "MS", OPTION_MILLISECONDS,
      offsetof(struct options, node.script_time_ms),
      .min = 1, .max = 86400000, .blocks = true,
-     .help = "how long a script may run (default: half of --request-timeout)"},
+     .topic = OPTION_TOPIC_TIMEOUTS,
+     .help = "how long a script may run. The scripts of one MULTI share this time. Default:\n"
+             "half of --request-timeout"},
     {"--election-timeout", "MS", OPTION_MILLISECONDS,
      offsetof(struct options, node.election_timeout_ms),
      .min = 50, .max = 60000, .fallback = "300",
+     .topic = OPTION_TOPIC_TIMEOUTS,
      .help = "how long a leader may be silent before the others elect one"},
     {"--io-threads", "N", OPTION_NUMBER, offsetof(struct options, io_threads),
      .min = 1, .max = OPTIONS_IO_THREADS_MAX,
+     .topic = OPTION_TOPIC_RESOURCES,
      .help = "threads that read, write and encrypt for clients under load. As in Redis, the\n"
              "main thread counts. At most 16 are used. Default: three quarters of the usable\n"
              "cores, up to 6"},
     {"--io-threads-always-active", NULL, OPTION_FLAG,
      offsetof(struct options, are_io_threads_always_active),
-     .help = "uses those threads without load too, which is slower. It is meant for tests."},
+     .topic = OPTION_TOPIC_RESOURCES,
+     .help = "uses the threads of --io-threads without load too, which is slower. It is meant\n"
+             "for tests."},
     {"--buffer-memory", "SIZE", OPTION_BYTES, offsetof(struct options, node.buffer_memory),
      .min = OPTIONS_BUFFER_MEMORY_MIN,
-     .help = "memory for the input, replies and pending writes of all clients. At most 1gb\n"
-             "is used. Default: an eighth of the machine's or container's memory."},
+     .topic = OPTION_TOPIC_RESOURCES,
+     .help = "memory for the input, replies and pending writes of all clients. Give at least\n"
+             "4kb; at most 1gb is used. Default: an eighth of the machine's or container's\n"
+             "memory."},
     {"--cache-memory", "SIZE", OPTION_BYTES, offsetof(struct options, node.cache_memory),
+     .topic = OPTION_TOPIC_RESOURCES,
      .help = "memory for cached data: half for rows, half for blocks of RocksDB's files. At\n"
-             "most the machine's or container's memory is used. Default: an eighth of it, at\n"
-             "least 64mb."},
+             "most the machine's or container's memory is used. Default: an eighth of that\n"
+             "memory, and at least 64mb."},
     {"--maxmemory", "SIZE", OPTION_BYTES, offsetof(struct options, maxmemory),
      .may_be_zero = true, .fallback = "0",
-     .help = "limit for one copy of the whole cluster's data, which may be far above memory;\n"
-             "0 for none. Like the next two, it changes the cluster's setting when it differs\n"
-             "from this node's last start"},
+     .topic = OPTION_TOPIC_EVICTION,
+     .help = "limit for one copy of the whole cluster's data, which may be far above memory; 0\n"
+             "for none. Like the other two maxmemory options, it changes the cluster's setting\n"
+             "when it differs from this node's last start"},
     {"--maxmemory-policy", "POLICY", OPTION_CHOICE, offsetof(struct options, maxmemory_policy),
      .choices = policies, .fallback = "noeviction",
-     .help = "what makes room at that limit, or on a filling disk: allkeys-lru, allkeys-lfu,\n"
-             "allkeys-random, volatile-lru, volatile-lfu, volatile-random or volatile-ttl.\n"
-             "With noeviction, writes are refused"},
+     .topic = OPTION_TOPIC_EVICTION,
+     .help = "which keys are evicted at --maxmemory, or on a filling disk: allkeys-lru,\n"
+             "allkeys-lfu, allkeys-random, volatile-lru, volatile-lfu, volatile-random or\n"
+             "volatile-ttl. With noeviction, writes are refused"},
     {"--maxmemory-databases", "N,N", OPTION_TEXT, offsetof(struct options, maxmemory_databases),
      .fallback = "all",
-     .help = "the databases whose keys that policy may evict, such as 0-3,7"},
+     .topic = OPTION_TOPIC_EVICTION,
+     .help = "the databases whose keys may be evicted, such as 0-3,7"},
     {"--log-size", "SIZE", OPTION_BYTES, offsetof(struct options, log_size),
      .fallback = "256mb",
-     .help = "size above which old parts of the log are freed; under load it may grow to\n"
-             "four times that. A longer log takes longer to replay at a start. At least 2mb"},
+     .topic = OPTION_TOPIC_RESOURCES,
+     .help = "size above which old parts of the log are freed; under load it may grow to four\n"
+             "times that. A longer log takes longer to replay at a start. Give at least 2mb"},
     {"--snapshot-rate", "SIZE", OPTION_BYTES, offsetof(struct options, node.snapshot_rate),
      .fallback = "64mb",
+     .topic = OPTION_TOPIC_RESOURCES,
      .help = "most bytes per second that this node sends in snapshots, which fill nodes that\n"
              "are far behind"},
     {"--disk-reserve", "SIZE", OPTION_BYTES, offsetof(struct options, node.disk_reserve),
+     .topic = OPTION_TOPIC_RESOURCES,
      .help = "free space on the disk of DIR below which writes are refused. Deletions work\n"
              "down to a quarter of it. Default: 5 % of the disk, between 64mb and 1gb, but\n"
              "at most a quarter of the disk."},
     {"--store", "ENGINE", OPTION_TEXT, offsetof(struct options, store),
      .fallback = OPTIONS_STORE_ROCKS,
-     .help = "rocks: data is on disk. mem: all data is in memory, for comparisons and tests;\n"
-             "each start rebuilds it from the log, which is never freed"},
+     .topic = OPTION_TOPIC_RESOURCES,
+     .help = "where the data is kept. With rocks it is on disk. With mem, which is meant for\n"
+             "comparisons and tests, it is all in memory, and each start rebuilds it from the\n"
+             "log, which is never freed"},
     {"--log-format", "FORM", OPTION_CHOICE, offsetof(struct options, log_format),
      .choices = log_formats, .fallback = "text",
-     .help = "text, or json for one object on each line of the standard error"},
+     .topic = OPTION_TOPIC_MONITORING,
+     .help = "the form of the log lines on the standard error: text, or json for one object on\n"
+             "each line"},
     {"--loglevel", "LEVEL", OPTION_CHOICE, offsetof(struct options, node.log_level),
      .choices = log_levels, .fallback = "notice",
-     .help = "debug or verbose: all log lines. notice: info and above. warning: warnings and\n"
-             "errors. nothing: only errors"},
+     .topic = OPTION_TOPIC_MONITORING,
+     .help = "which lines are logged: all with debug or verbose, info and above with notice,\n"
+             "warnings and errors with warning, and only errors with nothing"},
     {"--requirepass", "PASSWORD", OPTION_SECRET, offsetof(struct options, requirepass),
+     .topic = OPTION_TOPIC_ACCESS,
      .help = "the password of the user `default`, at most 512 bytes. Other users of this\n"
-             "machine can see it while the node starts, so prefer the next option."},
+             "machine can see it while the node starts, so prefer --requirepass-file."},
     {"--requirepass-file", "FILE", OPTION_TEXT, offsetof(struct options, requirepass_file),
-     .help = "the same, from the first line of a file."},
+     .topic = OPTION_TOPIC_ACCESS,
+     .help = "reads the password of the user `default` from the first line of a file."},
     {"--reset-default-user", NULL, OPTION_FLAG, offsetof(struct options, node.resets_default_user),
+     .topic = OPTION_TOPIC_ACCESS,
      .help = "ends a lock-out: turns the cluster's user default on, with this node's password\n"
              "and all rights. Give it for one start of one node."},
     {"--port", "PORT", OPTION_NUMBER, offsetof(struct options, port),
      .max = UINT16_MAX,
+     .topic = OPTION_TOPIC_ADDRESSES,
      .help = "replaces the port of each --listen address. 0 closes the plain port, and leaves\n"
              "the default of --peer as it is"},
     {"--tls-port", "PORT", OPTION_NUMBER, offsetof(struct options, tls_port),
      .max = UINT16_MAX, .fallback = "0",
+     .topic = OPTION_TOPIC_TLS,
      .help = "port for clients with TLS, on each host of --listen; 0 for none"},
     {"--tls-cluster", "WHEN", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_CLUSTER,
-     .help = "yes: other nodes must use TLS, with certificates for their hosts. optional: TLS\n"
-             "is used with those that have it, while a cluster switches. Default: no."},
+     .topic = OPTION_TOPIC_TLS,
+     .help = "whether nodes use TLS with each other. With yes they must, with certificates for\n"
+             "their hosts. With optional, TLS is used with those that have it, while a cluster\n"
+             "switches. Default: no."},
     {"--tls-cert-file", "FILE", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_CERT_FILE,
+     .topic = OPTION_TOPIC_TLS,
      .help = "this node's certificate, followed by any intermediate ones. Like the other\n"
              "files it is in PEM format, and is read again when it changes."},
     {"--tls-key-file", "FILE", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_KEY_FILE,
-     .help = "the key of that certificate."},
+     .topic = OPTION_TOPIC_TLS,
+     .help = "the key of --tls-cert-file."},
     {"--tls-key-file-pass", "PASSWORD", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_KEY_FILE_PASS,
-     .help = "the password of that key, if it is encrypted."},
+     .topic = OPTION_TOPIC_TLS,
+     .help = "the password of --tls-key-file, if that is encrypted."},
     {"--tls-ca-cert-file", "FILE", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_CA_CERT_FILE,
+     .topic = OPTION_TOPIC_TLS,
      .help = "the authorities whose certificates clients and other nodes may have."},
     {"--tls-ca-cert-dir", "DIR", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_CA_CERT_DIR,
-     .help = "more authorities, under the names that `openssl rehash` gives them."},
+     .topic = OPTION_TOPIC_TLS,
+     .help = "a directory with more authorities, under the names that `openssl rehash` gives\n"
+             "them."},
     {"--tls-auth-clients", "WHEN", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_AUTH_CLIENTS,
-     .help = "yes: clients need a certificate. optional: one that they send must be valid. no:\n"
-             "none is asked for. Default: yes."},
+     .topic = OPTION_TOPIC_TLS,
+     .help = "whether clients need a certificate. With optional, one that they send must be\n"
+             "valid. With no, none is asked for. Default: yes."},
     {"--tls-client-cert-file", "FILE", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_CLIENT_CERT_FILE,
+     .topic = OPTION_TOPIC_TLS,
      .help = "the certificate with which this node calls others. Default: --tls-cert-file."},
     {"--tls-client-key-file", "FILE", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_CLIENT_KEY_FILE,
-     .help = "the key of that certificate."},
+     .topic = OPTION_TOPIC_TLS,
+     .help = "the key of --tls-client-cert-file."},
     {"--tls-client-key-file-pass", "PASSWORD", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_CLIENT_KEY_FILE_PASS,
-     .help = "the password of that key, if it is encrypted."},
+     .topic = OPTION_TOPIC_TLS,
+     .help = "the password of --tls-client-key-file, if that is encrypted."},
     {"--tls-protocols", "LIST", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_PROTOCOLS,
-     .help = "TLSv1.2 or TLSv1.3. Default: both."},
+     .topic = OPTION_TOPIC_TLS,
+     .help = "the allowed versions of TLS: TLSv1.2 or TLSv1.3. Default: both."},
     {"--tls-ciphers", "LIST", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_CIPHERS,
+     .topic = OPTION_TOPIC_TLS,
      .help = "ciphers for TLS 1.2, in OpenSSL's syntax. Default: ECDHE+AESGCM:ECDHE+CHACHA20."},
     {"--tls-ciphersuites", "LIST", OPTION_TLS, offsetof(struct options, tls),
      .setting = TLS_CIPHERSUITES,
+     .topic = OPTION_TOPIC_TLS,
      .help = "ciphers for TLS 1.3, separated by colons. Default: those of OpenSSL."},
     {"--http", "HOST:PORT", OPTION_TEXT, offsetof(struct options, http),
+     .topic = OPTION_TOPIC_MONITORING,
      .help = "address for the console, /metrics, /healthz and /readyz. With --tls-port it\n"
              "speaks HTTPS. Default: none."},
     {"--http-hosts", "NAME,NAME", OPTION_TEXT, offsetof(struct options, http_hosts),
-     .help = "names by which that port may be called, besides IP addresses, localhost, --host\n"
-             "and those of the certificate. `*.NAME` stands for all below NAME, and `*` for any."},
+     .topic = OPTION_TOPIC_MONITORING,
+     .help = "names by which the HTTP port may be called, besides IP addresses, localhost,\n"
+             "--host and those of the certificate. `*.NAME` stands for all below NAME, and `*`\n"
+             "for any."},
     {"--http-auth-clients", "WHEN", OPTION_TEXT, offsetof(struct options, http_auth_clients),
-     .help = "yes: --tls-auth-clients holds at that port too, except for probes. no: browsers\n"
-             "and Prometheus need no certificate. Default: yes."},
+     .topic = OPTION_TOPIC_MONITORING,
+     .help = "whether --tls-auth-clients holds at the HTTP port too, except for probes. With\n"
+             "no, browsers and Prometheus need no certificate. Default: yes."},
     {"--insecure", NULL, OPTION_FLAG, offsetof(struct options, insecure),
-     .help = "allow --listen, --peer and --http beyond loopback without all of these: a password,\n"
-             "no plain port for clients there, and --tls-cluster yes."},
+     .topic = OPTION_TOPIC_ACCESS,
+     .help = "allows --listen, --peer and --http beyond loopback although the node is not\n"
+             "fully protected. Full protection is a password, no plain port for clients there,\n"
+             "and --tls-cluster yes."},
     {.name = NULL},
 };
 
 const struct option options_init_table[] = {
     {"--data", "DIR", OPTION_TEXT, offsetof(struct options_init, data),
-     .help = "the directory of one founder, which runs. Default: DOUGONG_DATA."},
+     .help = "the directory of one founder, which must be running. Default: DOUGONG_DATA."},
     {"--timeout", "TIME", OPTION_DURATION, offsetof(struct options_init, timeout_ms),
      .min = 100, .max = 86400000, .fallback = "2m",
      .help = "how long to wait for all founders"},
@@ -277,33 +359,35 @@ const struct option options_local_table[] = {
      .help = "node N keeps everything in DIR/N and its log lines in DIR/N.log. Required."},
     {"--nodes", "N", OPTION_NUMBER, offsetof(struct options_local, nodes),
      .min = 1, .max = OPTIONS_INITIAL_MEMBERS_MAX, .fallback = "3",
-     .help = "how many nodes"},
+     .help = "how many nodes to run"},
     {"--port", "PORT", OPTION_NUMBER, offsetof(struct options_local, port),
      .min = 1, .max = UINT16_MAX - ADDRESS_PEER_PORT_DISTANCE, .fallback = "7379",
      .help = "client port of node 1, on 127.0.0.1 and [::1]; node 2 has the next, and so on.\n"
              "Peer ports are 10000 higher"},
     {"--http-port", "PORT", OPTION_NUMBER, offsetof(struct options_local, http_port),
      .max = UINT16_MAX - OPTIONS_INITIAL_MEMBERS_MAX,
-     .help = "port of node 1 for the console and /metrics, and so on; 0 for none. Default: 7879,\n"
-             "or with another --port any that are free"},
+     .help = "port of node 1 for the console and /metrics; node 2 has the next, and so on. 0\n"
+             "opens none. Default: 7879, or any free ports if --port is another"},
     {"--cluster-clients-port", "PORT", OPTION_NUMBER,
      offsetof(struct options_local, cluster_clients_port),
      .max = UINT16_MAX - OPTIONS_INITIAL_MEMBERS_MAX,
-     .help = "port of node 1 for clients in Cluster mode, and so on. Default: none"},
+     .help = "port of node 1 for clients in Cluster mode; node 2 has the next, and so on.\n"
+             "Default: none"},
     {"--zookeeper", NULL, OPTION_FLAG, offsetof(struct options_local, has_zookeeper),
-     .help = "also serves ZooKeeper's clients, from port 2181 on, and prints the connect string"},
+     .help = "also serves ZooKeeper's clients, from port 2181 on, and prints the connect\n"
+             "string."},
     {"--zookeeper-port", "PORT", OPTION_NUMBER, offsetof(struct options_local, zookeeper_port),
      .min = 1, .max = UINT16_MAX - OPTIONS_INITIAL_MEMBERS_MAX,
-     .help = "the same from this port on"},
+     .help = "serves ZooKeeper's clients from this port on"},
     {"--groups", "G", OPTION_NUMBER, offsetof(struct options_local, groups),
      .min = 1, .max = LIMIT_GROUPS,
-     .help = "groups that share the keys, as for server"},
+     .help = "how many groups share the keys, as for `dougong server`"},
     {.name = NULL},
 };
 
 const struct option options_cert_table[] = {
     {"--dir", "DIR", OPTION_TEXT, offsetof(struct options_cert, dir),
-     .help = "where the files go; created if missing. Required."},
+     .help = "the directory for the files. It is created if it is missing. Required."},
     {"--node", "HOST,HOST", OPTION_TEXTS, offsetof(struct options_cert, nodes),
      .help = "makes HOST.crt and HOST.key for a node with these names and IP addresses. Repeat\n"
              "it for up to 16 nodes."},
@@ -311,10 +395,10 @@ const struct option options_cert_table[] = {
      .help = "makes NAME.crt and NAME.key for a client. Repeat it for up to 16 clients."},
     {"--days", "N", OPTION_NUMBER, offsetof(struct options_cert, days),
      .min = 1, .max = OPTIONS_CERT_DAYS_MAX, .fallback = "365",
-     .help = "how long those certificates are valid, but no longer than the authority"},
+     .help = "how long the certificates are valid, but no longer than the authority"},
     {"--renew", NULL, OPTION_FLAG, offsetof(struct options_cert, renews),
-     .help = "gives existing certificates new dates, and keeps their keys and names: those of\n"
-             "--node and --client, or else all in DIR"},
+     .help = "gives existing certificates new dates, and keeps their keys and names. It renews\n"
+             "those of --node and --client, or else all in DIR."},
     {.name = NULL},
 };
 
@@ -329,19 +413,19 @@ const struct option options_cert_table[] = {
      .help = "use TLS. The node's certificate must be for the host of --connect."},                \
     {"--cacert", "FILE", OPTION_TLS, offsetof(struct options, access.tls),                         \
      .setting = TLS_CA_CERT_FILE,                                                                  \
-     .help = "the authority of that certificate. Default: those of the system."},                  \
+     .help = "the authority of the node's certificate. Default: those of the system."},            \
     {"--cert", "FILE", OPTION_TLS, offsetof(struct options, access.tls),                           \
      .setting = TLS_CLIENT_CERT_FILE,                                                              \
      .help = "a client's certificate."},                                                           \
     {"--key", "FILE", OPTION_TLS, offsetof(struct options, access.tls),                            \
      .setting = TLS_CLIENT_KEY_FILE,                                                               \
-     .help = "its key."},                                                                          \
+     .help = "the key of --cert."},                                                                \
     {"--user", "NAME", OPTION_TEXT, offsetof(struct options, access.user),                         \
      .help = "the user, if not `default`."},                                                       \
     {"--pass", "PASSWORD", OPTION_SECRET, offsetof(struct options, access.pass),                   \
      .help = "the password. Default: the environment variable DOUGONG_AUTH."},                     \
     {"--pass-file", "FILE", OPTION_TEXT, offsetof(struct options, access.pass_file),               \
-     .help = "the same, from the first line of a file."}
+     .help = "read the password from the first line of a file."}
 
 static const char force_help[] = "go on even if only two copies are left, both of them needed.";
 static const char no_wait_help[] = "return as soon as the cluster has taken the order.";
@@ -378,25 +462,25 @@ const struct option options_ring_table[] = {
     {"--add", "HOST:PORT", OPTION_TEXT, offsetof(struct options_ring, add),
      .help = "list what would move if a node joined there."},
     {"--zone", "NAME", OPTION_TEXT, offsetof(struct options_ring, zone),
-     .help = "the zone of that node."},
+     .help = "the zone of the node of --add."},
     {"--host", "NAME", OPTION_TEXT, offsetof(struct options_ring, host),
-     .help = "the machine of that node. Default: the host of --add."},
+     .help = "the machine of the node of --add. Default: the host of --add."},
     {"--weight", "W", OPTION_NUMBER, offsetof(struct options_ring, weight),
      .min = 1, .max = LIMIT_WEIGHT, .fallback = "1",
-     .help = "the weight of that node"},
+     .help = "the weight of the node of --add"},
     {"--remove", "NODE", OPTION_TEXT, offsetof(struct options_ring, remove),
      .help = "list what would move if this node were removed."},
     {"--svg", "FILE", OPTION_TEXT, offsetof(struct options_ring, svg),
      .help = "also draw the ring, as it is or as it would be."},
     {"--json", NULL, OPTION_FLAG, offsetof(struct options_ring, is_json),
-     .help = "one JSON array instead of a table."},
+     .help = "print one JSON array instead of a table."},
     {.name = NULL},
 };
 
 const struct option options_query_table[] = {
     CONNECT_OPTIONS(options_query),
     {"--json", NULL, OPTION_FLAG, offsetof(struct options_query, is_json),
-     .help = "one JSON array or object instead of a table; bytes that are not UTF-8 are\n"
+     .help = "print one JSON array or object instead of a table. Bytes that are not UTF-8 are\n"
              "written \\u00XX."},
     {"--watch", NULL, OPTION_FLAG, offsetof(struct options_query, is_watching),
      .help = "ask again every second, until Ctrl-C."},
@@ -406,13 +490,13 @@ const struct option options_query_table[] = {
 const struct option options_lock_table[] = {
     {"--ttl", "TIME", OPTION_DURATION, offsetof(struct options_lock, ttl_ms),
      .min = OPTIONS_LOCK_TTL_MS_MIN, .max = LIMIT_LEASE_MS, .fallback = "30s", .blocks = true,
-     .help = "the lease, which is renewed while the command runs. Others wait this long for a\n"
-             "holder that has died"},
+     .help = "the length of the lease, which is renewed while the command runs. Others wait\n"
+             "this long for a holder that has died"},
     {"--wait", "TIME", OPTION_DURATION, offsetof(struct options_lock, wait_ms),
      .max = LIMIT_LEASE_MS,
      .help = "how long to wait for the lock; 0 for not at all. Default: for ever."},
     {"--shared", NULL, OPTION_FLAG, offsetof(struct options_lock, is_shared),
-     .help = "hold it together with others that say so."},
+     .help = "hold the lock together with others that give this option."},
     CONNECT_OPTIONS(options_lock),
     {.name = NULL},
 };
@@ -498,13 +582,14 @@ const struct option options_import_table[] = {
      .help = "a client's certificate for the source."},
     {"--source-key", "FILE", OPTION_TLS, offsetof(struct options_import, source.tls),
      .setting = TLS_CLIENT_KEY_FILE,
-     .help = "its key."},
+     .help = "the key of --source-cert."},
     {"--source-user", "NAME", OPTION_TEXT, offsetof(struct options_import, source.user),
      .help = "the user at the source, if not `default`. For ZooKeeper, that of a digest."},
     {"--source-pass", "PASSWORD", OPTION_SECRET, offsetof(struct options_import, source.pass),
-     .help = "its password. Default: the environment variable " OPTIONS_SOURCE_AUTH_VARIABLE "."},
+     .help = "the password at the source. Default: the environment variable\n"
+             "DOUGONG_SOURCE_AUTH."},
     {"--source-pass-file", "FILE", OPTION_TEXT, offsetof(struct options_import, source.pass_file),
-     .help = "the same, from the first line of a file."},
+     .help = "read the password of the source from the first line of a file."},
     CONNECT_OPTIONS(options_import),
     {.name = NULL},
 };

@@ -23,6 +23,24 @@ enum option_type {
     OPTION_TLS,          /* one setting of a struct tls_settings */
 };
 
+/* The server has so many options that its help and its page sort them by these topics. */
+enum option_topic {
+    OPTION_TOPIC_NONE,
+    OPTION_TOPIC_START,
+    OPTION_TOPIC_ADDRESSES,
+    OPTION_TOPIC_CLUSTER,
+    OPTION_TOPIC_PLACEMENT,
+    OPTION_TOPIC_TIMEOUTS,
+    OPTION_TOPIC_RESOURCES,
+    OPTION_TOPIC_EVICTION,
+    OPTION_TOPIC_ACCESS,
+    OPTION_TOPIC_TLS,
+    OPTION_TOPIC_MONITORING,
+    OPTION_TOPIC_CLIENTS,
+    OPTION_TOPIC_ZOOKEEPER,
+    OPTION_TOPIC_COUNT
+};
+
 /*
  * A row gives the first four members in this order, and the others by name. The placeholder also
  * says how a file's value is read: FILE and DIR are paths, WHEN and ENGINE have no case, and one
@@ -35,12 +53,13 @@ struct option {
     uint32_t offset;            /* of the field in the verb's options */
     uint32_t min;               /* for numbers, sizes and times */
     uint32_t max;               /* for numbers and times */
+    enum option_topic topic;    /* for the server */
     enum tls_setting setting;   /* for TLS */
     bool may_be_zero;           /* for sizes */
     bool blocks;                /* for times that hold clients up; see AMOUNT_BARE_MS_MAX */
     const char *const *choices; /* NULL-terminated */
     const char *fallback;       /* the default as typed; NULL if none, or if `help` describes it */
-    const char *help;
+    const char *help;           /* It is read alone. A default in words ends it: "Default: ...". */
 };
 
 #define OPTION_ROWS_MAX 80u

@@ -1,5 +1,4 @@
-/* A helper for the build that prints the man page, the bash completion or
- * docs/reference/configuration.md. */
+/* This helper of the build prints the man page, the bash completion or the tables of both. */
 #include "config/manual.h"
 
 #include <stdio.h>
@@ -20,10 +19,10 @@ int main(int argc, char **argv)
         manual_man(DOUGONG_VERSION, &text);
     } else if (strcmp(what, "bash") == 0) {
         manual_bash(&text);
-    } else if (strcmp(what, "markdown") == 0) {
-        manual_markdown(&text);
+    } else if (strcmp(what, "tables") == 0) {
+        manual_tables(&text);
     } else {
-        (void)fprintf(stderr, "usage: dougong-manual man | bash | markdown\n");
+        (void)fprintf(stderr, "usage: dougong-manual man | bash | tables\n");
         return EXIT_USAGE;
     }
     bool is_written = fwrite(text.data, 1, text.size, stdout) == text.size && fflush(stdout) == 0;

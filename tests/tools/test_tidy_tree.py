@@ -20,7 +20,8 @@ TREE = {
     "Makefile": "run:\n",
     "docs/terms.md": "| term | meaning |\n|---|---|\n| rule | a |\n",
     "docs/internals/rules.md": "## LOG\n\n- **LOG-1** A rule.\n",
-    "docs/reference/configuration.md": "## server\n| `--data DIR` | |\n## status, nodes\n| `--json` | |\n",
+    "docs/reference/options.md": "## Starting\n| `--data DIR` | |\n",
+    "docs/reference/tools.md": "## server\n## status\n| `--json` | |\n## nodes\n| `--json` | |\n",
     "docs/reference/commands.md": "| `GET` | yes |\n| `XADD` | not yet |\n| `CLIENT ID` | yes |\n",
 }
 LONG = "word " * 24 + "x"

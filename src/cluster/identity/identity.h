@@ -5,6 +5,7 @@
 #ifndef CLUSTER_IDENTITY_IDENTITY_H
 #define CLUSTER_IDENTITY_IDENTITY_H
 
+#include "base/limits.h"
 #include "base/status.h"
 #include "cluster/identity/lineage.h"
 #include "env/env.h"
@@ -22,7 +23,7 @@
 #define IDENTITY_FORMAT 3u
 /* This older format can still be read. The next identity_store replaces it. */
 #define IDENTITY_FORMAT_WITHOUT_REPLICA_EPOCH 2u
-#define IDENTITY_INITIAL_MEMBERS_MAX 16u
+#define IDENTITY_INITIAL_MEMBERS_MAX LIMIT_FOUNDERS
 #define IDENTITY_ADDRESS_BYTES_MAX 255u
 /* This limits the address list, including its commas. */
 #define IDENTITY_LIST_BYTES_MAX 4095u

@@ -10,7 +10,7 @@
 #define NUMBER_NOT_FINITE "ERR increment would produce NaN or Infinity"
 
 /* Longer texts are rejected as floats. Any result fits: all digits of LDBL_MAX plus 17 decimals. */
-#define NUMBER_FLOAT_TEXT_BYTES (5u * KIB)
+#define NUMBER_FLOAT_TEXT_BYTES (LIMIT_FLOAT_BYTES + 1u)
 
 /* Formats value without trailing zeros, an exponent or a negative zero, and returns the size. */
 size_t number_float_text(long double value, char out_text[NUMBER_FLOAT_TEXT_BYTES]);

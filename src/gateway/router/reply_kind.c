@@ -4,20 +4,15 @@
 
 #include "protocol/error_texts.h"
 
-/* Released builds send and expect these codes, so none may change. */
 static const struct {
     const char *start;
     enum reply_kind kind;
 } codes[] = {
-    {"ERR ", REPLY_INVALID},
-    {"NOSCRIPT ", REPLY_INVALID},
-    {"UNKNOWNRESULT ", REPLY_UNKNOWN},
-    {"CLUSTERDOWN ", REPLY_TRANSIENT},
-    {"TRYAGAIN ", REPLY_TRANSIENT},
-    {"MISCONF ", REPLY_NO_SPACE},
-    {"OOM ", REPLY_OOM},
-    {"NOSESSION ", REPLY_NO_SESSION},
-    {"FENCED ", REPLY_FENCED},
+#define CODE(word, kind, cause, advice) {#word " ", REPLY_##kind},
+#define MESSAGE(text, cause, advice)
+#include "gateway/router/error_codes.def"
+#undef CODE
+#undef MESSAGE
 };
 
 /* Compares an error with a text, up to its first figure, which may differ between builds. */

@@ -13,7 +13,7 @@
 /* Below LEVEL_LARGE, a transaction names at most this many keys, watched ones included. */
 #define TXN_KEYS_MAX LIMIT_OLD_KEYS
 /* This bounds commands and watched keys together, so that they fit into one internal command. */
-#define TXN_BYTES_MAX (LIMIT_COMMAND_BYTES - MIB)
+#define TXN_BYTES_MAX LIMIT_TRANSACTION_BYTES
 /*
  * After this many no(conflict) votes a transaction becomes pessimistic. One is enough: waiting in
  * the lock queue takes no longer than a back-off, and under contention every failed attempt costs

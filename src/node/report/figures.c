@@ -43,7 +43,7 @@ static double percent(uint64_t part, uint64_t whole)
 
 /* ---- the functions --------------------------------------------------------------------------- */
 
-#define TEXT(field, ...)                                                                           \
+#define TEXT(field, help, ...)                                                                     \
     static void text_of_##field(const struct readings *r, struct buf *out)                         \
     {                                                                                              \
         struct node *node = r->node;                                                               \
@@ -52,22 +52,24 @@ static double percent(uint64_t part, uint64_t whole)
         buf_printf(out, __VA_ARGS__);                                                              \
         buf_append_text(out, "\r\n");                                                              \
     }
-#define NUMBER(field, value)                                                                       \
+#define NUMBER(field, value, help)                                                                 \
     static uint64_t value_of_##field(const struct readings *r)                                     \
     {                                                                                              \
         struct node *node = r->node;                                                               \
         (void)node;                                                                                \
         return (value);                                                                            \
     }
-#define SIZE(field, value) NUMBER(field, value)
-#define GAUGE(field, unit, value, ...) NUMBER(field, value)
-#define TOTAL(field, unit, value, ...) NUMBER(field, value)
+#define FIXED(field, text) TEXT(field, "", text)
+#define SIZE(field, value, help) NUMBER(field, value, help)
+#define GAUGE(field, unit, value, name, help) NUMBER(field, value, help)
+#define TOTAL(field, unit, value, name, help) NUMBER(field, value, help)
 #define SECTION(...)
 #define LINES(...)
 #define SERIES(...)
 #include "node/report/figures.def"
 #undef TEXT
 #undef NUMBER
+#undef FIXED
 #undef SIZE
 #undef GAUGE
 #undef TOTAL
@@ -87,16 +89,18 @@ static double percent(uint64_t part, uint64_t whole)
     .metric.name = "dougong_" name_, .metric.help = (help_), .metric.type = METRIC_##type_,        \
     UNIT_##unit
 
-#define SECTION(word, title_, shown_, read_)                                                       \
+#define SECTION(word, title_, shown_, read_, about)                                                \
     {.section = #word, .title = (title_), .shown = SHOWN_##shown_, .read = (read_)},
 #define TEXT(field, ...) {.text = text_of_##field},
-#define NUMBER(field, value) {FIELD(field)},
-#define SIZE(field, value) {FIELD(field), .style = STYLE_HUMAN},
-#define LINES(write) {.text = (write)},
+#define FIXED(field, value) {.text = text_of_##field},
+#define NUMBER(field, value, help) {FIELD(field)},
+#define SIZE(field, value, help) {FIELD(field), .style = STYLE_HUMAN},
+#define LINES(write, field, help) {.text = (write)},
 #define GAUGE(field, unit, value, name, help) {FIELD(field), METRIC(GAUGE, unit, name, help)},
 #define TOTAL(field, unit, value, name, help)                                                      \
     {FIELD(field), METRIC(COUNTER, unit, name "_total", help)},
-#define SERIES(type, unit, write, name, help) {.series = (write), METRIC(type, unit, name, help)},
+#define SERIES(type, unit, write, name, labels, help)                                              \
+    {.series = (write), METRIC(type, unit, name, help)},
 
 const struct figure figures[] = {
 #include "node/report/figures.def"

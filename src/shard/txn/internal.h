@@ -17,18 +17,18 @@ static inline bool shard_is_too_far_ahead(const struct shard *s, uint64_t time_m
  * Limits the effects, replies and locks of a prepared transaction, whose row must fit into a
  * snapshot chunk.
  */
-#define SHARD_TXN_RECORD_BYTES LIMIT_COMMAND_BYTES
+#define SHARD_TXN_RECORD_BYTES LIMIT_PREPARED_BYTES
 /*
  * Limits the total size of a group's prepared transactions, unless there is only one. Every replica
  * keeps them in memory, and they may arrive faster than their outcomes.
  */
-#define SHARD_TXN_PREPARED_BYTES (2u * LIMIT_COMMAND_BYTES)
+#define SHARD_TXN_PREPARED_BYTES LIMIT_GROUP_PREPARED_BYTES
 /* A large transaction may raise that total to this, which has room for its locks as well. */
-#define SHARD_TXN_PIECES_BYTES (3u * LIMIT_LARGE_PIECES_BYTES)
+#define SHARD_TXN_PIECES_BYTES LIMIT_GROUP_PIECES_BYTES
 /* Limits the encoded size of one transaction command in an entry. */
 #define SHARD_TXN_REQUEST_BYTES (LIMIT_COMMAND_BYTES + MIB)
 /* Limits the reply of ROWS, which must fit into a message between nodes. */
-#define SHARD_TXN_ROWS_BYTES (LIMIT_COMMAND_BYTES + LIMIT_VALUE_BYTES / 2u)
+#define SHARD_TXN_ROWS_BYTES LIMIT_FETCHED_ROWS_BYTES
 /* Limits the number of keys that one PREPARE locks. */
 #define SHARD_TXN_LOCKS LIMIT_OLD_KEYS
 

@@ -14,6 +14,7 @@ from certificates import TlsNode, must, node_files, path, tool
 from cluster import Cluster
 from lib import BINARY, ROOT, Server, check, check_eq, free_port, long, run, temp_dir, wait_until
 
+REFERENCE = ROOT / "docs/reference/metrics.md"
 RULES = ROOT / "install/monitoring/alerts.yml"
 ALERTS_PAGE = ROOT / "docs/reference/alerts.md"
 DASHBOARD = ROOT / "install/monitoring/dashboard.json"
@@ -87,6 +88,54 @@ def test_all_metrics_that_are_named_exist():
     for file in RULES, DASHBOARD, PAGE:
         named = set(re.findall(r"\bdougong_\w+", file.read_text()))
         check(named and named <= names, f"{file.name} names {named - names}")
+
+
+def check_metrics_of_reference(text):
+    rows = re.findall(r"(?m)^\| `(dougong_\w+)` \| (\w+) \|([^|]*)\|", REFERENCE.read_text())
+    types = re.findall(r"# TYPE (\w+) (\w+)", text)
+    check_eq([(name, kind) for name, kind, _ in rows], types, "the metrics of the reference")
+    for name, kind, labels in rows:
+        suffix = "_count" if kind == "histogram" else ""
+        series = re.findall(rf"(?m)^{name}{suffix}({{.*}})? ", text)
+        shown = {" ".join(re.findall(r'(\w+)="', one)) for one in series}
+        listed = " ".join(re.findall(r"\w+", labels))
+        check(shown == {listed} or not (shown or listed), f"{name} has the labels {shown}")
+
+
+def check_fields_of_reference(info):
+    listed = dict(re.findall(r"(?ms)^### INFO (\w+)$(.*?)(?=^#|\Z)", REFERENCE.read_text()))
+    shown = {title.lower(): body for title, body in re.findall(r"(?ms)^# (\w+)([^#]*)", info)}
+    check_eq(list(listed), list(shown), "the sections of the reference")
+    for section, text in listed.items():
+        names = re.findall(r"`(\w+)`", "".join(re.findall(r"(?m)^\|[^|]*", text)))
+        patterns = [re.sub("[A-Z]+", "[^:]+", name) + ":.*" for name in names]
+        patterns += map(re.escape, re.findall(r"`(\w+:[^`]*)`", text))
+        lines = shown[section].strip().splitlines()
+        unlisted = [line for line in lines if not any(re.fullmatch(p, line) for p in patterns)]
+        check_eq(unlisted, [], f"fields of {section} that the reference lacks")
+        absent = {p for p in patterns if not any(re.fullmatch(p, line) for line in lines)}
+        check_eq(absent - {"loading_id:.*"}, set(), f"fields that INFO {section} lacks")
+
+
+def test_the_reference_lists_what_a_node_reports():
+    nodes = Cluster(groups=1).start().nodes
+    for node in nodes:
+        with node.client() as client:
+            client.pipeline([("SET", "k", "v"), ("INCR", "k")])
+
+    # Only a leader has series of lag.
+    leading = []
+
+    def has_leader():
+        leading[:] = [(n, text) for n in nodes if "replica_lag_entries{" in (text := text_of(n))]
+        return leading
+
+    wait_until(has_leader, SECONDS, "a leader")
+    node, text = leading[0]
+    check_metrics_of_reference(text)
+    with node.client() as client:
+        wait_until(lambda: b"db0:" in client.call("INFO", "keyspace"), SECONDS, "the key")
+        check_fields_of_reference(client.call("INFO", "all").decode())
 
 
 def test_locks_and_keys_count_once_across_a_split():
