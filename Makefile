@@ -65,7 +65,7 @@ help:
 	@echo 'make sim SEED=n           replay one simulated run, event by event'
 	@echo 'make soak SEEDS=from-to   many simulated runs'
 	@echo 'make fuzz                 five minutes of fuzzing for each parser'
-	@echo 'make bench                measure for half an hour, and write docs/operate/performance.md'
+	@echo 'make bench                measure for 40 minutes; write the page on performance and bench/results.md'
 	@echo 'make setup | build | clean'
 
 setup:

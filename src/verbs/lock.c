@@ -3,7 +3,7 @@
  * from when the last confirmed request was sent, in parts of the lease that its reply named:
  *
  *   0 ───── 1/4 ─────────────── 2/3 ─────── 5/6 ─────── 7/8
- *           renew, on any node  SIGTERM     SIGKILL     the lease may end (docs/build/locks.md)
+ *           renew, on any node  SIGTERM     SIGKILL     the lease may end (docs/reference/locks.md)
  */
 #include <errno.h>
 #include <inttypes.h>
