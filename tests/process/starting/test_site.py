@@ -65,10 +65,10 @@ def test_a_search_finds_a_command_without_another_host():
         check_eq(tabs, ["Home", "Start", "Build", "Operate", "Reference", "Internals"], "the parts")
         page.wait_for(".md-search-result__meta", "Type to start searching")
         page.do("type", ".md-search__input", "LOCK.ACQUIRE")
-        found = '.md-search-result__link[href*="lock-commands.html"][href$="#lockacquire"]'
-        page.wait_for(found, "LOCK.ACQUIRE")
-        page.do("click", found)
-        page.wait_for("h1", "Lock")
+        best = ".md-search-result__item:first-child"
+        page.wait_for(f'{best} [href*="lock-commands.html"][href$="#lockacquire"]', "LOCK.ACQUIRE")
+        page.do("click", f"{best} > a")
+        page.wait_for(".md-content #lockacquire", "LOCK.ACQUIRE")
         check_eq([r for r in page.do("requests") if not r.startswith(url)], [], "other hosts")
 
 
