@@ -52,8 +52,7 @@ UNKNOWN_RESULTS = """
 Treat `UNKNOWNRESULT` and a broken connection alike: the command may have run, and may still run.
 
 - Repeat a read freely. Repeat a write only if running it twice does no harm, which rules out INCR and APPEND.
-- To make any write safe to repeat, choose a marker key that is unique to the operation. On each attempt, WATCH that key
-  and go on only if it is absent. Then set it in the same transaction as the write.
+- A [marker key](../build/transactions.md#retrying-safely) makes any write safe to repeat.
 - A transaction is still all or nothing, but it may commit later.
 - Until an upgrade from version 0.1.0 is complete, FLUSHDB and FLUSHALL outside MULTI may have emptied only some groups.
 """
