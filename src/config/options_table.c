@@ -147,7 +147,7 @@ const struct option options_server_table[] = {
      .topic = OPTION_TOPIC_PLACEMENT,
      .help = "whether groups split by themselves. With off on any node, no group of the\n"
              "cluster does. With on, they do even if the cluster was founded with --groups.\n"
-             "Default: they split unless it was founded with --groups."},
+             "Default: groups split, unless the cluster was founded with --groups."},
     {"--split-after", "TIME", OPTION_DURATION, offsetof(struct options, node.split_after_ms),
      .min = 100, .max = 720u * 3600000u, .fallback = "20s",
      .topic = OPTION_TOPIC_PLACEMENT,
@@ -189,8 +189,8 @@ const struct option options_server_table[] = {
     {"--cache-memory", "SIZE", OPTION_BYTES, offsetof(struct options, node.cache_memory),
      .topic = OPTION_TOPIC_RESOURCES,
      .help = "memory for cached data: half for rows, half for blocks of RocksDB's files. At\n"
-             "most the machine's or container's memory is used. Default: an eighth of that\n"
-             "memory, and at least 64mb."},
+             "most the machine's or container's memory is used. Default: an eighth of the\n"
+             "machine's or container's memory, and at least 64mb."},
     {"--maxmemory", "SIZE", OPTION_BYTES, offsetof(struct options, maxmemory),
      .may_be_zero = true, .fallback = "0",
      .topic = OPTION_TOPIC_EVICTION,
@@ -563,15 +563,17 @@ const struct option options_import_table[] = {
      .help = "instead of reading files, follow this running Redis as a replica. A URL such as\n"
              "rediss://USER:PASSWORD@HOST:PORT works too."},
     {"--switch", NULL, OPTION_FLAG, offsetof(struct options_import, switches),
-     .help = "pause the writes of that source, take the last of them, and open the cluster."},
+     .help = "with --follow: pause the source's writes, take the last of them, and open the\n"
+             "cluster."},
     {"--accept-loss", NULL, OPTION_FLAG, offsetof(struct options_import, accepts_loss),
      .help = "with --switch: if the source is dead or has lost its data, open the copy as it is."},
     {"--replace", NULL, OPTION_FLAG, offsetof(struct options_import, replaces),
      .help = "let a source that has restarted, or another one, overwrite the copy once, even if\n"
              "it is empty."},
     {"--zookeeper", "HOST:PORT", OPTION_TEXT, offsetof(struct options_import, zookeeper),
-     .help = "instead, copy the tree of this ZooKeeper, whose clients must be stopped. Several\n"
-             "servers may be listed with commas. The cluster may have keys, but no znodes."},
+     .help = "instead of reading files, copy the tree of this ZooKeeper, whose clients must be\n"
+             "stopped. Several servers may be listed with commas. The cluster may have keys, but\n"
+             "no znodes."},
     {"--source-tls", NULL, OPTION_FLAG, offsetof(struct options_import, source.is_tls),
      .help = "use TLS with the source."},
     {"--source-cacert", "FILE", OPTION_TLS, offsetof(struct options_import, source.tls),
