@@ -224,7 +224,7 @@ static void shift_seed(struct peer *seed, const char *address)
     }
     env_log(seed->p->env,
             ENV_LEVEL_INFO,
-            "join=%s is no address for peers; trying %s",
+            "join=%s is not the port for peers, so this node tries %s",
             seed->address,
             address);
     size_t size = strlen(address) + 1;

@@ -32,8 +32,8 @@ const char *ask_access_advice(enum client_error kind)
 {
     static const char *const advice[CLIENT_ERROR_COUNT] = {
         [CLIENT_NO_AUTH] = ("give the password in " PASSWORD_VARIABLE " or with --pass"),
-        [CLIENT_WRONG_PASSWORD] = ("check --user, and --pass or " PASSWORD_VARIABLE),
-        [CLIENT_NO_PERMISSION] = "give a --user who may run this command",
+        [CLIENT_WRONG_PASSWORD] = ("check --user, and --pass, --pass-file or " PASSWORD_VARIABLE),
+        [CLIENT_NO_PERMISSION] = "give a --user who may run this command on these keys",
         [CLIENT_NEEDLESS_AUTH] = ("leave out --pass and " PASSWORD_VARIABLE),
         [CLIENT_NEEDS_TLS] = "give --tls and --cacert FILE",
     };
@@ -48,8 +48,13 @@ enum status ask_explain(struct error *error,
 {
     char printable[ASK_PRINTABLE_BYTES];
     ask_printable(text, printable);
-    (void)error_set(error, s, "%s: %s", address, printable);
     const char *given = advice != NULL ? advice : ask_access_advice(client_error_of_text(text));
+    size_t size = strlen(printable);
+    /* The advice continues the reply's sentence. */
+    if (given != NULL && size > 0 && printable[size - 1] == '.') {
+        printable[size - 1] = '\0';
+    }
+    (void)error_set(error, s, "%s: %s", address, printable);
     return given != NULL ? error_advise(error, s, given) : s;
 }
 
