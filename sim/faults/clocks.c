@@ -1,6 +1,4 @@
 /* This file sets wall clocks wrong. */
-#include <inttypes.h>
-
 #include "sim/faults/internal.h"
 
 /* An error has between so many bits of milliseconds: from a second to 17 years. */
@@ -8,8 +6,8 @@
 #define ERROR_BITS_MAX 38u
 /* All clocks go ahead by at most six days, which the lasting keys of the workload outlive. */
 #define SHARED_ERROR_BITS_MAX 28u
-/* Two wrong clocks that agree pass for right ones if no others can be asked (CLOCK-3). */
-#define DISAGREEMENT_MS 1500
+/* This is longer than a starting node waits for a majority if half of the members answer. */
+#define LATE_BOOT_US (7 * SECOND_US)
 /* This long after healing, all groups have set their time back. */
 #define RECOVERY_US (5 * SECOND_US)
 
@@ -58,7 +56,7 @@ static void wrong_a_minority(struct faults *f)
         if (shares && other_ms != 0) {
             ms = other_ms;
         }
-        if (other_ms != 0 && room > 0 && (shares || imaxabs(other_ms - ms) > DISAGREEMENT_MS)) {
+        if (other_ms != 0 && room > 0) {
             room--;
         } else if (other_ms != 0) {
             move_clock(f, i, 0);
@@ -66,6 +64,22 @@ static void wrong_a_minority(struct faults *f)
     }
     f->world->has_wrong_minority = true;
     move_clock(f, victim, prng_chance(&f->prng, 150) ? 0 : ms);
+}
+
+void faults_boot_wrong_clocks_first(struct faults *f)
+{
+    unsigned count = f->network->machine_count;
+    unsigned first = (unsigned)prng_below(&f->prng, count);
+    int64_t ms = pick_error_ms(f, ERROR_BITS_MAX);
+    f->world->has_wrong_minority = true;
+    f->calm_until_us = f->world->now_us + LATE_BOOT_US;
+    for (unsigned i = 0; i < count; i++) {
+        bool is_wrong = (first + i) % count < (count - 1) / 2;
+        move_clock(f, i, is_wrong ? ms : 0);
+        if (!is_wrong && !f->network->machines[i]->is_kept_down) {
+            faults_keep_down(f, f->network->machines[i], LATE_BOOT_US);
+        }
+    }
 }
 
 void faults_inject_clock_jump(struct faults *f, const struct sim_env *e)

@@ -143,6 +143,9 @@ static void inject_kill_leader(struct faults *f)
 static void inject_kill_all(struct faults *f)
 {
     world_fault(f->world, SIM_FAULT_KILL_ALL);
+    if (f->options.clocks == CLOCKS_MINORITY_ALIKE && prng_chance(&f->prng, 500)) {
+        faults_boot_wrong_clocks_first(f);
+    }
     enum sim_crash kind = random_crash(f);
     for (unsigned i = 0; i < f->network->machine_count; i++) {
         if (is_target(f->network->machines[i])) {
@@ -159,6 +162,12 @@ static void fire_up_again(void *owner, void *item, uint64_t tag)
     if (tag == f->epoch && e->is_kept_down) {
         sim_env_release(e);
     }
+}
+
+void faults_keep_down(struct faults *f, struct sim_env *e, uint64_t us)
+{
+    e->is_kept_down = true;
+    world_schedule(f->world, us, fire_up_again, f, e, f->epoch);
 }
 
 static void inject_down(struct faults *f, struct sim_env *e)
@@ -384,6 +393,7 @@ static void fire_fault(void *owner, void *item, uint64_t tag)
         }
     }
     uint64_t gap_us = prng_between(&f->prng, GAP_US_MIN, f->options.gap_us_max);
+    gap_us += f->calm_until_us - MIN(f->calm_until_us, f->world->now_us);
     world_schedule(f->world, gap_us, fire_fault, f, NULL, f->epoch);
 }
 
@@ -404,7 +414,8 @@ static void fire_key_ended(void *owner, void *item, uint64_t tag)
 
 void faults_key_ended(struct faults *f)
 {
-    if (f->options.end_per_mille > 0 && prng_chance(&f->prng, f->options.end_per_mille)) {
+    if (f->options.end_per_mille > 0 && f->world->now_us >= f->calm_until_us &&
+        prng_chance(&f->prng, f->options.end_per_mille)) {
         world_schedule(f->world, 1, fire_key_ended, f, NULL, f->epoch);
     }
 }

@@ -35,6 +35,7 @@ struct faults {
     /* private */
     struct prng prng;
     int64_t clock_offset_ms[SIM_NODES_MAX]; /* sum of each clock's jumps */
+    uint64_t calm_until_us;                 /* No further fault begins before this time. */
     uint64_t epoch;                         /* raised by healing, to cancel scheduled faults */
     struct sim_env *wiped;                  /* the machine chosen for a wipe, or NULL */
     unsigned hunt_kills;                    /* kills left for snapshot senders and receivers */

@@ -10,6 +10,8 @@ struct sim_env *faults_pick_leader(struct faults *f);
 struct sim_env *faults_pick_machine(struct faults *f);
 /* Returns whether a majority with all data remains if one more machine stays down for long. */
 bool faults_can_spare_one(const struct faults *f);
+/* Once the machine has crashed, it stays down until so much time from now has passed. */
+void faults_keep_down(struct faults *f, struct sim_env *e, uint64_t us);
 
 /* Fills the disks of one, some or all machines, as another program would. */
 void faults_inject_fill(struct faults *f, struct sim_env *e);
@@ -22,6 +24,11 @@ void faults_inject_lost_rows(struct faults *f);
  */
 void faults_inject_install(struct faults *f, struct sim_env *e);
 
+/*
+ * Call this just before all machines crash. A minority gets one wrong clock, and boots long before
+ * the others (CLOCK-3).
+ */
+void faults_boot_wrong_clocks_first(struct faults *f);
 void faults_inject_clock_jump(struct faults *f, const struct sim_env *e);
 /* Sets clocks back as far as the plan allows, which might bring expired keys back. */
 void faults_set_clocks_back(struct faults *f);

@@ -13,7 +13,8 @@ void plan_pick_clocks(struct plan *plan, uint64_t seed, struct prng *p)
     struct faults_options *f = &plan->faults;
     plan_pick_locks(plan, p);
     plan->faults_us = FAULTS_US;
-    if (prng_chance(p, 200)) {
+    f->clocks = kinds[seed % COUNT_OF(kinds)];
+    if (prng_chance(p, f->clocks == CLOCKS_MINORITY_ALIKE ? 700 : 200)) {
         plan->nodes = PLAN_FOUNDERS_MAX;
         plan_set_founders(plan, plan->nodes);
     }
@@ -28,12 +29,8 @@ void plan_pick_clocks(struct plan *plan, uint64_t seed, struct prng *p)
     plan->workload.clients = 2;
     plan->workload.expiring_keys = 4;
     plan->workload.brief_per_mille = 900;
-    f->clocks = kinds[seed % COUNT_OF(kinds)];
     f->gap_us_max = prng_between(p, 500, 1500) * MS_US;
     f->end_per_mille = (unsigned)prng_below(p, 200);
-    if (f->clocks == CLOCKS_MINORITY_ALIKE && plan->nodes > 3) {
-        /* Two such nodes must not start without the others (CLOCK-3). */
-        f->weight[SIM_FAULT_KILL_ALL] = f->weight[SIM_FAULT_PARTITION] = 0;
-    }
     f->weight[SIM_FAULT_CLOCK_JUMP] = 30;
+    f->weight[SIM_FAULT_KILL_ALL] += f->clocks == CLOCKS_MINORITY_ALIKE ? 6 : 0;
 }

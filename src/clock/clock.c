@@ -141,6 +141,39 @@ static void follow_majority(struct clock *c)
     }
 }
 
+/* Half of the members have a right clock among them. Fewer may all share one error (CLOCK-3). */
+static bool may_guess(struct clock *c)
+{
+    if (2 * c->answer_count >= c->members ||
+        monotonic_ms(c) >= c->patience_ms + c->options.down_out_ms) {
+        return true;
+    }
+    if (!is_known(c) && !c->has_warned) {
+        c->has_warned = true;
+        env_log(c->options.env,
+                ENV_LEVEL_WARNING,
+                "time_unconfirmed clocks=%" PRIu32 " members=%" PRIu32 ": this node serves once "
+                "half of the members run, or after --down-out",
+                c->answer_count,
+                c->members);
+    }
+    return false;
+}
+
+/* No third node will decide, and the earlier of two times ends no key that exists. */
+static void follow_earlier_of_two(struct clock *c, struct clock_bounds b)
+{
+    bool is_set = c->turn_ms + c->latest_ms[0] >= CLOCK_PLAUSIBLE_MS;
+    if (c->earliest_ms[1] - c->latest_ms[0] > CLOCK_OFF_MS) {
+        env_log(c->options.env,
+                ENV_LEVEL_WARNING,
+                "clocks_differ by_ms=%" PRId64 ": both nodes follow the %s one; set them right",
+                b.latest_ms - b.earliest_ms,
+                is_set ? "earlier" : "later");
+    }
+    set_time(c, CLOCK_GUESSED, is_set ? c->latest_ms[0] : c->earliest_ms[1]);
+}
+
 /*
  * Groups can have their majorities while the cluster has none, and must serve then (CLOCK-3). Most
  * of so few clocks may be wrong, so all have to agree.
@@ -154,17 +187,19 @@ static void follow_fewer(struct clock *c)
         int64_t median_ms = c->latest_ms[(c->answer_count - 1) / 2];
         set_time(c, CLOCK_GUESSED, is_agreement(b) ? c->wall_offset_ms : median_ms);
     } else if (c->members == 2 && c->answer_count == 2 && !is_known(c)) {
-        /* No third will decide, and the earlier of two times ends no key that exists. */
-        bool is_set = c->turn_ms + c->latest_ms[0] >= CLOCK_PLAUSIBLE_MS;
-        set_time(c, CLOCK_GUESSED, is_set ? c->latest_ms[0] : c->earliest_ms[1]);
+        follow_earlier_of_two(c, b);
     } else if (c->answer_count == 1 || is_patient) {
         return;
     } else if (is_agreement(b)) {
-        adopt(c, CLOCK_GUESSED, b);
+        if (may_guess(c)) {
+            adopt(c, CLOCK_GUESSED, b);
+        }
     } else if (!is_known(c) &&
                c->earliest_ms[c->answer_count - 1] <= c->latest_ms[0] + CLOCK_CLOSE_MS) {
         /* The links are too slow for an agreement, but no answer contradicts this node's clock. */
-        set_time(c, CLOCK_GUESSED, c->wall_offset_ms);
+        if (may_guess(c)) {
+            set_time(c, CLOCK_GUESSED, c->wall_offset_ms);
+        }
     } else if (!is_known(c)) {
         set_time(c, CLOCK_DISPUTED, c->wall_offset_ms);
     }

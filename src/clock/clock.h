@@ -43,7 +43,7 @@
 enum clock_state {
     CLOCK_AGREED,   /* The time stems from a majority's clocks. No other state follows this one. */
     CLOCK_GUESSED,  /* It stems from fewer, because no majority can be asked (CLOCK-3). */
-    CLOCK_UNKNOWN,  /* The node has just started, or has heard no other since. */
+    CLOCK_UNKNOWN,  /* The node has just started, or has heard too few others since. */
     CLOCK_DISPUTED, /* It is unknown too, because the clocks that answer disagree. */
 };
 
@@ -57,6 +57,7 @@ enum clock_peer {
 struct clock_options {
     struct env *env;
     uint32_t node;
+    uint32_t down_out_ms; /* Fewer than half of the members wait so much longer for the others. */
     enum clock_peer (*peer)(void *owner, uint32_t node);
     void (*send)(void *owner, uint32_t node, struct bytes message); /* It may be lost. */
     void (*off_changed)(void *owner);
@@ -96,6 +97,7 @@ struct clock {
     bool has_older;
     uint32_t answer_count; /* including this node's own */
     bool is_running;
+    bool has_warned;  /* The log says that too few members answer. */
     bool has_stalled; /* No other node has confirmed the time since a long gap between turns. */
     enum clock_part parts[LIMIT_NODES + 1];
     /* The answers' bounds are sorted apart from each other, in ascending order. */

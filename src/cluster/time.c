@@ -34,6 +34,7 @@ void cluster_time_start(struct cluster *c)
     struct clock_options options = {
         .env = c->env,
         .node = c->identity.number,
+        .down_out_ms = c->options.down_out_ms,
         .peer = peer_of,
         .send = send_to,
         .off_changed = off_changed,

@@ -6,6 +6,7 @@
 
 #define EPOCH_MS INT64_C(1800000000000)
 #define HOUR_MS INT64_C(3600000)
+#define DOWN_OUT_MS 60000u
 #define LONG_MS INT64_C(1000000000)
 
 static struct fake_env env;
@@ -59,8 +60,9 @@ static void begin(uint32_t members, uint32_t up, int64_t error_ms)
         peers[n] = n <= members ? CLOCK_PEER_AWAY : CLOCK_PEER_NONE;
         peers[n] = n <= up ? CLOCK_PEER_UP : peers[n];
     }
-    clock_start(&node,
-                &(struct clock_options){&env.base, 1, peer_of, on_send, on_off_changed, NULL});
+    clock_start(
+        &node,
+        &(struct clock_options){&env.base, 1, DOWN_OUT_MS, peer_of, on_send, on_off_changed, NULL});
 }
 
 static void end(void)
@@ -163,9 +165,22 @@ TEST(a_dispute_lasts_until_a_node_knows_the_agreed_time)
     end();
 }
 
-TEST(a_minority_that_agrees_waits_and_then_guesses)
+TEST(a_minority_that_agrees_waits_until_the_others_are_out)
 {
-    begin(5, 2, 0);
+    begin(5, 2, HOUR_MS);
+    for (unsigned ms = 0; ms < DOWN_OUT_MS; ms += CLOCK_ROUND_MS) {
+        answer(2, HOUR_MS);
+        CHECK(env.base.time.is_unknown);
+        fake_env_advance(&env, CLOCK_ROUND_MS);
+    }
+    lose_patience_with(2, HOUR_MS);
+    CHECK(time_error_ms() == HOUR_MS && node.state == CLOCK_GUESSED);
+    end();
+}
+
+TEST(half_of_the_members_that_agree_wait_and_then_guess)
+{
+    begin(4, 2, 0);
     answer(2, 0);
     CHECK(env.base.time.is_unknown);
     lose_patience_with(2, 0);
