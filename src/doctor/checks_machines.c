@@ -23,6 +23,7 @@ struct spread {
     uint64_t least;
     uint64_t median;
     uint64_t most;
+    size_t count;
 };
 
 static int compare_figures(const void *left, const void *right)
@@ -46,7 +47,7 @@ static struct spread spread_of(const struct exam *e, enum health_figure figure)
         return (struct spread){0};
     }
     qsort(values, count, sizeof values[0], compare_figures);
-    return (struct spread){values[0], values[(count - 1) / 2], values[count - 1]};
+    return (struct spread){values[0], values[(count - 1) / 2], values[count - 1], count};
 }
 
 /* ---- disks ----------------------------------------------------------------------------------- */
@@ -118,7 +119,9 @@ void check_clock_skew(const struct exam *e, struct finding *f)
         uint64_t time_ms = exam_figure(e, n, HEALTH_TIME_MS);
         bool knows = time_ms != 0 && exam_figure(e, n, HEALTH_CLOCK_STATE) == CLOCK_AGREED &&
                      times.most - times.least <= allowed_ms;
-        uint64_t right_ms = knows ? time_ms : clocks.median;
+        /* Of two clocks either may be wrong, so each is compared with the other. */
+        uint64_t others_ms = clocks.count == 2 ? clocks.least + clocks.most - ms : clocks.median;
+        uint64_t right_ms = knows ? time_ms : others_ms;
         uint64_t off_ms = ms > right_ms ? ms - right_ms : right_ms - ms;
         bool differs = !e->checkup->nodes[n].is_merged && clocks.most - clocks.least > allowed_ms &&
                        off_ms > allowed_ms / 2;

@@ -127,6 +127,24 @@ def test_two_nodes_move_only_together_and_start_with_the_earlier_clock():
     cluster.kill_all()
     cluster.start()
     check_whole(first)
+    second.wait_said("clocks_differ")
+    await_finding(second, "clock-skew", "warning", [1, 2])
+
+
+@long("src/clock/", "src/cluster/time.c")
+def test_two_of_five_that_boot_first_with_one_wrong_clock_wait_for_the_others():
+    cluster = Members(5, groups=16, more=["--requirepass", "secret"])
+    clocks = Clocks(cluster.nodes)
+    fill(cluster.start().nodes[0])
+    cluster.kill_all()
+    for node in cluster.nodes[:2]:
+        clocks.set(node, HOURS)
+        node.spawn()
+    cluster.nodes[0].wait_said("time_unconfirmed")
+    for node in cluster.nodes[2:]:
+        node.spawn()
+    cluster.wait_ready()
+    check_whole(cluster.nodes[0])
 
 
 def run_ahead(cluster):
