@@ -293,7 +293,10 @@ static bool find_source(struct follower *f, bool switches)
         f->layout = masters_layout(&f->masters);
         return target_connect(t);
     }
-    if (s != STATUS_IO || !t->options->accepts_loss) {
+    if (s != STATUS_IO && t->options->accepts_loss) {
+        return target_fail(t, "%s" FOLLOW_LOGIN_HINT, error.text);
+    }
+    if (!t->options->accepts_loss) {
         return target_fail(t,
                            "%s%s",
                            error.text,

@@ -5,6 +5,7 @@
 #include "migrate/results.h"
 
 #define FOLLOW_LOSS_HINT "; if it is gone for good, --accept-loss opens the copy as it is"
+#define FOLLOW_LOGIN_HINT "; a source that has restarted empty may need another login, or none"
 
 enum follow_stage {
     FOLLOW_UNCONNECTED,

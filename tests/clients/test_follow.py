@@ -217,6 +217,19 @@ def test_the_copy_outlives_a_source_that_restarts_empty() -> None:
 
 
 @long("src/migrate/")
+def test_a_source_that_restarts_without_its_user() -> None:
+    source, cluster = redis().start(), empty_cluster()
+    call(source, "ACL", "SETUSER", "mover", "on", ">secret", "~*", "&*", "+@all")
+    login = ("--source-user", "mover", "--source-pass", "secret")
+    follow(cluster, source, *login).says(CURRENT).kill()
+    source.kill()
+    source.start()
+    follow(cluster, source, *login, "--switch", "--accept-loss").ends("another login", status=1)
+    follow(cluster, source, "--switch", "--accept-loss").ends("")
+    check_eq(cluster.nodes[0].client().call("SET", "k", 1), "OK", "a write to the copy")
+
+
+@long("src/migrate/")
 def test_a_source_that_restarts_from_an_old_dump() -> None:
     source, cluster = redis().start(), empty_cluster()
     follower = follow(cluster, source).says(CURRENT)
