@@ -153,9 +153,11 @@ groups:
           description: Replace its files; the node loads them by itself.
 
       # Remove "> 0" to be told also of a cluster that has never had a backup.
+      # A backup that was taken while the clocks were ahead must not silence this alert.
       - alert: DougongBackupOld
         expr: |
-          time() - (max by (job) (dougong_backup_last_success_timestamp_seconds) > 0) > 26 * 3600
+          abs(time() - (max by (job) (dougong_backup_last_success_timestamp_seconds) > 0))
+            > 26 * 3600
         for: 15m
         labels: {severity: warning}
         annotations:

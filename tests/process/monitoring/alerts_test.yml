@@ -250,6 +250,17 @@ tests:
         exp_samples:
           - {labels: '{job="dougong-bad",alertname="DougongBackupOld"}', value: 1}
 
+  - name: a backup from the future
+    interval: 1m
+    input_series:
+      - series: dougong_backup_last_success_timestamp_seconds{job="dougong-bad"}
+        values: 31536000x30
+    promql_expr_test:
+      - expr: count by (job, alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{job="dougong-bad",alertname="DougongBackupOld"}', value: 1}
+
   - name: a dead node, beside a restart and a foreign job
     interval: 1m
     input_series:
