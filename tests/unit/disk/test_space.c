@@ -269,6 +269,17 @@ static bool are_files_random(void)
     return repeats < first->size / 50;
 }
 
+TEST(new_reserve_files_do_not_compress)
+{
+    begin(1024u * KIB, RESERVE);
+    disk_watch_start(&watch);
+    fake_env_run_all(&env);
+    fill_to(1024u * KIB - FILE_BYTES - MARK - 2 * RESERVE);
+    look();
+    CHECK(fake_env_file(&env, DIR "/reserve.last") != NULL && are_files_random());
+    end();
+}
+
 TEST(zeros_are_overwritten_once_there_is_room)
 {
     begin(1024u * KIB, RESERVE);
