@@ -1,5 +1,6 @@
 """The tables and the phrases of performance.md.in that depend on what was measured."""
 
+import statistics
 from collections.abc import Iterable
 from typing import Any
 
@@ -59,7 +60,9 @@ def of_rates(result: Result) -> dict[str, str]:
         "repeats": option(result, "--repeats"),
     }
     for word, ratios in ("syncing", syncing), ("default", default):
-        values |= {f"set_{word}": speed(ratios[SET.name]), f"get_{word}": speed(ratios[GET.name])}
+        # One workload alone may flatter either side, since its runs differ by a third.
+        for kind, its in ("writing", WRITES), ("reading", READS):
+            values[f"{kind}_{word}"] = speed(statistics.median(ratios[load.name] for load in its))
     for word, name in zip(("ours", "syncing", "default"), NAMES):
         values[f"cpu_{word}"] = f"{found[SET.name, name]['cpu_us']:.0f} µs"
         values[f"lone_{word}"] = f"{found[LONE.name, name]['p50']:.2f} ms"
