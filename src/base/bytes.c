@@ -98,7 +98,8 @@ void buf_deinit(struct buf *b)
 void buf_clear(struct buf *b, size_t keep_max)
 {
     b->size = 0;
-    if (b->capacity > keep_max || b->head > 0) {
+    /* An empty append leaves a pointer without any capacity. */
+    if (b->capacity > keep_max || b->head > 0 || keep_max == 0) {
         free_memory(b);
     }
 }

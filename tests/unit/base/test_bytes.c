@@ -158,6 +158,14 @@ TEST(buf_reserve_of_nothing_is_a_valid_pointer)
     buf_deinit(&b);
 }
 
+TEST(buf_clear_frees_the_pointer_of_an_empty_append)
+{
+    struct buf b = buf_empty(8);
+    buf_append(&b, "", 0);
+    buf_clear(&b, 0);
+    CHECK(b.data == NULL);
+}
+
 TEST(buf_drops_from_the_front)
 {
     struct buf b;
