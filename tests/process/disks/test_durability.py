@@ -446,15 +446,16 @@ def test_a_torn_last_batch_is_cut():
 
 def test_many_segments_replay():
     """More than one segment of log, then kill -9: all there, and a middle one missing is refused."""
-    server = Server().start()
+    server = Server(node_options=["--log-size", "32mb"]).start()
     value = "v" * 1000000
+    count = 14  # After 16 MiB, any lull lets the node sync its store and free the segments.
     with server.client() as client:
-        for i in range(80):
+        for i in range(count):
             check_eq(client.call("SET", f"big{i}", f"{i}{value}"), "OK", "SET")
     server.kill()
     server.start()
     with server.client() as client:
-        for i in range(80):
+        for i in range(count):
             check_eq(len(client.call("GET", f"big{i}")), len(value) + len(str(i)), f"GET big{i}")
     server.kill()
     if is_redis(BINARY):
