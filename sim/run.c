@@ -176,7 +176,9 @@ static bool settle(struct run *r)
     /* A snapshot that began while the disks were filled carries all those keys, at its rate. */
     uint64_t disk_filler_us =
         r->disk_filler.bytes_most * (r->plan.nodes - 1) * SECOND_US / r->plan.env.snapshot_rate;
-    uint64_t until_us = r->world.now_us + ANSWER_PATIENCE_US + disk_filler_us;
+    /* With small steps, counting the keys after an upgrade takes an entry for each of them. */
+    uint64_t chores_us = watch_has_chores(&r->watch) ? REPAIR_PATIENCE_US : 0;
+    uint64_t until_us = r->world.now_us + ANSWER_PATIENCE_US + disk_filler_us + chores_us;
     while (is_running(r) && r->world.now_us < until_us) {
         if (watch_is_settled(&r->watch, r->plan.env.log_segments + LOG_SLACK)) {
             return true;
