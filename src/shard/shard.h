@@ -285,10 +285,10 @@ bool shard_can_have_place(const struct command *command);
 bool shard_gives_place(struct shard *s, struct bytes command);
 
 /*
- * Returns true if a write submitted now might wait in the lock queue, so that later writes to other
- * groups could overtake it.
+ * Returns true if a write submitted now might wait, as in the lock queue, or be refused and sent
+ * again. Later writes to other groups could then overtake it.
  */
-bool shard_may_queue(const struct shard *s);
+bool shard_may_delay(const struct shard *s);
 /*
  * Calls fn for each prepared transaction in id order, with the time since which this leader has
  * known it. Does nothing unless this node leads. fn must not call the shard.

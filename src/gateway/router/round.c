@@ -167,11 +167,11 @@ static uint64_t room_of(const struct route *route)
     return router_window_room(route) - route->chosen;
 }
 
-/* A write in a lock queue would be overtaken by a later one to another group (ROUTER-13). */
+/* A write that has to wait would be overtaken by a later one to another group (ROUTER-13). */
 static bool logs_at_once(const struct route *route)
 {
     const struct router_group *g = route->where;
-    return g->node_count == 1 && g->shard != NULL && !shard_may_queue(g->shard);
+    return g->node_count == 1 && g->shard != NULL && !shard_may_delay(g->shard);
 }
 
 static bool joins(const struct run *run, bool is_writing)

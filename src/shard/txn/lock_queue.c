@@ -84,11 +84,6 @@ void lock_queue_update(struct shard *s)
     s->checks_locks = may_hold_writes(s);
 }
 
-bool shard_may_queue(const struct shard *s)
-{
-    return s->checks_locks || admission_is_needed(s);
-}
-
 /* ---- reservations ---------------------------------------------------------------------------- */
 
 bool lock_queue_has_reservations(const struct shard *s)

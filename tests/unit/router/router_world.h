@@ -44,7 +44,7 @@ struct shard {
     unsigned refuse_from; /* the n-th request from now on is refused, and those behind; 0: none */
     struct shard_request *held[HELD_MAX];
     size_t held_count;
-    bool may_hold;        /* shard_may_queue */
+    bool may_hold;        /* shard_may_delay */
     bool gives_place;     /* shard_gives_place */
     bool can_follow;      /* shard_can_follow */
     unsigned riders_left; /* So many more riders are answered, each with its first key. */
@@ -202,7 +202,7 @@ static inline void answer_here(struct world *w,
     }
 }
 
-bool shard_may_queue(const struct shard *s)
+bool shard_may_delay(const struct shard *s)
 {
     return s->may_hold;
 }

@@ -326,7 +326,7 @@ static void elect(struct model *g)
 
 /* ---- the fakes ------------------------------------------------------------------------------- */
 
-bool shard_may_queue(const struct shard *s)
+bool shard_may_delay(const struct shard *s)
 {
     (void)s;
     return false;

@@ -57,7 +57,7 @@ TEST(locks_lapse_and_the_release_says_so)
     pass(&w, 1);
     check_reply(&write, OK);
     check_order(&w, RELEASE, CUT, 0, TXN_STATE_COMMITTED);
-    CHECK(!shard_may_queue(w.shard));
+    CHECK(!shard_may_delay(w.shard));
     world_stop(&w);
 }
 

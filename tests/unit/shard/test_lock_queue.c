@@ -23,7 +23,7 @@ TEST(writes_wait_for_the_outcome)
     struct ask a[3];
     world_start(&w);
     check_prepare(&w, 1, "SET k 1;GET shared", TXN_STATE_YES, OK NIL);
-    CHECK(shard_may_queue(w.shard));
+    CHECK(shard_may_delay(w.shard));
     ask(&w, &a[0], "INCR k");
     ask(&w, &a[1], "APPEND k x");
     ask(&w, &a[2], "SET shared 1"); /* somebody reads it */
@@ -38,7 +38,7 @@ TEST(writes_wait_for_the_outcome)
     check_reply(&a[0], ":2\r\n");
     check_reply(&a[1], ":2\r\n");
     check_reply(&a[2], OK);
-    CHECK(!shard_may_queue(w.shard));
+    CHECK(!shard_may_delay(w.shard));
     world_stop(&w);
 }
 
@@ -99,7 +99,7 @@ TEST(writes_wait_for_prepares_on_their_way)
     struct ask a[2];
     world_start(&w);
     ask_prepare(&w, &prepare, 1, 0, "GET k");
-    CHECK(shard_may_queue(w.shard));
+    CHECK(shard_may_delay(w.shard));
     ask(&w, &a[0], "SET k 1"); /* in the same turn */
     world_turn(&w);
     CHECK_EQ(w.replica.index_last, 1u);

@@ -52,6 +52,18 @@ TEST(what_has_expired_goes_first_and_writes_wait)
     stop(&sw);
 }
 
+TEST(writes_to_other_groups_may_not_join_one_that_waits)
+{
+    begin(LEVEL_CLOCKS);
+    run_ahead();
+    CHECK(!shard_may_delay(w->shard));
+    shard_watch_time(w->shard, w->env.wall_ms);
+    CHECK(shard_may_delay(w->shard));
+    CHECK(rewinds_within(SHARD_REWIND_HOLD_US));
+    CHECK(!shard_may_delay(w->shard));
+    stop(&sw);
+}
+
 TEST(a_locked_key_that_has_expired_delays_it_but_not_the_writes)
 {
     begin(LEVEL_CLOCKS);

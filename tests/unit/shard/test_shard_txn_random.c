@@ -262,7 +262,7 @@ static void finish(struct bout *b)
         is_busy = participant_prepared_count(b->w.shard->state.participant) > 0 || is_open(b) ||
                   world_is_busy(&b->w);
     }
-    CHECK(!shard_may_queue(b->w.shard));
+    CHECK(!shard_may_delay(b->w.shard));
     CHECK_EQ(participant_prepared_count(b->w.shard->state.participant), 0u);
     CHECK_EQ(b->w.shard->lock_queue->tail.count, 0u);
     check_databases(&b->w);
