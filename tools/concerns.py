@@ -38,8 +38,6 @@ def mention_of(file: PurePath) -> str:
         return re.escape(f'{file.parent.name}/{file.stem}.h"')
     if file.parent.name == "transcripts":
         return '/transcripts"'
-    if file.parts[0] == "docs":
-        return rf'["/]{re.escape(file.name)}"|"{re.escape(str(file.parent))}/\*'
     return rf'["/]{re.escape(file.name)}"'
 
 
@@ -56,6 +54,9 @@ def distance(test: Test, file: PurePath, catching: set[str]) -> int:
         return ITSELF
     is_variant = room != file.stem and subject.startswith(file.stem)
     if is_near and (subject in names or is_variant):
+        return NAMED_ALIKE
+    # The test that plays the examples of a folder's pages names them by a pattern.
+    if file.suffix == ".md" and test.path and f'"{file.parent}/*.md"' in (ROOT / path).read_text():
         return NAMED_ALIKE
     if test.name.split()[-1] in catching:
         return CATCHES_ITS_DEFECT
