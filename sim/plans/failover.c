@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "cluster/internal.h"
 #include "data/slot.h"
 #include "protocol/resp_reply.h"
 #include "sim/clients/values.h"
@@ -210,12 +211,16 @@ static uint64_t limit_us(const struct failover *p)
     return p->harm == HARM_DEATH ? FAILOVER_LIMIT_US : FAILOVER_DISK_LIMIT_US;
 }
 
-/* A node may free enough space by itself, and is then given its share of the leaders again. */
+/*
+ * A node may free enough space by itself, and is then given its share of the leaders again. It may
+ * also do so before it has led a group long enough to hand it over.
+ */
 static bool has_got_back(const struct failover *p, uint32_t group)
 {
     bool is_passed = false;
     for (unsigned i = 0; i < p->network->machine_count; i++) {
-        is_passed = is_passed || p->network->machines[i]->passed_us[group] > p->harmed_us;
+        uint64_t passed_us = p->network->machines[i]->passed_us[group];
+        is_passed = is_passed || passed_us + (uint64_t)NODE_LEAD_MS_MIN * MS_US > p->harmed_us;
     }
     return is_passed && p->harm == HARM_FULL_DISK && !node_is_out_of_space(p->victim->node);
 }
@@ -293,7 +298,11 @@ static void fire_harm(void *owner, void *item, uint64_t tag)
 {
     struct failover *p = owner;
     if (p->harm == HARM_SLOW_DISK && !watch_can_spare(p->watch, p->victim->index)) {
-        world_schedule(p->world, RETRY_US, fire_harm, p, item, tag);
+        /* A round that has harmed nothing when the faults end is left out. */
+        p->is_round = p->is_on;
+        if (p->is_round) {
+            world_schedule(p->world, RETRY_US, fire_harm, p, item, tag);
+        }
         return;
     }
     p->harmed_us = p->world->now_us;
