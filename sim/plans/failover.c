@@ -293,11 +293,11 @@ static void fire_probers(void *owner, void *item, uint64_t tag)
     }
 }
 
-/* While another voter waits for a snapshot, every majority has the slow disk, whoever leads. */
+/* While another voter waits for a snapshot, every majority needs the victim, whoever leads. */
 static void fire_harm(void *owner, void *item, uint64_t tag)
 {
     struct failover *p = owner;
-    if (p->harm == HARM_SLOW_DISK && !watch_can_spare(p->watch, p->victim->index)) {
+    if (p->harm != HARM_FULL_DISK && !watch_can_spare(p->watch, p->victim->index)) {
         /* A round that has harmed nothing when the faults end is left out. */
         p->is_round = p->is_on;
         if (p->is_round) {
