@@ -137,7 +137,7 @@ static bool awaits_rewind(const struct shard *s, const struct command *command)
     return s->rewind.holds_writes && !command_has_trait(command, TRAIT_ANY_RANGE);
 }
 
-/* This has each reason for which shard_submit or shard_propose lets a write wait (ROUTER-13). */
+/* A new reason for which shard_submit lets a write wait must be added here too (ROUTER-13). */
 bool shard_may_delay(const struct shard *s)
 {
     return s->checks_locks || admission_is_needed(s) || s->rewind.is_wanted ||
