@@ -90,7 +90,9 @@ enum level {
     LEVEL_CUT_LAPSE = 19, /* The locks of a backup's cut may end before its outcome is known. */
     LEVEL_RESTORED_SETTINGS = 19, /* Backups hold the settings, and a lock delay can be lifted. */
     LEVEL_STAND_INS = 19, /* A node on an empty volume replaces a member only where that is safe. */
-    LEVEL_NEWEST = LEVEL_CLOCKS,
+    /* Pipelines of several nodes do not conflict, and commands take fewer round trips. */
+    LEVEL_PIPELINES = 20,
+    LEVEL_NEWEST = LEVEL_PIPELINES,
 };
 
 #endif
