@@ -18,7 +18,8 @@ static bool is_well_formed(const struct user *user)
 {
     struct bytes rights = buf_bytes(&user->rights);
     struct selector s;
-    bool is_good = user->flags < USER_REMOVED && rules_allow_word(buf_bytes(&user->name));
+    bool is_good =
+        (user->flags & ~USER_ORDERS) < USER_REMOVED && rules_allow_word(buf_bytes(&user->name));
     while (is_good && rights_next_selector(&rights, &s)) {
         is_good = are_words(s.keys, RIGHTS_ANY "0123") && are_words(s.channels, RIGHTS_ANY "&") &&
                   s.commands.size > 0 && are_words(s.commands, "+-");

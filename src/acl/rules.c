@@ -68,6 +68,9 @@ static const struct keyword {
     {"resetpass", NULL, NO_LIST, 0, USER_NOPASS},
     {"sanitize-payload", NULL, NO_LIST, USER_SANITIZES, USER_SKIPS_SANITIZING},
     {"skip-sanitize-payload", NULL, NO_LIST, USER_SKIPS_SANITIZING, USER_SANITIZES},
+    {"order-key", NULL, NO_LIST, USER_ORDER_KEY, USER_ORDERS},
+    {"order-strict", NULL, NO_LIST, USER_ORDER_STRICT, USER_ORDERS},
+    {"resetorder", NULL, NO_LIST, 0, USER_ORDERS},
 };
 
 static const struct keyword *keyword_of(struct bytes rule)
@@ -386,7 +389,7 @@ static const char *apply_plain(struct edit *e, struct bytes rule)
 static const char *apply(struct edit *e, struct bytes rule)
 {
     struct bytes resets = bytes_of_text(
-        "resetpass resetkeys resetchannels off sanitize-payload clearselectors -@all");
+        "resetpass resetkeys resetchannels resetorder off sanitize-payload clearselectors -@all");
     if (!bytes_equal_nocase(rule, "reset")) {
         return apply_plain(e, rule);
     }

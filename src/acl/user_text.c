@@ -3,7 +3,7 @@
 #include "acl/users.h"
 #include "protocol/resp_writer.h"
 
-#define FLAG_WORDS_MAX 4u
+#define FLAG_WORDS_MAX 5u
 
 static size_t flag_words(const struct user *user, const char *out_words[FLAG_WORDS_MAX])
 {
@@ -17,6 +17,9 @@ static size_t flag_words(const struct user *user, const char *out_words[FLAG_WOR
     }
     if ((user->flags & USER_SANITIZES) != 0) {
         out_words[count++] = "sanitize-payload";
+    }
+    if ((user->flags & USER_ORDERS) != 0) {
+        out_words[count++] = (user->flags & USER_ORDER_KEY) != 0 ? "order-key" : "order-strict";
     }
     return count;
 }

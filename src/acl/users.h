@@ -17,6 +17,10 @@ enum user_flags {
     USER_SKIPS_SANITIZING = 1u << 2,
     USER_SANITIZES = 1u << 3,
     USER_REMOVED = 1u << 4, /* Only a patch has such users. */
+    /* From LEVEL_PIPELINES on, one of these two may give the default of CLIENT ORDER. */
+    USER_ORDER_KEY = 1u << 5,
+    USER_ORDER_STRICT = 1u << 6,
+    USER_ORDERS = USER_ORDER_KEY | USER_ORDER_STRICT,
 };
 
 struct password {

@@ -5,11 +5,12 @@
 
 #include "acl/users.h"
 #include "base/units.h"
+#include "command/admin/settings.h"
 #include "command/command.h"
 
 void client_init(struct client *c, uint64_t id, const char *peer, const char *local)
 {
-    *c = (struct client){.id = id, .resp = 2, .local = local};
+    *c = (struct client){.id = id, .resp = 2, .order = CLIENT_ORDER_DEFAULT, .local = local};
     (void)snprintf(c->peer, sizeof c->peer, "%s", peer);
     buf_init(&c->name, LIMIT_CLIENT_NAME_BYTES);
     buf_init(&c->library_name, LIMIT_CLIENT_NAME_BYTES);
@@ -52,6 +53,22 @@ static void append_flags(const struct client *c, struct buf *out)
 struct bytes client_user_name(const struct client *c)
 {
     return buf_bytes(&c->user->name);
+}
+
+enum client_order client_order_of(const struct client *c, const struct settings *settings)
+{
+    if (c->order != CLIENT_ORDER_DEFAULT) {
+        return c->order;
+    }
+    if ((c->user->flags & USER_ORDERS) != 0) {
+        return (c->user->flags & USER_ORDER_KEY) != 0 ? CLIENT_ORDER_KEY : CLIENT_ORDER_STRICT;
+    }
+    return (enum client_order)settings->client_order;
+}
+
+const char *client_order_name(enum client_order order)
+{
+    return order == CLIENT_ORDER_KEY ? "key" : "strict";
 }
 
 void client_describe(const struct client *c, struct buf *out)

@@ -12,6 +12,7 @@
 #define CLIENT_ADDRESS_BYTES 64u
 
 struct command;
+struct settings; /* command/admin/settings.h */
 struct topology; /* data/topology.h */
 struct user;     /* acl/users.h */
 
@@ -20,6 +21,13 @@ enum client_login {
     CLIENT_LOGIN_NONE,
     CLIENT_LOGIN_IMPLIED, /* The default user needed no password at the first command. */
     CLIENT_LOGIN_PROVED,
+};
+
+/* This says which commands of a connection keep their order. The first two are `client-order`. */
+enum client_order {
+    CLIENT_ORDER_STRICT,
+    CLIENT_ORDER_KEY,
+    CLIENT_ORDER_DEFAULT, /* The connection has not chosen. */
 };
 
 /* A transaction command's handler asks the server to take one of these actions. */
@@ -79,6 +87,7 @@ struct client {
     /* If this is not 0, a command has confirmed so many names and must run again for the others. */
     size_t names_done;
     enum client_wish wish;
+    enum client_order order;
 
     /*
      * The remaining fields are for CLIENT LIST. The server updates them before a handler sees them.
@@ -113,6 +122,9 @@ static inline int64_t client_redirect(const struct client *c)
 void client_init(struct client *c, uint64_t id, const char *peer, const char *local);
 void client_deinit(struct client *c);
 struct bytes client_user_name(const struct client *c);
+/* Returns the order that the connection has chosen, or else its user's, or else the node's. */
+enum client_order client_order_of(const struct client *c, const struct settings *settings);
+const char *client_order_name(enum client_order order);
 /* Appends the connection's line for CLIENT INFO and CLIENT LIST, including the newline. */
 void client_describe(const struct client *c, struct buf *out);
 

@@ -18,6 +18,7 @@ struct node_config {
     const char *announce_host;    /* Clients are told this host. */
     const char *sentinel_masters; /* comma-separated */
     const char *zookeeper_user;   /* ZooKeeper's clients have its rights without a login. */
+    const char *client_order;     /* "strict" or "key" */
     const char *log_level;        /* The node only shows it. */
     uint64_t buffer_memory;       /* for input, replies and proposals */
     uint64_t cache_memory;        /* for rows and blocks of the store */

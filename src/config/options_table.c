@@ -5,6 +5,7 @@
 #include "config/policy_names.h"
 
 static const char *const policies[] = {POLICY_NAMES, NULL};
+static const char *const client_orders[] = {"strict", "key", NULL};
 static const char *const log_formats[] = {"text", "json", NULL};
 static const char *const log_levels[] = {"debug", "verbose", "notice", "warning", "nothing", NULL};
 
@@ -122,6 +123,11 @@ const struct option options_server_table[] = {
      .help = "the names that SENTINEL MASTERS lists, in which redis-py looks for its own. Other\n"
              "clients may use any name. With this option, patterns like * also get the events\n"
              "of Sentinel. Default: mymaster."},
+    {"--client-order", "ORDER", OPTION_CHOICE, offsetof(struct options, node.client_order),
+     .choices = client_orders, .fallback = "strict",
+     .topic = OPTION_TOPIC_CLIENTS,
+     .help = "which pipelined commands keep their order, unless a connection or its user\n"
+             "chooses: all with strict, or with key those on the same key or hash tag"},
     {"--await-restore", NULL, OPTION_FLAG, offsetof(struct options, node.awaits_restore),
      .topic = OPTION_TOPIC_CLUSTER,
      .help = "keeps a new cluster closed to clients until a restore or an import has ended.\n"

@@ -279,6 +279,9 @@ struct node *node_create(struct env *env, const struct node_options *options)
     node->settings =
         options->settings != NULL ? *options->settings : (struct settings)SETTINGS_DEFAULT;
     node->settings.is_expiring = !options->is_expiry_off;
+    if (options->config.client_order != NULL && strcmp(options->config.client_order, "key") == 0) {
+        node->settings.client_order = CLIENT_ORDER_KEY;
+    }
     if (node->options.config.election_timeout_ms == 0) {
         node->options.config.election_timeout_ms = NODE_ELECTION_TIMEOUT_MS_DEFAULT;
     }

@@ -47,6 +47,7 @@ FORMS = {
     "client|kill": "ID 999999999",
     "client|no-evict": "on",
     "client|no-touch": "on",
+    "client|order": "key",
     "client|reply": "on",
     "client|setinfo": "lib-name forms",
     "client|tracking": "off",

@@ -183,6 +183,7 @@ unit_tests = {
     'router': [
         'barrier',
         'batch',
+        'by_key',
         'check_forwarded',
         'drop',
         'fan_out',

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/level.h"
 #include "base/mem.h"
+#include "command/admin/admin.h"
 #include "command/admin/client_filter.h"
 #include "command/admin/client_name.h"
 #include "command/admin/client_tracking.h"
@@ -20,6 +21,7 @@ static enum command_result client_kill_run(struct command_call *call);
 static enum command_result client_list_run(struct command_call *call);
 static enum command_result client_no_evict_run(struct command_call *call);
 static enum command_result client_no_touch_run(struct command_call *call);
+static enum command_result client_order_run(struct command_call *call);
 static enum command_result client_pause_run(struct command_call *call);
 static enum command_result client_reply_run(struct command_call *call);
 static enum command_result client_setname_run(struct command_call *call);
@@ -88,6 +90,8 @@ static const char *const help_lines[] = {
     "    Protect current client connection from eviction.",
     "NO-TOUCH (ON|OFF)",
     "    Will not touch LRU/LFU stats when this mode is on.",
+    "ORDER [KEY|STRICT]",
+    "    Keep the order of pipelined commands for each key, or for all. Or report which.",
     NULL,
 };
 
@@ -190,6 +194,16 @@ static const struct command client_subcommands[] = {
         .since = "7.2.0",
         .complexity = "O(1)",
         .summary = "Keep the connection's commands from changing the access times of keys",
+    },
+    {
+        .name = "order",
+        CLIENT_COMMAND(COMMAND_NO_MULTI),
+        .handler = client_order_run,
+        .arity = -2,
+        .syntax = "[KEY | STRICT]",
+        .since = "7.0.0",
+        .complexity = "O(1)",
+        .summary = "Choose or report which of the connection's commands keep their order",
     },
     {
         .name = "pause",
@@ -381,6 +395,21 @@ static enum command_result client_no_evict_run(struct command_call *call)
 static enum command_result client_no_touch_run(struct command_call *call)
 {
     return set_switch(call, &call->client->is_no_touch);
+}
+
+static enum command_result client_order_run(struct command_call *call)
+{
+    if (call->arg_count == 2) {
+        enum client_order order = client_order_of(call->client, call->server->admin->settings);
+        resp_write_bulk_text(call->reply, client_order_name(order));
+        return COMMAND_DONE;
+    }
+    bool is_key = bytes_equal_nocase(call->args[2], "key");
+    if (call->arg_count > 3 || (!is_key && !bytes_equal_nocase(call->args[2], "strict"))) {
+        return command_fail(call, ERROR_SYNTAX);
+    }
+    call->client->order = is_key ? CLIENT_ORDER_KEY : CLIENT_ORDER_STRICT;
+    return command_ok(call);
 }
 
 static enum command_result monitor_run(struct command_call *call)

@@ -165,6 +165,7 @@ static enum command_result reset_run(struct command_call *call)
     c->will_skip = false;
     c->is_monitor = false;
     c->is_no_touch = false;
+    c->order = CLIENT_ORDER_DEFAULT;
     c->wish = CLIENT_WISH_FORGET;
     buf_clear(&c->name, 0);
     resp_write_simple(call->reply, "RESET");

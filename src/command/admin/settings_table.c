@@ -8,6 +8,7 @@
 
 #include "acl/acl.h"
 #include "base/assert.h"
+#include "command/client.h"
 #include "command/words.h"
 #include "config/database_list.h"
 #include "notify/event.h"
@@ -30,6 +31,7 @@ static void show_databases(const struct command_admin *admin, struct buf *out);
 static void show_password(const struct command_admin *admin, struct buf *out);
 static void show_log_level(const struct command_admin *admin, struct buf *out);
 static void show_io_threads(const struct command_admin *admin, struct buf *out);
+static void show_order(const struct command_admin *admin, struct buf *out);
 
 #define HINT_ADDRESS "addresses are given at the start, see --listen"
 #define HINT_LIMIT "limits are part of the program"
@@ -71,6 +73,8 @@ const struct setting setting_table[] = {
     /* Settings that can be changed at run time. */
     LIVE("busy-reply-threshold", script_time_ms, 0, INT64_MAX, 0, NULL),
     LIVE("lua-time-limit", script_time_ms, 0, INT64_MAX, 0, NULL),
+    {.name = "client-order", .type = SETTING_CHOICE, .change = SETTING_LIVE, .show = show_order,
+     .choices = "strict, key", .offset = offsetof(struct settings, client_order)},
     LIVE("latency-monitor-threshold", latency_threshold_ms, 0, INT64_MAX, 0, NULL),
     LIVE("maxclients", max_clients, 1, CLIENTS_MAX, LIMIT_CONNECTIONS,
          "this server takes no more connections than it does now"),
@@ -287,6 +291,11 @@ static void show_log_level(const struct command_admin *admin, struct buf *out)
 static void show_io_threads(const struct command_admin *admin, struct buf *out)
 {
     buf_printf(out, "%" PRIu32, admin->settings->io_threads + 1);
+}
+
+static void show_order(const struct command_admin *admin, struct buf *out)
+{
+    buf_append_text(out, client_order_name((enum client_order)admin->settings->client_order));
 }
 
 /* ---- showing --------------------------------------------------------------------------------- */

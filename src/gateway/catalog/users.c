@@ -306,11 +306,23 @@ static bool set_user(struct change *change)
 {
     struct catalog_routine *routine = change->routine;
     struct user *user = edit_user(change, routine->args[2]);
-    return rules_apply(user,
-                       routine->args + 3,
-                       routine->arg_count - 3,
-                       &change->host,
-                       &routine->out);
+    uint8_t flags_before = user->flags;
+    if (!rules_apply(user,
+                     routine->args + 3,
+                     routine->arg_count - 3,
+                     &change->host,
+                     &routine->out)) {
+        return false;
+    }
+    /* An order that the user has already was stored by a node that knew the level earlier. */
+    if ((user->flags & ~flags_before & USER_ORDERS) != 0 &&
+        *routine->catalog->options.level < LEVEL_PIPELINES) {
+        resp_write_errorf(&routine->out,
+                          "ERR a user can have an order once all nodes are upgraded to level %u",
+                          (unsigned)LEVEL_PIPELINES);
+        return false;
+    }
+    return true;
 }
 
 void catalog_set_user(struct catalog_routine *routine)

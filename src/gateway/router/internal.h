@@ -128,6 +128,7 @@ struct router_subrequest {
     bool is_answered;       /* a read whose reply waits for those of earlier reads */
     bool is_in_shard;       /* the local shard has the subrequest */
     bool is_speculative;    /* In its span, a read of another group comes before it. */
+    bool is_chosen;         /* This means something only inside router_choose_by_key. */
     enum span_state span_state;
     uint64_t changed_at;   /* of an answered read, as in struct shard_request */
     uint64_t charged;      /* its share of router.memory */
@@ -334,6 +335,16 @@ void router_cluster_scan_destroy(struct cluster_scan *cluster_scan);
 /* Chooses the next round of an idle pipeline with queued requests. The caller must start it. */
 enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline, struct round *out);
 
+/* by_key.c */
+/* Makes a request loose if its keys share a slot, and returns their group. Otherwise returns 0. */
+uint32_t router_loosen(struct router *r, struct router_request *q);
+/* Returns true after it has moved the requests of a BY_KEY round to the front of the queue. */
+bool router_choose_by_key(const struct router *r,
+                          struct router_pipeline *pipeline,
+                          struct round *out);
+/* Returns the link before which a request goes back: the first, unless it has passed others. */
+struct list *router_place_in_queue(const struct router_request *request);
+
 /* pipeline.c */
 void router_pipeline_changed(struct router *r, struct router_pipeline *pipeline);
 void router_pipeline_start(struct router *r, struct router_pipeline *pipeline);
@@ -342,6 +353,8 @@ uint64_t router_window_room(const struct route *route);
 void router_start_subrequest(struct router_batch *b, struct router_subrequest *t);
 /* Returns a request to the front of its queue, to restart or take its next step next turn. */
 void router_put_back(struct router *r, struct router_request *request);
+/* Keeps requests that were put back from starting while others of their round are under way. */
+void router_await_round(struct router_pipeline *pipeline);
 /* Turns a read that was to be logged, but is in no log, back into an ordinary read. */
 void router_leave_place(struct router_subrequest *t);
 /* Puts the batch's unexecuted commands back at the front of their pipeline, in order. */
@@ -370,6 +383,8 @@ uint32_t router_run_riders(const struct router_subrequest *t);
 void router_finish_riders(struct router *r, const struct router_request *first, uint32_t count);
 
 /* span.c */
+bool router_can_span(const struct router_request *request);
+bool router_is_ready_for_span(const struct router *r, const struct route *route);
 /* Adds a read that has just entered its batch to the pipeline's span, which the first one opens. */
 void router_span_add(struct router_subrequest *t, bool is_speculative);
 /* These two take a read out of its batch: with its reply, or to run again. */

@@ -42,7 +42,7 @@ static void riders_check(const struct router_pipeline *pipeline,
 
 static void span_check(const struct router_span *span, const struct router_batch *b)
 {
-    ensure(b->is_spanning != list_is_empty(&span->reads));
+    ensure(list_is_empty(&span->reads) ? !b->is_spanning : b->is_spanning || span->is_by_key);
     if (b->is_spanning) {
         ensure(router_request_of(span->reads.next)->subrequest->span_state == SPAN_RUNNING);
         ensure(b->baseline <= b->route->baseline && span->credit > 0);

@@ -2,6 +2,7 @@ router_lib = static_library(
     'room_router',
     files(
         'batch.c',
+        'by_key.c',
         'check_forwarded.c',
         'cluster_scan.c',
         'fan_out.c',

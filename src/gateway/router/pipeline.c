@@ -136,6 +136,9 @@ static void send_round(struct router *r,
     for (uint32_t left = round->count; left > 0; left--) {
         struct router_request *request = first_of(pipeline);
         router_dequeue(request);
+        if (pipeline->span.is_by_key) {
+            has_leader = router_target_of(r, request->subrequest->route) != 0;
+        }
         router_start_deadline(r, request, has_leader);
         if (kind == ROUND_WRITES && !request->subrequest->is_write) {
             take_place(request->subrequest);
@@ -159,6 +162,20 @@ static void send_round(struct router *r,
     }
 }
 
+static void send_by_key(struct router *r,
+                        struct router_pipeline *pipeline,
+                        const struct round *round)
+{
+    struct round reads = {.count = round->count - round->writes, .speculative = round->speculative};
+    if (round->writes > 0) {
+        send_round(r, pipeline, ROUND_WRITES, &(struct round){.count = round->writes});
+    }
+    if (reads.count > 0) {
+        list_remove(&pipeline->dirty_link); /* All writes may have been answered at once. */
+        send_round(r, pipeline, ROUND_SPAN, &reads);
+    }
+}
+
 static void pass_to_owner(struct router *r, struct router_request *request)
 {
     router_dequeue(request);
@@ -172,7 +189,11 @@ void router_pipeline_start(struct router *r, struct router_pipeline *pipeline)
     ensure(pipeline->outstanding == 0 && !list_is_empty(&pipeline->queue));
     struct round round;
     enum round_kind kind = round_choose(r, pipeline, &round);
+    pipeline->span.is_by_key = kind == ROUND_BY_KEY;
     switch (kind) {
+    case ROUND_BY_KEY:
+        send_by_key(r, pipeline, &round);
+        break;
     case ROUND_RIDERS:
         router_start_riders(r, pipeline);
         send_round(r, pipeline, kind, &round);
@@ -206,7 +227,7 @@ void router_put_back(struct router *r, struct router_request *request)
     struct router_pipeline *pipeline = request->pipeline;
     list_remove(&request->deadline_link);
     request->is_queued = true;
-    list_insert_before(pipeline->queue.next, &request->link);
+    list_insert_before(router_place_in_queue(request), &request->link);
     if (pipeline->is_dropped) {
         router_drop(r, request);
         return;
@@ -215,6 +236,13 @@ void router_put_back(struct router *r, struct router_request *request)
     list_remove(&pipeline->dirty_link);
     list_append(&r->resting, &pipeline->dirty_link);
     router_pipeline_changed(r, pipeline); /* unlinks the pipeline if it is paused */
+}
+
+void router_await_round(struct router_pipeline *pipeline)
+{
+    if (pipeline->outstanding > 0) {
+        list_remove(&pipeline->dirty_link);
+    }
 }
 
 void router_pipeline_return(struct router *r, struct router_batch *b)
@@ -232,6 +260,7 @@ void router_pipeline_return(struct router *r, struct router_batch *b)
         } else {
             router_subrequest_end(t);
             router_put_back(r, request);
+            router_await_round(request->pipeline);
         }
     }
 }

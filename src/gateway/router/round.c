@@ -12,6 +12,7 @@
  *     kind      the queue begins with                  what it gains
  *     RIDERS    only small reads, for a replica here   All but the first need no subrequest.
  *     MOVED     a command that a split has divided     Its owner plans it anew, in its place.
+ *     BY_KEY    commands that need order by key only   All groups work at once, without a vote.
  *     COMBINED  three rounds of work, or a vote        One vote serves them and other pipelines.
  *     SCRIPTS   several scripts for one leader         They share one request to that leader.
  *     BARRIER   another transaction over groups        Its owner takes as many steps as it needs.
@@ -21,7 +22,7 @@
  *     SPAN      reads of several groups                A change of group costs no round trip.
  *     READS     reads of one group                     They share a message and a read round.
  *
- * Choosing only counts requests: it takes none off the queue, and sends nothing.
+ * Choosing takes no request off the queue, and sends nothing. Only BY_KEY changes their order.
  */
 #include "gateway/router/round.h"
 
@@ -253,37 +254,24 @@ static void take_reads(struct run *run, struct router_pipeline *pipeline)
     }
 }
 
-static bool can_span(const struct router_request *request)
-{
-    const struct router_subrequest *t = request->subrequest;
-    return !request->is_barrier && router_is_plain(t) && t->memory == NULL && router_reads_keys(t);
-}
-
-/* Reads behind those of an older build, or of a group in trouble, would probably run in vain. */
-static bool is_ready(const struct router *r, const struct route *route)
-{
-    uint32_t leader = router_leader_of(r, route->group);
-    return router_is_steady(r, route->group) &&
-           (leader == r->options.node || peers_level(r->peers, leader) >= LEVEL_MANY_GROUPS);
-}
-
 /* Returns false if the run of reads does not go on in other groups. */
 static bool take_span(const struct router *r, struct run *run, uint32_t credit)
 {
-    if (run->next == NULL || !can_span(run->next) ||
-        run->next->subrequest->route == run->first->route || !is_ready(r, run->first->route) ||
-        !is_ready(r, run->next->subrequest->route)) {
+    if (run->next == NULL || !router_can_span(run->next) ||
+        run->next->subrequest->route == run->first->route ||
+        !router_is_ready_for_span(r, run->first->route) ||
+        !router_is_ready_for_span(r, run->next->subrequest->route)) {
         return false;
     }
     for (struct list *at = &run->first->request->link; at != &run->next->link; at = at->next) {
-        if (!can_span(router_request_of(at))) {
+        if (!router_can_span(router_request_of(at))) {
             return false;
         }
     }
-    for (; credit > 0 && run->next != NULL && can_span(run->next); credit--) {
+    for (; credit > 0 && run->next != NULL && router_can_span(run->next); credit--) {
         const struct router_subrequest *t = run->next->subrequest;
         if (run->bytes + t->command.size > ROUTER_BATCH_BYTES_MAX ||
-            (t->route->chosen == 0 && !is_ready(r, t->route))) {
+            (t->route->chosen == 0 && !router_is_ready_for_span(r, t->route))) {
             break;
         }
         take(run);
@@ -322,6 +310,9 @@ enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline,
     router_create_deferred(r, pipeline);
     if (router_reroute_pipeline(r, pipeline)) {
         return ROUND_MOVED;
+    }
+    if (router_choose_by_key(r, pipeline, out)) {
+        return ROUND_BY_KEY;
     }
     if (choose_combined(r, first, out)) {
         return ROUND_COMBINED;

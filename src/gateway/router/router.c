@@ -312,6 +312,7 @@ static void start_request(struct router *r, struct router_request *request)
     request->is_barrier = false;
     request->outcome = ROUTER_DONE;
     request->deferred_group = 0;
+    request->loose_number = 0;
     request->answered_us = 0;
     request->submitted_us = request->arrived_us != 0 ? request->arrived_us : env_now_us(r->env);
 }
@@ -397,7 +398,13 @@ uint32_t router_group_of(const struct router *r,
 
 static void route_to_one(struct router *r, struct router_request *request)
 {
-    uint32_t group = router_group_of(r, request->command, request->args, request->arg_count);
+    /* With one group the strict order is free. A request in a moved one's place stays there. */
+    bool may_loosen =
+        request->is_by_key && r->options.slots->group_count > 1 && request->pipeline != r->resumed;
+    uint32_t group = may_loosen ? router_loosen(r, request) : 0;
+    if (group == 0) {
+        group = router_group_of(r, request->command, request->args, request->arg_count);
+    }
     bool has_cursor = request->command->policy == COMMAND_BY_CURSOR;
     if (group == 0) {
         ensure(has_cursor); /* The owner of a command with keys has asked txn_needs. */

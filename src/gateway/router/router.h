@@ -59,6 +59,7 @@ struct router_span {
     uint64_t bytes;              /* of the replies to speculative reads */
     uint32_t delivered;
     uint32_t credit; /* The next span may have this many speculative reads; at least one. */
+    bool is_by_key;  /* A changed key does not cut it, and writes may be under way beside it. */
 };
 
 /* A pipeline keeps one connection's commands in order. The caller owns it. */
@@ -72,6 +73,7 @@ struct router_pipeline {
     uint32_t riders;      /* So many at the front may run with the last read that started. */
     uint32_t reads_max;   /* most reads in the next run */
     uint32_t groups_seen; /* The queue was last routed when there were so many groups. */
+    uint64_t loose_last;  /* the last router_request.loose_number */
     bool is_paused;       /* no run of reads starts */
     bool is_dropped;      /* nothing starts any more; other rooms may read this field */
     uint16_t pass;        /* The owner may set this; see entry_command.pass. */
@@ -113,6 +115,7 @@ struct router_request {
     /* If not 0, the group was chosen when the slot table had so many groups. */
     uint32_t groups_seen;
     bool keeps_args;     /* `args` stay valid until done(), which allows a read to be a rider. */
+    bool is_by_key;      /* With router_submit, it needs only the order of its key (ROUTER-24). */
     uint64_t arrived_us; /* the present time, or 0 to have the router read the clock */
     bool is_reading;     /* for a barrier: wait while the pipeline is paused, as reads do */
     void (*done)(struct router_request *r);
@@ -127,6 +130,8 @@ struct router_request {
     uint64_t submitted_us;
     uint64_t deadline_us;
     struct router_subrequest *subrequest; /* the first part; NULL once answered */
+    uint64_t loose_number;   /* This rises along the queue. It is 0 unless the request is loose. */
+    uint16_t slot;           /* of a loose request */
     uint32_t deferred_group; /* of a queued read that has no subrequest yet; otherwise 0 */
     bool is_queued;
     bool is_barrier;

@@ -19,6 +19,20 @@
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
+bool router_can_span(const struct router_request *request)
+{
+    const struct router_subrequest *t = request->subrequest;
+    return !request->is_barrier && router_is_plain(t) && t->memory == NULL && router_reads_keys(t);
+}
+
+/* Reads behind those of an older build, or of a group in trouble, would probably run in vain. */
+bool router_is_ready_for_span(const struct router *r, const struct route *route)
+{
+    uint32_t leader = router_leader_of(r, route->group);
+    return router_is_steady(r, route->group) &&
+           (leader == r->options.node || peers_level(r->peers, leader) >= LEVEL_MANY_GROUPS);
+}
+
 void router_span_add(struct router_subrequest *t, bool is_speculative)
 {
     struct router_span *span = &t->request->pipeline->span;
@@ -147,7 +161,7 @@ void router_span_settle(struct router *r, struct router_span *span)
         if (t->span_state == SPAN_RUNNING) {
             return;
         }
-        if (t->span_state == SPAN_CHANGED) {
+        if (t->span_state == SPAN_CHANGED && !span->is_by_key) {
             span->changed = t->route;
         }
         span->delivered++;
@@ -156,7 +170,8 @@ void router_span_settle(struct router *r, struct router_span *span)
     }
     update_credit(span, cut(r, span));
     list_remove(&span->link); /* A batch that ends in the cut may have linked the span again. */
-    ensure(pipeline->outstanding == 1);
-    pipeline->outstanding = 0;
+    ensure(pipeline->outstanding == 1 || span->is_by_key);
+    pipeline->outstanding--;
+    router_await_round(pipeline);
     router_pipeline_changed(r, pipeline);
 }

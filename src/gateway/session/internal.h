@@ -227,6 +227,12 @@ void session_monitor_feed(struct session *from, const struct txn_command *c);
 void server_clients_init(struct server *s);
 
 /* sample.c */
+static inline bool session_is_by_key(const struct session *session)
+{
+    return !session->is_foreign &&
+           client_order_of(&session->client, server_settings(session->server)) == CLIENT_ORDER_KEY;
+}
+
 /* Call this for each request that goes to the groups, and server_sample if it returns true. */
 static inline bool server_sample_is_due(struct server *s)
 {

@@ -78,6 +78,7 @@ struct world {
     struct router_pipeline pipelines[PIPELINES];
     unsigned answered;
     bool keeps_args; /* of all requests */
+    bool is_by_key;  /* likewise */
 };
 
 /* One command of a client. */
@@ -520,6 +521,7 @@ static inline void submit(struct world *w, struct ask *a, unsigned pipeline, con
         .command = command,
         .args = a->words,
         .keeps_args = w->keeps_args,
+        .is_by_key = w->is_by_key,
         .arg_count = count,
         .resp = 2,
         .pipeline = &w->pipelines[pipeline],

@@ -1,0 +1,85 @@
+#!/usr/bin/env python3
+"""CLIENT ORDER and its defaults. The simulator's plan `orders` has the faults."""
+
+from typing import Any
+
+import helpers  # noqa: F401
+from cluster import Cluster, as_dict
+from lib import BINARY, Client, ReplyError, Server, check, check_eq, long, run, wait_until
+from load import info
+from released import binary_of
+from upgrades.test_upgrade import exchange
+
+KEYS = [f"key{i}" for i in range(100)]
+WAIT_SECONDS = 30
+
+
+def test_the_connection_outranks_its_user_and_that_the_node() -> None:
+    steps = """PING: key; CONFIG SET client-order strict: strict; CLIENT ORDER key: key
+        RESET: strict; ACL SETUSER u on nopass +@all order-key: strict; AUTH u x: key
+        CLIENT ORDER STRICT: strict; AUTH u x: strict; RESET: strict; AUTH u x: key
+        ACL SETUSER u resetorder: strict; CONFIG SET client-order KEY: key
+        ACL SETUSER u order-strict reset on nopass +@all: key
+        ACL SETUSER u order-key order-strict: strict"""
+    with Server(node_options=["--client-order", "key"]).start().client() as client:
+        for step in steps.replace("\n", ";").split(";"):
+            command, order = step.split(": ")
+            reply = client.call(*command.split())
+            check(not isinstance(reply, ReplyError), f"{command}: {reply}")
+            check_eq(client.call("CLIENT", "ORDER"), order.encode(), f"after {command}")
+        check(b"order-strict" in as_dict(client.call("ACL", "GETUSER", "u"))["flags"], "GETUSER")
+        check_eq(client.call("CONFIG", "GET", "client-order")[1], b"key", "the setting")
+        for bad in ("CLIENT ORDER any", "CLIENT ORDER KEY KEY", "CONFIG SET client-order any"):
+            check(isinstance(client.call(*bad.split()), ReplyError), bad)
+
+
+def behind_writes(client: Client, value: int, *commands: tuple[Any, ...]) -> Any:
+    """Returns the last reply. The last write of each key has to wait for the third round."""
+    writes = [c for k in KEYS for c in (("SET", k, value - 1), ("GET", k), ("INCR", k))]
+    replies = client.pipeline(writes + list(commands) + [("SET", k, 0) for k in KEYS])
+    check_eq(replies[: len(writes)], ["OK", b"%d" % (value - 1), value] * len(KEYS), "replies")
+    return replies[-len(KEYS) - 1]
+
+
+def test_only_commands_on_one_slot_pass_each_other() -> None:
+    node = Cluster(groups=4).start().nodes[0]
+    with node.client() as client:
+        client.call("CLIENT", "ORDER", "KEY")
+        before = info(node)["transactions_combined"]
+        client.pipeline([("SET", key, 0) for key in KEYS])
+        check_eq(info(node)["transactions_combined"], before, "combined commands")
+        script = ("EVAL", "return redis.call('GET', ARGV[1])", 1, KEYS[0], KEYS[-1])
+        check_eq(behind_writes(client, 2, ("MGET", *KEYS)), [b"2"] * len(KEYS), "MGET")
+        check_eq(behind_writes(client, 4, script), b"4", "a script")
+        check_eq(behind_writes(client, 6, ("MULTI",), ("GET", KEYS[0]), ("EXEC",)), [b"6"], "EXEC")
+        check_eq(behind_writes(client, 8, ("FLUSHDB",), ("DBSIZE",)), 0, "keys after a flush")
+        with node.client() as listener:
+            listener.call("SUBSCRIBE", "done")
+            commands = [(verb, key) for verb in ["GET", "INCR"] * 10 for key in KEYS]
+            client.send(b"".join(client.encode(*c) for c in [*commands, ("PUBLISH", "done", "")]))
+            listener.read()
+            listener.call("UNSUBSCRIBE")
+            check_eq(listener.call("MGET", *KEYS), [b"10"] * len(KEYS), "after the message")
+
+
+@long("src/acl/", "src/gateway/catalog/users")
+def test_a_user_gets_an_order_only_after_the_upgrade() -> None:
+    cluster = Cluster()
+    cluster.nodes[2].binary = binary_of(18)
+    with cluster.start().nodes[0].client() as client:
+        rule = ("ACL", "SETUSER", "u", "order-key")
+        check_eq(client.call("CLIENT", "ORDER", "KEY"), "OK", "the command needs no level")
+        check("level 20" in client.call(*rule), "the rule is refused")
+        exchange(cluster, 3, BINARY)
+        wait_until(lambda: client.call(*rule) == "OK", WAIT_SECONDS, "the rule is accepted")
+
+
+if __name__ == "__main__":
+    run(
+        [
+            test_the_connection_outranks_its_user_and_that_the_node,
+            test_only_commands_on_one_slot_pass_each_other,
+            test_a_user_gets_an_order_only_after_the_upgrade,
+        ],
+        200,
+    )
