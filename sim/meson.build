@@ -126,6 +126,7 @@ sim_lib = static_library(
         'plans/locks.c',
         'plans/members.c',
         'plans/members_stories.c',
+        'plans/orders.c',
         'plans/orphans.c',
         'plans/plan.c',
         'plans/restarts.c',

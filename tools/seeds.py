@@ -116,6 +116,7 @@ PLANS = [
         },
     ),
     Plan("spans", first(40), sample=1, sources=["src/gateway/router/", "src/shard/reads/reads"]),
+    Plan("orders", first(40), sample=2, checked=2, sources=["src/gateway/router/"]),
     Plan("failover", first(4), sample=1, sources=["src/consensus/"]),
     Plan("full", first(4), sample=1, sources=["src/log/"]),
     Plan("waiters", first(20), sample=1, sources=["src/wait/"]),

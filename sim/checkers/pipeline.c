@@ -15,6 +15,9 @@
 #define DBSIZE_MAX 1000000
 #define LIKE_THE_LAST_PER_MILLE 500u
 #define FLUSH_PER_MILLE 15u
+#define ORDER_PER_MILLE 2u
+/* With order by key, commands that nothing may pass are rare, or no round would be long. */
+#define ONE_KEY_PER_MILLE 950u
 
 /* SELECT is sent even if the database is unchanged, because a new connection starts in 0. */
 static void pick_database(struct pipeline *p)
@@ -26,13 +29,16 @@ static void pick_database(struct pipeline *p)
 
 void pipeline_init(struct pipeline *p, unsigned client, bool has_databases)
 {
-    *p = (struct pipeline){.client = client, .has_databases = has_databases};
+    *p = (struct pipeline){.client = client,
+                           .has_databases = has_databases,
+                           .is_by_key = client % 2 == 0};
     pick_database(p);
 }
 
 void pipeline_refresh(struct pipeline *p)
 {
     p->generation++;
+    p->has_sent_order = false;
     memset(p->keys, 0, sizeof p->keys);
     p->pending_first = 0;
     p->pending_count = 0;
@@ -107,6 +113,7 @@ static struct pipeline_command random_command(struct prng *prng)
     case PIPELINE_KEYS_OWN:
     case PIPELINE_RANDOMKEY:
     case PIPELINE_SELECT:
+    case PIPELINE_ORDER:
     case PIPELINE_FLUSH:
         break;
     }
@@ -141,10 +148,15 @@ static const char *const names[] = {
     "RANDOMKEY",
     "SELECT",
     "FLUSHDB",
+    "CLIENT",
 };
 
 static void put_command(const struct pipeline *p, const struct pipeline_command *c, struct buf *out)
 {
+    if (c->kind == PIPELINE_ORDER) {
+        buf_printf(out, "CLIENT ORDER %s\r\n", p->is_by_key ? "KEY" : "STRICT");
+        return;
+    }
     char name[NAME_BYTES];
     bool has_value = c->kind == PIPELINE_SET || c->kind == PIPELINE_ECHO;
     bool is_mset = c->kind == PIPELINE_MSET;
@@ -178,6 +190,17 @@ static struct pipeline_command next_command(struct pipeline *p, struct prng *prn
     if (p->is_unselected) {
         p->is_unselected = false;
         return (struct pipeline_command){.kind = PIPELINE_SELECT};
+    }
+    if (!p->has_sent_order || prng_chance(prng, ORDER_PER_MILLE)) {
+        p->is_by_key ^= p->has_sent_order;
+        p->has_sent_order = true;
+        return (struct pipeline_command){.kind = PIPELINE_ORDER};
+    }
+    while (p->is_by_key && prng_chance(prng, ONE_KEY_PER_MILLE)) {
+        struct pipeline_command c = random_command(prng);
+        if (c.key_count == 1) {
+            return c;
+        }
     }
     if (p->database > 0 && prng_chance(prng, FLUSH_PER_MILLE)) {
         return (struct pipeline_command){.kind = PIPELINE_FLUSH};
@@ -390,6 +413,7 @@ bool pipeline_told(struct pipeline *p, const struct resp_value *v, struct bytes 
         return told_keys(p, v, items);
     case PIPELINE_RANDOMKEY:
         return resp_value_is_null(v) ? count_sure(p) == 0 : v->type == RESP_TYPE_BULK;
+    case PIPELINE_ORDER:
     case PIPELINE_SELECT:
         return is_ok(v);
     case PIPELINE_FLUSH:

@@ -4,6 +4,10 @@
  * lost, duplicated or foreign reply is detected immediately. A refused command has no effect. A
  * write with an unknown outcome leaves its key "unsure" until the client moves to fresh keys, which
  * it does on a new connection or once all replies have arrived.
+ *
+ * The client also changes between the strict order and order by key (ROUTER-24). Its replies are
+ * the same under both, as long as each key keeps its order, each write runs once, and no command
+ * passes one on several keys.
  */
 #ifndef SIM_CHECKERS_PIPELINE_H
 #define SIM_CHECKERS_PIPELINE_H
@@ -34,6 +38,7 @@ enum pipeline_kind {
     PIPELINE_RANDOMKEY,
     PIPELINE_SELECT,
     PIPELINE_FLUSH, /* FLUSHDB, only with has_databases */
+    PIPELINE_ORDER, /* CLIENT ORDER */
 };
 
 struct pipeline_command {
@@ -58,6 +63,8 @@ struct pipeline {
     bool has_databases;
     unsigned database;
     bool is_unselected;
+    bool is_by_key;
+    bool has_sent_order;
     unsigned generation; /* numbers the sets of keys; part of their names */
     struct pipeline_key keys[PIPELINE_KEYS];
     struct pipeline_command pending[PIPELINE_PENDING_MAX]; /* a ring buffer */

@@ -52,6 +52,7 @@ enum plan_kind {
     PLAN_LARGE,       /* the same for scripts that list keys, and for transactions in pieces */
     PLAN_COMBINED,    /* the same for pipelines and contended work over many groups */
     PLAN_SPANS,       /* the same for pipelined reads over several groups */
+    PLAN_ORDERS,      /* the same for pipelines with order by key */
     PLAN_COPIES,      /* the same for the stories of copies_stories.c */
     PLAN_STREAMS,     /* the same for streams, mostly with splits */
     PLAN_BACKUPS,     /* the same for backups, one of which a second run restores */
@@ -148,6 +149,8 @@ void plan_calm_down(struct plan *plan);
 void plan_pick_combined(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_SPANS (spans.c). */
 void plan_pick_spans(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_ORDERS (orders.c). */
+void plan_pick_orders(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_COPIES (copies.c). */
 void plan_pick_copies(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_LARGE (large.c). */

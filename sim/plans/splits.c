@@ -22,7 +22,8 @@ enum plan_kind plan_base_of_splits(uint64_t seed)
 
 static bool has_splits(const struct plan *plan, uint64_t seed)
 {
-    if (plan->kind == PLAN_STREAMS || plan->kind == PLAN_BACKUPS || plan->kind == PLAN_EVICTIONS) {
+    if (plan->kind == PLAN_STREAMS || plan->kind == PLAN_BACKUPS || plan->kind == PLAN_EVICTIONS ||
+        plan->kind == PLAN_ORDERS) {
         return seed % 3 != 0;
     }
     if (plan->kind == PLAN_ZNODES) {
