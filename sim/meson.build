@@ -15,6 +15,7 @@ sim_machine_sources = files(
     'machine/pipe.c',
     'machine/sockets.c',
     'machine/tls.c',
+    'machine/workers.c',
     'machine/world.c',
 )
 sim_lib = static_library(

@@ -17,7 +17,6 @@
 #define PAUSE_LOOK_US (200 * MS_US)
 #define PATIENCE_US (10 * SECOND_US)
 #define LOOP_DELAY_US_MAX 50u
-#define FAST_JOB_US_MAX 500u
 
 enum prng_purpose {
     PURPOSE_DELAYS,
@@ -254,8 +253,7 @@ static bool settle(struct sim_env *e)
     return true;
 }
 
-/* Returns when a paused machine checks again. It polls, because healing may end the pause early. */
-static uint64_t pause_left_us(const struct sim_env *e)
+uint64_t sim_env_pause_left_us(const struct sim_env *e)
 {
     uint64_t left_us = e->paused_until_us - e->world->now_us;
     return MIN(left_us, PAUSE_LOOK_US);
@@ -270,7 +268,7 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
     }
     e->wake_at_us = UINT64_MAX;
     if (e->world->now_us < e->paused_until_us) {
-        schedule_wake(e, e->world->now_us + pause_left_us(e));
+        schedule_wake(e, e->world->now_us + sim_env_pause_left_us(e));
         return;
     }
     e->place = SIM_PLACE_LOOP;
@@ -289,41 +287,6 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
     }
     if (e->network->turned != NULL) {
         e->network->turned(e->network->owner, e);
-    }
-}
-
-/* ---- workers --------------------------------------------------------------------------------- */
-
-static uint64_t hang(struct sim_env *e, const struct env_work *work)
-{
-    struct sim_sight *s = &e->sight;
-    uint64_t delay_us = prng_between(&e->prng, e->slow_job_us_min, e->slow_job_us_max);
-    uint64_t until_us = e->world->now_us + delay_us;
-    if (work == s->look) {
-        s->look_hangs_until_us = until_us;
-    }
-    s->any_hangs_until_us = MAX(s->any_hangs_until_us, until_us);
-    return delay_us;
-}
-
-/* A slow disk does not delay a handshake. */
-static uint64_t job_delay_us(struct sim_env *e, const struct env_work *work)
-{
-    if (e->row_read_us > 0 || work->crew == ENV_CREW_TLS) {
-        return prng_between(&e->prng, 10, FAST_JOB_US_MAX);
-    }
-    if (e->world->now_us < e->slow_disk_until_us) {
-        return hang(e, work);
-    }
-    uint64_t delay_us = prng_between(&e->prng, 10, e->options.job_delay_us_max);
-    return prng_chance(&e->prng, 20) ? delay_us * 10 : delay_us;
-}
-
-static void fire_work_done(void *owner, void *item, uint64_t tag)
-{
-    struct sim_env *e = owner;
-    if (tag == e->boot) {
-        sim_env_deliver(e, SIM_DELIVERY_WORK_DONE, item);
     }
 }
 
@@ -352,7 +315,7 @@ static void fire_patience_ends(void *owner, void *item, uint64_t tag)
     world_fail(e->world, "%s %s", e->name, (const char *)item);
 }
 
-static void expect_end(struct sim_env *e, const char *else_failure)
+void sim_env_expect_end(struct sim_env *e, const char *else_failure)
 {
     world_schedule(e->world,
                    patience_us(e),
@@ -360,85 +323,6 @@ static void expect_end(struct sim_env *e, const char *else_failure)
                    e,
                    (void *)(uintptr_t)else_failure,
                    e->boot);
-}
-
-static void fire_work_run(void *owner, void *item, uint64_t tag);
-
-static void begin_work(struct sim_env *e, struct env_work *work)
-{
-    e->crews[work->crew].busy++;
-    world_schedule(e->world, job_delay_us(e, work), fire_work_run, e, work, e->boot);
-}
-
-/* Frees a worker of the crew `item` and starts the crew's next job. */
-static void fire_next_work(void *owner, void *item, uint64_t tag)
-{
-    struct sim_env *e = owner;
-    struct sim_crew *crew = item;
-    if (tag != e->boot) {
-        return;
-    }
-    crew->busy--;
-    if (!list_is_empty(&crew->waiting)) {
-        begin_work(e, container_of(list_take_first(&crew->waiting), struct env_work, link));
-    }
-}
-
-static void fire_work_run(void *owner, void *item, uint64_t tag)
-{
-    struct sim_env *e = owner;
-    if (tag != e->boot) {
-        return;
-    }
-    if (e->pauses_jobs && e->world->now_us < e->paused_until_us) {
-        world_schedule(e->world,
-                       pause_left_us(e) + job_delay_us(e, item),
-                       fire_work_run,
-                       e,
-                       item,
-                       tag);
-        return;
-    }
-    struct env_work *work = item;
-    struct sim_crew *crew = &e->crews[work->crew];
-    bool had_failed = e->disk.has_failed;
-    world_trace(e->world, "%s work run", e->name);
-    e->place = SIM_PLACE_JOB;
-    e->job_read_us = 0;
-    e->job = work;
-    work->run(work);
-    e->job = NULL;
-    e->place = SIM_PLACE_OUTSIDE;
-    if (e->disk.is_dead) {
-        world_fault(e->world, SIM_FAULT_CRASH_IN_JOB);
-        sim_env_crash(e, e->planned_crash);
-        return;
-    }
-    if (e->disk.has_failed && !had_failed) {
-        expect_end(e, "went on after an I/O error");
-    }
-    uint64_t done_us = e->job_read_us + job_delay_us(e, work);
-    world_schedule(e->world, done_us, fire_work_done, e, work, e->boot);
-    if (e->job_read_us > 0) {
-        world_schedule(e->world, e->job_read_us, fire_next_work, e, crew, e->boot);
-    } else {
-        fire_next_work(e, crew, e->boot);
-    }
-}
-
-static void work_submit(struct env *env, struct env_work *work)
-{
-    struct sim_env *e = sim_env_of(env);
-    sim_env_check_loop(e, "work_submit");
-    ensure(work->run != NULL);
-    ensure(work->done != NULL);
-    struct sim_crew *crew = &e->crews[work->crew];
-    if (crew->busy < env_crew_size(work->crew)) {
-        begin_work(e, work);
-    } else {
-        reached("sim: a job waits for a worker");
-        list_append(&crew->waiting, &work->link);
-    }
 }
 
 /* ---- log and halt ---------------------------------------------------------------------------- */
@@ -510,7 +394,7 @@ static const struct env_ops sim_ops = {
     .random = random_bits,
     .timer_start = timer_start,
     .timer_stop = timer_stop,
-    .work_submit = work_submit,
+    .work_submit = sim_env_work_submit,
     .listen = sim_net_listen,
     .connect = sim_net_connect,
     .conn_write = sim_net_write,
@@ -777,7 +661,7 @@ void sim_env_stop_wanted(void *owner)
     if (!e->is_stopping) {
         e->is_stopping = true;
         node_stop(e->node, stopped, e);
-        expect_end(e, "did not stop after its removal");
+        sim_env_expect_end(e, "did not stop after its removal");
     }
 }
 
@@ -795,6 +679,6 @@ void sim_env_stop(struct sim_env *e)
     }
     e->place = SIM_PLACE_OUTSIDE;
     if (settle(e)) {
-        expect_end(e, "did not stop when asked to");
+        sim_env_expect_end(e, "did not stop when asked to");
     }
 }

@@ -1,4 +1,4 @@
-/* Declarations shared by the parts of the simulated env (env.c, sockets.c, disk.c). */
+/* Declarations shared by the parts of the simulated env (env.c, workers.c, sockets.c, disk.c). */
 #ifndef SIM_MACHINE_INTERNAL_H
 #define SIM_MACHINE_INTERNAL_H
 
@@ -29,6 +29,11 @@ void sim_env_wake(struct sim_env *e);
 void sim_env_check_loop(struct sim_env *e, const char *call);
 /* Fails the run because the node made a call that the env contract forbids. */
 void sim_env_misuse(struct sim_env *e, const char *what);
+/* Returns when a paused machine checks again. It polls, because healing may end the pause early. */
+uint64_t sim_env_pause_left_us(const struct sim_env *e);
+/* Fails the run with this static text unless the node's process ends soon. */
+void sim_env_expect_end(struct sim_env *e, const char *else_failure);
+void sim_env_work_submit(struct env *env, struct env_work *work);
 
 enum status sim_net_listen(struct env *env,
                            const char *address,
