@@ -4,6 +4,7 @@
 #   build/check/   tests and simulator (clang, sanitizers, slow checks)
 #   build/fuzz/    fuzzing (the same, and coverage marks)
 #   build/sim/     simulator, node of `make test`, planted defects (gcc, slow checks)
+#   build/rates/   simulator that measures rates (gcc, counts basic blocks)
 #   build/threads/ the program with the thread sanitizer (clang)
 SEED ?= 1
 SEEDS ?= 1-20000
@@ -26,6 +27,8 @@ CONFIGURE_threads = CC=clang CC_LD=lld meson setup build/threads -Dprograms=node
 	-Doptimization=1 -Db_sanitize=thread -Db_lundef=false
 CONFIGURE_sim = CC=gcc meson setup build/sim -Dprograms=sim,node,unit -Dslow_checks=true \
 	-Dwerror=false
+CONFIGURE_rates = CC=gcc meson setup build/rates -Dprograms=sim -Dcount_blocks=true \
+	-Ddebug=false -Dwerror=false
 
 # $(call build,directory,name,targets): configures once, and anew when the line above has changed;
 # Meson says what is missing.
@@ -43,7 +46,7 @@ endef
 .PHONY: help setup build build-check build-sim build-all install run quick test test-long test-changed \
 	sim soak mutants fuzz bench fmt lint clean deb package-test build-for-prefix build-fuzz build-scale \
 	build-released test-threads build-trained image image-files image-test build-tests test-for \
-	lint-changed docs
+	lint-changed docs build-rates
 
 help:
 	@echo 'make run                  build, then run three nodes on 127.0.0.1:$(PORT) and up'
@@ -92,6 +95,9 @@ build-sim: setup
 
 build-scale: setup
 	$(call build,build/sim,sim,dougong-scale)
+
+build-rates: setup
+	$(call build,build/rates,rates,dougong-rates)
 
 # Tests run only the releases, not the builds between them.
 build-released: setup

@@ -60,6 +60,9 @@ endif
 if get_option('slow_checks')
     add_project_arguments('-DDOUGONG_SLOW_CHECKS', language: 'c')
 endif
+if get_option('count_blocks')
+    add_project_arguments('-fsanitize-coverage=trace-pc', language: 'c')
+endif
 if programs == ['fuzz']
     # Coverage marks in every room, without libFuzzer's main(). They would slow other programs.
     add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
@@ -193,8 +196,18 @@ if 'sim' in programs or 'unit' in programs
     endif
     executable(
         'dougong-scale',
-        ['sim/scale.c', sim_machine_sources],
+        ['sim/measure/scale.c', sim_machine_sources, sim_measure_sources],
         c_args: ['-DSIM_NODES_MAX=256u', '-DSIM_GROUPS_MAX=1025u'],
+        include_directories: root_inc,
+        dependencies: node_dep,
+        build_by_default: false,
+    )
+    # The simulator's own basic blocks are not counted.
+    uncounted = get_option('count_blocks') ? ['-fno-sanitize-coverage=trace-pc'] : []
+    executable(
+        'dougong-rates',
+        ['sim/measure/rates.c', sim_machine_sources, sim_measure_sources],
+        c_args: ['-DSIM_NODES_MAX=64u', '-DSIM_GROUPS_MAX=257u', uncounted],
         include_directories: root_inc,
         dependencies: node_dep,
         build_by_default: false,

@@ -3,6 +3,7 @@ sim_main_sources = files(
     'main.c',
 )
 sim_machine_sources = files(
+    'machine/cpu.c',
     'machine/disk.c',
     'machine/disk_image.c',
     'machine/engine.c',
@@ -18,9 +19,14 @@ sim_machine_sources = files(
     'machine/workers.c',
     'machine/world.c',
 )
+sim_measure_sources = files(
+    'measure/load.c',
+    'measure/testbed.c',
+)
 sim_lib = static_library(
     'sim',
     sim_machine_sources,
+    sim_measure_sources,
     files(
         'client_kinds.c',
         'run.c',

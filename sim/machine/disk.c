@@ -549,6 +549,10 @@ enum status sim_disk_sync(struct env *env, struct env_file *file)
         /* Linux may mark the pages clean: a second sync succeeds and saves nothing. */
         sim_inode_drop_writes(file->inode);
     }
+    if (sim_env_is_priced(e)) {
+        sim_cpu_charge(e, SIM_COST_SYNC, 1);
+        e->job_read_us += e->network->options.prices->sync_wait_us;
+    }
     world_trace(e->world, "%s sync %s", e->name, file->path);
     return result(gate);
 }

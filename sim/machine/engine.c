@@ -352,12 +352,14 @@ enum status sim_engine_open(void *ctx,
         return error_set(error, s, "%s/store: cannot open", data_dir);
     }
     struct sim_engine *engine = mem_alloc_zero(sizeof *engine);
-    engine->base.ops = e->options.miss_per_mille > 0 ? &ops_elsewhere : &ops_cached;
+    /* Only above an engine that may miss does the store cache and buffer as above RocksDB. */
+    bool may_miss = e->options.miss_per_mille > 0 || sim_env_is_priced(e);
+    engine->base.ops = may_miss ? &ops_elsewhere : &ops_cached;
     engine->inner = store_engine_mem_create(e->disk.medium);
     engine->machine = e;
     e->rows = engine->inner;
     e->open_snapshots = 0;
-    if (e->options.miss_per_mille > 0) {
+    if (may_miss) {
         store_engine_mem_miss(engine->inner, 0, 0); /* this wrapper picks the misses */
     }
     *out_engine = &engine->base;

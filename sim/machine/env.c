@@ -133,7 +133,7 @@ static void fire_wake(void *owner, void *item, uint64_t tag);
 
 static void schedule_wake(struct sim_env *e, uint64_t at_us)
 {
-    uint64_t at = MAX(at_us, e->world->now_us);
+    uint64_t at = MAX(at_us, e->world->now_us + sim_cpu_busy_us(e));
     at += e->options.turn_us > 0 ? e->options.turn_us - at % e->options.turn_us : 0;
     if (at < e->wake_at_us) {
         e->wake_at_us = at;
@@ -145,7 +145,8 @@ static void schedule_wake(struct sim_env *e, uint64_t at_us)
 void sim_env_wake(struct sim_env *e)
 {
     if (e->inbox_count > 0) {
-        schedule_wake(e, e->world->now_us + prng_between(&e->prng, 1, LOOP_DELAY_US_MAX));
+        uint64_t delay_us = sim_env_is_priced(e) ? 1 : prng_between(&e->prng, 1, LOOP_DELAY_US_MAX);
+        schedule_wake(e, e->world->now_us + delay_us);
     }
     uint64_t due_us = timers_next_due_us(&e->timers);
     if (due_us != UINT64_MAX) {
@@ -193,6 +194,13 @@ static bool crash_is_due(struct sim_env *e)
     return e->deliveries_until_crash > 0 && --e->deliveries_until_crash == 0;
 }
 
+static void call_turn(struct sim_env *e)
+{
+    if (e->env.turn != NULL && !e->env.is_halted) {
+        e->env.turn(e->env.turn_owner);
+    }
+}
+
 /* Runs timers and some events in either order, then env->turn. Returns true if a crash is due. */
 static bool run_turn(struct sim_env *e)
 {
@@ -210,10 +218,24 @@ static bool run_turn(struct sim_env *e)
     if (!timers_first && !e->env.is_halted) {
         timers_fire(&e->timers, clock_us(e));
     }
-    if (e->env.turn != NULL && !e->env.is_halted) {
-        e->env.turn(e->env.turn_owner);
-    }
+    call_turn(e);
     return crash_is_due(e);
+}
+
+/* Runs one pass in the order of the real loop, which gives the node two turns (adapters/uv). */
+static void run_priced_pass(struct sim_env *e)
+{
+    sim_cpu_enter(e);
+    sim_cpu_charge(e, SIM_COST_POLL, 1);
+    for (size_t left = e->inbox_count; left > 0 && !e->env.is_halted; left--) {
+        fire_delivery(e);
+    }
+    call_turn(e);
+    if (!e->env.is_halted) {
+        timers_fire(&e->timers, clock_us(e));
+    }
+    call_turn(e);
+    sim_cpu_leave(e);
 }
 
 /* Carries out a halt or stop after the node's code has returned. Returns true if the node lives. */
@@ -272,7 +294,12 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
         return;
     }
     e->place = SIM_PLACE_LOOP;
-    bool crashes = run_turn(e);
+    bool crashes = false;
+    if (sim_env_is_priced(e)) {
+        run_priced_pass(e);
+    } else {
+        crashes = run_turn(e);
+    }
     e->place = SIM_PLACE_OUTSIDE;
     /* A node that joins uses its disk on the loop, and the disk may die there. */
     if (crashes || (e->disk.is_dead && e->number == 0)) {
@@ -282,7 +309,7 @@ static void fire_wake(void *owner, void *item, uint64_t tag)
     if (!settle(e)) {
         return;
     }
-    if (e->node != NULL) {
+    if (e->node != NULL && !sim_env_is_priced(e)) {
         node_check(e->node);
     }
     if (e->network->turned != NULL) {

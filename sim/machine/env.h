@@ -11,6 +11,7 @@
 #include "env/env.h"
 #include "env/timers.h"
 #include "node/node.h"
+#include "sim/machine/cpu.h"
 #include "sim/machine/file_names.h"
 #include "sim/machine/network.h"
 #include "sim/machine/world.h"
@@ -149,6 +150,7 @@ struct sim_env {
     uint64_t boot_count;
     struct node *node;
     struct sim_disk disk;
+    struct sim_cpu cpu;
     bool is_kept_down;             /* does not restart automatically */
     bool is_start_allowed_to_fail; /* the node may refuse to start, at once or soon after */
     bool is_wiped;

@@ -21,6 +21,11 @@ static inline struct sim_env *sim_env_of(struct env *env)
     return (struct sim_env *)env;
 }
 
+static inline bool sim_env_is_priced(const struct sim_env *e)
+{
+    return e->network->options.prices != NULL;
+}
+
 /* Puts an event into the loop's inbox and wakes it. */
 void sim_env_deliver(struct sim_env *e, enum sim_delivery_kind kind, void *item);
 /* Schedules the loop's next turn if there is work. Call it after the node's code has returned. */

@@ -11,7 +11,7 @@
 #include "base/prng.h"
 #include "sim/machine/world.h"
 
-#ifndef SIM_NODES_MAX /* sim/scale.c has machines of its own build, with higher limits. */
+#ifndef SIM_NODES_MAX /* The programs of sim/measure build the machines with higher limits. */
 #define SIM_NODES_MAX 6u
 #endif
 #define SIM_CLIENTS_MAX 28u
@@ -22,6 +22,7 @@
 struct lock_notice;
 struct object;
 struct sim_env;
+struct sim_prices;
 struct sim_tls;
 struct zk_answer;
 struct zk_order;
@@ -51,6 +52,9 @@ struct sim_network_options {
     unsigned slow_write_per_mille;
     unsigned tiny_chunk_per_mille;
     uint64_t link_bytes_per_s; /* sending speed of each host; 0 means unlimited */
+    uint64_t distance_us;      /* added to the latency between machines */
+    /* If set, work takes time (cpu.h), and no write or read is split at random. */
+    const struct sim_prices *prices;
 };
 
 struct sim_network {

@@ -33,6 +33,10 @@ static uint64_t latency_us(struct sim_end *from)
     struct sim_network *n = from->conn->network;
     const struct sim_link *link = link_of(from);
     uint64_t us = prng_between(&n->prng, 10, n->options.latency_us_max);
+    if (from->env != NULL) {
+        us += sim_cpu_turn_us(from->env);
+        us += sim_end_other(from)->host < SIM_NODES_MAX ? n->options.distance_us : 0;
+    }
     if (is_clogged(from->env) || is_clogged(sim_end_other(from)->env)) {
         us += prng_between(&n->prng, 50 * MS_US, 1000 * MS_US);
     }
@@ -90,6 +94,9 @@ void sim_pipe_send(struct sim_end *from, struct bytes bytes)
     struct sim_network *n = from->conn->network;
     bool is_tiny = prng_chance(&n->prng, n->options.tiny_chunk_per_mille);
     size_t pieces = is_tiny ? TINY_CHUNKS_MAX : (size_t)prng_between(&n->prng, 1, 3);
+    if (n->options.prices != NULL) {
+        pieces = 1;
+    }
     size_t at = 0;
     while (n->options.link_bytes_per_s > 0 && bytes.size - at > CHUNK_BYTES_MAX) {
         sim_pipe_put(from, SIM_CHUNK_BYTES, bytes_of(bytes.data + at, CHUNK_BYTES_MAX));

@@ -171,7 +171,8 @@ static void read_outlined(struct sim_end *end, struct bytes bytes)
     struct env_conn *conn = &end->socket->conn;
     struct buf outline;
     buf_init(&outline, bytes.size);
-    if (end == &end->conn->end[1] && end->conn->id % 2 == 0 && listener->outline != NULL) {
+    if (end == &end->conn->end[1] && end->conn->id % 2 == 0 && listener->outline != NULL &&
+        !sim_env_is_priced(end->env)) {
         size_t done = listener->outline(bytes_of(bytes.data, bytes.size / 2), &outline);
         (void)listener->outline(bytes_of(bytes.data + done, bytes.size - done), &outline);
     }
@@ -185,9 +186,11 @@ static void give_bytes(struct sim_end *end)
 {
     struct sim_env *e = end->env;
     size_t size = end->received.size;
-    if (prng_chance(&e->prng, 300)) {
+    if (!sim_env_is_priced(e) && prng_chance(&e->prng, 300)) {
         size = (size_t)prng_between(&e->prng, 1, size);
     }
+    sim_cpu_charge(e, SIM_COST_READ, 1);
+    sim_cpu_charge(e, SIM_COST_BYTE, size);
     uint8_t *data = mem_alloc(size);
     memcpy(data, end->received.data, size);
     buf_drop_front(&end->received, size);
@@ -374,6 +377,8 @@ bool sim_net_write(struct env_conn *port, struct bytes bytes)
                 crc32c(0, bytes.data, bytes.size));
     end->ready_us = end->drained_us == e->world->now_us ? end->written_us : e->world->now_us;
     end->written_us = e->world->now_us;
+    sim_cpu_charge(e, SIM_COST_WRITE, 1);
+    sim_cpu_charge(e, SIM_COST_BYTE, bytes.size);
     sim_pipe_send(end, bytes);
     bool is_full = end->out.bytes > n->options.window_bytes;
     if (!is_full && !prng_chance(&e->prng, n->options.short_write_per_mille)) {

@@ -19,6 +19,9 @@ static uint64_t hang(struct sim_env *e, const struct env_work *work)
 /* A slow disk does not delay a handshake. */
 static uint64_t job_delay_us(struct sim_env *e, const struct env_work *work)
 {
+    if (sim_env_is_priced(e)) {
+        return sim_cpu_turn_us(e);
+    }
     if (e->row_read_us > 0 || work->crew == ENV_CREW_TLS) {
         return prng_between(&e->prng, 10, FAST_JOB_US_MAX);
     }
@@ -81,7 +84,12 @@ static void fire_work_run(void *owner, void *item, uint64_t tag)
     e->place = SIM_PLACE_JOB;
     e->job_read_us = 0;
     e->job = work;
+    sim_cpu_enter(e);
     work->run(work);
+    /* The engine in memory says nothing about what RocksDB costs, so write-backs are free. */
+    if (work->crew != ENV_CREW_STORE) {
+        sim_cpu_leave(e);
+    }
     e->job = NULL;
     e->place = SIM_PLACE_OUTSIDE;
     if (e->disk.is_dead) {

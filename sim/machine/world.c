@@ -203,6 +203,9 @@ static bool format_plain(char line[TRACE_LINE_BYTES], const char *format, va_lis
 
 void world_trace(struct world *w, const char *format, ...)
 {
+    if (w->is_trace_off) {
+        return;
+    }
     char line[TRACE_LINE_BYTES];
     va_list args;
     va_start(args, format);

@@ -77,6 +77,7 @@ struct world {
     uint64_t seed;
     uint64_t now_us;
     bool is_trace_printed;
+    bool is_trace_off; /* It is not even hashed. */
     bool is_failed;
     char failure[512]; /* the first failure */
     uint64_t trace_hash;

@@ -11,15 +11,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cluster/identity/identity.h"
 #include "peer/peers.h"
-#include "placement/moves.h"
-#include "sim/machine/env.h"
+#include "sim/measure/testbed.h"
 
 #define FOUNDERS IDENTITY_INITIAL_MEMBERS_MAX
-#define LOOK_US (100 * MS_US)
-#define PATIENCE_US (120 * SECOND_US)
-#define SPREAD_AFTER_MS 1000u
 #define STEADY_US (2 * SECOND_US) /* This is a multiple of the period of the node status. */
 #define PUBLISHING_US (3 * SECOND_US)
 #define PUBLISH_US (20 * MS_US)
@@ -63,119 +58,22 @@ struct reader {
 };
 
 struct scale {
-    struct world world;
-    struct sim_network network;
-    struct sim_env machines[LIMIT_NODES];
+    struct testbed *testbed;
     struct peer_traffic sent[LIMIT_NODES]; /* when the phase began */
     struct reader subscribers[LIMIT_NODES];
     struct reader publisher;
     uint64_t bytes_due; /* to each subscriber */
     uint64_t began_us;
-    char founders[FOUNDERS * SIM_ADDRESS_BYTES];
 };
 
-static void require(bool is_true, const char *else_failure)
-{
-    if (!is_true) {
-        (void)printf("FAIL %s\n0 passed, 1 failed\n", else_failure);
-        exit(1);
-    }
-}
-
-static void run_for(struct scale *s, uint64_t us)
-{
-    uint64_t until_us = s->world.now_us + us;
-    while (!s->world.is_failed && world_step(&s->world, until_us)) {
-    }
-    require(!s->world.is_failed, s->world.failure);
-}
-
-/* ---- growing --------------------------------------------------------------------------------- */
-
-static void add_machine(struct scale *s)
-{
-    unsigned index = s->network.machine_count;
-    struct sim_env *e = &s->machines[index];
-    struct sim_env_options options = {
-        .log_segment_bytes = 256 * KIB,
-        .buffer_memory = LIMIT_BUFFER_MEMORY_BYTES,
-        .disk_reserve = 4 * MIB,
-        .job_delay_us_max = 500,
-        .down_us_max = LOOK_US,
-        .turn_us = 5 * MS_US,
-        .deliveries_max = UINT32_MAX,
-        .older_level = UINT_MAX,
-        .cluster = index < FOUNDERS ? s->founders : NULL,
-        .groups = index < FOUNDERS ? LIMIT_GROUPS : 0,
-        .spread_after_ms = SPREAD_AFTER_MS,
-        .may_grow = true,
-    };
-    sim_env_init(e, &s->network, index, &options);
-    if (index >= FOUNDERS) {
-        e->seeds[0] = s->machines[index % FOUNDERS].addresses[SIM_PORT_PEER];
-    }
-    sim_env_boot(e);
-}
-
-static uint32_t count_led(const struct node *node)
-{
-    uint32_t count = 0;
-    for (uint32_t g = 1; g < node_group_count(node); g++) {
-        struct node_group group;
-        node_group(node, g, &group);
-        count += group.is_leader ? 1 : 0;
-    }
-    return count;
-}
-
-/* Returns true if all nodes are connected and have one map, in which nothing moves any more. */
-static bool is_placed(const struct scale *s)
-{
-    unsigned count = s->network.machine_count;
-    const struct map *map = node_map(s->machines[0].node);
-    bool is_done = map->epoch > 0 && map->node_count == count && moves_are_done(map);
-    for (const struct sim_env *e = s->machines; is_done && e < s->machines + count; e++) {
-        is_done =
-            e->number != 0 && node_map(e->node)->epoch == map->epoch && e->env.peers_missing == 0;
-    }
-    return is_done;
-}
-
-static bool are_leaders_spread(const struct scale *s)
-{
-    unsigned count = s->network.machine_count;
-    for (unsigned i = 0; i < count; i++) {
-        uint32_t led = count_led(s->machines[i].node);
-        if (led + 1 < LIMIT_GROUPS / count || led > LIMIT_GROUPS / count + 2) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static void settle(struct scale *s)
-{
-    uint64_t until_us = s->world.now_us + PATIENCE_US;
-    while (!is_placed(s) || !are_leaders_spread(s)) {
-        require(s->world.now_us < until_us, "the cluster does not come to rest");
-        run_for(s, LOOK_US);
-    }
-}
-
-/* The nodes start within one second, so that their periodic messages do not all come at once. */
 static void grow(struct scale *s, unsigned nodes)
 {
-    uint64_t began_us = s->world.now_us;
-    uint64_t gap_us = SECOND_US / (nodes - s->network.machine_count + 1);
-    while (s->network.machine_count < nodes) {
-        add_machine(s);
-        run_for(s, gap_us);
-    }
-    settle(s);
+    uint64_t began_us = s->testbed->world.now_us;
+    testbed_grow(s->testbed, nodes);
     (void)printf("nodes=%u grown took_ms=%" PRIu64 " map_epoch=%" PRIu32 "\n",
                  nodes,
-                 (s->world.now_us - began_us) / MS_US,
-                 node_map(s->machines[0].node)->epoch);
+                 (s->testbed->world.now_us - began_us) / MS_US,
+                 node_map(s->testbed->machines[0].node)->epoch);
 }
 
 /* ---- measuring ------------------------------------------------------------------------------- */
@@ -194,14 +92,14 @@ static uint64_t memory_most(const struct scale *s)
 {
     uint64_t most = 0;
     int ends[2];
-    require(pipe(ends) == 0, "there is no pipe");
+    testbed_require(pipe(ends) == 0, "there is no pipe");
     pid_t child = fork();
-    for (unsigned i = 0; child == 0 && i < s->network.machine_count; i++) {
+    for (unsigned i = 0; child == 0 && i < s->testbed->network.machine_count; i++) {
         struct node_group metadata;
-        node_group(s->machines[i].node, 0, &metadata);
-        if (metadata.is_leader || i == PUBLISHER || i + 2 >= s->network.machine_count) {
+        node_group(s->testbed->machines[i].node, 0, &metadata);
+        if (metadata.is_leader || i == PUBLISHER || i + 2 >= s->testbed->network.machine_count) {
             size_t before = allocated();
-            node_destroy(s->machines[i].node);
+            node_destroy(s->testbed->machines[i].node);
             most = MAX(most, before - allocated());
         }
     }
@@ -209,7 +107,7 @@ static uint64_t memory_most(const struct scale *s)
         _exit(write(ends[1], &most, sizeof most) > 0 ? 0 : 1);
     }
     (void)close(ends[1]);
-    require(read(ends[0], &most, sizeof most) > 0 && most > 0, "memory cannot be measured");
+    testbed_require(read(ends[0], &most, sizeof most) > 0 && most > 0, "memory cannot be measured");
     (void)close(ends[0]);
     (void)waitpid(child, NULL, 0);
     return most;
@@ -217,18 +115,18 @@ static uint64_t memory_most(const struct scale *s)
 
 static void begin_phase(struct scale *s)
 {
-    s->began_us = s->world.now_us;
-    for (unsigned i = 0; i < s->network.machine_count; i++) {
-        s->sent[i] = peers_sent(node_peers(s->machines[i].node));
+    s->began_us = s->testbed->world.now_us;
+    for (unsigned i = 0; i < s->testbed->network.machine_count; i++) {
+        s->sent[i] = peers_sent(node_peers(s->testbed->machines[i].node));
     }
 }
 
 static void end_phase(const struct scale *s, struct costs *costs, enum phase phase)
 {
     uint64_t *figures = costs->of[phase];
-    uint64_t took_us = s->world.now_us - s->began_us;
+    uint64_t took_us = s->testbed->world.now_us - s->began_us;
     for (unsigned i = 0; i < costs->nodes; i++) {
-        struct peer_traffic sent = peers_sent(node_peers(s->machines[i].node));
+        struct peer_traffic sent = peers_sent(node_peers(s->testbed->machines[i].node));
         uint64_t messages = (sent.messages - s->sent[i].messages) * SECOND_US / took_us;
         uint64_t kib = (sent.bytes - s->sent[i].bytes) * SECOND_US / took_us / KIB;
         figures[MESSAGES_MEAN] += messages;
@@ -263,17 +161,17 @@ static void on_read(void *owner, struct bytes bytes)
 static void on_ended(void *owner)
 {
     (void)owner;
-    require(false, "a client has lost its connection");
+    testbed_require(false, "a client has lost its connection");
 }
 
 static void connect_client(struct scale *s, struct reader *c, unsigned machine)
 {
     static const struct sim_client_events events = {on_connected, on_read, on_ended};
-    const char *address = s->machines[machine].addresses[SIM_PORT_CLIENT];
+    const char *address = s->testbed->machines[machine].addresses[SIM_PORT_CLIENT];
     *c = (struct reader){0};
-    c->conn = sim_connect(&s->network, sim_host_of_client(0), address, &events, c);
+    c->conn = sim_connect(&s->testbed->network, sim_host_of_client(0), address, &events, c);
     while (!c->is_connected) {
-        run_for(s, 100);
+        testbed_run_for(s->testbed, 100);
     }
 }
 
@@ -283,46 +181,47 @@ static void connect_client(struct scale *s, struct reader *c, unsigned machine)
 static void measure_join(struct scale *s, struct costs *costs)
 {
     begin_phase(s);
-    add_machine(s);
-    run_for(s, SECOND_US);
+    testbed_add_machine(s->testbed);
+    testbed_run_for(s->testbed, SECOND_US);
     costs->of[PHASE_JOIN][MEMORY_KIB_MOST] = memory_most(s) / KIB;
-    while (!is_placed(s)) {
-        require(s->world.now_us < s->began_us + PATIENCE_US, "the join does not end");
-        run_for(s, LOOK_US);
+    while (!testbed_is_placed(s->testbed)) {
+        testbed_require(s->testbed->world.now_us < s->began_us + TESTBED_PATIENCE_US,
+                        "the join does not end");
+        testbed_run_for(s->testbed, TESTBED_LOOK_US);
     }
     end_phase(s, costs, PHASE_JOIN);
-    settle(s);
+    testbed_settle(s->testbed);
 }
 
 static void measure_idle(struct scale *s, struct costs *costs)
 {
     begin_phase(s);
-    run_for(s, STEADY_US);
+    testbed_run_for(s->testbed, STEADY_US);
     end_phase(s, costs, PHASE_IDLE);
 }
 
 static void subscribe_all(struct scale *s)
 {
     connect_client(s, &s->publisher, PUBLISHER);
-    for (unsigned i = 0; i < s->network.machine_count; i++) {
+    for (unsigned i = 0; i < s->testbed->network.machine_count; i++) {
         connect_client(s, &s->subscribers[i], i);
         sim_conn_send(s->subscribers[i].conn, bytes_of_text("SUBSCRIBE c\r\n"));
     }
     s->bytes_due = strlen(SUBSCRIBED);
-    run_for(s, LOOK_US);
+    testbed_run_for(s->testbed, TESTBED_LOOK_US);
 }
 
 static void publish(struct scale *s)
 {
     sim_conn_send(s->publisher.conn, bytes_of_text("PUBLISH c x\r\n"));
     s->bytes_due += strlen(DELIVERED);
-    run_for(s, PUBLISH_US);
+    testbed_run_for(s->testbed, PUBLISH_US);
 }
 
 static void measure_publisher(struct scale *s, struct costs *costs)
 {
     begin_phase(s);
-    while (s->world.now_us < s->began_us + PUBLISHING_US) {
+    while (s->testbed->world.now_us < s->began_us + PUBLISHING_US) {
         publish(s);
     }
     end_phase(s, costs, PHASE_PUBLISH);
@@ -331,19 +230,20 @@ static void measure_publisher(struct scale *s, struct costs *costs)
 /* The subscribers of all other nodes must stay, and get every message. */
 static void restart_first(struct scale *s)
 {
-    struct sim_env *e = &s->machines[0];
+    struct sim_env *e = &s->testbed->machines[0];
     uint64_t boots = e->boot_count;
-    uint64_t until_us = s->world.now_us + PATIENCE_US;
+    uint64_t until_us = s->testbed->world.now_us + TESTBED_PATIENCE_US;
     sim_conn_hangup(s->subscribers[0].conn);
     sim_env_stop(e);
-    while (e->boot_count == boots || !is_placed(s)) {
-        require(s->world.now_us < until_us, "a node does not come back");
+    while (e->boot_count == boots || !testbed_is_placed(s->testbed)) {
+        testbed_require(s->testbed->world.now_us < until_us, "a node does not come back");
         publish(s);
     }
-    run_for(s, LOOK_US);
+    testbed_run_for(s->testbed, TESTBED_LOOK_US);
     sim_conn_hangup(s->publisher.conn);
-    for (unsigned i = 1; i < s->network.machine_count; i++) {
-        require(s->subscribers[i].bytes_read == s->bytes_due, "a subscriber lacks a message");
+    for (unsigned i = 1; i < s->testbed->network.machine_count; i++) {
+        testbed_require(s->subscribers[i].bytes_read == s->bytes_due,
+                        "a subscriber lacks a message");
         sim_conn_hangup(s->subscribers[i].conn);
     }
 }
@@ -361,27 +261,24 @@ static void judge_growth(const struct costs *small, const struct costs *large)
                            "%s: %s outgrows the nodes",
                            phase_names[p],
                            figure_names[f]);
-            require(large->of[p][f] * small->nodes <= small->of[p][f] * large->nodes, text);
+            testbed_require(large->of[p][f] * small->nodes <= small->of[p][f] * large->nodes, text);
         }
-        require(large->of[p][MESSAGES_MEAN] <= small->of[p][MESSAGES_MEAN],
-                "the average node sends more messages in the larger cluster");
+        testbed_require(large->of[p][MESSAGES_MEAN] <= small->of[p][MESSAGES_MEAN],
+                        "the average node sends more messages in the larger cluster");
     }
 }
 
 static struct scale *scale_create(void)
 {
     static struct scale s;
-    const struct sim_network_options options = {
+    s.testbed = testbed_create(&(struct testbed_options){
+        .seed = 1,
+        .founders = FOUNDERS,
+        .groups = LIMIT_GROUPS,
         .latency_us_max = 200,
-        .connect_timeout_us_max = 3 * SECOND_US,
-        .window_bytes = MIB,
-    };
-    world_init(&s.world, 1, false);
-    sim_network_init(&s.network, &s.world, &options);
-    for (unsigned n = 1; n <= FOUNDERS; n++) {
-        char *end = s.founders + strlen(s.founders);
-        (void)snprintf(end, SIM_ADDRESS_BYTES, "%sn%u:17379", n > 1 ? "," : "", n);
-    }
+        .log_segment_bytes = 256 * KIB,
+        .turn_us = 5 * MS_US,
+    });
     return &s;
 }
 
@@ -391,13 +288,14 @@ int main(int argc, char **argv)
     (void)mallopt(M_MMAP_THRESHOLD, MIB);
     (void)mallopt(M_TRIM_THRESHOLD, INT_MAX);
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
-    require(argc > 1, "usage: dougong-scale NODES...");
+    testbed_require(argc > 1, "usage: dougong-scale NODES...");
     struct scale *s = scale_create();
     struct costs last = {.nodes = PUBLISHER};
     grow(s, FOUNDERS);
     for (int i = 1; i < argc; i++) {
         unsigned long nodes = strtoul(argv[i], NULL, 10);
-        require(nodes > last.nodes && nodes <= LIMIT_NODES, "the sizes must rise, from 21 to 256");
+        testbed_require(nodes > last.nodes && nodes <= LIMIT_NODES,
+                        "the sizes must rise, from 21 to 256");
         struct costs costs = {.nodes = (unsigned)nodes};
         grow(s, costs.nodes - 1);
         measure_join(s, &costs);

@@ -1,0 +1,189 @@
+/* This program prints the rates of a simulated cluster whose nodes have one core each. */
+#include <limits.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "placement/planner.h"
+#include "placement/splits.h"
+#include "sim/measure/load.h"
+
+#define LATENCY_US_MAX 90u /* A hop takes 50 µs on average. */
+#define REST_US (2 * SECOND_US)
+
+/* README.md says how these were fitted. */
+static struct sim_prices prices = {
+    .cpu_ps[SIM_COST_BLOCK] = 2000,
+    .cpu_ps[SIM_COST_POLL] = 2000000,
+    .cpu_ps[SIM_COST_READ] = 2000000,
+    .cpu_ps[SIM_COST_WRITE] = 6000000,
+    .cpu_ps[SIM_COST_BYTE] = 300,
+    .cpu_ps[SIM_COST_SYNC] = 20000000,
+};
+
+static const char *const cost_names[SIM_COST_COUNT] =
+    {"blocks", "polls", "reads", "writes", "bytes", "syncs"};
+
+struct named_load {
+    const char *name;
+    struct load load; /* Without a machine_count, all machines get clients. */
+};
+
+#define SINGLE .depth = 1, .tasks = 1, .clients = 200, .rounds = 12
+#define PIPELINED .depth = 16, .tasks = 1, .clients = 30, .rounds = 12
+#define SHARED .depth = 1, .tasks = 50, .clients = 1, .machine_count = 1, .rounds = 200
+
+static const struct named_load loads[] = {
+    {"set", {.request = "SET @ #", SINGLE}},
+    {"get", {.request = "GET @", SINGLE}},
+    {"set-pipeline", {.request = "SET @ #", PIPELINED}},
+    {"set-by-key", {.request = "SET @ #", .setup = "CLIENT ORDER KEY", PIPELINED}},
+    {"get-pipeline", {.request = "GET @", PIPELINED}},
+    {"set-shared", {.request = "SET @ #", SHARED}},
+    {"get-shared", {.request = "GET @", SHARED}},
+};
+
+enum setting {
+    NODES,
+    GROUPS,
+    KEYS,
+    CLIENTS,
+    GATEWAYS,
+    DEPTH,
+    TASKS,
+    ROUNDS,
+    DISTANCE_US,
+    SYNC_US,
+    SEED,
+    SETTING_COUNT
+};
+
+static struct {
+    const char *name;
+    unsigned value; /* 0 leaves the choice to the program. */
+    unsigned most;
+    const char *help;
+} settings[SETTING_COUNT] = {
+    [NODES] = {"--nodes", 3, SIM_NODES_MAX, "3"},
+    [GROUPS] = {"--groups", 0, SIM_GROUPS_MAX - 1, "as many as the nodes would split into"},
+    [KEYS] = {"--keys", 21000, 1000000, "21,000"},
+    [CLIENTS] = {"--clients", 0, 5000, "connections to each gateway"},
+    [GATEWAYS] = {"--gateways", 0, SIM_NODES_MAX, "nodes with clients; a lone one leads group 1"},
+    [DEPTH] = {"--depth", 0, 10000, "requests in a pipeline"},
+    [TASKS] = {"--tasks", 0, 10000, "pipelines under way on a connection"},
+    [ROUNDS] = {"--rounds", 0, 1000000, "pipelines that are measured for each task"},
+    [DISTANCE_US] = {"--distance-us", 0, 1000000, "added to each hop between nodes"},
+    [SYNC_US] = {"--sync-us", 200, 1000000, "200"},
+    [SEED] = {"--seed", 1, UINT_MAX, "1"},
+};
+
+static _Noreturn void exit_with_usage(void)
+{
+    (void)fprintf(stderr, "usage: dougong-rates [OPTION NUMBER]... LOAD...\n");
+    for (unsigned s = 0; s < SETTING_COUNT; s++) {
+        (void)fprintf(stderr, "  %-14s %s\n", settings[s].name, settings[s].help);
+    }
+    (void)fprintf(stderr, "A load is a request such as 'MULTI;SET @ #;GET @;EXEC', or one of\n ");
+    for (size_t i = 0; i < COUNT_OF(loads); i++) {
+        (void)fprintf(stderr, " %s", loads[i].name);
+    }
+    (void)fprintf(stderr, "\n");
+    exit(2);
+}
+
+static void read_setting(const char *name, const char *text)
+{
+    int64_t value = 0;
+    bool is_number = text != NULL && bytes_to_i64(bytes_of_text(text), &value) && value > 0;
+    for (unsigned s = 0; is_number && s < SETTING_COUNT; s++) {
+        if (strcmp(name, settings[s].name) == 0 && value <= settings[s].most) {
+            settings[s].value = (unsigned)value;
+            return;
+        }
+    }
+    exit_with_usage();
+}
+
+static unsigned setting_or(enum setting s, unsigned otherwise)
+{
+    return settings[s].value > 0 ? settings[s].value : otherwise;
+}
+
+static struct load load_of(const struct testbed *t, const char *name)
+{
+    unsigned nodes = t->network.machine_count;
+    struct load load = {.request = name, SINGLE};
+    for (size_t i = 0; i < COUNT_OF(loads); i++) {
+        if (strcmp(name, loads[i].name) == 0) {
+            load = loads[i].load;
+        }
+    }
+    load.depth = setting_or(DEPTH, load.depth);
+    load.tasks = setting_or(TASKS, load.tasks);
+    load.clients = setting_or(CLIENTS, load.clients);
+    load.rounds = setting_or(ROUNDS, load.rounds);
+    load.keys = settings[KEYS].value;
+    load.machine_count = setting_or(GATEWAYS, load.machine_count > 0 ? load.machine_count : nodes);
+    load.machine_first = load.machine_count == 1 ? testbed_leader(t, 1) : 0;
+    return load;
+}
+
+static void measure(struct testbed *t, const char *name)
+{
+    struct load load = load_of(t, name);
+    struct load_result r = load_run(t, &load);
+    (void)printf("%s: nodes=%u groups=%u rate=%.0f mean_ms=%.2f max_ms=%.2f busy=%.2f "
+                 "busiest=%.2f messages=%.3f",
+                 name,
+                 t->network.machine_count,
+                 t->options.groups,
+                 r.rate,
+                 r.latency_us_mean / MS_US,
+                 (double)r.latency_us_max / MS_US,
+                 r.busy_mean,
+                 r.busy_most,
+                 r.messages);
+    for (unsigned c = 0; c < SIM_COST_COUNT; c++) {
+        (void)printf(" %s=%.*f", cost_names[c], r.costs[c] < 100 ? 3 : 0, r.costs[c]);
+    }
+    (void)printf("\n");
+}
+
+int main(int argc, char **argv)
+{
+    /* Freed memory stays in the process, because faulting it in again is slow. */
+    (void)mallopt(M_MMAP_MAX, 0);
+    (void)mallopt(M_TRIM_THRESHOLD, INT_MAX);
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    int at = 1;
+    for (; at < argc && argv[at][0] == '-'; at += 2) {
+        read_setting(argv[at], argv[at + 1]);
+    }
+    unsigned nodes = settings[NODES].value;
+    if (at == argc || settings[GATEWAYS].value > nodes) {
+        exit_with_usage();
+    }
+    prices.sync_wait_us = settings[SYNC_US].value;
+    struct testbed *t = testbed_create(&(struct testbed_options){
+        .seed = settings[SEED].value,
+        .founders = MIN(nodes, IDENTITY_INITIAL_MEMBERS_MAX),
+        .groups = setting_or(GROUPS, nodes > PLANNER_COPIES_WIDE ? splits_goal(nodes) : 1),
+        .prices = &prices,
+        .latency_us_max = LATENCY_US_MAX,
+        .log_segment_bytes = MIB,
+        .log_segments = 64,
+        .cache_memory = 256 * MIB,
+    });
+    testbed_grow(t, nodes);
+    testbed_require(t->machines[0].cpu.counts[SIM_COST_BLOCK] > 0,
+                    "this build counts no basic blocks; use make build-rates");
+    testbed_run_for(t, REST_US);
+    testbed_settle(t);
+    load_fill(t, settings[KEYS].value);
+    t->network.options.distance_us = settings[DISTANCE_US].value;
+    for (; at < argc; at++) {
+        testbed_run_for(t, REST_US / 4);
+        measure(t, argv[at]);
+    }
+    return 0;
+}
