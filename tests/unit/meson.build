@@ -236,6 +236,7 @@ unit_tests = {
         'list_append',
         'order',
         'pipeline',
+        'round_trips',
         'script_chains',
         'sockets',
     ],
