@@ -71,6 +71,7 @@ sim_lib = static_library(
         'clients/client_ask.c',
         'clients/client_reply.c',
         'clients/connection.c',
+        'clients/deploys.c',
         'clients/disk_filler.c',
         'clients/dying.c',
         'clients/fields.c',

@@ -4,6 +4,7 @@
 
 #include "sim/clients/backup/restorer.h"
 #include "sim/clients/busy_groups.h"
+#include "sim/clients/deploys.h"
 #include "sim/clients/disk_filler.h"
 #include "sim/clients/dying.h"
 #include "sim/clients/fields.h"
@@ -44,6 +45,7 @@ struct run {
     struct streams streams;
     struct fields fields;
     struct times times;
+    struct deploys deploys;
     struct cache cache;
     struct znodes znodes;
     struct lock_clients lock_clients;

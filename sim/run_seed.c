@@ -127,6 +127,9 @@ static void run_init(struct run *r)
     streams_init(&r->streams, &r->workload, &r->watch, plan->has_streams);
     fields_init(&r->fields, &r->workload, plan->has_streams || plan->kind == PLAN_CLOCKS);
     times_init(&r->times, &r->workload, plan->kind == PLAN_CLOCKS);
+    deploys_init(&r->deploys,
+                 &r->workload,
+                 plan->kind == PLAN_COMBINED || plan->kind == PLAN_MEMBERS);
     cache_init(&r->cache, &r->workload, &plan->cache);
     znodes_init(&r->znodes, &r->workload, &r->faults, &plan->znodes);
     lock_clients_init(&r->lock_clients, &r->workload, &r->faults, &plan->lock_clients);

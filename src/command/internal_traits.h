@@ -19,10 +19,10 @@ enum internal_argument {
     ARGUMENT_LOAD,       /* struct loading_order */
     ARGUMENT_LIMIT,      /* struct evict_settings */
     ARGUMENT_ZNODES,     /* struct zk_order */
+    ARGUMENT_EMPTY,      /* A gateway sends it only with a read. */
     /* Only a leader proposes the rest. */
     ARGUMENT_OUTCOMES, /* a sequence of struct script_outcome */
     ARGUMENT_LEVEL,
-    ARGUMENT_EMPTY,
     ARGUMENT_CHORE,
     ARGUMENT_BAND,
     ARGUMENT_SPLIT,

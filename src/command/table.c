@@ -640,7 +640,8 @@ static void check_shards_own(const struct command *c)
 {
     bool reads = (c->flags & COMMAND_READ) != 0;
     bool writes = (c->flags & COMMAND_WRITE) != 0;
-    ensure(reads != writes && c->policy == COMMAND_ONE_SHARD && c->keys.first == 0);
+    ensure(reads != writes && c->keys.first == 0);
+    ensure(c->policy == COMMAND_ONE_SHARD || (reads && c->policy == COMMAND_ALL_GROUPS));
     ensure(c->id != COMMAND_ID_NONE && c->id < COMMAND_ID_COUNT && c->semantics > 0);
     ensure(c->arity == 2 && c->summary != NULL);
     ensure(c->argument != ARGUMENT_NONE);

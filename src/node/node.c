@@ -448,6 +448,7 @@ static void create_catalog(struct node *node)
     node->settings.script_time_ms =
         script_time_ms > 0 ? script_time_ms : node->scripts.time_limit_ms;
     node->catalog = catalog_create(&options);
+    node->scripts.functions = catalog_functions(node->catalog);
 }
 
 static enum status start_server(struct node *node, struct error *error)

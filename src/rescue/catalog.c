@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "acl/patches.h"
+#include "gateway/catalog/libraries.h"
 #include "gateway/catalog/records.h"
 #include "keyspace/hash.h"
 #include "shard/loading/rescue.h"
@@ -49,9 +50,16 @@ static enum status add_scripts(struct reading *r)
 static enum status add_libraries(struct reading *r)
 {
     struct bytes newest;
-    return get_version(r, (int64_t)hash_count(&r->hash), &newest)
-               ? add_record(r, BACKUP_LIBRARIES, newest)
-               : refuse(r);
+    if (!get_version(r, (int64_t)hash_count(&r->hash), &newest)) {
+        return refuse(r);
+    }
+    struct blob *copy = blob_copy(newest);
+    if (newest.size > 0 && newest.data[0] == LIBRARIES_FORMAT_ANNOUNCED) {
+        copy->data[0] = LIBRARIES_FORMAT; /* Announcements concern only the old cluster. */
+    }
+    enum status status = add_record(r, BACKUP_LIBRARIES, blob_bytes(copy));
+    blob_unref(copy);
+    return status;
 }
 
 static enum status add_users(struct reading *r)

@@ -32,6 +32,7 @@ shard_lib = static_library(
         'reads/readers.c',
         'reads/reads.c',
         'script/apply.c',
+        'script/functions.c',
         'script/preview.c',
         'script/keys.c',
         'script/queue.c',

@@ -376,6 +376,7 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_SETLIMIT] = {shard_limit_apply, NULL},
     [COMMAND_ID_DENY] = {shard_deny_apply, NULL},
     [COMMAND_ID_SCRIPTED] = {script_apply, each_used},
+    [COMMAND_ID_REVOKE] = {script_functions_revoke, NULL},
     [COMMAND_ID_LOCKTAKE] = {shard_locks_apply, shard_locks_each_key},
     [COMMAND_ID_LOCKFREE] = {shard_locks_apply, shard_locks_each_key},
     [COMMAND_ID_ZNODES] = {shard_znodes_import, NULL},

@@ -411,6 +411,45 @@ static enum command_result run(struct command_call *call,
     return result == SANDBOX_DONE ? COMMAND_DONE : COMMAND_ERROR;
 }
 
+static enum command_result run_program(struct command_call *call,
+                                       struct sandbox_input *input,
+                                       unsigned flags,
+                                       struct bytes rights)
+{
+    if (declares_flags(&input->program) && (flags & (SANDBOX_ALLOW_OOM | SANDBOX_NO_WRITES)) == 0 &&
+        !has_memory(call)) {
+        call->runner->end = SCRIPT_OVER_LIMIT;
+        return COMMAND_ERROR;
+    }
+    input->keys = call->args + KEYS_AT;
+    input->key_count = command_key_count(call->command, call->args, call->arg_count - 1);
+    input->args = input->keys + input->key_count;
+    input->arg_count = call->arg_count - 1 - KEYS_AT - input->key_count;
+    return run(call, input, flags, rights);
+}
+
+/* The reference keeps the text alive if its library is replaced while the function pauses. */
+static enum command_result run_by_name(struct command_call *call,
+                                       struct sandbox_input *input,
+                                       unsigned asked,
+                                       struct bytes rights)
+{
+    const struct functions *f = call->runner->scripts->functions;
+    unsigned flags = 0;
+    struct shared *memory =
+        f != NULL ? f->find(f->owner, call->args[1], &input->program, &flags) : NULL;
+    if (memory == NULL) {
+        return command_fail(call, ERROR_NO_FUNCTION);
+    }
+    bool is_allowed =
+        (flags & SANDBOX_NO_WRITES) != 0 || (call->command->flags & COMMAND_READ) == 0;
+    enum command_result result =
+        is_allowed ? run_program(call, input, asked | (flags & ~SCRIPT_NO_TOUCH), rights)
+                   : command_fail(call, ERROR_SCRIPT_WRITES);
+    shared_unref(memory);
+    return result;
+}
+
 static enum command_result eval_run(struct command_call *call)
 {
     struct bytes prepared = call->args[call->arg_count - 1];
@@ -432,14 +471,8 @@ static enum command_result eval_run(struct command_call *call)
     if (script_brings_text(call->command)) {
         input.program.text = call->args[1];
     }
-    if (declares_flags(&input.program) && (flags & (SANDBOX_ALLOW_OOM | SANDBOX_NO_WRITES)) == 0 &&
-        !has_memory(call)) {
-        call->runner->end = SCRIPT_OVER_LIMIT;
-        return COMMAND_ERROR;
+    if (script_is_by_name(call->command, prepared)) {
+        return run_by_name(call, &input, flags, rights);
     }
-    input.keys = call->args + KEYS_AT;
-    input.key_count = command_key_count(call->command, call->args, call->arg_count - 1);
-    input.args = input.keys + input.key_count;
-    input.arg_count = call->arg_count - 1 - KEYS_AT - input.key_count;
-    return run(call, &input, flags, rights);
+    return run_program(call, &input, flags, rights);
 }

@@ -226,6 +226,21 @@ void script_program_append(struct buf *out, const struct sandbox_program *progra
     buf_append_bytes(out, program->text);
 }
 
+void script_program_append_by_name(struct buf *out)
+{
+    static const uint8_t zeros[SANDBOX_DIGEST_BYTES];
+    script_program_append(out, &(struct sandbox_program){.digest = {zeros, sizeof zeros}}, 0);
+}
+
+bool script_is_by_name(const struct command *command, struct bytes last_arg)
+{
+    struct sandbox_program program;
+    struct bytes rights;
+    unsigned flags = 0;
+    return command->preparation == PREPARE_FCALL &&
+           script_program_read(last_arg, &program, &flags, &rights) && program.text.size == 0;
+}
+
 void script_program_restrict(struct buf *program, struct bytes rights)
 {
     if (!script_is_refusal(buf_bytes(program)) && !bytes_equal_text(rights, RIGHTS_ALL)) {

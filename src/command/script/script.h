@@ -10,6 +10,7 @@
 
 #include "base/list.h"
 #include "command/command.h"
+#include "command/script/functions.h"
 #include "command/script/trace.h"
 #include "env/env.h"
 #include "sandbox/sandbox.h"
@@ -26,6 +27,7 @@ struct scripts {
     struct pubsub *pubsub;               /* The owner sets this if scripts may publish. */
     const struct command_server *server; /* Likewise, if they may call INFO or WAIT. */
     struct recency *recency;             /* Likewise, if their commands count as uses. */
+    struct functions *functions;         /* Likewise, if functions are called by name. */
     uint32_t time_limit_ms;
     struct list running; /* struct script, oldest first */
     uint32_t running_count;
@@ -138,6 +140,10 @@ static inline bool script_is_refusal(struct bytes prepared)
 }
 
 void script_program_append(struct buf *out, const struct sandbox_program *program, unsigned flags);
+/* Appends an empty program, which leaves it to the runner's node to find the function. */
+void script_program_append_by_name(struct buf *out);
+/* Returns true if the command is an FCALL whose last argument is such a program. */
+bool script_is_by_name(const struct command *command, struct bytes last_arg);
 /* Adds the rights of the script's user, so that the node that runs it need not know the users. */
 void script_program_restrict(struct buf *program, struct bytes rights);
 /* Only the gateway could act on no-cluster, so its bit tells the runner of CLIENT NO-TOUCH. */

@@ -53,6 +53,14 @@ bool catalog_has_effect(const struct command *command)
     return preparations[command->preparation].has_effect;
 }
 
+bool catalog_changes_libraries(const struct command *command)
+{
+    return command->preparation == PREPARE_FUNCTION_DELETE ||
+           command->preparation == PREPARE_FUNCTION_FLUSH ||
+           command->preparation == PREPARE_FUNCTION_LOAD ||
+           command->preparation == PREPARE_FUNCTION_RESTORE;
+}
+
 static struct catalog_routine *routine_of(struct list *link)
 {
     return container_of(link, struct catalog_routine, link);
@@ -70,6 +78,7 @@ struct catalog *catalog_create(const struct catalog_options *options)
     texts_init(&c->loaded);
     omap_init(&c->fetching);
     libraries_init(&c->libraries);
+    catalog_refresher_init(c);
     buf_init(&c->report, LIMIT_SCRIPT_BYTES);
     buf_init(&c->user_patches, BUF_UNBOUNDED);
     return c;

@@ -94,6 +94,9 @@ MUST_CHECK bool catalog_prepare(struct catalog *c,
 void catalog_cancel(struct catalog_request *r);
 /* Returns true if preparing the command changes what other commands do, or ends them. */
 bool catalog_has_effect(const struct command *command);
+bool catalog_changes_libraries(const struct command *command);
+/* Returns what the runners of functions need. It lives as long as the catalog. */
+struct functions *catalog_functions(struct catalog *c);
 
 /* These are shown by INFO. */
 struct catalog_counts {

@@ -1,5 +1,6 @@
 /* This file finds the program for FCALL, and answers the subcommands of FUNCTION that only read. */
 #include "base/glob.h"
+#include "base/level.h"
 #include "base/units.h"
 #include "command/rdb/string.h"
 #include "gateway/catalog/internal.h"
@@ -7,6 +8,22 @@
 /* STATS shows this much of a running command, like SLOWLOG. */
 #define SHOWN_ARGS 32u
 #define SHOWN_BYTES 128u
+
+/* This node's copy may be old. It only keeps calls of unknown functions away from the leaders. */
+bool catalog_prepare_by_name(const struct catalog *c,
+                             const struct bytes *args,
+                             size_t arg_count,
+                             struct buf *out)
+{
+    struct sandbox_program program;
+    unsigned flags = 0;
+    if (!libraries_find(&c->libraries, args[1], &program, &flags) ||
+        *c->options.level < LEVEL_PIPELINES || catalog_key_count_problem(args, arg_count) != NULL) {
+        return false;
+    }
+    script_program_append_by_name(out);
+    return true;
+}
 
 void catalog_fcall(struct catalog_routine *routine)
 {
@@ -20,10 +37,13 @@ void catalog_fcall(struct catalog_routine *routine)
         return;
     }
     if (!libraries_find(&routine->catalog->libraries, routine->args[1], &program, &flags)) {
-        resp_write_error(&routine->out, "ERR Function not found");
+        resp_write_error(&routine->out, ERROR_NO_FUNCTION);
     } else if (problem != NULL) {
         resp_write_error(&routine->out, problem);
-    } else {
+    } else if (!catalog_prepare_by_name(routine->catalog,
+                                        routine->args,
+                                        routine->arg_count,
+                                        &routine->out)) {
         catalog_write_program(routine->command, &program, flags, &routine->out);
     }
 }

@@ -21,6 +21,15 @@ struct limit_options {
     bool are_noted;
 };
 
+/* The refresher is the routine that reads the libraries for those who run functions. */
+struct refresher {
+    uint64_t wanted;    /* the highest refresh that has been asked for */
+    bool is_for_leader; /* A leader has asked since the last look for an announcement. */
+    bool has_routine;
+    int64_t unstable;    /* the last version that could not be trusted */
+    uint64_t restate_us; /* when to store that version anew */
+};
+
 struct catalog {
     struct catalog_options options;
     struct channel channel; /* A link has a gap until its node is told that there are users. */
@@ -32,8 +41,11 @@ struct catalog {
     uint64_t flushes;       /* how often those have been forgotten */
     struct omap fetching;   /* Each name is reserved by one living routine, see routine_reserve. */
     struct libraries libraries;
-    int64_t libraries_version; /* It never falls. Version 0 has no libraries. */
-    struct buf user_patches;   /* this node's version of the users; empty if it is stored whole */
+    int64_t libraries_version;  /* It never falls. Version 0 has no libraries. */
+    bool are_changes_announced; /* That version has LIBRARIES_FORMAT_ANNOUNCED. */
+    struct functions functions;
+    struct refresher refresher;
+    struct buf user_patches; /* this node's version of the users; empty if it is stored whole */
     struct catalog_routine *renewer; /* NULL while the users need no lease */
     bool is_renewer_asleep;
     uint64_t hashed_us; /* when a change of users last waited for scrypt; UINT64_MAX meanwhile */
@@ -153,6 +165,12 @@ struct series {
     /* Installs a version, unless the node has a newer one by now. False is an error. */
     bool (*take)(struct catalog_routine *routine, struct bytes stored, int64_t version);
 };
+/* Runs a command on the field of a version. */
+MUST_CHECK bool routine_ask_version(struct catalog_routine *routine,
+                                    const char *key,
+                                    enum command_id id,
+                                    int64_t version,
+                                    struct bytes value);
 /* Brings this node to the newest version that was stored before the call. */
 MUST_CHECK bool routine_read_series(struct catalog_routine *routine, const struct series *series);
 /* Returns true if the value has become this version. If another has, the routine has no reply. */
@@ -220,7 +238,7 @@ void catalog_slowlog(struct catalog_routine *routine);
 /* scripts.c */
 /* Returns the error for the number of keys in args[2], or NULL. */
 const char *catalog_key_count_problem(const struct bytes *args, size_t arg_count);
-/* Prepares an EVAL or EVALSHA that needs no routine. Returns false for any other. */
+/* Prepares a script or a function that needs no routine. Returns false for any other. */
 bool catalog_prepare_known(struct catalog *c,
                            const struct command *command,
                            const struct bytes *args,
@@ -243,11 +261,18 @@ void catalog_script_load(struct catalog_routine *routine);
 /* Brings catalog.libraries to the newest version that was stored before the call. */
 MUST_CHECK bool routine_read_libraries(struct catalog_routine *routine);
 MUST_CHECK bool routine_flush_libraries(struct catalog_routine *routine);
+/* Tries to store the newest version, unchanged, as the next. */
+void routine_restate_libraries(struct catalog_routine *routine);
 void catalog_function_delete(struct catalog_routine *routine);
 void catalog_function_flush(struct catalog_routine *routine);
 void catalog_function_load(struct catalog_routine *routine);
 void catalog_function_restore(struct catalog_routine *routine);
 void catalog_restore_libraries(struct catalog_routine *routine);
+
+/* revocation.c */
+void catalog_refresher_init(struct catalog *c);
+/* Makes sure that no leader trusts an earlier version of the libraries, now or later. */
+MUST_CHECK bool routine_revoke_libraries(struct catalog_routine *routine, int64_t version);
 
 /* records.c */
 void catalog_records(struct catalog_routine *routine);
@@ -283,6 +308,11 @@ void catalog_split(struct catalog_routine *routine);
 /* functions.c */
 /* In a payload of FUNCTION DUMP, this byte precedes the text of each library. */
 #define CATALOG_RDB_LIBRARY 245u
+/* Works like catalog_prepare_known, for FCALL. */
+bool catalog_prepare_by_name(const struct catalog *c,
+                             const struct bytes *args,
+                             size_t arg_count,
+                             struct buf *out);
 void catalog_fcall(struct catalog_routine *routine);
 void catalog_function_dump(struct catalog_routine *routine);
 void catalog_function_list(struct catalog_routine *routine);

@@ -60,15 +60,28 @@ bool library_take(struct bytes *libraries, struct library *out_library)
 void libraries_init(struct libraries *set)
 {
     buf_init(&set->bytes, BUF_UNBOUNDED);
+    set->memory = NULL;
     omap_init(&set->names);
     omap_init(&set->functions);
 }
 
 void libraries_deinit(struct libraries *set)
 {
-    buf_deinit(&set->bytes);
+    if (set->memory == NULL) {
+        buf_deinit(&set->bytes);
+    }
+    shared_unref(set->memory);
     omap_deinit(&set->names);
     omap_deinit(&set->functions);
+}
+
+struct shared *libraries_share(struct libraries *set)
+{
+    if (set->memory == NULL) {
+        set->memory = shared_create(&set->bytes);
+        set->bytes = set->memory->buf;
+    }
+    return shared_ref(set->memory);
 }
 
 void libraries_encode(const struct libraries *set, struct buf *out)
@@ -133,6 +146,7 @@ bool libraries_add(struct libraries *set, const struct library *library, struct 
     struct place other;
     struct sandbox_function f;
     struct bytes functions = library->functions;
+    ensure(set->memory == NULL);
     if (libraries_have(set, library->name)) {
         return refuse_name(error, "Library", library->name);
     }

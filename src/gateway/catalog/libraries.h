@@ -8,10 +8,13 @@
 #define GATEWAY_CATALOG_LIBRARIES_H
 
 #include "base/omap.h"
+#include "base/shared.h"
 #include "base/status.h"
 #include "sandbox/sandbox.h"
 
 #define LIBRARIES_FORMAT 1u /* the first byte of the stored form */
+/* This first byte also says that each later change is announced (revocation.c). */
+#define LIBRARIES_FORMAT_ANNOUNCED 2u
 #define LIBRARIES_STORED_MAX (1u + LIMIT_LIBRARIES_BYTES)
 
 /* A library borrows from its encoded bytes. */
@@ -31,12 +34,15 @@ void library_append(struct buf *libraries, const struct library *library);
 
 struct libraries {
     struct buf bytes;      /* the libraries, read with library_take */
+    struct shared *memory; /* If not NULL, it owns those bytes. */
     struct omap names;     /* of the libraries, with their digests */
     struct omap functions; /* name in lower case → where it is in `bytes` */
 };
 
 void libraries_init(struct libraries *set);
 void libraries_deinit(struct libraries *set);
+/* Returns a reference that keeps the bytes alive. Nothing may be added to the set afterwards. */
+struct shared *libraries_share(struct libraries *set);
 /* Appends the stored form. */
 void libraries_encode(const struct libraries *set, struct buf *out);
 bool libraries_have(const struct libraries *set, struct bytes name);

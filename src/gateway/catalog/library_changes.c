@@ -1,4 +1,5 @@
 /* This file reads and changes the libraries, which are a series in the metadata group. */
+#include "base/level.h"
 #include "command/rdb/string.h"
 #include "gateway/catalog/internal.h"
 
@@ -11,12 +12,13 @@ static int64_t known(const struct catalog *c)
     return c->libraries_version;
 }
 
-static void install(struct catalog *c, struct libraries *set, int64_t version)
+static void install(struct catalog *c, struct libraries *set, int64_t version, uint8_t format)
 {
     if (version > c->libraries_version) {
         struct libraries old = c->libraries;
         c->libraries = *set;
         c->libraries_version = version;
+        c->are_changes_announced = format == LIBRARIES_FORMAT_ANNOUNCED;
         *set = old;
     }
 }
@@ -26,13 +28,14 @@ static bool decode(struct catalog_routine *routine, struct bytes stored, int64_t
     struct bytes rest = bytes_from(stored, 1);
     struct libraries set;
     struct library library;
-    bool is_good = stored.data[0] == LIBRARIES_FORMAT;
+    bool is_good =
+        stored.data[0] == LIBRARIES_FORMAT || stored.data[0] == LIBRARIES_FORMAT_ANNOUNCED;
     libraries_init(&set);
     while (is_good && rest.size > 0) {
         is_good = library_take(&rest, &library) && libraries_add(&set, &library, &routine->out);
     }
     if (is_good) {
-        install(routine->catalog, &set, version);
+        install(routine->catalog, &set, version, stored.data[0]);
     }
     libraries_deinit(&set);
     return is_good || routine_fail(routine, "ERR the stored libraries make no sense");
@@ -110,13 +113,21 @@ static bool build(const struct change *change, struct libraries *set)
 /* Returns true if the set has become the next version. If another has, the routine has no reply. */
 static bool store(struct catalog_routine *routine, struct libraries *set)
 {
-    int64_t version = routine->catalog->libraries_version + 1;
+    struct catalog *c = routine->catalog;
+    int64_t version = c->libraries_version + 1;
+    bool announces = c->are_changes_announced || *c->options.level >= LEVEL_PIPELINES;
+    uint8_t format = announces ? LIBRARIES_FORMAT_ANNOUNCED : LIBRARIES_FORMAT;
+    bool differs = !bytes_equal(buf_bytes(&set->bytes), buf_bytes(&c->libraries.bytes));
+    if (c->are_changes_announced && differs && !routine_revoke_libraries(routine, version)) {
+        return false;
+    }
     struct buf value = buf_empty(BUF_UNBOUNDED);
     libraries_encode(set, &value);
+    value.data[0] = format;
     bool is_stored = routine_extend_series(routine, &series, version, buf_bytes(&value));
     buf_deinit(&value);
     if (is_stored) {
-        install(routine->catalog, set, version);
+        install(c, set, version, format);
         routine_trim_series(routine, &series, version - 1);
     }
     return is_stored;
@@ -165,6 +176,14 @@ bool routine_flush_libraries(struct catalog_routine *routine)
                    (routine->catalog->libraries.names.count == 0 || apply(&change));
     conclude(&change, false);
     return is_done;
+}
+
+void routine_restate_libraries(struct catalog_routine *routine)
+{
+    struct change change;
+    change_init(&change, routine, POLICY_APPEND);
+    (void)apply(&change);
+    conclude(&change, false);
 }
 
 /* ---- loading --------------------------------------------------------------------------------- */

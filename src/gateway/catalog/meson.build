@@ -11,6 +11,7 @@ catalog_lib = static_library(
         'nodes.c',
         'peers.c',
         'records.c',
+        'revocation.c',
         'scripts.c',
         'series.c',
         'texts.c',

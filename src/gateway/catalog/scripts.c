@@ -136,7 +136,7 @@ void catalog_write_program(const struct command *command,
     struct sandbox_program sent = *program;
     bool has_flags = sent.text.size >= 2 && memcmp(sent.text.data, "#!", 2) == 0;
     if (has_flags && (flags & SANDBOX_NO_WRITES) == 0 && (command->flags & COMMAND_READ) != 0) {
-        resp_write_error(out, "ERR Can not execute a script with write flag using *_ro command.");
+        resp_write_error(out, ERROR_SCRIPT_WRITES);
         return;
     }
     sent.text.size = script_brings_text(command) ? 0 : sent.text.size;
@@ -152,8 +152,10 @@ bool catalog_prepare_known(struct catalog *c,
     struct found f;
     bool has_text = script_brings_text(command);
     const char *problem = catalog_key_count_problem(args, arg_count);
-    if (command->id == COMMAND_ID_FCALL || command->id == COMMAND_ID_FCALL_RO ||
-        (has_text && args[1].size > LIMIT_SCRIPT_BYTES)) {
+    if (command->preparation == PREPARE_FCALL) {
+        return catalog_prepare_by_name(c, args, arg_count, out);
+    }
+    if (has_text && args[1].size > LIMIT_SCRIPT_BYTES) {
         return false;
     }
     if (has_text) {

@@ -10,16 +10,16 @@
 
 #define NUMBER_BYTES 24u
 
-static bool ask(struct catalog_routine *routine,
-                const struct series *series,
-                enum command_id id,
-                int64_t version,
-                struct bytes value)
+bool routine_ask_version(struct catalog_routine *routine,
+                         const char *key,
+                         enum command_id id,
+                         int64_t version,
+                         struct bytes value)
 {
     char field[NUMBER_BYTES];
     (void)snprintf(field, sizeof field, "%" PRId64, version);
     struct bytes args[2] = {bytes_of_text(field), value};
-    return routine_ask_metadata(routine, id, series->key, args);
+    return routine_ask_metadata(routine, id, key, args);
 }
 
 bool routine_read_version(struct catalog_routine *routine,
@@ -27,7 +27,8 @@ bool routine_read_version(struct catalog_routine *routine,
                           int64_t version,
                           struct bytes *out_stored)
 {
-    bool is_good = ask(routine, series, COMMAND_ID_HGET, version, (struct bytes){0});
+    bool is_good =
+        routine_ask_version(routine, series->key, COMMAND_ID_HGET, version, (struct bytes){0});
     *out_stored = is_good ? routine->call.value.text : (struct bytes){0};
     return is_good;
 }
@@ -50,7 +51,7 @@ bool routine_read_series(struct catalog_routine *routine, const struct series *s
     int64_t newest = 0;
     do {
         if (!routine_has_time(routine) ||
-            !ask(routine, series, COMMAND_ID_HLEN, 0, (struct bytes){0})) {
+            !routine_ask_version(routine, series->key, COMMAND_ID_HLEN, 0, (struct bytes){0})) {
             return false;
         }
         newest = routine->call.value.integer;
@@ -68,7 +69,7 @@ bool routine_extend_series(struct catalog_routine *routine,
 {
     /* A gap would make HLEN wrong, and an empty value would pass for a trimmed one. */
     ensure(version > 0 && version - 1 <= series->known(routine->catalog) && value.size > 0);
-    return ask(routine, series, COMMAND_ID_HSETNX, version, value) &&
+    return routine_ask_version(routine, series->key, COMMAND_ID_HSETNX, version, value) &&
            routine->call.value.integer == 1;
 }
 
@@ -78,7 +79,7 @@ void routine_trim_series(struct catalog_routine *routine,
 {
     ensure_slow(version < series->known(routine->catalog)); /* The newest version stays. */
     if (version > 0 && !routine->catalog->is_stopped &&
-        !ask(routine, series, COMMAND_ID_HSET, version, bytes_of_text(""))) {
+        !routine_ask_version(routine, series->key, COMMAND_ID_HSET, version, bytes_of_text(""))) {
         buf_clear(&routine->out, 0); /* The old version only wastes its space. */
     }
 }

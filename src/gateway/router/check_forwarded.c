@@ -307,6 +307,8 @@ static bool is_transact_good(struct router *r,
         return is_lock_request_good(r, group, argument);
     case ARGUMENT_ZNODES:
         return group == ZK_GROUP && is_zk_order_good(argument);
+    case ARGUMENT_EMPTY:
+        return (command->flags & COMMAND_READ) != 0;
     case ARGUMENT_LOAD:
     case ARGUMENT_LIMIT:
         return true; /* It has no keys, and the shard checks the rest. */

@@ -352,6 +352,10 @@ void router_start_deadline(struct router *r, struct router_request *request, boo
 
 void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request)
 {
+    if (group == ROUTER_ALL_GROUPS) {
+        router_submit(r, request);
+        return;
+    }
     ensure(group <= r->options.slots->group_count && request->arg_count > 0);
     start_request(r, request);
     request->subrequest = router_subrequest_of(r, request, group);

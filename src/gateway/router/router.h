@@ -188,6 +188,8 @@ uint32_t router_leader_of(const struct router *r, uint32_t group);
  * inside this call. done() may submit more requests, even to the same pipeline.
  */
 void router_submit(struct router *r, struct router_request *request);
+/* As the group of an internal command with the policy ALL_GROUPS, this fans it out. */
+#define ROUTER_ALL_GROUPS UINT32_MAX
 /* Submits a metadata (group 0) or internal command to the given group, regardless of its keys. */
 void router_submit_to_group(struct router *r, uint32_t group, struct router_request *request);
 

@@ -427,6 +427,9 @@ static bool needs_place(const struct session *session, const struct command *com
     if (command->preparation == PREPARE_LOAD) {
         return true; /* It changes the connection's pass, which earlier commands still need. */
     }
+    if (catalog_changes_libraries(command)) {
+        return true; /* An earlier FCALL finds its function only when it runs. */
+    }
     return is_of_pubsub(session, command) || session_is_blocking_pop(command) ||
            ((command->flags & COMMAND_NO_AUTH) != 0 &&
             !bytes_equal_text(buf_bytes(&session->client.user->rights), RIGHTS_ALL));

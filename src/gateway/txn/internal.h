@@ -121,6 +121,7 @@ struct txn_plan {
     bool has_whole;  /* some command works on whole databases */
     bool has_walk;   /* some command is KEYS, SCAN or RANDOMKEY */
     bool has_script;
+    bool has_function; /* some script is a function that is called by name */
     bool has_bulk;     /* some command is a bulk write */
     bool has_blocking; /* some command is a blocking pop */
     bool is_large;     /* GATEWAY over all groups, with rows that are fetched as they are needed */

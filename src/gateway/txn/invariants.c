@@ -12,7 +12,8 @@ static void phase_check(const struct txn *t)
     }
     bool votes = t->phase == TXN_PHASE_VOTING || t->phase == TXN_PHASE_APPLYING;
     ensure(votes ? t->attempt != NULL : t->attempt == NULL || t->large != NULL);
-    ensure(votes || t->reads_busy > 0 || t->pause.deadline.is_set || window_is_awaited(t));
+    ensure(votes || t->reads_busy > 0 || t->pause.deadline.is_set || window_is_awaited(t) ||
+           !list_is_empty(&t->fetched.waiter.link));
     ensure(t->timeout.deadline.is_set || t->plan.way == TXN_WAY_ONE);
     ensure(t->joined_count <= t->joinable);
 }

@@ -145,6 +145,7 @@ static bool should_reserve(const struct txn *t)
 void txn_read_rows(struct txn *t)
 {
     struct txn_fetched *f = &t->fetched;
+    (void)txn_gateway_refresh(t); /* It shares the round trip of the rows. */
     txn_create_reads(t);
     uint32_t reserved_max = txn_waits_once(t) ? 1 : t->plan.group_count;
     if (f->reserved < reserved_max && should_reserve(t)) {

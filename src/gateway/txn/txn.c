@@ -313,6 +313,7 @@ void txn_finish(struct txn *t, enum txn_outcome outcome)
     txn_enter(t, TXN_PHASE_ANSWERED);
     t->request = NULL;
     t->watch = NULL;
+    list_remove(&t->fetched.waiter.link);
     window_release(&t->credit);
     txn_due_clear(&t->pause);
     txn_due_clear(&t->timeout);
@@ -613,6 +614,7 @@ static struct txn *txn_new(struct txn_manager *m)
     t->m = m;
     t->timeout.set = &m->timeouts;
     list_append(&m->txns, &t->link);
+    list_init(&t->fetched.waiter.link);
     view_recorded_init(&t->fetched.view);
     buf_init(&t->fetched.replies, BUF_UNBOUNDED);
     m->counts.open++;

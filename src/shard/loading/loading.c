@@ -18,7 +18,8 @@ static bool needs_pass(const struct shard *s, const struct command *command)
         return loading_is_restore(&s->state.load.order) || s->state.load.order.is_awaited;
     }
     return !command_has_trait(command, TRAIT_ANY_RANGE) &&
-           !command_has_trait(command, TRAIT_IN_GROUP_0) && command->id != COMMAND_ID_EXPIRE_DUE;
+           !command_has_trait(command, TRAIT_IN_GROUP_0) && command->id != COMMAND_ID_EXPIRE_DUE &&
+           command->id != COMMAND_ID_REVOKE;
 }
 
 static bool is_ordinary_write(const struct command *command)

@@ -35,6 +35,10 @@ struct script_queue {
     uint64_t seen_index;        /* applied index when the waiting jobs were last looked at */
     bool has_changed;           /* They must be looked at, even if that is unchanged. */
     struct shard_timer timer;
+    /* In this term, a stable refresh from this one on lets the leader trust the node's libraries.
+     */
+    uint64_t trust_term;
+    uint64_t trust_from;
     struct buf name; /* scratch */
 };
 
@@ -50,6 +54,7 @@ struct script_job {
     uint64_t ticket;      /* its place in the order of arrival */
     uint64_t deadline_us; /* Its gateway has given up by then. */
     uint64_t index;       /* read index */
+    uint64_t refresh;     /* It waits for this refresh of the libraries, unless that is 0. */
     uint64_t round;       /* An answer that is not logged waits for this read round. */
     uint64_t proposal;    /* has its outcome, once that is logged */
     struct buf keys;      /* as txn_key_append writes them: declared, then found by earlier runs */
@@ -145,6 +150,13 @@ bool script_keys_are_free(struct shard *s, const struct script_job *job);
 void script_keys_hold(struct shard *s, const struct script_job *job);
 /* Has the keys of writes noted from now on. That ends by itself when scripts no longer come. */
 void script_keys_follow_writes(struct shard *s);
+
+/* ---- functions.c ----------------------------------------------------------------------------- */
+
+/* Looks at a command of a job that has just arrived. Its arguments are in s->body_args. */
+void script_functions_declare(struct script_job *job, const struct shard_command *c);
+/* Returns true if the job must still wait for the libraries, and then has them refreshed. */
+bool script_functions_are_awaited(struct script_job *job);
 
 /* ---- solo.c ---------------------------------------------------------------------------------- */
 

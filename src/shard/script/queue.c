@@ -178,6 +178,7 @@ static void declare_keys(struct shard *s, struct script_job *job)
     for (struct body b = body_of_scripts(&job->work); body_next(s, &b);) {
         job->is_reading = job->is_reading && (b.c.command->flags & COMMAND_WRITE) == 0;
         (void)shard_each_argument(&b.c, s->body_args.list, declare_key, job);
+        script_functions_declare(job, &b.c);
     }
 }
 
@@ -245,7 +246,7 @@ static void make_wait(struct shard *s, struct script_job *job)
         at = at->prev;
     }
     list_insert_before(at, &job->link);
-    if (job->request->read.fetch == NULL) {
+    if (job->request->read.fetch == NULL && job->refresh == 0) {
         script_keys_hold(s, job); /* A row on disk must delay only the job that needs it. */
     }
 }
@@ -460,6 +461,9 @@ static bool run_batch(struct script_batch *b, struct list *jobs)
         if (now_us > job->deadline_us) {
             reached("shard: a script has waited too long");
             finish(job, SHARD_REFUSED);
+        } else if (script_functions_are_awaited(job)) {
+            make_wait(s, job);
+            look_again(s);
         } else if (job->needs_task || !is_ready(s, job)) {
             has_solo = has_solo || job->needs_task;
             make_wait(s, job);

@@ -29,6 +29,7 @@ bool script_keys_are_held(const struct shard *s);
 bool script_database_is_awaited(const struct shard *s, uint8_t database, uint64_t ticket);
 /* Hands the old version of a page to the scripts that run alone. */
 void script_page_changes(struct shard *s, const struct page_name *name, struct bytes row_key);
+MUST_CHECK enum status script_functions_revoke(struct shard *s, const struct command_call *call);
 MUST_CHECK enum status script_apply(struct shard *s, const struct command_call *call);
 
 #endif

@@ -571,11 +571,39 @@ static void fetch_more(struct txn *t)
     }
 }
 
+/* No REVOKE comes to a gateway, so it never trusts its copy (SCRIPT-7). */
+bool txn_gateway_refresh(struct txn *t)
+{
+    if (!t->plan.has_function) {
+        return false;
+    }
+    const struct functions *f = t->m->options.scripts->functions;
+    if (t->fetched.refresh == 0) {
+        t->fetched.refresh = functions_next_refresh(f);
+    }
+    if (f->refreshed >= t->fetched.refresh) {
+        return false;
+    }
+    f->refresh(f->owner, t->fetched.refresh, false);
+    return true;
+}
+
+static void on_refreshed(struct refresh_waiter *waiter)
+{
+    txn_pause(container_of(waiter, struct txn, fetched.waiter), txn_gateway_run, 0);
+}
+
 void txn_gateway_run(struct txn *t)
 {
     struct txn_fetched *f = &t->fetched;
     if (txn_is_dropped(t)) {
         /* The transaction has only read so far, so there is nothing to undo. */
+        return;
+    }
+    if (txn_gateway_refresh(t)) {
+        reached("txn: a function waits for the libraries");
+        f->waiter.wake = on_refreshed;
+        list_append(&t->m->options.scripts->functions->waiters, &f->waiter.link);
         return;
     }
     if (t->plan.seed == 0) {
@@ -631,6 +659,7 @@ void txn_gateway_answer(struct txn *t)
 void txn_gateway_forget(struct txn *t)
 {
     struct txn_fetched *f = &t->fetched;
+    list_remove(&f->waiter.link);
     fiber_destroy(f->fiber);
     txn_large_destroy(t);
     txn_run_destroy(t);

@@ -17,6 +17,8 @@ struct txn_fetched {
     unsigned key_runs;    /* runs that have missed keys since it last reserved */
     uint64_t pages;       /* that it fetches, if they are many; otherwise 0 */
     uint64_t added_bytes; /* about what its last run would add to the data */
+    uint64_t refresh;     /* of the libraries, which its functions need; 0 before it has asked */
+    struct refresh_waiter waiter;
     bool cannot_reserve;
     bool is_out_of_memory; /* A group has said OOM, which its scripts are now told. */
     /* These belong to one attempt. */
@@ -40,6 +42,8 @@ struct txn_fetched {
 
 /* Frees the fiber and the rows, and forgets their result. view_recorded_init may follow. */
 void txn_gateway_forget(struct txn *t);
+/* Returns true if its functions need a refresh of the libraries, which is then under way. */
+bool txn_gateway_refresh(struct txn *t);
 /* Runs the commands on the fetched rows, then starts a vote or a validation. */
 void txn_gateway_run(struct txn *t);
 /* On the fiber: runs the commands once, and keeps the effects if no row was missing. */
