@@ -348,7 +348,7 @@ static void note_point(void *ctx, const struct coverage_point *point)
         {"combine: a script has committed", RUN_COMBINED_SCRIPTS, TALLY_DONE_MIN},
         {"combine: a pop or a move has committed", RUN_COMBINED_POPS, TALLY_DONE_MIN},
         {"combine: transactions want the same key", RUN_COMBINED_CLIENTS, 1},
-        {"combine: pipelines of several gateways take turns", RUN_GATED, 1},
+        {"sequence: a transaction has committed", RUN_SEQUENCED, TALLY_DONE_MIN},
         {"combine: a combination is dissolved", RUN_DISSOLVED, 1},
         {"combine: the client of a member is gone", RUN_DEPARTED, 1},
         {"combine: the outcome is unknown", RUN_CARRIER_UNKNOWN, 1},

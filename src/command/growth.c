@@ -15,3 +15,28 @@ uint64_t command_growth(const struct command *command, const struct bytes *args,
     uint64_t growth = command->growth_of != NULL ? command->growth_of(args, arg_count) : 0;
     return MAX(growth, bytes);
 }
+
+bool command_has_known_size(const struct command *command,
+                            const struct bytes *args,
+                            size_t arg_count)
+{
+    static const bool is_known[COMMAND_ID_COUNT] = {
+        [COMMAND_ID_SET] = true,
+        [COMMAND_ID_SETEX] = true,
+        [COMMAND_ID_PSETEX] = true,
+        [COMMAND_ID_SETNX] = true,
+        [COMMAND_ID_MSET] = true,
+        [COMMAND_ID_DEL] = true,
+        [COMMAND_ID_UNLINK] = true,
+        [COMMAND_ID_INCR] = true,
+        [COMMAND_ID_INCRBY] = true,
+        [COMMAND_ID_DECR] = true,
+        [COMMAND_ID_DECRBY] = true,
+    };
+    for (size_t i = 3; command->id == COMMAND_ID_SET && i < arg_count; i++) {
+        if (bytes_equal_nocase(args[i], "get")) {
+            return false;
+        }
+    }
+    return is_known[command->id];
+}

@@ -18,7 +18,8 @@
 #define VERSION_BYTES 8u
 #define FLAGS_ALL                                                                                  \
     ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_MUST_NOT_OVERTAKE |        \
-                TXN_HAS_RESERVED | TXN_IS_LARGE | TXN_IS_COMBINED | TXN_GROWS | TXN_IS_DENIABLE))
+                TXN_HAS_RESERVED | TXN_IS_LARGE | TXN_IS_COMBINED | TXN_GROWS | TXN_IS_DENIABLE |  \
+                TXN_IS_SEQUENCED))
 #define FLAGS_OF_CUT ((unsigned)(TXN_STRICT | TXN_WAITS_FOR_LOCKS | TXN_MUST_NOT_OVERTAKE))
 
 static inline void encode_id(struct encoder *e, const struct txn_id *id)
@@ -34,6 +35,32 @@ static inline struct txn_id decode_id(struct decoder *d)
     id.start_number = decode_u32(d);
     id.sequence = decode_u64(d);
     return id;
+}
+
+struct txn_id txn_id_get(const uint8_t *bytes)
+{
+    struct decoder d = decoder_of(bytes_of(bytes, TXN_ID_BYTES));
+    return decode_id(&d);
+}
+
+void txn_id_put(uint8_t *out_bytes, const struct txn_id *id)
+{
+    struct encoder e = encoder_of(out_bytes, TXN_ID_BYTES);
+    encode_id(&e, id);
+}
+
+struct bytes txn_predecessor_in(struct bytes reply, struct bytes participants, uint32_t group)
+{
+    struct resp_value ids;
+    size_t count = participants.size / TXN_PARTICIPANT_BYTES;
+    bool is_whole = resp_value_read(&reply, &ids) == STATUS_OK && ids.type == RESP_TYPE_BULK &&
+                    ids.text.size == count * TXN_ID_BYTES;
+    for (size_t i = 0; is_whole && i < count; i++) {
+        if (get_u16_le(participants.data + i * TXN_PARTICIPANT_BYTES) == group) {
+            return bytes_of(ids.text.data + i * TXN_ID_BYTES, TXN_ID_BYTES);
+        }
+    }
+    return (struct bytes){0};
 }
 
 /* ---- compares -------------------------------------------------------------------------------- */
@@ -215,6 +242,7 @@ void txn_order_append(struct buf *out, const struct txn_order *order)
     struct encoder e = encoder_append(out, ORDER_BYTES);
     encode_id(&e, &order->id);
     encode_u64(&e, order->watermark);
+    buf_append_bytes(out, order->detail);
 }
 
 enum status txn_order_read(struct bytes argument, struct txn_order *out_order)
@@ -222,8 +250,9 @@ enum status txn_order_read(struct bytes argument, struct txn_order *out_order)
     struct decoder d = decoder_of(argument);
     struct txn_order order = {.id = decode_id(&d)};
     order.watermark = decode_u64(&d);
-    if (!decoder_is_done(&d) || order.id.start_number == 0 ||
-        order.id.sequence > TXN_SEQUENCE_MAX || order.watermark > TXN_SEQUENCE_MAX) {
+    order.detail = d.rest;
+    if (d.has_failed || order.id.start_number == 0 || order.id.sequence > TXN_SEQUENCE_MAX ||
+        order.watermark > TXN_SEQUENCE_MAX) {
         return STATUS_MALFORMED;
     }
     *out_order = order;

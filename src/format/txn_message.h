@@ -14,6 +14,9 @@
 #include "keyspace/view.h"
 
 #define TXN_COMBINED_REPLIES_BYTES (1u * MIB)
+/* A group keeps larger replies of an EXECUTE in its record, until a COMMIT follows (SEQ-5). */
+#define TXN_EXECUTED_REPLIES_BYTES (8u * KIB)
+#define TXN_ID_BYTES 16u
 /* A cut holds writes up for at most this long, or up to the second where every write is slow. */
 #define TXN_CUT_HOLD_MS 100u
 #define TXN_CUT_HOLD_MS_MAX 5000u
@@ -40,6 +43,8 @@ enum txn_flags {
     /* These describe the commands behind effects, for maxmemory (LEVEL_EVICTION). */
     TXN_GROWS = 1u << 7,       /* One has COMMAND_GROWS, so the effects wait for room. */
     TXN_IS_DENIABLE = 1u << 8, /* Without room, Redis would have answered OOM. */
+    /* The PREPARE only takes locks, which it shares with others of its kind (LEVEL_PIPELINES). */
+    TXN_IS_SEQUENCED = 1u << 9,
 };
 
 /* ---- EXEC, EXECREAD, PREPARE ----------------------------------------------------------------- */
@@ -125,9 +130,20 @@ uint64_t txn_work_hash(const struct txn_work *work);
 struct txn_order {
     struct txn_id id;   /* sequence 0 for MARK, CLOSE and END */
     uint64_t watermark; /* finished watermark of the coordinator's process; 0 if unknown */
+    /* SEQUENCE: all participants, as in a record. EXECUTE: the predecessor's id. Otherwise empty.
+     */
+    struct bytes detail;
 };
 void txn_order_append(struct buf *out, const struct txn_order *order);
 MUST_CHECK enum status txn_order_read(struct bytes argument, struct txn_order *out_order);
+/* These convert an id from and to TXN_ID_BYTES. Zeros stand for no transaction. */
+struct txn_id txn_id_get(const uint8_t *bytes);
+void txn_id_put(uint8_t *out_bytes, const struct txn_id *id);
+/*
+ * The sequencer replies with a RESP bulk that has an id for each participant. This returns the one
+ * for a group, or no bytes if there is none.
+ */
+struct bytes txn_predecessor_in(struct bytes reply, struct bytes participants, uint32_t group);
 
 /* ---- VERSIONS, ROWS -------------------------------------------------------------------------- */
 
@@ -166,6 +182,7 @@ MUST_CHECK enum status txn_look_read(struct bytes argument, struct txn_look *out
 /*
  * This is the reply to an internal transaction command. For EXEC the state is COMMITTED if it took
  * effect, and otherwise NO_COMPARE or NO_ERROR. COMMIT and ABORT answer YES while pieces are left.
+ * EXECUTE answers YES while its predecessor is prepared.
  * RELEASE answers with the state that it has found.
  */
 struct txn_answer {

@@ -81,7 +81,8 @@ bool txn_participants_ascend(struct bytes participants)
 
 size_t txn_record_size(const struct txn_record *r)
 {
-    return RECORD_BYTES + r->participants.size + r->locks.size + r->reply.size + r->effects.size;
+    return RECORD_BYTES + r->participants.size + r->locks.size + r->reply.size + r->effects.size +
+           r->work.size;
 }
 
 /* Returns true if the record has the fields that its state requires, and none that it forbids. */
@@ -94,10 +95,19 @@ static bool is_consistent(const struct txn_record *r)
     if (!is_prepared) {
         is_good = is_good && r->lock_count == 0 && r->effects.size == 0 && r->piece == 0;
     }
+    if (r->work.size > 0) {
+        is_good = is_good && is_prepared && r->effects.size == 0 && r->piece == 0 &&
+                  r->participant_count > 1;
+    }
     if (r->state == TXN_STATE_NO_VOTE) {
         is_good = is_good && r->reply.size == 0 && r->participant_count == 0;
     }
     return is_good && (!is_prepared || r->participant_count > 0);
+}
+
+static struct bytes tail_of(const struct txn_record *r)
+{
+    return r->work.size > 0 ? r->work : r->effects;
 }
 
 /* Writes what precedes the reply and the effects, and returns their place. */
@@ -108,7 +118,8 @@ static struct encoder encode_head(const struct txn_record *r, uint8_t *out_bytes
     ensure(txn_record_size(r) <= UINT32_MAX);
     struct encoder e = encoder_of(out_bytes, txn_record_size(r));
     encode_u8(&e, (uint8_t)r->state);
-    encode_zeros(&e, 3);
+    encode_u8(&e, r->work.size > 0); /* It is 0 below LEVEL_PIPELINES. */
+    encode_zeros(&e, 2);
     encode_u32(&e, r->piece); /* It is 0 below LEVEL_LARGE. */
     encode_u64(&e, r->content_hash);
     encode_u64(&e, r->time_ms);
@@ -125,14 +136,14 @@ void txn_record_encode(const struct txn_record *r, uint8_t *out_bytes)
 {
     struct encoder e = encode_head(r, out_bytes);
     encode_bytes(&e, r->reply);
-    encode_bytes(&e, r->effects);
+    encode_bytes(&e, tail_of(r));
 }
 
 struct blob *txn_record_row(struct view *view, const struct txn_record *r)
 {
     struct blob *row = blob_create(txn_record_size(r));
     uint8_t *at = encode_head(r, row->data).at;
-    if (!view_copy(view, at, r->reply) || !view_copy(view, at + r->reply.size, r->effects)) {
+    if (!view_copy(view, at, r->reply) || !view_copy(view, at + r->reply.size, tail_of(r))) {
         blob_unref(row);
         return NULL;
     }
@@ -146,7 +157,8 @@ enum status txn_record_open(struct bytes bytes, struct txn_record *out_record)
     }
     struct decoder d = decoder_of(bytes);
     struct txn_record r = {.state = (enum txn_state)decode_u8(&d)};
-    if (r.state > TXN_STATE_FINISHED || !decode_zeros(&d, 3)) {
+    uint8_t is_sequenced = decode_u8(&d);
+    if (r.state > TXN_STATE_FINISHED || is_sequenced > 1 || !decode_zeros(&d, 2)) {
         return STATUS_UNSUPPORTED;
     }
     r.piece = decode_u32(&d);
@@ -159,8 +171,8 @@ enum status txn_record_open(struct bytes bytes, struct txn_record *out_record)
     r.participants = decode_bytes(&d, (uint64_t)r.participant_count * TXN_PARTICIPANT_BYTES);
     r.locks = decode_bytes(&d, locks_bytes);
     r.reply = decode_bytes(&d, reply_bytes);
-    r.effects = d.rest;
-    if (d.has_failed) {
+    *(is_sequenced ? &r.work : &r.effects) = d.rest;
+    if (d.has_failed || (is_sequenced && r.work.size == 0)) {
         return STATUS_CORRUPT;
     }
     *out_record = r;

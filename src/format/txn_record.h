@@ -25,6 +25,14 @@ static inline struct bytes txn_id_name(const struct txn_id *id)
     return bytes_of(id, sizeof *id);
 }
 
+static inline bool txn_id_equal(const struct txn_id *a, const struct txn_id *b)
+{
+    return bytes_equal(txn_id_name(a), txn_id_name(b));
+}
+
+/* The metadata group orders sequenced transactions, and is the first participant of each. */
+#define TXN_SEQUENCER 0u
+
 /* No real sequence ever reaches this limit. */
 #define TXN_SEQUENCE_MAX (UINT64_MAX - 1)
 
@@ -73,6 +81,7 @@ struct txn_record {
     struct bytes locks;        /* read with txn_lock_take */
     struct bytes reply;        /* this group's replies, sent with the vote (TXN-18) */
     struct bytes effects;      /* while prepared: the changes that COMMIT will apply */
+    struct bytes work;         /* in their place, if it is sequenced: the argument of its PREPARE */
 };
 
 /* Appends a lock to the locks of a record under construction. */

@@ -102,6 +102,8 @@ static void append_doubt(const struct ledger_row *row, struct verdict verdict, s
                                 "may have aborted it.\nIt wrote"},
         [DOUBT_NO_UNPROVEN] = {"is left out for a vote against it, but group",
                                "may have committed it.\nIt would have written"},
+        [DOUBT_ORDER_LOST] = {"was committed, but its place in the order of group",
+                              "is lost.\nIt wrote"},
         [DOUBT_VOTE_LOST] = {"is left out, because the vote of group",
                              "is lost.\nIt would have written"},
     };

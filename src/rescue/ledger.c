@@ -49,7 +49,11 @@ static void ask_participants(const struct choice *c,
     for (size_t at = 0; at < participants.size; at += TXN_PARTICIPANT_BYTES) {
         uint16_t group = get_u16_le(participants.data + at);
         const struct node_copy *copy = group <= LIMIT_GROUPS ? c->of_group[group] : NULL;
-        if (copy == NULL && c->has_gaps) {
+        if (group == TXN_SEQUENCER) {
+            e->is_sequenced = true;
+            e->has_sequencer = copy != NULL;
+            e->place = copy != NULL ? shard_txn_state(copy->shard, id) : TXN_STATE_NONE;
+        } else if (copy == NULL && c->has_gaps) {
             e->without_copy = group;
         } else {
             evidence_add_vote(e,
@@ -160,20 +164,32 @@ void ledger_deinit(struct ledger *l)
     buf_deinit(&l->name);
 }
 
-/* Prepared transactions share no written key, so their order does not matter (TXN-3). */
-enum status ledger_settle(const struct ledger *l, const struct node_copy *copy, struct error *error)
+/* Settles each transaction whose predecessor is settled. Without a sequencer, that is each. */
+static enum status settle_ready(const struct ledger *l,
+                                struct shard *shard,
+                                const struct node_copy *sequencer,
+                                struct error *error)
 {
     const struct omap_node *at = NULL;
     struct omap_item item;
     enum status s = STATUS_OK;
     while (s == STATUS_OK && omap_next(&l->rows, &at, &item)) {
         const struct ledger_row *row = omap_pointer_of(&item);
-        if (row->evidence.is_prepared) {
-            s = shard_rescue_settle(copy->shard,
-                                    &row->id,
-                                    verdict_of(&row->evidence).is_commit,
-                                    error);
+        if (row->evidence.is_prepared &&
+            (sequencer == NULL || !shard_rescue_must_wait(shard, sequencer->shard, &row->id))) {
+            s = shard_rescue_settle(shard, &row->id, verdict_of(&row->evidence).is_commit, error);
         }
+    }
+    return s;
+}
+
+/* Only sequenced transactions share written keys, so only their order matters (TXN-3, SEQ-3). */
+enum status ledger_settle(const struct ledger *l, const struct node_copy *copy, struct error *error)
+{
+    enum status s = STATUS_OK;
+    for (uint64_t left = 0; s == STATUS_OK && left != shard_txn_counts(copy->shard).prepared;) {
+        left = shard_txn_counts(copy->shard).prepared;
+        s = settle_ready(l, copy->shard, l->choice->of_group[TXN_SEQUENCER], error);
     }
     return s;
 }

@@ -17,20 +17,28 @@ struct verdict verdict_of(const struct evidence *e)
 {
     if (e->was_committed) {
         uint16_t group = e->without_yes != 0 ? e->without_yes : e->without_copy;
+        if (group == 0 && e->is_sequenced && e->is_prepared && e->place != TXN_STATE_COMMITTED) {
+            return (struct verdict){DOUBT_ORDER_LOST, TXN_SEQUENCER, true};
+        }
         return (struct verdict){group != 0 ? DOUBT_PART_LOST : DOUBT_NONE, group, true};
     }
     if (e->was_aborted || !e->has_head || !e->is_prepared) {
         return (struct verdict){0};
     }
-    if (e->forgetful != 0 && e->has_no) {
+    bool is_forgotten = e->forgetful != 0 || e->place == TXN_STATE_FINISHED;
+    if (is_forgotten && (e->has_no || txn_state_is_no(e->place))) {
         /* Only a no in a deposed leader's log can be wrong. */
         return (struct verdict){DOUBT_NO_UNPROVEN, e->forgetful, false};
     }
-    if (e->forgetful != 0) {
+    if (is_forgotten) {
         return (struct verdict){DOUBT_OUTCOME_LOST, e->forgetful, true}; /* Most do commit. */
     }
     if (e->without_yes != 0) {
         return (struct verdict){0};
+    }
+    if (e->is_sequenced) {
+        return (
+            struct verdict){e->has_sequencer ? DOUBT_NONE : DOUBT_VOTE_LOST, TXN_SEQUENCER, false};
     }
     if (e->without_copy != 0) {
         return (struct verdict){DOUBT_VOTE_LOST, e->without_copy, false};

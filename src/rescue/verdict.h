@@ -4,7 +4,8 @@
 
 #include "format/txn_record.h"
 
-/* Evidence begins as all zeros. A group of 0 stands for none, as that group has no transactions. */
+/* Evidence begins as all zeros. A group of 0 stands for none, so the sequencer has its own fields.
+ */
 struct evidence {
     uint16_t without_yes;  /* a participant whose copy has no vote, or a no */
     uint16_t forgetful;    /* one that has had the outcome, and keeps no record of it */
@@ -14,6 +15,9 @@ struct evidence {
     bool is_prepared;      /* A chosen copy waits for the outcome. */
     bool was_committed;    /* Some record or entry has this outcome. */
     bool was_aborted;
+    bool is_sequenced;
+    bool has_sequencer;   /* There is a copy of the sequencer. */
+    enum txn_state place; /* the state in that copy */
 };
 
 void evidence_add_vote(struct evidence *e, uint16_t group, enum txn_state state);
@@ -24,6 +28,7 @@ enum doubt {
     DOUBT_OUTCOME_LOST, /* It is committed now, though this group may have aborted it. */
     DOUBT_NO_UNPROVEN,  /* It is aborted now for a no, though this group may have committed it. */
     DOUBT_VOTE_LOST,    /* It is aborted now, though this lost group may have voted yes. */
+    DOUBT_ORDER_LOST,   /* It is committed, and the sequencer no longer says after which others. */
 };
 
 struct verdict {

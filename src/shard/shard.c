@@ -62,6 +62,7 @@ void shard_flush(struct shard *s)
     admission_flush(s);
     shard_split_flush(s);
     cut_hold_flush(s);
+    drain_flush(s);
     if (!shard_propose(s)) {
         shard_refuse_reads(s); /* Reads that wait for an expiry would otherwise hang. */
         script_queue_refuse(s);

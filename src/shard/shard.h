@@ -308,6 +308,8 @@ struct shard_txn_counts {
 struct shard_txn_counts shard_txn_counts(const struct shard *s);
 /* Returns the transaction's state as this replica, leader or not, has recorded it. */
 enum txn_state shard_txn_state(const struct shard *s, const struct txn_id *id);
+/* Returns true if the EXECUTE of its successor waits here, and its own has not come (SEQ-7). */
+bool shard_txn_is_awaited(struct shard *s, const struct txn_id *id);
 
 /* Describes a key in this replica's possibly stale state, for those who wait for its elements. */
 struct shard_available {

@@ -48,6 +48,8 @@ struct shard {
     struct available_fetch *available;
     struct lock_queue *lock_queue;
     struct cut_hold *cut;
+    struct drain *drain;
+    struct sequence_queue *sequence_queue;
     struct vote_ages *votes;
     struct script_queue *script_queue;
     struct lease_watch *leases;

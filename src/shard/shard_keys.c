@@ -164,6 +164,9 @@ static enum status check_work(struct shard *s, const struct command *command, st
             return STATUS_CORRUPT;
         }
     }
+    if (is_prepare ? !sequenced_is_valid(&w) : (w.flags & TXN_IS_SEQUENCED) != 0) {
+        return STATUS_CORRUPT;
+    }
     if ((w.flags & TXN_IS_EFFECTS) != 0) {
         return is_prepare ? check_effects(&w) : STATUS_CORRUPT;
     }
@@ -217,11 +220,14 @@ static enum status check_look(struct shard *s, struct bytes argument)
     return look.is_scan ? shard_read_scan(s, &look, &c) : check_keys(look.body);
 }
 
-static enum status check_order(struct bytes argument, bool is_of_one)
+static enum status check_order(const struct shard *s,
+                               const struct command *command,
+                               struct bytes argument)
 {
     struct txn_order order;
-    bool is_good =
-        txn_order_read(argument, &order) == STATUS_OK && (order.id.sequence > 0) == is_of_one;
+    bool is_good = txn_order_read(argument, &order) == STATUS_OK &&
+                   (order.id.sequence > 0) == (command->argument == ARGUMENT_TXN) &&
+                   sequenced_detail_is_valid(s, command->id, order.detail);
     return is_good ? STATUS_OK : STATUS_CORRUPT;
 }
 
@@ -237,7 +243,7 @@ enum status shard_validate(struct shard *s, const struct command *command, struc
     case ARGUMENT_TXN:
     case ARGUMENT_WATERMARK:
     case ARGUMENT_DEAD_START:
-        return check_order(argument, command->argument == ARGUMENT_TXN);
+        return check_order(s, command, argument);
     case ARGUMENT_SCRIPTS:
         return check_script_request(s, argument);
     case ARGUMENT_LOCKS:
@@ -339,6 +345,11 @@ static bool each_in_work(struct shard *s, struct bytes argument, command_key_fn 
     return txn_work_open(argument, &work) != STATUS_OK || shard_each_work_key(s, &work, fn, ctx);
 }
 
+static bool each_executed(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
+{
+    return each_in_work(s, sequenced_work_of(s, argument), fn, ctx);
+}
+
 static bool each_looked_at(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
 {
     struct txn_look look;
@@ -359,6 +370,8 @@ const struct shard_handler shard_handlers[COMMAND_ID_COUNT] = {
     [COMMAND_ID_TXNCOMMIT] = {shard_order_apply, each_prepared},
     [COMMAND_ID_TXNABORT] = {shard_order_apply, NULL},
     [COMMAND_ID_TXNRELEASE] = {shard_order_apply, NULL},
+    [COMMAND_ID_TXNSEQUENCE] = {shard_order_apply, NULL},
+    [COMMAND_ID_TXNEXECUTE] = {shard_order_apply, each_executed},
     [COMMAND_ID_TXNMARK] = {shard_order_apply, NULL},
     [COMMAND_ID_TXNCLOSE] = {shard_order_apply, NULL},
     [COMMAND_ID_TXNEND] = {shard_order_apply, NULL},

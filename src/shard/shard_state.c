@@ -6,7 +6,7 @@
 #include "base/level.h"
 #include "format/state_row.h"
 #include "keyspace/bands.h"
-#include "shard/shard_internal.h"
+#include "shard/txn/internal.h"
 #include "snapshot/snapshots.h"
 
 /* Head rows are read in pieces of this size. */
@@ -245,6 +245,17 @@ static enum status load_group_row(struct restoring *to, struct bytes value)
     return status;
 }
 
+/* The commands of a sequenced transaction will run, so they are checked like those of an entry. */
+static enum status load_txn_row(struct restoring *to, const struct txn_id *id, struct bytes value)
+{
+    struct txn_record record;
+    enum status status = participant_load(to->state.participant, id, value);
+    bool has_work = status == STATUS_OK && participant_find(to->state.participant, id, &record) &&
+                    record.work.size > 0;
+    return has_work ? shard_validate(to->shard, command_by_id(COMMAND_ID_TXNPREPARE), record.work)
+                    : status;
+}
+
 /* Loads any other head row. Rows must come in key order. */
 static enum status load_row(struct restoring *to, struct omap_item row)
 {
@@ -269,7 +280,7 @@ static enum status load_row(struct restoring *to, struct omap_item row)
     case ROW_KIND_TXN:
         to->heads.txn++;
         return row_key_decode_txn(row.key, &id.node, &id.start_number, &id.sequence) == STATUS_OK
-                   ? participant_load(to->state.participant, &id, value)
+                   ? load_txn_row(to, &id, value)
                    : STATUS_CORRUPT;
     case ROW_KIND_DELETIONS:
         to->heads.deletions++;

@@ -159,13 +159,18 @@ static bool are_compares_good(const struct router *r, uint32_t group, const stru
     return true;
 }
 
-static bool are_participants_good(const struct router *r, uint32_t group, struct bytes participants)
+static bool are_participants_good(const struct router *r,
+                                  uint32_t group,
+                                  const struct txn_work *work)
 {
+    struct bytes participants = work->participants;
+    bool is_sequenced = (work->flags & TXN_IS_SEQUENCED) != 0;
     bool is_named = false;
     for (size_t i = 0; i + 1 < participants.size; i += 2) {
         uint16_t participant = get_u16_le(participants.data + i);
         is_named = is_named || participant == group;
-        if (participant == 0 || participant > r->options.slots->group_count) {
+        if ((participant == TXN_SEQUENCER && !is_sequenced) ||
+            participant > r->options.slots->group_count) {
             return false;
         }
     }
@@ -197,12 +202,12 @@ static bool is_work_good(struct router *r,
     bool is_under_lock = id == COMMAND_ID_EXEC && is_of_peer(peer, &work.id) &&
                          work.id.sequence > 0 && work.id.sequence <= TXN_SEQUENCE_MAX;
     bool is_good =
-        is_prepare ? is_of_peer(peer, &work.id) && work.watermark < work.id.sequence - work.piece &&
-                         work.id.sequence <= TXN_SEQUENCE_MAX &&
-                         are_participants_good(r, group, work.participants)
-                   : (is_empty_id(&work.id) || is_under_lock) && work.watermark == 0 &&
-                         work.participant_count == 0 &&
-                         (work.flags & (TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_IS_LARGE)) == 0;
+        is_prepare
+            ? is_of_peer(peer, &work.id) && work.watermark < work.id.sequence - work.piece &&
+                  work.id.sequence <= TXN_SEQUENCE_MAX && are_participants_good(r, group, &work)
+            : (is_empty_id(&work.id) || is_under_lock) && work.watermark == 0 &&
+                  work.participant_count == 0 &&
+                  (work.flags & (TXN_WAITS_FOR_LOCKS | TXN_IS_EFFECTS | TXN_IS_LARGE)) == 0;
     bool is_effects = (work.flags & TXN_IS_EFFECTS) != 0;
     return is_good && are_compares_good(r, group, &work) &&
            (is_effects ? are_effects_good(r, group, &work)
@@ -237,11 +242,11 @@ static bool is_look_good(const struct router *r, uint32_t group, struct bytes ar
 
 /*
  * Only the coordinator may raise its finished watermark, and only a node itself may declare its
- * earlier start numbers dead, unless it was removed. Any node may send CHECK, COMMIT or ABORT.
+ * earlier start numbers dead, unless it was removed. Any node may send CHECK or an outcome.
  */
 static bool is_order_good(const struct router *r,
                           const struct router_peer *peer,
-                          enum internal_argument kind,
+                          const struct command *command,
                           struct bytes argument)
 {
     struct txn_order order;
@@ -254,6 +259,12 @@ static bool is_order_good(const struct router *r,
     bool is_removed =
         r->options.start_closed != NULL && order.id.start_number > 0 &&
         order.id.start_number <= r->options.start_closed(r->options.owner, order.id.node);
+    enum internal_argument kind = command->argument;
+    bool may_have_detail =
+        command->id == COMMAND_ID_TXNEXECUTE || (command->id == COMMAND_ID_TXNSEQUENCE && is_own);
+    if (order.detail.size > 0 && !may_have_detail) {
+        return false;
+    }
     if (kind == ARGUMENT_TXN) {
         return is_of_one && order.watermark < order.id.sequence;
     }
@@ -302,7 +313,7 @@ static bool is_transact_good(struct router *r,
     case ARGUMENT_TXN:
     case ARGUMENT_WATERMARK:
     case ARGUMENT_DEAD_START:
-        return is_order_good(r, peer, command->argument, argument);
+        return is_order_good(r, peer, command, argument);
     case ARGUMENT_LOCKS:
         return is_lock_request_good(r, group, argument);
     case ARGUMENT_ZNODES:

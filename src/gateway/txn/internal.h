@@ -58,7 +58,8 @@
     "TRYAGAIN too many transactions of this node wait for groups without a leader; the "           \
     "transaction was not executed"
 #define TXN_SCRATCH_BYTES_KEPT (64u * KIB)
-#define TXN_GATED_ATTEMPTS 2u
+/* After so many failed attempts, a carrier waits in every group. */
+#define TXN_WAIT_ONCE_ATTEMPTS 2u
 /* A larger command or transaction is not combined with others. */
 #define TXN_COMBINABLE_BYTES (64u * KIB)
 
@@ -150,10 +151,13 @@ struct txn_plan {
  */
 enum part_phase {
     PART_NEW,
-    PART_PREPARE, /* was asked to vote */
-    PART_CHECK,   /* was asked how it voted */
-    PART_VOTED,   /* its vote is known, or it certainly will never vote yes */
-    PART_COMMIT,  /* was sent the outcome, as in PART_ABORT */
+    PART_PREPARE,  /* was asked to vote */
+    PART_SEQUENCE, /* The sequencer is sent this in the place of PREPARE. */
+    PART_CHECK,    /* was asked how it voted */
+    PART_VOTED,    /* its vote is known, or it certainly will never vote yes */
+    PART_EXECUTE,  /* was told to run a sequenced transaction */
+    PART_EXECUTED, /* has done so; its call keeps the replies until the client is answered */
+    PART_COMMIT,   /* was sent the outcome, as in PART_ABORT */
     PART_ABORT,
     PART_RELEASE, /* A cut sends this in the place of both. */
     PART_DONE,    /* has confirmed that the outcome is applied */
@@ -195,9 +199,10 @@ struct txn_attempt {
     struct txn_part *withheld; /* for an absence lock: the part that gets no PREPARE */
     struct credit *credit;     /* its part of the window (window.h), or NULL */
     struct txn_id id;
-    enum txn_decision decision; /* Invariant: COMMITS only if all parts have said yes. */
+    enum txn_decision decision; /* Invariant: COMMITS only if all parts have voted yes. */
     bool is_pessimistic;
-    bool waits_once; /* Only the first PREPARE is pessimistic, and the others follow together. */
+    struct txn_part
+        *first; /* If set, only its PREPARE is pessimistic, and the others follow together. */
     bool is_recovery;
     bool is_finished; /* recovery, step 1: a participant has forgotten the id */
     bool is_proving;  /* step 2: the home group was asked again after that */
@@ -280,6 +285,8 @@ struct txn {
     uint32_t reads_busy;          /* calls in flight. Invariant: not 0 once it is ANSWERED. */
     unsigned attempts;            /* failed attempts */
     unsigned conflicts;           /* attempts that failed on a lock conflict */
+    uint32_t conflict_group;      /* It has refused the last sequenced attempt; or 0. */
+    bool lacks_sequencer;         /* The sequencer has refused an attempt. */
     unsigned failed_validations;  /* failed validations */
     uint64_t charged;
     struct credit *credit;      /* for its next vote, or NULL */
@@ -316,7 +323,7 @@ struct txn_closing {
     struct call call;
     struct txn_id id;
     uint32_t next_close; /* the first group that has not confirmed CLOSE */
-    uint32_t next_end;   /* likewise for END, which group 0 does not need */
+    uint32_t next_end;   /* likewise for END */
 };
 
 struct txn_manager {
@@ -404,7 +411,7 @@ static inline bool txn_combines(const struct txn_manager *m)
  */
 static inline bool txn_waits_once(const struct txn *t)
 {
-    return t->is_carrier && !t->plan.has_blocking && t->attempts <= TXN_GATED_ATTEMPTS;
+    return t->is_carrier && !t->plan.has_blocking && t->attempts <= TXN_WAIT_ONCE_ATTEMPTS;
 }
 
 /* Returns the flags that all EXECs, EXECREADs and PREPAREs of a transaction have. */
@@ -595,11 +602,13 @@ MUST_CHECK bool plan_merge(const struct txn_plan *plan,
                            struct txn_answer *answers,
                            struct buf *out);
 
-/* vote/prepare.c */
+/* vote/open.c */
 /* Gives the transaction an attempt that has sent nothing. Returns false if too many are open. */
 MUST_CHECK bool txn_attempt_open(struct txn *t);
 /* Asks for the votes, on the attempt that is open or on a new one. */
 void txn_vote(struct txn *t);
+
+/* vote/prepare.c */
 /* Sends a PREPARE for `share`, whose effects it may take over. `work` has id, time and flags. */
 void txn_send_prepare(struct call *c,
                       const struct txn_attempt *attempt,
@@ -677,6 +686,19 @@ void txn_split(struct txn *t);
 /* Finishes t and those that have joined it: each with the next reply, or all with one error. */
 void txn_finish_joined(struct txn *t, enum txn_outcome outcome, struct bytes replies);
 
+/* vote/sequence.c */
+/* Returns true if the transaction's next attempt may be sequenced. */
+bool txn_may_sequence(const struct txn *t);
+/* Returns true if the sequencer is likely to answer. Otherwise it looks for its leader. */
+bool txn_has_sequencer(struct txn_manager *m);
+/* Returns the id of a part's predecessor, or no bytes if the sequencer has named none. */
+struct bytes txn_predecessor_of(const struct txn_part *part);
+
+static inline bool txn_is_sequenced(const struct txn_attempt *attempt)
+{
+    return attempt->part_count > 0 && attempt->parts[0].group == TXN_SEQUENCER;
+}
+
 /* vote/recover.c */
 void txn_recover_init(struct txn_manager *m);
 
@@ -684,6 +706,8 @@ void txn_recover_init(struct txn_manager *m);
 void txn_watermark_init(struct txn_manager *m);
 /* Schedules a search for groups that have not confirmed the current finished watermark. */
 void txn_watermark_changed(struct txn_manager *m);
+/* Sends the group a MARK, unless one is in flight. */
+void txn_watermark_tell(struct txn_group *group);
 void txn_watermark_told(struct txn_manager *m, uint32_t group, uint64_t watermark);
 
 #endif

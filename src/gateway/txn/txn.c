@@ -417,13 +417,17 @@ void txn_stop_waiting(struct txn *t)
         txn_finish(t, TXN_NOT_EXECUTED);
         return;
     }
-    for (uint32_t i = 0; attempt != NULL && i < attempt->part_count; i++) {
-        if (attempt->parts[i].phase == PART_PREPARE && attempt->is_pessimistic) {
-            struct call_request request = {attempt->parts[i].group, .id = COMMAND_ID_TXNCHECK};
+    for (uint32_t i = 0; attempt != NULL && i < t->plan.group_count; i++) {
+        const struct txn_part *part = &attempt->parts[txn_is_sequenced(attempt) ? i + 1 : i];
+        if (part->phase == PART_PREPARE && (attempt->is_pessimistic || txn_is_sequenced(attempt))) {
+            struct call_request request = {part->group, .id = COMMAND_ID_TXNCHECK};
             txn_create_reads(t);
             t->readings[i].call.done = txn_ignore_answer;
             t->reads_busy++;
-            txn_send_order(t->m, &t->readings[i].call, request, (struct txn_order){attempt->id, 0});
+            txn_send_order(t->m,
+                           &t->readings[i].call,
+                           request,
+                           (struct txn_order){.id = attempt->id});
         }
     }
     if (attempt != NULL && txn_parts_in(attempt, PART_NEW) > 0) {

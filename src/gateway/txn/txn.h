@@ -164,6 +164,7 @@ struct txn_counts {
     uint64_t unknown;     /* answered UNKNOWNRESULT */
     uint64_t conflicts;   /* attempts that were retried after a no(conflict) vote */
     uint64_t pessimistic; /* attempts that prepared group by group after the first conflict */
+    uint64_t sequenced;   /* attempts that have committed by way of the sequencer */
     uint64_t recovered;   /* transactions of other coordinators that this node resolved */
     uint64_t read_again;  /* read-only validations that found a different version */
     uint64_t combined;  /* commands and transactions that have committed as part of a combination */

@@ -27,16 +27,20 @@ enum status shard_rescue_apply_tail(struct shard *s, struct error *error)
 }
 
 /* The entry has no stamp, so group time stays where the log has left it. */
-static void encode_outcome(const struct txn_id *head, bool is_commit, struct buf *entry)
+static void encode_outcome(const struct txn_id *head, enum command_id id, struct buf *entry)
 {
-    const struct command *command =
-        command_by_id(is_commit ? COMMAND_ID_TXNCOMMIT : COMMAND_ID_TXNABORT);
+    const struct command *command = command_by_id((uint16_t)id);
     struct entry_command c = {.id = (uint16_t)command->id,
                               .semantics = command->semantics,
                               .resp = 2,
                               .arg_count = 1};
     struct buf order = buf_empty(KIB);
-    txn_order_append(&order, &(struct txn_order){.id = *head});
+    static const uint8_t nobody[TXN_ID_BYTES];
+    txn_order_append(
+        &order,
+        &(struct txn_order){.id = *head,
+                            .detail =
+                                bytes_of(nobody, id == COMMAND_ID_TXNEXECUTE ? sizeof nobody : 0)});
     struct bytes argument = buf_bytes(&order);
     entry_start(entry);
     entry_append(entry, &c, &argument);
@@ -54,9 +58,14 @@ enum status shard_rescue_settle(struct shard *s,
     enum status status = STATUS_OK;
     struct txn_id piece;
     struct buf entry = buf_empty(KIB);
+    struct txn_record record;
+    bool is_sequenced = participant_find(votes, head, &record) && record.work.size > 0;
+    enum command_id commit = is_sequenced ? COMMAND_ID_TXNEXECUTE : COMMAND_ID_TXNCOMMIT;
     /* Without a yes on the head, some of the pieces may be missing too (PIECE-1). */
     encode_outcome(head,
-                   state == TXN_STATE_COMMITTED || (is_commit && state == TXN_STATE_YES),
+                   state == TXN_STATE_COMMITTED || (is_commit && state == TXN_STATE_YES)
+                       ? commit
+                       : COMMAND_ID_TXNABORT,
                    &entry);
     while (status == STATUS_OK && (participant_state(votes, head) == TXN_STATE_YES ||
                                    participant_next_piece(votes, head, 0, &piece))) {
@@ -67,6 +76,20 @@ enum status shard_rescue_settle(struct shard *s,
     }
     buf_deinit(&entry);
     return status;
+}
+
+bool shard_rescue_must_wait(const struct shard *s,
+                            const struct shard *sequencer,
+                            const struct txn_id *id)
+{
+    struct txn_record record;
+    if (!participant_find(sequencer->state.participant, id, &record)) {
+        return false;
+    }
+    struct bytes named = txn_predecessor_in(record.reply, record.participants, s->options.group);
+    struct txn_id predecessor = named.size > 0 ? txn_id_get(named.data) : (struct txn_id){0};
+    return participant_find(s->state.participant, &predecessor, &record) &&
+           record.state == TXN_STATE_YES;
 }
 
 /* ---- the state ------------------------------------------------------------------------------- */
@@ -139,14 +162,15 @@ void shard_rescue_visit_entry(struct shard *s, struct bytes entry, struct txn_vi
     while (is_good && !entry_is_read(&reader) &&
            shard_read_command(s, &s->args, &reader, &c) == STATUS_OK) {
         bool is_prepare = c.head.id == COMMAND_ID_TXNPREPARE;
-        if (!is_prepare && c.head.id != COMMAND_ID_TXNCOMMIT && c.head.id != COMMAND_ID_TXNABORT) {
+        bool is_commit = c.head.id == COMMAND_ID_TXNCOMMIT || c.head.id == COMMAND_ID_TXNEXECUTE;
+        if (!is_prepare && !is_commit && c.head.id != COMMAND_ID_TXNABORT) {
             continue;
         }
         is_good = shard_validate(s, c.command, s->args.list[1]) == STATUS_OK;
         if (is_good && is_prepare) {
             visit_prepare(s, &c, v);
         } else if (is_good && txn_order_read(s->args.list[1], &order) == STATUS_OK) {
-            v->outcome(v, &order.id, c.head.id == COMMAND_ID_TXNCOMMIT);
+            v->outcome(v, &order.id, is_commit);
         }
     }
 }

@@ -14,6 +14,10 @@ MUST_CHECK enum status shard_rescue_settle(struct shard *s,
                                            const struct txn_id *head,
                                            bool is_commit,
                                            struct error *error);
+/* Returns true if the sequencer names a predecessor of the transaction that is still prepared. */
+bool shard_rescue_must_wait(const struct shard *s,
+                            const struct shard *sequencer,
+                            const struct txn_id *id);
 
 const struct group_state *shard_rescue_state(const struct shard *s);
 struct frozen_group shard_rescue_freeze(struct shard *s);

@@ -89,6 +89,13 @@ bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uin
            get_u64_le(item.value->data) <= ticket;
 }
 
+void script_keys_each_held(const struct shard *s, command_key_fn fn, void *ctx)
+{
+    omap_each(item, &s->script_queue->held) {
+        (void)fn(ctx, item.key.data[0], bytes_from(item.key, 1), true);
+    }
+}
+
 bool script_database_is_awaited(const struct shard *s, uint8_t database, uint64_t ticket)
 {
     const struct omap *held = &s->script_queue->held;

@@ -19,7 +19,7 @@
 
 static bool is_current(const struct cut_hold *h, const struct txn_id *id)
 {
-    return h->phase != CUT_NONE && bytes_equal(txn_id_name(&h->id), txn_id_name(id));
+    return h->phase != CUT_NONE && txn_id_equal(&h->id, id);
 }
 
 void cut_hold_end(struct shard *s)

@@ -156,6 +156,14 @@ MUST_CHECK bool shard_txn_settle_keys(struct shard *s,
  */
 MUST_CHECK enum status shard_txn_do_effects(struct shard *s, const struct bytes *effects);
 
+/* ---- sequenced.c ----------------------------------------------------------------------------- */
+
+/* Returns false if a PREPARE is sequenced only in part, or has what could fail after its vote. */
+bool sequenced_is_valid(const struct txn_work *work);
+bool sequenced_detail_is_valid(const struct shard *s, enum command_id id, struct bytes detail);
+/* Returns the argument of the PREPARE that an EXECUTE would run, or no bytes. */
+struct bytes sequenced_work_of(const struct shard *s, struct bytes argument);
+
 /* ---- writes/space.c -------------------------------------------------------------------------- */
 
 /* Returns true if the disks have space for these commands. */
@@ -180,7 +188,7 @@ struct exec {
     struct view *view;
     uint64_t now_ms;
     uint64_t seed;
-    struct write_set *write_set; /* set if the view is a write set; its size is then limited */
+    struct write_set *write_set; /* If this is set, what the view writes into it is limited. */
     struct recency *recency;     /* set only for a read (EVICT-15) */
     /* exec_run sets these results. */
     struct command_walked walked;

@@ -1,6 +1,6 @@
 /*
  * Often nobody asks for a key between a vote and its outcome, least of all on a follower. So the
- * locks of the latest vote are only counted. They enter the map when a lookup or a vote follows.
+ * locks of the latest votes are only counted. They enter the map at a lookup, or if they are many.
  */
 #include "shard/txn/key_locks.h"
 
@@ -14,20 +14,30 @@
 #define ID_BYTES sizeof(struct txn_id)
 #define HOLDER_BYTES (ID_BYTES + 1u)
 
+#define DEFERRED_VOTES_MAX 64u
+
+struct deferred {
+    struct txn_id id;
+    struct bytes locks;
+};
+
 /* Invariant: each granted lock is counted, and is either in `map` or in `deferred`. */
 struct key_locks {
-    struct omap map; /* database, key → holders; never ordered */
-    struct bytes deferred;
-    struct txn_id deferred_id;
+    struct omap map;           /* database, key → holders; never ordered */
+    struct deferred *deferred; /* DEFERRED_VOTES_MAX, oldest first; NULL until needed */
+    size_t deferred_count;
+    size_t deferred_bytes;
+    bool may_overlap;
     struct buf name; /* scratch */
     uint32_t counts[DATABASE_COUNT];
     uint32_t whole_counts[DATABASE_COUNT]; /* those of them that lock the whole database */
 };
 
-struct key_locks *key_locks_create(void)
+struct key_locks *key_locks_create(bool may_overlap)
 {
     struct key_locks *k = mem_alloc_zero(sizeof *k);
     buf_init(&k->name, 1 + LIMIT_KEY_BYTES);
+    k->may_overlap = may_overlap;
     return k;
 }
 
@@ -35,6 +45,7 @@ void key_locks_destroy(struct key_locks *k)
 {
     omap_deinit(&k->map);
     buf_deinit(&k->name);
+    mem_free(k->deferred);
     mem_free(k);
 }
 
@@ -52,7 +63,7 @@ static bool is_exclusive(struct bytes holders)
     return holders.size > 0 && holders.data[ID_BYTES] == 1;
 }
 
-/* An exclusive holder stands first. Only a head shares such a lock, with its own piece. */
+/* An exclusive holder stands first. A head shares such a lock with its own piece. */
 static struct blob *with_holder(struct bytes before, const struct txn_id *id, bool exclusively)
 {
     struct blob *after = blob_create(before.size + HOLDER_BYTES);
@@ -63,22 +74,45 @@ static struct blob *with_holder(struct bytes before, const struct txn_id *id, bo
     return after;
 }
 
-static void index_deferred(struct key_locks *k)
+static void index_vote(struct key_locks *k, struct deferred vote)
 {
-    if (k->deferred.size == 0) {
-        return;
-    }
     /* All written keys have the same holder, and so share one value. */
-    struct blob *writer = with_holder((struct bytes){0}, &k->deferred_id, true);
-    for (struct txn_lock l; txn_lock_next(&k->deferred, &l);) {
+    struct blob *writer = with_holder((struct bytes){0}, &vote.id, true);
+    for (struct txn_lock l; txn_lock_next(&vote.locks, &l);) {
         struct bytes before = holders_of(k, &l);
-        ensure(before.size == 0 || l.is_database || (!l.is_exclusive && !is_exclusive(before)));
+        ensure(before.size == 0 || l.is_database || k->may_overlap ||
+               (!l.is_exclusive && !is_exclusive(before)));
         struct blob *after = before.size == 0 && l.is_exclusive
                                  ? blob_ref(writer)
-                                 : with_holder(before, &k->deferred_id, l.is_exclusive);
+                                 : with_holder(before, &vote.id, l.is_exclusive);
         omap_put_later(&k->map, buf_bytes(&k->name), after);
     }
     blob_unref(writer);
+}
+
+static void index_deferred(struct key_locks *k)
+{
+    for (size_t i = 0; i < k->deferred_count; i++) {
+        index_vote(k, k->deferred[i]);
+    }
+    k->deferred_count = 0;
+    k->deferred_bytes = 0;
+}
+
+/* Returns false if the vote's locks are in the map. */
+static bool drop_deferred(struct key_locks *k, const struct txn_id *id)
+{
+    for (size_t i = 0; i < k->deferred_count; i++) {
+        if (txn_id_equal(&k->deferred[i].id, id)) {
+            k->deferred_bytes -= k->deferred[i].locks.size;
+            k->deferred_count--;
+            memmove(k->deferred + i,
+                    k->deferred + i + 1,
+                    (k->deferred_count - i) * sizeof k->deferred[0]);
+            return true;
+        }
+    }
+    return false;
 }
 
 static void remove_holder(struct key_locks *k, const struct txn_id *id, const struct txn_lock *l)
@@ -104,10 +138,12 @@ static void remove_holder(struct key_locks *k, const struct txn_id *id, const st
 
 void key_locks_grant(struct key_locks *k, const struct txn_id *id, struct bytes locks)
 {
-    index_deferred(k);
-    k->deferred = locks;
-    k->deferred_id = *id;
-    if (locks.size > KEY_LOCKS_DEFERRED_BYTES) {
+    if (k->deferred == NULL) {
+        k->deferred = mem_alloc(DEFERRED_VOTES_MAX * sizeof k->deferred[0]);
+    }
+    k->deferred[k->deferred_count++] = (struct deferred){*id, locks};
+    k->deferred_bytes += locks.size;
+    if (k->deferred_bytes > KEY_LOCKS_DEFERRED_BYTES || k->deferred_count == DEFERRED_VOTES_MAX) {
         index_deferred(k);
     }
     for (struct txn_lock l; txn_lock_next(&locks, &l);) {
@@ -118,10 +154,7 @@ void key_locks_grant(struct key_locks *k, const struct txn_id *id, struct bytes 
 
 void key_locks_release(struct key_locks *k, const struct txn_id *id, struct bytes locks)
 {
-    bool is_deferred = k->deferred.size > 0 && memcmp(&k->deferred_id, id, ID_BYTES) == 0;
-    if (is_deferred) {
-        k->deferred = (struct bytes){0};
-    }
+    bool is_deferred = drop_deferred(k, id);
     for (struct txn_lock l; txn_lock_next(&locks, &l);) {
         ensure(k->counts[l.database] > 0);
         k->counts[l.database]--;

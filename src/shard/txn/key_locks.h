@@ -12,7 +12,8 @@
 
 struct key_locks;
 
-struct key_locks *key_locks_create(void);
+/* With `may_overlap`, even exclusive locks on one key do not conflict (SEQ-1). */
+struct key_locks *key_locks_create(bool may_overlap);
 void key_locks_destroy(struct key_locks *k);
 /* Grants the locks of a record, none of which may conflict. It borrows them until their release. */
 void key_locks_grant(struct key_locks *k, const struct txn_id *id, struct bytes locks);

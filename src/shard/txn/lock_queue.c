@@ -80,7 +80,7 @@ static bool may_hold_writes(const struct shard *s)
 void lock_queue_update(struct shard *s)
 {
     const struct lock_queue *h = s->lock_queue;
-    ensure(h->tail_count > 0 || (h->tail.count == 0 && h->deferred == NULL));
+    ensure(h->tail_count > 0 || (h->tail.count == 0 && h->deferred_bytes == 0));
     s->checks_locks = may_hold_writes(s);
 }
 
@@ -168,30 +168,56 @@ bool lock_queue_expects_votes(const struct shard *s)
     return s->lock_queue->tail_count > 0;
 }
 
-/* Enters the deferred names into the tail, and returns it. Call it before any lookup. */
-static const struct omap *index_tail(struct lock_queue *h)
+static void index_proposals(struct lock_queue *h, const struct list *proposals)
 {
-    struct proposal *p = h->deferred;
-    if (p == NULL) {
-        return &h->tail;
+    list_each(link, proposals) {
+        struct proposal *p = container_of(link, struct proposal, link);
+        if (p->indexed_bytes == p->lock_names.size) {
+            continue;
+        }
+        struct decoder names = decoder_of(bytes_from(buf_bytes(&p->lock_names), p->indexed_bytes));
+        struct blob *number = blob_create(sizeof(uint64_t));
+        put_u64_le(number->data, p->number);
+        h->deferred_bytes -= names.rest.size;
+        p->indexed_bytes = p->lock_names.size;
+        while (names.rest.size > 0) {
+            omap_put(&h->tail, decode_sized(&names), blob_ref(number));
+        }
+        blob_unref(number);
     }
-    struct decoder names = decoder_of(buf_bytes(&p->lock_names));
-    struct blob *number = blob_create(sizeof(uint64_t));
-    put_u64_le(number->data, p->number);
-    (void)decode_bytes(&names, h->deferred_at);
-    while (names.rest.size > 0) {
-        omap_put(&h->tail, decode_sized(&names), blob_ref(number));
+}
+
+/* Enters the deferred names into the tail, and returns it. Call it before any lookup. */
+static const struct omap *index_tail(struct shard *s)
+{
+    if (s->lock_queue->deferred_bytes > 0) {
+        index_proposals(s->lock_queue, &s->proposals.proposed);
+        index_proposals(s->lock_queue, &s->proposals.gathered);
     }
-    blob_unref(number);
-    h->deferred = NULL;
-    return &h->tail;
+    return &s->lock_queue->tail;
+}
+
+static bool is_in_tail(struct shard *s, uint8_t database, struct bytes key)
+{
+    struct lock_queue *h = s->lock_queue;
+    return omap_has(index_tail(s), database_name(h, database)) ||
+           omap_has(&h->tail, key_name(&h->name, database, key));
+}
+
+static bool is_reserved(struct lock_queue *h, uint8_t database, struct bytes key)
+{
+    return h->reserved.names.count > 0 &&
+           omap_has(&h->reserved.names, key_name(&h->name, database, key));
 }
 
 static bool expect_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
-    struct lock_queue *h = ctx;
+    struct proposal *p = ctx;
+    struct encoder e = encoder_append(&p->lock_names, sizeof(uint32_t) + 1 + key.size);
     (void)is_written;
-    buf_append_sized(&h->deferred->lock_names, key_name(&h->name, database, key));
+    encode_u32(&e, (uint32_t)(1 + key.size));
+    encode_u8(&e, database);
+    encode_bytes(&e, key);
     return true;
 }
 
@@ -216,12 +242,10 @@ static bool is_unwanted(void *ctx, uint8_t database, struct bytes key, bool is_w
     (void)is_written;
     return !omap_has(&h->names, database_name(h, database)) &&
            !omap_has(&h->names, key_name(&h->name, database, key)) &&
-           !omap_has(&h->reserved.names, key_name(&h->name, database, key)) &&
-           !script_key_is_held(ctx, database, key, h->ticket);
+           !is_reserved(h, database, key) && !script_key_is_held(ctx, database, key, h->ticket);
 }
 
-/* Returns the work of the command in s->args if it is a PREPARE, and otherwise all zeros. */
-static struct txn_work prepare_of(const struct shard *s, const struct command *command)
+struct txn_work lock_queue_prepare_of(const struct shard *s, const struct command *command)
 {
     return command->id == COMMAND_ID_TXNPREPARE ? shard_work_in(s->args.list[1])
                                                 : (struct txn_work){0};
@@ -238,13 +262,56 @@ static bool would_overtake(struct shard *s, const struct shard_command *c, uint3
     return is_contended && !take_reservation(s, &c->head) && !shard_each_key(s, c, is_unwanted, s);
 }
 
+/* This is what keeps a sequenced PREPARE from its keys, apart from a drain. */
+struct obstacle {
+    struct shard *shard;
+    bool is_met;
+    bool may_wait; /* It may itself wait for the locks that the PREPARE has in other groups. */
+};
+
+static bool note_obstacle(void *ctx, uint8_t database, struct bytes key, bool is_written)
+{
+    struct obstacle *o = ctx;
+    struct shard *s = o->shard;
+    struct lock_queue *h = s->lock_queue;
+    struct txn_id holder;
+    bool is_locked = participant_find_unsequenced(s->state.participant, database, key, &holder);
+    (void)is_written;
+    o->may_wait = is_reserved(h, database, key) || script_key_is_held(s, database, key, 0) ||
+                  (is_locked && shard_txn_may_wait(s, &holder));
+    o->is_met = o->is_met || o->may_wait || is_locked ||
+                (h->tail_count > h->tail_sequenced && is_in_tail(s, database, key));
+    return !o->may_wait;
+}
+
+static bool holds_votes(const struct shard *s)
+{
+    return s->split.hold != SPLIT_HOLDS_NONE || cut_holds_votes(s->cut);
+}
+
+static struct obstacle obstacle_of(struct shard *s, const struct txn_work *work)
+{
+    const struct lock_queue *h = s->lock_queue;
+    const struct participant *p = s->state.participant;
+    struct obstacle o = {s, .is_met = holds_votes(s), .may_wait = holds_votes(s)};
+    if (!o.is_met && (h->tail_count > h->tail_sequenced || h->reserved.names.count > 0 ||
+                      script_keys_are_held(s) ||
+                      participant_prepared_count(p) > participant_sequenced_count(p))) {
+        (void)shard_each_work_key(s, work, note_obstacle, &o);
+    }
+    return o;
+}
+
 static bool must_yield(struct shard *s, const struct shard_command *c, uint32_t databases)
 {
-    struct txn_work work = prepare_of(s, c->command);
+    struct txn_work work = lock_queue_prepare_of(s, c->command);
     if (work.hold_ms > 0) {
         return !cut_hold_lock(s, &work);
     }
-    bool is_held = s->split.hold != SPLIT_HOLDS_NONE || cut_holds_votes(s->cut);
+    if ((work.flags & TXN_IS_SEQUENCED) != 0) {
+        return obstacle_of(s, &work).may_wait;
+    }
+    bool is_held = holds_votes(s);
     /* The writes that a piece would give way to may wait for its own transaction (PIECE-2). */
     return (would_overtake(s, c, databases) || is_held) &&
            (work.flags & (TXN_IS_LARGE | TXN_WAITS_FOR_LOCKS)) != TXN_IS_LARGE;
@@ -260,21 +327,24 @@ bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_c
     if (p->prepare_count++ == 0) {
         buf_init(&p->lock_names, BUF_UNBOUNDED);
     }
-    if (h->deferred != p) {
-        (void)index_tail(h);
-        h->deferred = p;
-        h->deferred_at = p->lock_names.size;
+    struct txn_work work = lock_queue_prepare_of(s, c->command);
+    size_t before = p->lock_names.size;
+    if ((work.flags & TXN_IS_SEQUENCED) != 0) {
+        drain_note_vote(s, &work, p->number);
+        p->sequenced_count++;
+        h->tail_sequenced++;
     }
     h->tail_count++;
     s->checks_locks = true;
-    (void)shard_each_key(s, c, expect_key, h);
+    (void)shard_each_key(s, c, expect_key, p);
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0) {
             buf_append_sized(&p->lock_names, database_name(h, i));
         }
     }
-    if (p->lock_names.size - h->deferred_at > KEY_LOCKS_DEFERRED_BYTES) {
-        (void)index_tail(h);
+    h->deferred_bytes += p->lock_names.size - before;
+    if (h->deferred_bytes > KEY_LOCKS_DEFERRED_BYTES) {
+        (void)index_tail(s);
     }
     return true;
 }
@@ -286,10 +356,8 @@ void lock_queue_settle(struct shard *s, struct proposal *p)
     if (p->prepare_count == 0) {
         return;
     }
-    if (h->deferred == p) {
-        names.rest.size = h->deferred_at;
-        h->deferred = NULL;
-    }
+    h->deferred_bytes -= names.rest.size - p->indexed_bytes;
+    names.rest.size = p->indexed_bytes;
     while (names.rest.size > 0) {
         struct bytes name = decode_sized(&names);
         struct omap_item item;
@@ -300,12 +368,13 @@ void lock_queue_settle(struct shard *s, struct proposal *p)
     buf_deinit(&p->lock_names);
     ensure(h->tail_count >= p->prepare_count);
     h->tail_count -= p->prepare_count;
+    h->tail_sequenced -= p->sequenced_count;
     h->has_changed = true;
 }
 
 /* ---- writes ---------------------------------------------------------------------------------- */
 
-/* A PREPARE waits for locks only if it is pessimistic. Otherwise it risks a no vote (TXN-16). */
+/* A PREPARE waits only if it is pessimistic or sequenced. Others risk a no vote (TXN-16). */
 static bool may_wait(struct shard *s, const struct command *command)
 {
     if (command->id != COMMAND_ID_TXNPREPARE) {
@@ -313,7 +382,7 @@ static bool may_wait(struct shard *s, const struct command *command)
     }
     struct txn_work work = shard_work_in(s->args.list[1]);
     /* A repeated PREPARE must not wait for its own locks. */
-    return (work.flags & TXN_WAITS_FOR_LOCKS) != 0 &&
+    return (work.flags & (TXN_WAITS_FOR_LOCKS | TXN_IS_SEQUENCED)) != 0 &&
            participant_state(s->state.participant, &work.id) == TXN_STATE_NONE;
 }
 
@@ -323,10 +392,7 @@ bool lock_queue_is_taken(struct shard *s, uint8_t database, struct bytes key)
     if (shard_has_lock(s, database, key)) {
         return true;
     }
-    return (h->tail_count > 0 && (omap_has(index_tail(h), database_name(h, database)) ||
-                                  omap_has(&h->tail, key_name(&h->name, database, key)))) ||
-           (h->reserved.names.count > 0 &&
-            omap_has(&h->reserved.names, key_name(&h->name, database, key)));
+    return (h->tail_count > 0 && is_in_tail(s, database, key)) || is_reserved(h, database, key);
 }
 
 static bool is_free(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -349,7 +415,7 @@ static bool are_databases_free(struct shard *s, uint32_t databases)
 {
     struct lock_queue *h = s->lock_queue;
     return databases == 0 ||
-           (!shard_has_locks_in(s, databases) && !has_any_of(h, index_tail(h), databases));
+           (!shard_has_locks_in(s, databases) && !has_any_of(h, index_tail(s), databases));
 }
 
 /*
@@ -368,6 +434,16 @@ static bool are_databases_wanted(struct shard *s, uint32_t databases)
     return false;
 }
 
+/* One that is asked before all other groups has no locks yet, and may wait for anything (SEQ-6). */
+static bool sequenced_must_wait(struct shard *s, const struct txn_work *work)
+{
+    struct obstacle o = obstacle_of(s, work);
+    if (o.may_wait) {
+        return (work->flags & TXN_WAITS_FOR_LOCKS) != 0;
+    }
+    return o.is_met || drain_delays(s, work);
+}
+
 static bool must_wait(struct shard *s, const struct shard_request *r, const struct shard_command *c)
 {
     struct lock_queue *h = s->lock_queue;
@@ -379,8 +455,11 @@ static bool must_wait(struct shard *s, const struct shard_request *r, const stru
         (r->order_token != 0 && omap_has(&h->names, order_token_name(h, r->order_token)))) {
         return true;
     }
+    struct txn_work work = lock_queue_prepare_of(s, c->command);
+    if ((work.flags & TXN_IS_SEQUENCED) != 0) {
+        return sequenced_must_wait(s, &work);
+    }
     uint32_t databases = shard_any_database(shard_databases(s, c));
-    struct txn_work work = prepare_of(s, c->command);
     if (work.hold_ms > 0) {
         return cut_hold_delays(s, &work, are_databases_free(s, databases));
     }
@@ -441,7 +520,8 @@ static void enqueue_write(struct shard *s, struct shard_request *r, const struct
     if (r->order_token != 0) {
         omap_put(&h->names, order_token_name(h, r->order_token), NULL);
     }
-    bool gives_way = c->command->id == COMMAND_ID_CUT || prepare_of(s, c->command).hold_ms > 0;
+    bool gives_way =
+        c->command->id == COMMAND_ID_CUT || lock_queue_prepare_of(s, c->command).hold_ms > 0;
     uint32_t databases = gives_way ? 0 : shard_any_database(shard_databases(s, c));
     for (uint8_t i = 0; i < DATABASES_STORED; i++) {
         if ((databases & 1u << i) != 0) {
@@ -460,6 +540,10 @@ bool lock_queue_write(struct shard *s, struct shard_request *r, struct shard_com
 {
     struct lock_queue *h = s->lock_queue;
     r->write.ticket = s->script_ticket;
+    if (c->command->id == COMMAND_ID_TXNEXECUTE) {
+        sequence_queue_submit(s, r);
+        return true;
+    }
     if (s->checks_locks || c->command->handler == NULL) {
         shard_decode(s, r->bytes, c);
     }
@@ -615,6 +699,7 @@ void lock_queue_release(struct shard *s)
         return;
     }
     h->has_changed = false;
+    sequence_queue_release(s);
     if (h->write_count > 0) {
         release_writes(s);
     }
@@ -642,6 +727,8 @@ void lock_queue_refuse(struct shard *s)
     h->read_count = 0;
     reservations_clear(&h->reserved);
     cut_hold_end(s);
+    drain_end(s);
+    sequence_queue_refuse(s);
     shard_fail_writes(&h->writes, SHARD_REFUSED);
     admission_refuse(s);
     shard_refuse_each(&h->reads);

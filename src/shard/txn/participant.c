@@ -11,6 +11,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "base/omap.h"
+#include "format/txn_message.h"
 #include "keyspace/effects.h"
 #include "shard/client_sessions.h"
 #include "shard/txn/key_locks.h"
@@ -20,6 +21,10 @@
 #define WATERMARK_ROW_BYTES 8u
 #define NODE_ROW_BYTES 8u
 
+/* In this row the sequencer has the id of each group's latest transaction. No command can name it.
+ */
+static const struct txn_id latest_row = {.sequence = 1};
+
 struct node_row {
     uint32_t closed; /* Start numbers up to this one get no new yes vote. */
     uint32_t ended;  /* Start numbers up to this one are finished. It is at most `closed`. */
@@ -27,9 +32,11 @@ struct node_row {
 
 struct participant {
     struct omap rows;
-    struct omap unsaved;     /* changed row keys → `fresh` if never saved, else NULL */
-    struct blob *fresh;      /* empty marker value */
-    struct key_locks *locks; /* borrows from the prepared records in `rows` */
+    struct omap unsaved;         /* changed row keys → `fresh` if never saved, else NULL */
+    struct blob *fresh;          /* empty marker value */
+    struct key_locks *locks;     /* borrows from the prepared records in `rows` */
+    struct key_locks *sequenced; /* likewise. Invariant: no key is locked in both. */
+    uint64_t sequenced_count;
     struct omap prepared;    /* row keys of the prepared transactions; no values */
     struct omap pieces;      /* the prepared pieces, by their heads; no values */
     uint64_t prepared_bytes; /* total size of the prepared records */
@@ -114,7 +121,7 @@ static void rows_drop(struct participant *p, const struct txn_id *first, const s
 
 static bool is_record(const struct txn_id *id)
 {
-    return id->sequence > 0;
+    return id->sequence > 0 && id->start_number > 0;
 }
 
 /* Decoding cannot fail, because records are validated when they enter the table. */
@@ -167,6 +174,11 @@ static bool find_database_holder(const struct participant *p,
     return key_locks_find(p->locks, &all, out_holder);
 }
 
+static struct key_locks *locks_of(const struct participant *p, const struct txn_record *record)
+{
+    return record->work.size > 0 ? p->sequenced : p->locks;
+}
+
 /* Takes the transaction's locks and registers it as prepared. */
 static void take_locks(struct participant *p,
                        const struct txn_id *id,
@@ -174,7 +186,8 @@ static void take_locks(struct participant *p,
 {
     uint8_t key[PIECE_KEY_BYTES];
     struct txn_id head = txn_head_of(id, record->piece);
-    key_locks_grant(p->locks, id, record->locks);
+    key_locks_grant(locks_of(p, record), id, record->locks);
+    p->sequenced_count += record->work.size > 0 ? 1 : 0;
     if (record->piece > 0) {
         omap_put(&p->pieces, piece_key(&head, id->sequence, key), NULL);
     }
@@ -189,7 +202,8 @@ static void give_locks_back(struct participant *p,
 {
     uint8_t key[PIECE_KEY_BYTES];
     struct txn_id head = txn_head_of(id, record->piece);
-    key_locks_release(p->locks, id, record->locks);
+    key_locks_release(locks_of(p, record), id, record->locks);
+    p->sequenced_count -= record->work.size > 0 ? 1 : 0;
     omap_remove(&p->pieces, piece_key(&head, id->sequence, key));
     omap_remove(&p->prepared, row_key(id, key));
     p->prepared_bytes -= txn_record_size(record);
@@ -206,6 +220,7 @@ static bool conflicts(const struct participant *p, const struct txn_lock *l, boo
     }
     struct key_holder holder;
     return (!is_own && find_database_holder(p, l->database, &holder)) ||
+           key_locks_find(p->sequenced, l, &holder) ||
            (key_locks_find(p->locks, l, &holder) && (l->is_exclusive || holder.is_exclusive));
 }
 
@@ -225,6 +240,30 @@ bool participant_conflicts(const struct participant *p,
     return false;
 }
 
+bool participant_find_unsequenced(const struct participant *p,
+                                  uint8_t database,
+                                  struct bytes key,
+                                  struct txn_id *out_id)
+{
+    struct txn_lock of_key = {.database = database, .key = key};
+    struct key_holder holder = {0};
+    bool is_locked =
+        find_database_holder(p, database, &holder) || key_locks_find(p->locks, &of_key, &holder);
+    *out_id = holder.id;
+    return is_locked;
+}
+
+bool participant_admits_sequenced(const struct participant *p, struct bytes locks)
+{
+    struct txn_id holder;
+    for (struct txn_lock l; p->prepared.count > p->sequenced_count && txn_lock_next(&locks, &l);) {
+        if (participant_find_unsequenced(p, l.database, l.key, &holder)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool participant_find_lock(const struct participant *p,
                            uint8_t database,
                            struct bytes key,
@@ -234,7 +273,8 @@ bool participant_find_lock(const struct participant *p,
     struct txn_lock of_key = {.database = database, .key = key};
     struct key_holder holder = {0};
     bool is_locked = find_database_holder(p, database, &holder);
-    if (!holder.is_exclusive && !key_locks_find(p->locks, &of_key, &holder) && !is_locked) {
+    if (!holder.is_exclusive && !key_locks_find(p->locks, &of_key, &holder) && !is_locked &&
+        !key_locks_find(p->sequenced, &of_key, &holder)) {
         return false;
     }
     *out_id = holder.id;
@@ -244,7 +284,7 @@ bool participant_find_lock(const struct participant *p,
 
 bool participant_has_locks(const struct participant *p, uint8_t database)
 {
-    return key_locks_has_any(p->locks, database);
+    return key_locks_has_any(p->locks, database) || key_locks_has_any(p->sequenced, database);
 }
 
 /* ---- votes ----------------------------------------------------------------------------------- */
@@ -252,7 +292,7 @@ bool participant_has_locks(const struct participant *p, uint8_t database)
 enum txn_state participant_state(const struct participant *p, const struct txn_id *id)
 {
     struct bytes value;
-    ensure(is_record(id) && id->sequence <= TXN_SEQUENCE_MAX && id->start_number > 0);
+    ensure(is_record(id) && id->sequence <= TXN_SEQUENCE_MAX);
     if (row_get(p, id, &value)) {
         return record_of(value).state;
     }
@@ -266,7 +306,7 @@ bool participant_find(const struct participant *p,
                       struct txn_record *out_record)
 {
     struct bytes value;
-    bool is_there = row_get(p, id, &value);
+    bool is_there = is_record(id) && row_get(p, id, &value);
     if (is_there) {
         *out_record = record_of(value);
     }
@@ -289,7 +329,7 @@ void participant_vote_row(struct participant *p, const struct txn_id *id, struct
 {
     struct txn_record record = record_of(blob_bytes(row));
     bool is_yes = record.state == TXN_STATE_YES;
-    ensure(is_yes || txn_state_is_no(record.state));
+    ensure(is_yes || record.state == TXN_STATE_COMMITTED || txn_state_is_no(record.state));
     ensure(participant_state(p, id) == TXN_STATE_NONE);
     if (is_yes) {
         ensure(!participant_is_closed(p, id));
@@ -346,15 +386,13 @@ enum participant_outcome participant_judge(const struct participant *p,
     return is_commit ? outcomes[state].commit : outcomes[state].abort;
 }
 
-void participant_drop_reply(struct participant *p, const struct txn_id *id)
+void participant_set_reply(struct participant *p, const struct txn_id *id, struct bytes reply)
 {
     struct txn_record record;
     if (participant_find(p, id, &record) && record.state == TXN_STATE_COMMITTED &&
-        record.reply.size > 0) {
-        record.reply = (struct bytes){0};
-        row_put(p,
-                id,
-                row_of(&record)); /* Nothing else is borrowed from the record being replaced. */
+        record.reply.size + reply.size > 0) {
+        record.reply = reply;
+        row_put(p, id, row_of(&record));
     }
 }
 
@@ -387,6 +425,33 @@ void participant_settle(struct participant *p, const struct txn_id *id, bool is_
         .reply = is_commit ? kept_reply(prepared.reply) : (struct bytes){0},
     };
     row_put(p, id, row_of(&record));
+}
+
+/* ---- sequenced transactions ------------------------------------------------------------------ */
+
+uint64_t participant_sequenced_count(const struct participant *p)
+{
+    return p->sequenced_count;
+}
+
+void participant_sequence(struct participant *p,
+                          const struct txn_id *id,
+                          struct bytes participants,
+                          uint8_t *out_predecessors)
+{
+    struct bytes before = {0};
+    size_t highest = get_u16_le(participants.data + participants.size - TXN_PARTICIPANT_BYTES);
+    (void)row_get(p, &latest_row, &before);
+    struct blob *after = blob_create(MAX(before.size, (highest + 1) * TXN_ID_BYTES));
+    memset(after->data, 0, after->size);
+    bytes_copy(after->data, before);
+    for (struct decoder d = decoder_of(participants); d.rest.size > 0;) {
+        uint8_t *latest = after->data + (size_t)decode_u16(&d) * TXN_ID_BYTES;
+        memcpy(out_predecessors, latest, TXN_ID_BYTES);
+        out_predecessors += TXN_ID_BYTES;
+        txn_id_put(latest, id);
+    }
+    row_put(p, &latest_row, after);
 }
 
 /* ---- pieces of large transactions ------------------------------------------------------------ */
@@ -566,6 +631,9 @@ void participant_save(struct participant *p,
  */
 static bool can_lock(const struct participant *p, const struct txn_record *record)
 {
+    if (record->work.size > 0) {
+        return participant_admits_sequenced(p, record->locks);
+    }
     return record->state != TXN_STATE_YES ||
            !participant_conflicts(p,
                                   record->locks,
@@ -578,6 +646,9 @@ static enum status check_row(const struct participant *p,
                              struct bytes value,
                              struct txn_record *out_record)
 {
+    if (txn_id_equal(id, &latest_row)) {
+        return value.size > 0 && value.size % TXN_ID_BYTES == 0 ? STATUS_OK : STATUS_CORRUPT;
+    }
     if (id->start_number == 0) {
         struct node_row row = node_row_of(value);
         bool is_good = id->sequence == 0 && value.size == NODE_ROW_BYTES && row.ended <= row.closed;
@@ -629,7 +700,8 @@ struct participant *participant_create(void)
 {
     struct participant *p = mem_alloc_zero(sizeof *p);
     p->fresh = blob_create(0);
-    p->locks = key_locks_create();
+    p->locks = key_locks_create(false);
+    p->sequenced = key_locks_create(true);
     return p;
 }
 
@@ -642,6 +714,7 @@ void participant_destroy(struct participant *p)
     omap_deinit(&p->unsaved);
     blob_unref(p->fresh);
     key_locks_destroy(p->locks);
+    key_locks_destroy(p->sequenced);
     omap_deinit(&p->prepared);
     omap_deinit(&p->pieces);
     mem_free(p);
@@ -668,7 +741,8 @@ uint64_t participant_rows(const struct participant *p)
 uint64_t participant_memory(const struct participant *p)
 {
     return sizeof *p + omap_memory(&p->rows) + omap_memory(&p->unsaved) +
-           key_locks_memory(p->locks) + omap_memory(&p->prepared) + omap_memory(&p->pieces);
+           key_locks_memory(p->locks) + key_locks_memory(p->sequenced) + omap_memory(&p->prepared) +
+           omap_memory(&p->pieces);
 }
 
 uint64_t participant_hash(const struct participant *p)

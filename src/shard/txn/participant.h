@@ -67,8 +67,25 @@ enum participant_outcome participant_judge(const struct participant *p,
                                            bool is_commit);
 /* Records the outcome and releases the locks. Call it only after APPLIES or REFUSES. */
 void participant_settle(struct participant *p, const struct txn_id *id, bool is_commit);
-/* Drops the reply of a committed transaction, once its coordinator has all replies. */
-void participant_drop_reply(struct participant *p, const struct txn_id *id);
+/* Replaces the reply of a committed transaction. It is dropped once its coordinator has it. */
+void participant_set_reply(struct participant *p, const struct txn_id *id, struct bytes reply);
+
+/* ---- sequenced transactions ------------------------------------------------------------------ */
+
+/* Counts those that are prepared. */
+uint64_t participant_sequenced_count(const struct participant *p);
+/* Returns true if only sequenced transactions hold any of these keys (SEQ-1). */
+bool participant_admits_sequenced(const struct participant *p, struct bytes locks);
+/* Finds a transaction that locks the key or its database, and is not sequenced. */
+bool participant_find_unsequenced(const struct participant *p,
+                                  uint8_t database,
+                                  struct bytes key,
+                                  struct txn_id *out_id);
+/* Makes the transaction the latest of each participant, and writes the ids of those before it. */
+void participant_sequence(struct participant *p,
+                          const struct txn_id *id,
+                          struct bytes participants,
+                          uint8_t *out_predecessors);
 
 /* ---- pieces of large transactions ------------------------------------------------------------ */
 

@@ -15,12 +15,11 @@ struct lock_queue {
     uint64_t write_bytes;
     /* Maps each key that an unapplied PREPARE may lock to the number of the last such proposal. */
     struct omap tail;
-    /* This proposal's lock names, from that offset on, enter `tail` only if somebody asks. */
-    struct proposal *deferred;
-    size_t deferred_at;
-    uint32_t tail_count; /* number of unapplied PREPAREs; `tail` is empty without any */
-    bool is_inheriting;  /* Entries of an earlier leader are not applied yet. */
-    bool has_changed;    /* A lock may have been released, so the queue must be rechecked. */
+    size_t deferred_bytes;   /* of the names that enter `tail` only if somebody asks */
+    uint32_t tail_sequenced; /* So many of the unapplied PREPAREs are sequenced. */
+    uint32_t tail_count;     /* number of unapplied PREPAREs; `tail` is empty without any */
+    bool is_inheriting;      /* Entries of an earlier leader are not applied yet. */
+    bool has_changed;        /* A lock may have been released, so the queue must be rechecked. */
     struct reservations reserved;
     struct shard_timer lapse_timer; /* Invariant: it runs while a key is reserved. */
     uint64_t ticket;                /* of the write that is being checked */
@@ -34,6 +33,61 @@ void cut_hold_check(const struct shard *s);
 void shard_prepared_check(const struct shard *s);
 /* Refuses all, and makes a new leader queue writes until its inherited entries are applied. */
 shard_fn lock_queue_inherit;
+/* Returns the work of the command in s->args if it is a PREPARE, and otherwise all zeros. */
+struct txn_work lock_queue_prepare_of(const struct shard *s, const struct command *command);
+
+/* ---- votes.c --------------------------------------------------------------------------------- */
+/* Answers with the recorded state and replies, or with NONE or FINISHED if there is no record. */
+void vote_answer_recorded(struct shard *s, const struct txn_id *id, struct buf *reply);
+/* Halts on a protocol violation: the state of this replica, or of another, cannot be trusted. */
+enum status vote_violated(struct shard *s, const struct txn_id *id, const char *rule);
+/* Records an outcome whose effects are written, and frees the locks. */
+void vote_settle(struct shard *s, const struct txn_id *id, bool is_commit);
+/* Runs a body and writes its effects, after shard_txn_settle_keys. */
+MUST_CHECK enum status shard_txn_run(struct shard *s,
+                                     struct exec *e,
+                                     const struct txn_work *work,
+                                     bool is_heavy);
+
+/* ---- sequenced.c ----------------------------------------------------------------------------- */
+/* Returns the argument of its PREPARE while a sequenced transaction is prepared, else no bytes. */
+struct bytes sequenced_work(const struct shard *s, const struct txn_id *id);
+bool sequenced_has_known_size(struct shard *s, const struct txn_work *work);
+/* These apply SEQUENCE and EXECUTE. */
+void sequenced_place(struct shard *s, const struct txn_order *order);
+MUST_CHECK enum status sequenced_execute(struct shard *s,
+                                         const struct txn_order *order,
+                                         const struct command_call *call);
+
+/* ---- sequence_queue.c ------------------------------------------------------------------------ */
+struct sequence_queue {
+    struct list waiting;    /* struct shard_request */
+    uint32_t count;         /* Invariant: the length of `waiting`. */
+    struct txn_id gathered; /* of the latest EXECUTE */
+};
+
+shard_fn sequence_queue_init;
+shard_fn sequence_queue_release;
+shard_fn sequence_queue_refuse;
+/* Gathers, queues or refuses an EXECUTE. */
+void sequence_queue_submit(struct shard *s, struct shard_request *r);
+void sequence_queue_check(const struct shard *s);
+
+/* ---- drain.c --------------------------------------------------------------------------------- */
+struct drain {
+    bool is_running;
+    struct omap names;  /* the keys that it frees */
+    uint32_t databases; /* bit mask of those in which it frees all keys */
+    uint64_t cutoff_ms;
+    uint64_t proposal;  /* the last that may have a PREPARE up to the cutoff */
+    uint64_t latest_ms; /* No unapplied sequenced PREPARE has a later time. */
+};
+
+shard_fn drain_end;
+/* Notes that a sequenced PREPARE is about to join a proposal. */
+void drain_note_vote(struct shard *s, const struct txn_work *work, uint64_t proposal);
+bool drain_delays(struct shard *s, const struct txn_work *work);
+void drain_check(const struct shard *s);
 
 /* ---- cut_hold.c ------------------------------------------------------------------------------ */
 enum cut_phase {
@@ -75,13 +129,15 @@ struct vote_ages {
 
 void shard_prepared_init(struct shard *s);
 /* These note that a yes vote, or its outcome, has been applied just now. */
-void shard_prepared_add(struct shard *s, const struct txn_id *id);
+void shard_prepared_add(struct shard *s, const struct txn_work *work);
 void shard_prepared_remove(struct shard *s, const struct txn_id *id);
 /*
  * Returns the number of the oldest yes vote without an outcome: 0 if that vote was restored from
  * rows, UINT64_MAX if there is none.
  */
 uint64_t shard_txn_oldest_vote(const struct shard *s);
+/* Returns false if the prepared transaction is known to wait in no lock queue of another group. */
+bool shard_txn_may_wait(const struct shard *s, const struct txn_id *id);
 /* Returns true if a head is committed, and some of its pieces are not yet. */
 bool shard_txn_is_between_pieces(const struct shard *s);
 

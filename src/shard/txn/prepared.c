@@ -2,8 +2,11 @@
 #include "base/endian.h"
 #include "shard/txn/parts.h"
 
-#define SINCE_BYTES 16u /* time of the vote in microseconds, then its number */
+#define SINCE_BYTES                                                                                \
+    17u /* time of the vote in microseconds, its number, and whether it may wait                   \
+         */
 #define SINCE_NUMBER 8u
+#define SINCE_MAY_WAIT 16u
 
 void shard_prepared_init(struct shard *s)
 {
@@ -15,12 +18,23 @@ void shard_prepared_deinit(struct shard *s)
     omap_deinit(&s->votes->since);
 }
 
-void shard_prepared_add(struct shard *s, const struct txn_id *id)
+void shard_prepared_add(struct shard *s, const struct txn_work *work)
 {
+    struct bytes all = work->participants;
+    bool is_last = get_u16_le(all.data + all.size - TXN_PARTICIPANT_BYTES) == s->options.group;
     struct blob *value = blob_create(SINCE_BYTES);
     put_u64_le(value->data, env_now_us(s->env));
     put_u64_le(value->data + SINCE_NUMBER, ++s->votes->last);
-    omap_put(&s->votes->since, txn_id_name(id), value);
+    value->data[SINCE_MAY_WAIT] =
+        (work->flags & TXN_IS_LARGE) != 0 || ((work->flags & TXN_WAITS_FOR_LOCKS) != 0 && !is_last);
+    omap_put(&s->votes->since, txn_id_name(&work->id), value);
+}
+
+bool shard_txn_may_wait(const struct shard *s, const struct txn_id *id)
+{
+    struct omap_item item;
+    return !omap_get(&s->votes->since, txn_id_name(id), &item) ||
+           item.value->data[SINCE_MAY_WAIT] != 0;
 }
 
 void shard_prepared_remove(struct shard *s, const struct txn_id *id)

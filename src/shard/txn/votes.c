@@ -31,8 +31,7 @@ static void answer_state(enum txn_state state, struct buf *reply)
     exec_answer(reply, &answer);
 }
 
-/* Answers with the recorded state and replies, or with NONE or FINISHED if there is no record. */
-static void answer_recorded(struct shard *s, const struct txn_id *id, struct buf *reply)
+void vote_answer_recorded(struct shard *s, const struct txn_id *id, struct buf *reply)
 {
     struct txn_answer answer = {.state = participant_state(s->state.participant, id)};
     struct txn_record record;
@@ -56,8 +55,7 @@ static void refuse_size(struct buf *reply)
                       SHARD_TXN_RECORD_BYTES);
 }
 
-/* Halts on a protocol violation: the state of this replica, or of another, cannot be trusted. */
-static enum status violated(struct shard *s, const struct txn_id *id, const char *rule)
+enum status vote_violated(struct shard *s, const struct txn_id *id, const char *rule)
 {
     if (s->is_rescued) {
         return STATUS_OK; /* A deposed leader's log may lack a vote that its successor has given. */
@@ -78,7 +76,7 @@ static enum status raise_watermark(struct shard *s, const struct txn_id *id, uin
     if (participant_raise(s->state.participant, id->node, id->start_number, watermark)) {
         return STATUS_OK;
     }
-    return violated(s, id, "its coordinator's mark passed one that is prepared (TXN-10)");
+    return vote_violated(s, id, "its coordinator's mark passed one that is prepared (TXN-10)");
 }
 
 /*
@@ -126,7 +124,6 @@ static enum status run_on_write_set(struct shard *s, struct exec *e, const struc
 {
     enum status status = STATUS_OK;
     e->view = &s->apply.write_set.base;
-    e->write_set = &s->apply.write_set;
     s->apply.write_set.now_ms = shard_expired_ms(s, e->now_ms);
     s->apply.write_set.says_due = s->state.level >= LEVEL_DELETIONS;
     if (!exec_run(s, e, work)) {
@@ -138,6 +135,20 @@ static enum status run_on_write_set(struct shard *s, struct exec *e, const struc
     return status;
 }
 
+enum status shard_txn_run(struct shard *s,
+                          struct exec *e,
+                          const struct txn_work *work,
+                          bool is_heavy)
+{
+    if ((work->flags & TXN_STRICT) != 0 || is_heavy || shard_work_grows(work)) {
+        return run_on_write_set(s, e, work);
+    }
+    s->apply.view.execution.work_max = UINT64_MAX;
+    enum status status = exec_run(s, e, work) ? STATUS_OK : shard_apply_stopped(s);
+    ensure(status != STATUS_NOT_CACHED); /* Its keys are cached and have no pages. */
+    return status;
+}
+
 static enum status run_exec(struct shard *s,
                             const struct txn_work *work,
                             bool is_heavy,
@@ -145,16 +156,9 @@ static enum status run_exec(struct shard *s,
                             struct buf *reply)
 {
     struct exec e;
-    bool is_strict = (work->flags & TXN_STRICT) != 0;
-    enum status status = STATUS_OK;
     exec_init(&e, &s->apply.view.base, s->state.time_ms, seed);
-    if (is_strict || is_heavy || shard_work_grows(work)) {
-        status = run_on_write_set(s, &e, work);
-    } else {
-        s->apply.view.execution.work_max = UINT64_MAX;
-        status = exec_run(s, &e, work) ? STATUS_OK : shard_apply_stopped(s);
-        ensure(status != STATUS_NOT_CACHED); /* Its keys are cached and have no pages. */
-    }
+    e.write_set = &s->apply.write_set;
+    enum status status = shard_txn_run(s, &e, work, is_heavy);
     if (status == STATUS_OK && e.writes_too_much) {
         refuse_size(reply);
     } else if (status == STATUS_OK) {
@@ -255,6 +259,7 @@ static enum status meets_locked_expiry(struct shard *s,
 /* Holds a vote under construction. */
 struct vote {
     const struct txn_work *work;
+    struct bytes kept_work; /* the encoded work if it is sequenced, and otherwise empty */
     struct buf locks;
     uint32_t lock_count;
     struct buf effects;
@@ -279,7 +284,7 @@ static enum status give_no(struct shard *s,
 {
     struct txn_record record = record_of(v, state, reply);
     participant_vote(s->state.participant, &v->work->id, &record);
-    answer_recorded(s, &v->work->id, v->reply);
+    vote_answer_recorded(s, &v->work->id, v->reply);
     return STATUS_OK;
 }
 
@@ -302,13 +307,14 @@ static enum status record_yes(struct shard *s,
     record.lock_count = v->lock_count;
     record.locks = buf_bytes(&v->locks);
     record.effects = effects;
+    record.work = v->kept_work;
     struct blob *row = txn_record_row(&s->apply.view.base, &record);
     if (row == NULL || !shard_staging_write(s, v->work)) {
         blob_unref(row);
         return shard_apply_stopped(s);
     }
     shard_txn_hide_fields(s, v->work);
-    shard_prepared_add(s, &v->work->id);
+    shard_prepared_add(s, v->work);
     shard_changes_prepare(s, v->work);
     participant_vote_row(s->state.participant, &v->work->id, row);
     exec_answer(v->reply,
@@ -325,7 +331,7 @@ static enum status give_yes(struct shard *s, struct vote *v, const struct exec *
     bool is_effects = (v->work->flags & TXN_IS_EFFECTS) != 0;
     struct bytes effects =
         is_effects ? shard_staging_kept(s, v->work, &v->effects) : buf_bytes(&v->effects);
-    uint64_t size = effects.size + e->replies.size + v->locks.size;
+    uint64_t size = effects.size + e->replies.size + v->locks.size + v->kept_work.size;
     uint64_t prepared = participant_prepared_bytes(s->state.participant);
     bool is_large = (v->work->flags & TXN_IS_LARGE) != 0;
     uint64_t prepared_max = is_large ? SHARD_TXN_PIECES_BYTES : SHARD_TXN_PREPARED_BYTES;
@@ -355,12 +361,33 @@ static enum status vote_by_running(struct shard *s, struct vote *v, uint64_t see
         v->is_too_large = true;
     } else if (exec_is_undone(&e, v->work)) {
         status = give_no(s, v, TXN_STATE_NO_ERROR, exec_error(&e));
+    } else if (v->kept_work.size > 0) {
+        status = give_yes(s, v, &(struct exec){.is_too_large = e.is_too_large});
     } else {
         status = write_set_effects(&s->apply.write_set, &v->effects) ? give_yes(s, v, &e)
                                                                      : shard_apply_stopped(s);
     }
     write_set_clear(&s->apply.write_set);
     exec_deinit(&e);
+    return status;
+}
+
+/* Its execution cannot be refused any more, so a trial run checks the limits now (SEQ-4). */
+static enum status vote_sequenced(struct shard *s, struct vote *v, uint64_t seed)
+{
+    bool is_heavy = false;
+    if (!participant_admits_sequenced(s->state.participant, buf_bytes(&v->locks))) {
+        return give_no(s, v, TXN_STATE_NO_CONFLICT, (struct bytes){0});
+    }
+    if (sequenced_has_known_size(s, v->work)) {
+        return give_yes(s, v, &(struct exec){0});
+    }
+    s->apply.view.has_lock = NULL; /* No holder of these keys has relied on their values. */
+    s->apply.write_set.base.observer = NULL;
+    enum status status = shard_txn_settle_keys(s, v->work, &is_heavy) ? vote_by_running(s, v, seed)
+                                                                      : shard_apply_stopped(s);
+    s->apply.view.has_lock = shard_has_lock;
+    s->lookups = (struct command_lookups){0};
     return status;
 }
 
@@ -391,6 +418,9 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
         return STATUS_OK;
     }
     shard_view_begin(s, &s->apply.view, 0);
+    if (v->kept_work.size > 0) {
+        return vote_sequenced(s, v, seed);
+    }
     bool may_expire = has_expiries(s, databases);
     enum status status =
         may_expire ? meets_locked_expiry(s, buf_bytes(&v->locks), own, &meets) : STATUS_OK;
@@ -414,22 +444,25 @@ static enum status compute_vote(struct shard *s, struct vote *v, uint64_t seed)
 
 static enum status vote(struct shard *s,
                         const struct txn_work *work,
-                        uint64_t seed,
-                        struct buf *reply)
+                        const struct command_call *call)
 {
+    struct buf *reply = call->reply;
     struct vote v = {.work = work, .reply = reply};
+    if ((work->flags & TXN_IS_SEQUENCED) != 0) {
+        v.kept_work = call->args[1];
+    }
     if (!take_time(s, work->time_ms, reply)) {
         return STATUS_OK;
     }
     if (participant_is_closed(s->state.participant, &work->id)) {
         reached("shard: PREPARE of a dead coordinator");
         (void)participant_check_or_abort(s->state.participant, &work->id); /* TXN-12 */
-        answer_recorded(s, &work->id, reply);
+        vote_answer_recorded(s, &work->id, reply);
         return STATUS_OK;
     }
     buf_init(&v.locks, BUF_UNBOUNDED);
     buf_init(&v.effects, BUF_UNBOUNDED);
-    enum status status = compute_vote(s, &v, seed);
+    enum status status = compute_vote(s, &v, call->seed);
     if (status == STATUS_OK && v.is_too_large) {
         reached("shard: a transaction is too large for a vote");
         refuse_size(reply);
@@ -448,7 +481,7 @@ enum status shard_prepare_apply(struct shard *s, const struct command_call *call
         return status;
     }
     if (participant_state(s->state.participant, &work.id) == TXN_STATE_NONE) {
-        return vote(s, &work, call->seed, call->reply);
+        return vote(s, &work, call);
     }
     bool is_other = participant_find(s->state.participant, &work.id, &record) &&
                     record.content_hash != 0 && record.content_hash != txn_work_hash(&work);
@@ -457,7 +490,7 @@ enum status shard_prepare_apply(struct shard *s, const struct command_call *call
         resp_write_error(call->reply, "ERR the transaction's id has been used for another one");
         return STATUS_OK;
     }
-    answer_recorded(s, &work.id, call->reply); /* The first vote is final (TXN-2). */
+    vote_answer_recorded(s, &work.id, call->reply); /* The first vote is final (TXN-2). */
     return STATUS_OK;
 }
 
@@ -518,6 +551,9 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
     struct txn_record record;
     bool is_there = participant_find(s->state.participant, id, &record);
     ensure(is_there && record.state == TXN_STATE_YES);
+    if (record.work.size > 0) {
+        return vote_violated(s, id, "COMMIT before it was executed (SEQ-3)");
+    }
     shard_view_begin(s, &s->apply.view, 0);
     s->apply.view.has_lock = NULL; /* The transaction holds these locks itself. */
     enum status status = do_with_pages(s, id, record.effects);
@@ -528,7 +564,7 @@ static enum status apply_effects(struct shard *s, const struct txn_id *id)
     return status;
 }
 
-static void settle(struct shard *s, const struct txn_id *id, bool is_commit)
+void vote_settle(struct shard *s, const struct txn_id *id, bool is_commit)
 {
     participant_settle(s->state.participant, id, is_commit);
     shard_prepared_remove(s, id);
@@ -539,11 +575,11 @@ static void settle(struct shard *s, const struct txn_id *id, bool is_commit)
 static void settle_with_pages(struct shard *s, const struct txn_id *head, bool is_commit)
 {
     struct bytes pages;
-    settle(s, head, is_commit);
+    vote_settle(s, head, is_commit);
     for (struct txn_id id = *head; next_pages(s, head, &id, &pages);) {
         reached("shard: pages in pieces share the step of their head");
         shard_staging_end(s, &id, is_commit);
-        settle(s, &id, is_commit);
+        vote_settle(s, &id, is_commit);
     }
 }
 
@@ -591,7 +627,7 @@ static enum status settle_pieces(struct shard *s,
         }
         s->turn->apply_work += (uint64_t)record.lock_count * WORK_PAGE;
         shard_staging_end(s, &id, is_commit);
-        settle(s, &id, is_commit);
+        vote_settle(s, &id, is_commit);
         is_first = false;
     }
     return STATUS_OK;
@@ -613,16 +649,16 @@ static enum status apply_outcome(struct shard *s,
         }
         break;
     case PARTICIPANT_EARLY_ABORT:
-        settle(s, id, is_commit);
+        vote_settle(s, id, is_commit);
         break;
     case PARTICIPANT_REPEATED:
         reached("shard: an outcome came again");
         break;
     case PARTICIPANT_VIOLATED:
-        return violated(s,
-                        id,
-                        is_commit ? "COMMIT where the vote was no, or none (TXN-7)"
-                                  : "ABORT where it was committed (TXN-7)");
+        return vote_violated(s,
+                             id,
+                             is_commit ? "COMMIT where the vote was no, or none (TXN-7)"
+                                       : "ABORT where it was committed (TXN-7)");
     }
     if (status == STATUS_OK) {
         status = settle_pieces(s, id, is_commit, outcome != PARTICIPANT_APPLIES);
@@ -640,7 +676,7 @@ static void release_cut(struct shard *s, const struct txn_id *id, struct buf *re
     struct txn_record record;
     enum txn_state found = participant_check_or_abort(s->state.participant, id);
     if (participant_find(s->state.participant, id, &record) && txn_record_is_releasable(&record)) {
-        settle(s, id, true);
+        vote_settle(s, id, true);
     }
     answer_state(found, reply);
 }
@@ -661,17 +697,23 @@ enum status shard_order_apply(struct shard *s, const struct command_call *call)
     case COMMAND_ID_TXNCHECK:
         lock_queue_wake(s); /* Its PREPARE may be waiting, and so gets its answer. */
         (void)participant_check_or_abort(votes, id);
-        answer_recorded(s, id, call->reply);
+        vote_answer_recorded(s, id, call->reply);
         return STATUS_OK;
     case COMMAND_ID_TXNCOMMIT:
         status = apply_outcome(s, id, true, call->reply);
         if (status == STATUS_OK && order.watermark > 0) {
             /* Only the coordinator sends a watermark, and it already has the replies. */
-            participant_drop_reply(votes, id);
+            participant_set_reply(votes, id, (struct bytes){0});
         }
         return status;
     case COMMAND_ID_TXNABORT:
         return apply_outcome(s, id, false, call->reply);
+    case COMMAND_ID_TXNSEQUENCE:
+        sequenced_place(s, &order);
+        vote_answer_recorded(s, id, call->reply);
+        return STATUS_OK;
+    case COMMAND_ID_TXNEXECUTE:
+        return sequenced_execute(s, &order, call);
     case COMMAND_ID_TXNRELEASE:
         release_cut(s, id, call->reply);
         return STATUS_OK;
@@ -684,7 +726,9 @@ enum status shard_order_apply(struct shard *s, const struct command_call *call)
         break;
     case COMMAND_ID_TXNEND:
         if (!participant_end(votes, id->node, id->start_number)) {
-            return violated(s, id, "its coordinator was ended, and it is not over here (TXN-12)");
+            return vote_violated(s,
+                                 id,
+                                 "its coordinator was ended, and it is not over here (TXN-12)");
         }
         break;
     default:

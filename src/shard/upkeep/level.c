@@ -176,7 +176,10 @@ static void find_highest_inside(struct bytes command, struct need *highest)
         txn_work_read(argument, &work) != STATUS_OK) {
         return;
     }
-    if ((work.flags & TXN_IS_COMBINED) != 0 || (c.id == COMMAND_ID_EXEC && work.id.node != 0)) {
+    if ((work.flags & TXN_IS_SEQUENCED) != 0) {
+        highest->level = LEVEL_PIPELINES;
+    } else if ((work.flags & TXN_IS_COMBINED) != 0 ||
+               (c.id == COMMAND_ID_EXEC && work.id.node != 0)) {
         highest->level = LEVEL_MANY_GROUPS;
     } else if (work.hold_ms > 0) {
         highest->level = LEVEL_CUT_LAPSE;

@@ -20,7 +20,9 @@ struct proposal {
     struct list writes; /* struct shard_request, in entry order */
     /* The lock queue keeps these: the entry's PREPAREs, and the keys that they may lock. */
     uint32_t prepare_count;
+    uint32_t sequenced_count;
     struct buf lock_names;
+    size_t indexed_bytes; /* So much of lock_names is in the lock queue's `tail`. */
     /* Under a limit, its writes add about so many bytes, and its evictions free so many. */
     uint64_t admitted;
     uint64_t leaving;

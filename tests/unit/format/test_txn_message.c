@@ -261,7 +261,7 @@ TEST(work_of_a_newer_build)
     static const struct {
         size_t at;
         uint8_t value;
-    } cases[] = {{33, 2}, {35, 0x80}, {52, 1}, {55, 1}, {62, 1}};
+    } cases[] = {{33, 0x80}, {35, 0x80}, {52, 1}, {55, 1}, {62, 1}};
     struct txn_work work;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         uint8_t copy[sizeof golden_work];

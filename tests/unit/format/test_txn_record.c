@@ -154,7 +154,7 @@ TEST(records_of_a_newer_build)
     static const struct {
         size_t at;
         uint8_t value;
-    } cases[] = {{0, TXN_STATE_FINISHED + 1}, {0, 255}, {1, 1}, {3, 1}, {46, 1}};
+    } cases[] = {{0, TXN_STATE_FINISHED + 1}, {0, 255}, {1, 2}, {3, 1}, {46, 1}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         uint8_t copy[sizeof golden];
         struct txn_record back;

@@ -53,3 +53,15 @@ TEST(pieces_without_a_head_abort)
 {
     CHECK(!verdict_of(&(struct evidence){.is_prepared = true}).is_commit);
 }
+
+TEST(a_sequenced_transaction_needs_its_place)
+{
+    struct evidence e = {.has_head = true, .is_prepared = true, .is_sequenced = true};
+    CHECK(!verdict_of(&e).is_commit && verdict_of(&e).doubt == DOUBT_VOTE_LOST);
+    e.has_sequencer = true;
+    CHECK(gives(e, TXN_STATE_YES, false, DOUBT_NONE));
+    e.was_committed = true;
+    CHECK(verdict_of(&e).is_commit && verdict_of(&e).doubt == DOUBT_ORDER_LOST);
+    e.place = TXN_STATE_COMMITTED;
+    CHECK(gives(e, TXN_STATE_YES, true, DOUBT_NONE));
+}

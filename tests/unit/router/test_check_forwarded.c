@@ -222,8 +222,8 @@ static bool is_order_taken(enum command_id id, struct txn_order order)
 
 TEST(orders)
 {
-    const struct txn_order own = {{PEER, PEER_START_NUMBER, 9}, 4};
-    const struct txn_order others = {{3, 8, 9}, 0};
+    const struct txn_order own = {{PEER, PEER_START_NUMBER, 9}, .watermark = 4};
+    const struct txn_order others = {{3, 8, 9}, .watermark = 0};
     static const enum command_id outcomes[] = {
         COMMAND_ID_TXNCHECK,
         COMMAND_ID_TXNCOMMIT,
@@ -233,14 +233,18 @@ TEST(orders)
         CHECK(is_order_taken(outcomes[i], own));
         CHECK(is_order_taken(outcomes[i], others)); /* anyone may recover */
         CHECK(
-            !is_order_taken(outcomes[i], (struct txn_order){{3, 8, 9}, 4})); /* foreign watermark */
-        CHECK(!is_order_taken(outcomes[i], (struct txn_order){{PEER, PEER_START_NUMBER, 9}, 9}));
-        CHECK(!is_order_taken(outcomes[i], (struct txn_order){{PEER, PEER_START_NUMBER, 0}, 0}));
+            !is_order_taken(outcomes[i],
+                            (struct txn_order){{3, 8, 9}, .watermark = 4})); /* foreign watermark */
+        CHECK(!is_order_taken(outcomes[i],
+                              (struct txn_order){{PEER, PEER_START_NUMBER, 9}, .watermark = 9}));
+        CHECK(!is_order_taken(outcomes[i],
+                              (struct txn_order){{PEER, PEER_START_NUMBER, 0}, .watermark = 0}));
     }
-    CHECK(is_order_taken(COMMAND_ID_TXNMARK, (struct txn_order){{PEER, PEER_START_NUMBER, 0}, 4}));
-    CHECK(!is_order_taken(COMMAND_ID_TXNMARK, (struct txn_order){{3, 8, 0}, 4}));
+    CHECK(is_order_taken(COMMAND_ID_TXNMARK,
+                         (struct txn_order){{PEER, PEER_START_NUMBER, 0}, .watermark = 4}));
+    CHECK(!is_order_taken(COMMAND_ID_TXNMARK, (struct txn_order){{3, 8, 0}, .watermark = 4}));
     CHECK(!is_order_taken(COMMAND_ID_TXNMARK,
-                          (struct txn_order){{PEER, PEER_START_NUMBER - 1, 0}, 4}));
+                          (struct txn_order){{PEER, PEER_START_NUMBER - 1, 0}, .watermark = 4}));
 }
 
 /* TXN-12: a node closes what it was before, and nothing else. */
@@ -248,9 +252,12 @@ TEST(the_dead)
 {
     static const enum command_id orders[] = {COMMAND_ID_TXNCLOSE, COMMAND_ID_TXNEND};
     for (size_t i = 0; i < 2; i++) {
-        CHECK(is_order_taken(orders[i], (struct txn_order){{PEER, PEER_START_NUMBER - 1, 0}, 0}));
-        CHECK(!is_order_taken(orders[i], (struct txn_order){{PEER, PEER_START_NUMBER, 0}, 0}));
-        CHECK(!is_order_taken(orders[i], (struct txn_order){{3, PEER_START_NUMBER - 1, 0}, 0}));
+        CHECK(is_order_taken(orders[i],
+                             (struct txn_order){{PEER, PEER_START_NUMBER - 1, 0}, .watermark = 0}));
+        CHECK(!is_order_taken(orders[i],
+                              (struct txn_order){{PEER, PEER_START_NUMBER, 0}, .watermark = 0}));
+        CHECK(!is_order_taken(orders[i],
+                              (struct txn_order){{3, PEER_START_NUMBER - 1, 0}, .watermark = 0}));
     }
 }
 
@@ -273,7 +280,7 @@ TEST(any_node_closes_one_that_its_map_has_removed)
         CHECK_EQ(is_taken(COMMAND_ID_TXNCLOSE, argument), cases[i].is_good);
         CHECK_EQ(is_taken(COMMAND_ID_TXNEND, argument), cases[i].is_good);
         CHECK_EQ(is_taken_by(0, COMMAND_ID_TXNCLOSE, &argument, 1), cases[i].is_good);
-        CHECK(!is_taken_by(0, COMMAND_ID_TXNEND, &argument, 1));
+        CHECK_EQ(is_taken_by(0, COMMAND_ID_TXNEND, &argument, 1), cases[i].is_good);
         buf_deinit(&order);
     }
 }

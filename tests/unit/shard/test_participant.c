@@ -81,7 +81,7 @@ TEST(large_locks_are_indexed_at_once)
 {
     static const uint8_t key[KEY_LOCKS_DEFERRED_BYTES];
     for (size_t beyond = 0; beyond < 2; beyond++) {
-        struct key_locks *k = key_locks_create();
+        struct key_locks *k = key_locks_create(false);
         uint64_t empty = key_locks_memory(k);
         struct txn_id id = id_of(1, 1);
         struct txn_lock lock = {.key = bytes_of(key, sizeof key - 8 + beyond)};
@@ -277,11 +277,11 @@ TEST(a_reply_that_nobody_asks_for_is_dropped)
     struct txn_id one = id_of(1, 1);
     struct txn_record record = {0};
     prepare(p, one, "!k");
-    participant_drop_reply(p, &one);
+    participant_set_reply(p, &one, (struct bytes){0});
     CHECK(participant_find(p, &one, &record) && record.reply.size > 0);
     participant_settle(p, &one, true);
     uint64_t before = participant_memory(p);
-    participant_drop_reply(p, &one);
+    participant_set_reply(p, &one, (struct bytes){0});
     CHECK(participant_find(p, &one, &record));
     CHECK_EQ(record.state, TXN_STATE_COMMITTED);
     CHECK_EQ(record.reply.size, 0u);

@@ -476,6 +476,7 @@ TEST(a_key_that_stays_locked_fails_no_other_member)
 TEST(an_overdue_carrier_enters_no_further_lock_queue)
 {
     start();
+    gw->level = LEVEL_PIPELINES - 1;
     hold("c");
     say(1, "INCR b & INCR c");
     say(0, "INCR b & INCR d");
@@ -524,6 +525,7 @@ TEST(a_long_line_on_a_slow_node_stays_combined)
 TEST(after_a_conflict_a_carrier_waits_only_in_its_first_group)
 {
     start();
+    gw->level = LEVEL_PIPELINES - 1;
     hold("b");
     say(0, "MSET b 1 c 1 d 1");
     say(1, "MSET b 2 c 2 d 2");
@@ -539,6 +541,7 @@ TEST(after_a_conflict_a_carrier_waits_only_in_its_first_group)
 TEST(after_two_more_conflicts_it_waits_in_every_group)
 {
     start();
+    gw->level = LEVEL_PIPELINES - 1;
     hold("c");
     say(0, "MSET b 1 c 1 d 1");
     say(1, "MSET b 2 c 2 d 2");
@@ -548,30 +551,6 @@ TEST(after_two_more_conflicts_it_waits_in_every_group)
     CHECK_TEXT(told(1), "+OK");
     CHECK_EQ(combined(), 2u);
     stop();
-}
-
-static void check_gate(const char *creation)
-{
-    char before[64];
-    start();
-    gw->clients[0].database = LIMIT_DATABASES - 1;
-    (void)reply_to(creation);
-    (void)snprintf(before, sizeof before, "%s", reply_to("OBJECT VERSION #0; TYPE #0"));
-    hold("c");
-    say(1, "INCR c; INCR d; INCR c; INCR d");
-    pass(HOLD_MS);
-    CHECK_EQ(prepared_in(1), 1u);
-    gw->is_frozen[4] = false;
-    CHECK_TEXT(told(1), ":2 :1 :3 :2");
-    CHECK_TEXT(reply_to("OBJECT VERSION #0; TYPE #0"), before);
-    stop();
-}
-
-TEST(the_gate_leaves_the_empty_key_as_it_is)
-{
-    check_gate("GET #0");
-    check_gate("SET #0 mine");
-    check_gate("RPUSH #0 mine");
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */

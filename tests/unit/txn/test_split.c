@@ -201,6 +201,7 @@ TEST(a_split_changes_no_watched_key)
 TEST(a_plan_outlasts_the_split_of_a_group_that_it_has_not_asked_yet)
 {
     start_with_keys();
+    gw->clients[0].is_strict = true; /* So it is not sequenced. */
     gw->is_frozen[1] = true;
     say(0, "INCR b & INCR k");
     container_of(gw->m->txns.prev, struct txn, link)->conflicts = TXN_CONFLICTS_MAX;

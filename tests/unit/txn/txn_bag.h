@@ -226,6 +226,18 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
     return node != 0 && start_number == 0; /* nobody: recovery is what is tested */
 }
 
+bool shard_txn_is_awaited(struct shard *s, const struct txn_id *id)
+{
+    (void)s;
+    (void)id;
+    return false;
+}
+
+bool router_is_heard(const struct router *r, uint32_t group)
+{
+    return router_is_steady(r, group);
+}
+
 bool router_is_steady(const struct router *r, uint32_t group)
 {
     (void)r;

@@ -343,6 +343,11 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
            w->gateways[node].start_number == start_number;
 }
 
+bool router_is_heard(const struct router *r, uint32_t group)
+{
+    return router_is_steady(r, group);
+}
+
 bool router_is_steady(const struct router *r, uint32_t group)
 {
     (void)r;

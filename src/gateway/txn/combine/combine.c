@@ -27,8 +27,9 @@
 #define HELD_KEYS_PER_MS 2u
 /* A combination is overdue after this fraction of the request timeout. */
 #define OVERDUE_DIVISOR 4u
-/* For at least so long after a conflict, combinations on its keys wait for locks at once. */
+/* For at least so long after a conflict, combinations on its keys expect another. */
 #define CONTENDED_MS 250u
+#define CONTENDED_MS_MAX 4000u
 /* While another gateway has its turn, the clients that were just answered can join the next one. */
 #define LINGER_MS 1u
 /* A dissolved pipeline goes by runs for a multiple of the time that it has lost. */
@@ -58,7 +59,6 @@ struct combination {
     bool is_holding;
     bool is_overdue;
     bool is_of_pipelines;  /* Its members need not have a key in common. */
-    bool has_gate;         /* The carrier ends with a command that locks the gate. */
     bool gathers_again;    /* The carrier has ended for a reason that the next will not have. */
     bool expects_conflict; /* The carrier has begun as if after a failed attempt. */
     struct buf buckets;    /* struct bucket *, for the keys of its commands */
@@ -80,7 +80,7 @@ struct combiner {
     struct list running;
     struct combination *pipelines; /* the gathering one that any pipeline may join, or NULL */
     struct bucket *buckets;        /* BUCKETS, and one that all pipelines want; NULL until needed */
-    uint64_t gated_until_us;       /* Pipelines have met a conflict, and so lock the gate. */
+    uint64_t contended_us;         /* for how long pipelines expect conflicts after the last one */
     uint32_t pass;
     bool is_pass_due;
     /* The router reaches this barrier after it has started all pipelines that are ready. */
@@ -252,27 +252,25 @@ static void on_carried(struct txn_request *request, enum txn_outcome outcome)
  */
 static bool is_worth_waiting(const struct combination *c, const struct txn *t)
 {
-    return c->vote_count > 0 || c->rounds >= t->plan.group_count / (txn_waits_once(t) ? 2 : 1);
+    return c->vote_count > 0 || txn_may_sequence(t) ||
+           c->rounds >= t->plan.group_count / (txn_waits_once(t) ? 2 : 1);
 }
 
 /*
- * Large combinations of two gateways nearly always share some key, in no particular group. So both
- * lock one in the first group, the gate, and only that PREPARE has to wait (COMBINE-6). The gate is
- * the empty key, in slot 0, and writing no bytes to it changes nothing.
+ * Large combinations of two gateways nearly always share some key, but seldom the same again. Only
+ * an ordinary attempt can show that the others have ceased, so each that fails doubles the
+ * interval.
  */
-static void append_gate(struct buf *out)
+static void note_pipelines_conflict(const struct combination *c)
 {
-    const struct bytes args[] = {{0}, bytes_of_text(""), bytes_of_text("0"), bytes_of_text("")};
-    struct txn_command c = {command_by_id(COMMAND_ID_SETRANGE), args, .arg_count = COUNT_OF(args)};
-    c.database = LIMIT_DATABASES - 1; /* It is the least likely to be locked as a whole. */
-    plan_append(out, c, 2);
-}
-
-static bool may_lock_gate(const struct combination *c)
-{
-    const struct txn_manager *m = c->combiner->m;
-    return c->rounds >= txn_group_count(m) / 2 &&
-           member_may_use(m, router_group_of_slot(m->router, 0));
+    struct combiner *k = c->combiner;
+    struct bucket *b = &k->buckets[BUCKETS];
+    uint64_t now_us = env_now_us(k->m->env);
+    uint64_t least_us = back_off_until_us(k->m, CONTENDED_MS, c->run_us) - now_us;
+    bool goes_on = c->run_us < b->contended_until_us + k->contended_us;
+    k->contended_us =
+        MAX(least_us, goes_on ? MIN(2 * k->contended_us, CONTENDED_MS_MAX * MS_US) : 0);
+    b->contended_until_us = now_us + k->contended_us;
 }
 
 static bool has_departed(const struct combination *c)
@@ -306,12 +304,7 @@ static bool has_lost_group(const struct txn *t)
 static bool must_end(struct txn_observer *observer, const struct txn *t)
 {
     struct combination *c = container_of(observer, struct combination, observer);
-    bool lacks_gate = c->is_of_pipelines && !c->has_gate && t->conflicts > 0 && may_lock_gate(c);
-    if (lacks_gate) {
-        reached("combine: pipelines of several gateways take turns");
-        c->combiner->gated_until_us = back_off_until_us(t->m, CONTENDED_MS, c->run_us);
-    }
-    c->gathers_again = lacks_gate || has_departed(c) || has_lost_group(t);
+    c->gathers_again = has_departed(c) || has_lost_group(t);
     return c->gathers_again || c->is_overdue || t->plan.is_large || window_is_outgrown(t) ||
            t->failed_validations >= TXN_READS_MAX || (t->attempts > 0 && !is_worth_waiting(c, t));
 }
@@ -354,6 +347,9 @@ static void on_carrier_ends(struct txn_observer *observer, struct txn *t, enum t
     for (size_t i = 0; has_failed && i < bucket_count(&c->buckets); i++) {
         bucket_at(&c->buckets, i)->contended_until_us = until_us;
     }
+    if (c->is_of_pipelines && !c->expects_conflict && t->conflicts > 0) {
+        note_pipelines_conflict(c);
+    }
     if (outcome == TXN_NOT_EXECUTED) {
         fiber_destroy(
             t->fetched.fiber); /* A paused script learns only as it ends that it was killed. */
@@ -385,13 +381,10 @@ static void run_alone(struct combination *c)
 static void carry(struct combination *c, bool is_contended)
 {
     struct combiner *k = c->combiner;
-    uint32_t count = c->size.commands + (c->has_gate ? 1 : 0);
+    uint32_t count = c->size.commands;
     buf_clear(&k->flat, SIZE_MAX);
     list_each(link, &c->members) {
         member_append_commands(member_of(link), &k->flat);
-    }
-    if (c->has_gate) {
-        append_gate(&k->flat);
     }
     struct txn_command *commands = plan_decode(buf_bytes(&k->flat), count);
     router_pipeline_init(&c->pipeline);
@@ -412,7 +405,7 @@ static void carry(struct combination *c, bool is_contended)
     ensure(t->plan.group_count > 1); /* Each member has several, so the carrier is a barrier. */
     t->observer = &c->observer;
     t->fetched.added_bytes = c->size.growth;
-    c->expects_conflict = c->has_gate || (is_contended && is_worth_waiting(c, t));
+    c->expects_conflict = is_contended && is_worth_waiting(c, t);
     t->attempts = t->conflicts = c->expects_conflict ? TXN_CONFLICTS_MAX : 0;
     plan_free_commands(commands, count);
 }
@@ -458,7 +451,6 @@ static void run(struct combination *c)
         b->holders++;
         contended += b->contended_until_us > now_us ? 1 : 0;
     }
-    c->has_gate = c->is_of_pipelines && c->combiner->gated_until_us > now_us && may_lock_gate(c);
     c->is_holding = true;
     c->run_us = now_us;
     txn_due_set(m, &c->hold_end, on_hold_end, HOLD_MS + c->size.keys / HELD_KEYS_PER_MS);
@@ -468,7 +460,9 @@ static void run(struct combination *c)
     if (c->request_count == 1) {
         run_alone(c);
     } else {
-        carry(c, !c->is_of_pipelines && 2 * contended > bucket_count(&c->buckets));
+        carry(c,
+              c->is_of_pipelines ? c->combiner->buckets[BUCKETS].contended_until_us > now_us
+                                 : 2 * contended > bucket_count(&c->buckets));
     }
 }
 

@@ -19,7 +19,8 @@ static bool write_replies(struct txn *t, const struct txn_attempt *attempt)
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         answers[i] = vote_of(&attempt->parts[i]);
     }
-    bool is_good = plan_merge(&t->plan, answers, t->request->replies);
+    bool is_good =
+        plan_merge(&t->plan, answers + (txn_is_sequenced(attempt) ? 1 : 0), t->request->replies);
     mem_free(answers);
     return is_good;
 }
@@ -60,7 +61,12 @@ bool txn_answer_abort(struct txn *t,
         if (part->state == TXN_STATE_NO_ERROR) {
             failed = part;
         }
-        if (part->is_refused && part->call.outcome != REPLY_MOVED) {
+        if (part->state == TXN_STATE_NO_CONFLICT && txn_is_sequenced(attempt)) {
+            t->conflict_group = part->group;
+        }
+        if (part->is_refused && part->group == TXN_SEQUENCER) {
+            t->lacks_sequencer = true;
+        } else if (part->is_refused && part->call.outcome != REPLY_MOVED) {
             refused = part;
         }
     }

@@ -12,6 +12,9 @@
  * answer, attempt_step judges all votes anew and gives every idle participant its next command. The
  * client is usually answered as soon as the outcome follows. The attempt lives on until all are
  * DONE, because only then may the groups forget their votes.
+ *
+ * A sequenced attempt has the sequencer as a further participant, which is asked last and decides.
+ * The others then go from VOTED through EXECUTE to EXECUTED, which brings the replies.
  */
 #include <inttypes.h>
 
@@ -30,12 +33,19 @@ static const struct {
     enum command_id command;
     unsigned next;
 } phases[] = {
-    [PART_NEW] = {.next = BIT(PART_PREPARE) | BIT(PART_CHECK) | BIT(PART_ABORT) | BIT(PART_DONE)},
+    [PART_NEW] = {.next = BIT(PART_PREPARE) | BIT(PART_CHECK) | BIT(PART_ABORT) | BIT(PART_DONE) |
+                          BIT(PART_SEQUENCE) | BIT(PART_EXECUTE)},
     [PART_PREPARE] = {.command = COMMAND_ID_TXNPREPARE,
                       .next = BIT(PART_VOTED) | BIT(PART_CHECK) | GIVEN_UP},
+    [PART_SEQUENCE] = {.command = COMMAND_ID_TXNSEQUENCE,
+                       .next = BIT(PART_VOTED) | BIT(PART_CHECK)},
     [PART_CHECK] = {.command = COMMAND_ID_TXNCHECK,
                     .next = BIT(PART_VOTED) | BIT(PART_CHECK) | GIVEN_UP},
-    [PART_VOTED] = {.next = BIT(PART_COMMIT) | GIVEN_UP | BIT(PART_CHECK) | BIT(PART_DONE)},
+    [PART_VOTED] = {.next = BIT(PART_COMMIT) | BIT(PART_EXECUTE) | GIVEN_UP | BIT(PART_CHECK) |
+                            BIT(PART_DONE)},
+    [PART_EXECUTE] = {.command = COMMAND_ID_TXNEXECUTE,
+                      .next = BIT(PART_EXECUTE) | BIT(PART_EXECUTED)},
+    [PART_EXECUTED] = {.next = BIT(PART_COMMIT) | BIT(PART_DONE)},
     [PART_COMMIT] = {.command = COMMAND_ID_TXNCOMMIT, .next = BIT(PART_COMMIT) | BIT(PART_DONE)},
     [PART_ABORT] = {.command = COMMAND_ID_TXNABORT, .next = BIT(PART_ABORT) | BIT(PART_DONE)},
     [PART_RELEASE] = {.command = COMMAND_ID_TXNRELEASE, .next = BIT(PART_RELEASE) | BIT(PART_DONE)},
@@ -147,7 +157,7 @@ static void move(struct txn_part *part, enum part_phase phase)
 static bool waits_for_locks(const struct txn_part *part)
 {
     const struct txn_attempt *attempt = part->attempt;
-    return attempt->is_pessimistic && (!attempt->waits_once || part == attempt->parts);
+    return attempt->is_pessimistic && (attempt->first == NULL || part == attempt->first);
 }
 
 static void part_send(struct txn_part *part, enum part_phase phase)
@@ -172,7 +182,13 @@ static void part_send(struct txn_part *part, enum part_phase phase)
         request.resp = attempt->txn->resp;
         request.writer = attempt->txn->writer;
     }
-    txn_send_order(m, &part->call, request, (struct txn_order){attempt->id, part->watermark});
+    struct txn_order order = {.id = attempt->id, .watermark = part->watermark};
+    if (phase == PART_SEQUENCE) {
+        order.detail = buf_bytes(&attempt->participants);
+    } else if (phase == PART_EXECUTE) {
+        order.detail = txn_predecessor_of(part);
+    }
+    txn_send_order(m, &part->call, request, order);
 }
 
 static void again_due(struct txn_due *due)
@@ -231,6 +247,8 @@ static enum txn_decision judge(const struct txn_attempt *attempt)
         violated(attempt, "committed in one group, and refused in another (TXN-7)");
         return TXN_OPEN;
     }
+    /* The sequencer was asked only after all others had voted yes (SEQ-2). */
+    are_all_yes = are_all_yes || (txn_is_sequenced(attempt) && is_yes(attempt->parts));
     return is_one_no ? TXN_ABORTS : are_all_yes ? TXN_COMMITS : TXN_OPEN;
 }
 
@@ -247,7 +265,8 @@ static void ask(struct txn_part *part)
     }
     if (part->phase != PART_VOTED) {
         bool is_first = part->phase == PART_NEW && !part->attempt->is_recovery;
-        part_send(part, is_first ? PART_PREPARE : PART_CHECK);
+        enum part_phase vote = part->group == TXN_SEQUENCER ? PART_SEQUENCE : PART_PREPARE;
+        part_send(part, is_first ? vote : PART_CHECK);
     }
 }
 
@@ -256,13 +275,26 @@ static bool is_idle(const struct txn_part *part)
     return !part->call.is_busy && !part->again.deadline.is_set;
 }
 
+static bool is_due(const struct txn_part *part, uint32_t votes)
+{
+    const struct txn_attempt *attempt = part->attempt;
+    if (part->group == TXN_SEQUENCER) {
+        return attempt->is_recovery || votes + 1 == attempt->part_count;
+    }
+    if (attempt->is_recovery) {
+        return !txn_is_sequenced(attempt);
+    }
+    return attempt->first == NULL || part == attempt->first || attempt->first->phase == PART_VOTED;
+}
+
 /* Asks all participants at once or, if pessimistic, each after the previous one voted (TXN-16). */
 void txn_attempt_ask(struct txn_attempt *attempt)
 {
     bool awaits_slow = txn_cut_awaits_slow(attempt);
+    uint32_t votes = txn_parts_in(attempt, PART_VOTED);
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         struct txn_part *part = &attempt->parts[i];
-        if (is_idle(part) && !(part->is_fast && awaits_slow)) {
+        if (is_idle(part) && is_due(part, votes) && !(part->is_fast && awaits_slow)) {
             ask(part);
         }
         if (waits_for_locks(part) && part->phase != PART_VOTED) {
@@ -291,10 +323,35 @@ static uint32_t count_busy(const struct txn_attempt *attempt)
     return busy;
 }
 
+/* A COMMIT only lets the group drop large replies, once the client has them (SEQ-5). */
+static void execute_parts(struct txn_attempt *attempt)
+{
+    for (struct txn_part *part = attempt->parts; part < attempt->parts + attempt->part_count;
+         part++) {
+        bool is_executed = part->phase == PART_EXECUTED;
+        if (part->phase == PART_DONE || !is_idle(part) || (is_executed && attempt->txn != NULL)) {
+            continue;
+        }
+        if (is_executed &&
+            (attempt->is_recovery || part->call.reply.size <= TXN_EXECUTED_REPLIES_BYTES)) {
+            move(part, PART_DONE);
+        } else {
+            part_send(part, is_executed || part->phase == PART_COMMIT ? PART_COMMIT : PART_EXECUTE);
+        }
+    }
+}
+
 /* Groups settle only a few pieces at a time, because a node may have replicas of them all. */
 static void tell_parts(struct txn_attempt *attempt)
 {
     enum part_phase phase = attempt->decision == TXN_COMMITS ? PART_COMMIT : PART_ABORT;
+    if (txn_is_sequenced(attempt) && attempt->parts[0].phase != PART_DONE) {
+        move(attempt->parts, PART_DONE); /* The sequencer's vote is its outcome. */
+    }
+    if (txn_is_sequenced(attempt) && phase == PART_COMMIT) {
+        execute_parts(attempt);
+        return;
+    }
     uint32_t busy = count_busy(attempt);
     if (phase == PART_ABORT) {
         window_release(&attempt->credit);
@@ -393,6 +450,10 @@ static void decided(struct txn_attempt *attempt)
     struct txn *t = attempt->txn;
     bool is_answered = true;
     enum txn_outcome outcome = TXN_COMMITTED;
+    if (txn_is_sequenced(attempt) && attempt->decision == TXN_COMMITS) {
+        tell_parts(attempt); /* There are no replies yet. */
+        return;
+    }
     if (t != NULL) {
         if (txn_run_is_stopped(t)) {
             is_answered = false; /* The vote has only ended reservations (SCRIPT-9). */
@@ -422,6 +483,18 @@ static void decided(struct txn_attempt *attempt)
     } else if (t != NULL) {
         txn_finish(t, outcome);
     }
+}
+
+static void executed(struct txn_attempt *attempt)
+{
+    struct txn *t = attempt->txn;
+    enum txn_outcome outcome = txn_answer_commit(t, attempt);
+    reached("sequence: a transaction has committed");
+    attempt->m->counts.sequenced++;
+    t->attempt = NULL;
+    attempt->txn = NULL;
+    tell_parts(attempt);
+    txn_finish(t, outcome);
 }
 
 /*
@@ -487,6 +560,9 @@ static void attempt_step(struct txn_attempt *attempt)
             txn_attempt_ask(attempt);
             hand_over_if_held(attempt);
         }
+    } else if (attempt->txn != NULL && txn_is_sequenced(attempt) &&
+               txn_parts_in(attempt, PART_EXECUTED) + 1 == attempt->part_count) {
+        executed(attempt);
     } else {
         tell_parts(attempt);
     }
@@ -500,7 +576,9 @@ static void attempt_step(struct txn_attempt *attempt)
 static void voted(struct txn_part *part, const struct txn_answer *answer)
 {
     struct txn_attempt *attempt = part->attempt;
-    if (answer->state == TXN_STATE_NONE) {
+    bool lacks_place = part->group == TXN_SEQUENCER && answer->state == TXN_STATE_COMMITTED &&
+                       txn_predecessor_of(part).size == 0;
+    if (answer->state == TXN_STATE_NONE || lacks_place) {
         reached("txn: a vote that is none");
         part_failed(part);
         return;
@@ -532,12 +610,12 @@ static void prepare_failed(struct txn_part *part)
 
 static void settled(struct txn_part *part, enum txn_state state)
 {
-    bool is_confirmed = part->phase == PART_COMMIT
+    bool is_confirmed = part->phase != PART_ABORT
                             ? state == TXN_STATE_COMMITTED
                             : state == TXN_STATE_ABORTED || txn_state_is_no(state);
     if (is_confirmed || state == TXN_STATE_FINISHED) {
-        move(part, PART_DONE);
-    } else if (state == TXN_STATE_YES) {
+        move(part, part->phase == PART_EXECUTE ? PART_EXECUTED : PART_DONE);
+    } else if (state == TXN_STATE_YES && part->phase != PART_EXECUTE) {
         reached("txn: an outcome is told again for the next piece");
         part->has_pieces = true;
         part->failures = 0;
@@ -574,13 +652,13 @@ static void on_part(struct call *c)
     if (has_answer && part->watermark > 0) {
         txn_watermark_told(part->attempt->m, part->group, part->watermark);
     }
-    if (part->phase == PART_COMMIT || part->phase == PART_ABORT) {
+    if (part->phase == PART_COMMIT || part->phase == PART_ABORT || part->phase == PART_EXECUTE) {
         settled(part, has_answer ? answer.state : TXN_STATE_NONE);
     } else if (part->phase == PART_RELEASE) {
         released(part, has_answer ? answer.state : TXN_STATE_NONE);
     } else if (has_answer) {
         voted(part, &answer);
-    } else if (part->phase == PART_PREPARE) {
+    } else if (part->phase == PART_PREPARE || part->phase == PART_SEQUENCE) {
         prepare_failed(part);
     } else {
         part_failed(part);
@@ -590,84 +668,6 @@ static void on_part(struct call *c)
 
 /* ---- entry points ---------------------------------------------------------------------------- */
 
-/* Bounds what a group without a quorum can pile up: attempts here, and records in other groups. */
-static bool is_too_much_open(const struct txn *t)
-{
-    const struct txn_manager *m = t->m;
-    bool is_too_much = m->attempt_count >= TXN_ATTEMPTS_MAX;
-    for (uint32_t i = 0; i < t->plan.group_count; i++) {
-        uint64_t watermark = txn_watermark(m, t->plan.groups[i].group);
-        is_too_much = is_too_much || m->sequence_last - watermark >= TXN_WINDOW;
-    }
-    return is_too_much;
-}
-
-/* Registers the attempt, so that the finished watermarks of its groups cannot pass it. */
-static void open_attempt(struct txn_attempt *attempt)
-{
-    struct txn_manager *m = attempt->m;
-    list_append(&m->attempts, &attempt->link);
-    m->attempt_count++;
-    for (uint32_t i = 0; i < attempt->part_count; i++) {
-        struct encoder e = encoder_append(&attempt->participants, sizeof(uint16_t));
-        attempt->parts[i].group = attempt->txn->plan.groups[i].group;
-        encode_u16(&e, (uint16_t)attempt->parts[i].group);
-        struct txn_group *group = &m->groups[attempt->parts[i].group];
-        group->used = attempt->id.sequence;
-        list_append(&group->open, &attempt->parts[i].open_link);
-    }
-}
-
-bool txn_attempt_open(struct txn *t)
-{
-    struct txn_manager *m = t->m;
-    if (is_too_much_open(t)) {
-        reached("txn: too many transactions are open");
-        return false;
-    }
-    struct txn_attempt *attempt = txn_attempt_create(m, t->plan.group_count);
-    ensure(t->attempt == NULL && m->sequence_last < TXN_SEQUENCE_MAX);
-    attempt->txn = t;
-    attempt->id = (struct txn_id){
-        .node = m->options.node,
-        .start_number = m->options.start_number,
-        .sequence = ++m->sequence_last,
-    };
-    if (t->withheld_group != 0) {
-        attempt->withheld = &attempt->parts[plan_place(&t->plan, t->withheld_group)];
-    }
-    open_attempt(attempt);
-    t->attempt = attempt;
-    return true;
-}
-
-void txn_vote(struct txn *t)
-{
-    struct txn_manager *m = t->m;
-    if (t->attempt == NULL && !txn_attempt_open(t)) {
-        txn_finish_text(t, TXN_NOT_EXECUTED, TXN_TOO_MANY_OPEN);
-        return;
-    }
-    struct txn_attempt *attempt = t->attempt;
-    bool is_gateway = t->plan.way == TXN_WAY_GATEWAY;
-    ensure(attempt->credit == NULL && !window_is_awaited(t));
-    attempt->credit = t->credit;
-    t->credit = NULL;
-    attempt->is_pessimistic =
-        t->conflicts >= TXN_CONFLICTS_MAX && t->fetched.reserved == 0 && !t->plan.is_large;
-    attempt->waits_once = txn_waits_once(t);
-    m->counts.pessimistic += t->conflicts == TXN_CONFLICTS_MAX ? 1 : 0;
-    attempt->time_ms = is_gateway ? t->fetched.view.now_ms : env_time_ms(m->env);
-    attempt->flags = txn_flags_of(t) | (is_gateway ? TXN_IS_EFFECTS : 0u) |
-                     (t->fetched.reserved > 0 ? TXN_HAS_RESERVED : 0u) |
-                     (t->plan.is_large ? TXN_IS_LARGE : 0u);
-    if (txn_is_cut(t) && txn_has_level(m, LEVEL_CUT_LAPSE)) {
-        txn_cut_bound(attempt);
-    }
-    txn_enter(t, TXN_PHASE_VOTING);
-    txn_attempt_ask(attempt);
-}
-
 void txn_attempt_check_withheld(struct txn_attempt *attempt)
 {
     ensure(attempt->txn == NULL && attempt->withheld->phase == PART_NEW);
@@ -676,6 +676,9 @@ void txn_attempt_check_withheld(struct txn_attempt *attempt)
 
 void txn_attempt_mark_late(const struct txn_attempt *attempt)
 {
+    if (txn_is_sequenced(attempt)) {
+        return; /* Any of its PREPAREs may wait, and it can be given up without their answers. */
+    }
     for (uint32_t i = 0; i < attempt->part_count; i++) {
         const struct txn_part *part = &attempt->parts[i];
         if (part->phase == PART_CHECK || (part->phase == PART_PREPARE && !waits_for_locks(part))) {

@@ -33,11 +33,16 @@ static void begin(struct search *s, const struct txn_id *id, const struct txn_re
 /*
  * A live coordinator finishes its own transaction if it can reach all groups, so it gets more time.
  * Its PREPARE may be in another group's lock queue, where a CHECK would record a no (TXN-6).
+ * One that has a successor is committed, and holds up all sequenced transactions here (SEQ-7).
  */
-static uint64_t patience_us(const struct txn_manager *m, const struct txn_id *id)
+static bool is_overdue(const struct search *s, const struct txn_id *id, uint64_t since_us)
 {
-    bool is_heard = router_is_alive(m->router, id->node, id->start_number);
-    return (is_heard ? TXN_RECOVERY_HEARD_MS : TXN_RECOVERY_MS) * UINT64_C(1000);
+    if (s->now_us < since_us + TXN_RECOVERY_MS * MS_US) {
+        return false;
+    }
+    return s->now_us >= since_us + TXN_RECOVERY_HEARD_MS * MS_US ||
+           !router_is_alive(s->m->router, id->node, id->start_number) ||
+           shard_txn_is_awaited(s->m->options.groups[s->group].shard, id);
 }
 
 /* The coordinator may have learned of a split before this node. Participants are sorted. */
@@ -60,7 +65,7 @@ static void on_prepared(void *ctx,
         return;
     }
     /* This process is already driving its own attempts to their outcome. */
-    if (!is_own && has_room && s->now_us >= since_us + patience_us(m, id) &&
+    if (!is_own && has_room && is_overdue(s, id, since_us) &&
         !omap_has(&m->recovering, txn_id_name(id))) {
         reached("txn: recovery of a transaction");
         begin(s, id, record);

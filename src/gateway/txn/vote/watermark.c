@@ -33,9 +33,12 @@ void txn_watermark_changed(struct txn_manager *m)
     }
 }
 
-static void tell_watermark(struct txn_group *group)
+void txn_watermark_tell(struct txn_group *group)
 {
     struct txn_manager *m = group->m;
+    if (group->call.is_busy) {
+        return;
+    }
     struct txn_order order = {
         .id = {.node = m->options.node, .start_number = m->options.start_number},
         .watermark = txn_watermark(m, group->group),
@@ -63,15 +66,15 @@ static void watermark_due(struct txn_due *due)
     struct txn_manager *m = container_of(due, struct txn_manager, watermark_due);
     uint64_t now_us = env_now_us(m->env);
     bool is_any_behind = false;
-    for (uint32_t g = 1; g <= txn_group_count(m); g++) {
+    for (uint32_t g = 0; g <= txn_group_count(m); g++) {
         struct txn_group *group = &m->groups[g];
         if (!is_behind(group)) {
             continue;
         }
         is_any_behind = true;
         bool is_told_often = now_us < group->told_us + (uint64_t)TXN_WATERMARK_MS * 1000;
-        if (!is_told_often && !group->call.is_busy) {
-            tell_watermark(group);
+        if (!is_told_often) {
+            txn_watermark_tell(group);
         }
     }
     if (is_any_behind) {
@@ -93,6 +96,8 @@ static void close_again(struct txn_group *group)
  * reports that no such transaction is prepared, none ever will be. When all groups have reported
  * that, END lets them forget the records. A group answers only once the slot table has all its
  * children so far, and later ones are born closed (SPLIT-10).
+ *
+ * The sequencer prepares nothing, so no group waits for it. It gets both commands afterwards.
  */
 static void close_old_starts(struct txn_group *group)
 {
@@ -104,12 +109,16 @@ static void close_old_starts(struct txn_group *group)
     if (group->is_ended || (group->is_closed && !is_all_closed)) {
         return;
     }
+    if (group->group == TXN_SEQUENCER && !txn_has_level(m, LEVEL_PIPELINES)) {
+        txn_due_set(m, &group->again, close_due, TXN_AGAIN_MS_MAX);
+        return;
+    }
     if (group->call.is_busy) {
         close_again(group); /* a MARK is in flight */
         return;
     }
     group->call.done = on_close;
-    enum command_id id = is_all_closed ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE;
+    enum command_id id = group->is_closed ? COMMAND_ID_TXNEND : COMMAND_ID_TXNCLOSE;
     txn_send_order(m, &group->call, (struct call_request){group->group, .id = id}, order);
 }
 
@@ -128,8 +137,12 @@ static void on_close(struct call *c)
         return;
     }
     group->is_closed = true;
+    if (group->group == TXN_SEQUENCER) {
+        close_old_starts(group);
+        return;
+    }
     m->closed_count++;
-    for (uint32_t g = 1; m->closed_count == txn_group_count(m) && g <= m->closed_count; g++) {
+    for (uint32_t g = 0; m->closed_count == txn_group_count(m) && g <= m->closed_count; g++) {
         close_old_starts(&m->groups[g]);
     }
 }
@@ -179,7 +192,7 @@ bool txn_close_node(struct txn_manager *m, uint32_t node, uint32_t start_number)
     if (c->id.node != node || c->id.start_number != start_number) {
         c->id = (struct txn_id){.node = node, .start_number = start_number};
         c->next_close = 0;
-        c->next_end = 1;
+        c->next_end = txn_has_level(m, LEVEL_PIPELINES) ? TXN_SEQUENCER : 1;
     }
     if (!is_node_closed(m)) {
         close_next(m);
