@@ -23,6 +23,9 @@
 /* Several groups make any request so much dearer, and one across a border so much again. */
 #define PRICE_OF_GROUPS 1.2
 #define PRICE_OF_CROSSING 2.5
+/* In a strict pipeline that changes groups, a request costs so much more than with one group. */
+#define PRICE_OF_PIPELINED_WRITES 2.2
+#define PRICE_OF_PIPELINED_READS 2.0
 /* A smaller share of requests across the new borders never prevents a split. */
 #define CROSSING_FREE 0.05
 
@@ -220,7 +223,7 @@ static bool is_in_one_group(const struct slot_table *slots, size_t low, size_t h
 }
 
 /* Returns the share of the requests that go to one group now, and to several at the goal. */
-static double crossing_share(const struct decision *d)
+static double crossing_share(const struct decision *d, enum traffic_kind kind)
 {
     struct weights w = weights_of(d->facts, d->cause);
     struct slot_table then = d->slots;
@@ -231,7 +234,7 @@ static double crossing_share(const struct decision *d)
     for (uint32_t low = 0; low < BAND_COUNT; low++) {
         for (uint32_t high = low; high < BAND_COUNT; high++) {
             if (is_in_one_group(&d->slots, low, high) && !is_in_one_group(&then, low, high)) {
-                count += d->facts->traffic->counts[low][high];
+                count += d->facts->traffic->counts[kind][low][high];
             }
         }
     }
@@ -256,16 +259,22 @@ static bool is_too_dear(const struct decision *d, char out_text[SPLITS_TEXT_BYTE
         d->facts->disk_percent > SPLITS_DISK_PERCENT) {
         return false;
     }
-    double crossing = crossing_share(d);
+    double crossing = crossing_share(d, TRAFFIC_REQUESTS);
+    double writes = crossing_share(d, TRAFFIC_PIPELINED_WRITES);
+    double reads = crossing_share(d, TRAFFIC_PIPELINED_READS);
+    double dearer = crossing + writes + reads;
     double hottest = hottest_share(d->facts->traffic);
     double held = (double)PLANNER_COPIES / d->nodes;
     double kept = MAX(hottest, held);
-    double price = PRICE_OF_GROUPS * (1 + (PRICE_OF_CROSSING - 1) * crossing);
-    if (crossing >= CROSSING_FREE && kept * price > 1) {
+    double price = PRICE_OF_GROUPS * (1 + (PRICE_OF_CROSSING - 1) * crossing) +
+                   (PRICE_OF_PIPELINED_WRITES - PRICE_OF_GROUPS) * writes +
+                   (PRICE_OF_PIPELINED_READS - PRICE_OF_GROUPS) * reads;
+    if (dearer >= CROSSING_FREE && kept * price > 1) {
         SAY(out_text,
-            "none: %.0f %% of the requests would cross the new borders, which costs more than "
+            "none: %.0f %% of the requests would cross the new borders%s, which costs more than "
             "%" PRIu32 " nodes gain",
-            100 * crossing,
+            100 * dearer,
+            writes + reads > crossing ? ", most in strict pipelines (see CLIENT ORDER)" : "",
             d->nodes);
     } else if (d->cause == MAP_CAUSE_LOAD && 2 * hottest >= 1) {
         SAY(out_text, "none: one band has %.0f %% of the load; see dougong hotkeys", 100 * hottest);

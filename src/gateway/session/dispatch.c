@@ -341,8 +341,8 @@ static bool start(struct session_request *r, const struct txn_command *c)
     }
     r->command = c->command;
     take_note(r, c->args, own_count);
-    if (is_traffic && server_sample_is_due(session->server)) {
-        server_sample(session->server, &(struct txn_request){.commands = c, .command_count = 1});
+    if (is_traffic) {
+        session_sample(session, c);
     }
     if (tracker_has(session->client.tracker, TRACKING_ON)) {
         session_tracking_read(r, c, 1);

@@ -240,5 +240,7 @@ static inline bool server_sample_is_due(struct server *s)
 }
 /* Looks only at the request's commands and watches. */
 void server_sample(struct server *server, const struct txn_request *r);
+/* Does both for a command outside MULTI, and also samples the pipeline that it is in. */
+void session_sample(struct session *session, const struct txn_command *c);
 
 #endif

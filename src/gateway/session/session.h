@@ -63,6 +63,13 @@ struct session_redirect {
     bool is_pipelined;     /* The front says that the offered command has arrived with others. */
 };
 
+/* This remembers a sampled command until the next one shows whether both are pipelined. */
+struct session_sampled {
+    uint8_t band;
+    bool is_set;
+    bool writes;
+};
+
 struct session {
     struct list link;         /* server.sessions, or server.inquiries */
     struct list dirty_link;   /* server.dirty, or a list of the front */
@@ -77,6 +84,7 @@ struct session {
     struct session_multi multi;
     struct session_pubsub pubsub;
     struct session_redirect redirect;
+    struct session_sampled sampled;
     struct preparation *preparation;       /* NULL until a command has needed one */
     struct session_block *block;           /* not NULL exactly during AWAIT_READ and AWAIT_KEY */
     struct password_check *password_check; /* NULL unless the next command needs scrypt */

@@ -110,6 +110,17 @@ def test_options_and_transactions_keep_six_nodes_from_splitting() -> None:
     wait_splits(cluster, "none: node 7 has --split off")
 
 
+@long("src/gateway/session/sample.c", "src/placement/splits.c", "src/data/traffic.c")
+def test_only_strict_pipelines_keep_six_nodes_from_splitting() -> None:
+    cluster = Members(3, None, ["--split-after", "1h"]).start()
+    writes = [("SET", f"key{number}", 1) for number in range(5000)]
+    with grow(cluster, 6)[-1].client() as client:
+        client.pipeline(writes)
+        wait_splits(cluster, "most in strict pipelines")
+        client.pipeline([("CLIENT", "ORDER", "KEY"), *writes])
+        wait_splits(cluster, "planned: from 1 to 16 groups")
+
+
 # ---- from three nodes to nine --------------------------------------------------------------------
 
 

@@ -31,8 +31,12 @@ static void work(uint32_t crossing_percent)
 {
     traffic = (struct traffic){0};
     for (uint32_t band = 0; band < BAND_COUNT; band++) {
-        traffic_add(&traffic, band, band, 100 - crossing_percent);
-        traffic_add(&traffic, band / 2, band / 2 + BAND_COUNT / 2, crossing_percent);
+        traffic_add(&traffic, TRAFFIC_REQUESTS, band, band, 100 - crossing_percent);
+        traffic_add(&traffic,
+                    TRAFFIC_REQUESTS,
+                    band / 2,
+                    band / 2 + BAND_COUNT / 2,
+                    crossing_percent);
     }
 }
 
@@ -181,9 +185,9 @@ TEST(options_forbid_splits_also_while_their_node_is_away)
 TEST(work_across_borders_yields_only_to_space_or_more_nodes)
 {
     struct map *map = grown(6, 1);
-    traffic_add(&traffic, 0, 40, SPLITS_SAMPLES_MIN - 1);
+    traffic_add(&traffic, TRAFFIC_REQUESTS, 0, 40, SPLITS_SAMPLES_MIN - 1);
     expect(map, "planned");
-    traffic_add(&traffic, 0, 40, 1);
+    traffic_add(&traffic, TRAFFIC_REQUESTS, 0, 40, 1);
     expect(map, "none: 100 %");
     work(44);
     expect(map, "planned");
@@ -197,14 +201,35 @@ TEST(work_across_borders_yields_only_to_space_or_more_nodes)
     map_destroy(map);
 }
 
+TEST(strict_pipelines_count_if_they_would_change_groups)
+{
+    struct map *map = grown(6, 1);
+    work(0);
+    traffic_add(&traffic, TRAFFIC_PIPELINED_WRITES, 0, 1, 90 * BAND_COUNT);
+    expect(map, "planned");
+    work(0);
+    traffic_add(&traffic, TRAFFIC_PIPELINED_READS, 0, 40, 90 * BAND_COUNT);
+    expect(map, "planned");
+    work(10);
+    traffic_add(&traffic, TRAFFIC_PIPELINED_READS, 0, 40, 90 * BAND_COUNT);
+    expect(map,
+           "none: 100 % of the requests would cross the new borders, most in strict pipelines");
+    work(0);
+    traffic_add(&traffic, TRAFFIC_PIPELINED_WRITES, 0, 40, 90 * BAND_COUNT);
+    expect(map, "none: 90 %");
+    (void)join(map);
+    expect(map, "planned");
+    map_destroy(map);
+}
+
 TEST(only_new_borders_count_but_all_of_them)
 {
     struct map *map = grown(6, 2);
     work(100);
     expect(map, "planned");
-    traffic_add(&traffic, 0, 3, 100000);
+    traffic_add(&traffic, TRAFFIC_REQUESTS, 0, 3, 100000);
     expect(map, "planned");
-    traffic_add(&traffic, 3, 4, 100000);
+    traffic_add(&traffic, TRAFFIC_REQUESTS, 3, 4, 100000);
     expect(map, "none: 48 %");
     map_destroy(map);
 }
@@ -214,11 +239,11 @@ TEST(a_border_halves_the_cause)
     struct map *map = grown(4, 1);
     facts.is_busy = true;
     for (uint32_t band = 0; band < 4; band++) {
-        traffic_add(&traffic, band, band, 10000);
+        traffic_add(&traffic, TRAFFIC_REQUESTS, band, band, 10000);
         facts.bytes[60 + band] = SPLITS_LARGE_BYTES;
     }
     CHECK_EQ(expect(map, "planned").border, 2 * BAND_SLOTS);
-    traffic_add(&traffic, 9, 9, 40000);
+    traffic_add(&traffic, TRAFFIC_REQUESTS, 9, 9, 40000);
     expect(map, "none: one band has 50 % of the load");
     facts.disk_percent = 100;
     CHECK_EQ(expect(map, "planned").border, 62 * BAND_SLOTS);
@@ -239,7 +264,7 @@ TEST(a_group_that_stands_out_splits_alone)
     CHECK(c.parent == 3 && c.border == 9 * BAND_SLOTS && !c.is_series && !c.is_prompt);
     facts.failed = 3;
     for (uint32_t band = 20; band < 24; band++) {
-        traffic_add(&traffic, band, band, 1000);
+        traffic_add(&traffic, TRAFFIC_REQUESTS, band, band, 1000);
     }
     expect(map, "none");
     facts.is_busy = true;
