@@ -251,6 +251,18 @@ static enum status confirm(struct restore *r)
     return order->phase == LOAD_ENDED ? STATUS_OK : end(r);
 }
 
+/*
+ * Each group has its own position, so its records need not wait for those of others. An older node
+ * refuses the command, and so may the user's rights, which only costs time.
+ */
+static enum status ask_for_order_by_key(struct client_link *link)
+{
+    struct bytes args[] = {bytes_of_text("CLIENT"), bytes_of_text("ORDER"), bytes_of_text("KEY")};
+    struct bytes reply;
+    enum status s = link->send(link, args, COUNT_OF(args));
+    return s == STATUS_OK ? link->receive(link, &reply) : s;
+}
+
 static enum status try_restore(struct restore *r)
 {
     const struct loading_order *order = &r->survey.decided.order;
@@ -266,6 +278,7 @@ static enum status try_restore(struct restore *r)
         return confirm(r);
     }
     enum status s = begin(r);
+    s = s == STATUS_OK ? ask_for_order_by_key(r->link) : s;
     s = s == STATUS_OK ? feed_run(&r->feed) : s;
     s = s == STATUS_OK ? take_survey(r) : s;
     s = s == STATUS_OK && order->phase == LOAD_LOADING ? complete(r) : s;
