@@ -12,25 +12,51 @@ static bool is_listed(const struct topology *t, uint32_t node)
     return node <= t->node_count && t->nodes[node].is_listed;
 }
 
-/* A replica may become the leader, and can answer reads. The group's number spreads the load. */
+/* A replica may become the leader, and can answer reads. The search begins at `first`. */
 static uint32_t stand_in(const struct topology *t,
-                         uint32_t group,
+                         uint32_t first,
                          const uint32_t *replicas,
                          uint32_t replica_count)
 {
     for (uint32_t i = 0; i < replica_count; i++) {
-        uint32_t node = replicas[(group + i) % replica_count];
+        uint32_t node = replicas[(first + i) % replica_count];
         if (is_listed(t, node)) {
             return node;
         }
     }
     for (uint32_t i = 0; i < t->node_count; i++) {
-        uint32_t node = 1 + (group + i) % t->node_count;
+        uint32_t node = 1 + (first + i) % t->node_count;
         if (is_listed(t, node)) {
             return node;
         }
     }
     unreachable("this node is listed");
+}
+
+static void set_master(const struct topology *t,
+                       struct topology_part *part,
+                       uint32_t master,
+                       bool is_first_choice)
+{
+    if (part->master == t->self || master == t->self) {
+        part->announced_until_us = t->now_us + TOPOLOGY_OVERLAP_US;
+    }
+    if (master != part->master || part->is_first_choice != is_first_choice) {
+        part->master = master;
+        part->is_first_choice = is_first_choice;
+        part->since_us = t->now_us;
+    }
+}
+
+/* All bands of a missing replica go to the next one and no others move, as in a failover. */
+static void spread(struct topology *t, const uint32_t *replicas, uint32_t replica_count)
+{
+    ensure(t->slots->group_count == 1 && replica_count > 0);
+    for (uint32_t band = 0; band < BAND_COUNT; band++) {
+        uint32_t at = band * replica_count / BAND_COUNT;
+        uint32_t master = stand_in(t, at, replicas, replica_count);
+        set_master(t, &t->bands[band], master, master == replicas[at]);
+    }
 }
 
 void topology_place(struct topology *t,
@@ -40,7 +66,12 @@ void topology_place(struct topology *t,
                     uint32_t replica_count)
 {
     ensure(group >= 1 && group <= t->slots->group_count);
-    struct topology_group *g = &t->groups[group];
+    struct topology_part *g = &t->groups[group];
+    if (t->is_spread) {
+        set_master(t, g, 0, false);
+        spread(t, replicas, replica_count);
+        return;
+    }
     if (g->master == 0) {
         *g = t->groups[t->slots->parents[group]];
     }
@@ -49,13 +80,19 @@ void topology_place(struct topology *t,
     if (!is_listed(t, master)) {
         master = stand_in(t, group, replicas, replica_count);
     }
-    if (g->master == t->self || master == t->self) {
-        g->announced_until_us = t->now_us + TOPOLOGY_OVERLAP_US;
+    set_master(t, g, master, master == leader);
+}
+
+static void finish_part(struct topology *t,
+                        const struct topology_part *part,
+                        struct slot_range range)
+{
+    t->nodes[part->master].has_spare = false;
+    if (part->master == t->self) {
+        slot_set_add(&t->own, range);
     }
-    if (master != g->master || g->is_led != (master == leader)) {
-        g->master = master;
-        g->is_led = master == leader;
-        g->since_us = t->now_us;
+    if (t->now_us < part->announced_until_us) {
+        slot_set_add(&t->announced, range);
     }
 }
 
@@ -66,16 +103,25 @@ void topology_finish(struct topology *t)
         t->nodes[n].has_spare = t->nodes[n].is_listed && !t->nodes[n].is_leaving;
     }
     for (uint32_t group = 1; group <= t->slots->group_count; group++) {
-        const struct topology_group *g = &t->groups[group];
-        ensure(is_listed(t, g->master));
-        t->nodes[g->master].has_spare = false;
-        if (g->master == t->self) {
-            slot_set_add(&t->own, t->slots->ranges[group]);
-        }
-        if (t->now_us < g->announced_until_us) {
-            slot_set_add(&t->announced, t->slots->ranges[group]);
-        }
+        ensure(t->is_spread != is_listed(t, t->groups[group].master));
+        finish_part(t, &t->groups[group], t->slots->ranges[group]);
     }
+    for (uint32_t band = 0; band < BAND_COUNT; band++) {
+        uint16_t first = (uint16_t)(band * BAND_SLOTS);
+        if (!t->is_spread) {
+            set_master(t, &t->bands[band], 0, false);
+        }
+        finish_part(t, &t->bands[band], (struct slot_range){first, (uint16_t)(first + BAND_SLOTS)});
+    }
+}
+
+uint64_t topology_own_bands(const struct topology *t)
+{
+    uint64_t bands = 0;
+    for (uint32_t band = 0; band < BAND_COUNT; band++) {
+        bands |= (uint64_t)(t->bands[band].master == t->self) << band;
+    }
+    return bands;
 }
 
 /* Returns the node that is shown with this slot as its spare one, or 0. */
@@ -91,7 +137,7 @@ void topology_ranges(const struct topology *t, struct topology_ranges *out)
     out->count = 0;
     for (uint16_t slot = 0; slot < SLOT_COUNT; slot++) {
         uint32_t holder = spare_holder(t, slot);
-        uint32_t master = holder != 0 ? holder : t->groups[t->slots->owners[slot]].master;
+        uint32_t master = holder != 0 ? holder : topology_part_of(t, slot)->master;
         ensure(master != 0);
         if (master != before) {
             ensure(out->count < TOPOLOGY_RANGES_MAX);
@@ -105,8 +151,8 @@ void topology_ranges(const struct topology *t, struct topology_ranges *out)
 
 uint32_t topology_redirect(const struct topology *t, uint16_t slot)
 {
-    const struct topology_group *g = &t->groups[t->slots->owners[slot]];
-    bool is_settled = g->is_led && t->now_us >= g->since_us + TOPOLOGY_SETTLED_US;
+    const struct topology_part *g = topology_part_of(t, slot);
+    bool is_settled = g->is_first_choice && t->now_us >= g->since_us + TOPOLOGY_SETTLED_US;
     return g->master != t->self && is_settled && spare_holder(t, slot) == 0 ? g->master : 0;
 }
 

@@ -5,6 +5,9 @@
  *
  * A group's master is its leader, or a stand-in if clients cannot use the leader (SLOTS-1). A node
  * that is the master of no group is shown with one spare slot, so that clients know it (SLOTS-2).
+ *
+ * The leader of an only group would get all clients, so its slots are spread instead: each replica
+ * is the master of an equal run of bands, whoever leads (SLOTS-7).
  */
 #ifndef DATA_TOPOLOGY_H
 #define DATA_TOPOLOGY_H
@@ -15,7 +18,7 @@
 #include "data/slot_set.h"
 #include "data/slot_table.h"
 
-/* Clients are redirected only to a node that has led the group for this long. */
+/* Clients are redirected only to a node that has been the first choice for this long. */
 #define TOPOLOGY_SETTLED_US ((uint64_t)2 * SECOND_US)
 /* A former master announces key events for this long, as the new one may be ahead of it. */
 #define TOPOLOGY_OVERLAP_US ((uint64_t)500 * MS_US)
@@ -37,10 +40,11 @@ struct topology_node {
     bool has_spare;
 };
 
-struct topology_group {
-    uint32_t master;   /* Invariant: a listed node, or 0 if the group is newer than the update. */
-    bool is_led;       /* The master is the leader. */
-    uint64_t since_us; /* when either last changed */
+/* These slots have one master: a group, or a band while the slots are spread. */
+struct topology_part {
+    uint32_t master;      /* Invariant: a listed node, or 0 if the last update had no such part. */
+    bool is_first_choice; /* The master is the leader, or the band's own replica. */
+    uint64_t since_us;    /* when either last changed */
     uint64_t announced_until_us; /* See TOPOLOGY_OVERLAP_US. */
 };
 
@@ -59,12 +63,14 @@ struct topology {
     /* An update sets these, calls topology_place for each group in order, and topology_finish. */
     uint64_t now_us;
     uint32_t epoch;
+    bool is_spread;       /* only with one group */
     const char *why_down; /* NULL unless clients should ask another node */
     uint32_t node_count;
     struct topology_node nodes[LIMIT_NODES + 1]; /* Invariant: [self] is listed, [0] is not. */
     /* The results: */
-    struct topology_group groups[LIMIT_GROUPS + 1];
-    struct slot_set own;       /* the whole groups of which this node is the master */
+    struct topology_part groups[LIMIT_GROUPS + 1];
+    struct topology_part bands[BAND_COUNT];
+    struct slot_set own;       /* the parts of which this node is the master */
     struct slot_set announced; /* those, and the ones that it has just lost */
     /* private */
     struct topology_scan scans[TOPOLOGY_SCANS];
@@ -77,6 +83,13 @@ void topology_place(struct topology *t,
                     const uint32_t *replicas,
                     uint32_t replica_count);
 void topology_finish(struct topology *t);
+
+static inline const struct topology_part *topology_part_of(const struct topology *t, uint32_t slot)
+{
+    return t->is_spread ? &t->bands[slot / BAND_SLOTS] : &t->groups[t->slots->owners[slot]];
+}
+/* While the slots are spread, this returns a bit for each band of which this node is the master. */
+uint64_t topology_own_bands(const struct topology *t);
 
 /* Each spare slot may cut a group's range into three. */
 #define TOPOLOGY_RANGES_MAX (LIMIT_GROUPS + 2 * LIMIT_NODES)

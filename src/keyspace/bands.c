@@ -362,3 +362,16 @@ enum status bands_run(struct view_local *v, uint32_t count)
     buf_deinit(&keys);
     return status;
 }
+
+struct view_counts bands_count(const struct database *d, uint64_t bands)
+{
+    _Static_assert(BAND_COUNT == 8 * sizeof bands, "each band has a bit");
+    struct view_counts counts = {0};
+    for (unsigned band = 0; band < BAND_END; band++) {
+        if ((bands >> (band == BAND_NONE ? 0 : band) & 1u) != 0) {
+            counts.keys += d->bands[band].keys;
+            counts.expiring += d->bands[band].expiring;
+        }
+    }
+    return counts;
+}

@@ -61,4 +61,7 @@ static inline uint64_t bands_next_place(const struct database *d)
  */
 MUST_CHECK enum status bands_run(struct view_local *v, uint32_t count);
 
+/* Counts the keys of the bands whose bits are set. Those that are in none yet count in band 0. */
+struct view_counts bands_count(const struct database *d, uint64_t bands);
+
 #endif

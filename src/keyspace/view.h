@@ -104,6 +104,8 @@ struct view_ops {
     enum status (*delete)(struct view *v, struct bytes key);
     void (*select)(struct view *v, uint8_t database);
     void (*count)(struct view *v, struct view_counts *out_counts);
+    /* Works like bands_count. Only a group's own view has this. */
+    struct view_counts (*count_bands)(struct view *v, uint64_t bands);
     void (*flush)(struct view *v);
     void (*spare)(struct view *v, const struct extent *extent);
     /* Commands reach the rest through pages.h. get_page lends a page; put_page takes it over. */

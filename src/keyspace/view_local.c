@@ -554,6 +554,11 @@ static void local_count(struct view *view, struct view_counts *out_counts)
     *out_counts = (struct view_counts){.keys = d->keys, .expiring = d->expiring};
 }
 
+static struct view_counts local_count_bands(struct view *view, uint64_t bands)
+{
+    return bands_count(local_database(local_of(view)), bands);
+}
+
 /* Drops all rows of this kind in the selected keyspace. */
 static void drop_rows(struct view_local *v, enum row_kind kind)
 {
@@ -609,6 +614,7 @@ static const struct view_ops local_ops = {
     .delete = local_delete,
     .select = local_select,
     .count = local_count,
+    .count_bands = local_count_bands,
     .flush = local_flush,
     .spare = local_spare,
     .get_page = local_get_page,

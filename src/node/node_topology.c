@@ -1,4 +1,5 @@
 /* This file keeps the topologies of the ports for Cluster clients up to date. */
+#include "base/level.h"
 #include "base/mem.h"
 #include "data/topology.h"
 #include "node/node_internal.h"
@@ -33,6 +34,7 @@ static void update(struct topology *t)
     t->now_us = env_now_us(node->env);
     t->epoch = node->cluster.map->epoch;
     t->why_down = node_why_not_ready(node);
+    t->is_spread = node->slots.group_count == 1 && node->cluster.level >= LEVEL_PIPELINES;
     list_nodes(node, t);
     for (uint32_t g = NODE_GROUP_METADATA + 1; g <= node->slots.group_count; g++) {
         const struct router_group *where = &node->groups[g];

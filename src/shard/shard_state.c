@@ -564,6 +564,12 @@ struct view_counts shard_counts(const struct shard *s, uint8_t database)
     return (struct view_counts){.keys = d->keys, .expiring = d->expiring};
 }
 
+struct view_counts shard_band_counts(const struct shard *s, uint8_t database, uint64_t bands)
+{
+    ensure(database < LIMIT_DATABASES);
+    return bands_count(&s->state.databases[database], bands);
+}
+
 enum status shard_peek(struct shard *s, uint8_t database, struct bytes key, struct buf *out_value)
 {
     struct view_local *v = &s->read_view;

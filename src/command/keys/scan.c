@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/codec.h"
 #include "base/glob.h"
 #include "base/level.h"
 #include "command/argument.h"
@@ -21,6 +22,7 @@ static enum command_result scan_run(struct command_call *call);
 static enum command_result cluster_scan_run(struct command_call *call);
 static enum command_result walk_run(struct command_call *call);
 static enum command_result dbsize_run(struct command_call *call);
+static enum command_result bandsize_run(struct command_call *call);
 static enum command_result flushdb_run(struct command_call *call);
 static enum command_result flushall_run(struct command_call *call);
 
@@ -132,6 +134,21 @@ const struct command command_table_walk[] = {
         .section = SECTION_GENERIC,
         .since = "1.0.0",
         .summary = "Tell the keys of a database, inside a transaction",
+    },
+    {
+        /* BANDSIZE bits replaces DBSIZE at a master that has only some bands (SLOTS-7). */
+        .name = "bandsize",
+        .handler = bandsize_run,
+        .id = COMMAND_ID_BANDSIZE,
+        .semantics = 1,
+        .level = LEVEL_PIPELINES,
+        .arity = 2,
+        .flags = COMMAND_READ | COMMAND_INTERNAL,
+        .policy = COMMAND_ALL_GROUPS,
+        .merge = COMMAND_MERGE_SUM,
+        .section = SECTION_SERVER,
+        .since = "1.0.0",
+        .summary = "Count the keys of some bands",
     },
     {.name = NULL},
 };
@@ -434,6 +451,16 @@ static enum command_result cluster_scan_run(struct command_call *call)
 static enum command_result dbsize_run(struct command_call *call)
 {
     return command_integer(call, (int64_t)view_count(call->view).keys);
+}
+
+static enum command_result bandsize_run(struct command_call *call)
+{
+    struct decoder d = decoder_of(call->args[1]);
+    uint64_t bands = decode_u64(&d);
+    if (!decoder_is_done(&d)) {
+        return command_fail(call, ERROR_SYNTAX);
+    }
+    return command_integer(call, (int64_t)call->view->ops->count_bands(call->view, bands).keys);
 }
 
 /* A flush takes constant time here, so ASYNC and SYNC are equivalent. */

@@ -353,7 +353,7 @@ bool router_is_good(struct router *r,
         return group == 0 && are_args_good(r, group, command, &c, &reader) &&
                entry_is_read(&reader);
     }
-    if ((command->flags & COMMAND_INTERNAL) != 0) {
+    if ((command->flags & COMMAND_INTERNAL) != 0 && command->id != COMMAND_ID_BANDSIZE) {
         bool is_for_group = group > 0 || command_has_trait(command, TRAIT_IN_GROUP_0);
         struct bytes argument;
         return entry_next_arg(&reader, &argument) == STATUS_OK && entry_is_read(&reader) &&

@@ -212,6 +212,10 @@ bool router_cluster_scan_goes_on(struct router_request *request)
     if (scan_cursor_slot(next_place(t->cluster_scan, step.cursor)) >= SLOT_COUNT) {
         step.cursor = 0;
     }
+    struct buf own = buf_empty(BUF_UNBOUNDED);
+    if (t->cluster_scan->only != NULL) {
+        router_narrow_scan(&step, t->cluster_scan->only, &own);
+    }
     bool goes_on = false;
     if (request->command->form != SCAN_FORM_DATABASE) {
         goes_on = take_slot(request, t->cluster_scan, &step);
@@ -220,6 +224,7 @@ bool router_cluster_scan_goes_on(struct router_request *request)
     } else {
         goes_on = take_one(r, request, t->cluster_scan, &step);
     }
+    buf_deinit(&own);
     if (goes_on) {
         struct cluster_scan *cluster_scan = t->cluster_scan;
         t->cluster_scan = NULL;

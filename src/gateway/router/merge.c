@@ -1,5 +1,6 @@
 /* This file reads and merges the replies of several groups to one command, also for transactions.
  */
+#include "data/slot_set.h"
 #include "gateway/router/router.h"
 #include "protocol/resp_reply.h"
 #include "protocol/resp_writer.h"
@@ -68,6 +69,18 @@ bool router_read_scan(struct bytes reply, uint64_t asked, struct scan_step *out)
     out->count = (size_t)value.count;
     out->keys = reply;
     return out->cursor == 0 || out->cursor > asked;
+}
+
+void router_narrow_scan(struct scan_step *step, const struct slot_set *slots, struct buf *memory)
+{
+    step->count = 0;
+    for (struct resp_value key; resp_value_read(&step->keys, &key) == STATUS_OK;) {
+        if (key.type == RESP_TYPE_BULK && slot_set_has(slots, slot_of_key(key.text))) {
+            resp_write_bulk(memory, key.text);
+            step->count++;
+        }
+    }
+    step->keys = buf_bytes(memory);
 }
 
 bool router_pick_value(struct bytes values, uint64_t *inout_at, struct buf *out)

@@ -110,7 +110,8 @@ struct router_request {
     /* If not NULL, this buffer contains the arguments in order. The router may take it over for a
      * large command, leaving it empty. */
     struct buf *memory;
-    /* If not NULL, DBSIZE, KEYS and RANDOMKEY cover only these whole groups. Borrowed as args. */
+    /* If not NULL, KEYS and RANDOMKEY cover only these slots, which may be a part of a group, and
+     * DBSIZE only these whole groups. It is borrowed as args. */
     const struct slot_set *only;
     /* If not 0, the group was chosen when the slot table had so many groups. */
     uint32_t groups_seen;
@@ -254,6 +255,8 @@ struct scan_step {
 };
 /* Returns false if this is not a SCAN reply, or its cursor does not advance. */
 MUST_CHECK bool router_read_scan(struct bytes reply, uint64_t asked, struct scan_step *out);
+/* Leaves the step only the keys of these slots, which it copies to the empty buffer `memory`. */
+void router_narrow_scan(struct scan_step *step, const struct slot_set *slots, struct buf *memory);
 /* Appends the value with this index. If there are fewer, subtracts them and returns false. */
 bool router_pick_value(struct bytes values, uint64_t *inout_at, struct buf *out);
 /* Merges replies that are no errors. Returns false, and writes nothing, if they do not fit. */

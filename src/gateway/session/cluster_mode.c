@@ -7,11 +7,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/codec.h"
 #include "base/mem.h"
 #include "data/topology.h"
 #include "gateway/session/internal.h"
-#include "protocol/resp_reply.h"
-#include "protocol/resp_writer.h"
 
 /* A connection is redirected for at most one further slot in this time. */
 #define REDIRECT_US ((uint64_t)SECOND_US)
@@ -67,7 +66,7 @@ static bool was_told(const struct session *session, uint32_t slot)
     const struct session_redirect *r = &session->redirect;
     const struct topology *t = session->client.topology;
     return r->told != NULL && slot_set_has(r->told, slot) &&
-           t->groups[t->slots->owners[slot]].since_us < r->told_us;
+           topology_part_of(t, slot)->since_us < r->told_us;
 }
 
 static void note_told(struct session *session, uint16_t slot)
@@ -129,26 +128,23 @@ static uint64_t next_place(const struct session_request *r, uint64_t place)
     return slots != NULL ? scan_cursor_within(place, slots) : place;
 }
 
-/* Moves the reply's cursor past the slots of other masters, and gives it its tag back. */
+/* Leaves out the keys and slots of other masters, and gives the cursor its tag back. */
 static void on_scanned(struct router_request *route)
 {
     struct session_request *r = container_of(route, struct session_request, route);
-    struct bytes rest = buf_bytes(&r->reply);
-    struct resp_value value;
-    uint64_t place = 0;
+    const struct slot_set *slots = topology_scan_slots(r->session->client.topology, r->scan_tag);
+    struct scan_step step;
     ensure(route->outcome != ROUTER_MOVED); /* A cursor always has one group. */
-    if (resp_value_read(&rest, &value) == STATUS_OK && value.type == RESP_TYPE_ARRAY &&
-        resp_value_read(&rest, &value) == STATUS_OK && value.type == RESP_TYPE_BULK &&
-        scan_cursor_read(value.text, &place) && place != 0) {
-        struct buf old = r->reply;
-        place = next_place(r, place);
-        buf_init(&r->reply, BUF_UNBOUNDED);
-        resp_write_array(&r->reply, 2);
-        resp_write_bulk_text(
-            &r->reply,
-            cursor_text(place < PLACE_END ? r->scan_tag * PLACE_END + place : 0).text);
-        buf_append_bytes(&r->reply, rest);
-        buf_deinit(&old);
+    if (slots != NULL && router_read_scan(buf_bytes(&r->reply), 0, &step)) {
+        struct buf own = buf_empty(BUF_UNBOUNDED);
+        uint64_t place = step.cursor != 0 ? scan_cursor_within(step.cursor, slots) : PLACE_END;
+        router_narrow_scan(&step, slots, &own);
+        buf_clear(&r->reply, SIZE_MAX);
+        scan_write_header(&r->reply,
+                          place < PLACE_END ? r->scan_tag * PLACE_END + place : 0,
+                          step.count);
+        buf_append_bytes(&r->reply, step.keys);
+        buf_deinit(&own);
     }
     session_on_routed(route);
 }
@@ -176,6 +172,18 @@ static void route_scan(struct session_request *r, const struct txn_command *c)
     mem_free(args);
 }
 
+static void count_own_bands(struct session_request *r, const struct txn_command *c)
+{
+    uint8_t bands[sizeof(uint64_t)];
+    put_u64_le(bands, topology_own_bands(r->session->client.topology));
+    struct bytes args[] = {c->args[0], bytes_of(bands, sizeof bands)};
+    struct txn_command count = {command_by_id(COMMAND_ID_BANDSIZE),
+                                args,
+                                COUNT_OF(args),
+                                .database = c->database};
+    session_route(r, &count, NULL, session_on_routed);
+}
+
 bool session_route_own(struct session_request *r, const struct txn_command *c)
 {
     struct topology *t = r->session->client.topology;
@@ -187,6 +195,10 @@ bool session_route_own(struct session_request *r, const struct txn_command *c)
         return false;
     }
     t->update(t);
+    if (t->is_spread && c->command->id == COMMAND_ID_DBSIZE) {
+        count_own_bands(r, c);
+        return true;
+    }
     session_fill_route(r, c, NULL, session_on_routed);
     r->route.only = &t->own;
     router_submit(r->session->server->router, &r->route);

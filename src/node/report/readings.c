@@ -1,6 +1,7 @@
 #include "node/report/readings.h"
 
 #include "command/admin/cluster.h"
+#include "data/topology.h"
 #include "format/zk_message.h"
 #include "front/zookeeper/port.h"
 
@@ -127,10 +128,13 @@ void readings_of_zookeeper(struct readings *r)
     }
 }
 
-static void add_keys(struct view_counts sums[LIMIT_DATABASES], const struct shard *shard)
+static void add_keys(struct view_counts sums[LIMIT_DATABASES],
+                     const struct shard *shard,
+                     uint64_t bands)
 {
     for (uint8_t database = 0; database < LIMIT_DATABASES; database++) {
-        struct view_counts counts = shard_counts(shard, database);
+        struct view_counts counts = bands == UINT64_MAX ? shard_counts(shard, database)
+                                                        : shard_band_counts(shard, database, bands);
         sums[database].keys += counts.keys;
         sums[database].expiring += counts.expiring;
     }
@@ -143,9 +147,11 @@ void readings_of_keys(struct readings *r)
         if (group->shard == NULL) {
             continue;
         }
-        add_keys(r->keys_here, group->shard);
-        if (replica_is_leader(group->replica)) {
-            add_keys(r->keys_led, group->shard);
+        add_keys(r->keys_here, group->shard, UINT64_MAX);
+        if (r->topology != NULL && r->topology->is_spread) {
+            add_keys(r->keys_led, group->shard, topology_own_bands(r->topology));
+        } else if (replica_is_leader(group->replica)) {
+            add_keys(r->keys_led, group->shard, UINT64_MAX);
         }
     }
 }

@@ -46,7 +46,7 @@ struct readings {
     } zookeeper;
     struct txn_counts transactions;
     struct view_counts keys_here[LIMIT_DATABASES];
-    struct view_counts keys_led[LIMIT_DATABASES];
+    struct view_counts keys_led[LIMIT_DATABASES]; /* or those of its bands (SLOTS-7) */
     struct {
         uint32_t leaderless;
         uint64_t oldest_transaction_us;

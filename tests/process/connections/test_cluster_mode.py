@@ -145,6 +145,47 @@ def test_events_come_from_the_master_of_their_key() -> None:
     first.call("CONFIG", "SET", "notify-keyspace-events", "")
 
 
+def test_the_replicas_of_one_group_share_its_slots() -> None:
+    cluster = fill(Masters(3, 1, STEADY).start())
+    rows = cluster.ask_all("CLUSTER", "SLOTS")[0]
+    check_eq([row[:2] for row in rows], [[0, 5631], [5632, 11007], [11008, 16383]], "the shares")
+    shares = {
+        cluster.master_of(first): [key for key in KEYS if first <= slot_of(key.decode()) <= last]
+        for first, last, _ in rows
+    }
+    check_counted_once(cluster)
+    cluster.nodes[0].call("CONFIG", "SET", "notify-keyspace-events", "E$")
+
+    def hears_only_its_own(node: Member) -> bool:
+        with cluster.client(node) as client, node.client() as plain:
+            for subscriber in (client, plain):
+                subscriber.call("SUBSCRIBE", "__keyevent@0__:set")
+            node.call("MSET", *(word for key in KEYS for word in (key, 1)))
+            check_eq(sorted(plain.read()[2] for _ in KEYS), KEYS, "events on the plain port")
+            client.send(client.encode("PING"))
+            return sorted(event[2] for event in iter(client.read, [b"pong", b""])) == shares[node]
+
+    cluster.wait_all(hears_only_its_own, "only its own events", SETTLE_SECONDS)
+    for node, own in shares.items():
+        check_eq(sorted(scan(cluster, node)), own, "the keys of a master")
+        check_says(cluster.call(node, "INFO", "keyspace"), f"keys={len(own)},")
+    begun = {node: cluster.call(node, "SCAN", 0, "COUNT", 1) for node in shares}
+    leader = cluster.leader()
+    leader.stop()
+    cluster.wait_agreed()
+    check_counted_once(cluster)
+    for node in cluster.living():
+        check(set(shares[node]) <= set(scan(cluster, node)), "a living master has lost slots")
+    leader.start()
+    cluster.wait_healthy()
+    cluster.wait_agreed()
+    check_eq(cluster.ask_all("CLUSTER", "SLOTS")[0], rows, "the slots under another leader")
+    leader.verb("split", 1)
+    del begun[leader]
+    for node, (cursor, keys) in begun.items():
+        check_eq(sorted(keys + scan(cluster, node, cursor)), shares[node], "a SCAN over a split")
+
+
 def check_no_error(replies: list[Any]) -> None:
     check_eq([reply for reply in replies if isinstance(reply, ReplyError)], [], "errors")
 

@@ -114,6 +114,30 @@ TEST(a_former_master_announces_for_a_while)
     CHECK(!slot_set_has(&t.announced, 0));
 }
 
+TEST(the_replicas_of_an_only_group_share_its_slots_whoever_leads)
+{
+    begin(3, 1);
+    t.self = 2;
+    t.is_spread = true;
+    update(TOPOLOGY_OVERLAP_US);
+    leaders[1] = 3;
+    update(TOPOLOGY_SETTLED_US);
+    CHECK(slots_of(1) == 1 && slots_of(3) == SLOT_COUNT / 2);
+    CHECK_EQ(topology_own_bands(&t), UINT32_MAX);
+    CHECK(topology_redirect(&t, 0) == 0 && topology_redirect(&t, SLOT_COUNT / 2) == 3);
+    CHECK(!slot_set_has(&t.announced, SLOT_COUNT / 2));
+    t.nodes[3].is_listed = false;
+    update(1);
+    CHECK_EQ(topology_own_bands(&t), UINT64_MAX);
+    t.nodes[3].is_listed = true;
+    (void)slot_table_split(&table, 1, SLOT_COUNT / 2);
+    t.is_spread = false;
+    update(1);
+    CHECK(slot_set_next(&t.own, 0) == SLOT_COUNT && slot_set_has(&t.announced, 0));
+    update(TOPOLOGY_OVERLAP_US);
+    CHECK_EQ(slot_set_next(&t.announced, 0), SLOT_COUNT);
+}
+
 TEST(a_tag_names_the_slots_at_its_beginning_or_none)
 {
     begin(2, 64);
