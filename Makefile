@@ -177,7 +177,7 @@ mutants: setup-mutants build-sim
 fuzz:
 	@tools/run-tests fuzz --seconds 300
 
-bench: setup-bench build build-trained
+bench: setup-bench build build-trained build-rates
 	@bench/run page
 
 fmt: setup-lint

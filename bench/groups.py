@@ -7,9 +7,11 @@ from typing import Optional
 
 from goals import CONTENDED, GET_16, MIXED, MSET_2, PIPE, SET_16, SET_50, SHARED_GET, SHARED_INCR
 from goals import AnyCell, Client, Goal, Load, Loaded, compare
+from growth import WANTED_OF_16_GROUPS
 from lib import NODES, Dougong, Report, run_bench, running
 
 GOAL = 0.8
+PIPELINED = (SET_16, GET_16, SHARED_INCR, SHARED_GET)
 SPREAD_SECONDS = 30
 TRANSFER = Load("a script on two of the same three keys, 100 clients", "transfer", 100, 1)
 
@@ -19,10 +21,6 @@ def on_all_nodes(cell: AnyCell) -> AnyCell:
 
 
 REQUIRED: dict[AnyCell, Optional[float]] = {
-    SET_16: 0.6,
-    GET_16: 0.6,
-    SHARED_INCR: 0.5,
-    SHARED_GET: 0.5,
     CONTENDED: 0.4,
     TRANSFER: 0.4,
     PIPE: None,
@@ -54,7 +52,8 @@ class ManyGroups(Dougong):
 
 
 def measure(options: argparse.Namespace) -> Report:
-    goals = [
+    goals = [Goal(cell, OneGroup.name, "rate", *WANTED_OF_16_GROUPS) for cell in PIPELINED]
+    goals += [
         Goal(cell, OneGroup.name, "rate", required, GOAL if required else None)
         for cell, required in REQUIRED.items()
     ]

@@ -1,51 +1,61 @@
 #!/usr/bin/env python3
-"""How long a split pauses its slots, and what six and nine nodes do beside three.
+"""How rates grow with the nodes, and how long a split pauses its slots.
 
-    bench/run growth [--seconds 4] [--repeats 3] [--only pause | scale] [--mb 100 1000]
+    bench/run growth [--seconds 4] [--repeats 3] [--only scale | simulated | pause] [--mb 100 1000]
 
 For `scale` each node gets the same small share of a core, so that the nodes limit the rate and the
-machine does not. That needs the right to make cgroups. The last lines name what is missed.
+machine does not. That needs the right to make cgroups. `simulated` needs `make build-rates`, and
+gives the same figures on a busy machine. The last lines name what is missed.
 """
 
 import argparse
 import binascii
 import itertools
-import os
 import socket
 import statistics
 import subprocess
 import sys
 import threading
 import time
-from collections import Counter
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
-from pathlib import Path
-from typing import Callable
+from contextlib import ExitStack
+from typing import Callable, NamedTuple
 
-from goals import Client, Load, spread
-from lib import BINARY, LULL_SECONDS, RUN_SECONDS_MAX, Dougong, Report, joined, record, run_bench
-from nodes import cluster, fill, wait_healthy, wait_idle
+from goals import spread
+from lib import BINARY, NODES, ROOT, RUN_SECONDS_MAX, Dougong, Report, joined, record, run_bench
+from nodes import cluster, fill, wait_idle
+from shares import KEYS, SHARE, Rationed, Traffic, rate
 
 SLOTS = 16384
 SIZES_MB = (100, 1000)
 LOWER_MS_MAX = 100
 UPPER_MS_MAX = 1000
-NODE_COUNTS = (3, 6, 9)
-# The clients are those of one node.
-LOADS = (
-    Load("GET", "get", 200, 1, True),
-    Load("SET", "single", 200, 1, True),
-    Load("GET, pipeline 16", "get-16", 30, 1, True, each=16),
-    Load("SET, pipeline 16", "set-16", 30, 1, True, each=16),
+SIMULATOR = ROOT / "build/rates/dougong-rates"
+CONTROLS = 3
+SIMULATED_NODES = (3, 9, 24)
+# These are what is required, and the goal.
+WANTED_OF_24_NODES = (1.9, 2.6)
+WANTED_OF_16_GROUPS = (0.7, 0.9)
+
+
+class Row(NamedTuple):
+    name: str
+    traffic: Traffic
+    simulated: str  # the same load in the simulator
+    wanted: tuple[float, float]  # of nine nodes
+
+
+ROWS = (
+    Row("GET", Traffic("GET", 200, 1), "get", (2.6, 3)),
+    Row("SET", Traffic("SET", 200, 1), "set", (2.6, 3)),
+    Row("GET, pipeline 16", Traffic("GET", 30, 16), "get-pipeline", (1.3, 2)),
+    Row("SET, pipeline 16", Traffic("SET", 30, 16), "set-pipeline", (1.0, 1.5)),
+    Row("SET, pipeline 16, order by key", Traffic("SET", 30, 16, True), "set-by-key", (2.2, 3)),
 )
-TIMES_MIN = 1.8  # for nine nodes, without pipelines
-GROWTH_SECONDS_MAX = 180
-QUOTA_US, PERIOD_US = 2000, 40000
-# The nodes are twenty times slower than usual, so they need more patience.
-SLOWED = ("--election-timeout", "2000", "--request-timeout", "30000", "--io-threads", "1")
-QUICK = ("--split-after", "5s", "--spread-after", "2s")
+GROUP_ROWS = {row.name: row.simulated for row in ROWS if row.traffic.depth > 1} | {
+    "GET, 50 tasks on one connection": "get-shared",
+    "SET, 50 tasks on one connection": "set-shared",
+}
 
 
 # ---- the pause of a split ------------------------------------------------------------------------
@@ -105,109 +115,76 @@ def pause(options: argparse.Namespace) -> Report:
 # ---- more nodes ----------------------------------------------------------------------------------
 
 
-class Quota:
-    """A cgroup of version 1 or 2. It lies below our own, whose limits thus stay in force."""
-
-    def __init__(self, name: str) -> None:
-        self.is_v1 = Path("/sys/fs/cgroup/cpu/cpu.cfs_quota_us").exists()
-        lines = [line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()]
-        own = next(p for _, names, p in lines if ("cpu" if self.is_v1 else "") in names.split(","))
-        parent = Path("/sys/fs/cgroup", "cpu" if self.is_v1 else "", own.lstrip("/"))
-        self.path = parent / f"dougong-bench-{os.getpid()}-{name}"
-
-    def limit(self, is_limited: bool) -> None:
-        if self.is_v1:
-            (self.path / "cpu.cfs_period_us").write_text(str(PERIOD_US))
-            (self.path / "cpu.cfs_quota_us").write_text(str(QUOTA_US if is_limited else -1))
-        else:
-            (self.path / "cpu.max").write_text(f"{QUOTA_US if is_limited else 'max'} {PERIOD_US}")
+def head(title: str, *columns: str) -> Report:
+    names = [*columns, "Required", "Goal"]
+    return ["", f"| {title} | {' | '.join(names)} |", "|---|" + "---:|" * len(names)], []
 
 
-@contextmanager
-def quota(name: str) -> Iterator[Quota]:
-    with ExitStack() as stack:
-        made = Quota(name)
-        try:
-            made.path.mkdir()
-            stack.callback(made.path.rmdir)
-            made.limit(False)
-        except OSError as error:
-            raise RuntimeError(f"cannot give a node its share of a core: {error}") from error
-        yield made
-
-
-def wait_even(system: Dougong) -> int:
-    """Waits until groups are split, moved and led evenly. Returns their number."""
-    nodes = system.count
-    wait_healthy(system, nodes, GROWTH_SECONDS_MAX)
-    for _ in range(GROWTH_SECONDS_MAX):
-        system.wait_ready()  # A disk is judged by its last writes, and a slow one leads nothing.
-        (splits,), (healthy,) = system.values("STATUS", ["splits", "healthy"])
-        leaders = system.values("GROUPS", ["leader"])[0][1:]
-        is_even = max(Counter(leaders).values()) < len(leaders) / nodes + 1
-        is_split = nodes <= 5 or f"enough for {nodes} nodes" in splits
-        if is_split and is_even and healthy == "1":
-            return len(leaders)
-        time.sleep(1)
-    raise RuntimeError(f"{nodes} nodes do not come to rest: {splits}; leaders {leaders}")
-
-
-class Rationed:
-    """A cluster whose nodes have their quotas during a run, and catch up without them after it."""
-
-    def __init__(self, nodes: int, client: Client, stack: ExitStack) -> None:
-        # A cgroup can be removed only after its node has ended.
-        self.quotas = [stack.enter_context(quota(f"{nodes}-{n}")) for n in range(nodes)]
-        self.system = stack.enter_context(cluster(nodes, SLOWED + QUICK))
-        self.client = client
-        for own, server in zip(self.quotas, self.system.servers):
-            (own.path / "cgroup.procs").write_text(str(server.process.pid))
-        self.groups = wait_even(self.system)
-        client.load_dataset(self.system)
-
-    def rate(self, load: Load, seconds: float) -> float:
-        load = load._replace(clients=load.clients * self.system.count)
-        for own in self.quotas:
-            own.limit(True)
-        try:
-            figures, _ = self.client.timed(self.system, load, seconds)
-        finally:
-            for own in self.quotas:
-                own.limit(False)
-        self.system.settle()
-        print(f"{load.name} | {self.system.count} nodes: {figures.rate:.0f}/s", file=sys.stderr)
-        return figures.rate
+def judged(
+    name: str, what: str, rates: list[float], ratio: float, wanted: tuple[float, float]
+) -> Report:
+    is_met = round(ratio, 2) >= wanted[0]
+    cells = [name, *(f"{each:,.0f} /s" for each in rates)]
+    cells += [f"{ratio:.2f}" if is_met else f"**{ratio:.2f}**", *(f"≥ {n:g}" for n in wanted)]
+    missed = [] if is_met else [f"- {name}, {what}: {ratio:.2f}, at least {wanted[0]:g}"]
+    return [f"| {' | '.join(cells)} |"], missed
 
 
 def scale(options: argparse.Namespace) -> Report:
-    """The clusters take turns, as the machine's speed drifts. Three nodes are the unit."""
-    client, missed = Client(options.seconds), []
+    """Nine nodes take turns with the control: three clusters of three, which are loaded together.
+
+    Both have as many processes, clients and keys, so what it costs to share a machine cancels out.
+    """
+    rounds: dict[Row, list[tuple[float, float]]] = {row: [] for row in ROWS}
     with ExitStack() as stack:
-        clusters = [Rationed(nodes, client, stack) for nodes in NODE_COUNTS]
-        time.sleep(LULL_SECONDS)
-        for each in clusters:
-            each.system.settle()
-        heads = " | ".join(f"{c.system.count} nodes, {c.groups} groups" for c in clusters[1:])
-        lines = ["", f"| With {QUOTA_US / PERIOD_US:.0%} of a core each | 3 nodes | {heads} |"]
-        lines.append("|---|" + "---:|" * len(clusters))
-        for load in LOADS:
-            rounds = [
-                [each.rate(load, options.seconds) for each in clusters]
-                for _ in range(options.repeats)
-            ]
-            lines.append(f"| {load.name} | {statistics.median(r[0] for r in rounds):,.0f} /s |")
-            for at, each in enumerate(clusters[1:], 1):
-                gains = spread([rates[at] / rates[0] for rates in rounds])
-                nodes, gain = each.system.count, round(gains[1], 2)
-                record("gains", load=load.name, nodes=nodes, groups=each.groups, spread=gains)
-                lines[-1] += f" {gain:.2f} × |"
-            if load.each == 1 and gain < TIMES_MIN:
-                missed.append(f"- {load.name}, nine beside three: {gain:.2f}, at least {TIMES_MIN}")
-    return lines, missed
+        nine = Rationed(CONTROLS * NODES, KEYS, stack)
+        control = [Rationed(NODES, KEYS // CONTROLS, stack) for _ in range(CONTROLS)]
+        for row in ROWS * options.repeats:
+            of_three = rate(control, row.traffic, options.seconds) / CONTROLS
+            of_nine = rate([nine], row.traffic, options.seconds)
+            print(f"{row.name}: {of_three:.0f} and {of_nine:.0f} /s", file=sys.stderr)
+            rounds[row].append((of_three, of_nine))
+    title = f"With {SHARE:.0%} of a core each, for each CPU second"
+    reports = [head(title, "3 nodes", f"9 nodes, {nine.groups} groups", "Ratio")]
+    for row, pairs in rounds.items():
+        gains = spread([of_nine / of_three for of_three, of_nine in pairs])
+        rates = [statistics.median(side) for side in zip(*pairs)]
+        record("shares", load=row.name, rates=rates, spread=gains)
+        reports.append(judged(row.name, "9 nodes beside 3", rates, gains[1], row.wanted))
+    return joined(reports)
+
+
+def simulate(*words: object) -> list[dict[str, float]]:
+    """Returns the figures of each load among these arguments of the simulator."""
+    if not SIMULATOR.exists():
+        raise RuntimeError("the simulator is missing; run: make build-rates")
+    done = subprocess.run([str(SIMULATOR), *map(str, words)], capture_output=True, text=True)
+    if done.returncode != 0:
+        raise RuntimeError(f"the simulator has failed: {done.stdout[-300:]}{done.stderr[-300:]}")
+    lines = (line.rpartition(": ")[2].split() for line in done.stdout.splitlines())
+    return [{name: float(n) for name, n in (f.split("=") for f in fields)} for fields in lines]
+
+
+def simulated(_: argparse.Namespace) -> Report:
+    sizes = [simulate("--nodes", n, *(row.simulated for row in ROWS)) for n in SIMULATED_NODES]
+    reports = [head("Simulated", *(f"{n} nodes" for n in SIMULATED_NODES), "24 beside 9")]
+    for row, runs in zip(ROWS, zip(*sizes)):
+        rates = [run["rate"] for run in runs]
+        record("gains", load=row.name, nodes=SIMULATED_NODES, rates=rates)
+        ratio = rates[2] / rates[1]
+        reports.append(judged(row.name, "24 nodes beside 9", rates, ratio, WANTED_OF_24_NODES))
+    splits = [simulate("--groups", groups, *GROUP_ROWS.values()) for groups in (1, 16)]
+    reports.append(head("Simulated, 3 nodes", "1 group", "16 groups", "Ratio"))
+    for name, runs in zip(GROUP_ROWS, zip(*splits)):
+        rates = [run["rate"] for run in runs]
+        ratio = rates[1] / rates[0]
+        reports.append(judged(name, "16 groups beside one", rates, ratio, WANTED_OF_16_GROUPS))
+    return joined(reports)
 
 
 def measure(options: argparse.Namespace) -> Report:
-    return joined([part(options) for part in (pause, scale) if options.only in part.__name__])
+    parts = (pause, scale, simulated)
+    return joined([part(options) for part in parts if options.only in part.__name__])
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:

@@ -97,17 +97,15 @@ def tails(figure: Figure, records: Records) -> None:
 
 
 def gains(figure: Figure, records: Records) -> None:
-    """The first point is no measurement: three nodes are the unit."""
-    axes, counts = figure.subplots(), [3, *sorted({each["nodes"] for each in records})]
+    axes, counts = figure.subplots(), records[0]["nodes"]
     axes.plot(counts, [nodes / 3 for nodes in counts], ":", color=GREY, label="linear growth")
-    for load in dict.fromkeys(each["load"] for each in records):
-        spreads = (each["spread"] for each in records if each["load"] == load)
-        lows, medians, highs = zip([1, 1, 1], *spreads)
+    for each in records:
+        load, ratios = each["load"], [rate / each["rates"][0] for rate in each["rates"]]
         colour, marker = (BLUE, "o") if load.startswith("GET") else (ORANGE, "s")
-        line = "--" if "pipeline" in load else "-"
-        axes.plot(counts, medians, marker + line, color=colour, label=load)
-        axes.vlines(counts, lows, highs, colour, alpha=0.5)
-    axes.set(xticks=counts, xlabel="Nodes", ylabel="Rate relative to 3 nodes", ylim=(0, None))
+        line = "-." if "by key" in load else "--" if "pipeline" in load else "-"
+        axes.plot(counts, ratios, marker + line, color=colour, label=load)
+    axes.set(xticks=counts, xlabel="Simulated nodes", ylabel="Rate relative to 3 nodes")
+    axes.set_ylim(bottom=0)
     axes.legend(loc="center left", bbox_to_anchor=(1, 0.5), handlelength=3.5)
 
 

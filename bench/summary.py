@@ -4,11 +4,11 @@ import statistics
 from collections.abc import Iterable
 from typing import Any
 
-from growth import NODE_COUNTS, PERIOD_US, QUOTA_US
 from headline import GET, LONE, READS, SET, WRITES
 from lib import Dougong
 from plots import NAMES
 from rivals import DefaultRedis, Redis
+from shares import SHARE
 
 Result = dict[str, Any]
 # Rates that differ by less are called equal, since runs differ by as much.
@@ -89,24 +89,27 @@ def of_tails(result: Result) -> dict[str, str]:
     }
 
 
-def of_gains(result: Result) -> dict[str, str]:
-    gains = {(each["load"], each["nodes"]): each["spread"][1] for each in result["gains"]}
-    groups = {each["nodes"]: each["groups"] for each in result["gains"]}
-    loads, most = list(dict.fromkeys(load for load, _ in gains)), NODE_COUNTS[-1]
-    heads = ["Rate relative to 3 nodes", *(f"{n} nodes, {g} groups" for n, g in groups.items())]
-    rows = ([load, *(f"{gains[load, nodes]:.2f}" for nodes in groups)] for load in loads)
-    worst = min(loads, key=lambda load: gains[load, most])
+def of_gains(measured: Result, simulated: Result) -> dict[str, str]:
+    gains = {each["load"]: each["spread"][1] for each in measured["shares"]}
+    heads = ["Relative rate", "9 nodes beside 3", "The same, simulated", "24 beside 9, simulated"]
+    rows = []
+    for each in simulated["gains"]:
+        three, nine, most = each["rates"]
+        ratios = gains[each["load"]], nine / three, most / nine
+        rows.append([each["load"], *(f"{ratio:.2f}" for ratio in ratios)])
+    worst = min(gains, key=lambda load: gains[load])
     return {
         "gains": table(heads, rows),
-        "gain_get": f"{gains[GET.name, most]:.1f}",
-        "gain_set": f"{gains[SET.name, most]:.1f}",
+        "gain_get": f"{gains[GET.name]:.1f}",
+        "gain_set": f"{gains[SET.name]:.1f}",
         "worst_load": f'"{worst}"',
-        "worst_gain": speed(gains[worst, most]),
-        "share": f"{100 * QUOTA_US / PERIOD_US:g} %",
+        "worst_gain": speed(gains[worst]),
+        "share": f"{100 * SHARE:g} %",
     }
 
 
 def summary(results: dict[str, Result]) -> dict[str, str]:
-    values = of_rates(results["headline"]) | of_tails(results["tail"]) | of_gains(results["growth"])
+    values = of_rates(results["headline"]) | of_tails(results["tail"])
+    values |= of_gains(results["growth"], results["simulated"])
     cores = results["headline"]["facts"]["machine"].split(", ")[-3]
     return values | {"cores": cores}
