@@ -11,14 +11,12 @@
 #define LATENCY_US_MAX 90u /* A hop takes 50 µs on average. */
 #define REST_US (2 * SECOND_US)
 
-/* README.md says how these were fitted. */
+/* sim/README.md says how these were fitted. Polls and bytes are only counted. */
 static struct sim_prices prices = {
-    .cpu_ps[SIM_COST_BLOCK] = 2000,
-    .cpu_ps[SIM_COST_POLL] = 2000000,
-    .cpu_ps[SIM_COST_READ] = 2000000,
-    .cpu_ps[SIM_COST_WRITE] = 6000000,
-    .cpu_ps[SIM_COST_BYTE] = 300,
-    .cpu_ps[SIM_COST_SYNC] = 20000000,
+    .cpu_ps[SIM_COST_BLOCK] = 3100,
+    .cpu_ps[SIM_COST_READ] = 6600000,
+    .cpu_ps[SIM_COST_WRITE] = 14500000,
+    .cpu_ps[SIM_COST_SYNC] = 80000000,
 };
 
 static const char *const cost_names[SIM_COST_COUNT] =
