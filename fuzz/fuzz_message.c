@@ -69,11 +69,25 @@ static void check_read_index(struct bytes input)
     mem_free(items);
 }
 
+static void check_sync(struct bytes input)
+{
+    struct message_route route;
+    struct message_sync m;
+    if (message_sync_decode(input, &route, &m) != STATUS_OK) {
+        return;
+    }
+    struct buf again = buf_empty(input.size);
+    message_sync_encode(&route, &m, &again);
+    ensure(bytes_equal(buf_bytes(&again), input));
+    buf_deinit(&again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct message_entries entries;
     check_message(bytes_of(data, size), &entries);
     check_probe(bytes_of(data, size));
     check_read_index(bytes_of(data, size));
+    check_sync(bytes_of(data, size));
     return 0;
 }

@@ -36,6 +36,8 @@ enum internal_trait {
     TRAIT_NEEDS_FREE_KEYS = 1 << 2, /* It has no effect if it meets a lock at apply (TXN-3). */
     TRAIT_IN_GROUP_0 = 1 << 3,      /* A gateway may also send it to the metadata group. */
     TRAIT_ANY_RANGE = 1 << 4,       /* It runs whatever its range version is. */
+    /* It changes what the leader admits, so only the leader answers it (EARLY-5). */
+    TRAIT_AWAITS_LEADER = 1 << 5,
     /* Every command with a handler has these. */
     TRAITS_ORDINARY = TRAIT_NEEDS_SPACE | TRAIT_QUEUES | TRAIT_NEEDS_FREE_KEYS,
 };

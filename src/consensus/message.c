@@ -10,6 +10,7 @@
 
 #define MESSAGE_VERSION 1u
 #define ENTRY_HEADER_BYTES 16u
+#define SYNC_BYTES 48u
 #define READ_ROUND_HEADER_BYTES 16u
 #define READ_ROUND_ITEM_BYTES 26u
 #define READ_INDEX_HEADER_BYTES 24u
@@ -272,6 +273,37 @@ enum status message_fragment_decode(struct bytes bytes,
     }
     *out_route = h.route;
     *out_fragment = fragment;
+    return STATUS_OK;
+}
+
+/* ---- sync reports ---------------------------------------------------------------------------- */
+
+void message_sync_encode(const struct message_route *route,
+                         const struct message_sync *m,
+                         struct buf *out)
+{
+    struct encoder e = encoder_append(out, SYNC_BYTES);
+    message_header_encode(&e, MESSAGE_SYNC, (struct message_header){*route, (uint8_t)m->type, 0});
+    encode_u64(&e, m->term);
+    encode_u64(&e, m->index);
+    encode_u64(&e, m->durable);
+}
+
+enum status message_sync_decode(struct bytes bytes,
+                                struct message_route *out_route,
+                                struct message_sync *out)
+{
+    struct decoder d = decoder_of(bytes);
+    struct message_header h = message_header_decode(&d, MESSAGE_SYNC);
+    struct message_sync m = {.type = (enum sync_type)h.type, .term = decode_u64(&d)};
+    m.index = decode_u64(&d);
+    m.durable = decode_u64(&d);
+    if (!decoder_is_done(&d) || h.flags != 0 || h.type < SYNC_REPORT || h.type > SYNC_RECALLED ||
+        (h.type != SYNC_RECALLED && m.durable != 0)) {
+        return STATUS_MALFORMED;
+    }
+    *out_route = h.route;
+    *out = m;
     return STATUS_OK;
 }
 

@@ -68,6 +68,27 @@ MUST_CHECK enum status message_fragment_decode(struct bytes bytes,
                                                struct message_route *out_route,
                                                struct message_fragment *out_fragment);
 
+/* These numbers are on the wire, so the list is append-only. */
+enum sync_type {
+    SYNC_REPORT = 1,   /* The leader has synced up to the index, and the two are a majority. */
+    SYNC_RECALL = 2,   /* It takes its reports back. None was above the index. */
+    SYNC_RECALLED = 3, /* The follower has forgotten them, and echoes that index. */
+};
+
+struct message_sync {
+    enum sync_type type;
+    uint64_t term;
+    uint64_t index;
+    uint64_t durable; /* RECALLED: the follower's last durable entry; otherwise 0 */
+};
+void message_sync_encode(const struct message_route *route,
+                         const struct message_sync *m,
+                         struct buf *out);
+/* Decodes a MESSAGE_SYNC, or returns MALFORMED. */
+MUST_CHECK enum status message_sync_decode(struct bytes bytes,
+                                           struct message_route *out_route,
+                                           struct message_sync *out);
+
 /*
  * In a read round, an item asks a voter whether the group is still in this term. In a READ_INDEX
  * request, it says that the sender follows the receiver in this term and wants a read index.
@@ -94,8 +115,8 @@ struct message_read_round_item message_read_round_item(struct bytes bytes, uint3
 /* This is the answer to a READ_INDEX request for one group. */
 struct message_read_index_item {
     struct message_read_round_item question; /* the item of the request, unchanged */
-    uint64_t index;                          /* index of a committed entry */
-    uint64_t term;                           /* term of that entry */
+    uint64_t index;                          /* index of a committed or reported entry */
+    uint64_t term;                           /* its term, or 0 if it is only reported */
 };
 /* Encodes the answer to request `number`. clock_ms is the leader's cluster time. */
 void message_read_index_encode(uint64_t number,

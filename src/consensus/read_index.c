@@ -23,6 +23,7 @@ struct question {
     struct message_read_round_item item;
     uint64_t number;
     uint64_t round;      /* read round that must be confirmed first, or 0 */
+    uint64_t index;      /* the read index at its arrival; 0 for a subscription */
     uint64_t index_next; /* A subscription is answered again when this is committed. */
     uint32_t answers;
 };
@@ -207,8 +208,23 @@ static void keep(struct read_index_group *g,
     }
     struct question *q = mem_alloc_zero(sizeof *q);
     *q = (struct question){.item = *item, .number = number, .round = round};
+    q->index = number != READ_INDEX_SUBSCRIPTION ? replica_read_index(g->replica) : 0;
     list_append(&g->waiting, &q->link);
     g->waiting_count++;
+}
+
+/* Names an entry that covers all that any replica may have applied, if it can yet (EARLY-3). */
+static bool name_entry(struct read_index_group *g, struct message_read_index_item *answer)
+{
+    if (!replica_read_point(g->replica, &answer->index, &answer->term)) {
+        return false;
+    }
+    if (answer->index >= replica_read_index(g->replica)) {
+        return true;
+    }
+    answer->index = replica_read_index(g->replica);
+    answer->term = 0;
+    return replica_report_read_index(g->replica, answer->question.sender);
 }
 
 /* Fills *out_answer and returns true, or returns false if the request was queued or dropped. */
@@ -226,7 +242,7 @@ static bool answer(struct read_index_group *g,
         }
         return false;
     }
-    if (!replica_read_point(g->replica, &out_answer->index, &out_answer->term)) {
+    if (!name_entry(g, out_answer)) {
         keep(g, number, item, 0);
         return false;
     }
@@ -293,8 +309,10 @@ void read_index_advanced(struct read_index *x, struct read_index_group *g)
     list_each_safe(link, &g->waiting) {
         struct question *q = container_of(link, struct question, link);
         struct message_read_index_item *a = &x->answers[0];
+        q->index = MIN(q->index, replica_read_index(g->replica));
         if (q->round <= replica_confirmed(g->replica) &&
-            replica_read_point(g->replica, &a->index, &a->term) && a->index >= q->index_next) {
+            replica_read_point(g->replica, &a->index, &a->term) &&
+            a->index >= MAX(q->index, q->index_next)) {
             a->question = q->item;
             send_answers(x, replica_node(q->item.sender), q->number, 1);
             q->index_next = a->index + 1;

@@ -307,6 +307,7 @@ void replica_durable(struct replica *r, uint64_t batch)
     if (r->index_durable > before) {
         r->log_since_ms = replica_now_ms(r);
         s = engine_persisted(r->engine, replica_now_ms(r), r->index_durable);
+        replica_report_sync(r);
     }
     replica_log_entries(r);
     replica_settle(r, s);
@@ -474,7 +475,8 @@ bool replica_is_writing(const struct replica *r)
 
 uint64_t replica_read_index(const struct replica *r)
 {
-    return MAX(r->index_commit, r->noop);
+    uint64_t index = MAX(r->index_commit, r->noop);
+    return MAX(index, replica_reported_index(r));
 }
 
 bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_round)

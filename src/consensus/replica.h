@@ -72,6 +72,10 @@ struct replica_events {
      * reads may run once replica_applied() >= index. clock_ms is the leader's cluster time.
      */
     void (*read_index)(void *owner, uint64_t question, uint64_t index, uint64_t clock_ms);
+    /* This follower has applied entries that its leader may not know to be committed yet. */
+    void (*applied_early)(void *owner);
+    /* replica_read_index may have fallen, and is enough for the reads that wait (EARLY-4). */
+    void (*read_index_fell)(void *owner);
 };
 
 struct replica_options {
@@ -84,6 +88,9 @@ struct replica_options {
     uint64_t log_bytes_max;  /* log backlog above which no entries are added; 0: the default */
     uint64_t pinned_bytes;   /* limit of the memory for pinned entries; 0: the default */
     uint64_t missed_bytes;   /* memory up to which entries stay for members that lack them */
+    /* Returns the distance to a node, or 0. If this is NULL, no follower commits early. */
+    uint32_t (*round_trip_ms)(const void *network, uint32_t node);
+    const void *network;
 };
 
 #define REPLICA_TRAILING_BYTES_DEFAULT (4u * MIB)
@@ -268,6 +275,15 @@ void replica_receive(struct replica *r,
 void replica_receive_fragment(struct replica *r,
                               const struct message_route *route,
                               const struct message_fragment *fragment);
+/* Handles a decoded MESSAGE_SYNC for this group. */
+void replica_receive_sync(struct replica *r,
+                          const struct message_route *route,
+                          const struct message_sync *m);
+/*
+ * Tells a leader that this node has sent it a write. Returns true if that node's replica will
+ * probably commit it early. All nodes must understand LEVEL_PIPELINES.
+ */
+bool replica_note_writer(struct replica *r, uint32_t node);
 
 /*
  * Proposes one entry and returns its index. Returns 0 and does nothing if the replica does not
@@ -301,7 +317,7 @@ uint64_t replica_ask_index(struct replica *r);
 bool replica_can_ask_index(const struct replica *r);
 /* Makes a follower hear of the next commits at once, instead of with the next append. */
 void replica_subscribe_to_commits(struct replica *r);
-/* Returns the highest index that such an answer has named. It is committed, but may not be here. */
+/* Returns the highest index that an answer or a sync report has shown to be committed. */
 uint64_t replica_told_index(const struct replica *r);
 
 bool replica_is_leader(const struct replica *r);
@@ -335,6 +351,8 @@ void replica_read_rounds_advanced(struct replica *r);
  * lead, or if the entries that it had when it was elected are not all committed yet (READ-2).
  */
 bool replica_read_point(const struct replica *r, uint64_t *out_index, uint64_t *out_term);
+/* Lets that follower commit up to the read index by itself, or returns false if it cannot. */
+bool replica_report_read_index(struct replica *r, uint64_t replica_id);
 /* Gives a follower its leader's answer to a read-index request. */
 void replica_read_index_told(struct replica *r,
                              uint64_t question,

@@ -39,7 +39,7 @@ void replica_read_index_told(struct replica *r,
     if (r->is_stopped || r->engine == NULL) {
         return;
     }
-    if (index > r->told_index) {
+    if (index > r->told_index && term != 0) {
         r->told_index = index;
         r->told_term = term;
     }

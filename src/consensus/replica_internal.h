@@ -89,6 +89,28 @@ struct transfer {
     uint64_t since_ms;
 };
 
+/* A follower and its leader are a majority only if at most so many followers vote. */
+#define EARLY_FOLLOWERS_MAX 2u
+
+struct early_follower {
+    uint64_t id;              /* 0: none */
+    uint64_t reported;        /* Invariant: it commits no later entry by itself. */
+    uint64_t writes_until_ms; /* It gets sync reports until then. */
+};
+
+/* This is the state of early commits (replica_early.c). A change of leadership clears it. */
+struct early_commit {
+    /* A leader keeps these. */
+    struct early_follower followers[EARLY_FOLLOWERS_MAX];
+    uint64_t progress_index; /* The commit index has stood here, below a report, since then. */
+    uint64_t progress_ms;
+    uint64_t recalled; /* Nothing is reported until this entry is committed, nor before then. */
+    uint64_t resume_ms;
+    /* A follower keeps the last report. */
+    uint64_t leader_synced;
+    uint64_t leader_term;
+};
+
 struct replica {
     struct env *env;
     struct log *log;
@@ -172,9 +194,10 @@ struct replica {
     uint64_t leader_told;
     struct round_group round;
     struct read_index_group questions;
-    /* This is the newest entry that a leader named as a read index, or 0. It is committed. */
+    /* This is the newest entry that a read index or a sync report has shown to be committed. */
     uint64_t told_index;
     uint64_t told_term;
+    struct early_commit early;
     struct transfer transfer;
 
     struct list deferred; /* struct deferred_message, by batch */
@@ -274,6 +297,16 @@ MUST_CHECK enum status replica_install_end(struct replica *r, struct error *erro
 
 /* Returns the highest index known to be committed, from the engine or from a read index. */
 uint64_t replica_known_commit(const struct replica *r);
+
+/* ---- replica_early.c: commits that a follower sees first ------------------------------------- */
+
+/* Returns the last entry that a follower of this leader may commit by itself. */
+uint64_t replica_reported_index(const struct replica *r);
+/* Tells the followers whose nodes write how far this leader has synced. */
+void replica_report_sync(struct replica *r);
+void replica_recall_if_stuck(struct replica *r);
+/* Notes as committed what both this follower and its leader have synced. */
+void replica_commit_early(struct replica *r);
 
 /* ---- replica_pull.c: large entries from a leader --------------------------------------------- */
 

@@ -372,6 +372,7 @@ static void tell_leadership(struct replica *r)
         if (is_leader || r->is_told_leader) {
             read_rounds_reset(&r->round);
             read_index_reset(&r->questions);
+            r->early = (struct early_commit){0};
             r->is_told_leader = is_leader;
             r->events->leadership(r->owner, is_leader);
         }
@@ -443,6 +444,7 @@ void replica_settle(struct replica *r, enum status status)
     while (status == STATUS_OK && !r->env->is_halted) {
         tell_leadership(r);
         replica_transfer_check(r);
+        replica_commit_early(r);
         if (can_apply(r)) {
             status = replica_apply_up_to(r, index_ready(r));
             status = status == STATUS_NOT_CACHED ? STATUS_OK : status;
@@ -465,9 +467,13 @@ void replica_settle(struct replica *r, enum status status)
         return;
     }
     arm_timer(r);
+    replica_recall_if_stuck(r);
     read_index_advanced(r->read_index, &r->questions);
     if (r->index_applied > applied) {
         r->events->advanced(r->owner);
+        if (applied < r->early.leader_synced) {
+            r->events->applied_early(r->owner);
+        }
     }
 }
 

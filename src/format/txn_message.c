@@ -337,7 +337,8 @@ static bool write_answer(struct view *view, struct buf *out, const struct txn_an
     struct encoder e = encoder_append(out, ANSWER_BYTES);
     encode_u8(&e, (uint8_t)a->state);
     encode_u8(&e, a->is_watched);
-    encode_zeros(&e, 2);
+    encode_u8(&e, a->has_traces);
+    encode_zeros(&e, 1);
     encode_u32(&e, a->reply_count);
     encode_u64(&e, a->prepared);
     encode_u32(&e, (uint32_t)a->replies.size);
@@ -395,7 +396,8 @@ enum status txn_answer_read(struct bytes reply, struct txn_answer *out_answer)
     struct decoder d = decoder_of(reply);
     struct txn_answer a = {.state = (enum txn_state)decode_u8(&d)};
     a.is_watched = decode_bool(&d);
-    decoder_require(&d, a.state <= TXN_STATE_FINISHED && decode_zeros(&d, 2));
+    a.has_traces = decode_bool(&d);
+    decoder_require(&d, a.state <= TXN_STATE_FINISHED && decode_zeros(&d, 1));
     a.reply_count = decode_u32(&d);
     a.prepared = decode_u64(&d);
     struct decoder sizes = decoder_of(decode_bytes(&d, 4 * sizeof(uint32_t)));

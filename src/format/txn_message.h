@@ -188,6 +188,7 @@ MUST_CHECK enum status txn_look_read(struct bytes argument, struct txn_look *out
 struct txn_answer {
     enum txn_state state;
     bool is_watched;      /* NO_COMPARE: a key that the client watches differs */
+    bool has_traces;      /* A remembered answer of scripts is as whole as the first (EARLY-5). */
     uint64_t prepared;    /* CLOSE: prepared transactions of the closed start numbers */
     uint32_t reply_count; /* RESP values in `replies`; for NO_ERROR just the error */
     struct bytes replies;

@@ -109,6 +109,8 @@ struct node_options {
     uint32_t down_ms;    /* Tests let a node count as down after this absence; 0: the default */
     uint32_t piece_keys; /* Tests make transactions large from so few keys on; 0: the default */
     uint32_t step_work;  /* Tests make commands pause after this little work; 0: the default */
+    /* Tests add this to each measured round trip, to force early commits or to rule them out. */
+    int32_t feigned_distance_ms;
     /* Tests are shown what each replica does to named locks. It must not call the node. */
     void (*lock_seen)(struct env *env, uint32_t group, const struct lock_notice *notice);
     /* Likewise, they are shown each object just before it is evicted. */
@@ -131,6 +133,7 @@ struct node_group {
     uint32_t leader; /* node number; 0: unknown */
     uint64_t last_index;
     uint64_t commit_index;
+    uint64_t read_index; /* of a read that would arrive at this leader now */
     uint64_t applied_index;
     uint64_t synced_index; /* the state up to here is durable without the log */
     uint64_t replica_id;
@@ -239,6 +242,8 @@ bool node_is_out_of_space(const struct node *node);
 bool node_is_spent(const struct node *node);
 /* Returns the number of client reads that this node has answered as a follower. */
 uint64_t node_reads_followed(const struct node *node);
+/* Counts the writes that it has answered before their leaders (EARLY-5). */
+uint64_t node_answered_early(const struct node *node);
 /* Returns the node's waiters and queues (wait/waits.h). */
 const struct waits *node_waits(const struct node *node);
 

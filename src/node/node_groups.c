@@ -20,6 +20,21 @@ static void on_leader_changed(void *owner, uint32_t group)
     }
 }
 
+static void on_applied_early(void *owner, uint32_t group)
+{
+    struct node *node = owner;
+    if (node->router != NULL && group < node_groups(node)) {
+        router_applied_early(node->router, group);
+    }
+}
+
+static uint32_t round_trip_ms(const void *network, uint32_t number)
+{
+    const struct node *node = network;
+    int32_t ms = (int32_t)clock_round_trip_ms(&node->cluster.clock, number);
+    return (uint32_t)MAX(ms + node->options.feigned_distance_ms, 0);
+}
+
 static enum shard_space space_of(void *owner, uint32_t group)
 {
     const struct node *node = owner;
@@ -99,6 +114,7 @@ void node_create_group(struct node *node, uint16_t number, uint32_t placed)
         .slot_first = range.first,
         .slot_end = range.end,
         .leader_changed = on_leader_changed,
+        .applied_early = on_applied_early,
         .space = space_of,
         .key_changed = node_key_changed,
         .lock_notice = node_lock_notice,
@@ -131,6 +147,8 @@ void node_create_group(struct node *node, uint16_t number, uint32_t placed)
         .election_timeout_ms = election_ms,
         .heartbeat_ms = election_ms / NODE_HEARTBEATS,
         .log_bytes_max = 2 * disk_log_bytes_max(&node->disk), /* Followers lag, so they get more. */
+        .round_trip_ms = round_trip_ms,
+        .network = node,
     };
     group->shard = shard_create(node->env, &node->store, &node->stats, &shard_options);
     group->replica = replica_create(node->env,

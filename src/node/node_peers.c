@@ -82,6 +82,19 @@ static enum status receive_fragment(struct node *node, uint32_t from, struct byt
     return STATUS_OK;
 }
 
+static enum status receive_sync(struct node *node, uint32_t from, struct bytes message)
+{
+    struct message_route route;
+    struct message_sync m;
+    if (message_sync_decode(message, &route, &m) != STATUS_OK || !is_known(node, from, &route)) {
+        return STATUS_MALFORMED;
+    }
+    if (node->groups[route.group].replica != NULL) {
+        replica_receive_sync(node->groups[route.group].replica, &route, &m);
+    }
+    return STATUS_OK;
+}
+
 static enum status receive_snapshot(struct node *node, uint32_t from, struct bytes message)
 {
     if (node->snapshots == NULL) {
@@ -119,6 +132,8 @@ static enum status receive(struct node *node, uint32_t from, struct bytes messag
         return receive_raft(node, from, message);
     case MESSAGE_FRAGMENT:
         return receive_fragment(node, from, message);
+    case MESSAGE_SYNC:
+        return receive_sync(node, from, message);
     case MESSAGE_READ_ROUND:
     case MESSAGE_READ_ROUND_RESULT:
         return read_rounds_received(node->rounds, from, message);

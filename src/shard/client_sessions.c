@@ -264,6 +264,14 @@ void client_sessions_close(struct client_sessions *d, uint32_t node, uint32_t st
     (void)client_sessions_judge(d, &next, 0, &none);
 }
 
+uint64_t client_sessions_newest(const struct client_sessions *d,
+                                uint32_t node,
+                                uint32_t start_number)
+{
+    const struct gateway *g = gateway_find(d, node);
+    return g != NULL && g->start_number == start_number ? g->newest : 0;
+}
+
 bool client_sessions_find(const struct client_sessions *d,
                           const struct request_id *id,
                           struct bytes *out_reply)

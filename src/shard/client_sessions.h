@@ -45,6 +45,10 @@ enum client_sessions_verdict client_sessions_judge(struct client_sessions *d,
                                                    struct bytes *out_reply);
 /* Drops the gateway's records up to this start number. No such request executes any more. */
 void client_sessions_close(struct client_sessions *d, uint32_t node, uint32_t start_number);
+/* Returns a sequence above which no request of this start of the gateway is EXECUTED. */
+uint64_t client_sessions_newest(const struct client_sessions *d,
+                                uint32_t node,
+                                uint32_t start_number);
 /* Returns true if the request is EXECUTED, with out_reply as above. It changes nothing. */
 bool client_sessions_find(const struct client_sessions *d,
                           const struct request_id *id,

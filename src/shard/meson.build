@@ -10,6 +10,7 @@ shard_lib = static_library(
         'apply/ahead.c',
         'apply/apply.c',
         'apply/changes.c',
+        'apply/early.c',
         'apply/fetch.c',
         'apply/turn.c',
         'apply/walk.c',

@@ -184,6 +184,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
         return;
     }
     r->write.id = c.head.request;
+    (void)shard_note_writer(s, &c.head.request);
     cut_hold_submit(s, c.command);
     if (admission_is_needed(s)) {
         admission_submit(s, r);
@@ -201,6 +202,18 @@ static void on_advanced(void *owner)
     shard_run_reads(owner);
     shard_follow_run(owner);
     script_queue_deliver(owner);
+}
+
+static void on_applied_early(void *owner)
+{
+    struct shard *s = owner;
+    s->options.applied_early(s->options.owner, s->options.group);
+}
+
+static void on_read_index_fell(void *owner)
+{
+    shard_lower_read_indexes(owner);
+    script_queue_wake(owner);
 }
 
 static void on_leadership(void *owner, bool is_leader)
@@ -286,6 +299,8 @@ const struct replica_events *shard_replica_events(void)
         .leadership = on_leadership,
         .leader_changed = on_leader_changed,
         .read_index = shard_follow_told,
+        .applied_early = on_applied_early,
+        .read_index_fell = on_read_index_fell,
     };
     return &events;
 }

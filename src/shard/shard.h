@@ -132,6 +132,8 @@ struct shard_options {
     uint32_t slot_end;
     /* This callback runs when this node learns of a change of leader. It may be NULL. */
     void (*leader_changed)(void *owner, uint32_t group);
+    /* This follower has applied entries before its leader; see shard_early_reply. */
+    void (*applied_early)(void *owner, uint32_t group);
     /* Reports disk space, so that writes that do not fit are refused. NULL means always enough. */
     enum shard_space (*space)(void *owner, uint32_t group);
     /*
@@ -219,6 +221,17 @@ void shard_submit(struct shard *s, struct shard_request *r);
  * submitting a read with may_follow.
  */
 bool shard_can_follow(const struct shard *s);
+
+/* Returns a sequence above which no request of this start of a gateway has been applied here. */
+uint64_t shard_newest_executed(const struct shard *s, uint32_t node, uint32_t start_number);
+/*
+ * Returns true if this replica has applied the request, and its reply can stand for the leader's.
+ * The reply is borrowed until the next entry is applied.
+ */
+bool shard_early_reply(const struct shard *s,
+                       const struct command *command,
+                       const struct request_id *id,
+                       struct bytes *out_reply);
 
 /* A rider is a small, validated read of keys that shares the read index of another (READ-9). */
 struct shard_rider {

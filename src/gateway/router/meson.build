@@ -5,6 +5,7 @@ router_lib = static_library(
         'by_key.c',
         'check_forwarded.c',
         'cluster_scan.c',
+        'early.c',
         'fan_out.c',
         'forward_message.c',
         'give_up.c',

@@ -288,6 +288,8 @@ void router_connected(struct router *r, uint32_t node);
 void router_disconnected(struct router *r, uint32_t node);
 /* Reports that a group's leader or term has changed, so that waiting requests are retried. */
 void router_leader_changed(struct router *r, uint32_t group);
+/* Implements shard_options.applied_early. */
+void router_applied_early(struct router *r, uint32_t group);
 /* Reports what a node says about leading a group. A settled replica here knows better. */
 void router_note_leader(struct router *r, uint32_t group, uint32_t node, bool leads);
 /* Reports that the slot table has a further split of this group. */

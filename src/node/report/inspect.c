@@ -65,6 +65,7 @@ void node_group(const struct node *node, uint32_t number, struct node_group *out
         .leader = replica_node(replica_leader(r)),
         .last_index = replica_last_index(r),
         .commit_index = replica_commit_index(r),
+        .read_index = replica_read_index(r),
         .applied_index = replica_applied(r),
         .synced_index = replica_synced_index(r),
         .replica_id = replica_id(r),
@@ -156,6 +157,11 @@ void node_each_txn(const struct node *node,
     if (node->txn != NULL) {
         txn_each_own(node->txn, fn, ctx);
     }
+}
+
+uint64_t node_answered_early(const struct node *node)
+{
+    return node->stats.requests_answered_early;
 }
 
 uint64_t node_reads_followed(const struct node *node)

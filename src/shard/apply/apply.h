@@ -48,6 +48,10 @@ void shard_apply_cancel(struct shard *s);
 /* Implements replica_events.apply. */
 MUST_CHECK enum status shard_apply(void *owner, uint64_t index, struct bytes entry);
 
+/* ---- early.c --------------------------------------------------------------------------------- */
+/* Notes a request for the log. Returns true if its gateway will probably answer it early. */
+bool shard_note_writer(struct shard *s, const struct request_id *id);
+
 /* ---- turn.c ---------------------------------------------------------------------------------- */
 /* The shards of a node read no further ahead in a turn after this time. */
 #define SHARD_AHEAD_US 3000u

@@ -534,6 +534,15 @@ void shard_run_reads(struct shard *s)
     }
 }
 
+void shard_lower_read_indexes(struct shard *s)
+{
+    uint64_t index = replica_read_index(s->replica);
+    list_each(link, &s->reads->queue) {
+        request_of(link)->read.index = MIN(request_of(link)->read.index, index);
+    }
+    shard_run_reads(s);
+}
+
 void shard_submit_read(struct shard *s, struct shard_request *r)
 {
     r->changed_at = VERSION_UNKNOWN;

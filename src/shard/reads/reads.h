@@ -14,6 +14,8 @@
 void shard_submit_read(struct shard *s, struct shard_request *r);
 /* Runs the reads that are ready after an entry was applied or a read round was confirmed. */
 void shard_run_reads(struct shard *s);
+/* Lets no read wait for more than one that arrives now, and runs those that are ready then. */
+void shard_lower_read_indexes(struct shard *s);
 /* Resets the budgets of a turn. */
 void shard_end_turn(struct shard *s);
 /* Continues a read whose fetch or copy has finished. */

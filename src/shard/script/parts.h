@@ -55,6 +55,7 @@ struct script_job {
     uint64_t deadline_us; /* Its gateway has given up by then. */
     uint64_t index;       /* read index */
     uint64_t refresh;     /* It waits for this refresh of the libraries, unless that is 0. */
+    uint64_t committed;   /* the commit index at its arrival */
     uint64_t round;       /* An answer that is not logged waits for this read round. */
     uint64_t proposal;    /* has its outcome, once that is logged */
     struct buf keys;      /* as txn_key_append writes them: declared, then found by earlier runs */
@@ -71,6 +72,14 @@ struct script_job {
     bool is_reading; /* No command of the body can write. */
     bool needs_task; /* A run has had to pause. */
 };
+
+/* Returns true if the state here may lack a write that was acknowledged before the job arrived. */
+static inline bool script_job_may_miss_writes(const struct script_job *job)
+{
+    const struct replica *replica = job->shard->replica;
+    return replica_applied(replica) < job->index &&
+           replica_applied(replica) < replica_read_index(replica);
+}
 
 /* A batch runs jobs one after the other on one write set, and collects their outcomes. */
 struct script_batch {

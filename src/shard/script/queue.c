@@ -191,6 +191,7 @@ static struct script_job *job_create(struct shard *s, const struct request_id *i
     job->shard = s;
     job->id = *id;
     job->index = replica_read_index(s->replica);
+    job->committed = replica_commit_index(s->replica);
     job->ticket = ++s->script_ticket;
     job->deadline_us = env_now_us(s->env) + timeout_ms * 1000;
     buf_init(&job->keys, BUF_UNBOUNDED);
@@ -421,12 +422,24 @@ static bool awaits_room(struct shard *s, const struct script_job *job)
            admission_holds_script(s, job->ticket, job->awaited_bytes);
 }
 
+/*
+ * Waiting for what only a follower knows to be committed would cost a round trip. So a short job
+ * runs at once if the log can check it instead (EARLY-6).
+ */
+static bool has_its_state(const struct shard *s, const struct script_job *job)
+{
+    return !script_job_may_miss_writes(job) ||
+           (job->committed <= replica_applied(s->replica) && replica_is_settled(s->replica) &&
+            !job->needs_task && shard_space(s) == SHARD_SPACE_ENOUGH &&
+            !loading_shuts_out(&s->state.load));
+}
+
 /* Commands must be applied at the level at which they have run. */
 static bool is_ready(struct shard *s, const struct script_job *job)
 {
     return s->state.level >= LEVEL_SCRIPTS && s->raise.proposal <= s->proposals.applied &&
-           job->index <= replica_applied(s->replica) && job->request->read.fetch == NULL &&
-           !awaits_room(s, job) && script_keys_are_free(s, job);
+           has_its_state(s, job) && job->request->read.fetch == NULL && !awaits_room(s, job) &&
+           script_keys_are_free(s, job);
 }
 
 /* Each group runs at least one script in a turn, so that none starves. */

@@ -610,14 +610,19 @@ static bool must_log(const struct run *r)
 
 /*
  * Returns the reply for the client session table, which is empty if it is too large. Traces are
- * left out, so that watching a script neither loses its reply nor makes the log grow.
+ * left out, so that watching a script neither loses its reply nor makes the log grow. They stay if
+ * they fit and the gateway is to take its reply from there.
  */
 static struct bytes reply_to_remember(const struct run *r)
 {
     struct txn_answer a = r->answer;
     struct bytes reply = buf_bytes(&r->job->reply);
+    a.has_traces = shard_note_writer(r->batch->shard, &r->job->id) &&
+                   reply.size <= (size_t)CLIENT_SESSION_REPLY_BYTES_MAX;
     if (a.state == TXN_STATE_COMMITTED) {
-        a.replies = buf_bytes(&r->batch->untraced);
+        if (!a.has_traces) {
+            a.replies = buf_bytes(&r->batch->untraced);
+        }
         exec_answer(&r->batch->remembered, &a);
         reply = buf_bytes(&r->batch->remembered);
     }
@@ -691,6 +696,7 @@ enum script_verdict script_run(struct script_batch *b,
         .job = job,
         .number = ++b->runs,
         .seed = env_random(b->shard->env),
+        .needs_check = script_job_may_miss_writes(job),
     };
     r.runner.is_out_of_memory = admission_is_limited(b->shard, job->pass) ? is_out_of_memory : NULL;
     job->awaited_bytes = 0;

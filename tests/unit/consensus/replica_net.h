@@ -11,7 +11,7 @@
 #include "fake_env.h"
 #include "harness.h"
 
-#define NODES_MAX 3u
+#define NODES_MAX 4u
 #define GROUP 5u
 #define DIR "log"
 #define SEGMENT_BYTES (256u * KIB)
@@ -76,8 +76,11 @@ struct node {
     unsigned leadership_calls;
     unsigned leader_calls;
     unsigned advanced_calls;
-    uint64_t answered; /* this follower's newest answered request */
-    uint64_t point;    /* the read index in that answer */
+    unsigned early_calls;
+    unsigned fell_calls;
+    uint32_t round_trip_ms; /* from any other node */
+    uint64_t answered;      /* this follower's newest answered request */
+    uint64_t point;         /* the read index in that answer */
 };
 
 struct world {
@@ -164,6 +167,13 @@ static inline void node_receive(struct node *n, uint32_t from, struct bytes byte
         struct message_fragment fragment;
         CHECK_EQ(message_fragment_decode(bytes, &route, &fragment), STATUS_OK);
         replica_receive_fragment(n->replica, &route, &fragment);
+        return;
+    }
+    if (bytes.data[0] == MESSAGE_SYNC) {
+        struct message_route route;
+        struct message_sync m;
+        CHECK_EQ(message_sync_decode(bytes, &route, &m), STATUS_OK);
+        replica_receive_sync(n->replica, &route, &m);
         return;
     }
     if (bytes.data[0] == MESSAGE_READ_INDEX || bytes.data[0] == MESSAGE_READ_INDEX_RESULT) {

@@ -1,5 +1,5 @@
 /*
- * The replica tests share this harness of up to three nodes in one process. Each has a real log on
+ * The replica tests share this harness of up to four nodes in one process. Each has a real log on
  * a fake disk, real read rounds and one real replica. The connections are fakes. Nothing is synced
  * or delivered until the test says so.
  */
@@ -35,6 +35,21 @@ static inline void on_advanced(void *owner)
 {
     struct node *n = owner;
     n->advanced_calls++;
+}
+
+static inline void on_applied_early(void *owner)
+{
+    ((struct node *)owner)->early_calls++;
+}
+
+static inline void on_read_index_fell(void *owner)
+{
+    ((struct node *)owner)->fell_calls++;
+}
+
+static inline uint32_t round_trip_to(const void *world, uint32_t number)
+{
+    return ((const struct world *)world)->nodes[number].round_trip_ms;
 }
 
 static inline void on_leadership(void *owner, bool is_leader)
@@ -183,6 +198,8 @@ static const struct replica_events world_events = {
     .leadership = on_leadership,
     .leader_changed = on_leader_changed,
     .read_index = on_read_index,
+    .applied_early = on_applied_early,
+    .read_index_fell = on_read_index_fell,
 };
 
 /* ---- a node's lifecycle ---------------------------------------------------------------------- */
@@ -261,6 +278,8 @@ static inline void node_create_replica(struct node *n)
         .election_timeout_ms = ELECTION_MS,
         .heartbeat_ms = HEARTBEAT_MS,
         .trailing_bytes = n->trailing_bytes,
+        .round_trip_ms = round_trip_to,
+        .network = n->world,
     };
     n->replica = replica_create(&n->env.base,
                                 &n->log,

@@ -96,6 +96,18 @@ bool replica_read_point(const struct replica *r, uint64_t *out_index, uint64_t *
     return replica_is_leader(r) && r->has_point;
 }
 
+uint64_t replica_read_index(const struct replica *r)
+{
+    return r->commit;
+}
+
+bool replica_report_read_index(struct replica *r, uint64_t replica_id)
+{
+    (void)r;
+    (void)replica_id;
+    unreachable("the read index is committed");
+}
+
 uint64_t replica_confirmed(const struct replica *r)
 {
     return r->confirmed;

@@ -25,6 +25,8 @@ struct replica {
     uint64_t terms_passed; /* All entries count as of the current term. */
     uint64_t index_commit; /* read points of new reads */
     uint64_t index_applied;
+    uint64_t index_reported; /* A follower may have committed up to here. */
+    bool has_far_writer;
     uint64_t barrier; /* applied: all that was inherited */
     uint64_t round;   /* that new reads wait for */
     uint64_t confirmed;
@@ -68,13 +70,24 @@ uint64_t replica_propose(struct replica *r, struct bytes entry, struct shared *m
 bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_round)
 {
     if (r->is_leader) {
-        *out_index = r->index_commit;
+        *out_index = replica_read_index(r);
         *out_round = r->is_sole ? 0 : r->round;
     }
     return r->is_leader;
 }
 
 uint64_t replica_read_index(const struct replica *r)
+{
+    return MAX(r->index_commit, r->index_reported);
+}
+
+bool replica_note_writer(struct replica *r, uint32_t node)
+{
+    (void)node;
+    return r->has_far_writer;
+}
+
+uint64_t replica_commit_index(const struct replica *r)
 {
     return r->index_commit;
 }
