@@ -482,6 +482,7 @@ static const char *const content_labels[RUN_CONTENT_COUNT] = {
     [RUN_RESTARTS_OF_ALL] = " restarts_of_all",
     [RUN_WRONG_MINORITY] = "\nruns with clocks: minority",
     [RUN_TIME_AHEAD] = " all_ahead",
+    [RUN_EARLY] = "\nruns with early commits: answered",
     [RUN_USERS] = "\nruns with users: users",
     [RUN_DENIED] = " denied",
     [RUN_SUBSCRIBERS] = "\nruns with subscribers: subscribers",

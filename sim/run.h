@@ -63,6 +63,7 @@ enum run_content {
     RUN_RESTARTS_OF_ALL,
     RUN_WRONG_MINORITY, /* Clients were told the true time amid wrong clocks. */
     RUN_TIME_AHEAD,     /* They were told it again after all clocks had been ahead. */
+    RUN_EARLY,          /* Followers have answered writes before their leaders. */
     RUN_USERS,          /* Commands of users have succeeded. */
     RUN_DENIED,         /* Beside that, others were refused. */
     RUN_SUBSCRIBERS,    /* Subscribers have got messages. The next two count only beside this. */

@@ -448,6 +448,7 @@ static struct run_result run_result(const struct run *r)
     note_users(r, result.contains);
     note_subscribers(r, result.contains);
     note_streams(r, result.contains);
+    result.contains[RUN_EARLY] = tally_is_contained(r->watch.early);
     result.contains[RUN_BACKUPS] = r->backups.has_survived;
     result.contains[RUN_BACKUPS_ACROSS] = r->backups.has_crossed;
     note_evictions(r, result.contains);

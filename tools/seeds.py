@@ -69,6 +69,7 @@ PLANS = [
         quotas={
             "transactions": {"runs": 300},
             "deaths": {"*": 1},
+            "runs with early commits": {"answered": 100},
             "large values": {"heavy": 1},
             **{f"runs with {x}": {"*": 100} for x in ["pages", "sets", "scripts", "waiters"]},
         },

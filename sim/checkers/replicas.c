@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
-#include "sim/faults/faults.h"
+#include "sim/checkers/tally.h"
 
 #define LAGGARD_ENTRIES 200u
 #define LOOK_US (10 * MS_US)
@@ -54,6 +54,7 @@ static void end(struct watch *w)
 void watch_init(struct watch *w, struct sim_network *network, uint32_t groups)
 {
     *w = (struct watch){.world = network->world, .network = network};
+    w->early = mem_alloc_zero(sizeof *w->early);
     slot_table_init(&w->slots, groups);
     begin(w);
 }
@@ -61,6 +62,7 @@ void watch_init(struct watch *w, struct sim_network *network, uint32_t groups)
 void watch_deinit(struct watch *w)
 {
     end(w);
+    mem_free(w->early);
     *w = (struct watch){0};
 }
 
@@ -266,6 +268,7 @@ static void look_at_node(struct watch *w, struct sim_env *e)
         w->boots[e->index] = e->boot;
         w->disk[e->index] = (struct node_disk_stats){0};
         w->followed_seen[e->index] = 0;
+        w->early_seen[e->index] = 0;
         for (uint32_t g = 0; g < WATCH_GROUPS_MAX; g++) {
             w->groups[g].seen[e->index] = (struct node_group){0};
         }
@@ -284,6 +287,32 @@ static void look_at_node(struct watch *w, struct sim_env *e)
     }
     look_at_disk(w, e);
     look_at_reads(w, e);
+    uint64_t early = node_answered_early(e->node);
+    tally_add(w->early, w->world, early - MIN(early, w->early_seen[e->index]));
+    w->early_seen[e->index] = early;
+}
+
+/* A read must see all that any replica in its leader's term has applied (EARLY-3). */
+static void check_read_index(struct watch *w, uint32_t g)
+{
+    const struct watch_group *group = &w->groups[g];
+    if (group->leader == WATCH_NOBODY || !group->seen[group->leader].is_leader ||
+        w->network->machines[group->leader]->env.is_halted) {
+        return;
+    }
+    const struct node_group *leader = &group->seen[group->leader];
+    for (unsigned i = 0; i < w->network->machine_count; i++) {
+        if (group->seen[i].term == leader->term &&
+            group->seen[i].applied_index > leader->read_index) {
+            world_fail(w->world,
+                       "group %" PRIu32 ": n%u has applied %" PRIu64
+                       ", and the read index is %" PRIu64,
+                       g,
+                       i + 1,
+                       group->seen[i].applied_index,
+                       leader->read_index);
+        }
+    }
 }
 
 static bool is_comparable(const struct watch *w, uint32_t g, unsigned node)
@@ -342,6 +371,9 @@ void watch_look(struct watch *w)
 {
     for (unsigned i = 0; i < w->network->machine_count; i++) {
         look_at_node(w, w->network->machines[i]);
+    }
+    for (uint32_t g = 0; g < w->group_count; g++) {
+        check_read_index(w, g);
     }
     for (uint32_t g = 0; g < w->group_count; g++) {
         uint32_t leader = watch_leader(w, g);

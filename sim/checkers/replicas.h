@@ -28,6 +28,7 @@ struct watch {
     uint64_t followed;              /* reads that followers were seen to answer */
     uint64_t followed_faults_first; /* the fault count at the first such read */
     uint64_t followed_faults_last;  /* the fault count at the last one */
+    struct tally *early;            /* writes that followers were seen to answer */
     bool has_snapshot_amid_pages;   /* A node had pages just after it received a snapshot. */
     /* private */
     struct watch_group *groups;
@@ -36,6 +37,7 @@ struct watch {
     uint64_t boots[SIM_NODES_MAX]; /* the boot that each node's last sample came from */
     struct node_disk_stats disk[SIM_NODES_MAX];
     uint64_t followed_seen[SIM_NODES_MAX]; /* follower reads since the node started */
+    uint64_t early_seen[SIM_NODES_MAX];    /* the same for writes */
     uint64_t rebuilds[SIM_NODES_MAX];      /* rebuild count when last seen whole */
 };
 
