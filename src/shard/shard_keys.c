@@ -74,7 +74,7 @@ enum status shard_read_command(const struct shard *s,
 static bool may_be_in(const struct body *b, const struct command *command)
 {
     if (!b->has_scripts) {
-        return command_is_of_body(command);
+        return command_is_of_body(command) && (!b->needs_keys || command->keys.first != 0);
     }
     return (command->flags & COMMAND_SCRIPT) != 0 ||
            (command_is_of_body(command) && command->keys.first != 0);
@@ -170,7 +170,9 @@ static enum status check_work(struct shard *s, const struct command *command, st
     if ((w.flags & TXN_IS_EFFECTS) != 0) {
         return is_prepare ? check_effects(&w) : STATUS_CORRUPT;
     }
-    return check_body(s, body_of(&w), command->id != COMMAND_ID_EXECREAD);
+    struct body b = body_of(&w);
+    b.needs_keys = (w.flags & TXN_IS_SEQUENCED) != 0;
+    return check_body(s, b, command->id != COMMAND_ID_EXECREAD);
 }
 
 static enum status check_script_request(struct shard *s, struct bytes argument)
@@ -347,7 +349,13 @@ static bool each_in_work(struct shard *s, struct bytes argument, command_key_fn 
 
 static bool each_executed(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
 {
-    return each_in_work(s, sequenced_work_of(s, argument), fn, ctx);
+    struct bytes locks = sequenced_record_of(s, argument).locks;
+    for (struct txn_lock l; txn_lock_next(&locks, &l);) {
+        if (!fn(ctx, l.database, l.key, l.is_exclusive)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool each_looked_at(struct shard *s, struct bytes argument, command_key_fn fn, void *ctx)
@@ -436,6 +444,9 @@ struct shard_databases shard_work_databases(const struct txn_work *work)
     struct shard_databases databases = {0};
     struct entry_reader reader;
     struct entry_command c;
+    if ((work->flags & TXN_IS_SEQUENCED) != 0) {
+        return databases; /* All its commands have keys, or it is invalid. */
+    }
     if ((work->flags & TXN_IS_EFFECTS) != 0 && (work->flags & TXN_IS_LARGE) != 0) {
         databases.written = flushed_by(work->body);
     }

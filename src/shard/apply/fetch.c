@@ -127,6 +127,15 @@ static bool prefetch_one(void *ctx, uint8_t database, struct bytes key, bool is_
 
 /* ---- entries --------------------------------------------------------------------------------- */
 
+/* Its rows are needed at the EXECUTE. A trial run that misses some goes on as a task (SEQ-4). */
+static bool is_sequenced_vote(const struct shard *s, const struct shard_command *c)
+{
+    struct txn_work work;
+    return c->command->id == COMMAND_ID_TXNPREPARE &&
+           txn_work_open(s->args.list[1], &work) == STATUS_OK &&
+           (work.flags & TXN_IS_SEQUENCED) != 0;
+}
+
 /* Prefetches the keys of all commands, and reports which databases the entry walks over. */
 static enum status prefetch_commands(struct shard *s,
                                      struct bytes entry,
@@ -144,6 +153,9 @@ static enum status prefetch_commands(struct shard *s,
         struct shard_command c;
         if (shard_read_command(s, &s->args, &reader, &c) != STATUS_OK) {
             break; /* shard_apply reports the error when it reaches this command. */
+        }
+        if (is_sequenced_vote(s, &c)) {
+            continue;
         }
         (void)shard_each_key(s, &c, prefetch_one, &p);
         status = p.damage;

@@ -59,6 +59,7 @@ struct body {
     uint32_t left;
     enum status status; /* says why the iteration has ended early */
     bool has_scripts;   /* It is that of a SCRIPTRUN. */
+    bool needs_keys;    /* A command on a whole database is invalid. */
 };
 
 static inline struct body body_of(const struct txn_work *work)
@@ -161,8 +162,8 @@ MUST_CHECK enum status shard_txn_do_effects(struct shard *s, const struct bytes 
 /* Returns false if a PREPARE is sequenced only in part, or has what could fail after its vote. */
 bool sequenced_is_valid(const struct txn_work *work);
 bool sequenced_detail_is_valid(const struct shard *s, enum command_id id, struct bytes detail);
-/* Returns the argument of the PREPARE that an EXECUTE would run, or no bytes. */
-struct bytes sequenced_work_of(const struct shard *s, struct bytes argument);
+/* Returns the record that an EXECUTE with this argument would run, or all zeros. */
+struct txn_record sequenced_record_of(const struct shard *s, struct bytes argument);
 
 /* ---- writes/space.c -------------------------------------------------------------------------- */
 

@@ -28,7 +28,7 @@ bool sequenced_is_valid(const struct txn_work *work)
         return !has_sequencer(work->participants);
     }
     return has_sequencer(work->participants) && (work->flags & ~FLAGS_OF_SEQUENCED) == 0 &&
-           work->compare_count == 0 && shard_any_database(shard_work_databases(work)) == 0;
+           work->compare_count == 0;
 }
 
 bool sequenced_detail_is_valid(const struct shard *s, enum command_id id, struct bytes detail)
@@ -47,11 +47,14 @@ struct bytes sequenced_work(const struct shard *s, const struct txn_id *id)
     return participant_find(s->state.participant, id, &record) ? record.work : (struct bytes){0};
 }
 
-struct bytes sequenced_work_of(const struct shard *s, struct bytes argument)
+struct txn_record sequenced_record_of(const struct shard *s, struct bytes argument)
 {
     struct txn_order order;
-    return txn_order_read(argument, &order) == STATUS_OK ? sequenced_work(s, &order.id)
-                                                         : (struct bytes){0};
+    struct txn_record record;
+    bool is_there = txn_order_read(argument, &order) == STATUS_OK &&
+                    participant_find(s->state.participant, &order.id, &record) &&
+                    record.work.size > 0;
+    return is_there ? record : (struct txn_record){0};
 }
 
 bool sequenced_has_known_size(struct shard *s, const struct txn_work *work)

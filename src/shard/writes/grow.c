@@ -111,8 +111,9 @@ bool shard_work_grows(const struct txn_work *work)
 /* Estimates the bytes written by the internal command in s->args. */
 static uint64_t transact_rows_bytes(struct shard *s, const struct command *command)
 {
-    struct bytes kept = command->id == COMMAND_ID_TXNEXECUTE ? sequenced_work_of(s, s->args.list[1])
-                                                             : (struct bytes){0};
+    struct bytes kept = command->id == COMMAND_ID_TXNEXECUTE
+                            ? sequenced_record_of(s, s->args.list[1]).work
+                            : (struct bytes){0};
     if (command->argument == ARGUMENT_WORK || kept.size > 0) {
         struct txn_work work = shard_work_in(kept.size > 0 ? kept : s->args.list[1]);
         return kept.size + (has_command(&work, is_growing) ? work_rows_bytes(s, &work) : 0);
