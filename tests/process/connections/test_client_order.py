@@ -5,13 +5,10 @@ from typing import Any
 
 import helpers  # noqa: F401
 from cluster import Cluster, as_dict
-from lib import BINARY, Client, ReplyError, Server, check, check_eq, long, run, wait_until
+from lib import Client, ReplyError, Server, check, check_eq, run
 from load import info
-from released import binary_of
-from upgrades.test_upgrade import exchange
 
 KEYS = [f"key{i}" for i in range(100)]
-WAIT_SECONDS = 30
 
 
 def test_the_connection_outranks_its_user_and_that_the_node() -> None:
@@ -62,24 +59,11 @@ def test_only_commands_on_one_slot_pass_each_other() -> None:
             check_eq(listener.call("MGET", *KEYS), [b"10"] * len(KEYS), "after the message")
 
 
-@long("src/acl/", "src/gateway/catalog/users")
-def test_a_user_gets_an_order_only_after_the_upgrade() -> None:
-    cluster = Cluster()
-    cluster.nodes[2].binary = binary_of(18)
-    with cluster.start().nodes[0].client() as client:
-        rule = ("ACL", "SETUSER", "u", "order-key")
-        check_eq(client.call("CLIENT", "ORDER", "KEY"), "OK", "the command needs no level")
-        check("level 20" in client.call(*rule), "the rule is refused")
-        exchange(cluster, 3, BINARY)
-        wait_until(lambda: client.call(*rule) == "OK", WAIT_SECONDS, "the rule is accepted")
-
-
 if __name__ == "__main__":
     run(
         [
             test_the_connection_outranks_its_user_and_that_the_node,
             test_only_commands_on_one_slot_pass_each_other,
-            test_a_user_gets_an_order_only_after_the_upgrade,
         ],
         200,
     )

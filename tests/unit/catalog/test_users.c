@@ -1,4 +1,5 @@
 /* These tests change and read the users. */
+#include "acl/restored.h"
 #include "catalog/users_world.h"
 
 static bool is_current(void)
@@ -343,6 +344,24 @@ TEST(patches_need_their_level_and_leave_at_most_two_values)
         }
     }
     CHECK(patched > 40 && patched < 60);
+    stop();
+}
+
+TEST(an_order_needs_its_level_and_can_be_restored)
+{
+    struct buf stored = buf_empty(BUF_UNBOUNDED);
+    struct users restored = {0};
+    start(ACL_OPEN, NULL);
+    w.level = LEVEL_PIPELINES - 1;
+    CHECK(strstr(ask("ACL SETUSER default order-key"), "level 20") != NULL);
+    CHECK(ask("ACL SETUSER u reset")[0] == '+');
+    w.level = LEVEL_PIPELINES;
+    CHECK(ask("ACL SETUSER default order-key")[0] == '+');
+    users_encode(&w.acl.users, &stored);
+    CHECK(restored_decode(&restored, buf_bytes(&stored)));
+    CHECK((users_default(&restored)->flags & USER_ORDER_KEY) != 0);
+    users_clear(&restored);
+    buf_deinit(&stored);
     stop();
 }
 
