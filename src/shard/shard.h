@@ -221,6 +221,12 @@ void shard_submit(struct shard *s, struct shard_request *r);
  * submitting a read with may_follow.
  */
 bool shard_can_follow(const struct shard *s);
+/* Returns true for the reads by which a coordinator gets values and versions without a lock. */
+static inline bool shard_reads_for_txn(const struct command *command)
+{
+    return (command->flags & COMMAND_READ) != 0 &&
+           (command->argument == ARGUMENT_WORK || command->argument == ARGUMENT_KEYS);
+}
 
 /* Returns a sequence above which no request of this start of a gateway has been applied here. */
 uint64_t shard_newest_executed(const struct shard *s, uint32_t node, uint32_t start_number);

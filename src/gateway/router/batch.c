@@ -511,16 +511,26 @@ static void leave_places(struct router_batch *b)
     }
 }
 
-/* A local follower can serve a batch that only reads keys; it just needs a read index. */
+/* The other internal reads concern what only a leader has, such as the deadlines of leases. */
+static bool reads_replicated_state(const struct router_subrequest *t)
+{
+    const struct command *command = t->request->command;
+    return router_reads_keys(t) ||
+           (!t->is_write &&
+            (shard_reads_for_txn(command) || router_scans(t) || command->id == COMMAND_ID_DBSIZE ||
+             command->id == COMMAND_ID_BANDSIZE));
+}
+
+/* A local follower can serve a batch of such reads; it just needs a read index. */
 static bool can_follow(const struct router_batch *b)
 {
     const struct shard *shard = b->route->where->shard;
     if (b->is_for_leader || !router_hears_of_leaders(b->route) ||
-        !router_reads_keys(subrequest_of(b->subrequests.next)) || !shard_can_follow(shard)) {
+        !reads_replicated_state(subrequest_of(b->subrequests.next)) || !shard_can_follow(shard)) {
         return false;
     }
     list_each(link, &b->subrequests) {
-        if (!router_reads_keys(subrequest_of(link))) {
+        if (!reads_replicated_state(subrequest_of(link))) {
             return false;
         }
     }

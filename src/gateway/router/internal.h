@@ -476,6 +476,13 @@ static inline bool router_reads_keys(const struct router_subrequest *t)
            (command->policy == COMMAND_ONE_SHARD || command->policy == COMMAND_FAN_OUT_BY_KEY);
 }
 
+/* Returns true if the subrequest is a SCAN, whether a client's or a step of a cluster scan. */
+static inline bool router_scans(const struct router_subrequest *t)
+{
+    enum command_policy policy = t->request->command->policy;
+    return policy == COMMAND_BY_CURSOR || policy == COMMAND_CLUSTER_SCAN;
+}
+
 static inline bool router_is_member(const struct route *route, uint32_t node)
 {
     for (uint32_t i = 0; i < route->where->node_count; i++) {

@@ -92,6 +92,9 @@ static enum read_step run(struct shard *s, struct shard_request *r)
 {
     struct shard_command c;
     shard_decode(s, r->bytes, &c);
+    if (shard_reads_for_txn(c.command) && s->state.level < LEVEL_DELETIONS) {
+        return READ_NEEDS_LEADER; /* The replicas do not agree on the versions of absent keys. */
+    }
     if (!lock_queue_permits(s, &c)) {
         reached("shard: a follower's read meets a lock");
         return READ_NEEDS_LEADER;

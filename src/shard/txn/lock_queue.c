@@ -635,7 +635,8 @@ bool lock_queue_may_change(struct shard *s, uint8_t database, struct bytes key)
 bool lock_queue_permits(struct shard *s, const struct shard_command *c)
 {
     return participant_prepared_count(s->state.participant) == 0 ||
-           shard_each_key(s, c, is_readable, s);
+           (!shard_has_locks_in(s, shard_databases(s, c).read) &&
+            shard_each_key(s, c, is_readable, s));
 }
 
 static bool is_read_free(struct shard *s, struct shard_request *r, const struct shard_command *c)

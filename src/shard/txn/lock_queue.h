@@ -16,7 +16,8 @@ bool lock_queue_read(struct shard *s,
                      struct shard_request *r,
                      const struct shard_command *c,
                      bool is_locked);
-/* Returns true if no key of the read in s->args is exclusively locked (READ-4). */
+/* Returns true if the read in s->args meets no exclusive lock, nor any in a database that it reads
+ * as a whole (READ-4). */
 bool lock_queue_permits(struct shard *s, const struct shard_command *c);
 /*
  * Notes the keys that the PREPARE in s->args may lock, as it joins the proposal. Returns false if

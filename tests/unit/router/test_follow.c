@@ -70,8 +70,7 @@ TEST(refused_reads_go_to_the_leader)
     world_stop(&w);
 }
 
-/* Those of whole databases, and runs in which one stands, are the leader's. */
-TEST(scans_are_the_leaders)
+TEST(scans_are_read_here_too)
 {
     struct world w;
     struct ask a[2] = {0};
@@ -87,10 +86,10 @@ TEST(scans_are_the_leaders)
     submit(&w, &a[1], 0, scan);
     turn(&w);
     char expected[128];
-    (void)snprintf(expected, sizeof expected, "to 2: t1 g2 get c, %s\n", scan);
+    (void)snprintf(expected, sizeof expected, "here g2 get c\nhere g2 %s\n", scan);
     CHECK_EVENTS(&w, expected);
-    done(&w, 2, 1, 0, "$-1\r\n");
-    done(&w, 2, 1, 1, "*2\r\n$1\r\n0\r\n*0\r\n");
+    answer_here(&w, 2, SHARD_DONE, "$-1\r\n");
+    answer_here(&w, 2, SHARD_DONE, "*2\r\n$1\r\n0\r\n*0\r\n");
     ask_end(a, 2);
     fake_env_forget(&w.env);
     world_stop(&w);

@@ -125,6 +125,29 @@ TEST(locked_key_is_the_leaders)
     world_stop(&w);
 }
 
+TEST(a_database_with_a_locked_key_is_the_leaders)
+{
+    for (unsigned is_locked = 0; is_locked < 2; is_locked++) {
+        struct shard_world w;
+        struct ask a[2];
+        world_start(&w);
+        if (is_locked) {
+            check_prepare(&w, 1, "SET k n", TXN_STATE_YES, OK);
+        }
+        world_lose(&w);
+        w.replica.question = 1;
+        get_in_chain(&w, &a[0], "DBSIZE", 7);
+        get_in_chain(&w, &a[1], "SCAN 0", 8);
+        told(&w, w.replica.index_applied);
+        CHECK_EQ(w.stats.reads_followed, is_locked ? 0u : 2u);
+        for (unsigned i = 0; i < 2; i++) {
+            buf_clear(&a[i].reply, 0);
+            check_verdict(&a[i], is_locked ? SHARD_REFUSED : SHARD_DONE);
+        }
+        world_stop(&w);
+    }
+}
+
 /* Offers GET l, the command and GET l as riders. Returns how many are answered. */
 static uint32_t ride(struct shard_world *w, const struct ask *with, const char *text)
 {
