@@ -52,6 +52,7 @@ void call_start(struct call *c, struct router *router, const struct call_request
         .reply = &c->reply,
         .memory = request->memory,
         .groups_seen = request->groups_seen,
+        .has_baseline = request->has_baseline,
         .done = on_routed,
     };
     router_submit_to_group(router, request->group, &c->route);

@@ -22,6 +22,7 @@ struct call_request {
     struct router_pipeline *pipeline; /* a client's pipeline to take a place in, or NULL */
     struct buf *memory;               /* see router_request.memory */
     uint32_t groups_seen;             /* see router_request.groups_seen */
+    bool has_baseline;                /* see router_request.has_baseline */
 };
 
 /* A call must not move. While it is busy, it may be freed only if the router never runs again. */

@@ -409,7 +409,8 @@ static void stage(struct router *r, struct router_batch *b)
     list_each(link, &b->subrequests) {
         subrequest_of(link)->item = count++;
     }
-    bool wants_versions = b->is_spanning && peers_level(r->peers, b->target) >= LEVEL_MANY_GROUPS;
+    bool has_baseline = b->is_spanning || subrequest_of(b->subrequests.next)->request->has_baseline;
+    bool wants_versions = has_baseline && peers_level(r->peers, b->target) >= LEVEL_MANY_GROUPS;
     struct forward_batch header = {
         .group = b->route->group,
         .count = count,

@@ -383,6 +383,8 @@ uint32_t router_run_riders(const struct router_subrequest *t);
 void router_finish_riders(struct router *r, const struct router_request *first, uint32_t count);
 
 /* span.c */
+/* Returns the highest value that the group's operation counter is known to have reached. */
+uint64_t router_baseline(struct route *route);
 bool router_can_span(const struct router_request *request);
 bool router_is_ready_for_span(const struct router *r, const struct route *route);
 /* Adds a read that has just entered its batch to the pipeline's span, which the first one opens. */

@@ -324,6 +324,7 @@ void router_subrequest_deliver(struct router_subrequest *t)
         if (reply_kind_of(buf_bytes(&t->reply)) == REPLY_UNKNOWN) {
             request->outcome = ROUTER_UNKNOWN;
         }
+        request->is_unchanged = request->has_baseline && t->changed_at <= request->baseline;
         move_reply(request->reply, &t->reply);
     }
     router_parts_release(request);

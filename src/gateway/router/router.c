@@ -358,6 +358,7 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
     }
     ensure(group <= r->options.slots->group_count && request->arg_count > 0);
     start_request(r, request);
+    request->baseline = request->has_baseline ? router_baseline(&r->routes[group]) : 0;
     request->subrequest = router_subrequest_of(r, request, group);
     enqueue(r, request);
 }

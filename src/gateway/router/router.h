@@ -119,9 +119,11 @@ struct router_request {
     bool is_by_key;      /* With router_submit, it needs only the order of its key (ROUTER-24). */
     uint64_t arrived_us; /* the present time, or 0 to have the router read the clock */
     bool is_reading;     /* for a barrier: wait while the pipeline is paused, as reads do */
+    bool has_baseline;   /* for a read that is alone in its pipeline: set is_unchanged */
     void (*done)(struct router_request *r);
     /* Set before done(): */
     enum router_outcome outcome;
+    bool is_unchanged; /* Its reply was already true at router_submit_to_group (READ-8). */
     /* A read that one shard of this node has answered has seen this entry. Others leave it. */
     uint64_t read_index;
     uint64_t answered_us; /* the present time, or 0 if the router has not read the clock */
@@ -129,6 +131,7 @@ struct router_request {
     struct list link;          /* in pipeline->queue, its span or router.finished, or unlinked */
     struct list deadline_link; /* in router.deadlines, once its run has started */
     uint64_t submitted_us;
+    uint64_t baseline; /* of its group at that time, if it has one */
     uint64_t deadline_us;
     struct router_subrequest *subrequest; /* the first part; NULL once answered */
     uint64_t loose_number;   /* This rises along the queue. It is 0 unless the request is loose. */

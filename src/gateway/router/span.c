@@ -33,6 +33,14 @@ bool router_is_ready_for_span(const struct router *r, const struct route *route)
            (leader == r->options.node || peers_level(r->peers, leader) >= LEVEL_MANY_GROUPS);
 }
 
+uint64_t router_baseline(struct route *route)
+{
+    if (route->where->shard != NULL) {
+        route->baseline = MAX(route->baseline, shard_operations(route->where->shard));
+    }
+    return route->baseline;
+}
+
 void router_span_add(struct router_subrequest *t, bool is_speculative)
 {
     struct router_span *span = &t->request->pipeline->span;
@@ -45,12 +53,9 @@ void router_span_add(struct router_subrequest *t, bool is_speculative)
         span->delivered = 0;
     }
     if (!b->is_spanning) {
-        if (b->route->where->shard != NULL) {
-            b->route->baseline = MAX(b->route->baseline, shard_operations(b->route->where->shard));
-        }
         b->is_spanning = true;
         b->is_speculative = is_speculative;
-        b->baseline = b->route->baseline;
+        b->baseline = router_baseline(b->route);
     }
     t->span_state = SPAN_RUNNING;
     t->is_speculative = is_speculative;

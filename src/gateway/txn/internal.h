@@ -269,8 +269,9 @@ struct txn {
     bool is_barrier_up;
     bool is_strict;
     bool is_carrier;
-    bool must_grow;  /* Its next plan is large. */
-    bool is_resized; /* It has gone from a direct plan to a large one, or back, for its size. */
+    bool is_snapshot; /* All that this attempt has read was true when its reads were submitted. */
+    bool must_grow;   /* Its next plan is large. */
+    bool is_resized;  /* It has gone from a direct plan to a large one, or back, for its size. */
     uint8_t resp;
     uint32_t writer; /* of the client's pipeline */
     uint16_t pass;   /* likewise */

@@ -9,6 +9,7 @@
 #include "gateway/txn/internal.h"
 
 static void on_read(struct call *c);
+static void answer_valid(struct txn *t);
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
@@ -55,6 +56,7 @@ static void ask(struct txn_reading *reading, enum command_id command, struct byt
         .groups_seen = t->plan.groups_seen,
         .id = command,
         .args = {argument},
+        .has_baseline = command == COMMAND_ID_EXECREAD || command == COMMAND_ID_ROWS,
         .pass = t->pass,
         .resp = t->resp,
     };
@@ -88,10 +90,20 @@ static void append_work(struct txn *t,
     txn_append_joined(t, out); /* The body is the rest of the request. */
 }
 
+/* No read starts before all are submitted, so their baselines are of one moment (TXN-14). */
+static void begin_reading(struct txn *t)
+{
+    txn_enter(t, TXN_PHASE_READING);
+    t->is_snapshot = true;
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        t->is_snapshot &= t->plan.groups[i].watch_count == 0; /* Only validation compares those. */
+    }
+}
+
 void txn_read(struct txn *t)
 {
     txn_create_reads(t);
-    txn_enter(t, TXN_PHASE_READING);
+    begin_reading(t);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         const struct plan_group *group = &t->plan.groups[i];
         if (t->plan.way == TXN_WAY_WATCH) {
@@ -158,7 +170,7 @@ void txn_read_rows(struct txn *t)
         ask_about_keys(t, f->reserved++, COMMAND_ID_TXNRESERVE);
         return;
     }
-    txn_enter(t, TXN_PHASE_READING);
+    begin_reading(t);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         if (t->plan.groups[i].key_count > 0) {
             struct buf *argument = txn_scratch(t->m);
@@ -173,6 +185,11 @@ void txn_read_rows(struct txn *t)
 
 void txn_validate(struct txn *t)
 {
+    if (t->is_snapshot) {
+        reached("txn: baselines make a validation needless");
+        answer_valid(t);
+        return;
+    }
     txn_enter(t, TXN_PHASE_VALIDATING);
     for (uint32_t i = 0; i < t->plan.group_count; i++) {
         ask_about_keys(t, i, COMMAND_ID_VERSIONS);
@@ -295,6 +312,15 @@ static void answer_seen(struct txn *t)
     }
 }
 
+static void answer_valid(struct txn *t)
+{
+    if (t->plan.way == TXN_WAY_GATEWAY) {
+        txn_gateway_answer(t);
+    } else {
+        answer_seen(t);
+    }
+}
+
 static void validation_done(struct txn *t)
 {
     enum validation worst = VALIDATION_EQUAL;
@@ -304,11 +330,7 @@ static void validation_done(struct txn *t)
     }
     switch (worst) {
     case VALIDATION_EQUAL:
-        if (t->plan.way == TXN_WAY_GATEWAY) {
-            txn_gateway_answer(t);
-        } else {
-            answer_seen(t);
-        }
+        answer_valid(t);
         return;
     case VALIDATION_DIFFERS:
         reached("txn: a validation fails");
@@ -339,6 +361,7 @@ static void take_read(struct txn_reading *reading)
     struct txn_answer answer;
     enum txn_state state = txn_answer_of(&reading->call, &answer) ? answer.state : TXN_STATE_NONE;
     bool is_watch = t->plan.way == TXN_WAY_WATCH;
+    t->is_snapshot &= reading->call.route.is_unchanged;
     if (call_is_refused(&reading->call)) {
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&reading->call.reply));
     } else if (state == TXN_STATE_NO_ERROR) {

@@ -163,9 +163,13 @@ uint64_t shard_operations(const struct shard *s)
     return s->state.operations;
 }
 
-/* Versions say nothing about whole databases, named locks and what internal commands look at. */
-static bool reads_only_objects(const struct command *command)
+/* Versions say nothing about whole databases, named locks and ZooKeeper's sessions. */
+static bool reads_only_objects(struct shard *s, const struct shard_command *c)
 {
+    const struct command *command = c->command;
+    if (shard_reads_for_txn(command)) {
+        return shard_databases(s, c).read == 0; /* It reports a fence through its view. */
+    }
     return command->handler != NULL && command->keys.first != 0 && command->keys.database == 0;
 }
 
@@ -197,7 +201,7 @@ enum read_step shard_try_read(struct shard *s,
     size_t reply_before = r->reply->size;
     ensure_slow(!shard_read_is_busy(r));
     if (run_on_view(s, c, wall_ms, r, r->reply) != COMMAND_NOT_CACHED) {
-        r->changed_at = reads_only_objects(c->command) ? v->changed_at : VERSION_UNKNOWN;
+        r->changed_at = reads_only_objects(s, c) ? v->changed_at : VERSION_UNKNOWN;
         enum read_step step = finish(s, r, reply_before);
         r->read.ran_ms = step == READ_IS_ANSWERED ? wall_ms : 0;
         return step;

@@ -284,6 +284,9 @@ static bool add_version(void *ctx, uint8_t database, struct bytes key, bool is_w
     if (!look_up(v->shard, v->view, database, key, &object)) {
         return false;
     }
+    if (database == DATABASE_HOLDERS) {
+        v->view->changed_at = VERSION_UNKNOWN; /* The last holder leaves no trace (READ-8). */
+    }
     buf_append_u64(&v->out, object.version);
     return true;
 }

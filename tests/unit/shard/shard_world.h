@@ -65,7 +65,8 @@ struct ask {
     struct buf reply;
     bool is_done;
     enum shard_verdict verdict;
-    unsigned order; /* of done(): 1, 2, ... */
+    uint64_t changed_at; /* that of the request, which is wiped when it is done */
+    unsigned order;      /* of done(): 1, 2, ... */
 };
 
 /* ---- the snapshots below --------------------------------------------------------------------- */
@@ -381,6 +382,7 @@ static inline void on_done(struct shard_request *request, enum shard_verdict ver
     CHECK(!a->is_done);
     a->is_done = true;
     a->verdict = verdict;
+    a->changed_at = a->request.changed_at;
     a->order = ++a->world->answers;
     buf_deinit(&a->bytes);
     memset(request, 0xa5, sizeof *request);

@@ -282,3 +282,22 @@ TEST(a_key_that_is_created_again_has_a_higher_version)
     check_is_new(w, &version);
     stop(&sw);
 }
+
+/* A lock that has just lost its last holder would look as if it had never had one (READ-8). */
+TEST(a_coordinator_is_not_told_when_the_holders_last_changed)
+{
+    struct shard_world *w = start_locks(&sw);
+    for (unsigned is_fence = 0; is_fence < 2; is_fence++) {
+        struct ask a;
+        struct buf keys = buf_empty(KIB);
+        txn_key_append(
+            &keys,
+            &(struct txn_key){is_fence ? DATABASE_HOLDERS : 0, .key = bytes_of_text("a")});
+        ask_internal(w, &a, COMMAND_ID_ROWS, buf_bytes(&keys), (struct request_id){0}, 0);
+        world_confirm(w);
+        CHECK(a.is_done && (a.changed_at == VERSION_UNKNOWN) == is_fence);
+        buf_deinit(&a.reply);
+        buf_deinit(&keys);
+    }
+    stop(&sw);
+}

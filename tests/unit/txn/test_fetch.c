@@ -289,3 +289,20 @@ TEST(a_gateway_may_stop_while_a_script_waits)
     step_until(COMMAND_ID_ROWS, 3);
     finish();
 }
+
+/* The baselines cover only the first rows, so the groups' word for those is not enough. */
+TEST(unchanged_rows_are_validated_only_after_a_further_fetch)
+{
+    for (unsigned fetches = 0; fetches < 2; fetches++) {
+        start();
+        eval(fetches ? "return redis.call('EXISTS', 'b', 'c', 'd')"
+                     : "return redis.call('EXISTS', 'b', 'c')");
+        step_until(COMMAND_ID_ROWS, 2);
+        for (size_t i = first_message; i < world.message_count; i++) {
+            world.messages[i]->request->is_unchanged = world.messages[i]->request->has_baseline;
+        }
+        (void)await();
+        CHECK_EQ(sent(COMMAND_ID_VERSIONS), fetches ? 3u : 0u);
+        finish();
+    }
+}

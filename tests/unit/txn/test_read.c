@@ -51,6 +51,39 @@ TEST(two_looks_that_agree)
     world_end(&w);
 }
 
+TEST(one_look_is_enough_if_no_key_has_changed_or_is_watched)
+{
+    static const struct {
+        const char *watches;
+        size_t unchanged;
+        const char *events;
+    } cases[] = {
+        {"", 2, "barrier ends\ncommitted: :1 :2\n"},
+        {"", 1, "g1 versions b\ng2 versions c\n"},
+        {"f 4", 2, "g1 versions b f\ng2 versions c\n"},
+    };
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct world w;
+        struct deal d;
+        world_start(&w);
+        submit(&w, &d, "strlen b;strlen c", cases[i].watches, false);
+        raise_barrier(&w);
+        fake_env_forget(&w.env);
+        for (size_t k = 0; k < cases[i].unchanged; k++) {
+            w.held[k].request->is_unchanged = true;
+        }
+        answer_read(&w, 2, 1, ":2\r\n", (uint64_t[]){8}, 1);
+        answer_read(&w, 1, 1, ":1\r\n", (uint64_t[]){5}, 1);
+        CHECK_EVENTS(&w, cases[i].events);
+        while (w.held_count > 0) {
+            answer_error(&w, w.held[0].group, ROUTER_REFUSED, "CLUSTERDOWN no leader");
+        }
+        fake_env_forget(&w.env);
+        deal_end(&d);
+        world_end(&w);
+    }
+}
+
 /* All but the first pair are replies that only a broken peer sends. */
 TEST(parts_are_merged_in_key_order_if_they_fit)
 {

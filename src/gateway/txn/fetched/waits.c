@@ -131,6 +131,7 @@ struct call *txn_run_ask(struct txn *t, uint32_t place)
     ensure(t->run->stop == RUN_GOES_ON);
     t->reads_busy++;
     t->run->awaited++;
+    t->is_snapshot = false;
     return &txn_run_group(t, place)->call;
 }
 
