@@ -1,5 +1,5 @@
 /*
- * KEYS and RANDOMKEY run as a series of SCANs, one group after another. Each step is an ordinary
+ * KEYS and RANDOMKEY run as a series of SCANs, in the order of slots. Each step is an ordinary
  * read at the head of its pipeline, so later commands wait for the last step (ROUTER-1). The keys
  * of one slot are counted or listed in the same way.
  */
@@ -14,7 +14,7 @@
 #include "protocol/resp_writer.h"
 
 #define NUMBER_TEXT_BYTES 24u
-#define SCAN_ARGS_MAX 5u
+#define SCAN_ARGS_MAX 6u
 
 static bool wants_all(const struct router_request *request)
 {
@@ -50,6 +50,7 @@ static void create_step(struct router *r,
     (void)snprintf(cursor, sizeof cursor, "%" PRIu64, cluster_scan->cursor);
     (void)snprintf(count, sizeof count, "%u", step_keys(request, cluster_scan));
     struct bytes args[SCAN_ARGS_MAX] = {
+        bytes_of_text(scan_command()->name),
         bytes_of_text(cursor),
         bytes_of_text("COUNT"),
         bytes_of_text(count),
@@ -58,7 +59,8 @@ static void create_step(struct router *r,
     };
     size_t arg_count = is_all ? SCAN_ARGS_MAX : SCAN_ARGS_MAX - 2;
     request->subrequest =
-        router_subrequest_create(r, request, scan_command(), group, args, arg_count);
+        router_subrequest_create(r, request, scan_command(), group, args + 1, arg_count - 1);
+    router_scan_ahead(request->subrequest, args, arg_count, cluster_scan->parts_max);
     request->subrequest->cluster_scan = cluster_scan;
     router_subrequest_charge(request->subrequest);
 }
@@ -107,6 +109,7 @@ void router_cluster_scan_begin(struct router *r, struct router_request *request)
         cluster_scan->only = mem_alloc(sizeof *cluster_scan->only);
         *cluster_scan->only = *request->only;
     }
+    cluster_scan->parts_max = cluster_scan->only == NULL ? ROUTER_SCAN_PARTS_MAX : 0;
     request->memory = NULL; /* No step may take it over. */
     create_step(r, request, cluster_scan);
 }

@@ -61,6 +61,8 @@
 /* Each SCAN step of KEYS and of RANDOMKEY, respectively, examines this many keys. */
 #define ROUTER_CLUSTER_SCAN_KEYS SCAN_KEYS_MAX
 #define ROUTER_RANDOM_KEYS 16u
+/* A SCAN looks ahead into at most this many groups. */
+#define ROUTER_SCAN_PARTS_MAX 64u
 
 /* This is how the verdicts of a shard go over the wire. */
 static const enum forward_verdict router_verdicts[] = {
@@ -73,13 +75,14 @@ static const enum forward_verdict router_verdicts[] = {
 };
 
 /*
- * A cluster scan answers KEYS or RANDOMKEY by scanning one group after another. The subrequest of
+ * A cluster scan answers KEYS or RANDOMKEY by a series of SCANs. The subrequest of
  * the current step owns this state.
  */
 struct cluster_scan {
     uint64_t cursor; /* cursor of the current step */
     uint64_t begin;  /* first cursor; RANDOMKEY stops there after wrapping around */
     bool has_wrapped;
+    uint32_t parts_max;    /* Its next step may look ahead into so many groups. */
     struct buf pattern;    /* the pattern of KEYS */
     size_t count;          /* keys found so far */
     struct buf keys;       /* those keys, encoded as RESP */
@@ -117,6 +120,7 @@ struct router_subrequest {
     unsigned resends;
     uint32_t item;          /* index within the current transmission */
     uint32_t warm_riders;   /* The rows of so many of its riders have been looked up. */
+    uint32_t scan_keys;     /* A SCAN with further parts answers at most so many keys. */
     uint16_t slot_end;      /* of the group when the subrequest was created */
     uint8_t range_version;  /* as in the command */
     bool is_write;          /* the command goes into the log */
@@ -330,6 +334,15 @@ void router_cluster_scan_begin(struct router *r, struct router_request *request)
  */
 bool router_cluster_scan_goes_on(struct router_request *request);
 void router_cluster_scan_destroy(struct cluster_scan *cluster_scan);
+
+/* scan_ahead.c */
+/* May give a new SCAN parts for the following groups. The arguments begin with its name. */
+void router_scan_ahead(struct router_subrequest *first,
+                       const struct bytes *args,
+                       size_t arg_count,
+                       uint32_t parts_max);
+/* Adds the replies of those parts to that of the first, as far as they fit, and releases them. */
+void router_scan_join(struct router_subrequest *first);
 
 /* round.c */
 /* Chooses the next round of an idle pipeline with queued requests. The caller must start it. */

@@ -19,6 +19,7 @@ router_lib = static_library(
         'riders.c',
         'round.c',
         'router.c',
+        'scan_ahead.c',
         'serve_forwarded.c',
         'span.c',
         'pipeline.c',

@@ -120,6 +120,9 @@ static void divide_part(struct router *r, struct router_subrequest *t)
 {
     const struct slot_table *slots = r->options.slots;
     uint16_t border = slots->ranges[t->route->group].end;
+    if (router_scans(t)) {
+        t->slot_end = border; /* The cursor in its reply leads to the child. */
+    }
     for (uint32_t slot = border; slot < t->slot_end;
          slot = slots->ranges[slots->owners[slot]].end) {
         if (router_window_room(&r->routes[slots->owners[slot]]) == 0) {

@@ -308,6 +308,16 @@ void router_subrequest_deliver(struct router_subrequest *t)
 {
     struct router *r = t->router;
     struct router_request *request = t->request;
+    if (request->subrequest->next_part != NULL) {
+        router_subrequest_charge(t);
+        if (request->pipeline->outstanding > 0) {
+            return; /* Only other parts can be outstanding (ROUTER-1). */
+        }
+        t = request->subrequest;
+        if (router_scans(t)) {
+            router_scan_join(t);
+        }
+    }
     if (t->cluster_scan != NULL) {
         if (router_cluster_scan_goes_on(request)) {
             request->submitted_us = env_now_us(r->env);
@@ -315,10 +325,6 @@ void router_subrequest_deliver(struct router_subrequest *t)
             return;
         }
     } else if (request->subrequest->next_part != NULL) {
-        router_subrequest_charge(t);
-        if (request->pipeline->outstanding > 0) {
-            return; /* Only other parts can be outstanding (ROUTER-1). */
-        }
         router_merge(r, request);
     } else {
         if (reply_kind_of(buf_bytes(&t->reply)) == REPLY_UNKNOWN) {

@@ -419,6 +419,12 @@ static void route_to_one(struct router *r, struct router_request *request)
         router_defer_subrequest(r, group, request);
     } else {
         request->subrequest = router_subrequest_of(r, request, group);
+        if (has_cursor && request->only == NULL) {
+            router_scan_ahead(request->subrequest,
+                              request->args,
+                              request->arg_count,
+                              ROUTER_SCAN_PARTS_MAX);
+        }
     }
 }
 

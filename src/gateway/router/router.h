@@ -111,7 +111,7 @@ struct router_request {
      * large command, leaving it empty. */
     struct buf *memory;
     /* If not NULL, KEYS and RANDOMKEY cover only these slots, which may be a part of a group, and
-     * DBSIZE only these whole groups. It is borrowed as args. */
+     * DBSIZE only these whole groups. A SCAN then stays in one group. It is borrowed as args. */
     const struct slot_set *only;
     /* If not 0, the group was chosen when the slot table had so many groups. */
     uint32_t groups_seen;

@@ -168,7 +168,9 @@ static void route_scan(struct session_request *r, const struct txn_command *c)
     args[1] = bytes_of_text(place.text);
     struct txn_command placed = *c;
     placed.args = args;
-    session_route(r, &placed, NULL, on_scanned);
+    session_fill_route(r, &placed, NULL, on_scanned);
+    r->route.only = &t->own;
+    router_submit(r->session->server->router, &r->route);
     mem_free(args);
 }
 

@@ -305,6 +305,68 @@ TEST(keys_are_scans_one_after_the_other)
     world_stop(&w);
 }
 
+/* A scan looks ahead only into groups whose leaders are known and heard. */
+static void hear_all(struct world *w)
+{
+    w->peers.heard_us = env_now_us(&w->env.base) + 1;
+    for (uint32_t g = 2; g <= GROUPS; g++) {
+        world_place(w, g, true, 2);
+    }
+}
+
+/* The groups 1 and 2 have a key each, and group 4 has two. */
+static void check_ahead(const char *command, uint64_t cursor_of_third, const char *expected)
+{
+    struct world w;
+    struct ask a[1] = {0};
+    world_start(&w);
+    hear_all(&w);
+    submit(&w, &a[0], 0, command);
+    turn(&w);
+    fake_env_forget(&w.env);
+    done(&w, 2, 3, 0, page(0, "d e"));
+    answer_here(&w, 1, SHARD_DONE, page(CURSOR(GROUP_SLOTS), "a"));
+    done(&w, 2, 2, 0, cursor_of_third > 0 ? page(cursor_of_third, "") : "-LOADING no\r\n");
+    done(&w, 2, 1, 0, page(CURSOR(2 * GROUP_SLOTS), "b"));
+    CHECK_EVENTS(&w, expected);
+    ask_end(a, 1);
+    world_stop(&w);
+}
+
+TEST(few_keys_take_one_round)
+{
+    uint64_t end = CURSOR(3 * GROUP_SLOTS);
+    check_ahead("keys *", end, "done keys *: *4 $1 a $1 b $1 d $1 e\n");
+    check_ahead("scan 0", end, "done scan 0: *2 $1 0 *4 $1 a $1 b $1 d $1 e\n");
+}
+
+TEST(parts_are_joined_up_to_a_gap_an_error_or_the_count)
+{
+    uint64_t end = CURSOR(3 * GROUP_SLOTS);
+    check_ahead("scan 0", end - 1, "done scan 0: *2 $14 52776558133247 *2 $1 a $1 b\n");
+    check_ahead("scan 0", 0, "done scan 0: *2 $14 35184372088832 *2 $1 a $1 b\n");
+    check_ahead("scan 0 count 3", end, "done scan 0 count 3: *2 $14 52776558133248 *2 $1 a $1 b\n");
+}
+
+TEST(a_part_whose_group_splits_ends_at_the_child)
+{
+    struct world w;
+    struct ask a[1] = {0};
+    world_start(&w);
+    hear_all(&w);
+    submit(&w, &a[0], 0, scan_at(CURSOR(2 * GROUP_SLOTS)));
+    world_place(&w, slot_table_split(&w.slots, 3, 10240), true, 3);
+    turn(&w);
+    turn(&w);
+    CHECK_EVENTS(&w,
+                 "to 2: t1 g3 scan 35184372088832 v1\nto 2: t2 g4 scan 52776558133248 COUNT 10\n");
+    done(&w, 2, 1, 0, page(CURSOR(10240), "a"));
+    done(&w, 2, 2, 0, page(0, "b"));
+    CHECK_EVENTS(&w, "done scan 35184372088832: *2 $14 43980465111040 *1 $1 a\n");
+    ask_end(a, 1);
+    world_stop(&w);
+}
+
 /* Each step has the time of a whole command; the last one is given up as a read is. */
 TEST(time_runs_for_each_step)
 {
