@@ -187,7 +187,7 @@ static void send_answers(struct read_index *x, uint32_t number, uint64_t questio
  * after its reads arrived. If the two are a majority of the voters in force, no later leader can
  * have been elected by then.
  */
-static bool is_proof(const struct read_index_group *g, uint64_t sender)
+bool read_index_is_proof(const struct read_index_group *g, uint64_t sender)
 {
     struct engine_config config;
     replica_config(g->replica, &config);
@@ -236,7 +236,7 @@ static bool answer(struct read_index_group *g,
     uint64_t index = 0;
     uint64_t round = 0;
     out_answer->question = *item;
-    if (!is_proof(g, item->sender)) {
+    if (!read_index_is_proof(g, item->sender)) {
         if (replica_read_begin(g->replica, &index, &round)) {
             keep(g, number, item, round);
         }

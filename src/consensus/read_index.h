@@ -62,5 +62,7 @@ MUST_CHECK enum status read_index_received(struct read_index *x,
 
 /* Drops the waiting requests of a node whose connection has ended. */
 void read_index_disconnected(struct read_index *x, uint32_t number);
+/* Returns true if this leader and that replica, which was in its term, are a majority. */
+bool read_index_is_proof(const struct read_index_group *g, uint64_t sender);
 
 #endif

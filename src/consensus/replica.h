@@ -305,6 +305,9 @@ bool replica_read_begin(struct replica *r, uint64_t *out_index, uint64_t *out_ro
 /* Returns the index that replica_read_begin would, without asking for a read round. */
 uint64_t replica_read_index(const struct replica *r);
 uint64_t replica_confirmed(const struct replica *r);
+/* Returns true if this leader had no successor at a moment when the witness had that durable term.
+ */
+bool replica_is_confirmed_by(const struct replica *r, uint64_t witness, uint64_t term);
 uint64_t replica_applied(const struct replica *r);
 
 /*

@@ -81,3 +81,9 @@ bool replica_read_point(const struct replica *r, uint64_t *out_index, uint64_t *
     *out_term = index == base.index ? base.term : replica_entry(r, index)->term;
     return true;
 }
+
+bool replica_is_confirmed_by(const struct replica *r, uint64_t witness, uint64_t term)
+{
+    return replica_is_leader(r) && term != 0 && term == replica_durable_term(r) &&
+           read_index_is_proof(&r->questions, witness);
+}

@@ -4,6 +4,7 @@ lock_lib = static_library(
     files(
         'acquire.c',
         'claims.c',
+        'expect.c',
         'invariants.c',
         'leases.c',
         'notice.c',

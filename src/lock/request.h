@@ -62,7 +62,7 @@ struct lock_request {
     uint32_t delay_ms;
     uint32_t count;     /* permits, or the number of names to list */
     uint64_t number;    /* a token, a cursor, a term, or the number of a session's lease */
-    uint64_t client;    /* the id of the connection that gets notices, or 0 */
+    uint64_t client;    /* the connection that gets notices, a LOOK's witness, or 0 */
     struct bytes owner; /* or the id of a session */
     struct bytes data;  /* or the name of a session, or a pattern */
     struct bytes items; /* names or stubs */

@@ -96,6 +96,15 @@ void lock_table_lead(struct lock_table *t, uint64_t term, uint64_t clock_us);
 /* Returns the term in which the table keeps deadlines, or 0. */
 uint64_t lock_table_term(const struct lock_table *t);
 
+/* Notes a proposal on the waiters that its request is likely to grant, and calls fn for each. */
+void lock_table_expect(struct lock_table *t,
+                       const struct lock_request *r,
+                       uint64_t proposal,
+                       void (*fn)(void *ctx, uint64_t number),
+                       void *ctx);
+/* Returns the last such proposal of a claim that still waits, or 0. */
+uint64_t lock_table_expected(const struct lock_table *t, uint64_t number);
+
 enum lock_reading {
     LOCK_IS_ANSWERED,
     LOCK_AWAITS_END,   /* Run it again once the END of a lease has been applied (LOCK-3). */

@@ -27,6 +27,7 @@ struct lease {
     uint64_t deadline_us;  /* 0 for a holder that lives by its session alone */
     uint64_t danger_us;    /* when to warn the holders; 0 for never, as for waiters and delays */
     struct deadline filed; /* its place in table.due, which renewals leave behind */
+    uint64_t expected;     /* the last proposal that was likely to grant this waiter, or 0 */
     bool is_provisional;   /* Its client has not been told of a grant. */
     bool is_inherited;     /* This leader has promised nothing about it yet. */
     bool is_ending;        /* Its END is under way. It is then not filed. */

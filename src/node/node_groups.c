@@ -118,6 +118,7 @@ void node_create_group(struct node *node, uint16_t number, uint32_t placed)
         .space = space_of,
         .key_changed = node_key_changed,
         .lock_notice = node_lock_notice,
+        .grant_expected = node_wake_claim,
         .lock_seen = node->options.lock_seen,
         .eviction_seen = node->options.eviction_seen,
         .zk_applied = node->options.zk_applied,

@@ -269,6 +269,8 @@ uint64_t node_applied_entries(void *owner);
 /* node_locks.c */
 void node_locks_create(struct node *node);
 MUST_CHECK enum status node_locks_receive(struct node *node, struct bytes message);
+/* Implements the shard's callback grant_expected. */
+void node_wake_claim(void *owner, uint32_t group, uint64_t number);
 /* These implement the shard's callbacks lock_notice, leases_passed, expects_level, awaits_floor. */
 void node_lock_notice(void *owner, uint32_t group, const struct lock_notice *notice);
 void node_leases_passed(void *owner, uint32_t group, uint64_t term, struct bytes stubs);

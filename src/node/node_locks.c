@@ -1,6 +1,16 @@
 /* This file connects the locker to the node, and sends the notices of the lock tables on. */
 #include "node/node_internal.h"
 
+static void name_witness(void *owner, uint32_t group, struct lock_request *look)
+{
+    const struct node *node = owner;
+    const struct shard *shard = node->groups[group].shard;
+    if (shard != NULL && shard_level(shard) >= LEVEL_PIPELINES) {
+        look->client = replica_id(node->groups[group].replica);
+        look->number = replica_durable_term(node->groups[group].replica);
+    }
+}
+
 void node_locks_create(struct node *node)
 {
     struct locker_options options = {
@@ -8,6 +18,8 @@ void node_locks_create(struct node *node)
         .router = node->router,
         .waits = node->waits,
         .slots = &node->slots,
+        .name_witness = name_witness,
+        .owner = node,
     };
     node->locker = locker_create(&options);
 }
@@ -72,18 +84,26 @@ enum status node_locks_receive(struct node *node, struct bytes message)
     return STATUS_OK;
 }
 
+void node_wake_claim(void *owner, uint32_t group, uint64_t number)
+{
+    struct node *node = owner;
+    uint8_t name[LOCKER_WAIT_NAME_BYTES];
+    if (node->locker != NULL && node->cluster.state < NODE_STATE_CLOSING) {
+        waits_filled(node->waits, locker_wait_name(name, group, number));
+    }
+}
+
 /* A client is pushed only what no reply of its own tells it at once. */
 void node_lock_notice(void *owner, uint32_t group, const struct lock_notice *notice)
 {
     struct node *node = owner;
-    uint8_t name[LOCKER_WAIT_NAME_BYTES];
     bool is_news = notice->event == LOCK_EVENT_DANGER || notice->event == LOCK_EVENT_LOST ||
                    (notice->event == LOCK_EVENT_GRANTED && notice->ends_wait);
     if (node->locker == NULL || node->cluster.state >= NODE_STATE_CLOSING) {
         return;
     }
     if (notice->ends_wait) {
-        waits_filled(node->waits, locker_wait_name(name, group, notice->number));
+        node_wake_claim(node, group, notice->number);
     }
     if (notice->event != LOCK_EVENT_LEFT) {
         publish(node, notice);

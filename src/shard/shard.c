@@ -166,7 +166,7 @@ void shard_submit(struct shard *s, struct shard_request *r)
     }
     bool has_place = shard_has_place(&c);
     if ((c.command->flags & COMMAND_WRITE) == 0 && !has_place) {
-        shard_submit_read(s, r);
+        shard_submit_read(s, r, &c);
         return;
     }
     /* A new leader may not have applied the entry that raised the level yet. */

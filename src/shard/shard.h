@@ -146,6 +146,8 @@ struct shard_options {
                         enum object_type type);
     /* These two report about named locks. They may be NULL, and must not call back. */
     void (*lock_notice)(void *owner, uint32_t group, const struct lock_notice *notice);
+    /* Says that the leader has gathered a request that is likely to grant a claim. May be NULL. */
+    void (*grant_expected)(void *owner, uint32_t group, uint64_t number);
     /* The leader of this term has handed the group over, and its leases have these times left. */
     void (*leases_passed)(void *owner, uint32_t group, uint64_t term, struct bytes stubs);
     /* Tests are shown the notices of every replica, also in a replay. It may be NULL. */
@@ -339,7 +341,7 @@ struct shard_available {
 };
 /* The name (command/types/awaited.h) may have come from any peer. */
 struct shard_available shard_available(struct shard *s, struct bytes name);
-/* Works like lock_table_has_waited, on this replica's possibly stale state. */
+/* Returns true if a claim waits no more, or is about to be granted. This is only a hint. */
 bool shard_has_waited(const struct shard *s, uint64_t number);
 /* Counts the holders, waiters, delays and sessions. */
 uint64_t shard_lease_count(const struct shard *s);

@@ -245,6 +245,9 @@ void operation_call(struct operation *e, uint32_t group, struct lock_request req
     ensure(e->call_count < e->call_capacity);
     struct call *c = &e->calls[e->call_count++];
     request.items = buf_bytes(&l->items);
+    if (request.verb == LOCK_LOOK && l->options.name_witness != NULL) {
+        l->options.name_witness(l->options.owner, group, &request);
+    }
     lock_request_append(&l->argument, &request);
     struct call_request asked = {
         .group = group,

@@ -18,6 +18,9 @@ struct locker_options {
     struct router *router;
     struct waits *waits;
     const struct slot_table *slots;
+    /* Gives a LOOK the id and the present term of this node's replica (LOCK-20). It may be NULL. */
+    void (*name_witness)(void *owner, uint32_t group, struct lock_request *look);
+    void *owner;
 };
 
 struct locker;

@@ -58,9 +58,17 @@ struct blob *shard_holders(void *shard, struct bytes name)
     return lock_table_holders(((struct shard *)shard)->state.locks, name);
 }
 
+/* Returns the unapplied proposal that is likely to grant a claim, or 0. Full disks may hold it up.
+ */
+static uint64_t expected_grant(const struct shard *s, uint64_t number)
+{
+    uint64_t proposal = lock_table_expected(s->state.locks, number);
+    return proposal > s->proposals.applied && !shard_is_out_of_space(s) ? proposal : 0;
+}
+
 bool shard_has_waited(const struct shard *s, uint64_t number)
 {
-    return lock_table_has_waited(s->state.locks, number);
+    return lock_table_has_waited(s->state.locks, number) || expected_grant(s, number) != 0;
 }
 
 struct lock_counts shard_lock_counts(const struct shard *s)
@@ -136,6 +144,32 @@ enum status shard_locks_apply(struct shard *s, const struct command_call *call)
     return STATUS_OK;
 }
 
+static void on_expected(void *ctx, uint64_t number)
+{
+    const struct shard *s = ctx;
+    if (s->options.grant_expected != NULL) {
+        s->options.grant_expected(s->options.owner, s->options.group, number);
+    }
+}
+
+void shard_locks_expect(struct shard *s, struct bytes encoded, uint64_t proposal)
+{
+    if (shard_lock_counts(s).waiters > 0) {
+        struct shard_command c;
+        shard_decode(s, encoded, &c);
+        struct lock_request request = request_in(s);
+        lock_table_expect(s->state.locks, &request, proposal, on_expected, s);
+    }
+}
+
+/* A node may speak only for its own replica (ROUTER-9). */
+bool shard_locks_have_witness(const struct shard *s, const struct entry_command *c)
+{
+    struct lock_request request = request_in(s);
+    return request.verb == LOCK_LOOK && replica_node(request.client) == c->request.node &&
+           replica_is_confirmed_by(s->replica, request.client, request.number);
+}
+
 static uint64_t lengthen(struct shard *s, const struct lock_stub *stub, uint32_t ttl_ms)
 {
     struct buf argument;
@@ -152,6 +186,13 @@ uint64_t shard_locks_read(struct shard *s, const struct entry_command *c, struct
     struct lock_stub stub;
     struct lock_request request = request_in(s);
     shard_watch_leases(s);
+    for (struct bytes rest = request.items;
+         request.verb == LOCK_LOOK && lock_stub_take(&rest, &stub);) {
+        if (expected_grant(s, stub.number) != 0) {
+            reached("shard: a look waits for its grant");
+            return expected_grant(s, stub.number);
+        }
+    }
     struct lock_call call = call_of(s, &c->request, c->resp, reply);
     call.time_ms = shard_now_ms(s);
     switch (lock_table_read(s->state.locks, &request, &call, &stub)) {

@@ -29,5 +29,9 @@ void shard_lease_argument(struct buf *out,
                           const struct lock_stub *stub);
 /* Starts the leases' time if this node has begun to lead, and sets the timer for the next one. */
 void shard_watch_leases(struct shard *s);
+/* Wakes the waiters that a LOCKFREE in this proposal is likely to grant (LOCK-20). */
+void shard_locks_expect(struct shard *s, struct bytes encoded, uint64_t proposal);
+/* Returns true if the LOCKREAD in s->args needs no read round, because it names a witness. */
+bool shard_locks_have_witness(const struct shard *s, const struct entry_command *c);
 
 #endif

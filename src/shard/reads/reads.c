@@ -237,7 +237,7 @@ static enum read_step wait_for_expiry(struct shard *s, struct shard_request *r)
     return READ_WAITS_FOR_EXPIRY;
 }
 
-/* A keepalive waits for the END of its lease in the way that a read waits for an expiry. */
+/* A keepalive waits for the END of its lease, and a look for its grant, as a read for an expiry. */
 static enum read_step read_named_locks(struct shard *s,
                                        struct shard_request *r,
                                        const struct entry_command *c)
@@ -296,8 +296,9 @@ static enum read_step answer_read(struct shard *s, struct shard_request *r)
     if (shard_read_is_busy(r)) {
         return READ_WAITS_FOR_WORKER;
     }
-    if (r->read.proposal > s->proposals.applied) {
-        return shard_is_out_of_space(s) ? refuse_due(r) : READ_WAITS_FOR_EXPIRY;
+    /* Without space it runs again, and is refused if it cannot do without that proposal. */
+    if (r->read.proposal > s->proposals.applied && !shard_is_out_of_space(s)) {
+        return READ_WAITS_FOR_EXPIRY;
     }
     return shard_is_turn_full(s) ? READ_IS_FULL : run_read(s, r);
 }
@@ -547,10 +548,14 @@ void shard_lower_read_indexes(struct shard *s)
     shard_run_reads(s);
 }
 
-void shard_submit_read(struct shard *s, struct shard_request *r)
+void shard_submit_read(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
     r->changed_at = VERSION_UNKNOWN;
-    if (!replica_read_begin(s->replica, &r->read.index, &r->read.round)) {
+    if (c->command->id == COMMAND_ID_LOCKREAD && shard_locks_have_witness(s, &c->head)) {
+        reached("shard: a look needs no read round");
+        r->read.index = replica_read_index(s->replica);
+        r->read.round = 0;
+    } else if (!replica_read_begin(s->replica, &r->read.index, &r->read.round)) {
         if (!shard_follow(s, r)) {
             r->done(r, SHARD_REFUSED);
         }

@@ -11,7 +11,7 @@
 #define SHARD_COPY_BYTES (16u * MIB)
 
 /* ---- reads.c --------------------------------------------------------------------------------- */
-void shard_submit_read(struct shard *s, struct shard_request *r);
+void shard_submit_read(struct shard *s, struct shard_request *r, const struct shard_command *c);
 /* Runs the reads that are ready after an entry was applied or a read round was confirmed. */
 void shard_run_reads(struct shard *s);
 /* Lets no read wait for more than one that arrives now, and runs those that are ready then. */

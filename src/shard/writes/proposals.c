@@ -110,6 +110,8 @@ void shard_gather_write(struct shard *s, struct shard_request *r, const struct s
         lock_queue_reserve(s, c);
     } else if (c->command->id == COMMAND_ID_CUT) {
         cut_hold_end(s);
+    } else if (c->command->id == COMMAND_ID_LOCKFREE) {
+        shard_locks_expect(s, r->bytes, p->number);
     }
     if (must_yield) {
         size_t argument_bytes = s->args.list[1].size; /* The argument ends the command. */

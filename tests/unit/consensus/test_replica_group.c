@@ -353,8 +353,13 @@ TEST(deposed_leader_confirms_nothing)
     CHECK(replica_confirmed(old->replica) >= round);
     unsigned advanced = old->advanced_calls;
     CHECK(advanced > 0);
+    uint64_t term = replica_term(old->replica);
 
     struct node *new = replace_leader(w, old);
+    /* Only what another voter said before the election speaks for the old leader (LOCK-20). */
+    CHECK(replica_is_confirmed_by(old->replica, new->number, term));
+    CHECK(!replica_is_confirmed_by(old->replica, new->number, replica_term(new->replica)));
+    CHECK(!replica_is_confirmed_by(old->replica, old->number, term));
     CHECK(propose(new, "a") > 0);
     world_settle(w);
     CHECK(new->applied.size > 0);

@@ -73,6 +73,67 @@ TEST(a_longer_ttl_is_confirmed_once_it_is_applied)
     stop(&sw);
 }
 
+/* ---- hand-overs (LOCK-20) -------------------------------------------------------------------- */
+
+static void look(struct shard_world *w,
+                 struct ask *a,
+                 const struct lock_stub *stub,
+                 uint64_t witness)
+{
+    struct buf argument = buf_empty(KIB);
+    struct lock_request r = {LOCK_LOOK,
+                             LOCK_PICKS_UP,
+                             .number = replica_term(&w->replica),
+                             .client = witness};
+    lock_request_append(&argument, &r);
+    lock_stub_append(&argument, stub);
+    ask_internal(w,
+                 a,
+                 COMMAND_ID_LOCKREAD,
+                 buf_bytes(&argument),
+                 (struct request_id){.node = NODE},
+                 0);
+    buf_deinit(&argument);
+}
+
+TEST(a_look_waits_for_a_proposed_release_unless_the_disks_fill)
+{
+    for (unsigned fills = 0; fills < 2; fills++) {
+        struct shard_world *w = start_locks(&sw);
+        struct ask a[3];
+        uint64_t token = take(w, "a", "me", 0).token;
+        struct lock_stub next = take(w, "a", "you", LOCK_MAY_WAIT);
+        struct lock_stub last = take(w, "a", "they", LOCK_MAY_WAIT);
+        ask_lock(w, &a[0], "a", of_holder(LOCK_RELEASE, token + 1, 0));
+        CHECK(!shard_has_waited(w->shard, next.number));
+        ask_lock(w, &a[1], "a", of_holder(LOCK_RELEASE, token, 0));
+        CHECK(shard_has_waited(w->shard, next.number) && !shard_has_waited(w->shard, last.number));
+        look(w, &a[2], &next, NODE);
+        world_turn(w);
+        CHECK(!a[2].is_done);
+        w->space = fills ? SHARD_SPACE_NONE : SHARD_SPACE_ENOUGH;
+        world_turn(w);
+        w->space = SHARD_SPACE_ENOUGH;
+        world_apply_all(w);
+        CHECK_EQ(stub_of(&a[2]).left_ms, fills ? 0 : TTL_MS);
+        check_reply(&a[0], ":0\r\n");
+        check_reply(&a[1], ":1\r\n");
+        stop(&sw);
+    }
+}
+
+TEST(a_witness_of_another_node_saves_no_read_round)
+{
+    struct shard_world *w = start_locks(&sw);
+    struct ask a;
+    struct lock_stub held = take(w, "a", "me", 0);
+    look(w, &a, &held, NODE + 1);
+    CHECK(!a.is_done);
+    world_confirm(w);
+    CHECK_EQ(stub_of(&a).token, held.token);
+    stop(&sw);
+}
+
 /* ---- stalls ---------------------------------------------------------------------------------- */
 
 TEST(a_stall_of_the_loop_ends_no_lease)
