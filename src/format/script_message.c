@@ -5,6 +5,7 @@
 #define REQUEST_HEADER_BYTES 1u /* flags; the work follows */
 #define REQUEST_REPEATED 1u
 #define REQUEST_JOINED 2u
+#define REQUEST_HAS_ENDS 4u /* They come before the work, with their size. */
 
 /* The work and the reply follow. The id and the watermark are in those fields of the work. */
 #define OUTCOME_HEADER_BYTES 16u
@@ -14,8 +15,12 @@ typedef enum status work_fn(struct bytes argument, struct txn_work *out_work);
 void script_request_append(struct buf *out, const struct script_request *request)
 {
     uint8_t flags = (uint8_t)((request->is_repeated ? REQUEST_REPEATED : 0) |
-                              (request->is_joined ? REQUEST_JOINED : 0));
+                              (request->is_joined ? REQUEST_JOINED : 0) |
+                              (request->ends.size > 0 ? REQUEST_HAS_ENDS : 0));
     buf_append(out, &flags, REQUEST_HEADER_BYTES);
+    if (request->ends.size > 0) {
+        buf_append_sized(out, request->ends);
+    }
     txn_work_append(out, &request->work);
 }
 
@@ -25,11 +30,15 @@ static enum status request_of(struct bytes argument,
 {
     struct decoder d = decoder_of(argument);
     uint8_t flags = decode_u8(&d);
-    if (flags > (REQUEST_REPEATED | REQUEST_JOINED)) {
+    if (flags > (REQUEST_REPEATED | REQUEST_JOINED | REQUEST_HAS_ENDS)) {
         return STATUS_UNSUPPORTED;
     }
     out_request->is_repeated = (flags & REQUEST_REPEATED) != 0;
     out_request->is_joined = (flags & REQUEST_JOINED) != 0;
+    out_request->ends = (flags & REQUEST_HAS_ENDS) != 0 ? decode_sized(&d) : (struct bytes){0};
+    if (d.has_failed) {
+        return STATUS_MALFORMED;
+    }
     enum status status = decode(d.rest, &out_request->work);
     bool is_strange = status == STATUS_OK && (out_request->work.flags & ~(unsigned)TXN_STRICT) != 0;
     return is_strange ? STATUS_MALFORMED : status;
@@ -75,7 +84,7 @@ static enum status next_outcome(struct bytes *outcomes,
     uint32_t reply_bytes = decode_u32(&d);
     struct bytes work = decode_bytes(&d, work_bytes);
     o->reply = decode_bytes(&d, reply_bytes);
-    if (d.has_failed || reply_bytes > CLIENT_SESSION_REPLY_BYTES_MAX) {
+    if (d.has_failed || reply_bytes > SCRIPT_JOINED_REPLY_BYTES_MAX) {
         return STATUS_MALFORMED;
     }
     enum status status = decode(work, &o->work);

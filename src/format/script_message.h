@@ -16,11 +16,16 @@
 struct script_request {
     bool is_repeated; /* Another copy of the request may exist (SCRIPT-5). */
     /*
-     * The body is of several requests. If it would have to pause or meets a limit, the answer is
-     * NONE too, because only one of them may be to blame.
+     * The body is of several requests. The leader executes the first of them, and the answer has
+     * only their replies. It is NONE if not even one could run beside others (JOIN-2).
      */
     bool is_joined;
     struct txn_work work;
+    /*
+     * From LEVEL_PIPELINES, a joined body has a byte for each command, which is not 0 for the last
+     * of a request. Without them it is executed as a whole or not at all.
+     */
+    struct bytes ends;
 };
 
 void script_request_append(struct buf *out, const struct script_request *request);
@@ -32,6 +37,9 @@ MUST_CHECK enum status script_request_open(struct bytes argument,
                                            struct script_request *out_request);
 /* Sets is_repeated in a whole SCRIPTRUN, as entry_append has encoded it. */
 void script_request_repeat(uint8_t *command);
+
+/* From LEVEL_PIPELINES, the outcome of joined requests may have a reply of this size (JOIN-3). */
+#define SCRIPT_JOINED_REPLY_BYTES_MAX (16u * CLIENT_SESSION_REPLY_BYTES_MAX)
 
 /* SCRIPTED is a sequence of outcomes, one for each request, in the order in which they ran. */
 struct script_outcome {

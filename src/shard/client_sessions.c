@@ -6,6 +6,7 @@
 #include "base/codec.h"
 #include "base/mem.h"
 #include "base/prng.h"
+#include "format/script_message.h"
 
 /* Most replies are as short as "+OK" or ":1", so they are stored without an allocation. */
 #define REPLY_INLINE_BYTES 16u
@@ -59,7 +60,7 @@ struct client_sessions {
 
 static_assert((CLIENT_SESSION_WINDOW & (CLIENT_SESSION_WINDOW - 1)) == 0,
               "rings double up to the window");
-static_assert(CLIENT_SESSION_REPLY_BYTES_MAX <= UINT32_MAX, "sizes of replies are kept in 32 bits");
+static_assert(SCRIPT_JOINED_REPLY_BYTES_MAX <= UINT32_MAX, "sizes of replies are kept in 32 bits");
 
 /* ---- records of one gateway ------------------------------------------------------------------ */
 
@@ -205,7 +206,7 @@ static struct gateway *gateway_add(struct client_sessions *d, uint32_t node, uin
 struct client_sessions *client_sessions_create(void)
 {
     struct client_sessions *d = mem_alloc_zero(sizeof *d);
-    buf_init(&d->row, 1 + CLIENT_SESSION_REPLY_BYTES_MAX);
+    buf_init(&d->row, 1 + SCRIPT_JOINED_REPLY_BYTES_MAX);
     return d;
 }
 
@@ -287,7 +288,7 @@ bool client_sessions_find(const struct client_sessions *d,
 
 /*
  * Adds a record for a sequence in the window that has none. The reply must not exceed
- * CLIENT_SESSION_REPLY_BYTES_MAX.
+ * SCRIPT_JOINED_REPLY_BYTES_MAX.
  */
 static struct record *record_add(struct gateway *g, uint64_t sequence, struct bytes reply)
 {
@@ -309,21 +310,29 @@ static struct record *record_add(struct gateway *g, uint64_t sequence, struct by
     return r;
 }
 
-void client_sessions_remember(struct client_sessions *d,
-                              const struct request_id *id,
-                              struct bytes reply)
+void client_sessions_remember_whole(struct client_sessions *d,
+                                    const struct request_id *id,
+                                    struct bytes reply)
 {
     if (id->sequence == 0) {
         return;
     }
     struct gateway *g = gateway_find(d, id->node);
     ensure(g != NULL && g->start_number == id->start_number);
+    ensure(reply.size <= SCRIPT_JOINED_REPLY_BYTES_MAX);
+    (void)record_add(g, id->sequence, reply);
+    g->unsaved_first = MIN(g->unsaved_first, id->sequence);
+}
+
+void client_sessions_remember(struct client_sessions *d,
+                              const struct request_id *id,
+                              struct bytes reply)
+{
     if (reply.size > CLIENT_SESSION_REPLY_BYTES_MAX) {
         reached("client sessions: reply too large to remember");
         reply.size = 0;
     }
-    (void)record_add(g, id->sequence, reply);
-    g->unsaved_first = MIN(g->unsaved_first, id->sequence);
+    client_sessions_remember_whole(d, id, reply);
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */
@@ -448,7 +457,7 @@ enum status client_sessions_load(struct client_sessions *d,
     if (value.size > 0 && value.data[0] > RECORD_LOST) {
         return STATUS_UNSUPPORTED;
     }
-    bool is_good = value.size > 0 && value.size <= 1 + CLIENT_SESSION_REPLY_BYTES_MAX &&
+    bool is_good = value.size > 0 && value.size <= 1 + SCRIPT_JOINED_REPLY_BYTES_MAX &&
                    value.data[0] == (value.size > 1 ? RECORD_DONE : RECORD_LOST);
     if (!is_good) {
         return STATUS_CORRUPT;

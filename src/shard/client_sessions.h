@@ -60,6 +60,10 @@ bool client_sessions_find(const struct client_sessions *d,
 void client_sessions_remember(struct client_sessions *d,
                               const struct request_id *id,
                               struct bytes reply);
+/* Does the same for the reply in an outcome, which its leader has bounded. */
+void client_sessions_remember_whole(struct client_sessions *d,
+                                    const struct request_id *id,
+                                    struct bytes reply);
 
 /* ---- the table as rows, for write-backs and snapshots (docs/internals/disk-format.md)
  * ------------------ */

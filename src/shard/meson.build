@@ -35,6 +35,7 @@ shard_lib = static_library(
         'script/apply.c',
         'script/functions.c',
         'script/preview.c',
+        'script/joined.c',
         'script/keys.c',
         'script/queue.c',
         'script/run.c',

@@ -220,7 +220,7 @@ static void conclude(struct shard *s, const struct applied *item)
     if (judge(s, o, &remembered) != REQUEST_NEW) {
         script_queue_answer(s, &o->request, &remembered);
     } else if (item->is_good) {
-        client_sessions_remember(s->state.client_sessions, &o->request, o->reply);
+        client_sessions_remember_whole(s->state.client_sessions, &o->request, o->reply);
         script_queue_answer(s, &o->request, NULL);
     } else {
         script_queue_run_again(s, &o->request);

@@ -39,7 +39,8 @@ struct script_queue {
      */
     uint64_t trust_term;
     uint64_t trust_from;
-    struct buf name; /* scratch */
+    struct shard_timer patience; /* runs while joined requests wait */
+    struct buf name;             /* scratch */
 };
 
 /* A job is a SCRIPTRUN at the leader, from its arrival to its answer, over all its runs. */
@@ -66,6 +67,9 @@ struct script_job {
     struct command_lookups lookups;
     struct script_solo *solo;       /* NULL unless it is running alone */
     struct script_preview *preview; /* may be set while it is the first logged job of its batch */
+    struct bytes ends;              /* of joined requests; borrowed like `work` */
+    uint32_t commands_max;          /* Joined requests are cut here at the latest. */
+    uint64_t patience_us; /* From then on they go back instead of waiting for their keys. */
     uint16_t pass;
     bool is_repeated;
     bool is_joined;

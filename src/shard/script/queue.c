@@ -14,6 +14,9 @@
 #define ALONE_MAX 64u
 /* No script starts while the replies that wait for the log or a read round are larger than this. */
 #define REPLY_BYTES_MAX SHARD_COPY_BYTES
+/* Joined requests wait for this fraction of the request timeout, which is checked so often. */
+#define PATIENCE_DIVISOR 8u
+#define PATIENCE_TICK_MS 50u
 
 static struct script_job *job_of(struct list *link)
 {
@@ -194,6 +197,8 @@ static struct script_job *job_create(struct shard *s, const struct request_id *i
     job->committed = replica_commit_index(s->replica);
     job->ticket = ++s->script_ticket;
     job->deadline_us = env_now_us(s->env) + timeout_ms * 1000;
+    job->patience_us = job->deadline_us - (timeout_ms - timeout_ms / PATIENCE_DIVISOR) * 1000;
+    job->commands_max = UINT32_MAX;
     buf_init(&job->keys, BUF_UNBOUNDED);
     buf_init(&job->reply, BUF_UNBOUNDED);
     list_append(&q->arrived, &job->link);
@@ -227,6 +232,7 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
     job->work = request.work;
     job->is_repeated = request.is_repeated;
     job->is_joined = request.is_joined;
+    job->ends = request.ends;
     if (earlier == NULL) {
         declare_keys(s, job);
         shard_fetch_script(s, r, buf_bytes(&job->keys));
@@ -249,6 +255,9 @@ static void make_wait(struct shard *s, struct script_job *job)
     list_insert_before(at, &job->link);
     if (job->request->read.fetch == NULL && job->refresh == 0) {
         script_keys_hold(s, job); /* A row on disk must delay only the job that needs it. */
+    }
+    if (job->is_joined && !shard_timer_runs(&s->script_queue->patience)) {
+        shard_timer_start(s, &s->script_queue->patience, script_queue_wake, PATIENCE_TICK_MS);
     }
 }
 
@@ -462,6 +471,17 @@ static void run_in_batch(struct script_batch *b, struct script_job *job)
     follow_verdict(b, job, verdict);
 }
 
+/* One key that stays locked must not fail the requests that do not use it (JOIN-4). */
+static void stop_waiting(struct script_job *job)
+{
+    reached("shard: joined requests have waited too long");
+    job->commands_max = 0;
+    job->refresh = 0;
+    job->awaited_bytes = 0;
+    job->needs_task = false;
+    buf_clear(&job->keys, 0);
+}
+
 /* Runs those of the jobs that can, in order. Returns true if one that needs a task has to wait. */
 static bool run_batch(struct script_batch *b, struct list *jobs)
 {
@@ -471,6 +491,9 @@ static bool run_batch(struct script_batch *b, struct list *jobs)
     script_batch_begin(b);
     list_drain(link, jobs) {
         struct script_job *job = job_of(link);
+        if (job->is_joined && now_us > job->patience_us) {
+            stop_waiting(job);
+        }
         if (now_us > job->deadline_us) {
             reached("shard: a script has waited too long");
             finish(job, SHARD_REFUSED);

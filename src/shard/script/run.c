@@ -12,12 +12,13 @@
  * The write set cannot undo a run. One that is given up *spoils* the keys that it has written, and
  * later runs that want those wait for the next batch.
  */
+#include "shard/script/run.h"
+
 #include "base/level.h"
 #include "base/prng.h"
 #include "command/growth.h"
 #include "data/slot.h"
 #include "protocol/resp_writer.h"
-#include "shard/script/parts.h"
 
 #define SCRATCH_BYTES_KEPT (64u * KIB)
 /* After this many runs with guesses, a job runs alone and waits for its rows. */
@@ -35,27 +36,6 @@ struct script_key_use {
     bool is_guessed;  /* Its row is not cached, and is taken to be absent. */
     bool is_listed;   /* It is in the batch's `written`. */
     bool is_spoiled;  /* The write set has changes of a run that was given up. */
-};
-
-enum stop {
-    STOP_NONE,
-    STOP_BUSY,    /* A key is not free, or there is no room yet. */
-    STOP_GATEWAY, /* Only the gateway can run this. */
-};
-
-struct run {
-    struct script_runner runner;
-    struct script_batch *batch;
-    struct script_job *job;
-    uint64_t number;
-    uint64_t seed;
-    uint32_t compare_count;
-    uint32_t command_count;
-    uint64_t added_bytes; /* by its growing commands, under a limit */
-    bool needs_check;     /* It has read something that only the log can confirm. */
-    bool has_guessed;
-    enum stop stop;
-    struct txn_answer answer; /* is in the job's reply, unless that is a refusal */
 };
 
 /* ---- the batch ------------------------------------------------------------------------------- */
@@ -231,7 +211,7 @@ static bool keep_known_keys(struct run *r)
     return is_complete;
 }
 
-static bool use_known_keys(struct run *r)
+bool script_use_known_keys(struct run *r)
 {
     struct script_batch *b = r->batch;
     struct bytes keys = buf_bytes(&r->job->keys);
@@ -246,6 +226,14 @@ static bool use_known_keys(struct run *r)
         goes_on = use_key(r, use, k.database, k.key);
     }
     return goes_on;
+}
+
+bool script_use_declared_key(void *run, uint8_t database, struct bytes key, bool is_written)
+{
+    struct run *r = run;
+    struct script_key_use *use = find_use(r->batch, database, key);
+    (void)is_written;
+    return use_key(r, use != NULL ? use : load(r->batch, database, key, false), database, key);
 }
 
 /*
@@ -391,14 +379,22 @@ static bool is_settled(void *ctx, uint8_t database, struct bytes key, bool is_wr
     struct run *r = ctx;
     const struct script_key_use *use = find_use(r->batch, database, key);
     (void)is_written;
+    if (r->job->is_joined && use != NULL && use->writer == r->number) {
+        return stop(r, STOP_GATEWAY); /* The writer may be an earlier request. */
+    }
     return use == NULL || use->writer == 0 || use->writer == r->number || stop(r, STOP_BUSY);
 }
 
 static bool is_out_of_memory(struct script_runner *runner, const struct command_call *call)
 {
-    struct shard *s = container_of(runner, struct run, runner)->batch->shard;
+    struct run *r = container_of(runner, struct run, runner);
+    struct shard *s = r->batch->shard;
     uint64_t bytes = command_growth(call->command, call->args, call->arg_count);
     bool is_denied = shard_room(s, bytes) == SHARD_ROOM_NONE;
+    if (is_denied && r->job->is_joined) {
+        r->stop = STOP_GATEWAY; /* The requests before it may make room. */
+        return true;
+    }
     s->stats->writes_denied += is_denied ? 1 : 0;
     return is_denied;
 }
@@ -447,7 +443,7 @@ static enum command_result run_command(struct script_runner *runner, struct comm
     return fits ? result : COMMAND_NOT_CACHED;
 }
 
-static enum command_result run_next(struct run *r, const struct shard_command *c, uint32_t position)
+enum command_result script_run_next(struct run *r, const struct shard_command *c, uint32_t position)
 {
     struct script_batch *b = r->batch;
     struct shard *s = b->shard;
@@ -497,9 +493,6 @@ static bool answer(struct run *r, enum txn_state state, uint32_t reply_count, si
 static bool refuse(struct run *r, size_t from)
 {
     const struct buf *replies = &r->batch->replies;
-    if (r->job->is_joined) {
-        return stop(r, STOP_GATEWAY);
-    }
     drop_writes(r);
     buf_append(&r->job->reply, replies->data + from, replies->size - from);
     return true;
@@ -520,25 +513,14 @@ static bool run_body(struct run *r, const struct txn_work *work)
     struct buf *replies = &r->batch->replies;
     struct body body = body_of_scripts(work);
     r->runner.is_strict = (work->flags & TXN_STRICT) != 0;
-    /* The request has the gateway's limit. Only there can a script outlast a request. */
-    uint32_t own_ms = r->runner.scripts->time_limit_ms;
-    r->runner.time_limit_ms =
-        work->time_ms > 0 && work->time_ms < own_ms ? (uint32_t)work->time_ms : own_ms;
     for (uint32_t i = 0; body_next(r->batch->shard, &body); i++) {
-        /* Joined scripts have asked for room only once, so the gateway must send fewer. */
-        if (r->job->is_joined && r->added_bytes > shard_room_window(r->batch->shard) / 2) {
-            return stop(r, STOP_GATEWAY);
-        }
         size_t before = replies->size;
         size_t traced = r->runner.traces.envelope_bytes;
-        if (r->job->is_joined) {
-            r->runner.published_steps = 0;
-        }
-        enum command_result result = run_next(r, &body.c, i);
+        enum command_result result = script_run_next(r, &body.c, i);
         if (result == COMMAND_NOT_CACHED) {
             return false;
         }
-        if (r->runner.is_out_of_time && work->time_ms > own_ms) {
+        if (r->runner.is_out_of_time && work->time_ms > r->runner.scripts->time_limit_ms) {
             r->runner.end = SCRIPT_STOPPED;
             return stop(r, STOP_GATEWAY);
         }
@@ -578,7 +560,14 @@ static bool run_work(struct run *r, const struct txn_work *work)
 {
     struct script_batch *b = r->batch;
     struct comparison found;
-    if (!use_known_keys(r) || !are_watches_settled(r, work->compares) ||
+    /* The request has the gateway's limit. Only there can a script outlast a request. */
+    uint32_t own_ms = r->runner.scripts->time_limit_ms;
+    r->runner.time_limit_ms =
+        work->time_ms > 0 && work->time_ms < own_ms ? (uint32_t)work->time_ms : own_ms;
+    if (r->job->is_joined) {
+        return script_run_joined(r, work);
+    }
+    if (!script_use_known_keys(r) || !are_watches_settled(r, work->compares) ||
         !exec_compare(b->shard, &b->view, work, &found)) {
         return false;
     }
@@ -626,7 +615,8 @@ static struct bytes reply_to_remember(const struct run *r)
         exec_answer(&r->batch->remembered, &a);
         reply = buf_bytes(&r->batch->remembered);
     }
-    return reply.size <= (size_t)CLIENT_SESSION_REPLY_BYTES_MAX ? reply : (struct bytes){0};
+    bool fits = r->job->is_joined || reply.size <= (size_t)CLIENT_SESSION_REPLY_BYTES_MAX;
+    return fits ? reply : (struct bytes){0};
 }
 
 static enum script_verdict log_outcome(const struct run *r)
@@ -667,8 +657,7 @@ static enum script_verdict run_and_judge(struct run *r, const struct txn_work *w
     if (load.number != s->state.load.order.number || load.phase != s->state.load.order.phase) {
         return SCRIPT_MUST_WAIT; /* A load has begun or ended during a pause. */
     }
-    bool goes_back = r->stop == STOP_GATEWAY || (r->stop == STOP_NONE && job->is_joined);
-    if (!has_reply && !goes_back) {
+    if (!has_reply && r->stop != STOP_GATEWAY) {
         return r->stop == STOP_BUSY ? SCRIPT_MUST_WAIT : SCRIPT_MUST_PAUSE;
     }
     if (r->has_guessed && (!has_reply || r->command_count == 0)) {

@@ -50,7 +50,7 @@ TEST(an_outcome_has_its_golden_bytes)
 
 TEST(a_cut_outcome_or_a_reply_too_long_to_remember_is_malformed)
 {
-    static const uint8_t reply[CLIENT_SESSION_REPLY_BYTES_MAX + 1];
+    static const uint8_t reply[SCRIPT_JOINED_REPLY_BYTES_MAX + 1];
     struct script_outcome o;
     for (size_t size = 0; size < sizeof golden; size++) {
         struct bytes rest = bytes_of(golden, size);
@@ -86,4 +86,18 @@ TEST(a_request_is_marked_as_repeated_inside_its_command)
     CHECK(request.is_repeated && request.is_joined && request.work.flags == TXN_STRICT);
     buf_deinit(&argument);
     buf_deinit(&command);
+}
+
+TEST(the_ends_of_joined_requests_come_before_the_work)
+{
+    struct buf argument = buf_empty(KIB);
+    struct script_request request = {.is_joined = true, .ends = bytes_of("\0\1", 2)};
+    script_request_append(&argument, &request);
+    CHECK(memcmp(argument.data, "\6\2\0\0\0\0\1", 7) == 0);
+    for (size_t size = 0; size < argument.size; size++) {
+        CHECK_EQ(script_request_read(bytes_of(argument.data, size), &request), STATUS_MALFORMED);
+    }
+    CHECK_EQ(script_request_read(buf_bytes(&argument), &request), STATUS_OK);
+    CHECK(bytes_equal(request.ends, bytes_of("\0\1", 2)));
+    buf_deinit(&argument);
 }

@@ -115,7 +115,7 @@ static inline void ask_run(struct shard_world *w,
     k->work.compares = buf_bytes(&k->compares);
     k->work.body = buf_bytes(&k->body);
     script_request_append(&argument,
-                          &(struct script_request){id.sequence != 0, is_joined, k->work});
+                          &(struct script_request){id.sequence != 0, is_joined, .work = k->work});
     ask_internal(w, a, COMMAND_ID_SCRIPTRUN, buf_bytes(&argument), id, 0);
     buf_deinit(&argument);
     work_deinit(k);

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/omap.h"
 #include "base/prng.h"
+#include "format/script_message.h"
 #include "harness.h"
 #include "shard/client_sessions.h"
 
@@ -334,7 +335,7 @@ TEST(not_a_gateways_row)
 
 TEST(not_a_records_row)
 {
-    static uint8_t large[CLIENT_SESSION_REPLY_BYTES_MAX + 2] = {1};
+    static uint8_t large[SCRIPT_JOINED_REPLY_BYTES_MAX + 2] = {1};
     struct client_sessions *d = client_sessions_create();
     CHECK_EQ(client_sessions_load(d, 1, 6, bytes_of("\x02", 1)),
              STATUS_CORRUPT); /* without its gateway's */

@@ -203,6 +203,27 @@ TEST(joined_scripts_come_back_instead_of_pausing_or_failing_together)
     stop(&sw);
 }
 
+TEST(a_joined_command_waits_for_its_pages)
+{
+    static struct script_world sw;
+    struct shard_world *w = start_missing(&sw, 500);
+    expect_script(w, "for i = 1, 5000 do redis.call('rpush', 'l', i) end", "0", NIL);
+    uint64_t paused = w->stats.commands_paused;
+    for (unsigned i = 0; i < 20; i++) {
+        struct ask a;
+        struct work k;
+        work_init(&k);
+        work_add(&k, 0, "LINDEX l 100");
+        work_add(&k, 0, "LINDEX l 4000");
+        is_joined = true;
+        ask_run(w, &a, &k, (struct request_id){0});
+        is_joined = false;
+        expect_answer(w, &a, "$3\r\n101\r\n$4\r\n4001\r\n");
+    }
+    CHECK(w->stats.commands_paused > paused);
+    stop(&sw);
+}
+
 /* ---- scripts that write nothing -------------------------------------------------------------- */
 
 TEST(a_script_that_changes_nothing_needs_a_read_round_and_no_entry)
