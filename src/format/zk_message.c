@@ -9,10 +9,14 @@
 #define ORDER_HEADER_BYTES 34u
 #define ANSWER_HEADER_BYTES 13u
 
+size_t zk_order_size(const struct zk_order *order)
+{
+    return ORDER_HEADER_BYTES + order->auth_ids.size + order->body.size;
+}
+
 void zk_order_append(struct buf *out, const struct zk_order *order)
 {
-    struct encoder e =
-        encoder_append(out, ORDER_HEADER_BYTES + order->auth_ids.size + order->body.size);
+    struct encoder e = encoder_append(out, zk_order_size(order));
     encode_u8(&e, ORDER_VERSION);
     encode_u8(&e, (uint8_t)order->verb);
     encode_u32(&e, order->timeout_ms);

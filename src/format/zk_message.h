@@ -20,9 +20,11 @@ enum zk_verb {
     ZK_VERB_WRITE = 3,
     ZK_VERB_CLOSE = 4,
     ZK_VERB_READ = 5, /* Without a request, it only tells the zxid. */
-    /* Only a leader proposes the rest. */
+    /* Only a leader proposes these two. */
     ZK_VERB_EXPIRE = 6,
     ZK_VERB_SWEEP = 7,
+    /* From LEVEL_PIPELINES, a read may be numbered and logged like the writes around it (ZK-20). */
+    ZK_VERB_LOGGED_READ = 8,
     ZK_VERB_END
 };
 
@@ -33,8 +35,8 @@ struct zk_order {
     uint64_t session;
     uint64_t version; /* of the session's lease, as OPEN or ATTACH has answered */
     /*
-     * WRITE and CLOSE count from 1 on each connection (ZK-6). OPEN and ATTACH have the last zxid
-     * that the client has seen, and EXPIRE has the leader's term.
+     * WRITE, CLOSE and LOGGED_READ count from 1 on each connection (ZK-6). OPEN and ATTACH have the
+     * last zxid that the client has seen, and EXPIRE has the leader's term.
      */
     uint64_t number;
     struct bytes auth_ids; /* see znode/acl.h */
@@ -42,6 +44,7 @@ struct zk_order {
     struct bytes body;
 };
 
+size_t zk_order_size(const struct zk_order *order);
 void zk_order_append(struct buf *out, const struct zk_order *order);
 /* Returns MALFORMED for invalid bytes and UNSUPPORTED for those of a newer build. */
 MUST_CHECK enum status zk_order_read(struct bytes bytes, struct zk_order *out);
@@ -49,11 +52,12 @@ MUST_CHECK enum status zk_order_read(struct bytes bytes, struct zk_order *out);
 /* An order that is not DONE has had no effect. These numbers are stored too. */
 enum zk_verdict {
     ZK_VERDICT_DONE = 0,
-    ZK_VERDICT_EXPIRED = 1, /* The session has ended, or the password is wrong. */
-    ZK_VERDICT_MOVED = 2,   /* A later connection has the session. */
-    ZK_VERDICT_HOLE = 3,    /* An earlier write of the connection is missing. */
-    ZK_VERDICT_AHEAD = 4,   /* The client has seen a zxid that this tree has not reached. */
-    ZK_VERDICT_BUSY = 5,    /* No session can begin now. */
+    ZK_VERDICT_EXPIRED = 1,   /* The session has ended, or the password is wrong. */
+    ZK_VERDICT_MOVED = 2,     /* A later connection has the session. */
+    ZK_VERDICT_HOLE = 3,      /* An earlier write of the connection is missing. */
+    ZK_VERDICT_AHEAD = 4,     /* The client has seen a zxid that this tree has not reached. */
+    ZK_VERDICT_BUSY = 5,      /* No session can begin now. */
+    ZK_VERDICT_TOO_LARGE = 6, /* The reply to a logged read could not be remembered. */
     ZK_VERDICT_END
 };
 

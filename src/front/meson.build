@@ -12,6 +12,7 @@ front_lib = static_library(
         'resp/requests.c',
         'zookeeper/client.c',
         'zookeeper/handshake.c',
+        'zookeeper/logged_reads.c',
         'zookeeper/login.c',
         'zookeeper/port.c',
         'zookeeper/renewals.c',

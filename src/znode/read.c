@@ -9,11 +9,12 @@ struct reader {
     struct znode_rows rows;
     struct buf *out;
     size_t at; /* where the reply begins */
+    size_t bytes_max;
 };
 
 static bool has_room(const struct reader *r)
 {
-    return r->out->size - r->at <= LIMIT_ZNODE_REPLY_BYTES;
+    return r->out->size - r->at <= r->bytes_max;
 }
 
 /* Appends a vector with those members of a set that start with the prefix. */
@@ -74,7 +75,9 @@ static enum zk_error read_node(struct reader *r, const struct znode_request *q)
     if (error != ZK_OK) {
         return error;
     }
-    if (q->opcode == ZK_GET_DATA) {
+    if (q->opcode == ZK_GET_DATA && (size_t)node.stat.data_length > r->bytes_max) {
+        r->bytes_max = 0; /* The reply cannot fit, so the data need not be fetched. */
+    } else if (q->opcode == ZK_GET_DATA) {
         jute_put_nullable(r->out, znode_data(&r->rows, &node));
     } else if (q->opcode == ZK_GET_ACL) {
         znode_acl_show(node.acl, r->rows.call->auth_ids, r->out);
@@ -178,6 +181,7 @@ bool znode_read(struct znode_call *call, struct bytes request, struct buf *out_r
     struct reader r;
     struct znode_request q;
     r.out = out_reply;
+    r.bytes_max = call->reply_bytes_max > 0 ? call->reply_bytes_max : LIMIT_ZNODE_REPLY_BYTES;
     r.at = znode_reply_begin(out_reply);
     znode_rows_open(&r.rows, call, call->view, false);
     enum zk_error error = znode_request_decode(request, &q) ? run(&r, &q) : ZK_MARSHALLING_ERROR;

@@ -52,8 +52,9 @@ struct znode_event {
 struct znode_call {
     struct view *view; /* with the database selected */
     uint8_t database;
-    uint64_t session;      /* The caller has checked that it is alive. */
-    struct bytes auth_ids; /* see znode/acl.h */
+    uint64_t session;       /* The caller has checked that it is alive. */
+    struct bytes auth_ids;  /* see znode/acl.h */
+    size_t reply_bytes_max; /* If not 0, this replaces LIMIT_ZNODE_REPLY_BYTES for a read. */
 
     /* The rest concerns only operations that write. */
     uint64_t now_ms;

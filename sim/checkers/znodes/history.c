@@ -229,7 +229,10 @@ static const char *replay(struct replay *p)
         return "its session is gone without an end";
     }
     if (p->answer->verdict != ZK_VERDICT_DONE) {
-        return p->answer->verdict < ZK_VERDICT_AHEAD ? NULL : "it is refused without a reason";
+        bool is_put_off = verb == ZK_VERB_LOGGED_READ && p->answer->verdict == ZK_VERDICT_TOO_LARGE;
+        return is_put_off || p->answer->verdict < ZK_VERDICT_AHEAD
+                   ? NULL
+                   : "it is refused without a reason";
     }
     if (verb == ZK_VERB_SWEEP) {
         h->swept += model_tree_sweep(&h->tree, &p->call);
@@ -244,6 +247,10 @@ static const char *replay(struct replay *p)
     if (verb == ZK_VERB_EXPIRE) {
         h->expired += end_session(p);
         return NULL;
+    }
+    if (verb == ZK_VERB_LOGGED_READ) { /* Its reply is judged at the client, like any read's. */
+        bool is_next = p->order->number == ++p->session->talk->applied_count;
+        return is_next ? NULL : "it is not the next order of its connection";
     }
     return verb == ZK_VERB_ATTACH ? replay_grant(p) : replay_write(p);
 }

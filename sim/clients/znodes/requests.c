@@ -63,7 +63,8 @@ static const struct model_node *put_path(struct zk_author *a, struct buf *out)
 
 static void put_data(struct zk_author *a, struct buf *out)
 {
-    uint64_t most = prng_chance(&a->prng, 950) ? 12 : a->has_pages ? 12 * KIB : 2 * KIB;
+    /* Half of the long values are too long for a logged read. */
+    uint64_t most = prng_chance(&a->prng, 950) ? 12 : a->has_pages ? 32 * KIB : 2 * KIB;
     int32_t size = (int32_t)prng_below(&a->prng, most) - 1;
     jute_put_i32(out, size);
     for (int32_t i = 0; i < size; i++) {

@@ -166,5 +166,5 @@ void zk_client_destroy(struct zk_client *z)
 
 uint64_t zk_client_memory(const struct zk_client *z)
 {
-    return z->watcher.memory + z->auth_ids.capacity;
+    return z->watcher.memory + z->auth_ids.capacity + z->kept_bytes;
 }

@@ -13,6 +13,8 @@
 
 /* A lease lasts this much longer than its session's timeout, so most packets need no renewal. */
 #define ZK_LEASE_SLACK_MS 1000u
+/* A read of up to this size keeps its order, so that it can be a rider (ROUTER-22). */
+#define ZK_SHORT_READ_BYTES 512u
 #define ZK_SCRATCH_BYTES_KEPT (64u * KIB)
 
 enum zk_phase {
@@ -31,6 +33,18 @@ struct zk_login_search {
     bool is_overdue;
 };
 
+/* This is the state of logged_reads.c. */
+struct zk_logged_reads {
+    uint32_t count;    /* among the requests */
+    uint32_t in_a_row; /* reads since the last write */
+    uint32_t leading;  /* So many more reads stand before a write in the input. */
+    uint32_t
+        resting; /* So many more reads stay out of the log, because others have failed there. */
+    uint64_t
+        trusted_from; /* A failure before writes_done has reached this follows another closely. */
+    bool must_repeat; /* The first request has failed, and the replies to all are void. */
+};
+
 struct zk_client {
     struct connection *connection;
     struct zk_port *port;
@@ -45,9 +59,12 @@ struct zk_client {
     struct watcher watcher;
     struct list requests; /* struct zk_request, in order of arrival */
     uint64_t zxid;        /* the newest that the client has been told */
-    uint64_t writes_sent; /* numbers the writes (ZK-6) */
+    uint64_t writes_sent; /* numbers the writes and the logged reads (ZK-6) */
     uint64_t writes_done;
-    uint64_t received; /* These two count packets. */
+    struct zk_logged_reads logged;
+    uint32_t routed;     /* requests that the router has */
+    uint64_t kept_bytes; /* of all requests */
+    uint64_t received;   /* These two count packets. */
     uint64_t events;
     uint64_t heard_us;   /* when the last packet was taken */
     uint64_t renewed_us; /* when the last confirmed renewal was sent */
@@ -72,7 +89,8 @@ struct zk_request {
     int32_t error; /* of such an answer */
     bool is_done;
     struct bytes args[2];
-    uint8_t kept[];
+    size_t kept_bytes;
+    uint8_t kept[]; /* the order, if it may be a rider or be sent again */
 };
 
 /* client.c */
@@ -123,7 +141,17 @@ bool zk_take_next(struct zk_client *z);
 /* Returns false if the next packet has to wait for the cluster, or the connection is closed. */
 bool zk_await_cluster(struct zk_client *z);
 
+/* logged_reads.c */
+/* Returns true if no further request may begin until all are answered. */
+bool zk_logged_reads_hold(const struct zk_client *z);
+/* Numbers the order for the first packet of the input. A read may become a LOGGED_READ. */
+void zk_number_order(struct zk_client *z, struct zk_order *order);
+/* Sends all requests again. The first is a logged read that has failed, and none is under way. */
+void zk_repeat_requests(struct zk_client *z);
+
 /* replies.c */
+/* Gives the router a request that is new, or whose reply was void. */
+void zk_route(struct zk_request *r, const struct zk_order *order);
 /* These two add a request. The group answers the first, and this node the second. */
 void zk_submit(struct zk_client *z, int32_t xid, const struct zk_order *order);
 void zk_answer(struct zk_client *z, int32_t xid, int32_t error, struct bytes body);

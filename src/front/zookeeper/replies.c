@@ -8,8 +8,6 @@
 
 /* A reply starts with its length, xid, zxid and error. */
 #define HEAD_BYTES 20u
-/* A read of up to this size keeps its order, so that it can be a rider (ROUTER-22). */
-#define KEPT_BYTES_MAX 512u
 
 static struct zk_request *request_of(struct list *link)
 {
@@ -19,7 +17,8 @@ static struct zk_request *request_of(struct list *link)
 static struct zk_request *create(struct zk_client *z, int32_t xid, size_t kept_bytes)
 {
     struct zk_request *r = mem_alloc(sizeof *r + kept_bytes);
-    *r = (struct zk_request){.client = z, .xid = xid};
+    *r = (struct zk_request){.client = z, .xid = xid, .kept_bytes = kept_bytes};
+    z->kept_bytes += kept_bytes;
     buf_init(&r->reply, BUF_UNBOUNDED); /* The router bounds replies. */
     list_append(&z->requests, &r->link);
     z->received++;
@@ -29,6 +28,8 @@ static struct zk_request *create(struct zk_client *z, int32_t xid, size_t kept_b
 
 static void destroy(struct zk_request *r)
 {
+    r->client->kept_bytes -= r->kept_bytes;
+    r->client->logged.count -= r->verb == ZK_VERB_LOGGED_READ ? 1 : 0;
     list_remove(&r->link);
     buf_deinit(&r->reply);
     mem_free(r);
@@ -73,6 +74,7 @@ static void cut(const struct zk_request *r, enum zk_verdict verdict)
         [ZK_VERDICT_HOLE] = "an earlier write is missing",
         [ZK_VERDICT_AHEAD] = "it has seen a later zxid, perhaps of another cluster",
         [ZK_VERDICT_BUSY] = "no session can begin now",
+        [ZK_VERDICT_TOO_LARGE] = "a read cannot be sent again",
         [ZK_VERDICT_END] = "a reply is lost",
     };
     struct zk_client *z = r->client;
@@ -95,7 +97,58 @@ static bool lacks_space(const struct zk_request *r, enum zk_verdict verdict)
             (verdict == ZK_VERDICT_HOLE && r->client->has_hole));
 }
 
-/* Returns false if the reply has to wait for the events that come before it. */
+static bool is_listening(const struct session *session)
+{
+    return !session->is_closing && !session->is_cut;
+}
+
+/* Returns true if no copy of a finished request has had an effect, or ever will. */
+static bool may_repeat(const struct zk_request *r)
+{
+    struct zk_answer answer;
+    if (r->verb == ZK_VERB_READ) {
+        return true;
+    }
+    if (zk_answer_read(buf_bytes(&r->reply), &answer)) {
+        return answer.verdict == ZK_VERDICT_HOLE || answer.verdict == ZK_VERDICT_TOO_LARGE;
+    }
+    return r->route.outcome != ROUTER_UNKNOWN &&
+           reply_kind_of(buf_bytes(&r->reply)) == REPLY_NO_SPACE;
+}
+
+/* Void replies go at once, because nothing else bounds them. */
+static void discard_reply(struct zk_request *r)
+{
+    struct session *session = &r->client->connection->session;
+    if (is_listening(session) && !may_repeat(r)) {
+        cut(r, ZK_VERDICT_END);
+    }
+    session->reply_bytes -= r->reply.size;
+    buf_clear(&r->reply, 0);
+}
+
+/* Returns false, like deliver, unless the connection is cut. */
+static bool repeat_when_idle(struct zk_client *z)
+{
+    struct session *session = &z->connection->session;
+    if (!z->logged.must_repeat) {
+        z->logged.must_repeat = true;
+        list_each(link, &z->requests) {
+            if (request_of(link)->is_done && request_of(link)->verb != 0) {
+                discard_reply(request_of(link));
+            }
+        }
+    }
+    if (is_listening(session) && session->pipeline.is_dropped) {
+        cut(request_of(z->requests.next), ZK_VERDICT_TOO_LARGE);
+    }
+    if (is_listening(session) && z->routed == 0) {
+        zk_repeat_requests(z);
+    }
+    return !is_listening(session);
+}
+
+/* Returns false if the reply has to wait for the events that come before it, or is void. */
 static bool deliver(struct zk_client *z, const struct zk_request *r)
 {
     struct watcher_reply reply = {z->zxid, r->error, buf_bytes(&r->reply)};
@@ -103,6 +156,9 @@ static bool deliver(struct zk_client *z, const struct zk_request *r)
     if (r->verb == 0) {
         write_reply(z, r->xid, &reply);
         return true;
+    }
+    if (r->verb == ZK_VERB_LOGGED_READ && (z->logged.must_repeat || may_repeat(r))) {
+        return repeat_when_idle(z);
     }
     if (!zk_answer_read(buf_bytes(&r->reply), &answer)) {
         answer = (struct zk_answer){.verdict = ZK_VERDICT_END};
@@ -130,20 +186,17 @@ static bool deliver(struct zk_client *z, const struct zk_request *r)
         return false;
     }
     z->zxid = reply.zxid;
-    z->writes_done += r->verb == ZK_VERB_WRITE && answer.verdict == ZK_VERDICT_DONE ? 1 : 0;
+    bool is_numbered = r->verb == ZK_VERB_WRITE || r->verb == ZK_VERB_LOGGED_READ;
+    z->writes_done += is_numbered && answer.verdict == ZK_VERDICT_DONE ? 1 : 0;
     z->phase = r->verb == ZK_VERB_CLOSE ? ZK_PHASE_DETACHED : z->phase;
     write_reply(z, r->xid, &reply);
     return true;
 }
 
-static bool is_listening(const struct session *session)
-{
-    return !session->is_closing && !session->is_cut;
-}
-
 bool zk_awaits_feed(const struct zk_client *z)
 {
-    return !list_is_empty(&z->requests) && request_of(z->requests.next)->is_done;
+    return !list_is_empty(&z->requests) && request_of(z->requests.next)->is_done &&
+           !z->logged.must_repeat;
 }
 
 void zk_move_replies(struct zk_client *z)
@@ -190,29 +243,36 @@ static void on_routed(struct router_request *route)
         route->answered_us != 0 ? route->answered_us : env_now_us(session->server->env);
     z->port->outstanding--;
     note_latency(&z->port->latency, now_us - r->taken_us);
+    z->routed--;
     finish(r);
+    if (z->logged.must_repeat) {
+        discard_reply(r);
+    }
     zk_move_replies(z);
     session_settle(session);
 }
 
-void zk_submit(struct zk_client *z, int32_t xid, const struct zk_order *order)
+void zk_route(struct zk_request *r, const struct zk_order *order)
 {
+    struct zk_client *z = r->client;
     struct session *session = &z->connection->session;
     struct buf *encoded = &z->port->scratch;
     const struct command *command = zk_carrier(order);
     zk_order_append(encoded, order);
-    bool keeps = order->verb == ZK_VERB_READ && encoded->size <= KEPT_BYTES_MAX;
-    struct zk_request *r = create(z, xid, keeps ? encoded->size : 0);
+    bool keeps = r->kept_bytes > 0;
+    ensure(!keeps || r->kept_bytes == encoded->size);
     r->args[0] = bytes_of_text(command->name);
     r->args[1] = keeps ? bytes_copy(r->kept, buf_bytes(encoded)) : buf_bytes(encoded);
     r->verb = order->verb;
-    r->taken_us = session->taken_us;
+    r->is_done = false;
+    z->logged.count += order->verb == ZK_VERB_LOGGED_READ ? 1 : 0;
+    z->routed++;
     z->port->outstanding++;
     r->route = (struct router_request){
         .command = command,
         .args = r->args,
         .arg_count = COUNT_OF(r->args),
-        .keeps_args = keeps,
+        .keeps_args = keeps && r->kept_bytes <= ZK_SHORT_READ_BYTES,
         .resp = 2,
         .pipeline = &session->pipeline,
         .reply = &r->reply,
@@ -221,6 +281,16 @@ void zk_submit(struct zk_client *z, int32_t xid, const struct zk_order *order)
     };
     router_submit(session->server->router, &r->route);
     buf_clear(encoded, ZK_SCRATCH_BYTES_KEPT);
+}
+
+void zk_submit(struct zk_client *z, int32_t xid, const struct zk_order *order)
+{
+    size_t size = zk_order_size(order);
+    bool may_ride = order->verb == ZK_VERB_READ && size <= ZK_SHORT_READ_BYTES;
+    bool may_be_void = order->verb == ZK_VERB_LOGGED_READ || z->logged.count > 0;
+    struct zk_request *r = create(z, xid, may_ride || may_be_void ? size : 0);
+    r->taken_us = z->connection->session.taken_us;
+    zk_route(r, order);
 }
 
 void zk_answer(struct zk_client *z, int32_t xid, int32_t error, struct bytes body)

@@ -95,7 +95,6 @@ static bool forward(struct zk_client *z, const struct packet *p, enum zk_verb ve
         z->port->server->stats->zookeeper_reads++;
     } else {
         z->port->server->stats->zookeeper_writes++;
-        order.number = ++z->writes_sent;
     }
     if (verb == ZK_VERB_CLOSE) {
         z->phase = ZK_PHASE_LEAVING;
@@ -104,6 +103,7 @@ static bool forward(struct zk_client *z, const struct packet *p, enum zk_verb ve
         order.auth_ids = buf_bytes(&z->auth_ids);
         order.body = p->request;
     }
+    zk_number_order(z, &order);
     zk_submit(z, p->xid, &order);
     return true;
 }
@@ -167,7 +167,7 @@ static size_t packet_bytes_max(const struct zk_client *z)
 bool zk_take_next(struct zk_client *z)
 {
     struct connection *c = z->connection;
-    if (z->phase == ZK_PHASE_ATTACHING || z->has_hole) {
+    if (z->phase == ZK_PHASE_ATTACHING || z->has_hole || zk_logged_reads_hold(z)) {
         session_wait_begin(&c->session, AWAIT_FRONT, NULL);
         return false;
     }

@@ -279,8 +279,6 @@ struct router {
 
 /* router.c */
 void router_enter(struct router *r);
-/* Asks for another turn. */
-void router_wake(struct router *r);
 void router_end_lingering(struct router *r);
 /* Returns whether the node has sent anything within ROUTER_HEARD_MS. */
 bool router_hears(const struct router *r, uint32_t node);

@@ -271,6 +271,8 @@ MUST_CHECK bool router_merge_replies(enum command_merge merge,
 void router_write_unexpected(struct buf *out);
 void router_write_too_large(struct buf *out);
 
+/* Asks for another turn. */
+void router_wake(struct router *r);
 /* Returns whether a pipeline is ready, so that router_flush would start sending. */
 bool router_is_ready(const struct router *r);
 /* Sends everything that is ready. Call at the end of each turn, before the shards are flushed. */

@@ -13,6 +13,8 @@
 #include "znode/znode.h"
 
 #define ROSTER_KEY ZNODE_KEY_TAG "s"
+/* This leaves room for the head of the answer. All replicas must agree on it. */
+#define LOGGED_REPLY_BYTES_MAX (CLIENT_SESSION_REPLY_BYTES_MAX - 64u)
 
 _Static_assert(ZK_SECRET_BYTES == ZK_LEASE_SECRET_BYTES, "a lease holds the secret of an order");
 
@@ -222,6 +224,27 @@ static bool write_tree(struct run *r)
     return take_reply(r);
 }
 
+/* A read that must run outside the log leaves a hole, so that no later write passes it (ZK-20). */
+static bool read_in_order(struct run *r)
+{
+    struct zk_lease session;
+    r->answer.verdict = judge(r, &session);
+    if (r->answer.verdict != ZK_VERDICT_DONE) {
+        return znode_read_summary(&r->call);
+    }
+    r->call.reply_bytes_max = LOGGED_REPLY_BYTES_MAX;
+    if (!read_tree(r)) {
+        return false;
+    }
+    if (r->answer.error == ZK_MARSHALLING_ERROR) {
+        reached("zookeeper: a logged read is too large");
+        return refuse(r, ZK_VERDICT_TOO_LARGE);
+    }
+    session.writes = r->order.number;
+    store_session(r, &session);
+    return true;
+}
+
 /* ---- ending a session ------------------------------------------------------------------------ */
 
 static bool remove_ephemerals(struct run *r, uint64_t id)
@@ -307,6 +330,7 @@ static const struct verb {
     [ZK_VERB_READ] = {read_tree, true},
     [ZK_VERB_EXPIRE] = {expire, false},
     [ZK_VERB_SWEEP] = {sweep, false},
+    [ZK_VERB_LOGGED_READ] = {read_in_order, true},
 };
 
 enum status shard_znodes_validate(const struct shard *s,

@@ -40,6 +40,22 @@ def errors(client, *requests):
     return [reply.error for reply in client.pipeline(requests)]
 
 
+def test_reads_of_any_size_keep_their_places_among_writes():
+    node = lone_node()
+    client = zk.Client(node.zk_port)
+    client.ok(zk.create("/n"))
+    for sizes in [10] * 600, [10] * 40 + [50_000] + [10] * 40, [10, 20_000] * 10:
+        values = [(b"%d" % n).ljust(size) for n, size in enumerate(sizes)]
+        requests = [
+            r for v in values for r in (zk.set_data("/n", v), zk.get("/n"), zk.exists("/n"))
+        ]
+        first = client.ok(zk.exists("/n")).version + 1
+        replies = [reply.value for reply in client.pipeline(requests)]
+        check([data for data, _ in replies[1::3]] == values, "a read has missed its place")
+        versions = [stat.version - first for stat in replies[2::3]]
+        check_eq(versions, list(range(len(sizes))), "the versions")
+
+
 def test_handshakes_and_bad_input():
     port = lone_node().zk_port
     for asked, granted in (-1, 4000), (3999, 4000), (12345, 12345), (40001, 40000):

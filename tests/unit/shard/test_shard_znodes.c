@@ -203,6 +203,46 @@ TEST(a_write_runs_once_and_only_in_its_turn)
     end();
 }
 
+static void set_data(struct zk_order *c, size_t size)
+{
+    static const uint8_t zeros[CLIENT_SESSION_REPLY_BYTES_MAX];
+    begin_packet(ZK_SET_DATA, "/e");
+    jute_put_bytes(&packet, bytes_of(zeros, size));
+    jute_put_i32(&packet, ZK_ANY_VERSION);
+    check_done(next_write(c));
+}
+
+static struct zk_order logged_read(struct zk_order *c)
+{
+    begin_packet(ZK_GET_DATA, "/e");
+    jute_put_bool(&packet, false);
+    struct zk_order order = next_write(c);
+    order.verb = ZK_VERB_LOGGED_READ;
+    return order;
+}
+
+TEST(a_logged_read_is_remembered_or_else_stops_the_writes_behind_it)
+{
+    struct zk_order c = begin_with_ephemeral();
+    unsigned remembered = 0;
+    for (size_t size = CLIENT_SESSION_REPLY_BYTES_MAX - 160;; size += 4, remembered++) {
+        struct ask a;
+        set_data(&c, size);
+        struct zk_order before = c;
+        send_order(&a, logged_read(&c));
+        if (await_answer(&a).verdict == ZK_VERDICT_TOO_LARGE) {
+            break;
+        }
+        set_data(&c, 1);
+        send_as(&a, logged_read(&before), a.id);
+        CHECK(await_answer(&a).body.size > size);
+    }
+    CHECK(remembered > 0);
+    CHECK_EQ(run_order(creation(&c, "/b", ZK_MODE_PLAIN)).verdict, ZK_VERDICT_HOLE);
+    CHECK_EQ(run_order(logged_read(&c)).verdict, ZK_VERDICT_HOLE);
+    end();
+}
+
 TEST(a_new_connection_shuts_the_old_one_out)
 {
     struct zk_order old = begin_with_ephemeral();
