@@ -42,7 +42,7 @@ WAYS = [
     Way("span", "round.c", "take_span", "false", ManyGroups, GET_16),
     Way("logged read", "round.c", "count_places", "0", Dougong, MIXED),
     Way("combination", "round.c", "choose_combined", "false", ManyGroups, SET_16),
-    Way("joined scripts", "round.c", "choose_scripts", "false", Dougong, SCRIPTS),
+    Way("joined requests", "round.c", "choose_joined", "false", Dougong, SCRIPTS),
     Way("run over groups", "round.c", "share_a_run", "a == b", LoneNode, SHARED_INCR, 1),
 ]
 SWITCH = """

@@ -211,6 +211,7 @@ unit_tests = {
         'drop',
         'fetch',
         'isolation',
+        'join',
         'pages',
         'predict',
         'prepare',

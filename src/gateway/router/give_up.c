@@ -106,14 +106,22 @@ void router_drop(struct router *r, struct router_request *request)
     router_finish_request(r, request);
 }
 
-void router_pipeline_drop(struct router *r, struct router_pipeline *pipeline)
+static void drop_queue(struct router *r, struct router_pipeline *pipeline)
 {
-    router_enter(r);
     pipeline->is_dropped = true;
     router_create_deferred(r, pipeline);
     while (!list_is_empty(&pipeline->queue)) {
         reached("router: dropped before its run");
         router_drop(r, container_of(pipeline->queue.next, struct router_request, link));
+    }
+}
+
+void router_pipeline_drop(struct router *r, struct router_pipeline *pipeline)
+{
+    router_enter(r);
+    drop_queue(r, pipeline);
+    if (pipeline->proxy != NULL) {
+        drop_queue(r, pipeline->proxy);
     }
     router_leave(r);
 }

@@ -9,6 +9,7 @@ void router_pipeline_init(struct router_pipeline *pipeline)
 {
     *pipeline = (struct router_pipeline){.reads_max = ROUTER_RUN_READS_FIRST};
     pipeline->span.credit = ROUTER_SPAN_CREDIT_FIRST;
+    pipeline->joined_max = ROUND_JOINED_MAX;
     list_init(&pipeline->queue);
     list_init(&pipeline->dirty_link);
     list_init(&pipeline->span.reads);
@@ -201,9 +202,8 @@ void router_pipeline_start(struct router *r, struct router_pipeline *pipeline)
     case ROUND_COMBINED:
         r->combiner->combine(r->combiner_owner, pipeline, &round);
         break;
-    case ROUND_SCRIPTS:
-        r->combiner->join(first_of(pipeline), round.count - 1);
-        pass_to_owner(r, first_of(pipeline));
+    case ROUND_JOINED:
+        r->combiner->join(r->combiner_owner, pipeline, &round);
         break;
     case ROUND_MOVED:
     case ROUND_BARRIER:

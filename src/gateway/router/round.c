@@ -3,9 +3,9 @@
  * (ORD-7), so a pipeline has one round under way at a time. Each round costs at least a round trip.
  * It therefore takes as many requests from the front of the queue as can keep their order together.
  *
- *     queue     SET a   GET a   SET a   DBSIZE   GET a   GET b   GET a   EVAL b   EVAL b
+ *     queue     SET a   GET a   SET a   DBSIZE   GET a   GET b   GET a   EVAL b    SET b
  *     group       1       1       1      all       1       2       1       2        2
- *     round     └───── WRITES ──────┘  FAN_OUT   └────── SPAN ───────┘   └── SCRIPTS ──┘
+ *     round     └───── WRITES ──────┘  FAN_OUT   └────── SPAN ───────┘   └── JOINED ───┘
  *
  * The first kind that applies is chosen, and router_pipeline_start starts it:
  *
@@ -14,7 +14,7 @@
  *     MOVED     a command that a split has divided     Its owner plans it anew, in its place.
  *     BY_KEY    commands that need order by key only   All groups work at once, without a vote.
  *     COMBINED  three rounds of work, or a vote        One vote serves them and other pipelines.
- *     SCRIPTS   several scripts for one leader         They share one request to that leader.
+ *     JOINED    a mix for one group, more than a run   Its leader runs them as one transaction.
  *     BARRIER   another transaction over groups        Its owner takes as many steps as it needs.
  *     BLOCKED   a write that can get no sequence       Its group remembers all retries (ROUTER-5).
  *     FAN_OUT   a command for all groups               They work at the same time.
@@ -34,6 +34,8 @@
 /* Longer runs are cheaper by themselves, and so are more reads, which all replicas would run. */
 #define LONG_RUN_REQUESTS 64u
 #define LONG_READS 32u
+/* A leader looks at all keys of a JOINED round in one step. */
+#define JOINED_KEYS_MAX 4096u
 
 /* Returns the request behind a queued one, or NULL. */
 static const struct router_request *behind(const struct router_request *q)
@@ -69,14 +71,19 @@ static bool has_riders(const struct router *r, const struct router_request *firs
     return shard_takes_riders(route->where->shard);
 }
 
-/* ---- combinations and scripts ---------------------------------------------------------------- */
+/* ---- combinations ---------------------------------------------------------------------------- */
+
+static struct round_candidate candidate_of(const struct router_request *q)
+{
+    bool is_plain = !q->is_barrier && router_is_plain(q->subrequest);
+    return (struct round_candidate){.group = is_plain ? q->subrequest->route->group : 0};
+}
 
 static bool examine(const struct router *r,
                     const struct router_request *q,
                     struct round_candidate *out)
 {
-    bool is_plain = !q->is_barrier && router_is_plain(q->subrequest);
-    *out = (struct round_candidate){.group = is_plain ? q->subrequest->route->group : 0};
+    *out = candidate_of(q);
     return r->combiner->examine(r->combiner_owner, q, out) &&
            (out->size.writes || !q->pipeline->is_paused);
 }
@@ -130,18 +137,54 @@ static bool choose_combined(const struct router *r,
     return true;
 }
 
-static bool choose_scripts(const struct router *r,
-                           const struct router_request *q,
-                           struct round *out)
+/* ---- joined requests ------------------------------------------------------------------------- */
+
+static bool fits_joined(const struct round *round,
+                        const struct router_pipeline *pipeline,
+                        const struct round_candidate *c)
 {
-    size_t bytes = 0;
-    uint32_t group = r->combiner != NULL ? r->combiner->script_group(q, &bytes) : 0;
-    while (group != 0 && out->count < ROUND_SCRIPTS_MAX && (q = behind(q)) != NULL &&
-           q->is_barrier && r->combiner->script_group(q, &bytes) == group &&
-           bytes <= LIMIT_ENTRY_BYTES) {
-        out->count++;
+    return (round->count == 0 || c->group == round->group) &&
+           (c->size.writes || !pipeline->is_paused) &&
+           round->size.commands + c->size.commands <= pipeline->joined_max &&
+           round->size.keys + c->size.keys <= JOINED_KEYS_MAX &&
+           round->size.bytes + c->size.bytes < ROUTER_LARGE_BYTES;
+}
+
+/* Another kind of round would take `others` requests. Only a mix is cheaper as a transaction. */
+static bool choose_joined(const struct router *r,
+                          const struct router_request *q,
+                          uint32_t others,
+                          struct round *out)
+{
+    struct router_pipeline *pipeline = q->pipeline;
+    struct round round = {0};
+    bool has_reads = false;
+    if (pipeline->unjoined > 0) {
+        pipeline->unjoined--;
+        return false;
     }
-    return out->count > 1;
+    if (r->combiner == NULL || behind(q) == NULL || others >= pipeline->joined_max) {
+        return false;
+    }
+    for (; q != NULL; q = behind(q), round.count++) {
+        struct round_candidate c = candidate_of(q);
+        if (!r->combiner->may_join(r->combiner_owner, q, &c) ||
+            !fits_joined(&round, pipeline, &c)) {
+            break;
+        }
+        round.group = c.group;
+        round.size.commands += c.size.commands;
+        round.size.keys += c.size.keys;
+        round.size.bytes += c.size.bytes;
+        round.size.runs_here |= c.size.runs_here;
+        round.size.writes |= c.size.writes;
+        has_reads |= !c.size.writes;
+    }
+    if (round.count <= others || !(round.size.runs_here || (round.size.writes && has_reads))) {
+        return false;
+    }
+    *out = round;
+    return true;
 }
 
 /* ---- runs and spans -------------------------------------------------------------------------- */
@@ -281,17 +324,31 @@ static bool take_span(const struct router *r, struct run *run, uint32_t credit)
 
 /* ---- the choice ------------------------------------------------------------------------------ */
 
+/* Returns false if the run has ended with the queue, or at another group. */
+static bool may_go_on(const struct run *run)
+{
+    return run->next != NULL &&
+           (run->next->is_barrier || run->next->subrequest->route == run->first->route);
+}
+
 static enum round_kind choose_run(const struct router *r,
                                   const struct router_request *first,
                                   struct round *out)
 {
     struct run run = {.first = first->subrequest, .next = first};
     take_writes(&run);
-    if (run.count > 0) {
+    bool has_writes = run.count > 0;
+    if (!has_writes) {
+        take_reads(&run, first->pipeline);
+    }
+    if (may_go_on(&run) && choose_joined(r, first, run.count, out)) {
+        run.first->route->chosen = 0;
+        return ROUND_JOINED;
+    }
+    if (has_writes) {
         out->count = run.count;
         return ROUND_WRITES;
     }
-    take_reads(&run, first->pipeline);
     uint32_t plain = run.count;
     bool spans = take_span(r, &run, first->pipeline->span.credit);
     out->count = run.count;
@@ -318,7 +375,7 @@ enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline,
         return ROUND_COMBINED;
     }
     if (first->is_barrier) {
-        return choose_scripts(r, first, out) ? ROUND_SCRIPTS : ROUND_BARRIER;
+        return choose_joined(r, first, 1, out) ? ROUND_JOINED : ROUND_BARRIER;
     }
     ensure(first->subrequest != NULL);
     for (const struct router_subrequest *t = first->subrequest; t != NULL; t = t->next_part) {

@@ -4,15 +4,15 @@
 
 #include "gateway/router/router.h"
 
-/* A round has at most so many scripts, because they must run without a pause. */
-#define ROUND_SCRIPTS_MAX 32u
+/* A JOINED round has at most so many commands, because they must run without a pause. */
+#define ROUND_JOINED_MAX 1024u
 
 enum round_kind {
     ROUND_RIDERS,
     ROUND_MOVED,
     ROUND_BY_KEY,
     ROUND_COMBINED,
-    ROUND_SCRIPTS,
+    ROUND_JOINED,
     ROUND_BARRIER,
     ROUND_BLOCKED,
     ROUND_FAN_OUT,
@@ -38,7 +38,8 @@ struct round {
     struct route *full;    /* BLOCKED: This group has no free sequence. */
     uint32_t replaced;     /* COMBINED: The requests would take so many other rounds. */
     uint32_t votes;        /* COMBINED: So many of them write in several groups. */
-    struct work_size size; /* COMBINED */
+    struct work_size size; /* COMBINED, JOINED */
+    uint32_t group;        /* JOINED */
 };
 
 /* This is a request that could be combined. */
@@ -55,15 +56,14 @@ struct round_combiner {
     bool (*examine)(void *owner, const struct router_request *request, struct round_candidate *c);
     /* Adds to the sum and returns true, unless that would be too much for one combination. */
     bool (*add)(void *owner, struct work_size *sum, const struct work_size *more);
-    /* If the barrier is a lone script for one leader, adds its size and returns its group; or 0. */
-    uint32_t (*script_group)(const struct router_request *barrier, size_t *inout_bytes);
     /* Starts COMBINED, by router_lend. It may submit requests, but must not end any. */
     void (*combine)(void *owner, struct router_pipeline *pipeline, const struct round *round);
-    /* Tells the first barrier of SCRIPTS how many others may go with it. */
-    void (*join)(struct router_request *barrier, uint32_t count);
+    /* These two work like `examine` and `combine`, for JOINED. A script has `runs_here`. */
+    bool (*may_join)(void *owner, const struct router_request *request, struct round_candidate *c);
+    void (*join)(void *owner, struct router_pipeline *pipeline, const struct round *round);
 };
 
-/* Without a combiner, no round is COMBINED or SCRIPTS. It must outlive the router's last flush. */
+/* Without a combiner, no round is COMBINED or JOINED. It must outlive the router's last flush. */
 void router_set_combiner(struct router *r, const struct round_combiner *combiner, void *owner);
 /* Moves the first requests of a pipeline to a list. It waits until all are returned or ended. */
 void router_lend(struct router_pipeline *pipeline, uint32_t count, struct list *lent);

@@ -80,8 +80,13 @@ struct router_pipeline {
     uint32_t writer;      /* The owner may set this; see router_options.wrote. */
     uint64_t combines_from_us; /* The combiner leaves its pipelines alone until then. */
     uint32_t carriers_apart;   /* So many of its next pipelines share no carrier with others. */
-    bool is_lingering;         /* dirty_link is in router.lingering */
-    uint64_t leisure_from_us;  /* From then on its next renewal may linger; 0 before the first. */
+    uint32_t joined_max;       /* most commands in the next JOINED round */
+    uint16_t unjoined; /* So many of the next rounds are not JOINED, because the last was cut. */
+    uint16_t join_failures; /* JOINED rounds in a row of which nothing was executed */
+    /* If not NULL, the lent requests travel in this pipeline, which is dropped with this one. */
+    struct router_pipeline *proxy;
+    bool is_lingering;        /* dirty_link is in router.lingering */
+    uint64_t leisure_from_us; /* From then on its next renewal may linger; 0 before the first. */
 };
 void router_pipeline_init(struct router_pipeline *pipeline);
 

@@ -276,9 +276,6 @@ struct txn {
     uint32_t writer; /* of the client's pipeline */
     uint16_t pass;   /* likewise */
     struct router_request barrier;
-    uint32_t joinable;     /* for SCRIPT: the scripts behind it in its round */
-    uint32_t joined_count; /* Its request in flight has so many. Invariant: at most `joinable`. */
-    unsigned splits;       /* Each halves the number of scripts that may be joined. */
     struct txn_due pause;
     void (*after_pause)(struct txn *t);
     struct txn_attempt *attempt;  /* Invariant: set while it votes, and before only if large. */
@@ -437,11 +434,6 @@ static inline bool txn_is_many(const struct txn_manager *m, uint64_t keys, uint3
 static inline bool txn_needs_plan(const struct txn *t)
 {
     return t->must_grow || plan_is_outdated(&t->plan, t->m);
-}
-
-static inline bool txn_only_reads(const struct txn *t)
-{
-    return t->plan.is_reading && t->joined_count == 0;
 }
 
 /* Returns true if a KILL has ended the run. `replies` then has only the error. */
@@ -674,18 +666,6 @@ void txn_read_one(struct txn *t, struct router_pipeline *pipeline);
 void txn_create_reads(struct txn *t);
 /* Frees the readings, none of which may be busy. */
 void txn_forget_reads(struct txn *t);
-
-/* combine/join_scripts.c */
-/* These two belong to struct round_combiner. */
-uint32_t txn_script_group(const struct router_request *barrier, size_t *inout_bytes);
-void txn_allow_joining(struct router_request *barrier, uint32_t count);
-/* Lets later txns join a SCRIPT txn, and returns their number. */
-uint32_t txn_join(struct txn *t);
-void txn_append_joined(const struct txn *t, struct buf *body);
-/* Restarts a txn whose joined request was not executed, with fewer scripts. */
-void txn_split(struct txn *t);
-/* Finishes t and those that have joined it: each with the next reply, or all with one error. */
-void txn_finish_joined(struct txn *t, enum txn_outcome outcome, struct bytes replies);
 
 /* vote/sequence.c */
 /* Returns true if the transaction's next attempt may be sequenced. */

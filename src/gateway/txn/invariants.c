@@ -15,7 +15,6 @@ static void phase_check(const struct txn *t)
     ensure(votes || t->reads_busy > 0 || t->pause.deadline.is_set || window_is_awaited(t) ||
            !list_is_empty(&t->fetched.waiter.link));
     ensure(t->timeout.deadline.is_set || t->plan.way == TXN_WAY_ONE);
-    ensure(t->joined_count <= t->joinable);
 }
 
 static void fetched_check(const struct txn *t)

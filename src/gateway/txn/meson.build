@@ -2,7 +2,7 @@ txn_lib = static_library(
     'room_txn',
     files(
         'combine/combine.c',
-        'combine/join_scripts.c',
+        'combine/join.c',
         'combine/member.c',
         'commands.c',
         'fetched/fetch.c',

@@ -82,12 +82,10 @@ static void append_work(struct txn *t,
         txn_append_work(out, &work);
         return;
     }
-    work.command_count = (uint32_t)t->plan.command_count + txn_join(t);
+    work.command_count = (uint32_t)t->plan.command_count;
     work.body = buf_bytes(&t->plan.flat);
     work.time_ms = txn_script_time_ms(t->m);
-    script_request_append(out,
-                          &(struct script_request){.is_joined = t->joined_count > 0, .work = work});
-    txn_append_joined(t, out); /* The body is the rest of the request. */
+    script_request_append(out, &(struct script_request){.work = work});
 }
 
 /* No read starts before all are submitted, so their baselines are of one moment (TXN-14). */
@@ -418,27 +416,14 @@ static void finish_unfit(struct txn *t)
 {
     reached("txn: an answer of the one group that does not fit");
     txn_finish_text(t,
-                    txn_only_reads(t) ? TXN_NOT_EXECUTED : TXN_UNKNOWN,
-                    txn_only_reads(t) ? "ERR the group of these keys makes no sense"
-                                      : "UNKNOWNRESULT the transaction's replies are lost");
-}
-
-static void joined_answered(struct txn *t, const struct txn_answer *answer)
-{
-    if (answer->state == TXN_STATE_NONE) {
-        txn_split(t);
-    } else if (answer->state == TXN_STATE_COMMITTED && answer->reply_count == t->joined_count + 1) {
-        txn_finish_joined(t, TXN_COMMITTED, answer->replies);
-    } else {
-        finish_unfit(t);
-    }
+                    t->plan.is_reading ? TXN_NOT_EXECUTED : TXN_UNKNOWN,
+                    t->plan.is_reading ? "ERR the group of these keys makes no sense"
+                                       : "UNKNOWNRESULT the transaction's replies are lost");
 }
 
 static void one_answered(struct txn *t, const struct txn_answer *answer)
 {
-    if (t->joined_count > 0) {
-        joined_answered(t, answer);
-    } else if (answer->state == TXN_STATE_NONE && t->plan.way == TXN_WAY_SCRIPT) {
+    if (answer->state == TXN_STATE_NONE && t->plan.way == TXN_WAY_SCRIPT) {
         plan_take_back(&t->plan, t->m);
         txn_begin(t);
     } else if (answer->state == TXN_STATE_NO_COMPARE) {
@@ -464,15 +449,13 @@ static void on_one(struct call *c)
         one_answered(t, &answer);
     } else if (c->outcome == REPLY_MOVED) {
         txn_moved(t);
-    } else if (c->outcome == REPLY_NO_SPACE && t->joined_count > 0) {
-        txn_split(t); /* Full disks may still have space for some of the scripts. */
     } else if (call_is_refused(c)) {
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&c->reply));
-    } else if (txn_only_reads(t) && t->plan.has_script) {
+    } else if (t->plan.is_reading && t->plan.has_script) {
         txn_finish_text(t,
                         TXN_NOT_EXECUTED,
                         "TRYAGAIN the group of the script has not answered in time");
-    } else if (txn_only_reads(t)) {
+    } else if (t->plan.is_reading) {
         finish_strange(t);
     } else {
         txn_finish_text(t,

@@ -87,8 +87,7 @@ static void replace_plan(struct txn *t, plan_fn *make)
 void txn_replan(struct txn *t)
 {
     reached("txn: a plan is replaced");
-    ensure(t->withheld_group == 0 && t->joined_count == 0);
-    t->joinable = 0; /* The plans of the scripts behind it are outdated too. */
+    ensure(t->withheld_group == 0);
     replace_plan(t, t->watch != NULL ? plan_watch : t->plan.is_large ? plan_large : plan_commands);
 }
 

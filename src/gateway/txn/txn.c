@@ -351,10 +351,6 @@ static struct buf *error_of(const struct txn *t)
 
 void txn_finish_error(struct txn *t, enum txn_outcome outcome, struct bytes error)
 {
-    if (t->joined_count > 0) {
-        txn_finish_joined(t, outcome, error);
-        return;
-    }
     buf_append_bytes(error_of(t), error);
     txn_finish(t, outcome);
 }
@@ -376,7 +372,7 @@ static void deadline_passed(struct txn_due *due)
 {
     struct txn *t = container_of(due, struct txn, timeout);
     struct txn_attempt *attempt = t->attempt;
-    bool is_certain = t->plan.way != TXN_WAY_SCRIPT || txn_only_reads(t);
+    bool is_certain = t->plan.way != TXN_WAY_SCRIPT || t->plan.is_reading;
     if (attempt != NULL) {
         bool writes_nothing =
             t->plan.way == TXN_WAY_GATEWAY && !t->plan.is_large && !t->fetched.has_effects;
@@ -652,8 +648,6 @@ void txn_moved(struct txn *t)
     } else if (!t->is_barrier_up) {
         txn_replan(t);
         start(t, t->request != NULL ? t->request->pipeline : t->watch->pipeline);
-    } else if (t->joined_count > 0) {
-        txn_split(t);
     } else if (t->fetched.reserved > 0) {
         /* This vote only ends the reservations (HOLD-3). The group that has split cannot say yes.
          */

@@ -128,8 +128,9 @@ TEST(runs_at_the_gateway_start_over)
 
 #define COUNT "EVAL return\tredis.call('INCR',KEYS[1]) 1 "
 
-TEST(joined_scripts_part)
+TEST(joined_requests_part)
 {
+    check("INCR j;" COUNT "b; GET j; INCR b & INCR j;" COUNT "j", ":3 :2 $13 :3:4 :5");
     check(COUNT "b;" COUNT "j;" COUNT "j;" COUNT "b; MGET b j", ":2 :3 :4 :3 *2$13$14");
 }
 

@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "data/row.h"
+#include "gateway/txn/combine/join.h"
 #include "gateway/txn/combine/member.h"
 #include "gateway/txn/vote/window.h"
 
@@ -78,6 +79,7 @@ struct combiner {
     struct txn_manager *m;
     struct list gathering; /* oldest first */
     struct list running;
+    struct list joins;
     struct combination *pipelines; /* the gathering one that any pipeline may join, or NULL */
     struct bucket *buckets;        /* BUCKETS, and one that all pipelines want; NULL until needed */
     uint64_t contended_us;         /* for how long pipelines expect conflicts after the last one */
@@ -629,12 +631,23 @@ static void on_combine(void *owner, struct router_pipeline *pipeline, const stru
     }
 }
 
+static bool on_may_join(void *owner, const struct router_request *q, struct round_candidate *c)
+{
+    return join_examine(((struct combiner *)owner)->m, q, c);
+}
+
+static void on_join(void *owner, struct router_pipeline *pipeline, const struct round *round)
+{
+    struct combiner *k = owner;
+    join_start(k->m, &k->joins, pipeline, round);
+}
+
 static const struct round_combiner for_router = {
     .examine = on_examine,
     .add = on_add,
-    .script_group = txn_script_group,
     .combine = on_combine,
-    .join = txn_allow_joining,
+    .may_join = on_may_join,
+    .join = on_join,
 };
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */
@@ -645,6 +658,7 @@ struct combiner *combiner_create(struct txn_manager *m)
     k->m = m;
     list_init(&k->gathering);
     list_init(&k->running);
+    list_init(&k->joins);
     router_pipeline_init(&k->pipeline);
     k->barrier = (struct router_request){.pipeline = &k->pipeline, .done = on_pass};
     buf_init(&k->flat, BUF_UNBOUNDED); /* The size of a combination bounds both. */
@@ -691,6 +705,7 @@ void combiner_destroy(struct combiner *k)
     list_drain(link, &k->running) {
         combination_free(combination_of(link));
     }
+    join_destroy_all(&k->joins);
     buf_deinit(&k->flat);
     buf_deinit(&k->wanted);
     mem_free(k->buckets);

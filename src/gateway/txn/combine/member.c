@@ -52,7 +52,7 @@ bool member_may_use_all(const struct txn_manager *m, const struct txn_plan *plan
 
 /* ---- one request ----------------------------------------------------------------------------- */
 
-static struct bytes commands_of(const struct router_request *request)
+struct bytes member_commands_of(const struct router_request *request)
 {
     const struct txn *t = txn_of_request(request);
     if (t != NULL) {
@@ -105,9 +105,9 @@ bool member_examine(const struct txn_manager *m,
     if (t != NULL ? !examine_txn(m, &t->plan, c) : !examine_command(m, request, c)) {
         return false;
     }
-    c->size.bytes = (uint32_t)commands_of(request).size;
+    c->size.bytes = (uint32_t)member_commands_of(request).size;
     if (c->size.writes && window_applies(m, request->pipeline->pass)) {
-        c->size.growth = window_growth(commands_of(request));
+        c->size.growth = window_growth(member_commands_of(request));
     }
     return true;
 }
@@ -129,7 +129,7 @@ struct member *member_take(struct router_pipeline *pipeline, const struct round 
 void member_append_commands(const struct member *member, struct buf *out)
 {
     list_each(link, &member->requests) {
-        buf_append_bytes(out, commands_of(router_request_of(link)));
+        buf_append_bytes(out, member_commands_of(router_request_of(link)));
     }
 }
 
@@ -159,7 +159,7 @@ void member_return(struct txn_manager *m, struct member *member)
     mem_free(member);
 }
 
-static void finish(struct txn_manager *m,
+void member_finish(struct txn_manager *m,
                    struct router_request *request,
                    enum txn_outcome outcome,
                    struct bytes reply)
@@ -207,7 +207,7 @@ void member_answer(struct txn_manager *m, struct member *member, struct bytes *r
         }
         own.size -= replies->size;
         note_coverage(txn_of_request(request));
-        finish(m, request, TXN_COMMITTED, own);
+        member_finish(m, request, TXN_COMMITTED, own);
     }
     mem_free(member);
 }
@@ -221,9 +221,9 @@ void member_give_up(struct txn_manager *m, struct member *member, struct bytes e
         struct router_request *request = router_request_of(link);
         const struct txn *t = txn_of_request(request);
         if (t != NULL ? t->plan.is_reading : (request->command->flags & COMMAND_WRITE) == 0) {
-            finish(m, request, TXN_NOT_EXECUTED, no_answer);
+            member_finish(m, request, TXN_NOT_EXECUTED, no_answer);
         } else {
-            finish(m, request, TXN_UNKNOWN, error);
+            member_finish(m, request, TXN_UNKNOWN, error);
         }
     }
     mem_free(member);

@@ -29,12 +29,20 @@ bool member_may_use_all(const struct txn_manager *m, const struct txn_plan *plan
 bool member_examine(const struct txn_manager *m,
                     const struct router_request *request,
                     struct round_candidate *c);
-/* Borrows the requests of a COMBINED round. */
+/* Borrows the requests of a COMBINED or JOINED round. */
 struct member *member_take(struct router_pipeline *pipeline, const struct round *round);
 /* Appends the member's commands, as entry_append encodes them. */
 void member_append_commands(const struct member *member, struct buf *out);
 /* Returns the transaction that has the command with this index, or NULL for a plain command. */
 struct txn *member_txn_at(const struct member *member, uint32_t command);
+
+/* Returns the commands of one request, as entry_append encodes them. */
+struct bytes member_commands_of(const struct router_request *request);
+/* Answers one request, which leaves its member. That may free the pipeline. */
+void member_finish(struct txn_manager *m,
+                   struct router_request *request,
+                   enum txn_outcome outcome,
+                   struct bytes reply);
 
 /* These three free the member. They may call done() of its requests, and so free the pipeline. */
 void member_return(struct txn_manager *m, struct member *member);
