@@ -135,6 +135,7 @@ sim_lib = static_library(
         'plans/members.c',
         'plans/members_stories.c',
         'plans/orders.c',
+        'plans/mixes.c',
         'plans/orphans.c',
         'plans/plan.c',
         'plans/restarts.c',

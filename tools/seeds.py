@@ -116,6 +116,9 @@ PLANS = [
             "runs with crashes in splits": {"*": 15},
         },
     ),
+    Plan(
+        "mixes", first(40), sample=2, sources=["src/gateway/txn/combine/join", "src/shard/script/"]
+    ),
     Plan("spans", first(40), sample=1, sources=["src/gateway/router/", "src/shard/reads/reads"]),
     Plan("orders", first(40), sample=2, checked=2, sources=["src/gateway/router/"]),
     Plan("failover", first(4), sample=1, sources=["src/consensus/"]),

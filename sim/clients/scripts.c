@@ -14,6 +14,7 @@
 #define NAME_BYTES 24
 #define BUFFER_BYTES_MAX (64u * MIB)
 #define WRAP_PER_MILLE 35
+#define WRAP_MANY_PER_MILLE 250
 #define SPIN_PER_MILLE 35
 #define SPIN_ROUNDS_MAX 10000u
 
@@ -226,7 +227,7 @@ void scripts_wrap_some(struct scripts *s, struct prng *p, struct buf *out)
         size_t from = out->size;
         read_command(&rest, &c);
         buf_append(out, before.data, before.size - rest.size);
-        if (prng_chance(p, WRAP_PER_MILLE) && has_keys(&c)) {
+        if (prng_chance(p, s->are_many ? WRAP_MANY_PER_MILLE : WRAP_PER_MILLE) && has_keys(&c)) {
             (void)scripts_wrap(s, p, out, from, SCRIPT_REPLY_FIRST);
         }
     }

@@ -32,6 +32,7 @@ struct workload_options {
     bool has_limit;        /* writes may be refused for maxmemory */
     bool has_users;        /* any command may be refused for lack of a lease */
     bool has_scripts;      /* clients send some of their commands as scripts */
+    bool has_many_scripts;
 };
 
 struct workload_client; /* defined in client.h */

@@ -35,12 +35,12 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",     "calm",     "failover",  "leaders", "mixed",   "network",     "pauses",
-        "crashes",  "wipe",     "snapshots", "garbage", "full",    "rot",         "expiry",
-        "deals",    "gateways", "waiters",   "locks",   "users",   "subscribers", "large",
-        "combined", "spans",    "orders",    "copies",  "streams", "backups",     "evictions",
-        "znodes",   "clocks",   "members",   "rejoins", "heirs",   "learners",    "spread",
-        "leases",   "restarts", "joins",     "volumes", "cuts",    "splits",
+        "sole",      "calm",     "failover",  "leaders", "mixed",   "network",     "pauses",
+        "crashes",   "wipe",     "snapshots", "garbage", "full",    "rot",         "expiry",
+        "deals",     "gateways", "waiters",   "locks",   "users",   "subscribers", "large",
+        "combined",  "spans",    "orders",    "mixes",   "copies",  "streams",     "backups",
+        "evictions", "znodes",   "clocks",    "members", "rejoins", "heirs",       "learners",
+        "spread",    "leases",   "restarts",  "joins",   "volumes", "cuts",        "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -667,6 +667,7 @@ static const struct weight_list {
     [PLAN_COMBINED] = {LIST(at_deals)},
     [PLAN_SPANS] = {LIST(at_network), LIST(at_loops)},
     [PLAN_ORDERS] = {LIST(at_deals), LIST(at_space)},
+    [PLAN_MIXES] = {LIST(at_leaders), LIST(at_network)},
     [PLAN_LOCKS] = {LIST(at_locks)},
     [PLAN_USERS] = {LIST(at_users)},
     [PLAN_SUBSCRIBERS] = {LIST(at_subscribers)},
@@ -722,6 +723,8 @@ static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
         plan_pick_combined(plan, seed, p);
     } else if (plan->kind == PLAN_SPANS) {
         plan_pick_spans(plan, p);
+    } else if (plan->kind == PLAN_MIXES) {
+        plan_pick_mixes(plan, seed, p);
     } else if (plan->kind == PLAN_ORDERS) {
         plan_pick_orders(plan, p);
     } else if (plan->kind == PLAN_COPIES) {

@@ -53,6 +53,7 @@ enum plan_kind {
     PLAN_COMBINED,    /* the same for pipelines and contended work over many groups */
     PLAN_SPANS,       /* the same for pipelined reads over several groups */
     PLAN_ORDERS,      /* the same for pipelines with order by key */
+    PLAN_MIXES,       /* the same for pipelines that mix scripts, writes and reads in one group */
     PLAN_COPIES,      /* the same for the stories of copies_stories.c */
     PLAN_STREAMS,     /* the same for streams, mostly with splits */
     PLAN_BACKUPS,     /* the same for backups, one of which a second run restores */
@@ -147,6 +148,8 @@ void plan_pick_members(struct plan *plan, struct prng *p);
 void plan_calm_down(struct plan *plan);
 /* Turns a plan into PLAN_COMBINED (combined.c). */
 void plan_pick_combined(struct plan *plan, uint64_t seed, struct prng *p);
+/* Turns a plan into PLAN_MIXES (mixes.c). */
+void plan_pick_mixes(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_SPANS (spans.c). */
 void plan_pick_spans(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_ORDERS (orders.c). */
