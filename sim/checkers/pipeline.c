@@ -154,7 +154,10 @@ static const char *const names[] = {
 static void put_command(const struct pipeline *p, const struct pipeline_command *c, struct buf *out)
 {
     if (c->kind == PIPELINE_ORDER) {
-        buf_printf(out, "CLIENT ORDER %s\r\n", p->is_by_key ? "KEY" : "STRICT");
+        buf_append_text(out, "*3\r\n");
+        resp_put_text(out, "CLIENT");
+        resp_put_text(out, "ORDER");
+        resp_put_text(out, p->is_by_key ? "KEY" : "STRICT");
         return;
     }
     char name[NAME_BYTES];
