@@ -34,6 +34,10 @@
 /* Longer runs are cheaper by themselves, and so are more reads, which all replicas would run. */
 #define LONG_RUN_REQUESTS 64u
 #define LONG_READS 32u
+/* Once requests wait so long, round trips are dearer than work, and both limits rise by a factor.
+ */
+#define BACKLOG_MS 100u
+#define BACKLOG_FACTOR 16u
 /* A leader looks at all keys of a JOINED round in one step. */
 #define JOINED_KEYS_MAX 4096u
 
@@ -95,7 +99,7 @@ static bool share_a_round(const struct router *r,
 {
     bool are_writes = a->size.writes && b->size.writes && !a->size.runs_here && !b->size.runs_here;
     return !a->spans_groups && !b->spans_groups &&
-           ((a->is_plain_read && b->is_plain_read) ||
+           ((a->is_plain_read && b->is_plain_read) || a->group == 0 ||
             share_a_run(&r->routes[a->group], &r->routes[b->group], are_writes));
 }
 
@@ -110,18 +114,24 @@ static bool choose_combined(const struct router *r,
         return false;
     }
     bool votes_anyway = last.spans_groups && last.size.writes;
-    bool goes_on = behind(q) != NULL && env_now_us(r->env) >= q->pipeline->combines_from_us;
+    uint64_t now_us = env_now_us(r->env);
+    uint32_t factor = now_us > q->submitted_us + (uint64_t)BACKLOG_MS * 1000 ? BACKLOG_FACTOR : 1;
+    bool goes_on = behind(q) != NULL && now_us >= q->pipeline->combines_from_us;
     uint32_t in_round = 1;
     uint32_t reads = 0;
     uint32_t fetched_in_vain = 0;
     round.votes = votes_anyway ? 1 : 0;
     for (struct round_candidate c; goes_on && (q = behind(q)) != NULL && examine(r, q, &c);) {
+        if (c.group == 0) {
+            c.group = last.group; /* A script without keys can run wherever its neighbour does. */
+        }
         in_round = share_a_round(r, &last, &c) ? in_round + 1 : 1;
         reads = c.is_plain_read ? reads + 1 : 0;
         /* Commands that their groups can run are not dragged to the gateway in numbers. */
         fetched_in_vain = c.size.runs_here && round.size.runs_here ? 0 : fetched_in_vain + 1;
-        bool drags = (c.size.runs_here || round.size.runs_here) && fetched_in_vain > LONG_READS;
-        if (in_round > LONG_RUN_REQUESTS || reads > LONG_READS || drags ||
+        bool drags =
+            (c.size.runs_here || round.size.runs_here) && fetched_in_vain > factor * LONG_READS;
+        if (in_round > factor * LONG_RUN_REQUESTS || reads > factor * LONG_READS || drags ||
             !r->combiner->add(r->combiner_owner, &round.size, &c.size)) {
             break;
         }
@@ -143,7 +153,7 @@ static bool fits_joined(const struct round *round,
                         const struct router_pipeline *pipeline,
                         const struct round_candidate *c)
 {
-    return (round->count == 0 || c->group == round->group) &&
+    return (round->group == 0 || c->group == 0 || c->group == round->group) &&
            (c->size.writes || !pipeline->is_paused) &&
            round->size.commands + c->size.commands <= pipeline->joined_max &&
            round->size.keys + c->size.keys <= JOINED_KEYS_MAX &&
@@ -172,7 +182,7 @@ static bool choose_joined(const struct router *r,
             !fits_joined(&round, pipeline, &c)) {
             break;
         }
-        round.group = c.group;
+        round.group = MAX(round.group, c.group);
         round.size.commands += c.size.commands;
         round.size.keys += c.size.keys;
         round.size.bytes += c.size.bytes;
@@ -180,7 +190,8 @@ static bool choose_joined(const struct router *r,
         round.size.writes |= c.size.writes;
         has_reads |= !c.size.writes;
     }
-    if (round.count <= others || !(round.size.runs_here || (round.size.writes && has_reads))) {
+    if (round.count <= others || round.group == 0 ||
+        !(round.size.runs_here || (round.size.writes && has_reads))) {
         return false;
     }
     *out = round;

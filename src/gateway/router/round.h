@@ -45,7 +45,7 @@ struct round {
 /* This is a request that could be combined. */
 struct round_candidate {
     struct work_size size;
-    uint32_t group;     /* the lowest of its groups */
+    uint32_t group;     /* the lowest of its groups; 0 for a script that declares no key */
     bool spans_groups;  /* It has further ones. */
     bool is_plain_read; /* It is no transaction, and so could be in a span. */
 };

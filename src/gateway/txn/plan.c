@@ -508,7 +508,7 @@ static void divide(struct txn_plan *plan, struct txn_manager *m, const struct tx
 static void ready_to_combine(struct txn_plan *plan, const struct txn_request *r)
 {
     plan->may_combine = !r->is_strict && r->watch_count == 0 && plan->way != TXN_WAY_ERROR &&
-                        plan->group_count > 0 && request_bytes(plan, r) <= TXN_COMBINABLE_BYTES;
+                        request_bytes(plan, r) <= TXN_COMBINABLE_BYTES;
     for (size_t i = 0; plan->may_combine && i < r->command_count; i++) {
         const struct txn_command *c = &r->commands[i];
         plan->may_combine = plan_may_combine(c->command);

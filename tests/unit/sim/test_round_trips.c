@@ -302,6 +302,8 @@ static const struct row rows[] = {
     {"shared: SET",            {1.4, 3, 1.4, 3}, stream, "SET $a 1"},
     {"shared: 4 GET, script",  {14.3, 24, 14.3, 24}, stream,
      TIMES_2("GET $a;GET $a;") "EVALSHA $w 1 $acount"},
+    {"shared: a mix, any keys", {1.5, 3, 6, 6}, stream,
+     "GET k1;SET k2 1;HGETALL k3;FCALL f 1 k4;EVAL return(1) 0;MGET k1 k2;EVALSHA $r 1 k5"},
     /* These come last, because their keys would prolong the scan. */
     {"SET, 50 clients",        {1, 2, 1.6, 1.7}, mean_of_50, "SET @ 1"},
     {"SET, 500 clients",       {1, 2, 1.7, 1.7}, mean_of_500, "SET @ 1"},

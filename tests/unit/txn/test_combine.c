@@ -51,6 +51,32 @@ TEST(a_pipeline_takes_one_round_and_keeps_its_order)
     stop();
 }
 
+TEST(a_script_without_keys_does_not_end_a_combination)
+{
+    start();
+    CHECK_TEXT(reply_to("EVAL return(7) 0; INCR b; EVAL return(8) 0; INCR c; INCR d"),
+               ":7 :1 :8 :1 :1");
+    CHECK_EQ(combined(), 5u);
+    stop();
+}
+
+TEST(a_backlog_is_combined_although_it_has_long_runs_of_reads)
+{
+    start();
+    gw->is_frozen[1] = true;
+    say(0, "INCR b");
+    pass(1);
+    for (unsigned i = 0; i < 2; i++) {
+        say_often(0, "GET c; GET d", 40);
+        say(0, COUNT_BOTH);
+    }
+    pass(HOLD_MS);
+    gw->is_frozen[1] = false;
+    (void)await(0);
+    CHECK_EQ(combined(), 162u);
+    stop();
+}
+
 TEST(nothing_is_combined_below_the_level)
 {
     start();

@@ -52,6 +52,16 @@ TEST(any_mix_for_one_group_takes_one_round)
     stop();
 }
 
+TEST(inexact_reads_and_scripts_without_keys_are_joined_too)
+{
+    begin();
+    check_one_round("EVAL return(7) 0; INCR b; GEODIST f x y; EVAL return(8) 0; INCR b",
+                    ":7 :1 $-1 :8 :2");
+    CHECK_TEXT(reply_to("INCR b; EVAL return\tredis.call('INCR','c') 0; INCR b"), ":3 :1 :4");
+    CHECK_TEXT(reply_to("EVAL return(7) 0; EVAL return(8) 0"), ":7 :8");
+    stop();
+}
+
 TEST(below_the_level_only_scripts_are_joined)
 {
     begin();

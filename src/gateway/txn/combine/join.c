@@ -27,12 +27,18 @@ struct join {
 
 /* ---- which requests -------------------------------------------------------------------------- */
 
+/* Only the leader runs a read here, so it need not be exact (COMMAND-4). */
 static bool may_all_combine(struct bytes commands)
 {
     struct entry_reader reader;
     struct entry_command c;
     for (entry_reader_of(commands, &reader); !entry_is_read(&reader);) {
-        if (entry_skip(&reader, &c) != STATUS_OK || !plan_may_combine(command_by_id(c.id))) {
+        enum status status = entry_skip(&reader, &c);
+        ensure(status == STATUS_OK);
+        const struct command *command = command_by_id(c.id);
+        bool is_inexact_read =
+            (command->flags & (COMMAND_INEXACT | COMMAND_WRITE)) == COMMAND_INEXACT;
+        if (!is_inexact_read && !plan_may_combine(command)) {
             return false;
         }
     }
@@ -42,11 +48,14 @@ static bool may_all_combine(struct bytes commands)
 static bool examine_txn(const struct txn *t, struct round_candidate *c)
 {
     const struct txn_plan *plan = &t->plan;
-    if ((plan->way != TXN_WAY_ONE && plan->way != TXN_WAY_SCRIPT) || plan_is_outdated(plan, t->m) ||
-        t->is_strict || plan->groups[0].watch_count > 0 || t->request->absence_id.node != 0) {
+    bool has_one_group = plan->way == TXN_WAY_ONE || plan->way == TXN_WAY_SCRIPT;
+    bool has_no_keys = plan->way == TXN_WAY_GATEWAY && plan->group_count == 0 &&
+                       txn_has_level(t->m, LEVEL_PIPELINES);
+    if (!(has_one_group || has_no_keys) || plan_is_outdated(plan, t->m) || t->is_strict ||
+        t->request->watch_count > 0 || t->request->absence_id.node != 0) {
         return false;
     }
-    c->group = plan->groups[0].group;
+    c->group = has_one_group ? plan->groups[0].group : 0;
     c->size.commands = (uint32_t)plan->command_count;
     c->size.keys = (uint32_t)plan->key_count;
     c->size.runs_here = plan->has_script;

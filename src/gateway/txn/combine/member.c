@@ -75,7 +75,7 @@ static bool examine_txn(const struct txn_manager *m,
     c->size.keys = (uint32_t)plan->key_count;
     c->size.runs_here = plan->way == TXN_WAY_GATEWAY || plan->way == TXN_WAY_SCRIPT;
     c->size.writes = !plan->is_reading;
-    c->group = plan->groups[0].group;
+    c->group = plan->group_count > 0 ? plan->groups[0].group : 0;
     c->spans_groups = plan->group_count > 1;
     return true;
 }
