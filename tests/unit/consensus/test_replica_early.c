@@ -186,6 +186,7 @@ TEST(a_follower_that_gets_no_report_waits_for_the_commit)
     CHECK(commits_early("a"));
     third->round_trip_ms = 0;
     uint64_t question = ask_from_third();
+    replica_settle(leader->replica, STATUS_OK);
     world_settle(w);
     CHECK_EQ(third->answered, question);
     CHECK_EQ(third->point, replica_applied(writer->replica));
