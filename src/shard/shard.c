@@ -184,7 +184,6 @@ void shard_submit(struct shard *s, struct shard_request *r)
         return;
     }
     r->write.id = c.head.request;
-    (void)shard_note_writer(s, &c.head.request);
     cut_hold_submit(s, c.command);
     if (admission_is_needed(s)) {
         admission_submit(s, r);

@@ -3,7 +3,9 @@
  * that may have grown. Both are hints, so they need neither a read round nor the log.
  */
 #include "command/types/awaited.h"
+#include "format/script_message.h"
 #include "shard/reads/parts.h"
+#include "shard/txn/internal.h"
 
 /* A fetch reads the rows of at most this many keys. */
 #define FETCH_KEYS_MAX 256u
@@ -94,6 +96,66 @@ void shard_available_deinit(struct shard *s)
     omap_deinit(&s->available->fetching);
 }
 
+/* ---- pushes that are not applied yet --------------------------------------------------------- */
+
+static uint64_t hash_of(uint8_t database, enum object_type type, struct bytes key)
+{
+    return omap_hash(key, (uint64_t)type << 8 | database);
+}
+
+/* Streams are left out, because a reader's XREAD would not follow the write through the log. */
+static bool is_push(const struct command *command)
+{
+    return (command->type == OBJECT_TYPE_LIST || command->type == OBJECT_TYPE_ZSET) &&
+           (command->flags & COMMAND_GROWS) != 0 && command->keys.first == 1 &&
+           command->keys.last == 1;
+}
+
+/* The waiter's pop then travels while the push commits, and follows it in the log (EARLY-7). */
+static void expect(struct shard *s,
+                   const struct shard_command *c,
+                   struct bytes key,
+                   uint64_t proposal)
+{
+    uint64_t hash = hash_of(c->head.database, c->command->type, key);
+    s->available->expected[hash % SHARD_EXPECTED_PUSHES] = (struct expected_push){hash, proposal};
+    if (s->options.key_changed != NULL) {
+        s->options.key_changed(s->options.owner, c->head.database, &key, c->command->type);
+    }
+}
+
+void shard_expect_push(struct shard *s,
+                       const struct command *command,
+                       struct bytes write,
+                       uint64_t proposal)
+{
+    if (is_push(command)) {
+        struct shard_command c;
+        shard_decode(s, write, &c);
+        expect(s, &c, s->args.list[1], proposal);
+    }
+}
+
+void shard_expect_scripted_pushes(struct shard *s, struct bytes outcomes, uint64_t proposal)
+{
+    for (struct script_outcome o;
+         outcomes.size > 0 && script_outcome_open(&outcomes, &o) == STATUS_OK;) {
+        bool is_early = shard_note_writer(s, &o.request);
+        for (struct body b = body_of(&o.work); is_early && body_next(s, &b);) {
+            if (is_push(b.c.command)) {
+                expect(s, &b.c, s->body_args.list[1], proposal);
+            }
+        }
+    }
+}
+
+static bool is_expected(const struct shard *s, const struct awaited_key *awaited)
+{
+    uint64_t hash = hash_of(awaited->database, awaited->type, awaited->key);
+    const struct expected_push *push = &s->available->expected[hash % SHARD_EXPECTED_PUSHES];
+    return push->hash == hash && push->proposal > s->proposals.applied;
+}
+
 /* ---- counting -------------------------------------------------------------------------------- */
 
 struct shard_available shard_available(struct shard *s, struct bytes name)
@@ -112,6 +174,9 @@ struct shard_available shard_available(struct shard *s, struct bytes name)
         available.is_unknown = true;
         omap_put(&s->available->missed, name, NULL);
         fetch_missed(s);
+    } else if (available.count == 0 && !available.is_wrong && is_expected(s, &awaited)) {
+        reached("shard: a waiter counts on a push that is not applied");
+        available.count = 1;
     }
     return available;
 }

@@ -58,12 +58,21 @@ struct readers {
     uint32_t rehearsal_count; /* Invariant: the two counts add up to the length of `running`. */
 };
 
+/* Unapplied pushes are in a table of this size, where a newer one may replace an older one. */
+#define SHARD_EXPECTED_PUSHES 32u
+
+struct expected_push {
+    uint64_t hash; /* of database, type and key */
+    uint64_t proposal;
+};
+
 /* Reads the rows of keys that clients wait for. The maps hold names of waits. */
 struct available_fetch {
     struct shard *shard;
     struct store_fetch fetch;
     struct omap fetching; /* empty unless that fetch runs */
     struct omap missed;   /* for the next one. Invariant: empty unless a fetch runs. */
+    struct expected_push expected[SHARD_EXPECTED_PUSHES];
 };
 
 shard_fn shard_reads_init;

@@ -29,6 +29,15 @@ uint64_t shard_read_seed(struct shard *s);
 /* Moves reads to the front of the queue, because they arrived before the others. */
 void shard_requeue_reads(struct shard *s, struct list *reads);
 
+/* ---- available.c ----------------------------------------------------------------------------- */
+/* Wakes a waiter if a gathered write is likely to give it an element. It may overwrite s->args. */
+void shard_expect_push(struct shard *s,
+                       const struct command *command,
+                       struct bytes write,
+                       uint64_t proposal);
+/* Does the same for the outcomes whose gateways answer early. */
+void shard_expect_scripted_pushes(struct shard *s, struct bytes outcomes, uint64_t proposal);
+
 /* ---- follow.c -------------------------------------------------------------------------------- */
 /* Implements replica_events.read_index. */
 void shard_follow_told(void *owner, uint64_t question, uint64_t index, uint64_t clock_ms);

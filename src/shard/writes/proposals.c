@@ -118,6 +118,9 @@ void shard_gather_write(struct shard *s, struct shard_request *r, const struct s
         txn_work_forbid_overtaking(p->bytes.data + p->bytes.size - argument_bytes);
     }
     script_keys_note_write(s, r->bytes, p->number);
+    if (shard_note_writer(s, &c->head.request)) {
+        shard_expect_push(s, c->command, r->bytes, p->number);
+    }
     if (r->write.is_own) {
         r->done(r, SHARD_DONE);
     }
@@ -186,7 +189,9 @@ uint64_t shard_gather_alone(struct shard *s, enum command_id id, struct bytes ar
 uint64_t shard_gather_outcomes(struct shard *s, struct bytes outcomes, uint64_t rows_bytes)
 {
     struct entry_command c = {.id = COMMAND_ID_SCRIPTED, .arg_count = 1};
-    return gather_own(s, c, &outcomes, rows_bytes);
+    uint64_t proposal = gather_own(s, c, &outcomes, rows_bytes);
+    shard_expect_scripted_pushes(s, outcomes, proposal);
+    return proposal;
 }
 
 /* ---- proposing ------------------------------------------------------------------------------- */

@@ -1,4 +1,5 @@
 /* These tests check a shard whose followers may apply entries before their leader. */
+#include "command/types/awaited.h"
 #include "script_world.h"
 
 #define GET_SCRIPT "return redis.call('get', KEYS[1])"
@@ -88,6 +89,34 @@ TEST(only_a_whole_reply_stands_for_that_of_the_leader)
     eval(w, &a, "redis.call('echo', ('x'):rep(20000)) " INCR_SCRIPT, "1 k");
     CHECK(!has_early_reply(w, &a, COMMAND_ID_SCRIPTRUN));
     program_flags = 0;
+    stop(&sw);
+}
+
+static uint64_t available(struct shard_world *w, enum object_type type, const char *key)
+{
+    struct buf name = buf_empty(KIB);
+    awaited_key_append(&name, &(struct awaited_key){type, .key = bytes_of_text(key)});
+    uint64_t count = shard_available(w->shard, buf_bytes(&name)).count;
+    buf_deinit(&name);
+    return count;
+}
+
+TEST(waiters_count_on_a_push_until_it_is_applied)
+{
+    struct shard_world *w = begin();
+    struct ask near, vain, wrong;
+    ask(w, &near, "RPUSH near x");
+    w->replica.has_far_writer = true;
+    ask(w, &wrong, "RPUSH k x");
+    CHECK_EQ(available(w, OBJECT_TYPE_LIST, "k"), 0u);
+    ask(w, &vain, "RPUSHX l x");
+    CHECK_EQ(available(w, OBJECT_TYPE_LIST, "near"), 0u);
+    CHECK_EQ(available(w, OBJECT_TYPE_LIST, "l"), 1u);
+    CHECK_EQ(available(w, OBJECT_TYPE_ZSET, "l"), 0u);
+    expect_error(w, &wrong, "WRONGTYPE");
+    CHECK_EQ(available(w, OBJECT_TYPE_LIST, "l"), 0u);
+    check_reply(&near, ":1\r\n");
+    check_reply(&vain, ":0\r\n");
     stop(&sw);
 }
 

@@ -109,6 +109,21 @@ static uint64_t scan(struct scene *s, const char *command)
     return now_us(s) - began_us;
 }
 
+/* The leader gets the command just after it has reported another node's write (EARLY-3). */
+static uint64_t beside_write(struct scene *s, const char *command)
+{
+    struct testbed_client c;
+    testbed_connect(s->testbed, &c, (s->machine + 1) % NODES, SIM_PORT_CLIENT);
+    testbed_await(&c);
+    send(s, &c, bytes_of_text("SET $aother 1"));
+    bool is_at_leader = s->machine == testbed_leader(s->testbed, 1);
+    testbed_run_for(s->testbed, (is_at_leader ? ROUND_TRIP_US / 2 : 0) + 2 * MS_US);
+    uint64_t took_us = steps(s, command);
+    testbed_await(&c);
+    testbed_hang_up(&c);
+    return took_us;
+}
+
 static uint64_t log_in(struct scene *s, const char *command)
 {
     uint64_t began_us = now_us(s);
@@ -293,6 +308,8 @@ static const struct row rows[] = {
     {"job, one tag",           {4, 8, 4, 8},   job, TIMES_2("EVALSHA $w 1 $a|")},
     {"job, two tags",          {4, 8, 6, 12},  job, TIMES_2("EVALSHA $x 2 $a $b|")},
     {"PUBLISH",                {1, 1, 1, 1},   steps, "PUBLISH news 1"},
+    {"GET beside a write",     {1, 1, 1, 1},   beside_write, "GET $a"},
+    {"script beside a write",  {1, 1, 1, 1},   beside_write, "EVALSHA $r 1 $a"},
     {"connecting with AUTH",   {0, 0, 0, 0},   log_in, "AUTH app secret"},
     {"KEYS",                   {1, 2, 26, 27}, steps, "KEYS *"},
     {"a whole SCAN",           {1, 2, 26, 27}, scan, "SCAN $t"},
