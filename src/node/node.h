@@ -47,7 +47,6 @@ struct node_options {
     struct node_config config;
     const char *listen;              /* the first "host:port" for clients */
     const char *const *listen_also;  /* further addresses, NULL-terminated; may be NULL */
-    uint32_t store_files;            /* limit of open table files; 0: the default */
     uint64_t store_write_back_rows;  /* rows that trigger a write-back; 0: the default */
     uint64_t store_write_back_bytes; /* bytes that trigger a write-back; 0: the default */
     uint64_t trailing_bytes;         /* entries kept per group for slow followers; 0: the default */
@@ -71,6 +70,7 @@ struct node_options {
      * log, which is never freed; entries stay in memory, and no snapshots are sent or received.
      */
     bool is_store_volatile;
+    uint32_t store_files; /* limit of open table files; 0: the default */
     /* With neither `cluster` nor `join`, a new directory becomes a cluster of one. */
     const char *const *join; /* addresses of members, NULL-terminated; may be NULL */
     const char *peer_listen; /* this node's address for other nodes; NULL if it has none */
