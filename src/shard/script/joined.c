@@ -138,7 +138,9 @@ static void answer(const struct joined *j)
         .replies = bytes_of(r->batch->replies.data, j->done.replies),
     };
     exec_answer(&r->job->reply, &r->answer);
-    struct mark kept = r->job->reply.size <= CLIENT_SESSION_REPLY_BYTES_MAX ? j->done : j->written;
+    r->may_keep_all = r->job->reply.size <= j->room + ANSWER_HEAD_BYTES &&
+                      j->done.replies - j->written.replies <= CLIENT_SESSION_REPLY_BYTES_MAX;
+    struct mark kept = r->may_keep_all ? j->done : j->written;
     r->answer.reply_count = kept.commands;
     r->batch->untraced.size = kept.untraced;
     if (kept.untraced > USUAL_REPLIES_BYTES) {

@@ -607,7 +607,7 @@ static struct bytes reply_to_remember(const struct run *r)
     struct txn_answer a = r->answer;
     struct bytes reply = buf_bytes(&r->job->reply);
     a.has_traces = shard_note_writer(r->batch->shard, &r->job->id) &&
-                   reply.size <= (size_t)CLIENT_SESSION_REPLY_BYTES_MAX;
+                   (r->may_keep_all || reply.size <= (size_t)CLIENT_SESSION_REPLY_BYTES_MAX);
     if (a.state == TXN_STATE_COMMITTED) {
         if (!a.has_traces) {
             a.replies = buf_bytes(&r->batch->untraced);

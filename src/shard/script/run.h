@@ -21,6 +21,7 @@ struct run {
     uint64_t added_bytes; /* by its growing commands, under a limit */
     bool needs_check;     /* It has read something that only the log can confirm. */
     bool has_guessed;
+    bool may_keep_all; /* The outcome of joined requests has room for the whole reply. */
     enum stop stop;
     struct txn_answer answer; /* is in the job's reply, unless that is a refusal */
 };

@@ -92,6 +92,24 @@ TEST(only_a_whole_reply_stands_for_that_of_the_leader)
     stop(&sw);
 }
 
+TEST(joined_requests_are_answered_early_with_long_replies)
+{
+    struct shard_world *w = begin();
+    expect(w, "SETRANGE long 20000 x", ":20001\r\n");
+    w->replica.has_far_writer = true;
+    struct ask a;
+    struct work k;
+    work_init(&k);
+    work_add(&k, 0, "GET long");
+    work_add(&k, 0, "INCR k");
+    work_add(&k, 0, "GET k");
+    is_joined = true;
+    ask_run(w, &a, &k, (struct request_id){0});
+    is_joined = false;
+    CHECK(has_early_reply(w, &a, COMMAND_ID_SCRIPTRUN));
+    stop(&sw);
+}
+
 static uint64_t available(struct shard_world *w, enum object_type type, const char *key)
 {
     struct buf name = buf_empty(KIB);
