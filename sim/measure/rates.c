@@ -172,13 +172,14 @@ int main(int argc, char **argv)
         .log_segments = 64,
         .cache_memory = 256 * MIB,
     });
+    /* The nodes measure their distance as they connect. */
+    t->network.options.distance_us = settings[DISTANCE_US].value;
     testbed_grow(t, nodes);
     testbed_require(t->machines[0].cpu.counts[SIM_COST_BLOCK] > 0,
                     "this build counts no basic blocks; use make build-rates");
     testbed_run_for(t, REST_US);
     testbed_settle(t);
     load_fill(t, settings[KEYS].value);
-    t->network.options.distance_us = settings[DISTANCE_US].value;
     for (; at < argc; at++) {
         testbed_run_for(t, REST_US / 4);
         measure(t, argv[at]);
