@@ -127,6 +127,42 @@ def test_each_user_keeps_its_rights() -> None:
     check(combined(node) > before, "nothing was combined")
 
 
+def test_pipelines_of_all_nodes_share_keys_and_starve_nobody() -> None:
+    cluster = combining(shared_cluster())
+    keys = [f"{{{key}}}busy" for key in cluster.keys.values()]
+    end = Event()
+
+    def sequenced() -> int:
+        return sum(int(info(n, "transactions")["transactions_sequenced"]) for n in cluster.nodes)
+
+    def count(node: Server) -> int:
+        done = 0
+        with node.client() as client:
+            while not end.is_set():
+                counts = client.pipeline([("MULTI",), *[("INCR", k) for k in keys], ("EXEC",)])[-1]
+                check_eq(len(set(counts)), 1, f"different counts in {counts}")
+                done += 1
+        return done
+
+    with ThreadPoolExecutor(2 * len(cluster.nodes)) as pool, cluster.nodes[0].client() as other:
+        wanted = sequenced() + 4 * ROUNDS
+        counters = [pool.submit(count, node) for node in cluster.nodes * 2]
+        try:
+            wait_until(lambda: sequenced() >= wanted, WAIT_SECONDS, "sequenced transactions")
+            for _ in range(ROUNDS):
+                seen = [
+                    other.call("GET", keys[-1]),
+                    other.call("INCRBY", keys[0], 0),
+                    other.call("EVAL", "return redis.call('INCRBY', KEYS[1], 0)", 1, keys[1]),
+                    *other.call("MGET", *keys[2:4]),
+                ]
+                check_eq([int(n) for n in seen], sorted(map(int, seen)), "what another client sees")
+        finally:
+            end.set()
+        total = sum(counter.result() for counter in counters)
+        check_eq({int(n) for n in other.call("MGET", *keys)}, {total}, "the counts")
+
+
 def count_until(cluster: Cluster, node: Server, end: Event) -> None:
     """A client of a node that stays up gets no error, and each write counts once."""
     keys = [f"{{{key}}}{node.port}" for key in cluster.keys.values()]
@@ -172,6 +208,7 @@ if __name__ == "__main__":
             test_each_client_gets_its_own_outcome,
             test_others_see_what_a_pipeline_creates_and_deletes,
             test_each_user_keeps_its_rights,
+            test_pipelines_of_all_nodes_share_keys_and_starve_nobody,
             test_pipelines_across_an_upgrade_and_a_restart,
         ],
         WATCHDOG_SECONDS,
