@@ -99,14 +99,14 @@ void zk_number_order(struct zk_client *z, struct zk_order *order)
 /* Where reads fail often, all leave the log, or each would have the others sent once more. */
 void zk_repeat_requests(struct zk_client *z)
 {
-    bool fails_often = z->writes_done < z->logged.trusted_from;
+    bool fails_often = z->has_hole || z->writes_done < z->logged.trusted_from;
     reached("zookeeper: requests are sent again");
     z->logged = (struct zk_logged_reads){
         .resting = fails_often ? RESTING_READS : 0,
         .trusted_from = z->writes_done + RESTING_READS,
     };
-    z->writes_sent = z->writes_done;
-    z->has_hole = false;
+    /* Writes that were pipelined behind a refused one must still be refused, so its hole stays. */
+    z->writes_sent = z->writes_done + (z->has_hole ? 1 : 0);
     list_each(link, &z->requests) {
         struct zk_request *r = container_of(link, struct zk_request, link);
         struct zk_order order;

@@ -14,17 +14,22 @@
 #define WRONG_LOGIN "\0\0\0\0\0\0\0\6digest\0\0\0\11default:q"
 #define ERROR_BYTES 20u
 
+static void append_request(struct buf *out, int32_t opcode, struct bytes body)
+{
+    size_t begin = jute_begin_packet(out);
+    jute_put_i32(out, 1);
+    jute_put_i32(out, opcode);
+    buf_append_bytes(out, body);
+    jute_end_packet(out, begin);
+}
+
 /* Sends a request so many times, and returns the error in the first packet that comes. */
 static int32_t ask(struct caller *c, int32_t opcode, struct bytes body, unsigned times)
 {
     struct buf out;
     buf_init(&out, SIZE_MAX / 2);
     for (unsigned i = 0; i < times; i++) {
-        size_t begin = jute_begin_packet(&out);
-        jute_put_i32(&out, 1);
-        jute_put_i32(&out, opcode);
-        buf_append_bytes(&out, body);
-        jute_end_packet(&out, begin);
+        append_request(&out, opcode, body);
     }
     say(c, buf_bytes(&out));
     buf_deinit(&out);
@@ -147,6 +152,32 @@ TEST(a_full_disk_refuses_writes_and_keeps_the_connection)
     w->env.space = 0;
     pass(w, 5000);
     CHECK_EQ(ASK(&other, ZK_CREATE, EPHEMERAL), ZK_OK);
+    stop(w);
+}
+
+TEST(behind_a_refused_write_reads_are_answered_and_no_write_runs)
+{
+    static const int32_t errors[] = {ZK_SYSTEM_ERROR, ZK_OK, ZK_SYSTEM_ERROR, ZK_OK};
+    struct world *w = start();
+    struct buf out = buf_empty(KIB);
+    caller_open(&other, w, TIMEOUT_MS);
+    w->env.space = MIB;
+    pass(w, 5000);
+    append_request(&out, ZK_SET_DATA, BYTES(PATH ANY ANY));
+    append_request(&out, ZK_EXISTS, BYTES(PATH "\0"));
+    append_request(&out, ZK_DELETE, BYTES(PATH ANY));
+    append_request(&out, ZK_EXISTS, BYTES(PATH "\0"));
+    say(&other, buf_bytes(&out));
+    pass(w, 500);
+    struct decoder replies = decoder_of(buf_bytes(&other.got));
+    for (size_t i = 0; i < COUNT_OF(errors); i++) {
+        struct decoder d = decoder_of(jute_bytes(&replies));
+        CHECK_EQ(jute_i32(&d), 1);
+        (void)jute_i64(&d);
+        CHECK_EQ(jute_i32(&d), errors[i]);
+    }
+    CHECK_EQ(ASK(&other, ZK_DELETE, PATH ANY), ZK_OK);
+    buf_deinit(&out);
     stop(w);
 }
 
