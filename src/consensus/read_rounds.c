@@ -6,6 +6,9 @@
 #include "consensus/message.h"
 #include "consensus/replica.h"
 
+/* A peer with more urgent messages than this in its queue gets no round that it can do without. */
+#define PIGGYBACK_QUEUED_BYTES_MAX (4u * KIB)
+
 struct read_rounds {
     struct env *env;
     struct peers *peers;
@@ -173,19 +176,36 @@ static unsigned count_needed(const struct round_group *g, const struct engine_co
     return engine_config_voters(config) / 2 + 1 - selves;
 }
 
+/* Forwarded commands make this turn write to the node anyway, and their replies make it write back.
+ */
+static bool can_piggyback(const struct read_rounds *r, uint32_t number)
+{
+    return peers_queued_bytes(r->peers, number, PEER_BULK) > 0 &&
+           peers_queued_bytes(r->peers, number, PEER_URGENT) <= PIGGYBACK_QUEUED_BYTES_MAX;
+}
+
+static bool is_in_flight(const struct round_group *g)
+{
+    return g->sent > g->confirmed;
+}
+
 /*
  * Asks only as many voters as a majority needs, preferring those that answered most recently,
  * because each request costs its receiver a turn. The first round and retries ask all voters.
+ * Those that the round can piggyback to are asked as well, and only they while one is in flight.
  */
-static void add_voters(struct read_rounds *r, const struct round_group *g, bool is_everybody)
+static void add_voters(struct read_rounds *r, const struct round_group *g)
 {
     struct engine_config config;
     replica_config(g->replica, &config);
-    unsigned needed = is_everybody ? config.count : count_needed(g, &config);
+    unsigned needed = 0;
+    if (!is_in_flight(g)) {
+        needed = g->sent == 0 ? config.count : count_needed(g, &config);
+    }
     for (unsigned i = 0; i < config.count; i++) {
         uint32_t number = replica_node(config.members[i].id);
         if (config.members[i].is_voter && number != replica_node(replica_id(g->replica)) &&
-            count_newer(g, &config, i) < needed) {
+            (can_piggyback(r, number) || count_newer(g, &config, i) < needed)) {
             struct message_read_round_item item = {
                 .group = replica_group(g->replica),
                 .sender = replica_id(g->replica),
@@ -243,15 +263,21 @@ void read_rounds_flush(struct read_rounds *r)
     list_take_all(&turn, &r->wanted);
     list_drain(link, &turn) {
         struct round_group *g = container_of(link, struct round_group, wanted);
-        if (g->sent > g->confirmed) {
+        if (g->asked <= g->confirmed) {
+            reached("consensus: reads are confirmed before their own round");
+        } else if (!is_in_flight(g)) {
+            is_any = true;
+            add_voters(r, g);
+            g->sent = r->next;
+        } else {
+            /* A piggybacked round may reach no majority, so the group still wants its own. */
             list_append(&r->wanted, link);
-            continue;
+            if (g->asked == r->next) {
+                add_voters(r, g);
+            }
         }
-        is_any = true;
-        add_voters(r, g, g->sent == 0);
-        g->sent = r->next;
     }
-    if (is_any) {
+    if (is_any || r->item_count > 0) {
         send_by_node(r);
         r->next++;
     }

@@ -24,7 +24,7 @@ struct round_group {
     struct list wanted; /* in read_rounds.wanted */
     struct replica *replica;
     uint64_t asked;     /* newest round that reads wait for */
-    uint64_t sent;      /* newest round sent for this group; if 0, the next asks all voters */
+    uint64_t sent;      /* newest round sent to a majority; if 0, the next asks all voters */
     uint64_t confirmed; /* newest round that a majority has confirmed */
     unsigned count;
     struct {
@@ -46,7 +46,8 @@ uint64_t read_rounds_ask(struct read_rounds *r, struct round_group *g);
 
 /*
  * Sends this turn's round. A group has one round in flight at a time. Reads that arrive meanwhile
- * share the next round, which is sent once the previous one is confirmed.
+ * share the next round, which is sent once the previous one is confirmed. Further rounds only
+ * piggyback on writes that this turn makes anyway, so flush the router first.
  */
 void read_rounds_flush(struct read_rounds *r);
 /* Handles a MESSAGE_READ_ROUND or MESSAGE_READ_ROUND_RESULT, or returns MALFORMED. */

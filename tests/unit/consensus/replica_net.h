@@ -99,6 +99,14 @@ struct world {
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
+uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_class class)
+{
+    (void)p;
+    (void)number;
+    (void)class;
+    return 0;
+}
+
 bool peers_send(struct peers *p,
                 uint32_t number,
                 enum peer_class class,

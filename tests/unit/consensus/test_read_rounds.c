@@ -27,7 +27,8 @@ struct replica {
 
 /* Messages given to the connections. */
 struct peers {
-    bool is_full; /* takes nothing */
+    bool is_full;                                                    /* takes nothing */
+    uint64_t queued_bytes[ENGINE_MEMBERS_MAX + 1][PEER_CLASS_COUNT]; /* by node */
     size_t count;
     struct {
         uint32_t node;
@@ -79,6 +80,11 @@ void replica_config(const struct replica *r, struct engine_config *out_config)
 void replica_read_rounds_advanced(struct replica *r)
 {
     r->advanced++;
+}
+
+uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_class class)
+{
+    return number < COUNT_OF(p->queued_bytes) ? p->queued_bytes[number][class] : 0;
 }
 
 bool peers_send(struct peers *p,
@@ -245,6 +251,48 @@ TEST(other_voters_are_asked_once_per_turn)
     CHECK_EQ(w.peers.count, 0u); /* one round at a time: what comes meanwhile gathers */
     answer(&w, 2, 0, round);
     read_rounds_flush(w.rounds);
+    check_probe(&w, 2, round + 1, 1);
+    world_stop(&w);
+}
+
+/* Leaves one round in flight, and returns a second that has piggybacked to node 3. */
+static uint64_t piggyback(struct rounds_world *w)
+{
+    (void)ask(w, 0);
+    read_rounds_flush(w->rounds);
+    forget_sent(w);
+    w->peers.queued_bytes[3][PEER_BULK] = 1;
+    uint64_t round = ask(w, 0);
+    read_rounds_flush(w->rounds);
+    read_rounds_flush(w->rounds);
+    CHECK_EQ(w->peers.count, 1u);
+    check_probe(w, 3, round, 1);
+    forget_sent(w);
+    return round;
+}
+
+TEST(a_piggybacked_round_confirms_only_earlier_reads)
+{
+    struct rounds_world w;
+    world_start(&w);
+    uint64_t round = piggyback(&w);
+    answer(&w, 3, 0, round);
+    CHECK_EQ(confirmed(&w, 0), round);
+    read_rounds_flush(w.rounds);
+    CHECK_EQ(w.peers.count, 0u);
+    CHECK(ask(&w, 0) > round);
+    world_stop(&w);
+}
+
+TEST(reads_do_not_depend_on_a_piggybacked_round)
+{
+    struct rounds_world w;
+    world_start(&w);
+    uint64_t round = piggyback(&w);
+    answer(&w, 2, 0, round - 1);
+    w.peers.queued_bytes[3][PEER_URGENT] = MIB; /* Node 3 has stopped reading. */
+    read_rounds_flush(w.rounds);
+    CHECK_EQ(w.peers.count, 1u);
     check_probe(&w, 2, round + 1, 1);
     world_stop(&w);
 }
