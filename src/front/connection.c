@@ -11,8 +11,6 @@
 /* These bound the size of a socket write, which env may have to copy, and the writes per turn. */
 #define OUTPUT_PIECE_BYTES (256u * KIB)
 #define OUTPUT_PIECES 8u
-/* MULTI and QUEUED replies wait for the reply to EXEC only up to this total size. */
-#define CORKED_BYTES_MAX (4u * KIB)
 
 static void count_memory(struct connection *c)
 {
@@ -33,24 +31,9 @@ void connection_trim(struct connection *c)
 
 /* ---- output ---------------------------------------------------------------------------------- */
 
-/*
- * Most clients send MULTI, the commands and EXEC together and wait for the last reply. The earlier
- * replies are sent with it, because a separate socket write would cost more than the transaction.
- * They do not wait when memory is short, since unsent replies then stall commands.
- */
-static bool is_corked(const struct connection *c)
-{
-    const struct front *f = c->front;
-    size_t size = c->output.size;
-    bool is_of_multi = size > 0 && size == c->multi_bytes && size <= CORKED_BYTES_MAX;
-    return is_of_multi && !c->session.is_cut && !f->is_over_budget && !f->is_above_max &&
-           !list_is_empty(&c->session.requests) &&
-           container_of(c->session.requests.next, struct session_request, link)->exec != NULL;
-}
-
 static bool holds_output(const struct connection *c)
 {
-    return c->zk != NULL ? zk_lease_holds_output(c->zk) : is_corked(c);
+    return c->zk != NULL ? zk_lease_holds_output(c->zk) : connection_is_corked(c);
 }
 
 /*
@@ -249,6 +232,7 @@ void connection_abandon(struct connection *c)
         reached("server: stopped with commands undecided");
         cut(c, STATUS_OUTCOME_UNKNOWN, "the node stops");
     }
+    connection_uncork(c);
     while (c->output.size > 0 && !c->is_sending && !c->session.is_closing &&
            (c->zk == NULL || !holds_output(c))) {
         connection_flush(c); /* the loop ends when the socket is full */
@@ -261,8 +245,7 @@ void connection_abandon(struct connection *c)
 static void on_reply(struct session *session, struct session_request *r)
 {
     struct connection *c = connection_of(&session->link);
-    size_t multi_bytes = c->output.size > 0 ? c->multi_bytes : 0;
-    c->multi_bytes = r->is_of_multi ? multi_bytes + r->reply.size : 0;
+    connection_cork_reply(c, r);
     output_take(&c->output, &r->reply);
 }
 
@@ -288,6 +271,7 @@ static void on_push(struct session *session, struct bytes frame)
 {
     struct connection *c = connection_of(&session->link);
     session_mark_dirty(session);
+    connection_uncork(c);
     if (c->output.size >= OUTPUT_PIECE_BYTES && !c->is_sending) {
         list_remove(&session->dirty_link);
         list_insert_before(c->front->unflushed.next, &session->dirty_link);
@@ -340,6 +324,7 @@ static void destroy(struct session *session)
     if (c->zk != NULL) {
         zk_client_destroy(c->zk);
     }
+    connection_uncork(c);
     session_deinit(session);
     resp_parser_deinit(&c->parser);
     input_clear(&c->input);
@@ -426,6 +411,7 @@ void connection_accept(struct front *f,
     struct connection *c = mem_alloc_zero(sizeof *c);
     c->front = f;
     c->conn = conn;
+    list_init(&c->cork_link);
     conn->events = &socket_events;
     conn->owner = c;
     if (conn->local != NULL) {

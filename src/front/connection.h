@@ -19,6 +19,8 @@ struct connection {
     struct output output;
     /* This is the address at which it came in. */
     char local[CLIENT_ADDRESS_BYTES];
+    struct list cork_link;  /* in front.corked */
+    uint64_t corked_tick;   /* front.cork_ticks when it was linked */
     uint64_t multi_bytes;   /* bytes of MULTI and QUEUED replies at the end of the output */
     uint64_t sending_bytes; /* upper bound on bytes written to env but not yet drained */
     uint64_t unsent_bytes;  /* undrained bytes at the last idle check */
@@ -72,6 +74,13 @@ void connection_abandon(struct connection *c);
  * partly sent reply. A second call closes the connection immediately.
  */
 void connection_evict(struct connection *c);
+
+/* cork.c */
+bool connection_is_corked(const struct connection *c);
+/* Decides whether the output waits for further replies. Call it before this one is added. */
+void connection_cork_reply(struct connection *c, const struct session_request *r);
+/* Ends the wait for the rest of a round. */
+void connection_uncork(struct connection *c);
 
 /* listen.c */
 MUST_CHECK enum status front_listen(struct front *f, struct error *error);

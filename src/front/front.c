@@ -14,6 +14,7 @@ enum status front_start(struct front *f,
 {
     *f = (struct front){.env = server->env, .server = server, .options = *options};
     list_init(&f->unflushed);
+    list_init(&f->corked);
     f->again.cb = env_timer_do_nothing;
     server->front = &connection_front;
     f->zookeeper = zk_port_create(server, &options->zookeeper);

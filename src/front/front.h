@@ -15,6 +15,8 @@
 #define SERVER_STOP_LIMIT_MS 5000u
 /* A turn writes to, or closes, the sockets of at most this many connections. */
 #define SERVER_TURN_WRITES 64u
+/* Replies wait at most so many milliseconds, or longer turns, for the rest of their round. */
+#define SERVER_CORK_TICKS 5u
 
 struct tls;
 
@@ -54,6 +56,9 @@ struct front {
     size_t listener_count;
     struct list unflushed;  /* dirty connections for which earlier turns had no write left */
     uint64_t memory_before; /* server_memory() when over_budget_timer was started */
+    struct list corked;     /* connections that wait for the rest of a round, oldest first */
+    uint64_t cork_ticks;
+    struct env_timer cork_timer;
     struct env_timer over_budget_timer;
     struct env_timer stop_timer; /* ends the grace period, and then the time for replies */
     struct env_timer idle_timer;

@@ -3,6 +3,7 @@ front_lib = static_library(
     files(
         'budget.c',
         'connection.c',
+        'cork.c',
         'front.c',
         'idle.c',
         'input.c',

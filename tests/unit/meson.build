@@ -273,6 +273,7 @@ unit_tests = {
     'front': [
         'acl',
         'connection',
+        'cork',
         'gone',
         'input',
         'monitor',

@@ -242,6 +242,8 @@ bool router_is_heard(const struct router *r, uint32_t group);
  * reads and no reading barrier starts. Writes, and reads already sent, continue.
  */
 void router_pipeline_pause(struct router *r, struct router_pipeline *pipeline, bool is_paused);
+/* Returns true during a span or a round by key, whose groups answer one after the other. */
+bool router_awaits_groups(const struct router_pipeline *pipeline);
 
 #define ROUTER_LINGER_MS 10u
 /* Says that the request just submitted renews a lease, and may wait so long for others. */

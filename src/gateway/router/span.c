@@ -120,6 +120,12 @@ void router_span_leave(struct router_subrequest *t)
     settle_soon(t->router, &t->request->pipeline->span);
 }
 
+bool router_awaits_groups(const struct router_pipeline *pipeline)
+{
+    return pipeline->span.is_by_key ? pipeline->outstanding > 0
+                                    : !list_is_empty(&pipeline->span.reads);
+}
+
 /* ---- delivering ------------------------------------------------------------------------------ */
 
 /* Returns all reads to the pipeline, without waiting for those that still run, and counts them. */
