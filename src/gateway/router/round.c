@@ -103,6 +103,17 @@ static bool share_a_round(const struct router *r,
             share_a_run(&r->routes[a->group], &r->routes[b->group], are_writes));
 }
 
+/* Reads alone are one round anyway, and examining them would cost a twentieth of a span. */
+static bool has_only_reads(const struct router_request *q)
+{
+    for (uint32_t i = 0; q != NULL && i <= BACKLOG_FACTOR * LONG_READS; i++, q = behind(q)) {
+        if (q->is_barrier || q->subrequest->is_write) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool choose_combined(const struct router *r,
                             const struct router_request *q,
                             struct round *out)
@@ -382,7 +393,7 @@ enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline,
     if (router_choose_by_key(r, pipeline, out)) {
         return ROUND_BY_KEY;
     }
-    if (choose_combined(r, first, out)) {
+    if (!has_only_reads(first) && choose_combined(r, first, out)) {
         return ROUND_COMBINED;
     }
     if (first->is_barrier) {
