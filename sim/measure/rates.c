@@ -9,6 +9,7 @@
 #include "sim/measure/load.h"
 
 #define LATENCY_US_MAX 90u /* A hop takes 50 µs on average. */
+#define STEADY_NODES 12u   /* Fewer nodes fall into step for a while, and need a longer window. */
 #define REST_US (2 * SECOND_US)
 
 /* sim/README.md says how these were fitted. Polls and bytes are only counted. */
@@ -119,7 +120,7 @@ static struct load load_of(const struct testbed *t, const char *name)
     load.depth = setting_or(DEPTH, load.depth);
     load.tasks = setting_or(TASKS, load.tasks);
     load.clients = setting_or(CLIENTS, load.clients);
-    load.rounds = setting_or(ROUNDS, load.rounds);
+    load.rounds = setting_or(ROUNDS, load.rounds * MAX(1, STEADY_NODES / nodes));
     load.keys = settings[KEYS].value;
     load.machine_count = setting_or(GATEWAYS, load.machine_count > 0 ? load.machine_count : nodes);
     load.machine_first = load.machine_count == 1 ? testbed_leader(t, 1) : 0;
