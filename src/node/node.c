@@ -14,6 +14,9 @@
 #include "node/version.h"
 #include "tls/tls.h"
 
+/* A turn writes to so many peers. That is enough for a majority of five voters (PEER-15). */
+#define TURN_PEER_WRITES 3u
+
 /* ---- moving between states ------------------------------------------------------------------- */
 
 void node_move(struct node *node, enum node_state to)
@@ -117,7 +120,7 @@ static void turn(void *owner)
     sentinel_flush(node->sentinel);
     pubsub_flush(node->pubsub);
     cluster_sightings_tell(&node->cluster);
-    peers_flush(node->peers);
+    peers_flush_some(node->peers, TURN_PEER_WRITES);
     server_set_memory_below(&node->server, memory_below_router(node));
     front_flush(&node->front);
     router_warm_riders(node->router);

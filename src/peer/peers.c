@@ -182,6 +182,7 @@ void peer_note_queued(struct peer *peer)
 {
     peer->p->sent.messages++;
     if (list_is_empty(&peer->link)) {
+        peer->queued_us = env_now_us(peer->p->env);
         list_append(&peer->p->sending, &peer->link);
     }
 }
@@ -234,14 +235,24 @@ static uint64_t unsent_bytes(const struct peer *peer)
     return bytes;
 }
 
-void peers_flush(struct peers *p)
+void peers_flush_some(struct peers *p, uint32_t writes_max)
 {
+    uint64_t now_us = list_is_empty(&p->sending) ? 0 : env_now_us(p->env);
+    uint32_t writes = 0;
     bool has_more = false;
     struct list turn;
     list_take_all(&turn, &p->sending);
     list_drain(link, &turn) {
         struct peer *peer = container_of(link, struct peer, link);
         ensure(peer->conn != NULL);
+        bool may_wait =
+            !peer->conn->is_blocked && now_us - peer->queued_us < (uint64_t)PEER_GATHER_MS * 1000;
+        if (may_wait && writes++ >= writes_max) {
+            reached("peer: a write waits for a later turn");
+            list_append(&p->sending, link);
+            has_more = true;
+            continue;
+        }
         p->sent.bytes += unsent_bytes(peer);
         has_more |= peer_conn_write(peer->conn, &peer->queue, &p->scratch);
         p->sent.bytes -= unsent_bytes(peer);
@@ -252,13 +263,20 @@ void peers_flush(struct peers *p)
         }
     }
     if (has_more) {
+        p->more_writes_max = writes_max;
         env_timer_start(p->env, &p->more, 0);
     }
 }
 
+void peers_flush(struct peers *p)
+{
+    peers_flush_some(p, UINT32_MAX);
+}
+
 static void on_more(struct env_timer *timer)
 {
-    peers_flush(container_of(timer, struct peers, more));
+    struct peers *p = container_of(timer, struct peers, more);
+    peers_flush_some(p, p->more_writes_max);
 }
 
 bool peers_keep_received(struct peers *p, struct buf *out_message)

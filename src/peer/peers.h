@@ -54,6 +54,8 @@ enum peer_class {
 #define PEER_SILENCE_MS 5000u
 /* peers_close sends what is still queued for at most this long. */
 #define PEER_DRAIN_MS 1000u
+/* peers_flush_some leaves a message waiting for at most this long. */
+#define PEER_GATHER_MS 5u
 /* At most this many accepted connections may be in the handshake. More are closed at once. */
 #define PEER_STRANGERS_MAX 64u
 /* The redial delay doubles each time. Random jitter shortens it by up to half. */
@@ -240,6 +242,8 @@ bool peers_guest_is_distant(const struct peers *p);
 void peers_each_sending(struct peers *p, void (*fn)(void *ctx, uint32_t number), void *ctx);
 /* Makes one write per peer. Call it at the end of each turn. Leftovers trigger another turn. */
 void peers_flush(struct peers *p);
+/* Does the same for so many peers, longest wait first, and for those that are overdue (PEER-15). */
+void peers_flush_some(struct peers *p, uint32_t writes_max);
 
 bool peers_is_connected(const struct peers *p, uint32_t number);
 /* Returns the highest level that the node's build understands, or 0 if it is not connected. */

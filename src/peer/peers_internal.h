@@ -25,6 +25,7 @@ struct peer {
     struct peer_conn *dial; /* our dialled connection until it is established, or NULL */
     struct peer_queue queue;
     struct list link;       /* in peers.sending while the queue has anything */
+    uint64_t queued_us;     /* when the queue was last empty */
     struct env_timer timer; /* until the next dial, or until a guest must leave */
     uint64_t retry_ms;      /* the next redial delay */
     uint64_t opened_us;
@@ -53,6 +54,7 @@ struct peers {
     uint32_t last; /* see peers_last */
     struct env_listener listener;
     struct env_timer more;        /* triggers another turn while more can be written */
+    uint32_t more_writes_max;     /* of the flush that has started that timer */
     struct env_timer judge_timer; /* runs during the roll call, and while a connection is held */
     uint64_t roll_call_until_us;  /* 0 unless a roll call is under way */
     struct list conns;            /* all struct peer_conn */

@@ -691,3 +691,29 @@ TEST(close_inside_disconnected_of_a_displaced_connection)
     node_start(node_of(&w, 1));
     check_closes(&w, 2, "+1\n-1\n");
 }
+
+/* PEER-15 */
+TEST(peers_take_turns_until_they_are_overdue)
+{
+    struct world w;
+    world_create(&w, 3);
+    world_start(&w);
+    struct node *one = node_of(&w, 1);
+    CHECK(node_send(one, 3, PEER_BULK, "a") && node_send(one, 2, PEER_BULK, "b"));
+    peers_flush_some(one->peers, 1);
+    CHECK_EQ(peers_queued_bytes(one->peers, 3, PEER_BULK), 0);
+    CHECK_EQ(peers_queued_bytes(one->peers, 2, PEER_BULK), 1);
+
+    CHECK(node_send(one, 3, PEER_BULK, "c"));
+    peers_flush_some(one->peers, 1);
+    CHECK_EQ(peers_queued_bytes(one->peers, 2, PEER_BULK), 0);
+    CHECK_EQ(peers_queued_bytes(one->peers, 3, PEER_BULK), 1);
+    fake_env_advance(&one->env, 0);
+    CHECK_EQ(peers_queued_bytes(one->peers, 3, PEER_BULK), 0);
+
+    CHECK(node_send(one, 3, PEER_BULK, "d") && node_send(one, 2, PEER_BULK, "e"));
+    one->env.now_us += (uint64_t)PEER_GATHER_MS * 1000;
+    peers_flush_some(one->peers, 1);
+    CHECK_EQ(peers_queued_bytes(one->peers, 2, PEER_BULK), 0);
+    world_destroy(&w);
+}
