@@ -196,7 +196,8 @@ def filled(template: str, folder: Path, results: Results) -> str:
         if line.startswith("@part "):
             lines += map(wrapped, part_lines(results[line.split()[1]], results))
         elif line.startswith("@run "):
-            lines += map(wrapped, exceptions("This section", results[line.split()[1]], results))
+            note = [*map(wrapped, exceptions("This section", results[line.split()[1]], results))]
+            lines += note if note != lines[-len(note) :] else []  # A section may have two runs.
         elif line.startswith("@"):
             lines += map(wrapped, blocks[line](results))
         else:
