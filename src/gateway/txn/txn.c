@@ -389,6 +389,10 @@ static void deadline_passed(struct txn_due *due)
                         TXN_NOT_EXECUTED,
                         "TRYAGAIN it has waited too long for room under 'maxmemory'; the "
                         "transaction was not executed");
+    } else if (is_certain && !list_is_empty(&t->fetched.waiter.link)) {
+        txn_finish_text(t,
+                        TXN_NOT_EXECUTED,
+                        "CLUSTERDOWN group 0 has not answered; the command was not executed");
     } else if (is_certain) {
         reached("txn: no result in time, and none to come");
         txn_finish_text(t,

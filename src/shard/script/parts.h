@@ -68,7 +68,7 @@ struct script_job {
     struct script_solo *solo;       /* NULL unless it is running alone */
     struct script_preview *preview; /* may be set while it is the first logged job of its batch */
     struct bytes ends;              /* of joined requests; borrowed like `work` */
-    uint32_t commands_max;          /* Joined requests are cut here at the latest. */
+    uint32_t commands_max;          /* Joined requests are cut here; 0 sends any job back. */
     uint64_t patience_us; /* From then on they go back instead of waiting for their keys. */
     uint16_t pass;
     bool is_repeated;

@@ -256,6 +256,9 @@ static void make_wait(struct shard *s, struct script_job *job)
     if (job->request->read.fetch == NULL && job->refresh == 0) {
         script_keys_hold(s, job); /* A row on disk must delay only the job that needs it. */
     }
+    if (job->refresh != 0) {
+        look_again(s);
+    }
     if (job->is_joined && !shard_timer_runs(&s->script_queue->patience)) {
         shard_timer_start(s, &s->script_queue->patience, script_queue_wake, PATIENCE_TICK_MS);
     }
@@ -471,7 +474,10 @@ static void run_in_batch(struct script_batch *b, struct script_job *job)
     follow_verdict(b, job, verdict);
 }
 
-/* One key that stays locked must not fail the requests that do not use it (JOIN-4). */
+/*
+ * One key that stays locked must not fail the requests that do not use it (JOIN-4). A function that
+ * lacks its libraries goes back too, because only its gateway can time out with a certain outcome.
+ */
 static void stop_waiting(struct script_job *job)
 {
     reached("shard: joined requests have waited too long");
@@ -491,16 +497,13 @@ static bool run_batch(struct script_batch *b, struct list *jobs)
     script_batch_begin(b);
     list_drain(link, jobs) {
         struct script_job *job = job_of(link);
-        if (job->is_joined && now_us > job->patience_us) {
+        if ((job->is_joined || job->refresh != 0) && now_us > job->patience_us) {
             stop_waiting(job);
         }
         if (now_us > job->deadline_us) {
             reached("shard: a script has waited too long");
             finish(job, SHARD_REFUSED);
-        } else if (script_functions_are_awaited(job)) {
-            make_wait(s, job);
-            look_again(s);
-        } else if (job->needs_task || !is_ready(s, job)) {
+        } else if (script_functions_are_awaited(job) || job->needs_task || !is_ready(s, job)) {
             has_solo = has_solo || job->needs_task;
             make_wait(s, job);
         } else if (is_full(b)) {

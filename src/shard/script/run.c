@@ -567,6 +567,9 @@ static bool run_work(struct run *r, const struct txn_work *work)
     if (r->job->is_joined) {
         return script_run_joined(r, work);
     }
+    if (r->job->commands_max == 0) {
+        return stop(r, STOP_GATEWAY);
+    }
     if (!script_use_known_keys(r) || !are_watches_settled(r, work->compares) ||
         !exec_compare(b->shard, &b->view, work, &found)) {
         return false;

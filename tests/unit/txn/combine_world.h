@@ -172,6 +172,9 @@ static inline struct txn_command parse(const char *text, struct bytes *args, str
         struct sandbox_program p = {.digest = bytes_of(digest, sizeof digest)};
         script_program_append(program, &p, 0);
         args[count++] = buf_bytes(program);
+    } else if (command->preparation == PREPARE_FCALL) {
+        script_program_append_by_name(program);
+        args[count++] = buf_bytes(program);
     }
     return (struct txn_command){.command = command, .args = args, .arg_count = count};
 }

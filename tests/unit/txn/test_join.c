@@ -213,3 +213,22 @@ TEST(a_locked_key_holds_up_only_its_request_and_the_later_ones)
     CHECK_TEXT(told(0), ":1 :2 :2");
     stop();
 }
+
+static void refresh_in_vain(void *owner, uint64_t number, bool is_for_leader)
+{
+    (void)owner;
+    (void)number;
+    (void)is_for_leader;
+}
+
+TEST(a_function_is_refused_for_certain_while_the_libraries_cannot_be_read)
+{
+    struct functions functions = {.refresh = refresh_in_vain};
+    list_init(&functions.waiters);
+    begin();
+    gw->scripts.functions = &functions;
+    gw->scripts.time_limit_ms += SOON_MS; /* A distant leader gives up later than the gateway. */
+    CHECK_TEXT(reply_to("INCR b; FCALL f 1 b; INCR b"), ":1 -CLUSTERDOWN :2");
+    CHECK_TEXT(reply_to("FCALL f 2 b c"), "-CLUSTERDOWN");
+    stop();
+}
