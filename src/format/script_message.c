@@ -5,7 +5,9 @@
 #define REQUEST_HEADER_BYTES 1u /* flags; the work follows */
 #define REQUEST_REPEATED 1u
 #define REQUEST_JOINED 2u
-#define REQUEST_HAS_ENDS 4u /* They come before the work, with their size. */
+#define REQUEST_HAS_ENDS 4u    /* They come before the work, with their size. */
+#define REQUEST_HAS_WITNESS 8u /* It comes between the ends and the work. */
+#define WITNESS_BYTES 16u
 
 /* The work and the reply follow. The id and the watermark are in those fields of the work. */
 #define OUTCOME_HEADER_BYTES 16u
@@ -16,10 +18,16 @@ void script_request_append(struct buf *out, const struct script_request *request
 {
     uint8_t flags = (uint8_t)((request->is_repeated ? REQUEST_REPEATED : 0) |
                               (request->is_joined ? REQUEST_JOINED : 0) |
-                              (request->ends.size > 0 ? REQUEST_HAS_ENDS : 0));
+                              (request->ends.size > 0 ? REQUEST_HAS_ENDS : 0) |
+                              (request->witness.term != 0 ? REQUEST_HAS_WITNESS : 0));
     buf_append(out, &flags, REQUEST_HEADER_BYTES);
     if (request->ends.size > 0) {
         buf_append_sized(out, request->ends);
+    }
+    if (request->witness.term != 0) {
+        struct encoder e = encoder_append(out, WITNESS_BYTES);
+        encode_u64(&e, request->witness.replica);
+        encode_u64(&e, request->witness.term);
     }
     txn_work_append(out, &request->work);
 }
@@ -30,12 +38,17 @@ static enum status request_of(struct bytes argument,
 {
     struct decoder d = decoder_of(argument);
     uint8_t flags = decode_u8(&d);
-    if (flags > (REQUEST_REPEATED | REQUEST_JOINED | REQUEST_HAS_ENDS)) {
+    if (flags > (REQUEST_REPEATED | REQUEST_JOINED | REQUEST_HAS_ENDS | REQUEST_HAS_WITNESS)) {
         return STATUS_UNSUPPORTED;
     }
     out_request->is_repeated = (flags & REQUEST_REPEATED) != 0;
     out_request->is_joined = (flags & REQUEST_JOINED) != 0;
     out_request->ends = (flags & REQUEST_HAS_ENDS) != 0 ? decode_sized(&d) : (struct bytes){0};
+    out_request->witness = (struct script_witness){0};
+    if ((flags & REQUEST_HAS_WITNESS) != 0) {
+        out_request->witness.replica = decode_u64(&d);
+        out_request->witness.term = decode_u64(&d);
+    }
     if (d.has_failed) {
         return STATUS_MALFORMED;
     }

@@ -9,6 +9,12 @@
 
 #include "format/txn_message.h"
 
+/* This is the gateway's replica, and its durable term when the request began (SCRIPT-5). */
+struct script_witness {
+    uint64_t replica;
+    uint64_t term; /* 0 if there is none, as always below LEVEL_PIPELINES */
+};
+
 /*
  * SCRIPTRUN asks a leader to run a transaction whose body may contain scripts. The answer is that
  * of EXEC. Its state is NONE if nothing was executed because only the gateway can run the body.
@@ -26,6 +32,7 @@ struct script_request {
      * of a request. Without them it is executed as a whole or not at all.
      */
     struct bytes ends;
+    struct script_witness witness;
 };
 
 void script_request_append(struct buf *out, const struct script_request *request);

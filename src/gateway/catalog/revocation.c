@@ -9,7 +9,7 @@
  *
  * A leader that trusts v has looked before the announcement. So the REVOKE comes later, and either
  * reaches this leader or is confirmed for a successor. In the second case this leader can neither
- * commit nor answer anything that arrives after v + 1 is stored. A group that splits has the REVOKE
+ * commit nor answer anything that is sent after v + 1 is stored. A group that splits has the REVOKE
  * passed on to its child, unless the child is born later, and its leader sees the announcement.
  *
  * Only a version with LIBRARIES_FORMAT_ANNOUNCED is trusted, because a node that has not yet heard

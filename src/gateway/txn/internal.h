@@ -655,6 +655,9 @@ void txn_read(struct txn *t);
 /* Starts the read phase of a GATEWAY transaction with ROWS, after TXNRESERVE if its keys are busy.
  */
 void txn_read_rows(struct txn *t);
+struct script_request;
+/* The earlier requests of its pipeline must have ended, because it may read as of now. */
+void txn_name_witness(const struct txn_manager *m, uint32_t group, struct script_request *request);
 /* Starts validation: reads the versions again, to compare them with each group's `expected`. */
 void txn_validate(struct txn *t);
 /*

@@ -63,6 +63,15 @@ static void ask(struct txn_reading *reading, enum command_id command, struct byt
     call_start(&reading->call, t->m->router, &request);
 }
 
+void txn_name_witness(const struct txn_manager *m, uint32_t group, struct script_request *request)
+{
+    const struct replica *replica = m->options.groups[group].replica;
+    if (replica != NULL && !replica_is_leader(replica) && txn_has_level(m, LEVEL_PIPELINES)) {
+        request->witness.replica = replica_id(replica);
+        request->witness.term = replica_durable_term(replica);
+    }
+}
+
 /* Encodes all commands for a group as one request that needs no vote. */
 static void append_work(struct txn *t,
                         const struct plan_group *group,
@@ -85,7 +94,9 @@ static void append_work(struct txn *t,
     work.command_count = (uint32_t)t->plan.command_count;
     work.body = buf_bytes(&t->plan.flat);
     work.time_ms = txn_script_time_ms(t->m);
-    script_request_append(out, &(struct script_request){.work = work});
+    struct script_request request = {.work = work};
+    txn_name_witness(t->m, group->group, &request);
+    script_request_append(out, &request);
 }
 
 /* No read starts before all are submitted, so their baselines are of one moment (TXN-14). */

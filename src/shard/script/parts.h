@@ -50,6 +50,7 @@ struct script_job {
     struct shard *shard;
     struct shard_request *request;
     struct request_id id;
+    struct script_witness witness;
     uint64_t watermark;
     struct txn_work work; /* borrowed from the request */
     uint64_t ticket;      /* its place in the order of arrival */

@@ -233,6 +233,7 @@ void script_queue_submit(struct shard *s, struct shard_request *r, const struct 
     job->is_repeated = request.is_repeated;
     job->is_joined = request.is_joined;
     job->ends = request.ends;
+    job->witness = request.witness;
     if (earlier == NULL) {
         declare_keys(s, job);
         shard_fetch_script(s, r, buf_bytes(&job->keys));
@@ -264,12 +265,24 @@ static void make_wait(struct shard *s, struct script_job *job)
     }
 }
 
+/*
+ * A node may speak only for its own replica (ROUTER-9). A job that has run alone takes a read round
+ * anyway, whose end delivers its reply.
+ */
+static bool has_witness(const struct shard *s, const struct script_job *job)
+{
+    return !job->needs_task && replica_node(job->witness.replica) == job->id.node &&
+           replica_is_confirmed_by(s->replica, job->witness.replica, job->witness.term);
+}
+
 /* Most scripts write, so the read round is asked for only when one has not. */
 static void answer_as_read(struct shard *s, struct script_job *job)
 {
     uint64_t index = 0;
     forget_id(job);
-    if (!replica_read_begin(s->replica, &index, &job->round)) {
+    if (has_witness(s, job)) {
+        reached("shard: a script needs no read round");
+    } else if (!replica_read_begin(s->replica, &index, &job->round)) {
         finish(job, SHARD_REFUSED);
         return;
     }

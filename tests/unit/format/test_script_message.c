@@ -88,16 +88,19 @@ TEST(a_request_is_marked_as_repeated_inside_its_command)
     buf_deinit(&command);
 }
 
-TEST(the_ends_of_joined_requests_come_before_the_work)
+TEST(the_ends_and_the_witness_come_before_the_work)
 {
     struct buf argument = buf_empty(KIB);
-    struct script_request request = {.is_joined = true, .ends = bytes_of("\0\1", 2)};
+    struct script_request request = {.is_joined = true,
+                                     .ends = bytes_of("\0\1", 2),
+                                     .witness = {3, 4}};
     script_request_append(&argument, &request);
-    CHECK(memcmp(argument.data, "\6\2\0\0\0\0\1", 7) == 0);
+    CHECK(memcmp(argument.data, "\16\2\0\0\0\0\1\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0", 23) == 0);
     for (size_t size = 0; size < argument.size; size++) {
         CHECK_EQ(script_request_read(bytes_of(argument.data, size), &request), STATUS_MALFORMED);
     }
     CHECK_EQ(script_request_read(buf_bytes(&argument), &request), STATUS_OK);
+    CHECK(request.witness.replica == 3 && request.witness.term == 4);
     CHECK(bytes_equal(request.ends, bytes_of("\0\1", 2)));
     buf_deinit(&argument);
 }

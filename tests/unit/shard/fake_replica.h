@@ -117,6 +117,11 @@ uint64_t replica_term(const struct replica *r)
     return r->terms_passed + 1;
 }
 
+uint64_t replica_durable_term(const struct replica *r)
+{
+    return replica_term(r);
+}
+
 bool replica_is_confirmed_by(const struct replica *r, uint64_t witness, uint64_t term)
 {
     return r->is_leader && witness != 0 && term == replica_term(r);

@@ -563,3 +563,28 @@ TEST(a_sweep_waits_for_a_reservation)
     buf_deinit(&keys);
     end_sweep(&sw);
 }
+
+TEST(only_the_gateways_own_witness_of_this_term_saves_the_read_round)
+{
+    static struct script_world sw;
+    struct shard_world *w = start(&sw);
+    uint64_t term = replica_term(&w->replica);
+    const struct script_witness witnesses[] = {{NODE, term}, {NODE, term + 1}, {NODE + 1, term}};
+    for (size_t i = 0; i < COUNT_OF(witnesses); i++) {
+        struct ask a;
+        struct work k;
+        struct buf argument = buf_empty(KIB);
+        work_init(&k);
+        work_add_script(&k, "return redis.call('exists', 'a')", "1 a");
+        k.work.body = buf_bytes(&k.body);
+        script_request_append(&argument,
+                              &(struct script_request){.work = k.work, .witness = witnesses[i]});
+        ask_internal(w, &a, COMMAND_ID_SCRIPTRUN, buf_bytes(&argument), (struct request_id){0}, 0);
+        world_turn(w);
+        CHECK_EQ(a.is_done, i == 0);
+        expect_answer(w, &a, ":0\r\n");
+        buf_deinit(&argument);
+        work_deinit(&k);
+    }
+    stop(&sw);
+}

@@ -299,7 +299,7 @@ static const struct row rows[] = {
     {"WATCH, GET, MULTI",      {3, 3, 3, 3},   steps, "WATCH $a|GET $a|MULTI;INCR $a;EXEC"},
     {"MGET, two keys",         {1, 1, 1, 1},   steps, "MGET $a $b"},
     {"script that writes",     {1, 1, 1, 1},   steps, "EVALSHA $w 1 $a"},
-    {"script that reads",      {1, 2, 1, 2},   steps, "EVALSHA $r 1 $a"},
+    {"script that reads",      {1, 1, 1, 1},   steps, "EVALSHA $r 1 $a"},
     {"script, two keys",       {1, 1, 2, 2},   steps, "EVALSHA $x 2 $a $b"},
     {"FCALL",                  {1, 1, 1, 1},   steps, "FCALL f 1 $a"},
     {"LOCK.ACQUIRE",           {1, 1, 1, 1},   acquire, "LOCK.ACQUIRE $a me"},

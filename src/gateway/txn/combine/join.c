@@ -218,6 +218,7 @@ static void append_request(const struct join *j, struct buf *out)
     if (txn_has_level(j->m, LEVEL_PIPELINES)) {
         r.ends = bytes_of(ends, r.work.command_count);
     }
+    txn_name_witness(j->m, j->member->round.group, &r);
     script_request_append(out, &r);
     list_each(link, &j->member->requests) { /* The body is the rest of the request. */
         append_commands(router_request_of(link), out);
