@@ -283,6 +283,7 @@ static inline void start(void)
         struct shard_world *s = &gw->groups[g];
         world_start_as(s, g, NULL, 0);
         s->shard->state.level = LEVEL_NEWEST;
+        s->shard->options.scripts = &gw->scripts;
         gw->places[g] =
             (struct router_group){s->shard, &s->replica, .node_count = 3, .nodes = {NODE, 1, 2}};
     }

@@ -13,7 +13,6 @@ static void begin(void)
 {
     start();
     group = &gw->groups[1];
-    group->shard->options.scripts = &gw->scripts;
 }
 
 static void check_one_round(const char *pipeline, const char *replies)
