@@ -89,10 +89,10 @@ bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uin
            get_u64_le(item.value->data) <= ticket;
 }
 
-void script_keys_each_held(const struct shard *s, command_key_fn fn, void *ctx)
+void script_keys_each_awaited(struct shard *s, void (*fn)(struct shard *s, struct bytes keys))
 {
-    omap_each(item, &s->script_queue->held) {
-        (void)fn(ctx, item.key.data[0], bytes_from(item.key, 1), true);
+    list_each(link, &s->script_queue->waiting) {
+        fn(s, buf_bytes(&container_of(link, struct script_job, link)->keys));
     }
 }
 

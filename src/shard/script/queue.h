@@ -25,7 +25,8 @@ void script_keys_note_key(struct shard *s, uint8_t database, struct bytes key, u
 /* Returns true if a script with this ticket or an earlier one waits for the key, or runs on it. */
 bool script_key_is_held(struct shard *s, uint8_t database, struct bytes key, uint64_t ticket);
 bool script_keys_are_held(const struct shard *s);
-void script_keys_each_held(const struct shard *s, command_key_fn fn, void *ctx);
+/* Calls fn with the keys of each waiting script, as txn_key_append writes them. */
+void script_keys_each_awaited(struct shard *s, void (*fn)(struct shard *s, struct bytes keys));
 /* Returns true if such a script waits for some key of the database. */
 bool script_database_is_awaited(const struct shard *s, uint8_t database, uint64_t ticket);
 /* Hands the old version of a page to the scripts that run alone. */

@@ -330,7 +330,6 @@ bool lock_queue_expect(struct shard *s, struct proposal *p, const struct shard_c
     struct txn_work work = lock_queue_prepare_of(s, c->command);
     size_t before = p->lock_names.size;
     if ((work.flags & TXN_IS_SEQUENCED) != 0) {
-        drain_note_vote(s, &work, p->number);
         p->sequenced_count++;
         h->tail_sequenced++;
     }
@@ -597,6 +596,12 @@ static void release_writes(struct shard *s)
     }
 }
 
+void lock_queue_release_writes(struct shard *s)
+{
+    release_writes(s);
+    lock_queue_update(s);
+}
+
 /* ---- reads ----------------------------------------------------------------------------------- */
 
 static bool is_readable(void *ctx, uint8_t database, struct bytes key, bool is_written)
@@ -728,7 +733,6 @@ void lock_queue_refuse(struct shard *s)
     h->read_count = 0;
     reservations_clear(&h->reserved);
     cut_hold_end(s);
-    drain_end(s);
     sequence_queue_refuse(s);
     shard_fail_writes(&h->writes, SHARD_REFUSED);
     admission_refuse(s);

@@ -51,7 +51,7 @@ void cut_hold_submit(struct shard *s, const struct command *command);
 void cut_hold_flush(struct shard *s);
 /* Forgets the cut. If it has locks, or gets them yet, cut_hold_update ends those at once. */
 void cut_hold_end(struct shard *s);
-/* Ends and begins drains. Call it after the scripts have had their turn. */
+/* Gathers the sequenced PREPAREs that no drain delays. Call it after the scripts have run. */
 void drain_flush(struct shard *s);
 /* Forgets the ages of all votes. More may be added afterwards. */
 void shard_prepared_deinit(struct shard *s);

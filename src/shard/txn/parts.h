@@ -28,6 +28,8 @@ struct lock_queue {
 
 shard_fn lock_queue_init;
 shard_fn lock_queue_deinit;
+/* Judges the queued writes again, and nothing else. */
+void lock_queue_release_writes(struct shard *s);
 void lock_queue_check(const struct shard *s);
 void cut_hold_check(const struct shard *s);
 void shard_prepared_check(const struct shard *s);
@@ -75,17 +77,11 @@ void sequence_queue_check(const struct shard *s);
 
 /* ---- drain.c --------------------------------------------------------------------------------- */
 struct drain {
-    bool is_running;
-    struct omap names;  /* the keys that it frees */
-    uint32_t databases; /* bit mask of those in which it frees all keys */
-    uint64_t cutoff_ms;
-    uint64_t proposal;  /* the last that may have a PREPARE up to the cutoff */
-    uint64_t latest_ms; /* No unapplied sequenced PREPARE has a later time. */
+    bool has_waiters;        /* Requests waited for keys when the last turn ended. */
+    bool has_unjudged;       /* A sequenced PREPARE is queued until the end of this one. */
+    struct cutoffs *cutoffs; /* NULL except while those are judged */
 };
 
-shard_fn drain_end;
-/* Notes that a sequenced PREPARE is about to join a proposal. */
-void drain_note_vote(struct shard *s, const struct txn_work *work, uint64_t proposal);
 bool drain_delays(struct shard *s, const struct txn_work *work);
 void drain_check(const struct shard *s);
 

@@ -106,6 +106,48 @@ TEST(a_drain_stops_later_ones_and_lets_older_ones_pass)
     check_drain("FLUSHDB", OK);
 }
 
+/* The holders of j wait for another group, which has lost its majority (TXN-13). */
+TEST(a_drain_that_is_stuck_concerns_no_other_key)
+{
+    struct ask stuck;
+    struct ask reader;
+    struct ask later;
+    start_as(&w, GROUP, NULL);
+    check_vote(9, "INCR j", YES);
+    check_vote(1, "INCR j", YES);
+    check_vote(2, "INCR k", YES);
+    ask(&w, &stuck, "GET j");
+    for (uint64_t holder = 2; holder <= 3; holder++) {
+        ask(&w, &reader, "EXISTS k");
+        settle();
+        ask_vote(&later, holder + 1, 0, "INCR k");
+        CHECK(!later.is_done);
+        check_execute(holder, 0, holder == 2 ? ":1\r\n" : ":2\r\n");
+        check_reply(&reader, ":1\r\n");
+        CHECK(later.is_done);
+        check_answer(&later, YES, "");
+    }
+    check_execute(1, 0, ":1\r\n");
+    check_execute(9, 1, ":2\r\n");
+    check_reply(&stuck, "$1\r\n2\r\n");
+    world_stop(&w);
+}
+
+TEST(a_drain_frees_all_keys_of_a_request_at_once)
+{
+    struct ask waiter;
+    struct ask later;
+    start_as(&w, GROUP, NULL);
+    check_vote(1, "INCR j", YES);
+    ask(&w, &waiter, "EXISTS j k");
+    settle();
+    ask_vote(&later, 2, 0, "INCR k");
+    check_execute(1, 0, ":1\r\n");
+    check_reply(&waiter, ":1\r\n");
+    check_answer(&later, YES, "");
+    world_stop(&w);
+}
+
 TEST(limits_hold_at_the_vote_and_never_end_an_execution)
 {
     struct ask a;
