@@ -8,6 +8,9 @@
 #include "format/script_message.h"
 #include "gateway/txn/internal.h"
 
+/* A read is slow once it has used this fraction of the request timeout. */
+#define SLOW_DIVISOR 16u
+
 static void on_read(struct call *c);
 static void answer_valid(struct txn *t);
 
@@ -330,6 +333,21 @@ static void answer_valid(struct txn *t)
     }
 }
 
+/*
+ * Among sequenced writers each read and each validation waits for a drain, and six of those can
+ * outlast the timeout. A sequenced vote waits for none of these writers (TXN-14).
+ */
+static void sequence_if_slow(struct txn *t)
+{
+    uint64_t timeout_us = (uint64_t)t->m->options.request_timeout_ms * MS_US;
+    uint64_t began_us = t->timeout.deadline.due_us - timeout_us - TXN_GRACE_MS * MS_US;
+    if (env_now_us(t->m->env) >= began_us + timeout_us / SLOW_DIVISOR && !t->is_carrier &&
+        txn_may_sequence(t)) {
+        t->failed_validations = TXN_READS_MAX;
+        t->conflicts = MAX(t->conflicts, TXN_CONFLICTS_MAX);
+    }
+}
+
 static void validation_done(struct txn *t)
 {
     enum validation worst = VALIDATION_EQUAL;
@@ -345,6 +363,7 @@ static void validation_done(struct txn *t)
         reached("txn: a validation fails");
         t->failed_validations++;
         t->m->counts.read_again++;
+        sequence_if_slow(t);
         if (t->failed_validations <= TXN_READS_MAX && t->plan.way == TXN_WAY_READ) {
             txn_begin(t);
         } else {

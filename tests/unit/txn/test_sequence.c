@@ -101,6 +101,24 @@ TEST(large_replies_outlast_an_election_and_are_then_dropped)
     stop();
 }
 
+/* Each further read and validation might wait as long again, for a drain. */
+TEST(a_slow_read_is_sequenced_after_one_failed_validation)
+{
+    for (unsigned is_slow = 0; is_slow <= 1; is_slow++) {
+        start();
+        gw->is_frozen[2] = true;
+        say(1, "MGET b c");
+        pass(is_slow ? router_request_timeout_ms(gw->router) / 6 : 5);
+        CHECK_TEXT(reply_to("INCR b"), ":1");
+        gw->is_frozen[2] = false;
+        say(2, "INCR c");
+        CHECK_TEXT(told(1), "*2$11$11");
+        CHECK_EQ(txn_counts(gw->m).read_again, 1u);
+        CHECK_EQ(txn_counts(gw->m).sequenced, is_slow);
+        stop();
+    }
+}
+
 TEST(pipelines_expect_conflicts_for_a_while)
 {
     start();
