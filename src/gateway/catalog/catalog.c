@@ -53,14 +53,6 @@ bool catalog_has_effect(const struct command *command)
     return preparations[command->preparation].has_effect;
 }
 
-bool catalog_changes_libraries(const struct command *command)
-{
-    return command->preparation == PREPARE_FUNCTION_DELETE ||
-           command->preparation == PREPARE_FUNCTION_FLUSH ||
-           command->preparation == PREPARE_FUNCTION_LOAD ||
-           command->preparation == PREPARE_FUNCTION_RESTORE;
-}
-
 static struct catalog_routine *routine_of(struct list *link)
 {
     return container_of(link, struct catalog_routine, link);

@@ -94,7 +94,13 @@ MUST_CHECK bool catalog_prepare(struct catalog *c,
 void catalog_cancel(struct catalog_request *r);
 /* Returns true if preparing the command changes what other commands do, or ends them. */
 bool catalog_has_effect(const struct command *command);
-bool catalog_changes_libraries(const struct command *command);
+static inline bool catalog_changes_libraries(const struct command *command)
+{
+    return command->preparation == PREPARE_FUNCTION_DELETE ||
+           command->preparation == PREPARE_FUNCTION_FLUSH ||
+           command->preparation == PREPARE_FUNCTION_LOAD ||
+           command->preparation == PREPARE_FUNCTION_RESTORE;
+}
 /* Returns what the runners of functions need. It lives as long as the catalog. */
 struct functions *catalog_functions(struct catalog *c);
 

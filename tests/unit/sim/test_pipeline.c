@@ -94,6 +94,9 @@ static void answer(const struct pipeline *p,
     case PIPELINE_EXISTS:
         buf_printf(out, ":%u\r\n", found);
         return;
+    case PIPELINE_ORDER:
+        buf_append_text(out, "+OK\r\n");
+        return;
     case PIPELINE_ECHO:
         resp_put_value(out, c->value);
         return;
