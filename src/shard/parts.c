@@ -55,7 +55,7 @@ static const struct part parts[] = {
     {.refuse = script_queue_refuse}, /* Scripts let go of their keys before the lock queue looks. */
     {PRIVATE(lock_queue), .init = lock_queue_init, .refuse = lock_queue_inherit,
      .destroy = lock_queue_deinit, .check = lock_queue_check},
-    {PRIVATE(drain), .check = drain_check},
+    {PRIVATE(drain), .destroy = drain_deinit, .check = drain_check},
     {PRIVATE(cut), .check = cut_hold_check}, /* The lock queue refuses for these three. */
     {PRIVATE(sequence_queue), .init = sequence_queue_init, .check = sequence_queue_check},
     {PRIVATE(admission), .init = admission_init, .check = admission_check},

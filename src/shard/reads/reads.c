@@ -234,6 +234,7 @@ static enum read_step wait_for_expiry(struct shard *s, struct shard_request *r)
     r->read.proposal = v->are_fields_due
                            ? shard_expire_fields(s, v->space.database, key)
                            : shard_gather_own(s, COMMAND_ID_EXPIRE_DUE, v->space.database, &key, 1);
+    drain_await_expiry(s, v->space.database, key, r->read.proposal);
     return READ_WAITS_FOR_EXPIRY;
 }
 

@@ -84,6 +84,37 @@ static void add_requests(struct shard *s, const struct list *queue, bool are_wri
     }
 }
 
+/* The read has left the lock queue, and would find the key locked anew after its expiry. */
+void drain_await_expiry(struct shard *s, uint8_t database, struct bytes key, uint64_t proposal)
+{
+    if (s->drain->has_waiters) {
+        omap_put(&s->drain->expiring,
+                 key_name(&s->lock_queue->name, database, key),
+                 blob_copy(bytes_of(&proposal, sizeof proposal)));
+    }
+}
+
+static void forget_expired(struct shard *s)
+{
+    struct omap left = {0};
+    omap_each(item, &s->drain->expiring) {
+        uint64_t proposal = 0;
+        memcpy(&proposal, item.value->data, sizeof proposal);
+        if (proposal > s->proposals.applied) {
+            omap_put(&left, item.key, blob_ref(item.value));
+        } else {
+            s->drain->has_unjudged = true;
+        }
+    }
+    drain_deinit(s);
+    s->drain->expiring = left;
+}
+
+void drain_deinit(struct shard *s)
+{
+    omap_deinit(&s->drain->expiring);
+}
+
 /* ---- cutoffs --------------------------------------------------------------------------------- */
 
 static void note_holder(struct wanted *w, uint64_t time_ms)
@@ -148,6 +179,9 @@ static void judge_prepares(struct shard *s)
 void drain_flush(struct shard *s)
 {
     const struct lock_queue *h = s->lock_queue;
+    if (s->drain->expiring.count > 0) {
+        forget_expired(s);
+    }
     if (s->drain->has_unjudged) {
         s->drain->has_unjudged = false;
         judge_prepares(s);
@@ -170,7 +204,9 @@ static bool is_spared(void *ctx, uint8_t database, struct bytes key, bool is_wri
     const struct judging *j = ctx;
     (void)is_written;
     return passes(&j->shard->drain->cutoffs->databases[database], j->time_ms) &&
-           passes(find_key(j->shard, database, key), j->time_ms);
+           passes(find_key(j->shard, database, key), j->time_ms) &&
+           !omap_has(&j->shard->drain->expiring,
+                     key_name(&j->shard->lock_queue->name, database, key));
 }
 
 bool drain_delays(struct shard *s, const struct txn_work *work)

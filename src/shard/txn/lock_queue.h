@@ -53,6 +53,8 @@ void cut_hold_flush(struct shard *s);
 void cut_hold_end(struct shard *s);
 /* Gathers the sequenced PREPAREs that no drain delays. Call it after the scripts have run. */
 void drain_flush(struct shard *s);
+/* Keeps sequenced PREPAREs from a key until a read has seen the expiry in this proposal. */
+void drain_await_expiry(struct shard *s, uint8_t database, struct bytes key, uint64_t proposal);
 /* Forgets the ages of all votes. More may be added afterwards. */
 void shard_prepared_deinit(struct shard *s);
 

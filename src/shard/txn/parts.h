@@ -80,8 +80,11 @@ struct drain {
     bool has_waiters;        /* Requests waited for keys when the last turn ended. */
     bool has_unjudged;       /* A sequenced PREPARE is queued until the end of this one. */
     struct cutoffs *cutoffs; /* NULL except while those are judged */
+    struct omap
+        expiring; /* Maps a drained key to the proposal with its expiry, which a read awaits. */
 };
 
+shard_fn drain_deinit;
 bool drain_delays(struct shard *s, const struct txn_work *work);
 void drain_check(const struct shard *s);
 

@@ -179,6 +179,26 @@ TEST(a_key_may_expire_between_two_of_them)
     world_stop(&w);
 }
 
+TEST(a_drain_lasts_until_its_read_has_seen_the_key_expire)
+{
+    struct ask read;
+    struct ask later;
+    struct ask executed;
+    start_as(&w, GROUP, NULL);
+    check_vote(1, "SET k 5 PX 50", YES);
+    ask(&w, &read, "GET k");
+    settle();
+    ask_vote(&later, 2, 0, "SET k 6 PX 50");
+    ask_execute(&executed, 1, 0);
+    world_turn(&w);
+    fake_env_advance(&w.env, 60);
+    settle();
+    check_answer(&executed, COMMITTED, OK);
+    check_reply(&read, NIL);
+    check_answer(&later, YES, "");
+    world_stop(&w);
+}
+
 TEST(malformed_ones_reach_no_log)
 {
     struct ask a;
