@@ -375,7 +375,8 @@ static void deadline_passed(struct txn_due *due)
     bool is_certain = t->plan.way != TXN_WAY_SCRIPT || t->plan.is_reading;
     if (attempt != NULL) {
         bool writes_nothing =
-            t->plan.way == TXN_WAY_GATEWAY && !t->plan.is_large && !t->fetched.has_effects;
+            t->plan.way == TXN_WAY_READ ||
+            (t->plan.way == TXN_WAY_GATEWAY && !t->plan.is_large && !t->fetched.has_effects);
         if (attempt->hold_ms > 0) {
             txn_cut_time_out(t);
         }

@@ -1,6 +1,7 @@
 /* Tests for the coordinator of sequenced transactions, with the real router and real shards. */
 #include "combine_world.h"
 #include "gateway/router/round.h"
+#include "gateway/txn/internal.h"
 
 #define BOTH "INCR b & INCR c"
 
@@ -63,6 +64,16 @@ TEST(a_silent_sequencer_leaves_the_outcome_unknown)
     CHECK_TEXT(told(1), "-UNKNOWNRESULT");
     gw->is_frozen[TXN_SEQUENCER] = false;
     CHECK_TEXT(reply_to("MGET b c"), ":1:1 *2$15$15");
+    stop();
+}
+
+TEST(a_read_that_votes_in_vain_may_be_repeated)
+{
+    start();
+    gw->is_frozen[2] = true;
+    say(0, "MGET b c");
+    container_of(gw->m->txns.prev, struct txn, link)->failed_validations = TXN_READS_MAX;
+    CHECK_TEXT(told(0), "-TRYAGAIN");
     stop();
 }
 
