@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """What an operator types and reads while nodes join and leave, and what is refused."""
 
+import itertools
 import re
 import socket
 import subprocess
@@ -104,10 +105,16 @@ def test_four_and_five_founders_have_one_group() -> None:
         check_eq((len(row["replicas"]), len(row["voting"])), (count, 3), "copies and voters")
         for standby in [node for node in cluster.nodes if node.number not in row["voting"]]:
             before = info(standby)["reads_followed"]
-            for number in range(50):
-                check_eq(cluster.leader().call("SET", "key", number), "OK", "SET")
-                check_eq(standby.call("GET", "key"), b"%d" % number, "GET at a standby")
-            check(info(standby)["reads_followed"] - before > 25, "it forwards its reads")
+            numbers = itertools.count()
+
+            def answers_itself() -> bool:
+                """After one slow sync it leaves all reads to the leader for a while (READ-7)."""
+                for number in itertools.islice(numbers, 50):
+                    check_eq(cluster.leader().call("SET", "key", number), "OK", "SET")
+                    check_eq(standby.call("GET", "key"), b"%d" % number, "GET at a standby")
+                return info(standby)["reads_followed"] - before > 25
+
+            wait_for(answers_itself, "reads that the standby answers")
         check_eq(cluster.stop_all(), [0] * count, "exit status")
 
 
