@@ -171,7 +171,7 @@ TEST(right_replies_are_right)
 {
     static struct talk t;
     struct buf reply;
-    unsigned seen[PIPELINE_RANDOMKEY + 1] = {0};
+    unsigned seen[PIPELINE_ORDER + 1] = {0};
     start(&t);
     buf_init(&reply, SIZE_MAX / 2);
     for (unsigned round = 0; round < ROUNDS; round++) {
