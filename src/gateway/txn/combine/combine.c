@@ -24,6 +24,7 @@
 #define BUCKETS 16384u
 /* Later combinations wait at most so long for a running one, which may be stuck on another key. */
 #define HOLD_MS 200u
+#define SEQUENCED_HOLDS 3u /* A sequenced one gets that time for each of its rounds. */
 /* A large one gets more time. On a busy node, starting the next would only slow it down further. */
 #define HELD_KEYS_PER_MS 2u
 /* A combination is overdue after this fraction of the request timeout. */
@@ -55,6 +56,7 @@ struct combination {
     uint32_t request_count;
     uint32_t vote_count;
     uint32_t rounds; /* of the member that has most */
+    uint32_t holds;  /* how often HOLD_MS has passed */
     uint32_t writer;
     uint16_t pass;
     bool is_holding;
@@ -142,6 +144,11 @@ static void on_hold_end(struct txn_due *due)
 {
     struct combination *c = container_of(due, struct combination, hold_end);
     const struct txn *t = c->lone != NULL ? c->lone : c->request.txn;
+    /* If the next began now, both would stay half as large, and cost as many entries each. */
+    if (t->attempt != NULL && txn_is_sequenced(t->attempt) && ++c->holds < SEQUENCED_HOLDS) {
+        txn_due_set(t->m, due, on_hold_end, HOLD_MS);
+        return;
+    }
     reached("combine: others stop waiting for a slow combination");
     if (t->attempt != NULL) {
         txn_attempt_mark_late(t->attempt);
