@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "peer/peers.h"
 #include "sim/measure/testbed.h"
 
@@ -134,6 +135,7 @@ static void end_phase(const struct scale *s, struct costs *costs, enum phase pha
         figures[MESSAGES_MOST] = MAX(figures[MESSAGES_MOST], messages);
         figures[SENT_KIB_MOST] = MAX(figures[SENT_KIB_MOST], kib);
     }
+    ensure(costs->nodes > 0);
     figures[MESSAGES_MEAN] /= costs->nodes;
     figures[SENT_KIB_MEAN] /= costs->nodes;
     figures[MEMORY_KIB_MOST] = MAX(figures[MEMORY_KIB_MOST], memory_most(s) / KIB);
