@@ -12,6 +12,9 @@
 #include <sys/mman.h>
 #include <time.h>
 
+/* Linux adds to this clock of the calling thread at each timer tick that finds it running. */
+#define CLOCK_THREAD_TICKS ((clockid_t)-4)
+
 struct longest {
     int64_t turn_ns;
     int64_t delay_ns; /* The loop was due for so long, and did not run. */
@@ -36,6 +39,21 @@ static void keep_most(volatile int64_t *most, int64_t value)
     }
 }
 
+/*
+ * A host may stop a virtual processor for 80 ms within one page fault, and that counts as CPU time.
+ * No ticks come meanwhile, so those since the last call bound the time that the thread has run.
+ */
+static int64_t without_stalls(int64_t cpu_ns)
+{
+    static _Thread_local int64_t before_ns;
+    struct timespec tick;
+    clock_getres(CLOCK_MONOTONIC_COARSE, &tick);
+    int64_t now_ns = read_ns(CLOCK_THREAD_TICKS);
+    int64_t most_ns = now_ns - before_ns + 2 * tick.tv_nsec;
+    before_ns = now_ns;
+    return cpu_ns < most_ns ? cpu_ns : most_ns;
+}
+
 static void end_turn(int timeout_ms)
 {
     static _Thread_local volatile struct longest *longest;
@@ -43,12 +61,13 @@ static void end_turn(int timeout_ms)
     static _Thread_local int64_t due_ns;
     int64_t cpu_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
     int64_t now_ns = read_ns(CLOCK_MONOTONIC);
+    int64_t turn_ns = without_stalls(cpu_ns - cpu_before_ns);
     if (longest == NULL) {
         int file = open(getenv("LONGEST_TURN"), O_RDWR);
         longest = mmap(NULL, sizeof *longest, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     } else {
-        keep_most(&longest->turn_ns, cpu_ns - cpu_before_ns);
-        keep_most(&longest->delay_ns, now_ns - due_ns - (cpu_ns - cpu_before_ns));
+        keep_most(&longest->turn_ns, turn_ns);
+        keep_most(&longest->delay_ns, now_ns - due_ns - turn_ns);
     }
     cpu_before_ns = cpu_ns;
     due_ns = now_ns + (int64_t)(timeout_ms >= 0 ? timeout_ms : INT32_MAX) * 1000000;
