@@ -92,7 +92,9 @@ enum level {
     LEVEL_STAND_INS = 19, /* A node on an empty volume replaces a member only where that is safe. */
     /* Pipelines of several nodes do not conflict, and commands take fewer round trips. */
     LEVEL_PIPELINES = 20,
-    LEVEL_NEWEST = LEVEL_PIPELINES,
+    /* Nodes measure their links. Windows, timers and the places of leaders follow from that. */
+    LEVEL_LINKS = 21,
+    LEVEL_NEWEST = LEVEL_LINKS,
 };
 
 #endif

@@ -233,6 +233,8 @@ struct env {
     void (*logged)(void *owner, enum env_level level, const char *line);
     /* The node sets how many peers it lacks. Clients leave a file descriptor for each (UV-5). */
     uint32_t peers_missing;
+    /* The node keeps the longest round trip to any of its peers here; see env_patience_ms. */
+    uint32_t round_trip_ms;
     bool is_halted; /* set by env_halt; only the simulator returns from it */
     /* The node keeps cluster time here (clock/clock.h). Without an offset, that is the wall clock.
      */
@@ -277,6 +279,16 @@ static inline uint64_t env_time_ms(struct env *env)
     int64_t ms = (int64_t)(env_now_us(env) / 1000) + env->time.offset_ms;
     bool is_same = wall_ms >= ms - rounding_ms && wall_ms <= ms + rounding_ms;
     return (uint64_t)(is_same || ms < 0 ? wall_ms : ms);
+}
+
+/*
+ * Returns how long to wait for something that takes so many round trips between any nodes. The
+ * floor is the time that suits nodes in one zone.
+ */
+static inline uint64_t env_patience_ms(const struct env *env, uint64_t floor_ms, uint32_t trips)
+{
+    uint64_t ms = (uint64_t)env->round_trip_ms * trips;
+    return ms > floor_ms ? ms : floor_ms;
 }
 
 /* Returns 64 unpredictable bits. The simulator derives them from its seed. */
