@@ -112,12 +112,15 @@ class Members(Cluster):
 
     def __init__(self, count: int, groups: Optional[int] = None, more: Sequence[str] = ()) -> None:
         super().__init__(0, groups or 1, more)
-        self.nodes: list[Member] = [Member(number, more) for number in range(1, count + 1)]
+        self.nodes: list[Member] = [self.member(number) for number in range(1, count + 1)]
         for node in self.nodes:
             if count > 1:
                 node.origin += ["--cluster", ",".join(n.peer() for n in self.nodes)]
             if groups is not None:
                 node.origin += ["--groups", str(groups)]
+
+    def member(self, number: int) -> Member:
+        return Member(number, self.more)
 
     def start(self) -> "Members":
         super().start()
@@ -126,7 +129,7 @@ class Members(Cluster):
 
     def guest(self, seed: str) -> Member:
         """A node with an empty directory that is going to join; it is not started."""
-        node = Member(len(self.nodes) + 1, self.more)
+        node = self.member(len(self.nodes) + 1)
         node.origin = ["--join", seed]
         self.nodes.append(node)
         return node
