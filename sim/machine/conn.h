@@ -8,7 +8,7 @@
 
 #include "sim/machine/internal.h"
 
-/* Without a fault, neither a chunk nor a call of drained() takes longer. */
+/* Without a fault, neither a chunk nor a call of drained() takes longer, distance aside. */
 #define SIM_USUAL_US_MAX (10 * MS_US)
 
 enum sim_chunk_kind {
@@ -113,6 +113,8 @@ static inline void sim_network_note_late(struct sim_network *n, uint64_t until_u
 
 /* ---- pipe.c ---------------------------------------------------------------------------------- */
 
+/* Returns how many unread bytes make a write wait for drained(). */
+uint64_t sim_pipe_window(struct sim_end *from);
 void sim_pipe_put(struct sim_end *from, enum sim_chunk_kind kind, struct bytes bytes);
 /* Sends the bytes in random chunks: usually a few, sometimes many tiny ones. */
 void sim_pipe_send(struct sim_end *from, struct bytes bytes);

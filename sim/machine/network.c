@@ -57,6 +57,29 @@ void sim_network_deinit(struct sim_network *n)
     *n = (struct sim_network){0};
 }
 
+/* ---- distances and rates --------------------------------------------------------------------- */
+
+void sim_network_set_link(struct sim_network *n,
+                          unsigned a,
+                          unsigned b,
+                          uint64_t round_trip_us,
+                          uint64_t bytes_per_s)
+{
+    ensure(a != b);
+    ensure(MAX(a, b) < SIM_NODES_MAX);
+    n->routes[a][b].delay_us = n->routes[b][a].delay_us = round_trip_us / 2;
+    n->routes[a][b].bytes_per_s = n->routes[b][a].bytes_per_s = bytes_per_s;
+}
+
+void sim_network_set_links(struct sim_network *n, uint64_t round_trip_us, uint64_t bytes_per_s)
+{
+    for (unsigned a = 0; a < SIM_NODES_MAX; a++) {
+        for (unsigned b = 0; b < a; b++) {
+            sim_network_set_link(n, a, b, round_trip_us, bytes_per_s);
+        }
+    }
+}
+
 /* ---- connecting ------------------------------------------------------------------------------ */
 
 static struct sim_env *find_machine(struct sim_network *n,

@@ -18,6 +18,7 @@
 /* Hosts are the endpoints of links. Machines are numbered first, then clients. */
 #define SIM_HOSTS_MAX (SIM_NODES_MAX + SIM_CLIENTS_MAX)
 #define SIM_ADDRESS_BYTES 32
+#define SIM_MBIT ((uint64_t)125000) /* 1 Mbit/s, in bytes a second */
 
 struct lock_notice;
 struct object;
@@ -34,7 +35,16 @@ enum sim_port {
     SIM_PORT_COUNT,
 };
 
-/* One direction from one host to another. */
+/* The way from one machine to another. It is no fault, so healing leaves it as it is. */
+struct sim_route {
+    uint64_t delay_us;      /* one way, added to the latency */
+    uint64_t bytes_per_s;   /* shared by all connections; 0 means unlimited */
+    uint64_t carried_bytes; /* all that have arrived */
+    /* private */
+    uint64_t busy_until_ns;
+};
+
+/* The faults of one direction from one host to another. */
 struct sim_link {
     unsigned cuts;           /* faults that cut it now; 0 if it is open */
     unsigned loss_per_mille; /* chance that a chunk is resent after 200 ms, then 400, ... */
@@ -52,7 +62,6 @@ struct sim_network_options {
     unsigned slow_write_per_mille;
     unsigned tiny_chunk_per_mille;
     uint64_t link_bytes_per_s; /* sending speed of each host; 0 means unlimited */
-    uint64_t distance_us;      /* added to the latency between machines */
     /* If set, work takes time (cpu.h), and no write or read is split at random. */
     const struct sim_prices *prices;
 };
@@ -85,11 +94,12 @@ struct sim_network {
     uint64_t late_until_us;
     /* These say when the first machine last accepted, made or closed a connection to the second. */
     uint64_t relinked_us[SIM_NODES_MAX][SIM_NODES_MAX];
+    struct sim_route routes[SIM_NODES_MAX][SIM_NODES_MAX];
     /* private */
     struct prng prng;
     struct list conns; /* struct sim_conn */
     uint64_t conn_count;
-    uint64_t sending_until_us[SIM_HOSTS_MAX]; /* when each host's wire is free again */
+    uint64_t sending_until_ns[SIM_HOSTS_MAX]; /* when each host's wire is free again */
     struct sim_link links[SIM_HOSTS_MAX][SIM_HOSTS_MAX];
 };
 
@@ -102,6 +112,20 @@ static inline unsigned sim_host_of_client(unsigned client)
 {
     return SIM_NODES_MAX + client;
 }
+
+/* ---- distances and rates --------------------------------------------------------------------- */
+
+/*
+ * Sets both routes between two machines, which are given by index and need not exist yet. Bytes
+ * that are already on their way keep their time of arrival. Clients are always near.
+ */
+void sim_network_set_link(struct sim_network *n,
+                          unsigned a,
+                          unsigned b,
+                          uint64_t round_trip_us,
+                          uint64_t bytes_per_s);
+/* Does that for each pair of machines. */
+void sim_network_set_links(struct sim_network *n, uint64_t round_trip_us, uint64_t bytes_per_s);
 
 /* ---- a client's end of a connection ---------------------------------------------------------- */
 

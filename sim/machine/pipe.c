@@ -7,6 +7,10 @@
 #include "sim/machine/conn.h"
 
 #define CHUNK_BYTES_MAX (256u * KIB) /* lets connections interleave on a rate-limited link */
+/* A route with a rate delivers a chunk each millisecond, unless it would be smaller than this. */
+#define ROUTE_CHUNK_BYTES_MIN (8u * KIB)
+#define ROUTE_QUEUE_BYTES (4u * MIB) /* Linux lets the buffer of a socket grow so far. */
+#define US_NS 1000u
 #define TINY_CHUNKS_MAX 40u
 #define TINY_CHUNK_BYTES_MAX 16u
 #define RETRANSMIT_US (200 * MS_US)
@@ -23,6 +27,35 @@ static struct sim_link *link_of(struct sim_end *from)
     return &from->conn->network->links[from->host][sim_end_other(from)->host];
 }
 
+/* Returns NULL if one of the ends is a client's. */
+static struct sim_route *route_of(struct sim_end *from)
+{
+    unsigned to = sim_end_other(from)->host;
+    return MAX(from->host, to) < SIM_NODES_MAX ? &from->conn->network->routes[from->host][to]
+                                               : NULL;
+}
+
+static uint64_t distance_us(struct sim_end *from)
+{
+    const struct sim_route *route = route_of(from);
+    return route != NULL ? route->delay_us : 0;
+}
+
+static uint64_t rate_of(struct sim_end *from)
+{
+    const struct sim_route *route = route_of(from);
+    return route != NULL ? route->bytes_per_s : 0;
+}
+
+/* As with TCP, a long or narrow route holds what fills it, and a queue of seconds on top. */
+uint64_t sim_pipe_window(struct sim_end *from)
+{
+    if (distance_us(from) == 0 && rate_of(from) == 0) {
+        return from->conn->network->options.window_bytes;
+    }
+    return ROUTE_QUEUE_BYTES + 2 * distance_us(from) * rate_of(from) / SECOND_US;
+}
+
 static bool is_clogged(const struct sim_env *e)
 {
     return e != NULL && e->world->now_us < e->clogged_until_us;
@@ -32,10 +65,9 @@ static uint64_t latency_us(struct sim_end *from)
 {
     struct sim_network *n = from->conn->network;
     const struct sim_link *link = link_of(from);
-    uint64_t us = prng_between(&n->prng, 10, n->options.latency_us_max);
+    uint64_t us = prng_between(&n->prng, 10, n->options.latency_us_max) + distance_us(from);
     if (from->env != NULL) {
         us += sim_cpu_turn_us(from->env);
-        us += sim_end_other(from)->host < SIM_NODES_MAX ? n->options.distance_us : 0;
     }
     if (is_clogged(from->env) || is_clogged(sim_end_other(from)->env)) {
         us += prng_between(&n->prng, 50 * MS_US, 1000 * MS_US);
@@ -51,17 +83,39 @@ static uint64_t latency_us(struct sim_end *from)
     return us;
 }
 
-/* Everything that a host sends shares one wire, in sending order. */
-static uint64_t wire_us(const struct sim_end *from, size_t size)
+/* Returns how long it takes until these bytes have left a queue that is served at that rate. */
+static uint64_t queue_us(uint64_t now_us,
+                         uint64_t bytes_per_s,
+                         size_t size,
+                         uint64_t *inout_until_ns)
 {
-    struct sim_network *n = from->conn->network;
-    if (n->options.link_bytes_per_s == 0) {
+    if (bytes_per_s == 0) {
         return 0;
     }
-    uint64_t *until_us = &n->sending_until_us[from->host];
-    *until_us = MAX(*until_us, n->world->now_us);
-    *until_us += (uint64_t)size * SECOND_US / n->options.link_bytes_per_s;
-    return *until_us - n->world->now_us;
+    *inout_until_ns = MAX(*inout_until_ns, now_us * US_NS) + size * SECOND_US * US_NS / bytes_per_s;
+    return *inout_until_ns / US_NS - now_us;
+}
+
+/* Everything that a host sends shares one wire, in sending order, and so it is on each route. */
+static uint64_t wire_us(struct sim_end *from, size_t size)
+{
+    struct sim_network *n = from->conn->network;
+    struct sim_route *route = route_of(from);
+    uint64_t now_us = n->world->now_us;
+    uint64_t us =
+        queue_us(now_us, n->options.link_bytes_per_s, size, &n->sending_until_ns[from->host]);
+    if (route != NULL) {
+        us += queue_us(now_us + us, route->bytes_per_s, size, &route->busy_until_ns);
+    }
+    return us;
+}
+
+static size_t chunk_bytes_max(struct sim_end *from)
+{
+    if (rate_of(from) > 0) {
+        return MAX(ROUTE_CHUNK_BYTES_MIN, rate_of(from) * MS_US / SECOND_US);
+    }
+    return from->conn->network->options.link_bytes_per_s > 0 ? CHUNK_BYTES_MAX : SIZE_MAX;
 }
 
 static void fire_arrival(void *owner, void *item, uint64_t tag);
@@ -73,7 +127,9 @@ static void schedule_arrival(struct sim_end *from, uint64_t delay_us)
     uint64_t at_us = w->now_us + delay_us;
     struct sim_pipe *pipe = &from->out;
     pipe->last_at_us = MAX(pipe->last_at_us, at_us);
-    sim_network_note_late(from->conn->network, pipe->last_at_us);
+    if (pipe->last_at_us > w->now_us + distance_us(from) + SIM_USUAL_US_MAX) {
+        sim_network_note_late(from->conn->network, pipe->last_at_us);
+    }
     world_schedule(w, pipe->last_at_us - w->now_us, fire_arrival, from, NULL, 0);
 }
 
@@ -98,9 +154,9 @@ void sim_pipe_send(struct sim_end *from, struct bytes bytes)
         pieces = 1;
     }
     size_t at = 0;
-    while (n->options.link_bytes_per_s > 0 && bytes.size - at > CHUNK_BYTES_MAX) {
-        sim_pipe_put(from, SIM_CHUNK_BYTES, bytes_of(bytes.data + at, CHUNK_BYTES_MAX));
-        at += CHUNK_BYTES_MAX;
+    size_t full = chunk_bytes_max(from);
+    for (; bytes.size - at > full && !from->out.is_ended; at += full) {
+        sim_pipe_put(from, SIM_CHUNK_BYTES, bytes_of(bytes.data + at, full));
     }
     while (at < bytes.size && !from->out.is_ended) {
         size_t left = bytes.size - at;
@@ -132,8 +188,7 @@ void sim_pipe_consumed(struct sim_end *from, size_t size)
 {
     ensure(size <= from->out.bytes);
     from->out.bytes -= size;
-    if (from->waits_for_window &&
-        from->out.bytes <= from->conn->network->options.window_bytes / 2) {
+    if (from->waits_for_window && from->out.bytes <= sim_pipe_window(from) / 2) {
         from->waits_for_window = false;
         if (from->socket != NULL && from->env->is_up) {
             sim_env_deliver(from->env, SIM_DELIVERY_DRAINED, from);
@@ -204,6 +259,10 @@ static void fire_arrival(void *owner, void *item, uint64_t tag)
         return;
     }
     list_remove(&chunk->link);
+    struct sim_route *route = route_of(from);
+    if (route != NULL) {
+        route->carried_bytes += chunk->size;
+    }
     sim_end_arrive(sim_end_other(from), chunk);
     mem_free(chunk);
 }

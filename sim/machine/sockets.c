@@ -336,7 +336,7 @@ static void fire_written(void *owner, void *item, uint64_t tag)
     if (tag != end->env->boot || end->socket == NULL) {
         return;
     }
-    if (end->out.bytes > end->conn->network->options.window_bytes && !end->has_end) {
+    if (end->out.bytes > sim_pipe_window(end) && !end->has_end) {
         end->waits_for_window = true;
     } else {
         sim_env_deliver(end->env, SIM_DELIVERY_DRAINED, end);
@@ -380,7 +380,7 @@ bool sim_net_write(struct env_conn *port, struct bytes bytes)
     sim_cpu_charge(e, SIM_COST_WRITE, 1);
     sim_cpu_charge(e, SIM_COST_BYTE, bytes.size);
     sim_pipe_send(end, bytes);
-    bool is_full = end->out.bytes > n->options.window_bytes;
+    bool is_full = end->out.bytes > sim_pipe_window(end);
     if (!is_full && !prng_chance(&e->prng, n->options.short_write_per_mille)) {
         return true;
     }

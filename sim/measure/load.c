@@ -37,6 +37,7 @@ struct loader {
 struct usage {
     struct sim_cpu cpu;
     uint64_t messages;
+    uint64_t carried_bytes[SIM_NODES_MAX];
 };
 
 void load_fill(struct testbed *t, unsigned keys)
@@ -61,8 +62,9 @@ static struct bytes draw_request(struct loop *loop)
         if (*at == '@') {
             buf_printf(text, KEY_FORMAT, (unsigned)prng_below(&loop->prng, loop->load->keys));
         } else if (*at == '#') {
-            memset(buf_reserve(text, VALUE_BYTES), 'x', VALUE_BYTES);
-            buf_extend(text, VALUE_BYTES);
+            size_t size = loop->load->value_bytes > 0 ? loop->load->value_bytes : VALUE_BYTES;
+            memset(buf_reserve(text, size), 'x', size);
+            buf_extend(text, size);
         } else {
             buf_append(text, at, 1);
         }
@@ -138,7 +140,11 @@ static uint64_t run_phase(struct testbed *t,
     testbed_run_until_zero(t, &loop->pipelines_left);
     for (unsigned i = 0; i < t->network.machine_count; i++) {
         const struct sim_env *e = &t->machines[i];
-        out_usage[i] = (struct usage){e->cpu, peers_sent(node_peers(e->node)).messages};
+        out_usage[i] =
+            (struct usage){.cpu = e->cpu, .messages = peers_sent(node_peers(e->node)).messages};
+        for (unsigned to = 0; to < t->network.machine_count; to++) {
+            out_usage[i].carried_bytes[to] = t->network.routes[i][to].carried_bytes;
+        }
     }
     return t->world.now_us;
 }
@@ -182,6 +188,11 @@ struct load_result load_run(struct testbed *t, const struct load *load)
         result.busy_mean += busy / t->network.machine_count;
         result.busy_most = MAX(result.busy_most, busy);
         result.messages += (double)(after[i].messages - before[i].messages) / requests;
+        for (unsigned to = 0; to < t->network.machine_count; to++) {
+            double bytes = (double)(after[i].carried_bytes[to] - before[i].carried_bytes[to]);
+            result.route_bytes_per_s_most =
+                MAX(result.route_bytes_per_s_most, bytes * SECOND_US / window_us);
+        }
         for (unsigned c = 0; c < SIM_COST_COUNT; c++) {
             result.costs[c] +=
                 (double)(after[i].cpu.counts[c] - before[i].cpu.counts[c]) / requests;

@@ -14,7 +14,8 @@ struct load {
     unsigned machine_first;
     unsigned machine_count;
     unsigned keys;
-    unsigned rounds; /* The window lasts until the average task has sent so many pipelines. */
+    unsigned value_bytes; /* 0 means 128. */
+    unsigned rounds;      /* The window lasts until the average task has sent so many pipelines. */
 };
 
 struct load_result {
@@ -23,6 +24,7 @@ struct load_result {
     uint64_t latency_us_max;
     double busy_mean; /* share of a core */
     double busy_most;
+    double route_bytes_per_s_most; /* what the busiest route has carried */
     /* These are sums over all nodes, for one request. */
     double costs[SIM_COST_COUNT];
     double messages;

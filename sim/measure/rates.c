@@ -51,7 +51,9 @@ enum setting {
     DEPTH,
     TASKS,
     ROUNDS,
+    VALUE_BYTES,
     DISTANCE_US,
+    MBIT,
     SYNC_US,
     SEED,
     SETTING_COUNT
@@ -71,7 +73,9 @@ static struct {
     [DEPTH] = {"--depth", 0, 10000, "requests in a pipeline"},
     [TASKS] = {"--tasks", 0, 10000, "pipelines under way on a connection"},
     [ROUNDS] = {"--rounds", 0, 1000000, "pipelines that are measured for each task"},
+    [VALUE_BYTES] = {"--value-bytes", 0, 16 * MIB, "128, in what a load writes"},
     [DISTANCE_US] = {"--distance-us", 0, 1000000, "added to each hop between nodes"},
+    [MBIT] = {"--mbit", 0, 1000000, "Mbit/s from each node to each other one"},
     [SYNC_US] = {"--sync-us", 200, 1000000, "200"},
     [SEED] = {"--seed", 1, UINT_MAX, "1"},
 };
@@ -121,6 +125,7 @@ static struct load load_of(const struct testbed *t, const char *name)
     load.tasks = setting_or(TASKS, load.tasks);
     load.clients = setting_or(CLIENTS, load.clients);
     load.rounds = setting_or(ROUNDS, load.rounds * MAX(1, STEADY_NODES / nodes));
+    load.value_bytes = settings[VALUE_BYTES].value;
     load.keys = settings[KEYS].value;
     load.machine_count = setting_or(GATEWAYS, load.machine_count > 0 ? load.machine_count : nodes);
     load.machine_first = load.machine_count == 1 ? testbed_leader(t, 1) : 0;
@@ -132,7 +137,7 @@ static void measure(struct testbed *t, const char *name)
     struct load load = load_of(t, name);
     struct load_result r = load_run(t, &load);
     (void)printf("%s: nodes=%u groups=%u rate=%.0f mean_ms=%.2f max_ms=%.2f busy=%.2f "
-                 "busiest=%.2f messages=%.3f",
+                 "busiest=%.2f link_mbit=%.1f messages=%.3f",
                  name,
                  t->network.machine_count,
                  t->options.groups,
@@ -141,6 +146,7 @@ static void measure(struct testbed *t, const char *name)
                  (double)r.latency_us_max / MS_US,
                  r.busy_mean,
                  r.busy_most,
+                 r.route_bytes_per_s_most / SIM_MBIT,
                  r.messages);
     for (unsigned c = 0; c < SIM_COST_COUNT; c++) {
         (void)printf(" %s=%.*f", cost_names[c], r.costs[c] < 100 ? 3 : 0, r.costs[c]);
@@ -174,7 +180,9 @@ int main(int argc, char **argv)
         .cache_memory = 256 * MIB,
     });
     /* The nodes measure their distance as they connect. */
-    t->network.options.distance_us = settings[DISTANCE_US].value;
+    sim_network_set_links(&t->network,
+                          2 * (uint64_t)settings[DISTANCE_US].value,
+                          settings[MBIT].value * SIM_MBIT);
     testbed_grow(t, nodes);
     testbed_require(t->machines[0].cpu.counts[SIM_COST_BLOCK] > 0,
                     "this build counts no basic blocks; use make build-rates");

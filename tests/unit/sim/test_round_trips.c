@@ -354,7 +354,7 @@ static void set_scene(struct scene *s, uint32_t groups, bool is_at_leader)
         .has_zookeeper = true,
     });
     testbed_grow(t, NODES);
-    t->network.options.distance_us = ROUND_TRIP_US / 2;
+    sim_network_set_links(&t->network, ROUND_TRIP_US, 0);
     testbed_run_for(t, 3 * SECOND_US);
     unsigned leader = testbed_leader(t, 1);
     *s = (struct scene){.testbed = t, .machine = is_at_leader ? leader : (leader + 1) % NODES};

@@ -293,6 +293,41 @@ TEST(full_window_is_drained_when_the_other_end_reads)
     bed_deinit();
 }
 
+TEST(a_route_delivers_gradually_after_its_distance)
+{
+    static const char message[500000];
+    bed_init(3, 0);
+    establish();
+    sim_network_set_link(&bed.network, 0, 1, 200 * MS_US, 8 * SIM_MBIT);
+    sim_network_heal(&bed.network);
+    CHECK(write_from(0, &bed.asking, message, sizeof message));
+    CHECK(write_from(1, &bed.accepted[0], "back", 4));
+    run_for(100 * MS_US);
+    CHECK_EQ(bed.accepted[0].got.size + bed.asking.got.size, 0u);
+    run_for(250 * MS_US);
+    CHECK_EQ(bed.asking.got.size, 4u); /* The other direction has a queue of its own. */
+    CHECK(bed.accepted[0].got.size > 240000 && bed.accepted[0].got.size <= 250000);
+    sim_network_set_link(&bed.network, 0, 1, 0, 0);
+    (void)write_from(0, &bed.asking, "!", 1);
+    run_for(255 * MS_US);
+    CHECK_BYTES(bytes_from(buf_bytes(&bed.accepted[0].got), sizeof message), bytes_of("!", 1));
+    CHECK_EQ(bed.network.routes[0][1].carried_bytes, sizeof message + 1);
+    CHECK_EQ(bed.network.routes[1][0].carried_bytes, 4u);
+    bed_deinit();
+}
+
+TEST(a_narrow_route_queues_megabytes_before_a_write_waits)
+{
+    static const char message[MIB];
+    bed_init(3, 0);
+    establish();
+    sim_network_set_link(&bed.network, 0, 1, 70 * MS_US, 20 * SIM_MBIT);
+    for (unsigned i = 1; i <= 5; i++) {
+        CHECK_EQ(write_from(0, &bed.asking, message, sizeof message), i < 5);
+    }
+    bed_deinit();
+}
+
 TEST(misuse_fails_the_run)
 {
     bed_init(1, 1000);
