@@ -324,24 +324,9 @@ void clock_turn(struct clock *c)
 
 void clock_connected(struct clock *c, uint32_t node)
 {
-    c->distances[node] = (struct clock_distance){0};
     if (c->is_running) {
         ask(c, node, c->options.peer(c->options.owner, node));
         decide(c);
-    }
-}
-
-/* The fastest answer counts. Load delays answers unevenly, and only a longer route all alike. */
-static void note_round_trip(struct clock_distance *d, uint16_t ms)
-{
-    bool is_longer = ms >= d->round_trip_ms + CLOCK_LONGER_MS;
-    if (!is_longer || 4 * imaxabs(ms - d->longer_ms) > d->longer_ms) {
-        d->longer_ms = ms;
-        d->longer_count = 0;
-    }
-    if (!d->is_known || ms < d->round_trip_ms ||
-        (is_longer && ++d->longer_count == CLOCK_LONGER_ANSWERS)) {
-        *d = (struct clock_distance){.round_trip_ms = ms, .is_known = true};
     }
 }
 
@@ -357,7 +342,6 @@ static void take_answer(struct clock *c, uint32_t node, const struct clock_messa
     if (c->parts[node] != CLOCK_PART_AWAITED || m->asked_ms < c->round_ms || m->asked_ms > now_ms) {
         return;
     }
-    note_round_trip(&c->distances[node], (uint16_t)MIN(now_ms - m->asked_ms, UINT16_MAX));
     c->parts[node] = CLOCK_PART_NONE;
     c->awaited--;
     c->patience_ms = c->patience_ms != 0 ? c->patience_ms : now_ms + CLOCK_PATIENCE_MS;

@@ -38,9 +38,6 @@
 #define CLOCK_PATIENCE_MS 3000u
 /* A longer gap between two turns may be a jump of the monotonic clock. */
 #define CLOCK_STALL_MS 5000u
-/* A route has become longer if so many answers in a row are equally late, by at least so much. */
-#define CLOCK_LONGER_ANSWERS 3u
-#define CLOCK_LONGER_MS 5u
 
 /* These numbers are in health reports, where older builds give 0. */
 enum clock_state {
@@ -80,14 +77,6 @@ enum clock_part {
     CLOCK_PART_AWAITED,
 };
 
-/* This is what the answers on the current connection have shown of the distance to a node. */
-struct clock_distance {
-    uint16_t round_trip_ms;
-    uint16_t longer_ms;   /* The latest answers have all taken about this long instead. */
-    uint8_t longer_count; /* They are so many. */
-    bool is_known;
-};
-
 struct clock {
     enum clock_state state;
     bool is_off;
@@ -111,7 +100,6 @@ struct clock {
     bool has_warned;  /* The log says that too few members answer. */
     bool has_stalled; /* No other node has confirmed the time since a long gap between turns. */
     enum clock_part parts[LIMIT_NODES + 1];
-    struct clock_distance distances[LIMIT_NODES + 1];
     /* The answers' bounds are sorted apart from each other, in ascending order. */
     int64_t earliest_ms[LIMIT_NODES];
     int64_t latest_ms[LIMIT_NODES];
@@ -130,12 +118,6 @@ void clock_guess(struct clock *c);
 static inline int64_t clock_error_ms(const struct clock *c)
 {
     return c->wall_offset_ms - c->options.env->time.offset_ms;
-}
-
-/* Returns the round trip to a node without the time in queues, or 0 if that is unknown. */
-static inline uint32_t clock_round_trip_ms(const struct clock *c, uint32_t node)
-{
-    return node <= LIMIT_NODES ? c->distances[node].round_trip_ms : 0;
 }
 
 const char *clock_state_name(enum clock_state state);

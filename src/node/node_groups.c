@@ -31,7 +31,7 @@ static void on_applied_early(void *owner, uint32_t group)
 static uint32_t round_trip_ms(const void *network, uint32_t number)
 {
     const struct node *node = network;
-    int32_t ms = (int32_t)clock_round_trip_ms(&node->cluster.clock, number);
+    int32_t ms = (int32_t)(peers_link(node->peers, number)->round_trip_us / MS_US);
     return (uint32_t)MAX(ms + node->options.feigned_distance_ms, 0);
 }
 

@@ -3,6 +3,7 @@ peer_lib = static_library(
     files(
         'channel.c',
         'peer_conn.c',
+        'peer_flow.c',
         'peer_frame.c',
         'peer_queue.c',
         'peers.c',

@@ -1,6 +1,7 @@
 #include "peer/peer_conn.h"
 
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "config/address.h"
 #include "tls/engine.h"
@@ -10,6 +11,11 @@
 /* Only greetings and control frames wait outside the queues, so this buffer stays small. */
 #define OUT_BYTES_MAX (2u * PEER_GREETING_BYTES_MAX)
 #define SILENT_TICKS_MAX (PEER_SILENCE_MS / PEER_KEEPALIVE_MS)
+
+/* A write keeps room for the header of a chunk, and for the ping that may follow it. */
+#define WRITE_RESERVE_BYTES (2 * PEER_FRAME_HEADER_BYTES + PEER_PING_BYTES)
+
+static const enum peer_class sharing_classes[] = {PEER_LOG, PEER_BULK, PEER_LARGE, PEER_COPY};
 
 #define BIT(state) (1u << (state))
 
@@ -88,13 +94,59 @@ static void put_frame(struct peer_conn *c,
     buf_append_bytes(out, payload);
 }
 
-static void put_chunk(struct peer_conn *c,
+static void put_ping(struct peer_conn *c, struct peer_ping ping, struct buf *out)
+{
+    uint8_t bytes[PEER_PING_BYTES];
+    peer_ping_encode(&ping, bytes);
+    put_frame(c, PEER_FRAME_CONTROL, true, bytes_of(bytes, sizeof bytes), out);
+}
+
+static void put_ping_if_due(struct peer_conn *c, uint64_t queued, struct buf *out)
+{
+    if (c->is_measured && peer_flow_wants_ping(&c->flow, queued)) {
+        put_ping(c, peer_flow_ping(&c->flow, env_now_us(c->env)), out);
+    }
+}
+
+/* A link that drains gets no further ping, or else one with a long round trip would never end. */
+static void ping_now(struct peer_conn *c)
+{
+    if ((!c->is_blocked || !c->flow.is_pinging) && !c->flow.is_draining &&
+        buf_room(&c->out) >= WRITE_RESERVE_BYTES) {
+        put_ping(c, peer_flow_ping(&c->flow, env_now_us(c->env)), &c->out);
+        write_out(c);
+    }
+}
+
+/* Puts about `share` bytes of one class into a write. Returns false if the write is full. */
+static bool put_class(struct peer_conn *c,
                       struct peer_queue *q,
-                      const struct peer_chunk *chunk,
+                      enum peer_class class,
+                      size_t share,
                       struct buf *out)
 {
-    put_frame(c, chunk->class, chunk->is_last, chunk->bytes, out);
-    peer_queue_drop(q, chunk);
+    size_t end = out->size + share;
+    while (q->bytes[class] > 0 && out->size < end && buf_room(out) > WRITE_RESERVE_BYTES) {
+        size_t size_max = MIN(buf_room(out) - WRITE_RESERVE_BYTES, PEER_PAYLOAD_BYTES_MAX);
+        struct peer_chunk chunk = peer_queue_peek(q, class, MIN(size_max, share));
+        put_frame(c, class, chunk.is_last, chunk.bytes, out);
+        c->flow.sent += chunk.bytes.size;
+        peer_queue_drop(q, &chunk);
+        put_ping_if_due(c, 0, out);
+    }
+    return buf_room(out) > WRITE_RESERVE_BYTES;
+}
+
+/* The classes take turns, and a write that is cut short leaves the turn to the next (PEER-10). */
+static void put_messages(struct peer_conn *c, struct peer_queue *q, struct buf *out)
+{
+    size_t share = c->is_measured ? peer_flow_quantum(&c->flow) : PEER_PAYLOAD_BYTES_MAX;
+    bool has_room = put_class(c, q, PEER_URGENT, PEER_WRITE_BYTES_MAX, out);
+    while (has_room && q->memory > 0 && peer_conn_has_room(c)) {
+        enum peer_class class = sharing_classes[c->next_share++ % COUNT_OF(sharing_classes)];
+        has_room = q->bytes[class] == 0 || put_class(c, q, class, share, out);
+    }
+    c->next_share = q->memory > 0 ? c->next_share : 0;
 }
 
 static void put_hello(struct peer_conn *c)
@@ -109,34 +161,25 @@ static void put_hello(struct peer_conn *c)
     buf_extend(&c->out, size);
 }
 
-bool peer_conn_write(struct peer_conn *c, struct peer_queue *q, struct buf *scratch)
+bool peer_conn_write(struct peer_conn *c,
+                     struct peer_queue *q,
+                     struct buf *scratch,
+                     uint64_t now_us)
 {
-    ensure(scratch->size == 0);
-    if (c->state != PEER_CONN_OPEN || c->is_blocked || peer_queue_is_empty(q)) {
-        return false;
-    }
-    ensure(c->out.size == 0);
-    struct peer_chunk chunk;
-    /*
-     * Each write reserves a frame for PEER_LARGE, which the other classes could starve (PEER-10).
-     */
-    bool has_large = peer_queue_peek_class(q, PEER_LARGE, PEER_PAYLOAD_BYTES_MAX, &chunk);
-    size_t write_max = PEER_WRITE_BYTES_MAX - (has_large ? PEER_FRAME_BYTES_MAX : 0);
-    size_t room = write_max;
-    while (room > PEER_FRAME_HEADER_BYTES) {
-        size_t payload_max = MIN(room - PEER_FRAME_HEADER_BYTES, PEER_PAYLOAD_BYTES_MAX);
-        if (!peer_queue_peek(q, payload_max, &chunk)) {
-            break;
+    if (peer_conn_can_write(c, q)) {
+        ensure(scratch->size == 0 && c->out.size == 0);
+        if (c->pong.is_pong) {
+            put_ping(c, c->pong, scratch);
+            c->pong.is_pong = false;
         }
-        put_chunk(c, q, &chunk, scratch);
-        room = write_max - scratch->size;
+        put_ping_if_due(c, q->memory, scratch);
+        put_messages(c, q, scratch);
+        write_now(c, buf_bytes(scratch));
+        buf_clear(scratch, PEER_WRITE_BYTES_MAX);
     }
-    if (has_large && peer_queue_peek_class(q, PEER_LARGE, PEER_PAYLOAD_BYTES_MAX, &chunk)) {
-        put_chunk(c, q, &chunk, scratch);
-    }
-    write_now(c, buf_bytes(scratch));
-    buf_clear(scratch, PEER_WRITE_BYTES_MAX);
-    return !c->is_blocked && !peer_queue_is_empty(q);
+    bool has_more = peer_conn_can_write(c, q);
+    peer_flow_set_waiting(&c->flow, q->memory > 0 && !has_more, now_us);
+    return has_more;
 }
 
 static void on_drained(struct env_conn *port)
@@ -259,6 +302,11 @@ static void step_greeting(struct peer_conn *c)
 
 static void on_tick(struct env_timer *timer);
 
+static bool answers_pings(const struct peer_hello *hello)
+{
+    return hello->number != 0 && hello->level_newest >= LEVEL_LINKS;
+}
+
 static void open_if_proven(struct peer_conn *c)
 {
     if (!c->has_proof || !c->has_sent_proof || c->state != PEER_CONN_PROVING) {
@@ -267,6 +315,11 @@ static void open_if_proven(struct peer_conn *c)
     move(c, PEER_CONN_OPEN);
     c->timer.cb = on_tick;
     env_timer_start(c->env, &c->timer, PEER_KEEPALIVE_MS);
+    c->is_measured = c->has_window =
+        answers_pings(&c->ours.about) && answers_pings(&c->theirs.about);
+    if (c->is_measured) {
+        ping_now(c);
+    }
     c->events->opened(c);
 }
 
@@ -303,16 +356,40 @@ static void take_chunk(struct peer_conn *c, enum peer_class class, struct bytes 
     }
 }
 
+/* Of the pings that arrive before the next write, only the last is answered. */
+static void take_ping(struct peer_conn *c, struct bytes payload)
+{
+    struct peer_ping ping;
+    uint64_t was_ms = c->flow.link.round_trip_us / MS_US;
+    if (!c->is_measured || peer_ping_decode(payload, &ping) != STATUS_OK ||
+        (ping.is_pong && !peer_flow_pong(&c->flow, &ping, env_now_us(c->env)))) {
+        fail(c, PEER_FAILURE_STRANGE, "ping not allowed");
+    } else if (!ping.is_pong) {
+        c->pong = ping;
+        c->pong.is_pong = true;
+        c->pong.arrived_us = c->heard_us;
+        c->pong.queue_us = (uint32_t)c->flow.queue_us;
+        c->events->pinged(c);
+    } else if (!c->flow.is_pinging && (peer_flow_is_new(&c->flow) || !peer_conn_has_room(c))) {
+        ping_now(c); /* Only a further pong could open a window that has shrunk. */
+    }
+    if (c->flow.link.round_trip_us / MS_US != was_ms) {
+        c->events->measured(c);
+    }
+}
+
 /* Handles a complete frame whose checksums are valid. */
 static void take_frame(struct peer_conn *c)
 {
+    struct bytes payload = bytes_of(c->in.data + PEER_FRAME_HEADER_BYTES, c->frame.size);
     c->received_count++;
     if (c->state == PEER_CONN_PROVING) {
         ensure(c->frame.kind == PEER_FRAME_CONTROL);
         take_proof(c);
     } else if (c->frame.kind != PEER_FRAME_CONTROL) {
-        struct bytes chunk = bytes_of(c->in.data + PEER_FRAME_HEADER_BYTES, c->frame.size);
-        take_chunk(c, (enum peer_class)c->frame.kind, chunk);
+        take_chunk(c, (enum peer_class)c->frame.kind, payload);
+    } else if (payload.size > 0) {
+        take_ping(c, payload);
     }
     want_header(c);
 }
@@ -478,6 +555,12 @@ static void on_tick(struct env_timer *timer)
         fail(c, PEER_FAILURE_REFUSED, PEER_NEEDS_TLS); /* CONFIG SET has changed tls-cluster. */
         return;
     }
+    peer_flow_tick(&c->flow, env_now_us(c->env));
+    if (c->is_measured && c->ticks_since_ping++ >= c->ticks_between_pings) {
+        c->ticks_since_ping = 0;
+        c->events->measured(c);
+        ping_now(c);
+    }
     if (!c->has_written && !c->is_blocked) {
         put_frame(c, PEER_FRAME_CONTROL, true, bytes_of(NULL, 0), &c->out);
         write_out(c);
@@ -547,6 +630,7 @@ struct peer_conn *peer_conn_create(struct env *env,
     c->timer.cb = on_impatient;
     c->wanted = PEER_GREETING_HEADER_BYTES;
     list_init(&c->link);
+    peer_flow_init(&c->flow);
     buf_init(&c->in, PEER_FRAME_BYTES_MAX);
     buf_init(&c->out, OUT_BYTES_MAX);
     for (unsigned class = 0; class < PEER_CLASS_COUNT; class ++) {

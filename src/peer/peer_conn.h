@@ -5,7 +5,7 @@
 #ifndef PEER_PEER_CONN_H
 #define PEER_PEER_CONN_H
 
-#include "peer/peer_frame.h"
+#include "peer/peer_flow.h"
 #include "peer/peer_queue.h"
 #include "tls/tls.h"
 
@@ -52,6 +52,10 @@ struct peer_conn_events {
                      enum peer_class class,
                      struct bytes message,
                      struct buf *holder);
+    /* A pong waits for the next peer_conn_write. */
+    void (*pinged)(struct peer_conn *c);
+    /* The distance may have changed. */
+    void (*measured)(struct peer_conn *c);
     /* The other side refused us; failed() follows. */
     void (*refused)(struct peer_conn *c, const char *reason);
     /* The connection failed and was closed. This is not called after peer_conn_close. */
@@ -75,7 +79,14 @@ struct peer_conn {
     struct env_conn *port;
     uint64_t greeted_us; /* when the peer's hello arrived */
     bool has_sent_proof;
+    bool is_measured;             /* Both ends are nodes that answer pings. */
+    bool has_window;              /* The owner may clear this, to send the last messages at once. */
+    unsigned ticks_between_pings; /* set by the owner */
+    struct peer_flow flow;
+    struct peer_ping pong; /* While is_pong is set, it is still to be sent. */
     /* private */
+    unsigned next_share; /* the class whose turn it is, as an index into sharing_classes */
+    unsigned ticks_since_ping;
     bool has_sent_hello;
     bool has_proof; /* The peer's proof has arrived. The connection opens once ours is sent too. */
     struct env *env;
@@ -117,7 +128,20 @@ void peer_conn_destroy(struct peer_conn *c);
  * Builds up to PEER_WRITE_BYTES_MAX of frames from `q` in `scratch` and sends them in one write.
  * Returns true if more could be written at once.
  */
-bool peer_conn_write(struct peer_conn *c, struct peer_queue *q, struct buf *scratch);
+bool peer_conn_write(struct peer_conn *c,
+                     struct peer_queue *q,
+                     struct buf *scratch,
+                     uint64_t now_us);
+static inline bool peer_conn_has_room(const struct peer_conn *c)
+{
+    return !c->has_window || peer_flow_has_room(&c->flow);
+}
+static inline bool peer_conn_can_write(const struct peer_conn *c, const struct peer_queue *q)
+{
+    return c->state == PEER_CONN_OPEN && !c->is_blocked &&
+           (q->bytes[PEER_URGENT] > 0 || c->pong.is_pong ||
+            (q->memory > 0 && peer_conn_has_room(c)));
+}
 /* Returns true if the peer's hello has arrived, and it is neither admitted nor refused yet. */
 static inline bool peer_conn_is_held(const struct peer_conn *c)
 {

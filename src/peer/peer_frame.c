@@ -216,7 +216,7 @@ static uint32_t header_crc(uint32_t seed, const uint8_t *header)
 static bool is_allowed(uint64_t size, unsigned kind, bool is_last)
 {
     if (kind == PEER_FRAME_CONTROL) {
-        return size == 0 && is_last;
+        return (size == 0 || size == PEER_PING_BYTES) && is_last;
     }
     return kind < PEER_CLASS_COUNT && size > 0 && size <= PEER_PAYLOAD_BYTES_MAX;
 }
@@ -260,4 +260,27 @@ enum status peer_frame_decode(uint32_t seed,
 enum status peer_frame_check(uint32_t seed, const struct peer_frame *frame, const uint8_t *payload)
 {
     return crc32c(seed, payload, frame->size) == frame->payload_crc ? STATUS_OK : STATUS_CORRUPT;
+}
+
+void peer_ping_encode(const struct peer_ping *ping, uint8_t out[PEER_PING_BYTES])
+{
+    struct encoder e = encoder_of(out, PEER_PING_BYTES);
+    encode_u8(&e, ping->is_pong);
+    encode_u64(&e, ping->sent_us);
+    encode_u64(&e, ping->sent);
+    encode_u32(&e, ping->flight);
+    encode_u64(&e, ping->arrived_us);
+    encode_u32(&e, ping->queue_us);
+}
+
+enum status peer_ping_decode(struct bytes bytes, struct peer_ping *out_ping)
+{
+    struct decoder d = decoder_of(bytes);
+    out_ping->is_pong = decode_bool(&d);
+    out_ping->sent_us = decode_u64(&d);
+    out_ping->sent = decode_u64(&d);
+    out_ping->flight = decode_u32(&d);
+    out_ping->arrived_us = decode_u64(&d);
+    out_ping->queue_us = decode_u32(&d);
+    return d.has_failed ? STATUS_MALFORMED : STATUS_OK;
 }

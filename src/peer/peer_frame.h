@@ -71,8 +71,26 @@ enum peer_direction {
     PEER_FROM_ACCEPTER,
 };
 
-/* Control frames are empty and serve as handshake proof and keepalive. No class has this number. */
+/*
+ * An empty control frame serves as handshake proof and keepalive. From LEVEL_LINKS, one may also
+ * carry a ping or a pong. No class has this number.
+ */
 #define PEER_FRAME_CONTROL 3u
+
+#define PEER_PING_BYTES 33u
+
+/* A pong repeats its ping, so the sender need not remember any. */
+struct peer_ping {
+    bool is_pong;
+    uint64_t sent_us;    /* by the monotonic clock of the ping's sender */
+    uint64_t sent;       /* the bytes of messages that went before the ping */
+    uint32_t flight;     /* those of them that were not known to have arrived */
+    uint64_t arrived_us; /* in a pong, by the monotonic clock of its sender */
+    uint32_t queue_us;   /* in a pong, the queue that its sender has measured on the way back */
+};
+
+void peer_ping_encode(const struct peer_ping *ping, uint8_t out[PEER_PING_BYTES]);
+MUST_CHECK enum status peer_ping_decode(struct bytes bytes, struct peer_ping *out_ping);
 
 struct peer_frame {
     uint32_t size; /* payload size */
@@ -90,7 +108,7 @@ uint64_t peer_session_key(const uint8_t dialler[PEER_NONCE_BYTES],
  */
 uint32_t peer_frame_seed(uint64_t key, enum peer_direction direction, uint64_t frame_number);
 
-/* Encodes a frame header. The payload is empty for control frames and only for them. */
+/* Encodes a frame header. Only a control frame may have an empty payload. */
 void peer_frame_encode(uint32_t seed,
                        unsigned kind,
                        bool is_last,

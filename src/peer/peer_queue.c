@@ -114,35 +114,20 @@ static struct bytes next_bytes(const struct message *m)
     return bytes_of(m->body.data + at, m->body.size - at);
 }
 
-bool peer_queue_peek_class(const struct peer_queue *q,
-                           enum peer_class class,
-                           size_t size_max,
-                           struct peer_chunk *out_chunk)
+struct peer_chunk peer_queue_peek(const struct peer_queue *q,
+                                  enum peer_class class,
+                                  size_t size_max)
 {
-    ensure(size_max > 0);
-    if (list_is_empty(&q->messages[class])) {
-        return false;
-    }
+    ensure(size_max > 0 && !list_is_empty(&q->messages[class]));
     const struct message *m = message_of(q->messages[class].next);
     struct bytes next = next_bytes(m);
     ensure(next.size > 0);
     next.size = MIN(next.size, size_max);
-    *out_chunk = (struct peer_chunk){
+    return (struct peer_chunk){
         .class = class,
         .bytes = next,
         .is_last = m->sent + next.size == m->size,
     };
-    return true;
-}
-
-bool peer_queue_peek(const struct peer_queue *q, size_t size_max, struct peer_chunk *out_chunk)
-{
-    for (unsigned class = 0; class < PEER_CLASS_COUNT; class ++) {
-        if (peer_queue_peek_class(q, (enum peer_class) class, size_max, out_chunk)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 void peer_queue_drop(struct peer_queue *q, const struct peer_chunk *chunk)
@@ -156,6 +141,15 @@ void peer_queue_drop(struct peer_queue *q, const struct peer_chunk *chunk)
     if (chunk->is_last) {
         message_destroy(q, m);
     }
+}
+
+uint64_t peer_queue_bytes(const struct peer_queue *q)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < PEER_CLASS_COUNT; i++) {
+        bytes += q->bytes[i];
+    }
+    return bytes;
 }
 
 bool peer_queue_is_empty(const struct peer_queue *q)

@@ -1,5 +1,5 @@
 /*
- * Outgoing messages for a peer wait in one queue per class and leave in chunks, urgent ones first.
+ * Outgoing messages for a peer wait in one queue per class and leave in chunks.
  */
 #ifndef PEER_PEER_QUEUE_H
 #define PEER_PEER_QUEUE_H
@@ -8,10 +8,10 @@
 #include "peer/peers.h"
 
 struct peer_queue {
+    uint64_t bytes[PEER_CLASS_COUNT]; /* unsent bytes per class */
+    uint64_t memory;                  /* It is 0 only if all classes are empty. */
     /* private */
     struct list messages[PEER_CLASS_COUNT];
-    uint64_t bytes[PEER_CLASS_COUNT]; /* unsent bytes per class */
-    uint64_t memory;
 };
 
 /* A chunk is a part of a message. Its bytes are borrowed until peer_queue_drop. */
@@ -38,16 +38,14 @@ bool peer_queue_add_shared(struct peer_queue *q,
                            struct bytes head,
                            struct bytes body,
                            struct shared *memory);
-/* Gets the next chunk of one class. Returns false if there is none. */
-bool peer_queue_peek_class(const struct peer_queue *q,
-                           enum peer_class class,
-                           size_t size_max,
-                           struct peer_chunk *out_chunk);
-/* Gets up to size_max bytes from the most urgent nonempty class. Returns false if all are empty. */
-bool peer_queue_peek(const struct peer_queue *q, size_t size_max, struct peer_chunk *out_chunk);
+/* Returns the next chunk of a class that is not empty. */
+struct peer_chunk peer_queue_peek(const struct peer_queue *q,
+                                  enum peer_class class,
+                                  size_t size_max);
 /* Removes a peeked chunk from the queue after it was sent. */
 void peer_queue_drop(struct peer_queue *q, const struct peer_chunk *chunk);
 
+uint64_t peer_queue_bytes(const struct peer_queue *q);
 bool peer_queue_is_empty(const struct peer_queue *q);
 
 #endif

@@ -3,6 +3,9 @@
 #include "base/mem.h"
 #include "peer/peers_internal.h"
 
+/* A larger cluster pings less often, so that no idle node sends more pings than this in a tick. */
+#define PINGS_PER_TICK 10u
+
 /* ---- the table ------------------------------------------------------------------------------- */
 
 struct peer *peer_create(struct peers *p, enum peer_kind kind)
@@ -178,13 +181,28 @@ void peers_set_self(struct peers *p, uint32_t number, uint32_t start_number)
 
 /* ---- sending and receiving ------------------------------------------------------------------- */
 
-void peer_note_queued(struct peer *peer)
+static void want_flush(struct peer *peer)
 {
-    peer->p->sent.messages++;
     if (list_is_empty(&peer->link)) {
         peer->queued_us = env_now_us(peer->p->env);
         list_append(&peer->p->sending, &peer->link);
     }
+}
+
+void peer_note_queued(struct peer *peer)
+{
+    peer->p->sent.messages++;
+    want_flush(peer);
+}
+
+void peers_conn_pinged(struct peer_conn *c)
+{
+    want_flush(c->slot);
+}
+
+static enum peer_class class_for(const struct peer *peer, enum peer_class class)
+{
+    return class == PEER_COPY && !peer->conn->is_measured ? PEER_BULK : class;
 }
 
 bool peers_send(struct peers *p,
@@ -194,7 +212,7 @@ bool peers_send(struct peers *p,
                 size_t part_count)
 {
     struct peer *peer = connected(p, number);
-    if (peer == NULL || !peer_queue_add(&peer->queue, class, parts, part_count)) {
+    if (peer == NULL || !peer_queue_add(&peer->queue, class_for(peer, class), parts, part_count)) {
         return false;
     }
     peer_note_queued(peer);
@@ -209,7 +227,8 @@ bool peers_send_shared(struct peers *p,
                        struct shared *memory)
 {
     struct peer *peer = connected(p, number);
-    if (peer == NULL || !peer_queue_add_shared(&peer->queue, class, head, body, memory)) {
+    if (peer == NULL ||
+        !peer_queue_add_shared(&peer->queue, class_for(peer, class), head, body, memory)) {
         return false;
     }
     peer_note_queued(peer);
@@ -226,15 +245,6 @@ void peers_each_sending(struct peers *p, void (*fn)(void *ctx, uint32_t number),
     }
 }
 
-static uint64_t unsent_bytes(const struct peer *peer)
-{
-    uint64_t bytes = 0;
-    for (unsigned i = 0; i < PEER_CLASS_COUNT; i++) {
-        bytes += peer->queue.bytes[i];
-    }
-    return bytes;
-}
-
 void peers_flush_some(struct peers *p, uint32_t writes_max)
 {
     uint64_t now_us = list_is_empty(&p->sending) ? 0 : env_now_us(p->env);
@@ -245,18 +255,18 @@ void peers_flush_some(struct peers *p, uint32_t writes_max)
     list_drain(link, &turn) {
         struct peer *peer = container_of(link, struct peer, link);
         ensure(peer->conn != NULL);
-        bool may_wait =
-            !peer->conn->is_blocked && now_us - peer->queued_us < (uint64_t)PEER_GATHER_MS * 1000;
+        bool may_wait = peer_conn_can_write(peer->conn, &peer->queue) &&
+                        now_us - peer->queued_us < (uint64_t)PEER_GATHER_MS * 1000;
         if (may_wait && writes++ >= writes_max) {
             reached("peer: a write waits for a later turn");
             list_append(&p->sending, link);
             has_more = true;
             continue;
         }
-        p->sent.bytes += unsent_bytes(peer);
-        has_more |= peer_conn_write(peer->conn, &peer->queue, &p->scratch);
-        p->sent.bytes -= unsent_bytes(peer);
-        if (!peer_queue_is_empty(&peer->queue)) {
+        p->sent.bytes -= peer->conn->flow.sent;
+        has_more |= peer_conn_write(peer->conn, &peer->queue, &p->scratch, now_us);
+        p->sent.bytes += peer->conn->flow.sent;
+        if (!peer_queue_is_empty(&peer->queue) || peer->conn->pong.is_pong) {
             list_append(&p->sending, link);
         } else if (peers_are_closing(p)) {
             peer_disconnect(peer); /* The env still sends what the socket has not taken. */
@@ -323,7 +333,46 @@ uint64_t peers_heard_us(const struct peers *p, uint32_t number)
 uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_class class)
 {
     const struct peer *peer = connected(p, number);
-    return peer != NULL ? peer->queue.bytes[class] : 0;
+    return peer != NULL ? peer->queue.bytes[class_for(peer, class)] : 0;
+}
+
+const struct peer_link *peers_link(const struct peers *p, uint32_t number)
+{
+    static const struct peer_link unknown;
+    const struct peer *peer = number <= p->last ? p->nodes[number] : NULL;
+    if (peer == NULL) {
+        return &unknown;
+    }
+    return connected(p, number) != NULL ? &peer->conn->flow.link : &peer->lost_link;
+}
+
+uint64_t peers_backlog_ms(const struct peers *p, uint32_t number)
+{
+    const struct peer *peer = connected(p, number);
+    if (peer == NULL) {
+        return 0;
+    }
+    const struct peer_link *link = &peer->conn->flow.link;
+    return peer_queue_bytes(&peer->queue) * link->delay_us / link->window_bytes / MS_US;
+}
+
+void peers_conn_measured(struct peer_conn *c)
+{
+    struct peers *p = c->owner;
+    uint64_t now_us = env_now_us(p->env);
+    uint64_t longest_us = 0;
+    unsigned count = 0;
+    for (uint32_t n = 1; n <= p->last; n++) {
+        struct peer *peer = p->nodes[n];
+        if (peer != NULL && now_us - peer->lost_us > PEER_DISTANCE_KEPT_MS * MS_US) {
+            peer->lost_link.round_trip_us = 0;
+        }
+        const struct peer_link *link = peers_link(p, n);
+        longest_us = MAX(longest_us, link->round_trip_us);
+        count += link->connection != 0;
+    }
+    p->env->round_trip_ms = (uint32_t)(longest_us / MS_US);
+    c->ticks_between_pings = count / PINGS_PER_TICK;
 }
 
 struct peer_traffic peers_sent(const struct peers *p)
@@ -459,6 +508,7 @@ static void end_unless_draining(struct peer *peer)
     } else {
         env_timer_stop(peer->p->env, &peer->timer);
         peer->dial = NULL;
+        peer->conn->has_window = false;
     }
 }
 

@@ -1,6 +1,6 @@
 /*
  * Each pair of nodes shares one connection for all traffic. Messages of one class arrive whole,
- * undamaged and in order, and more urgent classes overtake the others. Messages are lost only when
+ * undamaged and in order, and urgent ones overtake the others. Messages are lost only when
  * the connection ends, and are not resent: a caller that needs an answer must ask again.
  *
  * Messages are sent in frames of at most PEER_FRAME_BYTES_MAX, so that urgent ones can pass between
@@ -24,8 +24,8 @@
 #define PEER_FRAME_BYTES_MAX (256u * 1024u)
 
 /*
- * Lower classes are sent first, but PEER_LARGE gets a share of every write. These numbers are on
- * the wire, so the list is append-only.
+ * Urgent messages are sent first, even on a full link. The other classes share the link evenly
+ * (PEER-10). These numbers are on the wire, so the list is append-only.
  */
 enum peer_class {
     PEER_URGENT = 0, /* small messages such as votes and read rounds */
@@ -33,6 +33,7 @@ enum peer_class {
     PEER_BULK = 2,   /* forwarded commands and replies */
     /* The number 3 is taken by PEER_FRAME_CONTROL. */
     PEER_LARGE = 4, /* large commands and replies; peers below LEVEL_FRAGMENTS get PEER_BULK */
+    PEER_COPY = 5,  /* snapshots and backups; peers_send makes it PEER_BULK below LEVEL_LINKS */
     PEER_CLASS_COUNT
 };
 
@@ -76,6 +77,8 @@ enum peer_class {
 #define PEER_GUESTS_MAX 8u
 #define PEER_GUEST_MS 10000u
 #define PEER_SEEDS_MAX 16u
+/* The distance to a node counts for so long after its connection has ended. */
+#define PEER_DISTANCE_KEPT_MS 60000u
 
 struct tls;
 
@@ -158,6 +161,16 @@ struct peer_events {
                   const struct peer_hello *hello,
                   struct bytes message,
                   struct buf *out_answer);
+};
+
+/* This is what a node has measured of its way to another. Below LEVEL_LINKS nothing is measured. */
+struct peer_link {
+    uint64_t connection;    /* It changes with each connection, and is 0 while there is none. */
+    uint64_t round_trip_us; /* the distance: a recent minimum, without queues; 0 if unknown */
+    uint64_t delay_us;      /* the latest round trip, with the queues of the network */
+    uint64_t bytes_per_s;   /* the most that has lately been delivered */
+    uint64_t window_bytes;  /* So much may be under way. It grows only while it is used. */
+    uint64_t full_ms;       /* For so long, messages have waited for the link most of the time. */
 };
 
 struct peers;
@@ -252,6 +265,10 @@ uint32_t peers_level(const struct peers *p, uint32_t number);
 uint64_t peers_heard_us(const struct peers *p, uint32_t number);
 /* Returns the bytes queued for the node in that class. */
 uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_class class);
+/* Never returns NULL. Of a node that is not connected, only the last distance is known. */
+const struct peer_link *peers_link(const struct peers *p, uint32_t number);
+/* Estimates how long it will take to send all that is queued for the node. */
+uint64_t peers_backlog_ms(const struct peers *p, uint32_t number);
 struct peer_traffic {
     uint64_t messages;
     uint64_t bytes;

@@ -462,6 +462,10 @@ static void on_refused(struct peer_conn *c, const char *reason)
 void peer_disconnect(struct peer *peer)
 {
     struct peers *p = peer->p;
+    peer->lost_us = env_now_us(p->env);
+    if (peer->conn->flow.link.round_trip_us != 0) {
+        peer->lost_link.round_trip_us = peer->conn->flow.link.round_trip_us;
+    }
     peer_conn_close(peer->conn);
     peer->conn = NULL;
     peer_queue_clear(&peer->queue);
@@ -522,6 +526,8 @@ static void on_opened(struct peer_conn *c)
         }
     }
     peer->conn = c;
+    c->flow.link.connection = ++p->opened_count;
+    c->flow.link.round_trip_us = c->is_measured ? peer->lost_link.round_trip_us : 0;
     peer->opened_us = env_now_us(p->env);
     peer->refused_by_us.text[0] = '\0';
     peer->refused_us.text[0] = '\0';
@@ -642,6 +648,8 @@ static const struct peer_conn_events conn_events = {
     .greets = peers_greets,
     .opened = on_opened,
     .received = on_received,
+    .pinged = peers_conn_pinged,
+    .measured = peers_conn_measured,
     .refused = on_refused,
     .failed = on_failed,
     .closed = peers_conn_closed,

@@ -24,11 +24,13 @@ struct peer {
     struct peer_conn *conn; /* the established connection, or NULL */
     struct peer_conn *dial; /* our dialled connection until it is established, or NULL */
     struct peer_queue queue;
-    struct list link;       /* in peers.sending while the queue has anything */
+    struct list link;       /* in peers.sending while there is anything to write */
     uint64_t queued_us;     /* when the queue was last empty */
     struct env_timer timer; /* until the next dial, or until a guest must leave */
     uint64_t retry_ms;      /* the next redial delay */
     uint64_t opened_us;
+    uint64_t lost_us;           /* when the last connection ended */
+    struct peer_link lost_link; /* It has only the distance of that connection. */
     bool is_to_ask;  /* A seed's address seems to be that for clients, so the next dial asks. */
     bool is_shifted; /* A seed is dialled at `shifted` instead of its own address. */
     char *shifted;   /* the peer address that it has told, or a guess; NULL before the first */
@@ -60,6 +62,7 @@ struct peers {
     struct list conns;            /* all struct peer_conn */
     struct list sending;          /* struct peer; a turn looks at no others */
     struct peer_traffic sent;
+    uint64_t opened_count;
     uint64_t partial_bytes; /* of the messages that are only partly received */
     struct buf scratch;
     struct buf *received;          /* inside received(), the buffer that may be kept, or NULL */
@@ -89,6 +92,9 @@ struct peer *peer_create(struct peers *p, enum peer_kind kind);
 struct peer *peers_node(struct peers *p, uint32_t number);
 /* Has the next peers_flush write the peer's queue. Call it after adding a message. */
 void peer_note_queued(struct peer *peer);
+/* These implement peer_conn_events.pinged and .measured. */
+void peers_conn_pinged(struct peer_conn *c);
+void peers_conn_measured(struct peer_conn *c);
 /* Ends peers_close once no connection is left. It may destroy p. */
 void peers_end_closing(struct peers *p);
 

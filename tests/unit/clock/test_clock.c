@@ -305,30 +305,3 @@ TEST(messages_have_these_bytes_and_no_others)
         CHECK_EQ(clock_message_decode(bytes_of(bytes, sizeof bytes), &m), STATUS_MALFORMED);
     }
 }
-
-TEST(only_even_delays_lengthen_a_round_trip)
-{
-    static const uint32_t steps[][2] = {{9, 9},
-                                        {0, 0},
-                                        {2, 0},
-                                        {2, 0},
-                                        {2, 0},
-                                        {40, 0},
-                                        {9, 0},
-                                        {20, 0},
-                                        {72, 0},
-                                        {75, 0},
-                                        {71, 71},
-                                        {300, 71},
-                                        {70, 70}};
-    begin(3, 3, 0);
-    for (size_t i = 0; i < COUNT_OF(steps); i++) {
-        fake_env_advance(&env, steps[i][0]);
-        answer(2, 0);
-        CHECK_EQ(clock_round_trip_ms(&node, 2), steps[i][1]);
-        fake_env_advance(&env, CLOCK_ROUND_MS - steps[i][0]);
-    }
-    clock_connected(&node, 2);
-    CHECK_EQ(clock_round_trip_ms(&node, 2), 0u);
-    end();
-}

@@ -120,7 +120,8 @@ static inline void on_disconnected(void *owner, uint32_t number)
 
 static inline const char *class_name(enum peer_class class)
 {
-    static const char *const names[PEER_CLASS_COUNT] = {"urgent", "log", "bulk", "", "large"};
+    static const char *const names[PEER_CLASS_COUNT] =
+        {"urgent", "log", "bulk", "", "large", "copy"};
     return names[class];
 }
 

@@ -188,7 +188,7 @@ TEST(one_write_is_bounded_and_the_rest_follows_by_itself)
     }
     fake_net_run(&w.net, WORLD_STEPS);
     check_events(node_of(&w, 2), "+1\n1 log (5242880)\n");
-    CHECK_EQ(largest, PEER_WRITE_BYTES_MAX);
+    CHECK(largest <= PEER_WRITE_BYTES_MAX && largest > PEER_WRITE_BYTES_MAX - 100);
     mem_free(big);
     world_destroy(&w);
 }

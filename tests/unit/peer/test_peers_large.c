@@ -138,8 +138,7 @@ TEST(large_messages_have_their_share)
     const char *large = strstr(events, "1 large (1048577)\n");
     CHECK(large != NULL);
     size_t before = (size_t)(large - events) / strlen("1 bulk (1048576)\n");
-    CHECK(before >= 3); /* most of each write is for the others, */
-    CHECK(before <= 5); /* but not all */
+    CHECK_EQ(before, 1);
     shared_unref(memory);
     shared_unref(flood);
     world_destroy(&w);
