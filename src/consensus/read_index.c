@@ -197,11 +197,29 @@ bool read_index_is_proof(const struct read_index_group *g, uint64_t sender)
     return agreeing > engine_config_voters(&config) / 2;
 }
 
+/*
+ * An answer counts for earlier requests too, so a sender needs only its last one for each round.
+ * A long round would otherwise collect a request from each turn of a busy follower.
+ */
+static void forget_earlier(struct read_index_group *g, uint64_t sender, uint64_t round)
+{
+    list_each(link, &g->waiting) {
+        struct question *q = container_of(link, struct question, link);
+        if (q->round == round && q->item.sender == sender) {
+            forget(g, q);
+            return;
+        }
+    }
+}
+
 static void keep(struct read_index_group *g,
                  uint64_t number,
                  const struct message_read_round_item *item,
                  uint64_t round)
 {
+    if (round != 0) {
+        forget_earlier(g, item->sender, round);
+    }
     if (g->waiting_count >= READ_INDEX_WAITING_MAX) {
         reached("consensus: too many questions wait for a round");
         return;

@@ -318,6 +318,8 @@ uint64_t replica_applied(const struct replica *r);
 uint64_t replica_ask_index(struct replica *r);
 /* Returns true if replica_ask_index would not return 0. */
 bool replica_can_ask_index(const struct replica *r);
+/* Returns 0 if the leader or its distance is unknown. */
+uint64_t replica_leader_round_trip_ms(const struct replica *r);
 /* Makes a follower hear of the next commits at once, instead of with the next append. */
 void replica_subscribe_to_commits(struct replica *r);
 /* Returns the highest index that an answer or a sync report has shown to be committed. */

@@ -23,6 +23,13 @@ uint64_t replica_ask_index(struct replica *r)
     return replica_can_ask_index(r) ? read_index_ask(r->read_index, &r->questions) : 0;
 }
 
+uint64_t replica_leader_round_trip_ms(const struct replica *r)
+{
+    uint32_t node = replica_node(replica_leader(r));
+    bool is_known = node != 0 && r->options.round_trip_ms != NULL;
+    return is_known ? r->options.round_trip_ms(r->options.network, node) : 0;
+}
+
 void replica_subscribe_to_commits(struct replica *r)
 {
     if (replica_can_ask_index(r)) {

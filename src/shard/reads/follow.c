@@ -12,13 +12,21 @@
 #include "base/level.h"
 #include "shard/reads/parts.h"
 
-/* Reads are refused if the leader does not supply a read index within this time. */
+/*
+ * Reads are refused if the leader does not supply a read index within this time, plus so many round
+ * trips. A learner's request takes one, and may wait for two read rounds.
+ */
 #define FOLLOW_ANSWER_MS 100u
-/* Reads are refused if the read index is not applied within this time, as on a slow disk. */
+#define FOLLOW_ANSWER_TRIPS 4u
+/*
+ * Reads are refused if the read index is not applied within this time, as on a slow disk, plus the
+ * round trips that it would take to ask the leader instead.
+ */
 #define FOLLOW_APPLY_MS 10u
-/* Reads are refused if a worker takes longer than this. */
+#define FOLLOW_APPLY_TRIPS 2u
+/* Reads are refused if a worker takes longer than this, plus the same round trips. */
 #define FOLLOW_BLOCKED_MS 500u
-/* After any of these timeouts, all reads go to the leader for this long. */
+/* After any of these timeouts, all reads go to the leader for this long, plus those too. */
 #define FOLLOW_PAUSE_MS 500u
 
 void shard_follow_refuse(struct shard *s)
@@ -40,11 +48,13 @@ static void on_time(struct shard *s)
 {
     struct follow *f = s->follow;
     uint64_t now_us = env_now_us(s->env);
-    if (is_late(&f->blocked, now_us, FOLLOW_BLOCKED_MS) ||
-        is_late(&f->waiting, now_us, FOLLOW_APPLY_MS) ||
-        is_late(&f->asking, now_us, FOLLOW_ANSWER_MS)) {
+    uint64_t answer_ms = FOLLOW_ANSWER_MS + env_patience_ms(s->env, 0, FOLLOW_ANSWER_TRIPS);
+    uint64_t detour_ms = FOLLOW_APPLY_TRIPS * replica_leader_round_trip_ms(s->replica);
+    if (is_late(&f->blocked, now_us, FOLLOW_BLOCKED_MS + detour_ms) ||
+        is_late(&f->waiting, now_us, FOLLOW_APPLY_MS + detour_ms) ||
+        is_late(&f->asking, now_us, answer_ms)) {
         reached("shard: a follower is too slow for reads");
-        f->resume_us = now_us + (uint64_t)FOLLOW_PAUSE_MS * 1000;
+        f->resume_us = now_us + (FOLLOW_PAUSE_MS + detour_ms) * 1000;
         shard_follow_refuse(s);
     } else if (!list_is_empty(&f->blocked) || !list_is_empty(&f->waiting) ||
                !list_is_empty(&f->asking)) {

@@ -434,8 +434,12 @@ TEST(waiting_questions_are_forgotten)
     r->config = voters(5);
     struct message_read_round_item items[] = {question_of(2, 0), question_of(3, 0)};
     for (unsigned i = 0; i < 2 * READ_INDEX_WAITING_MAX; i++) {
-        receive_question(&w, 2, i + 1, &items[0]);
+        r->round = 1 + i;
+        receive_question(&w, 2, 2 * i + 1, &items[0]);
+        receive_question(&w, 2, 2 * i + 2, &items[0]); /* It replaces the other of its round. */
+        CHECK_EQ(r->questions.waiting_count, MIN(i + 1, READ_INDEX_WAITING_MAX));
     }
+    r->round = 1;
     CHECK_EQ(r->questions.waiting_count, READ_INDEX_WAITING_MAX);
     read_index_disconnected(w.read_index, 3);
     CHECK_EQ(r->questions.waiting_count, READ_INDEX_WAITING_MAX);

@@ -40,6 +40,7 @@ struct replica {
     unsigned holds;        /* how often so far */
     uint64_t written_back; /* as the shard said last */
     uint64_t synced;
+    uint64_t round_trip_ms;
     enum status apply_status; /* of the last apply() that failed */
 };
 
@@ -95,6 +96,11 @@ uint64_t replica_commit_index(const struct replica *r)
 bool replica_can_ask_index(const struct replica *r)
 {
     return r->question > 0;
+}
+
+uint64_t replica_leader_round_trip_ms(const struct replica *r)
+{
+    return r->round_trip_ms;
 }
 
 uint64_t replica_ask_index(struct replica *r)

@@ -237,6 +237,22 @@ TEST(slow_follower_gives_up)
     }
 }
 
+TEST(a_far_follower_waits_for_longer)
+{
+    struct shard_world w;
+    struct ask a;
+    world_follow(&w);
+    w.replica.round_trip_ms = w.env.base.round_trip_ms = 400;
+    ask(&w, &a, "GET k");
+    fake_env_advance(&w.env, 1200);
+    told(&w, w.replica.index_applied + 1);
+    fake_env_advance(&w.env, 790);
+    CHECK(!a.is_done);
+    fake_env_advance(&w.env, 40);
+    check_verdict(&a, SHARD_REFUSED);
+    world_stop(&w);
+}
+
 /* It is the leader now: what it asked the old one about is refused, and asked here again. */
 TEST(follower_wins_an_election)
 {
