@@ -12,6 +12,7 @@
 #define NODE_LEAD_MS_MIN 2000u
 /* A stopping node waits at most this long for its heirs and for the other nodes. */
 #define NODE_HAND_OVER_MS 3000u
+#define NODE_HAND_OVER_TRIPS 20u
 /* A node that comes back serves for so long before it takes clients from the others. */
 #define NODE_SETTLE_MS 10000u
 /* Up to this many nodes, it costs little to tell everybody everything at once. */

@@ -39,7 +39,7 @@ static void set_master(const struct topology *t,
                        bool is_first_choice)
 {
     if (part->master == t->self || master == t->self) {
-        part->announced_until_us = t->now_us + TOPOLOGY_OVERLAP_US;
+        part->announced_until_us = t->now_us + TOPOLOGY_OVERLAP_US + t->news_us;
     }
     if (master != part->master || part->is_first_choice != is_first_choice) {
         part->master = master;
@@ -152,7 +152,8 @@ void topology_ranges(const struct topology *t, struct topology_ranges *out)
 uint32_t topology_redirect(const struct topology *t, uint16_t slot)
 {
     const struct topology_part *g = topology_part_of(t, slot);
-    bool is_settled = g->is_first_choice && t->now_us >= g->since_us + TOPOLOGY_SETTLED_US;
+    bool is_settled =
+        g->is_first_choice && t->now_us >= g->since_us + TOPOLOGY_SETTLED_US + t->news_us;
     return g->master != t->self && is_settled && spare_holder(t, slot) == 0 ? g->master : 0;
 }
 

@@ -62,6 +62,7 @@ struct topology {
     void *owner;
     /* An update sets these, calls topology_place for each group in order, and topology_finish. */
     uint64_t now_us;
+    uint64_t news_us; /* Other nodes may hear of a change so much later. It prolongs two waits. */
     uint32_t epoch;
     bool is_spread;       /* only with one group */
     const char *why_down; /* NULL unless clients should ask another node */

@@ -83,7 +83,8 @@ static void stop_input(struct front *f)
     env_timer_stop(f->env, &f->idle_timer);
     env_timer_stop(f->env, &f->stuck_timer);
     server_stop(f->server);
-    env_timer_start(f->env, &f->stop_timer, SERVER_STOP_LIMIT_MS);
+    uint64_t limit_ms = env_patience_ms(f->env, SERVER_STOP_LIMIT_MS, SERVER_STOP_LIMIT_TRIPS);
+    env_timer_start(f->env, &f->stop_timer, limit_ms);
 }
 
 static void stop_due(struct env_timer *timer)

@@ -13,6 +13,7 @@
 #include "gateway/session/server.h"
 
 #define SERVER_STOP_LIMIT_MS 5000u
+#define SERVER_STOP_LIMIT_TRIPS 24u
 /* A turn writes to, or closes, the sockets of at most this many connections. */
 #define SERVER_TURN_WRITES 64u
 /* Replies wait at most so many milliseconds, or longer turns, for the rest of their round. */

@@ -407,7 +407,6 @@ static void create_txn(struct node *node)
         .sequence_base = cluster_stamp(&node->cluster),
         .slots = &node->slots,
         .groups = node->groups,
-        .request_timeout_ms = node->options.config.request_timeout_ms,
         .level = &node->cluster.level,
         .scripts = &node->scripts,
         .script_time_ms = &node->settings.script_time_ms,

@@ -9,7 +9,8 @@
 #include "shard/upkeep/split.h"
 
 /* An empty child waits at most this long for its parent to catch up, and then takes a snapshot. */
-#define BIRTH_WAIT_US 10000000u
+#define BIRTH_WAIT_MS 10000u
+#define BIRTH_WAIT_TRIPS 40u
 
 static enum status decode_last(const struct omap *head, struct state_row *out_row)
 {
@@ -170,7 +171,8 @@ bool node_awaits_birth(struct node *node, uint32_t child)
     const struct map_group *row = &map->groups[child];
     const struct router_group *parent = &node->groups[row->parent];
     if (row->epoch > node->birth_wait.epoch) {
-        node->birth_wait = (struct birth_wait){row->epoch, env_now_us(node->env) + BIRTH_WAIT_US};
+        uint64_t wait_us = env_patience_ms(node->env, BIRTH_WAIT_MS, BIRTH_WAIT_TRIPS) * MS_US;
+        node->birth_wait = (struct birth_wait){row->epoch, env_now_us(node->env) + wait_us};
     }
     return parent->replica != NULL && replica_applied(parent->replica) > 0 &&
            shard_split_epoch(parent->shard) < row->epoch &&

@@ -7,6 +7,8 @@
 
 /* Redirects and key events go by a topology of at most this age. Questions renew it. */
 #define UPDATE_US ((uint64_t)100 * MS_US)
+/* All nodes hear of a new leader or map within so many round trips. */
+#define NEWS_TRIPS 2u
 
 _Static_assert(ADDRESS_BYTES == MAP_WORD_BYTES, "an endpoint fits");
 
@@ -32,6 +34,7 @@ static void update(struct topology *t)
 {
     const struct node *node = t->owner;
     t->now_us = env_now_us(node->env);
+    t->news_us = env_patience_ms(node->env, 0, NEWS_TRIPS) * MS_US;
     t->epoch = node->cluster.map->epoch;
     t->why_down = node_why_not_ready(node);
     t->is_spread = node->slots.group_count == 1 && node->cluster.level >= LEVEL_PIPELINES;

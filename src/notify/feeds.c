@@ -8,6 +8,7 @@
 
 /* Another source is asked after this many ticks without an answer. */
 #define ANSWER_TICKS 2u
+#define ANSWER_TRIPS 5u
 #define HEADER_BYTES_MAX 28u
 
 /* These numbers are on the wire, so only append to them. */
@@ -43,6 +44,11 @@ struct listener {
 static uint32_t group_of(const struct notify *n, const struct feed *f)
 {
     return (uint32_t)(f - n->feeds) + 1;
+}
+
+static uint64_t ticks_for(const struct notify *n, uint64_t floor_ticks, uint32_t trips)
+{
+    return env_patience_ms(n->options.env, floor_ticks * NOTIFY_TICK_MS, trips) / NOTIFY_TICK_MS;
 }
 
 static struct feed *feeds_end(struct notify *n)
@@ -256,7 +262,7 @@ static void tick_here(struct notify *n, struct feed *f)
     }
     f->applied = r.applied;
     f->stalled_ticks = is_following ? 0 : f->stalled_ticks + 1;
-    if (f->stalled_ticks < NOTIFY_STALL_TICKS) {
+    if (f->stalled_ticks < ticks_for(n, NOTIFY_STALL_TICKS, NOTIFY_STALL_TRIPS)) {
         return;
     }
     f->stalled_ticks = 0;
@@ -363,7 +369,8 @@ static void tick_sources(struct notify *n, struct feed *f)
 {
     f->failures = 0;
     for (struct source *s = f->sources; s < f->sources + FEED_SOURCES; s++) {
-        if (s->node != 0 && !s->is_started && ++s->unanswered_ticks >= ANSWER_TICKS) {
+        if (s->node != 0 && !s->is_started &&
+            ++s->unanswered_ticks >= ticks_for(n, ANSWER_TICKS, ANSWER_TRIPS)) {
             leave_source(n, f, s);
         }
     }
@@ -373,7 +380,7 @@ static void tick_elsewhere(struct notify *n, struct feed *f)
 {
     tick_sources(n, f);
     f->stalled_ticks = f->is_started ? 0 : f->stalled_ticks + 1;
-    if (f->stalled_ticks >= NOTIFY_STALL_TICKS) {
+    if (f->stalled_ticks >= ticks_for(n, NOTIFY_STALL_TICKS, NOTIFY_STALL_TRIPS)) {
         f->stalled_ticks = 0;
         changes_lose(&n->queue);
     }

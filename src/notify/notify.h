@@ -16,6 +16,7 @@
 #define NOTIFY_TICK_MS 500u
 /* A group that could not be followed for this many ticks counts as a gap. */
 #define NOTIFY_STALL_TICKS 10u
+#define NOTIFY_STALL_TRIPS 24u
 /* A follower with entries that it cannot apply yet asks this often whether they are committed. */
 #define NOTIFY_POLL_MS 2u
 /* This many attempts in a row to find a source name every replica of a group. */

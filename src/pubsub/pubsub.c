@@ -6,6 +6,8 @@
 
 /* The outbox is sent before the turn ends if it has grown this large. */
 #define OUTBOX_BYTES_MAX (256u * KIB)
+/* A majority gets at least so many round trips, in which a lost link can also come back. */
+#define TIMEOUT_TRIPS 16u
 
 /* These are the other nodes that are linked, or that have acknowledged something. */
 struct quorum {
@@ -157,7 +159,9 @@ static void finish_waiters(struct pubsub *p)
             mark_late(p, w->position);
         }
         bool is_in_time = is_settled(p, w);
-        if (!is_in_time && (waited_ms < p->options.timeout_ms || waited_ms < PUBSUB_LATE_MS)) {
+        if (!is_in_time &&
+            (waited_ms < env_patience_ms(p->options.env, p->options.timeout_ms, TIMEOUT_TRIPS) ||
+             waited_ms < PUBSUB_LATE_MS)) {
             return;
         }
         list_remove(&w->link);

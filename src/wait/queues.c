@@ -265,7 +265,8 @@ static void promise(struct waits *w, struct registration *r)
 {
     omap_remove(&r->queue->queued, ticket_key(r));
     r->queue->promised += r->wanted;
-    r->lapses_us = env_now_us(w->options.env) + (uint64_t)WAIT_PROMISE_MS * MS_US;
+    uint64_t promise_ms = env_patience_ms(w->options.env, WAIT_PROMISE_MS, WAIT_PROMISE_TRIPS);
+    r->lapses_us = env_now_us(w->options.env) + promise_ms * MS_US;
     list_remove(&r->link);
     list_append(&w->promises, &r->link);
     waits_wake_at(w, r->lapses_us);
@@ -397,7 +398,8 @@ void waits_set_term(struct waits *w, uint32_t group, uint64_t term)
     if (term == 0) {
         return;
     }
-    service->opens_us = env_now_us(w->options.env) + (uint64_t)WAIT_GATHER_MS * MS_US;
+    uint64_t gather_ms = env_patience_ms(w->options.env, WAIT_GATHER_MS, WAIT_ANSWER_TRIPS);
+    service->opens_us = env_now_us(w->options.env) + gather_ms * MS_US;
     waits_wake_at(w, service->opens_us);
     for (uint32_t node = 1; node <= w->channel.last; node++) {
         service->is_awaited[node] = channel_is_up(&w->channel, node);

@@ -170,7 +170,8 @@ static void pass_notice_on(struct waits *w, struct waiter *waiter)
         deadlines_remove(&w->delays, &waiter->delay);
         waiter->noticed(waiter);
     } else if (!waiter->delay.is_set) {
-        uint64_t due_us = env_now_us(w->options.env) + (uint64_t)WAIT_EARLIER_MS * MS_US;
+        uint64_t delay_ms = env_patience_ms(w->options.env, WAIT_EARLIER_MS, WAIT_ANSWER_TRIPS);
+        uint64_t due_us = env_now_us(w->options.env) + delay_ms * MS_US;
         deadlines_set(&w->delays, &waiter->delay, due_us, demands[0].id);
         waits_wake_at(w, due_us);
     }

@@ -15,10 +15,13 @@
 #define WAIT_NAME_BYTES_MAX (LIMIT_KEY_BYTES + 7u + LIMIT_STREAM_NAME_BYTES)
 /* What a notice has promised to a waiter goes to the next one after this time (WAIT-3). */
 #define WAIT_PROMISE_MS 500u
+#define WAIT_PROMISE_TRIPS 6u
 /* A new leader sends no notice for this long, unless all nodes have registered before (WAIT-4). */
 #define WAIT_GATHER_MS 200u
 /* A notice waits so long for the first answers about the waiter's earlier names. */
 #define WAIT_EARLIER_MS 50u
+/* Those two wait for an answer, and so for at least this many round trips. */
+#define WAIT_ANSWER_TRIPS 2u
 
 /* This is what a leader has under a name. */
 struct wait_available {

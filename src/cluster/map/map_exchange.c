@@ -11,7 +11,8 @@
 #include "cluster/internal.h"
 
 /* A node asks for a map at most this often, so that it does not get one from every other. */
-#define ASK_AGAIN_US (100u * 1000u)
+#define ASK_AGAIN_MS 100u
+#define ASK_AGAIN_TRIPS 2u
 #define PROGRESS_BYTES 34u
 
 /* ---- adopting -------------------------------------------------------------------------------- */
@@ -267,7 +268,8 @@ bool cluster_map_is_stale(struct cluster *c)
         }
     }
     uint64_t now_us = env_now_us(c->env);
-    if (best != 0 && (c->map_asked_us == 0 || now_us >= c->map_asked_us + ASK_AGAIN_US)) {
+    uint64_t again_us = env_patience_ms(c->env, ASK_AGAIN_MS, ASK_AGAIN_TRIPS) * MS_US;
+    if (best != 0 && (c->map_asked_us == 0 || now_us >= c->map_asked_us + again_us)) {
         c->map_asked_us = now_us;
         send_to(c, best, MAP_MESSAGE_ASK);
     }

@@ -19,6 +19,9 @@
 #include "cluster/members/members.h"
 #include "shard/upkeep/split.h"
 
+/* A plan is called off only after at least so many round trips, which hold several attempts. */
+#define PLAN_TRIPS 60u
+
 /* Returns the planned child's replica on this node, or NULL. */
 static const struct replica *child_of(const struct cluster *c, const struct map_group *plan)
 {
@@ -101,7 +104,7 @@ static void lead_parent(struct cluster *c, const struct map_group *plan)
         return;
     }
     struct split_order order = {.epoch = plan->epoch, .child = (uint16_t)c->map->group_count};
-    if (c->split_steps.age_ms > c->options.down_ms) {
+    if (c->split_steps.age_ms > env_patience_ms(c->env, c->options.down_ms, PLAN_TRIPS)) {
         shard_split(parent->shard, &order);
     } else if (replica_settled_config(parent->replica, &config) &&
                node_members_are_placed(&config,

@@ -2,6 +2,9 @@
 #include "base/assert.h"
 #include "cluster/internal.h"
 
+/* A node counts as silent after the election timeout, or after so many round trips. */
+#define SILENCE_TRIPS 3u
+
 static bool knows_stops(const struct cluster *c, uint32_t number)
 {
     return peers_level(c->peers, number) >= LEVEL_STOPS && c->options.level_newest >= LEVEL_STOPS;
@@ -39,7 +42,8 @@ bool cluster_permit_others(struct cluster *c)
 /* A node that needs this one keeps talking to it, so a silent one is not waited for. */
 static bool awaits_permission(const struct cluster *c)
 {
-    uint64_t patience_us = (uint64_t)c->options.election_timeout_ms * 1000;
+    uint64_t patience_us =
+        env_patience_ms(c->env, c->options.election_timeout_ms, SILENCE_TRIPS) * MS_US;
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
         uint64_t heard_us = peers_heard_us(c->peers, n);
         uint64_t since_us = MAX(heard_us, c->stop.asked_us);
@@ -54,7 +58,9 @@ static bool awaits_permission(const struct cluster *c)
 bool cluster_has_time_to_hand_over(const struct cluster *c)
 {
     return cluster_is_stopping(c) && c->has_started_groups &&
-           env_now_us(c->env) < c->stop.began_us + (uint64_t)NODE_HAND_OVER_MS * 1000;
+           env_now_us(c->env) <
+               c->stop.began_us +
+                   env_patience_ms(c->env, NODE_HAND_OVER_MS, NODE_HAND_OVER_TRIPS) * MS_US;
 }
 
 bool cluster_ask_to_close(struct cluster *c)

@@ -14,7 +14,8 @@
 #include "cluster/members/levels.h"
 
 /* Writes wait so long for LEVEL_TERM_FLOOR, which is less than the default request timeout. */
-#define FLOOR_WAIT_US (3000u * 1000u)
+#define FLOOR_WAIT_MS 3000u
+#define FLOOR_WAIT_TRIPS 12u
 
 void cluster_all_facts(const struct cluster *c, struct node_fact out_facts[LIMIT_NODES])
 {
@@ -220,7 +221,7 @@ bool cluster_awaits_floor(struct cluster *c)
     }
     uint64_t now_us = env_now_us(c->env);
     if (c->floor_due_us == 0) {
-        c->floor_due_us = now_us + FLOOR_WAIT_US;
+        c->floor_due_us = now_us + env_patience_ms(c->env, FLOOR_WAIT_MS, FLOOR_WAIT_TRIPS) * MS_US;
     }
     return now_us < c->floor_due_us;
 }

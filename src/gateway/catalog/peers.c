@@ -10,6 +10,7 @@
 
 /* A node that has not answered in this time counts as saying no. */
 #define ANSWER_MS 500u
+#define ANSWER_TRIPS 3u
 
 #define HEADER_BYTES 11u
 #define ANSWER_BYTES_MAX ((CUT_PIECE_CHUNKS + 1) * CUT_CHUNK_BYTES_MAX)
@@ -215,7 +216,8 @@ bool routine_ask_nodes(struct catalog_routine *routine,
     for (uint32_t node = 1; node <= c->channel.last && routine->answer.size == 0; node++) {
         routine->awaited += send_to(c, node, m) ? 1 : 0;
     }
-    bool goes_on = is_answered(routine) || routine_sleep(routine, ANSWER_MS);
+    uint64_t wait_ms = env_patience_ms(c->options.env, ANSWER_MS, ANSWER_TRIPS);
+    bool goes_on = is_answered(routine) || routine_sleep(routine, wait_ms);
     routine->correlation_id = 0;
     return goes_on;
 }

@@ -14,7 +14,8 @@
 /* Looking a user up takes as long as so many bytes of rules. */
 #define LOOKUP_BYTES 32u
 #define STEP_PAUSE_MS 1u
-#define READ_AWAITED_US 500000u
+#define READ_AWAITED_MS 500u
+#define READ_AWAITED_TRIPS 6u
 
 static int64_t known(const struct catalog *c)
 {
@@ -170,7 +171,8 @@ static bool tell_nodes(struct catalog_routine *routine, int64_t version)
 static bool await_nodes(struct catalog_routine *routine, int64_t version)
 {
     struct env *env = routine->catalog->options.env;
-    uint64_t until_us = env_now_us(env) + READ_AWAITED_US;
+    uint64_t until_us =
+        env_now_us(env) + env_patience_ms(env, READ_AWAITED_MS, READ_AWAITED_TRIPS) * MS_US;
     for (uint64_t pause_ms = 1; tell_nodes(routine, version); pause_ms *= 2) {
         if (!routine->has_yes || env_now_us(env) >= until_us) {
             return true;

@@ -12,6 +12,12 @@
 #define PRESET_PAUSE_MS 50u
 /* A connected node would have told by then that the level is confirmed, or that there are users. */
 #define NEWS_AWAITED_MS 1000u
+#define NEWS_AWAITED_TRIPS 6u
+
+static uint64_t news_awaited_ms(const struct catalog *c)
+{
+    return env_patience_ms(c->options.env, NEWS_AWAITED_MS, NEWS_AWAITED_TRIPS);
+}
 
 /* ---- telling other nodes --------------------------------------------------------------------- */
 
@@ -44,7 +50,7 @@ static bool has_silent_peer(const struct catalog *c)
     uint64_t now_us = env_now_us(c->options.env);
     for (uint32_t node = 1; node <= c->channel.last; node++) {
         if (channel_is_up(&c->channel, node) &&
-            now_us - c->connected_us[node] >= (uint64_t)NEWS_AWAITED_MS * MS_US) {
+            now_us - c->connected_us[node] >= news_awaited_ms(c) * MS_US) {
             return true;
         }
     }
@@ -57,7 +63,7 @@ static bool has_silent_peer(const struct catalog *c)
 static bool await_hashes(struct catalog_routine *routine)
 {
     for (uint32_t ms = 0; *routine->catalog->options.level < LEVEL_PAGES; ms += PRESET_PAUSE_MS) {
-        if (ms >= NEWS_AWAITED_MS || !routine_sleep(routine, PRESET_PAUSE_MS)) {
+        if (ms >= news_awaited_ms(routine->catalog) || !routine_sleep(routine, PRESET_PAUSE_MS)) {
             return false;
         }
     }

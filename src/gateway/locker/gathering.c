@@ -11,7 +11,8 @@
 /* A session has one lease in each group, and lists may name one more there that has ended. */
 #define PARTS_MAX (2u * LIMIT_GROUPS)
 /* Another gateway may have used a group of which this node hears only so much later. */
-#define PARKED_US_MAX ((uint64_t)5 * SECOND_US)
+#define PARKED_MS 5000u
+#define PARKED_TRIPS 16u
 /* A list asks at most so many groups at once. Each may answer with a MiB. */
 #define LIST_CALLS_MAX 16u
 
@@ -191,7 +192,8 @@ static void park(struct gathering *g)
     struct locker *l = g->operation.locker;
     uint64_t now_us = env_now_us(l->options.env);
     if (g->parked_until_us == 0) {
-        g->parked_until_us = now_us + PARKED_US_MAX;
+        g->parked_until_us =
+            now_us + env_patience_ms(l->options.env, PARKED_MS, PARKED_TRIPS) * MS_US;
     }
     if (now_us >= g->parked_until_us) {
         note_error(

@@ -12,7 +12,8 @@
 #include "protocol/resp_writer.h"
 
 /* Nodes that have just come back are connected within this time. */
-#define OUTAGE_WAIT_US ((uint64_t)2 * 1000 * 1000)
+#define OUTAGE_WAIT_MS 2000u
+#define OUTAGE_WAIT_TRIPS 8u
 
 static struct bytes rights_of(const struct session *session)
 {
@@ -50,7 +51,8 @@ static bool has_waited_enough(const struct session *session, const struct comman
     bool asks_for_state = command_container_role(command) == ROLE_OF_OPERATORS;
     return s->missing != NULL && (asks_for_state || (command->flags & COMMAND_NO_AUTH) != 0) &&
            session->deadline.is_set &&
-           env_now_us(s->env) - session->deadline.set_us >= OUTAGE_WAIT_US;
+           env_now_us(s->env) - session->deadline.set_us >=
+               env_patience_ms(s->env, OUTAGE_WAIT_MS, OUTAGE_WAIT_TRIPS) * MS_US;
 }
 
 static void refuse_without_users(const struct server *s, struct buf *reply)

@@ -12,7 +12,8 @@
 #include "protocol/resp_writer.h"
 
 /* A node has learned the level within this time after its start, unless others are down. */
-#define YOUNG_US ((uint64_t)3 * SECOND_US)
+#define YOUNG_MS 3000u
+#define YOUNG_TRIPS 16u
 
 /* The timer keeps running, so a command that has to wait again keeps its deadline. */
 static void try_all_again(struct server *s)
@@ -136,7 +137,8 @@ enum admission session_await_time(struct session *session,
 static bool is_early_script(const struct server *s, const struct command *command)
 {
     return s->level < s->level_possible && (command->flags & COMMAND_SCRIPT) != 0 &&
-           env_now_us(s->env) - s->started_us < YOUNG_US;
+           env_now_us(s->env) - s->started_us <
+               env_patience_ms(s->env, YOUNG_MS, YOUNG_TRIPS) * MS_US;
 }
 
 bool session_level_awaits(struct session *session, const struct command *command, bool listens)

@@ -18,6 +18,9 @@
 /* The random back-off between attempts has an upper bound that doubles within this range. */
 #define TXN_PAUSE_MS_MIN 2u
 #define TXN_PAUSE_MS_MAX 128u
+/* At a distance, that range goes from this fraction of a round trip to so many. */
+#define TXN_PAUSE_TRIP_PART 8u
+#define TXN_PAUSE_TRIPS_MAX 2u
 /* The delay before a failed internal command is resent doubles within this range. */
 #define TXN_AGAIN_MS_MIN 20u
 #define TXN_AGAIN_MS_MAX 1000u
@@ -276,6 +279,7 @@ struct txn {
     uint32_t writer; /* of the client's pipeline */
     uint16_t pass;   /* likewise */
     struct router_request barrier;
+    uint64_t failed_us; /* when the last attempt has failed */
     struct txn_due pause;
     void (*after_pause)(struct txn *t);
     struct txn_attempt *attempt;  /* Invariant: set while it votes, and before only if large. */
@@ -363,6 +367,11 @@ struct txn_manager {
 static inline bool txn_has_level(const struct txn_manager *m, enum level level)
 {
     return m->options.level != NULL && *m->options.level >= (uint32_t)level;
+}
+
+static inline uint64_t txn_timeout_ms(const struct txn_manager *m)
+{
+    return router_request_timeout_ms(m->router);
 }
 
 static inline uint32_t txn_group_count(const struct txn_manager *m)

@@ -339,9 +339,9 @@ static void answer_valid(struct txn *t)
  */
 static void sequence_if_slow(struct txn *t)
 {
-    uint64_t timeout_us = (uint64_t)t->m->options.request_timeout_ms * MS_US;
-    uint64_t began_us = t->timeout.deadline.due_us - timeout_us - TXN_GRACE_MS * MS_US;
-    if (env_now_us(t->m->env) >= began_us + timeout_us / SLOW_DIVISOR && !t->is_carrier &&
+    uint64_t timeout_us = txn_timeout_ms(t->m) * MS_US;
+    uint64_t rest_us = timeout_us - timeout_us / SLOW_DIVISOR + TXN_GRACE_MS * MS_US;
+    if (env_now_us(t->m->env) + rest_us >= t->timeout.deadline.due_us && !t->is_carrier &&
         txn_may_sequence(t)) {
         t->failed_validations = TXN_READS_MAX;
         t->conflicts = MAX(t->conflicts, TXN_CONFLICTS_MAX);

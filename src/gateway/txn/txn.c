@@ -67,9 +67,6 @@ struct txn_manager *txn_create(struct env *env,
     m->router = router;
     m->stats = stats;
     m->options = *options;
-    if (m->options.request_timeout_ms == 0) {
-        m->options.request_timeout_ms = ROUTER_REQUEST_TIMEOUT_MS_DEFAULT;
-    }
     m->sequence_last = options->sequence_base;
     m->timer.cb = on_timer;
     m->window = window_create();
@@ -442,7 +439,7 @@ void txn_stop_waiting(struct txn *t)
 
 static void set_deadline(struct txn *t)
 {
-    uint64_t timeout_ms = (uint64_t)t->m->options.request_timeout_ms + TXN_GRACE_MS;
+    uint64_t timeout_ms = txn_timeout_ms(t->m) + TXN_GRACE_MS;
     txn_due_set(t->m, &t->timeout, deadline_passed, timeout_ms);
 }
 
@@ -492,12 +489,29 @@ static bool goes_in_line(const struct txn *t)
     return t->conflicts == TXN_CONFLICTS_MAX && t->plan.way != TXN_WAY_GATEWAY;
 }
 
+/*
+ * Two attempts get out of step only by a pause that is a fair part of their length. That length is
+ * measured, so that a far node does not prolong the pauses of those that do without it.
+ */
+static uint64_t back_off_ms(struct txn *t)
+{
+    struct env *env = t->m->env;
+    uint64_t now_us = env_now_us(env);
+    uint64_t took_ms = t->attempts > 0 ? (now_us - t->failed_us) / MS_US : 0;
+    uint32_t trip_ms = (uint32_t)MIN(took_ms, env->round_trip_ms);
+    t->failed_us = now_us;
+    return txn_delay_ms(t->m,
+                        t->attempts,
+                        MAX(TXN_PAUSE_MS_MIN, trip_ms / TXN_PAUSE_TRIP_PART),
+                        MAX(TXN_PAUSE_MS_MAX, trip_ms * TXN_PAUSE_TRIPS_MAX));
+}
+
 void txn_again(struct txn *t)
 {
     if (t->is_carrier && t->reads_busy > 0 && txn_is_dropped(t)) {
         return; /* A new plan would free the CHECKs of txn_stop_waiting, which are in flight. */
     }
-    uint64_t pause_ms = txn_delay_ms(t->m, t->attempts, TXN_PAUSE_MS_MIN, TXN_PAUSE_MS_MAX);
+    uint64_t pause_ms = back_off_ms(t);
     bool needs_plan = txn_needs_plan(t); /* That is no sign of busy keys. */
     txn_large_give_up(t);
     if (!needs_plan) {

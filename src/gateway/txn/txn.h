@@ -22,11 +22,14 @@
 #define TXN_CONFLICTS_MAX 1u
 /* A transaction is recovered once it has been prepared for this long in a group led here. */
 #define TXN_RECOVERY_MS 500u
+/* If its coordinator is alive, a successor waits at least this many round trips for it. */
+#define TXN_RECOVERY_TRIPS 4u
 /*
  * Recovery waits this long instead while the coordinator is known to be alive, because the
  * transaction may be in the lock queue of another group (TXN-16).
  */
 #define TXN_RECOVERY_HEARD_MS 5000u
+#define TXN_RECOVERY_HEARD_TRIPS 40u
 
 struct census;
 struct txn_manager;
@@ -38,7 +41,6 @@ struct txn_options {
     uint64_t sequence_base; /* Sequences, and the serials of extents, lie above it (DUP-1). */
     const struct slot_table *slots;    /* borrowed for the manager's lifetime */
     const struct router_group *groups; /* borrowed likewise */
-    uint32_t request_timeout_ms;
     /* This is borrowed. It is the level that all nodes have confirmed; NULL means the first. */
     const uint32_t *level;
     struct scripts *scripts; /* borrowed; NULL if no script is ever submitted */

@@ -7,6 +7,7 @@
 #define LOOK_MS 10u
 /* Events wait so long for the next leader of the only group, so that clients move only once. */
 #define ELECTION_MS 1000u
+#define ELECTION_TRIPS 12u
 #define HAND_OVER_MS (SERVER_GRACE_MS / 2)
 
 #define DOWN_CHANNEL "+sdown"
@@ -135,7 +136,9 @@ void sentinel_flush(struct sentinel *s)
         return;
     }
     struct change change = {.sentinel = s};
-    uint64_t patience_ms = c->state == NODE_STATE_RUNNING ? ELECTION_MS : HAND_OVER_MS;
+    uint64_t patience_ms = c->state == NODE_STATE_RUNNING
+                               ? env_patience_ms(c->env, ELECTION_MS, ELECTION_TRIPS)
+                               : HAND_OVER_MS;
     sentinel_rank(c, &change.ranking);
     s->looked_us = now_us;
     if (!change.ranking.awaits_leader) {

@@ -14,6 +14,8 @@
 #define TICK_US ((uint64_t)250 * MS_US)
 /* A longer delay of the timer, or a longer time without an applied entry, is a stall. */
 #define STALL_US ((uint64_t)50 * MS_US)
+/* At a distance, an entry waits for up to so many round trips although nothing stands still. */
+#define COMMIT_TRIPS 2u
 /* One tick looks at this many leases. */
 #define TICK_LEASES_MAX 512u
 /* An END that the disks or the lock queue have no room for is tried again after this time. */
@@ -130,7 +132,8 @@ static uint64_t apply_stall_us(struct shard *s, uint64_t now_us)
     w->stuck_us = is_stuck ? w->stuck_us + (now_us - w->ticked_us) : 0;
     w->applied = applied;
     w->had_pending = replica_last_index(s->replica) > applied;
-    return w->stuck_us > STALL_US ? now_us - w->ticked_us : 0;
+    uint64_t usual_us = STALL_US + env_patience_ms(s->env, 0, COMMIT_TRIPS) * MS_US;
+    return w->stuck_us > usual_us ? now_us - w->ticked_us : 0;
 }
 
 static void on_tick(struct shard *s)
@@ -142,7 +145,7 @@ static void on_tick(struct shard *s)
     uint64_t stuck_us = apply_stall_us(s, now_us);
     /* After a stall the sockets get a turn first, but a loop that is always late must end leases.
      */
-    bool waits = stuck_us > 0 || (late_us > 0 && !w->was_late);
+    bool waits = w->stuck_us > STALL_US || (late_us > 0 && !w->was_late);
     w->stood_us += MAX(stuck_us, late_us);
     w->was_late = late_us > 0;
     w->ticked_us = now_us;

@@ -17,6 +17,8 @@
 /* Joined requests wait for this fraction of the request timeout, which is checked so often. */
 #define PATIENCE_DIVISOR 8u
 #define PATIENCE_TICK_MS 50u
+/* That timeout is at least so many round trips. */
+#define TIMEOUT_TRIPS 32u
 
 static struct script_job *job_of(struct list *link)
 {
@@ -189,7 +191,8 @@ static struct script_job *job_create(struct shard *s, const struct request_id *i
 {
     struct script_queue *q = s->script_queue;
     struct script_job *job = mem_alloc_zero(sizeof *job);
-    uint64_t timeout_ms = 2 * (uint64_t)s->options.scripts->time_limit_ms;
+    uint64_t timeout_ms =
+        env_patience_ms(s->env, 2 * (uint64_t)s->options.scripts->time_limit_ms, TIMEOUT_TRIPS);
     list_append(&q->unindexed, &job->unindexed_link);
     job->shard = s;
     job->id = *id;

@@ -16,6 +16,7 @@
 
 /* A cut waits so long for a large transaction, so that it also gets between two in a row. */
 #define WAIT_MS 2000u
+#define WAIT_TRIPS 12u
 
 static bool is_current(const struct cut_hold *h, const struct txn_id *id)
 {
@@ -53,7 +54,7 @@ static void on_time_up(struct shard *s)
     }
 }
 
-static void enter(struct shard *s, enum cut_phase phase, uint32_t duration_ms)
+static void enter(struct shard *s, enum cut_phase phase, uint64_t duration_ms)
 {
     s->cut->phase = phase;
     shard_timer_start(s, &s->cut->timer, on_time_up, duration_ms);
@@ -73,7 +74,7 @@ void cut_hold_submit(struct shard *s, const struct command *command)
     }
     s->cut->id = work.id;
     s->cut->hold_ms = work.hold_ms;
-    enter(s, CUT_WAITS, WAIT_MS);
+    enter(s, CUT_WAITS, env_patience_ms(s->env, WAIT_MS, WAIT_TRIPS));
     cut_hold_update(s);
 }
 

@@ -31,6 +31,7 @@
  * clock cannot jump the queue.
  */
 #define LINE_MS 1000u
+#define LINE_TRIPS 16u
 /* Reservations are checked for their age at this interval. */
 #define LAPSE_TICK_MS (RESERVATION_MS / 4u)
 
@@ -121,10 +122,7 @@ static bool reserve_key(void *ctx, uint8_t database, struct bytes key, bool is_w
     const struct reserving *r = ctx;
     struct lock_queue *h = r->shard->lock_queue;
     (void)is_written;
-    reservations_add(&h->reserved,
-                     key_name(&h->name, database, key),
-                     r->node,
-                     env_now_us(r->shard->env));
+    reservations_add(&h->reserved, key_name(&h->name, database, key), r->node, r->shard->env);
     return true;
 }
 
@@ -493,7 +491,8 @@ static uint64_t age_of(struct shard *s, const struct command *command)
     }
     struct txn_work work = shard_work_in(s->args.list[1]);
     uint64_t wall_ms = env_time_ms(s->env);
-    uint64_t oldest_ms = wall_ms > LINE_MS ? wall_ms - LINE_MS : 1;
+    uint64_t line_ms = env_patience_ms(s->env, LINE_MS, LINE_TRIPS);
+    uint64_t oldest_ms = wall_ms > line_ms ? wall_ms - line_ms : 1;
     return MAX(work.time_ms, oldest_ms);
 }
 

@@ -1,5 +1,7 @@
 #include "shard/txn/reservations.h"
 
+#include "base/units.h"
+
 struct reservation {
     uint64_t node;
     uint64_t end_us;
@@ -24,12 +26,17 @@ void reservations_clear(struct reservations *r)
     omap_deinit(&r->bans);
 }
 
-void reservations_add(struct reservations *r, struct bytes name, uint32_t node, uint64_t now_us)
+static uint64_t end_us_from_now(struct env *env)
+{
+    return env_now_us(env) + env_patience_ms(env, RESERVATION_MS, RESERVATION_TRIPS) * MS_US;
+}
+
+void reservations_add(struct reservations *r, struct bytes name, uint32_t node, struct env *env)
 {
     struct omap_item ban;
     if (!omap_get(&r->bans, bytes_of(&node, sizeof node), &ban) ||
-        reservation_of(&ban).end_us <= now_us) {
-        put_reservation(&r->names, name, node, now_us + (uint64_t)RESERVATION_MS * 1000);
+        reservation_of(&ban).end_us <= env_now_us(env)) {
+        put_reservation(&r->names, name, node, end_us_from_now(env));
     }
 }
 

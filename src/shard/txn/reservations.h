@@ -7,9 +7,11 @@
 #define SHARD_TXN_RESERVATIONS_H
 
 #include "base/omap.h"
+#include "env/env.h"
 
 /* A reservation lapses after this time without its PREPARE. */
 #define RESERVATION_MS 200u
+#define RESERVATION_TRIPS 8u
 /* Its node then gets none for this long: if it is dead, more of its requests may be in the queue.
  */
 #define RESERVATION_BAN_MS 500u
@@ -23,7 +25,7 @@ struct reservations {
 /* Forgets everything and frees the memory. */
 void reservations_clear(struct reservations *r);
 /* Reserves a free name, unless the node is banned. */
-void reservations_add(struct reservations *r, struct bytes name, uint32_t node, uint64_t now_us);
+void reservations_add(struct reservations *r, struct bytes name, uint32_t node, struct env *env);
 /* Frees a name if this node has reserved it. Returns false otherwise. */
 bool reservations_release(struct reservations *r, struct bytes name, uint32_t node);
 /* Frees the names whose time is up. Returns true if there were any. */

@@ -16,7 +16,8 @@
 /* Chores that cannot go on, for lack of space or because of a lock, are tried at this interval. */
 #define SLOW_TICK_MS 100u
 /* A round of a sweep waits at most this long for a moment without reservations (STREAM-5). */
-#define PATIENCE_US 1000000u
+#define PATIENCE_MS 1000u
+#define PATIENCE_TRIPS 12u
 /* An entry has at most this many rounds of chores for each database, and for so many pages. */
 #define ENTRY_ROUNDS 256u
 #define ENTRY_PAGES 4096u
@@ -146,7 +147,7 @@ static bool would_spoil_a_run(struct shard *s)
     struct chores *c = s->chores;
     uint64_t now_us = env_now_us(s->env);
     if (c->patient_until_us == 0) {
-        c->patient_until_us = now_us + PATIENCE_US;
+        c->patient_until_us = now_us + env_patience_ms(s->env, PATIENCE_MS, PATIENCE_TRIPS) * MS_US;
         c->ticket = s->script_ticket;
     }
     bool is_reserved = lock_queue_has_reservations(s) && now_us < c->patient_until_us;

@@ -14,7 +14,8 @@
 /* A clock beyond the year 2109 is taken to be wrong, so that tokens stay far below 2^53. */
 #define COUNTED_MS_MAX (UINT64_C(1) << 42)
 /* A new group's leader refuses writes for at most this long while the level is being confirmed. */
-#define LEVEL_WAIT_US 1000000u
+#define LEVEL_WAIT_MS 1000u
+#define LEVEL_WAIT_TRIPS 6u
 
 /* ---- raising --------------------------------------------------------------------------------- */
 
@@ -59,7 +60,9 @@ bool shard_awaits_level(const struct shard *s)
         return true;
     }
     return s->state.operations == 0 && s->raise.level < LEVEL_LOCKS && o->expects_level != NULL &&
-           o->expects_level(o->owner) && env_now_us(s->env) - s->led_since_us < LEVEL_WAIT_US;
+           o->expects_level(o->owner) &&
+           env_now_us(s->env) - s->led_since_us <
+               env_patience_ms(s->env, LEVEL_WAIT_MS, LEVEL_WAIT_TRIPS) * MS_US;
 }
 
 enum status shard_level_validate(const struct shard *s, struct bytes argument)

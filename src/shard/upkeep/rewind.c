@@ -36,7 +36,9 @@ void shard_watch_time(struct shard *s, uint64_t time_ms)
         r->since_us = now_us;
     }
     r->is_wanted = true;
-    r->holds_writes = (now_us - r->since_us) % SHARD_REWIND_PERIOD_US < SHARD_REWIND_HOLD_US;
+    uint64_t hold_ms =
+        env_patience_ms(s->env, SHARD_REWIND_HOLD_US / MS_US, SHARD_REWIND_HOLD_TRIPS);
+    r->holds_writes = (now_us - r->since_us) % SHARD_REWIND_PERIOD_US < hold_ms * MS_US;
 }
 
 enum rewind_step shard_rewind_step(struct shard *s)

@@ -10,9 +10,10 @@
 
 #define ORDER_BYTES 16u
 /* An attempt holds requests back for at most this long, and then lets them pass for as long. */
-#define HOLD_US 500000u
-/* A chore that outlasts an attempt is a long one, so writes then pass for longer. */
-#define CHORE_PAUSE_US (6u * HOLD_US)
+#define HOLD_MS 500u
+#define HOLD_TRIPS 6u
+/* A chore that outlasts an attempt is a long one, so writes then pass for so many holds. */
+#define CHORE_PAUSE_HOLDS 6u
 /* No attempt begins while more pages wait for their removal, as it would hold writes for long. */
 #define GARBAGE_PAGES_MAX 16384u
 /* Leases move in one turn, at about 10 µs each. Many more would cost the nodes an election. */
@@ -57,6 +58,11 @@ bool shard_is_splitting(const struct shard *s)
 
 /* ---- proposing ------------------------------------------------------------------------------- */
 
+static uint64_t hold_us(const struct shard *s)
+{
+    return env_patience_ms(s->env, HOLD_MS, HOLD_TRIPS) * MS_US;
+}
+
 static void propose(struct shard *s, const struct split_order *order)
 {
     uint8_t argument[ORDER_BYTES];
@@ -81,7 +87,7 @@ void shard_split(struct shard *s, const struct split_order *order)
         propose(s, order);
         return;
     }
-    a->until_us = now_us + HOLD_US;
+    a->until_us = now_us + hold_us(s);
     if (is_divisible(s, order->border) && shard_page_counts(s).garbage <= GARBAGE_PAGES_MAX &&
         lock_table_rows(s->state.locks) - shard_lock_counts(s).zk_sessions <= LEASES_MAX) {
         /* An earlier SPLIT of this plan has failed because a write before it left a chore. */
@@ -116,7 +122,8 @@ void shard_split_flush(struct shard *s)
         a->until_us = 0;
     } else if (now_us >= a->until_us) {
         reached("split: the group has not come to rest");
-        a->until_us = now_us + (shard_page_counts(s).chores > 0 ? CHORE_PAUSE_US : HOLD_US);
+        a->until_us =
+            now_us + (shard_page_counts(s).chores > 0 ? CHORE_PAUSE_HOLDS : 1) * hold_us(s);
     } else {
         return;
     }

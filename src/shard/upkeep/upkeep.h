@@ -28,6 +28,7 @@ uint64_t shard_expire_fields(struct shard *s, uint8_t database, struct bytes key
 #define SHARD_REWIND_MS (2u * SHARD_CLOCK_AHEAD_MS)
 /* While a rewind is wanted, clients' writes wait for it during the first part of each period. */
 #define SHARD_REWIND_HOLD_US 2000000u
+#define SHARD_REWIND_HOLD_TRIPS 8u
 #define SHARD_REWIND_PERIOD_US 20000000u
 
 /* This is all zero unless the node leads, and group time is ahead. */

@@ -305,7 +305,6 @@ static inline void start(void)
         .start_number = 1,
         .slots = &gw->slots,
         .groups = gw->places,
-        .request_timeout_ms = TIMEOUT_MS,
         .level = &gw->level,
         .scripts = &gw->scripts,
     };

@@ -273,7 +273,6 @@ static void start_node(struct world *w, uint32_t number)
         .start_number = n->start_number,
         .slots = found_slots(GROUPS),
         .groups = n->groups,
-        .request_timeout_ms = TIMEOUT_MS,
     };
     n->m = txn_create(&w->env.base, &n->router, &w->stats, &options);
 }

@@ -226,6 +226,12 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
     return node != 0 && start_number == 0; /* nobody: recovery is what is tested */
 }
 
+uint32_t router_request_timeout_ms(const struct router *r)
+{
+    (void)r;
+    return TIMEOUT_MS;
+}
+
 bool shard_txn_is_awaited(struct shard *s, const struct txn_id *id)
 {
     (void)s;

@@ -106,6 +106,12 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
     return node == the_world->heard;
 }
 
+uint32_t router_request_timeout_ms(const struct router *r)
+{
+    (void)r;
+    return TIMEOUT_MS;
+}
+
 bool shard_txn_is_awaited(struct shard *s, const struct txn_id *id)
 {
     (void)s;
@@ -362,7 +368,6 @@ static inline void world_start_as(struct world *w, uint32_t start_number)
         .start_number = start_number,
         .slots = found_slots(GROUPS),
         .groups = w->groups,
-        .request_timeout_ms = TIMEOUT_MS,
     };
     w->m = txn_create(&w->env.base, &w->router, &w->stats, &options);
 }

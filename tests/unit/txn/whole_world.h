@@ -343,6 +343,12 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
            w->gateways[node].start_number == start_number;
 }
 
+uint32_t router_request_timeout_ms(const struct router *r)
+{
+    (void)r;
+    return TIMEOUT_MS;
+}
+
 bool router_is_heard(const struct router *r, uint32_t group)
 {
     return router_is_steady(r, group);
@@ -605,7 +611,6 @@ static inline void gateway_start(struct world *w, uint32_t number)
         .start_number = g->start_number,
         .slots = found_slots(GROUPS),
         .groups = g->groups,
-        .request_timeout_ms = TIMEOUT_MS,
     };
     g->m = txn_create(&w->env.base, &g->router, &w->stats, &options);
 }

@@ -24,6 +24,7 @@
 #define BUCKETS 16384u
 /* Later combinations wait at most so long for a running one, which may be stuck on another key. */
 #define HOLD_MS 200u
+#define HOLD_TRIPS 4u
 #define SEQUENCED_HOLDS 3u /* A sequenced one gets that time for each of its rounds. */
 /* A large one gets more time. On a busy node, starting the next would only slow it down further. */
 #define HELD_KEYS_PER_MS 2u
@@ -146,7 +147,7 @@ static void on_hold_end(struct txn_due *due)
     const struct txn *t = c->lone != NULL ? c->lone : c->request.txn;
     /* If the next began now, both would stay half as large, and cost as many entries each. */
     if (t->attempt != NULL && txn_is_sequenced(t->attempt) && ++c->holds < SEQUENCED_HOLDS) {
-        txn_due_set(t->m, due, on_hold_end, HOLD_MS);
+        txn_due_set(t->m, due, on_hold_end, env_patience_ms(t->m->env, HOLD_MS, HOLD_TRIPS));
         return;
     }
     reached("combine: others stop waiting for a slow combination");
@@ -189,7 +190,7 @@ static uint64_t back_off_until_us(const struct txn_manager *m, uint64_t least_ms
 {
     uint64_t now_us = env_now_us(m->env);
     uint64_t rest_us = least_ms * MS_US + REST_FACTOR * (now_us - since_us);
-    uint64_t most_us = (uint64_t)m->options.request_timeout_ms * MS_US;
+    uint64_t most_us = txn_timeout_ms(m) * MS_US;
     return now_us + MIN(rest_us, most_us);
 }
 
@@ -296,7 +297,7 @@ static bool has_departed(const struct combination *c)
 static bool is_timed_out(const struct combination *c)
 {
     const struct txn_manager *m = c->combiner->m;
-    return (env_now_us(m->env) - c->since_us) / MS_US >= m->options.request_timeout_ms;
+    return (env_now_us(m->env) - c->since_us) / MS_US >= txn_timeout_ms(m);
 }
 
 /*
@@ -441,7 +442,7 @@ static void set_overdue(struct combination *c)
 {
     struct txn_manager *m = c->combiner->m;
     c->combined = m->counts.combined;
-    txn_due_set(m, &c->overdue, on_overdue, m->options.request_timeout_ms / OVERDUE_DIVISOR);
+    txn_due_set(m, &c->overdue, on_overdue, txn_timeout_ms(m) / OVERDUE_DIVISOR);
 }
 
 static void run(struct combination *c)
@@ -462,7 +463,8 @@ static void run(struct combination *c)
     }
     c->is_holding = true;
     c->run_us = now_us;
-    txn_due_set(m, &c->hold_end, on_hold_end, HOLD_MS + c->size.keys / HELD_KEYS_PER_MS);
+    uint64_t hold_ms = env_patience_ms(m->env, HOLD_MS, HOLD_TRIPS);
+    txn_due_set(m, &c->hold_end, on_hold_end, hold_ms + c->size.keys / HELD_KEYS_PER_MS);
     set_overdue(c);
     /* The COMMITs that free its keys go first, so that they share an entry with its PREPAREs. */
     txn_commit_all(m);

@@ -40,9 +40,12 @@ static bool is_overdue(const struct search *s, const struct txn_id *id, uint64_t
     if (s->now_us < since_us + TXN_RECOVERY_MS * MS_US) {
         return false;
     }
-    return s->now_us >= since_us + TXN_RECOVERY_HEARD_MS * MS_US ||
+    const struct env *env = s->m->env;
+    uint64_t age_ms = (s->now_us - since_us) / MS_US;
+    return age_ms >= env_patience_ms(env, TXN_RECOVERY_HEARD_MS, TXN_RECOVERY_HEARD_TRIPS) ||
            !router_is_alive(s->m->router, id->node, id->start_number) ||
-           shard_txn_is_awaited(s->m->options.groups[s->group].shard, id);
+           (age_ms >= env_patience_ms(env, TXN_RECOVERY_MS, TXN_RECOVERY_TRIPS) &&
+            shard_txn_is_awaited(s->m->options.groups[s->group].shard, id));
 }
 
 /* The coordinator may have learned of a split before this node. Participants are sorted. */

@@ -115,7 +115,7 @@ static void grant(struct credit *c)
     list_remove(&c->link);
     c->waiter = NULL;
     c->queue->granted += c->bytes;
-    txn_due_set(c->m, &c->lapse, on_lapse, c->m->options.request_timeout_ms / WINDOW_LAPSE_DIVISOR);
+    txn_due_set(c->m, &c->lapse, on_lapse, txn_timeout_ms(c->m) / WINDOW_LAPSE_DIVISOR);
 }
 
 static void serve(struct credit_queue *q)
