@@ -47,16 +47,22 @@ static uint32_t source(void *owner, uint32_t group, uint32_t attempt)
     return 2;
 }
 
-static bool has_room(void *owner, uint32_t node, bool is_late)
+static bool has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)owner;
     (void)node;
     (void)is_late;
     return true;
 }
 
-static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static void send_to(void *owner,
+                    uint32_t node,
+                    enum peer_class class,
+                    struct bytes head,
+                    struct bytes body)
 {
+    (void)class;
     (void)owner;
     (void)body;
     ensure(node == 2 && head.size > 1);

@@ -40,8 +40,9 @@ static uint64_t now_us(struct env *env)
     return 1;
 }
 
-static bool has_room(void *owner, uint32_t node, bool is_late)
+static bool has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)owner;
     (void)node;
     (void)is_late;
@@ -49,8 +50,13 @@ static bool has_room(void *owner, uint32_t node, bool is_late)
 }
 
 /* Whatever this node has been told, it says only what another can read. */
-static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static void send_to(void *owner,
+                    uint32_t node,
+                    enum peer_class class,
+                    struct bytes head,
+                    struct bytes body)
 {
+    (void)class;
     struct pubsub_record record;
     (void)owner;
     (void)node;

@@ -19,16 +19,22 @@ static void start_timer(struct env *env, struct env_timer *timer, uint64_t delay
     (void)delay_ms;
 }
 
-static bool has_room(void *owner, uint32_t node, bool is_late)
+static bool has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)owner;
     (void)node;
     (void)is_late;
     return true;
 }
 
-static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static void send_to(void *owner,
+                    uint32_t node,
+                    enum peer_class class,
+                    struct bytes head,
+                    struct bytes body)
 {
+    (void)class;
     ensure(node == 2 && body.size == 0);
     buf_append_bytes(owner, head);
 }

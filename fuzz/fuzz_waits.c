@@ -35,16 +35,22 @@ static struct wait_available available_of(void *owner, uint32_t group, struct by
         struct wait_available){bits & 3u, (bits & 4u) != 0, (bits & 8u) != 0, (bits & 16u) != 0};
 }
 
-static bool has_room(void *owner, uint32_t node, bool is_late)
+static bool has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)owner;
     (void)node;
     (void)is_late;
     return true;
 }
 
-static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static void send_to(void *owner,
+                    uint32_t node,
+                    enum peer_class class,
+                    struct bytes head,
+                    struct bytes body)
 {
+    (void)class;
     (void)owner;
     (void)body;
     ensure(node == 2 && head.size > 1);

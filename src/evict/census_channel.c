@@ -237,6 +237,7 @@ struct census_channel *census_channel_create(struct env *env,
 {
     static const struct channel_protocol protocol = {
         .kind = MESSAGE_CENSUS,
+        .class = PEER_NEWS,
         .level = LEVEL_EVICTION,
         .disconnected = on_disconnected,
         .received = on_received,

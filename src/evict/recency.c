@@ -426,6 +426,7 @@ struct recency *recency_create(const struct recency_options *options)
 {
     static const struct channel_protocol protocol = {
         .kind = MESSAGE_USES,
+        .class = PEER_BULK,
         .level = LEVEL_EVICTION,
         .connected = on_connected,
         .received = on_received,

@@ -8,21 +8,25 @@
  * No publisher waits for a late node, so its queue would grow until this node is over its memory
  * budget and stops all clients. All late nodes together get a quarter of that budget.
  */
-static bool has_room(void *owner, uint32_t number, bool is_late)
+static bool has_room(void *owner, uint32_t number, enum peer_class class, bool is_late)
 {
     const struct node *node = owner;
-    uint64_t queued = peers_queued_bytes(node->peers, number, PEER_BULK);
+    uint64_t queued = peers_queued_bytes(node->peers, number, class);
     uint32_t others = is_late ? map_count_nodes(node->cluster.map) - 1 : 1;
     uint64_t share = node->server.options.buffer_memory / 4 / (others > 0 ? others : 1);
     return peers_is_connected(node->peers, number) && queued < PEER_WINDOW_BYTES &&
            (!is_late || (queued < share && queued < PEER_WINDOW_BYTES / 2));
 }
 
-static void send_to(void *owner, uint32_t number, struct bytes head, struct bytes body)
+static void send_to(void *owner,
+                    uint32_t number,
+                    enum peer_class class,
+                    struct bytes head,
+                    struct bytes body)
 {
     struct node *node = owner;
     struct bytes parts[] = {head, body};
-    bool is_queued = peers_send(node->peers, number, PEER_BULK, parts, 2);
+    bool is_queued = peers_send(node->peers, number, class, parts, 2);
     ensure(is_queued);
 }
 

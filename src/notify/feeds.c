@@ -656,6 +656,7 @@ static enum status on_received(struct channel *c, uint32_t node, struct bytes me
 
 const struct channel_protocol feeds_protocol = {
     .kind = MESSAGE_CHANGES,
+    .class = PEER_BULK,
     .level = LEVEL_CHANGES,
     .disconnected = on_disconnected,
     .received = on_received,
@@ -663,6 +664,7 @@ const struct channel_protocol feeds_protocol = {
 
 const struct channel_protocol feeds_znodes_protocol = {
     .kind = MESSAGE_ZNODE_CHANGES,
+    .class = PEER_BULK,
     .level = LEVEL_ZOOKEEPER,
     .disconnected = on_disconnected,
     .received = on_received,

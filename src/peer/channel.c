@@ -78,15 +78,25 @@ enum status channels_received(struct channels *all,
 
 bool channel_has_room(const struct channel *c, uint32_t node, bool is_late)
 {
-    return channel_is_up(c, node) && c->all->has_room(c->all->owner, node, is_late);
+    return channel_is_up(c, node) &&
+           c->all->has_room(c->all->owner, node, c->protocol->class, is_late);
 }
 
 bool channel_send(struct channel *c, uint32_t node, struct bytes head, struct bytes body)
 {
-    if (!channel_has_room(c, node, false)) {
+    return channel_send_as(c, node, c->protocol->class, head, body);
+}
+
+bool channel_send_as(struct channel *c,
+                     uint32_t node,
+                     enum peer_class class,
+                     struct bytes head,
+                     struct bytes body)
+{
+    if (!channel_is_up(c, node) || !c->all->has_room(c->all->owner, node, class, false)) {
         return false;
     }
-    c->all->send(c->all->owner, node, head, body);
+    c->all->send(c->all->owner, node, class, head, body);
     return true;
 }
 

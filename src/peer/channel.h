@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "base/status.h"
 #include "peer/message_kind.h"
+#include "peer/peers.h"
 
 /* An outbox that has grown larger than this is freed after use. */
 #define CHANNEL_BYTES_KEPT (16u * KIB)
@@ -21,8 +22,12 @@ struct channel;
 /* A node has one of these. It begins as zeros, and outlives its channels. */
 struct channels {
     /* Nobody waits for a late node, so it has less room. Only a node with room is sent to. */
-    bool (*has_room)(void *owner, uint32_t node, bool is_late);
-    void (*send)(void *owner, uint32_t node, struct bytes head, struct bytes body);
+    bool (*has_room)(void *owner, uint32_t node, enum peer_class class, bool is_late);
+    void (*send)(void *owner,
+                 uint32_t node,
+                 enum peer_class class,
+                 struct bytes head,
+                 struct bytes body);
     void *owner;
     struct channel *by_kind[UINT8_MAX + 1]; /* private */
 };
@@ -38,6 +43,7 @@ MUST_CHECK enum status channels_received(struct channels *all,
 
 struct channel_protocol {
     enum message_kind kind;
+    enum peer_class class;
     uint32_t level; /* A link needs builds that both understand it. */
     /* These two are optional, and find the link changed. The second comes even without a link. */
     void (*connected)(struct channel *c, uint32_t node);
@@ -83,6 +89,12 @@ static inline uint32_t channel_level(const struct channel *c, uint32_t node)
 bool channel_has_room(const struct channel *c, uint32_t node, bool is_late);
 /* Sends both parts as one message, past the outbox. Returns false if there is no room. */
 bool channel_send(struct channel *c, uint32_t node, struct bytes head, struct bytes body);
+/* Does the same in another class, so that the message has no order with the others. */
+bool channel_send_as(struct channel *c,
+                     uint32_t node,
+                     enum peer_class class,
+                     struct bytes head,
+                     struct bytes body);
 /* A room sets the gap when it drops a message, and clears it when it has sent a greeting. */
 void channel_set_gap(struct channel *c, uint32_t node, bool has_gap);
 

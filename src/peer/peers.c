@@ -202,7 +202,7 @@ void peers_conn_pinged(struct peer_conn *c)
 
 static enum peer_class class_for(const struct peer *peer, enum peer_class class)
 {
-    return class == PEER_COPY && !peer->conn->is_measured ? PEER_BULK : class;
+    return class >= PEER_COPY && !peer->conn->is_measured ? PEER_BULK : class;
 }
 
 bool peers_send(struct peers *p,

@@ -34,6 +34,7 @@ enum peer_class {
     /* The number 3 is taken by PEER_FRAME_CONTROL. */
     PEER_LARGE = 4, /* large commands and replies; peers below LEVEL_FRAGMENTS get PEER_BULK */
     PEER_COPY = 5,  /* snapshots and backups; peers_send makes it PEER_BULK below LEVEL_LINKS */
+    PEER_NEWS = 6,  /* pub/sub and the census; likewise */
     PEER_CLASS_COUNT
 };
 

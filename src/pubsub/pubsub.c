@@ -238,6 +238,7 @@ static enum status on_received(struct channel *c, uint32_t node, struct bytes me
 
 static const struct channel_protocol protocol = {
     .kind = MESSAGE_PUBSUB,
+    .class = PEER_NEWS,
     .level = LEVEL_PUBSUB,
     .connected = on_connected,
     .disconnected = on_disconnected,

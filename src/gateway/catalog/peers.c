@@ -13,11 +13,14 @@
 #define ANSWER_TRIPS 3u
 
 #define HEADER_BYTES 11u
+/* So that a full link does not pass for a no, messages up to this size overtake the commands. */
+#define URGENT_BYTES_MAX (16u * KIB)
 #define ANSWER_BYTES_MAX ((CUT_PIECE_CHUNKS + 1) * CUT_CHUNK_BYTES_MAX)
 
 struct message {
     uint8_t question; /* 0 in an answer */
     bool is_yes;
+    bool is_text;            /* It answers with a script. This is not sent. */
     uint64_t correlation_id; /* 0 if nobody waits for the answer */
     struct bytes body;       /* a digest or a notice, or in an answer a text */
 };
@@ -92,6 +95,12 @@ static bool answer(struct catalog *c,
     return false; /* The question is of a newer build. */
 }
 
+/* Clients decide how often texts are asked for, so those must not get ahead of heartbeats. */
+static enum peer_class class_of(struct message m)
+{
+    return m.is_text || m.body.size > URGENT_BYTES_MAX ? PEER_BULK : PEER_URGENT;
+}
+
 static bool send_to(struct catalog *c, uint32_t node, struct message m)
 {
     uint8_t header[HEADER_BYTES];
@@ -101,7 +110,7 @@ static bool send_to(struct catalog *c, uint32_t node, struct message m)
     encode_u8(&e, m.is_yes);
     encode_u64(&e, m.correlation_id);
     return channel_level(&c->channel, node) >= LEVEL_SCRIPTS &&
-           channel_send(&c->channel, node, bytes_of(header, sizeof header), m.body);
+           channel_send_as(&c->channel, node, class_of(m), bytes_of(header, sizeof header), m.body);
 }
 
 /* A routine that does not gather the texts of all nodes ends with the first, in routine->answer. */
@@ -174,6 +183,7 @@ static enum status on_received(struct channel *channel, uint32_t node, struct by
     } else if (question != CATALOG_CHUNK ||
                !catalog_read_chunk(c, node, reply.correlation_id, d.rest)) {
         reply.is_yes = answer(c, (enum catalog_question)question, d.rest, &reply.body);
+        reply.is_text = question == CATALOG_FIND && reply.is_yes;
         (void)send_to(c, node, reply);
     }
     return STATUS_OK;
@@ -182,6 +192,7 @@ static enum status on_received(struct channel *channel, uint32_t node, struct by
 /* Even a build that takes no questions gets a link, because its silence counts (ACL-3). */
 const struct channel_protocol catalog_protocol = {
     .kind = MESSAGE_SCRIPTS,
+    .class = PEER_BULK,
     .level = LEVEL_FIRST,
     .connected = on_connected,
     .received = on_received,

@@ -78,16 +78,22 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
     }
 }
 
-static bool has_room(void *owner, uint32_t node, bool is_late)
+static bool has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)owner;
     (void)node;
     (void)is_late;
     return true;
 }
 
-static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static void send_to(void *owner,
+                    uint32_t node,
+                    enum peer_class class,
+                    struct bytes head,
+                    struct bytes body)
 {
+    (void)class;
     (void)owner;
     CHECK(node == 1 && body.size > 0 && head.data[AT_QUESTION] == CATALOG_USERS);
     buf_printf(&w.notices, "%d%u%s ", (int)w.newest, body.data[0], body.data[8] ? "L" : "");

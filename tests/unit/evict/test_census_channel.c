@@ -12,8 +12,9 @@ static struct census_channel *ends[2];
 static unsigned messages;
 static bool is_clogged;
 
-static bool has_room(void *owner, uint32_t node, bool is_late)
+static bool has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)owner;
     (void)node;
     (void)is_late;
@@ -21,8 +22,13 @@ static bool has_room(void *owner, uint32_t node, bool is_late)
 }
 
 /* Each message first arrives without its last byte, which must change nothing. */
-static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static void send_to(void *owner,
+                    uint32_t node,
+                    enum peer_class class,
+                    struct bytes head,
+                    struct bytes body)
 {
+    (void)class;
     CHECK(owner == NULL && node == 2 && body.size == 0);
     struct bytes torn = bytes_of(head.data, head.size - 1);
     CHECK_EQ(channels_received(&channels[1], head.data[0], 1, torn), STATUS_MALFORMED);

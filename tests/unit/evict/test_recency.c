@@ -19,8 +19,9 @@ static struct world {
     bool is_full;
 } w;
 
-static bool has_room(void *owner, uint32_t node, bool is_late)
+static bool has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)owner;
     (void)node;
     (void)is_late;
@@ -33,8 +34,13 @@ static struct {
 } flying[64];
 static unsigned flying_count;
 
-static void send_to(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static void send_to(void *owner,
+                    uint32_t node,
+                    enum peer_class class,
+                    struct bytes head,
+                    struct bytes body)
 {
+    (void)class;
     (void)owner;
     CHECK(body.size == 0 && flying_count < 64);
     buf_init(&flying[flying_count].bytes, MIB);

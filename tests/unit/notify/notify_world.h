@@ -97,15 +97,21 @@ static inline bool is_staying(void *owner, uint32_t group, uint32_t node)
     return node == 1;
 }
 
-static inline bool on_has_room(void *owner, uint32_t node, bool is_late)
+static inline bool on_has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)node;
     (void)is_late;
     return !((struct member *)owner)->is_full;
 }
 
-static inline void on_send(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static inline void on_send(void *owner,
+                           uint32_t node,
+                           enum peer_class class,
+                           struct bytes head,
+                           struct bytes body)
 {
+    (void)class;
     struct member *m = owner;
     (void)node;
     buf_append_u32(&m->sent, (uint32_t)(head.size + body.size));

@@ -6,14 +6,20 @@ static struct channel channel;
 static struct buf events; /* + and - with the node for links, and node:message for what is sent */
 static uint32_t full_node;
 
-static bool has_room(void *owner, uint32_t node, bool is_late)
+static bool has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)owner;
     return node != full_node && !is_late;
 }
 
-static void on_send(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static void on_send(void *owner,
+                    uint32_t node,
+                    enum peer_class class,
+                    struct bytes head,
+                    struct bytes body)
 {
+    (void)class;
     (void)owner;
     buf_printf(&events, "%u:", node);
     buf_append_bytes(&events, head);
@@ -39,11 +45,8 @@ static enum status echo(struct channel *c, uint32_t node, struct bytes message)
 
 static void start(void)
 {
-    static const struct channel_protocol protocol = {MESSAGE_WAITS,
-                                                     LEVEL_WAITS,
-                                                     on_connected,
-                                                     on_disconnected,
-                                                     echo};
+    static const struct channel_protocol protocol =
+        {MESSAGE_WAITS, PEER_BULK, LEVEL_WAITS, on_connected, on_disconnected, echo};
     all = (struct channels){.has_room = has_room, .send = on_send};
     full_node = 0;
     buf_init(&events, KIB);

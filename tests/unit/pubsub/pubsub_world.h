@@ -75,14 +75,20 @@ static inline void on_drop(struct subscriber *s)
     container_of(s, struct listener, subscriber)->is_dropped = true;
 }
 
-static inline bool on_has_room(void *owner, uint32_t node, bool is_late)
+static inline bool on_has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)is_late;
     return !((struct member *)owner)->ends[node].is_full;
 }
 
-static inline void on_send(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static inline void on_send(void *owner,
+                           uint32_t node,
+                           enum peer_class class,
+                           struct bytes head,
+                           struct bytes body)
 {
+    (void)class;
     struct end *e = &((struct member *)owner)->ends[node];
     uint8_t label[8];
     put_u32_le(label, e->connection);

@@ -45,15 +45,21 @@ static struct wait_available on_available(void *owner, uint32_t group, struct by
     return bytes_equal(name, NAME) ? w->available : (struct wait_available){0};
 }
 
-static bool on_has_room(void *owner, uint32_t node, bool is_late)
+static bool on_has_room(void *owner, uint32_t node, enum peer_class class, bool is_late)
 {
+    (void)class;
     (void)node;
     (void)is_late;
     return !((struct member *)owner)->is_full;
 }
 
-static void on_send(void *owner, uint32_t node, struct bytes head, struct bytes body)
+static void on_send(void *owner,
+                    uint32_t node,
+                    enum peer_class class,
+                    struct bytes head,
+                    struct bytes body)
 {
+    (void)class;
     CHECK_EQ(body.size, 0);
     buf_append_sized(&((struct member *)owner)->sent[node], head);
 }
