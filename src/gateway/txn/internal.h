@@ -279,7 +279,9 @@ struct txn {
     uint32_t writer; /* of the client's pipeline */
     uint16_t pass;   /* likewise */
     struct router_request barrier;
-    uint64_t failed_us; /* when the last attempt has failed */
+    uint64_t failed_us;         /* when the last attempt has failed */
+    struct txn_due renewal_due; /* of its reservations */
+    uint64_t renewed_ms;        /* from its first reservation to renewal_due */
     struct txn_due pause;
     void (*after_pause)(struct txn *t);
     struct txn_attempt *attempt;  /* Invariant: set while it votes, and before only if large. */
@@ -337,6 +339,7 @@ struct txn_manager {
     struct list txns;
     struct list attempts; /* attempts that this node coordinates, by sequence */
     struct list recoveries;
+    struct list renewals;   /* of reservations, while they are in the router */
     struct omap recovering; /* the set of ids in `recoveries` */
     struct list commits;    /* struct txn_attempt, see TXN_COMMIT_MS */
     struct txn_due commit_due;
@@ -661,6 +664,9 @@ void txn_cut_time_out(struct txn *t);
 /* read.c */
 /* Starts the read phase with EXECREAD or, for WATCH, with VERSIONS. */
 void txn_read(struct txn *t);
+/* Call this when an attempt has its first reservation (fetched/renewals.c). */
+void txn_renewals_begin(struct txn *t);
+void txn_renewals_deinit(struct txn_manager *m);
 /* Starts the read phase of a GATEWAY transaction with ROWS, after TXNRESERVE if its keys are busy.
  */
 void txn_read_rows(struct txn *t);

@@ -10,6 +10,7 @@ txn_lib = static_library(
         'fetched/listing.c',
         'fetched/pieces.c',
         'fetched/predict.c',
+        'fetched/renewals.c',
         'fetched/run.c',
         'fetched/transfer.c',
         'fetched/used_keys.c',

@@ -73,6 +73,7 @@ struct txn_manager *txn_create(struct env *env,
     list_init(&m->txns);
     list_init(&m->attempts);
     list_init(&m->recoveries);
+    list_init(&m->renewals);
     omap_init(&m->recovering);
     list_init(&m->commits);
     list_init(&m->absence_locks);
@@ -96,6 +97,7 @@ static void txn_free(struct txn *t)
     txn_gateway_forget(t);
     window_release(&t->credit);
     txn_due_clear(&t->pause);
+    txn_due_clear(&t->renewal_due);
     list_remove(&t->link);
     txn_due_clear(&t->timeout);
     txn_forget_reads(t);
@@ -121,6 +123,7 @@ void txn_destroy(struct txn_manager *m)
         txn_free(container_of(m->txns.next, struct txn, link));
     }
     absence_deinit(m);
+    txn_renewals_deinit(m);
     window_destroy(m->window);
     for (uint32_t g = 0; g <= m->options.slots->group_max; g++) {
         call_deinit(&m->groups[g].call);

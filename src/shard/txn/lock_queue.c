@@ -135,6 +135,17 @@ void lock_queue_reserve(struct shard *s, const struct shard_command *c)
     watch_lapses(s);
 }
 
+void lock_queue_renew(struct shard *s, const struct shard_command *c)
+{
+    struct lock_queue *h = s->lock_queue;
+    struct bytes keys = s->args.list[1];
+    struct txn_key key;
+    while (txn_key_take(&keys, &key) == STATUS_OK) {
+        struct bytes name = key_name(&h->name, key.database, key.key);
+        reservations_renew(&h->reserved, name, c->head.request.node, s->env);
+    }
+}
+
 static bool release_key(void *ctx, uint8_t database, struct bytes key, bool is_written)
 {
     struct reserving *r = ctx;

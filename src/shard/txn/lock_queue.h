@@ -28,6 +28,8 @@ MUST_CHECK bool lock_queue_expect(struct shard *s,
                                   const struct shard_command *c);
 /* Reserves the keys of the TXNRESERVE in s->args, as it joins a proposal. */
 void lock_queue_reserve(struct shard *s, const struct shard_command *c);
+/* Prolongs those keys of the TXNRENEW in s->args that its gateway still has reserved. */
+void lock_queue_renew(struct shard *s, const struct shard_command *c);
 /* Forgets the expected locks of a proposal that has been applied or lost. */
 void lock_queue_settle(struct shard *s, struct proposal *p);
 /* Returns true if a transaction has locked the key, may be about to, or has reserved it. */

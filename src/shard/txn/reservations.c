@@ -50,6 +50,13 @@ bool reservations_release(struct reservations *r, struct bytes name, uint32_t no
     return is_own;
 }
 
+void reservations_renew(struct reservations *r, struct bytes name, uint32_t node, struct env *env)
+{
+    if (reservations_release(r, name, node)) {
+        put_reservation(&r->names, name, node, end_us_from_now(env));
+    }
+}
+
 bool reservations_lapse(struct reservations *r, uint64_t now_us)
 {
     const struct omap_node *at = NULL;

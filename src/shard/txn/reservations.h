@@ -9,7 +9,7 @@
 #include "base/omap.h"
 #include "env/env.h"
 
-/* A reservation lapses after this time without its PREPARE. */
+/* A reservation lapses after this time without its PREPARE or a renewal. */
 #define RESERVATION_MS 200u
 #define RESERVATION_TRIPS 8u
 /* Its node then gets none for this long: if it is dead, more of its requests may be in the queue.
@@ -26,6 +26,8 @@ struct reservations {
 void reservations_clear(struct reservations *r);
 /* Reserves a free name, unless the node is banned. */
 void reservations_add(struct reservations *r, struct bytes name, uint32_t node, struct env *env);
+/* Gives a name its full time again, if this node has reserved it. */
+void reservations_renew(struct reservations *r, struct bytes name, uint32_t node, struct env *env);
 /* Frees a name if this node has reserved it. Returns false otherwise. */
 bool reservations_release(struct reservations *r, struct bytes name, uint32_t node);
 /* Frees the names whose time is up. Returns true if there were any. */

@@ -108,6 +108,8 @@ void shard_gather_write(struct shard *s, struct shard_request *r, const struct s
     }
     if (c->command->id == COMMAND_ID_TXNRESERVE) {
         lock_queue_reserve(s, c);
+    } else if (c->command->id == COMMAND_ID_TXNRENEW) {
+        lock_queue_renew(s, c);
     } else if (c->command->id == COMMAND_ID_CUT) {
         cut_hold_end(s);
     } else if (c->command->id == COMMAND_ID_LOCKFREE) {
