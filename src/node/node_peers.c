@@ -30,9 +30,16 @@ static void send_to(void *owner,
     ensure(is_queued);
 }
 
+static const struct peer_link *measure(void *owner, uint32_t number)
+{
+    const struct node *node = owner;
+    return peers_link(node->peers, number);
+}
+
 void node_channels_init(struct node *node)
 {
-    node->channels = (struct channels){.has_room = has_room, .send = send_to, .owner = node};
+    node->channels =
+        (struct channels){.has_room = has_room, .send = send_to, .measure = measure, .owner = node};
 }
 
 /* ---- messages -------------------------------------------------------------------------------- */

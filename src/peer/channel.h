@@ -28,6 +28,8 @@ struct channels {
                  enum peer_class class,
                  struct bytes head,
                  struct bytes body);
+    /* This is optional, and works like peers_link. */
+    const struct peer_link *(*measure)(void *owner, uint32_t node);
     void *owner;
     struct channel *by_kind[UINT8_MAX + 1]; /* private */
 };

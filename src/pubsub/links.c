@@ -27,7 +27,14 @@ void links_tell(struct pubsub *p, const struct pubsub_record *record)
     pubsub_record_append(&p->outbox, record);
     if (record->type == PUBSUB_MESSAGE) {
         struct bytes added = bytes_of(p->outbox.data + at, p->outbox.size - at);
-        recent_add(&p->recent, added, env_now_us(p->options.env));
+        uint64_t now_us = env_now_us(p->options.env);
+        distances_update(p, now_us);
+        recent_add(&p->recent, added, now_us);
+        if (p->has_farther) {
+            distances_note_message(p, record->topic);
+        }
+    } else {
+        p->concerns_all = p->position;
     }
 }
 
@@ -56,15 +63,17 @@ static void send_to(struct pubsub *p, uint32_t node, struct bytes records)
     ensure(had_room);
     channel_set_gap(&p->channel, node, false);
     l->must_ack = false;
+    l->sent = p->own.published;
 }
 
 /* The own tally leaves out the messages that follow it. */
-static void append_own(struct pubsub *p, bool has_level, struct buf *out)
+static void append_own(struct pubsub *p, const struct link *l, bool has_level, struct buf *out)
 {
     struct buf messages = buf_empty(BUF_UNBOUNDED);
     struct pubsub_record own = tally_record(&p->own, p->options.node, has_level);
     if (has_level) {
-        own.count -= recent_append(&p->recent, env_now_us(p->options.env), &messages);
+        uint64_t unsent = p->own.published - l->sent;
+        own.count -= recent_append(&p->recent, env_now_us(p->options.env), unsent, &messages);
     }
     pubsub_record_append(out, &own);
     buf_append_bytes(out, buf_bytes(&messages));
@@ -102,7 +111,7 @@ static void greet(struct pubsub *p, uint32_t node)
             pubsub_record_append(&records, &record);
         }
     }
-    append_own(p, has_level, &records);
+    append_own(p, l, has_level, &records);
     if (p->setting.count > 0) {
         pubsub_record_append(&records, &p->setting);
     }
@@ -114,6 +123,12 @@ static void greet(struct pubsub *p, uint32_t node)
     witnesses_forget_polls(p); /* That node will acknowledge them without having seen them. */
 }
 
+/* Publishers do not wait for such a node, so nothing else bounds what is queued for it. */
+static bool may_lag(const struct link *l)
+{
+    return l->acked < l->late_until || l->distance != DISTANCE_NEAR;
+}
+
 void links_send(struct pubsub *p)
 {
     for (uint32_t node = 1; node <= p->link_count && !p->is_stopped; node++) {
@@ -122,7 +137,7 @@ void links_send(struct pubsub *p)
         if (!link->is_up || !(link->has_gap || l->must_ack || p->outbox.size > 0)) {
             continue;
         }
-        if (!channel_has_room(&p->channel, node, l->acked < l->late_until)) {
+        if (!channel_has_room(&p->channel, node, may_lag(l))) {
             p->is_quiet = false; /* Any turn may find room. */
             /* A second introduction will repeat what that node has missed, or tell it so. */
             channel_set_gap(&p->channel, node, link->has_gap || p->outbox.size > 0);
@@ -141,7 +156,7 @@ bool links_send_untold(struct pubsub *p)
         struct link *l = links_of(p, node);
         p->is_quiet = p->is_quiet && l->untold == NULL;
         if (l->untold != NULL && !p->channel.links[node].has_gap &&
-            channel_has_room(&p->channel, node, l->acked < l->late_until)) {
+            channel_has_room(&p->channel, node, may_lag(l))) {
             ensure(p->outbox.size == 0); /* The position that is sent along includes the outbox. */
             append_untold(p, l, &p->outbox);
             send_to(p, node, buf_bytes(&p->outbox));

@@ -9,23 +9,11 @@
 /* A majority gets at least so many round trips, in which a lost link can also come back. */
 #define TIMEOUT_TRIPS 16u
 
-/* These are the other nodes that are linked, or that have acknowledged something. */
-struct quorum {
-    uint32_t counted;
-    uint32_t voters;
-};
-
-static void quorum_add(struct quorum *q, const struct link *l)
-{
-    q->counted += l->is_counted ? 1 : 0;
-    q->voters += l->is_voter ? 1 : 0;
-}
-
 /*
  * Two sides of a partition may count different nodes, but only one has most of the voters. Older
  * builds look only at the nodes that count.
  */
-static bool is_majority(const struct pubsub *p, struct quorum others)
+bool pubsub_is_majority(const struct pubsub *p, struct quorum others)
 {
     uint32_t voters = others.voters + (pubsub_votes(p) ? 1 : 0);
     return others.counted + 1 > (p->counted + 1) / 2 && voters > p->voters / 2;
@@ -56,7 +44,7 @@ bool pubsub_has_majority(const struct pubsub *p)
             quorum_add(&linked, l);
         }
     }
-    return is_majority(p, linked);
+    return pubsub_is_majority(p, linked);
 }
 
 void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text)
@@ -87,7 +75,9 @@ void pubsub_share_event_flags(struct pubsub *p)
 static bool is_awaited(const struct pubsub *p, const struct link *l, uint64_t position)
 {
     uint32_t node = (uint32_t)(l - p->links) + 1;
-    return channel_is_up(&p->channel, node) && l->acked < position && l->acked >= l->late_until;
+    return channel_is_up(&p->channel, node) && l->acked < position && l->acked >= l->late_until &&
+           (l->distance == DISTANCE_NEAR ||
+            (l->distance == DISTANCE_MIDDLE && l->acked < MAX(l->concerned, p->concerns_all)));
 }
 
 static bool is_settled(const struct pubsub *p, const struct pubsub_waiter *w)
@@ -101,7 +91,7 @@ static bool is_settled(const struct pubsub *p, const struct pubsub_waiter *w)
             quorum_add(&have_it, l);
         }
     }
-    return !w->needs_majority || is_majority(p, have_it);
+    return !w->needs_majority || pubsub_is_majority(p, have_it);
 }
 
 static struct pubsub_waiter *first_waiter(const struct pubsub *p)
@@ -121,6 +111,9 @@ void pubsub_await_others(struct pubsub *p, struct pubsub_waiter *w)
 bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w)
 {
     w->position = p->position;
+    if (!w->needs_majority) {
+        distances_update(p, env_now_us(p->options.env)); /* A message has done that itself. */
+    }
     if (work_queue_is_empty(&p->work_queue) && first_waiter(p) == NULL && is_settled(p, w)) {
         return false;
     }
@@ -141,10 +134,11 @@ void pubsub_renew_waiters(struct pubsub *p)
     }
 }
 
-static void mark_late(struct pubsub *p, uint64_t position)
+static void mark_late(struct pubsub *p, uint64_t position, uint64_t waited_ms)
 {
     for (struct link *l = p->links; l < p->links + p->link_count; l++) {
-        if (is_awaited(p, l, position)) {
+        if (is_awaited(p, l, position) &&
+            waited_ms >= PUBSUB_LATE_MS + (uint64_t)l->round_trip_ms) {
             l->late_until = p->position;
         }
     }
@@ -156,7 +150,7 @@ static void finish_waiters(struct pubsub *p)
     while ((w = first_waiter(p)) != NULL) {
         uint64_t waited_ms = (env_now_us(p->options.env) - w->started_us) / MS_US;
         if (waited_ms >= PUBSUB_LATE_MS) {
-            mark_late(p, w->position);
+            mark_late(p, w->position, waited_ms);
         }
         bool is_in_time = is_settled(p, w);
         if (!is_in_time &&
@@ -211,6 +205,7 @@ static void on_connected(struct channel *c, uint32_t node)
     struct pubsub *p = container_of(c, struct pubsub, channel);
     p->is_quiet = false;
     links_of(p, node)->received = 0;
+    links_of(p, node)->sent = 0;
     links_send(p);
 }
 

@@ -12,10 +12,12 @@
 
 /* While anything is pending, the clock is looked at this often. */
 #define PUBSUB_TICK_MS 20u
-/* A node that has not acknowledged in this time is not waited for until it has caught up. */
+/* A node whose acknowledgement is overdue by this time is not waited for until it has caught up. */
 #define PUBSUB_LATE_MS 60u
 /* A node that lacks messages waits this long for a link to their publisher, which repeats them. */
 #define PUBSUB_GRACE_MS 2000u
+#define PUBSUB_GRACE_TRIPS 12u
+#define PUBSUB_WINDOW_BYTES_MAX ((uint64_t)16u * MIB)
 /* The messages that can be repeated take between once and twice this many bytes. */
 #define PUBSUB_RECENT_BYTES (1024u * 1024u)
 /* One delivery takes about as long as this many steps of matching. */
@@ -110,6 +112,9 @@ static inline uint64_t pubsub_steps_for(struct pubsub_audience audience)
  */
 void pubsub_publish(struct pubsub *p, struct topic_name channel, struct bytes text);
 
+/* Returns how many unacknowledged bytes keep the links to a distant majority busy, or else 0. */
+uint64_t pubsub_window_bytes(const struct pubsub *p);
+
 /* The caller owns the waiter, and keeps it alive until done() or the end of the node. */
 struct pubsub_waiter {
     /* Set by the caller: */
@@ -122,8 +127,8 @@ struct pubsub_waiter {
 };
 /*
  * Waits for the present work queue, and then until the other nodes have all that this one has sent,
- * except those that are late. Waiters finish in order. Returns false, and never calls done(), if
- * there is nothing to wait for.
+ * except those that are late or far. Waiters finish in order. Returns false, and never calls
+ * done(), if there is nothing to wait for.
  */
 MUST_CHECK bool pubsub_wait(struct pubsub *p, struct pubsub_waiter *w);
 

@@ -44,6 +44,13 @@ struct tally {
     bool is_polled;   /* A poll has named this process, and the other nodes were told of it. */
 };
 
+/* This says how much farther a node is than the nearest majority, and so when it is waited for. */
+enum distance {
+    DISTANCE_NEAR,   /* always */
+    DISTANCE_MIDDLE, /* for changes of interest, and for messages that have subscribers there */
+    DISTANCE_FAR,    /* only while a majority lacks without it */
+};
+
 /* This is what a node knows of another one. Of its own link it uses only is_voter. */
 struct link {
     struct tally tallies[PUBSUB_TALLIES];
@@ -56,7 +63,12 @@ struct link {
     uint64_t acked;       /* our position, as far as it has arrived there */
     uint64_t late_until;  /* It is not waited for until it has acknowledged this position. */
     uint64_t poll;        /* our position after the poll that will make it a witness, or 0 */
-    bool is_counted;      /* It is another node, and counts for majorities. */
+    uint64_t concerned;   /* our position after the last message for its subscribers */
+    uint64_t sent;        /* the count of our messages when this connection last took any record */
+    uint64_t patterns;    /* its subscriptions of patterns */
+    uint32_t round_trip_ms;
+    enum distance distance;
+    bool is_counted; /* It is another node, and counts for majorities. */
     bool is_voter;
     bool is_witness; /* It is linked, and tells of all that it has acknowledged for subscribers. */
     bool must_ack;
@@ -71,6 +83,7 @@ struct recent_batch {
 struct recent {
     struct recent_batch older;
     struct recent_batch newer;
+    uint64_t batch_us; /* A batch takes messages for so long. */
 };
 
 enum job_type {
@@ -124,6 +137,10 @@ struct pubsub {
     struct topic *unforgotten; /* A JOB_FORGET that has begun goes on here. Otherwise it is NULL. */
     struct env_timer again;    /* forces another turn */
     struct env_timer tick;
+    uint64_t concerns_all; /* the position after the last record that was no message */
+    uint64_t measures_us;  /* when the distances are next looked at */
+    uint64_t window_bytes; /* see pubsub_window_bytes */
+    bool has_farther;      /* Some link is not DISTANCE_NEAR. */
     bool is_stopped;
     bool is_quiet;         /* No link needs a look before something happens, such as a tick. */
     uint32_t quiet_level;  /* the cluster's, when is_quiet was set */
@@ -141,12 +158,35 @@ static inline bool pubsub_has_level(const struct pubsub *p)
     return *p->options.level >= LEVEL_FAREWELL;
 }
 
+static inline uint64_t pubsub_grace_ms(const struct pubsub *p)
+{
+    return env_patience_ms(p->options.env, PUBSUB_GRACE_MS, PUBSUB_GRACE_TRIPS);
+}
+
 static inline bool pubsub_votes(const struct pubsub *p)
 {
     return p->links[p->options.node - 1].is_voter;
 }
 
+/* These are the other nodes that are linked, or that have acknowledged something. */
+struct quorum {
+    uint32_t counted;
+    uint32_t voters;
+};
+
+static inline void quorum_add(struct quorum *q, const struct link *l)
+{
+    q->counted += l->is_counted ? 1 : 0;
+    q->voters += l->is_voter ? 1 : 0;
+}
+
+/* distances.c */
+void distances_update(struct pubsub *p, uint64_t now_us);
+/* Call this for the message at the present position, if has_farther is set. */
+void distances_note_message(struct pubsub *p, struct topic_name channel);
+
 /* pubsub.c */
+bool pubsub_is_majority(const struct pubsub *p, struct quorum others);
 /* Makes the messages that wait for a majority need new acknowledgements (PUBSUB-8). */
 void pubsub_renew_waiters(struct pubsub *p);
 void pubsub_await_others(struct pubsub *p, struct pubsub_waiter *w);
@@ -216,8 +256,8 @@ MUST_CHECK enum status links_receive(struct pubsub *p, uint32_t node, struct byt
 void recent_init(struct recent *r);
 void recent_deinit(struct recent *r);
 void recent_add(struct recent *r, struct bytes record, uint64_t now_us);
-/* Appends the records of the latest messages, and returns their number. */
-uint64_t recent_append(const struct recent *r, uint64_t now_us, struct buf *out);
+/* Appends the records of at most so many latest messages, and returns their number. */
+uint64_t recent_append(const struct recent *r, uint64_t now_us, uint64_t most, struct buf *out);
 
 /* tallies.c */
 struct pubsub_record tally_record(const struct tally *t, uint32_t node, bool has_nonce);

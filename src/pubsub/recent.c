@@ -4,11 +4,9 @@
  */
 #include "pubsub/pubsub_internal.h"
 
-#define BATCH_US ((uint64_t)PUBSUB_GRACE_MS * 1000u)
-
 void recent_init(struct recent *r)
 {
-    *r = (struct recent){0};
+    *r = (struct recent){.batch_us = PUBSUB_GRACE_MS * MS_US};
     buf_init(&r->older.records, BUF_UNBOUNDED);
     buf_init(&r->newer.records, BUF_UNBOUNDED);
 }
@@ -36,7 +34,7 @@ void recent_add(struct recent *r, struct bytes record, uint64_t now_us)
         recent_init(r);
         return;
     }
-    if (r->newer.count == 0 || now_us - r->newer.begun_us >= BATCH_US ||
+    if (r->newer.count == 0 || now_us - r->newer.begun_us >= r->batch_us ||
         r->newer.records.size + record.size > PUBSUB_RECENT_BYTES) {
         begin_batch(r, now_us);
     }
@@ -44,14 +42,21 @@ void recent_add(struct recent *r, struct bytes record, uint64_t now_us)
     r->newer.count++;
 }
 
-uint64_t recent_append(const struct recent *r, uint64_t now_us, struct buf *out)
+uint64_t recent_append(const struct recent *r, uint64_t now_us, uint64_t most, struct buf *out)
 {
     const struct recent_batch *batches[] = {&r->older, &r->newer};
+    uint64_t left = r->older.count + r->newer.count;
     uint64_t count = 0;
     for (size_t i = 0; i < COUNT_OF(batches); i++) {
-        if (now_us - batches[i]->begun_us < 2 * BATCH_US) {
-            buf_append_bytes(out, buf_bytes(&batches[i]->records));
-            count += batches[i]->count;
+        struct bytes records = buf_bytes(&batches[i]->records);
+        uint64_t kept = batches[i]->count;
+        for (struct pubsub_record sent; left > most && pubsub_record_take(&records, &sent);) {
+            left--;
+            kept--;
+        }
+        if (now_us - batches[i]->begun_us < 2 * r->batch_us) {
+            buf_append_bytes(out, records);
+            count += kept;
         }
     }
     return count;

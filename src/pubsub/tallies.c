@@ -5,8 +5,6 @@
 #include "base/assert.h"
 #include "pubsub/pubsub_internal.h"
 
-#define GRACE_TICKS (PUBSUB_GRACE_MS / PUBSUB_TICK_MS)
-
 static struct tally *tallies_end(struct link *l)
 {
     return l->tallies + PUBSUB_TALLIES;
@@ -177,7 +175,8 @@ void tallies_settle(struct pubsub *p, bool is_tick)
                 continue;
             }
             t->grace_ticks += is_tick ? 1 : 0;
-            bool may_come = t == tallies_newest(l) && t->grace_ticks < GRACE_TICKS;
+            bool may_come =
+                t == tallies_newest(l) && t->grace_ticks < pubsub_grace_ms(p) / PUBSUB_TICK_MS;
             if (!may_come || list_is_empty(&p->subscribers)) {
                 subscribers_disconnect_all(p);
                 t->settled = t->published;

@@ -77,6 +77,9 @@ void topic_set_count(struct pubsub *p, struct topic *t, uint32_t node, uint32_t 
         t->node_last = p->link_count;
     }
     t->total = t->total - t->counts[node - 1] + count;
+    if (t->id.kind == TOPIC_PATTERN) {
+        p->links[node - 1].patterns += (uint64_t)count - t->counts[node - 1];
+    }
     t->counts[node - 1] = count;
     if (t->total == 0) {
         move_walks_past(p, t);
