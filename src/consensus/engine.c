@@ -219,6 +219,32 @@ void engine_skip_timeout(struct engine *e)
     }
 }
 
+/* libraft's setter would draw a new random timeout, which favours the short ones if repeated. */
+void engine_set_timeout(struct engine *e, uint32_t timeout_ms)
+{
+    struct raft *r = &e->raft;
+    ensure(timeout_ms > r->heartbeat_timeout);
+    if (r->state != RAFT_LEADER) {
+        unsigned *drawn_ms = r->state == RAFT_FOLLOWER
+                                 ? &r->follower_state.randomized_election_timeout
+                                 : &r->candidate_state.randomized_election_timeout;
+        uint64_t scaled = (uint64_t)*drawn_ms * timeout_ms + r->election_timeout / 2;
+        *drawn_ms = (unsigned)(scaled / r->election_timeout);
+    }
+    r->election_timeout = timeout_ms;
+}
+
+uint64_t engine_heard_ms(const struct engine *e)
+{
+    return e->raft.election_timer_start;
+}
+
+void engine_forget_leader(struct engine *e)
+{
+    ensure(e->raft.state == RAFT_FOLLOWER);
+    e->raft.follower_state.current_leader.id = 0;
+}
+
 /* libraft's followers vote for nobody while they know a leader, however long it has been silent. */
 static bool must_forget_leader(const struct engine *e)
 {
@@ -248,7 +274,7 @@ enum status engine_tick(struct engine *e, uint64_t now_ms)
         return STATUS_OK;
     }
     if (must_forget_leader(e)) {
-        r->follower_state.current_leader.id = 0;
+        engine_forget_leader(e);
         return STATUS_OK;
     }
     struct engine_config config;
@@ -262,8 +288,11 @@ enum status engine_tick(struct engine *e, uint64_t now_ms)
         r->election_timer_start = guard_g12_contact_since(r, e->leads_since_ms, now_ms);
     }
     guard_g13_stand_again(r);
+    guard_g17_next_round(&e->tie);
+    struct guard_streams late = guard_g15_suspend(r);
     struct raft_event event = {.type = RAFT_TIMEOUT};
     int rv = engine_step(e, &event);
+    guard_g15_resume(r, &late);
     if (forgets && r->state == RAFT_FOLLOWER) {
         r->follower_state.current_leader.id = 0;
     }
@@ -457,6 +486,22 @@ enum status engine_transfer(struct engine *e, uint64_t now_ms, uint64_t target)
 bool engine_is_transferring(const struct engine *e)
 {
     return e->raft.state == RAFT_LEADER && raft_transferee(&e->raft) != 0;
+}
+
+bool engine_is_streaming(const struct engine *e, uint64_t peer)
+{
+    return guard_is_streaming(&e->raft, peer);
+}
+
+void engine_sent_up_to(struct engine *e, uint64_t peer, uint64_t index)
+{
+    ensure(index <= e->last_index);
+    guard_set_next(&e->raft, peer, index + 1);
+}
+
+void engine_probe(struct engine *e, uint64_t peer)
+{
+    guard_end_stream(&e->raft, peer);
 }
 
 /* ---- state ----------------------------------------------------------------------------------- */

@@ -3,7 +3,7 @@
  * and it reports terms, entries, messages and commits through engine_events during the same call.
  * It uses no clock, random source, I/O or threads.
  *
- * It wraps the raft_step core of libraft 0.22.1 (cowsql/raft). Guards G1 to G14 (engine_guards.h)
+ * It wraps the raft_step core of libraft 0.22.1 (cowsql/raft). Guards G1 to G17 (engine_guards.h)
  * work around the defects of that version. Only the engine*.c files use libraft, so the library can
  * be replaced.
  *
@@ -238,10 +238,16 @@ bool engine_is_transferring(const struct engine *e);
 void engine_set_yielding(struct engine *e, bool is_yielding);
 /* Lets the election timeout of a follower end now. */
 void engine_skip_timeout(struct engine *e);
+/* Changes the election timeout, also the one that is running. */
+void engine_set_timeout(struct engine *e, uint32_t timeout_ms);
+/* Returns since when a follower has heard nothing from its leader. */
+uint64_t engine_heard_ms(const struct engine *e);
+/* Makes a follower willing to vote before its own election timeout has ended. */
+void engine_forget_leader(struct engine *e);
 /*
  * Reports a local snapshot at index >= ENGINE_SNAPSHOT_INDEX_MIN. That entry must be applied, and
- * durable in the log. The engine keeps `trailing` entries up to it, and at least as many as may be
- * in flight (G3). engine_log_offset then tells which entries the owner may drop.
+ * durable in the log. The engine keeps `trailing` entries up to it, and at least a short tail (G3).
+ * engine_log_offset then tells which entries the owner may drop.
  */
 MUST_CHECK enum status engine_compacted(struct engine *e,
                                         uint64_t now_ms,
@@ -254,6 +260,16 @@ MUST_CHECK enum status engine_installed(struct engine *e,
                                         uint64_t index,
                                         uint64_t term,
                                         const struct engine_config *config);
+
+/*
+ * The owner may call the next three functions inside send(). A leader probes a follower until it
+ * knows where their logs agree, and then streams: each append continues the one before.
+ */
+bool engine_is_streaming(const struct engine *e, uint64_t peer);
+/* Reports that a stream's append was sent only up to `index`. The rest is offered again. */
+void engine_sent_up_to(struct engine *e, uint64_t peer, uint64_t index);
+/* Ends a stream, because some of it may be lost. */
+void engine_probe(struct engine *e, uint64_t peer);
 
 enum engine_role engine_role(const struct engine *e);
 uint64_t engine_term(const struct engine *e);

@@ -2,6 +2,24 @@
 
 #include "base/assert.h"
 
+/*
+ * These functions of libraft are not in raft.h, but the library is linked statically and its
+ * version is fixed. `i` is a position in the configuration.
+ */
+enum {
+    PROGRESS_PROBE,
+    PROGRESS_PIPELINE
+};
+int progressState(const struct raft *r, unsigned i);
+void progressToProbe(struct raft *r, unsigned i);
+void progressToPipeline(struct raft *r, unsigned i);
+raft_index progressNextIndex(struct raft *r, unsigned i);
+void progressSetNextIndex(struct raft *r, unsigned i, raft_index next_index);
+bool progressHasContactedRecently(struct raft *r, unsigned i);
+int replicationProgress(struct raft *r, unsigned i); /* Sends the next append. */
+/* Keeps the progress of the members that are in both configurations, and resets the others'. */
+int progressRebuildArray(struct raft *r, const struct raft_configuration *configuration);
+
 /* The records of the trail are a ring, each with the last index of its term. */
 uint64_t guard_term_of(const struct raft *r, uint64_t index)
 {
@@ -16,14 +34,44 @@ uint64_t guard_term_of(const struct raft *r, uint64_t index)
     return index > 0 && index == t->snapshot.index ? t->snapshot.term : 0;
 }
 
+/* Returns the number of members if `id` is none of them. */
+static unsigned position_of(const struct raft *r, uint64_t id)
+{
+    unsigned i = 0;
+    while (i < r->configuration.n && r->configuration.servers[i].id != id) {
+        i++;
+    }
+    return i;
+}
+
 int guard_role_of(const struct raft *r, uint64_t id)
 {
-    for (unsigned i = 0; i < r->configuration.n; i++) {
-        if (r->configuration.servers[i].id == id) {
-            return r->configuration.servers[i].role;
-        }
+    unsigned i = position_of(r, id);
+    return i < r->configuration.n ? r->configuration.servers[i].role : -1;
+}
+
+static bool is_in_state(const struct raft *r, unsigned i, int state)
+{
+    return r->state == RAFT_LEADER && i < r->configuration.n && progressState(r, i) == state;
+}
+
+bool guard_is_streaming(const struct raft *r, uint64_t id)
+{
+    return is_in_state(r, position_of(r, id), PROGRESS_PIPELINE);
+}
+
+void guard_set_next(struct raft *r, uint64_t id, uint64_t index)
+{
+    unsigned i = position_of(r, id);
+    ensure(is_in_state(r, i, PROGRESS_PIPELINE));
+    progressSetNextIndex(r, i, index);
+}
+
+void guard_end_stream(struct raft *r, uint64_t id)
+{
+    if (guard_is_streaming(r, id)) {
+        progressToProbe(r, position_of(r, id));
     }
-    return -1;
 }
 
 /*
@@ -71,10 +119,10 @@ void guard_g3_append(const struct raft *r, struct engine_message *m)
     m->append.prev_term = r->trail.snapshot.term;
 }
 
-/* G3: an append that may still be in flight must not start below the compaction point. */
+/* G3: with this tail, a near follower rarely gets an append that must be stripped. */
 uint32_t guard_g3_trailing(uint32_t trailing, uint32_t max_inflight)
 {
-    uint32_t at_least = max_inflight + ENGINE_TRAILING_SLACK;
+    uint32_t at_least = MIN(max_inflight, ENGINE_TRAILING_INFLIGHT_MAX) + ENGINE_TRAILING_SLACK;
     return MAX(trailing, at_least);
 }
 
@@ -164,13 +212,6 @@ void guard_g8_result(const struct raft *r, struct raft_request_vote_result *resu
         result->term = r->current_term;
     }
 }
-
-/*
- * libraft calls this when the configuration changes. It keeps the progress of the members that are
- * in both configurations, and starts that of the others as a new leader does. It is not in raft.h,
- * but the library is linked statically and its version is fixed.
- */
-int progressRebuildArray(struct raft *r, const struct raft_configuration *configuration);
 
 /* The struct of a member's progress is private, so libraft is told that a stranger replaces it. */
 static void forget_progress(struct raft *r, uint64_t id)
@@ -274,4 +315,79 @@ void guard_g14_append(const struct raft *r, struct engine_message *m)
     uint64_t prev = m->append.prev_index;
     uint64_t committed = r->commit_index > prev ? r->commit_index - prev : 0;
     m->append.count = committed < m->append.count ? (uint32_t)committed : m->append.count;
+}
+
+/*
+ * G15: when a follower's answers are late, libraft goes back to its last acknowledgement and sends
+ * everything again. That fills a slow link further. A real loss shows in a rejection. libraft
+ * leaves the next index of a probed follower alone, so a late stream passes the timeout as a probe.
+ */
+struct guard_streams guard_g15_suspend(struct raft *r)
+{
+    struct guard_streams late = {0};
+    for (unsigned i = 0; i < r->configuration.n; i++) {
+        if (is_in_state(r, i, PROGRESS_PIPELINE) && !progressHasContactedRecently(r, i)) {
+            late.next[i] = progressNextIndex(r, i);
+            progressToProbe(r, i);
+            progressSetNextIndex(r, i, late.next[i]);
+        }
+    }
+    return late;
+}
+
+/* G15: if the next index has moved, the entries after it have left the log. */
+void guard_g15_resume(struct raft *r, const struct guard_streams *late)
+{
+    for (unsigned i = 0; i < r->configuration.n; i++) {
+        if (is_in_state(r, i, PROGRESS_PROBE) && progressNextIndex(r, i) == late->next[i]) {
+            progressToPipeline(r, i);
+        }
+    }
+}
+
+/*
+ * G16: libraft ends probing only when the match index rises. So its probes must carry entries, and
+ * repeat them with each heartbeat until the first copy is acknowledged.
+ */
+int guard_g16_result(struct raft *r, const struct engine_message *m, struct raft_update *update)
+{
+    if (m->type != ENGINE_APPEND_RESULT || m->term != r->current_term ||
+        m->append_result.rejected != 0) {
+        return 0;
+    }
+    unsigned i = position_of(r, m->peer);
+    if (!is_in_state(r, i, PROGRESS_PROBE) ||
+        m->append_result.last_index + 1 != progressNextIndex(r, i)) {
+        return 0;
+    }
+    progressToPipeline(r, i);
+    r->update = update; /* The append joins the effects of the step that has just ended. */
+    int rv = m->append_result.last_index < raft_last_index(r) ? replicationProgress(r, i) : 0;
+    r->update = NULL;
+    return rv;
+}
+
+/*
+ * G17: two candidates whose pre-votes cross both win them, and then split the real votes. The
+ * longer the round trip, the likelier that is. So the higher id stands back, but never twice in a
+ * row, as its rival may be unable to win.
+ */
+void guard_g17_answered(const struct raft *r,
+                        struct guard_tie *tie,
+                        const struct engine_message *request,
+                        const struct raft_request_vote_result *result)
+{
+    if (r->state == RAFT_CANDIDATE && result->vote_granted && request->peer < r->id) {
+        tie->stands_back = !tie->stood_back;
+    }
+}
+
+void guard_g17_next_round(struct guard_tie *tie)
+{
+    *tie = (struct guard_tie){.stood_back = tie->stands_back};
+}
+
+bool guard_g17_stands_back(const struct guard_tie *tie, const struct engine_message *m)
+{
+    return tie->stands_back && m->vote_result.pre_vote && m->vote_result.granted;
 }

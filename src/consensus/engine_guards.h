@@ -13,13 +13,19 @@
 
 #include "consensus/engine.h"
 
-/* Compaction keeps this many entries in addition to those that may be in flight (G3). */
+/* Compaction keeps the entries that may be in flight, up to a limit, and some more (G3). */
+#define ENGINE_TRAILING_INFLIGHT_MAX 64u
 #define ENGINE_TRAILING_SLACK 16u
 
 /* Returns the term of a log entry or of the snapshot's last entry, or 0 if it is unknown. */
 uint64_t guard_term_of(const struct raft *r, uint64_t index);
 /* Returns the role of `id` in the configuration in force, or -1 if it is not a member. */
 int guard_role_of(const struct raft *r, uint64_t id);
+
+/* These implement engine_is_streaming, engine_sent_up_to and engine_probe. */
+bool guard_is_streaming(const struct raft *r, uint64_t id);
+void guard_set_next(struct raft *r, uint64_t id, uint64_t index);
+void guard_end_stream(struct raft *r, uint64_t id);
 
 /* Returns how many leading entries (count > 0) may be delivered in one RECEIVE event. */
 uint32_t guard_g1_fragment(const struct engine_entry *entries, uint32_t count);
@@ -56,5 +62,28 @@ uint64_t guard_g12_contact_since(const struct raft *r, uint64_t leads_since_ms, 
 void guard_g13_stand_again(struct raft *r);
 /* Strips from the outgoing append `m` the entries that a learner must not have yet. */
 void guard_g14_append(const struct raft *r, struct engine_message *m);
+
+struct guard_streams {
+    uint64_t next[ENGINE_MEMBERS_MAX]; /* by position in the configuration; 0: not suspended */
+};
+/* Call these before and after a TIMEOUT, which then ends no stream. */
+struct guard_streams guard_g15_suspend(struct raft *r);
+void guard_g15_resume(struct raft *r, const struct guard_streams *late);
+/* Starts a stream if the step's message `m` has accepted a probe. Returns libraft's code. */
+MUST_CHECK int guard_g16_result(struct raft *r,
+                                const struct engine_message *m,
+                                struct raft_update *update);
+
+struct guard_tie {
+    bool stands_back; /* in this round of pre-votes */
+    bool stood_back;  /* in the round before */
+};
+void guard_g17_next_round(struct guard_tie *tie);
+void guard_g17_answered(const struct raft *r,
+                        struct guard_tie *tie,
+                        const struct engine_message *request,
+                        const struct raft_request_vote_result *result);
+/* Returns true if the VOTE_RESULT `m` must be dropped. */
+bool guard_g17_stands_back(const struct guard_tie *tie, const struct engine_message *m);
 
 #endif

@@ -5,6 +5,7 @@
 #include <raft.h>
 
 #include "consensus/engine.h"
+#include "consensus/engine_guards.h"
 
 #define ENGINE_ADDRESS_BYTES 24u
 /* Terms and indices above this limit are rejected, so that their sums never overflow. */
@@ -21,6 +22,7 @@ struct engine {
     bool is_started;
     bool is_halted; /* A step failed, so libraft's state is inconsistent. */
     bool is_yielding;
+    struct guard_tie tie;
     /* These are the values that were last reported to the owner. */
     uint64_t term;
     uint64_t vote;

@@ -21,6 +21,9 @@ static bool is_wanted(const struct engine *e, const struct engine_message *m)
     case ENGINE_APPEND_RESULT:
         return is_member;
     case ENGINE_VOTE_RESULT:
+        if (guard_g17_stands_back(&e->tie, m)) {
+            return false;
+        }
         return is_member && guard_g10_wants_votes(r);
     case ENGINE_TIMEOUT_NOW:
         engine_config(e, &config);
@@ -78,6 +81,7 @@ static void guard_answers(struct engine *e, const struct engine_message *m, bool
                 r->voted_for = m->vote.pre_vote ? r->voted_for : m->peer;
             }
             guard_g8_result(r, result);
+            guard_g17_answered(r, &e->tie, m, result);
         }
     }
 }
@@ -94,6 +98,7 @@ static int step_receive(struct engine *e,
     int rv = engine_step(e, &event);
     if (rv == 0) {
         guard_answers(e, m, had_leader);
+        rv = guard_g16_result(&e->raft, m, &e->update);
     }
     return rv;
 }

@@ -39,6 +39,14 @@ static void want(struct read_rounds *r, struct round_group *g)
     }
 }
 
+/* Returns true if all reads of the group have their round, and its answers are not due yet. */
+static bool is_on_its_way(struct read_rounds *r, const struct round_group *g)
+{
+    return g->majority_ms > 0 && g->asked <= g->sent &&
+           env_now_us(r->env) / MS_US <
+               g->sent_ms + READ_ROUNDS_AGAIN_MS + 2 * (uint64_t)g->majority_ms;
+}
+
 /*
  * Schedules a retry in this turn for each group whose reads still wait and whose last round is not
  * newer than `round`. Returns true if some group waits for a newer round.
@@ -51,7 +59,7 @@ static bool ask_again(struct read_rounds *r, uint64_t round)
         if (g->asked <= g->confirmed || !replica_is_leader(g->replica)) {
             continue;
         }
-        if (g->sent > round) {
+        if (g->sent > round || (round != UINT64_MAX && is_on_its_way(r, g))) {
             has_later = true;
             continue;
         }
@@ -200,7 +208,8 @@ static void add_voters(struct read_rounds *r, const struct round_group *g)
     replica_config(g->replica, &config);
     unsigned needed = 0;
     if (!is_in_flight(g)) {
-        needed = g->sent == 0 ? config.count : count_needed(g, &config);
+        bool is_retry_slow = g->majority_ms >= READ_ROUNDS_AGAIN_MS;
+        needed = g->sent == 0 || is_retry_slow ? config.count : count_needed(g, &config);
     }
     for (unsigned i = 0; i < config.count; i++) {
         uint32_t number = replica_node(config.members[i].id);
@@ -269,6 +278,7 @@ void read_rounds_flush(struct read_rounds *r)
             is_any = true;
             add_voters(r, g);
             g->sent = r->next;
+            g->sent_ms = g->majority_ms > 0 ? env_now_us(r->env) / MS_US : 0;
         } else {
             /* A piggybacked round may reach no majority, so the group still wants its own. */
             list_append(&r->wanted, link);

@@ -11,7 +11,10 @@
 #include "env/env.h"
 #include "peer/peers.h"
 
-/* If a majority takes longer than this to answer, all voters are asked again. */
+/*
+ * Reads wait no longer than this for the round before theirs. If a majority takes this much longer
+ * than two round trips to answer, all voters are asked again.
+ */
 #define READ_ROUNDS_AGAIN_MS 10u
 
 struct read_rounds;
@@ -19,12 +22,14 @@ struct replica;
 
 /* This is the per-group state, embedded in the group's replica. */
 struct round_group {
+    uint32_t majority_ms; /* round trip to the nearest majority; the replica keeps it */
     /* private */
     struct list link;   /* in read_rounds.groups */
     struct list wanted; /* in read_rounds.wanted */
     struct replica *replica;
     uint64_t asked;     /* newest round that reads wait for */
     uint64_t sent;      /* newest round sent to a majority; if 0, the next asks all voters */
+    uint64_t sent_ms;   /* its time, if the majority is not near */
     uint64_t confirmed; /* newest round that a majority has confirmed */
     unsigned count;
     struct {

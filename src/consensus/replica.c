@@ -6,15 +6,11 @@
 #include "base/mem.h"
 #include "consensus/replica_internal.h"
 
-/*
- * Once this many entries or bytes are unapplied, the shard collects writes instead of proposing
- * them. More entries would not be sent to the followers anyway (INFLIGHT_ENTRIES_MAX).
- */
-#define WINDOW_ENTRIES INFLIGHT_ENTRIES_MAX
-#define WINDOW_BYTES (64u * MIB)
+/* Bytes limit what is in flight (replica_send.c), so the engine's limit is never reached. */
+#define INFLIGHT_ENTRIES_MAX (REPLICA_FLIGHT_BYTES_MAX / 8)
 /*
  * Groups stop adding entries while the log's backlog exceeds this. The windows of many groups
- * together could overflow a batch, and libraft limits only the number of entries in flight.
+ * together could overflow a batch.
  */
 #define LOG_BYTES_MAX (128u * MIB)
 /*
@@ -72,6 +68,7 @@ struct replica *replica_create(struct env *env,
     r->fragment_bytes = FRAGMENT_BYTES;
     r->pull_bytes = PULL_BYTES;
     r->pull_fragment_bytes = PULL_FRAGMENT_BYTES;
+    r->waiting_bytes_max = REPLICA_FLIGHT_BYTES_MAX + REPLICA_CARRIED_BYTES_MAX;
     replica_pull_init(r);
     list_init(&r->deferred);
     buf_init(&r->scratch, PEER_MESSAGE_BYTES_MAX);
@@ -149,6 +146,7 @@ static enum status start_engine(struct replica *r, struct error *error)
     struct replica_base base;
     replica_state_at(r, r->index_written_back, &base);
     r->index_commit = base.index;
+    replica_note_commit_time(r);
     r->index_config = base.index;
     r->index_compacted = base.index;
     r->index_commit_noted = MAX(r->index_commit_noted, base.index);
@@ -386,6 +384,7 @@ void replica_receive(struct replica *r,
         return; /* A message for another replica epoch must not count for this one (MOVE-1). */
     }
     if (m->type == ENGINE_APPEND) {
+        r->elector = m->term >= r->term ? 0 : r->elector;
         struct engine_message fits = *m;
         bool is_taken = m->append.count > 0 && replica_takes_entries(r, payload_bytes(m));
         fits.append.count = is_taken && !outruns_apply(r, m) ? fitting_count(r, m) : 0;
@@ -403,7 +402,13 @@ void replica_receive(struct replica *r,
         }
         r->install_generation = generation;
     }
-    replica_settle(r, engine_receive(r->engine, replica_now_ms(r), m));
+    if (m->type == ENGINE_VOTE) {
+        replica_consider_candidate(r, m->peer);
+    }
+    uint64_t term = r->term;
+    enum status s = engine_receive(r->engine, replica_now_ms(r), m);
+    r->elector = r->term > term ? m->peer : r->elector;
+    replica_settle(r, s);
 }
 
 uint64_t replica_propose(struct replica *r, struct bytes entry, struct shared *memory)
@@ -563,7 +568,7 @@ uint64_t replica_pending_bytes(const struct replica *r)
     return r->pending_bytes;
 }
 
-bool replica_has_room(const struct replica *r, uint64_t bytes)
+bool replica_has_room(struct replica *r, uint64_t bytes)
 {
     if (r->is_full || r->is_held || replica_is_transferring(r)) {
         return false;
@@ -571,8 +576,7 @@ bool replica_has_room(const struct replica *r, uint64_t bytes)
     if (replica_has_one_voter(r)) {
         return true; /* No voter can lag, and all groups must propose in the same turn (node.c). */
     }
-    return r->entry_last - r->index_applied < WINDOW_ENTRIES && r->pending_bytes < WINDOW_BYTES &&
-           log_has_room(r, bytes);
+    return log_has_room(r, bytes) && replica_links_have_room(r, bytes);
 }
 
 void replica_config(const struct replica *r, struct engine_config *out_config)

@@ -255,6 +255,12 @@ void replica_set_yielding(struct replica *r, bool is_yielding);
 /* Returns the index up to which that replica's log is known to be durable, or 0 on a non-leader. */
 uint64_t replica_match(const struct replica *r, uint64_t replica_id);
 /*
+ * Returns the age of the oldest committed entry that a member has not acknowledged, or 0 on a
+ * non-leader. It may be a quarter too high, and is at most the age of this replica. A member that
+ * has acknowledged nothing lags since this leader first probed it.
+ */
+uint64_t replica_lag_ms(const struct replica *r, uint64_t id);
+/*
  * replica_is_writing is true while any entry is not durable here. replica_awaits_disk is true if
  * the others have already committed such an entry, so that only this disk delays applying it.
  */
@@ -338,7 +344,7 @@ uint64_t replica_memory(const struct replica *r);
 uint64_t replica_pending_count(const struct replica *r);
 uint64_t replica_pending_bytes(const struct replica *r);
 /* Returns true if an entry of this size may be proposed without building up a long backlog. */
-bool replica_has_room(const struct replica *r, uint64_t bytes);
+bool replica_has_room(struct replica *r, uint64_t bytes);
 /* Gets the configuration in force. */
 void replica_config(const struct replica *r, struct engine_config *out_config);
 

@@ -101,7 +101,7 @@ bool replica_note_writer(struct replica *r, uint32_t node)
     }
     struct early_follower *f = may_report(r) ? find_follower(r, node) : NULL;
     if (f != NULL) {
-        f->writes_until_ms = replica_now_ms(r) + WRITER_MS;
+        f->writes_until_ms = replica_now_ms(r) + WRITER_MS + round_trip_ms(r, node);
     }
     return f != NULL;
 }
@@ -136,6 +136,9 @@ void replica_report_sync(struct replica *r)
         if (f->writes_until_ms == 0 || !may_report(r) || replica_now_ms(r) >= f->writes_until_ms ||
             !peers_is_connected(r->peers, replica_node(f->id))) {
             continue;
+        }
+        if (peers_link(r->peers, replica_node(f->id))->full_ms > 0) {
+            continue; /* Reads would wait for entries that wait for the link. */
         }
         uint64_t index = reportable_index(r);
         if (index > MAX(f->reported, replica_commit_index(r))) {
@@ -174,7 +177,7 @@ void replica_recall_if_stuck(struct replica *r)
         return;
     }
     e->progress_ms = now_ms;
-    e->resume_ms = now_ms + PAUSE_MS;
+    e->resume_ms = now_ms + PAUSE_MS + 2 * trip_ms;
     e->recalled = MAX(e->recalled, replica_reported_index(r));
     for (unsigned i = 0; i < EARLY_FOLLOWERS_MAX; i++) {
         if (e->followers[i].reported > r->index_commit) {

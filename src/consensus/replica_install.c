@@ -24,7 +24,8 @@ bool replica_send_install(struct replica *r, uint64_t replica_id, const struct r
                 .config = base->config,
             },
     };
-    (void)replica_send(r, &m); /* If the message is lost, the engine asks for an install again. */
+    /* If the message is lost, the engine asks for an install again. */
+    (void)replica_send(r, &m, PEER_URGENT);
     return true;
 }
 

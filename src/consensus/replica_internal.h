@@ -6,11 +6,13 @@
 #include "base/limits.h"
 #include "consensus/replica.h"
 
-/*
- * This limits the unacknowledged entries per follower, where an entry holds at least a turn's
- * writes. G3 keeps as many entries in memory, so the limit is no higher than pipelining needs.
- */
-#define INFLIGHT_ENTRIES_MAX 64u
+/* A leader whose majority is near may have so many unapplied entries. Further writes gather. */
+#define PENDING_ENTRIES_MIN 64u
+/* These limit the unacknowledged bytes per follower, and a payload that travels in its append. */
+#define REPLICA_FLIGHT_BYTES_MAX (64u * MIB)
+#define REPLICA_CARRIED_BYTES_MAX (16u * MIB)
+/* From this round trip on, a node is in another region. */
+#define REPLICA_FAR_MS 10u
 #define REPLICA_SCRATCH_BYTES_KEPT (2u * MIB)
 #define INITIAL_MEMBERS_TERM 1u
 
@@ -55,9 +57,55 @@ struct pull {
     uint32_t size;
     uint32_t asked; /* offset up to which fragments were requested */
     uint64_t heard_ms;
+    uint64_t connection; /* on which they were requested */
     struct list waiting; /* struct waiting_append, for entries index … waiting_last */
     uint64_t waiting_last;
     uint64_t waiting_bytes;
+};
+
+/* This measures how many bytes of fragments arrive in a round trip. It outlasts a pull. */
+struct pull_rate {
+    uint64_t since_ms;
+    uint64_t bytes;        /* since then */
+    uint64_t bytes_before; /* in the round trip before */
+};
+
+/* A leader has sent the fragments of this entry up to the offset. */
+struct served {
+    uint64_t index;
+    uint32_t offset;
+    uint64_t due_ms; /* They should have arrived by then. */
+};
+
+/* This is what a leader has sent to one follower on one connection (replica_send.c). */
+struct follower {
+    uint64_t id;
+    uint64_t since_ms; /* when it was first probed, on any connection */
+    uint64_t connection;
+    uint64_t sent; /* index of the last entry */
+    uint64_t acknowledged;
+    uint64_t flight_bytes; /* weight of the entries between these two */
+    uint64_t named;        /* last entry that was sent without its payload */
+    uint64_t refused;      /* No later entry is sent until this one is acknowledged. */
+    uint64_t anchor_index; /* an acknowledged entry, which may have left the memory since */
+    uint64_t anchor_term;
+    uint64_t offered_ms;     /* of the engine's last append */
+    uint64_t sent_ms;        /* of the last append that ended at `sent` */
+    uint64_t beat_ms;        /* of the last append that no queue has held up */
+    uint64_t waits_since_ms; /* for room in the queue; 0 if it does not */
+    struct served served;
+};
+
+#define COMMIT_MARKS_MAX 128u
+
+struct commit_mark {
+    uint64_t index;
+    uint64_t ms; /* when the entry after it became known as committed */
+};
+
+struct commit_times {
+    unsigned count;
+    struct commit_mark marks[COMMIT_MARKS_MAX]; /* oldest first */
 };
 
 /* This state is needed only while the log is replayed. */
@@ -87,6 +135,7 @@ struct transfer {
     enum transfer_state state;
     uint64_t target;
     uint64_t since_ms;
+    uint64_t patience_ms; /* for the target to get the whole log */
 };
 
 /* A follower and its leader are a majority only if at most so many followers vote. */
@@ -132,8 +181,10 @@ struct replica {
     uint64_t kept_bytes;
     struct replay replay;
     struct pull pull;
+    struct pull_rate pull_rate;
     uint32_t pull_bytes;          /* size above which followers fetch a payload */
     uint32_t pull_fragment_bytes; /* payload bytes per message of such a fetch */
+    uint64_t waiting_bytes_max;   /* of the appends that wait for such a fetch */
     struct shared *given;         /* memory that the entries of the current step may share */
 
     uint64_t term; /* newest term appended to the log */
@@ -199,6 +250,7 @@ struct replica {
     uint64_t told_term;
     struct early_commit early;
     struct transfer transfer;
+    uint64_t elector; /* Its vote or request began the election that is under way; else 0. */
 
     struct list deferred; /* struct deferred_message, by batch */
     struct env_timer timer;
@@ -211,6 +263,10 @@ struct replica {
     struct buf scratch;
     struct engine_entry *loaded; /* scratch: entries of the append being sent */
     size_t loaded_capacity;
+
+    unsigned follower_count;
+    struct follower followers[ENGINE_MEMBERS_MAX];
+    struct commit_times commit_times;
 };
 
 static inline uint64_t replica_now_ms(struct replica *r)
@@ -356,6 +412,31 @@ MUST_CHECK enum status replica_replay_end(struct replica *r, struct error *error
 /* Frees the temporary state of replay. */
 void replica_replay_deinit(struct replica *r);
 
+/* ---- replica_send.c: a leader's appends ------------------------------------------------------ */
+
+/* Sends as much of the engine's append as the follower's link takes, and heartbeats when due. */
+void replica_send_append(struct replica *r, const struct engine_message *offer);
+/* Returns true if a new entry of this size would leave for a majority at once (FLOW-3). */
+bool replica_links_have_room(struct replica *r, uint64_t bytes);
+/* Returns the position in r->followers, or follower_count. */
+unsigned replica_find_follower(const struct replica *r, uint64_t id);
+
+/* ---- replica_lag.c --------------------------------------------------------------------------- */
+
+/* Call this at the start, and just before the commit index rises. */
+void replica_note_commit_time(struct replica *r);
+
+/* ---- replica_timer.c ------------------------------------------------------------------------- */
+
+void replica_arm_timer(struct replica *r);
+void replica_timer_fired(struct env_timer *timer);
+/* Returns the round trip to that replica, without queues. */
+uint32_t replica_distance_ms(const struct replica *r, uint64_t id);
+/* Returns an election timeout that leaves time for an answer of that replica. */
+uint32_t replica_patience_ms(const struct replica *r, uint64_t id);
+/* Call this before the engine gets a request for a vote. */
+void replica_consider_candidate(struct replica *r, uint64_t candidate);
+
 /* ---- replica_step.c: effects of the engine's steps ------------------------------------------- */
 
 extern const struct engine_events replica_engine_events;
@@ -366,11 +447,10 @@ extern const struct engine_events replica_engine_events;
  */
 void replica_settle(struct replica *r, enum status status);
 /* Sends or defers a message. Returns false if it was dropped, in which case Raft retries. */
-bool replica_send(struct replica *r, const struct engine_message *m);
+bool replica_send(struct replica *r, const struct engine_message *m, enum peer_class class);
 void replica_send_deferred(struct replica *r);
 void replica_deferred_destroy(struct deferred_message *h);
 bool replica_halt_if_applied(struct replica *r, uint64_t index, const char *replacer);
-void replica_timer_fired(struct env_timer *timer);
 bool replica_has_one_voter(const struct replica *r);
 
 #endif

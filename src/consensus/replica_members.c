@@ -2,8 +2,9 @@
 #include "base/assert.h"
 #include "consensus/replica_internal.h"
 
-/* A learner may be promoted when it lags by no more than the entries that could be in flight. */
-#define CAUGHT_UP_ENTRIES (2u * INFLIGHT_ENTRIES_MAX)
+/* A learner may be promoted when it lags by no more entries, or no more round trips, than this. */
+#define CAUGHT_UP_ENTRIES (2u * PENDING_ENTRIES_MIN)
+#define CAUGHT_UP_TRIPS 3u
 /* A member's node counts as silent after this many election timeouts without a message. */
 #define SILENT_ELECTIONS 2u
 /* Writes stand still during a transfer, so one that fails is repeated only after this many. */
@@ -15,12 +16,15 @@ enum member_condition replica_condition(const struct replica *r, uint64_t id)
         return MEMBER_LEADING;
     }
     uint64_t heard_us = peers_heard_us(r->peers, replica_node(id));
-    uint64_t patience_us = (uint64_t)SILENT_ELECTIONS * r->options.election_timeout_ms * 1000;
+    uint64_t patience_us = (uint64_t)SILENT_ELECTIONS * replica_patience_ms(r, id) * 1000;
     uint64_t match = replica_match(r, id);
     if (heard_us == 0 || env_now_us(r->env) > heard_us + patience_us || match == 0) {
         return MEMBER_SILENT;
     }
-    return match + CAUGHT_UP_ENTRIES >= r->entry_last ? MEMBER_CURRENT : MEMBER_BEHIND;
+    bool is_current =
+        match + CAUGHT_UP_ENTRIES >= r->entry_last ||
+        replica_lag_ms(r, id) < (uint64_t)CAUGHT_UP_TRIPS * replica_distance_ms(r, id);
+    return is_current ? MEMBER_CURRENT : MEMBER_BEHIND;
 }
 
 unsigned replica_lagging_voters(const struct replica *r, struct replica_lag out[ENGINE_MEMBERS_MAX])
@@ -60,7 +64,8 @@ bool replica_settled_config(const struct replica *r, struct engine_config *out_c
 
 static void hand_over(struct replica *r, const struct members_wish *wish)
 {
-    uint64_t again_ms = (uint64_t)TRANSFER_AGAIN_ELECTIONS * r->options.election_timeout_ms;
+    uint64_t again_ms =
+        (uint64_t)TRANSFER_AGAIN_ELECTIONS * replica_patience_ms(r, r->transfer.target);
     uint64_t heir = 0;
     for (unsigned i = 0; i < wish->voters; i++) {
         uint64_t id = wish->ids[i];

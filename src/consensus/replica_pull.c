@@ -1,8 +1,8 @@
 /*
  * This file fetches large entries. An append only names such an entry, and the follower requests
- * the payload from the sender, a few fragments at a time. So heartbeats, votes and other groups'
- * entries never queue for long, and repeating an append is cheap. Received fragments stay valid
- * under a new leader, because index and term identify the content.
+ * the payload from the sender, a window of fragments at once. So heartbeats, votes and other
+ * groups' entries never queue for long, and repeating an append is cheap. Received fragments stay
+ * valid under a new leader, because index and term identify the content.
  *
  * Until the payload is complete, appends from that entry on wait here in order, and the follower
  * acknowledges only the entries before it.
@@ -11,13 +11,18 @@
 #include "base/mem.h"
 #include "consensus/replica_internal.h"
 
-/* At most this many requests for fragments are outstanding. */
-#define FRAGMENTS_ASKED_MAX 4u
-/* Requests and fragments can be lost, so requests are repeated after this long without a fragment.
+/* A follower asks ahead for a multiple of what arrives in a round trip, within these bounds. */
+#define ASKED_TRIPS 3u
+#define ASKED_FRAGMENTS_MIN 4u
+#define ASKED_BYTES_MAX (32u * MIB)
+/*
+ * The sender may have been unable to serve a request, so requests are repeated after this long
+ * without a fragment. It ignores those whose fragments are only late.
  */
 #define SILENCE_MS 1000u
-/* This limits the appends that wait for a payload. The leader resends those that do not fit. */
-#define WAITING_BYTES_MAX (4u * MIB)
+#define SILENCE_TRIPS 4u
+/* While its class has a queue, a fragment counts as late for this much longer. */
+#define QUEUED_MS 30000u
 
 struct waiting_append {
     struct list link;
@@ -64,11 +69,32 @@ static bool send_fragment(struct replica *r,
     return peers_send(r->peers, replica_node(receiver), class, &part, 1);
 }
 
+static uint64_t silence_ms(const struct replica *r)
+{
+    return env_patience_ms(r->env, SILENCE_MS, SILENCE_TRIPS);
+}
+
+/* Only a sender knows its link's window, so the follower measures what arrives. */
+static uint64_t window_bytes(struct replica *r)
+{
+    struct pull_rate *rate = &r->pull_rate;
+    uint64_t trip_ms = replica_distance_ms(r, r->pull.leader);
+    uint64_t elapsed_ms = replica_now_ms(r) - rate->since_ms;
+    if (elapsed_ms >= trip_ms) {
+        rate->bytes_before = rate->bytes * trip_ms / MAX(elapsed_ms, 1);
+        rate->bytes = 0;
+        rate->since_ms += elapsed_ms;
+    }
+    uint64_t bytes = MIN(ASKED_TRIPS * MAX(rate->bytes, rate->bytes_before), ASKED_BYTES_MAX);
+    return MAX(bytes, (uint64_t)ASKED_FRAGMENTS_MIN * r->pull_fragment_bytes);
+}
+
 static void ask(struct replica *r)
 {
     struct pull *p = &r->pull;
-    while (p->asked < p->size &&
-           p->asked - p->bytes.size < FRAGMENTS_ASKED_MAX * r->pull_fragment_bytes) {
+    uint64_t window = window_bytes(r);
+    p->asked = MAX(p->asked, (uint32_t)p->bytes.size); /* A former leader's may have come. */
+    while (p->asked < p->size && p->asked - p->bytes.size < window) {
         uint32_t left = p->size - p->asked;
         struct message_fragment wish = {
             .term = p->term,
@@ -76,8 +102,8 @@ static void ask(struct replica *r)
             .offset = p->asked,
             .bytes = bytes_of(NULL, MIN(left, r->pull_fragment_bytes)),
         };
-        if (!send_fragment(r, p->leader, PEER_LOG, &wish)) {
-            return; /* The next append after SILENCE_MS triggers a retry. */
+        if (!send_fragment(r, p->leader, PEER_URGENT, &wish)) {
+            return; /* The next append triggers a retry. */
         }
         p->asked += (uint32_t)wish.bytes.size;
     }
@@ -86,12 +112,14 @@ static void ask(struct replica *r)
 static void ask_again(struct replica *r)
 {
     struct pull *p = &r->pull;
-    if (replica_now_ms(r) - p->heard_ms >= SILENCE_MS) {
+    uint64_t connection = peers_link(r->peers, replica_node(p->leader))->connection;
+    if (connection != p->connection || replica_now_ms(r) - p->heard_ms >= silence_ms(r)) {
+        p->connection = connection;
         reached("consensus: pieces of an entry asked for again");
         p->heard_ms = replica_now_ms(r);
         p->asked = (uint32_t)p->bytes.size;
-        ask(r);
     }
+    ask(r);
 }
 
 /* Returns true if the entry or its payload was dropped from memory after a write-back. */
@@ -111,8 +139,40 @@ static void note_fetched(struct replica *r, uint64_t index)
 
 uint64_t replica_pull_first(struct replica *r)
 {
-    bool is_fetched = r->index_fetched > 0 && replica_now_ms(r) - r->fetched_ms < 2 * SILENCE_MS;
+    bool is_fetched = r->index_fetched > 0 && replica_now_ms(r) - r->fetched_ms < 2 * silence_ms(r);
     return is_fetched ? r->index_fetched - 1 : REPLICA_PIN_NONE;
+}
+
+/* Returns what that follower was sent on the current connection, or NULL if that is not known. */
+static struct served *served_to(struct replica *r, uint64_t receiver)
+{
+    unsigned at = replica_find_follower(r, receiver);
+    uint64_t connection = peers_link(r->peers, replica_node(receiver))->connection;
+    bool is_known = at < r->follower_count && r->followers[at].connection == connection;
+    return is_known ? &r->followers[at].served : NULL;
+}
+
+/* A follower takes fragments only in order, so neither a repeat nor one after a gap is of use. */
+static void send_once(struct replica *r, uint64_t receiver, const struct message_fragment *fragment)
+{
+    uint32_t node = replica_node(receiver);
+    uint64_t now_ms = replica_now_ms(r);
+    struct served *s = served_to(r, receiver);
+    if (s != NULL && s->index == fragment->index && s->offset != fragment->offset &&
+        s->index > replica_match(r, receiver) &&
+        now_ms < s->due_ms + (peers_queued_bytes(r->peers, node, PEER_COPY) > 0 ? QUEUED_MS : 0)) {
+        return;
+    }
+    bool is_sent = send_fragment(r, receiver, PEER_COPY, fragment);
+    if (!is_sent) {
+        reached("consensus: piece of an entry dropped");
+    }
+    if (s != NULL) {
+        s->index = fragment->index;
+        s->offset = fragment->offset + (is_sent ? (uint32_t)fragment->bytes.size : 0);
+        s->due_ms =
+            now_ms + silence_ms(r) / 2 + PEER_CLASS_COUNT * peers_backlog_ms(r->peers, node);
+    }
 }
 
 /* Returns false for a range that no correct follower requests. */
@@ -127,9 +187,7 @@ static bool serve_from(struct replica *r,
     }
     struct message_fragment fragment = *wish;
     fragment.bytes.data = payload.data + wish->offset;
-    if (!send_fragment(r, receiver, PEER_BULK, &fragment)) {
-        reached("consensus: piece of an entry dropped");
-    }
+    send_once(r, receiver, &fragment);
     return true;
 }
 
@@ -192,7 +250,7 @@ static void put_waiting(struct replica *r,
 {
     struct pull *p = &r->pull;
     if (m->append.count == 0 || m->append.prev_index != p->waiting_last ||
-        p->waiting_bytes > WAITING_BYTES_MAX) {
+        p->waiting_bytes > r->waiting_bytes_max) {
         return;
     }
     struct waiting_append *w = mem_alloc(sizeof *w);
@@ -253,6 +311,7 @@ static void begin(struct replica *r,
     p->asked = (uint32_t)p->bytes.size;
     p->heard_ms = replica_now_ms(r);
     p->leader = m->peer;
+    p->connection = peers_link(r->peers, replica_node(p->leader))->connection;
     p->leader_term = m->term;
     p->prev_term = i > 0 ? m->append.entries[i - 1].term : m->append.prev_term;
     p->waiting_last = index - 1;
@@ -356,6 +415,7 @@ void replica_receive_fragment(struct replica *r,
         return;
     }
     buf_append_bytes(&p->bytes, fragment->bytes);
+    r->pull_rate.bytes += fragment->bytes.size;
     p->heard_ms = replica_now_ms(r);
     ask(r);
     finish(r);

@@ -1,15 +1,9 @@
-/* This file implements the engine's callbacks and timer, and acts on the outcome of each step. */
+/* This file implements the engine's callbacks, and acts on the outcome of each step. */
 #include <inttypes.h>
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "consensus/replica_internal.h"
-
-/* One append message takes entries up to this size, or a single larger one. */
-#define APPEND_BYTES_MAX (1u * MIB)
-/* A leader stops its heartbeats when its log makes no progress for the longer of these times. */
-#define STUCK_ELECTIONS 3u
-#define STUCK_MS_MIN 3000u
 
 /* ---- engine callbacks ------------------------------------------------------------------------ */
 
@@ -65,22 +59,7 @@ static void on_append(void *owner,
     replica_log_commit(r);
 }
 
-static enum peer_class class_of(enum engine_message_type type)
-{
-    switch (type) {
-    case ENGINE_VOTE:
-    case ENGINE_VOTE_RESULT:
-    case ENGINE_TIMEOUT_NOW:
-        return PEER_URGENT;
-    case ENGINE_APPEND:
-    case ENGINE_APPEND_RESULT:
-    case ENGINE_INSTALL:
-        return PEER_LOG; /* Sharing a class keeps heartbeats from overtaking entries. */
-    }
-    unreachable("a message of no type");
-}
-
-static bool send_in_class(struct replica *r, const struct engine_message *m, enum peer_class class)
+bool replica_send(struct replica *r, const struct engine_message *m, enum peer_class class)
 {
     struct message_route route = {
         .group = r->options.group,
@@ -113,11 +92,6 @@ static bool send_in_class(struct replica *r, const struct engine_message *m, enu
     return true;
 }
 
-bool replica_send(struct replica *r, const struct engine_message *m)
-{
-    return send_in_class(r, m, class_of(m->type));
-}
-
 void replica_deferred_destroy(struct deferred_message *h)
 {
     buf_deinit(&h->bytes);
@@ -140,90 +114,16 @@ void replica_send_deferred(struct replica *r)
     }
 }
 
-static bool is_carried(const struct replica *r, uint64_t peer, unsigned kind, uint64_t size)
-{
-    return size <= r->pull_bytes || kind != ENGINE_ENTRY_COMMAND ||
-           peers_level(r->peers, replica_node(peer)) < LEVEL_FRAGMENTS;
-}
-
-/* Returns the payload to put in an append. It has only a size if the follower is to fetch it. */
-static struct bytes carried_payload(const struct replica *r, uint64_t peer, uint64_t index)
-{
-    const struct kept_entry *e = replica_entry(r, index);
-    return bytes_of(is_carried(r, peer, e->kind, e->size) ? e->payload : NULL, e->size);
-}
-
-/* Sends one append as consecutive messages of bounded size, which is equivalent for Raft. */
-static void send_append(struct replica *r, const struct engine_message *m)
-{
-    struct engine_message part = *m;
-    uint64_t last = m->append.prev_index + m->append.count;
-    if (m->append.count > 0 && m->append.prev_index + 1 < r->payload_first) {
-        reached("consensus: entry to be sent is without its payload");
-        r->events->wants_install(r->owner, m->peer);
-        last = m->append.prev_index; /* Send a heartbeat, as the snapshot may take a long time. */
-    }
-    do {
-        uint64_t first = part.append.prev_index + 1;
-        uint32_t count = 0;
-        uint64_t size = 0;
-        while (first + count <= last) {
-            struct bytes payload = carried_payload(r, m->peer, first + count);
-            size += payload.data != NULL ? payload.size : 0;
-            if (count > 0 && size > APPEND_BYTES_MAX) {
-                reached("consensus: append cut by size");
-                break;
-            }
-            count++;
-        }
-        replica_load(r, first, count);
-        for (uint32_t i = 0; i < count; i++) {
-            r->loaded[i].payload = carried_payload(r, m->peer, first + i);
-        }
-        part.append.count = count;
-        part.append.entries = r->loaded;
-        if (!replica_send(r, &part)) {
-            return; /* After a gap the follower would reject the rest. */
-        }
-        part.append.prev_index += count;
-        if (part.append.prev_index < last) {
-            part.append.prev_term = replica_entry(r, part.append.prev_index)->term;
-        }
-    } while (part.append.prev_index < last);
-}
-
 /*
- * Every leader's log has all committed entries, so this is an append that the engine could have
- * sent. Its class lets the entries of other groups pass, for which clients wait.
+ * If the rejected entry is here with another term, the leader would search backwards, one entry a
+ * round trip. The committed entries are sure to agree, so it is sent there at once.
  */
-void replica_send_committed(struct replica *r,
-                            uint64_t replica_id,
-                            uint64_t prev_index,
-                            uint64_t prev_term,
-                            struct engine_entry *entries,
-                            uint32_t count)
+static void send_rejection(struct replica *r, struct engine_message m)
 {
-    ensure(replica_is_leader(r));
-    ensure(prev_index + count <= r->index_applied);
-    for (uint32_t i = 0; i < count; i++) {
-        if (!is_carried(r, replica_id, entries[i].kind, entries[i].payload.size)) {
-            entries[i].payload.data = NULL;
-        }
+    if (m.append_result.rejected <= r->entry_last && !r->is_installing) {
+        m.append_result.last_index = MIN(m.append_result.last_index, replica_commit_index(r));
     }
-    struct engine_message m = {
-        .type = ENGINE_APPEND,
-        .peer = replica_id,
-        .term = engine_term(r->engine),
-        .append =
-            {
-                .prev_index = prev_index,
-                .prev_term = prev_term,
-                .commit = prev_index + count,
-                .count = count,
-                .entries = entries,
-            },
-    };
-    (void)send_in_class(r, &m, PEER_BULK);
+    (void)replica_send(r, &m, PEER_URGENT);
 }
 
 static void on_send(void *owner, const struct engine_message *m)
@@ -233,18 +133,21 @@ static void on_send(void *owner, const struct engine_message *m)
         return;
     }
     if (m->type == ENGINE_APPEND) {
-        send_append(r, m);
+        replica_send_append(r, m);
     } else if (m->type == ENGINE_INSTALL) {
         /* The INSTALL message is sent only after the follower has staged the rows (LOG-15). */
         r->events->wants_install(r->owner, m->peer);
+    } else if (m->type == ENGINE_APPEND_RESULT && m->append_result.rejected != 0) {
+        send_rejection(r, *m);
     } else {
-        (void)replica_send(r, m);
+        (void)replica_send(r, m, PEER_URGENT);
     }
 }
 
 static void on_commit(void *owner, uint64_t index)
 {
     struct replica *r = owner;
+    replica_note_commit_time(r);
     r->index_commit = MAX(r->index_commit, index);
 }
 
@@ -253,6 +156,7 @@ static void on_role(void *owner, enum engine_role role)
     struct replica *r = owner;
     r->role = role;
     r->role_changed = true;
+    r->follower_count = role == ENGINE_LEADER ? r->follower_count : 0;
     if (role == ENGINE_LEADER) {
         replica_pull_reset(r);
     }
@@ -272,91 +176,6 @@ bool replica_has_one_voter(const struct replica *r)
     struct engine_config config;
     engine_config(r->engine, &config);
     return engine_config_voters(&config) == 1;
-}
-
-/* ---- time ------------------------------------------------------------------------------------ */
-
-/*
- * Returns the last beat up to this time. All replicas of a node have the same beats, so those that
- * are idle share one turn and one socket write for each.
- */
-static uint64_t beat_before(const struct replica *r, uint64_t ms)
-{
-    return ms - ms % r->options.heartbeat_ms;
-}
-
-/* An idle leader's heartbeat is moved to the beat before it, so it is never later for that. */
-static uint64_t tick_due_ms(const struct replica *r)
-{
-    uint64_t due_ms = engine_due_ms(r->engine);
-    return r->role == ENGINE_LEADER && due_ms == r->idle_due_ms ? beat_before(r, due_ms) : due_ms;
-}
-
-static enum status tick(struct replica *r, uint64_t now)
-{
-    bool is_early = now < engine_due_ms(r->engine);
-    enum status s = is_early ? engine_beat(r->engine, now) : engine_tick(r->engine, now);
-    uint64_t due_ms = engine_due_ms(r->engine);
-    r->idle_due_ms = beat_before(r, due_ms) > now ? due_ms : 0;
-    return s;
-}
-
-/*
- * The timer is only ever moved earlier: each append extends the deadline, but it rarely expires. So
- * it first fires on a beat, and at the deadline itself only if that has stayed.
- */
-static void arm_timer(struct replica *r)
-{
-    uint64_t due_ms = tick_due_ms(r);
-    if (r->is_stopped || (r->timer_due_ms != 0 && r->timer_due_ms <= due_ms)) {
-        return;
-    }
-    uint64_t now = replica_now_ms(r);
-    due_ms = beat_before(r, due_ms) > now ? beat_before(r, due_ms) : due_ms;
-    r->timer_due_ms = MAX(due_ms, now);
-    env_timer_start(r->env, &r->timer, r->timer_due_ms - now);
-}
-
-/*
- * A hung disk reports no error. The followers keep committing, but this leader can neither apply
- * (LOG-3) nor answer clients. Once it stops its heartbeats, they elect a leader that can.
- */
-static bool is_stuck(struct replica *r)
-{
-    uint64_t limit_ms = (uint64_t)STUCK_ELECTIONS * r->options.election_timeout_ms;
-    limit_ms = MAX(limit_ms, STUCK_MS_MIN);
-    return r->role == ENGINE_LEADER && r->index_durable < r->entry_last &&
-           replica_now_ms(r) - r->log_since_ms >= limit_ms && !replica_has_one_voter(r);
-}
-
-/*
- * A vote is sent only when it is durable. If syncs take longer than an election timeout, campaigns
- * must wait, or each new term would begin before the votes of the previous one were sent.
- */
-static bool is_election_slow(struct replica *r)
-{
-    return r->role != ENGINE_LEADER &&
-           (!replica_state_is_durable(r) || replica_now_ms(r) < r->quiet_until_ms);
-}
-
-void replica_timer_fired(struct env_timer *timer)
-{
-    struct replica *r = container_of(timer, struct replica, timer);
-    r->timer_due_ms = 0;
-    if (replica_now_ms(r) < tick_due_ms(r)) {
-        replica_settle(r, STATUS_OK);
-        return;
-    }
-    bool is_silent = is_stuck(r);
-    if (is_silent) {
-        reached("consensus: leader with a hung disk falls silent");
-    }
-    if (is_silent || is_election_slow(r)) {
-        r->timer_due_ms = replica_now_ms(r) + r->options.heartbeat_ms;
-        env_timer_start(r->env, &r->timer, r->options.heartbeat_ms);
-        return;
-    }
-    replica_settle(r, tick(r, replica_now_ms(r)));
 }
 
 /* ---- after each step ------------------------------------------------------------------------- */
@@ -466,7 +285,7 @@ void replica_settle(struct replica *r, enum status status)
         halt(r, status);
         return;
     }
-    arm_timer(r);
+    replica_arm_timer(r);
     replica_recall_if_stuck(r);
     read_index_advanced(r->read_index, &r->questions);
     if (r->index_applied > applied) {

@@ -21,10 +21,13 @@ bool replica_transfer(struct replica *r, uint64_t replica_id)
         !engine_config_is_voter(&config, replica_id)) {
         return false;
     }
+    uint64_t patience_ms = replica_patience_ms(r, replica_id);
+    uint64_t backlog_ms = peers_backlog_ms(r->peers, replica_node(replica_id));
     r->transfer = (struct transfer){
         .state = TRANSFER_WAITING,
         .target = replica_id,
         .since_ms = replica_now_ms(r),
+        .patience_ms = patience_ms + MIN(backlog_ms, patience_ms),
     };
     replica_settle(r, STATUS_OK);
     return true;
@@ -44,7 +47,7 @@ static bool has_ended(struct replica *r)
     if (t->state == TRANSFER_ORDERED) {
         return !engine_is_transferring(r->engine);
     }
-    return replica_now_ms(r) - t->since_ms >= r->options.election_timeout_ms;
+    return replica_now_ms(r) - t->since_ms >= t->patience_ms;
 }
 
 void replica_transfer_check(struct replica *r)
@@ -64,8 +67,9 @@ void replica_transfer_check(struct replica *r)
  */
 static bool has_answered(struct replica *r)
 {
+    uint64_t patience_ms = (uint64_t)r->options.heartbeat_ms + r->round.majority_ms;
     return r->index_applied == r->entry_last ||
-           replica_now_ms(r) - r->transfer.since_ms >= r->options.heartbeat_ms;
+           replica_now_ms(r) - r->transfer.since_ms >= patience_ms;
 }
 
 bool replica_can_order_transfer(struct replica *r)

@@ -26,6 +26,8 @@ struct peers {
     struct world *world;
     uint32_t node;
     bool is_full; /* takes nothing */
+    struct peer_link links[NODES_MAX + 1];
+    uint64_t queued_bytes; /* for each node, in PEER_LOG and in PEER_COPY */
 };
 
 struct packet {
@@ -101,9 +103,19 @@ struct world {
 
 uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_class class)
 {
+    (void)number;
+    return class == PEER_LOG || class == PEER_COPY ? p->queued_bytes : 0;
+}
+
+const struct peer_link *peers_link(const struct peers *p, uint32_t number)
+{
+    return &p->links[number <= NODES_MAX ? number : 0];
+}
+
+uint64_t peers_backlog_ms(const struct peers *p, uint32_t number)
+{
     (void)p;
     (void)number;
-    (void)class;
     return 0;
 }
 

@@ -305,6 +305,10 @@ static inline void node_open(struct node *n)
         .level = n->world->level,
     };
     n->peers = (struct peers){.world = n->world, .node = n->number};
+    /* These connections outlast every loss, so a replica has to notice it by itself. */
+    for (uint32_t i = 1; i <= NODES_MAX; i++) {
+        n->peers.links[i].connection = i != n->number;
+    }
     n->rounds = read_rounds_create(&n->env.base, &n->peers);
     n->read_index = read_index_create(&n->env.base, &n->peers);
     node_create_replica(n);
@@ -628,6 +632,21 @@ static inline struct node *replace_leader(struct world *w, struct node *old)
         }
     }
     unreachable("two of three elect a leader");
+}
+
+/* An older build's probes bring entries before the follower has synced the term. */
+static inline void probe_with_entries(struct node *leader, struct node *to, uint64_t index)
+{
+    struct replica *r = leader->replica;
+    struct engine_message m = {ENGINE_APPEND, .peer = replica_id(to->replica), .term = r->term};
+    m.append.prev_index = index - 1;
+    m.append.prev_term = replica_entry(r, index - 1)->term;
+    m.append.commit = r->index_commit;
+    m.append.count = (uint32_t)(r->entry_last + 1 - index);
+    replica_load(r, index, m.append.count);
+    m.append.entries = r->loaded;
+    CHECK(replica_send(r, &m, PEER_LOG));
+    deliver_to(to->world, to->number);
 }
 
 static inline void check_applied_on(struct world *w, uint64_t index, const char *payload)

@@ -118,7 +118,7 @@ TEST(a_member_is_added_promoted_and_removed)
     CHECK_EQ(group_propose(&g, 1, 1), STATUS_BUSY);
     group_timeout(&g, 3);
     group_timeout(&g, 4);
-    group_settle(&g);
+    group_drop_link(&g, 0, 0);
     elect(&g, 2);
     CHECK_EQ(group_change(&g, 2, 9, GROUP_OUT), STATUS_INVALID);
     finish(&g);

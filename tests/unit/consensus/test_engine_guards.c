@@ -630,3 +630,71 @@ TEST(g13_a_member_cut_off_after_a_transfer_asks_before_it_disrupts)
     CHECK_EQ(engine_term(engine_of(&g, 2)), term + 1);
     finish(&g);
 }
+
+static unsigned entries_to(const struct group *g, uint64_t id)
+{
+    unsigned count = 0;
+    for (size_t i = 0; i < g->packet_count; i++) {
+        const struct group_packet *p = &g->packets[i];
+        count += p->to == id && p->message.type == ENGINE_APPEND ? p->message.append.count : 0;
+    }
+    return count;
+}
+
+TEST(g15_late_answers_repeat_nothing)
+{
+    struct group g;
+    group_init(&g, &options, 3, 3, 3);
+    elect(&g, 1);
+    CHECK_EQ(group_propose(&g, 1, 1), STATUS_OK);
+    for (unsigned i = 0; i < 20; i++) {
+        group_timeout(&g, 1);
+        group_deliver_link(&g, 1, 3);
+        group_deliver_link(&g, 3, 1);
+    }
+    CHECK(engine_is_streaming(engine_of(&g, 1), 2));
+    CHECK_EQ(entries_to(&g, 2), 1u);
+    finish(&g);
+}
+
+TEST(g16_an_accepted_probe_starts_a_stream)
+{
+    struct group g;
+    group_init(&g, &options, 3, 3, 3);
+    elect(&g, 1);
+    engine_probe(engine_of(&g, 1), 2);
+    group_timeout(&g, 1);
+    CHECK_EQ(group_propose(&g, 1, 1), STATUS_OK);
+    CHECK_EQ(entries_to(&g, 2), 0u);
+    group_deliver_link(&g, 1, 2);
+    group_deliver_link(&g, 2, 1);
+    CHECK_EQ(entries_to(&g, 2), 1u);
+    finish(&g);
+}
+
+TEST(g17_crossing_pre_votes_split_no_vote)
+{
+    struct group g;
+    group_init(&g, &options, 3, 3, 3);
+    group_isolate(&g, 3, true);
+    group_timeout(&g, 1);
+    group_timeout(&g, 2);
+    group_settle(&g);
+    CHECK_EQ(group_leader(&g), 1u);
+    finish(&g);
+}
+
+TEST(g17_a_deaf_rival_costs_one_round)
+{
+    struct group g;
+    group_init(&g, &options, 3, 3, 3);
+    g.cut[2][1] = g.cut[3][1] = true;
+    for (unsigned round = 0; round < 2; round++) {
+        CHECK_EQ(group_leader(&g), 0u);
+        group_timeout(&g, 1);
+        group_timeout(&g, 2);
+        group_settle(&g);
+    }
+    CHECK_EQ(group_leader(&g), 2u);
+    finish(&g);
+}

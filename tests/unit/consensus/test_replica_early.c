@@ -131,6 +131,8 @@ TEST(an_inherited_entry_needs_one_of_the_new_term)
          heir,
          (struct message_sync){SYNC_REPORT, replica_term(heir->replica), index + 1, 0});
     CHECK(replica_applied(follower->replica) < index);
+    deliver_to(w, follower->number); /* the probe */
+    deliver_to(w, heir->number);
     deliver_to(w, follower->number);
     node_sync(follower);
     CHECK_EQ(replica_applied(follower->replica), index + 1);

@@ -198,6 +198,7 @@ TEST(appends_are_cut_by_size)
     }
     CHECK_EQ(replica_applied(leader->replica), last);
     w->is_cut[behind->number] = false;
+    leader->peers.links[behind->number].connection++;
     size_t most = 0;
     for (unsigned step = 0; step < 200 && replica_last_index(behind->replica) < last; step++) {
         world_advance(w, HEARTBEAT_MS / 2);
@@ -262,14 +263,8 @@ TEST(overwritten_write_acknowledges_nothing)
     CHECK(propose(b, "y") >= index);
     node_sync(b);
     unsigned lost = a->leadership_calls;
-    for (unsigned step = 0; replica_entry(a->replica, index)->term < replica_term(b->replica);
-         step++) {
-        CHECK(step < 100);
-        fake_env_advance(&b->env, HEARTBEAT_MS);
-        node_sync(b);
-        deliver_to(w, a->number); /* no sync on A */
-        deliver_to(w, b->number);
-    }
+    probe_with_entries(b, a, index);
+    CHECK_EQ(replica_entry(a->replica, index)->term, replica_term(b->replica));
     CHECK_EQ(a->leadership_calls, lost + 1);
     CHECK(!a->is_leader);
     CHECK(a->replica->index_durable < index);
@@ -416,13 +411,8 @@ TEST(overwriting_entry_is_not_durable_yet)
     world_settle(w);
     CHECK(new->applied.size > 0);
     w->is_cut[old->number] = false;
-    for (unsigned step = 0; replica_commit_index(old->replica) < index; step++) {
-        CHECK(step < 100);
-        fake_env_advance(&new->env, HEARTBEAT_MS);
-        node_sync(new);
-        deliver_to(w, old->number); /* no sync there */
-        deliver_to(w, new->number);
-    }
+    probe_with_entries(new, old, index);
+    CHECK(replica_commit_index(old->replica) >= index);
     check_applied(old, ""); /* committed, but not durable here */
     CHECK(replica_applied(old->replica) < index);
     node_sync(old);

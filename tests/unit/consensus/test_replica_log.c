@@ -271,6 +271,7 @@ TEST(an_entry_overwritten_while_it_is_logged)
         uint64_t next = propose(leader, "new");
         CHECK(next >= index);
         w->is_cut[old->number] = false;
+        probe_with_entries(leader, old, index);
         world_calm(w);
         check_applied_on(w, next, "new");
         CHECK_EQ(old->log.expected_bytes, 0u);

@@ -638,6 +638,7 @@ TEST(little_waits_behind_a_missing_payload)
     for (uint32_t i = 1; i <= w->count; i++) {
         node_cut(&w->nodes[i], 256 * KIB);
         w->nodes[i].replica->pull_bytes = (uint32_t)size; /* these are carried */
+        w->nodes[i].replica->waiting_bytes_max = 4 * MIB;
     }
     w->on_sent = NULL;
     uint64_t last = 0;

@@ -37,8 +37,8 @@ TEST(written_back_entries_leave_the_memory)
     CHECK_EQ(r->entry_first, 1u);
     write_back_end(leader);
     CHECK(r->entry_first > 1);
-    CHECK(replica_has_entry(r, last - INFLIGHT_ENTRIES_MAX)); /* they may be in flight (G3) */
-    CHECK(!replica_has_entry(r, last - INFLIGHT_ENTRIES_MAX - 20));
+    CHECK(replica_has_entry(r, last - PENDING_ENTRIES_MIN)); /* they may be in flight (G3) */
+    CHECK(!replica_has_entry(r, last - PENDING_ENTRIES_MIN - 20));
     CHECK_EQ(r->entry_first, engine_log_offset(r->engine) + 1);
     uint64_t first = r->entry_first;
     replica_written_back(r, last - 3); /* an older one says nothing */
@@ -440,7 +440,7 @@ TEST(catching_up_waits_for_apply)
     behind->miss_per_mille = 1000;
     pass_time(w, 1000);
     CHECK(replica_pending_count(behind->replica) > 0);
-    CHECK(replica_pending_count(behind->replica) <= 2 * INFLIGHT_ENTRIES_MAX);
+    CHECK(replica_pending_count(behind->replica) <= 2 * PENDING_ENTRIES_MIN);
     behind->miss_per_mille = 0;
     node_feed(behind);
     check_equal(w, behind, leader);
@@ -724,7 +724,7 @@ TEST(leader_sends_nothing_to_itself)
         .term = 1,
     };
     size_t count = w->packet_count;
-    CHECK(!replica_send(leader->replica, &m));
+    CHECK(!replica_send(leader->replica, &m, PEER_URGENT));
     CHECK_EQ(w->packet_count, count);
     world_destroy(w);
 }

@@ -164,7 +164,7 @@ uint64_t replica_pending_bytes(const struct replica *r)
     return r->pending_bytes;
 }
 
-bool replica_has_room(const struct replica *r, uint64_t bytes)
+bool replica_has_room(struct replica *r, uint64_t bytes)
 {
     (void)bytes;
     return !r->is_full;
