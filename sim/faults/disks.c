@@ -3,12 +3,16 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "node/node_internal.h"
 #include "sim/faults/internal.h"
 
 #define FILL_US_MIN (500 * MS_US)
 #define FILL_US_MAX (9 * SECOND_US)
 #define ROT_RESTART_PER_MILLE 600
 #define ROT_RESTART_US_MAX (3 * SECOND_US)
+#define STALL_PER_MILLE 250
+#define STALL_US_MIN (50 * MS_US)
+#define STALL_US_MAX SECOND_US
 #define HUNT_LOOK_US (2 * MS_US)
 #define HUNT_US (8 * SECOND_US)
 #define HUNT_HIT_PER_MILLE 200 /* per poll, so a kill can hit any moment of a transfer */
@@ -47,6 +51,43 @@ void faults_inject_fill(struct faults *f, struct sim_env *e)
     for (unsigned i = 0; i < filled; i++) {
         fill(f, f->network->machines[(first + i) % count], us);
     }
+}
+
+/* ---- stalls ---------------------------------------------------------------------------------- */
+
+/* A sync may be wanted at any time, and this is the worst: the state is ahead of the log. */
+static void fire_stall_sync(void *owner, void *item, uint64_t tag)
+{
+    struct sim_env *e = owner;
+    (void)item;
+    if (tag == e->boot && e->is_up && e->node->is_store_open) {
+        store_sync_soon(&e->node->store);
+    }
+}
+
+static void fire_stall_crash(void *owner, void *item, uint64_t tag)
+{
+    struct faults *f = owner;
+    struct sim_env *e = item;
+    if (tag == f->epoch && e->is_up && !e->is_wiped) {
+        sim_env_crash(e, SIM_CRASH_POWER_LOSS);
+    }
+}
+
+bool faults_try_log_stall(struct faults *f, enum sim_fault fault, struct sim_env *e)
+{
+    if ((fault != SIM_FAULT_SLOW_DISK && fault != SIM_FAULT_POWER_LOSS) ||
+        !prng_chance(&f->prng, STALL_PER_MILLE)) {
+        return false;
+    }
+    uint64_t us = prng_between(&f->prng, STALL_US_MIN, STALL_US_MAX);
+    sim_env_stall_log(e, us);
+    world_schedule(f->world, us / 2, fire_stall_sync, e, NULL, e->boot);
+    if (fault == SIM_FAULT_POWER_LOSS) {
+        uint64_t crash_us = prng_between(&f->prng, us / 2, us + STALL_US_MIN);
+        world_schedule(f->world, crash_us, fire_stall_crash, f, e, f->epoch);
+    }
+    return true;
 }
 
 /* ---- rot ------------------------------------------------------------------------------------- */

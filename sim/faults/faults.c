@@ -208,7 +208,7 @@ static void inject_wipe(struct faults *f, struct sim_env *e)
 
 /* ---- time and network ------------------------------------------------------------------------ */
 
-/* Makes the disk slow or all but hung. A hung leader still sends heartbeats but applies nothing. */
+/* Makes the disk slow or all but hung. */
 static void inject_slow_disk(struct faults *f, struct sim_env *e)
 {
     bool is_hung = prng_chance(&f->prng, 200);
@@ -320,6 +320,9 @@ static enum sim_fault pick_fault(struct faults *f)
 static void inject_at_machine(struct faults *f, enum sim_fault fault, struct sim_env *e)
 {
     struct prng *p = &f->prng;
+    if (faults_try_log_stall(f, fault, e)) {
+        return;
+    }
     switch ((unsigned)fault) {
     case SIM_FAULT_KILL:
         inject_crash(f, e, SIM_CRASH_KILL);

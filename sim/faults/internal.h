@@ -18,6 +18,8 @@ void faults_inject_fill(struct faults *f, struct sim_env *e);
 /* Flips a bit on a machine that can be spared, whether it is up or down. */
 void faults_inject_rot(struct faults *f);
 void faults_inject_lost_rows(struct faults *f);
+/* Turns some slow disks into a stall of the log, and puts one before some losses of power. */
+bool faults_try_log_stall(struct faults *f, enum sim_fault fault, struct sim_env *e);
 /*
  * Keeps the machine down until it needs snapshots, then kills a sender or receiver during the
  * transfer, up to three times.

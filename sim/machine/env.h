@@ -188,6 +188,7 @@ struct sim_env {
     uint64_t clock_from_us;
     uint64_t paused_until_us;
     uint64_t slow_disk_until_us;
+    uint64_t log_stalls_until_us;
     uint64_t slow_job_us_min; /* duration of a job while the disk is slow */
     uint64_t slow_job_us_max;
     /* The slow jobs that a stop waits for are done by this time. Healing does not reset it. */
@@ -256,6 +257,8 @@ void sim_env_stop(struct sim_env *e);
 void sim_env_pause(struct sim_env *e, uint64_t us);
 /* Makes disk jobs take up to job_us_max each for the next `us`. */
 void sim_env_slow_disk(struct sim_env *e, uint64_t us, uint64_t job_us_max);
+/* No job of the log runs for so long. The store goes on, as it does in its memtables. */
+void sim_env_stall_log(struct sim_env *e, uint64_t us);
 void sim_env_clog(struct sim_env *e, uint64_t us);
 void sim_env_clock_jump(struct sim_env *e, int64_t ms);
 /* Cancels all planned and active faults. A node that is down still restarts by itself. */

@@ -57,6 +57,14 @@ void sim_env_slow_disk(struct sim_env *e, uint64_t us, uint64_t job_us_max)
     e->slow_jobs_until_us = e->slow_disk_until_us + STOP_JOBS * job_us_max;
 }
 
+void sim_env_stall_log(struct sim_env *e, uint64_t us)
+{
+    world_fault(e->world, SIM_FAULT_LOG_STALL);
+    e->log_stalls_until_us = e->world->now_us + us;
+    e->slow_jobs_until_us = MAX(e->slow_jobs_until_us, e->log_stalls_until_us);
+    e->sight.any_hangs_until_us = MAX(e->sight.any_hangs_until_us, e->log_stalls_until_us);
+}
+
 void sim_env_clog(struct sim_env *e, uint64_t us)
 {
     world_fault(e->world, SIM_FAULT_CLOG);

@@ -19,6 +19,9 @@ static uint64_t hang(struct sim_env *e, const struct env_work *work)
 /* A slow disk does not delay a handshake. */
 static uint64_t job_delay_us(struct sim_env *e, const struct env_work *work)
 {
+    if (work->crew == ENV_CREW_LOG && e->world->now_us < e->log_stalls_until_us) {
+        return e->log_stalls_until_us - e->world->now_us;
+    }
     if (sim_env_is_priced(e)) {
         return sim_cpu_turn_us(e);
     }

@@ -22,6 +22,7 @@
     SIM_FAULT(IO_ERROR, "io-error")                                                                \
     SIM_FAULT(CLEAN_STOP, "clean-stop")                                                            \
     SIM_FAULT(SLOW_DISK, "slow-disk")                                                              \
+    SIM_FAULT(LOG_STALL, "log-stall")                                                              \
     SIM_FAULT(PAUSE, "pause")                                                                      \
     SIM_FAULT(BREAK, "break")                                                                      \
     SIM_FAULT(CLOG, "clog")                                                                        \

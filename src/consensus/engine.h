@@ -129,7 +129,7 @@ struct engine_events {
     void (*append)(void *owner, uint64_t index, const struct engine_entry *entries, uint32_t count);
     /* The message may be sent as soon as term and vote are durable. `m` is borrowed. */
     void (*send)(void *owner, const struct engine_message *m);
-    /* The commit index rose. Entries up to it may be applied once durable locally (LOG-3). */
+    /* The commit index rose. Entries up to it may be applied (LOG-3). */
     void (*commit)(void *owner, uint64_t index);
     /* The role changed. A new leader's reads must wait for engine_last_index() (READ-2). */
     void (*role)(void *owner, enum engine_role role);

@@ -15,6 +15,7 @@ consensus_lib = static_library(
         'message.c',
         'read_index.c',
         'replica.c',
+        'replica_ahead.c',
         'replica_early.c',
         'replica_entries.c',
         'replica_follow.c',

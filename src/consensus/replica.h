@@ -4,7 +4,8 @@
  *
  * - Entries go to the log and to the followers at the same time. The leader counts itself once its
  *   own sync has returned. Messages wait until the term and vote are synced (LOG-2).
- * - Entries are applied once, in order, when they are committed and durable here (LOG-3).
+ * - Entries are applied once, in order, when they are committed and durable here. A log that is
+ *   overdue is not waited for (LOG-3).
  * - The newest commit index is logged with the entries, so that a restart can apply them without
  *   waiting for a leader.
  */
@@ -157,6 +158,12 @@ void replica_retire(struct replica *r);
 void replica_base(const struct replica *r, struct replica_base *out_base);
 /* Resumes applying once the rows that apply() lacked are cached. */
 void replica_resume(struct replica *r);
+/* While this is allowed, committed entries are applied even if they are not durable here. */
+void replica_allow_ahead(struct replica *r, bool is_allowed);
+/* Reports that the rows of all entries so far were frozen for a write-back. */
+void replica_write_back_starts(struct replica *r);
+/* Returns true while the log lacks one of those entries, so that the rows must wait (LOG-18). */
+bool replica_holds_write_back(const struct replica *r);
 /*
  * Reports that the state up to `index` is written back, so its entries may be dropped from memory.
  */
@@ -262,7 +269,7 @@ uint64_t replica_match(const struct replica *r, uint64_t replica_id);
 uint64_t replica_lag_ms(const struct replica *r, uint64_t id);
 /*
  * replica_is_writing is true while any entry is not durable here. replica_awaits_disk is true if
- * the others have already committed such an entry, so that only this disk delays applying it.
+ * the others have already committed such an entry, so that only this disk is behind.
  */
 bool replica_is_writing(const struct replica *r);
 bool replica_awaits_disk(const struct replica *r);

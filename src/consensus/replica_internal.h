@@ -160,6 +160,13 @@ struct early_commit {
     uint64_t leader_term;
 };
 
+/* This is the state of replica_ahead.c. An index is 0 again once the log has caught up with it. */
+struct apply_ahead {
+    bool is_allowed;
+    uint64_t index;  /* Invariant: no later entry has touched a row, unless it is durable. */
+    uint64_t frozen; /* what `index` was when the current write-back began */
+};
+
 struct replica {
     struct env *env;
     struct log *log;
@@ -249,6 +256,7 @@ struct replica {
     uint64_t told_index;
     uint64_t told_term;
     struct early_commit early;
+    struct apply_ahead ahead;
     struct transfer transfer;
     uint64_t elector; /* Its vote or request began the election that is under way; else 0. */
 
@@ -338,6 +346,11 @@ bool replica_can_compact(const struct replica *r);
 MUST_CHECK enum status replica_compact(struct replica *r);
 /* During replay, drops entries up to `index` from memory, except a tail for lagging followers. */
 void replica_drop_trailing(struct replica *r, uint64_t index);
+
+/* ---- replica_ahead.c: applying ahead of the log ---------------------------------------------- */
+
+/* Brings r->ahead up to date with the durable and the commit index. */
+void replica_update_ahead(struct replica *r);
 
 /* ---- replica_install.c: snapshot installs ---------------------------------------------------- */
 

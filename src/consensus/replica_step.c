@@ -205,11 +205,12 @@ static void tell_leadership(struct replica *r)
 
 /*
  * Returns true if applied entries up to the engine's commit index remain to be checked for CHANGEs.
+ * The engine hears of none before it is durable here.
  */
 static bool has_configs(const struct replica *r)
 {
     return !r->is_installing && r->index_config < r->index_applied &&
-           r->index_config < r->index_commit;
+           r->index_config < MIN(r->index_commit, r->index_durable);
 }
 
 /* Reports committed configurations to the engine. Each report is a step with its own effects. */
@@ -227,11 +228,12 @@ static enum status report_configs(struct replica *r)
     return s;
 }
 
-/* Returns the last index that is both committed and durable here (LOG-3). */
+/* Returns the last index that may be applied (LOG-3). */
 static uint64_t index_ready(const struct replica *r)
 {
     uint64_t commit = replica_known_commit(r);
-    return MIN(commit, r->index_durable);
+    uint64_t allowed = MAX(r->index_durable, r->ahead.index);
+    return MIN(commit, allowed);
 }
 
 static bool can_apply(const struct replica *r)
@@ -264,6 +266,7 @@ void replica_settle(struct replica *r, enum status status)
         tell_leadership(r);
         replica_transfer_check(r);
         replica_commit_early(r);
+        replica_update_ahead(r);
         if (can_apply(r)) {
             status = replica_apply_up_to(r, index_ready(r));
             status = status == STATUS_NOT_CACHED ? STATUS_OK : status;

@@ -178,8 +178,8 @@ void replica_arm_timer(struct replica *r)
 }
 
 /*
- * A hung disk reports no error. The followers keep committing, but this leader can neither apply
- * (LOG-3) nor answer clients. Once it stops its heartbeats, they elect a leader that can.
+ * A hung disk reports no error. The followers keep committing, but only until this leader's
+ * backlog is full. Once it stops its heartbeats, they elect another.
  */
 static bool is_stuck(struct replica *r)
 {

@@ -326,6 +326,12 @@ void disk_start(struct disk *d)
     disk_watch_start(&d->watch);
 }
 
+void disk_stop(struct disk *d)
+{
+    disk_watch_stop(&d->watch);
+    env_timer_stop(d->watch.env, &d->overdue.timer);
+}
+
 /* ---- the turn -------------------------------------------------------------------------------- */
 
 /* Returns the log bytes that no sync can free: entries that wait for a majority or for rows. */
@@ -462,6 +468,7 @@ static void sync_after_burst(struct disk *d)
 
 void disk_flush(struct disk *d)
 {
+    disk_watch_log(d);
     if (d->options.is_store_volatile) {
         return;
     }

@@ -48,6 +48,15 @@ struct reclaim {
     struct buf drops;  /* key ranges of flushed databases */
 };
 
+/* This is the state of overdue.c. */
+struct overdue {
+    bool is_overdue;
+    struct env_timer timer; /* It ends the log's time, and from then on each gathering. */
+    uint64_t usual_us;      /* mean time of a log write, in which a stall counts little */
+    uint64_t batches;       /* the log's count of them at the last flush */
+    uint64_t proposed;      /* stats.entries_proposed at the last flush */
+};
+
 struct disk {
     /* The owner lends these, and sets them before the log is opened. */
     struct log *log;
@@ -66,6 +75,7 @@ struct disk {
     struct disk_pace pace;
     struct log_garbage garbage;
     struct reclaim reclaim;
+    struct overdue overdue;
     uint64_t capacity;       /* the last result of disk_capacity */
     uint64_t looks_seen;     /* watch.looks at the last flush */
     uint64_t log_bytes_seen; /* reported to the watch; never more than the log has written */
@@ -89,6 +99,7 @@ MUST_CHECK enum status disk_init(struct disk *d,
 void disk_deinit(struct disk *d);
 /* Starts the periodic checks and tells the replicas the state of the disk. */
 void disk_start(struct disk *d);
+void disk_stop(struct disk *d);
 /* Lets a spent disk take the few entries of a backup in this turn (BACKUP-10). */
 void disk_admit_backup(struct disk *d, bool is_wanted);
 /* These run in every turn, before and after log_flush; the second not once the log closes. */
@@ -96,6 +107,10 @@ void disk_before_flush(struct disk *d);
 void disk_flush(struct disk *d);
 void disk_durable(struct disk *d, uint64_t batch);
 void disk_written_back(struct disk *d);
+/* Returns true if new writes should gather, instead of being proposed in this turn. */
+bool disk_gathers_writes(const struct disk *d);
+/* Watches whether the log is overdue. disk_flush calls it. */
+void disk_watch_log(struct disk *d);
 /* Advances the reclaiming of space. disk_flush calls it whenever a sync has enough space. */
 void disk_reclaim(struct disk *d);
 /* Has that begin although the disk is not full. */

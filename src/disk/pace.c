@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/numbers.h"
 
-static uint64_t mean_with(uint64_t mean_us, uint64_t us)
+uint64_t disk_pace_mean_with(uint64_t mean_us, uint64_t us)
 {
     return (mean_us * (DISK_PACE_WRITES - 1) + us) / DISK_PACE_WRITES;
 }
@@ -11,8 +11,8 @@ static uint64_t mean_with(uint64_t mean_us, uint64_t us)
 static struct disk_pace_mean with_write(const struct disk_pace *p, uint64_t us, uint64_t bytes)
 {
     return (struct disk_pace_mean){
-        .us = mean_with(p->mean.us, us),
-        .small_us = mean_with(p->mean.small_us, us / (1 + bytes / DISK_PACE_BYTES)),
+        .us = disk_pace_mean_with(p->mean.us, us),
+        .small_us = disk_pace_mean_with(p->mean.small_us, us / (1 + bytes / DISK_PACE_BYTES)),
     };
 }
 

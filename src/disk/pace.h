@@ -46,6 +46,8 @@ struct disk_pace {
     uint32_t awaited; /* one bit per recent sample, the newest in the lowest bit */
 };
 
+/* Returns a moving average with one more write. */
+uint64_t disk_pace_mean_with(uint64_t mean_us, uint64_t us);
 /* Records the duration and size of a completed log write. */
 void disk_pace_wrote(struct disk_pace *p, uint64_t us, uint64_t bytes);
 /* Returns the averages as if the running write (us is 0 if none) ended now, if that raises them. */

@@ -48,19 +48,14 @@ static uint64_t memory_below_router(const struct node *node)
 /*
  * The answer holds for all groups: in a cluster of one, a connection's writes to several groups
  * rely on landing in the same log batch (gateway/router/round.c).
- *
- * A leader completes no write before it has synced it, and only one batch is synced at a time. So
- * writes that arrive meanwhile gather for the next batch and go to the followers with it. With an
- * entry per turn, every node would spend more on overhead than on the contents.
  */
 static bool may_propose(const struct node *node)
 {
     if (node->cluster.clock.is_in_doubt) {
         return false; /* The answers of other nodes, or a timer, trigger another turn. */
     }
-    uint64_t writing_us = log_writing_us(&node->log);
-    if (writing_us > 0 && writing_us < NODE_GATHER_US_MAX) {
-        return false; /* The end of that batch triggers another turn. */
+    if (disk_gathers_writes(&node->disk)) {
+        return false; /* The end of the log's batch, or a timer, triggers another turn. */
     }
     if (log_pending_bytes(&node->log) >= disk_log_bytes_max(&node->disk)) {
         reached("node: entries wait for the log");

@@ -1,4 +1,5 @@
 /* This file tells the groups and the other rooms about write-backs, syncs and new segments. */
+#include "base/assert.h"
 #include "node/node_internal.h"
 
 /* ---- from the store and the log -------------------------------------------------------------- */
@@ -13,6 +14,7 @@ void node_write_back_starts(void *owner, bool is_sync)
         snapshots_write_back_starts(node->snapshots, is_lasting);
     }
     group_set_each(g, &node->held) {
+        replica_write_back_starts(node->groups[g].replica);
         if (replica_applied(node->groups[g].replica) >= ENGINE_SNAPSHOT_INDEX_MIN) {
             shard_write_back_starts(node->groups[g].shard, is_lasting);
         } /* Otherwise the group's few entries just stay in the log. */
@@ -21,6 +23,18 @@ void node_write_back_starts(void *owner, bool is_sync)
         log_garbage_sync_began(&node->disk.garbage);
         node->is_last_sync = node->cluster.state == NODE_STATE_SYNCING;
     }
+}
+
+bool node_holds_write_back(void *owner)
+{
+    const struct node *node = owner;
+    group_set_each(g, &node->held) {
+        if (replica_holds_write_back(node->groups[g].replica)) {
+            reached("node: a write-back waits for the log");
+            return true;
+        }
+    }
+    return false;
 }
 
 void node_written_back(void *owner)

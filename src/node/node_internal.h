@@ -33,8 +33,6 @@
 #define NODE_EXPIRY_SCANS_US 10000u
 /* With this many heartbeats per election timeout, a few can be late without an election. */
 #define NODE_HEARTBEATS 5u
-/* Writes gather at most this long during a log write, so followers get them if the disk hangs. */
-#define NODE_GATHER_US_MAX (100u * 1000u)
 /* A write-back is due when the write buffer reaches this fraction of cache_memory. */
 #define NODE_WRITE_BACK_PART 8u
 /*
@@ -227,8 +225,9 @@ MUST_CHECK enum status node_open_log(struct node *node, struct error *error);
 /* node_disk.c: the events of disk, log and store. */
 MUST_CHECK enum status node_open_disk(struct node *node, struct error *error);
 void node_segment_starts(void *owner);
-/* These implement store_options.write_back_starts, .written_back and .synced. */
+/* These implement the callbacks of store_options. */
 void node_write_back_starts(void *owner, bool is_sync);
+bool node_holds_write_back(void *owner);
 void node_written_back(void *owner);
 void node_synced(void *owner);
 

@@ -160,6 +160,7 @@ enum status node_open_store(struct node *node, struct error *error)
             is_on_disk ? o->config.cache_memory / 2 : 0, /* The mem engine needs no cache. */
         .is_read = row_key_is_looked_up,
         .write_back_starts = node_write_back_starts,
+        .holds_write_back = node_holds_write_back,
         .written_back = node_written_back,
         .synced = node_synced,
         .owner = node,

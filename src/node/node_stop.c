@@ -39,7 +39,7 @@ static void close_all(struct node *node)
 {
     node_move(node, NODE_STATE_CLOSING);
     cluster_stop(&node->cluster);
-    disk_watch_stop(&node->disk.watch);
+    disk_stop(&node->disk);
     group_set_each(g, &node->held) {
         replica_stop(node->groups[g].replica);
         shard_stop(node->groups[g].shard);

@@ -70,6 +70,8 @@ struct store_options {
      * write-back and synced() follows. At most one sync runs at a time.
      */
     void (*write_back_starts)(void *owner, bool is_sync);
+    /* While this optional callback returns true, the frozen rows stay out of the engine. */
+    bool (*holds_write_back)(void *owner);
     /* This optional callback runs once the write-back is in the engine and thus in new
      * snapshots. */
     void (*written_back)(void *owner);
@@ -114,7 +116,7 @@ struct store {
     bool has_cache;                /* The engine may return NOT_CACHED. */
     bool is_starting;              /* Reads may block, as no client is served yet. */
     bool is_judging;               /* Seeks use only `seen`, to test whether a fetch read enough. */
-    bool is_writing_back;          /* A worker is writing `writing_back`. */
+    bool is_writing_back;          /* `writing_back` is on its way to the engine. */
     bool is_sync_write_back;       /* A sync follows the current write-back. */
     bool is_syncing;               /* set from a sync's write-back until synced() */
     bool is_write_back_wanted;
@@ -133,7 +135,7 @@ struct store {
     uint64_t compact_syncs;   /* stats.syncs when compact_work was submitted */
     enum status write_back_status;
     enum status sync_status;
-    /* These operations failed on a full disk. store_flush retries them once retry_us is reached. */
+    /* These wait for space or for holds_write_back. store_flush retries them from retry_us on. */
     bool is_write_back_waiting;
     bool is_sync_waiting;
     /* These stay set during a retry, until it has succeeded. */

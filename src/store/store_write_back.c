@@ -55,6 +55,15 @@ static void write_back_run(struct env_work *w)
     s->write_back_status = s->engine->ops->write(s->engine, &batch);
 }
 
+static void submit_write_back(struct store *s)
+{
+    s->is_write_back_waiting =
+        s->options.holds_write_back != NULL && s->options.holds_write_back(s->options.owner);
+    if (!s->is_write_back_waiting) {
+        env_work_submit(s->env, &s->write_back_work);
+    }
+}
+
 /* The engine has the batch. `writing_back` keeps serving reads until its rows are retired. */
 static void write_back_ends(struct store *s)
 {
@@ -170,8 +179,7 @@ static void retry(struct store *s)
         return;
     }
     if (s->is_write_back_waiting) {
-        s->is_write_back_waiting = false;
-        env_work_submit(s->env, &s->write_back_work);
+        submit_write_back(s);
     }
     if (s->is_sync_waiting) {
         s->is_sync_waiting = false;
@@ -203,7 +211,7 @@ void store_flush(struct store *s)
     }
     start_write_back(s, is_sync);
     s->is_writing_back = true;
-    env_work_submit(s->env, &s->write_back_work);
+    submit_write_back(s);
 }
 
 enum status store_flush_now(struct store *s)

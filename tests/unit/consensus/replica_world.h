@@ -22,7 +22,8 @@ static inline enum status on_apply(void *owner, uint64_t index, struct bytes ent
     if (n->apply_status == STATUS_OK) {
         const struct kept_entry *e = replica_entry(n->replica, index);
         CHECK_EQ(e->kind, ENGINE_ENTRY_COMMAND);
-        CHECK(n->replica->engine == NULL || index <= n->replica->index_durable); /* LOG-3 */
+        CHECK(n->replica->engine == NULL ||
+              index <= MAX(n->replica->index_durable, n->replica->ahead.index)); /* LOG-3 */
         CHECK(!replica_is_installing(n->replica));
         buf_printf(&n->applied, "%llu:", (unsigned long long)index);
         buf_append_bytes(&n->applied, entry);

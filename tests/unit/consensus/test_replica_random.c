@@ -276,7 +276,10 @@ static void write_back_step(struct chaos *c, struct node *n)
 {
     unsigned *step = &c->write_back_steps[n->number];
     if (*step == 0) {
+        replica_write_back_starts(n->replica);
         write_back_begin(n);
+    } else if (replica_holds_write_back(n->replica)) {
+        return;
     } else if (*step == 1) {
         write_back_end(n);
     } else {
@@ -290,6 +293,7 @@ static void free_log(struct chaos *c, struct node *n)
     uint64_t oldest = log_segment_oldest(&n->log);
     uint64_t newest = log_segment_newest(&n->log);
     if (newest > oldest + SEGMENTS_MAX) {
+        node_sync(n); /* LOG-18 */
         c->write_back_steps[n->number] = 0;
         write_back_all(n);
     }
@@ -331,6 +335,9 @@ static void random_state(struct chaos *c, struct node *n)
 {
     if (prng_chance(&c->prng, 50)) {
         write_back_step(c, n);
+    }
+    if (prng_chance(&c->prng, 20)) {
+        replica_allow_ahead(n->replica, prng_chance(&c->prng, 500));
     }
     if (prng_chance(&c->prng, 30)) {
         free_log(c, n);
@@ -420,6 +427,7 @@ static void heal(struct chaos *c)
         c->over_budget += n->need_calls;
         n->miss_per_mille = 0;
         replica_set_full(n->replica, false);
+        replica_allow_ahead(n->replica, false);
         node_feed(n);
     }
     for (uint32_t i = 1; i <= c->world->count; i++) {

@@ -8,6 +8,7 @@ struct world {
     struct fake_env env;
     struct store store;
     struct log log;
+    struct stats stats;
     struct replica replica;
     struct router_group group;
     struct group_set held;
@@ -25,6 +26,7 @@ static void world_init(struct world *w, uint64_t entries_memory, unsigned rows)
 {
     *w = (struct world){.replica.entry_first = 1, .group.replica = &w->replica};
     fake_env_init(&w->env);
+    w->log.gathering.size = LOG_BATCH_HEADER_BYTES; /* This is an empty batch. */
     struct store_options options = {
         .write_back_rows = UINT32_MAX,
         .written_back = written_back,
@@ -38,6 +40,7 @@ static void world_init(struct world *w, uint64_t entries_memory, unsigned rows)
     group_set_put(&w->held, 0, true);
     w->disk = (struct disk){
         .log = &w->log,
+        .stats = &w->stats,
         .store = &w->store,
         .groups = &w->group,
         .held = &w->held,
