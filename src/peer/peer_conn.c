@@ -101,6 +101,7 @@ static void put_frame(struct peer_conn *c,
 static void put_ping(struct peer_conn *c, struct peer_ping ping, struct buf *out)
 {
     uint8_t bytes[PEER_PING_BYTES];
+    ping.is_congested = !ping.is_pong && ping.sent_us < c->congestion->own_until_us;
     peer_ping_encode(&ping, bytes);
     put_frame(c, PEER_FRAME_CONTROL, true, bytes_of(bytes, sizeof bytes), out);
 }
@@ -373,6 +374,9 @@ static void take_ping(struct peer_conn *c, struct bytes payload)
         c->pong.is_pong = true;
         c->pong.arrived_us = c->heard_us;
         c->pong.queue_us = (uint32_t)c->flow.queue_us;
+        if (ping.is_congested) {
+            c->congestion->any_until_us = c->heard_us + PEER_CONGESTION_MS * MS_US;
+        }
         c->events->pinged(c);
     } else if (!c->flow.is_pinging && (peer_flow_is_new(&c->flow) || !peer_conn_has_room(c))) {
         ping_now(c); /* Only a further pong could open a window that has shrunk. */
@@ -560,6 +564,10 @@ static void on_tick(struct env_timer *timer)
         return;
     }
     peer_flow_tick(&c->flow, env_now_us(c->env));
+    if (c->flow.link.full_ms > 0) {
+        c->congestion->own_until_us = env_now_us(c->env) + PEER_CONGESTION_MS * MS_US;
+        c->congestion->any_until_us = c->congestion->own_until_us;
+    }
     if (c->is_measured && c->ticks_since_ping++ >= c->ticks_between_pings) {
         c->ticks_since_ping = 0;
         c->events->measured(c);
@@ -579,6 +587,7 @@ static void on_connected(struct env_conn *port)
 {
     struct peer_conn *c = port->owner;
     move(c, PEER_CONN_GREETING);
+    c->connected_us = env_now_us(c->env);
     env_timer_start_if_idle(c->env, &c->timer, PEER_HELLO_MS);
     if (c->is_question) {
         buf_append_text(&c->out, ADDRESS_QUESTION "\r\n");

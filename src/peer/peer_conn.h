@@ -36,6 +36,12 @@ enum peer_dial {
     PEER_DIAL_QUESTION, /* It only sends ADDRESS_QUESTION in plain text, and never opens. */
 };
 
+/* The connections of a node share this. */
+struct peer_congestion {
+    uint64_t own_until_us; /* Until then, a link from this node counts as full. */
+    uint64_t any_until_us; /* This also covers the links from its peers. */
+};
+
 struct peer_conn;
 
 /* Any callback may close the connection. Its memory stays valid until closed(). */
@@ -67,9 +73,10 @@ struct peer_conn_events {
 struct peer_conn {
     struct list link; /* for the owner's list */
     void *owner;
-    uint32_t number;       /* the peer's claimed node number, or 0; set by the owner */
-    void *slot;            /* for the owner */
-    uint64_t *partial_sum; /* Set by the owner. It includes the sizes of `partial`. */
+    uint32_t number;                    /* the peer's claimed node number, or 0; set by the owner */
+    void *slot;                         /* for the owner */
+    uint64_t *partial_sum;              /* Set by the owner. It includes the sizes of `partial`. */
+    struct peer_congestion *congestion; /* set by the owner */
     bool is_dialled;
     bool is_question;
     bool is_distant; /* It was accepted from another machine; set by the owner. */
@@ -77,7 +84,8 @@ struct peer_conn {
     struct peer_intro ours;
     struct peer_intro theirs;
     struct env_conn *port;
-    uint64_t greeted_us; /* when the peer's hello arrived */
+    uint64_t connected_us; /* when the socket of a dial, with TLS, was ready */
+    uint64_t greeted_us;   /* when the peer's hello arrived */
     bool has_sent_proof;
     bool is_measured;             /* Both ends are nodes that answer pings. */
     bool has_window;              /* The owner may clear this, to send the last messages at once. */

@@ -4,6 +4,8 @@
 #define NO_QUEUE_US (PEER_QUEUE_US / 4)
 /* Clocks drift, so a base that no ping has confirmed for so long is measured again. */
 #define BASE_AGE_US (10 * SECOND_US)
+/* That leaves the link idle for a round trip, so it is put off by so many. */
+#define BASE_AGE_TRIPS 50u
 /* If a queue outlasts so many rounds of shrinking, the route may have become longer instead. */
 #define SHRINKING_ROUNDS 8u
 /* The first pong may have waited for a node that was starting, so it does not count alone. */
@@ -60,8 +62,10 @@ static void end_round(struct peer_flow *f, uint64_t now_us)
     if (f->round.queue_us > PEER_QUEUE_US) {
         f->link.window_bytes = MAX(f->round.window, PEER_FLIGHT_BYTES_MIN);
     }
-    f->late_rounds = f->round.queue_us > PEER_QUEUE_US + NO_QUEUE_US / 2 ? f->late_rounds + 1 : 0;
-    f->is_draining |= f->late_rounds >= SHRINKING_ROUNDS || now_us - f->base_seen_us > BASE_AGE_US;
+    f->late_rounds = f->round.queue_us > PEER_QUEUE_US + NO_QUEUE_US ? f->late_rounds + 1 : 0;
+    f->is_draining |=
+        f->late_rounds >= SHRINKING_ROUNDS ||
+        now_us - f->base_seen_us > BASE_AGE_US + BASE_AGE_TRIPS * f->link.round_trip_us;
     f->round.start_us = now_us;
     f->round.delivered = f->delivered;
     f->round.queue_us = UINT64_MAX;
@@ -156,7 +160,8 @@ void peer_flow_set_waiting(struct peer_flow *f, bool is_waiting, uint64_t now_us
 void peer_flow_tick(struct peer_flow *f, uint64_t now_us)
 {
     peer_flow_set_waiting(f, f->waiting_us != 0, now_us);
-    bool is_full = f->tick.waited_us >= PEER_KEEPALIVE_MS * MS_US / 2;
+    /* A link that answers no ping is dead, not full. */
+    bool is_full = f->tick.waited_us >= PEER_KEEPALIVE_MS * MS_US / 2 && f->tick.trip_us != 0;
     f->link.full_ms = is_full ? f->link.full_ms + PEER_KEEPALIVE_MS : 0;
     f->link.bytes_per_s = MAX(f->tick.bytes_per_s, f->link.bytes_per_s / 2);
     /* A window that is not used says nothing about the link any more. */

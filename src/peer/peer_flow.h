@@ -12,6 +12,8 @@
 
 /* So much queue keeps a link busy while either node has a long turn. */
 #define PEER_QUEUE_US (30 * MS_US)
+/* The bytes between two pings take so long to send, which must not look like a queue. */
+#define PEER_QUANTUM_US (4 * MS_US)
 #define PEER_FLIGHT_BYTES_MIN (64u * KIB)
 #define PEER_FLIGHT_BYTES_FIRST (256u * KIB)
 #define PEER_FLIGHT_BYTES_MAX (128u * MIB)
@@ -66,7 +68,8 @@ static inline bool peer_flow_has_room(const struct peer_flow *f)
 /* Returns how many bytes go between two pings. Their pongs then open the window evenly. */
 static inline uint64_t peer_flow_quantum(const struct peer_flow *f)
 {
-    return MIN(f->link.window_bytes / 8, PEER_PAYLOAD_BYTES_MAX);
+    uint64_t bytes = f->link.window_bytes * PEER_QUANTUM_US / (f->link.delay_us + PEER_QUEUE_US);
+    return MIN(MAX(bytes, PEER_FLIGHT_BYTES_MIN / 8), PEER_PAYLOAD_BYTES_MAX);
 }
 
 /* Returns true if a ping should go ahead of so many bytes. A burst begins with one. */

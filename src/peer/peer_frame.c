@@ -271,6 +271,7 @@ void peer_ping_encode(const struct peer_ping *ping, uint8_t out[PEER_PING_BYTES]
     encode_u32(&e, ping->flight);
     encode_u64(&e, ping->arrived_us);
     encode_u32(&e, ping->queue_us);
+    encode_u8(&e, ping->is_congested);
 }
 
 enum status peer_ping_decode(struct bytes bytes, struct peer_ping *out_ping)
@@ -282,5 +283,6 @@ enum status peer_ping_decode(struct bytes bytes, struct peer_ping *out_ping)
     out_ping->flight = decode_u32(&d);
     out_ping->arrived_us = decode_u64(&d);
     out_ping->queue_us = decode_u32(&d);
+    out_ping->is_congested = decode_bool(&d);
     return d.has_failed ? STATUS_MALFORMED : STATUS_OK;
 }

@@ -77,11 +77,12 @@ enum peer_direction {
  */
 #define PEER_FRAME_CONTROL 3u
 
-#define PEER_PING_BYTES 33u
+#define PEER_PING_BYTES 34u
 
 /* A pong repeats its ping, so the sender need not remember any. */
 struct peer_ping {
     bool is_pong;
+    bool is_congested;   /* Some link of the ping's sender is full. */
     uint64_t sent_us;    /* by the monotonic clock of the ping's sender */
     uint64_t sent;       /* the bytes of messages that went before the ping */
     uint32_t flight;     /* those of them that were not known to have arrived */

@@ -356,6 +356,11 @@ uint64_t peers_backlog_ms(const struct peers *p, uint32_t number)
     return peer_queue_bytes(&peer->queue) * link->delay_us / link->window_bytes / MS_US;
 }
 
+bool peers_are_congested(const struct peers *p)
+{
+    return env_now_us(p->env) < p->congestion.any_until_us;
+}
+
 void peers_conn_measured(struct peer_conn *c)
 {
     struct peers *p = c->owner;

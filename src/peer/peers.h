@@ -78,6 +78,8 @@ enum peer_class {
 #define PEER_GUESTS_MAX 8u
 #define PEER_GUEST_MS 10000u
 #define PEER_SEEDS_MAX 16u
+/* Congestion lasts so much longer than a full link, which covers a large value's next hop. */
+#define PEER_CONGESTION_MS 3000u
 /* The distance to a node counts for so long after its connection has ended. */
 #define PEER_DISTANCE_KEPT_MS 60000u
 
@@ -270,6 +272,8 @@ uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_cl
 const struct peer_link *peers_link(const struct peers *p, uint32_t number);
 /* Estimates how long it will take to send all that is queued for the node. */
 uint64_t peers_backlog_ms(const struct peers *p, uint32_t number);
+/* Returns true if a link from this node, or from one of its peers, has just been full. */
+bool peers_are_congested(const struct peers *p);
 struct peer_traffic {
     uint64_t messages;
     uint64_t bytes;

@@ -138,6 +138,7 @@ struct peer_conn *peers_add_conn(struct peers *p,
     struct peer_conn *c =
         peer_conn_create(p->env, p->options.tls, &ours, port, address, dial, events, p);
     c->partial_sum = &p->partial_bytes;
+    c->congestion = &p->congestion;
     c->number = ours.target;
     c->slot = dialled;
     list_append(&p->conns, &c->link);
@@ -285,16 +286,19 @@ static bool awaits_any(const struct peers *p)
     return false;
 }
 
-static bool awaits_name(const struct peers *p)
+/* A node has had no chance to answer while its name was looked up, or its socket was set up. */
+static void extend_roll_call(struct peers *p)
 {
-    for (uint32_t n = 1; n <= p->last; n++) {
+    for (uint32_t n = 1; p->roll_call_until_us > 0 && n <= p->last; n++) {
         const struct peer *peer = p->nodes[n];
-        if (peer != NULL && peer->is_awaited && peer->dial != NULL &&
-            peer_conn_is_resolving(peer->dial)) {
-            return true;
+        if (peer != NULL && peer->is_awaited && peer->dial != NULL) {
+            uint64_t from_us = peer->dial->connected_us;
+            if (peer_conn_is_resolving(peer->dial)) {
+                from_us = env_now_us(p->env);
+            }
+            p->roll_call_until_us = MAX(p->roll_call_until_us, from_us + PEER_ROLL_CALL_MS * MS_US);
         }
     }
-    return false;
 }
 
 static void judge_later(struct peers *p)
@@ -305,10 +309,7 @@ static void judge_later(struct peers *p)
 void peers_judge_due(struct env_timer *timer)
 {
     struct peers *p = container_of(timer, struct peers, judge_timer);
-    /* A node whose name is still being looked up has had no chance to answer. */
-    if (p->roll_call_until_us > 0 && awaits_name(p)) {
-        p->roll_call_until_us = env_now_us(p->env) + PEER_ROLL_CALL_MS * 1000u;
-    }
+    extend_roll_call(p);
     if (awaits_any(p) && env_now_us(p->env) < p->roll_call_until_us) {
         judge_later(p);
         return;

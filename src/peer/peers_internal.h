@@ -63,6 +63,7 @@ struct peers {
     struct list sending;          /* struct peer; a turn looks at no others */
     struct peer_traffic sent;
     uint64_t opened_count;
+    struct peer_congestion congestion;
     uint64_t partial_bytes; /* of the messages that are only partly received */
     struct buf scratch;
     struct buf *received;          /* inside received(), the buffer that may be kept, or NULL */
