@@ -95,6 +95,7 @@ struct shard_request {
     void (*done)(struct shard_request *r, enum shard_verdict verdict);
     /* Requests with the same nonzero token keep their order, whatever one of them waits for. */
     uint64_t order_token;
+    bool is_continuation; /* Other requests may have come since the last with its order token. */
     /*
      * Allows a follower to answer this read of keys (READ-7). A follower that cannot do so refuses
      * the read and all later reads with the same order token.

@@ -69,6 +69,7 @@ unit_tests = {
     ],
     'peer': [
         'channel',
+        'peer_flow',
         'peer_frame',
         'peer_guests',
         'peer_strangers',
@@ -189,6 +190,7 @@ unit_tests = {
         'barrier',
         'batch',
         'by_key',
+        'distance',
         'check_forwarded',
         'drop',
         'early',

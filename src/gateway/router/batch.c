@@ -19,20 +19,6 @@
 #include "gateway/router/internal.h"
 #include "protocol/resp_writer.h"
 
-#define REQUESTS_BYTES_KEPT (64u * KIB)
-/* A replaced leader that is still heard has this long to answer the writes that it has. */
-#define OLD_LEADER_MS 40u
-
-static struct router_subrequest *subrequest_of(struct list *link)
-{
-    return container_of(link, struct router_subrequest, link);
-}
-
-static struct router_batch *batch_of(struct list *link)
-{
-    return container_of(link, struct router_batch, link);
-}
-
 /* ---- lifecycle ------------------------------------------------------------------------------- */
 
 struct router_batch *router_batch_create(struct router *r, struct route *route)
@@ -45,15 +31,26 @@ struct router_batch *router_batch_create(struct router *r, struct route *route)
                                .state = BATCH_STATE_WAITING};
     list_init(&b->link);
     list_init(&b->bucket_link);
+    list_init(&b->continue_link);
     list_init(&b->subrequests);
     list_append(&r->batches, &b->all_link);
     return b;
+}
+
+void router_discontinue(struct router_batch *b)
+{
+    if (b->continued_by != NULL) {
+        b->continued_by->run = NULL;
+        b->continued_by = NULL;
+        list_remove(&b->continue_link);
+    }
 }
 
 static void batch_release(struct router *r, struct router_batch *b)
 {
     struct route *route = b->route;
     ensure(list_is_empty(&b->subrequests) && b->in_shard == 0 && !b->is_submitting);
+    router_discontinue(b);
     list_remove(&b->link);
     list_remove(&b->bucket_link);
     if (list_is_empty(&route->waiting)) {
@@ -71,6 +68,8 @@ static void batch_release(struct router *r, struct router_batch *b)
 static void void_transmission(struct router_batch *b)
 {
     ensure(b->in_shard == 0);
+    router_discontinue(b);
+    b->items = 0;
     list_each(link, &b->subrequests) {
         struct router_subrequest *t = subrequest_of(link);
         t->may_have_executed |= t->is_sent;
@@ -104,7 +103,7 @@ void router_batch_wait(struct router *r, struct router_batch *b)
     }
 }
 
-static void wait_for_leader(struct router *r, struct router_batch *b)
+void router_wait_for_leader(struct router *r, struct router_batch *b)
 {
     void_transmission(b);
     if (goes_back(b)) {
@@ -151,7 +150,7 @@ void router_batch_settle(struct router *r, struct router_batch *b)
         batch_release(r, b);
     } else if (b->state == BATCH_STATE_LOCAL && b->in_shard == 0) {
         ensure(b->has_failed);
-        wait_for_leader(r, b);
+        router_wait_for_leader(r, b);
     }
 }
 
@@ -226,6 +225,9 @@ static void judge(struct router *r,
 {
     struct router_batch *b = t->batch;
     t->is_sent = false;
+    if (verdict != SHARD_DONE) {
+        router_discontinue(b);
+    }
     switch (verdict) {
     case SHARD_DONE:
         router_note_answer(b, r->options.node);
@@ -304,13 +306,13 @@ static void on_shard_done(struct shard_request *shard, enum shard_verdict verdic
  * Submits subrequests in order up to the first refusal, because no later subrequest may run
  * (ORD-7). After NO_SPACE, the remaining subrequests get that verdict without being submitted.
  */
-static void submit_here(struct router *r, struct router_batch *b)
+static void submit_here(struct router *r, struct router_batch *b, struct list *link)
 {
     struct shard *shard = b->route->where->shard;
-    uint64_t order_token = ++r->order_token_last;
+    bool is_continuation = b->state == BATCH_STATE_LOCAL;
+    b->order_token = is_continuation ? b->order_token : ++r->order_token_last;
     b->state = BATCH_STATE_LOCAL;
     b->is_submitting = true;
-    struct list *link = b->subrequests.next;
     while (link != &b->subrequests && (!b->has_failed || b->is_out_of_space || b->is_moved)) {
         struct router_subrequest *t = subrequest_of(link);
         link = link->next; /* safe: only submitted subrequests can leave the list */
@@ -326,7 +328,8 @@ static void submit_here(struct router *r, struct router_batch *b)
             .memory = t->memory,
             .reply = &t->reply,
             .done = on_shard_done,
-            .order_token = order_token,
+            .order_token = b->order_token,
+            .is_continuation = is_continuation,
             .may_follow = b->is_following,
             .is_speculative = t->is_speculative,
         };
@@ -336,152 +339,12 @@ static void submit_here(struct router *r, struct router_batch *b)
     router_batch_settle(r, b);
 }
 
-/* ---- remote transmissions
- * ------------------------------------------------------------------------- */
-
-static void send_requests(struct router *r, struct router_peer *peer);
-
-static void cannot_send(struct router *r, struct router_batch *b)
-{
-    reached("router: peer takes no requests");
-    router_not_leader(r, b->route, b->target, 0);
-    wait_for_leader(r, b);
-}
-
-static struct list *bucket_of(struct router *r, uint64_t transmission)
-{
-    return &r->buckets[transmission % ROUTER_BUCKETS];
-}
-
-static void fly(struct router *r, struct router_batch *b, uint64_t now_us);
-
-static enum peer_class large_class(const struct router *r, uint32_t node)
-{
-    return peers_level(r->peers, node) >= LEVEL_FRAGMENTS ? PEER_LARGE : PEER_BULK;
-}
-
-/* Sends a batch of one large command in its own message, without copying it. */
-static void send_large(struct router *r, struct router_batch *b)
-{
-    struct router_subrequest *t = subrequest_of(b->subrequests.next);
-    struct forward_batch header = {.group = b->route->group,
-                                   .count = 1,
-                                   .correlation_id = b->transmission};
-    struct buf head = buf_empty(KIB);
-    forward_requests_start(&head, r->options.start_number);
-    forward_batch_append(&head, &header);
-    forward_command_head_append(&head, t->command.size);
-    if (peers_send_shared(r->peers,
-                          b->target,
-                          large_class(r, b->target),
-                          buf_bytes(&head),
-                          t->command,
-                          t->memory)) {
-        fly(r, b, env_now_us(r->env));
-    } else if (peers_is_connected(r->peers, b->target)) {
-        b->is_turned_away = true; /* small commands still pass, so the group need not back off */
-        wait_for_leader(r, b);
-    } else {
-        cannot_send(r, b);
-    }
-    buf_deinit(&head);
-}
-
-static void stage(struct router *r, struct router_batch *b)
-{
-    struct router_peer *peer = &r->peer_table[b->target];
-    b->transmission = ++r->transmission_last;
-    b->cursor = &b->subrequests;
-    if (subrequest_of(b->subrequests.next)->memory != NULL &&
-        b->subrequests.next == b->subrequests.prev) {
-        subrequest_of(b->subrequests.next)->item = 0;
-        send_large(r, b);
-        return;
-    }
-    if (list_is_empty(&peer->staged)) {
-        ensure(peer->requests.size == 0);
-        forward_requests_start(&peer->requests, r->options.start_number);
-        list_append(&r->staged_peers, &peer->staged_link);
-    }
-    b->state = BATCH_STATE_STAGED;
-    list_append(&peer->staged, &b->link);
-    uint32_t count = 0;
-    list_each(link, &b->subrequests) {
-        subrequest_of(link)->item = count++;
-    }
-    bool has_baseline = b->is_spanning || subrequest_of(b->subrequests.next)->request->has_baseline;
-    bool wants_versions = has_baseline && peers_level(r->peers, b->target) >= LEVEL_MANY_GROUPS;
-    struct forward_batch header = {
-        .group = b->route->group,
-        .count = count,
-        .correlation_id = b->transmission,
-        .wants_versions = wants_versions,
-        .is_speculative = wants_versions && b->is_speculative,
-    };
-    forward_batch_append(&peer->requests, &header);
-    list_each(link, &b->subrequests) {
-        forward_command_append(&peer->requests, subrequest_of(link)->command);
-    }
-    if (peer->requests.size >= ROUTER_MESSAGE_BYTES) {
-        send_requests(r, peer);
-    }
-}
-
-/* Adds the batch to in_flight, which is sorted by resend time. Most batches belong at the end. */
-static void resend_at(struct router *r, struct router_batch *b, uint64_t due_us)
-{
-    struct list *at = &r->in_flight;
-    while (at->prev != &r->in_flight && batch_of(at->prev)->due_us > due_us) {
-        at = at->prev;
-    }
-    b->due_us = due_us;
-    list_insert_before(at, &b->link);
-}
-
-static void fly(struct router *r, struct router_batch *b, uint64_t now_us)
-{
-    unsigned resends = subrequest_of(b->subrequests.next)->resends;
-    unsigned doublings = MIN(resends, ROUTER_RESEND_DOUBLINGS_MAX);
-    uint64_t travel_ms = subrequest_of(b->subrequests.next)->command.size / ROUTER_BYTES_PER_MS;
-    b->state = BATCH_STATE_REMOTE;
-    resend_at(r, b, now_us + (((uint64_t)ROUTER_RESEND_MS << doublings) + travel_ms) * 1000);
-    list_append(bucket_of(r, b->transmission), &b->bucket_link);
-    list_each(link, &b->subrequests) {
-        subrequest_of(link)->is_sent = true;
-        r->stats->requests_forwarded++;
-    }
-}
-
-static void send_requests(struct router *r, struct router_peer *peer)
-{
-    struct bytes message = buf_bytes(&peer->requests);
-    bool is_sent = peers_send(r->peers, peer->node, PEER_BULK, &message, 1);
-    buf_clear(&peer->requests, REQUESTS_BYTES_KEPT);
-    list_remove(&peer->staged_link);
-    uint64_t now_us = env_now_us(r->env);
-    list_drain(link, &peer->staged) {
-        struct router_batch *b = batch_of(link);
-        if (is_sent) {
-            fly(r, b, now_us);
-        } else {
-            cannot_send(r, b);
-        }
-    }
-}
-
-void router_send_staged(struct router *r)
-{
-    while (!list_is_empty(&r->staged_peers)) {
-        send_requests(r, container_of(r->staged_peers.next, struct router_peer, staged_link));
-    }
-}
-
 /* ---- dispatch -------------------------------------------------------------------------------- */
 
-static void stamp(struct router_batch *b)
+static void stamp(struct router_batch *b, struct list *from)
 {
     uint64_t watermark = router_acked_watermark(b->route);
-    list_each(link, &b->subrequests) {
+    for (struct list *link = from; link != &b->subrequests; link = link->next) {
         struct router_subrequest *t = subrequest_of(link);
         if (t->is_write && t->memory == NULL) {
             ensure(watermark < t->sequence && t->sequence - watermark < CLIENT_SESSION_WINDOW);
@@ -538,6 +401,16 @@ static bool can_follow(const struct router_batch *b)
     return true;
 }
 
+void router_batch_send(struct router *r, struct router_batch *b, struct list *from)
+{
+    stamp(b, from);
+    if (b->target == r->options.node) {
+        submit_here(r, b, from);
+    } else {
+        router_forward(r, b, from);
+    }
+}
+
 void router_batch_dispatch(struct router *r, struct router_batch *b)
 {
     struct route *route = b->route;
@@ -551,25 +424,20 @@ void router_batch_dispatch(struct router *r, struct router_batch *b)
         return;
     }
     if (route->retry_us != 0 && env_now_us(r->env) < route->retry_us) {
-        wait_for_leader(r, b);
+        router_wait_for_leader(r, b);
         return;
     }
     uint32_t target = router_target_of(r, route);
     if (target == 0) {
         router_back_off(r, route);
-        wait_for_leader(r, b);
+        router_wait_for_leader(r, b);
         return;
     }
     route->retry_us = 0;
     leave_places(b);
     b->is_following = target != r->options.node && can_follow(b);
     b->target = b->is_following ? r->options.node : target;
-    stamp(b);
-    if (b->target == r->options.node) {
-        submit_here(r, b);
-    } else {
-        stage(r, b);
-    }
+    router_batch_send(r, b, b->subrequests.next);
 }
 
 void router_dispatch_waiting(struct router *r)
@@ -593,19 +461,6 @@ void router_dispatch_waiting(struct router *r)
 }
 
 /* ---- remote answers -------------------------------------------------------------------------- */
-
-static struct router_batch *find_transmission(struct router *r,
-                                              uint32_t node,
-                                              uint64_t transmission)
-{
-    list_each(link, bucket_of(r, transmission)) {
-        struct router_batch *b = container_of(link, struct router_batch, bucket_link);
-        if (b->transmission == transmission) {
-            return b->target == node ? b : NULL;
-        }
-    }
-    return NULL;
-}
 
 /* Answers arrive in order and refused subrequests stay listed, so the search resumes at the last
  * hit. */
@@ -660,7 +515,7 @@ void router_receive_replies(struct router *r, uint32_t node, struct forward_read
             r->routes[reply.group].baseline =
                 MAX(r->routes[reply.group].baseline, reply.operations);
         }
-        struct router_batch *b = find_transmission(r, node, reply.correlation_id);
+        struct router_batch *b = router_find_transmission(r, node, reply.correlation_id);
         struct router_subrequest *t = b != NULL ? find_item(b, reply.item) : NULL;
         if (t == NULL) {
             reached("router: reply that nobody waits for");
@@ -674,83 +529,6 @@ void router_receive_replies(struct router *r, uint32_t node, struct forward_read
     /* Failed transmissions end only now, so that all replies in the message still count for them.
      */
     while (!list_is_empty(&r->failed)) {
-        wait_for_leader(r, batch_of(r->failed.next));
-    }
-}
-
-/* ---- timeouts and lost leaders --------------------------------------------------------------- */
-
-void router_resend_overdue(struct router *r, uint64_t now_us)
-{
-    while (!list_is_empty(&r->in_flight)) {
-        struct router_batch *b = batch_of(r->in_flight.next);
-        if (b->due_us > now_us) {
-            return;
-        }
-        reached("router: no answer, sent again");
-        list_each(link, &b->subrequests) {
-            subrequest_of(link)->resends++;
-        }
-        r->stats->requests_overdue++;
-        wait_for_leader(r, b);
-    }
-}
-
-void router_connected(struct router *r, uint32_t node)
-{
-    (void)node;
-    list_each(link, &r->waiting_routes) {
-        container_of(link, struct route, waiting_link)->retry_us = 0;
-    }
-}
-
-void router_disconnected(struct router *r, uint32_t node)
-{
-    ensure(node > 0 && node <= PEER_NODES_MAX);
-    r->peer_table[node].heard = 0;
-    struct list *link = r->in_flight.next;
-    while (link != &r->in_flight) {
-        struct router_batch *b = batch_of(link);
-        link = link->next;
-        if (b->target == node) {
-            reached("router: peer lost with requests under way");
-            wait_for_leader(r, b);
-        }
-    }
-    for (uint32_t g = 0; g <= r->options.slots->group_count; g++) {
-        if (r->routes[g].hint == node) {
-            r->routes[g].hint = 0;
-        }
-    }
-}
-
-/*
- * The old leader may be dead and never answer. But one that has handed over has its replies on the
- * way, and the new one does not remember those that are large (DUP-8).
- */
-static void leave_old_leader(struct router *r, struct router_batch *b)
-{
-    uint64_t due_us = env_now_us(r->env) + (uint64_t)OLD_LEADER_MS * 1000;
-    if (!subrequest_of(b->subrequests.next)->is_write || !router_hears(r, b->target)) {
-        wait_for_leader(r, b);
-    } else if (b->due_us > due_us) {
-        list_remove(&b->link);
-        resend_at(r, b, due_us);
-    }
-}
-
-void router_turn_to_leader(struct router *r, struct route *route)
-{
-    route->hints_followed = 0;
-    route->backoff_ms = 0;
-    route->retry_us = 0;
-    uint32_t leader = router_leader_of(r, route->group);
-    struct list *link = r->in_flight.next;
-    while (link != &r->in_flight && leader != 0) {
-        struct router_batch *b = batch_of(link);
-        link = link->next;
-        if (b->route == route && b->target != leader) {
-            leave_old_leader(r, b);
-        }
+        router_wait_for_leader(r, batch_of(r->failed.next));
     }
 }

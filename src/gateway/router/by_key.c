@@ -24,6 +24,7 @@
 #define FULL_ROUND_REQUESTS 64u
 /* The search ends so many requests beyond that share, which keeps a pipeline's work linear. */
 #define PASSED_EXTRA 16u
+#define ROUND_BYTES_MAX (16u * MIB)
 
 struct choice {
     struct slot_set no_writes; /* These slots are read in this round, or were passed over. */
@@ -33,6 +34,7 @@ struct choice {
     uint32_t speculative;
     uint32_t passed;
     size_t bytes;
+    size_t bytes_max; /* At a distance, each group with writes adds the room in its window. */
     bool has_several_batches;
 };
 
@@ -73,7 +75,7 @@ static bool ends_search(const struct choice *c, const struct router_request *q)
         return true;
     }
     const struct router_subrequest *t = q->subrequest;
-    if (t->memory != NULL || c->bytes + t->command.size > ROUTER_BATCH_BYTES_MAX ||
+    if (t->memory != NULL || c->bytes + t->command.size > c->bytes_max ||
         c->passed > PASSED_PER_CHOSEN * (c->writes + c->reads) + PASSED_EXTRA) {
         return true;
     }
@@ -85,7 +87,8 @@ static bool may_go(const struct router *r, const struct choice *c, const struct 
 {
     const struct route *route = q->subrequest->route;
     if (q->subrequest->is_write) {
-        return !slot_set_has(&c->no_writes, q->slot) && router_window_room(route) > route->chosen;
+        return !slot_set_has(&c->no_writes, q->slot) && router_window_room(route) > route->chosen &&
+               !router_window_holds(q->subrequest);
     }
     return !slot_set_has(&c->no_reads, q->slot) && router_is_ready_for_span(r, route);
 }
@@ -104,7 +107,9 @@ static void consider(const struct router *r, struct choice *c, const struct rout
     }
     if (t->is_write) {
         slot_set_add(&c->no_reads, slot);
-        t->route->chosen++;
+        if (t->route->chosen++ == 0 && r->env->round_trip_ms > 0) {
+            c->bytes_max = MIN(c->bytes_max + router_run_bytes_max(t), ROUND_BYTES_MAX);
+        }
         c->writes++;
     } else {
         slot_set_add(&c->no_writes, slot);
@@ -152,7 +157,7 @@ bool router_choose_by_key(const struct router *r,
     if (first->loose_number == 0 || router_next_queued(pipeline, first) == NULL) {
         return false;
     }
-    struct choice c = {0};
+    struct choice c = {.bytes_max = ROUTER_BATCH_BYTES_MAX};
     /* The oldest request always goes, so that none waits for ever without a timeout. */
     if (!may_go(r, &c, first)) {
         return false;

@@ -7,6 +7,7 @@
 /* These flags share a word with the group of a batch. */
 #define WANTS_VERSIONS (1u << 31)
 #define IS_SPECULATIVE (1u << 30)
+#define IS_PART (1u << 29)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
@@ -30,9 +31,12 @@ void forward_batch_append(struct buf *out, const struct forward_batch *batch)
     struct encoder e = encoder_append(out, FORWARD_BATCH_BYTES);
     uint32_t flags =
         (batch->wants_versions ? WANTS_VERSIONS : 0) | (batch->is_speculative ? IS_SPECULATIVE : 0);
-    encode_u32(&e, batch->group | flags);
+    encode_u32(&e, batch->group | flags | (batch->is_part ? IS_PART : 0));
     encode_u32(&e, batch->count);
     encode_u64(&e, batch->correlation_id);
+    if (batch->is_part) {
+        buf_append_u32(out, batch->first_item);
+    }
 }
 
 void forward_command_head_append(struct buf *out, size_t size)
@@ -129,11 +133,13 @@ bool forward_next_batch(struct forward_reader *reader, struct forward_batch *out
         return false;
     }
     uint32_t word = decode_u32(&reader->body);
-    out_batch->group = word & ~(WANTS_VERSIONS | IS_SPECULATIVE);
+    out_batch->group = word & ~(WANTS_VERSIONS | IS_SPECULATIVE | IS_PART);
+    out_batch->is_part = (word & IS_PART) != 0;
     out_batch->wants_versions = (word & WANTS_VERSIONS) != 0;
     out_batch->is_speculative = (word & IS_SPECULATIVE) != 0;
     out_batch->count = decode_u32(&reader->body);
     out_batch->correlation_id = decode_u64(&reader->body);
+    out_batch->first_item = out_batch->is_part ? decode_u32(&reader->body) : 0;
     return true;
 }
 

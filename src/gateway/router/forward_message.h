@@ -33,6 +33,9 @@ struct forward_batch {
     /* These two are for the reads of a span, and only for nodes of LEVEL_MANY_GROUPS. */
     bool wants_versions;
     bool is_speculative; /* as in struct shard_request */
+    /* From LEVEL_LINKS, a transmission of writes may come in several parts (ROUTER-32). */
+    bool is_part;
+    uint32_t first_item; /* So many commands came in earlier parts. */
 };
 
 struct forward_reply {

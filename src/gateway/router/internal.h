@@ -14,10 +14,11 @@
 #define ROUTER_BACKOFF_MS_MAX 200u
 /* This many leader hints in a row are followed immediately; then the router backs off. */
 #define ROUTER_HINTS_MAX 3u
-/* An unanswered request batch is resent after this time, which doubles with each resend. */
+/* After this time without an answer, the router checks where a request batch has gone. An older
+ * build gets it again, and the time then doubles. */
 #define ROUTER_RESEND_MS 1000u
 #define ROUTER_RESEND_DOUBLINGS_MAX 3u
-/* A run has at most this many bytes, a few entries' worth, unless its only command is larger. */
+/* In one zone a run has at most this many bytes, unless its only command is larger. */
 #define ROUTER_BATCH_BYTES_MAX (1u * MIB)
 /* The limit on reads per run doubles with each run and drops to MIN when reads are put back. */
 #define ROUTER_RUN_READS_MIN 16u
@@ -36,6 +37,12 @@
 #define ROUTER_FLUSHES_MAX 4u
 /* Timeouts grow with the size of a command, by about one second per 16 MiB. */
 #define ROUTER_BYTES_PER_MS (16u * KIB)
+/* The default timeout is at least so many round trips, which covers an election and a retry. */
+#define ROUTER_TIMEOUT_TRIPS 25u
+/* While links are full, a command may take so long. The largest needs that at 10 Mbit/s. */
+#define ROUTER_CONGESTED_MS_MAX 120000u
+/* A peer's failed transmissions in parts are remembered for so many sets of groups. */
+#define ROUTER_BROKEN_SETS 16u
 /* At most this many request batches of one peer have replies in the queue for large messages. */
 #define ROUTER_LATE_MAX 16u
 /* A message that reaches this size is sent without waiting for the end of the turn. */
@@ -179,7 +186,23 @@ struct router_batch {
                               ignored */
     uint32_t target;       /* the node to which the transmission goes */
     uint32_t in_shard;     /* subrequests in the local shard. Invariant: 0 unless it is LOCAL. */
-    uint64_t due_us;       /* when a remote batch is resent */
+    uint64_t due_us;       /* when a remote batch is looked at again */
+    /* Unless this is NULL, that pipeline's next writes may continue the transmission (ROUTER-32).
+     */
+    struct router_pipeline *continued_by;
+    struct list continue_link; /* in router.continuing */
+    uint64_t order_token;      /* of a local transmission */
+    uint32_t items;            /* commands in the transmission so far */
+    bool is_large;             /* The transmission travels in the class for large messages. */
+};
+
+/* This bounds the bytes of writes that are under way to one group (window.c). */
+struct route_window {
+    uint64_t flight;         /* Invariant: the bytes of the commands in route.open. */
+    uint64_t bytes;          /* 0 until it is measured */
+    uint64_t timed_sequence; /* The answer to this write measures it anew; 0 for none. */
+    uint64_t timed_flight;
+    uint64_t timed_us;
 };
 
 /* A route is this node's state for sending to one group. */
@@ -191,6 +214,7 @@ struct route {
     struct router_batch *starting; /* Invariant: NULL, except for its batch while a round starts. */
     uint32_t chosen;  /* Invariant: 0, except for its requests in a run that is being chosen. */
     struct list open; /* struct router_subrequest by sequence: not answered, not given up */
+    struct route_window window;
     struct list window_blocked; /* struct router_pipeline.dirty_link: the window is full */
     struct list waiting;        /* struct router_batch */
     struct list waiting_link;   /* Invariant: in router.waiting_routes while batches wait. */
@@ -215,6 +239,16 @@ struct router_peer {
      */
     uint64_t late[ROUTER_LATE_MAX];
     uint32_t late_count;
+    uint64_t begun_min; /* The first parts of earlier ones came before this node served any. */
+    /* No transmission up to this correlation id may be continued. The index is by group. */
+    struct router_broken {
+        uint64_t correlation_id;
+        bool is_out_of_space;
+    } broken[ROUTER_BROKEN_SETS];
+    /* This message has verdicts in the place of replies that found the queue full (ROUTER-30). */
+    struct buf lost;
+    struct list lost_link; /* in router.losing_peers */
+    enum peer_class lost_class;
 };
 
 struct router {
@@ -234,7 +268,9 @@ struct router {
     struct list waiting_routes; /* struct route with batches that wait */
     struct list staged_peers;
     struct list replying_peers;
-    struct list in_flight; /* struct router_batch, remote, soonest resend first */
+    struct list losing_peers;
+    struct list continuing; /* struct router_batch: its pipeline may have further writes */
+    struct list in_flight;  /* struct router_batch, remote, soonest resend first */
     struct list failed;
     struct list turned_away;             /* struct router_batch */
     struct list buckets[ROUTER_BUCKETS]; /* remote batches by transmission */
@@ -381,6 +417,24 @@ void router_subrequest_end(struct router_subrequest *t);
 /* Returns the sequence up to which all writes to the group are answered or given up. */
 uint64_t router_acked_watermark(const struct route *route);
 
+/* window.c */
+/* Returns true for a client's write, which the window may hold back and a run may go on with. */
+bool router_is_windowed(const struct router_subrequest *t);
+/* Returns true if the write must wait until others to its group are answered. */
+bool router_window_holds(const struct router_subrequest *t);
+/* Returns how many bytes a run may have that begins with this subrequest. */
+uint64_t router_run_bytes_max(const struct router_subrequest *first);
+/* Returns about how many bytes go in one part of a run that is continued. */
+uint64_t router_part_bytes(const struct router *r, const struct route *route);
+/* Call this on a batch of writes that has just got its commands, before they are sent. */
+void router_window_sending(struct router *r, struct route *route, struct router_pipeline *pipeline);
+/* Call this when the write with timed_sequence ends. */
+void router_window_measure(struct router *r, struct route *route);
+/* Lets all writes pass until the window is measured again, so that they time out together. */
+void router_window_open(struct route *route);
+/* Sends the pipeline's next writes behind those of the batch, as far as the window allows. */
+void router_continue(struct router *r, struct router_batch *b);
+
 /* riders.c */
 /* Notes that a read which is about to be queued gets its subrequest later, or never. */
 void router_defer_subrequest(struct router *r, uint32_t group, struct router_request *request);
@@ -437,7 +491,18 @@ void router_not_leader(struct router *r, struct route *route, uint32_t from, uin
 /* The node that answered is the leader, unless the answer came from the local follower. */
 void router_note_answer(const struct router_batch *b, uint32_t self);
 
+/* lost_replies.c */
+/* Notes that a reply could not be queued in that class. */
+void router_lose_reply(struct router *r,
+                       struct router_peer *peer,
+                       enum peer_class class,
+                       struct forward_reply reply);
+void router_send_lost(struct router *r);
+void router_forget_lost(struct router_peer *peer);
+
 /* batch.c */
+/* Sends the subrequests from that link on, as the next part of the current transmission. */
+void router_batch_send(struct router *r, struct router_batch *b, struct list *from);
 struct router_batch *router_batch_create(struct router *r, struct route *route);
 void router_batch_dispatch(struct router *r, struct router_batch *b);
 /*
@@ -450,11 +515,23 @@ void router_batch_wait(struct router *r, struct router_batch *b);
 void router_dispatch_waiting(struct router *r);
 /* Makes the batches that a leader turned away ready for another transmission. */
 void router_take_back(struct router *r);
+/* Ends the transmission, and has the batch sent again or put back. */
+void router_wait_for_leader(struct router *r, struct router_batch *b);
+/* Lets no further writes continue the batch. */
+void router_discontinue(struct router_batch *b);
+void router_receive_replies(struct router *r, uint32_t node, struct forward_reader *reader);
+
+/* forward.c */
+/* Does the work of router_batch_send if the target is another node. */
+void router_forward(struct router *r, struct router_batch *b, struct list *from);
+/* Returns the batch that awaits this node's answers under that correlation id, or NULL. */
+struct router_batch *router_find_transmission(struct router *r,
+                                              uint32_t node,
+                                              uint64_t transmission);
 void router_send_staged(struct router *r);
 /* Sends the requests of a group that are under way elsewhere to its leader, if that is known. */
 void router_turn_to_leader(struct router *r, struct route *route);
 void router_resend_overdue(struct router *r, uint64_t now_us);
-void router_receive_replies(struct router *r, uint32_t node, struct forward_reader *reader);
 
 /* check_forwarded.c */
 /* Returns whether a peer's command passes a gateway's checks and bears that peer's identity. */
@@ -467,6 +544,16 @@ bool router_is_good(struct router *r,
 void router_serve(struct router *r, uint32_t node, struct forward_reader *reader);
 void router_serve_destroy(struct router *r);
 void router_served_check(const struct router *r);
+
+static inline struct router_subrequest *subrequest_of(struct list *link)
+{
+    return container_of(link, struct router_subrequest, link);
+}
+
+static inline struct router_batch *batch_of(struct list *link)
+{
+    return container_of(link, struct router_batch, link);
+}
 
 /* Returns true if the subrequest's group has split since it was routed, and would answer MOVED. */
 static inline bool router_is_outdated(const struct router_subrequest *t)

@@ -10,6 +10,7 @@ static void route_check(const struct route *route)
     ensure(route->starting == NULL && route->chosen == 0);
     ensure(route->sequence_last - router_acked_watermark(route) < CLIENT_SESSION_WINDOW);
     ensure(list_is_empty(&route->window_blocked) || !list_is_empty(&route->open));
+    ensure(list_is_empty(&route->open) == (route->window.flight == 0));
     ensure(list_is_empty(&route->waiting) || !list_is_empty(&route->waiting_link));
 }
 
@@ -20,6 +21,8 @@ static void batch_check(const struct router_batch *b)
     ensure((b->state == BATCH_STATE_LOCAL) == (b->in_shard > 0));
     ensure((b->state == BATCH_STATE_LOCAL) == list_is_empty(&b->link));
     ensure((b->state == BATCH_STATE_REMOTE) != list_is_empty(&b->bucket_link));
+    ensure(b->continued_by == NULL ||
+           (b->continued_by->run == b && !b->has_failed && b->state != BATCH_STATE_WAITING));
 }
 
 static void pipeline_check(const struct router_pipeline *pipeline,

@@ -7,7 +7,8 @@
 
 void router_pipeline_init(struct router_pipeline *pipeline)
 {
-    *pipeline = (struct router_pipeline){.reads_max = ROUTER_RUN_READS_FIRST};
+    *pipeline =
+        (struct router_pipeline){.reads_max = ROUTER_RUN_READS_FIRST, .bytes_max = UINT64_MAX};
     pipeline->span.credit = ROUTER_SPAN_CREDIT_FIRST;
     pipeline->joined_max = ROUND_JOINED_MAX;
     list_init(&pipeline->queue);
@@ -44,6 +45,8 @@ void router_pipeline_changed(struct router *r, struct router_pipeline *pipeline)
         list_remove(&pipeline->dirty_link);
     } else if (pipeline->outstanding == 0 && list_is_empty(&pipeline->dirty_link)) {
         list_append(&r->dirty, &pipeline->dirty_link);
+    } else if (pipeline->run != NULL && list_is_empty(&pipeline->run->continue_link)) {
+        list_append(&r->continuing, &pipeline->run->continue_link);
     }
 }
 
@@ -76,6 +79,7 @@ static void open_write(struct router_subrequest *t)
 {
     t->sequence = ++t->route->sequence_last;
     list_append(&t->route->open, &t->open_link);
+    t->route->window.flight += t->command.size;
     if (t->request->pipeline->writer != 0) {
         const struct router_options *o = &t->router->options;
         o->wrote(o->owner, t->request->pipeline->writer, t->route->group, t->sequence);
@@ -86,9 +90,12 @@ static void open_write(struct router_subrequest *t)
 static void close_write(struct router_subrequest *t)
 {
     struct route *route = t->route;
-    bool is_first = route->open.next == &t->open_link;
     list_remove(&t->open_link);
-    if (is_first) {
+    route->window.flight -= t->command.size;
+    if (t->sequence == route->window.timed_sequence) {
+        router_window_measure(t->router, route);
+    }
+    if (!list_is_empty(&route->window_blocked)) {
         list_move_all(&t->router->dirty, &route->window_blocked);
     }
 }
@@ -155,10 +162,24 @@ static void send_round(struct router *r,
             router_span_add(request->subrequest, left <= round->speculative);
         }
     }
+    /* In one zone, the writes that gather behind a run make the next one cheaper. */
+    bool may_continue =
+        r->env->round_trip_ms > 0 && !pipeline->span.is_by_key && batches.next == batches.prev;
+    uint64_t bytes_max = 0;
     list_drain(link, &batches) {
         struct router_batch *b = container_of(link, struct router_batch, link);
         b->route->starting = NULL;
         b->route->chosen = 0;
+        if (kind == ROUND_WRITES) {
+            router_window_sending(r, b->route, pipeline);
+            pipeline->bytes_max = bytes_max = MIN(bytes_max + pipeline->bytes_max, UINT64_MAX / 4);
+        }
+        if (kind == ROUND_WRITES && may_continue &&
+            router_is_windowed(subrequest_of(b->subrequests.prev))) {
+            b->continued_by = pipeline;
+            pipeline->run = b;
+            router_pipeline_changed(r, pipeline);
+        }
         router_batch_dispatch(r, b);
     }
 }
@@ -188,6 +209,7 @@ static void pass_to_owner(struct router *r, struct router_request *request)
 void router_pipeline_start(struct router *r, struct router_pipeline *pipeline)
 {
     ensure(pipeline->outstanding == 0 && !list_is_empty(&pipeline->queue));
+    pipeline->bytes_max = r->env->round_trip_ms > 0 ? 2 * ROUTER_BATCH_BYTES_MAX : UINT64_MAX;
     struct round round;
     enum round_kind kind = round_choose(r, pipeline, &round);
     pipeline->span.is_by_key = kind == ROUND_BY_KEY;
@@ -248,8 +270,7 @@ void router_await_round(struct router_pipeline *pipeline)
 void router_pipeline_return(struct router *r, struct router_batch *b)
 {
     while (!list_is_empty(&b->subrequests)) {
-        struct router_subrequest *t =
-            container_of(b->subrequests.prev, struct router_subrequest, link);
+        struct router_subrequest *t = subrequest_of(b->subrequests.prev);
         struct router_request *request = t->request;
         ensure(!(t->is_write && t->may_have_executed) && !t->is_in_shard && !t->is_sent &&
                t->next_part == NULL);

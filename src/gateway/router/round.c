@@ -16,7 +16,7 @@
  *     COMBINED  three rounds of work, or a vote        One vote serves them and other pipelines.
  *     JOINED    a mix for one group, more than a run   Its leader runs them as one transaction.
  *     BARRIER   another transaction over groups        Its owner takes as many steps as it needs.
- *     BLOCKED   a write that can get no sequence       Its group remembers all retries (ROUTER-5).
+ *     BLOCKED   a write beyond its group's window      Retries and queues stay bounded.
  *     FAN_OUT   a command for all groups               They work at the same time.
  *     WRITES    writes of a group, and short reads     The log orders them, so none has to wait.
  *     SPAN      reads of several groups                A change of group costs no round trip.
@@ -217,6 +217,7 @@ struct run {
     const struct router_request *next; /* NULL at the end of the queue */
     uint32_t count;
     size_t bytes;
+    size_t bytes_max;
 };
 
 static void take(struct run *run)
@@ -250,7 +251,7 @@ static bool joins(const struct run *run, bool is_writing)
     return share_a_run(route, t->route, is_writing && t->is_write) &&
            (t->route == route || (logs_at_once(route) && logs_at_once(t->route))) &&
            router_is_plain(t) && run->first->cluster_scan == NULL &&
-           run->bytes + t->command.size <= ROUTER_BATCH_BYTES_MAX;
+           run->bytes + t->command.size <= run->bytes_max;
 }
 
 /* Counts the reads from run->next on. Returns 0 if they are too many, or not next to a write. */
@@ -358,6 +359,7 @@ static enum round_kind choose_run(const struct router *r,
                                   struct round *out)
 {
     struct run run = {.first = first->subrequest, .next = first};
+    run.bytes_max = router_run_bytes_max(run.first);
     take_writes(&run);
     bool has_writes = run.count > 0;
     if (!has_writes) {
@@ -401,7 +403,7 @@ enum round_kind round_choose(struct router *r, struct router_pipeline *pipeline,
     }
     ensure(first->subrequest != NULL);
     for (const struct router_subrequest *t = first->subrequest; t != NULL; t = t->next_part) {
-        if (t->is_write && router_window_room(t->route) == 0) {
+        if (t->is_write && (router_window_room(t->route) == 0 || router_window_holds(t))) {
             out->full = t->route;
             return ROUND_BLOCKED;
         }

@@ -40,6 +40,8 @@ static void create_peers(struct router *r)
         list_init(&peer->staged);
         list_init(&peer->staged_link);
         list_init(&peer->replies_link);
+        list_init(&peer->lost_link);
+        buf_init(&peer->lost, BUF_UNBOUNDED);
         buf_init(&peer->requests, BUF_UNBOUNDED); /* bounded by ROUTER_MESSAGE_BYTES */
         buf_init(&peer->replies, BUF_UNBOUNDED);
     }
@@ -68,7 +70,7 @@ struct router *router_create(struct env *env,
         &r->turned_away,    &r->deadlines,        &r->unsettled,
         &r->finished,       &r->all_subrequests,  &r->batches,
         &r->served,         &r->free_subrequests, &r->free_batches,
-        &r->free_served,
+        &r->free_served,    &r->losing_peers,     &r->continuing,
     };
     for (size_t i = 0; i < COUNT_OF(lists); i++) {
         list_init(lists[i]);
@@ -117,6 +119,7 @@ void router_destroy(struct router *r)
     for (uint32_t node = 0; node <= PEER_NODES_MAX; node++) {
         buf_deinit(&r->peer_table[node].requests);
         buf_deinit(&r->peer_table[node].replies);
+        buf_deinit(&r->peer_table[node].lost);
     }
     mem_free(r->peer_table);
     mem_free(r->routes);
@@ -335,7 +338,7 @@ void router_start_deadline(struct router *r, struct router_request *request, boo
 {
     uint64_t since_us = has_leader ? r->starting_us : request->submitted_us;
     uint64_t timeout_ms =
-        r->options.request_timeout_ms + request->subrequest->command.size / ROUTER_BYTES_PER_MS;
+        router_request_timeout_ms(r) + request->subrequest->command.size / ROUTER_BYTES_PER_MS;
     request->deadline_us = since_us + timeout_ms * 1000;
     struct list *at = &r->deadlines;
     while (at->prev != &r->deadlines &&
@@ -494,7 +497,7 @@ void router_leave(struct router *r)
 
 bool router_is_ready(const struct router *r)
 {
-    return !list_is_empty(&r->dirty);
+    return !list_is_empty(&r->dirty) || !list_is_empty(&r->continuing);
 }
 
 static void start_pipelines(struct router *r)
@@ -506,6 +509,9 @@ static void start_pipelines(struct router *r)
         router_pipeline_start(r, container_of(link, struct router_pipeline, dirty_link));
     }
     router_send_staged(r);
+    list_drain(link, &r->continuing) {
+        router_continue(r, container_of(link, struct router_batch, continue_link));
+    }
 }
 
 /* Requests that a barrier's done() has submitted are sent in the same turn, by a further pass. */
@@ -525,7 +531,7 @@ void router_flush(struct router *r)
 /* Returns whether something became ready after this turn's router_flush. */
 static bool has_work(const struct router *r)
 {
-    if (!list_is_empty(&r->dirty)) {
+    if (router_is_ready(r)) {
         return true;
     }
     list_each(link, &r->waiting_routes) {
@@ -547,13 +553,20 @@ void router_send_replies(struct router *r, struct router_peer *peer)
 {
     struct bytes message = buf_bytes(&peer->replies);
     if (!peers_send(r->peers, peer->node, PEER_BULK, &message, 1)) {
-        reached("router: replies dropped"); /* the gateway retries, which is safe (DUP-2) */
+        reached("router: replies dropped");
+        struct forward_reader reader;
+        struct forward_reply reply;
+        enum status status = forward_replies_read(message, &reader);
+        while (status == STATUS_OK && forward_next_reply(&reader, &reply)) {
+            router_lose_reply(r, peer, PEER_BULK, reply);
+        }
     }
     router_drop_replies(r, peer);
 }
 
 void router_flush_replies(struct router *r)
 {
+    router_send_lost(r);
     while (!list_is_empty(&r->replying_peers)) {
         router_send_replies(r,
                             container_of(r->replying_peers.next, struct router_peer, replies_link));
@@ -583,7 +596,13 @@ static void on_tick(struct env_timer *timer)
         if (request->deadline_us > now_us) {
             break;
         }
-        router_give_up(r, request);
+        if (router_excuses_delay(r, request->subrequest->route->group, request->submitted_us)) {
+            list_remove(&request->deadline_link);
+            r->starting_us = now_us;
+            router_start_deadline(r, request, true);
+        } else {
+            router_give_up(r, request);
+        }
     }
     router_resend_overdue(r, now_us);
     router_take_back(r);
@@ -640,7 +659,19 @@ bool router_is_alive(const struct router *r, uint32_t node, uint32_t start_numbe
 
 uint32_t router_request_timeout_ms(const struct router *r)
 {
-    return r->options.request_timeout_ms;
+    uint32_t ms = r->options.request_timeout_ms;
+    return ms == ROUTER_REQUEST_TIMEOUT_MS_DEFAULT
+               ? (uint32_t)env_patience_ms(r->env, ms, ROUTER_TIMEOUT_TRIPS)
+               : ms;
+}
+
+/* Whoever has set a shorter timeout than the default wants an answer by then, whatever the cause.
+ */
+bool router_excuses_delay(const struct router *r, uint32_t group, uint64_t since_us)
+{
+    return r->options.request_timeout_ms >= ROUTER_REQUEST_TIMEOUT_MS_DEFAULT &&
+           peers_are_congested(r->peers) && router_is_heard(r, group) &&
+           env_now_us(r->env) - since_us < ROUTER_CONGESTED_MS_MAX * MS_US;
 }
 
 uint64_t router_memory(const struct router *r)

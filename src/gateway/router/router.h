@@ -68,6 +68,8 @@ struct router_pipeline {
     struct list queue;      /* struct router_request: not sent yet, in order */
     struct list dirty_link; /* Invariant: linked only with a queue and nothing outstanding. */
     struct router_span span;
+    struct router_batch *run; /* the current round, if further writes may continue it */
+    uint64_t bytes_max;       /* The owner should submit no more while so much is unanswered. */
     uint32_t outstanding; /* the subrequests, span, barrier or lent requests of the current round */
     uint32_t deferred;    /* queued reads without a subrequest. Invariant: at least `riders`. */
     uint32_t riders;      /* So many at the front may run with the last read that started. */
@@ -318,5 +320,7 @@ void router_check(const struct router *r);
 uint64_t router_memory(const struct router *r);
 /* Returns how long a command may wait for its reply. */
 uint32_t router_request_timeout_ms(const struct router *r);
+/* Returns true if full links explain why work that began at that time has no answer yet. */
+bool router_excuses_delay(const struct router *r, uint32_t group, uint64_t since_us);
 
 #endif

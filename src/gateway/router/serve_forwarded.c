@@ -17,6 +17,7 @@ struct served {
     uint32_t item;
     uint32_t start_number; /* start number of the requesting node */
     bool wants_versions;
+    bool is_part;
     uint64_t charged;      /* Invariant: the peer's served_bytes include it. */
     struct shared *memory; /* the message taken over for a large command, or NULL */
     struct buf bytes;      /* a copy of the command if `memory` is NULL */
@@ -93,7 +94,7 @@ static bool is_late(struct router *r, struct router_peer *peer, const struct for
     return true;
 }
 
-/* Sends a reply in its own message. If it is lost the gateway retries, which is safe (DUP-2). */
+/* Sends a reply in its own message. */
 static void send_late(struct router *r,
                       struct router_peer *peer,
                       const struct forward_reply *reply,
@@ -114,6 +115,7 @@ static void send_late(struct router *r,
     }
     if (!is_sent) {
         reached("router: large reply dropped");
+        router_lose_reply(r, peer, PEER_LARGE, *reply);
     }
     buf_deinit(&message);
 }
@@ -145,6 +147,19 @@ static void append_reply(struct router *r,
     }
 }
 
+static struct router_broken *broken_of(struct router_peer *peer, uint32_t group)
+{
+    return &peer->broken[group % ROUTER_BROKEN_SETS];
+}
+
+/* Parts that are still on their way must not pass the command that has failed (ROUTER-32). */
+static void note_broken(struct router_broken *broken, uint64_t correlation_id, bool is_out_of_space)
+{
+    if (correlation_id > broken->correlation_id) {
+        *broken = (struct router_broken){correlation_id, is_out_of_space};
+    }
+}
+
 static void refuse(struct router *r,
                    struct router_peer *peer,
                    const struct forward_batch *batch,
@@ -158,6 +173,11 @@ static void refuse(struct router *r,
         .leader = is_known ? router_leader_of(r, batch->group) : 0,
         .verdict = verdict,
     };
+    if (batch->is_part) {
+        note_broken(broken_of(peer, batch->group),
+                    batch->correlation_id,
+                    verdict == FORWARD_NO_SPACE);
+    }
     append_reply(r, peer, peer->start_number, &reply, NULL);
 }
 
@@ -174,6 +194,11 @@ static void on_served(struct shard_request *shard, enum shard_verdict verdict)
     if (verdict != SHARD_DONE) {
         r->has_served_no_space = r->has_served_no_space || verdict == SHARD_NO_SPACE;
         r->has_served_failed = r->has_served_failed || verdict != SHARD_MOVED;
+        if (s->is_part && s->start_number == s->peer->start_number) {
+            note_broken(broken_of(s->peer, s->route->group),
+                        s->correlation_id,
+                        verdict == SHARD_NO_SPACE);
+        }
         buf_clear(&s->reply, 0);
     } else if (s->reply.size > ROUTER_REPLY_BYTES_MAX) {
         buf_clear(&s->reply, 0);
@@ -218,6 +243,15 @@ static struct bytes pin_command(struct router *r,
     return buf_bytes(&s->bytes);
 }
 
+/* All parts of a transmission get one token, which lies above any that this node counts up to. */
+static uint64_t order_token_of(const struct router *r,
+                               const struct router_peer *peer,
+                               const struct forward_batch *batch)
+{
+    return batch->is_part ? (uint64_t)peer->node << 54 | batch->correlation_id
+                          : r->order_token_last;
+}
+
 /* Returns false if the command is refused unproposed; the rest of its batch must be refused too. */
 static bool serve_command(struct router *r,
                           struct router_peer *peer,
@@ -248,6 +282,7 @@ static bool serve_command(struct router *r,
     s->route = &r->routes[batch->group];
     s->correlation_id = batch->correlation_id;
     s->item = item;
+    s->is_part = batch->is_part;
     s->wants_versions = batch->wants_versions;
     s->start_number = peer->start_number;
     s->charged = sizeof *s + command.size;
@@ -256,7 +291,8 @@ static bool serve_command(struct router *r,
         .memory = s->memory,
         .reply = &s->reply,
         .done = on_served,
-        .order_token = r->order_token_last, /* shared by the whole batch */
+        .order_token = order_token_of(r, peer, batch),
+        .is_continuation = batch->first_item > 0,
         .is_speculative = batch->is_speculative,
     };
     r->stats->requests_served++;
@@ -278,10 +314,16 @@ static void serve_batch(struct router *r,
                         struct forward_reader *reader)
 {
     r->has_served_failed = false;
-    r->has_served_no_space = false;
     r->order_token_last++;
-    bool is_refused = false;
-    for (uint32_t item = 0; item < batch->count; item++) {
+    const struct router_broken *broken = broken_of(peer, batch->group);
+    bool is_refused = batch->first_item > 0 && (batch->correlation_id <= broken->correlation_id ||
+                                                batch->correlation_id < peer->begun_min);
+    if (batch->first_item == 0) {
+        peer->begun_min = MIN(peer->begun_min, batch->correlation_id);
+    }
+    r->has_served_no_space =
+        is_refused && batch->correlation_id == broken->correlation_id && broken->is_out_of_space;
+    for (uint32_t item = batch->first_item; item - batch->first_item < batch->count; item++) {
         struct bytes command = forward_next_command(reader);
         bool is_last = forward_is_read(reader);
         is_refused = is_refused || r->has_served_failed ||
@@ -298,6 +340,9 @@ void router_serve(struct router *r, uint32_t node, struct forward_reader *reader
     struct router_peer *peer = &r->peer_table[node];
     if (peer->start_number != reader->start_number) {
         router_drop_replies(r, peer); /* the process that asked for them is dead */
+        router_forget_lost(peer);
+        peer->begun_min = UINT64_MAX;
+        memset(peer->broken, 0, sizeof peer->broken);
         peer->start_number = reader->start_number;
     }
     peer->heard = reader->start_number;

@@ -566,6 +566,8 @@ bool session_run(struct session *session, const struct bytes *args, size_t arg_c
         return true;
     }
     struct session_request *r = session_request_create(session);
+    r->input_bytes = size;
+    session->input_bytes += size;
     const struct command *command = command_resolve(args, arg_count, &r->reply);
     if (session->client.topology != NULL && command != NULL &&
         (command->flags & COMMAND_REFUSED) != 0) {

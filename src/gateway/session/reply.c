@@ -63,6 +63,8 @@ void session_request_release(struct session_request *r)
     struct session *session = r->session;
     struct server *s = session->server;
     session->request_count--;
+    session->input_bytes -= r->input_bytes;
+    r->input_bytes = 0;
     session->note_bytes -= r->note.size;
     if (session->pubsub.confirmation == r) {
         session->pubsub.confirmation = NULL;

@@ -25,6 +25,7 @@ struct session_request {
     struct session_watch *watch;   /* the request's WATCH, or NULL */
     struct pubsub_waiter waiter;
     struct buf messages; /* the records of its deferred messages */
+    uint64_t input_bytes; /* what the command took in the input */
     uint64_t published_cost;
     uint64_t held_bytes;   /* of messages that wait behind the unfinished reply */
     uint64_t tracked_read; /* its number at the client's tracker, or 0 */
@@ -93,9 +94,10 @@ struct session {
     struct preparation *preparation;       /* NULL until a command has needed one */
     struct session_block *block;           /* not NULL exactly during AWAIT_READ and AWAIT_KEY */
     struct password_check *password_check; /* NULL unless the next command needs scrypt */
-    /* Invariant: the first is not done, and the next three fields are sums over all of them. */
+    /* Invariant: the first is not done, and the next four fields are sums over all of them. */
     struct list requests; /* struct session_request, in order of arrival */
     uint64_t request_count;
+    uint64_t input_bytes;
     uint64_t reply_bytes; /* finished replies that wait for an earlier request */
     uint64_t note_bytes;  /* SLOWLOG notes of all requests */
     uint64_t memory;      /* this connection's share of server.memory */
@@ -158,6 +160,7 @@ static inline bool session_is_ready(const struct session *session)
     enum await cause = session->wait.cause;
     return !session->client.must_close && !session->is_closing && !session->server->is_stopping &&
            session->request_count < LIMIT_PIPELINE_COMMANDS &&
+           session->input_bytes + session->multi.memory_in_txn < session->pipeline.bytes_max &&
            (cause == AWAIT_NOTHING || (cause == AWAIT_PLACE && session_is_in_place(session, 0)));
 }
 

@@ -368,10 +368,26 @@ void txn_finish_text(struct txn *t, enum txn_outcome outcome, const char *text)
  * may still write, or a leader still run a script; either then continues without its client
  * (DUP-9).
  */
+static void set_deadline(struct txn *t);
+
+static bool is_delay_excused(const struct txn *t)
+{
+    for (uint32_t i = 0; i < t->plan.group_count; i++) {
+        if (!router_excuses_delay(t->m->router, t->plan.groups[i].group, t->barrier.submitted_us)) {
+            return false;
+        }
+    }
+    return t->plan.group_count > 0 && !t->is_carrier;
+}
+
 static void deadline_passed(struct txn_due *due)
 {
     struct txn *t = container_of(due, struct txn, timeout);
     struct txn_attempt *attempt = t->attempt;
+    if (is_delay_excused(t)) {
+        set_deadline(t);
+        return;
+    }
     bool is_certain = t->plan.way != TXN_WAY_SCRIPT || t->plan.is_reading;
     if (attempt != NULL) {
         bool writes_nothing =

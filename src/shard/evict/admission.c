@@ -87,7 +87,7 @@ static struct demand demand_of(struct shard *s, const struct shard_command *c)
 /* In a pipeline of DEL and SET, the SET is judged by what the DEL leaves. */
 static void note_deletion(const struct shard_admission *a, struct shard_request *r)
 {
-    if (r->order_token != 0 && r->order_token == a->freeing_token) {
+    if (r->is_continuation || (r->order_token != 0 && r->order_token == a->freeing_token)) {
         r->write.proposal = a->freeing_proposal;
     }
 }
@@ -158,13 +158,13 @@ void admission_resume(struct shard *s)
 
 /* ---- the queue ------------------------------------------------------------------------------- */
 
-/* The requests of one order token arrive together, so only the last can have that of this one. */
+/* But for continuations, the requests of one order token arrive together. */
 static bool must_queue(const struct shard_admission *a,
                        const struct shard_request *r,
                        struct demand d)
 {
     return !list_is_empty(&a->waiting) &&
-           (d.bytes > 0 ||
+           (d.bytes > 0 || r->is_continuation ||
             (r->order_token != 0 && r->order_token == request_of(a->waiting.prev)->order_token));
 }
 

@@ -61,6 +61,7 @@ struct peers {
     bool is_connected[NODES + 1];
     uint64_t heard_us;
     bool is_full[NODES + 1];
+    bool is_congested;
     uint32_t level;       /* of all builds */
     uint64_t large_bytes; /* on their way, in class PEER_LARGE */
     struct buf *received; /* the message that is being received, if its memory may be kept */
@@ -393,6 +394,19 @@ uint32_t peers_last(const struct peers *p)
 {
     (void)p;
     return NODES;
+}
+
+const struct peer_link *peers_link(const struct peers *p, uint32_t number)
+{
+    static const struct peer_link near;
+    (void)p;
+    (void)number;
+    return &near;
+}
+
+bool peers_are_congested(const struct peers *p)
+{
+    return p->is_congested;
 }
 
 uint64_t peers_heard_us(const struct peers *p, uint32_t number)

@@ -15,6 +15,7 @@
 #include "fake_env.h"
 #include "gateway/router/internal.h"
 #include "harness.h"
+#include "idle_links.h"
 #include "no_riders.h"
 
 #define GROUPS 2u
@@ -375,50 +376,10 @@ bool peers_is_connected(const struct peers *p, uint32_t number)
     return p->is_connected[number];
 }
 
-uint64_t peers_heard_us(const struct peers *p, uint32_t number)
-{
-    (void)p;
-    (void)number;
-    return 0; /* only recovery asks */
-}
-
-bool peers_send_shared(struct peers *p,
-                       uint32_t number,
-                       enum peer_class class,
-                       struct bytes head,
-                       struct bytes body,
-                       struct shared *memory)
-{
-    struct buf whole;
-    buf_init(&whole, SIZE_MAX / 2);
-    buf_append_bytes(&whole, head);
-    buf_append_bytes(&whole, body);
-    struct bytes part = buf_bytes(&whole);
-    ensure(shared_holds(memory, body));
-    bool is_sent = peers_send(p, number, class, &part, 1);
-    buf_deinit(&whole);
-    return is_sent;
-}
-
 uint32_t peers_level(const struct peers *p, uint32_t number)
 {
     (void)p;
     return number == 3 && world->has_older_build ? 0 : LEVEL_MANY_GROUPS;
-}
-
-uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_class class)
-{
-    (void)p;
-    (void)number;
-    (void)class;
-    return 0;
-}
-
-bool peers_keep_received(struct peers *p, struct buf *out_message)
-{
-    (void)p;
-    (void)out_message;
-    return false;
 }
 
 bool peers_send(struct peers *p,

@@ -195,7 +195,7 @@ TEST(groups_of_others)
     const struct sent c[] = {{"set d 1", 1, 0}, {"set d 2", 2, 0}};
     ask_batch(&w, 3, 1, c, 2);
     ask_batch(&w, GROUPS + 1, 2, c, 1);
-    ask_batch(&w, UINT32_MAX, 3, c, 1);
+    ask_batch(&w, UINT32_MAX >> 3, 3, c, 1);
     turn(&w);
     CHECK_EVENTS(&w,
                  "reply to 2/5: t1.0 refused leader 0 \n"
@@ -482,7 +482,7 @@ TEST(a_process_is_heard)
     world_stop(&w);
 }
 
-TEST(replies_that_cannot_be_sent_are_dropped)
+TEST(replies_that_cannot_be_sent_are_reported_as_lost)
 {
     struct world w;
     world_start(&w);
@@ -493,7 +493,7 @@ TEST(replies_that_cannot_be_sent_are_dropped)
     turn(&w);
     w.peers.is_full[PEER] = false;
     turn(&w);
-    CHECK_EVENTS(&w, "here g1 set b 1 #1/0\ncannot send to 2\n");
+    CHECK_EVENTS(&w, "here g1 set b 1 #1/0\ncannot send to 2\nreply to 2/5: t1.0 lost leader 1 \n");
     world_stop(&w);
 }
 
@@ -527,4 +527,45 @@ TEST(destroyed_while_serving)
     CHECK(router_memory(w.router) > 0);
     router_destroy(w.router);
     fake_env_deinit(&w.env);
+}
+
+static void ask_part(struct world *w, uint64_t correlation_id, uint32_t item)
+{
+    struct buf message;
+    struct buf command = buf_empty(KIB);
+    struct forward_batch batch = {1, 1, correlation_id, .is_part = true, .first_item = item};
+    start_message(&message);
+    encode(&command, &(struct sent){"set b 1", item + 1, 0}, plain);
+    forward_batch_append(&message, &batch);
+    forward_command_append(&message, buf_bytes(&command));
+    buf_deinit(&command);
+    receive_message(w, &message);
+}
+
+TEST(parts_share_an_order_token_and_none_passes_a_failed_one)
+{
+    struct world w;
+    world_start(&w);
+    ask_part(&w, 6, 1); /* Its first part has never come. */
+    ask_part(&w, 7, 0);
+    ask_part(&w, 7, 1);
+    CHECK_EQ(w.shards[1].held_count, 2u);
+    CHECK_EQ(w.shards[1].held[0]->order_token, w.shards[1].held[1]->order_token);
+    CHECK(w.shards[1].held[1]->is_continuation);
+    answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
+    answer_here(&w, 1, SHARD_LOST, "");
+    ask_part(&w, 7, 2);
+    ask_part(&w, 8, 0);
+    answer_here(&w, 1, SHARD_NO_SPACE, "");
+    ask_part(&w, 8, 1);
+    turn(&w);
+    CHECK_EVENTS(&w,
+                 "here g1 set b 1 #1/0\nhere g1 set b 1 #2/0\nhere g1 set b 1 #1/0\n"
+                 "reply to 2/5: t6.1 refused leader 1 \n"
+                 "reply to 2/5: t7.0 done leader 1 +OK\n"
+                 "reply to 2/5: t7.1 lost leader 1 \n"
+                 "reply to 2/5: t7.2 refused leader 1 \n"
+                 "reply to 2/5: t8.0 no-space leader 1 \n"
+                 "reply to 2/5: t8.1 no-space leader 1 \n");
+    world_stop(&w);
 }

@@ -49,6 +49,7 @@ struct shard_world {
     uint64_t sequence;
     uint64_t watermark;
     uint64_t order_token; /* of what is asked from now on; 0: none */
+    bool is_continuation; /* likewise */
     unsigned answers;     /* done() calls so far */
     unsigned leader_changes;
     uint16_t group;
@@ -394,6 +395,7 @@ static inline void submit_in_chain(struct ask *a, uint64_t order_token)
         .bytes = buf_bytes(&a->bytes),
         .reply = &a->reply,
         .done = on_done,
+        .is_continuation = a->world->is_continuation,
         .order_token = order_token,
         .may_follow = true,
     };

@@ -100,6 +100,25 @@ TEST(a_waiting_write_holds_back_only_its_pipeline)
     stop_limited();
 }
 
+TEST(a_continuation_waits_for_its_pipeline_behind_the_writes_of_others)
+{
+    struct shard_world *w = start_limited(ROOMY);
+    struct ask a[3];
+    census_admit(census, ROOMY);
+    w->order_token = 1;
+    ask(w, &a[0], "SET k v");
+    w->order_token = 2;
+    ask(w, &a[1], "SET other v");
+    w->order_token = 1;
+    w->is_continuation = true;
+    ask(w, &a[2], "DEL k");
+    make_room(w);
+    check_reply(&a[0], "+OK\r\n");
+    check_reply(&a[1], "+OK\r\n");
+    check_reply(&a[2], ":1\r\n");
+    stop_limited();
+}
+
 TEST(a_script_waits_for_room_and_then_runs_once)
 {
     struct shard_world *w = start_limited(ROOMY);

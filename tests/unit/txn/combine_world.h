@@ -40,6 +40,7 @@ struct gateway_world {
     struct router_group places[GROUPS_MAX + 1];
     struct caller clients[CLIENTS];
     struct router *router;
+    struct peers *peers;
     struct txn_manager *m;
     struct combiner *combiner;
     uint32_t level;
@@ -308,7 +309,8 @@ static inline void start(void)
         .level = &gw->level,
         .scripts = &gw->scripts,
     };
-    gw->router = router_create(&gw->env.base, NULL, &gw->stats, &routing);
+    gw->peers = peers_create(&gw->env.base, &(struct peer_options){.self = 1}, NULL, NULL);
+    gw->router = router_create(&gw->env.base, gw->peers, &gw->stats, &routing);
     gw->m = txn_create(&gw->env.base, gw->router, &gw->stats, &options);
     gw->combiner = combiner_create(gw->m);
     pass(5);
@@ -335,6 +337,7 @@ static inline void stop(void)
         world_stop(&gw->groups[g]);
     }
     router_destroy(gw->router);
+    peers_destroy(gw->peers);
     txn_destroy(gw->m);
     combiner_destroy(gw->combiner);
     scripts_deinit(&gw->scripts);

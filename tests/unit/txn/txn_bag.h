@@ -239,6 +239,14 @@ bool shard_txn_is_awaited(struct shard *s, const struct txn_id *id)
     return false;
 }
 
+bool router_excuses_delay(const struct router *r, uint32_t group, uint64_t since_us)
+{
+    (void)r;
+    (void)group;
+    (void)since_us;
+    return false;
+}
+
 bool router_is_heard(const struct router *r, uint32_t group)
 {
     return router_is_steady(r, group);

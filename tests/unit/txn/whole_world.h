@@ -349,6 +349,14 @@ uint32_t router_request_timeout_ms(const struct router *r)
     return TIMEOUT_MS;
 }
 
+bool router_excuses_delay(const struct router *r, uint32_t group, uint64_t since_us)
+{
+    (void)r;
+    (void)group;
+    (void)since_us;
+    return false;
+}
+
 bool router_is_heard(const struct router *r, uint32_t group)
 {
     return router_is_steady(r, group);

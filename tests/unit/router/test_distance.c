@@ -1,0 +1,102 @@
+/* What the router does differently when its peers are far away, or their links are full. */
+#include "gateway/router/internal.h"
+#include "router_world.h"
+
+static void start_far(struct world *w)
+{
+    world_start(w);
+    w->peers.level = LEVEL_LINKS;
+    w->env.base.round_trip_ms = 70;
+}
+
+static void send(struct world *w, struct ask *a, const char *command)
+{
+    submit(w, a, 0, command);
+    turn(w);
+}
+
+TEST(a_late_answer_causes_no_second_copy)
+{
+    struct world w;
+    struct ask a = {0};
+    start_far(&w);
+    send(&w, &a, "set c 1");
+    advance(&w, TIMEOUT_MS - 100);
+    done(&w, 2, 1, 0, "+OK\r\n");
+    CHECK_EVENTS(&w, "to 2: t1 g2 set c 1 #1/0\ndone set c 1: +OK\n");
+    ask_end(&a, 1);
+    world_stop(&w);
+}
+
+TEST(writes_continue_a_run_until_it_fails)
+{
+    struct world w;
+    struct ask a[3] = {0};
+    start_far(&w);
+    send(&w, &a[0], "set c 1");
+    send(&w, &a[1], "set c 2");
+    CHECK_EVENTS(&w, "to 2: t1 g2 set c 1 #1/0\nto 2: t1 g2 set c 2 #2/0\n");
+    refused(&w, 2, 1, 0, 3);
+    send(&w, &a[2], "set c 3");
+    CHECK_EVENTS(&w, "to 3: t2 g2 set c 1 #1/0, set c 2 #2/0\n");
+    done(&w, 3, 2, 0, "+OK\r\n");
+    done(&w, 3, 2, 1, "+OK\r\n");
+    turn(&w);
+    done(&w, 3, 3, 0, "+OK\r\n");
+    ask_end(a, 3);
+    world_stop(&w);
+}
+
+TEST(no_write_continues_a_local_run_behind_a_refused_one)
+{
+    struct world w;
+    struct ask a[3] = {0};
+    start_far(&w);
+    send(&w, &a[0], "set b 1");
+    w.shards[1].mode = FAKE_REFUSE;
+    send(&w, &a[1], "set b 2");
+    w.shards[1].mode = FAKE_HOLD;
+    fake_env_forget(&w.env);
+    send(&w, &a[2], "set b 3");
+    CHECK_EVENTS(&w, "");
+    for (unsigned i = 0; i < 3; i++) {
+        answer_here(&w, 1, SHARD_DONE, "+OK\r\n");
+        CHECK(a[i].is_done);
+        advance(&w, ROUTER_BACKOFF_MS_MAX);
+    }
+    ask_end(a, 3);
+    world_stop(&w);
+}
+
+TEST(an_older_build_gets_no_parts)
+{
+    struct world w;
+    struct ask a[2] = {0};
+    start_far(&w);
+    w.peers.level = LEVEL_LINKS - 1;
+    send(&w, &a[0], "set c 1");
+    send(&w, &a[1], "set c 2");
+    CHECK_EVENTS(&w, "to 2: t1 g2 set c 1 #1/0\n");
+    done(&w, 2, 1, 0, "+OK\r\n");
+    turn(&w);
+    done(&w, 2, 2, 0, "+OK\r\n");
+    ask_end(a, 2);
+    world_stop(&w);
+}
+
+TEST(full_links_excuse_a_delay_up_to_their_limit)
+{
+    struct world w;
+    struct ask a = {0};
+    start_far(&w);
+    w.peers.is_congested = true;
+    send(&w, &a, "set c 1");
+    for (unsigned ms = 0; ms < ROUTER_CONGESTED_MS_MAX + TIMEOUT_MS; ms += 500) {
+        CHECK(ms >= ROUTER_CONGESTED_MS_MAX || !a.is_done);
+        w.peers.heard_us = w.env.now_us;
+        advance(&w, 500);
+    }
+    CHECK_EQ(a.request.outcome, ROUTER_UNKNOWN);
+    ask_end(&a, 1);
+    world_stop(&w);
+}
