@@ -13,6 +13,7 @@ static void status_due(struct env_timer *timer)
     env_timer_start(c->env, timer, NODE_MESSAGE_EVERY_MS);
     cluster_status_broadcast(c);
     cluster_reports_tick(c);
+    cluster_ranks_tick(c);
     cluster_growth_tick(c);
 }
 

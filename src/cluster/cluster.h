@@ -14,6 +14,7 @@
 #include "gateway/session/server.h"
 #include "gateway/txn/txn.h"
 #include "peer/peer_frame.h"
+#include "placement/ranks.h"
 
 #define NODE_PATH_BYTES 400u
 #define NODE_HINT_BYTES (NODE_PATH_BYTES + 64u)
@@ -38,6 +39,7 @@ struct cluster_options {
     enum map_splitting splitting;
     bool is_auto_join;
     bool awaits_init;
+    bool is_non_voting;
     uint64_t (*loop_cpu_us)(struct env *env);
     /* Only the owner creates and destroys rooms and replicas. These ask it to. */
     enum status (*open_member)(void *owner, struct error *error);  /* The node has joined. */
@@ -87,12 +89,17 @@ struct seat {
     uint32_t row_epoch;     /* Invariant: all maps from this one to the newest have the same row. */
     uint16_t leaderless_ms; /* The replica here has known no leader for at least so long. */
     struct stall_watches stalls;
+    /* These are of distances.c, and count its ticks. */
+    uint32_t outranked_ms;     /* For so long a fit voter has had a better rank than this node. */
+    uint32_t misplaced_ms;     /* For so long this node has been far, or outside the leader zone. */
+    bool is_outranked_by_most; /* A majority of the voters has such a rank. */
 };
 
 enum report_kind {
     REPORT_LOAD,
     REPORT_SIZES,
     REPORT_STALLS,
+    REPORT_DISTANCES,
     REPORT_KIND_COUNT
 };
 
@@ -114,6 +121,7 @@ struct presence {
     struct buf roles;     /* its last role report, until that goes into a draft */
     uint64_t wanted_us;   /* when a guest began to ask for its address (stand_ins.c) */
     struct report reports[REPORT_KIND_COUNT];
+    struct distance distance; /* It outlasts the connection. */
     /* These are of outages.c. */
     uint64_t heard_us;     /* peers_heard_us at the last tick */
     uint32_t silent_ms;    /* Counted in ticks, so that a pause of this node adds nothing. */
@@ -186,7 +194,8 @@ struct spread {
     uint64_t began_ms; /* the current round */
     uint32_t hot_leader_rounds;
     uint32_t hot_holder_rounds;
-    bool is_fit[LIMIT_NODES + 1]; /* at [number]; unchanged since the round began */
+    bool is_fit[LIMIT_NODES + 1];        /* at [number]; unchanged since the round began */
+    uint16_t unreached[LIMIT_NODES + 1]; /* likewise, from the distance reports */
 };
 
 /* This is the state of split_steps.c. Epochs are those of the maps that planned the splits. */
@@ -285,6 +294,7 @@ struct cluster {
     uint64_t floor_due_us; /* when writes stop waiting for LEVEL_TERM_FLOOR; 0 until one waits */
     uint64_t settles_us;   /* when `service` becomes SETTLED */
     char damage_hint[NODE_HINT_BYTES];
+    uint32_t remote_ms;    /* For so long another node has been better placed for clients. */
     uint32_t group_count;  /* slots->group_count + 1; 0 before cluster_open */
     uint32_t level;        /* highest known to be confirmed by all nodes; it never falls */
     enum node_state state; /* Only the owner changes it. */
@@ -438,7 +448,7 @@ enum shard_space cluster_group_space(const struct cluster *c, uint32_t group);
 /* Returns true if at least half of the group's voters have full disks, so it only deletes. */
 bool cluster_are_most_full(const struct cluster *c, uint32_t group);
 
-/* hand_over.c: a leader that stops or has a bad disk hands over. */
+/* hand_over.c: a leader that stops, has a bad disk or is badly placed hands over. */
 /* Decides for each group whether to yield or hand over. Call it when the disk's health changes. */
 void cluster_lead_update(struct cluster *c);
 /* Does the same if a leadership has just begun or ended, or the node stops. Call it every turn. */
@@ -474,6 +484,13 @@ uint64_t cluster_group_bytes(const struct cluster *c, uint32_t group);
 bool cluster_group_is_counted(const struct cluster *c, uint32_t group);
 /* Returns all zeros unless that node is this one or connected, and has reported. */
 struct disk_use cluster_disk_use(const struct cluster *c, uint32_t number);
+
+/* distances.c: how far the nodes are from each other, and which are well placed. */
+struct distance_report cluster_distances(const struct cluster *c, uint32_t number);
+/* Returns true if clients should be sent to that node only for lack of another. It is O(1). */
+bool cluster_is_remote(const struct cluster *c, uint32_t number);
+/* Counts the groups that this node leads although it is far, or outside the leader zone. */
+uint32_t cluster_misplaced_groups(const struct cluster *c);
 
 /* stall_exchange.c: Returns in how many groups the reports have that node as stalled. */
 uint32_t cluster_stalled_groups(const struct cluster *c, uint32_t number);

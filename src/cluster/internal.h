@@ -144,6 +144,7 @@ enum map_message {
     MAP_MESSAGE_PROBE = 19,   /* asks the receiver to try the sender's peer address */
     MAP_MESSAGE_PROBED = 20,
     MAP_MESSAGE_GIVE_WAY = 21, /* An older cluster has the addresses of this one. */
+    MAP_MESSAGE_DISTANCES = 22,
 };
 #define MAP_MESSAGE_HEAD_BYTES 2u
 void cluster_map_message_start(struct buf *out, enum map_message type);
@@ -298,6 +299,15 @@ MUST_CHECK enum status cluster_sizes_take(struct cluster *c, uint32_t from, stru
 bool cluster_sizes_estimate(const struct cluster *c,
                             const struct map *map,
                             struct space_figures *out);
+
+/* distances.c */
+size_t cluster_distances_measure(struct cluster *c, struct buf *report);
+MUST_CHECK enum status cluster_distances_take(struct cluster *c, uint32_t from, struct bytes body);
+struct rank_source cluster_rank_source(const struct cluster *c);
+/* Compares this node's ranks with those of the others. Call it after cluster_reports_tick. */
+void cluster_ranks_tick(struct cluster *c);
+/* Returns true if a fit voter has had a better rank for so long that it should lead instead. */
+bool cluster_is_outranked(const struct cluster *c, uint32_t group);
 
 /* serving.c */
 /* Judges this node anew, and tells the others of a change. */

@@ -34,6 +34,7 @@ cluster_lib = static_library(
         'members/reachability.c',
         'members/refusal.c',
         'members/stand_ins.c',
+        'reports/distances.c',
         'reports/load.c',
         'reports/load_report.c',
         'reports/reports.c',

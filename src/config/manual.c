@@ -223,6 +223,14 @@ static const struct verb verbs[] = {
         .outcomes = remove_outcomes,
     },
     {
+        .name = "prefer",
+        .usage = " [ZONE] [options]",
+        .summary = "keeps the leaders in one zone",
+        .about = "lets the nodes with this --zone lead all groups whenever they can, and keeps a\n"
+                 "voter of each group there. It does not wait for the leaders to move.\n",
+        .options = options_prefer_table,
+    },
+    {
         .name = "split",
         .usage = " [GROUP] [options]",
         .summary = "gives half of a group to a new one",

@@ -40,6 +40,7 @@ struct node_config {
     uint32_t zookeeper_timeout_max_ms;
     bool is_auto_join; /* A new directory founds only if all of `cluster` are new, else it joins. */
     bool awaits_init;  /* Even then it founds only on an order of `dougong init`. */
+    bool is_non_voting;       /* The node holds only learners. */
     bool awaits_restore;      /* A new cluster stays closed until it is loaded. */
     bool resets_default_user; /* It gets requirepass and all rights, and is turned on. */
     bool is_plain_closed;     /* Clients need TLS. The node's `listen` then repeats listen_tls. */

@@ -446,6 +446,22 @@ enum status options_parse_order(struct command_line *line, bool is_removal, stru
     return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
 }
 
+enum status options_parse_prefer(struct command_line *line, struct options_prefer *o)
+{
+    *o = (struct options_prefer){0};
+    struct parser p = {
+        .table = options_prefer_table,
+        .to = o,
+        .out_word = &o->zone,
+        .one_only = "only one zone can be preferred",
+    };
+    enum status s = parser_run(&p, line);
+    if (s == STATUS_OK && (o->zone != NULL) == o->is_undone) {
+        s = options_refuse(&line->error, "give either a ZONE or --undo");
+    }
+    return s == STATUS_OK ? options_settle_access(&o->access, &line->error) : s;
+}
+
 enum status options_parse_split(struct command_line *line, struct options_split *o)
 {
     *o = (struct options_split){0};

@@ -176,6 +176,13 @@ struct options_order {
     bool is_detached;
 };
 
+/* `dougong prefer ZONE` */
+struct options_prefer {
+    struct options_access access;
+    const char *zone; /* NULL with --undo */
+    bool is_undone;
+};
+
 /* `dougong split [GROUP]` */
 struct options_split {
     struct options_access access;
@@ -236,6 +243,7 @@ MUST_CHECK enum status options_parse_query(struct command_line *line,
 MUST_CHECK enum status options_parse_order(struct command_line *line,
                                            bool is_removal,
                                            struct options_order *o);
+MUST_CHECK enum status options_parse_prefer(struct command_line *line, struct options_prefer *o);
 MUST_CHECK enum status options_parse_split(struct command_line *line, struct options_split *o);
 MUST_CHECK enum status options_parse_ring(struct command_line *line, struct options_ring *o);
 /* It lowers line->count to the arguments before `--`. */

@@ -118,6 +118,10 @@ const struct option options_server_table[] = {
      .min = 1, .max = LIMIT_WEIGHT, .fallback = "1",
      .topic = OPTION_TOPIC_PLACEMENT,
      .help = "this node's share of the replicas, relative to the other nodes' weights"},
+    {"--non-voting", NULL, OPTION_FLAG, offsetof(struct options, node.is_non_voting),
+     .topic = OPTION_TOPIC_PLACEMENT,
+     .help = "hold copies for reads, but never vote or lead, so that no write waits for this\n"
+             "node. A node that has votes gives them up once three others can vote."},
     {"--sentinel-masters", "NAME,...", OPTION_TEXT, offsetof(struct options, node.sentinel_masters),
      .topic = OPTION_TOPIC_CLIENTS,
      .help = "the names that SENTINEL MASTERS lists, in which redis-py looks for its own. Other\n"
@@ -453,6 +457,13 @@ const struct option options_remove_table[] = {
      .help = force_help},
     {"--no-wait", NULL, OPTION_FLAG, offsetof(struct options_order, is_detached),
      .help = no_wait_help},
+    {.name = NULL},
+};
+
+const struct option options_prefer_table[] = {
+    CONNECT_OPTIONS(options_prefer),
+    {"--undo", NULL, OPTION_FLAG, offsetof(struct options_prefer, is_undone),
+     .help = "prefer no zone, so that distances alone decide."},
     {.name = NULL},
 };
 

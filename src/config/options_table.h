@@ -73,6 +73,7 @@ extern const struct option options_cert_table[];
 extern const struct option options_query_table[];
 extern const struct option options_drain_table[];
 extern const struct option options_remove_table[];
+extern const struct option options_prefer_table[];
 extern const struct option options_split_table[];
 extern const struct option options_ring_table[];
 extern const struct option options_lock_table[];

@@ -67,6 +67,8 @@ check_fn check_disk_full, check_disk_filling, check_disk_slow, check_clock_skew,
     check_time_disputed, check_time_ahead, check_mixed_builds, check_shared_host, check_certificate;
 /* checks_load.c */
 check_fn check_hot_key, check_cross_group, check_old_transaction;
+/* checks_zones.c */
+check_fn check_leader_misplaced, check_vote_kept;
 /* checks_limit.c */
 check_fn check_limit_reached, check_limit_beyond_disk, check_disk_eviction;
 

@@ -66,7 +66,9 @@ enum health_figure {
     HEALTH_LOCK_DELAY_MS, /* what is left of it */
     HEALTH_PAUSED_MS,     /* likewise */
     HEALTH_SCRIPT_AGE_MS,
-    HEALTH_AWAITS_RESTORE, /* It is loading then too. */
+    HEALTH_AWAITS_RESTORE,   /* It is loading then too. */
+    HEALTH_MISPLACED_GROUPS, /* that it leads although it is far, or outside the leader zone */
+    HEALTH_IS_NON_VOTING,    /* by its options, which the map may not have yet */
     HEALTH_FIGURE_COUNT
 };
 

@@ -6,6 +6,7 @@ doctor_lib = static_library(
         'checks_limit.c',
         'checks_load.c',
         'checks_machines.c',
+        'checks_zones.c',
         'checkup.c',
         'diagnosis.c',
         'health.c',

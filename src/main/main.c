@@ -274,6 +274,7 @@ static const struct {
     {"restore", restore_run},
     {"ring", ring_run},
     {"split", split_run},
+    {"prefer", prefer_run},
     {"backup", backup_run},
     {"drain", order_run},
     {"remove", order_run},

@@ -208,6 +208,7 @@ static void init_cluster(struct node *node)
         .splitting = splitting_of(o),
         .is_auto_join = o->config.is_auto_join,
         .awaits_init = o->config.awaits_init,
+        .is_non_voting = o->config.is_non_voting,
         .loop_cpu_us = o->loop_cpu_us,
         .initial_members = o->config.cluster,
         .version = DOUGONG_VERSION,
@@ -312,6 +313,7 @@ void node_create_peers(struct node *node)
     node->cluster.peers = node->peers;
     memcpy(node->cluster.profile.id, node->cluster.identity.node, MAP_ID_BYTES);
     node->cluster.profile.weight = o->config.weight > 0 ? o->config.weight : 1;
+    node->cluster.profile.is_non_voting = o->config.is_non_voting;
     map_set_word(node->cluster.profile.peer, o->peer_listen);
     map_set_word(node->cluster.profile.zone, o->config.zone);
     map_set_word(node->cluster.profile.host, o->host);

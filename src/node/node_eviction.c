@@ -57,7 +57,7 @@ static uint64_t limit_of_group(const struct node *node, uint32_t group, uint32_t
 static uint64_t limit_of_groups(const struct node *node, bool is_own)
 {
     const struct map *map = node->cluster.map;
-    uint32_t voters_min = map_count_nodes(map) >= PLANNER_COPIES ? PLANNER_COPIES : 1;
+    uint32_t voters_min = map_count_voting_nodes(map) >= PLANNER_COPIES ? PLANNER_COPIES : 1;
     uint64_t lowest = 0;
     for (uint32_t g = 1; g < map->group_count; g++) {
         if (!is_own || map_replica(map, g, node->census->self) != NULL) {

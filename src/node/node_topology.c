@@ -30,6 +30,27 @@ static void list_nodes(const struct node *node, struct topology *t)
     }
 }
 
+/* A remote replica is a master only if it leads, or if clients can use no other one (NEAR-7). */
+static void place(const struct node *node, struct topology *t, uint32_t group)
+{
+    const struct router_group *where = &node->groups[group];
+    uint32_t leader = router_leader_of(node->router, group);
+    uint32_t near[MAP_REPLICAS_MAX];
+    uint32_t count = 0;
+    bool has_listed = false;
+    for (const uint32_t *n = where->nodes; n < where->nodes + where->node_count; n++) {
+        if (!cluster_is_remote(&node->cluster, *n)) {
+            near[count++] = *n;
+            has_listed = has_listed || t->nodes[*n].is_listed;
+        }
+    }
+    if (has_listed) {
+        topology_place(t, group, leader, near, count);
+    } else {
+        topology_place(t, group, leader, where->nodes, where->node_count);
+    }
+}
+
 static void update(struct topology *t)
 {
     const struct node *node = t->owner;
@@ -40,8 +61,7 @@ static void update(struct topology *t)
     t->is_spread = node->slots.group_count == 1 && node->cluster.level >= LEVEL_PIPELINES;
     list_nodes(node, t);
     for (uint32_t g = NODE_GROUP_METADATA + 1; g <= node->slots.group_count; g++) {
-        const struct router_group *where = &node->groups[g];
-        topology_place(t, g, router_leader_of(node->router, g), where->nodes, where->node_count);
+        place(node, t, g);
     }
     topology_finish(t);
 }

@@ -30,7 +30,20 @@ void domains_init(struct domains *d, const struct map *map)
         d->of[DOMAIN_ZONE][n] = (uint16_t)zone;
         d->of[DOMAIN_HOST][n] = (uint16_t)host;
         d->of[DOMAIN_NODE][n] = (uint16_t)n;
+        if (map_is_preferred(map, n) && map_is_wanted(map_node(map, n))) {
+            d->preferred = zone;
+        }
     }
+}
+
+bool domains_lack_preferred(const struct domains *d, const struct seats *seats, uint32_t without)
+{
+    for (uint32_t i = 0; i < seats->count; i++) {
+        if (seats->nodes[i] != without && d->of[DOMAIN_ZONE][seats->nodes[i]] == d->preferred) {
+            return false;
+        }
+    }
+    return d->preferred != 0;
 }
 
 uint32_t domains_overlap_within(const struct domains *d, const struct seats *seats)

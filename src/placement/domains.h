@@ -25,6 +25,7 @@ struct domains {
     /* A domain is named by its first node. A host without a zone is a zone of its own. */
     uint16_t of[DOMAIN_LEVEL_COUNT][LIMIT_NODES + 1];
     double space[LIMIT_NODES + 1]; /* at [number], from space_parts */
+    uint32_t preferred;            /* the leader zone, if it has a wanted node; else 0 */
 };
 
 void domains_init(struct domains *d, const struct map *map);
@@ -36,7 +37,14 @@ static inline uint32_t domains_pair(const struct domains *d, uint32_t a, uint32_
            (d->of[DOMAIN_HOST][a] == d->of[DOMAIN_HOST][b] ? 1u : 0u);
 }
 
-/* Measures what a node has in common with the seats, leaving out that of the node `without`. */
+/* Returns true if there is a leader zone, and no seat but that of `without` is in it. */
+bool domains_lack_preferred(const struct domains *d, const struct seats *seats, uint32_t without);
+
+/*
+ * Measures what a node has in common with the seats, leaving out that of the node `without`. Being
+ * all outside the leader zone counts too, so whatever avoids overlap keeps a seat there. That costs
+ * no safety, because the first seat in a zone shares nothing (NEAR-4).
+ */
 static inline uint32_t domains_overlap(const struct domains *d,
                                        uint32_t node,
                                        const struct seats *seats,
@@ -45,6 +53,10 @@ static inline uint32_t domains_overlap(const struct domains *d,
     uint32_t sum = 0;
     for (uint32_t i = 0; i < seats->count; i++) {
         sum += seats->nodes[i] != without ? domains_pair(d, node, seats->nodes[i]) : 0;
+    }
+    if (d->preferred != 0 && d->of[DOMAIN_ZONE][node] != d->preferred &&
+        domains_lack_preferred(d, seats, without)) {
+        sum++;
     }
     return sum;
 }

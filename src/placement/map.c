@@ -134,6 +134,32 @@ uint32_t map_count_nodes(const struct map *map)
     return count;
 }
 
+bool map_has_vote(const struct map *map, uint32_t number)
+{
+    for (uint32_t g = 0; g < map->group_count; g++) {
+        const struct map_replica *r = map_replica(map, g, number);
+        if (r != NULL && r->role == MAP_VOTER) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool map_has_voting_node(const struct map *map, uint32_t number)
+{
+    return map_has_node(map, number) &&
+           (!map_node(map, number)->profile.is_non_voting || map_has_vote(map, number));
+}
+
+uint32_t map_count_voting_nodes(const struct map *map)
+{
+    uint32_t count = 0;
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        count += map_has_voting_node(map, n) ? 1 : 0;
+    }
+    return count;
+}
+
 uint32_t map_troubled_node(const struct map *map)
 {
     for (uint32_t n = 1; n <= map->node_count; n++) {
@@ -214,7 +240,8 @@ bool map_is_same_profile(const struct map_profile *a, const struct map_profile *
 {
     return memcmp(a->id, b->id, MAP_ID_BYTES) == 0 && a->weight == b->weight &&
            strcmp(a->peer, b->peer) == 0 && strcmp(a->client, b->client) == 0 &&
-           strcmp(a->zone, b->zone) == 0 && strcmp(a->host, b->host) == 0;
+           strcmp(a->zone, b->zone) == 0 && strcmp(a->host, b->host) == 0 &&
+           a->is_non_voting == b->is_non_voting;
 }
 
 void map_callable(const struct map_profile *profile,

@@ -76,6 +76,7 @@ struct map_profile {
     char client[MAP_WORD_BYTES];
     char zone[MAP_WORD_BYTES];
     char host[MAP_WORD_BYTES];
+    bool is_non_voting; /* It has --non-voting. A map says so from LEVEL_LINKS on. */
 };
 
 /*
@@ -125,6 +126,7 @@ struct map {
     struct map_group *groups;
     enum map_cause series;  /* Unless it is NONE, splits follow each other, and moves wait. */
     bool has_chosen_groups; /* The cluster was founded with --groups. */
+    char leader_zone[MAP_WORD_BYTES]; /* preferred for leaders, from LEVEL_LINKS on; or empty */
 };
 
 /*
@@ -153,9 +155,23 @@ static inline bool map_has_node(const struct map *map, uint32_t number)
 }
 
 /* Returns true if the node is to have replicas: it is a member that has not been away for long. */
-static inline bool map_is_wanted(const struct map_node *node)
+static inline bool map_is_staying(const struct map_node *node)
 {
     return node->state == MAP_MEMBER && node->health != MAP_OUT;
+}
+
+/* Returns true if it is to have a share of the replicas that vote, or stand by to vote. */
+static inline bool map_is_wanted(const struct map_node *node)
+{
+    return map_is_staying(node) && !node->profile.is_non_voting;
+}
+
+/* Returns true if the node may vote and is in the leader zone. */
+static inline bool map_is_preferred(const struct map *map, uint32_t number)
+{
+    const struct map_profile *profile = &map_node(map, number)->profile;
+    return map->leader_zone[0] != '\0' && !profile->is_non_voting &&
+           strcmp(profile->zone, map->leader_zone) == 0;
 }
 
 static inline bool map_is_filling(const struct map_replica *r)
@@ -180,6 +196,11 @@ void map_place_child(struct map *map);
 bool map_is_valid(const struct map *map);
 /* Counts the nodes for which map_has_node holds. */
 uint32_t map_count_nodes(const struct map *map);
+/* Returns true if map_has_node holds, unless the node is non-voting and has given up its votes. */
+bool map_has_voting_node(const struct map *map, uint32_t number);
+uint32_t map_count_voting_nodes(const struct map *map);
+/* Returns true if the node votes in some group. */
+bool map_has_vote(const struct map *map, uint32_t number);
 /* Returns a node that has replicas although it is down or leaving, or 0. */
 uint32_t map_troubled_node(const struct map *map);
 /* Returns the number of the node with this id, in any state, or 0. */

@@ -66,36 +66,38 @@ static enum status check_number(const struct map *map, uint32_t number, struct e
     return STATUS_OK;
 }
 
-/* Counts the nodes besides this one that are to keep replicas. */
+/* Counts the nodes besides this one that are to keep votes. */
 static uint32_t count_others(const struct map *map, uint32_t number)
 {
     uint32_t count = 0;
     for (uint32_t n = 1; n <= map->node_count; n++) {
-        count += n != number && map_node(map, n)->state == MAP_MEMBER ? 1 : 0;
+        const struct map_node *node = map_node(map, n);
+        count += n != number && node->state == MAP_MEMBER && !node->profile.is_non_voting ? 1 : 0;
     }
     return count;
 }
 
-static bool has_vote(const struct map *map, uint32_t number)
+/* An operator who counts the nodes would not understand a refusal without this. */
+static const char *voting_hint(const struct map *map)
 {
-    for (uint32_t g = 0; g < map->group_count; g++) {
-        const struct map_replica *r = map_replica(map, g, number);
-        if (r != NULL && r->role == MAP_VOTER) {
-            return true;
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        if (map_has_node(map, n) && map_node(map, n)->profile.is_non_voting) {
+            return " (nodes with --non-voting do not count)";
         }
     }
-    return false;
+    return "";
 }
 
 static enum status check_forced(const struct map *map, uint32_t number, struct error *error)
 {
-    if (count_others(map, number) >= PLANNER_VOTERS_MIN || !has_vote(map, number)) {
+    if (count_others(map, number) >= PLANNER_VOTERS_MIN || !map_has_vote(map, number)) {
         return STATUS_OK;
     }
     return error_set(error,
                      STATUS_INVALID,
                      "fewer than two nodes would be left, and no group can safely go from two "
-                     "voters to one; join another node first");
+                     "voters to one; join another node first%s",
+                     voting_hint(map));
 }
 
 static enum status check_staying(const struct map *map, uint32_t number, struct error *error)
@@ -147,18 +149,35 @@ enum status map_remove(struct map *map, uint32_t number, bool is_forced, struct 
     }
     bool is_short = count_others(map, number) < PLANNER_COPIES;
     s = check_forced(map, number, error);
-    if (s == STATUS_OK && is_short && !is_forced && has_vote(map, number)) {
+    if (s == STATUS_OK && is_short && !is_forced && map_has_vote(map, number)) {
         s = error_set(error,
                       STATUS_INVALID,
                       "without node %" PRIu32 " there would be two copies, and both would be "
-                      "needed; join another node first, or say --force",
-                      number);
+                      "needed; join another node first, or say --force%s",
+                      number,
+                      voting_hint(map));
     }
     if (s == STATUS_OK) {
         node->state = MAP_REMOVING;
         node->is_forced |= is_forced || is_short;
     }
     return s;
+}
+
+enum status map_prefer(struct map *map, struct bytes zone, struct error *error)
+{
+    for (uint32_t n = 1; n <= map->node_count && zone.size > 0; n++) {
+        const struct map_node *node = map_node(map, n);
+        if (node->state <= MAP_DRAINING && !node->profile.is_non_voting &&
+            bytes_equal_text(zone, node->profile.zone)) {
+            map_set_word(map->leader_zone, node->profile.zone);
+            return STATUS_OK;
+        }
+    }
+    return error_set(error,
+                     STATUS_INVALID,
+                     "no node has this --zone%s; `dougong nodes` shows the zones",
+                     voting_hint(map));
 }
 
 /* ---- splits ---------------------------------------------------------------------------------- */

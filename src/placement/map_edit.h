@@ -15,7 +15,7 @@ uint32_t map_free_number(const struct map *map);
  */
 uint32_t map_join(struct map *map, const struct map_profile *profile);
 
-/* These three return INVALID, with a sentence for the operator, if they change nothing. */
+/* These four return INVALID, with a sentence for the operator, if they change nothing. */
 MUST_CHECK enum status map_drain(struct map *map,
                                  uint32_t number,
                                  bool is_forced,
@@ -25,6 +25,7 @@ MUST_CHECK enum status map_remove(struct map *map,
                                   uint32_t number,
                                   bool is_forced,
                                   struct error *error);
+MUST_CHECK enum status map_prefer(struct map *map, struct bytes zone, struct error *error);
 
 /*
  * Plans to give the parent's slots from the border on to a new group. It returns INVALID if that

@@ -64,6 +64,9 @@ void map_profile_print(const struct map_profile *profile, struct buf *out)
     for (size_t i = 0; i < COUNT_OF(words); i++) {
         words_print(words[i][0] != '\0' ? words[i] : NO_WORD, out);
     }
+    if (profile->is_non_voting) {
+        words_print("non-voting", out);
+    }
 }
 
 static void print_endpoints(const struct map_endpoints *endpoints, struct buf *out)
@@ -153,6 +156,9 @@ void map_print(const struct map *map, struct buf *out)
     if (map->has_chosen_groups || map->series != MAP_CAUSE_NONE) {
         buf_printf(out, "growth %d %s\n", map->has_chosen_groups, causes[map->series]);
     }
+    if (map->leader_zone[0] != '\0') {
+        buf_printf(out, "prefer %s\n", map->leader_zone);
+    }
     for (uint32_t g = 0; g < map->group_count; g++) {
         print_group(map, g, out);
     }
@@ -172,16 +178,15 @@ static void take_profile(struct bytes *rest, struct map_profile *out)
     set_word(out->client, words_take(rest));
     set_word(out->zone, words_take(rest));
     set_word(out->host, words_take(rest));
+    out->is_non_voting = words_take_if(rest, "non-voting");
 }
 
 static void take_endpoints(struct bytes *rest, struct map_endpoints *out)
 {
-    struct bytes line = *rest;
-    if (bytes_equal_text(words_take(&line), "endpoints")) {
+    if (words_take_if(rest, "endpoints")) {
         for (size_t i = 0; i < COUNT_OF(out->at); i++) {
-            set_word(out->at[i], words_take(&line));
+            set_word(out->at[i], words_take(rest));
         }
-        *rest = line;
     }
 }
 
@@ -202,11 +207,9 @@ static void take_node(struct bytes *rest, struct map_node *out)
 
 static void take_growth(struct bytes *rest, struct map *map)
 {
-    struct bytes line = *rest;
-    if (bytes_equal_text(words_take(&line), "growth")) {
-        map->has_chosen_groups = words_take_number(&line, 0, 1) == 1;
-        map->series = (enum map_cause)words_take_name(&line, causes, MAP_CAUSE_COUNT);
-        *rest = line;
+    if (words_take_if(rest, "growth")) {
+        map->has_chosen_groups = words_take_number(rest, 0, 1) == 1;
+        map->series = (enum map_cause)words_take_name(rest, causes, MAP_CAUSE_COUNT);
     }
 }
 
@@ -225,11 +228,9 @@ static void take_group(struct bytes *rest, const struct map *map, struct map_gro
 
 static void take_space(struct bytes *rest, struct map *map)
 {
-    struct bytes ahead = *rest;
-    if (!bytes_equal_text(words_take(&ahead), "capacities")) {
+    if (!words_take_if(rest, "capacities")) {
         return;
     }
-    *rest = ahead;
     for (uint32_t n = 1; n <= map->node_count; n++) {
         map_node(map, n)->capacity_mib = words_take_number(rest, 0, UINT32_MAX);
     }
@@ -280,6 +281,9 @@ struct map *map_parse(struct bytes text)
         take_node(&rest, map_node(map, n));
     }
     take_growth(&rest, map);
+    if (words_take_if(&rest, "prefer")) {
+        set_word(map->leader_zone, words_take(&rest));
+    }
     for (uint32_t g = 0; g < map->group_count; g++) {
         take_group(&rest, map, &map->groups[g]);
     }

@@ -2,6 +2,7 @@ placement_lib = static_library(
     'room_placement',
     files(
         'balance.c',
+        'distance.c',
         'domains.c',
         'holders.c',
         'leaders.c',
@@ -9,7 +10,9 @@ placement_lib = static_library(
         'map_edit.c',
         'map_text.c',
         'moves.c',
+        'non_voters.c',
         'planner.c',
+        'ranks.c',
         'space.c',
         'splits.c',
         'words.c',

@@ -61,14 +61,22 @@ static const char *purpose_of(const struct domains *d, const struct move *m)
 {
     const struct map_group *group = &d->map->groups[m->group];
     struct seats all = {0};
-    for (uint32_t i = 0; i < group->count; i++) {
-        seats_add(&all, group->replicas[i].node);
+    for (const struct map_replica *r = group->replicas; r < group->replicas + group->count; r++) {
+        if (!map_node(d->map, r->node)->profile.is_non_voting) {
+            seats_add(&all, r->node);
+        }
     }
-    if (group->count <= planner_copies(d->map, m->group) &&
+    if (all.count <= planner_copies(d->map, m->group) &&
         (m->action == MOVE_COPY || map_count_voters(group) != PLANNER_COPIES || m->group == 0)) {
         return "the group has too few";
     }
+    if (map_is_preferred(d->map, m->node) && domains_lack_preferred(d, &all, m->node)) {
+        return "its zone is preferred for leaders";
+    }
     for (const struct map_replica *r = group->replicas; r < group->replicas + group->count; r++) {
+        if (!seats_have(&all, r->node)) {
+            continue;
+        }
         if (r->wish != MAP_VOTER && domains_overlap(d, r->node, &all, r->node) >
                                         domains_overlap(d, m->node, &all, m->node)) {
             return "copies share a zone or host";
@@ -88,9 +96,18 @@ static void write_reason(const struct domains *d, struct move *m)
     bool is_growth = m->action == MOVE_COPY || m->action == MOVE_PROMOTE;
     uint32_t cause = m->node;
     for (uint32_t i = 0; is_growth && i < group->count; i++) {
-        cause = trouble_of(map_node(map, cause)) == NULL ? group->replicas[i].node : cause;
+        uint32_t other = group->replicas[i].node;
+        if (trouble_of(map_node(map, cause)) == NULL &&
+            !map_node(map, other)->profile.is_non_voting) {
+            cause = other;
+        }
     }
     const char *trouble = trouble_of(map_node(map, cause));
+    const struct map_node *own = map_node(map, m->node);
+    if (own->profile.is_non_voting && trouble_of(own) == NULL && m->action != MOVE_REMOVE) {
+        cause = m->node;
+        trouble = "has --non-voting";
+    }
     if (trouble != NULL) {
         (void)snprintf(m->reason, sizeof m->reason, "node %" PRIu32 " %s", cause, trouble);
     } else {

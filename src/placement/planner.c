@@ -1,10 +1,11 @@
 #include "placement/planner.h"
 
-#include "placement/holders.h"
+#include "placement/non_voters.h"
 
 struct planner {
     struct map *map;
     struct holders holders;
+    struct non_voters non_voters;
 };
 
 static const struct map_node *node_of(const struct planner *p, const struct map_replica *r)
@@ -24,14 +25,25 @@ static uint32_t voters_wanted(const struct planner *p, uint32_t group)
     return is_wide ? PLANNER_COPIES_WIDE : PLANNER_COPIES;
 }
 
-static void add_replicas(struct planner *p, uint32_t number)
+/* Those that may vote come first, so they get what room the row has. */
+static struct seats all_holders(struct planner *p, uint32_t number)
 {
-    const struct seats *holders = &p->holders.balance.seats[number];
+    struct seats holders = p->holders.balance.seats[number];
+    struct seats learners = non_voters_seat(&p->non_voters, number);
+    ensure(holders.count <= planner_copies(p->map, number));
+    for (uint32_t i = 0; i < learners.count; i++) {
+        seats_add(&holders, learners.nodes[i]);
+    }
+    return holders;
+}
+
+static void add_replicas(struct planner *p, uint32_t number, const struct seats *holders)
+{
     struct map_group *group = &p->map->groups[number];
-    ensure(holders->count <= planner_copies(p->map, number));
     for (uint32_t i = 0; i < holders->count && group->count < MAP_REPLICAS_MAX; i++) {
         if (map_replica(p->map, number, holders->nodes[i]) == NULL) {
-            ensure(p->holders.is_able[holders->nodes[i]]);
+            const struct map_node *node = map_node(p->map, holders->nodes[i]);
+            ensure(map_is_staying(node) && node->health == MAP_UP && !node->is_full);
             group->replicas[group->count++] = (struct map_replica){
                 .node = holders->nodes[i],
                 .placed = p->map->epoch,
@@ -53,12 +65,14 @@ struct lineup {
 
 /*
  * A replica on a node that is absent and unwanted is given no vote. A leaving voter would wait for
- * it for ever, and so keep its own node from taking the seat again.
+ * it for ever, and so keep its own node from taking the seat again. Nor is one on a non-voting
+ * node, which only keeps a vote that no other can take (NEAR-5).
  */
 static bool is_hopeless(const struct planner *p, const struct map_replica *r)
 {
     const struct map_node *node = node_of(p, r);
-    return r->role != MAP_VOTER && node->health != MAP_UP && !map_is_wanted(node);
+    bool is_lost = node->health != MAP_UP && !map_is_wanted(node);
+    return r->role != MAP_VOTER && (is_lost || node->profile.is_non_voting);
 }
 
 /* Says how well a replica would fill the next place. Earlier reasons outweigh later ones. */
@@ -67,6 +81,7 @@ static uint32_t merit(const struct planner *p, const struct lineup *l, const str
     const struct map_node *node = node_of(p, r);
     uint32_t sum = !is_hopeless(p, r);
     sum = 2 * sum + !node->is_forced;
+    sum = 2 * sum + !node->profile.is_non_voting;
     sum = 2 * sum + (r->wish != MAP_NONE);
     sum = 2 * sum + (node->health == MAP_UP);
     sum = 2 * sum + seats_have(l->holders, r->node);
@@ -80,10 +95,10 @@ static uint32_t merit(const struct planner *p, const struct lineup *l, const str
  * Roles are reported late, so a replica may have been let go that the group turns out to need. If
  * it votes, it takes a seat that would stay empty (MOVE-9). It is intact while the map has it.
  */
-static struct lineup line_up(const struct planner *p, uint32_t number)
+static struct lineup line_up(const struct planner *p, uint32_t number, const struct seats *holders)
 {
     struct map_group *group = &p->map->groups[number];
-    struct lineup l = {.holders = &p->holders.balance.seats[number]};
+    struct lineup l = {.holders = holders};
     for (struct map_replica *r = group->replicas; r < group->replicas + group->count; r++) {
         if (r->wish != MAP_NONE || r->role == MAP_VOTER) {
             l.replicas[l.count++] = r;
@@ -110,9 +125,9 @@ static bool may_vote(const struct planner *p, const struct map_replica *r, uint3
 }
 
 /* A replica that is not needed stays until all the chosen voters do vote (MOVE-9). */
-static void set_wishes(struct planner *p, uint32_t number)
+static void set_wishes(struct planner *p, uint32_t number, const struct seats *holders)
 {
-    struct lineup l = line_up(p, number);
+    struct lineup l = line_up(p, number, holders);
     bool do_all_vote = true;
     for (uint32_t at = 0; at < l.count; at++) {
         struct map_replica *r = l.replicas[at];
@@ -146,6 +161,7 @@ bool planner_cool(struct map *map, const uint64_t *loads)
     /* Moves between the splits of a series would copy data twice. Repairs never wait (SPLIT-24). */
     bool is_held = map->series != MAP_CAUSE_NONE && map_troubled_node(map) == 0;
     holders_plan(&p.holders, map, loads);
+    non_voters_init(&p.non_voters, &p.holders);
     for (uint32_t g = 0; g < map->group_count; g++) {
         if (map_planned(map) != NULL && map_planned(map)->parent == g) {
             continue; /* The child's replicas stand beside these (SPLIT-1). */
@@ -154,8 +170,9 @@ bool planner_cool(struct map *map, const uint64_t *loads)
         if (is_held && g != 0) {
             give_up_standbys(&map->groups[g]);
         } else {
-            add_replicas(&p, g);
-            set_wishes(&p, g);
+            struct seats holders = all_holders(&p, g);
+            add_replicas(&p, g, &holders);
+            set_wishes(&p, g, &holders);
         }
         has_changed = has_changed || !map_is_same_group(&before, &map->groups[g]);
     }

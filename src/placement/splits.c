@@ -370,8 +370,10 @@ enum status splits_order(struct map *draft,
                          "no group can split, because node %" PRIu32 " has --store mem",
                          unable);
     }
-    if (map_count_nodes(draft) < PLANNER_COPIES) {
-        return error_set(error, STATUS_INVALID, "a split needs three nodes; join more first");
+    if (map_count_voting_nodes(draft) < PLANNER_COPIES) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "a split needs three nodes that vote; join more first");
     }
     struct slot_table slots;
     map_slots(draft, &slots);

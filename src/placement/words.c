@@ -37,6 +37,16 @@ struct bytes words_take(struct bytes *rest)
     return word;
 }
 
+bool words_take_if(struct bytes *rest, const char *word)
+{
+    struct bytes ahead = *rest;
+    if (!bytes_equal_text(words_take(&ahead), word)) {
+        return false;
+    }
+    *rest = ahead;
+    return true;
+}
+
 uint32_t words_take_number(struct bytes *rest, uint32_t least, uint32_t most)
 {
     int64_t number = 0;

@@ -13,6 +13,8 @@ void words_print_id(const uint8_t id[MAP_ID_BYTES], struct buf *out);
 void words_print(const char *word, struct buf *out);
 void words_print_number(uint32_t number, struct buf *out);
 struct bytes words_take(struct bytes *rest);
+/* Takes the next word only if it is this one. */
+bool words_take_if(struct bytes *rest, const char *word);
 uint32_t words_take_number(struct bytes *rest, uint32_t least, uint32_t most);
 unsigned words_take_name(struct bytes *rest, const char *const *names, unsigned count);
 void words_take_id(struct bytes *rest, uint8_t out_id[MAP_ID_BYTES]);

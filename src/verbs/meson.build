@@ -23,6 +23,7 @@ verbs_lib = static_library(
         'net/remote.c',
         'net/replication.c',
         'order.c',
+        'prefer.c',
         'progress.c',
         'query.c',
         'rebuild.c',

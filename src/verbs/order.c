@@ -11,8 +11,6 @@
 #include "verbs/verbs.h"
 
 #define LOOK_US (200u * 1000u)
-/* An order waits for a leader within the node's request timeout, which may have been raised. */
-#define ORDER_TIMEOUT_MS 60000u
 /* A node whose copies cannot move gets so long to hand over the groups that it leads. */
 #define HAND_OVER_MS 10000u
 #define PROGRESS_EVERY_MS 1000u

@@ -12,6 +12,9 @@
 #include "config/options.h"
 #include "verbs/net/ask.h"
 
+/* An order waits for a leader within the node's request timeout, which may have been raised. */
+#define ORDER_TIMEOUT_MS 60000u
+
 #define QUERY_WATCH_SECONDS 1u
 
 struct map;

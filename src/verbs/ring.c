@@ -68,6 +68,11 @@ static void look(struct ring_view *view, const struct map *map)
             view->copies[map->groups[g].replicas[i].node]++;
         }
     }
+    for (uint32_t n = 1; n <= map->node_count; n++) {
+        if (map_node(map, n)->profile.is_non_voting) {
+            view->shares[n] = view->copies[n]; /* It takes nothing from the shares of others. */
+        }
+    }
 }
 
 static void write_bytes(struct ring *r, uint32_t n)

@@ -5,6 +5,7 @@
 #include "cluster/identity/rebuild.h"
 #include "cluster/internal.h"
 #include "config/address.h"
+#include "placement/planner.h"
 
 static void new_id(struct env *env, uint8_t out_id[IDENTITY_ID_BYTES])
 {
@@ -117,6 +118,13 @@ static enum status create_identity(struct cluster *c, struct error *error)
     } else {
         bootstrap_identity(&c->identity, &flags, node_id, cluster_id);
     }
+    if (o->is_non_voting && !is_guest &&
+        identity_initial_member_count(&c->identity) <= PLANNER_COPIES) {
+        return error_set(error,
+                         STATUS_INVALID,
+                         "a founder with --non-voting needs three others that vote; found the "
+                         "cluster without this node, and start it with --join");
+    }
     return identity_store(c->env, c->options.data_dir, &c->identity, error);
 }
 
@@ -176,13 +184,13 @@ void cluster_renew_guest(struct cluster *c)
 /* A rebuild needs at least three nodes, so that the others are a majority (rebuild.c). */
 void cluster_set_damage_hint(struct cluster *c)
 {
-    if (identity_node_count(&c->identity) == 2) {
+    bool can_rebuild = identity_has_spare(&c->identity);
+    if (!can_rebuild && identity_node_count(&c->identity) > 1) {
         (void)snprintf(c->damage_hint,
                        sizeof c->damage_hint,
                        "restore a backup, or make one from the other node with dougong rescue");
         return;
     }
-    bool can_rebuild = identity_node_count(&c->identity) > 2;
     (void)snprintf(c->damage_hint,
                    sizeof c->damage_hint,
                    can_rebuild ? "rebuild this node from its peers: dougong rebuild --data %s"

@@ -8,6 +8,7 @@
 #include "base/crc.h"
 #include "base/level.h"
 #include "disk/space.h"
+#include "placement/planner.h"
 #include "placement/words.h"
 
 #define READ_BYTES 8192u /* enough for the longest list and all other fields but the map */
@@ -31,6 +32,16 @@ uint32_t identity_node_count(const struct identity *identity)
 {
     return identity->map != NULL ? map_count_nodes(identity->map)
                                  : identity_initial_member_count(identity);
+}
+
+bool identity_has_spare(const struct identity *identity)
+{
+    const struct map *map = identity->map;
+    if (map == NULL) {
+        return identity_initial_member_count(identity) > PLANNER_VOTERS_MIN;
+    }
+    return map_count_voting_nodes(map) > PLANNER_VOTERS_MIN ||
+           !map_has_voting_node(map, identity->number);
 }
 
 uint32_t identity_initial_member_count(const struct identity *identity)

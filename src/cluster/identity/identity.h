@@ -70,6 +70,8 @@ bool identity_id_is_set(const uint8_t id[IDENTITY_ID_BYTES]);
 uint32_t identity_initial_member_count(const struct identity *identity);
 /* Returns the number of nodes that the cluster has as far as the identity tells. */
 uint32_t identity_node_count(const struct identity *identity);
+/* Returns true if the other nodes are a majority without this one, so that it can be rebuilt. */
+bool identity_has_spare(const struct identity *identity);
 
 /*
  * Reads DIR/node. Returns NOT_FOUND for a new directory, CORRUPT for a damaged file, and

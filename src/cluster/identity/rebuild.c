@@ -26,8 +26,6 @@
 #include "disk/space.h"
 
 #define DAMAGED_MAX 1000u
-/* With two nodes, the other one alone is no majority and could never add the new replicas. */
-#define NODES_MIN 3u
 /* A restored directory does not know how often its node has started since, so it skips so many. */
 #define STARTS_SKIPPED 4096u
 
@@ -48,23 +46,22 @@ static void begin_lineage(struct identity *identity)
 
 static enum status check(const struct identity *identity, const char *dir, struct error *error)
 {
-    uint32_t nodes = identity_node_count(identity);
     if (replica_epoch_last(identity) >= REPLICA_EPOCH_MAX) {
         return error_set(error,
                          STATUS_INVALID,
                          "%s was rebuilt too often; remove this node, and join a new one",
                          dir);
     }
-    if (nodes >= NODES_MIN) {
+    if (identity_has_spare(identity)) {
         return STATUS_OK;
     }
     return error_set(
         error,
         STATUS_INVALID,
-        nodes <= 1
+        identity_node_count(identity) <= 1
             ? "%s: a cluster of one has no peers to be rebuilt from; restore a backup"
-            : "%s: of two nodes the other one alone is no majority and cannot "
-              "rebuild this one; restore a backup, or make one from the other with dougong rescue",
+            : "%s: with at most two nodes that vote, the others are no majority and cannot "
+              "rebuild this one; restore a backup, or make one from another with dougong rescue",
         dir);
 }
 

@@ -54,8 +54,12 @@ static void report_nodes(struct cluster *c)
 {
     struct keeper *k = &c->keeper;
     uint32_t self = c->identity.number;
-    if (!map_is_same_profile(&map_node(c->map, self)->profile, &c->profile)) {
-        map_node(draft(c), self)->profile = c->profile;
+    struct map_profile own = c->profile;
+    if (c->level < LEVEL_LINKS) {
+        own.is_non_voting = map_node(c->map, self)->profile.is_non_voting;
+    }
+    if (!map_is_same_profile(&map_node(c->map, self)->profile, &own)) {
+        map_node(draft(c), self)->profile = own;
     }
     if (c->level >= LEVEL_ENDPOINTS &&
         memcmp(&map_node(c->map, self)->endpoints, &c->endpoints, sizeof c->endpoints) != 0) {

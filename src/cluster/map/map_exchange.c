@@ -57,11 +57,12 @@ void cluster_map_load(struct cluster *c)
 /*
  * Nodes that are down do not count, or a cluster that has healed could still not publish. Nor do
  * those that are still joining, or a node that was alone would lose its majority by admitting one.
+ * Non-voting nodes count for no majority at all (NEAR-6).
  */
 static bool is_counted(const struct map *map, uint32_t number)
 {
     const struct map_replica *r = map_replica(map, NODE_GROUP_METADATA, number);
-    return map_has_node(map, number) && map_node(map, number)->health == MAP_UP &&
+    return map_has_voting_node(map, number) && map_node(map, number)->health == MAP_UP &&
            (r == NULL || r->role != MAP_NONE);
 }
 
@@ -346,6 +347,8 @@ enum status cluster_map_receive(struct cluster *c, uint32_t from, struct bytes m
         return cluster_split_receive(c, from, type, body);
     case MAP_MESSAGE_STALLS:
         return cluster_report_receive(c, REPORT_STALLS, from, body);
+    case MAP_MESSAGE_DISTANCES:
+        return cluster_report_receive(c, REPORT_DISTANCES, from, body);
     case MAP_MESSAGE_TRAFFIC:
         return cluster_growth_receive_traffic(c, body);
     case MAP_MESSAGE_PROBE:

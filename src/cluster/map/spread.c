@@ -65,15 +65,16 @@ static bool gather_loads(const struct cluster *c, uint64_t *out_loads)
 static void spread_leaders(struct cluster *c, const uint64_t *loads)
 {
     struct spread *s = &c->spread;
+    struct rank_source source = cluster_rank_source(c);
     uint32_t leaders[LIMIT_GROUPS + 1] = {0};
     uint32_t heirs[LIMIT_GROUPS + 1] = {0};
     for (uint32_t g = 0; g < c->group_count; g++) {
         leaders[g] = router_leader_of(c->router, g);
         heirs[g] = leaders[g];
     }
-    if (leaders_even_out(c->map, s->is_fit, heirs)) {
+    if (leaders_even_out(c->map, s->is_fit, source, heirs)) {
         reached("node: leaderships are spread");
-    } else if (loads == NULL || !leaders_cool(c->map, s->is_fit, loads, heirs)) {
+    } else if (loads == NULL || !leaders_cool(c->map, s->is_fit, source, loads, heirs)) {
         s->hot_leader_rounds = 0;
         return;
     } else if (++s->hot_leader_rounds < HOT_LEADER_ROUNDS) {
@@ -100,17 +101,19 @@ static struct map *spread_holders(struct cluster *c, const uint64_t *loads)
     return NULL;
 }
 
-/* A round begins anew when a node comes or goes, so one that flaps is given nothing to lead. */
+/* A round begins anew when a node or a link comes or goes, so one that flaps moves no leader. */
 static bool is_round_over(struct cluster *c)
 {
     struct spread *s = &c->spread;
     uint64_t now_ms = cluster_now_ms(c);
     for (uint32_t n = 1; n <= c->map->node_count; n++) {
         bool is_fit = cluster_lead_is_fit(c, n);
-        if (s->is_fit[n] != is_fit) {
+        uint16_t unreached = cluster_distances(c, n).unreached;
+        if (s->is_fit[n] != is_fit || s->unreached[n] != unreached) {
             s->began_ms = now_ms;
         }
         s->is_fit[n] = is_fit;
+        s->unreached[n] = unreached;
     }
     if (now_ms < s->began_ms + c->options.spread_after_ms) {
         return false;

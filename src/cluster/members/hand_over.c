@@ -2,7 +2,8 @@
  * A leader whose disk is full, or much slower than the others', stalls all writes of its groups. So
  * it hands the groups over to a voter with a better disk, and lets other nodes stand for election
  * first until its disk recovers (cluster/members/leadership.h). A node that stops does the same, as
- * if it had the worst disk of all (NODE-18), and so does one whose clock is off.
+ * if it had the worst disk of all (NODE-18), and so does one whose clock is off. A leader with a
+ * sound disk hands over to a voter that has been better placed for a while (NEAR-1).
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -77,6 +78,15 @@ static bool has_just_come(const struct cluster *c, uint32_t number)
     return since_us == 0 || env_now_us(c->env) - since_us < (uint64_t)PEER_PATIENCE_MS * 1000;
 }
 
+/* Under load a long link always has many entries in flight, which cost only one round trip. */
+static uint64_t entries_behind(const struct cluster *c, const struct replica *r, uint64_t id)
+{
+    uint64_t behind = replica_last_index(r) - replica_match(r, id);
+    bool is_far = c->presences[replica_node(id) - 1].distance.ms > 0;
+    bool keeps_up = is_far && replica_condition(r, id) == MEMBER_CURRENT;
+    return keeps_up ? MIN(behind, LEADERSHIP_BEHIND_MAX) : behind;
+}
+
 static unsigned other_voters(const struct cluster *c,
                              const struct replica *r,
                              cluster_node_fn is_able,
@@ -99,10 +109,26 @@ static unsigned other_voters(const struct cluster *c,
             .health = health_of(c, number, &f->said),
             .is_able = is_able(c, number) &&
                        id == replica_id_placed(number, f->replica_epoch, row->placed),
-            .behind = replica_last_index(r) - replica_match(r, id),
+            .behind = entries_behind(c, r, id),
         };
     }
     return count;
+}
+
+/* Only a leader that looks for an heir needs the ranks. Returns its own. */
+static uint32_t add_ranks(const struct cluster *c,
+                          uint32_t group,
+                          struct leadership_voter *others,
+                          unsigned count)
+{
+    if (count == 0) {
+        return 0; /* The map may not even have the group. */
+    }
+    struct ranks ranks = ranks_of_group(c->map, group, cluster_rank_source(c));
+    for (unsigned i = 0; i < count; i++) {
+        others[i].rank = ranks_find(&ranks, replica_node(others[i].id)).rank;
+    }
+    return ranks_find(&ranks, c->identity.number).rank;
 }
 
 static bool may_hand_over(const struct cluster *c, uint32_t group)
@@ -143,6 +169,37 @@ static void rank_for_stop(const struct cluster *c, uint32_t group, struct leader
     }
 }
 
+static bool is_ready_to_lead(const struct cluster *c, uint32_t number)
+{
+    return cluster_lead_is_fit(c, number) && !cluster_misses(c, number) &&
+           !has_just_come(c, number);
+}
+
+static bool is_sending_snapshot(const struct cluster *c, uint32_t group)
+{
+    return c->snapshots != NULL && snapshots_has_group(c->snapshots, (uint16_t)group);
+}
+
+/* The next leader would begin a snapshot or a split anew, which only a cut link is worth. */
+static void give_way(struct cluster *c, uint32_t group)
+{
+    struct leadership_voter others[ENGINE_MEMBERS_MAX];
+    unsigned count = other_voters(c, c->groups[group].replica, is_ready_to_lead, others);
+    uint32_t own_rank = add_ranks(c, group, others, count);
+    uint64_t heir = leadership_better_placed(own_rank, others, count, group);
+    if (heir == 0) {
+        return;
+    }
+    const struct map_group *split = map_planned(c->map);
+    bool is_busy = is_sending_snapshot(c, group) || (split != NULL && split->parent == group);
+    bool hears_more = cluster_distances(c, replica_node(heir)).unreached <
+                      cluster_distances(c, c->identity.number).unreached;
+    if (hears_more || !is_busy) {
+        reached("node: a leader gives way to a better placed voter");
+        hand_over(c, group, heir, hears_more ? "sound cause=reach" : "sound cause=place");
+    }
+}
+
 /* Returns true if this node has just been found to lead the group. */
 static bool check_group(struct cluster *c, uint32_t group, enum disk_health own)
 {
@@ -152,7 +209,11 @@ static bool check_group(struct cluster *c, uint32_t group, enum disk_health own)
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
     bool is_stopping = own == DISK_HEALTH_STOPPING;
     unsigned count = other_voters(c, r, is_stopping ? is_answering : has_known_disk, others);
-    replica_set_yielding(r, is_stopping || leadership_should_yield(own, others, count));
+    /* Every majority then has a better placed voter, so no election waits for a dead one (NEAR-3).
+     */
+    bool stands_back = c->seats[group].is_outranked_by_most && cluster_is_outranked(c, group);
+    replica_set_yielding(r,
+                         is_stopping || stands_back || leadership_should_yield(own, others, count));
     uint64_t *since_ms = &c->seats[group].leads_since_ms;
     if (!replica_is_leader(r)) {
         *since_ms = 0;
@@ -167,7 +228,12 @@ static bool check_group(struct cluster *c, uint32_t group, enum disk_health own)
     for (unsigned i = 0; is_stopping && i < count; i++) {
         rank_for_stop(c, group, &others[i]);
     }
-    hand_over(c, group, leadership_heir(own, others, count, group), names[own]);
+    if (own != DISK_HEALTH_SOUND) {
+        (void)add_ranks(c, group, others, count);
+        hand_over(c, group, leadership_heir(own, others, count, group), names[own]);
+    } else if (cluster_is_outranked(c, group) && may_hand_over(c, group)) {
+        give_way(c, group);
+    }
     return is_new;
 }
 
@@ -176,13 +242,16 @@ void cluster_lead_pass(struct cluster *c, uint32_t group, uint32_t number)
     struct replica *r = group < cluster_started_groups(c) ? c->groups[group].replica : NULL;
     struct leadership_voter others[ENGINE_MEMBERS_MAX];
     if (r == NULL || !replica_is_leader(r) || c->state != NODE_STATE_RUNNING ||
-        (c->snapshots != NULL && snapshots_has_group(c->snapshots, (uint16_t)group))) {
+        is_sending_snapshot(c, group)) {
         return;
     }
-    for (unsigned i = other_voters(c, r, has_known_disk, others); i-- > 0;) {
+    unsigned count = other_voters(c, r, has_known_disk, others);
+    uint32_t own_rank = add_ranks(c, group, others, count);
+    for (unsigned i = 0; i < count; i++) {
         const struct leadership_voter *v = &others[i];
         if (replica_node(v->id) == number && v->is_able && v->health == DISK_HEALTH_SOUND &&
-            v->behind <= LEADERSHIP_BEHIND_MAX && !has_just_come(c, number)) {
+            v->behind <= LEADERSHIP_BEHIND_MAX && v->rank <= own_rank &&
+            !has_just_come(c, number)) {
             hand_over(c, group, v->id, "sound");
         }
     }

@@ -21,6 +21,7 @@
 #define ASK_MS 100u
 /* The guest says so once if no seed has answered within this time. */
 #define SILENCE_MS 3000u
+#define NON_VOTING_TOO_NEW "--non-voting needs all members upgraded"
 
 /* This is a decoded JOIN or JOIN_HASHED. */
 struct request {
@@ -53,6 +54,11 @@ static bool has_password(const struct cluster *c)
 
 void cluster_join_ask(struct cluster *c, uint32_t number)
 {
+    if (c->profile.is_non_voting && peers_is_connected(c->peers, number) &&
+        peers_level(c->peers, number) < LEVEL_LINKS) {
+        cluster_join_refused(c, false, bytes_of_text(NON_VOTING_TOO_NEW));
+        return;
+    }
     struct buf message = buf_empty(MAP_TEXT_BYTES_MAX);
     enum map_message type = MAP_MESSAGE_JOIN;
     uint8_t is_volatile = c->disk->options.is_store_volatile ? 1 : 0;
@@ -304,6 +310,8 @@ void cluster_join_answer(void *owner,
         refuse(out_answer,
                MAP_MESSAGE_NEVER,
                "the cluster has as many nodes as it can; remove one");
+    } else if (r.profile.is_non_voting && c->level < LEVEL_LINKS) {
+        refuse(out_answer, MAP_MESSAGE_WAIT, NON_VOTING_TOO_NEW);
     } else if (is_address_in_use(c, r.profile.peer)) {
         refuse(out_answer, MAP_MESSAGE_WAIT, "a running node has its peer address; give --peer");
     } else {

@@ -19,6 +19,14 @@ bool leadership_should_yield(enum disk_health own,
     return false;
 }
 
+static bool precedes(const struct leadership_voter *a, const struct leadership_voter *b)
+{
+    if (a->health != b->health) {
+        return a->health < b->health;
+    }
+    return a->rank != b->rank ? a->rank < b->rank : a->behind < b->behind;
+}
+
 uint64_t leadership_heir(enum disk_health own,
                          const struct leadership_voter *others,
                          unsigned count,
@@ -30,12 +38,25 @@ uint64_t leadership_heir(enum disk_health own,
         if (!is_better(own, v) || v->behind > LEADERSHIP_BEHIND_MAX) {
             continue;
         }
-        if (heir == NULL || v->health < heir->health ||
-            (v->health == heir->health && v->behind < heir->behind)) {
+        if (heir == NULL || precedes(v, heir)) {
             heir = v;
         }
     }
     return heir != NULL ? heir->id : 0;
+}
+
+uint64_t leadership_better_placed(uint32_t own_rank,
+                                  const struct leadership_voter *others,
+                                  unsigned count,
+                                  uint32_t group)
+{
+    uint64_t heir = leadership_heir(DISK_HEALTH_SLOW, others, count, group);
+    for (unsigned i = 0; i < count; i++) {
+        if (others[i].id == heir && others[i].rank < own_rank) {
+            return heir;
+        }
+    }
+    return 0;
 }
 
 bool leadership_needs_stopping(const struct leadership_voter *others, unsigned count)

@@ -10,6 +10,8 @@
  *   SPENT           a better one     hand over: that voter accepts at least deletions
  *   STOPPING        any other        hand over: the group would otherwise need an election
  *   any             as bad, worse    stay: there is no gain, and leadership would bounce
+ *
+ * Among equal disks, the rank decides (placement/ranks.h).
  */
 #ifndef CLUSTER_MEMBERS_LEADERSHIP_H
 #define CLUSTER_MEMBERS_LEADERSHIP_H
@@ -37,6 +39,7 @@ struct leadership_voter {
     enum disk_health health;
     bool is_able;    /* connected, and running a build that can take over safely */
     uint64_t behind; /* entries that it may lack */
+    uint32_t rank;
 };
 
 /* Returns true if an able voter has a better disk and should stand for election first. */
@@ -44,13 +47,20 @@ bool leadership_should_yield(enum disk_health own,
                              const struct leadership_voter *others,
                              unsigned count);
 /*
- * Returns the voter to hand over to, or 0 to stay. The best disk wins, then the fewest missing
- * entries. Ties are broken by group number, which spreads groups over nodes.
+ * Returns the voter to hand over to, or 0 to stay. The best disk wins, then the best rank, then the
+ * fewest missing entries. Ties are broken by group number, which spreads groups over nodes.
  */
 uint64_t leadership_heir(enum disk_health own,
                          const struct leadership_voter *others,
                          unsigned count,
                          uint32_t group);
+/*
+ * Does the same for a leader with a sound disk, which gives way only to a better rank.
+ */
+uint64_t leadership_better_placed(uint32_t own_rank,
+                                  const struct leadership_voter *others,
+                                  unsigned count,
+                                  uint32_t group);
 /*
  * Returns true if a leader should keep the stopping voters for now: those that stay can be a
  * majority, but some of them must first catch up, and writes would pause meanwhile.

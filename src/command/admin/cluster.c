@@ -242,6 +242,12 @@ static const struct command dougong_subcommands[] = {
                   3,
                   "node:int [FORCE]",
                   "Drains a node, and then takes it out of the cluster for good"),
+    DOUGONG_ORDER("prefer",
+                  PREPARE_PREFER,
+                  LEVEL_LINKS,
+                  3,
+                  "<ZONE name | NONE>",
+                  "Names the zone whose nodes should lead all groups"),
     DOUGONG_ORDER("split",
                   PREPARE_SPLIT,
                   LEVEL_SPLITS,
@@ -486,7 +492,7 @@ void cluster_write_status(struct buf *reply, int resp, const struct cluster_stat
 void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *node)
 {
     bool has_sizes = node->disk_total_bytes > 0;
-    resp_write_map(reply, resp, 16);
+    resp_write_map(reply, resp, 18);
     write_number(reply, "node", node->node);
     resp_field_text(reply, "peer", node->peer);
     resp_field_text(reply, "client", node->client);
@@ -503,6 +509,8 @@ void cluster_write_node(struct buf *reply, int resp, const struct cluster_node *
     write_known(reply, resp, "bytes", has_sizes, node->bytes);
     write_known(reply, resp, "disk_free_bytes", has_sizes, node->disk_free_bytes);
     write_known(reply, resp, "disk_total_bytes", has_sizes, node->disk_total_bytes);
+    write_flag(reply, resp, "preferred", node->is_preferred);
+    write_flag(reply, resp, "non_voting", node->is_non_voting);
 }
 
 void cluster_write_group(struct buf *reply, int resp, const struct cluster_group *group)

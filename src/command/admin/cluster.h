@@ -71,6 +71,8 @@ struct cluster_node {
     const char *zone;
     const char *host;
     uint32_t weight;
+    bool is_preferred; /* for leaders */
+    bool is_non_voting;
     uint64_t bytes; /* of its copies before compression */
     uint64_t disk_free_bytes;
     uint64_t disk_total_bytes; /* If it is 0, all three are unknown. */

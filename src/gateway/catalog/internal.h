@@ -303,6 +303,7 @@ void catalog_tell_limit(struct catalog *c, uint32_t node);
 /* nodes.c */
 void catalog_drain(struct catalog_routine *routine);
 void catalog_remove(struct catalog_routine *routine);
+void catalog_prefer(struct catalog_routine *routine);
 void catalog_split(struct catalog_routine *routine);
 
 /* functions.c */

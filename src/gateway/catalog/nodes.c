@@ -1,4 +1,4 @@
-/* This file carries out DOUGONG DRAIN, REMOVE and SPLIT, which change the map. */
+/* This file carries out DOUGONG DRAIN, REMOVE, PREFER and SPLIT, which change the map. */
 #include "gateway/catalog/internal.h"
 #include "placement/map_edit.h"
 #include "placement/planner.h"
@@ -7,10 +7,18 @@
 /* The first map is stored just after the cluster has reached its level. */
 #define FIRST_MAP_PAUSE_MS 50u
 
+enum order_kind {
+    ORDER_DRAIN,
+    ORDER_REMOVE,
+    ORDER_PREFER,
+    ORDER_SPLIT,
+};
+
 struct order {
-    uint32_t node;  /* 0 for a split */
+    enum order_kind kind;
+    uint32_t node;
     uint32_t group; /* 0 lets the cluster choose */
-    bool is_removal;
+    struct bytes zone;
     bool is_forced;
     bool is_undone;
 };
@@ -23,8 +31,8 @@ static bool read_order(struct catalog_routine *routine, struct order *o)
     }
     o->node = (uint32_t)node;
     o->is_forced = routine->arg_count > 3 && bytes_equal_nocase(routine->args[3], "force");
-    o->is_undone =
-        routine->arg_count > 3 && !o->is_removal && bytes_equal_nocase(routine->args[3], "undo");
+    o->is_undone = routine->arg_count > 3 && o->kind == ORDER_DRAIN &&
+                   bytes_equal_nocase(routine->args[3], "undo");
     return routine->arg_count == 3 || o->is_forced || o->is_undone ||
            routine_fail(routine, ERROR_SYNTAX);
 }
@@ -34,10 +42,14 @@ static enum status edit(const struct catalog *c,
                         const struct order *o,
                         struct error *error)
 {
-    if (o->node == 0) {
+    if (o->kind == ORDER_SPLIT) {
         return c->options.order_split(c->options.owner, map, o->group, error);
     }
-    if (o->is_removal) {
+    if (o->kind == ORDER_PREFER) {
+        map_set_word(map->leader_zone, "");
+        return o->is_undone ? STATUS_OK : map_prefer(map, o->zone, error);
+    }
+    if (o->kind == ORDER_REMOVE) {
         return map_remove(map, o->node, o->is_forced, error);
     }
     return o->is_undone ? map_undrain(map, o->node, error)
@@ -114,7 +126,7 @@ static void carry_out(struct catalog_routine *routine, const struct order *o)
     const struct catalog_options *options = &routine->catalog->options;
     struct buf text = buf_empty(MAP_TEXT_BYTES_MAX);
     if (store(routine, o, &text)) {
-        if (o->node == 0) {
+        if (o->kind == ORDER_SPLIT) {
             write_plan(routine, buf_bytes(&text));
         } else {
             resp_write_simple(&routine->out, "OK");
@@ -128,7 +140,7 @@ static void carry_out(struct catalog_routine *routine, const struct order *o)
 
 void catalog_drain(struct catalog_routine *routine)
 {
-    struct order o = {0};
+    struct order o = {.kind = ORDER_DRAIN};
     if (read_order(routine, &o)) {
         carry_out(routine, &o);
     }
@@ -136,9 +148,23 @@ void catalog_drain(struct catalog_routine *routine)
 
 void catalog_remove(struct catalog_routine *routine)
 {
-    struct order o = {.is_removal = true};
+    struct order o = {.kind = ORDER_REMOVE};
     if (read_order(routine, &o)) {
         carry_out(routine, &o);
+    }
+}
+
+void catalog_prefer(struct catalog_routine *routine)
+{
+    struct order o = {
+        .kind = ORDER_PREFER,
+        .zone = routine->args[routine->arg_count - 1],
+        .is_undone = routine->arg_count == 3,
+    };
+    if (bytes_equal_nocase(routine->args[2], o.is_undone ? "none" : "zone")) {
+        carry_out(routine, &o);
+    } else {
+        (void)routine_fail(routine, ERROR_SYNTAX);
     }
 }
 
@@ -151,5 +177,5 @@ void catalog_split(struct catalog_routine *routine)
                            "ERR name a group with slots by its number; DOUGONG GROUPS lists them");
         return;
     }
-    carry_out(routine, &(struct order){.group = (uint32_t)group});
+    carry_out(routine, &(struct order){.kind = ORDER_SPLIT, .group = (uint32_t)group});
 }

@@ -145,6 +145,8 @@ static void write_nodes(struct node *node, int resp, struct buf *reply)
             .zone = mapped->profile.zone,
             .host = mapped->profile.host,
             .weight = mapped->profile.weight,
+            .is_preferred = map_is_preferred(node->cluster.map, n),
+            .is_non_voting = mapped->profile.is_non_voting,
             .bytes = use.counted,
             .disk_free_bytes = use.free,
             .disk_total_bytes = use.total,

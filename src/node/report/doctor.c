@@ -184,6 +184,8 @@ void node_report_health(void *owner, struct buf *out)
     h.figures[HEALTH_HAS_RIVAL] = cluster_rival(c) != RIVAL_NONE;
     h.figures[HEALTH_IS_RIVAL_SERVING] = cluster_rival(c) == RIVAL_SERVING;
     h.figures[HEALTH_IS_UNREACHABLE] = c->reachability.is_unreachable;
+    h.figures[HEALTH_MISPLACED_GROUPS] = cluster_misplaced_groups(c);
+    h.figures[HEALTH_IS_NON_VOTING] = c->options.is_non_voting;
     note_machine(node, h.figures);
     note_clients(node, &h);
     note_zookeeper(node, h.figures);

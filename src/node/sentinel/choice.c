@@ -12,6 +12,9 @@ static enum rank rank_of(const struct cluster *c, uint32_t number, uint32_t lead
     if (map_node(c->map, number)->state != MAP_MEMBER) {
         return RANK_LEAVING;
     }
+    if (number != leader && cluster_is_remote(c, number)) {
+        return RANK_REMOTE;
+    }
     if (service == NODE_SERVICE_RETURNING) {
         return RANK_RETURNING;
     }

@@ -12,6 +12,7 @@
 enum rank {
     RANK_DOWN, /* is never chosen */
     RANK_LEAVING,
+    RANK_REMOTE, /* It is far, non-voting, or outside the leader zone. */
     RANK_RETURNING,
     RANK_MEMBER,
     RANK_LEADER, /* of the only group */

@@ -66,3 +66,15 @@ TEST(a_stopping_voter_is_needed_only_while_another_catches_up)
     v[1].is_able = false;
     CHECK(!leadership_needs_stopping(v, 2));
 }
+
+TEST(a_rank_counts_after_the_disk_and_before_the_log)
+{
+    struct leadership_voter v[] = {voter(2, SLOW, 0), voter(3, SOUND, 9), voter(4, SOUND, 0)};
+    v[1].rank = 1;
+    v[2].rank = 2;
+    CHECK_EQ(leadership_heir(STOPPING, v, 3, 0), 3u);
+    CHECK_EQ(leadership_better_placed(2, v, 3, 0), 3u);
+    CHECK_EQ(leadership_better_placed(1, v, 3, 0), 0u);
+    v[1].behind = LEADERSHIP_BEHIND_MAX + 1;
+    CHECK_EQ(leadership_better_placed(2, v, 3, 0), 0u);
+}

@@ -216,6 +216,12 @@ TEST(only_a_real_host_with_several_voters_is_shared)
     FINDS("0", .host = "127.0.0.1", .more_nodes = 2);
 }
 
+TEST(leaders_and_votes_in_the_wrong_place)
+{
+    FINDS("1 leader-misplaced", .figure = HEALTH_MISPLACED_GROUPS, .value = 1);
+    FINDS("1 vote-kept", .figure = HEALTH_IS_NON_VOTING, .value = 1);
+}
+
 TEST(the_worst_finding_comes_first)
 {
     FINDS("2 certificate-expiry replica-lags",

@@ -9,11 +9,18 @@ struct cluster {
     bool is_fit[LIMIT_NODES + 1];
     uint32_t leaders[GROUPS + 1];
     uint64_t loads[GROUPS + 1];
+    struct distance_report reports[LIMIT_NODES + 1];
+    struct rank_source source;
 };
+
+static struct distance_report report_of(const void *ctx, uint32_t number)
+{
+    return ((const struct cluster *)ctx)->reports[number];
+}
 
 static void found(struct cluster *c, uint32_t nodes, uint32_t groups)
 {
-    *c = (struct cluster){.map = founded(nodes, groups)};
+    *c = (struct cluster){.map = founded(nodes, groups), .source = {report_of, c}};
     for (uint32_t n = 1; n <= nodes; n++) {
         c->is_fit[n] = true;
     }
@@ -43,14 +50,14 @@ TEST(any_leaders_are_evened_out_in_one_round)
         for (uint32_t g = 1; g <= groups; g++) {
             c.leaders[g] = c.map->groups[g].replicas[prng_below(&prng, 3)].node;
         }
-        (void)leaders_even_out(c.map, c.is_fit, c.leaders);
+        (void)leaders_even_out(c.map, c.is_fit, c.source, c.leaders);
         for (uint32_t g = 1; g <= groups; g++) {
             CHECK(map_replica(c.map, g, c.leaders[g]) != NULL);
         }
         for (uint32_t n = 1; n <= nodes; n++) {
             CHECK((led_by(&c, n) + 1) * nodes >= groups && led_by(&c, n) * nodes <= groups + nodes);
         }
-        CHECK(!leaders_even_out(c.map, c.is_fit, c.leaders));
+        CHECK(!leaders_even_out(c.map, c.is_fit, c.source, c.leaders));
         map_destroy(c.map);
     }
 }
@@ -63,9 +70,9 @@ TEST(a_node_that_is_back_gets_its_share_and_nothing_else_changes)
         c.leaders[g] = 1 + g % 2;
     }
     c.is_fit[3] = false;
-    CHECK(!leaders_even_out(c.map, c.is_fit, c.leaders));
+    CHECK(!leaders_even_out(c.map, c.is_fit, c.source, c.leaders));
     c.is_fit[3] = true;
-    CHECK(leaders_even_out(c.map, c.is_fit, c.leaders));
+    CHECK(leaders_even_out(c.map, c.is_fit, c.source, c.leaders));
     for (uint32_t g = 1; g <= 30; g++) {
         CHECK(c.leaders[g] == 1 + g % 2 || c.leaders[g] == 3);
     }
@@ -82,7 +89,7 @@ TEST(only_a_voter_that_stays_is_made_leader)
         map_replica(c.map, g, 2)->role = MAP_LEARNER;
         map_replica(c.map, g, 3)->wish = MAP_LEARNER;
     }
-    CHECK(!leaders_even_out(c.map, c.is_fit, c.leaders));
+    CHECK(!leaders_even_out(c.map, c.is_fit, c.source, c.leaders));
     map_destroy(c.map);
 }
 
@@ -96,9 +103,9 @@ TEST(a_group_that_is_being_copied_keeps_its_leader)
         row->replicas[row->count++] = (struct map_replica){.node = node, .wish = MAP_LEARNER};
         c.leaders[g] = 1;
     }
-    CHECK(!leaders_even_out(c.map, c.is_fit, c.leaders));
+    CHECK(!leaders_even_out(c.map, c.is_fit, c.source, c.leaders));
     obey(c.map);
-    CHECK(leaders_even_out(c.map, c.is_fit, c.leaders));
+    CHECK(leaders_even_out(c.map, c.is_fit, c.source, c.leaders));
     map_destroy(c.map);
 }
 
@@ -108,11 +115,11 @@ TEST(busy_groups_get_different_leaders_and_then_stay)
     found(&c, 3, 9);
     c.loads[1] = c.loads[4] = c.loads[7] = 1000;
     CHECK(c.leaders[1] == c.leaders[4] && c.leaders[4] == c.leaders[7]);
-    CHECK(leaders_cool(c.map, c.is_fit, c.loads, c.leaders));
-    CHECK(leaders_cool(c.map, c.is_fit, c.loads, c.leaders));
-    CHECK(!leaders_cool(c.map, c.is_fit, c.loads, c.leaders));
+    CHECK(leaders_cool(c.map, c.is_fit, c.source, c.loads, c.leaders));
+    CHECK(leaders_cool(c.map, c.is_fit, c.source, c.loads, c.leaders));
+    CHECK(!leaders_cool(c.map, c.is_fit, c.source, c.loads, c.leaders));
     CHECK_EQ(1u << c.leaders[1] | 1u << c.leaders[4] | 1u << c.leaders[7], 14);
-    CHECK(!leaders_even_out(c.map, c.is_fit, c.leaders));
+    CHECK(!leaders_even_out(c.map, c.is_fit, c.source, c.leaders));
     map_destroy(c.map);
 }
 
@@ -126,9 +133,9 @@ TEST(groups_that_are_about_as_busy_are_not_passed_around)
     c.loads[2] = 90;
     c.loads[3] = 100;
     c.loads[4] = 100;
-    CHECK(!leaders_cool(c.map, c.is_fit, c.loads, c.leaders));
+    CHECK(!leaders_cool(c.map, c.is_fit, c.source, c.loads, c.leaders));
     c.loads[1] = 140;
-    CHECK(leaders_cool(c.map, c.is_fit, c.loads, c.leaders));
+    CHECK(leaders_cool(c.map, c.is_fit, c.source, c.loads, c.leaders));
     map_destroy(c.map);
 }
 
@@ -137,6 +144,51 @@ TEST(one_busy_group_is_not_passed_around)
     struct cluster c;
     found(&c, 3, 9);
     c.loads[5] = 1000;
-    CHECK(!leaders_cool(c.map, c.is_fit, c.loads, c.leaders));
+    CHECK(!leaders_cool(c.map, c.is_fit, c.source, c.loads, c.leaders));
+    map_destroy(c.map);
+}
+
+TEST(a_far_node_has_no_share_while_a_near_one_is_fit)
+{
+    struct cluster c;
+    found(&c, 3, 30);
+    c.reports[3].median_ms = 70;
+    for (uint32_t g = 1; g <= 30; g++) {
+        c.leaders[g] = 1;
+    }
+    c.is_fit[2] = false;
+    CHECK(!leaders_even_out(c.map, c.is_fit, c.source, c.leaders));
+    c.is_fit[2] = true;
+    CHECK(leaders_even_out(c.map, c.is_fit, c.source, c.leaders));
+    CHECK(led_by(&c, 1) == 15 && led_by(&c, 2) == 15);
+    map_destroy(c.map);
+}
+
+static bool outranks(const struct cluster *c, uint32_t a, uint32_t b)
+{
+    struct ranks ranks = ranks_of_group(c->map, 1, c->source);
+    return ranks_find(&ranks, a).rank < ranks_find(&ranks, b).rank;
+}
+
+TEST(each_reason_for_a_rank_outweighs_those_before_it)
+{
+    static const uint8_t far_from_both[] = {0, 0, 0, 0, 0, 70, 0, 0, 0, 70, 0};
+    struct cluster c;
+    found(&c, 3, 1);
+    CHECK(!outranks(&c, 1, 2) && !outranks(&c, 2, 1));
+    c.reports[2] = distance_report_read(bytes_of(far_from_both, sizeof far_from_both));
+    CHECK(outranks(&c, 1, 2));
+    c.reports[1].median_ms = 70;
+    CHECK(outranks(&c, 2, 1));
+    map_set_word(map_node(c.map, 1)->profile.zone, "a");
+    map_set_word(c.map->leader_zone, "a");
+    CHECK(outranks(&c, 1, 2));
+    c.reports[1].median_ms = 0;
+    map_node(c.map, 1)->profile.is_non_voting = true;
+    CHECK(outranks(&c, 2, 1));
+    c.reports[2].unreached = 1;
+    CHECK(outranks(&c, 1, 2));
+    c.reports[1] = distance_report_read((struct bytes){0});
+    CHECK(outranks(&c, 2, 1));
     map_destroy(c.map);
 }
