@@ -148,6 +148,7 @@ sim_lib = static_library(
         'plans/users.c',
         'plans/volumes.c',
         'plans/znodes.c',
+        'plans/zones.c',
     ),
     include_directories: root_inc,
     dependencies: [node_dep, backup_dep],

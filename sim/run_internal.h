@@ -83,6 +83,8 @@ void run_subscribers(struct run *r);
 void run_restarts(struct run *r);
 /* Lets a node join under heavy writes, and counts its snapshots (plans/joins.c). */
 void run_joins(struct run *r);
+/* Tells a story about where leaders and votes are (plans/zones.c). */
+void run_zones(struct run *r);
 /* Takes the place of run_phases in the plan `volumes` (plans/volumes.c). */
 void run_volumes(struct run *r);
 /* Tries the limit of a healed cluster, and lifts it in the end (plans/evictions_story.c). */

@@ -119,6 +119,7 @@ struct sim_env_options {
     uint32_t spread_after_ms;
     uint32_t weight;
     const char *zone; /* may be NULL */
+    bool is_non_voting;
     bool is_auto_join;
     bool awaits_init;
     bool may_grow; /* Even a single node listens for peers. */

@@ -87,6 +87,7 @@ struct node_options sim_env_node_options(struct sim_env *e)
         .config.split_after_ms = o->split_after_ms,
         .config.weight = o->weight,
         .config.zone = o->zone,
+        .config.is_non_voting = o->is_non_voting,
         .password_cost = 1,
         .stop_wanted = sim_env_stop_wanted,
         .stop_wanted_owner = e,

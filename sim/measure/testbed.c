@@ -100,6 +100,7 @@ void testbed_add_machine(struct testbed *t)
         .cluster = is_founder ? t->founders : NULL,
         .groups = is_founder ? o->groups : 0,
         .spread_after_ms = SPREAD_AFTER_MS,
+        .zone = o->zones != NULL ? o->zones[index] : NULL,
         .may_grow = true,
     };
     sim_env_init(e, &t->network, index, &options);

@@ -15,6 +15,7 @@ struct testbed_options {
     uint64_t seed;
     unsigned founders;
     uint32_t groups;
+    const char *const *zones;        /* of each machine; may be NULL */
     const struct sim_prices *prices; /* may be NULL */
     uint64_t latency_us_max;
     uint64_t log_segment_bytes; /* This and the rest are as in sim_env_options. */

@@ -235,7 +235,7 @@ void plan_pick_members(struct plan *plan, struct prng *p)
         pick_joins(plan, p);
         return;
     }
-    if (plan->kind == PLAN_RESTARTS) {
+    if (plan->kind == PLAN_RESTARTS || plan->kind == PLAN_ZONES) {
         pick_restarts(plan, p);
         return;
     }

@@ -40,7 +40,8 @@ const char *plan_name(enum plan_kind kind)
         "deals",     "gateways", "waiters",   "locks",   "users",   "subscribers", "large",
         "combined",  "spans",    "orders",    "mixes",   "copies",  "streams",     "backups",
         "evictions", "znodes",   "clocks",    "members", "rejoins", "heirs",       "learners",
-        "spread",    "leases",   "restarts",  "joins",   "volumes", "cuts",        "splits",
+        "spread",    "leases",   "restarts",  "joins",   "volumes", "cuts",        "zones",
+        "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -741,6 +742,8 @@ static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
         plan_pick_clocks(plan, seed, p);
     } else if (plan->kind == PLAN_VOLUMES) {
         plan_pick_volumes(plan, p);
+    } else if (plan->kind == PLAN_ZONES) {
+        plan_pick_zones(plan, seed, p);
     } else {
         plan_pick_members(plan, p);
     }

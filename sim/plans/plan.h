@@ -70,6 +70,7 @@ enum plan_kind {
     PLAN_JOINS,    /* a node joins under heavy writes */
     PLAN_VOLUMES,  /* nodes with --auto-join lose their volumes, and get some back */
     PLAN_CUTS,     /* cuts follow each other while parts of the cluster hang */
+    PLAN_ZONES,    /* some nodes are far, preferred or non-voting, and leaders must follow */
     PLAN_SPLITS,   /* stands for another kind, with splits */
     PLAN_KIND_COUNT,
 };
@@ -176,6 +177,8 @@ void plan_pick_znodes(struct plan *plan, struct prng *p);
 void plan_pick_clocks(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_VOLUMES (volumes.c). */
 void plan_pick_volumes(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_ZONES (zones.c). */
+void plan_pick_zones(struct plan *plan, uint64_t seed, struct prng *p);
 /* Adds a cache to the other plans of some seeds. It draws no number. */
 void plan_add_cache(struct plan *plan, uint64_t seed);
 /* Makes the plan of the cluster that takes over from one that has run for old_us. */

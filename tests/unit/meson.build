@@ -256,6 +256,7 @@ unit_tests = {
         'linearizability',
         'list_append',
         'log_stall',
+        'near_leaders',
         'order',
         'pipeline',
         'replication',
