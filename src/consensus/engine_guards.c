@@ -268,9 +268,8 @@ bool guard_g11_may_change(const struct raft *r)
 
 /*
  * G12: at each timeout a libraft leader treats every follower that has not answered since the
- * previous timeout as unreachable, and limits it to one message per heartbeat. A timeout occurs
- * whenever any follower's heartbeat is due. With one slow or dead follower these times drift apart,
- * and the healthy followers are throttled repeatedly. The library's stated intent is a whole
+ * previous timeout as unreachable, and starts its snapshot again instead of sending a heartbeat. A
+ * timeout occurs whenever any follower's heartbeat is due. The library's stated intent is a whole
  * election timeout without an answer.
  */
 uint64_t guard_g12_contact_since(const struct raft *r, uint64_t leads_since_ms, uint64_t now_ms)

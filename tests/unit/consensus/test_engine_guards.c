@@ -590,6 +590,30 @@ TEST(g12_a_silent_follower_does_not_slow_down_the_others)
     finish(&g);
 }
 
+TEST(g12_a_far_follower_that_awaits_a_snapshot_gets_heartbeats)
+{
+    struct group g;
+    group_init(&g, &options, 3, 3, 3);
+    elect(&g, 1);
+    group_isolate(&g, 2, true);
+    for (uint64_t command = 1; command < 60; command++) {
+        CHECK_EQ(group_propose(&g, 1, command), STATUS_OK);
+        group_settle(&g);
+    }
+    group_snapshot(&g, 1);
+    group_settle(&g);
+    group_isolate(&g, 2, false);
+    for (unsigned beat = 0; beat < 4; beat++) {
+        group_drop_link(&g, 1, 2);
+        group_timeout(&g, 1);
+        CHECK_EQ(g.packets[0].to, 2u);
+        CHECK_EQ(g.packets[0].message.type, beat == 0 ? ENGINE_INSTALL : ENGINE_APPEND);
+        group_deliver_link(&g, 1, 3);
+        group_deliver_link(&g, 3, 1);
+    }
+    finish(&g);
+}
+
 TEST(g12_a_leader_without_answers_steps_down_in_time)
 {
     struct group g;
