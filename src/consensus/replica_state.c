@@ -97,12 +97,21 @@ static uint32_t trailing_before(const struct replica *r, uint64_t index)
     return count;
 }
 
+/* Returns the memory that the entries after `index` take. */
+static uint64_t bytes_after(const struct replica *r, uint64_t index)
+{
+    uint64_t bytes = 0;
+    for (uint64_t i = r->entry_last; i > index && i >= r->entry_first; i--) {
+        bytes += replica_entry(r, i)->size + sizeof(struct kept_entry);
+    }
+    return bytes;
+}
+
 /* Returns how many entries up to `index` are pinned by a snapshot or a fetching follower. */
 static uint32_t pinned_before(struct replica *r, uint64_t index)
 {
-    uint64_t count = r->entry_last + 1 - r->entry_first;
     uint64_t fetched = replica_pull_first(r);
-    if (r->kept_bytes + count * sizeof(struct kept_entry) > r->options.pinned_bytes) {
+    if (fetched != REPLICA_PIN_NONE && bytes_after(r, fetched + 1) > r->options.pinned_bytes) {
         fetched = REPLICA_PIN_NONE;
     }
     uint64_t first = MIN(r->index_pinned, fetched);
@@ -115,10 +124,10 @@ static uint32_t pinned_before(struct replica *r, uint64_t index)
 }
 
 /*
- * Returns the first entry that some member may still need, if that is in memory. Only a leader
+ * Returns the first entry that some member may still need, if memory allows. Only a leader
  * knows how far a member has got; any other replica keeps all it has, as it may lead next.
  */
-static uint64_t first_missed(struct replica *r, bool *out_is_any_absent)
+static uint64_t first_missed(struct replica *r, bool all_fit, bool *out_is_any_absent)
 {
     uint64_t oldest = replica_first_payload(r);
     uint64_t first = REPLICA_PIN_NONE;
@@ -131,9 +140,10 @@ static uint64_t first_missed(struct replica *r, bool *out_is_any_absent)
                          !peers_is_connected(r->peers, replica_node(id));
         *out_is_any_absent = *out_is_any_absent || is_absent;
         bool may_adopt = oldest == r->index_adopted && r->role == ENGINE_LEADER;
-        if (match == 0 && (may_adopt || (is_absent && !r->has_given_up_absent))) {
+        if (match == 0 && all_fit && (may_adopt || (is_absent && !r->has_given_up_absent))) {
             first = oldest;
-        } else if (match >= oldest && match < first && id != r->options.id) {
+        } else if (match >= oldest && match < first && id != r->options.id &&
+                   bytes_after(r, match) <= r->options.missed_bytes) {
             first = match;
         }
     }
@@ -144,11 +154,11 @@ static uint64_t first_missed(struct replica *r, bool *out_is_any_absent)
 static uint32_t missed_before(struct replica *r, uint64_t index)
 {
     bool is_any_absent = false;
-    uint64_t first = first_missed(r, &is_any_absent);
     uint64_t count = r->entry_last + 1 - r->entry_first;
     bool fits = r->kept_bytes + count * sizeof(struct kept_entry) <= r->options.missed_bytes;
+    uint64_t first = first_missed(r, fits, &is_any_absent);
     r->has_given_up_absent = is_any_absent && (r->has_given_up_absent || !fits);
-    if (first > index || !fits) {
+    if (first > index) {
         return 0;
     }
     reached("consensus: entries stay for a member that misses them");

@@ -170,6 +170,37 @@ TEST(a_silent_follower_gets_one_flight_and_holds_nobody)
     world_destroy(w);
 }
 
+/* Only what the follower lacks counts, not all that a write-back finds in memory. */
+TEST(a_slow_follower_needs_no_snapshot)
+{
+    begin(1);
+    struct replica_options budgets = {.trailing_bytes = 1, .payload_bytes = 1, .missed_bytes = MIB};
+    replica_set_budgets(leader->replica, &budgets);
+    for (unsigned i = 0; i < 20; i++) {
+        w->is_cut[slow->number] = i >= 15;
+        propose_values(1, VALUE_BYTES);
+        world_settle(w);
+    }
+    write_back_all(leader);
+    CHECK(leader->replica->kept_bytes < MIB);
+    w->is_cut[slow->number] = false;
+    end(25 * VALUE_BYTES);
+}
+
+TEST(a_fetched_entry_stays_however_large_it_is)
+{
+    begin(1);
+    struct replica_options budgets = {.trailing_bytes = 1, .payload_bytes = 1, .pinned_bytes = MIB};
+    replica_set_budgets(leader->replica, &budgets);
+    propose_values(1, 2 * MIB);
+    propose_values(1, 1);
+    slow->peers.is_full = true;
+    world_settle(w);
+    write_back_all(leader);
+    slow->peers.is_full = false;
+    end(2 * MIB + 1);
+}
+
 TEST(a_far_majority_has_many_entries_in_flight)
 {
     begin(70);
