@@ -12,9 +12,15 @@
 
 /* One append message takes entries up to this weight, or a single heavier one. */
 #define APPEND_BYTES_MAX (256u * KIB)
-/* The queue may hold one window of the link, within these bounds. */
+/* Nothing is proposed while the queue holds one window of the link, within these bounds. */
 #define QUEUE_BYTES_MIN (256u * KIB)
 #define QUEUE_BYTES_MAX (16u * MIB)
+/*
+ * Entries that exist may fill it this many times as far. Otherwise, under overload, each group
+ * would commit over one link only, and each follower would fall ever further behind in the other
+ * groups.
+ */
+#define SENT_QUEUES 2u
 /* A group may exceed the queue's limit by as much again for each such wait, so that none starves.
  */
 #define OVERDRAFT_MS 500u
@@ -96,13 +102,18 @@ static uint64_t queue_bytes_max(const struct peer_link *link)
 }
 
 /* Returns how many bytes the follower may be sent now. The last entry may exceed that. */
-static uint64_t room_of(struct replica *r, struct follower *f, const struct peer_link *link)
+static uint64_t room_of(struct replica *r,
+                        struct follower *f,
+                        const struct peer_link *link,
+                        unsigned queues)
 {
     uint64_t limit = queue_bytes_max(link);
     uint64_t flight_max = MAX(FLIGHT_WINDOWS * link->window_bytes, FLIGHT_BYTES_MIN);
     flight_max = MIN(flight_max, REPLICA_FLIGHT_BYTES_MAX);
+    /* What the follower has yet to fetch is in no queue. A second entry keeps its link busy. */
     if (f->named > f->acknowledged) {
-        flight_max = FLIGHT_WINDOWS * limit; /* What it has yet to fetch is in no queue. */
+        flight_max = f->sent == f->acknowledged + 1 ? f->flight_bytes + 1 : 0;
+        flight_max = MAX(flight_max, FLIGHT_WINDOWS * limit);
     }
     if (f->flight_bytes >= flight_max) {
         return 0;
@@ -113,6 +124,7 @@ static uint64_t room_of(struct replica *r, struct follower *f, const struct peer
         f->waits_since_ms = f->waits_since_ms != 0 ? f->waits_since_ms : now_ms;
         limit += limit * (now_ms - f->waits_since_ms) / OVERDRAFT_MS;
     }
+    limit *= queues;
     return queued < limit ? MIN(limit - queued, flight_max - f->flight_bytes) : 0;
 }
 
@@ -125,7 +137,7 @@ static bool takes_next_entry(struct replica *r, uint64_t id)
     }
     struct follower *f = &r->followers[at];
     note_acknowledged(r, f, link);
-    return MAX(f->sent, f->acknowledged) == r->entry_last && room_of(r, f, link) > 0;
+    return MAX(f->sent, f->acknowledged) == r->entry_last && room_of(r, f, link, 1) > 0;
 }
 
 bool replica_links_have_room(struct replica *r, uint64_t bytes)
@@ -190,7 +202,7 @@ static bool send_entries(struct replica *r,
     uint32_t count = 1;
     uint64_t weight = weight_of(replica_entry(r, f->sent + 1));
     bool is_small = f->flight_bytes + weight <= SMALL_BYTES;
-    uint64_t room = is_small && f->sent + 1 == last ? 0 : room_of(r, f, link);
+    uint64_t room = is_small && f->sent + 1 == last ? 0 : room_of(r, f, link, SENT_QUEUES);
     if (room == 0 && !is_small) {
         reached("consensus: entries wait for a follower's link");
         return false;

@@ -128,7 +128,7 @@ static struct load writers(unsigned machine, unsigned clients, unsigned value_by
 
 TEST(a_full_link_carries_each_entry_once)
 {
-    static const unsigned sizes[] = {100000, 10000, 1500000};
+    static const unsigned sizes[] = {100000, 10000, 1100000};
     for (size_t i = 0; i < sample_or_all(1, COUNT_OF(sizes)); i++) {
         struct testbed *t = cluster_of(1, 1);
         sim_network_set_links(&t->network, REGION_US, SLOW_RATE);
@@ -144,21 +144,25 @@ TEST(a_full_link_carries_each_entry_once)
     }
 }
 
+static void add_set(struct testbed_client *c, const char *key, size_t size)
+{
+    struct buf text = buf_empty(SIZE_MAX);
+    buf_printf(&text, "SET %s ", key);
+    memset(buf_reserve(&text, size), 'x', size);
+    buf_extend(&text, size);
+    testbed_add(c, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
 static void write_values(struct testbed *t, unsigned machine, unsigned count, size_t size)
 {
     struct testbed_client c;
     testbed_connect(t, &c, machine, SIM_PORT_CLIENT);
     testbed_await(&c);
-    struct buf text = buf_empty(SIZE_MAX);
     for (unsigned i = 0; i < count; i++) {
-        buf_clear(&text, SIZE_MAX);
-        buf_printf(&text, "SET k%u ", i % 100);
-        memset(buf_reserve(&text, size), 'x', size);
-        buf_extend(&text, size);
-        testbed_add(&c, buf_bytes(&text));
+        add_set(&c, "key", size);
         testbed_await(&c);
     }
-    buf_deinit(&text);
     testbed_hang_up(&c);
 }
 
@@ -205,4 +209,109 @@ TEST(a_follower_catches_up_at_the_rate_of_its_link)
         CHECK(copies < 1.2);
         testbed_destroy(t);
     }
+}
+
+/* ---- overload of many groups ----------------------------------------------------------------- */
+
+#define FLOOD_WRITERS 24u
+#define FLOOD_BYTES 200000u
+#define KEY_BYTES 16u
+
+struct writer {
+    struct testbed_client client;
+    char key[KEY_BYTES];
+    size_t size;
+    uint64_t count;
+};
+
+static void write_next(struct testbed_client *c)
+{
+    struct writer *w = container_of(c, struct writer, client);
+    add_set(c, w->key, w->size);
+    w->count++;
+}
+
+static void connect_writer(struct testbed *t, struct writer *w, unsigned machine, uint32_t group)
+{
+    const struct slot_table *slots = node_slots(t->machines[machine].node);
+    unsigned number = 0;
+    do {
+        (void)snprintf(w->key, sizeof w->key, "k%u", number++);
+    } while (slots->owners[slot_of_key(bytes_of_text(w->key))] != group);
+    testbed_connect(t, &w->client, machine, SIM_PORT_CLIENT);
+    testbed_await(&w->client);
+}
+
+static uint64_t small_write_ms(struct testbed *t, unsigned machine, uint32_t group)
+{
+    struct writer w = {.size = 100};
+    uint64_t began_us = t->world.now_us;
+    connect_writer(t, &w, machine, group);
+    write_next(&w.client);
+    testbed_await(&w.client);
+    testbed_hang_up(&w.client);
+    return (t->world.now_us - began_us) / MS_US;
+}
+
+/* Floods all groups that the machine leads, except for the one that it returns. */
+static uint32_t flood(struct testbed *t, unsigned machine, struct writer *all)
+{
+    uint32_t spared = 1;
+    while (testbed_leader(t, spared) != machine) {
+        spared++;
+    }
+    uint32_t group = spared;
+    for (struct writer *w = all; w < all + FLOOD_WRITERS; w++) {
+        do {
+            group = group % t->options.groups + 1;
+        } while (group == spared || testbed_leader(t, group) != machine);
+        *w = (struct writer){.size = FLOOD_BYTES};
+        connect_writer(t, w, machine, group);
+        w->client.replied = write_next;
+        write_next(&w->client);
+        testbed_flush(&w->client);
+    }
+    return spared;
+}
+
+/* The links fall to a fifth of their rate under load, and in the end the busy node vanishes. */
+TEST(overload_of_many_groups_is_back_pressure)
+{
+    struct testbed *t = cluster_of(16, 1);
+    sim_network_set_links(&t->network, REGION_US, 5 * SLOW_RATE);
+    testbed_run_for(t, MEASURED_US);
+    uint64_t terms = sums_at(t, 0).terms;
+    struct writer all[FLOOD_WRITERS];
+    uint32_t spared = flood(t, 0, all);
+    testbed_run_for(t, SECOND_US);
+    sim_network_set_links(&t->network, REGION_US, SLOW_RATE);
+    testbed_run_for(t, 3 * SECOND_US);
+    for (struct writer *w = all; w < all + FLOOD_WRITERS; w++) {
+        w->count = 0;
+    }
+    uint64_t began_us = t->world.now_us;
+    uint64_t small_ms = 0;
+    while (t->world.now_us < began_us + 4 * SECOND_US) {
+        uint64_t ms = small_write_ms(t, 0, spared);
+        small_ms = MAX(small_ms, ms);
+    }
+    uint64_t bytes = 0;
+    for (struct writer *w = all; w < all + FLOOD_WRITERS; w++) {
+        CHECK(w->count > 0);
+        bytes += w->count * FLOOD_BYTES;
+        testbed_hang_up(&w->client);
+    }
+    double share = (double)bytes * SECOND_US / (double)(t->world.now_us - began_us) / SLOW_RATE;
+    CHECK_EQ(sums_at(t, 0).terms, terms);
+    uint32_t busy = node_slots(t->machines[0].node)->owners[slot_of_key(bytes_of_text(all->key))];
+    uint64_t failover_ms = fail_over(t, 0);
+    failover_ms += small_write_ms(t, 1, busy);
+    (void)printf("%.2f of the link; a small write takes %u ms, and %u ms with a failover\n",
+                 share,
+                 (unsigned)small_ms,
+                 (unsigned)failover_ms);
+    CHECK(share >= 0.8);
+    CHECK(small_ms <= 600);
+    CHECK(failover_ms <= 2000);
+    testbed_destroy(t);
 }
