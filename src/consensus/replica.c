@@ -402,6 +402,12 @@ void replica_receive(struct replica *r,
         }
         r->install_generation = generation;
     }
+    if (m->type == ENGINE_APPEND_RESULT && m->append_result.rejected != 0) {
+        unsigned at = replica_find_follower(r, m->peer);
+        if (at < r->follower_count && r->followers[at].copied == m->append_result.rejected) {
+            r->followers[at].lacks_copied = true;
+        }
+    }
     if (m->type == ENGINE_VOTE) {
         replica_consider_candidate(r, m->peer);
     }

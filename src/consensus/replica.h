@@ -193,6 +193,8 @@ void replica_send_committed(struct replica *r,
                             uint64_t prev_term,
                             struct engine_entry *entries,
                             uint32_t count);
+/* After such an append without entries, returns true once the follower has rejected it. */
+bool replica_lacks_committed(const struct replica *r, uint64_t replica_id);
 /*
  * Reports that the state up to `index` is durable, so a restart does not need the log up to there.
  */

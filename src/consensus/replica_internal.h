@@ -93,6 +93,8 @@ struct follower {
     uint64_t sent_ms;        /* of the last append that ended at `sent` */
     uint64_t beat_ms;        /* of the last append that no queue has held up */
     uint64_t waits_since_ms; /* for room in the queue; 0 if it does not */
+    uint64_t copied;         /* where the last append of replica_send_committed ended */
+    bool lacks_copied;       /* It has rejected an append behind that entry since. */
     struct served served;
 };
 

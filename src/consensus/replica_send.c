@@ -265,7 +265,18 @@ void replica_send_committed(struct replica *r,
                 .entries = entries,
             },
     };
+    unsigned at = replica_find_follower(r, replica_id);
+    if (at < r->follower_count) {
+        r->followers[at].copied = prev_index + count;
+        r->followers[at].lacks_copied = false;
+    }
     (void)replica_send(r, &m, PEER_COPY);
+}
+
+bool replica_lacks_committed(const struct replica *r, uint64_t replica_id)
+{
+    unsigned at = replica_find_follower(r, replica_id);
+    return at < r->follower_count && r->followers[at].lacks_copied;
 }
 
 /* ---- the stream ------------------------------------------------------------------------------ */

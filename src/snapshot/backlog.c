@@ -6,7 +6,7 @@
 
 /* A block weighs between this fraction of memory_bytes and all of it, plus one entry. */
 #define BLOCK_PART 4u
-/* Blocks are read until they take this many times memory_bytes. */
+/* Blocks are read until they take the window and this many times memory_bytes. */
 #define READ_AHEAD_TIMES 2u
 #define APPEND_ENTRIES_MAX 256u
 /*
@@ -14,6 +14,8 @@
  * leave a receiver idle for as long as it had no room.
  */
 #define SILENCE_US ((uint64_t)200000)
+/* A receiver that answers none of so many checks counts as having rejected them. */
+#define CHECKS_MAX 8u
 
 /* A block has the term, kind and payload of each entry from prev_index + 1 to last_index. */
 struct backlog_block {
@@ -116,7 +118,9 @@ bool snapshot_backlog_update(struct snapshot_backlog *b, uint64_t now_us)
     if (match > b->match) {
         b->window += match - b->match;
         b->silences = 0;
+        b->checks = 0;
         b->resend_us = now_us + SILENCE_US;
+        b->delay_us_max = 0;
         acknowledge(b, match);
     }
     ensure(snapshot_backlog_has_blocks(b) == (b->match < b->pinned));
@@ -204,7 +208,7 @@ static const struct backlog_block *read_ahead(struct snapshot_backlog *b)
             next = block;
         }
         bytes += block->file->size;
-        if (bytes >= READ_AHEAD_TIMES * b->options.memory_bytes) {
+        if (bytes >= b->window_bytes + READ_AHEAD_TIMES * b->options.memory_bytes) {
             break;
         }
     }
@@ -237,6 +241,7 @@ static uint64_t send_append(struct snapshot_backlog *b, const struct backlog_blo
     reached("snapshots: entries are sent from the spool");
     replica_send_committed(o->replica, o->receiver, b->sent, prev_term, entries, count);
     b->sent += count;
+    b->sent_term = entries[count - 1].term;
     return weight;
 }
 
@@ -256,25 +261,65 @@ static uint64_t send_next(struct snapshot_backlog *b)
 {
     const struct snapshot_backlog_options *o = &b->options;
     struct engine_entry entry = replica_applied_entry(o->replica, ++b->sent);
+    b->sent_term = entry.term;
     replica_send_committed(o->replica, o->receiver, b->pinned, b->pinned_term, &entry, 1);
     return weight_of(entry);
 }
 
-uint64_t snapshot_backlog_send(struct snapshot_backlog *b, uint64_t now_us)
+/* Each entry counts as the mean of its block. */
+static uint64_t unacknowledged_weight(const struct snapshot_backlog *b)
 {
-    if (b->sent > b->match && now_us >= b->resend_us) {
+    uint64_t weight = 0;
+    list_each(item, &b->blocks) {
+        const struct backlog_block *block = block_of(item);
+        uint64_t from = MAX(block->prev_index, b->match);
+        if (b->sent <= from) {
+            break;
+        }
+        weight +=
+            block->weight * (MIN(b->sent, block->last_index) - from) / (block->last_index - from);
+    }
+    return weight;
+}
+
+static void await_answer(struct snapshot_backlog *b, uint64_t now_us)
+{
+    b->resend_us = now_us + SILENCE_US + (b->silences + b->checks) * SILENCE_US / 2;
+    b->delay_us_max = b->delay_us;
+}
+
+/* A slow link or disk is silent too, and must not get its entries twice. */
+static void check_arrival(struct snapshot_backlog *b, uint64_t now_us)
+{
+    const struct snapshot_backlog_options *o = &b->options;
+    b->delay_us_max = MAX(b->delay_us_max, b->delay_us);
+    if (b->checks > CHECKS_MAX ||
+        (b->checks > 0 && replica_lacks_committed(o->replica, o->receiver))) {
         if (b->silences++ == 0) {
             b->window = (b->sent - b->match) / 2 + 1;
         }
         b->sent = b->match;
+        b->checks = 0;
+    } else if (now_us >= b->resend_us + b->delay_us_max) {
+        replica_send_committed(o->replica, o->receiver, b->sent, b->sent_term, NULL, 0);
+        b->checks++;
+        await_answer(b, now_us);
+    }
+}
+
+uint64_t snapshot_backlog_send(struct snapshot_backlog *b, uint64_t now_us)
+{
+    if (b->sent > b->match) {
+        check_arrival(b, now_us);
     }
     const struct backlog_block *block = read_ahead(b);
     uint64_t window = b->silences > 0 ? 1 : b->window;
-    if ((block == NULL && !is_next_out_of_reach(b)) || b->sent - b->match >= window) {
+    if ((block == NULL && !is_next_out_of_reach(b)) || b->checks > 0 ||
+        b->sent - b->match >= window || unacknowledged_weight(b) >= b->window_bytes) {
         return 0;
     }
     if (b->sent == b->match) {
-        b->resend_us = now_us + SILENCE_US + b->silences * SILENCE_US / 2;
+        await_answer(b, now_us);
     }
     return block != NULL ? send_append(b, block) : send_next(b);
 }

@@ -6,8 +6,9 @@
  *
  * Raft sends what is in memory. The backlog sends its blocks as ordinary appends, and learns from
  * the leader's match index what has arrived. A receiver drops appends while it has no room for
- * them, so after a silence the backlog halves its window, as TCP does, and repeats one append at
- * `match` until that is taken.
+ * them, so after a silence the backlog *checks* with an empty append at `sent`. If that is
+ * rejected, it halves its window, as TCP does, and repeats one append at `match` until that is
+ * taken.
  */
 #ifndef SNAPSHOT_BACKLOG_H
 #define SNAPSHOT_BACKLOG_H
@@ -34,14 +35,20 @@ struct snapshot_backlog {
     uint64_t pinned_bytes; /* weight of the entries after `pinned` */
     uint64_t added_bytes;  /* weight of all entries up to `applied` */
     uint64_t taken_bytes;  /* weight of all entries up to `match` */
+    /* The owner keeps these two current. */
+    uint64_t window_bytes; /* No append starts while so much weight is unacknowledged. */
+    uint64_t delay_us;     /* The link may add this to the time until an acknowledgement. */
     /* private */
     struct snapshot_backlog_options options;
     struct list blocks; /* struct backlog_block, without gaps */
     uint64_t pinned_term;
     uint64_t sent;
-    uint64_t window;   /* No append starts more than so many entries after `match`. */
-    uint64_t silences; /* in a row, since `match` last rose */
+    uint64_t sent_term; /* valid while match < sent */
+    uint64_t checks;    /* since `match` last rose, or `sent` went back */
+    uint64_t window;    /* No append starts more than so many entries after `match`. */
+    uint64_t silences;  /* in a row, since `match` last rose */
     uint64_t resend_us;
+    uint64_t delay_us_max; /* since `match` last rose; it postpones resend_us */
 };
 
 void snapshot_backlog_init(struct snapshot_backlog *b,

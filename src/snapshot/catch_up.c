@@ -137,6 +137,9 @@ static void send_entries(struct sending *x, uint64_t now_us)
     uint64_t gain = MAX(x->growth_rate, x->written.rate);
     uint64_t rate = x->written.rate + gain + s->yield.rate / ENTRY_COST;
     uint64_t bytes = 0;
+    /* An acknowledgement waits for a sync too, which the link's window does not cover. */
+    x->backlog.window_bytes = MAX(sending_window_bytes(x), s->options.backlog_bytes / 2);
+    x->backlog.delay_us = sending_delay_ms(x) * MS_US;
     while (!must_wait(s, x->append_us, now_us) &&
            (bytes = snapshot_backlog_send(&x->backlog, now_us)) > 0) {
         if (yields) {

@@ -13,7 +13,20 @@
 #include <stdbool.h>
 
 #include "base/limits.h"
+#include "base/numbers.h"
 #include "base/stat.h"
+
+/* No copy has more than this under way, which fills 1 Gbit/s at 130 ms. */
+#define COPY_WINDOW_BYTES_MAX ((uint64_t)16 * MIB)
+
+/*
+ * Returns how many bytes of a snapshot or a backup may be unacknowledged. That is more than the
+ * link's own window, which grows only while it is full, and leaves each side a chunk to work on.
+ */
+static inline uint64_t copy_window_bytes(uint64_t link_window_bytes, uint64_t chunk_bytes)
+{
+    return MIN(2 * (link_window_bytes + chunk_bytes), COPY_WINDOW_BYTES_MAX);
+}
 
 #define YIELD_RATE_MIN ((uint64_t)8 * MIB)
 #define YIELD_PERIOD_US 100000u

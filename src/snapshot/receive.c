@@ -13,6 +13,13 @@
 #define HEAD_RANGE_BYTES MIB
 #define KEY_BYTES_MAX (SNAPSHOT_ROW_BYTES_MAX + ROW_GENERATION_BYTES)
 
+/* A chunk waits as it has arrived, because small rows would take several times the memory. */
+struct waiting_chunk {
+    struct list link;
+    size_t size;
+    uint8_t data[];
+};
+
 /* ---- messages -------------------------------------------------------------------------------- */
 
 static void say(struct receiving *t, enum snapshot_type type)
@@ -71,6 +78,7 @@ static void receiving_start(struct snapshots *s, const struct snapshot_message *
     t->began_us = env_now_us(s->env);
     t->generation = ++g->generation_last;
     ensure(t->generation < UINT32_MAX);
+    list_init(&t->waiting);
     buf_init(&t->last_key, KEY_BYTES_MAX);
     store_write_init(&t->write);
     t->write.done = on_write;
@@ -85,6 +93,9 @@ static void receiving_start(struct snapshots *s, const struct snapshot_message *
 
 void receiving_destroy(struct receiving *t)
 {
+    list_drain(item, &t->waiting) {
+        mem_free(container_of(item, struct waiting_chunk, link));
+    }
     omap_deinit(&t->head);
     store_range_deinit(&t->range);
     store_write_deinit(&t->write);
@@ -278,31 +289,28 @@ static void sync_all(struct receiving *t)
     store_sync_soon(t->snapshots->store);
 }
 
-static void on_write(struct store_write *w)
+/* Returns false if the chunk is not the next one, or lies beyond any window (SNAP-5). */
+static bool keep_for_later(struct receiving *t,
+                           const struct snapshot_message *m,
+                           struct bytes bytes)
 {
-    struct receiving *t = container_of(w, struct receiving, write);
-    t->is_working = false;
-    if (t->state == RECEIVING_OVER) {
-        reached("snapshots: ended while a chunk was written");
-        drop(t);
-        return;
+    if (t->state != RECEIVING_WRITES || t->is_last || m->number != t->number + t->waiting_count ||
+        t->waiting_count == SNAPSHOT_WINDOW_CHUNKS || t->waiting_bytes >= COPY_WINDOW_BYTES_MAX) {
+        return false;
     }
-    ensure(t->state == RECEIVING_WRITES);
-    if (t->is_last) {
-        sync_all(t);
-    } else {
-        t->state = RECEIVING_CHUNKS;
-        say(t, SNAPSHOT_PULL);
-    }
+    reached("snapshots: a chunk waits for the write of another");
+    struct waiting_chunk *chunk = mem_alloc(sizeof *chunk + bytes.size);
+    chunk->size = bytes_copy(chunk->data, bytes).size;
+    list_append(&t->waiting, &chunk->link);
+    t->waiting_count++;
+    t->waiting_bytes += chunk->size;
+    return true;
 }
 
 static enum status take_chunk(struct receiving *t,
                               const struct snapshot_message *m,
                               struct bytes bytes)
 {
-    if (m->number < t->number) {
-        return STATUS_OK; /* This chunk has been received before. */
-    }
     enum status status = STATUS_OK;
     bool is_good = t->state == RECEIVING_CHUNKS && m->number == t->number;
     if (is_good) {
@@ -328,6 +336,42 @@ static enum status take_chunk(struct receiving *t,
     t->is_working = true;
     store_write_start(t->snapshots->store, &t->write);
     return STATUS_OK;
+}
+
+/* This may end the transfer, and free it. */
+static void take_waiting(struct receiving *t)
+{
+    struct waiting_chunk *chunk = container_of(t->waiting.next, struct waiting_chunk, link);
+    list_remove(&chunk->link);
+    struct bytes bytes = bytes_of(chunk->data, chunk->size);
+    struct snapshot_message m;
+    t->waiting_count--;
+    t->waiting_bytes -= chunk->size;
+    enum status status = snapshot_message_decode(bytes, &m);
+    ensure(status == STATUS_OK); /* It has been decoded before. */
+    (void)take_chunk(t, &m, bytes);
+    mem_free(chunk);
+}
+
+static void on_write(struct store_write *w)
+{
+    struct receiving *t = container_of(w, struct receiving, write);
+    t->is_working = false;
+    if (t->state == RECEIVING_OVER) {
+        reached("snapshots: ended while a chunk was written");
+        drop(t);
+        return;
+    }
+    ensure(t->state == RECEIVING_WRITES);
+    if (t->is_last) {
+        sync_all(t);
+        return;
+    }
+    t->state = RECEIVING_CHUNKS;
+    say(t, SNAPSHOT_PULL);
+    if (t->waiting_count > 0) {
+        take_waiting(t);
+    }
 }
 
 /* ---- head rows ------------------------------------------------------------------------------- */
@@ -390,7 +434,8 @@ enum status receiving_receive(struct receiving *t,
 {
     t->heard_us = env_now_us(t->snapshots->env);
     if (m->type == SNAPSHOT_CHUNK) {
-        return take_chunk(t, m, bytes);
+        bool is_repeated = m->number < t->number + t->waiting_count;
+        return is_repeated || keep_for_later(t, m, bytes) ? STATUS_OK : take_chunk(t, m, bytes);
     }
     if (m->type == SNAPSHOT_OFFER && t->state == RECEIVING_STAGED) {
         say(t, SNAPSHOT_STAGED);
@@ -422,7 +467,7 @@ void receiving_tick(struct receiving *t)
             receiving_end(t, false);
         }
     } else if (t->state == RECEIVING_CHUNKS) {
-        if (snapshots_is_over(t->snapshots, t->heard_us, SNAPSHOT_SILENCE_MS)) {
+        if (snapshots_is_over(t->snapshots, t->heard_us, snapshots_silence_ms(t->snapshots))) {
             reached("snapshots: silent sender");
             receiving_end(t, true);
         }

@@ -1,9 +1,11 @@
 /*
- * The sender of a snapshot reads a frozen state of the store, one chunk ahead of the receiver.
+ * The sender of a snapshot reads a frozen state of the store, one chunk ahead of those that it has
+ * sent.
  *
  *   BASE -> CHUNKS -> WAITS -> STAGED -> OVER      and from each to OVER
  */
 #include "base/assert.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "data/row.h"
 #include "format/state_row.h"
@@ -110,14 +112,13 @@ void sending_end(struct sending *x, bool tells, uint32_t pause_ms)
     if (x->state < SENDING_STAGED) {
         s->stats.sending--;
         /* An offer that was never accepted does not count as a failure. */
-        s->stats.failed += x->number > 0 || x->is_pulled ? 1 : 0;
+        s->stats.failed += x->is_accepted ? 1 : 0;
     }
     if (tells && x->state != SENDING_OVER && x->state != SENDING_BASE) {
         (void)say(x, SNAPSHOT_ENDED);
     }
     snapshot_backlog_drop(&x->backlog);
     x->state = SENDING_OVER;
-    x->is_pulled = false;
     catch_up_tell_replica(x);
     x->until_us = env_now_us(s->env) + (uint64_t)pause_ms * 1000u;
     free_if_done(x);
@@ -275,20 +276,23 @@ static bool send_chunk(struct sending *x)
     struct buf chunk = buf_empty(PEER_MESSAGE_BYTES_MAX);
     encode_chunk(x, &chunk);
     struct bytes part = buf_bytes(&chunk);
-    bool is_sent = peers_send(s->peers, replica_node(x->receiver), PEER_BULK, &part, 1);
+    bool is_sent = peers_send(s->peers, replica_node(x->receiver), PEER_COPY, &part, 1);
     if (is_sent) {
         uint64_t now_us = env_now_us(s->env);
         uint64_t start_us = MAX(s->paid_until_us, now_us);
         s->paid_until_us = start_us + part.size * 1000000u / catch_up_chunk_rate(s);
         s->stats.sent_bytes += part.size;
-        x->heard_us = now_us;
-        x->said_us = now_us;
+        if (x->pulled == x->number) {
+            x->heard_us = now_us;
+        }
+        x->chunk_bytes[x->number % SNAPSHOT_WINDOW_CHUNKS] = (uint32_t)part.size;
+        x->unacknowledged_bytes += part.size;
     }
     buf_deinit(&chunk);
     return is_sent;
 }
 
-/* Sends the pulled chunk and starts reading the next. Returns false if it could not be sent. */
+/* Sends a chunk and starts reading the next. Returns false if it could not be sent. */
 static bool go_on(struct sending *x)
 {
     if (!send_chunk(x)) {
@@ -297,7 +301,6 @@ static bool go_on(struct sending *x)
     }
     x->number++;
     x->copied_rows += x->range.rows.count;
-    x->is_pulled = false;
     x->has_rows = false;
     if (is_last(x)) {
         x->state = SENDING_WAITS;
@@ -309,6 +312,46 @@ static bool go_on(struct sending *x)
     return true;
 }
 
+uint64_t sending_window_bytes(const struct sending *x)
+{
+    const struct snapshots *s = x->snapshots;
+    const struct peer_link *link = peers_link(s->peers, replica_node(x->receiver));
+    return copy_window_bytes(link->window_bytes, s->options.chunk_bytes);
+}
+
+/* Each class gets only its share of a full link. */
+uint64_t sending_delay_ms(const struct sending *x)
+{
+    const struct peers *peers = x->snapshots->peers;
+    uint32_t node = replica_node(x->receiver);
+    return SNAPSHOT_AGAIN_TRIPS *
+           (peers_link(peers, node)->delay_us / MS_US + peers_backlog_ms(peers, node));
+}
+
+/*
+ * All transfers to a node share one window, but each may have one chunk under way. An older build
+ * ends a transfer if it gets more than that (SNAP-5).
+ */
+static bool has_room(const struct sending *x)
+{
+    const struct snapshots *s = x->snapshots;
+    uint32_t node = replica_node(x->receiver);
+    uint64_t bytes = 0;
+    if (x->pulled == x->number) {
+        return true;
+    }
+    if (peers_level(s->peers, node) < LEVEL_LINKS) {
+        return false;
+    }
+    list_each(item, &s->sendings) {
+        const struct sending *other = container_of(item, struct sending, link);
+        if (other->state == SENDING_CHUNKS && replica_node(other->receiver) == node) {
+            bytes += other->unacknowledged_bytes;
+        }
+    }
+    return bytes < sending_window_bytes(x) && x->number - x->pulled < SNAPSHOT_WINDOW_CHUNKS;
+}
+
 void snapshots_pump(struct snapshots *s)
 {
     struct list *next;
@@ -316,7 +359,7 @@ void snapshots_pump(struct snapshots *s)
          item = next) {
         next = item->next;
         struct sending *x = container_of(item, struct sending, link);
-        if (!x->is_pulled || !x->has_rows) {
+        if (x->state != SENDING_CHUNKS || !x->is_accepted || !x->has_rows || !has_room(x)) {
             continue;
         }
         uint64_t now_us = env_now_us(s->env);
@@ -337,6 +380,11 @@ void snapshots_pump(struct snapshots *s)
 
 /* ---- messages and time ----------------------------------------------------------------------- */
 
+static uint64_t stall_us(const struct sending *x)
+{
+    return (snapshots_silence_ms(x->snapshots) + sending_delay_ms(x)) * MS_US;
+}
+
 static void receive_pull(struct sending *x, uint64_t number)
 {
     if (x->state == SENDING_STAGED) {
@@ -345,9 +393,11 @@ static void receive_pull(struct sending *x, uint64_t number)
         sending_end(x, true, 0);
     } else if (number > x->number) {
         sending_end(x, true, SNAPSHOT_PAUSE_MS);
-    } else if (x->state == SENDING_CHUNKS && number == x->number && !x->is_pulled) {
-        x->is_pulled = true;
-        x->said_us = x->heard_us;
+    } else if (x->state != SENDING_BASE) {
+        x->is_accepted = true;
+        for (; x->pulled < number; x->pulled++) {
+            x->unacknowledged_bytes -= x->chunk_bytes[x->pulled % SNAPSHOT_WINDOW_CHUNKS];
+        }
     }
 }
 
@@ -360,7 +410,7 @@ static void receive_staged(struct sending *x)
     }
     if (x->state == SENDING_WAITS) {
         x->state = SENDING_STAGED;
-        x->until_us = x->heard_us + (uint64_t)SNAPSHOT_SILENCE_MS * 1000u;
+        x->until_us = x->heard_us + stall_us(x);
         x->said_us = x->heard_us;
         s->stats.sending--;
         s->stats.sent++;
@@ -410,7 +460,7 @@ void sending_receive(struct sending *x, const struct snapshot_message *m)
 
 void sending_ask(struct sending *x)
 {
-    if (snapshots_is_over(x->snapshots, x->said_us, SNAPSHOT_AGAIN_MS)) {
+    if (snapshots_is_over(x->snapshots, x->said_us, SNAPSHOT_AGAIN_MS + sending_delay_ms(x))) {
         reached("snapshots: install lost, asks for what is staged");
         (void)say(x, SNAPSHOT_OFFER);
     }
@@ -428,7 +478,11 @@ static void watch_match(struct sending *x)
     if (match > x->match && match >= x->base.index) {
         reached("snapshots: receiver takes what follows its state");
         x->match = match;
-        x->until_us = now_us + (uint64_t)SNAPSHOT_SILENCE_MS * 1000u;
+        x->until_us = now_us + stall_us(x);
+    }
+    /* One large entry may need the link for minutes, and its fragments raise no match index. */
+    if (peers_link(x->snapshots->peers, replica_node(x->receiver))->full_ms > 0) {
+        x->until_us = MAX(x->until_us, now_us + stall_us(x));
     }
     bool is_patient = snapshot_backlog_has_blocks(&x->backlog) && match >= x->backlog.match;
     uint64_t grace_us =
@@ -436,6 +490,15 @@ static void watch_match(struct sending *x)
     if (now_us >= x->until_us + grace_us || x->match >= replica_applied(x->replica)) {
         sending_end(x, true, 0);
     }
+}
+
+/* The receiver owes nothing for a chunk that still waits for a slow link (SNAP-6). */
+static bool owes_chunk(const struct sending *x)
+{
+    if (x->pulled == x->number) {
+        return x->is_accepted && x->state == SENDING_CHUNKS;
+    }
+    return peers_queued_bytes(x->snapshots->peers, replica_node(x->receiver), PEER_COPY) > 0;
 }
 
 void sending_tick(struct sending *x)
@@ -450,13 +513,16 @@ void sending_tick(struct sending *x)
         sending_end(x, true, 0);
         return;
     }
-    bool is_ours = x->state == SENDING_BASE || x->is_pulled;
     if (x->state == SENDING_STAGED) {
         watch_match(x);
-    } else if (!is_ours && snapshots_is_over(s, x->heard_us, SNAPSHOT_SILENCE_MS)) {
+    } else if (owes_chunk(x)) {
+        x->heard_us = env_now_us(s->env);
+        if (snapshots_is_over(s, x->said_us, SNAPSHOT_ALIVE_MS)) {
+            (void)say(x, SNAPSHOT_ALIVE);
+        }
+    } else if (x->state != SENDING_BASE &&
+               snapshots_is_over(s, x->heard_us, snapshots_silence_ms(s))) {
         reached("snapshots: silent receiver");
         sending_end(x, true, SNAPSHOT_PAUSE_MS);
-    } else if (x->is_pulled && snapshots_is_over(s, x->said_us, SNAPSHOT_ALIVE_MS)) {
-        (void)say(x, SNAPSHOT_ALIVE);
     }
 }

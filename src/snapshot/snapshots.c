@@ -232,7 +232,7 @@ bool snapshots_say(struct snapshots *s, const struct snapshot_message *m)
 {
     snapshot_message_encode(m, &s->message);
     struct bytes part = buf_bytes(&s->message);
-    bool is_sent = peers_send(s->peers, replica_node(m->route.receiver), PEER_BULK, &part, 1);
+    bool is_sent = peers_send(s->peers, replica_node(m->route.receiver), PEER_URGENT, &part, 1);
     buf_clear(&s->message, SCRATCH_BYTES_MAX);
     return is_sent;
 }

@@ -4,15 +4,15 @@
  * checksummed chunks. The receiver writes them into a staging generation, makes them durable and
  * reports back. The leader's INSTALL then makes that generation the group's state (LOG-15).
  *
- * The receiver pulls chunk by chunk, so a slow receiver is never flooded, and the sender keeps to a
- * rate limit. Any failure ends the transfer: none of its rows is used, and the next transfer starts
- * over.
+ * The receiver acknowledges each chunk that it has written by pulling the next. The sender runs
+ * ahead of that by a window which follows the link, and keeps to a rate limit. Any failure ends the
+ * transfer: none of its rows is used, and the next transfer starts over.
  *
  *   sender                  receiver
  *   OFFER base         -->  drops an older staging (or REFUSED)
  *                      <--  PULL 0
- *   CHUNK 0, rows      -->  writes them
- *                      <--  PULL 1
+ *   CHUNK 0, 1, 2 ...  -->  writes their rows, one chunk at a time
+ *                      <--  PULL 1, 2, 3 ...
  *   CHUNK n, last      -->  writes them; a sync that starts after that; reads the head rows
  *                      <--  STAGED
  *   INSTALL (Raft)     -->
@@ -31,13 +31,16 @@
 #include "store/store.h"
 
 #define SNAPSHOT_CHUNK_BYTES (192u * 1024u) /* A chunk may exceed this by one row. */
-#define SNAPSHOTS_SENT_MAX 4u               /* concurrent transfers; further ones wait */
+#define SNAPSHOT_WINDOW_CHUNKS 128u /* So many may be unacknowledged, however small they are. */
+#define SNAPSHOTS_SENT_MAX 4u       /* concurrent transfers; further ones wait */
 #define SNAPSHOTS_TAKEN_MAX 4u
 #define SNAPSHOT_SILENCE_MS 10000u /* A transfer ends after this much silence. */
-#define SNAPSHOT_ALIVE_MS 2000u    /* interval between ALIVE messages */
-#define SNAPSHOT_PAUSE_MS 1000u    /* delay before a new offer after a failure */
-#define SNAPSHOT_AGAIN_MS 1000u    /* minimum interval between INSTALLs */
-#define SNAPSHOT_STAGED_MS 60000u  /* lifetime of a staged state that is not installed */
+#define SNAPSHOT_SILENCE_TRIPS 25u
+#define SNAPSHOT_ALIVE_MS 2000u /* interval between ALIVE messages */
+#define SNAPSHOT_PAUSE_MS 1000u /* delay before a new offer after a failure */
+#define SNAPSHOT_AGAIN_MS 1000u /* minimum interval between INSTALLs */
+#define SNAPSHOT_AGAIN_TRIPS 4u
+#define SNAPSHOT_STAGED_MS 60000u /* lifetime of a staged state that is not installed */
 #define SNAPSHOT_STALL_MS                                                                          \
     60000u /* lifetime of spooled entries of which the receiver takes none                         \
             */

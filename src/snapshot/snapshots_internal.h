@@ -2,6 +2,7 @@
 #ifndef SNAPSHOT_SNAPSHOTS_INTERNAL_H
 #define SNAPSHOT_SNAPSHOTS_INTERNAL_H
 
+#include "base/units.h"
 #include "keyspace/loans.h"
 #include "snapshot/backlog.h"
 #include "snapshot/flow.h"
@@ -15,7 +16,7 @@
 
 enum sending_state {
     SENDING_BASE,   /* The sender reads the group row of the frozen state. */
-    SENDING_CHUNKS, /* The offer is out, and chunks are sent as they are pulled. */
+    SENDING_CHUNKS, /* The offer is out, and chunks are sent once it is accepted. */
     SENDING_WAITS,  /* All chunks are sent, and the receiver is making them durable. */
     /*
      * The receiver has the state. INSTALL was sent and is repeated on request; the receiver then
@@ -44,8 +45,11 @@ struct sending {
     unsigned part;                   /* the part that `range` is in */
     bool is_reading;                 /* A worker is reading `range`. */
     bool has_rows;
-    uint64_t number;   /* number of the next chunk */
-    bool is_pulled;    /* The receiver has asked for the next chunk. */
+    uint64_t number;               /* number of the next chunk */
+    bool is_accepted;              /* The receiver has asked for the first chunk. */
+    uint64_t pulled;               /* The receiver has written all chunks before this one. */
+    uint64_t unacknowledged_bytes; /* of the chunks from `pulled` to before `number` */
+    uint32_t chunk_bytes[SNAPSHOT_WINDOW_CHUNKS]; /* of each of those, as a ring */
     uint64_t heard_us; /* when the receiver last sent a message or began to owe one */
     uint64_t said_us;  /* when the last message was sent to the receiver */
     uint64_t until_us; /* deadline of the states STAGED and OVER */
@@ -95,6 +99,9 @@ struct receiving {
     bool is_sync_started;
     bool is_working;     /* A worker is using `write` or `range`. */
     uint64_t number;     /* number of the next chunk */
+    struct list waiting; /* struct waiting_chunk, which have arrived during a write */
+    uint64_t waiting_count;
+    uint64_t waiting_bytes;
     struct buf last_key; /* key of the last row, without group and generation */
     struct snapshot_rows rows;
     uint64_t rows_total; /* rows beyond the head, once the group row has arrived */
@@ -151,9 +158,14 @@ struct snapshots_group *snapshots_group(struct snapshots *s, uint16_t group);
 bool snapshots_say(struct snapshots *s, const struct snapshot_message *m);
 /* Starts the timer, which checks on all transfers for as long as there are any. */
 void snapshots_watch(struct snapshots *s);
-static inline bool snapshots_is_over(struct snapshots *s, uint64_t since_us, uint32_t ms)
+static inline bool snapshots_is_over(struct snapshots *s, uint64_t since_us, uint64_t ms)
 {
-    return env_now_us(s->env) - since_us >= (uint64_t)ms * 1000u;
+    return env_now_us(s->env) - since_us >= ms * MS_US;
+}
+
+static inline uint64_t snapshots_silence_ms(const struct snapshots *s)
+{
+    return env_patience_ms(s->env, SNAPSHOT_SILENCE_MS, SNAPSHOT_SILENCE_TRIPS);
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
@@ -163,7 +175,11 @@ void sending_start(struct snapshots *s, uint16_t group, struct replica *r, uint6
 void sending_ask(struct sending *x);
 /* Handles a message from the receiver of this transfer. */
 void sending_receive(struct sending *x, const struct snapshot_message *m);
-/* Sends the chunks that were pulled, as far as the rate limit allows. */
+/* Returns how many bytes may be unacknowledged on the link to the receiver. */
+uint64_t sending_window_bytes(const struct sending *x);
+/* Returns how much longer than on loopback the answer to a message that is sent now may take. */
+uint64_t sending_delay_ms(const struct sending *x);
+/* Sends chunks, as far as the windows and the rate limit allow. */
 void snapshots_pump(struct snapshots *s);
 /* Handles a timer tick. It may free x. */
 void sending_tick(struct sending *x);

@@ -265,7 +265,7 @@ unit_tests = {
         'sockets',
     ],
     'format': ['backup_record', 'entry', 'script_message', 'state_row', 'txn_message', 'txn_record', 'zk_message'],
-    'snapshot': ['catch_up', 'cuts', 'faults', 'flow', 'message', 'remove', 'rows', 'snapshots'],
+    'snapshot': ['catch_up', 'cuts', 'faults', 'flow', 'message', 'remove', 'rows', 'snapshots', 'window'],
     'metrics': ['error_counts', 'exposition', 'percentiles', 'rates', 'recent_events'],
     'session': ['multi_queue', 'session', 'watch_list'],
     'cluster': [

@@ -22,6 +22,8 @@ struct replica {
     bool holds_proposals;
     uint64_t appended; /* the last entry that replica_send_committed has brought without a gap */
     uint64_t appends;
+    uint64_t entries_sent;
+    bool has_rejected;
 };
 
 uint64_t replica_id(const struct replica *r)
@@ -117,9 +119,17 @@ void replica_send_committed(struct replica *r,
         CHECK_BYTES(entries[i].payload, wanted.payload);
     }
     r->appends++;
+    r->entries_sent += count;
+    r->has_rejected = prev_index > r->appended;
     if (prev_index <= r->appended && prev_index + count > r->appended) {
         r->appended = prev_index + count;
     }
+}
+
+bool replica_lacks_committed(const struct replica *r, uint64_t replica_id)
+{
+    (void)replica_id;
+    return r->has_rejected;
 }
 
 #endif

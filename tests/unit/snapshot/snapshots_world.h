@@ -36,6 +36,9 @@ struct machine;
 struct peers {
     struct world *world;
     uint32_t number;
+    struct peer_link link;
+    uint64_t backlog_ms;
+    uint64_t queued_bytes;
     bool is_full; /* takes nothing */
     bool are_old; /* The other nodes run a build before LEVEL_MANY_GROUPS. */
 };
@@ -148,7 +151,25 @@ bool peers_is_connected(const struct peers *p, uint32_t number)
 
 uint32_t peers_level(const struct peers *p, uint32_t number)
 {
-    return peers_is_connected(p, number) ? LEVEL_MANY_GROUPS - (p->are_old ? 1u : 0u) : 0;
+    return peers_is_connected(p, number) ? (p->are_old ? LEVEL_MANY_GROUPS - 1u : LEVEL_LINKS) : 0;
+}
+
+const struct peer_link *peers_link(const struct peers *p, uint32_t number)
+{
+    (void)number;
+    return &p->link;
+}
+
+uint64_t peers_backlog_ms(const struct peers *p, uint32_t number)
+{
+    (void)number;
+    return p->backlog_ms;
+}
+
+uint64_t peers_queued_bytes(const struct peers *p, uint32_t number, enum peer_class class)
+{
+    (void)number;
+    return class == PEER_COPY ? p->queued_bytes : 0;
 }
 
 bool peers_send(struct peers *p,
@@ -157,7 +178,9 @@ bool peers_send(struct peers *p,
                 const struct bytes *parts,
                 size_t part_count)
 {
-    CHECK_EQ(class, PEER_BULK);
+    struct snapshot_message m = {0};
+    CHECK_EQ(snapshot_message_decode(parts[0], &m), STATUS_OK);
+    CHECK_EQ(class, m.type == SNAPSHOT_CHUNK ? PEER_COPY : PEER_URGENT);
     if (!peers_is_connected(p, number) || p->is_full) {
         return false;
     }

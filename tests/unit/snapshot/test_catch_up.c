@@ -128,13 +128,34 @@ TEST(lost_appends_are_repeated_and_refusals_ignored)
         step(0, 0);
         r->appended = r->match;
     }
-    CHECK(r->appends < 40);
+    CHECK(r->entries_sent < 40);
     for (unsigned i = 0; i < 20; i++) {
         CHECK(i > 5 || !is_over());
         step(0, 0);
     }
-    CHECK(r->appends > 10);
+    CHECK(r->entries_sent > 10);
     finish(0);
+}
+
+TEST(appends_that_are_only_slow_are_not_repeated)
+{
+    start(SPARE_BYTES);
+    copy(8);
+    step(0, 300);
+    for (unsigned ms = 0; ms < 3000; ms += STEP_MS) {
+        step(0, 0);
+    }
+    CHECK_EQ(r->entries_sent, r->appended - w.install_index);
+    CHECK_EQ((r->appended - r->match) * WEIGHT, BACKLOG_BYTES / 2);
+    leader->peers.backlog_ms = 2000;
+    for (unsigned ms = 0; ms < 10000; ms += STEP_MS) {
+        step(0, 0);
+    }
+    CHECK_EQ(r->entries_sent, r->appended - w.install_index);
+    leader->peers.link.window_bytes = BACKLOG_BYTES / 2;
+    step(0, 1);
+    CHECK((r->appended - r->match) * WEIGHT >= BACKLOG_BYTES);
+    catch_up(8);
 }
 
 TEST(a_slow_receiver_slows_the_writes)
@@ -206,7 +227,7 @@ TEST(a_damaged_block_is_not_sent)
     step(180, 0);
     fake_env_file(&leader->env, "d/spool.1")->bytes.data[100] ^= 1;
     copy(0);
-    CHECK_EQ(r->appends, 0u);
+    CHECK_EQ(r->entries_sent, 0u);
     finish(1);
 }
 
