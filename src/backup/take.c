@@ -6,6 +6,7 @@
 #include "backup/catalog.h"
 #include "backup/settings.h"
 #include "backup/versions.h"
+#include "base/level.h"
 #include "base/mem.h"
 #include "client/retry.h"
 #include "format/cut_message.h"
@@ -19,6 +20,11 @@
 #define REST_FACTOR 10u
 /* The file is complete when its success is told, so that is not worth a long wait. */
 #define DONE_PATIENCE_MS 2000u
+/*
+ * So many chunks are asked for in advance, which is more than a connection carries in a round trip.
+ * It costs no memory: the node answers only as fast as TCP takes the replies.
+ */
+#define PULLS_AHEAD 32u
 
 struct take {
     struct client_link *link;
@@ -37,7 +43,10 @@ struct take {
     uint64_t keys_total;
     uint64_t bytes_total;
     struct client_retry retry;
-    bool is_asked; /* `encoded` has been sent on this connection, and the reply is outstanding. */
+    uint32_t section; /* the database times the number of groups, plus the index of the group */
+    struct cut_pull next_pull;
+    uint32_t download_end; /* The download lacks this section. It is 0 if there is none. */
+    uint32_t owed;         /* replies to pulls, on this connection */
 };
 
 /* Another node may have kept the frozen group that this one has not found. */
@@ -187,11 +196,6 @@ static enum status copy_catalog(struct take *t)
     return s;
 }
 
-static bool is_at_end(const struct take *t)
-{
-    return !t->reply.next.has_key && t->reply.next.offset == 0;
-}
-
 static void move_to(struct take *t, struct cut_position at)
 {
     t->request.at = at;
@@ -199,19 +203,121 @@ static void move_to(struct take *t, struct cut_position at)
     cut_request_append(&t->encoded, &t->request);
 }
 
-static enum status send_request(struct take *t)
+/* Groups only split, and a child counts on from its parent (BACKUP-5). */
+static uint64_t unchanged_up_to(const struct backup_manifest *base, struct slot_range slots)
 {
-    struct bytes args[] = {bytes_of_text("DOUGONG"), bytes_of_text("PULL"), buf_bytes(&t->encoded)};
+    for (uint32_t i = 0; base != NULL && i < base->range_count; i++) {
+        const struct backup_range *range = &base->ranges[i];
+        if (range->slots.first <= slots.first && slots.end <= range->slots.end) {
+            return range->operations;
+        }
+    }
+    return 0;
+}
+
+static uint32_t section_count(const struct take *t)
+{
+    return DATABASES_STORED * t->manifest.range_count;
+}
+
+static uint64_t keys_of(const struct take *t, uint32_t section)
+{
+    return t->groups[section % t->manifest.range_count].keys[section / t->manifest.range_count];
+}
+
+static struct cut_request request_of(const struct take *t, uint32_t section)
+{
+    const struct cut_summary *group = &t->groups[section % t->manifest.range_count];
+    return (struct cut_request){
+        .name = group->name,
+        .unchanged = unchanged_up_to(t->options.base, group->slots),
+        .bytes = t->options.chunk_bytes,
+        .database = (uint8_t)(section / t->manifest.range_count),
+    };
+}
+
+static enum status send_pull(struct take *t, struct bytes request)
+{
+    struct bytes args[] = {bytes_of_text("DOUGONG"), bytes_of_text("PULL"), request};
+    t->owed++;
     return t->link->send(t->link, args, COUNT_OF(args));
+}
+
+/* Takes the replies to pulls behind the end of a download, which are null. */
+static enum status drain(struct take *t)
+{
+    struct bytes reply;
+    enum status s = STATUS_OK;
+    for (; t->owed > 0 && s == STATUS_OK; t->owed--) {
+        s = t->link->receive(t->link, &reply);
+    }
+    return s;
+}
+
+/* Lists the rest of the current section, and as many of the next as a download may have. */
+static void plan_download(struct take *t, struct buf *sections)
+{
+    struct buf request = buf_empty(BUF_UNBOUNDED);
+    uint32_t next = t->section + 1;
+    buf_append_sized(sections, buf_bytes(&t->encoded));
+    for (uint32_t count = 1; count < CUT_SECTIONS_MAX && next < section_count(t); next++) {
+        if (keys_of(t, next) > 0) {
+            struct cut_request r = request_of(t, next);
+            buf_clear(&request, SIZE_MAX);
+            cut_request_append(&request, &r);
+            buf_append_sized(sections, buf_bytes(&request));
+            count++;
+        }
+    }
+    buf_deinit(&request);
+    t->download_end = next;
+    t->next_pull = (struct cut_pull){t->id, t->next_pull.download + 1, 0, buf_bytes(sections)};
+}
+
+/* Asks for the chunk at the current position unless that is done, and for those behind it. */
+static enum status ask(struct take *t)
+{
+    if (t->options.pulls_ahead == 1 || t->manifest.level < LEVEL_LINKS) {
+        return t->owed == 0 ? send_pull(t, buf_bytes(&t->encoded)) : STATUS_OK;
+    }
+    struct buf sections = buf_empty(BUF_UNBOUNDED);
+    struct buf request = buf_empty(BUF_UNBOUNDED);
+    enum status s = STATUS_OK;
+    if (t->section >= t->download_end) {
+        s = drain(t);
+        plan_download(t, &sections);
+    }
+    while (s == STATUS_OK && t->owed < t->options.pulls_ahead) {
+        buf_clear(&request, SIZE_MAX);
+        cut_pull_append(&request, &t->next_pull);
+        s = send_pull(t, buf_bytes(&request));
+        t->next_pull.number++;
+        t->next_pull.sections = (struct bytes){0};
+    }
+    buf_deinit(&request);
+    buf_deinit(&sections);
+    return s;
+}
+
+/* A new connection owes nothing, and needs a download from the position that the tool has. */
+static enum status reconnect(void *context)
+{
+    struct take *t = context;
+    t->owed = 0;
+    t->download_end = 0;
+    return t->link->connect(t->link);
 }
 
 static enum status pull(void *context)
 {
     struct take *t = context;
     struct client_reply reply;
-    enum status s = t->is_asked ? STATUS_OK : send_request(t);
-    t->is_asked = false;
-    if (s != STATUS_OK || (s = client_receive(t->link, &reply)) != STATUS_OK) {
+    enum status s = ask(t);
+    if (s == STATUS_OK) {
+        t->owed--;
+        s = client_receive(t->link, &reply);
+    }
+    if (s != STATUS_OK) {
         return s;
     }
     if (resp_value_is_null(&reply.value)) {
@@ -228,35 +334,16 @@ static enum status pull(void *context)
     }
     buf_append_bytes(&t->records, d.rest);
     move_to(t, t->reply.next);
-    if (!is_at_end(t)) { /* The node reads the next chunk while this one is compressed. */
-        t->is_asked = send_request(t) == STATUS_OK;
-        t->retry.is_connected = t->is_asked;
-    }
+    /* The node reads the next chunk while this one is compressed. */
+    t->retry.is_connected = cut_reply_is_last(&t->reply) || ask(t) == STATUS_OK;
     return STATUS_OK;
 }
 
-/* Groups only split, and a child counts on from its parent (BACKUP-5). */
-static uint64_t unchanged_up_to(const struct backup_manifest *base, struct slot_range slots)
-{
-    for (uint32_t i = 0; base != NULL && i < base->range_count; i++) {
-        const struct backup_range *range = &base->ranges[i];
-        if (range->slots.first <= slots.first && slots.end <= range->slots.end) {
-            return range->operations;
-        }
-    }
-    return 0;
-}
-
-static enum status copy_keys(struct take *t, const struct cut_summary *group, uint8_t database)
+static enum status copy_section(struct take *t)
 {
     uint64_t keys_before = t->keys_done;
     enum status s;
-    t->request = (struct cut_request){
-        .name = group->name,
-        .unchanged = unchanged_up_to(t->options.base, group->slots),
-        .bytes = t->options.chunk_bytes,
-        .database = database,
-    };
+    t->request = request_of(t, t->section);
     move_to(t, (struct cut_position){0});
     do {
         s = client_persist(&t->retry, pull, t);
@@ -264,15 +351,15 @@ static enum status copy_keys(struct take *t, const struct cut_summary *group, ui
             t->keys_done += t->reply.keys;
             s = write_records(t);
         }
-    } while (s == STATUS_OK && !is_at_end(t));
-    if (s == STATUS_OK && t->keys_done - keys_before != group->keys[database]) {
+    } while (s == STATUS_OK && !cut_reply_is_last(&t->reply));
+    if (s == STATUS_OK && t->keys_done - keys_before != keys_of(t, t->section)) {
         return error_set(&t->link->error,
                          STATUS_CORRUPT,
                          "group %u counts %" PRIu64 " keys in database %u, but has sent %" PRIu64
                          "; the store of one of its nodes is damaged",
-                         (unsigned)group->name.group,
-                         group->keys[database],
-                         (unsigned)database,
+                         (unsigned)t->request.name.group,
+                         keys_of(t, t->section),
+                         (unsigned)t->request.database,
                          t->keys_done - keys_before);
     }
     return s;
@@ -286,23 +373,23 @@ static enum status run(struct take *t)
     s = s == STATUS_OK ? client_persist(&t->retry, cut, t) : s;
     s = s == STATUS_OK ? write_manifest(t) : s;
     s = s == STATUS_OK ? copy_catalog(t) : s;
-    for (uint8_t database = 0; database < DATABASES_STORED; database++) {
-        for (uint32_t i = 0; i < t->manifest.range_count && s == STATUS_OK; i++) {
-            if (t->groups[i].keys[database] > 0) {
-                s = copy_keys(t, &t->groups[i], database);
-            }
+    for (; s == STATUS_OK && t->section < section_count(t); t->section++) {
+        if (keys_of(t, t->section) > 0) {
+            s = copy_section(t);
         }
     }
     return s == STATUS_OK ? backup_writer_finish(t->writer, &t->link->error) : s;
 }
 
 /* If this fails, the nodes forget the backup by themselves. */
-static void end(struct take *t)
+static void end(struct take *t, bool is_complete)
 {
     struct client_link *l = t->link;
     struct error error = l->error;
     struct client_reply reply;
-    if (t->retry.is_connected && (!t->is_asked || l->receive(l, &reply.rest) == STATUS_OK)) {
+    /* A new connection is quicker than the rest of a download. */
+    if (t->retry.is_connected &&
+        (is_complete || t->owed <= 1 ? drain(t) : reconnect(t)) == STATUS_OK) {
         t->retry.is_connected =
             client_call(l, &reply, NULL, "BACKUP END %" PRIu64, t->id) != STATUS_IO;
     }
@@ -354,13 +441,16 @@ enum status backup_take(struct client_link *link,
     t->writer = writer;
     t->options = *options;
     t->options.chunk_bytes = options->chunk_bytes > 0 ? options->chunk_bytes : CUT_CHUNK_BYTES_MAX;
+    t->options.pulls_ahead = options->pulls_ahead > 0 ? options->pulls_ahead : PULLS_AHEAD;
     t->retry = retry_of(link, options->patience_ms);
+    t->retry.connect = reconnect;
+    t->retry.owner = t;
     t->id = id_of(options);
     buf_init(&t->records, BACKUP_RECORD_BYTES_MAX + CUT_CHUNK_BYTES_MAX);
     buf_init(&t->encoded, BUF_UNBOUNDED);
     backup_versions_init(&t->versions, options->versions);
     enum status s = run(t);
-    end(t);
+    end(t, s == STATUS_OK);
     backup_versions_deinit(&t->versions);
     buf_deinit(&t->records);
     buf_deinit(&t->encoded);

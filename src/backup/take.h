@@ -12,7 +12,8 @@ struct backup_take_options {
     const struct backup_manifest *base; /* NULL for a full backup */
     struct backup_source *versions;     /* the base's list (versions.h) */
     uint32_t chunk_bytes;               /* 0 for the default; at most CUT_CHUNK_BYTES_MAX */
-    uint32_t patience_ms;               /* A step is repeated for so long; 0 for the default. */
+    uint32_t pulls_ahead; /* 0 for the default; 1 names each position, as older tools do */
+    uint32_t patience_ms; /* A step is repeated for so long; 0 for the default. */
 };
 
 /*

@@ -95,6 +95,35 @@ bool cut_request_read(struct bytes bytes, struct cut_request *out_request)
            r.bytes <= CUT_CHUNK_BYTES_MAX;
 }
 
+/* No backup has the id 0, so no request begins like a pull. */
+void cut_pull_append(struct buf *out, const struct cut_pull *pull)
+{
+    buf_append_u64(out, 0);
+    buf_append_u64(out, pull->backup);
+    buf_append_u64(out, pull->download);
+    buf_append_u64(out, pull->number);
+    buf_append_bytes(out, pull->sections);
+}
+
+bool cut_pull_read(struct bytes bytes, struct cut_pull *out_pull)
+{
+    struct decoder d = decoder_of(bytes);
+    decoder_require(&d, decode_u64(&d) == 0);
+    struct cut_pull p = {.backup = decode_u64(&d)};
+    p.download = decode_u64(&d);
+    p.number = decode_u64(&d);
+    p.sections = d.rest;
+    decoder_require(&d, p.backup != 0 && (p.number == 0) == (p.sections.size > 0));
+    for (unsigned count = 0; d.rest.size > 0 && count < CUT_SECTIONS_MAX; count++) {
+        struct cut_request r;
+        bool is_good = cut_request_read(decode_sized(&d), &r) && r.name.backup == p.backup;
+        /* Only the first section can have been begun, which also bounds the size of a pull. */
+        decoder_require(&d, is_good && (count == 0 || r.at.key.size == 0));
+    }
+    *out_pull = p;
+    return decoder_is_done(&d);
+}
+
 void cut_reply_append(struct buf *out, const struct cut_reply *reply)
 {
     position_append(out, &reply->next);

@@ -21,6 +21,8 @@ struct cut_name {
     uint16_t group;
 };
 
+#define CUT_NAME_BYTES 22u
+
 void cut_name_append(struct buf *out, const struct cut_name *name);
 struct cut_name cut_name_decode(struct decoder *d);
 
@@ -59,11 +61,34 @@ void cut_request_append(struct buf *out, const struct cut_request *request);
 /* The request borrows from the bytes. */
 MUST_CHECK bool cut_request_read(struct bytes bytes, struct cut_request *out_request);
 
+/*
+ * From LEVEL_LINKS a tool may *download* many groups without naming each position, so that it can
+ * ask for a chunk before it has the previous one. The first pull lists *sections*: requests that
+ * each stand for all chunks from their position to the end of their database in their group.
+ */
+#define CUT_SECTIONS_MAX 1024u
+
+struct cut_pull {
+    uint64_t backup;
+    uint64_t download;     /* It rises with each download of the backup. */
+    uint64_t number;       /* of the chunk within the download */
+    struct bytes sections; /* Each is an encoded request behind its size. Only number 0 has any. */
+};
+
+void cut_pull_append(struct buf *out, const struct cut_pull *pull);
+/* It checks the sections too. The pull borrows from the bytes. */
+MUST_CHECK bool cut_pull_read(struct bytes bytes, struct cut_pull *out_pull);
+
 /* A reply is this header, and then records. They are whole once next.offset is 0. */
 struct cut_reply {
     struct cut_position next; /* all zeros behind the last record */
     uint32_t keys;            /* in the whole chunk */
 };
+
+static inline bool cut_reply_is_last(const struct cut_reply *reply)
+{
+    return !reply->next.has_key && reply->next.offset == 0;
+}
 
 void cut_reply_append(struct buf *out, const struct cut_reply *reply);
 struct cut_reply cut_reply_decode(struct decoder *d);

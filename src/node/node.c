@@ -429,6 +429,7 @@ static void create_catalog(struct node *node)
         .scripts = &node->scripts,
         .acl = &node->server.acl,
         .cuts = node->cuts,
+        .peers = node->peers,
         .cluster_id = bytes_of(node->cluster.identity.cluster, IDENTITY_ID_BYTES),
         .level = &node->cluster.level,
         .node = node->cluster.identity.number,

@@ -1,8 +1,10 @@
 #include "snapshot/cuts.h"
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "base/units.h"
 #include "metrics/recent_events.h"
+#include "snapshot/flow.h"
 #include "snapshot/snapshots.h"
 
 /* The vote of an attempt that was given up may come behind that of the one that has committed. */
@@ -10,7 +12,8 @@
 /* Reads may be this far ahead of the rate, so that quick ones make up for slow ones. */
 #define BURST_US (40u * MS_US)
 /* A cut follows its announcement within this time, as does the note of success its end. */
-#define LOGGING_US (20u * SECOND_US)
+#define LOGGING_MS 20000u
+#define LOGGING_TRIPS 100u
 
 struct cut {
     struct list link; /* in backup.cuts, the newest first */
@@ -34,20 +37,23 @@ struct cut_read {
     struct store_visit pass;
     struct buf reply;
     struct cut_request request; /* borrows from `encoded` */
-    uint8_t encoded[];
+    struct buf encoded;
+    uint64_t first_id;
+    uint64_t sent_bytes;
+    uint64_t acknowledged_bytes; /* at most sent_bytes, or CUTS_CANCEL */
 };
 
 struct cuts {
     struct env *env;
     struct store *store;
     struct backup backups[CUTS_BACKUPS_MAX];
-    struct list reads;      /* Only the first runs. */
+    struct list reads;      /* The first whose window has room runs next. */
     struct env_timer timer; /* causes the turn in which the next read is due */
     uint64_t rate;
     uint64_t due_us;
     uint64_t logs_until_us;
     uint32_t read_count;
-    bool is_reading;
+    struct cut_read *running;
     bool is_disk_full;
     bool is_stopped;
 };
@@ -120,7 +126,7 @@ static struct backup *make_place(struct cuts *c)
         }
         oldest = b->heard_us < oldest->heard_us ? b : oldest;
     }
-    if (!is_silent(c, oldest, CUTS_IDLE_MS)) {
+    if (!is_silent(c, oldest, env_patience_ms(c->env, CUTS_IDLE_MS, CUTS_IDLE_TRIPS))) {
         return NULL;
     }
     give_up(c, oldest, "newer ones need its place");
@@ -133,6 +139,12 @@ static bool should_write_back(const struct cuts *c, uint32_t rows_max)
     return !c->is_disk_full && store_unwritten_rows(c->store) > rows_max;
 }
 
+static void expect_entries(struct cuts *c)
+{
+    c->logs_until_us =
+        env_now_us(c->env) + env_patience_ms(c->env, LOGGING_MS, LOGGING_TRIPS) * MS_US;
+}
+
 enum status cuts_expect(struct cuts *c, uint64_t backup)
 {
     struct backup *b = find_backup(c, backup);
@@ -143,7 +155,7 @@ enum status cuts_expect(struct cuts *c, uint64_t backup)
     b->id = backup;
     b->heard_us = env_now_us(c->env);
     b->awaits_cut = true;
-    c->logs_until_us = b->heard_us + LOGGING_US;
+    expect_entries(c);
     return should_write_back(c, 2 * CUTS_BUFFERED_ROWS) ? STATUS_BUSY : STATUS_OK;
 }
 
@@ -186,7 +198,7 @@ void cuts_end(struct cuts *c, uint64_t backup)
     if (b != NULL) {
         forget(b);
     }
-    c->logs_until_us = env_now_us(c->env) + LOGGING_US;
+    expect_entries(c);
 }
 
 bool cuts_need_log(const struct cuts *c)
@@ -234,7 +246,40 @@ static void read_destroy(struct cut_read *r)
     r->cuts->read_count--;
     list_remove(&r->link);
     buf_deinit(&r->reply);
+    buf_deinit(&r->encoded);
     mem_free(r);
+}
+
+/* Moves the read behind its reply. Returns false if no further one is due. */
+static bool read_on(struct cut_read *r)
+{
+    struct decoder d = decoder_of(buf_bytes(&r->reply));
+    struct cut_reply reply = cut_reply_decode(&d);
+    if (r->asker.link_window_bytes == NULL || d.has_failed || cut_reply_is_last(&reply)) {
+        return false;
+    }
+    r->request.at = reply.next;
+    buf_clear(&r->encoded, SIZE_MAX);
+    cut_request_append(&r->encoded, &r->request);
+    bool is_good = cut_request_read(buf_bytes(&r->encoded), &r->request);
+    ensure(is_good);
+    r->asker.correlation_id++;
+    buf_clear(&r->reply, 0);
+    return true;
+}
+
+/* Backups take turns. The reads of one keep their order, in which its tool needs them. */
+static void let_others_pass(struct cuts *c, uint64_t backup)
+{
+    struct list *link = c->reads.next;
+    for (uint32_t left = c->read_count; left > 0; left--) {
+        struct cut_read *r = container_of(link, struct cut_read, link);
+        link = link->next;
+        if (r->request.name.backup == backup) {
+            list_remove(&r->link);
+            list_append(&c->reads, &r->link);
+        }
+    }
 }
 
 static void on_read(struct store_visit *pass)
@@ -245,28 +290,56 @@ static void on_read(struct store_visit *pass)
     if (pass->status != STATUS_OK && b != NULL) {
         give_up(c, b, "its rows are damaged; stop it and run `dougong rebuild`");
     }
-    c->is_reading = false;
     c->due_us += r->reply.size * SECOND_US / c->rate;
-    if (!c->is_stopped) {
+    r->sent_bytes += r->reply.size;
+    if (!c->is_stopped && r->acknowledged_bytes != CUTS_CANCEL) {
         r->asker.answer(&r->asker, buf_bytes(&r->reply));
     }
-    read_destroy(r);
+    c->running = NULL;
+    let_others_pass(c, r->request.name.backup);
+    if (!read_on(r)) {
+        read_destroy(r);
+    }
+}
+
+/* Returns the state that is to be read, or NULL if the read must end. */
+static const struct cut *cut_of(const struct cut_read *r)
+{
+    return r->acknowledged_bytes != CUTS_CANCEL ? find_cut(r->cuts, &r->request.name) : NULL;
+}
+
+static bool awaits_asker(const struct cut_read *r)
+{
+    return r->asker.link_window_bytes != NULL && r->sent_bytes > r->acknowledged_bytes &&
+           r->sent_bytes - r->acknowledged_bytes >=
+               copy_window_bytes(r->asker.link_window_bytes(&r->asker), r->request.bytes);
+}
+
+static struct cut_read *next_read(const struct cuts *c)
+{
+    list_each(link, &c->reads) {
+        struct cut_read *r = container_of(link, struct cut_read, link);
+        if (!awaits_asker(r) || find_backup(r->cuts, r->request.name.backup) == NULL) {
+            return r;
+        }
+    }
+    return NULL;
 }
 
 static void start_reads(struct cuts *c)
 {
-    while (!c->is_reading && c->read_count > 0) {
-        struct cut_read *r = container_of(c->reads.next, struct cut_read, link);
-        const struct cut *cut = find_cut(c, &r->request.name);
+    for (struct cut_read *r; c->running == NULL && (r = next_read(c)) != NULL;) {
+        const struct cut *cut = cut_of(r);
         uint64_t now_us = env_now_us(c->env);
-        if (cut == NULL) {
-            on_read(&r->pass);
-        } else if (now_us + BURST_US + MS_US <= c->due_us) {
+        if (cut != NULL && now_us + BURST_US + MS_US <= c->due_us) {
             env_timer_start_if_idle(c->env, &c->timer, (c->due_us - now_us - BURST_US) / MS_US);
             return;
+        }
+        c->running = r;
+        if (cut == NULL) {
+            on_read(&r->pass);
         } else {
             c->due_us = MAX(c->due_us, now_us);
-            c->is_reading = true;
             r->group = cut->group;
             r->pass.snapshot = cut->group.snapshot;
             store_visit_start(c->store, &r->pass);
@@ -274,25 +347,58 @@ static void start_reads(struct cuts *c)
     }
 }
 
+/* A gateway that has died cancels nothing, so its reads give way to new ones. */
+static bool make_room(struct cuts *c)
+{
+    list_each_safe(link, &c->reads) {
+        struct cut_read *r = container_of(link, struct cut_read, link);
+        if (c->read_count == CUTS_READS_MAX && r != c->running && awaits_asker(r)) {
+            read_destroy(r);
+        }
+    }
+    return c->read_count < CUTS_READS_MAX;
+}
+
+/* Askers also call after cuts_flush, and the next turn might otherwise be far. */
+static void ask_for_turn(struct cuts *c)
+{
+    if (c->running == NULL && !c->is_stopped) {
+        env_timer_start_if_idle(c->env, &c->timer, 0);
+    }
+}
+
 bool cuts_read(struct cuts *c, struct bytes request, const struct cut_asker *asker)
 {
-    struct cut_read *r = mem_alloc_zero(sizeof *r + request.size);
-    bytes_copy(r->encoded, request);
-    if (c->read_count == CUTS_READS_MAX ||
-        !cut_request_read(bytes_of(r->encoded, request.size), &r->request) ||
-        find_cut(c, &r->request.name) == NULL) {
+    struct cut_read *r = mem_alloc_zero(sizeof *r);
+    buf_init(&r->encoded, BUF_UNBOUNDED);
+    buf_append_bytes(&r->encoded, request);
+    if (!cut_request_read(buf_bytes(&r->encoded), &r->request) ||
+        find_cut(c, &r->request.name) == NULL || !make_room(c)) {
+        buf_deinit(&r->encoded);
         mem_free(r);
         return false;
     }
     r->cuts = c;
     r->asker = *asker;
+    r->first_id = asker->correlation_id;
     r->pass = (struct store_visit){.run = read_piece, .done = on_read};
     buf_init(&r->reply, BUF_UNBOUNDED);
     list_append(&c->reads, &r->link);
-    if (++c->read_count == 1) {
-        start_reads(c);
-    }
+    c->read_count++;
+    ask_for_turn(c);
     return true;
+}
+
+void cuts_acknowledge(struct cuts *c, uint32_t node, uint64_t correlation_id, uint64_t bytes)
+{
+    list_each(link, &c->reads) {
+        struct cut_read *r = container_of(link, struct cut_read, link);
+        if (r->asker.node == node && r->first_id == correlation_id &&
+            (bytes <= r->sent_bytes || bytes == CUTS_CANCEL)) {
+            r->acknowledged_bytes = MAX(r->acknowledged_bytes, bytes);
+            ask_for_turn(c);
+        }
+    }
 }
 
 /* ---- lifecycle ------------------------------------------------------------------------------- */

@@ -8,11 +8,12 @@
 #include "snapshot/records.h"
 
 #define CUTS_BACKUPS_MAX 4u
-#define CUTS_READS_MAX 16u
+#define CUTS_READS_MAX 32u
 /* Frozen rows take disk space, so a backup is forgotten after so long a silence. */
 #define CUTS_SILENCE_MS 60000u
 /* After this shorter one it gives way to a new backup, if there are too many. */
 #define CUTS_IDLE_MS 5000u
+#define CUTS_IDLE_TRIPS 40u
 /* Freezing copies the keys of the write buffer, which is kept to so many rows until the cut. */
 #define CUTS_BUFFERED_ROWS 4096u
 
@@ -47,6 +48,11 @@ uint32_t cuts_count_frozen(const struct cuts *c);
 struct cut_asker {
     /* Borrows an encoded reply, which is empty if the state is not here. */
     void (*answer)(const struct cut_asker *asker, struct bytes reply);
+    /*
+     * If this is set, all chunks up to the end of the section follow, each under the next
+     * correlation id. It returns the window of the link to the asker.
+     */
+    uint64_t (*link_window_bytes)(const struct cut_asker *asker);
     void *owner;
     uint64_t correlation_id;
     uint32_t node;
@@ -54,5 +60,11 @@ struct cut_asker {
 
 /* Copies both arguments and answers later, unless it refuses the request and returns false. */
 MUST_CHECK bool cuts_read(struct cuts *c, struct bytes request, const struct cut_asker *asker);
+/*
+ * Tells the read that began with this id how many bytes of replies its asker has passed on.
+ * CUTS_CANCEL ends it instead. This calls no asker.
+ */
+#define CUTS_CANCEL UINT64_MAX
+void cuts_acknowledge(struct cuts *c, uint32_t node, uint64_t correlation_id, uint64_t bytes);
 
 #endif

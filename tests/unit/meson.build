@@ -241,7 +241,7 @@ unit_tests = {
         'window',
     ],
     'locker': ['acquisition', 'acquisition_random', 'gathering', 'splits'],
-    'catalog': ['catalog', 'libraries', 'nodes', 'texts', 'users'],
+    'catalog': ['catalog', 'downloads', 'libraries', 'nodes', 'texts', 'users'],
     'doctor': ['diagnosis'],
     'rescue': ['choice', 'ledger', 'order', 'verdict'],
     'node': ['map_exchange', 'rebuild', 'zookeeper'],

@@ -15,6 +15,7 @@
 #define READY_PAUSE_MS 10u
 /* A chunk may have to wait for the rate limit, and for a slow disk. */
 #define CHUNK_MS 20000u
+#define CHUNK_TRIPS 60u
 
 /* ---- the node that has a replica ------------------------------------------------------------- */
 
@@ -22,10 +23,11 @@ bool catalog_answer_backup(struct catalog *c, enum catalog_question question, st
 {
     struct decoder d = decoder_of(about);
     struct cut_name name = cut_name_decode(&d);
-    if (d.has_failed || c->options.cuts == NULL) {
+    if (d.has_failed || name.backup == 0 || c->options.cuts == NULL) {
         return false;
     }
     if (question == CATALOG_BACKUP_END) {
+        catalog_end_downloads(c, name.backup);
         cuts_end(c->options.cuts, name.backup);
         return true;
     }
@@ -39,16 +41,34 @@ static void on_chunk(const struct cut_asker *asker, struct bytes reply)
     catalog_answer_late(asker->owner, asker->node, asker->correlation_id, reply);
 }
 
-bool catalog_read_chunk(struct catalog *c,
-                        uint32_t node,
-                        uint64_t correlation_id,
-                        struct bytes request)
+static uint64_t link_window_bytes(const struct cut_asker *asker)
 {
-    struct cut_asker asker = {.answer = on_chunk,
-                              .owner = c,
-                              .correlation_id = correlation_id,
-                              .node = node};
-    return c->options.cuts != NULL && cuts_read(c->options.cuts, request, &asker);
+    const struct catalog *c = asker->owner;
+    return asker->node != 0 ? peers_link(c->options.peers, asker->node)->window_bytes : 0;
+}
+
+bool catalog_serve_chunks(struct catalog *c,
+                          uint32_t node,
+                          enum catalog_question question,
+                          uint64_t correlation_id,
+                          struct bytes about)
+{
+    struct cut_asker asker = {
+        .answer = on_chunk,
+        .link_window_bytes = question == CATALOG_SECTION ? link_window_bytes : NULL,
+        .owner = c,
+        .correlation_id = correlation_id,
+        .node = node,
+    };
+    if (c->options.cuts == NULL) {
+        return false;
+    }
+    if (question == CATALOG_SECTION_TAKEN && about.size == sizeof(uint64_t)) {
+        cuts_acknowledge(c->options.cuts, node, correlation_id, get_u64_le(about.data));
+        return true;
+    }
+    return (question == CATALOG_CHUNK || question == CATALOG_SECTION) &&
+           cuts_read(c->options.cuts, about, &asker);
 }
 
 /* ---- the gateway ----------------------------------------------------------------------------- */
@@ -119,16 +139,28 @@ void catalog_backup(struct catalog_routine *routine)
     }
 }
 
+uint64_t catalog_chunk_patience_ms(const struct catalog *c)
+{
+    return env_patience_ms(c->options.env, CHUNK_MS, CHUNK_TRIPS);
+}
+
 void catalog_pull(struct catalog_routine *routine)
 {
     struct cut_request request;
+    struct cut_pull pull;
+    if (cut_pull_read(routine->args[2], &pull)) {
+        catalog_pull_download(routine, &pull);
+        return;
+    }
     if (!cut_request_read(routine->args[2], &request)) {
         (void)routine_fail(routine, "ERR this is no request of `dougong backup`");
         return;
     }
     if (!ask_about(routine, CATALOG_BACKUP_KEEP, request.name) ||
-        (routine->has_yes &&
-         !routine_ask_chunk(routine, routine->yes_node, routine->args[2], CHUNK_MS))) {
+        (routine->has_yes && !routine_ask_chunk(routine,
+                                                routine->yes_node,
+                                                routine->args[2],
+                                                catalog_chunk_patience_ms(routine->catalog)))) {
         return;
     }
     if (routine->answer.size > 0) {

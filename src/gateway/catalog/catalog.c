@@ -67,6 +67,7 @@ struct catalog *catalog_create(const struct catalog_options *options)
     c->options = *options;
     channel_init(&c->channel, options->channels, &catalog_protocol);
     list_init(&c->routines);
+    list_init(&c->downloads);
     texts_init(&c->seen);
     texts_init(&c->loaded);
     omap_init(&c->fetching);
@@ -79,6 +80,7 @@ struct catalog *catalog_create(const struct catalog_options *options)
 
 void catalog_stop(struct catalog *c)
 {
+    catalog_end_downloads(c, 0);
     c->is_stopped = true;
     list_each(link, &c->routines) {
         env_timer_stop(c->options.env, &routine_of(link)->timer);
@@ -107,6 +109,7 @@ void catalog_destroy(struct catalog *c)
         return;
     }
     c->is_stopped = true;
+    catalog_end_downloads(c, 0);
     list_drain(link, &c->routines) {
         routine_destroy(routine_of(link));
     }
@@ -234,17 +237,19 @@ bool routine_ask_group(struct catalog_routine *routine, const struct call_reques
         return routine_fail(routine, "UNKNOWNRESULT the node stops");
     }
     call_start(&routine->call, routine->catalog->options.router, request);
-    if (!fiber_pause(routine->fiber)) {
-        return false;
-    }
-    if (routine->call.outcome == REPLY_GARBLED) {
+    return fiber_pause(routine->fiber) && routine_has_value(routine, &routine->call);
+}
+
+bool routine_has_value(struct catalog_routine *routine, const struct call *call)
+{
+    if (call->outcome == REPLY_GARBLED) {
         return routine_fail(routine, "ERR the answer of the metadata group makes no sense");
     }
-    if (routine->call.outcome != REPLY_VALUE) {
+    if (call->outcome != REPLY_VALUE) {
         buf_clear(&routine->out, 0);
-        buf_append_bytes(&routine->out, buf_bytes(&routine->call.reply));
+        buf_append_bytes(&routine->out, buf_bytes(&call->reply));
     }
-    return routine->call.outcome == REPLY_VALUE;
+    return call->outcome == REPLY_VALUE;
 }
 
 /* ---- checks ---------------------------------------------------------------------------------- */

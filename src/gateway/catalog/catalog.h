@@ -21,8 +21,9 @@ struct catalog_options {
     struct router *router;
     struct channels *channels;
     struct scripts *scripts;
-    struct acl *acl;   /* not used before catalog_start */
-    struct cuts *cuts; /* NULL if no backup is ever taken */
+    struct acl *acl;     /* not used before catalog_start */
+    struct cuts *cuts;   /* NULL if no backup is ever taken */
+    struct peers *peers; /* for the windows of backups; NULL if `cuts` is */
     struct bytes cluster_id;
     uint32_t node;                    /* the number of this one */
     const uint32_t *level;            /* that all nodes have confirmed */

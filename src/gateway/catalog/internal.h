@@ -3,6 +3,7 @@
 #define GATEWAY_CATALOG_INTERNAL_H
 
 #include "base/fiber.h"
+#include "format/cut_message.h"
 #include "format/loading.h"
 #include "gateway/call/call.h"
 #include "gateway/catalog/catalog.h"
@@ -34,6 +35,7 @@ struct catalog {
     struct catalog_options options;
     struct channel channel; /* A link has a gap until its node is told that there are users. */
     struct buf report;      /* scratch for an answer */
+    struct list downloads;
     struct list routines;
     uint32_t routine_count; /* the length of `routines` */
     struct texts seen;      /* came by EVAL, and may exist nowhere else */
@@ -74,6 +76,9 @@ enum catalog_question {
     CATALOG_HEALTH = 11,
     CATALOG_SLOWLOG = 12,
     CATALOG_LIMIT = 13, /* The cluster has these struct evict_settings. */
+    /* These two are those of a download (LEVEL_LINKS). The second gets no answer. */
+    CATALOG_SECTION = 14,
+    CATALOG_SECTION_TAKEN = 15,
 };
 
 /*
@@ -146,6 +151,8 @@ MUST_CHECK bool routine_ask_metadata(struct catalog_routine *routine,
 /* Does the same for any call. */
 MUST_CHECK bool routine_ask_group(struct catalog_routine *routine,
                                   const struct call_request *request);
+/* Returns false if the call has failed, which then becomes the routine's reply. */
+MUST_CHECK bool routine_has_value(struct catalog_routine *routine, const struct call *call);
 /*
  * Keeps many routines from fetching the same text at once. If another has reserved the name, this
  * waits until it has released it, and returns false: the text is probably in memory then.
@@ -213,6 +220,12 @@ bool catalog_tell(struct catalog *c,
                   uint32_t node,
                   enum catalog_question question,
                   struct bytes about);
+/* Does the same for a question whose answers go to catalog_download_answered. */
+bool catalog_ask(struct catalog *c,
+                 uint32_t node,
+                 enum catalog_question question,
+                 uint64_t correlation_id,
+                 struct bytes about);
 /*
  * Asks this node and all connected ones. Afterwards routine->has_yes says if one has said yes. FIND
  * and BACKUP_KEEP end with the first yes, whose text is then in routine->answer.
@@ -279,13 +292,44 @@ void catalog_records(struct catalog_routine *routine);
 
 /* backups.c */
 bool catalog_answer_backup(struct catalog *c, enum catalog_question question, struct bytes about);
-/* Returns true if catalog_answer_late is going to follow. */
-bool catalog_read_chunk(struct catalog *c,
-                        uint32_t node,
-                        uint64_t correlation_id,
-                        struct bytes request);
+/* Takes CHUNK, SECTION or SECTION_TAKEN. Returns false if the question needs an answer at once. */
+bool catalog_serve_chunks(struct catalog *c,
+                          uint32_t node,
+                          enum catalog_question question,
+                          uint64_t correlation_id,
+                          struct bytes about);
+uint64_t catalog_chunk_patience_ms(const struct catalog *c);
 void catalog_backup(struct catalog_routine *routine);
 void catalog_pull(struct catalog_routine *routine);
+
+/* downloads.c */
+void catalog_pull_download(struct catalog_routine *routine, const struct cut_pull *pull);
+/* Takes an answer that no routine waits for. Node 0 is this one. */
+void catalog_download_answered(struct catalog *c,
+                               uint32_t node,
+                               uint64_t id,
+                               bool is_yes,
+                               struct bytes text);
+/* Backup 0 stands for all. */
+void catalog_end_downloads(struct catalog *c, uint64_t backup);
+
+/* each_group.c */
+/* It may wait. False ends the round. */
+typedef bool (*routine_take_fn)(struct catalog_routine *routine,
+                                uint32_t group,
+                                const struct resp_value *value,
+                                void *context);
+/*
+ * Sends the request to all groups from request->group on, many at once, and hands over their
+ * answers in that order. Groups behind one that ends the round may have got it too.
+ */
+MUST_CHECK bool routine_ask_each_group(struct catalog_routine *routine,
+                                       const struct call_request *request,
+                                       routine_take_fn take,
+                                       void *context);
+/* Works like routine_ask_group, but asks again if the group has split. */
+MUST_CHECK bool routine_ask_past_splits(struct catalog_routine *routine,
+                                        const struct call_request *request);
 
 /* loading.c */
 void catalog_load(struct catalog_routine *routine);

@@ -19,6 +19,7 @@
 #define CLOSER_PAUSE_MS 200u
 /* The gateway that has begun a phase has this long before another node helps it. */
 #define HELP_PAUSE_MS 1000u
+#define HELP_PAUSE_TRIPS 12u
 
 static uint32_t group_count(const struct catalog_routine *routine)
 {
@@ -34,10 +35,6 @@ static bool pause_for_retry(struct catalog_routine *routine)
     return routine_sleep(routine, RETRY_PAUSE_MS);
 }
 
-/*
- * A split that is new to this node is in its table afterwards. So a loop up to group_count misses
- * no child: a later one inherits.
- */
 static bool send_order(struct catalog_routine *routine,
                        uint32_t group,
                        enum command_id id,
@@ -47,12 +44,45 @@ static bool send_order(struct catalog_routine *routine,
     buf_clear(&routine->answer, SIZE_MAX);
     loading_order_append(&routine->answer, order != NULL ? order : &(struct loading_order){0});
     request.args[0] = buf_bytes(&routine->answer);
-    while (!routine_ask_group(routine, &request)) {
-        if (routine->catalog->is_stopped || routine->call.outcome != REPLY_MOVED) {
-            return false;
-        }
-    }
-    return true;
+    return routine_ask_past_splits(routine, &request);
+}
+
+/* Sends the order to all groups that own slots. */
+static bool send_to_each(struct catalog_routine *routine,
+                         enum command_id id,
+                         const struct loading_order *order,
+                         routine_take_fn take,
+                         void *context)
+{
+    struct buf encoded = buf_empty(BUF_UNBOUNDED);
+    loading_order_append(&encoded, order != NULL ? order : &(struct loading_order){0});
+    struct call_request request = {.group = 1, .id = id, .args = {buf_bytes(&encoded)}};
+    bool is_done = routine_ask_each_group(routine, &request, take, context);
+    buf_deinit(&encoded);
+    return is_done;
+}
+
+static bool is_understood(struct catalog_routine *routine, const struct decoder *d)
+{
+    return decoder_is_done(d) || routine_fail(routine, "ERR the answer of a group makes no sense");
+}
+
+static bool decode_report(struct catalog_routine *routine,
+                          struct bytes text,
+                          struct loading_report *out_report)
+{
+    struct decoder d = decoder_of(text);
+    loading_report_decode(&d, out_report);
+    return is_understood(routine, &d);
+}
+
+static bool decode_facts(struct catalog_routine *routine,
+                         struct bytes text,
+                         struct loading_facts *out_facts)
+{
+    struct decoder d = decoder_of(text);
+    loading_facts_decode(&d, out_facts);
+    return is_understood(routine, &d);
 }
 
 /* Sends a group LOADSTEP, or LOADLOOK, which leaves the order undone. */
@@ -62,12 +92,8 @@ static bool ask(struct catalog_routine *routine,
                 const struct loading_order *order,
                 struct loading_report *out_report)
 {
-    if (!send_order(routine, group, id, order)) {
-        return false;
-    }
-    struct decoder d = decoder_of(routine->call.value.text);
-    loading_report_decode(&d, out_report);
-    return decoder_is_done(&d) || routine_fail(routine, "ERR the answer of a group makes no sense");
+    return send_order(routine, group, id, order) &&
+           decode_report(routine, routine->call.value.text, out_report);
 }
 
 bool routine_read_facts(struct catalog_routine *routine,
@@ -75,12 +101,25 @@ bool routine_read_facts(struct catalog_routine *routine,
                         struct loading_facts *out_facts)
 {
     ensure(*routine->catalog->options.level >= LEVEL_RESTORED_SETTINGS);
-    if (!send_order(routine, group, COMMAND_ID_LOADFACTS, NULL)) {
+    return send_order(routine, group, COMMAND_ID_LOADFACTS, NULL) &&
+           decode_facts(routine, routine->call.value.text, out_facts);
+}
+
+/* Adds a group's bytes and its use to the struct loading_facts of all. */
+static bool add_facts(struct catalog_routine *routine,
+                      uint32_t group,
+                      const struct resp_value *value,
+                      void *context)
+{
+    struct loading_facts *sum = context;
+    struct loading_facts facts;
+    (void)group;
+    if (!decode_facts(routine, value->text, &facts)) {
         return false;
     }
-    struct decoder d = decoder_of(routine->call.value.text);
-    loading_facts_decode(&d, out_facts);
-    return decoder_is_done(&d) || routine_fail(routine, "ERR the answer of a group makes no sense");
+    sum->bytes += facts.bytes;
+    sum->is_used = sum->is_used || facts.is_used;
+    return true;
 }
 
 static bool read_state(struct catalog_routine *routine, struct loading_state *out_state)
@@ -113,26 +152,34 @@ static bool has_followed(const struct loading_state *state, const struct loading
     return order->phase == LOAD_LOADING || !loading_is_closed(state);
 }
 
+/* Repeats the order until the group has followed it. */
+static bool insist(struct catalog_routine *routine,
+                   uint32_t group,
+                   const struct resp_value *value,
+                   void *context)
+{
+    const struct loading_order *order = context;
+    struct loading_report report;
+    routine_renew(routine);
+    bool is_good = decode_report(routine, value->text, &report);
+    while (is_good && !has_followed(&report.state, order)) {
+        is_good = (order->phase != LOAD_LOADING || loading_report_count(&report) == 0) &&
+                  pause_for_retry(routine) &&
+                  ask(routine, group, COMMAND_ID_LOADSTEP, order, &report);
+    }
+    return is_good;
+}
+
 /* Returns false without a reply if a group cannot close because it is not empty. */
 static bool tell_groups(struct catalog_routine *routine,
                         struct loading_order order,
                         enum loading_phase phase)
 {
-    struct loading_report report;
     order.phase = phase;
-    routine_renew(routine);
-    for (uint32_t group = 1; group <= group_count(routine);) {
-        if (!ask(routine, group, COMMAND_ID_LOADSTEP, &order, &report)) {
-            return false;
-        }
-        if (has_followed(&report.state, &order)) {
-            routine_renew(routine);
-            group++;
-        } else if ((phase == LOAD_LOADING && loading_report_count(&report) > 0) ||
-                   !pause_for_retry(routine)) {
-            return false;
-        }
+    if (!send_to_each(routine, COMMAND_ID_LOADSTEP, &order, insist, &order)) {
+        return false;
     }
+    routine_renew(routine);
     return true;
 }
 
@@ -230,7 +277,9 @@ void catalog_settle_load(struct catalog *c)
 {
     if (!c->settles_load && !c->is_stopped) {
         c->settles_load = true;
-        env_timer_start(c->options.env, &routine_create(c, run_helper)->timer, HELP_PAUSE_MS);
+        env_timer_start(c->options.env,
+                        &routine_create(c, run_helper)->timer,
+                        env_patience_ms(c->options.env, HELP_PAUSE_MS, HELP_PAUSE_TRIPS));
     }
 }
 
@@ -256,11 +305,11 @@ static bool close_if_new(struct catalog_routine *routine)
 {
     struct loading_facts facts = {0};
     struct loading_state state;
-    for (uint32_t group = 1; group <= group_count(routine) && !facts.is_used; group++) {
-        if (!routine_read_facts(routine, group, &facts)) {
-            return false;
-        }
+    /* One used group settles it, even if a later one is down. */
+    if (!send_to_each(routine, COMMAND_ID_LOADFACTS, NULL, add_facts, &facts) && !facts.is_used) {
+        return false;
     }
+    buf_clear(&routine->out, 0);
     /* This comes second, because another node's closing also makes the groups look used. */
     return read_settled(routine, &state) &&
            (facts.is_used || state.order.number > 0 || set_awaited(routine, &state, true));
@@ -322,6 +371,18 @@ static bool read_number(struct catalog_routine *routine,
            routine_fail(routine, "ERR value is not an integer or out of range");
 }
 
+/* Ends the round at a group that is not empty, whose report it leaves in the context. */
+static bool is_empty_group(struct catalog_routine *routine,
+                           uint32_t group,
+                           const struct resp_value *value,
+                           void *context)
+{
+    struct loading_report *report = context;
+    (void)group;
+    return decode_report(routine, value->text, report) && report->keys[DATABASE_ZNODES] == 0 &&
+           loading_report_count(report) == 0;
+}
+
 /*
  * A cluster that serves is thus refused without closing any group. If another load has begun
  * meanwhile, what the groups hold may be its own, and the metadata group will tell.
@@ -330,21 +391,22 @@ static bool looks_empty(struct catalog_routine *routine,
                         const struct loading_state *state,
                         const struct loading_order *order)
 {
-    struct loading_report report;
+    struct loading_report report = {0};
     struct loading_state now;
     if (!routine_read_libraries(routine)) {
         return false;
     }
     const char *found = routine->catalog->libraries.names.count > 0 ? "functions" : NULL;
-    for (uint32_t group = 1; group <= group_count(routine) && found == NULL; group++) {
-        if (!ask(routine, group, COMMAND_ID_LOADLOOK, order, &report)) {
+    if (found == NULL &&
+        !send_to_each(routine, COMMAND_ID_LOADLOOK, order, is_empty_group, &report)) {
+        if (routine->out.size > 0 || routine->catalog->is_stopped) {
             return false;
         }
         if (report.keys[DATABASE_ZNODES] > 0) {
             found = loading_is_restore(order) ? "znodes" : "an unfinished import from ZooKeeper";
         } else if (loading_report_count(&report) > report.leases + report.keys[DATABASE_MARKS]) {
             found = "keys";
-        } else if (loading_report_count(&report) > 0) {
+        } else {
             found = report.leases > 0 ? "named locks" : "marks of FENCEMIN";
         }
     }
@@ -410,14 +472,12 @@ static bool fits_limit(struct catalog_routine *routine)
         return false;
     }
     uint64_t limit = facts.settings.max_bytes;
-    uint64_t bytes = 0;
+    struct loading_facts sum = {0};
     uint32_t groups = group_count(routine);
-    for (uint32_t group = 1; group <= groups && limit > 0; group++) {
-        if (!routine_read_facts(routine, group, &facts)) {
-            return false;
-        }
-        bytes += facts.bytes;
+    if (limit > 0 && !send_to_each(routine, COMMAND_ID_LOADFACTS, NULL, add_facts, &sum)) {
+        return false;
     }
+    uint64_t bytes = sum.bytes;
     if (groups != group_count(routine)) {
         return routine_fail(routine, "TRYAGAIN a group has just split");
     }
@@ -455,6 +515,18 @@ static void conclude(struct catalog_routine *routine,
     }
 }
 
+static bool take_longest(struct catalog_routine *routine,
+                         uint32_t group,
+                         const struct resp_value *value,
+                         void *context)
+{
+    int64_t *left_ms = context;
+    (void)routine;
+    (void)group;
+    *left_ms = MAX(*left_ms, value->integer);
+    return true;
+}
+
 /* DELAY ms answers with the longest lock delay that a group has afterwards. */
 static void shorten_delay(struct catalog_routine *routine)
 {
@@ -479,38 +551,51 @@ static void shorten_delay(struct catalog_routine *routine)
     }
     state.order.lock_delay_ms = (uint32_t)delay_ms;
     /* The metadata group comes last, so that a repetition passes the check above. */
-    uint32_t group = 0;
-    do {
-        group = (group + 1) % (group_count(routine) + 1);
-        if (!send_order(routine, group, COMMAND_ID_LOADDELAY, &state.order)) {
-            (void)routine_fail(routine, "UNKNOWNRESULT a group has not confirmed it; repeat this");
-            return;
-        }
-        if (routine->call.value.integer > left_ms) {
-            left_ms = routine->call.value.integer;
-        }
-    } while (group != 0);
-    resp_write_integer(&routine->out, left_ms);
+    if (!send_to_each(routine, COMMAND_ID_LOADDELAY, &state.order, take_longest, &left_ms) ||
+        !send_order(routine, 0, COMMAND_ID_LOADDELAY, &state.order)) {
+        (void)routine_fail(routine, "UNKNOWNRESULT a group has not confirmed it; repeat this");
+        return;
+    }
+    resp_write_integer(&routine->out, MAX(left_ms, routine->call.value.integer));
 }
 
-/* STATE answers with the reports of all groups, from group 0 on. They have each slot once. */
+struct reports {
+    struct buf encoded;
+    uint32_t slots;
+};
+
+static bool add_report(struct catalog_routine *routine,
+                       uint32_t group,
+                       const struct resp_value *value,
+                       void *context)
+{
+    struct reports *all = context;
+    struct loading_report report;
+    (void)group;
+    if (!decode_report(routine, value->text, &report)) {
+        return false;
+    }
+    loading_report_append(&all->encoded, &report);
+    all->slots += (uint32_t)(report.range.end - report.range.first);
+    return true;
+}
+
+/*
+ * STATE answers with the reports of all groups, from group 0 on. They have each slot once. Group 0
+ * is asked first, so that no other is shown as it was before the phase that this has decided.
+ */
 static void report_all(struct catalog_routine *routine)
 {
-    struct loading_report report;
-    struct buf reports = buf_empty(BUF_UNBOUNDED);
-    uint32_t slots = 0;
-    uint32_t group = 0;
-    for (; group <= group_count(routine) && ask(routine, group, COMMAND_ID_LOADLOOK, NULL, &report);
-         group++) {
-        loading_report_append(&reports, &report);
-        slots += (uint32_t)(report.range.end - report.range.first);
-    }
-    if (routine->out.size == 0 && slots != SLOT_COUNT) {
+    struct reports all = {.encoded = buf_empty(BUF_UNBOUNDED)};
+    bool is_done = send_order(routine, 0, COMMAND_ID_LOADLOOK, NULL) &&
+                   add_report(routine, 0, &routine->call.value, &all) &&
+                   send_to_each(routine, COMMAND_ID_LOADLOOK, NULL, add_report, &all);
+    if (is_done && all.slots != SLOT_COUNT) {
         resp_write_error(&routine->out, "TRYAGAIN a group has just split");
-    } else if (routine->out.size == 0) {
-        resp_write_bulk(&routine->out, buf_bytes(&reports));
+    } else if (is_done) {
+        resp_write_bulk(&routine->out, buf_bytes(&all.encoded));
     }
-    buf_deinit(&reports);
+    buf_deinit(&all.encoded);
 }
 
 static bool is_form(const struct catalog_routine *routine,

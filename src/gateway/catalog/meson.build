@@ -3,6 +3,8 @@ catalog_lib = static_library(
     files(
         'backups.c',
         'catalog.c',
+        'downloads.c',
+        'each_group.c',
         'functions.c',
         'libraries.c',
         'library_changes.c',

@@ -20,6 +20,7 @@
 struct message {
     uint8_t question; /* 0 in an answer */
     bool is_yes;
+    bool is_chunk;           /* It answers with records of a backup. This is not sent. */
     bool is_text;            /* It answers with a script. This is not sent. */
     uint64_t correlation_id; /* 0 if nobody waits for the answer */
     struct bytes body;       /* a digest or a notice, or in an answer a text */
@@ -89,7 +90,9 @@ static bool answer(struct catalog *c,
     case CATALOG_BACKUP_KEEP:
     case CATALOG_BACKUP_END:
         return catalog_answer_backup(c, question, about);
-    case CATALOG_CHUNK: /* catalog_read_chunk has refused it. */
+    case CATALOG_CHUNK: /* catalog_serve_chunks has refused these. */
+    case CATALOG_SECTION:
+    case CATALOG_SECTION_TAKEN:
         return false;
     }
     return false; /* The question is of a newer build. */
@@ -98,6 +101,9 @@ static bool answer(struct catalog *c,
 /* Clients decide how often texts are asked for, so those must not get ahead of heartbeats. */
 static enum peer_class class_of(struct message m)
 {
+    if (m.is_chunk) {
+        return PEER_COPY;
+    }
     return m.is_text || m.body.size > URGENT_BYTES_MAX ? PEER_BULK : PEER_URGENT;
 }
 
@@ -150,6 +156,7 @@ static void take_answer(struct catalog *c,
         }
         return;
     }
+    catalog_download_answered(c, node, correlation_id, is_yes, text);
 }
 
 void catalog_answer_late(struct catalog *c,
@@ -160,10 +167,11 @@ void catalog_answer_late(struct catalog *c,
     if (node == 0) {
         take_answer(c, node, correlation_id, true, text);
     } else {
-        (void)send_to(
-            c,
-            node,
-            (struct message){.is_yes = true, .correlation_id = correlation_id, .body = text});
+        struct message m = {.is_yes = true,
+                            .is_chunk = true,
+                            .correlation_id = correlation_id,
+                            .body = text};
+        (void)send_to(c, node, m);
     }
 }
 
@@ -180,8 +188,11 @@ static enum status on_received(struct channel *channel, uint32_t node, struct by
     }
     if (question == 0) {
         take_answer(c, node, reply.correlation_id, is_yes, d.rest);
-    } else if (question != CATALOG_CHUNK ||
-               !catalog_read_chunk(c, node, reply.correlation_id, d.rest)) {
+    } else if (!catalog_serve_chunks(c,
+                                     node,
+                                     (enum catalog_question)question,
+                                     reply.correlation_id,
+                                     d.rest)) {
         reply.is_yes = answer(c, (enum catalog_question)question, d.rest, &reply.body);
         reply.is_text = question == CATALOG_FIND && reply.is_yes;
         (void)send_to(c, node, reply);
@@ -205,7 +216,19 @@ bool catalog_tell(struct catalog *c,
                   enum catalog_question question,
                   struct bytes about)
 {
-    return send_to(c, node, (struct message){.question = (uint8_t)question, .body = about});
+    return catalog_ask(c, node, question, 0, about);
+}
+
+bool catalog_ask(struct catalog *c,
+                 uint32_t node,
+                 enum catalog_question question,
+                 uint64_t correlation_id,
+                 struct bytes about)
+{
+    struct message m = {.question = (uint8_t)question,
+                        .correlation_id = correlation_id,
+                        .body = about};
+    return send_to(c, node, m);
 }
 
 bool routine_ask_nodes(struct catalog_routine *routine,
@@ -246,8 +269,9 @@ bool routine_ask_chunk(struct catalog_routine *routine,
     struct message m = {.question = CATALOG_CHUNK,
                         .correlation_id = routine->correlation_id,
                         .body = request};
-    routine->awaited =
-        node == 0 ? catalog_read_chunk(c, 0, m.correlation_id, request) : send_to(c, node, m);
+    routine->awaited = node == 0
+                           ? catalog_serve_chunks(c, 0, CATALOG_CHUNK, m.correlation_id, request)
+                           : send_to(c, node, m);
     bool goes_on = true;
     for (uint64_t ms = 0; goes_on && routine->awaited > 0 && ms < wait_ms; ms += ANSWER_MS) {
         goes_on = routine_sleep(routine, ANSWER_MS);

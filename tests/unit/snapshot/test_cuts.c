@@ -263,6 +263,64 @@ TEST(reads_are_bounded_keep_the_rate_and_outlive_their_backup)
     end();
 }
 
+static uint64_t link_window_bytes(const struct cut_asker *asker)
+{
+    return *(const uint64_t *)asker->owner;
+}
+
+static void on_section(const struct cut_asker *asker, struct bytes reply)
+{
+    CHECK_EQ(asker->correlation_id, 100 + w.answers++);
+    buf_append_bytes(&w.text, reply);
+}
+
+static uint64_t bytes_after_a_while(void)
+{
+    for (unsigned i = 0; i < 200; i++) {
+        turn(1);
+    }
+    return w.text.size;
+}
+
+static void ask_for_section(const struct cut_asker *asker)
+{
+    static char pages[1000];
+    memset(pages, 'x', sizeof pages - 1);
+    put_pages("c", pages);
+    freeze(first);
+    buf_clear(&w.key, MIB);
+    cut_request_append(&w.key, &(struct cut_request){first, .bytes = 20});
+    CHECK(cuts_read(w.cuts, buf_bytes(&w.key), asker));
+}
+
+TEST(a_section_is_sent_within_a_window_until_it_is_cancelled)
+{
+    uint64_t window = 230;
+    begin();
+    ask_for_section(&(struct cut_asker){on_section, link_window_bytes, &window, 100, 2});
+    CHECK_EQ(bytes_after_a_while() / 100, 5u);
+    window += 250;
+    CHECK_EQ(bytes_after_a_while() / 100, 10u);
+    cuts_acknowledge(w.cuts, 2, 100, 300);
+    cuts_acknowledge(w.cuts, 3, 100, 900);
+    cuts_acknowledge(w.cuts, 2, 100, MIB);
+    CHECK_EQ(bytes_after_a_while() / 100, 13u);
+    cuts_acknowledge(w.cuts, 2, 100, CUTS_CANCEL);
+    CHECK_EQ(bytes_after_a_while() / 100, 13u);
+    end();
+}
+
+TEST(sections_that_nobody_takes_give_way)
+{
+    uint64_t window = 0;
+    begin();
+    for (uint32_t i = 0; i < 2 * CUTS_READS_MAX; i++) {
+        ask_for_section(&(struct cut_asker){on_answer, link_window_bytes, &window, 100, i});
+        (void)bytes_after_a_while();
+    }
+    end();
+}
+
 TEST(the_write_buffer_shrinks_before_the_cut)
 {
     begin();
