@@ -25,9 +25,13 @@
 
 /* Four of these fit into one request batch of the router, and each into one entry. */
 #define BATCH_BYTES (240u * KIB)
-/* A record of more than so many batches is sent in pieces of that size. */
+/* A record of more than so many batches, or than half of what may be in flight, goes in pieces. */
 #define PIECE_BATCHES 16u
-#define WINDOW_BYTES (4u * MIB)
+/* The bytes in flight follow the links within these bounds. The second fills 1 Gbit/s at 130 ms. */
+#define FLIGHT_BATCHES_MIN 2u
+#define FLIGHT_BATCHES_MAX 68u
+#define FLIGHT_BYTES_MAX (FLIGHT_BATCHES_MAX * BATCH_BYTES)
+#define TRIMMED_BYTES_MIN (4u * MIB)
 
 _Static_assert(BATCH_BYTES *PIECE_BATCHES <= LOAD_FILL_BYTES_MAX, "a group takes a piece");
 
@@ -83,7 +87,7 @@ static uint64_t first_needed(const struct feed *f)
 static void trim_window(struct feed *f)
 {
     struct bytes kept = window_from(f, first_needed(f));
-    if (f->window.size - kept.size > kept.size + WINDOW_BYTES) {
+    if (f->window.size - kept.size > kept.size / 2 + TRIMMED_BYTES_MIN) {
         memmove(f->window.data, kept.data, kept.size);
         f->window.size = kept.size;
         f->window_offset = first_needed(f);
@@ -223,7 +227,7 @@ static enum status send_fill(struct feed *f,
 static enum status launch(struct feed *f, const struct ahead *a)
 {
     uint32_t flight = (f->oldest + f->flight_count++) % FEED_FLIGHTS_MAX;
-    uint64_t piece_bytes = (uint64_t)f->batch_bytes * PIECE_BATCHES;
+    uint64_t piece_bytes = MIN((uint64_t)f->batch_bytes * PIECE_BATCHES, f->allowed.bytes / 2);
     uint64_t from = f->next.offset;
     struct loading_fill fill = {.after = f->positions[a->group]};
     enum status s = STATUS_OK;
@@ -237,7 +241,7 @@ static enum status launch(struct feed *f, const struct ahead *a)
         s = gather(f, a);
     }
     uint64_t size = fill.is_piece ? piece_bytes : f->next.offset - fill.first;
-    f->flights[flight].bytes = size;
+    f->flights[flight].sent = client_window_send(&f->allowed, size, f->link->now_ms(f->link));
     f->positions[a->group] = fill.first + size;
     return s == STATUS_OK ? send_fill(f, &fill, from, size) : s;
 }
@@ -248,18 +252,19 @@ static enum status land(struct feed *f)
     enum status s = client_receive(f->link, &reply);
     if (s == STATUS_OK) {
         blob_unref(f->flights[f->oldest].start.open);
-        f->sent_bytes += f->flights[f->oldest].bytes;
+        f->sent_bytes += f->flights[f->oldest].sent.bytes;
+        client_window_land(&f->allowed, &f->flights[f->oldest].sent, f->link->now_ms(f->link));
         f->oldest = (f->oldest + 1) % FEED_FLIGHTS_MAX;
         f->flight_count--;
     }
     return s;
 }
 
-/* The pieces of a record leave the cursor where it is. */
+/* Records that are passed between two flights take memory too. */
 static bool is_full(const struct feed *f)
 {
-    return f->flight_count == FEED_FLIGHTS_MAX || f->next.offset - first_needed(f) > WINDOW_BYTES ||
-           (f->flight_count > 1 && f->next.offset == first_needed(f));
+    return f->flight_count == FEED_FLIGHTS_MAX || f->allowed.unanswered >= f->allowed.bytes ||
+           f->next.offset - first_needed(f) > FLIGHT_BYTES_MAX;
 }
 
 enum status feed_run(struct feed *f)
@@ -267,6 +272,8 @@ enum status feed_run(struct feed *f)
     uint64_t total = backup_chain_summary(f->chain)->counts.bytes;
     enum status s = STATUS_OK;
     recall_flights(f);
+    f->allowed = client_window_of((uint64_t)FLIGHT_BATCHES_MIN * f->batch_bytes,
+                                  (uint64_t)FLIGHT_BATCHES_MAX * f->batch_bytes);
     while (s == STATUS_OK) {
         struct ahead a;
         trim_window(f);

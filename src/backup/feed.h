@@ -4,9 +4,10 @@
 
 #include "backup/chain.h"
 #include "client/link.h"
+#include "client/window.h"
 #include "format/loading.h"
 
-#define FEED_FLIGHTS_MAX 16u
+#define FEED_FLIGHTS_MAX 256u
 
 /* A cursor stands before a record. Offsets count from the first record of a key. */
 struct feed_cursor {
@@ -34,8 +35,9 @@ struct feed {
     struct backup_record catalog_record;
     struct {
         struct feed_cursor start;
-        uint64_t bytes;
+        struct client_flight sent;
     } flights[FEED_FLIGHTS_MAX];
+    struct client_window allowed;
     uint32_t oldest;
     uint32_t flight_count;
     /* A group is named by its first slot here. */

@@ -5,6 +5,7 @@ client_lib = static_library(
         'errors.c',
         'link.c',
         'retry.c',
+        'window.c',
     ),
     include_directories: root_inc,
     dependencies: client_needs,

@@ -245,7 +245,7 @@ unit_tests = {
     'doctor': ['diagnosis'],
     'rescue': ['choice', 'ledger', 'order', 'verdict'],
     'node': ['map_exchange', 'rebuild', 'zookeeper'],
-    'client': ['errors', 'retry'],
+    'client': ['errors', 'retry', 'window'],
     'backup': ['chain', 'reader'],
     'migrate': ['export', 'import', 'rdb_file'],
     'verbs': ['key_file', 'show'],
