@@ -34,6 +34,7 @@ struct traversal {
     uint64_t keys;  /* that are stored, or counted */
     uint64_t batches;
     uint64_t crc;
+    bool is_at_end;
     /* The rest is only for several files. */
     struct slot_use *uses;
     struct buf duplicates; /* a bit for each item */
@@ -183,8 +184,7 @@ static bool flush(void *owner)
         batch_clear(&t->batch);
         return target_is_good(t);
     }
-    t->checkpoint.batches = p->batches;
-    return target_commit(t);
+    return target_commit_soon(t, p->master.all == NULL, p->is_at_end);
 }
 
 static void store_item(struct traversal *p, const struct rdb_item *item)
@@ -211,7 +211,8 @@ static void store_item(struct traversal *p, const struct rdb_item *item)
 static bool store(struct traversal *p, const struct import_dump *dumps, size_t count)
 {
     p->label = "importing";
-    return walk(p, dumps, count, store_item) && flush(p);
+    p->is_at_end = walk(p, dumps, count, store_item);
+    return p->is_at_end && flush(p);
 }
 
 bool dumps_store(struct target *t, struct master master, struct bytes dump, uint64_t *out_database)

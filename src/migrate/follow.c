@@ -247,7 +247,8 @@ static bool watch_other_run(struct follower *f)
     if (t->checkpoint.sequence != sequence) {
         f->alive_ms = target_now_ms(t);
     }
-    return target_now_ms(t) - f->alive_ms < DEAD_MS || follow_take_over(f);
+    return target_now_ms(t) - f->alive_ms < DEAD_MS + target_patience_ms(t, 0) ||
+           follow_take_over(f);
 }
 
 bool follow_step(struct follower *f)

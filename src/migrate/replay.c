@@ -291,7 +291,8 @@ static size_t gather_commands(struct replay *r, struct bytes stream, size_t most
     struct batch *b = &r->target->batch;
     size_t count = 0;
     r->before_block = 0;
-    for (; count < most && !batch_is_full(b) && read_command(r, stream) && r->action < ACTION_FLUSH;
+    for (; count < most && b->weight < r->target->commit_weight && read_command(r, stream) &&
+           r->action < ACTION_FLUSH;
          count++) {
         if (r->action == ACTION_MULTI) {
             r->before_block = count;

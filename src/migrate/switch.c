@@ -316,7 +316,7 @@ static bool prepare(struct switching *s)
     struct target *t = s->target;
     while (target_is_good(t) && find_masters(s)) {
         s->masters = s->follower->masters;
-        if (!catch_up(s, NEAR_MS) || !has_no_sentinel(s)) {
+        if (!catch_up(s, target_patience_ms(t, NEAR_MS)) || !has_no_sentinel(s)) {
             note_wait(s);
             continue;
         }

@@ -30,6 +30,10 @@
 /* An import ends if one step keeps failing for this long. */
 #define PATIENCE_MS 120000u
 #define ALIVE_MS 1000u
+/* A transaction grows until it takes so many times as long as the look before it, or this long. */
+#define EXEC_LOOKS 8u
+#define EXEC_MS_MAX 2000u
+#define PATIENCE_LOOKS 12u
 #define SCAN_COUNT "1000"
 /* These are the flags of a checkpoint. One of 0.2.0 has only the first, and shorter positions. */
 #define IS_FINAL 1u
@@ -51,12 +55,20 @@ struct target *target_create(const struct import_options *options)
     t->retry.connect = reconnect;
     t->retry.owner = t;
     batch_init(&t->batch);
+    t->commit_weight = BATCH_WEIGHT;
     omap_init(&t->uncertain);
     buf_init(&t->uncertain_name, SIZE_MAX);
     buf_init(&t->stored, SIZE_MAX);
     buf_init(&t->next, SIZE_MAX);
     buf_init(&t->args, SIZE_MAX);
     return t;
+}
+
+static void drop_deferred(struct target *t)
+{
+    while (t->deferred_count > 0) {
+        batch_deinit(&t->deferred[--t->deferred_count]);
+    }
 }
 
 enum status target_destroy(struct target *t)
@@ -71,6 +83,7 @@ enum status target_destroy(struct target *t)
                         t->error.text);
     }
     batch_deinit(&t->batch);
+    drop_deferred(t);
     omap_deinit(&t->uncertain);
     buf_deinit(&t->uncertain_name);
     buf_deinit(&t->stored);
@@ -454,11 +467,41 @@ bool target_look(struct target *t)
 {
     struct bytes reply;
     ensure(!t->is_owner);
-    return target_ask(t, 0, WORDS("GET", TARGET_CHECKPOINT_KEY), &reply) &&
-           settle(t, adopt(t, value_of(reply).text));
+    uint64_t began_ms = target_now_ms(t);
+    bool is_read = target_ask(t, 0, WORDS("GET", TARGET_CHECKPOINT_KEY), &reply);
+    t->look_ms = target_now_ms(t) - began_ms;
+    return is_read && settle(t, adopt(t, value_of(reply).text));
 }
 
-static enum status execute(struct target *t, struct decoder commands)
+uint64_t target_patience_ms(const struct target *t, uint64_t floor_ms)
+{
+    return MAX(floor_ms, PATIENCE_LOOKS * MIN(t->look_ms, EXEC_MS_MAX));
+}
+
+struct transaction {
+    const struct batch *batches;
+    unsigned count;
+};
+
+static uint64_t weight_of(struct transaction txn)
+{
+    uint64_t weight = 0;
+    for (unsigned i = 0; i < txn.count; i++) {
+        weight += txn.batches[i].weight;
+    }
+    return weight;
+}
+
+/* Round trips then take a small part of the time, and a slow link still meets no timeout. */
+static void adapt_weight(struct target *t, uint64_t weight, uint64_t took_ms)
+{
+    if (weight >= t->commit_weight) {
+        weight = weight * MIN(EXEC_LOOKS * t->look_ms, EXEC_MS_MAX) / MAX(took_ms, 1u);
+        t->commit_weight = MIN(MAX(weight, BATCH_WEIGHT), TARGET_BATCHES_MAX * BATCH_WEIGHT);
+    }
+}
+
+static enum status execute(struct target *t, struct transaction txn)
 {
     const struct bytes set[] = {bytes_of_text("SET"),
                                 bytes_of_text(TARGET_CHECKPOINT_KEY),
@@ -467,18 +510,18 @@ static enum status execute(struct target *t, struct decoder commands)
                                 bytes_of_text("1")};
     struct bytes reply = {0};
     size_t sent = 0;
-    /* Behind a refused MULTI, the commands would run one by one. */
-    enum status s = say(t, WORDS("MULTI", "STRICT"));
-    if (s != STATUS_OK) {
-        return s;
+    uint64_t began_ms = target_now_ms(t);
+    for (unsigned i = 0; i < txn.count; i++, sent++) {
+        struct decoder commands = batch_read(&txn.batches[i]);
+        for (size_t count; (count = batch_next(&commands, &t->args)) > 0; sent++) {
+            send_args(t, (const void *)t->args.data, count);
+        }
+        send_words(t, WORDS("SELECT", "0"));
     }
-    for (size_t count; (count = batch_next(&commands, &t->args)) > 0; sent++) {
-        send_args(t, (const void *)t->args.data, count);
-    }
-    send_words(t, WORDS("SELECT", "0"));
     send_args(t, set, COUNT_OF(set));
     send_words(t, WORDS("EXEC"));
-    s = receive(t, sent + 3, &reply);
+    enum status s = receive(t, sent + 2, &reply);
+    adapt_weight(t, weight_of(txn), s == STATUS_OK ? target_now_ms(t) - began_ms : UINT64_MAX);
     if (s == STATUS_OK && value_of(reply).count <= 0) {
         return error_set(&t->link->error, STATUS_IO, "the import's checkpoint keeps changing");
     }
@@ -487,12 +530,15 @@ static enum status execute(struct target *t, struct decoder commands)
 
 static enum status attempt_commit(struct target *t, void *context)
 {
-    const struct decoder *commands = context;
+    const struct transaction *txn = context;
+    uint64_t began_ms = target_now_ms(t);
     struct bytes reply = {0};
     send_words(t, WORDS("SELECT", "0"));
     send_words(t, WORDS("WATCH", TARGET_CHECKPOINT_KEY));
     send_words(t, WORDS("GET", TARGET_CHECKPOINT_KEY));
+    send_words(t, WORDS("MULTI", "STRICT"));
     enum status s = receive(t, 3, &reply);
+    t->look_ms = target_now_ms(t) - began_ms;
     if (s != STATUS_OK) {
         return s;
     }
@@ -503,20 +549,23 @@ static enum status attempt_commit(struct target *t, void *context)
         memset(t->checkpoint.is_receiving, 0, sizeof t->checkpoint.is_receiving);
         encode_next(t);
     } else if (bytes_equal(found, buf_bytes(&t->next))) {
-        return say(t, WORDS("UNWATCH")); /* Only the reply to an earlier attempt was lost. */
+        send_words(t, WORDS("DISCARD"));
+        return receive(t, 2, &reply); /* Only the reply to an earlier attempt was lost. */
     } else if (!bytes_equal(found, buf_bytes(&t->stored))) {
         return yield(t);
     }
-    return s == STATUS_OK ? execute(t, *commands) : s;
+    /* Behind a refused MULTI, the commands would run one by one. */
+    s = s == STATUS_OK ? receive(t, 1, &reply) : s;
+    return s == STATUS_OK ? execute(t, *txn) : s;
 }
 
-static enum status commit(struct target *t, struct decoder commands)
+static enum status commit(struct target *t, struct transaction txn)
 {
     encode_next(t);
-    enum status s = persist(t, attempt_commit, &commands);
+    enum status s = persist(t, attempt_commit, &txn);
     /* A second attempt tells a failing command from a load that has just been ended. */
-    if (s == STATUS_MALFORMED && commands.rest.size == 0) {
-        s = persist(t, attempt_commit, &commands);
+    if (s == STATUS_MALFORMED && (txn.count == 0 || batch_read(txn.batches).rest.size == 0)) {
+        s = persist(t, attempt_commit, &txn);
     }
     if (s == STATUS_OK) {
         buf_move(&t->stored, &t->next);
@@ -527,14 +576,14 @@ static enum status commit(struct target *t, struct decoder commands)
 
 bool target_take_over(struct target *t)
 {
-    t->is_owner = settle(t, commit(t, (struct decoder){0}));
+    t->is_owner = settle(t, commit(t, (struct transaction){0}));
     return t->is_owner;
 }
 
 bool target_try_commit(struct target *t)
 {
     ensure(t->is_owner || !target_is_good(t));
-    enum status s = commit(t, batch_read(&t->batch));
+    enum status s = commit(t, (struct transaction){&t->batch, 1});
     batch_clear(&t->batch);
     return s != STATUS_MALFORMED && settle(t, s);
 }
@@ -544,10 +593,47 @@ bool target_commit(struct target *t)
     return target_try_commit(t) || settle(t, STATUS_INVALID);
 }
 
+static enum status commit_counted(struct target *t, struct transaction txn, bool is_counted)
+{
+    uint64_t before = t->checkpoint.batches;
+    t->checkpoint.batches += is_counted ? txn.count : 0;
+    enum status s = commit(t, txn);
+    if (s != STATUS_OK) {
+        t->checkpoint.batches = before;
+    }
+    return s;
+}
+
+/* Batches that together exceed a limit of transactions are stored one by one. */
+static bool commit_deferred(struct target *t, bool is_counted)
+{
+    enum status s =
+        commit_counted(t, (struct transaction){t->deferred, t->deferred_count}, is_counted);
+    if (s == STATUS_MALFORMED && t->deferred_count > 1) {
+        s = STATUS_OK;
+        for (unsigned i = 0; i < t->deferred_count && s == STATUS_OK; i++) {
+            s = commit_counted(t, (struct transaction){&t->deferred[i], 1}, is_counted);
+        }
+    }
+    drop_deferred(t);
+    return settle(t, s == STATUS_MALFORMED ? STATUS_INVALID : s);
+}
+
+bool target_commit_soon(struct target *t, bool is_counted, bool is_last)
+{
+    ensure(t->is_owner || !target_is_good(t));
+    t->deferred[t->deferred_count++] = t->batch;
+    batch_init(&t->batch);
+    bool is_due =
+        is_last || t->deferred_count == TARGET_BATCHES_MAX ||
+        weight_of((struct transaction){t->deferred, t->deferred_count}) >= t->commit_weight;
+    return is_due ? commit_deferred(t, is_counted) : target_is_good(t);
+}
+
 void target_keep_alive(struct target *t)
 {
     if (t->is_owner && target_now_ms(t) - t->committed_ms >= ALIVE_MS) {
-        (void)settle(t, commit(t, (struct decoder){0}));
+        (void)settle(t, commit(t, (struct transaction){0}));
     }
 }
 

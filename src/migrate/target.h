@@ -16,6 +16,8 @@
 /* And this one has the keys whose value must still be fetched (uncertain.h). */
 #define TARGET_UNCERTAIN_KEY "dougong:import:uncertain"
 #define IMPORT_MASTERS_MAX 1024u
+/* A transaction has the weight of at most so many batches. */
+#define TARGET_BATCHES_MAX 16u
 
 struct checkpoint {
     uint64_t run;
@@ -42,12 +44,17 @@ struct target {
     struct batch batch;
     struct omap uncertain; /* These two belong to uncertain.c. */
     struct buf uncertain_name;
-    bool is_owner; /* This run has taken the import over. */
+    /* One transaction is under way at a time, so it is this weight that follows the distance. */
+    uint64_t commit_weight;
+    uint64_t look_ms; /* how long the checkpoint last took to read */
+    bool is_owner;    /* This run has taken the import over. */
     /* private */
     struct client_retry retry;
     bool is_loading; /* Each new connection has to join the load. */
     const char *id;
     uint64_t committed_ms;
+    struct batch deferred[TARGET_BATCHES_MAX];
+    unsigned deferred_count;
     struct buf stored; /* the checkpoint that the cluster has */
     struct buf next;
     struct buf args;
@@ -96,6 +103,13 @@ bool target_open(struct target *t);
 bool target_commit(struct target *t);
 /* The same, but the target stays good if a command has failed. The link's error then says why. */
 bool target_try_commit(struct target *t);
+/*
+ * Clears the batch, and stores it now or with the next ones. If is_counted, each stored batch
+ * raises checkpoint.batches. Up to the call with is_last, only target_keep_alive may commit.
+ */
+bool target_commit_soon(struct target *t, bool is_counted, bool is_last);
+/* Returns how long a few commits may take at this distance, but at least floor_ms. */
+uint64_t target_patience_ms(const struct target *t, uint64_t floor_ms);
 /* Commits the checkpoint alone now and then, which shows other runs that this one lives. */
 void target_keep_alive(struct target *t);
 

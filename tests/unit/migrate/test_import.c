@@ -48,13 +48,18 @@ static struct world {
     const char *during_fetch; /* which the source writes behind the first DUMP */
 } w;
 
+static struct {
+    uint64_t round_trip_ms;
+    uint64_t writes_max; /* of one transaction; 0 for any number */
+} far;
+
 /* ---- the cluster ----------------------------------------------------------------------------- */
 
 static const char *execute(void)
 {
     bool is_faulty = ++w.transactions == w.fault_at;
     w.queued.version++;
-    if (w.is_doomed) {
+    if (w.is_doomed || (far.writes_max > 0 && w.queued.writes > w.state.writes + far.writes_max)) {
         return "-EXECABORT because of: ERR too long\r\n";
     }
     if (w.watched != UINT64_MAX && w.watched != w.state.version) {
@@ -81,6 +86,7 @@ static const char *answer(const struct bytes *args, size_t count)
         return "-LOADING closed\r\n";
     } else if (bytes_equal_text(args[0], "WATCH")) {
         w.watched = w.state.version;
+        w.now_ms += far.round_trip_ms;
     } else if (bytes_equal_text(args[0], "GET")) {
         resp_write_bulk(&w.replies, bytes_of(w.state.checkpoint, w.state.size));
         return "";
@@ -324,7 +330,7 @@ static void check_each_fault(struct bytes dump, uint64_t writes)
             CHECK_EQ(w.state.writes, writes);
             CHECK(w.is_open && w.is_paused == (dump.size == 0));
         } while (at < w.transactions);
-        CHECK(at > 3);
+        CHECK(at > (far.round_trip_ms > 0 ? 2 : 3));
     }
     end();
 }
@@ -334,20 +340,36 @@ TEST(each_command_of_a_stream_runs_once)
     check_each_fault((struct bytes){0}, 6);
 }
 
-TEST(each_piece_of_a_file_is_stored_once)
+static void check_file(unsigned elements)
 {
     static const uint8_t element[ELEMENT_BYTES];
     struct buf dump;
     buf_init(&dump, SIZE_MAX);
     buf_append_text(&dump, "REDIS0004\1\1k");
-    rdb_append_length(&dump, ELEMENTS);
-    for (unsigned i = 0; i < ELEMENTS; i++) {
+    rdb_append_length(&dump, elements);
+    for (unsigned i = 0; i < elements; i++) {
         rdb_append_length(&dump, sizeof element);
         buf_append(&dump, element, sizeof element);
     }
     buf_append_text(&dump, "\xff");
-    check_each_fault(buf_bytes(&dump), ELEMENTS);
+    check_each_fault(buf_bytes(&dump), elements);
     buf_deinit(&dump);
+}
+
+TEST(each_piece_of_a_file_is_stored_once)
+{
+    check_file(ELEMENTS);
+}
+
+TEST(a_far_cluster_gets_batches_together_as_far_as_they_fit)
+{
+    far.round_trip_ms = 70;
+    check_file(2 * ELEMENTS);
+    CHECK(w.transactions <= 4);
+    far.writes_max = ELEMENTS;
+    check_file(2 * ELEMENTS);
+    CHECK(w.transactions > 6);
+    memset(&far, 0, sizeof far);
 }
 
 TEST(a_run_that_is_taken_over_ends)
