@@ -24,7 +24,7 @@ static void check_requests(struct bytes message)
     buf_init(&again, message.size + 1);
     forward_requests_start(&again, reader.start_number);
     while (forward_next_batch(&reader, &batch)) {
-        ensure(batch.count > 0);
+        ensure(batch.count > 0 || batch.is_stale);
         forward_batch_append(&again, &batch);
         for (uint32_t i = 0; i < batch.count; i++) {
             forward_command_append(&again, forward_next_command(&reader));

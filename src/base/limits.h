@@ -129,6 +129,8 @@
 #define LIMIT_SILENCE_S 300u
 /* Limits DEBUG SLEEP. A longer sleep ends after this time. */
 #define LIMIT_SLEEP_MS (10u * 60u * 1000u)
+/* Limits the bound that CLIENT STALENESS accepts. */
+#define LIMIT_STALENESS_MS (60u * 60u * 1000u)
 /* Limits CLIENT PAUSE. A longer pause ends after this time. */
 #define LIMIT_PAUSE_MS (24u * 60u * 60u * 1000u)
 

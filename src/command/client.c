@@ -103,6 +103,9 @@ void client_describe(const struct client *c, struct buf *out)
     buf_append_bytes(out, client_user_name(c));
     buf_printf(out, " redir=%" PRId64, client_redirect(c));
     buf_printf(out, " resp=%u", (unsigned)c->resp);
+    if (c->staleness_ms != 0) {
+        buf_printf(out, " staleness=%u", c->staleness_ms);
+    }
     /* A client that knows nothing of SETINFO keeps the line of Redis 7.0. */
     if (c->library_name.size > 0 || c->library_version.size > 0) {
         buf_append_text(out, " lib-name=");

@@ -89,6 +89,7 @@ struct client {
     size_t names_done;
     enum client_wish wish;
     enum client_order order;
+    uint32_t staleness_ms; /* CLIENT STALENESS; 0 if reads are strict */
 
     /*
      * The remaining fields are for CLIENT LIST. The server updates them before a handler sees them.

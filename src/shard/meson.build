@@ -29,6 +29,7 @@ shard_lib = static_library(
         'reads/available.c',
         'reads/copy.c',
         'reads/follow.c',
+        'reads/fresh.c',
         'reads/place.c',
         'reads/readers.c',
         'reads/reads.c',

@@ -50,6 +50,7 @@ static const struct part parts[] = {
      .is_idle = shard_reads_are_idle, .destroy = shard_reads_deinit, .check = shard_reads_check},
     {PRIVATE(follow), .init = shard_follow_init, .refuse = shard_follow_refuse,
      .check = shard_follow_check},
+    {PRIVATE(freshness), .refuse = shard_fresh_forget, .check = shard_fresh_check},
     {PRIVATE(available), .is_idle = shard_available_is_idle, .destroy = shard_available_deinit,
      .check = shard_available_check},
     {.refuse = script_queue_refuse}, /* Scripts let go of their keys before the lock queue looks. */

@@ -44,6 +44,18 @@ enum shard_space {
     SHARD_SPACE_NONE,    /* no writes at all */
 };
 
+/* A stale read needs what was acknowledged before these times of env_now_us, which are above 0. */
+struct shard_since {
+    uint64_t fresh_us;    /* all writes, of which transactions may still be prepared */
+    uint64_t resolved_us; /* the outcomes of those, if it is to pass locks */
+};
+
+/* Says which of the two a replica has. It must be the same for all reads of an order token. */
+struct shard_freshness {
+    bool is_fresh;    /* The read needs no read index, and is refused as with may_follow. */
+    bool is_resolved; /* It may pass locks (STALE-4). */
+};
+
 /* Reads produce at most this many bytes of replies in a turn, plus one more reply. */
 #define SHARD_TURN_REPLY_BYTES (4u * MIB)
 
@@ -103,6 +115,7 @@ struct shard_request {
     bool may_follow;
     /* The reply may be discarded, so a read that is large or has to pause ends as SHARD_FULL. */
     bool is_speculative;
+    struct shard_freshness freshness;
     /*
      * The shard sets this for a read: its keys have not changed since the operation counter had
      * this value (READ-8). It may be VERSION_UNKNOWN.
@@ -224,6 +237,12 @@ void shard_submit(struct shard *s, struct shard_request *r);
  * submitting a read with may_follow.
  */
 bool shard_can_follow(const struct shard *s);
+/* Begins to prove that this replica has all writes that have been acknowledged by now. */
+void shard_refresh(struct shard *s);
+/* Returns the latest time of env_now_us for which that has been proven, or 0. */
+uint64_t shard_fresh_us(struct shard *s);
+/* Judges the replica, and refreshes it if it is not fresh enough. */
+struct shard_freshness shard_freshness(struct shard *s, struct shard_since since);
 /* Returns true for the reads by which a coordinator gets values and versions without a lock. */
 static inline bool shard_reads_for_txn(const struct command *command)
 {

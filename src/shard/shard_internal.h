@@ -44,6 +44,7 @@ struct shard {
     struct shard_changes *changes;
     struct reads *reads;
     struct follow *follow;
+    struct freshness *freshness;
     struct readers *readers;
     struct available_fetch *available;
     struct lock_queue *lock_queue;
@@ -239,6 +240,19 @@ static inline void shard_count_load(struct shard *s,
  * shares an entry. It may overwrite s->args with the write's arguments.
  */
 uint64_t shard_rows_bytes(struct shard *s, const struct command *command, struct bytes write);
+
+/* ---- txn/prepared.c -------------------------------------------------------------------------- */
+/* Returns the local number of the last yes vote that was applied. */
+uint64_t shard_txn_last_vote(const struct shard *s);
+/*
+ * Returns the number of the oldest yes vote without an outcome: 0 if that vote was restored from
+ * rows, UINT64_MAX if there is none.
+ */
+uint64_t shard_txn_oldest_vote(const struct shard *s);
+/* Returns false if the prepared transaction is known to wait in no lock queue of another group. */
+bool shard_txn_may_wait(const struct shard *s, const struct txn_id *id);
+/* Returns true if a head is committed, and some of its pieces are not yet. */
+bool shard_txn_is_between_pieces(const struct shard *s);
 
 /* ---- txn/votes.c ----------------------------------------------------------------------------- */
 /* Returns true if a prepared transaction has locked the key. It then does not expire. */

@@ -25,6 +25,7 @@ static enum command_result client_order_run(struct command_call *call);
 static enum command_result client_pause_run(struct command_call *call);
 static enum command_result client_reply_run(struct command_call *call);
 static enum command_result client_setname_run(struct command_call *call);
+static enum command_result client_staleness_run(struct command_call *call);
 static enum command_result client_unblock_run(struct command_call *call);
 static enum command_result client_unpause_run(struct command_call *call);
 static enum command_result monitor_run(struct command_call *call);
@@ -92,6 +93,8 @@ static const char *const help_lines[] = {
     "    Will not touch LRU/LFU stats when this mode is on.",
     "ORDER [KEY|STRICT]",
     "    Keep the order of pipelined commands for each key, or for all. Or report which.",
+    "STALENESS [<milliseconds>]",
+    "    Let reads be that old, so that the nearest replica answers; 0 ends it. Or report it.",
     NULL,
 };
 
@@ -235,6 +238,16 @@ static const struct command client_subcommands[] = {
         .since = "2.6.9",
         .complexity = "O(1)",
         .summary = "Set the current connection name",
+    },
+    {
+        .name = "staleness",
+        CLIENT_COMMAND(COMMAND_NO_MULTI),
+        .handler = client_staleness_run,
+        .arity = -2,
+        .syntax = "[milliseconds:int]",
+        .since = "7.0.0",
+        .complexity = "O(1)",
+        .summary = "Choose or report how old the connection's reads may be",
     },
     {
         .name = "tracking",
@@ -409,6 +422,25 @@ static enum command_result client_order_run(struct command_call *call)
         return command_fail(call, ERROR_SYNTAX);
     }
     call->client->order = is_key ? CLIENT_ORDER_KEY : CLIENT_ORDER_STRICT;
+    return command_ok(call);
+}
+
+static enum command_result client_staleness_run(struct command_call *call)
+{
+    int64_t ms = 0;
+    if (call->arg_count == 2) {
+        return command_integer(call, call->client->staleness_ms);
+    }
+    if (call->arg_count > 3) {
+        return command_fail(call, ERROR_SYNTAX);
+    }
+    if (!bytes_to_i64(call->args[2], &ms) || ms < 0 || ms > (int64_t)LIMIT_STALENESS_MS) {
+        return command_failf(call,
+                             "ERR the staleness must be a whole number of milliseconds up to %u, "
+                             "or 0 for strict reads",
+                             LIMIT_STALENESS_MS);
+    }
+    call->client->staleness_ms = (uint32_t)ms;
     return command_ok(call);
 }
 

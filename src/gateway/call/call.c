@@ -55,6 +55,11 @@ void call_start(struct call *c, struct router *router, const struct call_request
         .has_baseline = request->has_baseline,
         .done = on_routed,
     };
+    c->pipeline.staleness.moment_us = 0;
+    if (request->staleness != NULL) {
+        c->pipeline.staleness = *request->staleness;
+        c->route.staleness_ms = LIMIT_STALENESS_MS; /* Only the floor counts. */
+    }
     router_submit_to_group(router, request->group, &c->route);
     c->route.args = NULL;
     c->route.memory = NULL;

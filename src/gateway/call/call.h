@@ -23,6 +23,8 @@ struct call_request {
     struct buf *memory;               /* see router_request.memory */
     uint32_t groups_seen;             /* see router_request.groups_seen */
     bool has_baseline;                /* see router_request.has_baseline */
+    /* If not NULL, a read in the own pipeline may be as stale as this allows. */
+    const struct router_staleness *staleness;
 };
 
 /* A call must not move. While it is busy, it may be freed only if the router never runs again. */
@@ -61,6 +63,12 @@ static inline bool call_is_undelivered(const struct call *c)
 static inline bool call_has_place(const struct call *c)
 {
     return c->route.pipeline != &c->pipeline;
+}
+
+/* Returns the floor of a stale read, which has risen if the nearest replica has not answered it. */
+static inline uint64_t call_floor_us(const struct call *c)
+{
+    return c->pipeline.staleness.floor_us;
 }
 
 static inline bool call_is_write(const struct call *c)

@@ -331,6 +331,7 @@ static void submit_here(struct router *r, struct router_batch *b, struct list *l
             .order_token = b->order_token,
             .is_continuation = is_continuation,
             .may_follow = b->is_following,
+            .freshness = b->stale.freshness,
             .is_speculative = t->is_speculative,
         };
         shard_submit(shard, &t->shard);
@@ -376,7 +377,7 @@ static void leave_places(struct router_batch *b)
 }
 
 /* The other internal reads concern what only a leader has, such as the deadlines of leases. */
-static bool reads_replicated_state(const struct router_subrequest *t)
+bool router_reads_replicated_state(const struct router_subrequest *t)
 {
     const struct command *command = t->request->command;
     return router_reads_keys(t) ||
@@ -390,11 +391,12 @@ static bool can_follow(const struct router_batch *b)
 {
     const struct shard *shard = b->route->where->shard;
     if (b->is_for_leader || !router_hears_of_leaders(b->route) ||
-        !reads_replicated_state(subrequest_of(b->subrequests.next)) || !shard_can_follow(shard)) {
+        !router_reads_replicated_state(subrequest_of(b->subrequests.next)) ||
+        !shard_can_follow(shard)) {
         return false;
     }
     list_each(link, &b->subrequests) {
-        if (!reads_replicated_state(subrequest_of(link))) {
+        if (!router_reads_replicated_state(subrequest_of(link))) {
             return false;
         }
     }
@@ -421,6 +423,11 @@ void router_batch_dispatch(struct router *r, struct router_batch *b)
     }
     if (router_is_outdated(subrequest_of(b->subrequests.next)) && router_reroute_batch(r, b)) {
         batch_release(r, b);
+        return;
+    }
+    if (subrequest_of(b->subrequests.next)->request->staleness_ms != 0 &&
+        router_aim_at_nearest(r, b)) {
+        router_batch_send(r, b, b->subrequests.next);
         return;
     }
     if (route->retry_us != 0 && env_now_us(r->env) < route->retry_us) {

@@ -27,7 +27,9 @@ void router_applied_early(struct router *r, uint32_t group)
             r->stats->requests_answered_early++;
             buf_append_bytes(&t->reply, reply);
             router_note_answer(b, r->options.node);
+            b->is_answered_early = true;
             router_subrequest_answered(t);
+            b->is_answered_early = false;
             router_batch_settle(r, b);
         }
     }

@@ -80,6 +80,8 @@ static struct forward_batch header_for(struct router *r, struct router_batch *b,
         .is_speculative = wants_versions && b->is_speculative,
         .is_part = b->continued_by != NULL,
         .first_item = first_item,
+        .is_stale = b->stale.stage == STALE_AT_NEAREST,
+        .ages = b->stale.ages,
     };
 }
 

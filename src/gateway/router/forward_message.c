@@ -8,6 +8,7 @@
 #define WANTS_VERSIONS (1u << 31)
 #define IS_SPECULATIVE (1u << 30)
 #define IS_PART (1u << 29)
+#define IS_STALE (1u << 28)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
@@ -27,15 +28,20 @@ void forward_requests_start(struct buf *out, uint32_t start_number)
 
 void forward_batch_append(struct buf *out, const struct forward_batch *batch)
 {
-    ensure(batch->count > 0);
+    ensure(batch->count > 0 || batch->is_stale);
     struct encoder e = encoder_append(out, FORWARD_BATCH_BYTES);
     uint32_t flags =
         (batch->wants_versions ? WANTS_VERSIONS : 0) | (batch->is_speculative ? IS_SPECULATIVE : 0);
+    flags |= batch->is_stale ? IS_STALE : 0;
     encode_u32(&e, batch->group | flags | (batch->is_part ? IS_PART : 0));
     encode_u32(&e, batch->count);
     encode_u64(&e, batch->correlation_id);
     if (batch->is_part) {
         buf_append_u32(out, batch->first_item);
+    }
+    if (batch->is_stale) {
+        buf_append_u32(out, batch->ages.fresh_ms);
+        buf_append_u32(out, batch->ages.resolved_ms);
     }
 }
 
@@ -98,7 +104,7 @@ enum status forward_requests_read(struct bytes message, struct forward_reader *o
     struct forward_reader check = *out;
     struct forward_batch batch;
     while (forward_next_batch(&check, &batch)) {
-        decoder_require(&check.body, batch.count > 0);
+        decoder_require(&check.body, batch.count > 0 || batch.is_stale);
         for (uint32_t i = 0; i < batch.count && !check.body.has_failed; i++) {
             decode_sized(&check.body);
         }
@@ -133,13 +139,18 @@ bool forward_next_batch(struct forward_reader *reader, struct forward_batch *out
         return false;
     }
     uint32_t word = decode_u32(&reader->body);
-    out_batch->group = word & ~(WANTS_VERSIONS | IS_SPECULATIVE | IS_PART);
+    out_batch->group = word & ~(WANTS_VERSIONS | IS_SPECULATIVE | IS_PART | IS_STALE);
     out_batch->is_part = (word & IS_PART) != 0;
     out_batch->wants_versions = (word & WANTS_VERSIONS) != 0;
     out_batch->is_speculative = (word & IS_SPECULATIVE) != 0;
     out_batch->count = decode_u32(&reader->body);
     out_batch->correlation_id = decode_u64(&reader->body);
     out_batch->first_item = out_batch->is_part ? decode_u32(&reader->body) : 0;
+    out_batch->is_stale = (word & IS_STALE) != 0;
+    if (out_batch->is_stale) {
+        out_batch->ages.fresh_ms = decode_u32(&reader->body);
+        out_batch->ages.resolved_ms = decode_u32(&reader->body);
+    }
     return true;
 }
 

@@ -26,9 +26,15 @@ enum forward_verdict {
     FORWARD_MOVED = 6,    /* the group has split; no copy has run, and none will */
 };
 
+/* These stand for the times of struct shard_since, counted back from the arrival of a batch. */
+struct forward_ages {
+    uint32_t fresh_ms;
+    uint32_t resolved_ms;
+};
+
 struct forward_batch {
     uint32_t group;
-    uint32_t count;          /* commands that follow, at least one */
+    uint32_t count;          /* commands that follow, at least one unless is_stale */
     uint64_t correlation_id; /* identifies the transmission; echoed in the replies */
     /* These two are for the reads of a span, and only for nodes of LEVEL_MANY_GROUPS. */
     bool wants_versions;
@@ -36,6 +42,12 @@ struct forward_batch {
     /* From LEVEL_LINKS, a transmission of writes may come in several parts (ROUTER-32). */
     bool is_part;
     uint32_t first_item; /* So many commands came in earlier parts. */
+    /*
+     * From LEVEL_LINKS on, any replica may answer these reads. Without commands, this is the wish
+     * that the node keeps its replicas so fresh.
+     */
+    bool is_stale;
+    struct forward_ages ages;
 };
 
 struct forward_reply {

@@ -160,6 +160,19 @@ enum batch_state {
     BATCH_STATE_FAILED, /* in router.failed until the rest of the reply message is read */
 };
 
+/* A request batch gets one transmission to the nearest replica. All further ones are strict. */
+enum stale_stage {
+    STALE_UNTRIED,
+    STALE_AT_NEAREST,
+    STALE_GIVEN_UP,
+};
+
+struct batch_stale {
+    enum stale_stage stage;
+    struct shard_freshness freshness; /* of the replica here, in the first transmission */
+    struct forward_ages ages;         /* for that of another node */
+};
+
 /* A request batch is the commands of a run that travel to one group, with their current
  * transmission. */
 struct router_batch {
@@ -170,15 +183,17 @@ struct router_batch {
     struct list subrequests; /* not answered, in order. Invariant: not empty. */
     struct list *cursor; /* the subrequest last answered in this transmission, or the list head */
     enum batch_state state;
-    bool has_failed;       /* a subrequest of this transmission was refused or lost */
-    bool is_full;          /* the first failure was SHARD_FULL: the turn's reply budget */
-    bool is_out_of_space;  /* a write got NO_SPACE, so no later subrequest is submitted */
-    bool is_spent;         /* that write was refused even though it frees space */
-    bool is_turned_away;   /* the leader refused this batch but may accept others */
-    bool is_moved;         /* A subrequest got MOVED, so no later one can execute. */
-    bool is_submitting;    /* inside the loop over shard_submit */
-    bool is_following;     /* the reads run on the local follower (READ-7) */
-    bool is_for_leader;    /* the local follower refused a read, so the leader must answer */
+    bool has_failed;        /* a subrequest of this transmission was refused or lost */
+    bool is_full;           /* the first failure was SHARD_FULL: the turn's reply budget */
+    bool is_out_of_space;   /* a write got NO_SPACE, so no later subrequest is submitted */
+    bool is_spent;          /* that write was refused even though it frees space */
+    bool is_turned_away;    /* the leader refused this batch but may accept others */
+    bool is_moved;          /* A subrequest got MOVED, so no later one can execute. */
+    bool is_submitting;     /* inside the loop over shard_submit */
+    bool is_following;      /* the reads run on the local follower (READ-7) */
+    bool is_for_leader;     /* the local follower refused a read, so the leader must answer */
+    bool is_answered_early; /* The reply that is being delivered is from the local replica. */
+    struct batch_stale stale;
     bool is_spanning;      /* Its reads belong to a span. */
     bool is_speculative;   /* All of them are speculative. */
     uint64_t baseline;     /* the route's baseline when that span started */
@@ -205,6 +220,13 @@ struct route_window {
     uint64_t timed_us;
 };
 
+struct route_stale {
+    uint32_t nearest;       /* the node that gets the group's stale reads, or 0 */
+    uint64_t floor_us;      /* when another node ceased to be that */
+    uint64_t baseline;      /* at router_stale.moment_us */
+    uint64_t next_baseline; /* at router_stale.next_moment_us */
+};
+
 /* A route is this node's state for sending to one group. */
 struct route {
     uint32_t group;
@@ -223,6 +245,7 @@ struct route {
     uint32_t member_next; /* the member to ask next if there is no local replica */
     uint32_t backoff_ms;  /* the last back-off; 0 after a success */
     uint64_t retry_us;    /* earliest time of the next dispatch; 0 means now */
+    struct route_stale stale;
 };
 
 struct router_peer {
@@ -249,6 +272,21 @@ struct router_peer {
     struct buf lost;
     struct list lost_link; /* in router.losing_peers */
     enum peer_class lost_class;
+};
+
+/* A pace is an interval at which replicas are refreshed. Each bound needs one of so many. */
+#define ROUTER_PACES 5u
+
+struct router_stale {
+    struct env_timer timer;                 /* Invariant: it runs while a pace is wanted. */
+    uint32_t pipelines[ROUTER_PACES];       /* that have a bound of this pace */
+    uint64_t own_until_us[ROUTER_PACES];    /* Invariant: UINT64_MAX while there are any. */
+    uint64_t wished_until_us[ROUTER_PACES]; /* Other gateways want the pace until then. */
+    uint64_t wish_us;                       /* when the next wishes are sent */
+    uint64_t fresh_us;  /* The nearest replicas of all groups are probably this fresh. */
+    uint64_t moment_us; /* Stale reads over groups show this time; 0 if there is none yet. */
+    uint64_t next_moment_us;
+    struct shard_freshness served; /* for the forwarded batch that is being submitted */
 };
 
 struct router {
@@ -294,6 +332,7 @@ struct router {
     struct env_timer wake;    /* asks for another turn */
     struct env_timer linger;  /* runs while pipelines linger */
 
+    struct router_stale stale;
     uint64_t company_until_us; /* A renewal before this time closely follows another. */
 
     bool is_checking_old; /* The forwarded command was routed before a split of its group. */
@@ -462,6 +501,22 @@ void router_span_leave(struct router_subrequest *t);
 /* Delivers the replies whose turn has come, and ends the span if no more can follow. */
 void router_span_settle(struct router *r, struct router_span *span);
 
+/* stale.c */
+/* Returns true after it has made the nearest replica the target of a batch of stale reads. */
+bool router_aim_at_nearest(struct router *r, struct router_batch *b);
+/* Raises the floor if the nearest replicas may lack what the answer to a subrequest has shown. */
+void router_note_source(const struct router_subrequest *t);
+/* Returns true if the queue begins with stale reads, which a combination would make strict. */
+bool router_prefers_stale(const struct router *r, const struct router_request *first);
+/* Returns the group's baseline at that moment, or 0 if it is forgotten. */
+uint64_t router_stale_baseline(const struct router *r, uint32_t group, uint64_t moment_us);
+/* Call the first before a forwarded batch with is_stale, and the second for each checked command.
+ */
+void router_serve_stale(struct router *r,
+                        const struct router_peer *peer,
+                        const struct forward_batch *batch);
+void router_allow_stale(const struct router *r, const struct route *route, struct shard_request *q);
+
 /* moved.c */
 /* Routes queued commands anew. Returns true if the first must go back to its owner instead. */
 bool router_reroute_pipeline(struct router *r, struct router_pipeline *pipeline);
@@ -501,6 +556,8 @@ void router_send_lost(struct router *r);
 void router_forget_lost(struct router_peer *peer);
 
 /* batch.c */
+/* Returns true for a read that any replica can run. */
+bool router_reads_replicated_state(const struct router_subrequest *t);
 /* Sends the subrequests from that link on, as the next part of the current transmission. */
 void router_batch_send(struct router *r, struct router_batch *b, struct list *from);
 struct router_batch *router_batch_create(struct router *r, struct route *route);

@@ -44,6 +44,7 @@ void router_end_lent(struct router *r, struct router_request *request)
     ensure(!request->is_queued && request->pipeline->outstanding > 0);
     list_remove(&request->link);
     router_parts_release(request);
+    router_raise_floor(r->env, request->pipeline);
     request->pipeline->outstanding--;
     router_pipeline_changed(r, request->pipeline);
 }

@@ -24,6 +24,7 @@ router_lib = static_library(
         'scan_ahead.c',
         'serve_forwarded.c',
         'span.c',
+        'stale.c',
         'window.c',
         'pipeline.c',
     ),

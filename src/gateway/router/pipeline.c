@@ -213,6 +213,7 @@ void router_pipeline_start(struct router *r, struct router_pipeline *pipeline)
     struct round round;
     enum round_kind kind = round_choose(r, pipeline, &round);
     pipeline->span.is_by_key = kind == ROUND_BY_KEY;
+    pipeline->staleness.has_started = true;
     switch (kind) {
     case ROUND_BY_KEY:
         send_by_key(r, pipeline, &round);
@@ -317,6 +318,9 @@ void router_subrequest_end(struct router_subrequest *t)
 void router_subrequest_answered(struct router_subrequest *t)
 {
     t->is_sent = false;
+    if (t->request->pipeline->staleness.has_floor) {
+        router_note_source(t);
+    }
     if (t->batch->is_spanning) {
         router_span_answered(t);
     } else {

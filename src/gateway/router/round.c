@@ -120,7 +120,8 @@ static bool choose_combined(const struct router *r,
 {
     struct round round = {.count = 1, .replaced = 1};
     struct round_candidate last;
-    if (r->combiner == NULL || (!q->is_barrier && behind(q) == NULL) || !examine(r, q, &last) ||
+    if (r->combiner == NULL || (!q->is_barrier && behind(q) == NULL) ||
+        router_prefers_stale(r, q) || !examine(r, q, &last) ||
         !r->combiner->add(r->combiner_owner, &round.size, &last.size)) {
         return false;
     }
@@ -184,7 +185,8 @@ static bool choose_joined(const struct router *r,
         pipeline->unjoined--;
         return false;
     }
-    if (r->combiner == NULL || behind(q) == NULL || others >= pipeline->joined_max) {
+    if (r->combiner == NULL || behind(q) == NULL || others >= pipeline->joined_max ||
+        router_prefers_stale(r, q)) {
         return false;
     }
     for (; q != NULL; q = behind(q), round.count++) {

@@ -89,6 +89,7 @@ void router_stop(struct router *r)
     env_timer_stop(r->env, &r->tick);
     env_timer_stop(r->env, &r->wake);
     env_timer_stop(r->env, &r->linger);
+    env_timer_stop(r->env, &r->stale.timer);
     router_end_lingering(r);
 }
 
@@ -362,6 +363,9 @@ void router_submit_to_group(struct router *r, uint32_t group, struct router_requ
     ensure(group <= r->options.slots->group_count && request->arg_count > 0);
     start_request(r, request);
     request->baseline = request->has_baseline ? router_baseline(&r->routes[group]) : 0;
+    if (request->pipeline->staleness.moment_us != 0) {
+        request->baseline = router_stale_baseline(r, group, request->pipeline->staleness.moment_us);
+    }
     request->subrequest = router_subrequest_of(r, request, group);
     enqueue(r, request);
 }
@@ -379,6 +383,9 @@ void router_end_barrier(struct router *r, struct router_request *request)
     ensure(request->is_barrier && !request->is_queued && pipeline->outstanding == 1);
     request->is_barrier = false;
     pipeline->outstanding = 0;
+    if (!request->keeps_floor) {
+        router_raise_floor(r->env, pipeline);
+    }
     router_pipeline_changed(r, pipeline);
     if (!list_is_empty(&r->dirty)) {
         router_wake(r);

@@ -62,6 +62,16 @@ struct router_span {
     bool is_by_key;  /* A changed key does not cut it, and writes may be under way beside it. */
 };
 
+/* This is what a pipeline's reads with bounded staleness must see (stale.c). */
+struct router_staleness {
+    uint64_t floor_us;  /* They see all writes that were acknowledged before this time (STALE-2). */
+    uint64_t strict_us; /* the floor as of the last answer that was not to a stale read */
+    uint64_t moment_us; /* If not 0, baselines are those of this time. Invariant: <= floor_us. */
+    uint32_t bound_ms;  /* as given to router_pipeline_bound */
+    bool has_floor;     /* The floor is kept from the first bound on. */
+    bool has_started;   /* The pipeline has had a round. */
+};
+
 /* A pipeline keeps one connection's commands in order. The caller owns it. */
 struct router_pipeline {
     /* private */
@@ -70,6 +80,7 @@ struct router_pipeline {
     struct router_span span;
     struct router_batch *run; /* the current round, if further writes may continue it */
     uint64_t bytes_max;       /* The owner should submit no more while so much is unanswered. */
+    struct router_staleness staleness; /* Other rooms may read this; a call sets its own. */
     uint32_t outstanding; /* the subrequests, span, barrier or lent requests of the current round */
     uint32_t deferred;    /* queued reads without a subrequest. Invariant: at least `riders`. */
     uint32_t riders;      /* So many at the front may run with the last read that started. */
@@ -122,11 +133,13 @@ struct router_request {
     const struct slot_set *only;
     /* If not 0, the group was chosen when the slot table had so many groups. */
     uint32_t groups_seen;
-    bool keeps_args;     /* `args` stay valid until done(), which allows a read to be a rider. */
-    bool is_by_key;      /* With router_submit, it needs only the order of its key (ROUTER-24). */
-    uint64_t arrived_us; /* the present time, or 0 to have the router read the clock */
-    bool is_reading;     /* for a barrier: wait while the pipeline is paused, as reads do */
-    bool has_baseline;   /* for a read that is alone in its pipeline: set is_unchanged */
+    bool keeps_args;       /* `args` stay valid until done(), which allows a read to be a rider. */
+    bool is_by_key;        /* With router_submit, it needs only the order of its key (ROUTER-24). */
+    uint64_t arrived_us;   /* the present time, or 0 to have the router read the clock */
+    bool is_reading;       /* for a barrier: wait while the pipeline is paused, as reads do */
+    bool has_baseline;     /* for a read that is alone in its pipeline: set is_unchanged */
+    bool keeps_floor;      /* for a barrier: its owner has raised the floor as far as needed */
+    uint32_t staleness_ms; /* A read may miss the writes of so long before it was submitted. */
     void (*done)(struct router_request *r);
     /* Set before done(): */
     enum router_outcome outcome;
@@ -246,6 +259,25 @@ bool router_is_heard(const struct router *r, uint32_t group);
 void router_pipeline_pause(struct router *r, struct router_pipeline *pipeline, bool is_paused);
 /* Returns true during a span or a round by key, whose groups answer one after the other. */
 bool router_awaits_groups(const struct router_pipeline *pipeline);
+
+/*
+ * Has the nearest replicas kept fresh enough for this bound, which must happen before a request of
+ * the pipeline has staleness_ms. A bound of 0 ends that, and is due before the pipeline is freed.
+ */
+void router_pipeline_bound(struct router *r, struct router_pipeline *pipeline, uint32_t bound_ms);
+/* Makes the pipeline's later reads see all writes that have been acknowledged by now. */
+static inline void router_raise_floor(struct env *env, struct router_pipeline *pipeline)
+{
+    if (pipeline->staleness.has_floor) {
+        pipeline->staleness.floor_us = pipeline->staleness.strict_us = env_now_us(env);
+    }
+}
+/*
+ * Returns what the calls of a reading barrier with staleness_ms must see. It has a moment if the
+ * nearest replicas of all groups are likely to be fresh enough.
+ */
+struct router_staleness router_stale_moment(const struct router *r,
+                                            const struct router_request *barrier);
 
 #define ROUTER_LINGER_MS 10u
 /* Says that the request just submitted renews a lease, and may wait so long for others. */

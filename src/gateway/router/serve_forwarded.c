@@ -295,6 +295,9 @@ static bool serve_command(struct router *r,
         .is_continuation = batch->first_item > 0,
         .is_speculative = batch->is_speculative,
     };
+    if (batch->is_stale) {
+        router_allow_stale(r, s->route, &s->shard);
+    }
     r->stats->requests_served++;
     r->memory += s->charged;
     *served_bytes(peer, command.size) += s->charged;
@@ -348,7 +351,12 @@ void router_serve(struct router *r, uint32_t node, struct forward_reader *reader
     peer->heard = reader->start_number;
     struct forward_batch batch;
     while (forward_next_batch(reader, &batch)) {
-        serve_batch(r, peer, &batch, reader);
+        if (batch.is_stale) {
+            router_serve_stale(r, peer, &batch);
+        }
+        if (batch.count > 0) {
+            serve_batch(r, peer, &batch, reader);
+        }
     }
 }
 

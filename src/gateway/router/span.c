@@ -51,6 +51,8 @@ void router_span_add(struct router_subrequest *t, bool is_speculative)
         span->changed = NULL;
         span->bytes = 0;
         span->delivered = 0;
+    } else if (router_request_of(span->reads.prev)->staleness_ms == 0) {
+        t->request->staleness_ms = 0; /* The floor would rise too late for it (STALE-2). */
     }
     if (!b->is_spanning) {
         b->is_spanning = true;

@@ -100,7 +100,7 @@ enum admission session_redirect(struct session *session,
     /* However late the client reads MOVED, what it has sent since must not overtake the retry. */
     if (!was_told(session, slot)) {
         if (t->now_us < session->redirect.told_us + REDIRECT_US ||
-            !stands_alone(session, c, slot)) {
+            !stands_alone(session, c, slot) || session_staleness_ms(session, c->command) != 0) {
             return ADMISSION_GRANTED;
         }
         note_told(session, slot);

@@ -86,6 +86,10 @@ void session_run_handler(struct session *session, const struct txn_command *c, s
     };
     enum command_result result = c->command->handler(&call);
     ensure(result == COMMAND_DONE || result == COMMAND_ERROR);
+    if (session->client.staleness_ms != session->pipeline.staleness.bound_ms &&
+        !session->is_closing) {
+        router_pipeline_bound(s->router, &session->pipeline, session->client.staleness_ms);
+    }
 }
 
 void session_finish_local(struct session_request *r)
@@ -171,6 +175,7 @@ void session_fill_route(struct session_request *r,
         .arg_count = c->arg_count,
         .keeps_args = is_from_note,
         .is_by_key = session_is_by_key(session) && (c->command->flags & COMMAND_BLOCKING) == 0,
+        .staleness_ms = r->staleness_ms,
         .arrived_us = is_from_note ? r->started_us : 0,
         .resp = session->client.resp,
         .database = c->database,
@@ -219,6 +224,7 @@ static void submit(struct session_request *r, const struct txn_command *c)
 {
     struct session *session = r->session;
     apply_client_modes(r);
+    r->staleness_ms = session_staleness_ms(session, c->command);
     if ((c->command->flags & COMMAND_BLOCKING) != 0 && session_block(r, c)) {
         return;
     }

@@ -243,6 +243,25 @@ void session_monitor_feed(struct session *from, const struct txn_command *c);
 /* clients.c */
 void server_clients_init(struct server *s);
 
+/*
+ * Returns how stale the command may be, or 0 (STALE-5). Under WATCH an old value would pass for the
+ * watched one, and a tracking client would cache it although its invalidation has gone by.
+ */
+static inline uint32_t session_staleness_ms(const struct session *session,
+                                            const struct command *command)
+{
+    const struct client *c = &session->client;
+    if (c->staleness_ms == 0) {
+        return 0;
+    }
+    bool is_plain_read =
+        (command->flags & (COMMAND_READ | COMMAND_BLOCKING | COMMAND_ADMIN)) == COMMAND_READ;
+    bool is_watching = session->multi.watches.count > 0 || session->multi.watches_pending > 0;
+    bool is_strict = c->is_multi || is_watching || tracker_has(c->tracker, TRACKING_ON) ||
+                     session->pipeline.pass != 0;
+    return is_plain_read && !is_strict ? c->staleness_ms : 0;
+}
+
 /* sample.c */
 static inline bool session_is_by_key(const struct session *session)
 {

@@ -158,6 +158,11 @@ void session_finish(struct session_request *r, uint64_t now_us)
 {
     struct session *session = r->session;
     r->is_done = true;
+    /* These may take their last step outside the pipeline (STALE-2). */
+    if (session->pipeline.staleness.has_floor && r->command != NULL &&
+        (r->command->policy == COMMAND_LOCKER || (r->command->flags & COMMAND_BLOCKING) != 0)) {
+        router_raise_floor(session->server->env, &session->pipeline);
+    }
     if (!session->is_inquiry) {
         count(r, now_us);
     }

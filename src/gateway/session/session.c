@@ -98,6 +98,9 @@ void session_close(struct session *session)
         session->client.tracker = NULL;
         session_forget_password(session);
         drop_work(session);
+        if (session->pipeline.staleness.bound_ms != 0) {
+            router_pipeline_bound(session->server->router, &session->pipeline, 0);
+        }
         session->front->close(session);
         router_pipeline_drop(session->server->router, &session->pipeline);
     }

@@ -13,6 +13,7 @@
  * A request is a command whose reply is not in the output yet. Replies are sent in request order.
  */
 struct session_request {
+    uint32_t staleness_ms; /* as it was when the command started, even if that is routed anew */
     struct router_request route;
     struct locker_request lock;
     struct list link; /* in session.requests, or server.free_requests */
@@ -24,7 +25,7 @@ struct session_request {
     struct session_exec *exec;     /* the request's transaction, or NULL */
     struct session_watch *watch;   /* the request's WATCH, or NULL */
     struct pubsub_waiter waiter;
-    struct buf messages; /* the records of its deferred messages */
+    struct buf messages;  /* the records of its deferred messages */
     uint64_t input_bytes; /* what the command took in the input */
     uint64_t published_cost;
     uint64_t held_bytes;   /* of messages that wait behind the unfinished reply */

@@ -259,6 +259,16 @@ struct txn_cut {
     size_t replies_at;  /* where its answer begins in the request's replies */
 };
 
+/* All of this is 0 unless the attempt is the first of a read with bounded staleness. */
+struct txn_stale {
+    struct router_staleness reads; /* what each of its reads must see */
+    uint32_t group_count;          /* of its plan at the start */
+    uint32_t read_count;
+    bool is_on;
+    bool is_of_moment;  /* No key that it has read has changed after reads.moment_us. */
+    bool is_taken_back; /* Its script would otherwise have run at a leader. */
+};
+
 /* A txn is one client's transaction or WATCH, across all its attempts. */
 struct txn {
     struct list link;       /* in manager.txns */
@@ -298,6 +308,7 @@ struct txn {
     struct txn_run *run;        /* for GATEWAY with a script, or large: see fetched/waits.h */
     struct txn_large *large;    /* Invariant: NULL unless the plan is large. */
     struct txn_cut cut;
+    struct txn_stale stale;
     enum txn_outcome outcome; /* while APPLYING */
     uint32_t withheld_group;  /* for an absence lock: its target; otherwise 0 */
     struct txn_attempt *held; /* for an absence lock: the attempt, once all others have said yes */
@@ -708,5 +719,15 @@ void txn_watermark_changed(struct txn_manager *m);
 /* Sends the group a MARK, unless one is in flight. */
 void txn_watermark_tell(struct txn_group *group);
 void txn_watermark_told(struct txn_manager *m, uint32_t group, uint64_t watermark);
+
+/* ---- stale.c --------------------------------------------------------------------------------- */
+
+bool txn_may_be_stale(const struct txn *t);
+/* Call this before each attempt of such a transaction. It may change the plan. */
+void txn_stale_begin(struct txn *t);
+/* While stale.is_on, each call passes these two, and the third sets is_snapshot after the last. */
+void txn_stale_ask(struct txn *t, struct call_request *request);
+void txn_stale_answered(struct txn *t, const struct call *c);
+void txn_stale_judge(struct txn *t);
 
 #endif

@@ -20,6 +20,7 @@ txn_lib = static_library(
         'plan.c',
         'read.c',
         'replan.c',
+        'stale.c',
         'txn.c',
         'vote/absence.c',
         'vote/answer.c',

@@ -63,6 +63,9 @@ static void ask(struct txn_reading *reading, enum command_id command, struct byt
         .pass = t->pass,
         .resp = t->resp,
     };
+    if (t->stale.is_on) {
+        txn_stale_ask(t, &request);
+    }
     call_start(&reading->call, t->m->router, &request);
 }
 
@@ -197,6 +200,9 @@ void txn_read_rows(struct txn *t)
 
 void txn_validate(struct txn *t)
 {
+    if (t->stale.is_on) {
+        txn_stale_judge(t);
+    }
     if (t->is_snapshot) {
         reached("txn: baselines make a validation needless");
         answer_valid(t);
@@ -326,6 +332,7 @@ static void answer_seen(struct txn *t)
 
 static void answer_valid(struct txn *t)
 {
+    t->barrier.keeps_floor = t->stale.is_on;
     if (t->plan.way == TXN_WAY_GATEWAY) {
         txn_gateway_answer(t);
     } else {
@@ -390,6 +397,9 @@ static void take_read(struct txn_reading *reading)
     enum txn_state state = txn_answer_of(&reading->call, &answer) ? answer.state : TXN_STATE_NONE;
     bool is_watch = t->plan.way == TXN_WAY_WATCH;
     t->is_snapshot &= reading->call.route.is_unchanged;
+    if (t->stale.is_on) {
+        txn_stale_answered(t, &reading->call);
+    }
     if (call_is_refused(&reading->call)) {
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&reading->call.reply));
     } else if (state == TXN_STATE_NO_ERROR) {

@@ -603,6 +603,9 @@ void txn_begin(struct txn *t)
     if (txn_is_dropped(t) || take_portion(t) || renew_plan(t)) {
         return;
     }
+    if (t->barrier.staleness_ms != 0) {
+        txn_stale_begin(t);
+    }
     switch (t->plan.way) {
     case TXN_WAY_ERROR:
         txn_finish_error(t, TXN_NOT_EXECUTED, buf_bytes(&t->plan.error));
@@ -673,6 +676,7 @@ static void start(struct txn *t, struct router_pipeline *pipeline)
     t->barrier = (struct router_request){
         .pipeline = pipeline,
         .is_reading = t->plan.is_reading,
+        .staleness_ms = txn_may_be_stale(t) ? t->request->staleness_ms : 0,
         .done = on_barrier,
     };
     router_submit_barrier(t->m->router, &t->barrier);

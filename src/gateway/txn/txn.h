@@ -90,6 +90,7 @@ struct txn_request {
     size_t watch_count;
     bool is_strict;
     uint8_t resp;
+    uint32_t staleness_ms;            /* as in struct router_request; only for a lone command */
     struct router_pipeline *pipeline; /* orders it among the connection's other commands */
     struct buf *replies;              /* appended to before done() */
     void (*done)(struct txn_request *r, enum txn_outcome outcome);

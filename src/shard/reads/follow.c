@@ -7,6 +7,8 @@
  *     asking ─(read_index)─► waiting ─(applied)─► DONE
  *        │                      ├─ rows are not cached, a value is large ─► blocked ─► DONE
  *        └──────────────────────┴─ too slow, due, locked ─► REFUSED
+ *
+ * A stale read skips the first two states, and takes this way at a leader too.
  */
 #include "base/assert.h"
 #include "base/level.h"
@@ -105,7 +107,7 @@ static enum read_step run(struct shard *s, struct shard_request *r)
     if (shard_reads_for_txn(c.command) && s->state.level < LEVEL_DELETIONS) {
         return READ_NEEDS_LEADER; /* The replicas do not agree on the versions of absent keys. */
     }
-    if (!lock_queue_permits(s, &c)) {
+    if (!lock_queue_permits(s, &c) && !shard_passes_locks(s, r, &c)) {
         reached("shard: a follower's read meets a lock");
         return READ_NEEDS_LEADER;
     }
@@ -167,7 +169,8 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
     is_full = is_full || (step == READ_IS_FULL && r->is_speculative);
     if (step == READ_IS_ANSWERED || is_full) {
         if (!is_full) {
-            s->stats->reads_followed++;
+            s->stats->reads_stale += r->freshness.is_fresh ? 1 : 0;
+            s->stats->reads_followed += r->freshness.is_fresh ? 0 : 1;
             shard_count_load(s, r, false, 1);
         }
         pass_on(reads, r);
@@ -180,6 +183,23 @@ static void answer(struct shard *s, struct list *reads, struct shard_request *r)
     } else {
         refuse_reads_with_token(reads, r); /* The leader has to answer. */
     }
+}
+
+void shard_follow_stale(struct shard *s, struct shard_request *r)
+{
+    struct list *blocked = &s->follow->blocked;
+    r->read.index = replica_applied(s->replica);
+    r->read.clock_ms = shard_leader_time_ms(s);
+    if (r->order_token != 0 && !list_is_empty(blocked) &&
+        request_of(blocked->prev)->order_token == r->order_token) {
+        reached("shard: a stale read waits for an earlier one");
+        list_append(blocked, &r->link);
+        return;
+    }
+    struct list alone;
+    list_init(&alone);
+    list_append(&alone, &r->link);
+    answer(s, &alone, r);
 }
 
 /* Continues the reads whose workers have finished. They may block again. */
@@ -221,6 +241,7 @@ void shard_follow_told(void *owner, uint64_t question, uint64_t index, uint64_t 
     struct shard *s = owner;
     struct follow *f = s->follow;
     uint64_t now_us = env_now_us(s->env);
+    shard_fresh_told(s, question, index, clock_ms);
     while (!list_is_empty(&f->asking) && request_of(f->asking.next)->read.round <= question) {
         struct shard_request *r = request_of(f->asking.next);
         list_remove(&r->link);

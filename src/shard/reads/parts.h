@@ -51,6 +51,26 @@ struct follow {
     uint64_t resume_us;       /* After a timeout, all reads go to the leader until this time. */
 };
 
+/* A replica keeps at most this many probes (reads/fresh.c). */
+#define SHARD_PROBES_MAX 64u
+
+struct probe {
+    uint64_t began_us;
+    uint64_t round; /* its read round or, at a follower, its request for the index */
+    uint64_t index; /* its read index */
+    uint64_t vote;  /* once it is proven: the last vote that was applied then */
+    bool is_of_leader;
+};
+
+struct freshness {
+    struct probe probes[SHARD_PROBES_MAX]; /* oldest first */
+    uint32_t count;
+    uint32_t proven;      /* So many at the front only wait for transactions to end. */
+    uint64_t fresh_us;    /* The state has all writes acknowledged before this, or their locks. */
+    uint64_t resolved_us; /* It has the writes themselves. Invariant: at most fresh_us. */
+    uint64_t clock_offset_ms; /* the leader's clock less the monotonic one, modulo 2^64 */
+};
+
 /* Invariant: shard.holding_readers <= read_count <= SHARD_READERS_MAX (reads/readers.c). */
 struct readers {
     struct list running; /* struct reader, oldest first: reads and rehearsals */
@@ -80,10 +100,12 @@ shard_fn shard_reads_deinit;
 bool shard_reads_are_idle(const struct shard *s);
 shard_fn shard_copy_deinit;
 shard_fn shard_follow_init;
+shard_fn shard_fresh_forget;
 shard_fn shard_available_deinit;
 bool shard_available_is_idle(const struct shard *s);
 void shard_reads_check(const struct shard *s);
 void shard_follow_check(const struct shard *s);
+void shard_fresh_check(const struct shard *s);
 void shard_readers_check(const struct shard *s);
 void shard_available_check(const struct shard *s);
 
@@ -105,6 +127,16 @@ enum command_result shard_read_on(struct shard *s,
                                   struct buf *reply);
 /* Queues a read at a follower. Returns false if this node cannot answer it. */
 MUST_CHECK bool shard_follow(struct shard *s, struct shard_request *r);
+/* Runs a read for which this replica is fresh enough, whether it leads or not. */
+void shard_follow_stale(struct shard *s, struct shard_request *r);
+/* Gives the probes the leader's answer to a request for the read index. */
+void shard_fresh_told(struct shard *s, uint64_t question, uint64_t index, uint64_t clock_ms);
+/* Estimates the leader's clock, at a replica that has a proven probe. */
+uint64_t shard_leader_time_ms(const struct shard *s);
+/* Returns true if the read in s->args may show the values from before all prepared transactions. */
+bool shard_passes_locks(const struct shard *s,
+                        const struct shard_request *r,
+                        const struct shard_command *c);
 /*
  * Has a worker copy the large values listed in s->reads->gaps into the reply. Returns false if too
  * much is being copied already.

@@ -388,6 +388,10 @@ uint32_t shard_run_riders(struct shard *s,
     if (answered < count) {
         reached("shard: a rider is left behind");
     }
+    if (with->freshness.is_fresh) {
+        s->stats->reads_stale += answered;
+        return answered;
+    }
     s->stats->reads_followed += leads ? 0 : answered;
     s->stats->reads_waited += leads && with->read.round > 0 ? answered : 0;
     return answered;
@@ -552,6 +556,10 @@ void shard_lower_read_indexes(struct shard *s)
 void shard_submit_read(struct shard *s, struct shard_request *r, const struct shard_command *c)
 {
     r->changed_at = VERSION_UNKNOWN;
+    if (r->freshness.is_fresh) {
+        shard_follow_stale(s, r);
+        return;
+    }
     if (c->command->id == COMMAND_ID_LOCKREAD && shard_locks_have_witness(s, &c->head)) {
         reached("shard: a look needs no read round");
         r->read.index = replica_read_index(s->replica);

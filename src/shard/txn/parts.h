@@ -130,14 +130,5 @@ void shard_prepared_init(struct shard *s);
 /* These note that a yes vote, or its outcome, has been applied just now. */
 void shard_prepared_add(struct shard *s, const struct txn_work *work);
 void shard_prepared_remove(struct shard *s, const struct txn_id *id);
-/*
- * Returns the number of the oldest yes vote without an outcome: 0 if that vote was restored from
- * rows, UINT64_MAX if there is none.
- */
-uint64_t shard_txn_oldest_vote(const struct shard *s);
-/* Returns false if the prepared transaction is known to wait in no lock queue of another group. */
-bool shard_txn_may_wait(const struct shard *s, const struct txn_id *id);
-/* Returns true if a head is committed, and some of its pieces are not yet. */
-bool shard_txn_is_between_pieces(const struct shard *s);
 
 #endif

@@ -42,6 +42,11 @@ void shard_prepared_remove(struct shard *s, const struct txn_id *id)
     omap_remove(&s->votes->since, txn_id_name(id));
 }
 
+uint64_t shard_txn_last_vote(const struct shard *s)
+{
+    return s->votes->last;
+}
+
 uint64_t shard_txn_oldest_vote(const struct shard *s)
 {
     const struct omap_node *at = NULL;

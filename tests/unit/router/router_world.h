@@ -51,6 +51,8 @@ struct shard {
     unsigned prefetched;  /* riders given to shard_prefetch_riders */
     uint64_t order_token; /* of the last request */
     uint64_t operations;  /* shard_operations */
+    uint64_t fresh_us;    /* shard_fresh_us */
+    unsigned refreshes;
 };
 
 struct replica {
@@ -60,6 +62,7 @@ struct replica {
 struct peers {
     bool is_connected[NODES + 1];
     uint64_t heard_us;
+    struct peer_link links[NODES + 1];
     bool is_full[NODES + 1];
     bool is_congested;
     uint32_t level;       /* of all builds */
@@ -78,8 +81,9 @@ struct world {
     struct router *router;
     struct router_pipeline pipelines[PIPELINES];
     unsigned answered;
-    bool keeps_args; /* of all requests */
-    bool is_by_key;  /* likewise */
+    bool keeps_args;       /* of all requests */
+    bool is_by_key;        /* likewise */
+    uint32_t staleness_ms; /* likewise */
 };
 
 /* One command of a client. */
@@ -220,6 +224,22 @@ bool shard_gives_place(struct shard *s, struct bytes command)
     return s->gives_place;
 }
 
+void shard_refresh(struct shard *s)
+{
+    s->refreshes++;
+}
+
+uint64_t shard_fresh_us(struct shard *s)
+{
+    return s->fresh_us;
+}
+
+struct shard_freshness shard_freshness(struct shard *s, struct shard_since since)
+{
+    return (struct shard_freshness){s->fresh_us >= since.fresh_us,
+                                    s->fresh_us >= since.resolved_us};
+}
+
 bool shard_can_follow(const struct shard *s)
 {
     return s->can_follow;
@@ -277,6 +297,9 @@ static inline void note_requests(const char *how, uint32_t node, struct bytes me
                    node,
                    batch.correlation_id,
                    batch.group);
+        if (batch.is_stale) {
+            buf_printf(&line, " age %u", batch.ages.fresh_ms);
+        }
         for (uint32_t i = 0; i < batch.count; i++) {
             buf_append_text(&line, i > 0 ? ", " : " ");
             describe(&line, forward_next_command(&reader));
@@ -398,10 +421,7 @@ uint32_t peers_last(const struct peers *p)
 
 const struct peer_link *peers_link(const struct peers *p, uint32_t number)
 {
-    static const struct peer_link near;
-    (void)p;
-    (void)number;
-    return &near;
+    return &p->links[number];
 }
 
 bool peers_are_congested(const struct peers *p)
@@ -536,6 +556,7 @@ static inline void submit(struct world *w, struct ask *a, unsigned pipeline, con
         .args = a->words,
         .keeps_args = w->keeps_args,
         .is_by_key = w->is_by_key,
+        .staleness_ms = w->staleness_ms,
         .arg_count = count,
         .resp = 2,
         .pipeline = &w->pipelines[pipeline],

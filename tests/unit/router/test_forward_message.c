@@ -311,3 +311,22 @@ TEST(random_damage)
     buf_deinit(&samples[0]);
     buf_deinit(&samples[1]);
 }
+
+TEST(a_stale_batch_has_an_age_and_may_be_empty)
+{
+    static const char golden[] = "\4\0\0\0\4\3\2\1"
+                                 "\5\0\0\x10\0\0\0\0\0\0\0\0\0\0\0\0\2\1\0\0\3\0\0\0";
+    struct buf out = buf_empty(sizeof golden);
+    struct forward_reader reader;
+    struct forward_batch batch;
+    forward_requests_start(&out, START_NUMBER);
+    forward_batch_append(&out,
+                         &(struct forward_batch){.group = 5, .is_stale = true, .ages = {258, 3}});
+    CHECK_BYTES(buf_bytes(&out), bytes_of(golden, sizeof golden - 1));
+    CHECK_EQ(forward_requests_read(bytes_of(out.data, out.size - 1), &reader), STATUS_MALFORMED);
+    CHECK_EQ(forward_requests_read(buf_bytes(&out), &reader), STATUS_OK);
+    CHECK(forward_next_batch(&reader, &batch));
+    CHECK(batch.group == 5 && batch.is_stale && batch.ages.fresh_ms == 258 &&
+          batch.ages.resolved_ms == 3);
+    buf_deinit(&out);
+}

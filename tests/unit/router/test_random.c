@@ -346,6 +346,24 @@ bool shard_gives_place(struct shard *s, struct bytes command)
 }
 
 /* Node 1 follows now and then, and answers reads as late as the leader (READ-7). */
+void shard_refresh(struct shard *s)
+{
+    (void)s;
+}
+
+uint64_t shard_fresh_us(struct shard *s)
+{
+    (void)s;
+    return 0;
+}
+
+struct shard_freshness shard_freshness(struct shard *s, struct shard_since since)
+{
+    (void)s;
+    (void)since;
+    return (struct shard_freshness){0};
+}
+
 bool shard_can_follow(const struct shard *s)
 {
     return s->model->leader > 1 && chance(500);

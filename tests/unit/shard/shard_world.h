@@ -53,8 +53,9 @@ struct shard_world {
     unsigned answers;     /* done() calls so far */
     unsigned leader_changes;
     uint16_t group;
-    uint8_t range_version; /* of what is asked from now on */
-    uint16_t pass;         /* likewise */
+    uint8_t range_version;            /* of what is asked from now on */
+    uint16_t pass;                    /* likewise */
+    struct shard_freshness freshness; /* likewise */
 };
 
 /* One command of a gateway. */
@@ -398,6 +399,7 @@ static inline void submit_in_chain(struct ask *a, uint64_t order_token)
         .is_continuation = a->world->is_continuation,
         .order_token = order_token,
         .may_follow = true,
+        .freshness = a->world->freshness,
     };
     shard_submit(a->world->shard, &a->request);
 }

@@ -358,3 +358,96 @@ TEST(large_value_is_copied)
     world_turn(&w);
     world_stop(&w);
 }
+
+/* ---- bounded staleness ----------------------------------------------------------------------- */
+
+static struct shard_freshness judge(struct shard_world *w, uint64_t since_us)
+{
+    return shard_freshness(w->shard, (struct shard_since){since_us, since_us});
+}
+
+/* Begins a probe, lets some time pass, and returns when it began. */
+static uint64_t probe(struct shard_world *w)
+{
+    fake_env_advance(&w->env, 1);
+    uint64_t began_us = env_now_us(&w->env.base);
+    shard_refresh(w->shard);
+    fake_env_advance(&w->env, 1);
+    return began_us;
+}
+
+TEST(a_replica_is_as_fresh_as_the_last_request_whose_index_it_has_applied)
+{
+    struct shard_world w;
+    world_follow(&w);
+    uint64_t first_us = probe(&w);
+    for (unsigned i = 0; i < 2 * SHARD_PROBES_MAX; i++) {
+        w.replica.question++;
+        (void)probe(&w);
+    }
+    CHECK_EQ(shard_fresh_us(w.shard), 0u);
+    shard_replica_events()->read_index(w.shard, 1, w.replica.index_applied, 0);
+    CHECK_EQ(shard_fresh_us(w.shard), first_us);
+    told(&w, w.replica.index_applied + 1);
+    CHECK(judge(&w, first_us).is_fresh);
+    CHECK(!judge(&w, first_us + 1).is_fresh);
+    world_stop(&w);
+}
+
+TEST(a_leader_is_fresh_only_by_a_round_of_the_same_leadership)
+{
+    struct shard_world w;
+    world_start(&w);
+    w.replica.is_sole = false;
+    w.replica.round = w.replica.confirmed + 1;
+    uint64_t first_us = probe(&w);
+    CHECK_EQ(shard_fresh_us(w.shard), 0u);
+    w.replica.confirmed = w.replica.round++;
+    (void)probe(&w);
+    shard_replica_events()->leadership(w.shard, true);
+    w.replica.confirmed = w.replica.round;
+    CHECK_EQ(shard_fresh_us(w.shard), first_us);
+    world_stop(&w);
+}
+
+TEST(a_stale_read_of_one_key_passes_only_later_locks)
+{
+    struct shard_world w;
+    struct ask a;
+    world_start(&w);
+    w.replica.is_sole = true;
+    check_command(&w, "SET k v", OK);
+    uint64_t before_us = probe(&w);
+    CHECK_EQ(shard_fresh_us(w.shard), before_us);
+    check_prepare(&w, 1, "SET k n", TXN_STATE_YES, OK);
+    uint64_t after_us = probe(&w);
+    (void)probe(&w);
+    w.freshness = judge(&w, before_us);
+    check_command(&w, "GET k", VALUE("v"));
+    ask(&w, &a, "MGET k l");
+    check_verdict(&a, SHARD_REFUSED);
+    w.freshness = judge(&w, after_us);
+    ask(&w, &a, "GET k");
+    check_verdict(&a, SHARD_REFUSED);
+    world_stop(&w);
+}
+
+TEST(keys_expire_for_stale_reads_as_the_leaders_clock_goes_on)
+{
+    struct shard_world w;
+    struct ask a;
+    world_start(&w);
+    check_command(&w, "SET k v PX 1000", OK);
+    world_lose(&w);
+    w.replica.question = 1;
+    uint64_t clock_ms = env_wall_ms(&w.env.base) + 500;
+    uint64_t since_us = probe(&w);
+    shard_replica_events()->read_index(w.shard, 1, w.replica.index_applied, clock_ms);
+    w.freshness = judge(&w, since_us);
+    fake_env_advance(&w.env, 499);
+    check_command(&w, "PTTL k", ":1\r\n");
+    fake_env_advance(&w.env, 1);
+    ask(&w, &a, "GET k");
+    check_verdict(&a, SHARD_REFUSED);
+    world_stop(&w);
+}

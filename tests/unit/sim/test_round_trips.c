@@ -124,6 +124,16 @@ static uint64_t beside_write(struct scene *s, const char *command)
     return took_us;
 }
 
+/* The client reads rarely: it has been silent for longer than its bound. */
+static uint64_t stale(struct scene *s, const char *pipelines)
+{
+    converse(s, &s->client, "CLIENT STALENESS 250");
+    testbed_run_for(s->testbed, REST_US);
+    uint64_t took_us = steps(s, pipelines);
+    converse(s, &s->client, "CLIENT STALENESS 0");
+    return took_us;
+}
+
 static uint64_t log_in(struct scene *s, const char *command)
 {
     uint64_t began_us = now_us(s);
@@ -321,6 +331,11 @@ static const struct row rows[] = {
      TIMES_2("GET $a;GET $a;") "EVALSHA $w 1 $acount"},
     {"shared: a mix, any keys",{1.5, 1.5, 6, 6}, stream,
      "GET k1;SET k2 1;HGETALL k3;FCALL f 1 k4;EVAL return(1) 0;MGET k1 k2;EVALSHA $r 1 k5"},
+    {"stale: GET",             {0, 0, 0, 0},   stale, "GET $a"},
+    {"stale: a mix, any keys", {0, 0, 0, 0},   stale,
+     "GET k1;GET k2;MGET $a $b;EVALSHA_RO $r 1 $a;MGET k1 k2;HGETALL $ahash|KEYS *|DBSIZE"},
+    {"GET beside probes",      {1, 1, 1, 1},   stale, "CLIENT STALENESS 0;GET $a"},
+    {"stale: SET, 5 GET",      {1, 1, 2, 2},   stale, "SET $a 1|" TIMES_5("GET $a|")},
     /* These come last, because their keys would prolong the scan. */
     {"SET, 50 clients",        {1, 1, 1, 1},   mean_of_50, "SET @ 1"},
     {"SET, 500 clients",       {1, 1, 1, 1},   mean_of_500, "SET @ 1"},

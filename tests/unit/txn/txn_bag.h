@@ -293,6 +293,14 @@ void router_submit_barrier(struct router *r, struct router_request *request)
     w->barriers[w->barrier_count++].request = request;
 }
 
+struct router_staleness router_stale_moment(const struct router *r,
+                                            const struct router_request *barrier)
+{
+    (void)r;
+    (void)barrier;
+    unreachable("no request has a bound");
+}
+
 void router_end_barrier(struct router *r, struct router_request *request)
 {
     (void)r;

@@ -162,6 +162,14 @@ void router_submit_barrier(struct router *r, struct router_request *request)
     w->barrier = request;
 }
 
+struct router_staleness router_stale_moment(const struct router *r,
+                                            const struct router_request *barrier)
+{
+    (void)r;
+    (void)barrier;
+    unreachable("no request has a bound");
+}
+
 void router_end_barrier(struct router *r, struct router_request *request)
 {
     struct world *w = container_of(r, struct world, router);

@@ -77,6 +77,9 @@ static void ask(struct txn *t, uint32_t place, enum command_id id, struct bytes 
         .args = {argument},
         .pass = t->pass,
     };
+    if (t->stale.is_on) {
+        txn_stale_ask(t, &request);
+    }
     call_start(txn_run_ask(t, place), t->m->router, &request);
 }
 
@@ -96,6 +99,7 @@ void txn_fetch_look(struct txn *t, uint32_t place, bool is_scan, struct bytes bo
 
 void txn_fetch_ask(struct txn *t, uint32_t place, uint8_t database, struct bytes keys)
 {
+    t->stale.is_on &= database < LIMIT_DATABASES; /* A fence makes the whole script strict. */
     if (txn_large_has_locked(t, database)) {
         txn_fetch_look(t, place, false, keys);
     } else {

@@ -105,6 +105,9 @@ static void on_answer(struct call *c)
         return;
     }
     judge_answer(t, c);
+    if (t->stale.is_on) {
+        txn_stale_answered(t, c);
+    }
     if (t->run->stop == RUN_GOES_ON) {
         txn_extend_deadline(t);
     }
