@@ -46,6 +46,7 @@ struct run {
     struct fields fields;
     struct times times;
     struct deploys deploys;
+    struct stale_clients stale;
     struct cache cache;
     struct znodes znodes;
     struct lock_clients lock_clients;

@@ -81,6 +81,7 @@ static void make_plan(struct run *r, enum plan_kind forced)
     plan_init(&r->plan, seed, &r->prng, has_splits ? plan_base_of_splits(r->world.seed) : forced);
     plan_add_lock_clients(&r->plan, seed, forced != PLAN_KIND_COUNT);
     plan_add_cache(&r->plan, seed);
+    plan_add_stale_clients(&r->plan, seed);
     plan_add_splits(&r->plan, seed, &r->prng, has_splits);
 }
 
@@ -127,6 +128,7 @@ static void run_init(struct run *r)
     streams_init(&r->streams, &r->workload, &r->watch, plan->has_streams);
     fields_init(&r->fields, &r->workload, plan->has_streams || plan->kind == PLAN_CLOCKS);
     times_init(&r->times, &r->workload, plan->kind == PLAN_CLOCKS);
+    stale_clients_init(&r->stale, &r->workload, &plan->stale);
     deploys_init(&r->deploys,
                  &r->workload,
                  plan->kind == PLAN_COMBINED || plan->kind == PLAN_MEMBERS);

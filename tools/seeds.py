@@ -120,6 +120,7 @@ PLANS = [
         "mixes", first(40), sample=2, sources=["src/gateway/txn/combine/join", "src/shard/script/"]
     ),
     Plan("spans", first(40), sample=1, sources=["src/gateway/router/", "src/shard/reads/reads"]),
+    Plan("stale", first(40), sample=3, checked=2, sources=["src/gateway/", "src/shard/reads/"]),
     Plan("orders", first(40), sample=2, checked=2, sources=["src/gateway/router/"]),
     Plan("failover", first(4), sample=1, sources=["src/consensus/"]),
     Plan("full", first(4), sample=1, sources=["src/log/"]),

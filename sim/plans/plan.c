@@ -35,13 +35,13 @@
 const char *plan_name(enum plan_kind kind)
 {
     static const char *const names[PLAN_KIND_COUNT] = {
-        "sole",      "calm",     "failover",  "leaders", "mixed",   "network",     "pauses",
-        "crashes",   "wipe",     "snapshots", "garbage", "full",    "rot",         "expiry",
-        "deals",     "gateways", "waiters",   "locks",   "users",   "subscribers", "large",
-        "combined",  "spans",    "orders",    "mixes",   "copies",  "streams",     "backups",
-        "evictions", "znodes",   "clocks",    "members", "rejoins", "heirs",       "learners",
-        "spread",    "leases",   "restarts",  "joins",   "volumes", "cuts",        "zones",
-        "splits",
+        "sole",     "calm",      "failover",  "leaders",  "mixed",   "network",     "pauses",
+        "crashes",  "wipe",      "snapshots", "garbage",  "full",    "rot",         "expiry",
+        "deals",    "gateways",  "waiters",   "locks",    "users",   "subscribers", "large",
+        "combined", "spans",     "orders",    "stale",    "mixes",   "copies",      "streams",
+        "backups",  "evictions", "znodes",    "clocks",   "members", "rejoins",     "heirs",
+        "learners", "spread",    "leases",    "restarts", "joins",   "volumes",     "cuts",
+        "zones",    "splits",
     };
     ensure(kind < PLAN_KIND_COUNT);
     return names[kind];
@@ -668,6 +668,7 @@ static const struct weight_list {
     [PLAN_COMBINED] = {LIST(at_deals)},
     [PLAN_SPANS] = {LIST(at_network), LIST(at_loops)},
     [PLAN_ORDERS] = {LIST(at_deals), LIST(at_space)},
+    [PLAN_STALE] = {LIST(at_network), LIST(at_loops)},
     [PLAN_MIXES] = {LIST(at_leaders), LIST(at_network)},
     [PLAN_LOCKS] = {LIST(at_locks)},
     [PLAN_USERS] = {LIST(at_users)},
@@ -710,38 +711,32 @@ static void pick_faults(struct plan *plan, struct prng *p)
 
 static void pick_short(struct plan *plan, uint64_t seed, struct prng *p)
 {
-    if (plan->kind == PLAN_WAITERS) {
-        pick_for_waiters(plan, p);
-    } else if (plan->kind == PLAN_LOCKS) {
-        plan_pick_locks(plan, p);
-    } else if (plan->kind == PLAN_USERS) {
-        plan_pick_users(plan, p);
-    } else if (plan->kind == PLAN_SUBSCRIBERS) {
-        plan_pick_subscribers(plan, p);
+    static void (*const without_seed[PLAN_KIND_COUNT])(struct plan *, struct prng *) = {
+        [PLAN_WAITERS] = pick_for_waiters,
+        [PLAN_LOCKS] = plan_pick_locks,
+        [PLAN_USERS] = plan_pick_users,
+        [PLAN_SUBSCRIBERS] = plan_pick_subscribers,
+        [PLAN_SPANS] = plan_pick_spans,
+        [PLAN_ORDERS] = plan_pick_orders,
+        [PLAN_STALE] = plan_pick_stale,
+        [PLAN_STREAMS] = plan_pick_streams,
+        [PLAN_BACKUPS] = plan_pick_backups,
+        [PLAN_EVICTIONS] = plan_pick_evictions,
+        [PLAN_ZNODES] = plan_pick_znodes,
+        [PLAN_VOLUMES] = plan_pick_volumes,
+    };
+    if (without_seed[plan->kind] != NULL) {
+        without_seed[plan->kind](plan, p);
     } else if (plan->kind == PLAN_LARGE) {
         plan_pick_large(plan, seed, p);
     } else if (plan->kind == PLAN_COMBINED) {
         plan_pick_combined(plan, seed, p);
-    } else if (plan->kind == PLAN_SPANS) {
-        plan_pick_spans(plan, p);
     } else if (plan->kind == PLAN_MIXES) {
         plan_pick_mixes(plan, seed, p);
-    } else if (plan->kind == PLAN_ORDERS) {
-        plan_pick_orders(plan, p);
     } else if (plan->kind == PLAN_COPIES) {
         plan_pick_copies(plan, seed, p);
-    } else if (plan->kind == PLAN_STREAMS) {
-        plan_pick_streams(plan, p);
-    } else if (plan->kind == PLAN_BACKUPS) {
-        plan_pick_backups(plan, p);
-    } else if (plan->kind == PLAN_EVICTIONS) {
-        plan_pick_evictions(plan, p);
-    } else if (plan->kind == PLAN_ZNODES) {
-        plan_pick_znodes(plan, p);
     } else if (plan->kind == PLAN_CLOCKS) {
         plan_pick_clocks(plan, seed, p);
-    } else if (plan->kind == PLAN_VOLUMES) {
-        plan_pick_volumes(plan, p);
     } else if (plan->kind == PLAN_ZONES) {
         plan_pick_zones(plan, seed, p);
     } else {

@@ -6,6 +6,7 @@
 #include "sim/clients/cache/cache.h"
 #include "sim/clients/dying.h"
 #include "sim/clients/locks/locks.h"
+#include "sim/clients/stale.h"
 #include "sim/clients/subscribers.h"
 #include "sim/clients/txn/transactions.h"
 #include "sim/clients/users.h"
@@ -53,6 +54,7 @@ enum plan_kind {
     PLAN_COMBINED,    /* the same for pipelines and contended work over many groups */
     PLAN_SPANS,       /* the same for pipelined reads over several groups */
     PLAN_ORDERS,      /* the same for pipelines with order by key */
+    PLAN_STALE,       /* the same for reads with bounded staleness */
     PLAN_MIXES,       /* the same for pipelines that mix scripts, writes and reads in one group */
     PLAN_COPIES,      /* the same for the stories of copies_stories.c */
     PLAN_STREAMS,     /* the same for streams, mostly with splits */
@@ -112,6 +114,7 @@ struct plan {
     struct waiters_options waiters;
     struct lock_clients_options lock_clients;
     struct cache_options cache;
+    struct stale_options stale;
     struct znodes_options znodes;
     struct acl_clients_options acl_clients;
     struct subscribers_options subscribers; /* Any plan may set is_on. */
@@ -155,6 +158,10 @@ void plan_pick_mixes(struct plan *plan, uint64_t seed, struct prng *p);
 void plan_pick_spans(struct plan *plan, struct prng *p);
 /* Turns a plan into PLAN_ORDERS (orders.c). */
 void plan_pick_orders(struct plan *plan, struct prng *p);
+/* Turns a plan into PLAN_STALE (stale.c). */
+void plan_pick_stale(struct plan *plan, struct prng *p);
+/* Adds its clients to the other plans of some seeds. It draws no number. */
+void plan_add_stale_clients(struct plan *plan, uint64_t seed);
 /* Turns a plan into PLAN_COPIES (copies.c). */
 void plan_pick_copies(struct plan *plan, uint64_t seed, struct prng *p);
 /* Turns a plan into PLAN_LARGE (large.c). */

@@ -26,7 +26,7 @@ static bool has_splits(const struct plan *plan, uint64_t seed)
         plan->kind == PLAN_ORDERS) {
         return seed % 3 != 0;
     }
-    if (plan->kind == PLAN_ZNODES || plan->kind == PLAN_MIXES) {
+    if (plan->kind == PLAN_ZNODES || plan->kind == PLAN_MIXES || plan->kind == PLAN_STALE) {
         return seed % 3 == 0;
     }
     bool is_base = false;
