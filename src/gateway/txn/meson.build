@@ -20,6 +20,7 @@ txn_lib = static_library(
         'plan.c',
         'read.c',
         'replan.c',
+        'report.c',
         'stale.c',
         'txn.c',
         'vote/absence.c',
